@@ -1,18 +1,14 @@
 package node
 
 import (
-	"context"
 	"net"
-	"net/http"
 	"time"
 
 	"gopush/internal/cluster/legacyrpc"
 	"gopush/internal/cluster/link"
 	"gopush/internal/gateway"
-	"gopush/internal/protocol/centrifuge"
 	"gopush/internal/protocol/gopushcluster"
 	"gopush/internal/protocol/httppush"
-	"gopush/internal/protocol/sse"
 	"gopush/internal/trust"
 	"gopush/internal/web"
 )
@@ -36,48 +32,6 @@ func (n *Node) serveProtocols(ln *gateway.Listener, kind gateway.Kind) {
 		ln.Serve(gateway.Service{Protocol: n.commands, Match: n.commands.MatchAny})
 	}
 	ln.Serve(gateway.Service{Protocol: subscribers, Match: subscribers.Match})
-}
-
-// openCentrifuge makes what serves the Centrifuge SDKs.
-func (n *Node) openCentrifuge() {
-	cfg := centrifuge.Config{
-		Keys: n.keys, JWT: n.jwt, Rules: n.rules, Expire: func() time.Duration { return n.settings.Load().DefaultExpire }, Node: nodeName(n.cfg.Load()),
-	}
-	if n.cluster != nil {
-		cfg.Forward = n.cluster.FeedClient
-	}
-	n.centrifuge = centrifuge.New(cfg)
-}
-
-// feedClient gives a client of this node commands that came to another one.
-func (n *Node) feedClient(ctx context.Context, session, commands []byte) bool {
-	return centrifuge.Feed(ctx, n.gateway, session, commands)
-}
-
-// streams returns the ways to subscribe that begin with a request of net/http. Administrators have one, to watch a key.
-func (n *Node) streams(ln *gateway.Listener, kind gateway.Kind) []web.Stream {
-	events := sse.Config{
-		Listener: ln, Now: n.keys.Position, MaxKeyBytes: func() int { return int(n.cfg.Load().MaxKeyBytes) },
-	}
-	if kind == gateway.Admin {
-		events.Admission = web.Admission
-	}
-	ofKey := web.Stream{Method: http.MethodGet, Pattern: "/v1/sub/{key}", Serve: events.Subscribe}
-	if kind == gateway.Admin {
-		return []web.Stream{ofKey}
-	}
-	socket := ln.WebSocket(centrifugePath)
-	return []web.Stream{
-		ofKey,
-		{Method: http.MethodGet, Pattern: "/v1/sub", Serve: events.Subscribe},
-		{Method: http.MethodGet, Pattern: centrifugePath, Serve: func(w http.ResponseWriter, r *http.Request) error {
-			socket.ServeHTTP(w, r)
-			return nil
-		}},
-		{Method: http.MethodPost, Pattern: "/connection/http_stream", Serve: n.centrifuge.Stream(ln)},
-		{Method: http.MethodGet, Pattern: "/connection/sse", Serve: n.centrifuge.Stream(ln)},
-		{Method: http.MethodPost, Pattern: "/emulation", Serve: n.centrifuge.Emulate(n.gateway)},
-	}
 }
 
 // servePushes has plain pushes of backends served, which admin judges.

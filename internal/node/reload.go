@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"gopush/internal/config"
-	"gopush/internal/gateway"
 	"gopush/internal/trust"
 	"gopush/internal/web"
 )
@@ -103,45 +102,3 @@ func settingsOf(cfg *config.Config) *web.Settings {
 		AllowedHosts: cfg.AllowedHosts, AdminOrigins: cfg.AdminOrigins,
 	}
 }
-
-// aroundMessage is how much larger than a message a command may be by default, and how large
-// one is that carries none.
-const aroundMessage = 64 << 10
-
-// limitsOf returns what one connection may cost.
-func limitsOf(cfg *config.Config) gateway.Limits {
-	l := gateway.Limits{
-		MaxKeyBytes: int(cfg.MaxKeyBytes), MaxHeadBytes: int(cfg.MaxHeadBytes),
-		MaxPendingBytes: int(cfg.MaxPendingBytes), MaxPendingMessages: cfg.MaxPendingMessages,
-		MaxArguments: cfg.MaxArguments, MaxSubscriptions: cfg.MaxSubscriptionsPerConnection,
-		MaxJoining: cfg.MaxJoining, JoiningWait: time.Duration(cfg.JoiningWait),
-		MaxConnections: cfg.MaxConnections, MaxMemory: maxMemory(cfg),
-		MaxPerAddress: cfg.MaxConnectionsPerAddress, MaxHandshakesPerAddress: cfg.MaxHandshakesPerAddress,
-		SlowConsumers:  slowConsumers(cfg),
-		TrustedProxies: cfg.TrustedProxies, RequireProxyHeader: cfg.ProxyProtocol == "required",
-		FirstPacketTimeout: time.Duration(cfg.FirstPacketTimeout), MinHeartbeat: time.Duration(cfg.MinHeartbeat),
-	}
-	l.MaxCommandBytes[gateway.Public] = aroundMessage
-	l.MaxCommandBytes[gateway.Admin] = aroundMessage + int(cfg.MaxMessageBytes)
-	if cfg.MaxCommandBytes > 0 {
-		l.MaxCommandBytes[gateway.Public] = int(cfg.MaxCommandBytes)
-		l.MaxCommandBytes[gateway.Admin] = int(cfg.MaxCommandBytes)
-	}
-	if limit := descriptorLimit(); l.MaxConnections == 0 {
-		l.MaxConnections = max(limit-reservedDescriptors, limit/2)
-	}
-	return l
-}
-
-// slowConsumers returns what becomes of messages that connections do not read.
-func slowConsumers(cfg *config.Config) (all []gateway.SlowConsumers) {
-	policies := map[string]gateway.SlowPolicy{"close": gateway.SlowClose, "drop": gateway.SlowDrop, "latest": gateway.SlowLatest}
-	for _, s := range cfg.SlowConsumers {
-		all = append(all, gateway.SlowConsumers{Prefix: s.Prefix, Policy: policies[s.Policy]})
-	}
-	return all
-}
-
-// reservedDescriptors are for the store, the listeners and what else is not a connection;
-// where there are few, half of them.
-const reservedDescriptors = 256

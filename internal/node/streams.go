@@ -1,0 +1,35 @@
+package node
+
+import (
+	"net/http"
+
+	"gopush/internal/gateway"
+	"gopush/internal/protocol/sse"
+	"gopush/internal/web"
+)
+
+// streams returns the ways to subscribe that begin with a request of net/http. Administrators have one, to watch a key.
+func (n *Node) streams(ln *gateway.Listener, kind gateway.Kind) []web.Stream {
+	events := sse.Config{
+		Listener: ln, Now: n.keys.Position, MaxKeyBytes: func() int { return int(n.cfg.Load().MaxKeyBytes) },
+	}
+	if kind == gateway.Admin {
+		events.Admission = web.Admission
+	}
+	ofKey := web.Stream{Method: http.MethodGet, Pattern: "/v1/sub/{key}", Serve: events.Subscribe}
+	if kind == gateway.Admin {
+		return []web.Stream{ofKey}
+	}
+	socket := ln.WebSocket(centrifugePath)
+	return []web.Stream{
+		ofKey,
+		{Method: http.MethodGet, Pattern: "/v1/sub", Serve: events.Subscribe},
+		{Method: http.MethodGet, Pattern: centrifugePath, Serve: func(w http.ResponseWriter, r *http.Request) error {
+			socket.ServeHTTP(w, r)
+			return nil
+		}},
+		{Method: http.MethodPost, Pattern: "/connection/http_stream", Serve: n.centrifuge.Stream(ln)},
+		{Method: http.MethodGet, Pattern: "/connection/sse", Serve: n.centrifuge.Stream(ln)},
+		{Method: http.MethodPost, Pattern: "/emulation", Serve: n.centrifuge.Emulate(n.gateway)},
+	}
+}
