@@ -115,7 +115,7 @@ type Config struct {
 	MaxKeyBytes                   Bytes           `group:"limits" default:"255" min:"1" max:"255" reload:"yes" help:"Longest key."`
 	MaxArguments                  int             `group:"limits" default:"16384" min:"6" max:"1048576" reload:"yes" help:"Number of arguments that a Redis command may have."`
 	MaxCommandBytes               Bytes           `group:"limits" default:"0" min:"0" max:"1GiB" reload:"yes" help:"Largest Redis command. 0: max_message_bytes + 64 KiB on admin listeners, 64 KiB on public ones."`
-	MaxHeadBytes                  Bytes           `group:"limits" default:"8KiB" min:"256" max:"1MiB" reload:"yes" help:"Largest headers of an HTTP request. After a reload, connections that are open keep the old limit."`
+	MaxHeadBytes                  Bytes           `group:"limits" default:"64KiB" min:"256" max:"1MiB" reload:"yes" help:"Largest headers of an HTTP request. After a reload, connections that are open keep the old limit."`
 	FirstPacketTimeout            Duration        `group:"limits" default:"5s" min:"100ms" max:"1h" reload:"yes" help:"Time that a new connection has for its first complete command or request."`
 	HTTPIdleTimeout               Duration        `group:"limits" name:"http-idle-timeout" default:"620s" min:"1s" max:"1d" help:"How long an idle HTTP connection stays open. Load balancers must close first: the large ones reuse connections for up to 600 seconds."`
 	MaxPendingBytes               Bytes           `group:"limits" default:"1MiB" min:"1" max:"1GiB" reload:"yes" help:"Bytes that may wait for a connection that reads slowly. Above it, slow_consumers applies."`
@@ -134,7 +134,12 @@ type Config struct {
 	MinHeartbeat                  Duration        `group:"limits" default:"30s" min:"1s" max:"1d" reload:"yes" help:"Shortest heartbeat interval that a subscriber may choose."`
 	StoreTimeout                  Duration        `group:"limits" default:"2s" min:"1ms" max:"1h" help:"Time that the store has to make a message durable. After that, the push fails."`
 
-	// Limits for many clients that connect at once..
+	// Limits for messages that clients publish. They do not apply to backends.
+	ClientPublishRate  int   `group:"limits" default:"10" min:"0" max:"1000000" reload:"yes" help:"Messages per second that one user, or one address of anonymous clients, may publish through this node. Short bursts are allowed. 0: no limit."`
+	ClientPublishBytes Bytes `group:"limits" default:"64KiB" min:"0" max:"1GiB" reload:"yes" help:"Bytes per second that one user, or one address of anonymous clients, may publish through this node. Short bursts are allowed. 0: no limit."`
+	BackendReserve     int   `group:"limits" default:"25" min:"0" max:"100" reload:"yes" help:"Percentage of the store's capacity that is reserved for backends. Clients cannot publish while less than this is free. 0: no reserve."`
+
+	// Limits for many clients that connect at once.
 	MaxJoining  int      `group:"limits" default:"1024" min:"0" reload:"yes" help:"TLS handshakes, token checks and catch-up reads in progress or waiting. Above it, new connections to public listeners wait. 0: no limit."`
 	JoiningWait Duration `group:"limits" default:"3s" min:"0s" max:"1h" reload:"yes" help:"Longest expected wait for a new subscriber when max_joining is reached. Above it, the node rejects the subscriber with a retry time."`
 
