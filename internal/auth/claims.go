@@ -50,6 +50,22 @@ func (c *claims) channels() []string {
 	return slices.Compact(keys)
 }
 
+// data returns the member "data" of the entries of subs that have one, as compact JSON.
+func (c *claims) data() (all map[string]json.RawMessage) {
+	for key, text := range c.Subs {
+		var entry struct{ Data json.RawMessage }
+		var line bytes.Buffer
+		if json.Unmarshal(text, &entry) != nil || json.Compact(&line, entry.Data) != nil || line.String() == "null" {
+			continue
+		}
+		if all == nil {
+			all = map[string]json.RawMessage{}
+		}
+		all[key] = line.Bytes()
+	}
+	return all
+}
+
 // info returns the claim info as one line of JSON, or nil.
 func (c *claims) info() (json.RawMessage, error) {
 	info := []byte(c.Info)

@@ -54,12 +54,26 @@ func NewJWT(cfg JWTConfig) (*JWT, error) {
 	return &JWT{now: cfg.Now, parser: jwt.NewParser(options...), keys: keys}, nil
 }
 
+// Enabled reports whether a secret, a public key or a key set is configured now. j may be nil.
+func (j *JWT) Enabled() bool { return j != nil }
+
+// A Signer identifies what verified a token: the key, and the audience and issuer that were
+// required at that time. The zero value stands for no token.
+type Signer uint32
+
+// Trusts reports whether the tokens that s verified are still accepted. It does not block.
+func (j *JWT) Trusts(s Signer) bool { return s != 0 && j.Enabled() }
+
 // Connection is what a connection token says of a client.
 type Connection struct {
 	User     string          // "": anonymous
 	Expires  time.Time       // when the client has to have sent a new token; zero: never
 	Channels []string        // keys that the server subscribes the client to, each once
 	Info     json.RawMessage // what other clients may know of this one, on one line; nil: nothing
+	Signer   Signer          // what verified the token
+
+	// Data has the member "data" of each entry of the claim subs, as compact JSON, by key.
+	Data map[string]json.RawMessage
 }
 
 // Connection checks a connection token. It fails with ErrExpired, with another error that wraps message.ErrToken if the token is no good, and with
@@ -72,7 +86,7 @@ func (j *JWT) Connection(ctx context.Context, token string) (Connection, error) 
 	if c.Channel != "" {
 		return Connection{}, refuse("it has a channel, so it is a subscription token")
 	}
-	connection := Connection{User: c.Subject, Channels: c.channels()}
+	connection := Connection{User: c.Subject, Channels: c.channels(), Signer: 1, Data: c.data()}
 	for _, key := range connection.Channels {
 		if err := message.CheckKey(key, message.MaxKeyBytes); err != nil {
 			return Connection{}, refuse("claim channels or subs: %v", err)

@@ -24,6 +24,9 @@ func (w Who) Has(user string, invited bool) bool {
 type Rule struct {
 	Prefix                      string
 	Subscribe, Publish, History Who
+
+	// IgnoreMarkers means that "$" and "#" have no special meaning in these keys. See ForUser.
+	IgnoreMarkers bool
 }
 
 // UsesToken reports whether a client may do more with a token for the key.
@@ -43,6 +46,39 @@ func (r Rules) For(key string) (found Rule) {
 		}
 	}
 	return found
+}
+
+// ForUser returns the rule that applies to user, who may be "", for key.
+//
+// Two markers in a key reserve it, as in Centrifugo. A key that begins with "$" is reserved for
+// clients with a token for it, unless the prefix of the rule begins with "$" too. A key such as
+// "name#17,18" is reserved for the listed users and for clients with a token for it. A marker only
+// takes rights away: what the rule grants to users or to everybody then needs a token.
+func (r Rules) ForUser(key, user string) Rule {
+	rule := r.For(key)
+	if !rule.IgnoreMarkers && rule.excludes(key, user) {
+		rule.Subscribe = min(rule.Subscribe, Invited)
+		rule.Publish = min(rule.Publish, Invited)
+		rule.History = min(rule.History, Invited)
+	}
+	return rule
+}
+
+// excludes reports whether a marker reserves key for clients other than user.
+func (r Rule) excludes(key, user string) bool {
+	if strings.HasPrefix(key, privatePrefix) && !strings.HasPrefix(r.Prefix, privatePrefix) {
+		return true
+	}
+	_, users, limited := strings.Cut(key, "#")
+	if !limited {
+		return false
+	}
+	for listed := range strings.SplitSeq(users, ",") {
+		if listed == user && user != "" {
+			return false
+		}
+	}
+	return true
 }
 
 // Else returns rules that decide as r, and as others where r has no rule for a key.
