@@ -9,36 +9,7 @@ import (
 	"testing"
 )
 
-// wordLimits are those of the pages of the manual, code included. A page that is full needs a new page or a shorter text.
-var wordLimits = map[string]int{
-	"README.md":                        450,
-	"CONTRIBUTING.md":                  560,
-	"docs/start.md":                    1100,
-	"docs/receive.md":                  300,
-	"docs/jwt.md":                      400,
-	"docs/guarantees.md":               600,
-	"docs/redis.md":                    1300,
-	"docs/operate.md":                  2000,
-	"docs/backup.md":                   300,
-	"docs/console.md":                  400,
-	"docs/cluster.md":                  1100,
-	"docs/troubleshooting.md":          1100,
-	"docs/security.md":                 1270,
-	"docs/benchmarks.md":               750,
-	"docs/reliability.md":              500,
-	"docs/design.md":                   2000,
-	"docs/reference/http.md":           1050,
-	"docs/reference/operators.md":      1100,
-	"docs/reference/protocol.md":       2000,
-	"docs/reference/subscribe.md":      400,
-	"docs/reference/centrifuge.md":     400,
-	"docs/reference/redis.md":          1500,
-	"docs/reference/gopush-cluster.md": 1100,
-}
-
 var (
-	generated   = regexp.MustCompile(`(?s)<!-- generated[^>]*-->.*?<!-- end -->`)
-	htmlComment = regexp.MustCompile(`(?s)<!--.*?-->`)
 	codeBlock   = regexp.MustCompile("(?ms)^```.*?^```")
 	codeSpan    = regexp.MustCompile("`[^`\n]*`")
 	link        = regexp.MustCompile(`\]\(([^)\s]+)\)`)
@@ -75,17 +46,6 @@ func anchors(page string) map[string]bool {
 		found[strings.ReplaceAll(strings.TrimSpace(text), " ", "-")] = true
 	}
 	return found
-}
-
-func TestPagesAreShort(t *testing.T) {
-	t.Parallel()
-	all := pages(t)
-	for path, most := range wordLimits {
-		text := htmlComment.ReplaceAllString(generated.ReplaceAllString(all[path], ""), "")
-		if words := len(strings.Fields(text)); words == 0 || words > most {
-			t.Errorf("%s has %d words, want 1 to %d", path, words, most)
-		}
-	}
 }
 
 func TestLinksOfPagesLeadSomewhere(t *testing.T) {

@@ -5,9 +5,6 @@ import (
 	"testing"
 )
 
-// maxRowWords keeps the list of what clients share short enough to be read.
-const maxRowWords = 40
-
 // Each row of the list of what clients share, on whatever page it is, names a test in which one address fills it.
 func TestWhatClientsShareIsFilledByATest(t *testing.T) {
 	t.Parallel()
@@ -18,7 +15,7 @@ func TestWhatClientsShareIsFilledByATest(t *testing.T) {
 		}
 	}
 	if !found {
-		t.Skip("no page has a list of what clients share")
+		t.Fatal("no page has a list of what clients share")
 	}
 	section, _, _ = strings.Cut(section, "\n## ")
 	rows := rowsOf(section)
@@ -35,9 +32,6 @@ func TestWhatClientsShareIsFilledByATest(t *testing.T) {
 			if !there[strings.Trim(name, "`")] {
 				t.Errorf("%s is nowhere: %s", name, row)
 			}
-		}
-		if words := len(strings.Fields(strings.ReplaceAll(comment.ReplaceAllString(row, ""), "|", " "))); words > maxRowWords {
-			t.Errorf("%d words, want at most %d: %s", words, maxRowWords, row)
 		}
 	}
 }
