@@ -8,6 +8,8 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"gopush/internal/testenv"
 )
 
 // balancer is a real HAProxy in front of all members of a cluster. It sends what comes to nodes whose /readyz is green.
@@ -42,12 +44,7 @@ func (c *cluster) balanceTo(text *strings.Builder, name, front string, at func(i
 // runHAProxy runs HAProxy for the time of the test, and returns what it prints when it listens on addrs.
 func runHAProxy(t *testing.T, config string, addrs ...string) *lockedBuffer {
 	t.Helper()
-	program, err := exec.LookPath("haproxy")
-	if err != nil {
-		if program = "/usr/sbin/haproxy"; !exists(program) {
-			missing(t, err.Error())
-		}
-	}
+	program := testenv.Program(t, "haproxy")
 	file := filepath.Join(t.TempDir(), "haproxy.cfg")
 	writeFile(t, file, []byte(config))
 	return runProxy(t, exec.Command(program, "-db", "-f", file), addrs...)

@@ -10,14 +10,17 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+
+	"gopush/internal/testenv"
 )
 
 // smallDisk mounts a file system of its own, of so many MiB.
 func smallDisk(t *testing.T, size int) string {
 	t.Helper()
+	testenv.Root(t)
 	dir := t.TempDir()
 	if err := syscall.Mount("tmpfs", dir, "tmpfs", 0, fmt.Sprintf("size=%dm", size)); err != nil {
-		t.Skipf("a disk that can be filled is a tmpfs, and to mount one needs root: %v", err)
+		t.Fatalf("mount a tmpfs: %v", err)
 	}
 	t.Cleanup(func() {
 		if err := syscall.Unmount(dir, 0); err != nil {

@@ -3,7 +3,6 @@ package test
 import (
 	"bufio"
 	"fmt"
-	"net"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -11,13 +10,14 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"sync"
 	"testing"
 	"time"
+
+	"gopush/internal/testenv"
 )
 
-// machine runs commands of the manual as they are printed, on the default ports. It has a network of its own where the system allows that.
-// Elsewhere it is this machine, if these ports are free; one test at a time has it then.
+// machine runs commands of the manual as they are printed, on the default ports, in a network
+// namespace of its own.
 type machine struct {
 	t     *testing.T
 	dir   string   // where commands run; bin/gopush is there, as in the repository after "make build"
@@ -37,11 +37,10 @@ func newMachine(t *testing.T) *machine {
 	if err := os.WriteFile(filepath.Join(m.dir, "Makefile"), []byte("build:\n"), 0o600); err != nil { // it is built already
 		t.Fatal(err)
 	}
-	var err error
-	if m.enter, err = ownNetwork(t); err != nil {
-		t.Logf("no network of its own: %v", err)
-		borrowPorts(t)
-	}
+	testenv.Need(t, "network namespaces", func() (err error) {
+		m.enter, err = ownNetwork(t)
+		return err
+	})
 	return m
 }
 
@@ -68,22 +67,6 @@ func ownNetwork(t *testing.T) ([]string, error) {
 		return nil, fmt.Errorf("unshare printed %q: %v", line, err)
 	}
 	return []string{"nsenter", "--preserve-credentials", "--user", "--net", "--target", strconv.Itoa(holder.Process.Pid)}, nil
-}
-
-var defaultPorts sync.Mutex // held by the test that uses them on this machine
-
-// borrowPorts has the test wait for the default ports of this machine. It is skipped if another program uses them.
-func borrowPorts(t *testing.T) {
-	t.Helper()
-	defaultPorts.Lock()
-	t.Cleanup(defaultPorts.Unlock)
-	for _, port := range []string{"6969", "6970", "6971"} {
-		l, err := net.Listen("tcp", "127.0.0.1:"+port)
-		if err != nil {
-			t.Skip("the manual's commands use port ", port, ", which is taken: ", err)
-		}
-		l.Close()
-	}
 }
 
 // command is a program that is to run on m.

@@ -140,9 +140,6 @@ func TestDocsClusterNodes(t *testing.T) {
 	t.Parallel()
 	needProgram(t, "redis-server")
 	m := newMachine(t)
-	if m.enter == nil {
-		t.Skip("the addresses of the page are not this machine's")
-	}
 	here := strings.NewReplacer("/etc/gopush", m.dir)
 	m.run(here.Replace(docsBlock(t, "docs/cluster.md", "sh secrets")))
 	for _, ip := range []string{"10.0.0.1", "10.0.0.2", "10.0.0.3", "10.0.0.9"} {

@@ -7,6 +7,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"gopush/internal/testenv"
 )
 
 // terminal is where a developer types commands.
@@ -55,9 +57,7 @@ func publishModule(t *testing.T) string {
 // TestGoPackageFromAGitHost: the module is called gopush, which is no address, so go get cannot fetch it. These two lines can, from any host.
 func TestGoPackageFromAGitHost(t *testing.T) {
 	t.Parallel()
-	if _, err := exec.LookPath("git"); err != nil {
-		t.Skip(err)
-	}
+	testenv.Program(t, "git")
 	n := serve(t)
 	cache := strings.TrimSpace((&terminal{t: t}).run("go", "env", "GOMODCACHE"))
 	proxy := strings.TrimSpace((&terminal{t: t}).run("go", "env", "GOPROXY"))

@@ -2,21 +2,20 @@ package test
 
 import (
 	"bufio"
-	"os"
 	"os/exec"
 	"path/filepath"
 	"strconv"
 	"strings"
 	"testing"
+
+	"gopush/internal/testenv"
 )
 
 // TestPackages installs what "make packages" builds, with the binary of these tests.
 func TestPackages(t *testing.T) {
 	t.Parallel()
 	needProgram(t, "dpkg")
-	if os.Getuid() != 0 {
-		t.Skip("the machines on which packages are installed consist of mounts, which need root")
-	}
+	testenv.Root(t) // Packages are installed into mounts.
 	dir := t.TempDir()
 	tool := filepath.Join(dir, "packages")
 	finish(t, exec.Command("go", "-C", "../tools", "build", "-o", tool, "./packages"))
@@ -75,9 +74,7 @@ func testDebAfterHand(t *testing.T, deb string) {
 }
 
 func testRPM(t *testing.T, rpm string) {
-	if _, err := exec.LookPath("rpm"); err != nil {
-		t.Skip(err)
-	}
+	testenv.Program(t, "rpm")
 	m := throwaway(t, rpm)
 	m.run("rpm --force-debian --nodeps --install /given/*.rpm") // --nodeps: it does not know what dpkg has installed
 	m.checkInstalled()

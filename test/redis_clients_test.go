@@ -2,6 +2,7 @@ package test
 
 import (
 	"bufio"
+	"errors"
 	"fmt"
 	"io"
 	"os"
@@ -11,25 +12,20 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"gopush/internal/testenv"
 )
 
-// needProgram returns where the program is. Where it is missing the test is skipped, but not on CI.
+// needProgram declares that the test runs a program, and returns its path.
 func needProgram(t *testing.T, name string) string {
 	t.Helper()
-	path, err := exec.LookPath(name)
-	if err != nil {
-		missing(t, err.Error())
-	}
-	return path
+	return testenv.Program(t, name)
 }
 
-// missing skips the test for want of something that "make deps" installs; on CI it fails.
+// missing ends a test whose dependency is not installed.
 func missing(t *testing.T, why string) {
 	t.Helper()
-	if os.Getenv("CI") != "" {
-		t.Fatalf("%s: \"make deps\" should have installed it", why)
-	}
-	t.Skipf("%s (\"make deps\" installs it)", why)
+	testenv.Need(t, "a dependency", func() error { return errors.New(why) })
 }
 
 // redisProgram is a program in clients that uses a server as the users of its library do, and checks what it gets.
@@ -78,9 +74,7 @@ func TestRedisClients(t *testing.T) {
 func withPython(t *testing.T, script string) []string {
 	t.Helper()
 	python := needProgram(t, "/usr/bin/python3")
-	if out, err := exec.Command(python, "-c", "import redis").CombinedOutput(); err != nil {
-		missing(t, "python3-redis: "+lastLine(out))
-	}
+	testenv.Need(t, "redis-py", exec.Command(python, "-c", "import redis").Run)
 	return []string{python, "-u", script}
 }
 
@@ -88,9 +82,7 @@ func withPython(t *testing.T, script string) []string {
 func withRuby(t *testing.T, script string) []string {
 	t.Helper()
 	ruby := needProgram(t, "ruby")
-	if out, err := exec.Command(ruby, "-e", `require "redis"`).CombinedOutput(); err != nil {
-		missing(t, "ruby-redis: "+lastLine(out))
-	}
+	testenv.Need(t, "redis-rb", exec.Command(ruby, "-e", `require "redis"`).Run)
 	return []string{ruby, script}
 }
 
@@ -98,9 +90,7 @@ func withRuby(t *testing.T, script string) []string {
 func withC(t *testing.T, source string) []string {
 	t.Helper()
 	cc := needProgram(t, "cc")
-	if _, err := os.Stat("/usr/include/hiredis/hiredis.h"); err != nil {
-		missing(t, err.Error())
-	}
+	testenv.File(t, "hiredis", "/usr/include/hiredis/hiredis.h")
 	program := filepath.Join(t.TempDir(), "check")
 	if out, err := exec.Command(cc, "-O1", "-Wall", "-Wextra", "-o", program, source, "-lhiredis").CombinedOutput(); err != nil || len(out) > 0 {
 		t.Fatalf("build %s: %v\n%s", source, err, out)
@@ -112,9 +102,7 @@ func withC(t *testing.T, source string) []string {
 func withNode(t *testing.T, script string) []string {
 	t.Helper()
 	node := needProgram(t, "node")
-	if _, err := os.Stat("clients/node/node_modules"); err != nil {
-		missing(t, err.Error())
-	}
+	testenv.File(t, "ioredis and node-redis", "clients/node/node_modules")
 	return []string{node, filepath.Join("clients/node", script)}
 }
 

@@ -9,6 +9,8 @@ import (
 	"sync"
 	"testing"
 	"time"
+
+	"gopush/internal/testenv"
 )
 
 // released is the commit whose programs, settings and data every later version takes.
@@ -45,12 +47,13 @@ var releasedBinary = sync.OnceValues(func() (string, error) {
 	return filepath.Join(dir, "released"), nil
 })
 
-// needReleased returns the released gopush. Without the history of the repository the test is skipped, on CI it fails.
+// needReleased returns the released gopush. It is built from the git history.
 func needReleased(t *testing.T) string {
 	t.Helper()
+	testenv.Need(t, "the git history", exec.Command("git", "cat-file", "-e", released+"^{commit}").Run)
 	binary, err := releasedBinary()
 	if err != nil {
-		missing(t, err.Error())
+		t.Fatal(err)
 	}
 	return binary
 }

@@ -34,7 +34,8 @@ if [ "${1:-}" = peers ]; then
 	need "peer nchan" libnginx-mod-nchan /usr/lib/nginx/modules/ngx_nchan_module.so
 else
 	need "C compiler for the race detector" gcc cc gcc clang
-	need "browser for the test of the WebSocket dialect" chromium chromium chromium-browser google-chrome
+	need "browser tests" chromium chromium chromium-browser google-chrome
+	need "browser tests" firefox-esr firefox-esr firefox
 	need "store of a cluster, and what Redis clients are tried on first" redis-server redis-server
 	need "Redis client redis-cli" redis-tools redis-cli
 	need "Redis client redis-py" python3-redis /usr/lib/python3/dist-packages/redis/__init__.py

@@ -8,14 +8,17 @@ import (
 
 	"github.com/alecthomas/kong"
 	"golang.org/x/sys/unix"
+
+	"gopush/internal/testenv"
 )
 
 // openTerminal returns a terminal and what it is shown.
 func openTerminal(t *testing.T) (terminal *os.File, shown *bufio.Reader) {
 	t.Helper()
+	testenv.File(t, "pseudo-terminals", "/dev/ptmx")
 	master, err := os.OpenFile("/dev/ptmx", os.O_RDWR, 0)
 	if err != nil {
-		t.Skipf("no terminals here: %v", err)
+		t.Fatal(err)
 	}
 	t.Cleanup(func() { master.Close() })
 	fd := int(master.Fd())
@@ -28,7 +31,7 @@ func openTerminal(t *testing.T) (terminal *os.File, shown *bufio.Reader) {
 	}
 	terminal, err = os.OpenFile(fmt.Sprint("/dev/pts/", number), os.O_RDWR|unix.O_NOCTTY, 0)
 	if err != nil {
-		t.Skipf("no terminals here: %v", err)
+		t.Fatal(err)
 	}
 	t.Cleanup(func() { terminal.Close() })
 	return terminal, bufio.NewReader(master)

@@ -21,14 +21,13 @@ import (
 	"time"
 
 	"gopush/client"
+	"gopush/internal/testenv"
 )
 
 // TestSuggestedCommandsWork types what the greeting suggests, as it stands, for each way to set up a node. Nothing may be refused.
 func TestSuggestedCommandsWork(t *testing.T) {
 	t.Parallel()
-	if _, err := exec.LookPath("curl"); err != nil {
-		t.Skip("the greeting suggests curl: ", err)
-	}
+	testenv.Program(t, "curl")
 	secured := "?" + certificate(t, "localhost", "push.example.com")
 	secret := "GOPUSH_API_KEY=a-long-secret"
 	for name, tt := range map[string]struct {

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"gopush/internal/bench"
+	"gopush/internal/testenv"
 )
 
 // short is patience for tests in which something is meant to be missing.
@@ -259,10 +260,7 @@ func TestTheFloorKnowsNoKeys(t *testing.T) {
 // compiledFloor is the program made of bench/floor.c.
 func compiledFloor(t *testing.T) string {
 	t.Helper()
-	compiler, err := exec.LookPath("cc")
-	if err != nil {
-		t.Skip("no C compiler: install gcc")
-	}
+	compiler := testenv.Program(t, "cc")
 	floor := filepath.Join(t.TempDir(), "floor")
 	if out, err := exec.Command(compiler, "-Wall", "-Wextra", "-Werror", "-o", floor, "../../bench/floor.c").CombinedOutput(); err != nil {
 		t.Fatalf("compile the floor: %v\n%s", err, out)

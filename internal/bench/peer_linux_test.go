@@ -1,12 +1,10 @@
 package bench_test
 
 import (
-	"os"
-	"os/exec"
-	"path/filepath"
 	"testing"
 
 	"gopush/internal/bench"
+	"gopush/internal/testenv"
 )
 
 // programs are the peers by their names, with the program of each.
@@ -17,18 +15,14 @@ var programs = map[string]string{
 // nchanModule is what makes nginx the peer nchan. Many machines have nginx without it.
 const nchanModule = "/usr/lib/nginx/modules/ngx_nchan_module.so"
 
-// withPeers runs test for each peer that is installed.
+// withPeers runs test for each peer.
 func withPeers(t *testing.T, test func(t *testing.T, name string)) {
 	for name, program := range programs {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			_, err := exec.LookPath(program)
-			_, err2 := exec.LookPath(filepath.Join("/usr/sbin", program))
-			if err != nil && err2 != nil {
-				t.Skipf("%s is not installed: make peers-deps", program)
-			}
-			if _, err := os.Stat(nchanModule); name == "nchan" && err != nil {
-				t.Skipf("nginx is installed without the module nchan: make peers-deps")
+			testenv.Program(t, program)
+			if name == "nchan" {
+				testenv.File(t, "the nchan module of nginx", nchanModule)
 			}
 			test(t, name)
 		})

@@ -7,13 +7,13 @@ import (
 	"io"
 	"net"
 	"os"
-	"os/exec"
 	"strconv"
 	"strings"
 	"sync"
 	"testing"
 
 	"gopush/internal/bench"
+	"gopush/internal/testenv"
 )
 
 // streams is a server of a few lines with XADD, XREAD, XRANGE and XLEN, which can be told to do wrong.
@@ -287,17 +287,9 @@ func TestReadersThatWaitCountWhatComes(t *testing.T) {
 	}
 }
 
-// redisServer skips a test where there is none.
-func redisServer(t *testing.T) {
-	t.Helper()
-	if _, err := exec.LookPath("redis-server"); err != nil {
-		t.Skip("redis-server is not installed: make peers-deps")
-	}
-}
-
 func TestStoredOfRedis(t *testing.T) {
 	t.Parallel()
-	redisServer(t)
+	testenv.Program(t, "redis-server")
 	for _, where := range []bench.Store{bench.AsItComes, bench.Memory, bench.Disk} {
 		report, err := bench.Stored(t.Context(), bench.StoreConfig{
 			Config: bench.Config{Subjects: []string{"redis streams"}, Store: where},
@@ -314,7 +306,7 @@ func TestStoredOfRedis(t *testing.T) {
 
 func TestReadersOfRedisComeBack(t *testing.T) {
 	t.Parallel()
-	redisServer(t)
+	testenv.Program(t, "redis-server")
 	report, err := bench.Resume(t.Context(), bench.ResumeConfig{
 		Config: bench.Config{Subjects: []string{"redis streams"}}, Connections: 20, Backlog: 5, Size: 60,
 	})
@@ -325,7 +317,7 @@ func TestReadersOfRedisComeBack(t *testing.T) {
 
 func TestMemoryOfReadersOfRedisThatWait(t *testing.T) {
 	t.Parallel()
-	redisServer(t)
+	testenv.Program(t, "redis-server")
 	report, err := bench.Idle(t.Context(), bench.IdleConfig{
 		Config: bench.Config{Subjects: []string{"redis streams"}}, Steps: []int{10, 200}, Calm: short,
 	})

@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"gopush/internal/testenv"
 	"gopush/test/proof"
 )
 
@@ -27,7 +28,9 @@ type trial struct {
 	tags  []string // of the binary
 	long  bool     // it is made where hours are given, or it is asked for
 	needs error    // why it cannot be made here; nil: it can
-	start func(binary, dir string) (proof.Config, error)
+
+	programs []string // that the run starts, besides gopush
+	start    func(binary, dir string) (proof.Config, error)
 }
 
 // trials are all sorts of runs.
@@ -37,13 +40,13 @@ func trials() []trial {
 			topology, err := proof.Single(binary, dir)
 			return proof.Config{Topology: topology, Faults: []proof.Kind{proof.KillNode(), proof.HaltNode(), proof.RestartNode()}}, err
 		}},
-		{name: "cluster with etcd", start: func(binary, dir string) (proof.Config, error) {
+		{name: "cluster with etcd", programs: []string{"redis-server", "etcd"}, start: func(binary, dir string) (proof.Config, error) {
 			topology, err := proof.Cluster(binary, dir, "etcd")
 			return proof.Config{Topology: topology, Faults: []proof.Kind{
 				proof.KillNode(), proof.HaltNode(), proof.RestartNode(), proof.KillStore(), proof.HaltStore(), proof.KillRegistry(),
 			}}, err
 		}},
-		{name: "cluster with static nodes", start: func(binary, dir string) (proof.Config, error) {
+		{name: "cluster with static nodes", programs: []string{"redis-server"}, start: func(binary, dir string) (proof.Config, error) {
 			topology, err := proof.Cluster(binary, dir, "static")
 			return proof.Config{Topology: topology, Lanes: 2, Faults: []proof.Kind{
 				proof.KillNode(), proof.HaltNode(), proof.RestartNode(), proof.KillStore(), proof.HaltStore(),
@@ -84,8 +87,10 @@ func TestProof(t *testing.T) {
 
 // run makes one run, in which no promise may be broken. What a failed one leaves is kept.
 func (tr trial) run(t *testing.T, seed uint64) {
-	if tr.needs != nil && os.Getenv("CI") == "" {
-		t.Skip(tr.needs)
+	testenv.Slow(t)
+	testenv.Need(t, "root and network namespaces", func() error { return tr.needs })
+	for _, program := range tr.programs {
+		testenv.Program(t, program)
 	}
 	cfg, err := tr.start(build(t, tr.tags...), keptDir(t))
 	if err != nil {

@@ -6,20 +6,22 @@ import (
 	"os/exec"
 	"testing"
 	"time"
+
+	"gopush/internal/testenv"
 )
 
 // StartEtcd starts a real etcd that answers. It grants leases from one second. Where none is installed the test is skipped, or
 // fails on CI.
 func StartEtcd(t testing.TB) *Server {
 	t.Helper()
-	need(t, "etcd", "etcd")
+	testenv.Program(t, "etcd")
 	return launch(t, etcdServes, etcd)
 }
 
 // StartSecuredEtcd is StartEtcd with TLS: client certificates must be signed by c, which is that of the server, too.
 func StartSecuredEtcd(t testing.TB, c Certificate) *Server {
 	t.Helper()
-	need(t, "etcd", "etcd")
+	testenv.Program(t, "etcd")
 	client := http.Client{Timeout: 5 * time.Second, Transport: &http.Transport{DisableKeepAlives: true, TLSClientConfig: &tls.Config{RootCAs: c.Pool, Certificates: []tls.Certificate{c.Pair}}}}
 	serves := func(addr string) bool {
 		answer, err := client.Get("https://" + addr + "/health")

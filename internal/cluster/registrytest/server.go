@@ -5,13 +5,13 @@ package registrytest
 import (
 	"bytes"
 	"errors"
-	"io/fs"
-	"net"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"testing"
 	"time"
+
+	"gopush/internal/testenv"
 )
 
 // startLimit is how long a server may take to begin to answer.
@@ -38,17 +38,11 @@ type process struct {
 // launch starts a server on a free port. make returns its command for an address and its directory.
 func launch(t testing.TB, ready func(addr string) bool, command func(addr, dir string) *exec.Cmd) *Server {
 	t.Helper()
-	s := &Server{t: t, ready: ready}
+	s := &Server{Addr: testenv.FreeAddress(t), t: t, ready: ready, dir: t.TempDir()}
 	t.Cleanup(s.kill)
-	for range 5 { // somebody else may be given the free port meanwhile
-		s.Addr, s.dir = freeAddress(t), t.TempDir()
-		s.command = func(dir string) *exec.Cmd { return command(s.Addr, dir) }
-		if s.start() == nil {
-			return s
-		}
-	}
-	t.Fatal(s.start())
-	return nil
+	s.command = func(dir string) *exec.Cmd { return command(s.Addr, dir) }
+	s.Start()
+	return s
 }
 
 // Start starts a stopped server with what it kept.
@@ -125,33 +119,4 @@ func (s *Server) kill() {
 	_ = s.process.cmd.Process.Kill() // it may have ended
 	<-s.process.exited
 	s.process = nil
-}
-
-// need skips the test where a file is missing, or fails it on CI.
-func need(t testing.TB, what string, files ...string) {
-	t.Helper()
-	for _, file := range files {
-		_, err := os.Stat(file)
-		if filepath.Base(file) == file {
-			_, err = exec.LookPath(file)
-		}
-		if err == nil {
-			continue
-		}
-		if os.Getenv("CI") == "" && (errors.Is(err, fs.ErrNotExist) || errors.Is(err, exec.ErrNotFound)) {
-			t.Skipf("no %s here, make deps installs it: %v", what, err)
-		}
-		t.Fatal(err)
-	}
-}
-
-// freeAddress returns an address that nobody listens on.
-func freeAddress(t testing.TB) string {
-	t.Helper()
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer l.Close()
-	return l.Addr().String()
 }

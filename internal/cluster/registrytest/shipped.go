@@ -4,6 +4,8 @@ import (
 	"os/exec"
 	"testing"
 	"time"
+
+	"gopush/internal/testenv"
 )
 
 // Shipped holds a kind of registry, whose session timeout is below what its servers grant as they are shipped, to a session that lasts: nothing is
@@ -33,7 +35,7 @@ func Shipped(t *testing.T, k Kind, granted time.Duration) {
 // StartShippedZooKeeper is StartZooKeeper with the times that ZooKeeper is shipped with: it grants session timeouts from 4 s to 40 s.
 func StartShippedZooKeeper(t testing.TB) *Server {
 	t.Helper()
-	need(t, "ZooKeeper", "java", zooKeeperClasses)
+	needZooKeeper(t)
 	return launch(t, zooKeeperServes, func(addr, dir string) *exec.Cmd {
 		return zooKeeperWith(addr, dir, "tickTime=2000\ninitLimit=10\nsyncLimit=5\n")
 	})
@@ -42,6 +44,6 @@ func StartShippedZooKeeper(t testing.TB) *Server {
 // StartShippedEtcd is StartEtcd with the times that etcd is shipped with: it grants leases from 2 s.
 func StartShippedEtcd(t testing.TB) *Server {
 	t.Helper()
-	need(t, "etcd", "etcd")
+	testenv.Program(t, "etcd")
 	return launch(t, etcdServes, shippedEtcd)
 }

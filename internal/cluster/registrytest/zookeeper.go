@@ -10,6 +10,8 @@ import (
 	"path/filepath"
 	"testing"
 	"time"
+
+	"gopush/internal/testenv"
 )
 
 // Where Debian has ZooKeeper; its classes name the others that they need.
@@ -22,7 +24,7 @@ const (
 // none is installed the test is skipped, or fails on CI.
 func StartZooKeeper(t testing.TB) *Server {
 	t.Helper()
-	need(t, "ZooKeeper", "java", zooKeeperClasses)
+	needZooKeeper(t)
 	return launch(t, zooKeeperServes, zooKeeper)
 }
 
@@ -56,4 +58,10 @@ func zooKeeperServes(addr string) bool {
 	_, _ = conn.Write([]byte("srvr"))
 	answer, _ := io.ReadAll(conn)
 	return bytes.Contains(answer, []byte("Mode: standalone"))
+}
+
+func needZooKeeper(t testing.TB) {
+	t.Helper()
+	testenv.File(t, "ZooKeeper", zooKeeperClasses)
+	testenv.Program(t, "java")
 }

@@ -8,6 +8,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"gopush/internal/testenv"
 )
 
 const slots = 16384 // of every Redis Cluster
@@ -55,7 +57,7 @@ func StartCluster(t testing.TB, replicas bool, args ...string) *Cluster {
 // startMember starts a server that others of a cluster reach at a port of its own, which is free too.
 func startMember(t testing.TB, args []string) *Server {
 	t.Helper()
-	_, port, _ := net.SplitHostPort(freeAddress(t))
+	_, port, _ := net.SplitHostPort(testenv.FreeAddress(t))
 	return Start(t, append([]string{"--cluster-port", port}, args...)...)
 }
 

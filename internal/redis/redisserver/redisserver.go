@@ -13,6 +13,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"gopush/internal/testenv"
 )
 
 const patience = 20 * time.Second
@@ -33,27 +35,27 @@ type Server struct {
 // start the redis-server that is in PATH.
 const Variable = "GOPUSH_TEST_REDIS_SERVER"
 
-// Start starts a redis-server with arguments, "--appendonly", "yes" for example, and waits until it answers. Without Variable, and without a
-// redis-server of version 7.0, whose replies gopush has, the test is skipped, or fails on CI.
+// Start starts a redis-server with arguments, "--appendonly", "yes" for example, and waits until it answers.
 func Start(t testing.TB, args ...string) *Server {
 	t.Helper()
-	path, err := find()
-	if err != nil && os.Getenv("CI") == "" {
-		t.Skip(err)
-	}
-	if err != nil {
-		t.Fatal(err)
-	}
-	s := &Server{t: t, path: path, Dir: t.TempDir(), args: args}
+	path := Program(t)
+	s := &Server{Addr: testenv.FreeAddress(t), t: t, path: path, Dir: t.TempDir(), args: args}
 	t.Cleanup(s.Kill)
-	for range 5 { // somebody else may be given the free port meanwhile
-		s.Addr = freeAddress(t)
-		if s.run() {
-			return s
-		}
+	if !s.run() {
+		t.Fatalf("redis-server does not answer:\n%s", s.Log())
 	}
-	t.Fatalf("redis-server does not answer:\n%s", s.Log())
-	return nil
+	return s
+}
+
+// Program declares that the test needs Redis, and returns the path of the server. Unless Variable is
+// set, the server must have version 7.0, because gopush replies as that version does.
+func Program(t testing.TB) (path string) {
+	t.Helper()
+	testenv.Need(t, "redis-server", func() (err error) {
+		path, err = find()
+		return err
+	})
+	return path
 }
 
 // find returns the path of the redis-server that tests start.
@@ -63,7 +65,7 @@ func find() (path string, err error) {
 	}
 	path, err = exec.LookPath("redis-server")
 	if err != nil {
-		return "", fmt.Errorf("no redis-server here, make deps installs it: %w", err)
+		return "", err
 	}
 	version, err := exec.Command(path, "--version").Output()
 	if err == nil && !strings.Contains(string(version), " v=7.0.") {
@@ -124,17 +126,6 @@ func (s *Server) Restart() error {
 		}
 	}
 	return fmt.Errorf("redis-server does not answer:\n%s", s.Log())
-}
-
-// freeAddress returns an address that nobody listens on.
-func freeAddress(t testing.TB) string {
-	t.Helper()
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer l.Close()
-	return l.Addr().String()
 }
 
 // answers waits until a server of Redis's protocol answers at addr, or has exited.

@@ -10,14 +10,16 @@ import (
 
 	"gopush/internal/channel"
 	"gopush/internal/store/pebble"
+	"gopush/internal/testenv"
 )
 
 // TestFullTmpfs is TestFullDisk on a real file system that is really full.
 func TestFullTmpfs(t *testing.T) {
 	t.Parallel()
+	testenv.Root(t)
 	mount := t.TempDir()
 	if err := syscall.Mount("tmpfs", mount, "tmpfs", 0, "size=32m"); err != nil {
-		t.Skipf("mounting a tmpfs needs root: %v", err)
+		t.Fatalf("mount a tmpfs: %v", err)
 	}
 	t.Cleanup(func() {
 		if err := syscall.Unmount(mount, 0); err != nil {

@@ -1,0 +1,94 @@
+// Package testenv is how a test declares that it needs more than Go, or that it is slow. It also
+// reserves ports for the servers that tests start.
+//
+// The environment variable GOPUSH_TESTS decides what happens to such a test:
+//
+//	quick  The test is left out, even if its dependency is installed. "make test" sets this.
+//	all    The test runs, and fails if its dependency is missing. "make test-all" sets this.
+//	unset  The test runs if it can, and is skipped otherwise. This is a plain "go test".
+//
+// Call t.Skip directly only if a test does not apply, for example to another operating system.
+package testenv
+
+import (
+	"errors"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"testing"
+)
+
+// Variable is the environment variable that selects the tests. Quick and All are its values.
+const (
+	Variable = "GOPUSH_TESTS"
+	Quick    = "quick"
+	All      = "all"
+)
+
+// LeftOut begins the skip message of a test that the quick run leaves out. The reason follows it.
+const LeftOut = "left out: "
+
+// Slow leaves the test out of the quick run. Use it for a test that takes more than about two
+// seconds of processor time, or that waits for more than about ten seconds.
+func Slow(t testing.TB) {
+	t.Helper()
+	leaveOut(t, "slow")
+}
+
+// Need declares a dependency, such as "the git history". The function check returns an error if the
+// dependency is missing. The quick run does not call it.
+func Need(t testing.TB, what string, check func() error) {
+	t.Helper()
+	leaveOut(t, "needs "+what)
+	err := check()
+	if err == nil {
+		return
+	}
+	if os.Getenv(Variable) == All {
+		t.Fatalf("this test needs %s: %v", what, err)
+	}
+	t.Skipf("needs %s (\"make deps\" installs programs): %v", what, err)
+}
+
+// Program declares that the test runs a program, and returns its path. It searches PATH and then
+// /usr/sbin, where Debian installs servers. Go, sh and the basic shell tools need no declaration.
+func Program(t testing.TB, name string) (path string) {
+	t.Helper()
+	Need(t, filepath.Base(name), func() (err error) {
+		if path, err = exec.LookPath(name); err == nil {
+			return nil
+		}
+		if path, _ = exec.LookPath(filepath.Join("/usr/sbin", name)); path != "" {
+			return nil
+		}
+		return err
+	})
+	return path
+}
+
+// File declares that the test needs a file that belongs to the dependency what.
+func File(t testing.TB, what, path string) {
+	t.Helper()
+	Need(t, what, func() error {
+		_, err := os.Stat(path)
+		return err
+	})
+}
+
+// Root declares that the test must run as root.
+func Root(t testing.TB) {
+	t.Helper()
+	Need(t, "root", func() error {
+		if os.Geteuid() != 0 {
+			return errors.New("the tests run as another user")
+		}
+		return nil
+	})
+}
+
+func leaveOut(t testing.TB, reason string) {
+	t.Helper()
+	if os.Getenv(Variable) == Quick {
+		t.Skip(LeftOut + reason)
+	}
+}
