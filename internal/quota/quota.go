@@ -1,0 +1,145 @@
+// Package quota limits what untrusted clients may publish, whichever protocol they speak. Pushes of
+// backends do not pass through it.
+//
+//	publish ─> messages per second ─> bytes per second ─> reserve for backends ─> store
+//	           └───────── of one client ─────────┘        └── of all clients ──┘
+//
+// A client is a user with all of its connections, or the address of anonymous connections. Each
+// node of a cluster counts for itself.
+package quota
+
+import (
+	"errors"
+	"hash/maphash"
+	"log/slog"
+	"sync"
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
+
+	"gopush/internal/fair"
+)
+
+// The errors of Admit. All are temporary. Each names the setting that caused it.
+var (
+	ErrRate    = errors.New("the client exceeds client_publish_rate")
+	ErrBytes   = errors.New("the client exceeds client_publish_bytes")
+	ErrReserve = errors.New("the free space of the store is within backend_reserve")
+)
+
+const (
+	// burst is for how long a client may save up its allowance.
+	burst = 10 * time.Second
+
+	// overhead is how many bytes a message costs besides its key and payload. Without it, tiny
+	// messages to ever new keys would be almost free, although the store keeps a record for each.
+	overhead = 256
+)
+
+// Limits says how much clients may publish. The zero value allows everything.
+type Limits struct {
+	Rate    int // messages per second of one client; 0: no limit
+	Bytes   int // bytes per second of one client; 0: no limit
+	Reserve int // percentage of the store's capacity that clients must leave free; 0: none
+
+	// MaxMessageBytes is added to the burst of Bytes, so that the largest message can pass.
+	MaxMessageBytes int
+}
+
+// Config has what a Limiter needs. All fields are required.
+type Config struct {
+	// Limits returns the limits that are in force. It must not block.
+	Limits func() Limits
+
+	// Space returns how many bytes the store can still take, and how many it can hold in all. A
+	// capacity of 0 means that there is no known limit. Only Run calls it, so it may block.
+	Space func() (free, capacity int64)
+
+	Log *slog.Logger
+}
+
+// Publish is a message that a client wants to publish.
+type Publish struct {
+	User    string       // "": the client is anonymous
+	Address fair.Address // where the connection comes from
+	Key     string
+	Bytes   int  // size of the payload
+	Stored  bool // whether the message takes space in the store
+}
+
+// Limiter decides which publishes of clients are accepted. It is safe for concurrent use.
+type Limiter struct {
+	cfg     Config
+	seed    maphash.Seed
+	started time.Time
+
+	accepted prometheus.Counter
+	refused  *prometheus.CounterVec
+	counters map[error]prometheus.Counter // those of refused, by the error of Admit
+
+	mu      sync.Mutex
+	clients clients // guarded by mu
+	space   space   // guarded by mu
+}
+
+// New returns a limiter. It keeps no reserve until Run is called.
+func New(cfg Config) *Limiter {
+	l := &Limiter{cfg: cfg, seed: maphash.MakeSeed(), started: time.Now()}
+	l.accepted = prometheus.NewCounter(prometheus.CounterOpts{
+		Name: "gopush_client_publishes_total",
+		Help: "Publishes of clients that were within all limits.",
+	})
+	l.refused = prometheus.NewCounterVec(prometheus.CounterOpts{
+		Name: "gopush_client_publishes_refused_total",
+		Help: "Publishes of clients that were refused, by the setting that refused them.",
+	}, []string{"limit"})
+	l.counters = map[error]prometheus.Counter{
+		ErrRate:    l.refused.WithLabelValues("client_publish_rate"),
+		ErrBytes:   l.refused.WithLabelValues("client_publish_bytes"),
+		ErrReserve: l.refused.WithLabelValues("backend_reserve"),
+	}
+	return l
+}
+
+// Register registers the metrics of l.
+func (l *Limiter) Register(reg prometheus.Registerer) { reg.MustRegister(l.accepted, l.refused) }
+
+// Admit charges p to its client and returns nil, or returns ErrRate, ErrBytes or ErrReserve. A
+// refused publish costs the client nothing. Admit does not block and does not ask the store.
+func (l *Limiter) Admit(p Publish) error {
+	err := l.charge(p, l.cfg.Limits())
+	if err != nil {
+		l.counters[err].Inc()
+		l.cfg.Log.Debug("client publish refused", "user", p.User, "peer", p.Address, "key", p.Key, "bytes", p.Bytes, "err", err)
+		return err
+	}
+	l.accepted.Inc()
+	return nil
+}
+
+func (l *Limiter) charge(p Publish, limits Limits) error {
+	id, cost := l.clientOf(p), p.Bytes+len(p.Key)+overhead
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	u := l.clients.get(id).at(time.Since(l.started), limits)
+	charged, err := u.add(cost, limits)
+	if err == nil && p.Stored && !l.space.take(int64(cost), limits.Reserve) {
+		err = ErrReserve
+	}
+	if err == nil {
+		u = charged
+	}
+	if limits.Rate > 0 || limits.Bytes > 0 {
+		l.clients.put(id, u) // also after a refusal, so that a client that keeps trying is remembered
+	}
+	return err
+}
+
+// clientOf returns the ID under which the usage of p's client is kept. It is a hash, so that long
+// user names take no memory. The seed is secret, so a client cannot choose to collide with another.
+func (l *Limiter) clientOf(p Publish) uint64 {
+	if p.User != "" {
+		return maphash.String(l.seed, p.User)
+	}
+	return ^maphash.Comparable(l.seed, p.Address) // inverted, to differ from a name of the same bytes
+}

@@ -1,0 +1,151 @@
+package quota
+
+import (
+	"errors"
+	"log/slog"
+	"net/netip"
+	"strconv"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"gopush/internal/fair"
+)
+
+// newLimiter returns a limiter whose store has no limit. The caller may change *limits.
+func newLimiter(limits *Limits) *Limiter {
+	return New(Config{
+		Limits: func() Limits { return *limits },
+		Space:  func() (free, capacity int64) { return 0, 0 },
+		Log:    slog.New(slog.DiscardHandler),
+	})
+}
+
+// expectAdmitted publishes p until it is refused, and checks how often it passed and the error.
+func expectAdmitted(t *testing.T, l *Limiter, p Publish, want int, wantErr error) {
+	t.Helper()
+	for n := range want + 1 {
+		if err := l.Admit(p); err != nil {
+			if n != want || !errors.Is(err, wantErr) {
+				t.Fatalf("Admit(%+v) passed %d times and then returned %q, want %d times and %q", p, n, err, want, wantErr)
+			}
+			return
+		}
+	}
+	t.Fatalf("Admit(%+v) passed more than %d times", p, want)
+}
+
+func address(text string) fair.Address { return fair.AddressOf(netip.MustParseAddr(text)) }
+
+func TestRateAllowsBurstAndThenRefills(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		l, p := newLimiter(&Limits{Rate: 10}), Publish{User: "ada"}
+		expectAdmitted(t, l, p, 100, ErrRate)
+		time.Sleep(time.Second)
+		expectAdmitted(t, l, p, 10, ErrRate)
+		time.Sleep(time.Hour)
+		expectAdmitted(t, l, p, 100, ErrRate)
+	})
+}
+
+func TestLargestMessagePassesAndLeavesRoomForSmallOnes(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		l := newLimiter(&Limits{Bytes: 1000, MaxMessageBytes: 1 << 20})
+		large := Publish{User: "ada", Bytes: 1 << 20}
+		expectAdmitted(t, l, large, 1, ErrBytes)
+		expectAdmitted(t, l, Publish{User: "ada", Bytes: 1000 - overhead}, 10, ErrBytes)
+		time.Sleep(1060 * time.Second)
+		expectAdmitted(t, l, large, 1, ErrBytes)
+	})
+}
+
+func TestTinyMessagesCostTheirKeyAndOverhead(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		l := newLimiter(&Limits{Bytes: 1000})
+		expectAdmitted(t, l, Publish{User: "ada", Key: string(make([]byte, 243)), Bytes: 1}, 21, ErrBytes)
+	})
+}
+
+func TestClientIsUserOrElseAddress(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		l := newLimiter(&Limits{Rate: 1})
+		for _, c := range []struct {
+			user, address string
+			want          int
+		}{
+			{"ada", "192.0.2.1", 10},
+			{"ada", "192.0.2.2", 0},
+			{"bob", "192.0.2.1", 10},
+			{"", "192.0.2.1", 10},
+			{"", "::ffff:192.0.2.1", 0},
+			{"", "2001:db8::1", 10},
+			{"", "2001:db8::2", 0},
+			{"", "2001:db8:0:1::1", 10},
+		} {
+			expectAdmitted(t, l, Publish{User: c.user, Address: address(c.address)}, c.want, ErrRate)
+		}
+	})
+}
+
+func TestNewLimitsApplyAtOnce(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		limits := Limits{Rate: 1}
+		l, p := newLimiter(&limits), Publish{User: "ada"}
+		expectAdmitted(t, l, p, 10, ErrRate)
+		limits.Rate = 3
+		expectAdmitted(t, l, p, 20, ErrRate)
+		limits.Rate = 0
+		if err := l.Admit(p); err != nil {
+			t.Errorf("Admit without limits = %v", err)
+		}
+	})
+}
+
+func TestMemoryIsBoundedAndActiveClientsAreRemembered(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		l, flooder := newLimiter(&Limits{Rate: 1}), Publish{User: "flooder"}
+		expectAdmitted(t, l, flooder, 10, ErrRate)
+		for i := range 3 * generation {
+			if err := l.Admit(Publish{User: strconv.Itoa(i)}); err != nil {
+				t.Fatalf("first publish of user %d: %v", i, err)
+			}
+			if i%1000 == 0 {
+				expectAdmitted(t, l, flooder, 0, ErrRate)
+			}
+		}
+		if n := len(l.clients.newer) + len(l.clients.older); n > 2*generation {
+			t.Errorf("%d clients are remembered, want at most %d", n, 2*generation)
+		}
+	})
+}
+
+func TestReserveHoldsBetweenMeasurements(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		free, measured := int64(100_000), 0
+		l := newLimiter(&Limits{Reserve: 25})
+		l.cfg.Space = func() (int64, int64) {
+			measured++
+			return free, 100_000
+		}
+		go l.Run(t.Context())
+		nextMeasurement := func() {
+			time.Sleep(measureEvery)
+			synctest.Wait()
+		}
+		synctest.Wait()
+
+		p := Publish{User: "ada", Bytes: 1000 - overhead, Stored: true}
+		expectAdmitted(t, l, p, 75, ErrReserve)
+		if measured != 1 {
+			t.Errorf("the store was measured %d times, want once", measured)
+		}
+		if err := l.Admit(Publish{User: "ada", Bytes: 1000}); err != nil {
+			t.Errorf("Admit of an unstored message = %v", err)
+		}
+		nextMeasurement() // It does not show the writes yet.
+		expectAdmitted(t, l, p, 0, ErrReserve)
+		free = 30_000
+		nextMeasurement()
+		expectAdmitted(t, l, p, 5, ErrReserve)
+	})
+}

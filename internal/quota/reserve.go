@@ -1,0 +1,70 @@
+package quota
+
+import (
+	"context"
+	"time"
+)
+
+// measureEvery is the time between two measurements of the store.
+const measureEvery = time.Second
+
+// space estimates the free space of the store between two measurements. Many clients together can
+// publish more than the reserve in that time, so everything that is admitted is subtracted at once.
+// It stays subtracted for one more interval, because a measurement may be slightly out of date and
+// does not include writes in progress.
+type space struct {
+	free, capacity int64 // as measured last; a capacity of 0 means that no limit is known
+
+	admitted       int64 // bytes since the last measurement
+	admittedBefore int64 // bytes in the interval before it
+}
+
+// take subtracts n bytes and reports true, unless that would leave less than the reserve, which is
+// a percentage of the capacity.
+func (s *space) take(n int64, reserve int) bool {
+	if s.isWithin(reserve, s.admitted+s.admittedBefore+n) {
+		return false
+	}
+	s.admitted += n
+	return true
+}
+
+// isWithin reports whether less than the reserve is free after n more bytes are stored.
+func (s *space) isWithin(reserve int, n int64) bool {
+	return reserve > 0 && s.capacity > 0 && s.free-n < s.capacity/100*int64(reserve)
+}
+
+// Run measures the free space of the store until ctx ends. It logs when the reserve is reached.
+func (l *Limiter) Run(ctx context.Context) {
+	ticker := time.NewTicker(measureEvery)
+	defer ticker.Stop()
+	for wasReached := false; ; {
+		s, reached := l.measure()
+		switch {
+		case reached && !wasReached:
+			l.cfg.Log.Warn("clients cannot publish: the rest of the store is reserved for backends; delete messages, enlarge the store or lower backend_reserve",
+				"free", s.free, "capacity", s.capacity)
+		case wasReached && !reached:
+			l.cfg.Log.Info("clients can publish again")
+		}
+		wasReached = reached
+		select {
+		case <-ctx.Done():
+			return
+		case <-ticker.C:
+		}
+	}
+}
+
+// measure asks the store for its space, and reports whether the reserve has been reached.
+func (l *Limiter) measure() (s space, reached bool) {
+	reserve := l.cfg.Limits().Reserve
+	if reserve > 0 {
+		s.free, s.capacity = l.cfg.Space()
+	}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	s.admittedBefore = l.space.admitted
+	l.space = s
+	return s, s.isWithin(reserve, 0)
+}

@@ -1,0 +1,63 @@
+package quota
+
+import (
+	"time"
+
+	"gopush/internal/message"
+)
+
+// usage is what a client has published recently: two leaky buckets, which drain at the rates of the
+// limits. It holds amounts and not deadlines, so that new limits apply at once.
+type usage struct {
+	messages, bytes float64
+	updated         time.Duration // since the limiter was created
+}
+
+// at returns what is left of u at the time now.
+func (u usage) at(now time.Duration, limits Limits) usage {
+	seconds := (now - u.updated).Seconds()
+	return usage{
+		messages: max(u.messages-seconds*float64(limits.Rate), 0),
+		bytes:    max(u.bytes-seconds*float64(limits.Bytes), 0),
+		updated:  now,
+	}
+}
+
+// add returns u with a message that costs so many bytes, or the error of the bucket that overflows.
+func (u usage) add(cost int, limits Limits) (usage, error) {
+	if limits.Rate > 0 {
+		if u.messages++; u.messages > float64(limits.Rate)*burst.Seconds() {
+			return u, ErrRate
+		}
+	}
+	if limits.Bytes > 0 {
+		largest := limits.MaxMessageBytes + message.MaxKeyBytes + overhead
+		if u.bytes += float64(cost); u.bytes > float64(limits.Bytes)*burst.Seconds()+float64(largest) {
+			return u, ErrBytes
+		}
+	}
+	return u, nil
+}
+
+// generation is how many clients one map of clients holds. Two full maps take about 5 MB.
+const generation = 50_000
+
+// clients keeps the usage of the clients that have published most recently. When the newer map is
+// full, it replaces the older one. So a client is forgotten, and gets a new burst, only if at least
+// a generation of other clients has published since its last attempt.
+type clients struct{ newer, older map[uint64]usage }
+
+// get returns the usage of a client, which is zero if the client is unknown.
+func (c *clients) get(id uint64) usage {
+	if u, ok := c.newer[id]; ok {
+		return u
+	}
+	return c.older[id]
+}
+
+func (c *clients) put(id uint64, u usage) {
+	if c.newer == nil || len(c.newer) == generation {
+		c.older, c.newer = c.newer, make(map[uint64]usage)
+	}
+	c.newer[id] = u
+}
