@@ -79,6 +79,9 @@ type Limits struct {
 	MaxSubscriptions   int   // of one connection that speaks Redis; 0: unlimited
 	MaxConnections     int   // in all, HTTP included; past it those of public listeners are refused
 
+	MaxMessageBytes int // of the payload of a message; 0: only Keys checks it
+	MaxPublishFrame int // bytes of a WebSocket message in which a client may publish; 0: no client may publish
+
 	SlowConsumers []SlowConsumers // of keys that begin with none of them: SlowClose
 
 	MaxPerAddress           int // connections of one address to public listeners; 0: unlimited
