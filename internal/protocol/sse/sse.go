@@ -13,26 +13,29 @@ import (
 
 // appendMessage appends a message as an object, without a line end: {"id":"1797964219429-7236","key":"hello","msg":…}
 func appendMessage(dst []byte, key string, m *message.Message) []byte {
+	from := len(dst)
 	dst = append(dst, `{"id":"`...)
 	dst = message.AppendID(dst, m.Mid)
 	dst = append(dst, `","key":`...)
 	dst = message.AppendKey(dst, key)
 	dst = append(dst, `,"msg":`...)
 	dst = m.AppendMsg(dst)
-	return append(dst, '}')
+	return message.EscapeLineBreaks(append(dst, '}'), from)
 }
 
 // appendGap appends a notice that messages are gone: {"gap":true,"key":"hello","first":"1797964219429-7236"}
 func appendGap(dst []byte, key string, first int64) []byte {
+	from := len(dst)
 	dst = append(dst, `{"gap":true,"key":`...)
 	dst = message.AppendKey(dst, key)
 	dst = append(dst, `,"first":"`...)
 	dst = message.AppendID(dst, first)
-	return append(dst, `"}`...)
+	return message.EscapeLineBreaks(append(dst, `"}`...), from)
 }
 
 // appendEnd appends why a subscription, or with an empty key the response, ends: {"end":"draining","retry_after":1.5}
 func appendEnd(dst []byte, key, why string, retry time.Duration) []byte {
+	from := len(dst)
 	dst = append(dst, `{"end":`...)
 	dst = message.AppendKey(dst, why)
 	if key != "" {
@@ -43,7 +46,7 @@ func appendEnd(dst []byte, key, why string, retry time.Duration) []byte {
 		dst = append(dst, `,"retry_after":`...)
 		dst = strconv.AppendFloat(dst, float64(retry.Milliseconds())/1000, 'f', -1, 64)
 	}
-	return append(dst, '}')
+	return message.EscapeLineBreaks(append(dst, '}'), from)
 }
 
 // appendPositions appends IDs with commas between them.
