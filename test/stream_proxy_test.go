@@ -47,7 +47,7 @@ type proxiedStream struct {
 func (s proxiedStream) expect(t *testing.T, want string) {
 	t.Helper()
 	line := s.line()
-	for !strings.Contains(line, "{") {
+	for !strings.Contains(line, `"msg"`) {
 		line = s.line()
 	}
 	var m streamMessage

@@ -106,7 +106,10 @@ func (s *openedStream) begin() (id string) {
 	if retry := s.line(); !strings.HasPrefix(retry, "retry: ") {
 		s.t.Fatalf("an event stream begins with %q, want when to connect again", retry)
 	}
-	return strings.TrimPrefix(s.line(), "id: ")
+	id = strings.TrimPrefix(s.line(), "id: ")
+	s.expectLine("event: position")
+	s.expectLine(`data: {"position":"` + id + `"}`)
+	return id
 }
 
 func (s *openedStream) expectEnd() {

@@ -40,7 +40,7 @@ func (d *streamed) next(buf []byte) (it item, n int, err error) {
 	}
 	n = bytes.IndexByte(buf, '\n') + 1
 	line := bytes.TrimPrefix(buf[:n], []byte("data: "))
-	if len(line) == 0 || line[0] != '{' {
+	if len(line) == 0 || line[0] != '{' || bytes.HasPrefix(line, []byte(`{"position":`)) {
 		return item{}, n, nil
 	}
 	return streamedItem(line, n)

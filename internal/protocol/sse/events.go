@@ -15,10 +15,13 @@ type events struct{}
 // A browser that was cut off connects again after this time, and up to twice that, by chance.
 const reconnectAfter = 500 * time.Millisecond
 
-// begin has a browser know its position before the first message, and when to connect again: an event without data is not told to the page.
+// begin tells a client its position before the first message, and when to reconnect. The event has
+// data because Firefox, WebKit and most libraries ignore the ID of an event without data. It has a
+// name so that it does not reach the onmessage handler of a page.
 func (events) begin(dst []byte, positions []int64) []byte {
 	dst = appendRetry(dst, reconnectAfter+rand.N(reconnectAfter))
-	return append(appendPositions(append(dst, "id: "...), positions), "\n\n"...)
+	dst = append(appendID(dst, positions), "event: position\ndata: {\"position\":\""...)
+	return append(appendPositions(dst, positions), "\"}\n\n"...)
 }
 
 func appendRetry(dst []byte, after time.Duration) []byte {
@@ -35,8 +38,12 @@ func appendData(dst []byte, key string, m *message.Message) []byte {
 	return append(appendMessage(append(dst, "data: "...), key, m), "\n\n"...)
 }
 
-func (events) gap(dst []byte, key string, first int64) []byte {
-	return append(appendGap(append(dst, "event: gap\ndata: "...), key, first), "\n\n"...)
+func (events) gap(dst []byte, key string, first int64, moved []int64) []byte {
+	dst = append(appendGap(append(dst, "event: gap\ndata: "...), key, first), '\n')
+	if moved != nil {
+		dst = appendID(dst, moved)
+	}
+	return append(dst, '\n')
 }
 
 // end has a browser wait for retry before it connects again, as it does by itself.

@@ -47,7 +47,7 @@ func (cfg Config) Subscribe(w http.ResponseWriter, r *http.Request) error {
 	}
 	head := w.Header().Clone()
 	head.Set("X-Content-Type-Options", "nosniff")
-	state.head, state.positions = gateway.StreamHead(head, contentType), make([]int64, len(joins))
+	state.head, state.positions = gateway.StreamHead(head, contentType), requestedPositions(joins)
 	err = cfg.Listener.Subscribe(w, r, protocol{f}, state, joins)
 	refusal := (*gateway.Refusal)(nil)
 	switch {
@@ -94,9 +94,15 @@ func sendEnd(w http.ResponseWriter, joins []gateway.Join, refusal *gateway.Refus
 	h.Set("Cache-Control", "no-store")
 	h.Set("Connection", "close")
 	h.Set("Content-Type", "text/event-stream")
-	var at []int64
-	for _, j := range joins {
-		at = append(at, j.After)
-	}
+	at := requestedPositions(joins)
 	w.Write(events{}.end(appendID(nil, at), "", refusal.Code, max(refusal.RetryAfter, time.Second))) // with its position, or it would forget that
+}
+
+// requestedPositions returns the positions after which a client has asked for messages.
+func requestedPositions(joins []gateway.Join) []int64 {
+	positions := make([]int64, len(joins))
+	for i := range joins {
+		positions[i] = joins[i].After
+	}
+	return positions
 }

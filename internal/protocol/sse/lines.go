@@ -9,6 +9,8 @@ import (
 // lines writes a JSON object a line. A client keeps the ID of the last message of each key.
 type lines struct{}
 
+// begin appends nothing, because existing clients take every other line for a message. They find
+// their position in a header of the response.
 func (lines) begin(dst []byte, _ []int64) []byte { return dst }
 
 // Append implements gateway.Encoding.
@@ -16,7 +18,7 @@ func (lines) Append(dst []byte, key string, m *message.Message) []byte {
 	return append(appendMessage(dst, key, m), '\n')
 }
 
-func (lines) gap(dst []byte, key string, first int64) []byte {
+func (lines) gap(dst []byte, key string, first int64, _ []int64) []byte {
 	return append(appendGap(dst, key, first), '\n')
 }
 

@@ -37,7 +37,7 @@ func parse(r *http.Request, maxKeyBytes int, now int64) ([]gateway.Join, error) 
 		return nil, badParameter("the query cannot be read; percent-encode its values")
 	}
 	for name := range q {
-		if !slices.Contains([]string{"key", "token", "after"}, name) {
+		if !slices.Contains([]string{"key", "token", "after"}, name) && !isOfPolyfill(name) {
 			return nil, badParameter("unknown parameter %q; there are key, token and after", name)
 		}
 	}
@@ -107,5 +107,20 @@ func positionsOf(r *http.Request, q url.Values) []string {
 	if last := r.Header.Get("Last-Event-ID"); last != "" {
 		return strings.Split(last, ",")
 	}
+	for _, name := range lastEventParameters() {
+		if last := q.Get(name); last != "" {
+			return strings.Split(last, ",")
+		}
+	}
 	return q["after"]
+}
+
+// lastEventParameters returns the parameters in which polyfills of EventSource send the ID of the
+// last event. They avoid the header Last-Event-ID because it needs a CORS preflight request.
+func lastEventParameters() []string { return []string{"lastEventId", "evs_last_event_id"} }
+
+// isOfPolyfill reports whether a polyfill of EventSource adds the parameter to the URL by itself.
+// The parameter r defeats caches, and evs_preamble asks for padding that only old browsers need.
+func isOfPolyfill(name string) bool {
+	return slices.Contains(lastEventParameters(), name) || name == "r" || name == "evs_preamble"
 }

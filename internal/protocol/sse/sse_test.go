@@ -51,7 +51,7 @@ data: {"end":"draining","retry_after":1.5}
 		p := tt.protocol
 		got := p.Append(nil, "k\"\n", m)
 		got = p.Append(got, "k", text)
-		got = p.gap(got, "k", m.Mid)
+		got = p.gap(got, "k", m.Mid, nil)
 		got = p.end(got, "k", "kicked", 0)
 		got = p.end(got, "", "draining", 1500*time.Millisecond)
 		if got = append(got, p.ping()...); string(got) != tt.want {
@@ -105,5 +105,18 @@ func TestABrowserIsToldWhenToTryAgain(t *testing.T) {
 	w := httptest.NewRecorder()
 	if sendEnd(w, []gateway.Join{{After: 17979642194297236}}, busy); w.Code != http.StatusOK || !bytes.HasPrefix(w.Body.Bytes(), []byte("id: 1797964219429-7236\nretry: 1500\n")) || !strings.Contains(w.Header().Get("Content-Type"), "event-stream") {
 		t.Errorf("a browser got %d %s, want a stream that says when to come back", w.Code, w.Body)
+	}
+}
+
+func TestLineBreaksOfUnicodeAreEscaped(t *testing.T) {
+	t.Parallel()
+	const breaks, escaped = "\u0085\u2028\u2029", `\u0085\u2028\u2029`
+	for _, f := range []form{lines{}, events{}, manyEvents{}} {
+		got := f.Append(nil, breaks, &message.Message{Payload: []byte(`{"` + breaks + `":1}`)})
+		got = f.Append(got, "k", &message.Message{Payload: []byte(breaks), Text: true})
+		got = f.end(f.gap(got, breaks, 1, nil), breaks, "kicked", 0)
+		if n := bytes.Count(got, []byte(escaped)); n != 5 {
+			t.Errorf("%T escapes %d of 5 strings: %q", f, n, got)
+		}
 	}
 }

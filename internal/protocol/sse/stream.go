@@ -1,6 +1,8 @@
 package sse
 
 import (
+	"bytes"
+	"cmp"
 	"time"
 
 	"gopush/internal/gateway"
@@ -11,7 +13,8 @@ type form interface {
 	gateway.Encoding
 	// begin begins the body.
 	begin(dst []byte, positions []int64) []byte
-	gap(dst []byte, key string, first int64) []byte
+	// gap appends a gap notice. If moved is not nil, it holds the client's new positions.
+	gap(dst []byte, key string, first int64, moved []int64) []byte
 	// end says that the subscription to key ends, or with an empty key that the response does. retry is how long to wait before another request; 0: it is not known.
 	end(dst []byte, key, why string, retry time.Duration) []byte
 	// ping returns what keeps proxies from closing a connection on which nothing else is sent.
@@ -26,6 +29,28 @@ type stream struct {
 	head      []byte      // of the response; nil: it has been sent
 	positions []int64     // in the order of the request's keys, also of those whose subscription has ended
 	admitted  func() bool // of an administrator, who may lose the right to listen; nil: of a client
+
+	// unreported holds, by key, the subscriptions whose position the gateway has replaced, for
+	// example after a restore. The client keeps its old position until it has the gap notice.
+	// Otherwise it would never get the notice if the connection broke in between.
+	unreported map[string]position
+}
+
+// position is a message ID for the key with an index in the request.
+type position struct {
+	index uint16
+	id    int64
+}
+
+// positionHeader is the response header with the positions at which the stream starts.
+const positionHeader = "Gopush-Position"
+
+// start appends the response headers and the beginning of the body.
+func (st *stream) start(dst []byte, f form, positions []int64) []byte {
+	dst = append(dst, bytes.TrimSuffix(st.head, []byte("\r\n"))...)
+	dst = appendPositions(append(dst, positionHeader+": "...), positions)
+	st.head = nil
+	return f.begin(append(dst, "\r\n\r\n"...), positions)
 }
 
 // pause returns how long the connection may be left alone.
@@ -39,6 +64,11 @@ func (st *stream) pause() time.Duration {
 // at returns the positions: all messages of a key up to its position have been sent, or are not for the client.
 func (st *stream) at(s gateway.Session) []int64 {
 	s.Positions(st.positions)
+	if st.unreported != nil {
+		for _, p := range st.unreported {
+			st.positions[p.index] = p.id
+		}
+	}
 	return st.positions
 }
 
@@ -57,20 +87,34 @@ func (p protocol) Joined(s gateway.Session, dst []byte, joins []gateway.Join) (a
 		}
 	}
 	st := s.State().(*stream)
-	dst = append(dst, st.head...)
-	st.head = nil
+	for i := range joins {
+		if j := &joins[i]; j.Gone {
+			if st.unreported == nil {
+				st.unreported = make(map[string]position)
+			}
+			st.unreported[j.Key] = position{j.Ref, j.After}
+		}
+	}
 	s.Listen()
 	s.KeepAlive()
 	s.SetDue(st.pause())
-	return p.begin(dst, st.at(s)), true
+	return st.start(dst, p.form, st.at(s)), true
 }
 
 // Read ignores what comes: a request behind this one is never answered, since the response has no end.
 func (protocol) Read(_ gateway.Session, in []byte, _ *gateway.Step) int { return len(in) }
 
 // Gap tells of every gap, also between two messages.
-func (p protocol) Gap(_ gateway.Session, dst []byte, gap gateway.Gap) (notice []byte, stays bool) {
-	return p.gap(dst, gap.Key, gap.First), true
+func (p protocol) Gap(s gateway.Session, dst []byte, gap gateway.Gap) (notice []byte, stays bool) {
+	st := s.State().(*stream)
+	var moved []int64
+	if _, ok := st.unreported[gap.Key]; ok {
+		if delete(st.unreported, gap.Key); len(st.unreported) == 0 {
+			st.unreported = nil
+		}
+		moved = st.at(s)
+	}
+	return p.gap(dst, gap.Key, gap.First, moved), true
 }
 
 // Ended ends the response with its last subscription.
@@ -105,9 +149,9 @@ func (p protocol) Due(s gateway.Session, do *gateway.Step) {
 // Bye ends the response.
 func (p protocol) Bye(s gateway.Session, dst []byte, why gateway.Reason, retry time.Duration) []byte {
 	st := s.State().(*stream)
-	if st.head != nil && retry == 0 {
-		retry = retryAfter
+	if st.head != nil {
+		// The subscription was refused. The client reconnects with the position that it asked for.
+		dst, retry = st.start(dst, p.form, st.positions), cmp.Or(retry, retryAfter)
 	}
-	dst = append(dst, st.head...)
 	return p.end(dst, "", why.Public(), retry)
 }
