@@ -10,6 +10,8 @@ import (
 	"strings"
 	"sync"
 	"testing"
+
+	"gopush/internal/testenv"
 )
 
 // centrifugeKind is an SDK and what it speaks.
@@ -38,9 +40,7 @@ func centrifugeKindOf(name string) centrifugeKind {
 func centrifugeInNode(t *testing.T, form string) *exec.Cmd {
 	t.Helper()
 	node := needProgram(t, "node")
-	if out, err := exec.Command(node, "-e", `require("./clients/centrifuge/node_modules/centrifuge")`).CombinedOutput(); err != nil {
-		missing(t, "centrifuge-js: "+lastLine(out))
-	}
+	testenv.File(t, "centrifuge-js", "clients/centrifuge/node_modules/centrifuge")
 	return exec.Command(node, "clients/centrifuge/node.js", form)
 }
 

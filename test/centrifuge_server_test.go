@@ -9,6 +9,8 @@ import (
 	"strings"
 	"sync"
 	"testing"
+
+	"gopush/internal/testenv"
 )
 
 // centrifugeServer is a server that Centrifuge clients can use: gopush, or the reference, which is built with the library that defines their protocol.
@@ -72,6 +74,7 @@ var buildCentrifuge = sync.OnceValues(func() (program string, err error) {
 // centrifugeProgram returns the command with these arguments, which ends with the test at the latest.
 func centrifugeProgram(t *testing.T, args ...string) *exec.Cmd {
 	t.Helper()
+	testenv.Need(t, "the tools module", func() error { return nil }) // Building it downloads modules.
 	program, err := buildCentrifuge()
 	if err != nil {
 		t.Fatal(err)

@@ -216,7 +216,27 @@ func (s Session) IsWaiting() bool {
 }
 
 // Disconnect closes the connection, as an operator has asked for.
-func (s Session) Disconnect() { s.l.dismiss(s.c, Kicked, 0) }
+func (s Session) Disconnect() { s.Close(Kicked) }
+
+// Close closes the connection when its requests in progress are answered. It is for the callback
+// of Gateway.Visit. The methods of a Protocol set Step.Close instead.
+func (s Session) Close(why Reason) { s.l.dismiss(s.c, why, 0) }
+
+// End ends the subscription to key, and notifies the client through Protocol.Ended. It is for the
+// callback of Gateway.Visit.
+func (s Session) End(key string, why Reason) {
+	if sub := s.l.subscriptionTo(s.c, subscriptionName{name: key}); sub != nil && !s.c.closing() {
+		s.l.endSubscription(s.c, sub, why)
+	}
+}
+
+// Ref returns the Join.Ref with which the client subscribed to key, or 0 if it has not subscribed.
+func (s Session) Ref(key string) uint16 {
+	if sub := s.l.subscriptionTo(s.c, subscriptionName{name: key}); sub != nil {
+		return sub.nth
+	}
+	return 0
+}
 
 // Visit calls f for the connections that speak p, loop by loop, until it returns false. f has the lock of the loop: it does not block.
 func (g *Gateway) Visit(p Protocol, f func(Session) (more bool)) {

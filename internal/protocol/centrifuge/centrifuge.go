@@ -13,6 +13,7 @@ import (
 	"context"
 	"encoding/binary"
 	"encoding/json"
+	"log/slog"
 	"math"
 	"math/rand/v2"
 	"net/http"
@@ -22,6 +23,7 @@ import (
 	"gopush/internal/auth"
 	"gopush/internal/gateway"
 	"gopush/internal/message"
+	"gopush/internal/quota"
 	"gopush/internal/wire/ws"
 )
 
@@ -39,6 +41,8 @@ type Config struct {
 	Expire func() time.Duration // for how long a published message is stored
 	Ping   time.Duration        // between pings; 0: 25 s
 	Node   string               // its name in the cluster
+	Quota  *quota.Limiter       // limits what clients publish; nil: no limits
+	Log    *slog.Logger         // nil: nothing is logged
 
 	// Forward gives commands to the client of another node that has a session, and reports whether there is one. It gets 64 KiB at most. nil: the
 	// node is alone.
@@ -52,6 +56,9 @@ type Protocol struct{ cfg Config }
 func New(cfg Config) *Protocol {
 	if cfg.Ping == 0 {
 		cfg.Ping = pingEvery
+	}
+	if cfg.Log == nil {
+		cfg.Log = slog.New(slog.DiscardHandler)
 	}
 	return &Protocol{cfg}
 }
@@ -68,11 +75,12 @@ const (
 // client is the state of a connection. It is small: most connections are idle.
 type client struct {
 	form    form
-	pinged  bool   // it has not answered the last ping
-	expired bool   // its token has
-	expires uint32 // when it needs a new token, Unix seconds; 0: never
-	id      uint64 // 0: it has not connected
-	user    string // that its token names
+	pinged  bool        // it has not answered the last ping
+	expired bool        // its token has
+	expires uint32      // when it needs a new token, Unix seconds; 0: never
+	id      uint64      // 0: it has not connected
+	user    string      // that its token names
+	signer  auth.Signer // verified its token; 0: it has none
 
 	verified *verified   // what came of a token; nil: it was not looked at
 	asking   *asking     // subscriptions in progress; nil: there are none
@@ -203,7 +211,7 @@ func (p *Protocol) connect(s gateway.Session, c *client, cmd *command, do *gatew
 		return refuseToken(v.err, do), true
 	}
 	c.id = rand.Uint64() | 1
-	c.user = v.User
+	c.user, c.signer = v.User, v.Signer
 	c.expires = unix(v.Expires)
 	if s.Listen(); cmd.Connect.Token != "" && p.cfg.JWT != nil {
 		s.Prove()
@@ -264,7 +272,7 @@ func (p *Protocol) refresh(c *client, cmd *command, do *gateway.Step) (answer *r
 	case v.User != c.user:
 		return &reply{Error: errDenied}, true
 	}
-	c.expires = unix(v.Expires)
+	c.expires, c.signer = unix(v.Expires), v.Signer
 	r := &refreshResult{Client: c.name(), Version: serverVersion}
 	r.Expires, r.TTL = ttl(v.Expires)
 	return &reply{Refresh: r}, true

@@ -5,7 +5,6 @@ import (
 	"math"
 
 	"gopush/internal/gateway"
-	"gopush/internal/message"
 )
 
 // maxHistory is how many messages one answer has at most.
@@ -14,7 +13,7 @@ const maxHistory = 1000
 // history reads stored messages. What comes after a position is read forwards, and with reverse what comes before it.
 func (p *Protocol) history(s gateway.Session, c *client, cmd *command, do *gateway.Step) *reply {
 	r, id, form := cmd.History, cmd.ID, c.form
-	if !c.may(s, p.cfg.Rules().For(r.Channel).History, r.Channel) {
+	if !c.may(s, p.cfg.Rules().ForUser(r.Channel, c.user).History, r.Channel) {
 		return &reply{Error: errDenied}
 	}
 	most := s.Limits().MaxPendingBytes / 2 // the answer has to fit behind others

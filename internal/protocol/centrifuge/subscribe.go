@@ -25,9 +25,15 @@ type asked struct {
 
 // asking is what a client has asked for together.
 type asking struct {
-	all    []asked // by gateway.Join.Ref
+	all    []asked // in the order of the joins
 	answer *reply  // to the command to connect, which waits for subscriptions; nil: it has been answered
 }
+
+// The values of gateway.Join.Ref say who made a subscription.
+const (
+	byClient = iota // with the command subscribe, which the rules have to allow
+	byServer        // because the connection token names the key
+)
 
 // hasState is the bit of subscribeRequest.Flag of clients that can fetch the state of a channel.
 const hasState = 1 << 1
@@ -68,7 +74,7 @@ func (p *Protocol) ask(s gateway.Session, c *client, id uint32, r *subscribeRequ
 		return errLimit
 	}
 	j := gateway.Join{Key: key, Token: r.Token, Secret: true}
-	rule := p.cfg.Rules().For(key)
+	rule := p.cfg.Rules().ForUser(key, c.user)
 	switch {
 	case !rule.Subscribe.Has(c.user, true):
 		p.deny(c, &j, ErrRules, id, r, do)
@@ -121,7 +127,7 @@ func (p *Protocol) add(c *client, j *gateway.Join, a asked, r *subscribeRequest,
 	if c.asking == nil {
 		c.asking = new(asking)
 	}
-	j.Ref, j.Encoding = uint16(len(c.asking.all)), c.form
+	j.Encoding = c.form
 	if a.recovers && a.known {
 		j.Resume, j.Check, j.After = true, true, a.offset
 	}
@@ -137,7 +143,7 @@ func (p *Protocol) subscribeByToken(c *client, token string, channels []string, 
 		if r == nil {
 			r = &subscribeRequest{}
 		}
-		j := gateway.Join{Key: key}
+		j := gateway.Join{Key: key, Ref: byServer}
 		j.Admit(pass)
 		p.add(c, &j, asked{}, r, do)
 	}
@@ -156,7 +162,7 @@ func (p *Protocol) Joined(s gateway.Session, dst []byte, joins []gateway.Join) (
 	c := s.State().(*client)
 	asking := c.asking
 	for i := range joins {
-		j, a := &joins[i], &asking.all[joins[i].Ref]
+		j, a := &joins[i], &asking.all[i]
 		switch {
 		case j.Why == gateway.Draining, j.Why == gateway.Shutdown, a.id == 0 && (j.Why == gateway.Busy || j.Why == gateway.AuthFailed):
 			return dst, false // it comes back soon, and subscribes to all
