@@ -3,6 +3,7 @@ package gateway
 import (
 	"net"
 
+	"gopush/internal/fair"
 	"gopush/internal/trust"
 )
 
@@ -25,3 +26,7 @@ func (l *loop) judge(c *conn) trust.Caller {
 	}
 	return rule.Judge(trust.Connection{Listener: at.AddrPort().Addr(), Peer: peer.Addr(), Forwarded: l.origins[c.index].forwarded})
 }
+
+// Address returns the address that the client shares its limits with: its IPv4 address or its IPv6
+// /64 network. Behind a trusted proxy, it is the address that the proxy has forwarded.
+func (s Session) Address() fair.Address { return s.l.address(s.c) }

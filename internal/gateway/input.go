@@ -58,3 +58,11 @@ func (l *loop) session(c *conn, b []byte) int {
 	}
 	return 0
 }
+
+// unread returns how many bytes of c's input wait to be carried out.
+func (c *conn) unread() int {
+	if c.in == nil {
+		return 0
+	}
+	return len(*c.in)
+}
