@@ -1,8 +1,10 @@
 package node
 
 import (
+	"slices"
 	"time"
 
+	"gopush/internal/auth"
 	"gopush/internal/config"
 	"gopush/internal/gateway"
 )
@@ -10,6 +12,10 @@ import (
 // aroundMessage is how much larger than a message a command may be by default, and how large
 // one is that carries none.
 const aroundMessage = 64 << 10
+
+// aroundPublish is how much larger than a message a frame of a client may be. A publish that exceeds
+// max_message_bytes by less than this gets an error, and its client stays connected.
+const aroundPublish = 1 << 20
 
 // limitsOf returns what one connection may cost.
 func limitsOf(cfg *config.Config) gateway.Limits {
@@ -29,6 +35,10 @@ func limitsOf(cfg *config.Config) gateway.Limits {
 	if cfg.MaxCommandBytes > 0 {
 		l.MaxCommandBytes[gateway.Public] = int(cfg.MaxCommandBytes)
 		l.MaxCommandBytes[gateway.Admin] = int(cfg.MaxCommandBytes)
+	}
+	l.MaxMessageBytes = int(cfg.MaxMessageBytes)
+	if slices.ContainsFunc(*rulesOf(cfg), func(r auth.Rule) bool { return r.Publish != auth.Nobody }) {
+		l.MaxPublishFrame = l.MaxMessageBytes + aroundPublish
 	}
 	if limit := descriptorLimit(); l.MaxConnections == 0 {
 		l.MaxConnections = max(limit-reservedDescriptors, limit/2)
