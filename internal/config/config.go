@@ -16,7 +16,7 @@ import (
 // Config holds every setting. The tags of a field describe it:
 //
 //	default   the value if no source sets it
-//	help      what it does, its unit, what 0 or an empty value means; at most 25 words
+//	help      what it does, its unit, what 0 or an empty value means
 //	oneof     the words that are allowed
 //	min, max  the range, both included
 //	group     the part of --help, the example file and the manual
@@ -125,7 +125,7 @@ type Config struct {
 	MaxStoredPerKey               int             `group:"limits" default:"1000" min:"1" max:"16777216" reload:"yes" help:"Number of messages stored per key. The oldest are removed first."`
 	MaxDevicesPerKey              int             `group:"limits" default:"10000" min:"1" max:"16777216" reload:"yes" help:"Number of consumer groups per key, and of consumers per group."`
 	IdempotencyWindow             Duration        `group:"limits" default:"1d" min:"1s" max:"30d" reload:"yes" help:"How long a push with an idempotency key can be repeated without storing the message again."`
-	MaxSubscriptionsPerConnection int             `group:"limits" default:"10000" min:"0" reload:"yes" help:"Number of keys and patterns that one Redis connection may subscribe to. 0: no limit."`
+	MaxSubscriptionsPerConnection int             `group:"limits" default:"10000" min:"0" reload:"yes" help:"Number of keys and patterns that one connection may subscribe to, or wait for with XREAD. 0: no limit."`
 	MaxSubscribersPerKey          int             `group:"limits" default:"0" min:"0" reload:"yes" help:"Number of connections to this node that may subscribe to the same key. 0: no limit."`
 	MaxPatterns                   int             `group:"limits" default:"128" min:"1" max:"65536" help:"Number of different patterns that clients of this node may subscribe to. The node compares every message with each of them."`
 	MaxConnections                int             `group:"limits" default:"0" min:"0" reload:"yes" help:"Number of open connections. Above it, public listeners refuse new ones. 0: what the file descriptor limit allows."`
@@ -135,9 +135,9 @@ type Config struct {
 	StoreTimeout                  Duration        `group:"limits" default:"2s" min:"1ms" max:"1h" help:"Time that the store has to make a message durable. After that, the push fails."`
 
 	// Limits for messages that clients publish. They do not apply to backends.
-	ClientPublishRate  int   `group:"limits" default:"10" min:"0" max:"1000000" reload:"yes" help:"Messages per second that one user, or one address of anonymous clients, may publish through this node. Short bursts are allowed. 0: no limit."`
-	ClientPublishBytes Bytes `group:"limits" default:"64KiB" min:"0" max:"1GiB" reload:"yes" help:"Bytes per second that one user, or one address of anonymous clients, may publish through this node. Short bursts are allowed. 0: no limit."`
-	BackendReserve     int   `group:"limits" default:"25" min:"0" max:"100" reload:"yes" help:"Percentage of the store's capacity that is reserved for backends. Clients cannot publish while less than this is free. 0: no reserve."`
+	ClientPublishRate  int   `group:"limits" default:"10" min:"0" max:"1000000" reload:"yes" help:"Messages per second that one user, or one address of anonymous clients, may publish through this node. A burst may use the allowance of 10 seconds. 0: no limit."`
+	ClientPublishBytes Bytes `group:"limits" default:"64KiB" min:"0" max:"1GiB" reload:"yes" help:"Bytes per second that one user, or one address of anonymous clients, may publish through this node. Each message counts with its key and 256 more bytes. A burst may use the allowance of 10 seconds plus one message of max_message_bytes. 0: no limit."`
+	BackendReserve     int   `group:"limits" default:"25" min:"0" max:"100" reload:"yes" help:"Percentage of the store's capacity that is reserved for backends. Clients cannot publish while less than this is free, and cannot use consumer groups while less than half of it is free. 0: no reserve."`
 
 	// Limits for many clients that connect at once.
 	MaxJoining  int      `group:"limits" default:"1024" min:"0" reload:"yes" help:"TLS handshakes, token checks and catch-up reads in progress or waiting. Above it, new connections to public listeners wait. 0: no limit."`

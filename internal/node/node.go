@@ -29,6 +29,7 @@ import (
 	"gopush/internal/gateway"
 	"gopush/internal/protocol/centrifuge"
 	commands "gopush/internal/protocol/redis"
+	"gopush/internal/quota"
 	"gopush/internal/records"
 	"gopush/internal/redis"
 	"gopush/internal/trust"
@@ -57,8 +58,9 @@ type Node struct {
 	commands *commands.Protocol // has redis served
 
 	centrifuge *centrifuge.Protocol
-	tokens     *auth.Tokens // nil: auth = none
-	jwt        *auth.JWT    // nil: there are no keys to check JWTs with
+	tokens     *auth.Tokens   // nil: auth = none
+	jwt        *auth.JWT      // nil: there are no keys to check JWTs with
+	quota      *quota.Limiter // limits what clients write to the store
 	metrics    *prometheus.Registry
 	sockets    []socket
 	http       []httpServer
