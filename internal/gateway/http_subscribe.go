@@ -174,7 +174,7 @@ func (g *Gateway) Feed(ctx context.Context, number uint64, isClient func(state a
 	found, _ = ask(ctx, g.loops[nth], func(l *loop, found chan<- bool) {
 		c := l.find(id)
 		isThere := c != nil && c.state == open && isClient(Session{l, c}.State())
-		if isThere && c.in != nil && len(*c.in)+len(b) > l.g.limits.Load().MaxPendingBytes {
+		if isThere && c.unread() > 0 && c.unread()+len(b) > l.g.limits.Load().MaxPendingBytes {
 			l.dismiss(c, Memory, 0)
 		} else if isThere {
 			l.input(c, b)
