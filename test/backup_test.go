@@ -16,6 +16,7 @@ import (
 	"gopush/client"
 	"gopush/internal/message"
 	"gopush/internal/redis/redisserver"
+	"gopush/internal/testenv"
 )
 
 // backUp writes a backup of the running node and returns its file.
@@ -277,7 +278,7 @@ func TestBackupOfOtherStores(t *testing.T) {
 		"Redis": {func(t *testing.T) *node {
 			return serve(t, "--store", "redis", "--redis.address", redisserver.Start(t).Addr)
 		}, "redis-cli --rdb"},
-		"released version": {func(t *testing.T) *node { return start(t, t.TempDir(), []string{needReleased(t)}) }, "older version"},
+		"first release": {func(t *testing.T) *node { return start(t, t.TempDir(), []string{testenv.FirstRelease(t)}) }, "older version"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()

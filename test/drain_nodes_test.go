@@ -5,6 +5,8 @@ import (
 	"net/http"
 	"strings"
 	"testing"
+
+	"gopush/internal/testenv"
 )
 
 // An operator drains any node, and takes it back, at any other one. The audit log of the node that was asked says so.
@@ -47,14 +49,26 @@ func TestDrainAnotherNode(t *testing.T) {
 	}
 }
 
-// A node of the released version does not know such orders. The answer says where to go.
 func TestDrainAReleasedNode(t *testing.T) {
 	t.Parallel()
-	old := needReleased(t)
+	old := testenv.Released(t)
+	c := newCluster(t, clusterConfig{nodes: 2, idle: true})
+	c.members[1].binary = old
+	c.startAll()
+	if a := do(t, "POST", c.members[0].adminURL("/v1/drain?node=n2"), ""); a.status != http.StatusOK {
+		t.Fatalf("draining a node of the released version: %d %s, want 200", a.status, a.body)
+	}
+	eventually(t, "n2 is drained", func() bool { return c.members[1].drain("GET", 200).Phase == "drained" })
+}
+
+// A node of the first release cannot be drained through another node. The answer says what to do.
+func TestDrainANodeOfTheFirstRelease(t *testing.T) {
+	t.Parallel()
+	old := testenv.FirstRelease(t)
 	c := newCluster(t, clusterConfig{nodes: 2, idle: true})
 	c.members[1].binary = old
 	c.startAll()
 	if a := do(t, "POST", c.members[0].adminURL("/v1/drain?node=n2"), ""); a.status != http.StatusBadGateway || !strings.Contains(a.body, "its own admin listener") {
-		t.Errorf("draining a node of the released version: %d %s, want 502 and what to do", a.status, a.body)
+		t.Errorf("draining a node of the first release: %d %s, want 502 and what to do", a.status, a.body)
 	}
 }

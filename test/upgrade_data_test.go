@@ -1,0 +1,169 @@
+package test
+
+import (
+	"fmt"
+	"net/http"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+
+	"gopush/internal/redis/redisserver"
+	"gopush/internal/testenv"
+)
+
+// versionChange is a pair of binaries. One writes data, and the other must be able to read it.
+type versionChange struct{ from, to func(testing.TB) string }
+
+func thisVersion(testing.TB) string { return gopush }
+
+// upgradeAndRollback runs test for the upgrade from the released version, and for the way back.
+func upgradeAndRollback(t *testing.T, test func(t *testing.T, from, to string)) {
+	t.Parallel()
+	versionChange{testenv.Released, thisVersion}.run(t, "upgrade", test)
+	versionChange{thisVersion, testenv.Released}.run(t, "rollback", test)
+}
+
+func (c versionChange) run(t *testing.T, name string, test func(t *testing.T, from, to string)) {
+	t.Run(name, func(t *testing.T) {
+		t.Parallel()
+		test(t, c.from(t), c.to(t))
+	})
+}
+
+// storedData describes what storeData stored.
+type storedData struct {
+	messages       []storedMessage
+	pending, token string
+}
+
+// storeData stores messages, a consumer group with pending messages, and a token.
+func (n *node) storeData() storedData {
+	n.t.Helper()
+	n.fill("k", 100)
+	n.ask("XGROUP", "CREATE", "k", "g", "0")
+	n.ask("XREADGROUP", "GROUP", "g", "c", "COUNT", "10", "STREAMS", "k", ">")
+	return storedData{n.storedV1("k"), n.ask("XPENDING", "k", "g"), n.register("k", "")}
+}
+
+// expectData checks that the node has what storeData stored, and that it can append to it.
+func (n *node) expectData(want storedData) {
+	n.t.Helper()
+	if got := n.storedV1("k"); len(got) != 100 || !slices.Equal(got, want.messages) {
+		n.t.Errorf("the stored messages are\n%v\nwant these 100:\n%v", got, want.messages)
+	}
+	if got := n.ask("XPENDING", "k", "g"); got != want.pending {
+		n.t.Errorf("XPENDING answers %q, want %q", got, want.pending)
+	}
+	p := n.subscribe("k", want.token, "1", fmt.Sprint(want.messages[98].mid))
+	n.push("k", `"again"`, "?expire=60")
+	for _, payload := range []string{`{"number":99}`, `"again"`} {
+		if m := p.next(); string(m.Msg) != payload {
+			n.t.Errorf("a client that resumes with its earlier token got %s, want %s", m.Msg, payload)
+		}
+	}
+}
+
+func TestStoredDataSurvivesAChangeOfVersion(t *testing.T) {
+	t.Parallel()
+	for name, change := range map[string]versionChange{
+		"upgrade":                        {testenv.Released, thisVersion},
+		"rollback":                       {thisVersion, testenv.Released},
+		"upgrade from the first release": {testenv.FirstRelease, thisVersion},
+	} {
+		for _, store := range []string{"pebble", "redis"} {
+			change.run(t, name+", "+store, func(t *testing.T, from, to string) {
+				dir, flags := t.TempDir(), []string{"--auth", "token", "--store", store}
+				if store == "redis" {
+					flags = append(flags, "--redis.address", redisserver.Start(t).Addr)
+				}
+				n := start(t, dir, []string{from}, flags...)
+				stored := n.storeData()
+				n.kill()
+				start(t, dir, []string{to}, flags...).expectData(stored)
+			})
+		}
+	}
+}
+
+func TestABackupIsRestoredByAnotherVersion(t *testing.T) {
+	upgradeAndRollback(t, func(t *testing.T, from, to string) {
+		n := start(t, t.TempDir(), []string{from}, "--auth", "token")
+		stored := n.storeData()
+		dir := t.TempDir()
+		file := filepath.Join(dir, "gopush.backup")
+		// The backup command of either version works with a node of the other one.
+		finish(t, exec.Command(to, "backup", file, "--admin", n.admin[0]))
+		finish(t, exec.Command(to, "restore", file, "--data", filepath.Join(dir, "data")))
+		start(t, dir, []string{to}, "--auth", "token").expectData(stored)
+	})
+}
+
+func TestConnectionRecordsSurviveAChangeOfVersion(t *testing.T) {
+	upgradeAndRollback(t, func(t *testing.T, from, to string) {
+		n := start(t, t.TempDir(), []string{from})
+		p := n.come("127.0.0.1", "k", "", "")
+		id := n.pushID("k", "1", "")
+		p.next()
+		p.Close()
+		n.expectClosed("peer_closed", 1)
+		if err := n.stop(); err != nil {
+			t.Fatal(err)
+		}
+
+		n = start(t, n.dir, []string{to})
+		a := do(t, "GET", n.adminURL("/v1/keys/k/connections"), "")
+		for _, want := range []string{p.LocalAddr().String(), "peer_closed", id} {
+			if !strings.Contains(a.body, `"`+want+`"`) {
+				t.Errorf("the past connections are %d %s, want one with %q", a.status, a.body, want)
+			}
+		}
+		n.expectWhy("k", id, received)
+	})
+}
+
+func TestTheAuditLogSurvivesAChangeOfVersion(t *testing.T) {
+	upgradeAndRollback(t, func(t *testing.T, from, to string) {
+		dir := t.TempDir()
+		var want []string
+		for i, binary := range []string{from, to, from} {
+			n, key := start(t, dir, []string{binary}), fmt.Sprint("k", i)
+			if a := do(t, "DELETE", n.adminURL("/v1/keys/"+key+"/messages"), ""); a.status != http.StatusOK {
+				t.Fatalf("deleting the messages of %s answers %d %s", key, a.status, a.body)
+			}
+			want = slices.Insert(want, 0, "delete messages "+key)
+			if got := n.actions("limit=10"); !slices.Equal(got, want) {
+				t.Errorf("the audit log has %q, want %q", got, want)
+			}
+			n.kill()
+		}
+	})
+}
+
+// The first release did not record connections. It still opens a folder that has such records.
+func TestTheFirstReleaseIgnoresConnectionRecords(t *testing.T) {
+	t.Parallel()
+	old, dir := testenv.FirstRelease(t), t.TempDir()
+	n := serveIn(t, dir)
+	n.fill("k", 10)
+	n.subscribe("k").Close()
+	folder := filepath.Join(dir, "data", "records")
+	eventually(t, "records are written", func() bool {
+		files, _ := os.ReadDir(folder)
+		return len(files) == 3 // a log, a lock, and when the node was alive
+	})
+	n.kill()
+
+	n = start(t, dir, []string{old})
+	if stored := n.storedV1("k"); len(stored) != 10 {
+		t.Errorf("the first release finds %d messages of 10", len(stored))
+	}
+	n.fill("k", 5)
+	n.kill()
+	n = serveIn(t, dir)
+	if stored := n.storedV1("k"); len(stored) != 15 {
+		t.Errorf("after that there are %d messages, want 15", len(stored))
+	}
+}
