@@ -19,7 +19,7 @@ export RAPID_SEED ?= 1
 
 .DEFAULT_GOAL := help
 .NOTPARALLEL:
-.PHONY: help run build deps test others check lint race redis-next fuzz soak proof bench measure grow peers-deps bench-peers bench-redis bench-cluster bench-render packages FORCE
+.PHONY: help run build deps test test-all others check lint race redis-next fuzz soak proof bench measure grow peers-deps bench-peers bench-redis bench-cluster bench-render packages FORCE
 
 help: ## List these targets
 	@awk -F ':.*## ' '/^[a-z-]+:.*## / { printf "  make %-12s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
@@ -34,28 +34,41 @@ packages: bin/packages ## Build the packages, archives and container folder of t
 	@rm -rf dist
 	bin/packages dist
 
-deps: ## Print and install what the tests need besides Go
+deps: bin/nats-server bin/centrifuge ## Print and install what the tests need besides Go
 	@sh tools/deps.sh
 
-# These begin first, so that nothing waits for one of them at the end.
-LONGEST := ./internal/store/pebble ./internal/gateway ./internal/store/redis
+# RUN prints what "go test" prints, and then which tests did not run. Results are never cached,
+# because the tests of the built binary do not name its sources. "make lint" runs vet.
+RUN    := $(GO) run ./test/runner
+GOTEST := $(GO) test -json -count=1 -vet=off -timeout 30m
 
-# Their tests start servers, and mostly wait: many run at once. They run without the race detector, which would take most of the time; the tests of
-# the other packages have the same code run with it.
+# The tests of these packages start servers and mostly wait, so many of them run at once. They run
+# without the race detector, which the tests of the other packages apply to the same code.
 SERVERS := ./test ./test/proof ./cmd/gopush
 
-# These have fewer rounds with the race detector, so they run without it, too.
+# These packages begin first, so that the end of a run does not wait for one of them.
+LONGEST := ./internal/store/pebble ./internal/gateway ./internal/store/redis
+
+# These packages run fewer rounds with the race detector, so they run without it too.
 FULL := ./internal/store/pebble
 
-test: deps others ## Install what the tests need and run all of them
-	RAPID_CHECKS=25 $(GO) test -race -count=1 -timeout 30m $(LONGEST) $$($(GO) list ./... | grep -vx $(SERVERS:./%=-e gopush/%))
-	$(GO) test -count=1 -timeout 30m -parallel $(ATONCE) $(SERVERS) $(FULL)
+test: ## Run the quick tests, which need only Go, and list the tests that were left out
+	TESTENV=quick $(RUN) $(RUN_FLAGS) $(GOTEST) -parallel $(ATONCE) ./test $(LONGEST) ./...
 
-others: # what make race has, too
+# The tests of the load generator find the servers that it measures in bin.
+test-all race: export PATH := $(PATH):$(CURDIR)/bin
+test-all race: export TESTENV := all
+
+test-all: RUN_FLAGS := -left-out bin/left-out
+test-all: bin test deps others ## Run "make test", install what the other tests need, run them and the race detector
+	$(RUN) $(GOTEST) -parallel $(ATONCE) -run "$$(cat bin/left-out)" $(SERVERS) $(FULL)
+	RAPID_CHECKS=25 $(RUN) $(GOTEST) -race $(LONGEST) $$($(GO) list ./... | grep -vx $(SERVERS:./%=-e gopush/%))
+
+others:
 	$(GO) test -race -count=1 -tags proof ./internal/fault
 	$(GO) -C tools test -race ./...
 
-check: lint test ## All that has to be green before a push
+check: lint test-all ## Run all that must pass before a push
 
 # Packages with files for make proof alone.
 PROOF := ./internal/fault ./internal/node
@@ -73,9 +86,9 @@ lint: ## Format, vet for three systems, staticcheck
 	$(GO) -C tools vet ./...
 	$(GO) -C tools tool staticcheck ./...
 
-race: others ## Run all tests with the race detector, those that start servers too: half an hour
-	$(GO) test -race -count=1 -timeout 45m ./... # not cached: tests of the built binary do not name its sources; they take 7 min on two cores of their own
-	$(GO) test -count=1 $(FULL)
+race: deps others ## Run all tests with the race detector, including those that start servers: half an hour
+	$(RUN) $(GOTEST) -race -timeout 45m ./...
+	$(RUN) $(GOTEST) $(FULL)
 
 redis-next: ## Run the tests of the Redis store on the newest Redis and Valkey (or GOPUSH_TEST_REDIS_SERVER=/path/to/redis-server)
 	@GO="$(GO)" GOPUSH_TEST_REDIS_SERVER="$(GOPUSH_TEST_REDIS_SERVER)" sh tools/redis-next.sh
@@ -128,6 +141,9 @@ bench-render: bin/peers ## Write the tables and plots of docs/benchmarks.md from
 
 peers-deps: bin/floor bin/nats-server bin/centrifuge ## Install the servers that bench-peers measures beside a node
 	@sh tools/deps.sh peers
+
+bin:
+	@mkdir -p $@
 
 bin/nats-server: tools/go.mod
 	CGO_ENABLED=0 $(GO) build -modfile=tools/go.mod -o $@ github.com/nats-io/nats-server/v2

@@ -26,17 +26,17 @@ need() {
 	missing="$missing $package"
 }
 
-if [ "${1:-}" = peers ]; then
-	need "C compiler for the floor" gcc cc gcc clang
-	need "peer redis" redis-server redis-server
-	need "peer mosquitto" mosquitto mosquitto
-	need "peer nchan" nginx nginx
-	need "peer nchan" libnginx-mod-nchan /usr/lib/nginx/modules/ngx_nchan_module.so
-else
-	need "C compiler for the race detector" gcc cc gcc clang
+need "C compiler for the race detector and the baseline of benchmarks" gcc cc gcc clang
+need "store of a cluster, reference for Redis clients, and peer in benchmarks" redis-server redis-server
+need "proxy in front of a node, and peer in benchmarks" nginx nginx
+need "peer in benchmarks" libnginx-mod-nchan /usr/lib/nginx/modules/ngx_nchan_module.so
+need "peer in benchmarks" mosquitto mosquitto
+if [ "${1:-}" != peers ]; then
+	need "released versions" git git
+	need "commands of the manual" curl curl
+	need "TLS client" openssl openssl
 	need "browser tests" chromium chromium chromium-browser google-chrome
 	need "browser tests" firefox-esr firefox-esr firefox
-	need "store of a cluster, and what Redis clients are tried on first" redis-server redis-server
 	need "Redis client redis-cli" redis-tools redis-cli
 	need "Redis client redis-py" python3-redis /usr/lib/python3/dist-packages/redis/__init__.py
 	need "Redis client redis-rb" ruby-redis /usr/share/rubygems-integration/all/specifications/redis-*.gemspec
@@ -44,7 +44,6 @@ else
 	need "JavaScript clients" nodejs node
 	need "JavaScript clients" npm npm
 	need "proxy in front of a node" haproxy haproxy
-	need "proxy in front of a node" nginx nginx
 	need "registry ZooKeeper" zookeeper /usr/share/java/zookeeper.jar
 	need "registry ZooKeeper" default-jre-headless java
 	need "registry etcd" etcd-server etcd

@@ -1,7 +1,7 @@
 // Package testenv is how a test declares that it needs more than Go, or that it is slow. It also
 // reserves ports for the servers that tests start.
 //
-// The environment variable GOPUSH_TESTS decides what happens to such a test:
+// The environment variable TESTENV decides what happens to such a test:
 //
 //	quick  The test is left out, even if its dependency is installed. "make test" sets this.
 //	all    The test runs, and fails if its dependency is missing. "make test-all" sets this.
@@ -19,8 +19,9 @@ import (
 )
 
 // Variable is the environment variable that selects the tests. Quick and All are its values.
+// Its name has no GOPUSH_ prefix, because a node refuses such a variable unless it is a setting.
 const (
-	Variable = "GOPUSH_TESTS"
+	Variable = "TESTENV"
 	Quick    = "quick"
 	All      = "all"
 )

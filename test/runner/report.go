@@ -1,0 +1,151 @@
+package main
+
+import (
+	"bufio"
+	"cmp"
+	"encoding/json"
+	"fmt"
+	"io"
+	"maps"
+	"regexp"
+	"slices"
+	"strings"
+
+	"gopush/internal/testenv"
+)
+
+// test identifies a test. Its name is empty for the package as a whole.
+type test struct{ pkg, name string }
+
+// event is a line of "go test -json". See "go doc test2json".
+type event struct{ Action, Package, Test, Output string }
+
+// report prints the results of tests as they arrive, and collects them for a summary.
+type report struct {
+	w       io.Writer
+	output  map[test][]string // of the tests that are still running
+	passed  int
+	failed  []test
+	leftOut map[string][]test // by reason
+	skipped map[string][]test // by reason
+}
+
+func newReport(w io.Writer) *report {
+	return &report{w: w, output: map[test][]string{}, leftOut: map[string][]test{}, skipped: map[string][]test{}}
+}
+
+// read handles events until the stream ends. It prints lines that are not events unchanged.
+func (r *report) read(events io.Reader) error {
+	lines := bufio.NewReader(events)
+	for {
+		line, err := lines.ReadBytes('\n')
+		var e event
+		if json.Unmarshal(line, &e) == nil {
+			r.handle(e)
+		} else {
+			fmt.Fprintf(r.w, "%s", line)
+		}
+		if err == io.EOF {
+			return nil
+		}
+		if err != nil {
+			return err
+		}
+	}
+}
+
+func (r *report) handle(e event) {
+	t := test{e.Package, e.Test}
+	switch e.Action {
+	case "build-output":
+		fmt.Fprint(r.w, e.Output)
+	case "output":
+		if !strings.HasPrefix(e.Output, "=== ") {
+			r.output[t] = append(r.output[t], e.Output)
+		}
+	case "pass", "fail", "skip":
+		if t.name == "" {
+			r.endPackage(t, e.Action)
+		} else {
+			r.endTest(t, e.Action)
+		}
+		delete(r.output, t)
+	}
+}
+
+func (r *report) endTest(t test, result string) {
+	switch result {
+	case "pass":
+		r.passed++
+	case "fail":
+		r.fail(t)
+	case "skip":
+		reason := skipReason(r.output[t])
+		if reason, ok := strings.CutPrefix(reason, testenv.LeftOut); ok {
+			r.leftOut[reason] = append(r.leftOut[reason], t)
+			return
+		}
+		r.skipped[reason] = append(r.skipped[reason], t)
+	}
+}
+
+func (r *report) endPackage(pkg test, result string) {
+	output := r.output[pkg]
+	if result == "pass" && len(output) > 0 {
+		fmt.Fprint(r.w, output[len(output)-1]) // This is the line that begins with "ok".
+	}
+	if result != "fail" {
+		return
+	}
+	// After a panic or a timeout, the cause is in the output of a test that never ended.
+	for _, t := range slices.SortedFunc(maps.Keys(r.output), compareTests) {
+		if t.pkg == pkg.pkg && t != pkg {
+			r.fail(t)
+		}
+	}
+	fmt.Fprint(r.w, strings.Join(output, ""))
+	if !slices.ContainsFunc(r.failed, func(t test) bool { return t.pkg == pkg.pkg }) {
+		r.failed = append(r.failed, pkg)
+	}
+}
+
+// fail prints the output of a failed test below its "--- FAIL" line, as a plain "go test" does.
+func (r *report) fail(t test) {
+	r.failed = append(r.failed, t)
+	output := r.output[t]
+	heading := fmt.Sprintf("--- FAIL: %s (did not end)\n", t.name)
+	if i := slices.IndexFunc(output, func(line string) bool { return strings.HasPrefix(line, "--- FAIL: "+t.name+" ") }); i >= 0 {
+		heading = output[i]
+		output = slices.Delete(output, i, i+1)
+	}
+	fmt.Fprint(r.w, heading, strings.Join(output, ""))
+}
+
+var logLine = regexp.MustCompile(`^\s+\S+\.go:\d+: (.+)`)
+
+// skipReason returns the last message that a skipped test logged.
+func skipReason(output []string) string {
+	for _, line := range slices.Backward(output) {
+		if m := logLine.FindStringSubmatch(line); m != nil {
+			return m[1]
+		}
+	}
+	return "no reason was given"
+}
+
+func compareTests(a, b test) int {
+	return cmp.Or(cmp.Compare(a.pkg, b.pkg), cmp.Compare(a.name, b.name))
+}
+
+// leftOutPattern returns a pattern for "go test -run" that matches every top-level test that was
+// left out, wholly or in part.
+func (r *report) leftOutPattern() string {
+	names := map[string]bool{}
+	for _, tests := range r.leftOut {
+		for _, t := range tests {
+			top, _, _ := strings.Cut(t.name, "/")
+			names[top] = true
+		}
+	}
+	return "^(" + strings.Join(slices.Sorted(maps.Keys(names)), "|") + ")$"
+}

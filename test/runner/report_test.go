@@ -1,0 +1,78 @@
+package main
+
+import (
+	"strings"
+	"testing"
+)
+
+const events = `{"Action":"output","Package":"a","Test":"TestGood","Output":"=== RUN   TestGood\n"}
+{"Action":"output","Package":"a","Test":"TestGood","Output":"    a_test.go:1: not of interest\n"}
+{"Action":"pass","Package":"a","Test":"TestGood"}
+{"Action":"output","Package":"a","Test":"TestStores/redis","Output":"    a_test.go:2: left out: needs redis-server\n"}
+{"Action":"output","Package":"a","Test":"TestStores/redis","Output":"--- SKIP: TestStores/redis (0.00s)\n"}
+{"Action":"skip","Package":"a","Test":"TestStores/redis"}
+{"Action":"output","Package":"a","Test":"TestLong","Output":"    a_test.go:3: left out: slow\n"}
+{"Action":"skip","Package":"a","Test":"TestLong"}
+{"Action":"output","Package":"a","Test":"TestProc","Output":"    a_test.go:4: reads /proc\n"}
+{"Action":"skip","Package":"a","Test":"TestProc"}
+{"Action":"output","Package":"a","Output":"PASS\n"}
+{"Action":"output","Package":"a","Output":"ok  \ta\t0.1s\n"}
+{"Action":"pass","Package":"a"}
+{"Action":"output","Package":"b","Test":"TestBad","Output":"    b_test.go:1: got 1, want 2\n"}
+{"Action":"output","Package":"b","Test":"TestBad","Output":"--- FAIL: TestBad (0.00s)\n"}
+{"Action":"fail","Package":"b","Test":"TestBad"}
+{"Action":"output","Package":"b","Test":"TestHangs","Output":"panic: test timed out\n"}
+{"Action":"output","Package":"b","Output":"FAIL\tb\t9s\n"}
+{"Action":"fail","Package":"b"}
+{"Action":"build-output","ImportPath":"c","Output":"c.go:1: syntax error\n"}
+{"Action":"output","Package":"c","Output":"FAIL\tc [build failed]\n"}
+{"Action":"fail","Package":"c"}
+not an event
+`
+
+const printed = `ok  	a	0.1s
+--- FAIL: TestBad (0.00s)
+    b_test.go:1: got 1, want 2
+--- FAIL: TestHangs (did not end)
+panic: test timed out
+FAIL	b	9s
+c.go:1: syntax error
+FAIL	c [build failed]
+not an event
+
+Skipped (reads /proc):
+  a: TestProc
+
+Left out (needs redis-server):
+  a: TestStores/redis
+
+Left out (slow):
+  a: TestLong
+
+Failed:
+  b: TestBad TestHangs
+` + "  c: \n" + `
+Tests and subtests: 1 passed, 3 failed, 1 skipped, 2 left out.
+"make test-all" also runs the tests that were left out, those of the tools module, and the race detector.
+`
+
+func TestReportShowsFailuresAndWhatDidNotRun(t *testing.T) {
+	var out strings.Builder
+	r := newReport(&out)
+	if err := r.read(strings.NewReader(events)); err != nil {
+		t.Fatal(err)
+	}
+	r.summarize()
+	if out.String() != printed {
+		t.Errorf("the report is\n%s\nwant\n%s", &out, printed)
+	}
+	if got, want := r.leftOutPattern(), "^(TestLong|TestStores)$"; got != want {
+		t.Errorf("the pattern of left-out tests is %q, want %q", got, want)
+	}
+}
+
+func TestRunFailsIfTheCommandFails(t *testing.T) {
+	if err := run([]string{"go", "no-such-command"}, ""); err == nil {
+		t.Error("run returned no error for a command that failed")
+	}
+}
