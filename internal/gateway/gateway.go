@@ -181,6 +181,11 @@ type Gateway struct {
 	// What clients can cause again and again is logged once a second.
 	acceptFailures, shedding, failedChecks everySecond
 
+	refusalLogged [numReasons]atomic.Int64 // when logRefusal last logged each reason, in Unix nanoseconds
+
+	largeHeads     replaceable  // connections of net/http whose current request has large headers
+	largeHeadBytes atomic.Int64 // the memory that those headers take
+
 	mu        sync.Mutex
 	listeners []*Listener // by number; guarded by mu
 }

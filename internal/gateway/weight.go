@@ -236,7 +236,7 @@ func (g *Gateway) Held() (sum int64) {
 	for _, l := range g.loops {
 		sum += l.scales.held.Load()
 	}
-	return sum
+	return sum + g.largeHeadBytes.Load()
 }
 
 // maxMemory returns how much connections may hold in all.
