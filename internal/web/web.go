@@ -73,6 +73,9 @@ type Config struct {
 	Streams   []Stream                              // other ways to subscribe
 	Backup    http.Handler                          // GET /v1/backup, on admin listeners; nil: the store has none
 
+	// OriginRefused is called when a public listener refuses a web page, so that the node can log it.
+	OriginRefused func(*http.Request)
+
 	Record func(auditlog.Action) // keeps what administrators destroy; nil: only the log does
 
 	// What operators see on admin listeners. nil: the paths do not exist.
