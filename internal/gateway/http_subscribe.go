@@ -16,13 +16,15 @@ import (
 // Subscribe has a client that sent a request to net/http subscribe, and speak p from then on: p's Joined begins the response. state is what
 // Session.State returns. The connection belongs to the gateway then. Otherwise the error is a *Refusal, or says that the client has gone.
 func (ln *Listener) Subscribe(w http.ResponseWriter, r *http.Request, p Protocol, state any, joins []Join) error {
-	wanted := joins
-	err := ln.begin(w, r, func(from fair.Address) (err error) {
-		joins, err = ln.g.checkAll(r.Context(), from, joins)
+	err := ln.begin(w, r, func(from fair.Address) error {
+		checked, err := ln.g.checkAll(r.Context(), from, joins)
+		if checked != nil {
+			joins = checked
+		}
 		return err
 	}, func(l *loop, c *conn) { l.beginWith(c, p, state, joins) })
 	if refusal := (*Refusal)(nil); errors.As(err, &refusal) {
-		ln.g.reportRefusal(ln.g.clientOf(r), p, wanted, refusal.why)
+		ln.g.reportRefusal(ln.g.clientOf(r), p, joins, refusal.why)
 	}
 	return err
 }
