@@ -141,7 +141,7 @@ func (l *loop) sent(s *sending) {
 	}
 }
 
-// reached returns the position of c before what is being sent to it: it has all messages of its first key up to this ID.
+// reached returns the position of c before what is being sent to it: it has the message with this ID.
 func (l *loop) reached(c *conn) int64 {
 	if l.before != 0 {
 		return l.before
@@ -151,8 +151,9 @@ func (l *loop) reached(c *conn) int64 {
 
 // setBefore says that messages of s are sent next, and that c has all up to before without them. l.before is set to 0 when they are.
 func (l *loop) setBefore(c *conn, s *subscription, before int64) {
-	if s == &c.first {
-		l.before = max(before, beforeAll)
+	l.before = max(before, beforeAll)
+	if s != &c.first {
+		l.before = max(l.before, c.first.seen)
 	}
 }
 
