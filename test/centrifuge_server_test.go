@@ -52,7 +52,7 @@ func onCentrifugeClients(t *testing.T, secret string, test func(t *testing.T, s 
 
 func startCentrifugeGopush(t *testing.T, secret string) *centrifugeServer {
 	t.Helper()
-	flags := []string{"--max-stored-per-key", "100000", "--rules", "chat:=subscribe:everybody publish:everybody"}
+	flags := []string{"--max-stored-per-key", "100000", "--client-publish-rate", "0", "--rules", "chat:=subscribe:everybody publish:everybody"}
 	if secret != "" {
 		flags = append(flags, "--jwt.hmac-secret", secret)
 	}

@@ -10,6 +10,9 @@ import (
 // pageBytes is how many bytes of payload are read from the store at a time for one reader.
 const pageBytes = 64 << 10
 
+// pageMessages is the most messages on a Page. A small message needs more memory than its payload.
+const pageMessages = 1024
+
 // Page is a piece of what a resuming subscriber missed.
 type Page struct {
 	Messages []message.Message // oldest first
@@ -17,6 +20,7 @@ type Page struct {
 	Last     bool              // what is stored up to Upto is on this page or on one before
 	Gap      bool              // messages after the position asked for are gone
 	From     int64             // with Gap: the first mid that can still be had, else the key's last mid
+	Since    int64             // the key's Info.Since; it grows when the store loses the key's record
 }
 
 // Resume reads the stored messages of key after mid, a page of them. Whoever subscribed
@@ -38,11 +42,11 @@ func (h *Hub) Resume(ctx context.Context, key string, mid int64, first bool) (Pa
 	}
 	var found []message.Message
 	if upto > mid {
-		if found, err = h.cfg.Store.Range(ctx, key, mid+1, upto, false, 0, pageBytes); err != nil {
+		if found, err = h.cfg.Store.Range(ctx, key, mid+1, upto, false, pageMessages, pageBytes); err != nil {
 			return Page{}, err
 		}
 	}
-	p := Page{Messages: found, Upto: upto, Last: len(found) == 0 || found[len(found)-1].Mid >= last, From: last}
+	p := Page{Messages: found, Upto: upto, Last: len(found) == 0 || found[len(found)-1].Mid >= last, From: last, Since: since}
 	if len(found) > 0 {
 		p.From = found[0].Mid
 	} else {
@@ -147,7 +151,7 @@ func (h *Hub) tear(key string, upto int64) bool {
 // in the middle shows in the messages' prev.) last and since are what is known of the key.
 func (h *Hub) findGap(ctx context.Context, key string, mid, last, since int64, p *Page) error {
 	switch {
-	case mid > 0 && mid < since:
+	case mid > 0 && mid < since && mid != last:
 		p.Gap = true
 	case len(p.Messages) > 0 && p.Messages[0].Prev > mid:
 		p.Gap = true

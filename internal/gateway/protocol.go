@@ -23,7 +23,8 @@ type Protocol interface {
 	Read(s Session, in []byte, do *Step) (used int)
 	// Joined answers Step.Join. Messages of the keys follow. If stays is false, the connection is closed.
 	Joined(s Session, dst []byte, joins []Join) (answer []byte, stays bool)
-	// Gap says that messages are gone.
+	// Gap notifies the client that messages are gone. It is called for every gap, except for those
+	// that the answer to a Join with Check has covered. If stays is false, the connection is closed.
 	Gap(s Session, dst []byte, gap Gap) (notice []byte, stays bool)
 	// Ended says that the gateway has ended the subscription to key. The other subscriptions go on, unless stays is false.
 	Ended(s Session, dst []byte, key string, why Reason) (notice []byte, stays bool)
@@ -67,10 +68,9 @@ type Step struct {
 
 // Gap is where messages of a key are gone.
 type Gap struct {
-	Key      string
-	First    int64 // ID of the next message that is still there, or of the last one if there is none
-	Within   bool  // between two messages that the client gets
-	Answered bool  // Joined has said that messages are gone, with Join.Gone
+	Key    string
+	First  int64 // ID of the next message that is still there, or of the last one if there is none
+	Within bool  // between two messages that the client gets
 }
 
 // PushOnly has those methods of a Protocol that clients never need which only send requests.

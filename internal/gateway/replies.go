@@ -47,9 +47,16 @@ func (r *replies) begin(from fair.Address, size, most int64, f func()) {
 	f()
 }
 
+// tryBegin is like begin, but does not wait. It reports whether it has reserved size bytes.
+func (r *replies) tryBegin(size, most int64) bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.line.Len() == 0 && r.take(size, most)
+}
+
 // take takes size bytes, if they are free of most and another one may begin, or nobody has any. mu is held.
 func (r *replies) take(size, most int64) bool {
-	if r.running > 0 && (r.taken+size > most || r.running == r.readers) {
+	if r.taken > 0 && r.taken+size > most || r.running > 0 && r.running == r.readers {
 		return false
 	}
 	r.running++
@@ -59,12 +66,16 @@ func (r *replies) take(size, most int64) bool {
 
 // end gives size bytes back, and begins what there is room for.
 func (r *replies) end(size, most int64) {
-	if size == 0 {
-		return
+	if size > 0 {
+		r.release(1, size, most)
 	}
+}
+
+// release frees size bytes and the places of some readers, and starts the reads that fit then.
+func (r *replies) release(readers int, size, most int64) {
 	var ready []waitingReply
 	r.mu.Lock()
-	r.running--
+	r.running -= readers
 	r.taken -= size
 	for w, waits := r.line.First(); waits && r.take(w.size, most); w, waits = r.line.First() {
 		r.line.Next()

@@ -1,9 +1,9 @@
 package gateway
 
 import (
-	"context"
 	"math"
 	"slices"
+	"time"
 
 	"gopush/internal/channel"
 	"gopush/internal/message"
@@ -27,8 +27,9 @@ type resume struct {
 	bytes    int                // of held
 	reading  bool               // a page is being read
 	begun    bool               // the first page has come
-	told     bool               // that messages are gone
-	answered bool               // the answer to its subscription said so
+	since    int64              // Page.Since of the last page
+	covered  int64              // the answer to the subscription reported the loss of messages up to this ID
+	earliest time.Time          // no page is read before this time; see Session.Delay
 	beyond   bool               // the device came with a mid that nobody can have given it
 	hungry   bool               // it waits for room to read the next page
 	page     int                // bytes of the last page, as it was sent; the next is taken to be as large
@@ -42,15 +43,18 @@ const (
 	heldBytes    = 256 << 10
 )
 
-// resumeAt has c read what it missed after mid of a key to which it subscribes, with seen = barrier. gone: its client is told with the answer that messages are gone.
-func (l *loop) resumeAt(c *conn, s *subscription, mid int64, gone bool) {
-	r := &resume{ref: s.ref, position: mid, answered: gone}
-	if newest := max(s.seen, l.g.cfg.Keys.Furthest()); mid > newest {
-		r.position, r.beyond = newest, true
+// resumeAt starts the catch-up of s, a new subscription of c, after the ID position. If no message
+// can have had that ID yet, the catch-up starts with a gap notice, and the client gets the messages
+// that are pushed from now on.
+func (l *loop) resumeAt(c *conn, s *subscription, position int64) *resume {
+	r := &resume{ref: s.ref, position: position}
+	if position > max(s.seen, l.g.cfg.Keys.Furthest()) {
+		r.position, r.beyond = s.seen, true
 	}
 	s.seen = r.position
 	c.more().addResume(r)
 	l.weigh(c)
+	return r
 }
 
 // addResume puts r behind the others.
@@ -84,7 +88,7 @@ func (c *conn) resumeOf(ref uint32) *resume {
 // readMissed has the next page read, unless one is or the last has not left.
 func (l *loop) readMissed(c *conn) {
 	r := c.resuming()
-	if r == nil || r.reading || r.hungry || !c.readsOn() || c.closing() {
+	if r == nil || r.reading || r.hungry || !c.readsOn() || c.closing() || r.isDelayed() {
 		return
 	}
 	if !l.hasRoom(r) {
@@ -99,22 +103,23 @@ func (l *loop) readPage(c *conn, r *resume) {
 	r.reading = true
 	l.weigh(c)
 	l.scales.publish() // at once: other loops look for room, too
-	id, key, position, first := c.id, l.groups.at(r.ref).channel.Key(), r.position, !r.begun
-	queued := l.admit(c, func() joined {
-		ctx, cancel := context.WithTimeout(context.Background(), l.g.cfg.StoreTimeout)
-		page, err := l.g.cfg.Keys.Resume(ctx, key, position, first)
-		cancel()
-		return joined{func(l *loop) {
-			if c := l.find(id); c != nil && c.resuming() == r {
-				l.missed(c, r, page, err)
-			}
-		}, effortToJoin + pageBytes(&page)/effortJoinBytes}
+	key, position, first := l.groups.at(r.ref).channel.Key(), r.position, !r.begun
+	var page channel.Page
+	var err error
+	l.readPages(c, func() (size int) {
+		page, err = l.g.readPage(key, position, first)
+		return sizeOf(page.Messages)
+	}, func(c *conn, done bool) {
+		switch {
+		case c.resuming() != r:
+		case done:
+			l.missed(c, r, page, err)
+		default:
+			p := c.startProgress()
+			p.why = ResumeFailed
+			l.goesOn(c, p) // an answer may be on its way
+		}
 	})
-	if !queued {
-		p := c.startProgress()
-		p.why = ResumeFailed
-		l.goesOn(c, p) // an answer may be on its way
-	}
 }
 
 // maxAhead is how many bytes may wait for a connection when it reads the next page, if other subscriptions of it are live: then something always waits.
@@ -125,14 +130,6 @@ func (c *conn) readsOn() bool {
 	return c.out == nil || len(c.further()) > 0 && c.out.own+c.out.shared < maxAhead
 }
 
-// pageBytes is how much payload page has.
-func pageBytes(page *channel.Page) (n int) {
-	for i := range page.Messages {
-		n += len(page.Messages[i].Payload)
-	}
-	return n
-}
-
 // missed queues a page for c, and makes it live if that was all.
 func (l *loop) missed(c *conn, r *resume, page channel.Page, err error) {
 	r.reading = false
@@ -140,6 +137,10 @@ func (l *loop) missed(c *conn, r *resume, page channel.Page, err error) {
 	if err != nil {
 		l.g.cfg.Log.Debug("resume failed", "peer", l.peer(c), "key", l.groups.at(r.ref).channel.Key(), "err", err)
 		l.dismiss(c, ResumeFailed, 0)
+		return
+	}
+	if !l.hasRoomFor(c, r, &page) {
+		l.waitForRoom(c, r) // The page is read again then.
 		return
 	}
 	s := l.subscriptionIn(c, r.ref)
@@ -160,7 +161,7 @@ func (l *loop) missed(c *conn, r *resume, page channel.Page, err error) {
 		c.aux.takeResume(r)
 		c.aux.addResume(r)
 	}
-	if r.page = cap(out); len(out) > 0 {
+	if r.page = l.g.capPage(cap(out)); len(out) > 0 {
 		l.setBefore(c, s, before)
 		l.send(c, out, 0) // bounded by the page and by what may be held
 		l.before = 0
@@ -174,15 +175,15 @@ func (l *loop) missed(c *conn, r *resume, page channel.Page, err error) {
 // appendPage appends the messages of a page and the held ones between them. stays is false if c has to go because messages are gone.
 func (l *loop) appendPage(out []byte, c *conn, s *subscription, r *resume, page *channel.Page) (_ []byte, stays bool) {
 	stays = true
-	if promise.Gaps.IsKept() && (page.Gap || r.beyond) && !r.told {
-		out, stays = l.appendGap(out, c, s, Gap{First: page.From, Answered: r.answered})
-		r.told = true
+	hasGap := r.startsWithGap(page)
+	if promise.Gaps.IsKept() && hasGap {
+		out, stays = l.appendGap(out, c, s, Gap{First: page.From})
 	}
-	r.begun = true
+	r.begun, r.beyond, r.since = true, false, page.Since
 	for i := range page.Messages {
 		m := &page.Messages[i]
-		if promise.Gaps.IsKept() && stays && m.Prev > r.position && (i > 0 || !page.Gap) {
-			out, stays = l.appendGap(out, c, s, Gap{First: m.Mid, Within: true, Answered: r.answered})
+		if promise.Gaps.IsKept() && stays && m.Prev > max(r.position, r.covered) && (i > 0 || !hasGap) {
+			out, stays = l.appendGap(out, c, s, Gap{First: m.Mid, Within: true})
 		}
 		out = l.appendHeld(out, c, s, r, m.Mid)
 		out = l.appendMissed(out, c, s, m)
@@ -192,6 +193,12 @@ func (l *loop) appendPage(out []byte, c *conn, s *subscription, r *resume, page 
 		r.position = max(r.position, page.Upto)
 	}
 	return out, stays
+}
+
+// startsWithGap reports whether the client needs a gap notice before the messages of page.
+func (r *resume) startsWithGap(page *channel.Page) bool {
+	isForgotten := r.begun && r.since <= r.position && r.position < page.Since
+	return r.beyond || isForgotten || page.Gap && (r.covered == 0 || page.From > r.covered)
 }
 
 // appendGap tells c that messages are gone.

@@ -4,6 +4,7 @@ import (
 	"time"
 	"unsafe"
 
+	"gopush/internal/channel"
 	"gopush/internal/fair"
 	"gopush/internal/message"
 )
@@ -44,10 +45,28 @@ func (g *Gateway) roomForResumes() int64 {
 }
 
 // hasRoom tells whether the next page of r may be read.
-func (l *loop) hasRoom(r *resume) bool {
+func (l *loop) hasRoom(r *resume) bool { return l.resumesMayUse(r.nextPage()) }
+
+// resumesMayUse reports whether resumes may use size more bytes.
+func (l *loop) resumesMayUse(size int) bool {
 	held := l.g.Held() - l.scales.held.Load() + l.scales.total
-	return held+int64(r.nextPage()) <= l.g.roomForResumes() || held == 0
+	return held+int64(size) <= l.g.roomForResumes() || held == 0
 }
+
+// hasRoomFor reports whether c may keep page, which has just been read. The size of a page is only
+// known then. If it is larger than r had reserved, r reserves that much from now on.
+func (l *loop) hasRoomFor(c *conn, r *resume, page *channel.Page) bool {
+	size := l.g.capPage(sizeOf(page.Messages))
+	if size <= r.nextPage() {
+		return true
+	}
+	r.page = size
+	l.weigh(c)
+	return l.hasRoom(r)
+}
+
+// capPage limits the bytes that a resume waits for, so that it does not wait for ever.
+func (g *Gateway) capPage(size int) int { return int(min(int64(size), g.roomForResumes()/2)) }
 
 // waitForRoom has c read on when there is room.
 func (l *loop) waitForRoom(c *conn, r *resume) {

@@ -3,6 +3,7 @@ package gateway
 import (
 	"context"
 	"errors"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -29,7 +30,7 @@ type Join struct {
 	Resume bool  // the client gets all messages after the ID After that are stored
 	After  int64 // likewise
 	Relay  bool  // the subscription stays when another node owns the key, even with relay = off
-	Check  bool  // with Resume: Gone is to be known when Joined is called
+	Check  bool  // with Resume: Gone and Missed are known when Joined is called
 	Now    bool  // After is the ID of a moment ago: nothing before it can be missing
 	Watch  bool  // an administrator watches, and does not count as a client in package records
 
@@ -41,6 +42,12 @@ type Join struct {
 	Gone  bool          // with Check: messages after After are gone
 	From  int64         // all messages after this ID are sent
 
+	// With Check, Missed has the first stored messages after From, and the answer must contain
+	// them. More reports whether other stored messages follow the answer.
+	Missed []message.Message
+	More   bool
+
+	first    firstPage
 	pass     message.Pass
 	admitted bool   // pass is that of a good token, or none is needed
 	checked  bool   // everything was asked
@@ -67,10 +74,18 @@ func (l *loop) subscribe(c *conn, joins []Join) {
 
 // checkFirst has c subscribe when joins are checked.
 func (l *loop) checkFirst(c *conn, joins []Join) {
-	if l.areChecked(joins) {
+	switch {
+	case !l.areChecked(joins):
+		l.checkInPool(c, joins)
+	case slices.ContainsFunc(joins, needsFirstPage):
+		l.readFirstPages(c, joins)
+	default:
 		l.enterAll(c, joins)
-		return
 	}
+}
+
+// checkInPool checks the tokens and keys of joins, which may block, and then continues with them.
+func (l *loop) checkInPool(c *conn, joins []Join) {
 	c.startProgress().busy = true
 	id, from := c.id, l.address(c)
 	queued := l.admit(c, func() joined {
@@ -104,7 +119,7 @@ func (l *loop) areChecked(joins []Join) bool {
 		case j.Why != 0:
 		case j.checked && j.found != 0 && j.found != found:
 			return false
-		case !j.checked && (!j.admitted && (l.g.cfg.Authorize != nil || j.Secret) || j.Check || j.Way != Pattern && !l.g.cfg.Keys.Near(j.Key)):
+		case !j.checked && (!j.admitted && (l.g.cfg.Authorize != nil || j.Secret) || j.Way != Pattern && !l.g.cfg.Keys.Near(j.Key)):
 			return false
 		}
 	}
@@ -163,13 +178,13 @@ func (l *loop) enterOne(c *conn, j *Join) {
 		s.how |= relayed
 	}
 	l.keepPass(c, s, j.pass)
-	if j.Resume {
-		after, newest := j.After, max(s.seen, l.g.cfg.Keys.Furthest())
-		if j.Now {
-			after = min(after, newest)
-		}
-		j.Gone = j.Gone || after > newest
-		l.resumeAt(c, s, after, j.Gone)
+	switch {
+	case j.Check:
+		l.resumeChecked(c, s, j)
+	case j.Now:
+		l.resumeAt(c, s, min(j.After, max(s.seen, l.g.cfg.Keys.Furthest())))
+	case j.Resume:
+		j.Gone = l.resumeAt(c, s, j.After).beyond
 	}
 	j.From = s.seen
 }
@@ -181,6 +196,7 @@ func (l *loop) answerJoins(c *conn, joins []Join) {
 	from := len(l.calls.answers)
 	answer, stays := l.protocolOf(c).Joined(Session{l, c}, l.calls.answers, joins)
 	if l.calls.answers = l.framed(c, answer, from); stays {
+		l.skipAnswered(c, joins)
 		return
 	}
 	p := c.startProgress()
@@ -228,9 +244,6 @@ func (g *Gateway) checkOne(from fair.Address, j *Join) {
 			err = g.authorize(j) // here, and not in another round: however long approaching takes, there are few of those
 		}
 	}
-	if err == nil && j.Check {
-		err = g.findGap(j)
-	}
 	switch j.Err = err; {
 	case err == nil:
 		j.checked = true
@@ -251,18 +264,6 @@ func (g *Gateway) checkFailed(from fair.Address, key string, err error) {
 	if g.failedChecks.isDue() {
 		g.cfg.Log.Warn("token not checked", "peer", from, "key", key, "err", err)
 	}
-}
-
-// findGap finds out whether messages after j.After are gone.
-func (g *Gateway) findGap(j *Join) error {
-	ctx, cancel := context.WithTimeout(context.Background(), g.cfg.StoreTimeout)
-	defer cancel()
-	page, err := g.cfg.Keys.Resume(ctx, j.Key, j.After, true)
-	j.Gone = page.Gap
-	for i := 1; i < len(page.Messages); i++ {
-		j.Gone = j.Gone || page.Messages[i].Prev > page.Messages[i-1].Mid
-	}
-	return err
 }
 
 // authorize checks the token of j, if it needs one.
@@ -290,7 +291,7 @@ func noToken(context.Context, string, string) (message.Pass, error) {
 
 // revocations counts what was revoked; 0 where nothing is.
 func (g *Gateway) revocations() uint64 {
-	if g.cfg.Authorize == nil {
+	if g.cfg.Revocations == nil {
 		return 0
 	}
 	return g.cfg.Revocations()

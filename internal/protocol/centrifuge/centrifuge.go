@@ -4,8 +4,10 @@
 //	{"connect":…}    ─> token ─> client ID, time between pings
 //	{"subscribe":…}  ─> gateway.Join ─> position ─> {"push":{"channel":KEY,"pub":{"data":…,"offset":ID}}} …
 //
-// A channel is a key, and an offset is the ID of a message. A client that comes back sends the offset that it has seen last, and gets everything after it as
-// ordinary messages, however much that is. Connections speak JSON or protobuf, over WebSocket, or over HTTP where that is impossible.
+// A channel is a key, and an offset is the ID of a message. A client that reconnects sends the last
+// offset that it has seen. The first missed messages are part of the answer, and the others follow
+// as ordinary pushes, however many there are. Connections speak JSON or protobuf, over WebSocket,
+// or over HTTP where that is impossible.
 package centrifuge
 
 import (
@@ -14,10 +16,9 @@ import (
 	"encoding/binary"
 	"encoding/json"
 	"log/slog"
-	"math"
-	"math/rand/v2"
 	"net/http"
 	"strconv"
+	"sync"
 	"time"
 
 	"gopush/internal/auth"
@@ -31,12 +32,13 @@ import (
 type Keys interface {
 	Range(ctx context.Context, key string, from, to int64, reverse bool, limit, maxBytes int) ([]message.Message, error)
 	Info(ctx context.Context, key string) (message.KeyInfo, error)
+	Position() int64 // an ID below those of all future messages
 }
 
 // Config has what the protocol needs of a node.
 type Config struct {
 	Keys   Keys
-	JWT    *auth.JWT            // nil: connection tokens are not read
+	JWT    *auth.JWT            // connection tokens are only read while it is enabled
 	Rules  func() auth.Rules    // who may do what
 	Expire func() time.Duration // for how long a published message is stored
 	Ping   time.Duration        // between pings; 0: 25 s
@@ -50,7 +52,11 @@ type Config struct {
 }
 
 // Protocol is a gateway.WebSocket. It is used by reference.
-type Protocol struct{ cfg Config }
+type Protocol struct {
+	cfg       Config
+	started   int64     // Keys.Position when the protocol was created
+	warnJoins sync.Once // logs that clients ask for joins and leaves
+}
 
 // New returns a protocol.
 func New(cfg Config) *Protocol {
@@ -60,7 +66,7 @@ func New(cfg Config) *Protocol {
 	if cfg.Log == nil {
 		cfg.Log = slog.New(slog.DiscardHandler)
 	}
-	return &Protocol{cfg}
+	return &Protocol{cfg: cfg, started: cfg.Keys.Position()}
 }
 
 const (
@@ -94,12 +100,6 @@ type client struct {
 // name returns the ID as clients get it.
 func (c *client) name() string { return strconv.FormatUint(c.id, 36) }
 
-// verified is what came of a connection token.
-type verified struct {
-	auth.Connection
-	err error
-}
-
 // Subprotocol implements gateway.WebSocket.
 func (*Protocol) Subprotocol(r *http.Request) string {
 	if ws.Offers(r, subprotocol) {
@@ -110,7 +110,7 @@ func (*Protocol) Subprotocol(r *http.Request) string {
 
 // MaxMessage implements gateway.WebSocket. Some SDKs send all their subscriptions together, with a token each.
 func (*Protocol) MaxMessage(limits *gateway.Limits) int {
-	return max(limits.MaxPendingBytes, limits.MaxCommandBytes[gateway.Public])
+	return max(limits.MaxPendingBytes, limits.MaxCommandBytes[gateway.Public], limits.MaxPublishFrame)
 }
 
 // Opened implements gateway.WebSocket.
@@ -178,12 +178,13 @@ func (p *Protocol) carryOut(s gateway.Session, c *client, cmd *command, do *gate
 	case cmd.History != nil:
 		return p.history(s, c, cmd, do), true
 	case cmd.Refresh != nil:
-		return p.refresh(c, cmd, do)
+		return p.refresh(s, c, cmd, do)
 	case cmd.SubRefresh != nil:
 		return p.refreshSubscription(s, c, cmd, do), true
 	case cmd.RPC != nil, cmd.Presence != nil, cmd.PresenceStats != nil:
 		return &reply{Error: errNotAvailable}, true
 	case cmd.Send == nil: // the answer to a ping
+		s.Hasten(delayAfterPong)
 		if c.pinged {
 			c.pinged, c.confirmed = false, c.pingedAt
 		}
@@ -193,108 +194,6 @@ func (p *Protocol) carryOut(s gateway.Session, c *client, cmd *command, do *gate
 
 // Confirmed implements gateway.Confirming.
 func (*Protocol) Confirmed(s gateway.Session) int64 { return s.State().(*client).confirmed }
-
-// connect answers the first command of a client.
-func (p *Protocol) connect(s gateway.Session, c *client, cmd *command, do *gateway.Step) (answer *reply, ok bool) {
-	if c.id != 0 {
-		do.Close = gateway.BadCommand
-		return nil, true
-	}
-	v, ok := p.verify(c, cmd.Connect.Token, do)
-	switch {
-	case !ok:
-		return nil, false
-	case v.err != nil:
-		if f := failureOf(v.err); f == errDenied || f == errExpired {
-			s.ReportRefusal(v.Channels, cmd.Connect.Token, gateway.TokenRefused, v.err)
-		}
-		return refuseToken(v.err, do), true
-	}
-	c.id = rand.Uint64() | 1
-	c.user, c.signer = v.User, v.Signer
-	c.expires = unix(v.Expires)
-	if s.Listen(); cmd.Connect.Token != "" && p.cfg.JWT != nil {
-		s.Prove()
-	}
-	s.SetDue(rand.N(p.cfg.Ping) + time.Second) // not all at once
-	r := &connectResult{Client: c.name(), Version: serverVersion, Ping: uint32(p.cfg.Ping / time.Second), Pong: c.form.isFrame()}
-	r.Expires, r.TTL = ttl(v.Expires)
-	if c.stream != nil {
-		r.Session, r.Node = c.stream.session(s), p.cfg.Node
-	}
-	answer = &reply{ID: cmd.ID, Connect: r}
-	if len(v.Channels) == 0 {
-		return answer, true
-	}
-	c.asking = &asking{answer: answer}
-	p.subscribeByToken(c, cmd.Connect.Token, v.Channels, cmd.Connect.Subs, do)
-	return nil, true
-}
-
-// verify looks at a connection token; ok is false if that has to be done where it may block.
-func (p *Protocol) verify(c *client, token string, do *gateway.Step) (v *verified, ok bool) {
-	if v = c.verified; v != nil {
-		c.verified = nil
-		return v, true
-	}
-	if token == "" || p.cfg.JWT == nil {
-		return &verified{}, true
-	}
-	do.Work = func(ctx context.Context, dst []byte) ([]byte, func(gateway.Session)) {
-		found := new(verified)
-		found.Connection, found.err = p.cfg.JWT.Connection(ctx, token)
-		return dst, func(gateway.Session) { c.verified = found }
-	}
-	return nil, false
-}
-
-// refuseToken answers a client whose connection token is no good. After code 109 it comes back with a new one.
-func refuseToken(err error, do *gateway.Step) *reply {
-	f := failureOf(err)
-	if f == errDenied {
-		do.Close = gateway.TokenRefused
-		return nil
-	}
-	return &reply{Error: f}
-}
-
-// refresh takes a new connection token.
-func (p *Protocol) refresh(c *client, cmd *command, do *gateway.Step) (answer *reply, ok bool) {
-	if cmd.Refresh.Token == "" {
-		return &reply{Error: errBadRequest}, true
-	}
-	v, ok := p.verify(c, cmd.Refresh.Token, do)
-	switch {
-	case !ok:
-		return nil, false
-	case v.err != nil:
-		return refuseToken(v.err, do), true
-	case v.User != c.user:
-		return &reply{Error: errDenied}, true
-	}
-	c.expires, c.signer = unix(v.Expires), v.Signer
-	r := &refreshResult{Client: c.name(), Version: serverVersion}
-	r.Expires, r.TTL = ttl(v.Expires)
-	return &reply{Refresh: r}, true
-}
-
-// unix returns 0 if t is zero, or too late for anybody to wait for it.
-func unix(t time.Time) uint32 {
-	if t.IsZero() || t.Unix() > math.MaxUint32 {
-		return 0
-	}
-	return uint32(max(t.Unix(), 1))
-}
-
-// ttl returns when a client is to send a new token: before the old one expires, since clients wait for exactly as long as they are told.
-func ttl(expires time.Time) (doesExpire bool, seconds uint32) {
-	if expires.IsZero() {
-		return false, 0
-	}
-	left := time.Until(expires)
-	left -= min(grace, left/3)
-	return true, uint32(max(left/time.Second, 1))
-}
 
 // Due sends a ping. The client is gone if it has not answered the one before.
 func (p *Protocol) Due(s gateway.Session, do *gateway.Step) {

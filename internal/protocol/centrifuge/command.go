@@ -30,14 +30,15 @@ type connectRequest struct {
 }
 
 type subscribeRequest struct {
-	Channel string          `json:"channel"`
-	Token   string          `json:"token"`
-	Recover bool            `json:"recover"`
-	Epoch   string          `json:"epoch"`
-	Offset  offset          `json:"offset"`
-	Flag    int64           `json:"flag"`
-	Filter  json.RawMessage `json:"tf"`
-	Type    int32           `json:"type"`
+	Channel   string          `json:"channel"`
+	Token     string          `json:"token"`
+	Recover   bool            `json:"recover"`
+	Epoch     string          `json:"epoch"`
+	Offset    offset          `json:"offset"`
+	JoinLeave bool            `json:"join_leave"`
+	Flag      int64           `json:"flag"`
+	Filter    json.RawMessage `json:"tf"`
+	Type      int32           `json:"type"`
 }
 
 type channelRequest struct {
@@ -127,9 +128,10 @@ var (
 
 // push is what the server says by itself, besides messages.
 type push struct {
-	Channel     string  `json:"channel,omitempty"`
-	Unsubscribe *ending `json:"unsubscribe,omitempty"`
-	Disconnect  *ending `json:"disconnect,omitempty"`
+	Channel     string           `json:"channel,omitempty"`
+	Subscribe   *subscribeResult `json:"subscribe,omitempty"`
+	Unsubscribe *ending          `json:"unsubscribe,omitempty"`
+	Disconnect  *ending          `json:"disconnect,omitempty"`
 }
 
 // ending is why a subscription or a connection ends.
@@ -150,6 +152,13 @@ type connectResult struct {
 	Node    string                      `json:"node,omitempty"`
 }
 
+func (r *connectResult) addSub(key string, sub *subscribeResult) {
+	if r.Subs == nil {
+		r.Subs = make(map[string]*subscribeResult)
+	}
+	r.Subs[key] = sub
+}
+
 type subscribeResult struct {
 	Expires       bool   `json:"expires,omitempty"`
 	TTL           uint32 `json:"ttl,omitempty"`
@@ -159,6 +168,9 @@ type subscribeResult struct {
 	Offset        int64  `json:"offset,omitempty"`
 	WasRecovering bool   `json:"was_recovering,omitempty"`
 	Recovered     bool   `json:"recovered,omitempty"`
+
+	Publications []publication   `json:"publications,omitempty"`
+	Data         json.RawMessage `json:"data,omitempty"`
 }
 
 type historyResult struct {

@@ -1,6 +1,7 @@
 package centrifuge
 
 import (
+	"bytes"
 	"encoding/binary"
 	"encoding/json"
 	"strconv"
@@ -35,10 +36,11 @@ func (f form) Append(dst []byte, key string, m *message.Message) []byte {
 	if f == eventJSON {
 		dst = append(dst, "data: "...)
 	}
+	from := len(dst)
 	dst = message.AppendKey(append(dst, `{"push":{"channel":`...), key)
 	dst = m.AppendMsg(append(dst, `,"pub":{"data":`...))
 	dst = strconv.AppendInt(append(dst, `,"offset":`...), m.Mid, 10)
-	return f.end(append(dst, "}}}"...))
+	return f.end(message.EscapeLineBreaks(append(dst, "}}}"...), from))
 }
 
 // append appends what a client is told; nil is a ping.
@@ -49,18 +51,43 @@ func (f form) append(dst []byte, r *reply) []byte {
 		}
 		return appendWithLength(dst, r.encode())
 	}
-	text := []byte("{}")
-	if r != nil {
-		text, _ = json.Marshal(r) // there is nothing in it that cannot be JSON
-	}
 	if f == eventJSON {
 		dst = append(dst, "data: "...)
 	}
-	dst = append(dst, text...)
+	from := len(dst)
+	dst = message.EscapeLineBreaks(appendJSON(dst, r), from)
 	if f == frameJSON {
 		return append(dst, '\n') // another one may follow in the same frame
 	}
 	return f.end(dst)
+}
+
+// appendJSON appends r, or an empty object for nil. Payloads keep the bytes that they have in a
+// push, so HTML is not escaped.
+func appendJSON(dst []byte, r *reply) []byte {
+	if r == nil {
+		return append(dst, "{}"...)
+	}
+	text := bytes.NewBuffer(dst)
+	e := json.NewEncoder(text)
+	e.SetEscapeHTML(false)
+	_ = e.Encode(r) // A reply contains only valid JSON.
+	return bytes.TrimSuffix(text.Bytes(), []byte("\n"))
+}
+
+// publication returns m as a part of an answer.
+func (f form) publication(m *message.Message) publication {
+	if f.isProtobuf() {
+		return publication{m.AppendPayload(nil), m.Mid}
+	}
+	return publication{message.EscapeLineBreaks(m.AppendMsg(nil), 0), m.Mid}
+}
+
+func (f form) publications(messages []message.Message) (all []publication) {
+	for i := range messages {
+		all = append(all, f.publication(&messages[i]))
+	}
+	return all
 }
 
 func (f form) end(dst []byte) []byte {

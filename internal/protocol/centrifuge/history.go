@@ -5,59 +5,93 @@ import (
 	"math"
 
 	"gopush/internal/gateway"
+	"gopush/internal/message"
 )
 
-// maxHistory is how many messages one answer has at most.
-const maxHistory = 1000
+// errLongHistory answers a request for more messages than one answer may have. The protocol cannot
+// say that an answer is incomplete.
+var errLongHistory = &failure{Code: errLimit.Code, Message: "limit exceeded: the answer would be larger than max_pending_bytes; ask for fewer messages"}
 
-// history reads stored messages. What comes after a position is read forwards, and with reverse what comes before it.
+const (
+	historyPage     = 1024 // messages that are read at once
+	historyEnvelope = 128  // bytes of an answer besides its messages, at most
+	messageEnvelope = 40   // bytes of a message in an answer besides its data, at most
+)
+
+// history answers with stored messages: those after a position, or with reverse those before it.
 func (p *Protocol) history(s gateway.Session, c *client, cmd *command, do *gateway.Step) *reply {
 	r, id, form := cmd.History, cmd.ID, c.form
-	if !c.may(s, p.cfg.Rules().ForUser(r.Channel, c.user).History, r.Channel) {
+	switch {
+	case message.CheckKey(r.Channel, s.Limits().MaxKeyBytes) != nil:
+		return &reply{Error: errBadRequest}
+	case !c.may(s, p.cfg.Rules().ForUser(r.Channel, c.user).History, r.Channel):
 		return &reply{Error: errDenied}
+	case r.Since != nil && !isOurEpoch(r.Since.Epoch):
+		return &reply{Error: errGone}
 	}
-	most := s.Limits().MaxPendingBytes / 2 // the answer has to fit behind others
+	most := s.Limits().MaxPendingBytes
 	do.MaxReply = most
 	do.Busy = form.append(nil, &reply{ID: id, Error: errBusy})
 	do.Work = func(ctx context.Context, dst []byte) ([]byte, func(gateway.Session)) {
-		answer, err := p.read(ctx, r, form, most)
-		if err != nil {
-			return form.append(dst, &reply{ID: id, Error: errInternal}), nil
+		answer := &reply{ID: id}
+		switch result, fits, err := p.readHistory(ctx, r, form, most-historyEnvelope); {
+		case err != nil:
+			p.cfg.Log.Debug("history not read", "key", r.Channel, "err", err)
+			answer.Error = errInternal
+		case !fits:
+			answer.Error = errLongHistory
+		default:
+			answer.History = result
 		}
-		return form.append(dst, &reply{ID: id, History: answer}), nil
+		return form.append(dst, answer), nil
 	}
 	return nil
 }
 
-func (p *Protocol) read(ctx context.Context, r *historyRequest, f form, most int) (*historyResult, error) {
+// readHistory reads all messages that r asks for. It reports whether they fit into most bytes. A
+// single message always fits.
+func (p *Protocol) readHistory(ctx context.Context, r *historyRequest, f form, most int) (result *historyResult, fits bool, err error) {
 	info, err := p.cfg.Keys.Info(ctx, r.Channel)
 	if err != nil {
-		return nil, err
+		return nil, false, err
 	}
-	result := &historyResult{Publications: []publication{}, Epoch: epoch, Offset: info.Last}
-	limit := int(r.Limit)
-	switch {
-	case limit == 0:
-		return result, nil
-	case limit < 0 || limit > maxHistory:
-		limit = maxHistory
+	result = &historyResult{Publications: []publication{}, Epoch: epoch, Offset: info.Last}
+	from, to, left := r.bounds(info.Last)
+	for left > 0 && from <= to {
+		messages, err := p.cfg.Keys.Range(ctx, r.Channel, from, to, r.Reverse, min(left, historyPage), max(most, 1))
+		if err != nil || len(messages) == 0 {
+			return result, true, err
+		}
+		for i := range messages {
+			pub := f.publication(&messages[i])
+			if most -= len(pub.Data) + messageEnvelope; most < 0 && len(result.Publications) > 0 {
+				return nil, false, nil
+			}
+			result.Publications = append(result.Publications, pub)
+		}
+		left -= len(messages)
+		if last := messages[len(messages)-1].Mid; r.Reverse {
+			to = last - 1
+		} else {
+			from = last + 1
+		}
 	}
-	from, to := int64(0), int64(math.MaxInt64)
+	return result, true, nil
+}
+
+// bounds returns the lowest and highest ID and the number of messages that r asks for. The key's
+// newest message has the ID last.
+func (r *historyRequest) bounds(last int64) (from, to int64, limit int) {
+	from, to, limit = 0, last, int(r.Limit)
+	if limit < 0 {
+		limit = math.MaxInt
+	}
 	switch {
 	case r.Since == nil:
 	case r.Reverse:
-		to = int64(r.Since.Offset) - 1
+		to = min(to, int64(r.Since.Offset)-1)
 	default:
-		from = int64(r.Since.Offset) + 1
+		from = min(int64(r.Since.Offset), last) + 1
 	}
-	messages, err := p.cfg.Keys.Range(ctx, r.Channel, from, to, r.Reverse, limit, most)
-	for i := range messages {
-		m := &messages[i]
-		data := m.AppendMsg
-		if f.isProtobuf() {
-			data = m.AppendPayload
-		}
-		result.Publications = append(result.Publications, publication{data(nil), m.Mid})
-	}
-	return result, err
+	return from, to, limit
 }

@@ -164,6 +164,8 @@ func (r *subscribeRequest) parse(b []byte) error {
 			r.Epoch = string(data)
 		case 7:
 			r.Offset = offset(number & (1<<63 - 1))
+		case 11:
+			r.JoinLeave = number != 0
 		case 13:
 			r.Filter = data
 		case 14:
@@ -270,6 +272,9 @@ func (p *push) encode() []byte {
 	if p.Unsubscribe != nil {
 		e.message(7, p.Unsubscribe.encode(2, 3))
 	}
+	if p.Subscribe != nil {
+		e.message(9, p.Subscribe.encodePush())
+	}
 	if p.Disconnect != nil {
 		e.message(11, p.Disconnect.encode(1, 2))
 	}
@@ -308,18 +313,35 @@ func (r *subscribeResult) encode() []byte {
 	e.number(2, uint64(r.TTL))
 	e.flag(3, r.Recoverable)
 	e.text(6, r.Epoch)
+	e.publications(7, r.Publications)
 	e.flag(8, r.Recovered)
 	e.number(9, uint64(r.Offset))
 	e.flag(10, r.Positioned)
+	e.text(11, string(r.Data))
 	e.flag(12, r.WasRecovering)
 	return e
 }
 
+// encodePush encodes r as the push that announces a server-side subscription.
+func (r *subscribeResult) encodePush() []byte {
+	var e encoder
+	e.flag(1, r.Recoverable)
+	e.text(4, r.Epoch)
+	e.number(5, uint64(r.Offset))
+	e.flag(6, r.Positioned)
+	e.text(7, string(r.Data))
+	return e
+}
+
+func (e *encoder) publications(field int, all []publication) {
+	for i := range all {
+		e.message(field, appendPublication(nil, all[i].Data, all[i].Offset))
+	}
+}
+
 func (r *historyResult) encode() []byte {
 	var e encoder
-	for i := range r.Publications {
-		e.message(1, appendPublication(nil, r.Publications[i].Data, r.Publications[i].Offset))
-	}
+	e.publications(1, r.Publications)
 	e.text(2, r.Epoch)
 	e.number(3, uint64(r.Offset))
 	return e

@@ -2,7 +2,7 @@ package centrifuge
 
 import (
 	"cmp"
-	"crypto/sha256"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"time"
@@ -20,13 +20,14 @@ type asked struct {
 	known      bool // the epoch is ours
 	wantsState bool // the client gets its state elsewhere if messages are gone
 	offset     int64
-	expires    time.Time // of the token
+	expires    time.Time       // of the token
+	data       json.RawMessage // for the answer, from the claim subs of the connection token
 }
 
 // asking is what a client has asked for together.
 type asking struct {
 	all    []asked // in the order of the joins
-	answer *reply  // to the command to connect, which waits for subscriptions; nil: it has been answered
+	answer *reply  // to connect or refresh, which waits for the subscriptions; nil: there is none
 }
 
 // The values of gateway.Join.Ref say who made a subscription.
@@ -70,8 +71,13 @@ func (p *Protocol) ask(s gateway.Session, c *client, id uint32, r *subscribeRequ
 		return errNotAvailable
 	case s.Subscribes(key, gateway.Live), asksFor(do.Join, key):
 		return errSubscribed
-	case s.Limits().MaxSubscriptions > 0 && s.Subscriptions()+len(do.Join) >= s.Limits().MaxSubscriptions:
+	case isFull(s, do):
 		return errLimit
+	}
+	if r.JoinLeave {
+		p.warnJoins.Do(func() {
+			p.cfg.Log.Warn("a client asked for joins and leaves, which are not supported: it receives only messages", "key", key)
+		})
 	}
 	j := gateway.Join{Key: key, Token: r.Token, Secret: true}
 	rule := p.cfg.Rules().ForUser(key, c.user)
@@ -80,7 +86,7 @@ func (p *Protocol) ask(s gateway.Session, c *client, id uint32, r *subscribeRequ
 		p.deny(c, &j, ErrRules, id, r, do)
 		return nil
 	case !rule.Subscribe.Has(c.user, r.Token != ""):
-		p.deny(c, &j, message.ErrToken, id, r, do)
+		p.deny(c, &j, errNoToken, id, r, do)
 		return nil
 	}
 	if r.Token == "" || !rule.UsesToken() {
@@ -90,7 +96,7 @@ func (p *Protocol) ask(s gateway.Session, c *client, id uint32, r *subscribeRequ
 	}
 	claims, isJWT := p.claimsOf(r.Token)
 	if isJWT && claims.User != c.user {
-		p.deny(c, &j, message.ErrToken, id, r, do)
+		p.deny(c, &j, errOtherUser, id, r, do)
 		return nil
 	}
 	p.add(c, &j, asked{id: id, expires: claims.Expires}, r, do)
@@ -99,6 +105,17 @@ func (p *Protocol) ask(s gateway.Session, c *client, id uint32, r *subscribeRequ
 
 // ErrRules is what a subscription fails with that is not allowed with any token. It wraps message.ErrToken.
 var ErrRules = fmt.Errorf("%w: the setting rules does not allow it", message.ErrToken)
+
+var (
+	errNoToken   = fmt.Errorf("%w: the client sent no token for this key", message.ErrToken)
+	errOtherUser = fmt.Errorf("%w: its claim sub is not the user of the connection", message.ErrToken)
+)
+
+// isFull reports whether the connection reaches its limit with the subscriptions that do asks for.
+func isFull(s gateway.Session, do *gateway.Step) bool {
+	most := s.Limits().MaxSubscriptions
+	return most > 0 && s.Subscriptions()+len(do.Join) >= most
+}
 
 // deny has the gateway refuse a subscription, and remember why.
 func (p *Protocol) deny(c *client, j *gateway.Join, why error, id uint32, r *subscribeRequest, do *gateway.Step) {
@@ -120,10 +137,14 @@ func (c *client) may(s gateway.Session, who auth.Who, key string) bool {
 	return who.Has(c.user, s.HasToken(key))
 }
 
+// isOurEpoch reports whether a position with this epoch is the ID of a message. Positions from
+// another server have another epoch.
+func isOurEpoch(e string) bool { return e == "" || e == epoch }
+
 // add has the gateway subscribe c.
 func (p *Protocol) add(c *client, j *gateway.Join, a asked, r *subscribeRequest, do *gateway.Step) {
 	a.recovers, a.offset, a.wantsState = r.Recover, int64(r.Offset), r.Flag&hasState != 0
-	a.known = r.Epoch == "" || r.Epoch == epoch
+	a.known = isOurEpoch(r.Epoch)
 	if c.asking == nil {
 		c.asking = new(asking)
 	}
@@ -135,69 +156,12 @@ func (p *Protocol) add(c *client, j *gateway.Join, a asked, r *subscribeRequest,
 	do.Join = append(do.Join, *j)
 }
 
-// subscribeByToken subscribes c to the channels that its connection token names, from the positions that it has sent. So it has a token for them.
-func (p *Protocol) subscribeByToken(c *client, token string, channels []string, positions map[string]*subscribeRequest, do *gateway.Step) {
-	pass := message.Pass{Hash: sha256.Sum256([]byte(token))}
-	for _, key := range channels {
-		r := positions[key]
-		if r == nil {
-			r = &subscribeRequest{}
-		}
-		j := gateway.Join{Key: key, Ref: byServer}
-		j.Admit(pass)
-		p.add(c, &j, asked{}, r, do)
-	}
-}
-
 // claimsOf returns what a JWT says. Its signature is not checked.
 func (p *Protocol) claimsOf(token string) (claims auth.Subscription, isJWT bool) {
-	if p.cfg.JWT == nil {
+	if !p.cfg.JWT.Enabled() {
 		return claims, false
 	}
 	return p.cfg.JWT.Peek(token)
-}
-
-// Joined answers the commands. Messages follow.
-func (p *Protocol) Joined(s gateway.Session, dst []byte, joins []gateway.Join) (answer []byte, stays bool) {
-	c := s.State().(*client)
-	asking := c.asking
-	for i := range joins {
-		j, a := &joins[i], &asking.all[i]
-		switch {
-		case j.Why == gateway.Draining, j.Why == gateway.Shutdown, a.id == 0 && (j.Why == gateway.Busy || j.Why == gateway.AuthFailed):
-			return dst, false // it comes back soon, and subscribes to all
-		case a.refreshes:
-			dst = c.form.append(dst, refreshed(j, a))
-		case j.Why == 0 && a.recovers && a.wantsState && j.Gone && a.offset != 0:
-			s.Unsubscribe(j.Key, gateway.Live) // it comes back with the position of the state that it fetches
-			dst = c.form.append(dst, &reply{ID: a.id, Error: errGone})
-		case a.id != 0:
-			dst = c.form.append(dst, subscribed(j, a))
-		case j.Why == 0:
-			if asking.answer.Connect.Subs == nil {
-				asking.answer.Connect.Subs = make(map[string]*subscribeResult)
-			}
-			asking.answer.Connect.Subs[j.Key] = subscribed(j, a).Subscribe
-		}
-	}
-	if asking.answer != nil {
-		dst = c.form.append(dst, asking.answer)
-	}
-	c.asking, c.pingedAt, c.confirmed = nil, 0, 0
-	return dst, true
-}
-
-// subscribed answers a subscription.
-func subscribed(j *gateway.Join, a *asked) *reply {
-	if j.Why != 0 {
-		return &reply{ID: a.id, Error: failureOfJoin(j)}
-	}
-	r := &subscribeResult{Recoverable: true, Positioned: true, Epoch: epoch, Offset: j.From, WasRecovering: a.recovers}
-	if a.recovers && a.known {
-		r.Offset, r.Recovered = a.offset, !j.Gone // its own: if the connection is cut before the rest has come, it asks for that again
-	}
-	r.Expires, r.TTL = ttl(a.expires)
-	return &reply{ID: a.id, Subscribe: r}
 }
 
 func failureOfJoin(j *gateway.Join) *failure {
@@ -233,7 +197,11 @@ func (p *Protocol) refreshSubscription(s gateway.Session, c *client, cmd *comman
 	switch {
 	case !s.Subscribes(key, gateway.Live):
 		return &reply{Error: errBadRequest}
-	case r.Token == "" || isJWT && claims.User != c.user:
+	case r.Token == "":
+		s.ReportRefusal([]string{key}, "", gateway.TokenRefused, errNoToken)
+		return &reply{Error: errDenied}
+	case isJWT && claims.User != c.user:
+		s.ReportRefusal([]string{key}, r.Token, gateway.TokenRefused, errOtherUser)
 		return &reply{Error: errDenied}
 	}
 	c.asking = &asking{all: []asked{{id: cmd.ID, refreshes: true, expires: claims.Expires}}}
@@ -248,11 +216,6 @@ func refreshed(j *gateway.Join, a *asked) *reply {
 	r := &refreshResult{}
 	r.Expires, r.TTL = ttl(a.expires)
 	return &reply{ID: a.id, SubRefresh: r}
-}
-
-// Gap has the client connect again, if messages are gone of which Joined did not know: only the answer to a subscription can say so.
-func (*Protocol) Gap(_ gateway.Session, dst []byte, gap gateway.Gap) (notice []byte, stays bool) {
-	return dst, gap.Answered
 }
 
 // Ended has the client subscribe again: with a new token, if the one that it had was no good any more.

@@ -1,0 +1,185 @@
+package gateway
+
+import (
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"gopush/internal/fair"
+	"gopush/internal/message"
+)
+
+// Some protocols can report a gap only in the answer to a subscription, and their clients expect
+// the missed messages in that answer. They set Join.Check. The gateway then reads the first page of
+// missed messages before the client subscribes:
+//
+//	token ─> first page ─> subscribe ─> Protocol.Joined, with Gone and Missed ─> further pages
+//
+// An answer that reports a gap covers all messages that were pushed before it, because the app
+// reloads its state after the answer. The loss of a later message is a new gap.
+
+const (
+	// maxAnswered limits the encoded size of Join.Missed for all keys of a request, because some
+	// clients accept frames of only 1 MiB.
+	maxAnswered = 768 << 10
+	// maxEscaped is the most bytes that one byte of payload needs when it is encoded.
+	maxEscaped = 6
+	// maxEnvelope is the most bytes that an encoded message of Join.Missed has besides its payload.
+	maxEnvelope = 48
+)
+
+// firstPage is what the gateway knows of the first missed messages of a Join.
+type firstPage struct {
+	isRead   bool
+	hasMore  bool              // stored messages exist besides messages
+	messages []message.Message // nil if they are too large for the answer
+	start    int64             // an ID above all lost messages that precede the page, and below the page
+	upto     int64             // Page.Upto
+	since    int64             // Page.Since
+}
+
+func needsFirstPage(j Join) bool { return j.Why == 0 && j.Check && !j.first.isRead }
+
+// readFirstPages reads the first page of each join that needs one, and then continues with joins.
+func (l *loop) readFirstPages(c *conn, joins []Join) {
+	c.startProgress().busy = true
+	from := l.address(c)
+	l.readPages(c, func() (size int) {
+		l.g.readFirstPages(from, joins)
+		for i := range joins {
+			size += sizeOf(joins[i].first.messages)
+		}
+		return size
+	}, func(c *conn, done bool) {
+		for i := range joins {
+			if !done && needsFirstPage(joins[i]) {
+				joins[i].Why = ResumeFailed
+			}
+		}
+		if c.state == open {
+			l.checked(c, joins)
+		}
+	})
+}
+
+// readFirstPages reads several pages at once if memory is free. The caller has reserved memory for
+// one read.
+func (g *Gateway) readFirstPages(from fair.Address, joins []Join) {
+	var next, answered atomic.Int64
+	read := func() {
+		for i := next.Add(1); int(i) <= len(joins); i = next.Add(1) {
+			if j := &joins[i-1]; needsFirstPage(*j) {
+				g.readFirstPage(from, j, &answered)
+			}
+		}
+	}
+	var others sync.WaitGroup
+	size := g.largestPage()
+	for n := 1; n < min(maxChecks, len(joins)) && g.replies.tryBegin(size, g.roomForReplies()); n++ {
+		others.Go(func() {
+			defer g.endReply(size)
+			read()
+		})
+	}
+	read()
+	others.Wait()
+}
+
+// readFirstPage sets j.Gone and j.first, or j.Why. The counter answered has the encoded size of the
+// messages that other joins of the request keep for the answer.
+func (g *Gateway) readFirstPage(from fair.Address, j *Join, answered *atomic.Int64) {
+	page, err := g.readPage(j.Key, j.After, true)
+	if err != nil {
+		j.Why, j.Err = ResumeFailed, err
+		if g.failedChecks.isDue() {
+			g.cfg.Log.Warn("missed messages not read", "peer", from, "key", j.Key, "err", err)
+		}
+		return
+	}
+	j.Gone = page.Gap
+	j.first = firstPage{isRead: true, start: page.From, upto: page.Upto, since: page.Since}
+	if len(page.Messages) == 0 {
+		return
+	}
+	size := int64(0)
+	for i := range page.Messages {
+		m := &page.Messages[i]
+		j.Gone = j.Gone || i > 0 && m.Prev > page.Messages[i-1].Mid
+		size += int64(maxEnvelope + maxEscaped*len(m.Payload))
+	}
+	oldest := &page.Messages[0]
+	j.first.start = max(oldest.Prev, (oldest.Mid-1)&^(message.MidStep-1))
+	j.first.hasMore = true
+	switch {
+	case j.Gone: // Clients ignore the messages in an answer that reports a gap.
+	case answered.Add(size) > maxAnswered:
+		answered.Add(-size)
+	default:
+		j.first.messages, j.first.hasMore = page.Messages, !page.Last
+	}
+}
+
+// resumeChecked starts the catch-up of s, a new subscription of c whose first page has been read.
+func (l *loop) resumeChecked(c *conn, s *subscription, j *Join) {
+	emitted, position := max(s.seen, j.first.upto), j.After
+	if j.Gone || position == 0 {
+		position = max(position, j.first.start)
+	}
+	r := l.resumeAt(c, s, position)
+	j.Gone = j.Gone || r.beyond
+	r.begun, r.beyond, r.since = true, false, j.first.since
+	if j.Gone {
+		r.covered = emitted
+	}
+	j.Missed, j.More = j.first.messages, j.first.hasMore
+	if l.settle(c); len(j.Missed) > 0 && (c.out != nil || !l.resumesMayUse(sizeOf(j.Missed))) {
+		j.Missed, j.More = nil, true // They are read again when the client can take them.
+	}
+}
+
+// skipAnswered moves the subscriptions of c past the messages that the answer to joins contains.
+func (l *loop) skipAnswered(c *conn, joins []Join) {
+	for j := range slices.Values(joins) {
+		if len(j.Missed) == 0 {
+			continue
+		}
+		if s := l.subscriptionTo(c, subscriptionName{name: j.Key}); s != nil {
+			s.seen = j.Missed[len(j.Missed)-1].Mid
+			c.resumeOf(s.ref).position = s.seen
+			l.g.Stats.Resent.Add(int64(len(j.Missed)))
+		}
+	}
+}
+
+// Delay holds back the messages of key for d, so that they do not overtake the answer in a client
+// that handles answers on another thread. Protocol.Joined may call it for a Join with Resume.
+func (s Session) Delay(key string, d time.Duration) {
+	if sub := s.l.subscriptionTo(s.c, subscriptionName{name: key}); sub != nil {
+		s.l.delay(s.c, s.c.resumeOf(sub.ref), d)
+	}
+}
+
+// Hasten shortens all delays of the connection to d at most.
+func (s Session) Hasten(d time.Duration) {
+	for r := s.c.resuming(); r != nil; r = r.next {
+		if r.isDelayed() && time.Until(r.earliest) > d {
+			s.l.delay(s.c, r, d)
+		}
+	}
+}
+
+func (l *loop) delay(c *conn, r *resume, d time.Duration) {
+	id := c.id
+	r.earliest = time.Now().Add(d)
+	time.AfterFunc(d, func() {
+		l.inbox.put(item{do: func(l *loop) {
+			if c := l.find(id); c != nil {
+				l.readMissed(c)
+			}
+		}})
+		l.poll.wake()
+	})
+}
+
+func (r *resume) isDelayed() bool { return !r.earliest.IsZero() && time.Now().Before(r.earliest) }

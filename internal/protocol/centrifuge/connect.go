@@ -1,0 +1,180 @@
+package centrifuge
+
+import (
+	"context"
+	"crypto/sha256"
+	"fmt"
+	"math"
+	"math/rand/v2"
+	"slices"
+	"time"
+
+	"gopush/internal/auth"
+	"gopush/internal/gateway"
+	"gopush/internal/message"
+)
+
+// verified is the result of checking a connection token.
+type verified struct {
+	auth.Connection
+	err error
+}
+
+// connect answers the first command of a client.
+func (p *Protocol) connect(s gateway.Session, c *client, cmd *command, do *gateway.Step) (answer *reply, ok bool) {
+	if c.id != 0 {
+		do.Close = gateway.BadCommand
+		return nil, true
+	}
+	v, ok := p.verify(s, c, cmd.Connect.Token, do)
+	switch {
+	case !ok:
+		return nil, false
+	case v.err != nil:
+		return refuseToken(s, v, cmd.Connect.Token, do), true
+	}
+	c.id = rand.Uint64() | 1
+	c.user, c.signer, c.expires = v.User, v.Signer, unix(v.Expires)
+	if s.Listen(); v.Signer != 0 {
+		s.Prove()
+	}
+	s.SetDue(rand.N(p.cfg.Ping) + time.Second) // not all at once
+	r := &connectResult{Client: c.name(), Version: serverVersion, Ping: uint32(p.cfg.Ping / time.Second), Pong: c.form.isFrame()}
+	r.Expires, r.TTL = ttl(v.Expires)
+	if c.stream != nil {
+		r.Session, r.Node = c.stream.session(s), p.cfg.Node
+	}
+	return p.followToken(s, c, cmd.Connect.Token, v, cmd.Connect.Subs, &reply{ID: cmd.ID, Connect: r}, do), true
+}
+
+// refresh replaces the connection token. The client keeps only what the new token grants.
+func (p *Protocol) refresh(s gateway.Session, c *client, cmd *command, do *gateway.Step) (answer *reply, ok bool) {
+	token := cmd.Refresh.Token
+	if token == "" {
+		return &reply{Error: errBadRequest}, true
+	}
+	v, ok := p.verify(s, c, token, do)
+	switch {
+	case !ok:
+		return nil, false
+	case v.err != nil:
+		return refuseToken(s, v, token, do), true
+	case v.User != c.user:
+		s.ReportRefusal(v.Channels, token, gateway.TokenRefused, errOtherUser)
+		return &reply{Error: errDenied}, true
+	}
+	c.signer, c.expires = v.Signer, unix(v.Expires)
+	r := &refreshResult{Client: c.name(), Version: serverVersion}
+	r.Expires, r.TTL = ttl(v.Expires)
+	return p.followToken(s, c, token, v, nil, &reply{ID: cmd.ID, Refresh: r}, do), true
+}
+
+// verify checks a connection token. The check may block, so the first call starts it and returns
+// false. The gateway then passes the same command again, and the second call returns the result.
+func (p *Protocol) verify(s gateway.Session, c *client, token string, do *gateway.Step) (v *verified, ok bool) {
+	v, c.verified = c.verified, nil
+	switch {
+	case v != nil && v.err != nil:
+		return v, true
+	case v != nil && p.cfg.JWT.Trusts(v.Signer): // Otherwise the keys changed during the check.
+		v.err = checkChannels(v.Channels, s.Limits())
+		return v, true
+	case token == "" || !p.cfg.JWT.Enabled():
+		return &verified{}, true
+	}
+	do.Work = func(ctx context.Context, dst []byte) ([]byte, func(gateway.Session)) {
+		found := new(verified)
+		found.Connection, found.err = p.cfg.JWT.Connection(ctx, token)
+		return dst, func(gateway.Session) { c.verified = found }
+	}
+	return nil, false
+}
+
+// checkChannels applies the limits of subscriptions to the channels of a connection token.
+func checkChannels(channels []string, limits *gateway.Limits) error {
+	if most := limits.MaxSubscriptions; most > 0 && len(channels) > most {
+		return fmt.Errorf("%w: it names %d channels, and max_subscriptions_per_connection is %d", message.ErrToken, len(channels), most)
+	}
+	for _, key := range channels {
+		if err := message.CheckKey(key, limits.MaxKeyBytes); err != nil {
+			return fmt.Errorf("%w: claim channels or subs: %v", message.ErrToken, err)
+		}
+	}
+	return nil
+}
+
+// refuseToken answers a client whose connection token was not accepted, and records the cause.
+// After error 109, the client fetches a new token.
+func refuseToken(s gateway.Session, v *verified, token string, do *gateway.Step) *reply {
+	f, why := failureOf(v.err), gateway.TokenRefused
+	if f.Temporary {
+		why = gateway.AuthFailed
+	}
+	s.ReportRefusal(v.Channels, token, why, v.err)
+	if f == errDenied {
+		do.Close = gateway.TokenRefused
+		return nil
+	}
+	return &reply{Error: f}
+}
+
+// followToken makes the server-side subscriptions of c those that its connection token names. The
+// client has a token for these keys, so the rules do not apply. New subscriptions start at the
+// positions that the client has sent. followToken returns answer, or nil if the answer has to wait
+// for new subscriptions.
+func (p *Protocol) followToken(s gateway.Session, c *client, token string, v *verified, positions map[string]*subscribeRequest, answer *reply, do *gateway.Step) *reply {
+	for _, key := range s.Names(gateway.Live) {
+		if _, isNamed := slices.BinarySearch(v.Channels, key); !isNamed && s.Ref(key) == byServer {
+			s.Unsubscribe(key, gateway.Live)
+			c.pingedAt, c.confirmed = 0, 0
+			do.Reply = c.form.append(do.Reply, &reply{Push: &push{Channel: key, Unsubscribe: &ending{2000, "server unsubscribe"}}})
+		}
+	}
+	if len(v.Channels) == 0 {
+		return answer
+	}
+	c.asking = &asking{answer: answer}
+	pass := message.Pass{Hash: sha256.Sum256([]byte(token))}
+	for _, key := range v.Channels {
+		if s.Subscribes(key, gateway.Live) {
+			if s.Ref(key) == byServer {
+				s.Admit(key, pass)
+			}
+			continue
+		}
+		r := positions[key]
+		if r == nil {
+			r = &subscribeRequest{}
+		}
+		j := gateway.Join{Key: key, Ref: byServer}
+		j.Admit(pass)
+		if isFull(s, do) {
+			j.Why = gateway.SubscriberLimit
+		}
+		p.add(c, &j, asked{data: v.Data[key]}, r, do)
+	}
+	if len(do.Join) == 0 {
+		c.asking = nil
+		return answer
+	}
+	return nil
+}
+
+// unix returns t in Unix seconds, or 0 if t is zero or too far in the future.
+func unix(t time.Time) uint32 {
+	if t.IsZero() || t.Unix() > math.MaxUint32 {
+		return 0
+	}
+	return uint32(max(t.Unix(), 1))
+}
+
+// ttl returns when a client should send a new token. That is before the old one expires, because
+// clients wait for exactly this time before they fetch a token.
+func ttl(expires time.Time) (doesExpire bool, seconds uint32) {
+	if expires.IsZero() {
+		return false, 0
+	}
+	left := time.Until(expires)
+	left -= min(grace, left/3)
+	return true, uint32(max(left/time.Second, 1))
+}

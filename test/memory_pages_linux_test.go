@@ -1,0 +1,37 @@
+package test
+
+import (
+	"fmt"
+	"io"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+)
+
+// Clients that resume together wait for memory, also if their first pages are much larger than
+// usual. None of them is closed.
+func TestLargeFirstPagesKeepWithinTheBudget(t *testing.T) {
+	hurt(t, func(n *node) {
+		const clients, messages, size = 60, 2, 1_000_000
+		for range messages {
+			n.push("backlog", `"`+strings.Repeat("x", size)+`"`, "?expire=600")
+		}
+		var peers []*peer
+		for range clients {
+			p := deaf(n.t, n.public[len(n.public)-1])
+			p.send(command("sub", "backlog", "600", "", "1", "0"))
+			peers = append(peers, p)
+		}
+		var reading sync.WaitGroup
+		for i, p := range peers {
+			p.SetDeadline(time.Now().Add(4 * patience))
+			reading.Go(func() {
+				if _, err := io.CopyN(io.Discard, p.r, messages*size); err != nil {
+					n.t.Error(fmt.Errorf("client %d: %w", i, err))
+				}
+			})
+		}
+		reading.Wait()
+	})
+}
