@@ -110,9 +110,9 @@ func TestWebSocketHeadTooLong(t *testing.T) {
 	onEngines(t, nil, func(t *testing.T, n *node) {
 		w := newWitness(n)
 		for i, request := range []string{
-			handshake("k", "", "X-Long: "+strings.Repeat("x", 9000)),
-			"GET /1/time/get HTTP/1.1\r\nHost: x\r\nX-Endless: " + strings.Repeat("x", 9000),
-			strings.Repeat("GET / HTTP/1.1\r\n", 1) + strings.Repeat("A: b\r\n", 2000),
+			handshake("k", "", "X-Long: "+strings.Repeat("x", 70_000)),
+			"GET /1/time/get HTTP/1.1\r\nHost: x\r\nX-Endless: " + strings.Repeat("x", 70_000),
+			strings.Repeat("GET / HTTP/1.1\r\n", 1) + strings.Repeat("A: b\r\n", 12_000),
 		} {
 			p := dial(t, n.public[0])
 			if resp, _ := p.request(request); resp.StatusCode != http.StatusRequestHeaderFieldsTooLarge {
@@ -122,7 +122,7 @@ func TestWebSocketHeadTooLong(t *testing.T) {
 			n.expectClosed("too_long", float64(i+1))
 		}
 		endless := dial(t, n.public[0])
-		endless.write("GET /" + strings.Repeat("x", 9000)) // no line yet, so not HTTP either
+		endless.write("GET /" + strings.Repeat("x", 70_000)) // no line yet, so not HTTP either
 		endless.expectEnd("-p\r\n")
 		w.check(t)
 	})

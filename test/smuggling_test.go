@@ -65,7 +65,7 @@ func (s smuggler) request(targets []string) string {
 	}
 	for range s.IntN(2) {
 		lines = append(lines, s.of(" folded: x", "\tfolded", "Connection: close", "Connection: keep-alive", "Connection: Content-Length", "Expect: 100-continue", "Expect: x", "Upgrade: websocket",
-			"Upgrade: h2c", "X-HTTP-Method-Override: DELETE", "X: "+strings.Repeat("y", 9000), "\x00: x", ": x", "no colon", "Content-Encoding: gzip", "X-Original-URL: /v1/keys/a", "Trailer: Content-Length", "X-Forwarded-For: 192.0.2.1", "Forwarded: for=192.0.2.1", "X-Real-IP: 192.0.2.1", "Idempotency-Key: a", "Idempotency-Key:", "Idempotency-Key: a\x00b"))
+			"Upgrade: h2c", "X-HTTP-Method-Override: DELETE", "X: "+strings.Repeat("y", 70_000), "\x00: x", ": x", "no colon", "Content-Encoding: gzip", "X-Original-URL: /v1/keys/a", "Trailer: Content-Length", "X-Forwarded-For: 192.0.2.1", "Forwarded: for=192.0.2.1", "X-Real-IP: 192.0.2.1", "Idempotency-Key: a", "Idempotency-Key:", "Idempotency-Key: a\x00b"))
 	}
 	s.Shuffle(len(lines)-1, func(i, j int) { lines[1+i], lines[1+j] = lines[1+j], lines[1+i] })
 	return strings.Join(lines, end) + end + s.of(end, end, end, "\r\n", "\n") + body + s.of("", "", "", "", "\r\n", "\n")
@@ -146,7 +146,7 @@ func TestOtherProtocolsAreNoCommands(t *testing.T) {
 		for name, first := range map[string]string{
 			"TLS": "\x16\x03\x01\x02\x00\x01\x00\x01\xfc\x03\x03", "TLS of a length with a line end": "\x16\x03\x01\x0a\x0a\x01\x00\x0a\x06\x03\x03",
 			"STUN": "\x00\x03\x00\x5c\x21\x12\xa4\x42", "a form": "POST / HTTP/1.1\r\nHost: localhost\r\nContent-Length: 200\r\n\r\n",
-			"a page": "GET /" + strings.Repeat("x", 9000) + " HTTP/1.1\r\nHost: localhost\r\n", "a form of another version": "POST / HTTP/3\r\nHost: localhost\r\n",
+			"a page": "GET /" + strings.Repeat("x", 70_000) + " HTTP/1.1\r\nHost: localhost\r\n", "a form of another version": "POST / HTTP/3\r\nHost: localhost\r\n",
 		} {
 			p := dial(t, n.admin[0])
 			p.write(first + chosen)

@@ -24,6 +24,7 @@ type handed struct {
 	socket net.Conn // below TLS; set by handOver, never changed, as seat
 	seat   *seat    // among the unproven
 	ended  sync.Once
+	head   headMeter
 
 	written atomic.Int64 // bytes
 }
@@ -122,6 +123,11 @@ func (ln *Listener) WebSocket(path string) http.Handler {
 func (g *Gateway) refuseRequest(w http.ResponseWriter, r *http.Request, refused *Refusal) {
 	answer, why := refused.answer(), refused.why
 	g.Stats.Closed[why].Add(1)
+	if why == OriginRefused {
+		g.LogRefusedOrigin(r)
+	} else {
+		g.logRefusal(why, r.RemoteAddr)
+	}
 	g.cfg.Log.Debug("connection closed", "reason", why.String(), "peer", r.RemoteAddr, "key", r.URL.Query().Get("key"))
 	if answer.Status == http.StatusUpgradeRequired {
 		w.Header().Set("Sec-WebSocket-Version", "13")

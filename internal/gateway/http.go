@@ -51,6 +51,7 @@ func (l *loop) headTooLong(c *conn, isHTTP bool, b []byte) {
 		l.match(c, b)
 		return
 	}
+	l.g.logRefusal(TooLong, l.peer(c))
 	l.refuseHTTP(c, errHead)
 }
 
@@ -103,6 +104,11 @@ func (l *loop) handshake(c *conn, b []byte, size int) int {
 	}
 	reply, deflate, refused := l.g.acceptWS(r, p, func() trust.Caller { return l.caller(c) })
 	if refused != nil {
+		if refused.why == OriginRefused {
+			l.g.logRefusedOrigin(r, l.peer(c))
+		} else {
+			l.g.logRefusal(refused.why, l.peer(c))
+		}
 		l.refuseHTTP(c, refused)
 		return size
 	}

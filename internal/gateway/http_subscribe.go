@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"gopush/internal/fair"
-	"gopush/internal/trust"
 	"gopush/internal/wire/proxy"
 )
 
@@ -97,8 +96,8 @@ func StreamHead(h http.Header, contentType string) []byte {
 
 // judge returns where r comes from, or why its client may not connect.
 func (ln *Listener) judge(r *http.Request) (o origin, err error) {
-	if !ln.g.allowsPage(r, func() trust.Caller { return trust.FromContext(r.Context()) }) {
-		return o, errOrigin
+	if err := ln.g.CheckOrigin(r); err != nil {
+		return o, err
 	}
 	o, refused := ln.g.forwardedFor(r, requestPeer(r))
 	if refused != nil {

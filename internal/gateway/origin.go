@@ -38,7 +38,10 @@ func (g *Gateway) receive(kind Kind, from netip.AddrPort) (o origin, s state, ok
 	limits := g.limits.Load()
 	if limits.trustsProxy(from.Addr()) {
 		o.client = fair.AddressOf(from.Addr())
-		return o, announced, g.admit(kind, o.client)
+		if ok = g.admit(kind, o.client); !ok {
+			g.logRefusal(MaxConnections, from.String())
+		}
+		return o, announced, ok
 	}
 	if why := g.countAddress(&o, kind, from.Addr()); why != 0 {
 		g.Stats.Accepted.Add(1)
@@ -46,6 +49,7 @@ func (g *Gateway) receive(kind Kind, from netip.AddrPort) (o origin, s state, ok
 		return o, 0, false
 	}
 	if ok = g.admit(kind, o.client); !ok {
+		g.logRefusal(MaxConnections, from.String())
 		g.discount(&o)
 	}
 	return o, sniffing, ok
@@ -60,7 +64,9 @@ func (g *Gateway) countAddress(o *origin, kind Kind, a netip.Addr) Reason {
 		return 0
 	}
 	why := g.addresses.enter(o.client, limits.MaxPerAddress, limits.MaxHandshakesPerAddress, time.Now())
-	o.counted = why == 0
+	if o.counted = why == 0; !o.counted {
+		g.logRefusal(why, a.String())
+	}
 	return why
 }
 
@@ -128,6 +134,7 @@ func (l *loop) introduce(c *conn, b []byte) int {
 		c.state = l.g.all()[c.from].begins()
 	case err != nil:
 		l.g.cfg.Log.Debug("no good PROXY protocol header", "peer", l.peer(c), "err", err)
+		l.g.logRefusal(BadProxyHeader, l.peer(c))
 		l.close(c, BadProxyHeader)
 	case h.Size == 0:
 	default:
@@ -177,6 +184,7 @@ func (g *Gateway) forwardedFor(r *http.Request, peer netip.Addr) (o origin, refu
 	}
 	client, forwarded, err := proxy.Client(peer, r.Header, limits.trustsProxy)
 	if err != nil {
+		g.logRefusal(BadProxyHeader, peer.String())
 		return o, errForwarded
 	}
 	if !forwarded {

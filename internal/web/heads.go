@@ -44,6 +44,9 @@ func (h *heads) open(ctx context.Context, c net.Conn) context.Context {
 
 // turn follows c into its next state.
 func (h *heads) turn(c net.Conn, state http.ConnState) {
+	if metered, ok := c.(interface{ SetHTTPState(http.ConnState) }); ok {
+		metered.SetHTTPState(state) // it limits the size of headers
+	}
 	switch state {
 	case http.StateIdle:
 		if x, ok := h.conns.Load(c); ok {

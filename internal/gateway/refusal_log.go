@@ -1,0 +1,68 @@
+package gateway
+
+import (
+	"net/http"
+	"time"
+
+	"gopush/internal/trust"
+)
+
+// refusalLogInterval is the shortest time between two log lines about one kind of refusal.
+const refusalLogInterval = time.Minute
+
+// refusalAdvice returns the cause of a refusal and the setting that changes it. It returns "" for
+// refusals that an operator cannot or need not prevent.
+func refusalAdvice(why Reason) string {
+	switch why {
+	case TooLong:
+		return "the request headers are longer than max_head_bytes; large cookies are the usual cause"
+	case Memory:
+		return "large request headers take more than their share of max_memory_bytes"
+	case OriginRefused:
+		return "the origin of the web page is not in allowed_origins"
+	case BadHandshake:
+		return "the request is not a valid WebSocket handshake; a proxy must forward the headers Upgrade and Connection"
+	case BadProxyHeader:
+		return "a proxy in trusted_proxies did not name its client correctly; see also proxy_protocol"
+	case MaxConnections:
+		return "the node has max_connections connections"
+	case AddressLimit:
+		return "the address has max_connections_per_address connections; a proxy belongs in trusted_proxies"
+	case AddressRate:
+		return "the address connects more often than max_handshakes_per_address; a proxy belongs in trusted_proxies"
+	}
+	return ""
+}
+
+// logRefusal tells the operator why a client could not connect, because a web page sees only close
+// code 1006 or a network error. Any client can cause refusals, so each reason is logged at most once
+// in refusalLogInterval.
+func (g *Gateway) logRefusal(why Reason, peer string, attrs ...any) {
+	advice := refusalAdvice(why)
+	if advice == "" {
+		return
+	}
+	logged := &g.refusalLogged[why]
+	now, last := time.Now().UnixNano(), logged.Load()
+	if now-last >= int64(refusalLogInterval) && logged.CompareAndSwap(last, now) {
+		g.cfg.Log.Warn("client refused", append([]any{"reason", why.String(), "cause", advice, "peer", peer}, attrs...)...)
+	}
+}
+
+// LogRefusedOrigin logs that the web page which sent r is not allowed to use a public listener.
+func (g *Gateway) LogRefusedOrigin(r *http.Request) { g.logRefusedOrigin(r, r.RemoteAddr) }
+
+func (g *Gateway) logRefusedOrigin(r *http.Request, peer string) {
+	const longest = 200 // the client chooses the header
+	origin := r.Header.Get("Origin")
+	g.logRefusal(OriginRefused, peer, "origin", origin[:min(len(origin), longest)])
+}
+
+// CheckOrigin returns a *Refusal if a web page sent r and may not use a public listener.
+func (g *Gateway) CheckOrigin(r *http.Request) error {
+	if g.allowsPage(r, func() trust.Caller { return trust.FromContext(r.Context()) }) {
+		return nil
+	}
+	g.LogRefusedOrigin(r)
+	return errOrigin
+}
