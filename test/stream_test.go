@@ -318,6 +318,16 @@ func TestStreamsOfTooManySubscribersMayComeAgain(t *testing.T) {
 	s.expectEnd()
 }
 
+func TestStreamsObeyTheLimitOfSubscriptions(t *testing.T) {
+	t.Parallel()
+	n := serve(t, "--max-subscriptions-per-connection", "2")
+	openStream(t, n.public[0], "/v1/sub?key=a&key=b")
+	a := do(t, "GET", n.publicURL("/v1/sub?key=a&key=b&key=c"), "")
+	if a.status != http.StatusBadRequest || !strings.Contains(a.body, "max_subscriptions_per_connection") {
+		t.Errorf("three keys are answered with %d %s, want 400 with the name of the setting", a.status, a.body)
+	}
+}
+
 func TestStreamsRefuseWhatTheyDoNotUnderstand(t *testing.T) {
 	t.Parallel()
 	n := serve(t)

@@ -12,6 +12,7 @@ import (
 func (n *Node) streams(ln *gateway.Listener, kind gateway.Kind) []web.Stream {
 	events := sse.Config{
 		Listener: ln, Now: n.keys.Position, MaxKeyBytes: func() int { return int(n.cfg.Load().MaxKeyBytes) },
+		MaxSubscriptions: func() int { return n.cfg.Load().MaxSubscriptionsPerConnection },
 	}
 	if kind == gateway.Admin {
 		events.Admission = web.Admission

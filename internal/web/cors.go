@@ -9,40 +9,60 @@ import (
 	"gopush/internal/trust"
 )
 
-// A browser gives the answer to a request of a script only to pages that the answer names, and asks before it sends anything out of the ordinary,
-// such as an API key: https://fetch.spec.whatwg.org, "CORS protocol".
+// This file implements CORS for every path (https://fetch.spec.whatwg.org, "CORS protocol"). A
+// browser shows a response to a script only if the response names the page's origin, and it sends a
+// preflight request before it sends unusual headers, such as a token.
 //
-//	public      pages that may subscribe; others are told why not
+//	public      pages that may subscribe; other pages can read why they are refused
 //	admin, ops  pages of admin_origins
-//
-// Paths by which clients subscribe judge pages by themselves.
 
-// answerPage has the browser give the answer to the page that asked, if it may have it. It reports whether all is answered.
+// exposedHeaders are the response headers that scripts may read besides the standard ones.
+const exposedHeaders = "Retry-After, Gopush-Position, " + replayed
+
+// answerPage sets the CORS headers, and answers preflight requests and pages that are not allowed.
+// It reports whether it has answered the request.
 func (l *listener) answerPage(rt *route, w http.ResponseWriter, r *http.Request) (done bool) {
 	origin := r.Header.Get("Origin")
-	if origin == "" || rt.streams {
-		return false
-	}
-	allowed := l.allowsPage(origin, r)
+	allowed := origin == "" || l.allowsPage(origin, r)
 	if !allowed && !l.public {
 		return false // admit refuses it, unless it has an API key
 	}
 	h := w.Header()
-	h.Set("Vary", "Origin")
-	h.Set("Access-Control-Allow-Origin", origin)
-	h.Set("Access-Control-Expose-Headers", "Retry-After, "+replayed)
+	l.shareResponse(h, origin)
+	preflight := r.Method == http.MethodOptions && (origin != "" || rt.streams)
 	switch {
+	case !allowed && rt.streams && !preflight:
+		return false // the gateway refuses it, and records the refusal for the subscriber's keys
 	case !allowed:
+		if l.cfg.OriginRefused != nil {
+			l.cfg.OriginRefused(r)
+		}
 		l.refuse(w, r, errPage)
-	case r.Method != http.MethodOptions:
-		return false
-	default:
+	case preflight:
 		h.Set("Access-Control-Allow-Methods", strings.Join(slices.Sorted(maps.Keys(rt.methods)), ", "))
 		h.Set("Access-Control-Allow-Headers", r.Header.Get("Access-Control-Request-Headers"))
 		h.Set("Access-Control-Max-Age", "86400")
 		w.WriteHeader(http.StatusNoContent)
+	default:
+		return false
 	}
 	return true
+}
+
+// shareResponse lets a page of origin read a response. An empty origin stands for a program.
+func (l *listener) shareResponse(h http.Header, origin string) {
+	if origin != "" || l.public {
+		h.Set("Vary", "Origin")
+	}
+	if origin == "" {
+		return
+	}
+	h.Set("Access-Control-Allow-Origin", origin)
+	h.Set("Access-Control-Expose-Headers", exposedHeaders)
+	if l.public {
+		// The node uses no cookies, but a load balancer or a proxy in front of it may need them.
+		h.Set("Access-Control-Allow-Credentials", "true")
+	}
 }
 
 // allowsPage reports whether a page of origin may read what r is answered.

@@ -68,6 +68,9 @@ func newListener(cfg Config, purpose purpose) *listener {
 	cfg.setDefaults()
 	l := &listener{cfg: cfg, pages: fair.NewRoom(maxPages)}
 	l.none = cfg.Metrics.measure("none", http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if l.public {
+			l.shareResponse(w.Header(), r.Header.Get("Origin"))
+		}
 		l.refuse(w, r, &problem{Status: http.StatusNotFound, Code: "not_found", Message: "no such path: " + l.mistakeIn(r.URL.EscapedPath()) + purpose(&l.cfg)})
 	}))
 	return l
@@ -82,6 +85,15 @@ func (l *listener) handle(pattern string, g guard, m methods) {
 		l.serve(rt, w, r)
 	}))
 	l.routes = append(l.routes, rt)
+}
+
+// Paths returns the patterns of all routes, so that the manual can be checked against them.
+func (l *listener) Paths() []string {
+	paths := make([]string, len(l.routes))
+	for i, rt := range l.routes {
+		paths[i] = rt.pattern
+	}
+	return paths
 }
 
 // handleStream adds a route by which clients subscribe.

@@ -49,8 +49,8 @@ var (
 // Emulate gives the commands of a request to the connection that they are for, on this node or another one.
 func (p *Protocol) Emulate(g *gateway.Gateway) func(http.ResponseWriter, *http.Request) error {
 	return func(w http.ResponseWriter, r *http.Request) error {
-		if allowPage(w, r) {
-			return nil
+		if err := g.CheckOrigin(r); err != nil {
+			return err
 		}
 		e, err := readEmulation(r)
 		if err != nil {

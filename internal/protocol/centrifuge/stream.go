@@ -33,9 +33,6 @@ func (h *httpStream) session(s gateway.Session) string {
 // Stream serves a connection over HTTP: its first command is the body of a POST, or the parameter cf_connect. The error is a refusal that nobody was told of.
 func (p *Protocol) Stream(ln *gateway.Listener) func(http.ResponseWriter, *http.Request) error {
 	return func(w http.ResponseWriter, r *http.Request) error {
-		if allowPage(w, r) {
-			return nil
-		}
 		c, contentType := &client{form: lineJSON, stream: new(httpStream)}, "application/json"
 		first, err := io.ReadAll(io.LimitReader(r.Body, maxCommands))
 		switch {
@@ -53,22 +50,4 @@ func (p *Protocol) Stream(ln *gateway.Listener) func(http.ResponseWriter, *http.
 		}
 		return nil
 	}
-}
-
-// allowPage has the browser give the response to the page that asked, and reports whether it only wanted to know that. Whether the page may connect is for the gateway.
-func allowPage(w http.ResponseWriter, r *http.Request) (answered bool) {
-	h := w.Header()
-	h.Set("Vary", "Origin")
-	if origin := r.Header.Get("Origin"); origin != "" {
-		h.Set("Access-Control-Allow-Origin", origin)
-		h.Set("Access-Control-Allow-Credentials", "true")
-	}
-	if r.Method != http.MethodOptions {
-		return false
-	}
-	h.Set("Access-Control-Allow-Methods", "GET, POST")
-	h.Set("Access-Control-Allow-Headers", r.Header.Get("Access-Control-Request-Headers"))
-	h.Set("Access-Control-Max-Age", "86400")
-	w.WriteHeader(http.StatusNoContent)
-	return true
 }

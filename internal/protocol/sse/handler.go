@@ -15,6 +15,8 @@ type Config struct {
 	Listener    *gateway.Listener
 	Now         func() int64 // the ID of this moment: all that is pushed from now on is above it
 	MaxKeyBytes func() int
+	// MaxSubscriptions returns how many keys a connection may subscribe to. 0 means no limit.
+	MaxSubscriptions func() int
 	// Admission returns what reports whether the sender of a request may still listen. An admin listener has let it in, so it needs no token, and the page that
 	// caused the request was judged. nil: clients come from anywhere.
 	Admission func(r *http.Request) func() bool
@@ -28,14 +30,13 @@ func (cfg Config) Subscribe(w http.ResponseWriter, r *http.Request) error {
 		r = r.Clone(r.Context())
 		r.Header.Del("Origin")
 	}
-	allowPage(w.Header(), r)
-	if r.Method == http.MethodOptions {
-		w.WriteHeader(http.StatusNoContent)
-		return nil
-	}
+	w.Header().Add("Vary", "Accept")
 	joins, err := parse(r, cfg.MaxKeyBytes(), cfg.Now())
 	if err != nil {
 		return err
+	}
+	if most := cfg.MaxSubscriptions(); most > 0 && len(joins) > most {
+		return badParameter("the request has %d keys, but max_subscriptions_per_connection is %d", len(joins), most)
 	}
 	f, contentType := formOf(r, len(joins))
 	for i := range joins {
@@ -58,19 +59,6 @@ func (cfg Config) Subscribe(w http.ResponseWriter, r *http.Request) error {
 		return nil
 	}
 	return refusal
-}
-
-// allowPage has the browser give the response to the page that asked. Whether that may is for the gateway to judge.
-func allowPage(h http.Header, r *http.Request) {
-	h.Set("Vary", "Origin, Accept")
-	if origin := r.Header.Get("Origin"); origin != "" {
-		h.Set("Access-Control-Allow-Origin", origin)
-	}
-	if r.Method == http.MethodOptions {
-		h.Set("Access-Control-Allow-Methods", http.MethodGet)
-		h.Set("Access-Control-Allow-Headers", "Authorization, Last-Event-ID, Cache-Control")
-		h.Set("Access-Control-Max-Age", "86400")
-	}
 }
 
 func wantsEvents(r *http.Request) bool {
