@@ -6,6 +6,7 @@ import (
 
 	"gopush/internal/auditlog"
 	"gopush/internal/cluster/legacyrpc"
+	"gopush/internal/cluster/registry"
 	"gopush/internal/config"
 	"gopush/internal/web"
 )
@@ -17,7 +18,7 @@ func (n *Node) openRPC(cfg *config.Config) {
 	}
 	rc := legacyrpc.Config{
 		Keys: recordedKeys{n.keys, n.record, log(n.log, "legacy_rpc")}, Settings: n.rpcSettings,
-		Metrics: legacyrpc.NewMetrics(n.metrics), Log: log(n.log, "legacy_rpc"),
+		Metrics: legacyrpc.NewMetrics(n.metrics), Log: log(n.log, "legacy_rpc"), Comets: n.allowsComets(),
 	}
 	if n.cluster != nil {
 		rc.Elsewhere = n.cluster.AtLegacy
@@ -29,6 +30,12 @@ func (n *Node) openRPC(cfg *config.Config) {
 		rc.Tokens = n.tokens
 	}
 	n.rpc = legacyrpc.New(rc)
+}
+
+// allowsComets reports whether comet processes of gopush-cluster can store messages through this
+// node. They find it only in ZooKeeper, and call it over net/rpc.
+func (n *Node) allowsComets() bool {
+	return n.registry == registry.ZooKeeper && n.cfg.Load().LegacyRPC == "on"
 }
 
 // recordedKeys has the log say what processes of gopush-cluster delete. They name neither an API key nor a user.

@@ -46,7 +46,10 @@ func readHistory(ctx context.Context, l *listener, from fair.Address, key string
 	}
 	h := &history{keys: l.cfg.Keys, held: l.pages, from: from, key: key, old: old, first: mid + 1, to: math.MaxInt64}
 	if l.cfg.Beside != nil {
-		h.beside = l.cfg.Beside.StoredBeside(ctx, key, mid)
+		var err error
+		if h.beside, err = l.cfg.Beside.StoredBeside(ctx, key, mid); err != nil {
+			return nil, err
+		}
 	}
 	pages, last := 0, int64(0)
 	err := h.pages(ctx, func(page []byte, mid int64) error {

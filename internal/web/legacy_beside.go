@@ -11,7 +11,9 @@ import (
 // Beside is message processes of gopush-cluster that run beside this node. What they have stored is found by the paths of gopush-cluster.
 type Beside interface {
 	// StoredBeside returns the messages of key after a mid, oldest first. Some may be copies of this node's, with the same mids.
-	StoredBeside(ctx context.Context, key string, after int64) []message.Message
+	StoredBeside(ctx context.Context, key string, after int64) ([]message.Message, error)
+	// Seen returns the ID under which a message is stored that a client received with the ID mid.
+	Seen(mid int64) int64
 	// RemoveBeside removes what is stored for key.
 	RemoveBeside(ctx context.Context, key string) error
 }

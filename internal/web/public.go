@@ -99,7 +99,10 @@ func (l *legacy) stored(_ http.ResponseWriter, r *http.Request) (data, error) {
 			return nil, err
 		}
 	}
-	h, err := readHistory(r.Context(), l.listener, l.callerOf(r).address(), key, message.Seen(mid), l.old)
+	if l.cfg.Beside != nil {
+		mid = l.cfg.Beside.Seen(mid)
+	}
+	h, err := readHistory(r.Context(), l.listener, l.callerOf(r).address(), key, mid, l.old)
 	if h == nil || err != nil {
 		return nil, err // without messages there is no data
 	}

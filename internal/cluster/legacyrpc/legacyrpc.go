@@ -63,6 +63,9 @@ type Config struct {
 	// MessageProcesses returns where message processes of gopush-cluster answer that run beside gopush (HOST:PORT); nil: there are none.
 	MessageProcesses func() []string
 
+	// Comets means that comet processes of gopush-cluster can deliver stored messages; see message.Seen.
+	Comets bool
+
 	MaxConnections int           // at a time; 0: 256
 	IdleTimeout    time.Duration // of a connection that asks for nothing; 0: an hour
 	StallTimeout   time.Duration // for a message to be whole that has begun, and for an answer to be taken; 0: a minute

@@ -23,7 +23,7 @@ func (m *messages) SavePrivate(args *MessageSavePrivateArgs, _ *int) error {
 		if args.Expire == 0 {
 			return m.s.checkKey(args.Key)
 		}
-		p.Mids = spanOf(args.MsgId)
+		p.Mids = m.s.spanOf(args.MsgId)
 		return m.s.pushOne(ctx, args.Key, p)
 	})
 }
@@ -39,7 +39,7 @@ func (m *messages) SavePrivates(args *MessageSavePrivatesArgs, reply *MessageSav
 		if args.Expire == 0 {
 			return nil
 		}
-		p.Mids = spanOf(args.MsgId)
+		p.Mids = m.s.spanOf(args.MsgId)
 		reply.FKeys, err = m.s.pushMany(ctx, method, args.Keys, p)
 		return err
 	})
@@ -47,12 +47,24 @@ func (m *messages) SavePrivates(args *MessageSavePrivatesArgs, reply *MessageSav
 
 // spanOf returns the mids of a message that is to have mid: it, or the next multiple of message.MidStep, since the ids of
 // gopush-cluster are none; 0: any.
-func spanOf(mid int64) message.Span {
+func (s *Server) spanOf(mid int64) message.Span {
 	if mid == 0 {
 		return message.Span{}
 	}
+	if mid%message.MidStep != 0 {
+		s.roundedID.Store(true)
+	}
 	mid = min(mid, math.MaxInt64-2*message.MidStep) // far ahead of any clock, too
 	return message.Span{First: mid, Last: mid + message.MidStep - 1}
+}
+
+// Seen returns the ID under which a message is stored that a client received with the ID mid. The
+// two differ only if comet processes of gopush-cluster can deliver messages, or one has called.
+func (s *Server) Seen(mid int64) int64 {
+	if s.cfg.Comets || s.roundedID.Load() {
+		return message.Seen(mid)
+	}
+	return mid
 }
 
 // GetPrivate answers the stored messages of a key after a mid, oldest first.
@@ -64,7 +76,7 @@ func (m *messages) GetPrivate(args *MessageGetPrivateArgs, reply *MessageGetResp
 		if err := m.s.checkKey(args.Key); err != nil {
 			return err
 		}
-		err := m.s.readAll(ctx, args.Key, message.Seen(args.MsgId), reply)
+		err := m.s.readAll(ctx, args.Key, m.s.Seen(args.MsgId), reply)
 		if err != nil {
 			m.s.histories.Add(-reply.held) // an error is answered without it
 		}
@@ -74,7 +86,10 @@ func (m *messages) GetPrivate(args *MessageGetPrivateArgs, reply *MessageGetResp
 
 // readAll fills reply with the messages of a key after a mid that gopush has stored, and those that message processes of gopush-cluster have, oldest first.
 func (s *Server) readAll(ctx context.Context, key string, after int64, reply *MessageGetResp) error {
-	others := s.originals.read(ctx, key, after)
+	others, err := s.originals.read(ctx, key, after)
+	if err != nil {
+		return err
+	}
 	if err := s.read(ctx, key, after, reply); err != nil || len(others) == 0 {
 		return err
 	}

@@ -46,6 +46,19 @@ func TestGetPrivate(t *testing.T) {
 	}
 }
 
+func TestGetPrivateRoundsIDsOnlyBesideComets(t *testing.T) {
+	t.Parallel()
+	for comets, want := range map[bool][]string{false: {"1"}, true: nil} {
+		c := start(t, func(cfg *legacyrpc.Config, _ *node) { cfg.Comets = comets }).dial(t)
+		var ret int
+		call(t, c, "CometRPC.PushPrivate", &CometPushPrivateArgs{Key: "k", Msg: []byte("1"), Expire: 60}, &ret, "")
+		_, mids := stored(t, c, "k", 0)
+		if msgs, _ := stored(t, c, "k", mids[0]-1); !slices.Equal(msgs, want) {
+			t.Errorf("Comets = %v: stored after ID-1: %q, want %q", comets, msgs, want)
+		}
+	}
+}
+
 func TestGetPrivateAnswersJSONWhateverWasPushed(t *testing.T) {
 	t.Parallel()
 	n := start(t, nil)

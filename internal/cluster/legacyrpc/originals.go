@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"log/slog"
 	"net"
 	"net/rpc"
@@ -107,18 +108,19 @@ func call(ctx context.Context, client *rpc.Client, method string, args, reply an
 	}
 }
 
-// read returns the messages of key after a mid that are stored there, oldest first.
-func (o *originals) read(ctx context.Context, key string, after int64) []*Message {
+// read returns the messages of key after a mid that are stored there, oldest first. It fails if no
+// process answers, because a client would continue after an incomplete list and never get the rest.
+func (o *originals) read(ctx context.Context, key string, after int64) ([]*Message, error) {
 	if !o.exist() {
-		return nil
+		return nil, nil
 	}
 	reply := new(MessageGetResp)
 	if err := o.do(ctx, "MessageRPC.GetPrivate", &MessageGetPrivateArgs{MsgId: after, Key: key}, reply); err != nil {
 		o.log.Warn("a message process of gopush-cluster does not answer: what it alone has stored is not found. Stop it, if it is not needed any more",
 			"processes", o.addrs(), "err", err)
-		return nil
+		return nil, fmt.Errorf("%w: a message process of gopush-cluster does not answer", message.ErrUnavailable)
 	}
-	return slices.DeleteFunc(reply.Msgs, func(m *Message) bool { return m == nil || m.MsgId <= after })
+	return slices.DeleteFunc(reply.Msgs, func(m *Message) bool { return m == nil || m.MsgId <= after }), nil
 }
 
 // save stores there what was stored by gopush. That it cannot is no failure of the push.
@@ -159,13 +161,14 @@ func (o *originals) remove(ctx context.Context, key string) error {
 
 // StoredBeside returns the messages of key after a mid that message processes of gopush-cluster have stored, those that gopush stored there among them, oldest
 // first.
-func (s *Server) StoredBeside(ctx context.Context, key string, after int64) []message.Message {
+func (s *Server) StoredBeside(ctx context.Context, key string, after int64) ([]message.Message, error) {
+	stored, err := s.originals.read(ctx, key, after)
 	var found []message.Message
-	for _, m := range s.originals.read(ctx, key, after) {
+	for _, m := range stored {
 		found = append(found, message.Message{Key: key, Mid: m.MsgId, Payload: m.Msg})
 	}
 	slices.SortFunc(found, func(a, b message.Message) int { return cmp.Compare(a.Mid, b.Mid) })
-	return found
+	return found, err
 }
 
 // RemoveBeside removes what message processes of gopush-cluster have stored for key.

@@ -7,6 +7,7 @@ import (
 	"net/rpc"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -95,8 +96,14 @@ func TestBesideAMessageProcess(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer original.Close()
+	var unlisted atomic.Bool
 	c := start(t, func(cfg *legacyrpc.Config, _ *node) {
-		cfg.MessageProcesses = func() []string { return []string{"127.0.0.1:1", addr} }
+		cfg.MessageProcesses = func() []string {
+			if unlisted.Load() {
+				return nil
+			}
+			return []string{"127.0.0.1:1", addr}
+		}
 	}).dial(t)
 	before := message.MidAt(time.Now()) - 3 // as its comet processes have them: no multiple of 4
 	var ret int
@@ -122,6 +129,8 @@ func TestBesideAMessageProcess(t *testing.T) {
 
 	stop() // as one that was killed, which the registry still lists
 	call(t, c, "CometRPC.PushPrivate", &CometPushPrivateArgs{Key: "k", Msg: []byte(`"three"`), Expire: 60}, &ret, "")
+	call(t, c, "MessageRPC.GetPrivate", &MessageGetPrivateArgs{Key: "k"}, &MessageGetResp{}, "store unavailable")
+	unlisted.Store(true)
 	if msgs, _ := stored(t, c, "k", 0); !slices.Equal(msgs, []string{`"three"`}) {
 		t.Errorf("stored without the message process: %q", msgs)
 	}

@@ -17,6 +17,7 @@ type Server struct {
 	rpc       *rpc.Server  //
 	histories atomic.Int64 // bytes of payload that answers hold
 	originals originals
+	roundedID atomic.Bool // a caller has stored a message with an ID as comet processes make them
 
 	mu     sync.Mutex
 	open   map[*codec]struct{}
