@@ -2,6 +2,7 @@ package redis
 
 import (
 	"context"
+	"fmt"
 	"slices"
 	"strconv"
 	"strings"
@@ -182,7 +183,8 @@ func clientInfo(c *call) {
 		return
 	}
 	c.work(func(ctx context.Context, r *reply) {
-		r.verbatim(server.list(ctx, 1, func(client *Client) bool { return client.ID == id }))
+		lines, _ := server.list(ctx, 1, func(client *Client) bool { return client.ID == id })
+		r.verbatim(lines)
 	})
 }
 
@@ -192,7 +194,14 @@ func clientList(c *call) {
 		return
 	}
 	server := c.server
-	c.work(func(ctx context.Context, r *reply) { r.verbatim(server.list(ctx, maxClients, match)) })
+	c.work(func(ctx context.Context, r *reply) {
+		lines, n := server.list(ctx, maxClients+1, match)
+		if n > maxClients {
+			r.failed(fmt.Errorf("more than %d clients match, ask for fewer with TYPE or ID, or use gopush connections", maxClients))
+			return
+		}
+		r.verbatim(lines)
+	})
 }
 
 // listFilter reads the options of CLIENT LIST. If they are wrong, it has replied.
@@ -234,7 +243,7 @@ func (c *call) typeFilter(name []byte) (match func(*Client) bool, ok bool) {
 }
 
 // list returns at most limit lines of those that match, by id.
-func (s *Server) list(ctx context.Context, limit int, match func(*Client) bool) string {
+func (s *Server) list(ctx context.Context, limit int, match func(*Client) bool) (text string, clients int) {
 	type entry struct {
 		id   int64
 		line []byte
@@ -253,7 +262,7 @@ func (s *Server) list(ctx context.Context, limit int, match func(*Client) bool) 
 	for _, e := range entries {
 		lines.Write(e.line)
 	}
-	return lines.String()
+	return lines.String(), len(entries)
 }
 
 // appendClient appends the line of client. What Redis has and there is nothing of here, is 0.

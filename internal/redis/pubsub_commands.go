@@ -3,6 +3,7 @@ package redis
 import (
 	"bytes"
 	"context"
+	"fmt"
 	"strings"
 
 	"gopush/internal/message"
@@ -153,7 +154,10 @@ func pubsubChannels(c *call) {
 	}
 	keys := c.server.cfg.Keys
 	c.work(func(ctx context.Context, r *reply) {
-		names, err := keys.FindSubscribed(ctx, pattern, maxNames)
+		names, err := keys.FindSubscribed(ctx, pattern, maxNames+1)
+		if err == nil && len(names) > maxNames {
+			err = fmt.Errorf("more than %d channels match, ask for fewer with a pattern", maxNames)
+		}
 		if err != nil {
 			r.failed(err)
 			return

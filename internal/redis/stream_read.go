@@ -2,7 +2,9 @@ package redis
 
 import (
 	"context"
+	"fmt"
 	"math"
+	"slices"
 
 	"gopush/internal/message"
 )
@@ -84,6 +86,11 @@ func (l *look) reply(ctx context.Context, r *reply, after []int64) bool {
 	room, left := l.maxBytes, mostEntries(l.maxBytes)
 	for i, p := range l.streams {
 		if room <= 0 || left <= 0 {
+			if slices.ContainsFunc(l.streams[i:], func(p position) bool { return p.newest }) {
+				// Another call would not continue here, and the stream would look empty.
+				r.failed(fmt.Errorf("the reply has more than %d bytes, ask for the last messages of fewer streams", l.maxBytes))
+				return true
+			}
 			break
 		}
 		var at *int64
