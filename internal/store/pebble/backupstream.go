@@ -45,11 +45,8 @@ func (h *backupHead) encode() []byte {
 	return binary.AppendVarint(b, h.limit)
 }
 
-// Errors of a backup that is no good.
-var (
-	errNoBackup = errors.New("this is not a backup of gopush; if it is compressed, unpack it first")
-	errCut      = errors.New("the backup was cut off: it ends before its last block")
-)
+// errCut means that a backup is incomplete.
+var errCut = errors.New("the backup was cut off")
 
 // blockWriter writes blocks.
 type blockWriter struct {
@@ -88,12 +85,9 @@ func (r *blockReader) begin() (head backupHead, err error) {
 	case n == 0 && err == io.EOF:
 		return head, errors.New("the backup is empty")
 	case string(magic[:n]) != backupMagic[:n]:
-		if string(magic[:len(backupMagic)-2]) == backupMagic[:len(backupMagic)-2] {
-			return head, errors.New("a later version of gopush wrote this backup: restore it with that one")
-		}
-		return head, errNoBackup
+		return head, explainStart(r.withSample(magic[:n]))
 	case err != nil:
-		return head, cutOff(err)
+		return head, r.failed(err)
 	}
 	kind, contents, err := r.next()
 	if err != nil {
@@ -115,20 +109,22 @@ func (r *blockReader) next() (kind byte, contents []byte, err error) {
 		r.buf = make([]byte, blockHeader+maxBlock)
 	}
 	header := r.buf[:blockHeader]
-	if err := r.fill(header); err != nil {
+	if _, err := r.fill(header); err != nil {
 		return 0, nil, err
 	}
-	length, sum := binary.LittleEndian.Uint32(header[2:]), binary.LittleEndian.Uint32(header[6:])
-	if binary.LittleEndian.Uint32(header[10:]) != checksum(r.number, header[:10]) || length > maxBlock {
-		return 0, nil, r.damaged()
+	if !isHeader(r.number, header) {
+		return 0, nil, r.explainBlock(header, r.damaged())
 	}
+	length, sum := binary.LittleEndian.Uint32(header[2:]), binary.LittleEndian.Uint32(header[6:])
 	r.buf = r.buf[:blockHeader+length]
 	contents = r.buf[blockHeader:]
-	if err := r.fill(contents); err != nil {
+	if n, err := r.fill(contents); errors.Is(err, errCut) {
+		return 0, nil, r.explainBlock(r.buf[:blockHeader+n], err)
+	} else if err != nil {
 		return 0, nil, err
 	}
 	if crc32.Checksum(contents, castagnoli) != sum {
-		return 0, nil, r.damaged()
+		return 0, nil, r.explainBlock(r.buf, r.damaged())
 	}
 	r.number++
 	r.percent = min(header[1], 100)
@@ -143,6 +139,11 @@ func (r *blockReader) next() (kind byte, contents []byte, err error) {
 	return 0, nil, r.damaged()
 }
 
+// isHeader reports whether b begins with the intact header of the block with a number.
+func isHeader(number uint64, b []byte) bool {
+	return len(b) >= blockHeader && binary.LittleEndian.Uint32(b[2:]) <= maxBlock && binary.LittleEndian.Uint32(b[10:]) == checksum(number, b[:10])
+}
+
 // end checks that nothing follows.
 func (r *blockReader) end() error {
 	var more [1]byte
@@ -150,29 +151,33 @@ func (r *blockReader) end() error {
 	case io.EOF:
 		return nil
 	case nil:
-		return errors.New("the backup is damaged: there is something after its end")
+		return explainRest(r.withSample(more[:]))
 	default:
-		return cutOff(err)
+		return r.failed(err)
 	}
 }
 
-func (r *blockReader) fill(b []byte) error {
+func (r *blockReader) fill(b []byte) (int, error) {
 	n, err := io.ReadFull(r.in, b)
 	r.at += int64(n)
 	if err != nil {
-		return cutOff(err)
+		return n, r.failed(err)
 	}
-	return nil
+	return n, nil
 }
 
 func (r *blockReader) damaged() error {
 	return fmt.Errorf("the backup is damaged before byte %d", r.at)
 }
 
-// cutOff returns what err of reading means before the end of a backup.
-func cutOff(err error) error {
+func (*blockReader) cut(at int64) error {
+	return fmt.Errorf("%w: it ends after %d bytes, before its last block", errCut, at)
+}
+
+// failed returns what err of reading means before the end of a backup.
+func (r *blockReader) failed(err error) error {
 	if err == io.EOF || err == io.ErrUnexpectedEOF {
-		return errCut
+		return r.cut(r.at)
 	}
 	return fmt.Errorf("read the backup: %w", err)
 }

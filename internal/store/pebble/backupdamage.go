@@ -1,0 +1,207 @@
+package pebble
+
+import (
+	"bytes"
+	"encoding/binary"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"regexp"
+	"unicode/utf8"
+)
+
+// This file finds out what happened to a backup that cannot be read. The errors never quote the
+// input, apart from an error code, because a wrong file may contain secrets.
+
+// sampleBytes is how much input is read after a mistake to find its cause.
+const sampleBytes = 4 << 10
+
+// changedAsText returns the error for a backup that a program has converted.
+func changedAsText(how string) error {
+	return fmt.Errorf("the backup is damaged: a program treated it as text, and %s; copy the original again as binary data, "+
+		"without ssh -t, docker -t, FTP's ASCII mode or PowerShell's > and |, or make a new one with gopush backup FILE", how)
+}
+
+func packed(format, command string) error {
+	return fmt.Errorf("this file is compressed or packed with %s: unpack it first, for example with %s", format, command)
+}
+
+func notBackup(what string) error { return fmt.Errorf("this is not a backup of gopush, but %s", what) }
+
+// explainPrefix returns the error for input that begins with a known signature, or nil.
+func explainPrefix(start []byte) error {
+	const pipe = " FILE | gopush restore - --data DIR"
+	for _, known := range []struct {
+		prefix string
+		err    error
+	}{
+		{"\x1f\x8b", packed("gzip", "gzip -dc"+pipe)},
+		{"\x28\xb5\x2f\xfd", packed("zstd", "zstd -dc"+pipe)},
+		{"\xfd7zXZ\x00", packed("xz", "xz -dc"+pipe)},
+		{"BZh", packed("bzip2", "bzip2 -dc"+pipe)},
+		{"\x04\x22\x4d\x18", packed("lz4", "lz4 -dc"+pipe)},
+		{"PK\x03\x04", packed("zip", "unzip FILE")},
+		{"7z\xbc\xaf\x27\x1c", packed("7-Zip", "7z x FILE")},
+		{"Z29wdXNoIGJhY2t1cC", errors.New("the backup is encoded as base64: decode it first, for example with base64 -d" + pipe)},
+		{"age-encryption.org/", errors.New("this file is encrypted with age: decrypt it first")},
+		{"-----BEGIN PGP MESSAGE", errors.New("this file is encrypted with PGP: decrypt it first")},
+		{"Salted__", errors.New("this file is encrypted with openssl: decrypt it first")},
+		{"REDIS0", notBackup("a dump of Redis: load it into redis-server")},
+		{"version https://git-lfs", notBackup("a Git LFS pointer: fetch the file with git lfs pull")},
+		{"HTTP/", errors.New("this file begins with HTTP headers: download the backup again, without curl's -i")},
+		{"103\r\n111\r\n112\r\n", changedAsText("wrote each byte as a number")},
+	} {
+		if bytes.HasPrefix(start, []byte(known.prefix)) {
+			return known.err
+		}
+	}
+	if len(start) > 257 && bytes.HasPrefix(start[257:], []byte("ustar")) {
+		return packed("tar", "tar -xf FILE")
+	}
+	return nil
+}
+
+var (
+	firstLine = regexp.MustCompile(`^gopush backup ([0-9]+)(\r*\n|\r|.?)`)
+	errorCode = regexp.MustCompile(`^[a-z_]{1,32}$`)
+)
+
+// explainStart returns why input that begins with start, and not with backupMagic, is no backup.
+func explainStart(start []byte) error {
+	if err := explainPrefix(start); err != nil {
+		return err
+	}
+	text, encoding := withoutEncoding(start)
+	line := firstLine.FindSubmatch(text)
+	switch {
+	case line == nil:
+		return explainOther(text)
+	case encoding != "":
+		return changedAsText(encoding)
+	case bytes.HasSuffix(line[2], []byte("\r\n")):
+		return changedAsText("changed its line ends from LF to CR LF")
+	case string(line[2]) == "\r":
+		return changedAsText("changed its line ends from LF to CR")
+	case string(line[2]) != "\n":
+		return changedAsText("removed or replaced its line ends")
+	}
+	return fmt.Errorf("a later version of gopush wrote this backup (layout %.9s), or its first line is damaged: restore it with the version that wrote it", line[1])
+}
+
+// withoutEncoding returns the ASCII characters of start, and how a program has encoded them.
+func withoutEncoding(start []byte) (text []byte, how string) {
+	if text, ok := bytes.CutPrefix(start, []byte("\xef\xbb\xbf")); ok {
+		return text, "put a UTF-8 byte-order mark before it"
+	}
+	head := start[:min(len(start), 16)]
+	switch zeros := bytes.Count(head, []byte{0}); {
+	case zeros < 7 || zeros == len(head):
+		return start, ""
+	case zeros > 8:
+		how = "converted it to UTF-32"
+	default:
+		how = "converted it to UTF-16, as Windows PowerShell does"
+	}
+	return bytes.TrimLeft(bytes.ReplaceAll(start, []byte{0}, nil), "\ufffd"), how // invalid bytes, such as a byte-order mark, count as U+FFFD
+}
+
+// explainOther returns the error for input that does not begin as a backup in any encoding.
+func explainOther(text []byte) error {
+	const again = ": the download failed; check the address and the API key, and use gopush backup or curl --fail"
+	var answer struct{ Error struct{ Code string } }
+	trimmed := bytes.TrimSpace(text)
+	switch at := bytes.Index(text, []byte("gopush backup 1")); {
+	case bytes.HasPrefix(trimmed, []byte("<")):
+		return notBackup("an HTML or XML page, probably an error or login page" + again)
+	case json.Unmarshal(trimmed, &answer) == nil && errorCode.MatchString(answer.Error.Code):
+		return notBackup("the JSON error " + answer.Error.Code + again)
+	case bytes.HasPrefix(trimmed, []byte("{")):
+		return notBackup("JSON, probably an error message" + again)
+	case at > 0:
+		return fmt.Errorf("the backup is damaged: %d other bytes come before it, such as a message of a shell or of ssh; remove them", at)
+	case isZeros(text):
+		return notBackup("zeros: the copy was not finished")
+	case isText(text):
+		return notBackup("text, perhaps an error message")
+	}
+	return errors.New("this is not a backup of gopush; if it is compressed or encrypted, unpack it first")
+}
+
+func isZeros(b []byte) bool { return len(bytes.Trim(b, "\x00")) == 0 }
+
+// isText reports whether b is UTF-8, apart from a last character that may be incomplete.
+func isText(b []byte) bool {
+	for cut := range min(len(b), utf8.UTFMax) {
+		if utf8.Valid(b[:len(b)-cut]) {
+			return true
+		}
+	}
+	return false
+}
+
+// withSample returns read, which are the last bytes read, and some of the input behind them.
+func (r *blockReader) withSample(read []byte) []byte {
+	more, _ := io.ReadAll(io.LimitReader(r.in, sampleBytes)) // an error only makes the sample shorter
+	return append(bytes.Clone(read), more...)
+}
+
+// explainBlock returns a better error than err for the block that begins with read, if it finds
+// the cause. The block has a wrong checksum, or is incomplete.
+func (r *blockReader) explainBlock(read []byte, err error) error {
+	block := r.withSample(read)
+	if len(block) < blockHeader {
+		return err
+	}
+	if r.number == 0 {
+		// The first block has zeros in its header, and timestamps, which are no valid UTF-8.
+		const reachesTimes = blockHeader + 16
+		switch {
+		case len(block) < reachesTimes:
+		case !bytes.Contains(block[:blockHeader], []byte{0}):
+			return changedAsText("removed its zero bytes, as a shell variable does")
+		case isText(block) && !isZeros(block):
+			return changedAsText("re-encoded the bytes above 127, as PowerShell and editors do")
+		}
+	}
+	if !isHeader(r.number, block) {
+		if isZeros(block) {
+			return fmt.Errorf("%w, and zeros fill the rest", r.cut(r.at-int64(len(read))))
+		}
+		return err
+	}
+	contents, length := block[blockHeader:], int(binary.LittleEndian.Uint32(block[2:]))
+	for end := range contents {
+		if isHeader(r.number+1, contents[end:]) {
+			return explainLength(contents[:end], length, err)
+		}
+	}
+	if len(contents) >= length+blockHeader && isZeros(contents[length:]) {
+		return fmt.Errorf("%w, and zeros fill the rest", r.cut(r.at-int64(len(read)-len(bytes.TrimRight(read, "\x00")))))
+	}
+	return err
+}
+
+// explainLength returns the error for damaged contents that were written with length bytes.
+func explainLength(contents []byte, length int, err error) error {
+	missing, lineEnds := length-len(contents), bytes.Count(contents, []byte("\n"))
+	switch {
+	case missing == 0:
+		return err
+	case missing < 0:
+		return fmt.Errorf("the backup is damaged: %d other bytes were inserted into it", -missing)
+	case missing <= lineEnds && bytes.Count(contents, []byte("\r\n")) <= missing:
+		return changedAsText("changed its line ends from CR LF to LF")
+	case !bytes.Contains(contents, []byte("\r")) && missing <= lineEnds+len(contents)/32:
+		return changedAsText("removed its CR bytes, as a conversion of line ends does")
+	}
+	return fmt.Errorf("the backup is damaged: %d bytes are missing in its middle", missing)
+}
+
+// explainRest returns the error for a backup that is followed by rest.
+func explainRest(rest []byte) error {
+	if len(bytes.Trim(rest, "\r\n")) == 0 {
+		return fmt.Errorf("the backup is damaged: a program treated it as text, and added a line end after its end; remove the last %d bytes", len(rest))
+	}
+	return errors.New("the backup is damaged: there is something after its end")
+}
