@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"crypto/tls"
+	"errors"
 	"fmt"
 	"net"
 	"net/url"
@@ -46,7 +47,7 @@ type address struct {
 // parseAddresses reads Config.Addr: one address, or several with commas between them.
 func parseAddresses(s string) (all []address, err error) {
 	for one := range strings.SplitSeq(s, ",") {
-		a, err := parseAddress(strings.TrimSpace(one))
+		a, err := parseAddress(strings.TrimSpace(one), s)
 		if err != nil {
 			return nil, err
 		}
@@ -55,25 +56,55 @@ func parseAddresses(s string) (all []address, err error) {
 	return all, nil
 }
 
-// parseAddress reads one address.
-func parseAddress(s string) (address, error) {
+// parseAddress reads s, which is one of the addresses in all.
+func parseAddress(s, all string) (address, error) {
+	shown := redact(all)
 	if !strings.Contains(s, "://") {
 		s = "tcp://" + s
 	}
 	u, err := url.Parse(s)
 	if err != nil {
-		return address{}, fmt.Errorf("address: %w", err)
+		return address{}, fmt.Errorf("address %q: %w", shown, parseError(all, err))
 	}
 	sch, known := schemeOf(u.Scheme)
 	if !known || u.Hostname() == "" {
-		return address{}, fmt.Errorf("address %q: want HOST:PORT, or tcp://, tls://, ws:// or wss:// before it", s)
+		return address{}, fmt.Errorf("address %q: want HOST:PORT, or tcp://, tls://, ws:// or wss:// before it", shown)
 	}
 	if u.RawQuery != "" || u.User != nil || (u.Path != "" && !sch.webSocket) {
-		return address{}, fmt.Errorf("address %q: want only a host and port, and a path for ws:// and wss://", s)
+		return address{}, fmt.Errorf("address %q: want only a host and port, and a path for ws:// and wss://", shown)
 	}
 	host := net.JoinHostPort(u.Hostname(), cmp.Or(u.Port(), sch.port))
 	base := &url.URL{Scheme: sch.http, Host: host, Path: cmp.Or(u.Path, "/")}
 	return address{scheme: sch, host: host, base: base}, nil
+}
+
+// redact returns addresses for an error message, without the parts that may be secrets: a user and
+// password, a query and a fragment. It does not parse them, since they may be malformed.
+func redact(addrs string) string {
+	scheme, rest, ok := strings.Cut(addrs, "://")
+	if scheme += "://"; !ok || strings.ContainsAny(scheme, "@?#") {
+		scheme, rest = "", addrs
+	}
+	user, query := strings.LastIndex(rest, "@"), strings.IndexAny(rest, "?#")
+	if query >= 0 {
+		if query < user { // either is part of a secret
+			return scheme + "***"
+		}
+		rest = rest[:query+1] + "***"
+	}
+	if user >= 0 {
+		rest = "***" + rest[user:]
+	}
+	return scheme + rest
+}
+
+// parseError returns the cause of err, which url.Parse returned for one of addrs, unless that may
+// quote a secret.
+func parseError(addrs string, err error) error {
+	if parse, ok := errors.AsType[*url.Error](err); ok && redact(addrs) == addrs {
+		return parse.Err
+	}
+	return errors.New("not a valid URL; percent-encode special characters")
 }
 
 // dial connects to the address. The connection is closed when ctx ends, and has

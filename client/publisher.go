@@ -62,7 +62,7 @@ type Publisher struct {
 func NewPublisher(cfg PublisherConfig) (*Publisher, error) {
 	p := &Publisher{apiKey: cfg.APIKey, http: cfg.HTTPClient, backoff: cfg.Backoff}
 	for addr := range strings.SplitSeq(cmp.Or(cfg.Addr, "http://127.0.0.1:6970"), ",") {
-		base, err := parseBase(strings.TrimSpace(addr))
+		base, err := parseBase(strings.TrimSpace(addr), cfg.Addr)
 		if err != nil {
 			return nil, err
 		}
@@ -81,14 +81,14 @@ func NewPublisher(cfg PublisherConfig) (*Publisher, error) {
 	return p, nil
 }
 
-// parseBase reads one address.
-func parseBase(addr string) (*url.URL, error) {
+// parseBase reads addr, which is one of the addresses in all.
+func parseBase(addr, all string) (*url.URL, error) {
 	base, err := url.Parse(addr)
 	if err != nil {
-		return nil, fmt.Errorf("publisher address: %w", err)
+		return nil, fmt.Errorf("publisher address %q: %w", redact(all), parseError(all, err))
 	}
 	if (base.Scheme != "http" && base.Scheme != "https") || base.Host == "" || base.RawQuery != "" || base.Fragment != "" {
-		return nil, fmt.Errorf("publisher address %q: want http://HOST:PORT or https://HOST:PORT", addr)
+		return nil, fmt.Errorf("publisher address %q: want http://HOST:PORT or https://HOST:PORT", redact(all))
 	}
 	base.Path = cmp.Or(base.Path, "/")
 	return base, nil
@@ -235,6 +235,11 @@ func (p *Publisher) call(ctx context.Context, r request, out any) error {
 	req.Header.Set("Content-Type", r.contentType)
 	if r.idempotencyKey != "" {
 		req.Header.Set("Idempotency-Key", r.idempotencyKey)
+	}
+	if user := req.URL.User; user != nil { // net/http would repeat the user in its errors
+		password, _ := user.Password()
+		req.SetBasicAuth(user.Username(), password)
+		req.URL.User = nil
 	}
 	if p.apiKey != "" {
 		req.Header.Set("Authorization", "Bearer "+p.apiKey)

@@ -3,6 +3,7 @@ package client
 import (
 	"fmt"
 	"io"
+	"math"
 	"net"
 	"strconv"
 	"time"
@@ -33,6 +34,9 @@ func (t *respStream) next() (kind byte, data []byte, err error) {
 	for {
 		kind, data, n, err := resp.ParseReply(t.unused(), t.limit)
 		if err != nil {
+			if _, _, _, other := resp.ParseReply(t.unused(), math.MaxInt32); other == nil {
+				err = tooLarge(err)
+			}
 			return 0, nil, err
 		}
 		if n > 0 {
@@ -45,6 +49,11 @@ func (t *respStream) next() (kind byte, data []byte, err error) {
 			return 0, nil, err
 		}
 	}
+}
+
+// tooLarge adds the remedy to the error for a message above Config.MaxMessageBytes.
+func tooLarge(err error) error {
+	return fmt.Errorf("%w: raise Config.MaxMessageBytes, or this fails again until the message has expired", err)
 }
 
 func (t *respStream) beat() error { return t.send([]byte{'h'}) }

@@ -84,6 +84,9 @@ func checkUpgrade(resp *http.Response, key string) error {
 func (w *webSocket) next() (kind byte, data []byte, err error) {
 	for {
 		msg, n, part, err := w.parser.Next(w.unused(), w.part, false)
+		if mistake, ok := errors.AsType[*ws.CloseError](err); ok && mistake.Code == ws.CloseTooBig {
+			err = tooLarge(err)
+		}
 		if err != nil {
 			return 0, nil, err
 		}
