@@ -3,6 +3,7 @@ package main
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"io"
 	"net/http"
@@ -22,7 +23,7 @@ func askAdmin(ctx context.Context, addr, path, apiKey string, secured *tlsFlags)
 	if err != nil {
 		return nil, err
 	}
-	req, err := http.NewRequestWithContext(ctx, http.MethodGet, strings.TrimSuffix(nodeURL(addr), "/")+path, nil)
+	req, err := newGet(ctx, addr, path)
 	if err != nil {
 		return nil, fmt.Errorf("--admin: %w", err)
 	}
@@ -42,6 +43,25 @@ func askAdmin(ctx context.Context, addr, path, apiKey string, secured *tlsFlags)
 	}
 	defer resp.Body.Close()
 	return nil, refusalOf(resp)
+}
+
+// newGet returns a request for path at the listener addr. A user and password in addr become a
+// header, so that no error repeats them.
+func newGet(ctx context.Context, addr, path string) (*http.Request, error) {
+	addr = nodeURL(addr)
+	if _, err := client.NewPublisher(client.PublisherConfig{Addr: addr}); err != nil { // it checks the address
+		return nil, err
+	}
+	req, err := http.NewRequestWithContext(ctx, http.MethodGet, strings.TrimSuffix(addr, "/")+path, nil)
+	if err != nil {
+		return nil, errors.New("give one address, not several")
+	}
+	if user := req.URL.User; user != nil {
+		password, _ := user.Password()
+		req.SetBasicAuth(user.Username(), password)
+		req.URL.User = nil
+	}
+	return req, nil
 }
 
 // checkSecret returns an API key as a node reads its own.

@@ -28,7 +28,7 @@ type connectionsCmd struct {
 
 // Help is printed behind the description.
 func (*connectionsCmd) Help() string {
-	return `QUEUED is what waits for a client that does not read fast enough. SENT UP TO is the age of the newest message that its connection has taken.
+	return `QUEUED is what waits for a client that does not read fast enough. SENT UP TO is the age of the newest message that its connection has taken, of any key.
 
     gopush connections --slow --node n3
     gopush connections --address 192.0.2.0/24

@@ -2,11 +2,16 @@ package main
 
 import (
 	"context"
+	"errors"
+	"fmt"
 	"net/url"
 	"strconv"
+	"strings"
 	"time"
 
 	"github.com/alecthomas/kong"
+
+	"gopush/client"
 )
 
 type keysCmd struct {
@@ -18,7 +23,7 @@ type keysCmd struct {
 
 // Help is printed behind the description.
 func (*keysCmd) Help() string {
-	return `Without a prefix, it lists the keys with the most pushes. PUSHES is their number per second, over about the last 20 seconds.
+	return `Without a prefix, it lists the keys with the most pushes first, and then the idle ones by name. PUSHES is their number per second, over about the last 20 seconds.
 
     gopush keys
     gopush keys user-
@@ -51,6 +56,7 @@ func (c *keysCmd) Run(ctx context.Context, app *kong.Kong, line commandLine) err
 	q := url.Values{"limit": {strconv.Itoa(c.Limit)}}
 	if c.Prefix == "" {
 		q.Set("sort", "rate")
+		q.Set("idle", "1")
 	} else {
 		q.Set("prefix", c.Prefix)
 	}
@@ -58,7 +64,13 @@ func (c *keysCmd) Run(ctx context.Context, app *kong.Kong, line commandLine) err
 	for isFirst := true; isFirst || page.Next != "" && len(page.Keys) < c.Limit; isFirst = false { // a page may be short, or empty
 		var next keyPage
 		q.Set("after", page.Next)
-		if printed, err := c.ask(ctx, app, line, "/v1/keys?"+q.Encode(), &next); printed || err != nil {
+		printed, err := c.ask(ctx, app, line, "/v1/keys?"+q.Encode(), &next)
+		if refusal, ok := errors.AsType[*client.Error](err); ok && q.Has("idle") && strings.Contains(refusal.Message, `"idle"`) {
+			fmt.Fprintln(app.Stderr, "gopush: idle keys are missing, because the node runs an older version: name a prefix to list them")
+			q.Del("idle")
+			printed, err = c.ask(ctx, app, line, "/v1/keys?"+q.Encode(), &next)
+		}
+		if printed || err != nil {
 			return err
 		}
 		next.Keys = append(page.Keys, next.Keys...)

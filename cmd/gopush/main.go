@@ -29,6 +29,7 @@ type cli struct {
 	Why         whyCmd           `cmd:"" help:"Find out what became of a message: who received it, and when, or why not."`
 	Keys        keysCmd          `cmd:"" help:"List keys, the busiest first."`
 	Top         topCmd           `cmd:"" help:"Watch all nodes: problems first, then their load."`
+	Health      healthCmd        `cmd:"" help:"Check that a node is ready, as the health check of a container."`
 	Audit       auditCmd         `cmd:"" help:"List what administrators deleted, disconnected, revoked or drained."`
 	Token       tokenCmd         `cmd:"" help:"Create a token with which a client may subscribe to a key, or revoke tokens."`
 	Backup      backupCmd        `cmd:"" help:"Write all that a running node has stored to a file."`
@@ -39,7 +40,13 @@ type cli struct {
 	Ring        ringCmd          `cmd:"" help:"Print which node of a cluster owns a key."`
 	CheckConfig checkConfigCmd   `cmd:"" help:"Check the configuration and print all settings."`
 	Version     versionCmd       `cmd:"" help:"Print the version."`
+	HelpCmd     helpCmd          `cmd:"" name:"help" help:"Print the help of a command."`
 	VersionFlag kong.VersionFlag `name:"version" help:"Print the version."`
+}
+
+// helpCmd has no Run method: run turns it into the flag --help.
+type helpCmd struct {
+	Command []string `arg:"" optional:"" help:"The command to explain. Default: list all commands."`
 }
 
 // Help is printed by gopush --help, behind the description.
@@ -73,6 +80,9 @@ func run(args []string) int {
 	if err != nil {
 		c.complain(err)
 		return usageCode(err)
+	}
+	if path(command) == "gopush help" {
+		return run(append(c.HelpCmd.Command, "--help"))
 	}
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()

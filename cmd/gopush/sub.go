@@ -23,6 +23,10 @@ import (
 	"gopush/internal/config"
 )
 
+// maxWireBytes has room for the largest message that a node can be set to accept, 64 MiB, of which
+// each byte can take six in JSON.
+const maxWireBytes = 6*64<<20 + 1<<10
+
 type subCmd struct {
 	Keys      []string        `arg:"" name:"key" help:"Keys to subscribe to. Each has its own connection."`
 	Addr      string          `default:"127.0.0.1:6969" placeholder:"ADDR" help:"Public listener of a node: HOST:PORT, tls://HOST:PORT, ws://HOST:PORT or wss://HOST:PORT (${default}). For a cluster, give several with commas between them: if one is unreachable, the next is tried."`
@@ -81,6 +85,7 @@ func (s *subCmd) subscribe(ctx context.Context, key string, secured *tls.Config,
 	connected, advised := false, false
 	cfg := client.Config{
 		Addr: s.Addr, Key: key, Token: s.Token, After: s.After, Heartbeat: time.Duration(s.Heartbeat), TLS: secured,
+		MaxMessageBytes: maxWireBytes,
 		OnConnect: func(after string) {
 			connected = true
 			status.Printf("subscribed to %q after %s", key, after)

@@ -45,7 +45,7 @@ func (c *topCmd) Run(ctx context.Context, app *kong.Kong, line commandLine) erro
 		_, err = fmt.Fprintf(onScreen(app.Stdout), "%s\n", text)
 		return err
 	}
-	v := topView{at: c.Admin}
+	v := topView{at: c.Admin[strings.LastIndex(c.Admin, "@")+1:]} // without a user and password
 	if err := v.take(text, time.Now()); err != nil {
 		return err
 	}

@@ -27,7 +27,7 @@ type Connection struct {
 	Subscriptions int       // how many there are
 	Bytes         int       // that wait for the client to read, as they take memory
 	Messages      int       // that wait; those that it reads to catch up do not count
-	Sent          int64     // the client's socket has taken all messages of its first key up to this ID; 0: none is known
+	Sent          int64     // the newest message of any key that the client's socket is known to have taken; 0: none
 
 	// If Search.Key is set, what a record of package records has, as of now.
 	Record records.Record

@@ -282,10 +282,14 @@ func (p *scanPart) connection(l *loop, c *conn, at Place) Connection {
 	found := Connection{
 		Place: at, Address: l.peer(c), Speaks: l.speech(c), TLS: p.listeners[c.from].tls != nil,
 		Connected: l.start.Add(time.Duration(c.since) * tick), Subscriptions: c.count(),
-		Bytes: c.out.size(), Messages: messages, Sent: c.first.seen, Keys: l.firstKeys(c),
+		Bytes: c.out.size(), Messages: messages, Keys: l.firstKeys(c),
 	}
 	if c.out != nil && len(c.out.chunks) > 0 {
 		found.Sent = c.out.chunks[0].after
+	} else {
+		for s := range c.subscriptions() {
+			found.Sent = max(found.Sent, s.seen)
+		}
 	}
 	if found.Sent <= beforeAll {
 		found.Sent = 0

@@ -26,7 +26,7 @@ type chunk struct {
 	messages int32
 	own      uint32 // how much memory nobody else has a part of
 	of       *held  // what others may hold, too; nil: nobody does
-	after    int64  // the client has all messages of its first key up to this ID when it has what waits before this
+	after    int64  // the client has the message with this ID when it has what waits before this chunk
 }
 
 func (q *queue) put(s *scales, c chunk) {

@@ -53,7 +53,8 @@ func (f *finding) ask(ctx context.Context, q keyQuery) ([]seenKey, error) {
 // busiest finds the busiest keys. The After of a page is how many came before, since rates change all the time.
 func (f *finding) busiest(ctx context.Context) (err error) {
 	before := 0
-	if f.After != "" {
+	idleAfter, isIdle := strings.CutPrefix(f.After, idlePart)
+	if f.After != "" && (!isIdle || !f.Idle) {
 		if before, err = strconv.Atoi(f.After); err != nil || before < 0 {
 			return web.ErrAfter
 		}
@@ -63,6 +64,13 @@ func (f *finding) busiest(ctx context.Context) (err error) {
 		return err
 	}
 	seen = sumKeys(seen)
+	busy := make(map[string]bool, len(seen))
+	for _, k := range seen {
+		busy[k.Key] = true
+	}
+	if isIdle {
+		return f.idle(ctx, idleAfter, busy)
+	}
 	slices.SortStableFunc(seen, func(a, b seenKey) int { return cmp.Compare(b.Pushes, a.Pushes) })
 	seen = seen[min(before, len(seen)):]
 	if len(seen) > f.Limit {
@@ -72,6 +80,30 @@ func (f *finding) busiest(ctx context.Context) (err error) {
 	for _, k := range seen {
 		f.found = append(f.found, k.Key)
 	}
+	if f.Idle && f.next == "" {
+		return f.idle(ctx, "", busy)
+	}
+	return nil
+}
+
+// idlePart begins the After of a page of idle keys. The After of a list by name follows it.
+const idlePart = "idle:"
+
+// idle fills the page with keys that are not busy, by name.
+func (f *finding) idle(ctx context.Context, after string, busy map[string]bool) error {
+	for !f.isFull() {
+		named := finding{directory: f.directory, until: f.until}
+		named.KeyQuery = web.KeyQuery{Prefix: f.Prefix, Limit: f.Limit - len(f.found), After: after}
+		if err := named.byName(ctx); err != nil {
+			return err
+		}
+		f.missing = append(f.missing, named.missing...)
+		f.found = append(f.found, slices.DeleteFunc(named.found, func(key string) bool { return busy[key] })...)
+		if after = named.next; after == "" {
+			return nil
+		}
+	}
+	f.next = idlePart + after
 	return nil
 }
 

@@ -116,15 +116,17 @@ func (e *explainer) facts(ctx context.Context, key string) (*why.Facts, error) {
 
 // Connections implements web.Explainer.
 func (e *explainer) Connections(ctx context.Context, key string, limit int) (list web.PastConnections, err error) {
-	found, since, missing, err := e.recordsOf(ctx, key, limit)
+	found, since, missing, err := e.recordsOf(ctx, key, limit+1)
 	if err != nil {
 		return list, err
 	}
+	more := len(found) > limit
+	found = found[:min(len(found), limit)]
 	f := why.Facts{Records: found}
 	if f.Kept, err = e.newest(ctx, key, maxSized, found); err != nil {
 		return list, err
 	}
-	list = web.PastConnections{Connections: []web.PastConnection{}, Since: since.UTC(), Missing: append([]string{}, missing...)}
+	list = web.PastConnections{Connections: []web.PastConnection{}, More: more, Since: since.UTC(), Missing: append([]string{}, missing...)}
 	for i := range found {
 		if found[i].Refused > 0 && found[i].Perhaps {
 			continue // most are clients of other keys

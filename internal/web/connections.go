@@ -49,7 +49,7 @@ type Connection struct {
 	Subscriptions  int       `json:"subscriptions"` // how many there are
 	QueuedBytes    int       `json:"queued_bytes"`
 	QueuedMessages int       `json:"queued_messages"`
-	SentUpTo       string    `json:"sent_up_to,omitempty"` // message ID of the first key
+	SentUpTo       string    `json:"sent_up_to,omitempty"` // ID of the newest message that it has taken
 }
 
 // ErrAfter is why no page is found for a ConnectionQuery.After that is none.

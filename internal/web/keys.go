@@ -18,6 +18,7 @@ type Directory interface {
 type KeyQuery struct {
 	Prefix  string
 	Busiest bool   // those with the most pushes first, of about 2,000 on each node that were pushed to lately; else all, by name
+	Idle    bool   // with Busiest: all other keys follow, by name
 	Limit   int    // a page may have a few more, or fewer: it is the last one if it has no Next
 	After   string // "": from the beginning
 }
@@ -60,12 +61,15 @@ func (l *listener) handleKeys() {
 }
 
 func (l *listener) findKeys(_ http.ResponseWriter, r *http.Request) (any, error) {
-	q, err := query(r, "prefix", "sort", "limit", "after")
+	q, err := query(r, "prefix", "sort", "idle", "limit", "after")
 	if err != nil {
 		return nil, err
 	}
 	k := KeyQuery{Prefix: q.Get("prefix"), After: q.Get("after")}
 	if k.Busiest, err = isChosen(q.Get("sort"), "sort", "rate", "name"); err != nil {
+		return nil, err
+	}
+	if k.Idle, err = isChosen(q.Get("idle"), "idle", "1", "0"); err != nil {
 		return nil, err
 	}
 	if k.Limit, err = pageLimit(q.Get("limit")); err != nil {

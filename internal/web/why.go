@@ -55,7 +55,8 @@ type Outcome struct {
 // PastConnections answers GET /v1/keys/{key}/connections.
 type PastConnections struct {
 	Connections []PastConnection `json:"connections"`
-	Since       time.Time        `json:"since"` // older ones are not remembered
+	More        bool             `json:"more,omitempty"` // there are older ones than the limit allows
+	Since       time.Time        `json:"since"`          // older ones are not remembered
 	Missing     []string         `json:"missing"`
 }
 

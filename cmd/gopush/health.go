@@ -1,0 +1,132 @@
+package main
+
+import (
+	"context"
+	"crypto/tls"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"net/http"
+	"net/netip"
+	"os"
+	"path/filepath"
+	"strings"
+	"time"
+
+	"github.com/alecthomas/kong"
+
+	"gopush/internal/config"
+)
+
+type healthCmd struct {
+	Ops     string          `aliases:"addr" placeholder:"ADDR" help:"Ops listener of the node: HOST:PORT, http://HOST:PORT or https://HOST:PORT. Default: the first address of the setting ops."`
+	Config  string          `placeholder:"FILE" help:"Configuration file of the node, to read the setting ops from."`
+	Live    bool            `help:"Check only that the process answers (/livez), not that it is ready for clients (/readyz)."`
+	Timeout config.Duration `default:"3s" help:"How long to wait for the answer."`
+
+	TLS tlsFlags `embed:""`
+}
+
+// Help is printed behind the description.
+func (*healthCmd) Help() string {
+	return `It exits with 0 if the node is ready, and otherwise prints the reason and exits with 1. It finds the address as gopush serve does, from GOPUSH_OPS and the configuration file. In a container, it also reads the flags that the container's gopush serve was started with.
+
+    gopush health
+    gopush health --config /etc/gopush/gopush.toml
+    gopush health --live --ops 10.0.0.1:6971
+`
+}
+
+// Run asks the node.
+func (h *healthCmd) Run(ctx context.Context, app *kong.Kong) error {
+	secured, err := h.TLS.config()
+	if err != nil {
+		return err
+	}
+	addr := h.Ops
+	if addr == "" {
+		if addr, err = h.configuredAddress(); err != nil {
+			return err
+		}
+		if secured == nil {
+			secured = new(tls.Config)
+		}
+		// The node is on this machine, and its certificate has its public name. No secret is sent.
+		secured.InsecureSkipVerify = h.TLS.CA == ""
+	}
+	path := "/readyz"
+	if h.Live {
+		path = "/livez"
+	}
+	ctx, cancel := context.WithTimeout(ctx, time.Duration(h.Timeout))
+	defer cancel()
+	req, err := newGet(ctx, addr, path)
+	if err != nil {
+		return fmt.Errorf("--ops: %w", err)
+	}
+	resp, err := (&http.Transport{TLSClientConfig: secured, DisableKeepAlives: true}).RoundTrip(req)
+	if err != nil {
+		return fmt.Errorf("no answer from %s: %w", req.URL.Host, err)
+	}
+	defer resp.Body.Close()
+	body, _ := io.ReadAll(io.LimitReader(resp.Body, 4<<10)) // the status decides
+	text := cell(strings.Join(strings.Fields(string(body)), " "))
+	switch resp.StatusCode {
+	case http.StatusOK:
+		_, err = fmt.Fprintln(app.Stdout, text)
+		return err
+	case http.StatusServiceUnavailable:
+		return fmt.Errorf("the node is not ready: %s", text)
+	}
+	return fmt.Errorf("%s is not an ops listener of gopush: HTTP status %d: %s", req.URL.Host, resp.StatusCode, text)
+}
+
+// configuredAddress returns the URL of the first ops listener of the node on this machine.
+func (h *healthCmd) configuredAddress() (string, error) {
+	line := commandLine{"serve", "--config", h.Config}
+	if h.Config == "" {
+		first, _ := os.ReadFile("/proc/1/cmdline") // only Linux has it
+		line = serveLine(string(first), filepath.Base(os.Args[0]))
+	}
+	// Mistakes in other settings do not matter: a running node keeps its old configuration.
+	parsed, _, err := line.parse()
+	if parsed == nil || len(parsed.Serve.Config.Ops) == 0 {
+		return "", errors.Join(errors.New("no ops listener is configured: name one with --ops"), err)
+	}
+	if _, err := os.Stat(h.Config); h.Config != "" && err != nil {
+		return "", fmt.Errorf("--config: %w", err)
+	}
+	return localURL(parsed.Serve.Config.Ops[0])
+}
+
+// serveLine returns "serve" and its flags from the command line of a container's first process,
+// whose arguments end with NUL. That process is the program itself, or an init that starts it.
+// For any other process, it returns "serve" alone.
+func serveLine(cmdline, program string) commandLine {
+	args := strings.Split(strings.TrimSuffix(cmdline, "\x00"), "\x00")
+	for i := 1; i < len(args); i++ {
+		if args[i] == "serve" && filepath.Base(args[i-1]) == program {
+			return args[i:]
+		}
+	}
+	return commandLine{"serve"}
+}
+
+// localURL returns the URL at which this machine reaches a listener.
+func localURL(a config.Address) (string, error) {
+	host, port, err := net.SplitHostPort(a.HostPort)
+	if err != nil {
+		return "", err
+	}
+	if port == "0" {
+		return "", errors.New("the setting ops has the port 0: name the port that the node chose with --ops")
+	}
+	if ip, err := netip.ParseAddr(host); host == "" || err == nil && ip.IsUnspecified() {
+		host = "127.0.0.1" // Go listens on both IPv4 and IPv6 for such an address
+	}
+	if a.TLS() {
+		return "https://" + net.JoinHostPort(host, port), nil
+	}
+	return "http://" + net.JoinHostPort(host, port), nil
+}

@@ -1,0 +1,20 @@
+package main
+
+import (
+	"slices"
+	"testing"
+)
+
+func TestServeLineOfAContainer(t *testing.T) {
+	t.Parallel()
+	for cmdline, want := range map[string]commandLine{
+		"/gopush\x00serve\x00--ops\x00:9000\x00":                      {"serve", "--ops", ":9000"},
+		"/sbin/docker-init\x00--\x00/gopush\x00serve\x00--ops=:1\x00": {"serve", "--ops=:1"},
+		"/bin/other\x00serve\x00--port=1\x00":                         {"serve"},
+		"":                                                            {"serve"},
+	} {
+		if got := serveLine(cmdline, "gopush"); !slices.Equal(got, want) {
+			t.Errorf("serveLine(%q) = %q, want %q", cmdline, got, want)
+		}
+	}
+}
