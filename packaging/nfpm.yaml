@@ -43,8 +43,9 @@ contents:
     packager: rpm
     file_info: {mode: 0640, group: gopush-secrets}
 
-  - src: packaging/gopush.1
-    dst: /usr/share/man/man1/gopush.1
+  - src: ${STAGE}/gopush.1.gz
+    dst: /usr/share/man/man1/gopush.1.gz
+    expand: true
     file_info: {mode: 0644}
 
   # Folders that are named here are removed with the rpm. dpkg removes every empty one.

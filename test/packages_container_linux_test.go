@@ -31,6 +31,8 @@ func testContainer(t *testing.T, folder string) {
 	begin(t, run(image.words("CMD")...))
 	finish(t, run("push", "--retry", "20s", "hello", "first message"))
 	begin(t, run("sub", "--after", "0", "hello")).await("first message")
+	check := image.words("HEALTHCHECK")
+	finish(t, run(check[slices.Index(check, "/gopush")+1:]...))
 
 	authorities := filepath.Join(folder, "ca-certificates.crt")
 	text, err := os.ReadFile(authorities)
@@ -45,7 +47,7 @@ func testContainer(t *testing.T, folder string) {
 	}
 
 	source := readContainerfile(t, "../packaging/Containerfile")
-	for _, instruction := range []string{"USER", "VOLUME", "ENV", "EXPOSE", "STOPSIGNAL", "ENTRYPOINT", "CMD"} {
+	for _, instruction := range []string{"USER", "VOLUME", "ENV", "EXPOSE", "STOPSIGNAL", "HEALTHCHECK", "ENTRYPOINT", "CMD"} {
 		if got, want := image.words(instruction), source.words(instruction); len(want) == 0 || !slices.Equal(got, want) {
 			t.Errorf("the image of make packages has %s %q, that of packaging/Containerfile %q", instruction, got, want)
 		}

@@ -6,6 +6,7 @@ import (
 	"os"
 	"os/exec"
 	"slices"
+	"strconv"
 	"strings"
 	"syscall"
 	"testing"
@@ -78,5 +79,31 @@ func TestAWrongConfigurationIsNotRestarted(t *testing.T) {
 	s.signal(t, syscall.SIGTERM)
 	if _ = s.Wait(); u.restarts(t, s.ProcessState) {
 		t.Errorf("after SIGTERM the node ended with %q, which the unit restarts", s.ProcessState)
+	}
+}
+
+// TestTheUnitReloadsWithOnlyAShell runs ExecReload without any program in PATH.
+func TestTheUnitReloadsWithOnlyAShell(t *testing.T) {
+	t.Parallel()
+	reload := readUnit(t)["ExecReload"]
+	if !strings.HasPrefix(reload, "/bin/sh ") {
+		t.Fatalf("ExecReload=%s needs a program that minimal systems lack", reload)
+	}
+	s := serve(t)
+	command := exec.Command("/bin/sh", "-c", reload)
+	command.Env = []string{"PATH=" + t.TempDir(), "MAINPID=" + strconv.Itoa(s.Process.Pid)}
+	if text, err := command.CombinedOutput(); err != nil {
+		t.Fatalf("%s: %v\n%s", reload, err, text)
+	}
+	until(t, s.log, "configuration reloaded")
+}
+
+// A target waits for the units that it wants, unless they have no default dependencies. See
+// systemd.target(5).
+func TestTheBootDoesNotWaitForTheUnit(t *testing.T) {
+	t.Parallel()
+	u := readUnit(t)
+	if u["DefaultDependencies"] != "no" || u["Conflicts"] != "shutdown.target" || u["Before"] != "shutdown.target" {
+		t.Errorf("the unit has DefaultDependencies=%s, Conflicts=%s and Before=%s, want no and twice shutdown.target", u["DefaultDependencies"], u["Conflicts"], u["Before"])
 	}
 }

@@ -3,6 +3,8 @@ package main
 import (
 	"bytes"
 	"cmp"
+	"compress/gzip"
+	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -53,6 +55,9 @@ func (r *release) stage(t target) (string, error) {
 	if err := writeFile(filepath.Join(stage, "gopush.service"), bytes.ReplaceAll(unit, []byte(byHand), []byte(packed)), 0o644); err != nil {
 		return "", err
 	}
+	if err := compressFile(filepath.Join(stage, "gopush.1.gz"), filepath.Join(r.source, "packaging", "gopush.1")); err != nil {
+		return "", err
+	}
 	licences, err := r.licences(t)
 	if err != nil {
 		return "", err
@@ -94,6 +99,24 @@ func writeFile(path string, text []byte, mode os.FileMode) error {
 		return err
 	}
 	return os.Chmod(path, mode)
+}
+
+// compressFile writes a file as gzip -9n does, which Debian's policy requires for documentation.
+func compressFile(to, from string) error {
+	text, err := os.ReadFile(from)
+	if err != nil {
+		return err
+	}
+	var packed bytes.Buffer
+	w, err := gzip.NewWriterLevel(&packed, gzip.BestCompression)
+	if err != nil {
+		return err
+	}
+	_, err = w.Write(text)
+	if err := errors.Join(err, w.Close()); err != nil {
+		return err
+	}
+	return writeFile(to, packed.Bytes(), 0o644)
 }
 
 func copyFile(to, from string, mode os.FileMode) error {
