@@ -3,6 +3,7 @@ package node
 import (
 	"fmt"
 	"log/slog"
+	"math"
 	"net"
 	"net/http"
 	"time"
@@ -53,6 +54,7 @@ func (n *Node) listenOn(s socket, shared web.Config) error {
 	}
 	n.serveProtocols(ln, s.kind)
 	shared.Subscribe = ln.WebSocket(subscriberPath)
+	shared.OriginRefused = n.gateway.LogRefusedOrigin
 	shared.Streams = n.streams(ln, s.kind)
 	server := n.newHTTPServer(cert.requireTrusted(n.handler(ln, s.kind, shared)))
 	shared.Metrics.CountHeads(server)
@@ -68,7 +70,7 @@ func (n *Node) newHTTPServer(h http.Handler) *http.Server {
 		ReadTimeout:       httpReadTimeout,
 		WriteTimeout:      httpWriteTimeout,
 		IdleTimeout:       time.Duration(n.cfg.Load().HTTPIdleTimeout),
-		MaxHeaderBytes:    int(n.cfg.Load().MaxHeadBytes),
+		MaxHeaderBytes:    math.MaxInt32, // the connections apply max_head_bytes, which a reload may change
 		ErrorLog:          slog.NewLogLogger(log(n.log, "http").Handler(), slog.LevelDebug),
 	}
 }
