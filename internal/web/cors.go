@@ -29,7 +29,7 @@ func (l *listener) answerPage(rt *route, w http.ResponseWriter, r *http.Request)
 	}
 	h := w.Header()
 	l.shareResponse(h, origin)
-	preflight := r.Method == http.MethodOptions && (origin != "" || rt.streams)
+	preflight := r.Method == http.MethodOptions && (origin != "" || rt.methods[http.MethodOptions] != nil)
 	switch {
 	case !allowed && rt.streams && !preflight:
 		return false // the gateway refuses it, and records the refusal for the subscriber's keys
