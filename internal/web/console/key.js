@@ -62,6 +62,7 @@ export async function key({name, query, signal, show}) {
           info.last || info.subscribers ? null : h("p", {}, similar.length ? ["Did you mean ", links(similar), "? "] : "Not the right key? ", "See ", h("a", {href: link("keys", "", {prefix: name})}, "those that begin with it"), "."))),
         groups.groups?.length ? panel("Consumer groups", null, groupTable(groups.groups)) : null),
       h("div", {class: "stack"}, answer, panel("Its connections", past.missing?.length ? h("span", {class: "warn small"}, `without ${past.missing.join(", ")}, which did not answer`)
+        : past.more ? h("span", {class: "muted small"}, `only the newest ${count(connections.length)}`)
         : past.since && time(past.since) ? h("span", {class: "muted small"}, `since ${when(time(past.since))}`) : null, past.error ? empty("Not known", past.error.message) : connectionTable(connections, past.missing ?? [])))),
   ]};
 }

@@ -14,9 +14,9 @@ export async function keys({query, signal}) {
   const pager = h("div", {class: "pager"}), order = h("span", {class: "muted"});
   let shown = [];
   const load = async after => {
-    const page = await get("/v1/keys", {prefix, sort: prefix ? "" : "rate", limit: perPage, after}, signal);
+    const page = await get("/v1/keys", {prefix, sort: prefix ? "" : "rate", idle: prefix ? "" : "1", limit: perPage, after}, signal);
     shown = after ? [...shown, ...page.keys] : page.keys;
-    refill(order, prefix ? "By name" : "Busiest first");
+    refill(order, prefix ? "By name" : "Busiest first, then by name");
     refill(rows, shown.length ? shown.map(k => h("tr", {class: "row"}, h("td", {class: "cut"}, h("a", {class: "mono", href: link("key", k.key)}, k.key)), h("td", {class: "num"}, count(k.subscribers)),
       h("td", {class: "num w2"}, count(k.stored)), h("td", {class: "num w2"}, rate(k.pushes)), h("td", {class: "num"}, k.last ? ago(timeOfID(k.last)) : h("span", {class: "muted"}, "never"))))
       : h("tr", {}, h("td", {colspan: 5}, prefix ? empty(`No key begins with ${prefix}`, "Capitals and spaces count.") : empty("No key is in use", "A key is created when something is pushed to it: ", h("a", {href: link("try")}, "Try it")))));
