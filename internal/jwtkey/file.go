@@ -1,0 +1,169 @@
+package jwtkey
+
+import (
+	"bytes"
+	"crypto"
+	"crypto/x509"
+	"errors"
+	"fmt"
+	"regexp"
+	"slices"
+	"strings"
+	"unicode"
+
+	"gopush/internal/charset"
+)
+
+// Parse returns the public keys in the content of a file or a variable. It reads:
+//
+//   - any number of PEM blocks with public keys, certificates or private keys;
+//   - one of these as DER;
+//   - a JSON Web Key, a list of them, or a JWK Set;
+//   - any of the above in base64.
+//
+// Parse fails if there is no usable key. Set.Private is valid even then.
+func Parse(data []byte) (Set, error) {
+	set, err := parse(data)
+	if errors.Is(err, errForm) {
+		if decoded, notBase64 := DecodeBase64(compact(asText(data))); notBase64 == nil {
+			set, err = parse(decoded)
+		}
+	}
+	if err != nil {
+		return set, err
+	}
+	if set.Private {
+		set.Risks = append(set.Risks, "it contains a private key, with which anybody who reads it can sign tokens; "+
+			"give the node only the public key (openssl pkey -in FILE -pubout)")
+	}
+	return set, set.Empty()
+}
+
+var errForm = errors.New("it contains no public key or certificate as PEM, DER, JWK or JWK Set")
+
+func parse(data []byte) (Set, error) {
+	var set Set
+	if entry := parseDER(data); entry.err == nil {
+		set.addEntries([]derEntry{entry})
+		return set, nil
+	}
+	text := asText(data)
+	switch {
+	case text == "":
+		return set, errors.New("it is empty")
+	case text[0] == '{' || text[0] == '[':
+		return parseJSON([]byte(text), true)
+	case strings.Contains(text, "-----BEGIN"):
+		set.addEntries(parsePEM(text))
+		return set, nil
+	case strings.HasPrefix(text, "ssh-"), strings.HasPrefix(text, "ecdsa-sha2-"):
+		return set, errors.New("it contains an SSH key; convert it with ssh-keygen -e -m PKCS8 -f FILE")
+	}
+	return set, errForm
+}
+
+// commentLine matches a line that is commented out. A key in such lines must not be used.
+var commentLine = regexp.MustCompile(`(?m)^[ \t]*(#|;|// ).*$`)
+
+// asText returns data as UTF-8 without comments, and without the quotation marks that a file of
+// environment variables leaves around a value.
+func asText(data []byte) string {
+	if text, err := charset.Decode(data); err == nil {
+		data = text
+	}
+	text := commentLine.ReplaceAllString(string(charset.Lines(data)), "")
+	return charset.Trim(strings.Trim(charset.Trim(text), `"'`))
+}
+
+// compact removes white space from base64, and line ends that are written as \n or \r.
+func compact(text string) string {
+	text = strings.NewReplacer(`\n`, "", `\r`, "").Replace(text)
+	return strings.Join(strings.FieldsFunc(text, unicode.IsSpace), "")
+}
+
+// A derEntry is a key, a certificate, or the reason why a PEM block is neither.
+type derEntry struct {
+	public      any
+	certificate *x509.Certificate // nil unless the entry is a certificate
+	private     bool
+	err         error
+}
+
+// parsePEM returns the blocks in text. Unlike package pem, it accepts blocks that are indented or
+// that have lost their line ends, which happens to keys in YAML and in environment variables.
+func parsePEM(text string) (entries []derEntry) {
+	for _, block := range strings.Split(text, "-----BEGIN")[1:] {
+		label, body, _ := strings.Cut(block, "-----")
+		body, _, complete := strings.Cut(body, "-----END")
+		der, err := DecodeBase64(compact(body))
+		var entry derEntry
+		switch {
+		case strings.HasSuffix(label, "PARAMETERS"): // openssl ecparam writes them before the key
+			continue
+		case strings.Contains(label, "ENCRYPTED") || strings.Contains(body, "DEK-Info"):
+			entry.err = errors.New("it is protected by a passphrase; extract the public key with openssl pkey -in FILE -pubout")
+		case strings.Contains(label, "OPENSSH"):
+			entry.err = errors.New("it is an SSH key; convert it with ssh-keygen -e -m PKCS8 -f FILE")
+		case !complete:
+			entry.err = errors.New("its line -----END is missing")
+		case err != nil:
+			entry.err = errors.New("the text between -----BEGIN and -----END is not base64")
+		default:
+			entry = parseDER(der)
+		}
+		entry.private = entry.private || strings.Contains(label, "PRIVATE")
+		entries = append(entries, entry)
+	}
+	return entries
+}
+
+// parseDER tries every format, because the labels of PEM blocks are often wrong.
+func parseDER(der []byte) derEntry {
+	if public, err := x509.ParsePKIXPublicKey(der); err == nil {
+		return derEntry{public: public}
+	}
+	if certificate, err := x509.ParseCertificate(der); err == nil {
+		return derEntry{public: certificate.PublicKey, certificate: certificate}
+	}
+	if private, err := x509.ParsePKCS1PrivateKey(der); err == nil {
+		return derEntry{public: private.Public(), private: true}
+	}
+	if public, err := x509.ParsePKCS1PublicKey(der); err == nil {
+		return derEntry{public: public}
+	}
+	if private, err := x509.ParseECPrivateKey(der); err == nil {
+		return derEntry{public: private.Public(), private: true}
+	}
+	if private, err := x509.ParsePKCS8PrivateKey(der); err == nil {
+		if signer, ok := private.(crypto.Signer); ok {
+			return derEntry{public: signer.Public(), private: true}
+		}
+	}
+	return derEntry{err: fmt.Errorf("it is damaged or of another type: %w", errKeyType)}
+}
+
+// addEntries adds the keys of entries. Of a certificate chain it adds only the leaf: the
+// authorities that issued the certificate must not be able to sign tokens.
+func (s *Set) addEntries(entries []derEntry) {
+	for i, entry := range entries {
+		if slices.ContainsFunc(entries, entry.issued) {
+			continue
+		}
+		s.Private = s.Private || entry.private
+		key, err := entry.key()
+		s.add(fmt.Sprintf("key %d", i+1), key, err)
+	}
+}
+
+func (e derEntry) key() (Key, error) {
+	if e.err != nil {
+		return Key{}, e.err
+	}
+	return newKey(e.public)
+}
+
+// issued reports whether e is the certificate of the authority that issued other.
+func (e derEntry) issued(other derEntry) bool {
+	a, b := e.certificate, other.certificate
+	return a != nil && b != nil && bytes.Equal(a.RawSubject, b.RawIssuer) && !bytes.Equal(b.RawSubject, b.RawIssuer)
+}

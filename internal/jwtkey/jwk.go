@@ -1,0 +1,243 @@
+package jwtkey
+
+import (
+	"bytes"
+	"crypto/ecdsa"
+	"crypto/ed25519"
+	"crypto/elliptic"
+	"crypto/rsa"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"maps"
+	"math/big"
+	"slices"
+	"strings"
+)
+
+// ParseSet returns the keys in the response of an identity provider. That is a JWK Set (RFC 7517),
+// or an object that maps key IDs to certificates in PEM, as Firebase publishes it. A set without
+// usable keys is not an error: the provider has withdrawn all keys.
+func ParseSet(data []byte) (Set, error) {
+	set, err := parseJSON([]byte(asText(data)), false)
+	if err == nil && set.Private {
+		set.Risks = append(set.Risks, "it publishes a private key or a secret, with which anybody can sign tokens; replace that key")
+	}
+	return set, err
+}
+
+var errNoSet = errors.New(`it is not a JWK Set: there is no list "keys"`)
+
+// parseJSON reads one JSON value with keys or, in a file, several in a row.
+func parseJSON(text []byte, isFile bool) (Set, error) {
+	var set Set
+	decoder := json.NewDecoder(bytes.NewReader(text))
+	for first := true; first || isFile; first = false {
+		var value json.RawMessage
+		err := decoder.Decode(&value)
+		if errors.Is(err, io.EOF) && !first {
+			break
+		}
+		if err != nil { // The text of err may quote a part of a private key.
+			return Set{}, errors.New("it is not valid JSON")
+		}
+		if err := set.addJSON(value); err != nil {
+			return Set{}, err
+		}
+	}
+	return set, nil
+}
+
+func (s *Set) addJSON(value json.RawMessage) error {
+	var object map[string]json.RawMessage
+	if json.Unmarshal(value, &object) != nil || object == nil {
+		var list []json.RawMessage
+		if json.Unmarshal(value, &list) != nil || list == nil {
+			return errNoSet
+		}
+		s.addJWKs(list)
+		return nil
+	}
+	switch {
+	case object["keys"] != nil:
+		return s.addKeysMember(object["keys"])
+	case object["kty"] != nil:
+		s.addJWKs([]json.RawMessage{value})
+		return nil
+	case object["jwks_uri"] != nil:
+		return errors.New(`it is an OpenID configuration, not a JWK Set; use the address in its member "jwks_uri"`)
+	}
+	return s.addCertificates(object)
+}
+
+// addKeysMember adds the member "keys" of a JWK Set. PHP writes a list from which an element was
+// removed as an object, and Lua does so with an empty list.
+func (s *Set) addKeysMember(value json.RawMessage) error {
+	var list []json.RawMessage
+	if json.Unmarshal(value, &list) != nil {
+		var object map[string]json.RawMessage
+		if json.Unmarshal(value, &object) != nil {
+			return errNoSet
+		}
+		for _, name := range slices.Sorted(maps.Keys(object)) {
+			list = append(list, object[name])
+		}
+	}
+	s.addJWKs(list)
+	return nil
+}
+
+// addCertificates adds an object that maps key IDs to PEM.
+func (s *Set) addCertificates(object map[string]json.RawMessage) error {
+	if len(object) == 0 {
+		return errNoSet
+	}
+	for _, id := range slices.Sorted(maps.Keys(object)) {
+		var text string
+		if json.Unmarshal(object[id], &text) != nil {
+			return errNoSet
+		}
+		entries := parsePEM(text)
+		if len(entries) == 0 {
+			return errNoSet
+		}
+		key, err := entries[0].key()
+		key.ID, s.Private = id, s.Private || entries[0].private
+		s.add(fmt.Sprintf("key %.64q", id), key, err)
+	}
+	return nil
+}
+
+// addJWKs adds the usable keys of list, and skips the others: RFC 7517, section 5.
+func (s *Set) addJWKs(list []json.RawMessage) {
+	for i, value := range list {
+		name := fmt.Sprintf("key %d", i+1)
+		var k jwk
+		if json.Unmarshal(value, &k) != nil {
+			s.add(name, Key{}, errors.New("it is not a JSON Web Key, or a member has the wrong type"))
+			continue
+		}
+		if k.ID != "" {
+			name = fmt.Sprintf("key %.64q", k.ID)
+		}
+		s.Private = s.Private || k.D != "" || k.K != ""
+		key, err := k.key()
+		s.add(name, key, err)
+	}
+}
+
+// Text is a JSON string, or a number that stands for its digits. Libraries for languages without
+// static types write identifiers in both ways. It is empty for null.
+type Text string
+
+// UnmarshalJSON implements json.Unmarshaler.
+func (t *Text) UnmarshalJSON(value []byte) error {
+	if value[0] == '-' || '0' <= value[0] && value[0] <= '9' {
+		*t = Text(strings.TrimSuffix(string(value), ".0"))
+		return nil
+	}
+	return json.Unmarshal(value, (*string)(t))
+}
+
+// jwk is a JSON Web Key: RFC 7517, RFC 7518 (section 6) and RFC 8037. Only "kty" is required.
+type jwk struct {
+	Type         string   `json:"kty"`
+	ID           Text     `json:"kid"`
+	Use          string   `json:"use"`
+	Operations   []string `json:"key_ops"`
+	Algorithm    string   `json:"alg"`
+	Certificates []string `json:"x5c"`
+	N            string   `json:"n"`
+	E            string   `json:"e"`
+	Curve        string   `json:"crv"`
+	X            string   `json:"x"`
+	Y            string   `json:"y"`
+	D            string   `json:"d"` // only in private keys
+	K            string   `json:"k"` // only in shared secrets
+}
+
+func (k *jwk) key() (Key, error) {
+	forSignatures := len(k.Operations) == 0 || slices.Contains(k.Operations, "verify") || slices.Contains(k.Operations, "sign")
+	if k.Use == "enc" || !forSignatures {
+		return Key{}, errors.New("it is not meant for signatures")
+	}
+	public, err := k.public()
+	if err != nil {
+		return Key{}, err
+	}
+	key, err := newKey(public)
+	if err != nil {
+		return Key{}, err
+	}
+	key.ID = string(k.ID)
+	if alg := Algorithm(k.Algorithm); alg != "" {
+		if !slices.Contains(key.Algorithms, alg) {
+			return Key{}, fmt.Errorf("its algorithm %.32q is not a signature algorithm for this type of key", alg)
+		}
+		key.Algorithms = []string{alg}
+	}
+	return key, nil
+}
+
+var errNumbers = errors.New("its numbers are missing or invalid")
+
+func (k *jwk) public() (any, error) {
+	switch {
+	case k.N == "" && k.X == "" && len(k.Certificates) > 0:
+		der, err := DecodeBase64(compact(k.Certificates[0]))
+		if err != nil {
+			return nil, errors.New(`its member "x5c" is not base64`)
+		}
+		entry := parseDER(der)
+		return entry.public, entry.err
+	case k.Type == "RSA":
+		n, e := number(k.N), number(k.E)
+		if n == nil || e == nil || e.BitLen() > 31 {
+			return nil, errNumbers
+		}
+		return &rsa.PublicKey{N: n, E: int(e.Int64())}, nil
+	case k.Type == "EC":
+		return k.ecdsa()
+	case k.Type == "OKP" && k.Curve == "Ed25519":
+		x, err := DecodeBase64(k.X)
+		if err != nil || len(x) != ed25519.PublicKeySize {
+			return nil, errNumbers
+		}
+		return ed25519.PublicKey(x), nil
+	case k.Type == "oct":
+		return nil, errors.New("it is a shared secret, which belongs in jwt.hmac_secret")
+	}
+	return nil, errKeyType
+}
+
+// ecdsa accepts coordinates with too few or too many leading zeros. RFC 7518 forbids both, but
+// libraries that convert them from big integers write both.
+func (k *jwk) ecdsa() (any, error) {
+	curve := map[string]elliptic.Curve{"P-256": elliptic.P256(), "P-384": elliptic.P384(), "P-521": elliptic.P521()}[k.Curve]
+	if curve == nil {
+		return nil, errKeyType
+	}
+	size := (curve.Params().BitSize + 7) / 8
+	point := []byte{4} // an uncompressed point: SEC 1, section 2.3.3
+	for _, coordinate := range []*big.Int{number(k.X), number(k.Y)} {
+		if coordinate == nil || coordinate.BitLen() > 8*size {
+			return nil, errNumbers
+		}
+		point = append(point, coordinate.FillBytes(make([]byte, size))...)
+	}
+	public, err := ecdsa.ParseUncompressedPublicKey(curve, point)
+	if err != nil {
+		return nil, errNumbers
+	}
+	return public, nil
+}
+
+// number decodes a big-endian integer from base64. It returns nil if text is empty or invalid.
+func number(text string) *big.Int {
+	b, err := DecodeBase64(text)
+	if err != nil || len(b) == 0 {
+		return nil
+	}
+	return new(big.Int).SetBytes(b)
+}
