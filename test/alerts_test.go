@@ -41,6 +41,7 @@ func firings() []firing {
 		{"GopushSlowClients", "25m", "35m", history{`gopush_connections_closed_total{reason="slow"}`: "0x10 20+20x60", "gopush_connections": "500x70"}},
 		{"GopushMessagesMissed", "25h", "26h30m", history{"gopush_resume_gaps_total": "0+1x1499 1500+10x200"}},
 		{"GopushCertificateExpires", "1h10m", "1h12m", history{`gopush_certificate_expiry_seconds{of="public :443"}`: "1210200-60x100"}},
+		{"GopushTokenKeysFail", "15m", "16m", history{"gopush_jwt_keys_failing": "0x10 1x10"}},
 		{"GopushReloadFailed", "15m", "16m", history{"gopush_config_reload_failed": "0x10 1x10"}},
 		{"GopushLinkDown", "20m", "21m", history{"gopush_cluster_links_healthy": "1x10 0x20"}},
 		{"GopushRegistryUnreachable", "15m", "16m", history{"gopush_cluster_registry_healthy": "1x10 0x10"}},

@@ -45,7 +45,7 @@ func TestWhyOfRefusedConnectionToken(t *testing.T) {
 	if got := n.askToConnect(signCentrifuge(t, otherSecret, "", time.Hour)); !strings.Contains(got, "invalid token") {
 		t.Fatalf("a token of somebody else is answered %s", got)
 	}
-	n.expectWhy("alone", alone, "waiting", "No client has subscribed to this key.", "1 client was refused before it named its keys", "its token was wrong", "Give the client a new token")
+	n.expectWhy("alone", alone, "waiting", "No client has subscribed to this key.", "1 client was refused before it named its keys", "its token was signed with another key or secret", "the same secret")
 
 	p := n.come("127.0.0.1", "known", "", "")
 	p.Close()

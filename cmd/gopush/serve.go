@@ -28,7 +28,7 @@ func (*serveCmd) Help() string {
     gopush serve --config gopush.toml --log-level debug
     gopush serve --public ':6969?tls_cert=push.pem&tls_key=push.key' --auth token
 
-On SIGTERM or Ctrl-C, the node asks its subscribers to reconnect elsewhere (--drain-rate per second), closes the store and exits with 0. A second signal ends it at once. On SIGHUP, it reads the configuration again and applies the log level, limits, API keys and certificates. It exits with 78 if the configuration is wrong.
+On SIGTERM or Ctrl-C, the node asks its subscribers to reconnect elsewhere (--drain-rate per second), closes the store and exits with 0. A second signal ends it at once. On SIGHUP, it reads the configuration again and applies the log level, limits, API keys, rules, keys for JWTs and certificates. It exits with 78 if the configuration is wrong.
 `
 }
 
@@ -68,7 +68,7 @@ func (s *serveCmd) Run(ctx context.Context, app *kong.Kong, line commandLine) er
 	beside.Go(func() {
 		for range hangups {
 			manager.reloading()
-			err := s.reload(line, n, log)
+			err := s.reload(ctx, line, n, log)
 			if isClosed(n.Ready()) {
 				manager.ready(err)
 			}
@@ -93,7 +93,7 @@ func isClosed(c <-chan struct{}) bool {
 
 // reload reads the configuration again and hands the node what can be changed while it runs.
 // One with a mistake, which it returns, changes nothing but the API keys.
-func (s *serveCmd) reload(line commandLine, n *node.Node, log *slog.Logger) error {
+func (s *serveCmd) reload(ctx context.Context, line commandLine, n *node.Node, log *slog.Logger) error {
 	parsed, _, err := line.parse()
 	if err != nil {
 		s.keepOld(&parsed.Serve, n, log, err)
@@ -101,7 +101,7 @@ func (s *serveCmd) reload(line commandLine, n *node.Node, log *slog.Logger) erro
 	}
 	reloaded, fixed := config.Changes(s.Config, parsed.Serve.Config)
 	next := config.Reloaded(s.Config, parsed.Serve.Config)
-	if err := n.Reload(next); err != nil {
+	if err := n.Reload(ctx, next); err != nil {
 		s.keepOld(&parsed.Serve, n, log, err)
 		return err
 	}

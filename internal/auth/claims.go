@@ -2,85 +2,202 @@ package auth
 
 import (
 	"bytes"
-	"encoding/base64"
 	"encoding/json"
+	"errors"
 	"maps"
+	"math"
 	"slices"
+	"strconv"
+	"strings"
 	"time"
 
-	"github.com/golang-jwt/jwt/v5"
+	"gopush/internal/jwtkey"
 )
 
-// claims are those that backends of Centrifuge clients put into tokens. Others are ignored.
+// claims are those that backends of Centrifuge clients put into tokens. Others are ignored,
+// whatever their type. A claim that is null counts as missing.
 type claims struct {
-	jwt.RegisteredClaims
-	ExpireAt   *jwt.NumericDate           `json:"expire_at"` // instead of exp, when what the token opened ends; 0: never
-	Info       json.RawMessage            `json:"info"`
-	Base64Info string                     `json:"b64info"` // instead of info
-	Channel    string                     `json:"channel"` // of subscription tokens only
-	Channels   []string                   `json:"channels"`
-	Subs       map[string]json.RawMessage `json:"subs"` // by key; what is said of each is not used
+	Subject    jwtkey.Text
+	Issuer     jwtkey.Text
+	Audience   audience
+	NotBefore  *date
+	ExpiresAt  *date
+	ExpireAt   *date // if set, it replaces exp as the end of what the token opened; 0: never
+	Info       json.RawMessage
+	Base64Info string      // replaces info
+	Channel    jwtkey.Text // only in subscription tokens
+	Channels   list
+	Subs       subs
 }
 
-// GetExpirationTime has the library ignore exp: expires looks at it when everything else was found good.
-func (c *claims) GetExpirationTime() (*jwt.NumericDate, error) { return nil, nil }
+// parseClaims reads the payload of a token.
+func parseClaims(payload []byte) (*claims, error) {
+	var members struct {
+		Sub, Iss, Aud, Nbf, Exp, Info, B64Info, Channel, Channels, Subs json.RawMessage
 
-// expires returns when what the token opened ends; zero: never. It fails with ErrExpired.
+		ExpireAt json.RawMessage `json:"expire_at"`
+	}
+	if json.Unmarshal(payload, &members) != nil {
+		return nil, refuse(ErrMalformed, "its payload is not a JSON object")
+	}
+	const text, seconds = "a string", "a time in seconds since 1970"
+	c := &claims{Info: members.Info}
+	for _, claim := range []struct {
+		name  string
+		value json.RawMessage
+		into  any
+		want  string
+	}{
+		{"sub", members.Sub, &c.Subject, text},
+		{"iss", members.Iss, &c.Issuer, text},
+		{"aud", members.Aud, &c.Audience, "a string or a list of strings"},
+		{"nbf", members.Nbf, &c.NotBefore, seconds},
+		{"exp", members.Exp, &c.ExpiresAt, seconds},
+		{"expire_at", members.ExpireAt, &c.ExpireAt, seconds},
+		{"b64info", members.B64Info, &c.Base64Info, text},
+		{"channel", members.Channel, &c.Channel, text},
+		{"channels", members.Channels, &c.Channels, "a list of strings"},
+		{"subs", members.Subs, &c.Subs, "an object"},
+	} {
+		if claim.value != nil && json.Unmarshal(claim.value, claim.into) != nil {
+			return nil, refuse(ErrMalformed, "its claim %s is not %s", claim.name, claim.want)
+		}
+	}
+	return c, nil
+}
+
+// A date is a time in whole seconds since 1970. In JSON it is a number, which may have a fraction,
+// or a string with such a number or with a time in the format of RFC 3339.
+type date int64
+
+// lastDate is the end of the year 9999. Later dates are reduced to it, so that they cannot overflow.
+const lastDate = 253402300799
+
+func (d *date) UnmarshalJSON(value []byte) error {
+	text := strings.Trim(string(value), `"`)
+	if t, err := time.Parse(time.RFC3339, text); err == nil {
+		*d = date(t.Unix())
+		return nil
+	}
+	seconds, err := strconv.ParseFloat(text, 64)
+	if err != nil || math.IsNaN(seconds) {
+		return errors.New("not a date")
+	}
+	*d = date(min(max(seconds, -1), lastDate))
+	return nil
+}
+
+func (d date) time() time.Time { return time.Unix(int64(d), 0) }
+
+func (d date) String() string { return d.time().UTC().Format(time.RFC3339) }
+
+// A list is a JSON array of strings. It may also be an object with these strings as its values:
+// PHP writes an array from which an element was removed that way, and Lua an empty one.
+type list []string
+
+func (l *list) UnmarshalJSON(value []byte) error {
+	var elements []jwtkey.Text
+	if value[0] == '{' {
+		var object map[int]jwtkey.Text
+		if err := json.Unmarshal(value, &object); err != nil {
+			return err
+		}
+		elements = slices.Sorted(maps.Values(object))
+	} else if err := json.Unmarshal(value, &elements); err != nil {
+		return err
+	}
+	for _, element := range elements {
+		*l = append(*l, string(element))
+	}
+	return nil
+}
+
+// An audience is a list, or a single string: RFC 7519, section 4.1.3.
+type audience []string
+
+func (a *audience) UnmarshalJSON(value []byte) error {
+	if value[0] != '[' && value[0] != '{' {
+		value = slices.Concat([]byte("["), value, []byte("]"))
+	}
+	return json.Unmarshal(value, (*list)(a))
+}
+
+// subs has the options of server-side subscriptions by key. PHP writes an empty map as [].
+type subs map[string]json.RawMessage
+
+func (s *subs) UnmarshalJSON(value []byte) error {
+	if string(compactJSON(value)) == "[]" {
+		return nil
+	}
+	return json.Unmarshal(value, (*map[string]json.RawMessage)(s))
+}
+
+// expires returns when what the token opened ends, or the zero time for never. It fails with
+// ErrExpired.
 func (c *claims) expires(now time.Time) (time.Time, error) {
 	end := c.ExpiresAt
-	if end != nil && !now.Before(end.Time) {
-		return time.Time{}, ErrExpired
+	if end != nil && !now.Before(end.time()) {
+		return time.Time{}, refuse(ErrExpired, "its claim exp is %v", *end)
 	}
 	if c.ExpireAt != nil {
 		end = c.ExpireAt
 	}
 	switch {
-	case end == nil || end.Unix() == 0:
+	case end == nil || *end == 0:
 		return time.Time{}, nil
-	case !now.Before(end.Time):
-		return time.Time{}, ErrExpired
+	case !now.Before(end.time()):
+		return time.Time{}, refuse(ErrExpired, "its claim expire_at is %v", *end)
 	}
-	return end.Time, nil
+	return end.time(), nil
 }
 
 // channels returns the keys that the server subscribes the client to, each once.
 func (c *claims) channels() []string {
-	keys := slices.AppendSeq(slices.Clone(c.Channels), maps.Keys(c.Subs))
+	keys := slices.AppendSeq(slices.Clone([]string(c.Channels)), maps.Keys(c.Subs))
 	slices.Sort(keys)
 	return slices.Compact(keys)
 }
 
-// data returns the member "data" of the entries of subs that have one, as compact JSON.
+// data returns the member "data" or "b64data" of the entries of subs, as compact JSON.
 func (c *claims) data() (all map[string]json.RawMessage) {
 	for key, text := range c.Subs {
-		var entry struct{ Data json.RawMessage }
-		var line bytes.Buffer
-		if json.Unmarshal(text, &entry) != nil || json.Compact(&line, entry.Data) != nil || line.String() == "null" {
+		var entry struct {
+			Data    json.RawMessage
+			B64Data string
+		}
+		if json.Unmarshal(text, &entry) != nil {
 			continue
 		}
-		if all == nil {
-			all = map[string]json.RawMessage{}
+		if decoded, err := jwtkey.DecodeBase64(entry.B64Data); err == nil && len(decoded) > 0 {
+			entry.Data = decoded
 		}
-		all[key] = line.Bytes()
+		if data := compactJSON(entry.Data); data != nil {
+			if all == nil {
+				all = map[string]json.RawMessage{}
+			}
+			all[key] = data
+		}
 	}
 	return all
 }
 
 // info returns the claim info as one line of JSON, or nil.
 func (c *claims) info() (json.RawMessage, error) {
-	info := []byte(c.Info)
-	if c.Base64Info != "" {
-		var err error
-		if info, err = base64.StdEncoding.DecodeString(c.Base64Info); err != nil {
-			return nil, refuse("claim b64info: %v", err)
-		}
+	if c.Base64Info == "" {
+		return compactJSON(c.Info), nil
 	}
-	if len(info) == 0 || string(info) == "null" {
-		return nil, nil
+	info, err := jwtkey.DecodeBase64(c.Base64Info)
+	if err != nil || !json.Valid(info) {
+		return nil, refuse(ErrMalformed, "its claim b64info is not JSON in base64")
 	}
+	return compactJSON(info), nil
+}
+
+// compactJSON returns value on one line, or nil if it is empty, null or not JSON.
+func compactJSON(value []byte) json.RawMessage {
 	var line bytes.Buffer
-	if err := json.Compact(&line, info); err != nil {
-		return nil, refuse("claim b64info: %v", err)
+	if json.Compact(&line, value) != nil || line.String() == "null" {
+		return nil
 	}
-	return line.Bytes(), nil
+	return line.Bytes()
 }

@@ -2,136 +2,252 @@ package auth
 
 import (
 	"context"
+	"crypto/sha256"
 	"errors"
 	"fmt"
 	"io"
+	"log/slog"
 	"net/http"
+	"net/url"
+	"slices"
 	"sync"
 	"time"
+
+	"gopush/internal/jwtkey"
 )
 
 const (
-	jwksPause    = 5 * time.Second  // at least, between two fetches
-	jwksRefresh  = 10 * time.Minute // after the last fetch the keys are fetched again: one may have been withdrawn
-	jwksTimeout  = 3 * time.Second  // of a fetch: clients wait 5 s for an answer
-	maxJWKSBytes = 256 << 10
+	jwksRefresh  = 10 * time.Minute // between regular fetches, which find withdrawn keys
+	jwksRetry    = 10 * time.Second // between regular fetches while there is a problem
+	jwksTimeout  = 3 * time.Second  // of one fetch: clients wait 5 s for an answer
+	maxJWKSBytes = 1 << 20
+
+	// Anybody can send tokens that no known key has signed. They cause at most jwksBurst fetches in
+	// a row, and then one in each jwksPause.
+	jwksBurst = 3
+	jwksPause = 5 * time.Second
+
+	// maxMisses is how many such tokens are remembered. Above it, all of them are forgotten.
+	maxMisses = 4096
 )
 
-// jwks has the public keys that an identity provider publishes (RFC 7517). They are fetched when a token names one that is not known, and now and then.
-// While the provider is unreachable, the known keys stay in use.
+// jwks has the public keys that an identity provider publishes (RFC 7517). Every response that is
+// a key set replaces them, even an empty one. After a failed fetch, the known keys stay.
 type jwks struct {
-	url    string // set by newJWKS, never changed, as client and now
-	client *http.Client
-	now    func() time.Time
+	url     string // never changes, like the next four fields
+	client  *http.Client
+	now     func() time.Time
+	log     *slog.Logger
+	onFetch func() // called after each fetch, before the callers that wait for it continue
 
-	mu       sync.Mutex
-	keys     map[string]publicKey // by their kid; replaced as a whole
-	asked    time.Time            // when the last fetch began
-	failure  error                // of the last fetch; nil: it succeeded
-	fetching chan struct{}        // closed when the fetch in progress ends; nil: there is none
+	mu        sync.Mutex
+	set       jwtkey.Set
+	fetchedAt time.Time     // when set was fetched
+	triedAt   time.Time     // when the last fetch began; zero if the next one is due at once
+	failure   error         // of the last fetch
+	fetching  chan struct{} // closed when the fetch in progress ends; nil if there is none
+	begun     uint64        // number of fetches that have begun
+	ended     uint64        // and that have ended
+	paidUntil time.Time     // each fetch for a token moves it by jwksPause
+
+	// misses has the value of begun at the time when a token without a known key was first seen.
+	misses map[[sha256.Size]byte]uint64
 }
 
-func newJWKS(cfg JWTConfig) *jwks {
-	client := http.Client{}
-	if cfg.Client != nil {
-		client = *cfg.Client
+// secureClient returns a copy of client, which may be nil. The copy refuses redirects from HTTPS
+// to anything else, and more than three redirects.
+func secureClient(client *http.Client) *http.Client {
+	secure := http.Client{}
+	if client != nil {
+		secure = *client
 	}
-	client.CheckRedirect = staySecure
-	return &jwks{url: cfg.JWKSURL, client: &client, now: cfg.Now}
+	secure.CheckRedirect = func(next *http.Request, via []*http.Request) error {
+		switch {
+		case len(via) > 3:
+			return errors.New("too many redirects")
+		case via[0].URL.Scheme == "https" && next.URL.Scheme != "https":
+			return errors.New("a redirect from HTTPS to HTTP is refused")
+		}
+		return nil
+	}
+	return &secure
 }
 
-// staySecure refuses redirects from HTTPS to anything else, and more than three.
-func staySecure(next *http.Request, via []*http.Request) error {
-	if len(via) > 3 || via[0].URL.Scheme == "https" && next.URL.Scheme != "https" {
-		return errors.New("redirect refused")
+// keys returns the last keys that were fetched, and whether they are older than maxAge.
+func (s *jwks) keys(maxAge time.Duration) (keys []jwtkey.Key, tooOld bool) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.set.Keys, maxAge > 0 && s.failure != nil && len(s.set.Keys) > 0 && s.now().Sub(s.fetchedAt) >= maxAge
+}
+
+// usable returns the keys unless they are too old.
+func (s *jwks) usable(maxAge time.Duration) []jwtkey.Key {
+	if keys, tooOld := s.keys(maxAge); !tooOld {
+		return keys
 	}
 	return nil
 }
 
-var errFetchedJustNow = errors.New("a JWT names an unknown key, and the keys were fetched just now: try again in some seconds")
+func (s *jwks) risks() []string {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.set.Risks
+}
 
-// key returns the key with this ID. The error wraps message.ErrToken if there is no such key, but not if there may be one.
-func (s *jwks) key(ctx context.Context, id string) (publicKey, error) {
-	key, known, fetching, mine := s.look(id)
+// lastFailure returns the error of the last fetch.
+func (s *jwks) lastFailure() error {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.failure
+}
+
+// problem returns the error of the last fetch, or why the set has no key, or nil.
+func (s *jwks) problem() error {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.failure != nil || s.ended == 0 {
+		return s.failure
+	}
+	if err := s.set.Empty(); err != nil {
+		return fmt.Errorf("%s: %w", jwtkey.RedactURL(s.url), err)
+	}
+	return nil
+}
+
+// invalidate makes the next regular fetch due at once.
+func (s *jwks) invalidate() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.triedAt = time.Time{}
+}
+
+// refresh fetches the set if no fetch has begun within interval, and reports whether it did.
+func (s *jwks) refresh(ctx context.Context, interval time.Duration) bool {
+	s.mu.Lock()
+	due := s.fetching == nil && s.now().Sub(s.triedAt) >= interval
+	if due {
+		s.begin()
+	}
+	s.mu.Unlock()
+	if due {
+		s.fetch(ctx)
+	}
+	return due
+}
+
+var errFetchedJustNow = errors.New("no known key has signed the token, and the keys were fetched just now: try again in some seconds")
+
+// refreshFor waits for a fetch because no known key has signed t. It returns nil if a fetch has
+// ended since t was first seen, so that the caller can give a final answer.
+func (s *jwks) refreshFor(ctx context.Context, t *jws) error {
+	name := sha256.Sum256(append([]byte(t.signed), t.signature...))
+	s.mu.Lock()
+	firstSeen, seen := s.misses[name]
+	if !seen {
+		if s.misses == nil || len(s.misses) == maxMisses {
+			s.misses = map[[sha256.Size]byte]uint64{}
+		}
+		firstSeen, s.misses[name] = s.begun, s.begun
+	}
+	now, fetching, judged := s.now(), s.fetching, s.ended > firstSeen
+	mine := fetching == nil && s.paidUntil.Sub(now) <= (jwksBurst-1)*jwksPause
+	if mine {
+		if s.paidUntil.Before(now) {
+			s.paidUntil = now
+		}
+		s.paidUntil = s.paidUntil.Add(jwksPause)
+		s.begin()
+	}
+	s.mu.Unlock()
+
 	switch {
 	case mine:
-		s.fetch(ctx, fetching)
-	case known:
-		return key, nil
-	case fetching == nil:
-		return publicKey{}, errFetchedJustNow
-	default:
+		s.fetch(context.WithoutCancel(ctx)) // other clients wait for this fetch too
+	case fetching != nil:
 		select {
 		case <-fetching:
 		case <-ctx.Done():
-			return publicKey{}, fmt.Errorf("wait for the keys of JWTs: %w", ctx.Err())
+			return fmt.Errorf("%s does not answer: %w", jwtkey.RedactURL(s.url), ctx.Err())
 		}
+	case !judged:
+		return errFetchedJustNow
 	}
-	return s.fetched(id)
+	return nil
 }
 
-// look returns the key if it is known, and the fetch that is in progress, if any. If mine is true, the caller has to carry it out.
-func (s *jwks) look(id string) (key publicKey, known bool, fetching chan struct{}, mine bool) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	key, known = s.keys[id]
-	pause := jwksPause
-	if known {
-		pause = jwksRefresh
-	}
-	if now := s.now(); s.fetching == nil && now.Sub(s.asked) >= pause {
-		s.asked, s.fetching, mine = now, make(chan struct{}), true
-	}
-	return key, known, s.fetching, mine
+// begin records the start of a fetch. The caller holds s.mu, and calls fetch after releasing it.
+func (s *jwks) begin() {
+	s.triedAt, s.fetching = s.now(), make(chan struct{})
+	s.begun++
 }
 
-// fetched returns the key after a fetch.
-func (s *jwks) fetched(id string) (publicKey, error) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	key, known := s.keys[id]
-	switch {
-	case known:
-		return key, nil
-	case s.failure != nil:
-		return publicKey{}, fmt.Errorf("fetch the keys of JWTs: %w", s.failure)
+// fetch downloads the set, and wakes the callers that wait for it.
+func (s *jwks) fetch(ctx context.Context) {
+	set, err := s.download(ctx)
+	if err != nil {
+		err = fmt.Errorf("%s: %w", jwtkey.RedactURL(s.url), err)
 	}
-	return publicKey{}, refuse("its kid is unknown")
-}
-
-// fetch replaces the keys, and closes done. Others wait for it, so it does not end with ctx.
-func (s *jwks) fetch(ctx context.Context, done chan struct{}) {
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), jwksTimeout)
-	defer cancel()
-	keys, err := s.download(ctx)
 	s.mu.Lock()
-	defer s.mu.Unlock()
+	before, failed, first := s.set, s.failure != nil, s.ended == 0
 	if s.failure = err; err == nil {
-		s.keys = keys
+		s.set, s.fetchedAt = set, s.now()
 	}
+	s.mu.Unlock()
+
+	s.onFetch()
+
+	s.mu.Lock()
+	close(s.fetching)
 	s.fetching = nil
-	close(done)
+	s.ended++
+	s.mu.Unlock()
+
+	switch {
+	case ctx.Err() != nil: // the node is stopping
+	case err != nil && !failed:
+		s.log.Warn("the keys of jwt.jwks_url cannot be fetched", "err", err)
+	case err == nil && (first || failed || !sameKeys(set.Keys, before.Keys) || !slices.Equal(set.Risks, before.Risks)):
+		s.logSet(&set)
+	}
 }
 
-func (s *jwks) download(ctx context.Context) (map[string]publicKey, error) {
+func (s *jwks) logSet(set *jwtkey.Set) {
+	if err := set.Empty(); err != nil {
+		s.log.Warn("jwt.jwks_url has no usable key, so the tokens of the provider are refused", "err", err)
+	} else {
+		s.log.Info("keys of jwt.jwks_url fetched", "keys", len(set.Keys), "skipped", set.Skipped)
+	}
+	for _, risk := range set.Risks {
+		s.log.Warn(risk, "setting", "jwt.jwks_url")
+	}
+}
+
+// download returns the published set. Its errors do not contain the URL, which may have a secret.
+func (s *jwks) download(ctx context.Context) (jwtkey.Set, error) {
+	ctx, cancel := context.WithTimeout(ctx, jwksTimeout)
+	defer cancel()
 	request, err := http.NewRequestWithContext(ctx, http.MethodGet, s.url, http.NoBody)
 	if err != nil {
-		return nil, err
+		return jwtkey.Set{}, errors.New("the URL is invalid")
 	}
+	request.Header.Set("Accept", "application/jwk-set+json, application/json, */*;q=0.1")
 	response, err := s.client.Do(request)
+	if withURL, ok := errors.AsType[*url.Error](err); ok {
+		err = withURL.Err
+	}
 	if err != nil {
-		return nil, err
+		return jwtkey.Set{}, err
 	}
 	defer response.Body.Close()
 	if response.StatusCode != http.StatusOK {
-		return nil, fmt.Errorf("%s answers %s", request.URL.Redacted(), response.Status)
+		return jwtkey.Set{}, fmt.Errorf("the server answers with status %d", response.StatusCode)
 	}
 	body, err := io.ReadAll(io.LimitReader(response.Body, maxJWKSBytes+1))
 	if err != nil {
-		return nil, err
+		return jwtkey.Set{}, err
 	}
 	if len(body) > maxJWKSBytes {
-		return nil, fmt.Errorf("%s answers more than %d bytes", request.URL.Redacted(), maxJWKSBytes)
+		return jwtkey.Set{}, fmt.Errorf("the response has more than %d bytes", maxJWKSBytes)
 	}
-	return parseJWKS(body)
+	return jwtkey.ParseSet(body)
 }

@@ -1,7 +1,10 @@
 package auth_test
 
 import (
+	"context"
 	"crypto/ecdsa"
+	"crypto/ed25519"
+	"crypto/rand"
 	"crypto/rsa"
 	"encoding/base64"
 	"encoding/json"
@@ -77,6 +80,8 @@ func jwksOf(keys map[string]any) string {
 		switch key := key.(type) {
 		case *rsa.PrivateKey:
 			all = append(all, map[string]string{"kty": "RSA", "kid": id, "use": "sig", "n": text(key.N, key.Size()), "e": "AQAB"})
+		case ed25519.PrivateKey:
+			all = append(all, map[string]string{"kty": "OKP", "kid": id, "crv": "Ed25519", "x": base64.RawURLEncoding.EncodeToString(key[ed25519.SeedSize:])})
 		case *ecdsa.PrivateKey:
 			p := key.Params()
 			size := (p.BitSize + 7) / 8
@@ -121,64 +126,162 @@ func TestJWKSHasAKeyForEachAlgorithm(t *testing.T) {
 		}
 		wantUser(t, j, token, method)
 	}
+	wantUser(t, j, sign(t, "ES256", keys["ES256"], "", `{"sub":"42"}`), "a token that names no key")
+	p.wantFetches(t, 1, "all algorithms")
 	token := sign(t, "ES256", keys["ES256"], "RS256", `{}`)
 	_, err := j.Connection(t.Context(), token)
 	wantRefused(t, "an ECDSA token that names an RSA key", token, err)
-	token = sign(t, "ES256", keys["ES256"], "", `{}`)
-	_, err = j.Connection(t.Context(), token)
-	wantRefused(t, "a token that names no key", token, err)
-	p.wantFetches(t, 1, "all algorithms")
 }
 
-func TestJWKSIsFetchedForAnUnknownKeyAfterAPause(t *testing.T) {
-	t.Parallel()
-	keys := signingKeys(t)
-	c := &clock{now: jwtStart}
-	p := newProvider(t, map[string]any{"old": keys["RS256"]})
-	j := withJWKS(t, p, c)
-	old, next := sign(t, "RS256", keys["RS256"], "old", `{"sub":"42"}`), sign(t, "ES256", keys["ES256"], "new", `{"sub":"42"}`)
-	wantUser(t, j, old, "at first")
-	p.publish(http.StatusOK, jwksOf(map[string]any{"new": keys["ES256"]}))
-	wantNotKnown(t, j, next, "a new key, at once")
-	p.wantFetches(t, 1, "within the pause")
-	c.step(5 * time.Second)
-	wantUser(t, j, next, "after the pause")
-	_, err := j.Connection(t.Context(), old)
-	if err == nil {
-		t.Error("a withdrawn key is still in use")
+// newKey returns a signing key that is quick to create.
+func newKey() ed25519.PrivateKey {
+	_, key, _ := ed25519.GenerateKey(rand.Reader)
+	return key
+}
+
+func signEdDSA(t *testing.T, key ed25519.PrivateKey, kid string) string {
+	t.Helper()
+	return sign(t, "EdDSA", key, kid, `{"sub":"42"}`)
+}
+
+func wantCause(t *testing.T, j *auth.JWT, token string, want error, when string) {
+	t.Helper()
+	if _, err := j.Connection(t.Context(), token); !errors.Is(err, want) {
+		t.Errorf("%s: %v, want %v", when, err, want)
 	}
+}
+
+func TestKeysMayShareAKeyIDOrHaveNone(t *testing.T) {
+	t.Parallel()
+	first, second, unnamed := newKey(), newKey(), newKey()
+	p := newProvider(t, nil)
+	p.publish(http.StatusOK, strings.ReplaceAll(jwksOf(map[string]any{"same": first, "twin": second, "": unnamed}), `"twin"`, `"same"`))
+	j := withJWKS(t, p, &clock{now: jwtStart})
+	wantUser(t, j, signEdDSA(t, first, "same"), "the first key")
+	wantUser(t, j, signEdDSA(t, second, "same"), "the second key")
+	wantUser(t, j, signEdDSA(t, unnamed, "any"), "a key without an ID")
+	p.wantFetches(t, 1, "three known keys")
+}
+
+func TestANewKeyWorksAtOnce(t *testing.T) {
+	t.Parallel()
+	for _, kid := range []string{"old", "new", ""} {
+		old, next := newKey(), newKey()
+		p := newProvider(t, map[string]any{"old": old})
+		j := withJWKS(t, p, &clock{now: jwtStart})
+		wantUser(t, j, signEdDSA(t, old, "old"), "at first")
+		p.publish(http.StatusOK, jwksOf(map[string]any{kid: next}))
+		wantUser(t, j, signEdDSA(t, next, kid), fmt.Sprintf("a new key with the kid %q", kid))
+		wantCause(t, j, signEdDSA(t, old, "old"), auth.ErrWithdrawn, "the old key")
+	}
+}
+
+func TestUnknownKeysCauseFewFetches(t *testing.T) {
+	t.Parallel()
+	c, known := &clock{now: jwtStart}, newKey()
+	p := newProvider(t, map[string]any{"a": known})
+	j := withJWKS(t, p, c)
+	wantUser(t, j, signEdDSA(t, known, "a"), "at first")
+	for range 3 {
+		wantCause(t, j, signEdDSA(t, newKey(), "a"), auth.ErrSignature, "after a fetch")
+	}
+	var waiting []string
+	for i := range 20 {
+		waiting = append(waiting, signEdDSA(t, newKey(), fmt.Sprint(i)))
+		wantNotKnown(t, j, waiting[i], "without a fetch")
+	}
+	p.wantFetches(t, 4, "within the pause")
 	c.step(5 * time.Second)
-	_, err = j.Connection(t.Context(), old)
-	wantRefused(t, "a withdrawn key after another fetch", old, err)
-	p.wantFetches(t, 3, "two unknown keys")
+	for _, token := range waiting {
+		wantCause(t, j, token, auth.ErrNoKey, "one fetch later")
+	}
+	p.wantFetches(t, 5, "after the pause")
 }
 
 func TestKnownKeysWorkWhileTheProviderDoesNot(t *testing.T) {
 	t.Parallel()
-	keys := signingKeys(t)
-	c := &clock{now: jwtStart}
-	p := newProvider(t, map[string]any{"a": keys["RS256"]})
+	c, key := &clock{now: jwtStart}, newKey()
+	p := newProvider(t, map[string]any{"a": key})
 	j := withJWKS(t, p, c)
-	known, unknown := sign(t, "RS256", keys["RS256"], "a", `{"sub":"42"}`), sign(t, "ES256", keys["ES256"], "b", `{}`)
+	known, unknown := signEdDSA(t, key, "a"), signEdDSA(t, newKey(), "b")
 	wantUser(t, j, known, "at first")
 	for name, answer := range map[string]struct {
 		status int
 		body   string
 	}{
-		"an error":       {http.StatusBadGateway, jwksOf(keys)},
-		"no JSON":        {http.StatusOK, "<html>"},
-		"no keys":        {http.StatusOK, `{"keys":[]}`},
-		"too many bytes": {http.StatusOK, jwksOf(keys) + strings.Repeat(" ", 256<<10)},
-		"too many keys":  {http.StatusOK, `{"keys":[` + strings.Repeat("{},", 100) + `{}]}`},
+		"an error":         {http.StatusBadGateway, `{"keys":[]}`},
+		"no JSON":          {http.StatusOK, "<html>"},
+		"an error as JSON": {http.StatusOK, `{"error":"try again"}`},
+		"half a set":       {http.StatusOK, `{"keys":[`},
+		"too many bytes":   {http.StatusOK, `{"keys":[]}` + strings.Repeat(" ", 1<<20)},
 	} {
 		p.publish(answer.status, answer.body)
 		c.step(time.Hour)
 		wantUser(t, j, known, name)
 		wantNotKnown(t, j, unknown, name)
-		c.step(5 * time.Second)
-		wantNotKnown(t, j, unknown, name+", after the pause")
+		if j.KeySetProblem() == nil {
+			t.Errorf("%s: KeySetProblem() = nil", name)
+		}
 	}
 	p.wantFetches(t, 11, "five bad answers")
+}
+
+func TestASetWithoutUsableKeysWithdrawsAllKeys(t *testing.T) {
+	t.Parallel()
+	for _, set := range []string{`{"keys":[]}`, `{"keys":null}`, `{"keys":[{"kty":"OKP","crv":"Ed448","x":"AA"}]}`} {
+		c, key := &clock{now: jwtStart}, newKey()
+		p := newProvider(t, map[string]any{"a": key})
+		j, token := withJWKS(t, p, c), signEdDSA(t, key, "a")
+		connection, _ := j.Connection(t.Context(), token)
+		p.publish(http.StatusOK, set)
+		c.step(10 * time.Minute)
+		wantCause(t, j, token, auth.ErrWithdrawn, set)
+		if connection.Signer == 0 || j.Trusts(connection.Signer) || j.KeySetProblem() == nil {
+			t.Errorf("%s: Trusts(%d) = %v and the problem is %v, want false and a problem", set, connection.Signer, j.Trusts(connection.Signer), j.KeySetProblem())
+		}
+	}
+}
+
+// Run finds out that keys are withdrawn or too old, although no client sends a token.
+func TestRunWithdrawsKeys(t *testing.T) {
+	t.Parallel()
+	for name, tt := range map[string]struct {
+		status int
+		after  time.Duration
+		want   error
+	}{
+		"withdrawn": {http.StatusOK, 10 * time.Minute, auth.ErrWithdrawn},
+		"too old":   {http.StatusBadGateway, time.Hour, auth.ErrKeySet},
+	} {
+		c, key := &clock{now: jwtStart}, newKey()
+		p := newProvider(t, map[string]any{"a": key})
+		ctx, stop := context.WithTimeout(t.Context(), time.Minute)
+		j := newJWT(t, auth.JWTConfig{JWKSURL: p.url, JWKSMaxAge: time.Hour, Now: c.Now, OnWithdraw: stop})
+		token := signEdDSA(t, key, "a")
+		connection, _ := j.Connection(t.Context(), token)
+		p.publish(tt.status, `{"keys":[]}`)
+		c.step(tt.after)
+		j.Run(ctx)
+		if connection.Signer == 0 || j.Trusts(connection.Signer) {
+			t.Errorf("%s: the signer %d is still trusted", name, connection.Signer)
+		}
+		wantCause(t, j, token, tt.want, name)
+		p.publish(http.StatusOK, jwksOf(map[string]any{"a": key}))
+		wantUser(t, j, token, name+", and published again")
+	}
+}
+
+func TestErrorsDoNotContainSecretsOfTheURL(t *testing.T) {
+	t.Parallel()
+	p := newProvider(t, nil)
+	p.publish(http.StatusForbidden, "")
+	for _, scheme := range []string{"http://", "https://"} { // with HTTPS, the connection fails
+		j := newJWT(t, auth.JWTConfig{JWKSURL: scheme + "hunter2:hunter2@" + strings.TrimPrefix(p.url, "http://") + "/keys?key=hunter2"})
+		_, err := j.Connection(t.Context(), signEdDSA(t, newKey(), "a"))
+		if text := fmt.Sprint(err, j.KeySetProblem()); strings.Contains(text, "hunter2") || !strings.Contains(text, "/keys") {
+			t.Errorf("the errors are %s, want the path without the secrets", text)
+		}
+	}
 }
 
 func TestAWithdrawnKeyIsRefusedAfterTenMinutes(t *testing.T) {
@@ -191,8 +294,7 @@ func TestAWithdrawnKeyIsRefusedAfterTenMinutes(t *testing.T) {
 	wantUser(t, j, token, "at first")
 	p.publish(http.StatusOK, jwksOf(map[string]any{"b": keys["ES256"]}))
 	c.step(10 * time.Minute)
-	_, err := j.Connection(t.Context(), token)
-	wantRefused(t, "after ten minutes", token, err)
+	wantCause(t, j, token, auth.ErrWithdrawn, "after ten minutes")
 }
 
 func TestOneFetchAtATime(t *testing.T) {
@@ -287,7 +389,7 @@ func FuzzClaims(f *testing.F) {
 }
 
 // signBytes returns a token whose claims are any bytes.
-func signBytes(t *testing.T, claims []byte) string {
+func signBytes(t testing.TB, claims []byte) string {
 	t.Helper()
 	text := base64.RawURLEncoding.EncodeToString([]byte(`{"alg":"HS256"}`)) + "." + base64.RawURLEncoding.EncodeToString(claims)
 	signature, err := jwt.SigningMethodHS256.Sign(text, []byte(hmacSecret))

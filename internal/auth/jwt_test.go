@@ -3,10 +3,13 @@ package auth_test
 import (
 	"crypto"
 	"crypto/ecdsa"
+	"crypto/ed25519"
 	"crypto/elliptic"
 	"crypto/rand"
 	"crypto/rsa"
 	"crypto/x509"
+	"encoding/base64"
+	"encoding/hex"
 	"encoding/json"
 	"encoding/pem"
 	"errors"
@@ -45,7 +48,7 @@ func sign(t testing.TB, method string, key any, kid, claims string) string {
 
 func signHMAC(t testing.TB, claims string) string {
 	t.Helper()
-	return sign(t, "HS256", []byte(hmacSecret), "", claims)
+	return signBytes(t, []byte(claims))
 }
 
 func newJWT(t testing.TB, cfg auth.JWTConfig) *auth.JWT {
@@ -93,7 +96,25 @@ func TestConnectionToken(t *testing.T) {
 		`{"info":{"name":"Ann"}}`:                                    {Info: json.RawMessage(`{"name":"Ann"}`)},
 		`{"info":null}`:                                              {},
 		`{"info":1,"b64info":"eyAiYSI6CiAxIH0="}`:                    {Info: json.RawMessage(`{"a":1}`)},
+
+		// Claims as libraries for PHP, Lua, Ruby and JavaScript write them.
+		`{"sub":42}`:                   {User: "42"},
+		`{"sub":12345678901234567890}`: {User: "12345678901234567890"},
+		`{"sub":42.0,"iss":7,"jti":7,"iat":"yesterday"}`: {User: "42"},
+		`{"exp":"1767225601","nbf":"1767225600"}`:        {Expires: at(1767225601)},
+		`{"exp":1767225601.75}`:                          {Expires: at(1767225601)},
+		`{"exp":"2026-01-01T00:00:01.000Z"}`:             {Expires: at(1767225601)},
+		`{"exp":1e300}`:                                  {Expires: at(253402300799)},
+		`{"subs":[],"channels":{},"aud":[]}`:             {},
+		`{"channels":{"0":"a","2":17}}`:                  {Channels: []string{"17", "a"}},
+		`{"subs":{"a":[],"b":null}}`:                     {Channels: []string{"a", "b"}},
+		`{"b64info":"eyJhIjoxfQ"}`:                       {Info: json.RawMessage(`{"a":1}`)},
+		`{"sub":null,"iss":null,"aud":null,"exp":null,"nbf":null,"expire_at":null,"b64info":null,"channel":null,"channels":null,"subs":null}`: {},
+		`{"subs":{"a":{"data":{"n": 1}},"b":{"b64data":"WzJd"},"c":{"data":null}}}`: {
+			Channels: []string{"a", "b", "c"}, Data: map[string]json.RawMessage{"a": []byte(`{"n":1}`), "b": []byte(`[2]`)},
+		},
 	} {
+		want.Signer = 1
 		got, err := newHMAC(t).Connection(t.Context(), signHMAC(t, claims))
 		if diff := cmp.Diff(want, got); err != nil || diff != "" {
 			t.Errorf("Connection(%s): %v (-want +got):\n%s", claims, err, diff)
@@ -105,7 +126,10 @@ func TestBadConnectionTokens(t *testing.T) {
 	t.Parallel()
 	for _, claims := range []string{
 		`{"channel":"a"}`,
-		`{"sub":42}`,
+		`{"sub":{"id":42}}`,
+		`{"sub":true}`,
+		`{"subs":["a"]}`,
+		`{"exp":"NaN"}`,
 		`{"nbf":1767229200}`,
 		`{"channels":"a"}`,
 		`{"channels":[""]}`,
@@ -124,7 +148,7 @@ func TestBadConnectionTokens(t *testing.T) {
 func TestSubscriptionToken(t *testing.T) {
 	t.Parallel()
 	got, err := newHMAC(t).Subscription(t.Context(), signHMAC(t, `{"sub":"42","channel":"chat/1","exp":1767225601,"info":[ 1 ]}`))
-	want := auth.Subscription{User: "42", Key: "chat/1", Expires: time.Unix(1767225601, 0), Info: json.RawMessage("[1]")}
+	want := auth.Subscription{User: "42", Key: "chat/1", Expires: time.Unix(1767225601, 0), Info: json.RawMessage("[1]"), Signer: 1}
 	if diff := cmp.Diff(want, got); err != nil || diff != "" {
 		t.Errorf("Subscription: %v (-want +got):\n%s", err, diff)
 	}
@@ -185,6 +209,10 @@ func signingKeys(t testing.TB) map[string]any {
 		t.Fatal(err)
 	}
 	keys := map[string]any{"HS256": []byte(hmacSecret), "HS384": []byte(hmacSecret), "HS512": []byte(hmacSecret), "RS256": private, "RS384": private, "RS512": private}
+	keys["PS256"], keys["PS384"], keys["PS512"] = private, private, private
+	if _, keys["EdDSA"], err = ed25519.GenerateKey(rand.Reader); err != nil {
+		t.Fatal(err)
+	}
 	for method, curve := range map[string]elliptic.Curve{"ES256": elliptic.P256(), "ES384": elliptic.P384(), "ES512": elliptic.P521()} {
 		if keys[method], err = ecdsa.GenerateKey(curve, rand.Reader); err != nil {
 			t.Fatal(err)
@@ -219,7 +247,7 @@ func TestAKeyIsForItsOwnAlgorithmsOnly(t *testing.T) {
 		for method, signer := range keys {
 			token := sign(t, method, signer, "", `{"sub":"42"}`)
 			got, err := j.Connection(t.Context(), token)
-			if checked == method || method[:2] == checked[:2] && method[0] != 'E' {
+			if checked == method || method[0] != 'E' && strings.Replace(method[:2], "P", "R", 1) == strings.Replace(checked[:2], "P", "R", 1) {
 				if err != nil || got.User != "42" {
 					t.Errorf("key of %s, token of %s: %+v, %v, want user 42", checked, method, got, err)
 				}
@@ -247,12 +275,11 @@ func TestForgedTokens(t *testing.T) {
 	for name, token := range map[string]string{
 		"an HMAC with the public key":   sign(t, "HS256", public, "", `{"sub":"42"}`),
 		"no algorithm":                  sign(t, "none", jwt.UnsafeAllowNoneSignatureType, "", `{"sub":"42"}`),
-		"RSA-PSS":                       sign(t, "PS256", keys["RS256"], "", `{"sub":"42"}`),
 		"claims of another token":       parts[0] + "." + others[1] + "." + parts[2],
 		"a signature that is cut":       good[:len(good)-4],
 		"no signature":                  parts[0] + "." + parts[1] + ".",
 		"a part more":                   good + ".e30",
-		"a line break":                  good + "\n",
+		"a line break":                  good[:20] + "\n" + good[20:],
 		"extensions that are not known": withCrit,
 		"nothing":                       "",
 		"another key":                   sign(t, "ES256", keys["ES256"], "", `{"sub":"42"}`),
@@ -262,11 +289,86 @@ func TestForgedTokens(t *testing.T) {
 	}
 }
 
-func TestNewJWTNeedsAKey(t *testing.T) {
+func TestWithoutKeysNoTokenIsValid(t *testing.T) {
 	t.Parallel()
-	for name, cfg := range map[string]auth.JWTConfig{"nothing": {}, "no PEM": {PublicKey: []byte("key")}} {
-		if _, err := auth.NewJWT(cfg); err == nil {
-			t.Errorf("NewJWT with %s succeeds, want an error", name)
+	j, token := newJWT(t, auth.JWTConfig{}), sign(t, "HS256", []byte{0}, "", `{}`)
+	_, err := j.Connection(t.Context(), token)
+	wantRefused(t, "a token with an empty secret", token, err)
+	if j.Enabled() {
+		t.Error("Enabled() = true without keys")
+	}
+	if _, err := auth.NewJWT(auth.JWTConfig{PublicKey: []byte("key")}); err == nil {
+		t.Error("NewJWT succeeds with a public key that is none, want an error")
+	}
+}
+
+// signText signs a header and claims as they are, and encodes all three parts with encoding.
+func signText(t *testing.T, encoding *base64.Encoding, method string, key any, header, claims string) string {
+	t.Helper()
+	text := encoding.EncodeToString([]byte(header)) + "." + encoding.EncodeToString([]byte(claims))
+	signature, err := jwt.GetSigningMethod(method).Sign(text, key)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return text + "." + encoding.EncodeToString(signature)
+}
+
+func TestTokensAsClientsSendThem(t *testing.T) {
+	t.Parallel()
+	const claims = `{"sub":"42","info":"???>>>"}`
+	_, edwards, _ := ed25519.GenerateKey(rand.Reader)
+	secret := []byte(hmacSecret)
+	j, token := newJWT(t, auth.JWTConfig{HMACSecret: secret, PublicKey: publicPEM(t, edwards)}), signHMAC(t, claims)
+	for name, token := range map[string]string{
+		"Bearer":            "Bearer " + token,
+		"bearer":            "bearer  " + token,
+		"a final line end":  token + "\r\n",
+		"padding":           signText(t, base64.URLEncoding, "HS256", secret, `{"alg": "HS256"}`, claims),
+		"standard base64":   signText(t, base64.StdEncoding, "HS256", secret, `{"alg": "HS256"}`, claims),
+		"null in a header":  signText(t, base64.RawURLEncoding, "HS256", secret, `{"alg":"HS256","kid":null,"crit":null,"typ":null}`, claims),
+		"a numeric kid":     signText(t, base64.RawURLEncoding, "HS256", secret, `{"alg":"HS256","kid":7,"typ":"at+jwt"}`, claims),
+		"algorithm Ed25519": signText(t, base64.RawURLEncoding, "EdDSA", edwards, `{"alg":"Ed25519"}`, claims),
+	} {
+		wantUser(t, j, token, name)
+		if s, ok := j.Peek(token); !ok || s.User != "42" {
+			t.Errorf("%s: Peek = %+v, %v, want user 42", name, s, ok)
+		}
+	}
+}
+
+func TestEncodedSecrets(t *testing.T) {
+	t.Parallel()
+	secret := []byte("\xfb\xff\xfe random bytes of a secret")
+	for _, text := range []string{
+		base64.StdEncoding.EncodeToString(secret), base64.RawURLEncoding.EncodeToString(secret),
+		"base64:" + base64.StdEncoding.EncodeToString(secret), hex.EncodeToString(secret),
+	} {
+		j := newJWT(t, auth.JWTConfig{HMACSecret: []byte(text)})
+		wantUser(t, j, sign(t, "HS256", secret, "", `{"sub":"42"}`), text+", decoded")
+		wantUser(t, j, sign(t, "HS256", []byte(text), "", `{"sub":"42"}`), text+", as text")
+	}
+}
+
+func TestRefusalsNameTheirCause(t *testing.T) {
+	t.Parallel()
+	_, edwards, _ := ed25519.GenerateKey(rand.Reader)
+	j := newJWT(t, auth.JWTConfig{HMACSecret: []byte(hmacSecret), Audience: "push", Issuer: "shop"})
+	valid := func(more string) string { return `{"aud":"push","iss":"shop",` + more + `}` }
+	for token, want := range map[string]error{
+		"undefined": auth.ErrMalformed,
+		signHMAC(t, valid(`"channel":"k","exp":"soon"`)):                       auth.ErrMalformed,
+		sign(t, "HS256", []byte("another secret"), "", valid(`"channel":"k"`)): auth.ErrSignature,
+		sign(t, "EdDSA", edwards, "", valid(`"channel":"k"`)):                  auth.ErrNoKey,
+		signHMAC(t, `{"channel":"k","iss":"shop","aud":"blog"}`):               auth.ErrAudience,
+		signHMAC(t, `{"channel":"k","aud":"push"}`):                            auth.ErrIssuer,
+		signHMAC(t, valid(`"channel":"k","nbf":1767229200`)):                   auth.ErrTooEarly,
+		signHMAC(t, valid(`"channel":"k","exp":1`)):                            auth.ErrExpired,
+		signHMAC(t, valid(`"sub":"42"`)):                                       auth.ErrKind,
+		signHMAC(t, valid(`"channel":"other"`)):                                auth.ErrOtherKey,
+	} {
+		_, err := j.Admit(t.Context(), "k", token)
+		if !errors.Is(err, want) || !errors.Is(err, message.ErrToken) || strings.Contains(err.Error(), hmacSecret) {
+			t.Errorf("Admit(%s) = %v, want %v", token, err, want)
 		}
 	}
 }
@@ -274,8 +376,8 @@ func TestNewJWTNeedsAKey(t *testing.T) {
 func TestLooksLikeJWT(t *testing.T) {
 	token := signHMAC(t, `{"sub":"42"}`)
 	for text, want := range map[string]bool{
-		token: true, "a.b.c": true, "-._.0": true,
-		"": false, "a": false, "a.b": false, "a.b.": false, ".b.c": false, "a..c": false, "a.b.c.d": false, "a.b.c=": false, "a.b.ä": false, "..": false,
+		token: true, "a.b.c": true, "-._.0": true, "a=.b==.c=": true, "Bearer a.b.c": true,
+		"": false, "a": false, "a.b": false, "a.b.": false, ".b.c": false, "a..c": false, "a.b.c.d": false, "a.b.c!": false, "a.b.ä": false, "..": false,
 	} {
 		if got := auth.LooksLikeJWT(text); got != want {
 			t.Errorf("LooksLikeJWT(%q) = %v, want %v", text, got, want)

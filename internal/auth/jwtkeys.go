@@ -2,96 +2,173 @@ package auth
 
 import (
 	"context"
-	"crypto"
-	"crypto/ecdsa"
-	"crypto/elliptic"
 	"errors"
+	"fmt"
 	"slices"
-	"strings"
+	"time"
 
-	"github.com/golang-jwt/jwt/v5"
+	"gopush/internal/jwtkey"
 )
 
-// jwtMethods are the algorithms that tokens may be signed with. A key allows only those of its own kind: else somebody could sign tokens with an
-// HMAC whose secret is the public key.
-var jwtMethods = [...]string{"HS256", "HS384", "HS512", "RS256", "RS384", "RS512", "ES256", "ES384", "ES512"}
-
-// jwtKeys are the keys that tokens are checked with.
+// jwtKeys is the part of a JWTConfig that can be replaced. It never changes.
 type jwtKeys struct {
-	secret []byte    // empty: none
-	public publicKey // zero: none
-	remote *jwks     // nil: none
+	local            []jwtkey.Key // secrets and public keys
+	remote           *jwks        // nil without a URL
+	maxAge           time.Duration
+	audience, issuer string
 }
 
-// publicKey is a key and the algorithms that it is for.
-type publicKey struct {
-	crypto.PublicKey
-	methods []string
-}
-
-func newJWTKeys(cfg JWTConfig) (keys jwtKeys, err error) {
-	keys.secret = cfg.HMACSecret
+// newKeys reads the keys of cfg. It keeps the fetched keys if the URL has not changed.
+func (j *JWT) newKeys(cfg JWTConfig) (*jwtKeys, error) {
+	keys := &jwtKeys{
+		local:  slices.Concat(jwtkey.FromSecret(cfg.HMACSecret), jwtkey.FromSecret(cfg.OldHMACSecret)),
+		maxAge: cfg.JWKSMaxAge, audience: cfg.Audience, issuer: cfg.Issuer,
+	}
 	if len(cfg.PublicKey) > 0 {
-		if keys.public, err = parsePublicKey(cfg.PublicKey); err != nil {
-			return keys, err
+		set, err := jwtkey.Parse(cfg.PublicKey)
+		if err != nil {
+			return nil, fmt.Errorf("jwt.public_key: %w", err)
 		}
+		keys.local = append(keys.local, set.Keys...)
 	}
-	if cfg.JWKSURL != "" {
-		keys.remote = newJWKS(cfg)
-	}
-	if len(keys.secret) == 0 && len(cfg.PublicKey) == 0 && keys.remote == nil {
-		return keys, errors.New("there is no key to check JWTs with")
+	switch old := j.keys.Load(); {
+	case cfg.JWKSURL == "":
+	case old != nil && old.remote != nil && old.remote.url == cfg.JWKSURL:
+		keys.remote = old.remote
+	default:
+		keys.remote = &jwks{url: cfg.JWKSURL, client: j.client, now: j.now, log: j.log, onFetch: j.review}
 	}
 	return keys, nil
 }
 
-func parsePublicKey(pem []byte) (publicKey, error) {
-	if key, err := jwt.ParseRSAPublicKeyFromPEM(pem); err == nil {
-		return publicKey{key, rsaMethods()}, nil
+// Replace makes j check tokens by cfg. After an error, nothing has changed. Calls of Replace must
+// not overlap.
+//
+// If the URL of the key set is new, Replace fetches it first, which may take some seconds. Clients
+// whose keys are in both sets then stay connected. Otherwise Run fetches the set again soon.
+func (j *JWT) Replace(ctx context.Context, cfg JWTConfig) error {
+	keys, err := j.newKeys(cfg)
+	if err != nil {
+		return err
 	}
-	if key, err := jwt.ParseECPublicKeyFromPEM(pem); err == nil && ecdsaMethods(key) != nil {
-		return publicKey{key, ecdsaMethods(key)}, nil
+	switch {
+	case keys.remote == nil:
+	case keys.remote == j.keys.Load().remote:
+		keys.remote.invalidate()
+	default:
+		keys.remote.refresh(ctx, 0)
 	}
-	return publicKey{}, errors.New("no RSA or ECDSA public key (PEM)")
+	j.keys.Store(keys)
+	j.review()
+	return nil
 }
 
-func rsaMethods() []string { return jwtMethods[3:6] }
+// Run keeps the key set up to date until ctx ends, so that a withdrawn key is noticed even if no
+// client connects.
+func (j *JWT) Run(ctx context.Context) {
+	ticker := time.NewTicker(time.Second)
+	defer ticker.Stop()
+	for {
+		if keys := j.keys.Load(); keys.remote != nil {
+			interval := keys.refreshInterval()
+			if keys.remote.problem() != nil {
+				interval = min(interval, jwksRetry)
+			}
+			keys.remote.refresh(ctx, interval)
+			j.review() // the set may have reached its age limit
+		}
+		select {
+		case <-ctx.Done():
+			return
+		case <-ticker.C:
+		}
+	}
+}
 
-// ecdsaMethods returns the one algorithm that is for the curve of key: RFC 7518, section 3.4. nil: there is none.
-func ecdsaMethods(key *ecdsa.PublicKey) []string {
-	switch key.Curve {
-	case elliptic.P256():
-		return jwtMethods[6:7]
-	case elliptic.P384():
-		return jwtMethods[7:8]
-	case elliptic.P521():
-		return jwtMethods[8:9]
+// refreshInterval returns how often the key set is fetched. It leaves time for another attempt
+// before the set reaches its age limit.
+func (k *jwtKeys) refreshInterval() time.Duration {
+	if k.maxAge == 0 {
+		return jwksRefresh
+	}
+	return min(jwksRefresh, k.maxAge/3)
+}
+
+// KeySetProblem returns why the key set cannot be fetched or has no usable key, or nil.
+func (j *JWT) KeySetProblem() error {
+	keys := j.keys.Load()
+	if keys.remote == nil {
+		return nil
+	}
+	err := keys.remote.problem()
+	if _, tooOld := keys.remote.keys(keys.maxAge); err != nil && tooOld {
+		return fmt.Errorf("%w; the last keys are older than jwt.jwks_max_age and no longer accepted", err)
+	}
+	return err
+}
+
+// KeySetRisks returns a sentence for each risk of the keys in the key set.
+func (j *JWT) KeySetRisks() []string {
+	if remote := j.keys.Load().remote; remote != nil {
+		return remote.risks()
 	}
 	return nil
 }
 
-// find returns the key for a token whose signature was not checked yet. The error wraps message.ErrToken, unless the key may exist and could not be
-// fetched.
-func (k *jwtKeys) find(ctx context.Context, t *jwt.Token) (any, error) {
-	if _, has := t.Header["crit"]; has { // RFC 7515, section 4.1.11
-		return nil, refuse("its header demands extensions (crit)")
+// findKey returns the key that signed t.
+func (j *JWT) findKey(ctx context.Context, t *jws) (jwtkey.Key, error) {
+	keys := j.keys.Load()
+	if key, ok := t.signerIn(keys.local); ok {
+		return key, nil
 	}
-	alg := t.Method.Alg()
-	if strings.HasPrefix(alg, "HS") {
-		if len(k.secret) == 0 {
-			return nil, refuse("there is no secret for %s", alg)
+	tried := keys.local
+	var unavailable error
+	if keys.remote != nil && !t.isSymmetric() {
+		key, fetched, err := keys.findRemote(ctx, t)
+		if err == nil {
+			return key, nil
 		}
-		return k.secret, nil
-	}
-	key := k.public
-	if id, _ := t.Header["kid"].(string); id != "" && k.remote != nil {
-		var err error
-		if key, err = k.remote.key(ctx, id); err != nil {
-			return nil, err
+		if tried = slices.Concat(tried, fetched); errors.Is(err, ErrKeySet) {
+			unavailable = err
 		}
 	}
-	if !slices.Contains(key.methods, alg) {
-		return nil, refuse("there is no key for %s", alg)
+	if _, ok := t.signerIn(j.signers.withdrawnKeys()); ok {
+		return jwtkey.Key{}, ErrWithdrawn
 	}
-	return key.PublicKey, nil
+	if unavailable != nil {
+		return jwtkey.Key{}, unavailable
+	}
+	return jwtkey.Key{}, t.refusal(tried)
+}
+
+// findRemote returns the key of the key set that signed t. If there is none, the provider may have
+// a new key, even under a known ID, so findRemote fetches the set again. It then fails with
+// ErrSignature and the keys that it has tried, or with ErrKeySet if the set may be out of date.
+func (k *jwtKeys) findRemote(ctx context.Context, t *jws) (key jwtkey.Key, tried []jwtkey.Key, err error) {
+	fetched := k.remote.refresh(context.WithoutCancel(ctx), k.refreshInterval()) // usually Run was first
+	tried = k.remote.usable(k.maxAge)
+	if key, ok := t.signerIn(tried); ok {
+		return key, nil, nil
+	}
+	if !fetched {
+		err = k.remote.refreshFor(ctx, t)
+		tried = k.remote.usable(k.maxAge)
+		if key, ok := t.signerIn(tried); ok {
+			return key, nil, nil
+		}
+	}
+	if failure := k.remote.lastFailure(); failure != nil {
+		err = failure
+	}
+	if err != nil {
+		return key, nil, fmt.Errorf("%w: %w", ErrKeySet, err)
+	}
+	return key, tried, ErrSignature
+}
+
+// review withdraws the signers that the current keys no longer accept.
+func (j *JWT) review() {
+	if j.signers.update(j.keys.Load) && j.onWithdraw != nil {
+		j.onWithdraw()
+	}
 }

@@ -10,35 +10,49 @@ import (
 	"gopush/internal/message"
 )
 
-// No store has JWTs, so the hash in the pass of one says itself when the token expires. It has to: a connection with several tokens looks at all of them
-// when one expires.
+// No store has JWTs, so the hash in the pass of a JWT carries what the node must know later.
 //
-//	0        8          16      32
-//	│ digest │ expires  │ seal  │
+//	0        4        8          16      32
+//	│ digest │ signer │ expires  │ seal  │
 //
-// The digest is that of the token. Expires is in Unix seconds. The seal is the digest of both, by which the hash is told from that of a token in a store.
+// The digest is that of the token. The first 8 bytes are the tag, which every subscription keeps
+// anyway, so finding the subscriptions of a withdrawn key costs no memory. Expires is in Unix
+// seconds. The seal is the digest of the first 16 bytes, and distinguishes the hash from that of a
+// registered token. A token that never expires has only the digest and the signer.
 
 const (
+	passSigner  = 4
 	passDigest  = 8
 	passExpires = 16
 )
 
 // Admit returns a pass for a subscription token of key. Its errors are those of Connection. Whose the token is does not matter: the protocol may compare that.
 func (j *JWT) Admit(ctx context.Context, key, token string) (message.Pass, error) {
-	if !LooksLikeJWT(token) {
-		return message.Pass{}, refuse("it is no JWT")
+	switch {
+	case token == "":
+		return message.Pass{}, message.ErrToken
+	case !j.Enabled():
+		return message.Pass{}, refuse(ErrNoKey, "jwt.hmac_secret, jwt.public_key and jwt.jwks_url are not set")
 	}
 	s, err := j.Subscription(ctx, token)
 	switch {
 	case err != nil:
 		return message.Pass{}, err
 	case s.Key != key:
-		return message.Pass{}, refuse("it is for another key")
-	case s.Expires.IsZero():
-		return message.Pass{Hash: sha256.Sum256([]byte(token))}, nil
+		return message.Pass{}, refuse(ErrOtherKey, "its claim channel is %q", s.Key)
 	}
-	return jwtPass(sha256.Sum256([]byte(token)), s.Expires, j.now()), nil
+	hash := sha256.Sum256([]byte(token))
+	binary.BigEndian.PutUint32(hash[passSigner:], uint32(s.Signer))
+	if s.Expires.IsZero() {
+		return message.Pass{Hash: hash}, nil
+	}
+	return jwtPass(hash, s.Expires, j.now()), nil
 }
+
+// IsWithdrawn reports whether tag is that of a pass from Admit whose signer is no longer trusted.
+// It does not block. The tags of other tokens are random, and one in four billion matches each
+// withdrawn signer by chance. The client of such a token has to subscribe again.
+func (j *JWT) IsWithdrawn(tag uint64) bool { return j.signers.isWithdrawn(Signer(uint32(tag))) }
 
 // jwtPass returns the pass of a token with this digest that expires after now.
 func jwtPass(digest [sha256.Size]byte, expires, now time.Time) message.Pass {
@@ -55,8 +69,11 @@ func (j *JWT) Extend(_ context.Context, _ string, pass message.Pass, _ time.Dura
 		return message.Pass{}, message.ErrToken
 	}
 	now := j.now()
-	if !now.Before(expires) {
+	switch {
+	case !now.Before(expires):
 		return message.Pass{}, ErrExpired
+	case j.IsWithdrawn(pass.Tag()):
+		return message.Pass{}, ErrWithdrawn
 	}
 	return jwtPass(pass.Hash, expires, now), nil
 }
@@ -80,7 +97,8 @@ func (t *Tokens) admitJWT(ctx context.Context, key, token string) (message.Pass,
 		return pass, err
 	}
 	registered, other := t.admit(ctx, key, token)
-	if errors.Is(other, message.ErrToken) || errors.Is(other, message.ErrUnknownKey) {
+	isUnknown := errors.Is(other, message.ErrToken) && !errors.Is(other, ErrExpired) || errors.Is(other, message.ErrUnknownKey)
+	if _, isJWT := t.jwt.Peek(token); isUnknown && (isJWT || t.jwt.Enabled()) {
 		return message.Pass{}, err // which says more
 	}
 	return registered, other

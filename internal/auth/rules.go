@@ -69,11 +69,11 @@ func (r Rule) excludes(key, user string) bool {
 	if strings.HasPrefix(key, privatePrefix) && !strings.HasPrefix(r.Prefix, privatePrefix) {
 		return true
 	}
-	_, users, limited := strings.Cut(key, "#")
-	if !limited {
+	at := strings.LastIndexByte(key, '#')
+	if at < 0 {
 		return false
 	}
-	for listed := range strings.SplitSeq(users, ",") {
+	for listed := range strings.SplitSeq(key[at+1:], ",") {
 		if listed == user && user != "" {
 			return false
 		}

@@ -101,3 +101,38 @@ func TestWhoHasARight(t *testing.T) {
 		}
 	}
 }
+
+func TestMarkersReserveKeys(t *testing.T) {
+	t.Parallel()
+	rules := auth.Rules{
+		{Subscribe: users, Publish: everybody, History: nobody},
+		{Prefix: "$open", Subscribe: users, Publish: everybody},
+		{Prefix: "old/", Subscribe: users, Publish: everybody, IgnoreMarkers: true},
+	}
+	for _, tt := range []struct {
+		key, user string
+		reserved  bool
+	}{
+		{"room", "17", false},
+		{"$room", "17", true},
+		{"$room#17", "17", true},
+		{"$open", "17", false},
+		{"$open#18", "17", true},
+		{"inbox#17", "17", false},
+		{"#17", "17", false},
+		{"inbox#17,18", "18", false},
+		{"inbox#17,18", "1", true},
+		{"inbox#17,18", "17,18", true},
+		{"inbox#17#18", "17", true},
+		{"inbox#17,", "", true},
+		{"old/inbox#17", "99", false},
+	} {
+		want := rules.For(tt.key)
+		if tt.reserved {
+			want.Subscribe, want.Publish = withToken, withToken
+		}
+		if got := rules.ForUser(tt.key, tt.user); got != want {
+			t.Errorf("ForUser(%q, %q) = %+v, want %+v", tt.key, tt.user, got, want)
+		}
+	}
+}

@@ -7,6 +7,7 @@ import (
 	"encoding/base64"
 	"errors"
 	"fmt"
+	"log/slog"
 	"slices"
 	"sync/atomic"
 	"time"
@@ -52,6 +53,7 @@ type Tokens struct {
 	now   func() time.Time                //
 	tell  func(key string, tags []uint64) // tells other nodes of a revocation; nil: there are none
 	jwt   *JWT                            // set by AcceptJWTs; nil: only registered tokens are good
+	log   *slog.Logger                    // set by LogChecks, or nil
 	cache cache
 
 	renewErrors  atomic.Uint64
@@ -114,8 +116,15 @@ func checkRegistration(token string, lifetime time.Duration) error {
 // Check is Admit for one request. It returns the tag of the token.
 func (t *Tokens) Check(ctx context.Context, key, token string) (tag uint64, err error) {
 	pass, err := t.Admit(ctx, key, token)
+	if err != nil && t.log != nil {
+		t.log.Debug("token refused", "key", key, "err", err)
+	}
 	return pass.Tag(), err
 }
+
+// LogChecks makes Check log the cause of each refusal at the debug level. It must be called before
+// t is used.
+func (t *Tokens) LogChecks(log *slog.Logger) { t.log = log }
 
 // Admit returns a pass for a token that is good for key, and renews the token. It fails with
 // message.ErrUnknownKey when key has no tokens at all, with message.ErrToken when this one is
@@ -132,7 +141,7 @@ func (t *Tokens) Admit(ctx context.Context, key, token string) (message.Pass, er
 }
 
 func (t *Tokens) admit(ctx context.Context, key, token string) (message.Pass, error) {
-	hash, now, revocations := hashOf(key, token), t.now(), t.Revocations()
+	hash, now, revocations := hashOf(key, token), t.now(), t.cache.revocations.Load()
 	if again, good := t.cache.good(key, hash, now); good {
 		t.cachedChecks.Add(1)
 		return message.Pass{Hash: hash, Again: again}, nil
@@ -218,7 +227,13 @@ func (t *Tokens) Forget(key string, tags ...uint64) { t.cache.revoked(key, tags)
 
 // Revocations counts the calls of Revoke and Forget that have taken effect. A check that it has not moved
 // since before Check, made once a connection can be found by its tag, closes the gap between the two.
-func (t *Tokens) Revocations() uint64 { return t.cache.revocations.Load() }
+// It also grows when a signer of JWTs is withdrawn.
+func (t *Tokens) Revocations() uint64 {
+	if t.jwt == nil {
+		return t.cache.revocations.Load()
+	}
+	return t.cache.revocations.Load() + t.jwt.Withdrawals()
+}
 
 // CachedChecks returns how many checks were answered without the store.
 func (t *Tokens) CachedChecks() uint64 { return t.cachedChecks.Load() }

@@ -34,33 +34,37 @@ type Config struct {
 	AdvertiseWS   []string  `group:"listen" name:"advertise-ws" placeholder:"HOST:PORT" help:"Addresses that /1/server/get returns to WebSocket clients. Empty: the same as for TCP clients."`
 
 	// Access.
-	Auth              string         `group:"access" default:"none" oneof:"none,token" help:"What a subscriber must send: nothing (none), or a token that is registered for its key (token)."`
-	APIKeys           []APIKey       `group:"access" name:"api-keys" reload:"yes" placeholder:"NAME:SECRET" help:"API keys that may do everything, each as NAME:SECRET. On admin listeners, GET /v1/me returns the rights of a key."`
-	APIKeysFile       string         `group:"access" name:"api-keys-file" reload:"yes" placeholder:"FILE" help:"File with more API keys, one NAME:SECRET per line. A line that begins with # is a comment."`
-	APIKeysRead       []APIKey       `group:"access" name:"api-keys-read" reload:"yes" placeholder:"NAME:SECRET" help:"API keys that may only look at keys, nodes and metrics. They see no payloads and change nothing."`
-	APIKeysReadFile   string         `group:"access" name:"api-keys-read-file" reload:"yes" placeholder:"FILE" help:"File with more keys of api_keys_read, one NAME:SECRET per line."`
-	APIKeysPush       []APIKey       `group:"access" name:"api-keys-push" reload:"yes" placeholder:"NAME:SECRET" help:"API keys that may only push messages."`
-	APIKeysPushFile   string         `group:"access" name:"api-keys-push-file" reload:"yes" placeholder:"FILE" help:"File with more keys of api_keys_push, one NAME:SECRET per line."`
-	APIKeysOnLoopback bool           `group:"access" name:"api-keys-on-loopback" reload:"yes" help:"Ask programs of this machine for an API key, too. Set this wherever a proxy runs on the same machine."`
-	PublicWithoutAuth bool           `group:"access" help:"Allow public listeners beyond loopback with auth = none. Every client that reaches them may then subscribe to any key."`
-	Rules             []Rule         `group:"access" reload:"yes" placeholder:"PREFIX=RIGHTS" help:"Rights of Centrifuge clients by key prefix: subscribe, publish and history, each for nobody, token, users or everybody. Other protocols use auth. Example: chat/=subscribe:users publish:users."`
-	LegacyHistory     string         `group:"access" default:"token" oneof:"token,open" help:"With auth = token: whether /1/msg/get needs the token, too (token), or not (open)."`
-	AllowedHosts      []string       `group:"access" placeholder:"HOST" help:"Host names that requests to loopback admin and ops listeners may use, besides localhost and IP addresses."`
-	AllowedOrigins    []string       `group:"access" placeholder:"ORIGIN" help:"Origins of web pages that may subscribe. Example: https://*.example.com. Empty: any; on loopback with auth = none, only pages of this machine."`
-	AdminOrigins      []string       `group:"access" placeholder:"ORIGIN" help:"Origins of web pages that may use admin and ops listeners without an API key, where local programs may. Empty: none."`
-	TrustedNetworks   []netip.Prefix `group:"access" placeholder:"CIDR" help:"Networks that need no API key for the admin paths and net/rpc of gopush-cluster. Example: 10.0.0.0/8."`
-	TrustedProxies    []netip.Prefix `group:"access" reload:"yes" placeholder:"CIDR" help:"Proxies whose word on the client's address is trusted (PROXY protocol, X-Forwarded-For, Forwarded). Example: 10.0.0.5/32."`
-	ProxyProtocol     string         `group:"access" default:"optional" oneof:"optional,required" reload:"yes" help:"Whether connections from trusted_proxies may (optional) or must (required) begin with a PROXY protocol header."`
+	Auth               string         `group:"access" default:"none" oneof:"none,token" help:"What a subscriber must send: nothing (none), or a token that is registered for its key (token)."`
+	APIKeys            []APIKey       `group:"access" name:"api-keys" reload:"yes" placeholder:"NAME:SECRET" help:"API keys that may do everything, each as NAME:SECRET. On admin listeners, GET /v1/me returns the rights of a key."`
+	APIKeysFile        string         `group:"access" name:"api-keys-file" reload:"yes" placeholder:"FILE" help:"File with more API keys, one NAME:SECRET per line. A line that begins with # is a comment."`
+	APIKeysRead        []APIKey       `group:"access" name:"api-keys-read" reload:"yes" placeholder:"NAME:SECRET" help:"API keys that may only look at keys, nodes and metrics. They see no payloads and change nothing."`
+	APIKeysReadFile    string         `group:"access" name:"api-keys-read-file" reload:"yes" placeholder:"FILE" help:"File with more keys of api_keys_read, one NAME:SECRET per line."`
+	APIKeysPush        []APIKey       `group:"access" name:"api-keys-push" reload:"yes" placeholder:"NAME:SECRET" help:"API keys that may only push messages."`
+	APIKeysPushFile    string         `group:"access" name:"api-keys-push-file" reload:"yes" placeholder:"FILE" help:"File with more keys of api_keys_push, one NAME:SECRET per line."`
+	APIKeysOnLoopback  bool           `group:"access" name:"api-keys-on-loopback" reload:"yes" help:"Ask programs of this machine for an API key, too. Set this wherever a proxy runs on the same machine."`
+	PublicWithoutAuth  bool           `group:"access" help:"Allow public listeners beyond loopback with auth = none. Every client that reaches them may then subscribe to any key."`
+	Rules              []Rule         `group:"access" reload:"yes" placeholder:"PREFIX=RIGHTS" help:"Rights of Centrifuge clients by key prefix: subscribe, publish and history, each for nobody, token, users or everybody. Other protocols use auth. Example: chat/=subscribe:users publish:users."`
+	RulesIgnoreMarkers bool           `group:"access" reload:"yes" help:"Apply rules to keys like $private and inbox#17 as to any other key. By default, $private needs a token, and inbox#17 is only for user 17."`
+	LegacyHistory      string         `group:"access" default:"token" oneof:"token,open" help:"With auth = token: whether /1/msg/get needs the token, too (token), or not (open)."`
+	AllowedHosts       []string       `group:"access" placeholder:"HOST" help:"Host names that requests to loopback admin and ops listeners may use, besides localhost and IP addresses."`
+	AllowedOrigins     []string       `group:"access" placeholder:"ORIGIN" help:"Origins of web pages that may subscribe. Example: https://*.example.com. Empty: any; on loopback with auth = none, only pages of this machine."`
+	AdminOrigins       []string       `group:"access" placeholder:"ORIGIN" help:"Origins of web pages that may use admin and ops listeners without an API key, where local programs may. Empty: none."`
+	TrustedNetworks    []netip.Prefix `group:"access" placeholder:"CIDR" help:"Networks that need no API key for the admin paths and net/rpc of gopush-cluster. Example: 10.0.0.0/8."`
+	TrustedProxies     []netip.Prefix `group:"access" reload:"yes" placeholder:"CIDR" help:"Proxies whose word on the client's address is trusted (PROXY protocol, X-Forwarded-For, Forwarded). Example: 10.0.0.5/32."`
+	ProxyProtocol      string         `group:"access" default:"optional" oneof:"optional,required" reload:"yes" help:"Whether connections from trusted_proxies may (optional) or must (required) begin with a PROXY protocol header."`
 
 	Console string `group:"access" default:"on" oneof:"on,off" help:"Whether admin listeners serve the console, a web page for operators."`
 
 	// JSON Web Tokens: docs/jwt.md.
-	JWTSecret     Secret `group:"jwt" name:"jwt.hmac-secret" placeholder:"SECRET" help:"Secret with which your backend signs JWTs (HS256, HS384 or HS512), at least 16 bytes."`
-	JWTSecretFile string `group:"jwt" name:"jwt.hmac-secret-file" placeholder:"FILE" help:"File with the secret, instead of jwt.hmac_secret."`
-	JWTPublicKey  string `group:"jwt" name:"jwt.public-key" placeholder:"FILE" help:"File with the RSA or ECDSA public key (PEM) for JWTs that your backend signs with the private key (RS256 to RS512, ES256 to ES512)."`
-	JWKSURL       string `group:"jwt" name:"jwt.jwks-url" placeholder:"URL" help:"Where an identity provider publishes its RSA and ECDSA keys for JWTs. Example: https://login.example.com/.well-known/jwks.json."`
-	JWTAudience   string `group:"jwt" name:"jwt.audience" placeholder:"TEXT" help:"Audience (aud) that JWTs must have. Empty: any."`
-	JWTIssuer     string `group:"jwt" name:"jwt.issuer" placeholder:"TEXT" help:"Issuer (iss) that JWTs must have. Empty: any."`
+	JWTSecret        Secret   `group:"jwt" name:"jwt.hmac-secret" reload:"yes" placeholder:"SECRET" help:"Secret with which your backend signs JWTs (HS256, HS384 or HS512), at least 16 bytes. The backend may use it as text, or decode it from base64 or hexadecimal."`
+	JWTSecretFile    string   `group:"jwt" name:"jwt.hmac-secret-file" reload:"yes" placeholder:"FILE" help:"File with the secret, instead of jwt.hmac_secret. It is read again when it changes."`
+	JWTOldSecret     Secret   `group:"jwt" name:"jwt.old-hmac-secret" reload:"yes" placeholder:"SECRET" help:"Previous jwt.hmac_secret. The node still accepts its tokens, so that you can change the secret without disconnecting clients. Empty: none."`
+	JWTOldSecretFile string   `group:"jwt" name:"jwt.old-hmac-secret-file" reload:"yes" placeholder:"FILE" help:"File with the previous secret, instead of jwt.old_hmac_secret. It is read again when it changes."`
+	JWTPublicKey     string   `group:"jwt" name:"jwt.public-key" reload:"yes" placeholder:"FILE" help:"File with one or more RSA, ECDSA or Ed25519 public keys for JWTs, as PEM, certificates, JWK or JWK Set. It is read again when it changes. The value may also be the keys themselves."`
+	JWKSURL          string   `group:"jwt" name:"jwt.jwks-url" reload:"yes" placeholder:"URL" help:"Where an identity provider publishes its keys for JWTs. Set jwt.audience, too. Example: https://login.example.com/.well-known/jwks.json."`
+	JWKSMaxAge       Duration `group:"jwt" name:"jwt.jwks-max-age" default:"1d" min:"0s" max:"365d" reload:"yes" help:"How long the last keys from jwt.jwks_url stay in use while they cannot be fetched again. After that, their clients are disconnected. 0: no limit."`
+	JWTAudience      string   `group:"jwt" name:"jwt.audience" reload:"yes" placeholder:"TEXT" help:"Audience (aud) that JWTs must have. Empty: any."`
+	JWTIssuer        string   `group:"jwt" name:"jwt.issuer" reload:"yes" placeholder:"TEXT" help:"Issuer (iss) that JWTs must have. Empty: any."`
 
 	// Store.
 	Data            string   `group:"store" default:"./gopush-data" help:"Directory of the embedded store. It is created if it does not exist."`

@@ -121,7 +121,7 @@ func TestEachMistakeIsToldByName(t *testing.T) {
 		{"short secret for JWTs", "", []string{"GOPUSH_JWT_HMAC_SECRET=0123456789abcde"}, nil, "jwt.hmac_secret = \"***\" (GOPUSH_JWT_HMAC_SECRET): must be 16 bytes or more"},
 		{"no file with the secret for JWTs", "[jwt]\nhmac_secret_file = '/no/secret'", nil, nil, "jwt.hmac_secret (jwt.hmac_secret_file): open /no/secret"},
 		{"no public key", "[jwt]\npublic_key = '/no/key'", nil, nil, `jwt.public_key = "/no/key" (FILE:2): open /no/key`},
-		{"a public key that is none", "", nil, []string{"--jwt.public-key=load_test.go"}, "no RSA or ECDSA public key (PEM) is in load_test.go"},
+		{"a public key that is none", "", nil, []string{"--jwt.public-key=load_test.go"}, `jwt.public_key = "load_test.go" (--jwt.public-key): it contains no public key or certificate`},
 		{"where keys are", "", nil, []string{"--jwt.jwks-url=example.com/keys"}, `jwt.jwks_url = "example.com/keys" (--jwt.jwks-url): must be https://HOST/PATH`},
 		{"audience without keys", "jwt.audience = 'push'", nil, nil, "jwt.hmac_secret: missing"},
 		{"network", "trusted_networks = ['10.0.0.1']", nil, nil, `trusted_networks = "10.0.0.1" (FILE:1): a network is ADDRESS/BITS`},

@@ -3,6 +3,7 @@ package config
 import (
 	"fmt"
 	"reflect"
+	"regexp"
 
 	"github.com/alecthomas/kong"
 )
@@ -67,8 +68,12 @@ func (l *loader) Resolve(_ *kong.Context, _ *kong.Path, flag *kong.Flag) (any, e
 	return nil, nil
 }
 
+// userInURL matches the user and the password of a URL that the text of a mistake repeats.
+var userInURL = regexp.MustCompile(`://\S*@`)
+
 // add keeps a mistake, the first of its setting only: what follows from it is noise.
 func (l *loader) add(m Mistake) {
+	m.Text = userInURL.ReplaceAllString(m.Text, "://")
 	if m.From == "" {
 		m.From = l.from[m.Setting]
 	}
@@ -105,7 +110,7 @@ func (m mapper) Decode(ctx *kong.DecodeContext, target reflect.Value) error {
 		mistake.From = m.setting.flag()
 	}
 	if !m.setting.secret() {
-		mistake.Value = fmt.Sprintf("%q", token.String())
+		mistake.Value = withoutUsers(fmt.Sprintf("%q", token.String()))
 	}
 	m.loader.add(mistake)
 	return nil

@@ -13,7 +13,7 @@ import (
 func (c Config) Map() map[string]any {
 	values := map[string]any{}
 	for _, s := range settings() {
-		values[s.name] = plain(s.of(&c))
+		values[s.name] = s.printed(&c)
 	}
 	return values
 }
@@ -45,7 +45,7 @@ func (c *Config) print(prefix string) string {
 			group = s.Tag.Get("group")
 			fmt.Fprintf(&out, "\n## %s\n", title(group))
 		}
-		fmt.Fprintf(&out, "\n%s%s%s\n", wrap(s.comment()), prefix, line(s.name, plain(s.of(c))))
+		fmt.Fprintf(&out, "\n%s%s%s\n", wrap(s.comment()), prefix, line(s.name, s.printed(c)))
 	}
 	return out.String()
 }

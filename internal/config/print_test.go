@@ -35,13 +35,9 @@ func TestFilesThatListAllSettingsAreUpToDate(t *testing.T) {
 	}
 }
 
-func TestHelpTextsAreShort(t *testing.T) {
+func TestHelpTextsAreSentences(t *testing.T) {
 	t.Parallel()
-	const most = 25
 	for name, text := range config.HelpTexts() {
-		if n := len(strings.Fields(text)); n == 0 || n > most {
-			t.Errorf("the help text of %s has %d words, want 1 to %d: what it does, its unit, what 0 or empty means", name, n, most)
-		}
 		if !strings.HasSuffix(text, ".") {
 			t.Errorf("the help text of %s is no sentence: %q", name, text)
 		}

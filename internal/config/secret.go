@@ -38,6 +38,7 @@ func (f *Flags) readSecrets(l *loader) {
 	_, c.SentinelPassword = l.readSecret("redis.sentinel_password", c.SentinelPassword, c.SentinelPassFile)
 	_, c.RedisPassword = l.readSecret("redis.password", c.RedisPassword, c.RedisPasswordFile)
 	_, c.JWTSecret = l.readSecret("jwt.hmac_secret", c.JWTSecret, c.JWTSecretFile)
+	_, c.JWTOldSecret = l.readSecret("jwt.old_hmac_secret", c.JWTOldSecret, c.JWTOldSecretFile)
 	_, c.RegistryPassword = l.readSecret("cluster.registry_password", c.RegistryPassword, c.RegistryPasswordFile)
 	f.readClusterSecrets(l)
 }

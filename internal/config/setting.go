@@ -8,6 +8,8 @@ import (
 	"slices"
 	"strings"
 	"unicode"
+
+	"gopush/internal/jwtkey"
 )
 
 // setting is one field of Config with what its tags say.
@@ -67,6 +69,17 @@ func (s setting) of(c *Config) reflect.Value { return reflect.ValueOf(c).Elem().
 // secret reports whether what was given for the setting must not be repeated.
 func (s setting) secret() bool {
 	return s.Type == reflect.TypeFor[[]APIKey]() || s.Type == reflect.TypeFor[Secret]()
+}
+
+// printed returns the value of the setting in c as it may be printed.
+func (s setting) printed(c *Config) any {
+	switch {
+	case s.name == "jwt.public_key" && mayBeSecret(c.JWTPublicKey):
+		return masked
+	case s.name == "jwt.jwks_url" && c.JWKSURL != "":
+		return jwtkey.RedactURL(c.JWKSURL)
+	}
+	return plain(s.of(c))
 }
 
 // plain returns a value in the words of the file: a number, a bool, a string, or a list of them.

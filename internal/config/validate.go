@@ -46,7 +46,7 @@ func (c Config) Validate() Mistakes {
 func valueOf(c *Config, name string) string {
 	for _, s := range settings() {
 		if v := s.of(c); s.name == name && !v.IsZero() {
-			_, value, _ := strings.Cut(line(name, plain(v)), " = ")
+			_, value, _ := strings.Cut(line(name, s.printed(c)), " = ")
 			return withoutUsers(value)
 		}
 	}

@@ -36,6 +36,9 @@ func (c Config) Warnings() (found Mistakes) {
 		if !ok || strings.ContainsRune(text, utf8.RuneError) { // which kong makes of a path that is not UTF-8
 			continue
 		}
+		if s.name == "jwt.public_key" && isKeyText(text) {
+			continue
+		}
 		odd := textOfVariable(text)
 		if err := charset.CheckVisible(text); err != nil {
 			odd = err.Error()
@@ -44,6 +47,7 @@ func (c Config) Warnings() (found Mistakes) {
 			found = append(found, Mistake{Setting: s.name, Value: valueOf(&c, s.name), Text: odd + ", unless data is stored under this name"})
 		}
 	}
+	found = append(found, c.AccessWarnings()...)
 	found = append(found, c.warningsOfPrefixes()...)
 	found = append(found, c.warningsOfSecrets()...)
 	found = append(found, c.warningsOfPEM()...)

@@ -48,7 +48,7 @@ func TestRulesDoNotProtectOpenKeys(t *testing.T) {
 		{"none", "a=subscribe:everybody publish:users", 0},
 		{"token", "a=subscribe:users", 0},
 	} {
-		c, err := config.Load([]string{"--auth", tt.auth, "--rules", tt.rule}, nil)
+		c, err := config.Load([]string{"--auth", tt.auth, "--rules", tt.rule, "--jwt.hmac-secret", "0123456789abcdef"}, nil)
 		if err != nil {
 			t.Fatal(err)
 		}

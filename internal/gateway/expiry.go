@@ -138,6 +138,35 @@ func (l *loop) endLook(id id, looks []look) {
 	}
 }
 
+// EndWithdrawn ends the subscriptions whose token isWithdrawn recognizes by its tag, and returns
+// their number. The event loops call isWithdrawn, so it must not block.
+func (g *Gateway) EndWithdrawn(ctx context.Context, isWithdrawn func(tag uint64) bool) (ended int) {
+	for _, l := range g.loops {
+		n, _ := ask(ctx, l, func(l *loop, done chan<- int) {
+			n := 0
+			l.through(func(c *conn) int {
+				work := c.count()
+				n += l.endWithdrawn(c, isWithdrawn)
+				return work
+			}, func() { done <- n })
+		})
+		ended += n
+	}
+	return ended
+}
+
+func (l *loop) endWithdrawn(c *conn, isWithdrawn func(tag uint64) bool) int {
+	var withdrawn []look
+	for s := range c.subscriptions() {
+		if s.tag != 0 && isWithdrawn(s.tag) {
+			pass := message.Pass{Hash: hashWith(s.tag, new([hashRest]byte))}
+			withdrawn = append(withdrawn, look{name: l.nameOf(s.ref), pass: pass, err: message.ErrToken})
+		}
+	}
+	l.endLook(c.id, withdrawn)
+	return len(withdrawn)
+}
+
 // refusedFor returns why a token is no good.
 func refusedFor(err error) Reason {
 	if errors.Is(err, message.ErrUnknownKey) {

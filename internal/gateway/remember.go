@@ -1,9 +1,11 @@
 package gateway
 
 import (
+	"cmp"
 	"context"
 	"log/slog"
 	"net/netip"
+	"slices"
 	"time"
 
 	"gopush/internal/records"
@@ -207,7 +209,11 @@ func (l *loop) closeWithout(c *conn, why Reason, lost int) {
 }
 
 // ReportRefusal tells package records that the client may not connect, for its token. keys are those that the token names; none: nobody knows what the client wants.
+// It also logs err at the debug level.
 func (s Session) ReportRefusal(keys []string, token string, why Reason, err error) {
+	if log := s.l.g.cfg.Log; log.Enabled(context.Background(), slog.LevelDebug) {
+		log.Debug("token refused", "reason", why.String(), "peer", s.l.peer(s.c), "err", err)
+	}
 	r := s.l.g.cfg.Records
 	if r == nil {
 		return
@@ -221,17 +227,23 @@ func (s Session) ReportRefusal(keys []string, token string, why Reason, err erro
 	}
 }
 
-// reportRefusal tells package records of a client that was refused before it had a connection of a loop.
+// reportRefusal logs and records that a client was refused before it had a connection of a loop. If
+// some of joins have a reason of their own, only these are logged.
 func (g *Gateway) reportRefusal(from netip.AddrPort, p Protocol, joins []Join, why Reason) {
-	if g.cfg.Records == nil {
-		return
-	}
 	speaks := ""
 	if g.naming != nil {
 		speaks = g.naming(p, false)
 	}
+	checked := slices.ContainsFunc(joins, func(j Join) bool { return j.Why != 0 })
 	for i := range joins {
-		g.cfg.Records.Refuse(refusalOf(&joins[i], from, speaks, why))
+		j := &joins[i]
+		reason := cmp.Or(j.Why, why)
+		if j.Why != 0 || !checked {
+			g.cfg.Log.Debug("subscription refused", "reason", reason.String(), "peer", from, "key", j.Key, "err", j.Err)
+		}
+		if g.cfg.Records != nil {
+			g.cfg.Records.Refuse(refusalOf(j, from, speaks, reason))
+		}
 	}
 }
 

@@ -91,6 +91,12 @@ func ClockWrong(since time.Time, by time.Duration) Problem {
 	}
 }
 
+// RiskySetting is the problem that a setting lets in more clients than the operator may expect, or
+// none. It has no alert, because it does not begin while nobody is looking.
+func RiskySetting(since time.Time, setting, risk, do string) Problem {
+	return Problem{"risky_setting", Warning, since, fmt.Sprintf("Check the setting %s of {node}: %s.", setting, risk), do}
+}
+
 // Silent is the problem that a node is there and does not say how it is.
 func Silent(since time.Time) Problem {
 	return Problem{
@@ -101,7 +107,7 @@ func Silent(since time.Time) Problem {
 
 // Compare returns below 0 if a is more important than b.
 func Compare(a, b Problem) int {
-	levels, codes := []string{Critical, Warning, Note}, append(slices.Insert(Codes(), 1, "down"), "clock_wrong") // without a store, no push is stored
+	levels, codes := []string{Critical, Warning, Note}, append(slices.Insert(Codes(), 1, "down"), "clock_wrong", "risky_setting") // without a store, no push is stored
 	return cmp.Or(
 		cmp.Compare(slices.Index(levels, a.Level), slices.Index(levels, b.Level)),
 		cmp.Compare(slices.Index(codes, a.Code), slices.Index(codes, b.Code)),

@@ -66,6 +66,9 @@ func rules() []rule {
 			"redis_shared", Warning, 0, findForeignNodes,
 			"Set the same cluster.registry on all nodes, or another redis.prefix on the others.",
 		}, {
+			"token_keys_fail", Warning, 0, findTokenKeys,
+			"Repair the key file or the identity provider; the server then continues by itself.",
+		}, {
 			"reload_failed", Warning, 0, findReload,
 			`"gopush check-config" names it; correct it and reload. Until then, only API keys are taken over.`,
 		}, {
@@ -192,6 +195,13 @@ func findForeignNodes(m *Metrics) string {
 		return ""
 	}
 	return because("Nodes outside the cluster of {node} use the same Redis, and their clients miss unstored messages", m.reason("gopush_redis_foreign_nodes"))
+}
+
+func findTokenKeys(m *Metrics) string {
+	if m.Value("gopush_jwt_keys_failing") != 1 {
+		return ""
+	}
+	return because("The keys for JWTs cannot be read at {node}, so valid tokens may be refused, and withdrawn ones accepted", m.reason("gopush_jwt_keys_failing"))
 }
 
 func findReload(m *Metrics) string {

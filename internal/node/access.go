@@ -1,12 +1,16 @@
 package node
 
 import (
+	"context"
 	"crypto/sha256"
+	"errors"
 	"fmt"
-	"os"
 
 	"gopush/internal/auth"
 	"gopush/internal/config"
+	"gopush/internal/gateway"
+	"gopush/internal/message"
+	"gopush/internal/records"
 	"gopush/internal/redis"
 )
 
@@ -31,23 +35,28 @@ func (n *Node) apiKey(hash [sha256.Size]byte) redis.APIKey {
 	return nil // not a nil *auth.APIKey
 }
 
-// openAccess sets n.jwt, if there are keys to check JWTs with.
-func (n *Node) openAccess(cfg *config.Config) (err error) {
-	if !cfg.HasJWT() {
-		return nil
+// admitRedis checks the token of a Redis client. The gateway does not see these checks, so
+// admitRedis logs and records their failures. It does not know the address of the client.
+func (n *Node) admitRedis(ctx context.Context, key, token string) (message.Pass, error) {
+	pass, err := n.tokens.Admit(ctx, key, token)
+	if err == nil {
+		return pass, nil
 	}
-	jc := auth.JWTConfig{
-		HMACSecret: []byte(cfg.JWTSecret), JWKSURL: cfg.JWKSURL, Audience: cfg.JWTAudience, Issuer: cfg.JWTIssuer, Now: n.faults.now(),
+	why := gateway.AuthFailed
+	switch {
+	case errors.Is(err, message.ErrUnknownKey):
+		why = gateway.KeyUnknown
+	case errors.Is(err, message.ErrToken):
+		why = gateway.TokenRefused
 	}
-	if cfg.JWTPublicKey != "" {
-		if jc.PublicKey, err = os.ReadFile(cfg.JWTPublicKey); err != nil {
-			return fmt.Errorf("jwt.public_key: %w", err)
-		}
+	n.log.Debug("token refused", "part", "redis", "reason", why.String(), "key", key, "err", err)
+	if n.recorded != nil {
+		n.recorded.Refuse(&records.Refusal{Key: key, Speaks: "redis", Token: token, Reason: why.String(), Err: err})
 	}
-	if n.jwt, err = auth.NewJWT(jc); err != nil {
-		return fmt.Errorf("jwt.public_key = %q: %w", cfg.JWTPublicKey, err)
+	if errors.Is(err, auth.ErrKeySet) {
+		err = fmt.Errorf("%w, try again later", auth.ErrKeySet) // the client must not see the provider's address
 	}
-	return nil
+	return pass, err
 }
 
 // rules returns what clients of the Centrifuge protocol may do now.
@@ -60,6 +69,13 @@ func rulesOf(cfg *config.Config) *auth.Rules {
 	for _, r := range cfg.Rules {
 		rules = append(rules, auth.Rule{Prefix: r.Prefix, Subscribe: holders[r.Subscribe], Publish: holders[r.Publish], History: holders[r.History]})
 	}
-	rules = rules.Else(auth.DefaultRules(cfg.Auth))
+	defaults := auth.DefaultRules(cfg.Auth)
+	for i := range defaults {
+		defaults[i].IgnoreMarkers = !cfg.HasJWT() // without users, no client could read "room#1"
+	}
+	rules = rules.Else(defaults)
+	for i := range rules {
+		rules[i].IgnoreMarkers = rules[i].IgnoreMarkers || cfg.RulesIgnoreMarkers
+	}
 	return &rules
 }

@@ -75,7 +75,7 @@ func (o *observer) report(now time.Time, t *health.Totals) report {
 	s.CPU = math.Round(100*(cpu-o.cpu).Seconds()/seconds) / 100
 	s.P50, s.P99 = o.percentiles(now, t.Latencies)
 	o.when, o.before, o.cpu = now, *t, cpu
-	return report{Node: s, Needs: o.n.needs(), Problems: o.watch.Look(now)}
+	return report{Node: s, Needs: o.n.needs(), Problems: append(o.watch.Look(now), o.n.accessRisks()...)}
 }
 
 // rounded returns a rate to a tenth, so that no answer has 15 digits.

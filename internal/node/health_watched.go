@@ -33,6 +33,7 @@ func (n *Node) watched(ctx context.Context) *health.Metrics {
 	})
 	integer("gopush_draining", n.drain.active)
 	m.AddFailure("gopush_config_reload_failed", n.upToDate)
+	m.AddFailure("gopush_jwt_keys_failing", n.jwtProblem)
 
 	s := &n.hub.Stats
 	for outcome, count := range map[string]func() int64{

@@ -58,8 +58,9 @@ type Node struct {
 	commands *commands.Protocol // has redis served
 
 	centrifuge *centrifuge.Protocol
-	tokens     *auth.Tokens   // nil: auth = none
-	jwt        *auth.JWT      // nil: there are no keys to check JWTs with
+	tokens     *auth.Tokens // nil: auth = none
+	jwt        *auth.JWT
+	jwtFiles   jwtFiles
 	quota      *quota.Limiter // limits what clients write to the store
 	metrics    *prometheus.Registry
 	sockets    []socket
@@ -124,7 +125,7 @@ func (n *Node) open(ctx context.Context, cfg *config.Config) (err error) {
 	if err = n.openKeys(ctx, cfg); err != nil {
 		return err
 	}
-	if err = n.openAccess(cfg); err != nil {
+	if err = n.openJWT(ctx, cfg); err != nil {
 		return err
 	}
 	n.openTokens(cfg)
@@ -172,8 +173,9 @@ func (n *Node) openTokens(cfg *config.Config) {
 	default:
 		n.tokens = auth.NewTokens(n.store, n.faults.now())
 	}
-	if n.tokens != nil && n.jwt != nil {
+	if n.tokens != nil {
 		n.tokens.AcceptJWTs(n.jwt)
+		n.tokens.LogChecks(log(n.log, "tokens"))
 	}
 }
 
@@ -226,14 +228,9 @@ func (n *Node) gatewayConfig(cfg *config.Config) gateway.Config {
 	if cfg.Store != "redis" {
 		gc.Readers = 2 * runtime.GOMAXPROCS(0)
 	}
+	gc.AuthorizeToken, gc.Extend, gc.Revocations = n.jwt.Admit, n.jwt.Extend, n.jwt.Withdrawals
 	if n.tokens != nil {
 		gc.Authorize, gc.Extend, gc.Revocations = n.tokens.Admit, n.tokens.Extend, n.tokens.Revocations
-	}
-	if n.jwt != nil {
-		gc.AuthorizeToken = n.jwt.Admit
-		if n.tokens == nil {
-			gc.Extend = n.jwt.Extend
-		}
 	}
 	return gc
 }

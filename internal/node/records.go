@@ -64,11 +64,27 @@ func (n *Node) openRecords(cfg *config.Config) {
 
 // refusalDetail returns the reason of a refusal that err tells; "": it tells none.
 func refusalDetail(err error) string {
-	switch {
-	case errors.Is(err, auth.ErrExpired):
-		return records.TokenExpired
-	case errors.Is(err, centrifuge.ErrRules):
-		return records.NotAllowed
+	for _, detail := range []struct {
+		cause  error
+		reason string
+	}{
+		{auth.ErrWithdrawn, records.TokenWithdrawn}, // before ErrExpired, which it wraps
+		{auth.ErrExpired, records.TokenExpired},
+		{auth.ErrMalformed, records.TokenMalformed},
+		{auth.ErrNoKey, records.TokenNoKey},
+		{auth.ErrSignature, records.TokenSignature},
+		{auth.ErrAudience, records.TokenAudience},
+		{auth.ErrIssuer, records.TokenIssuer},
+		{auth.ErrTooEarly, records.TokenTooEarly},
+		{auth.ErrKind, records.TokenWrongKind},
+		{auth.ErrOtherKey, records.TokenOtherKey},
+		{auth.ErrOtherUser, records.TokenOtherUser},
+		{auth.ErrKeySet, records.KeySetUnavailable},
+		{centrifuge.ErrRules, records.NotAllowed},
+	} {
+		if errors.Is(err, detail.cause) {
+			return detail.reason
+		}
 	}
 	return ""
 }

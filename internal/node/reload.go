@@ -2,6 +2,7 @@ package node
 
 import (
 	"cmp"
+	"context"
 	"errors"
 	"slices"
 	"strings"
@@ -12,11 +13,14 @@ import (
 	"gopush/internal/web"
 )
 
-// Reload takes over what can be changed while the node runs: log level, limits, API keys, the secrets of the cluster
-// and certificates. With an error nothing has changed; see KeepOld. cfg differs from the node's only in that.
-func (n *Node) Reload(cfg config.Config) error {
+// Reload takes over what can be changed while the node runs: log level, limits, API keys, rules, the keys for JWTs,
+// the secrets of the cluster and certificates. With an error nothing has changed; see KeepOld. cfg differs from the node's only in that.
+func (n *Node) Reload(ctx context.Context, cfg config.Config) error {
 	read, err := n.readCertificates(&cfg)
 	if err != nil {
+		return err
+	}
+	if err := n.reloadJWT(ctx, &cfg); err != nil {
 		return err
 	}
 	for i, s := range n.http {

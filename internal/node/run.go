@@ -62,7 +62,7 @@ func (n *Node) endRevokedSoon() {
 }
 
 // endRevoked closes, whenever the configuration or a certificate was read again, connections whose API key is none any more, or whose certificate
-// no authority has signed that is trusted now.
+// no authority has signed that is trusted now. It also ends what a withdrawn JWT key or a changed rule had allowed.
 func (n *Node) endRevoked(ctx context.Context) {
 	for {
 		select {
@@ -74,6 +74,10 @@ func (n *Node) endRevoked(ctx context.Context) {
 			n.log.Info("connections closed whose API key is none any more", "connections", closed)
 		}
 		n.endUntrusted(ctx)
+		n.centrifuge.Recheck(ctx, n.gateway)
+		if ended := n.gateway.EndWithdrawn(ctx, n.jwt.IsWithdrawn); ended > 0 {
+			n.log.Info("subscriptions ended whose JWT is no longer accepted", "subscriptions", ended)
+		}
 	}
 }
 

@@ -97,4 +97,17 @@ const (
 	TokenMissing = "token_missing"
 	TokenExpired = "token_expired"
 	NotAllowed   = "not_allowed" // by the setting rules, with any token
+
+	// Causes that are specific to JWTs.
+	TokenMalformed    = "token_malformed"
+	TokenNoKey        = "token_no_key" // the node has no key for its algorithm or key ID
+	TokenSignature    = "token_signature"
+	TokenAudience     = "token_audience"
+	TokenIssuer       = "token_issuer"
+	TokenTooEarly     = "token_too_early"
+	TokenWrongKind    = "token_wrong_kind" // a connection token to subscribe, or the reverse
+	TokenOtherKey     = "token_other_key"
+	TokenOtherUser    = "token_other_user"
+	TokenWithdrawn    = "token_withdrawn" // the key that signed it
+	KeySetUnavailable = "key_set_unavailable"
 )

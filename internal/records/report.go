@@ -138,14 +138,16 @@ func (s *Store) reasonOf(r *Refusal) string {
 type refusal struct {
 	name    uint64
 	address netip.Addr
+	reason  uint8
 }
 
 // maxRefusals is how many entries about refusals are written in a minute, at most. Further ones are counted as dropped: untrusted clients may send any key.
 const maxRefusals = 512
 
-// Refuse records an attempt that failed. A minute later there is one entry for all attempts from an address to subscribe to a key.
+// Refuse records an attempt that failed. A minute later there is one entry for all attempts from an address to subscribe to a key
+// that failed for the same reason.
 func (s *Store) Refuse(r *Refusal) {
-	name, now := refusal{nameOf(r.Key), r.Address.Addr()}, s.cfg.Now().UnixMilli()
+	name, now := refusal{nameOf(r.Key), r.Address.Addr(), place(reasons, s.reasonOf(r))}, s.cfg.Now().UnixMilli()
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	e := s.refusals[name]
@@ -163,7 +165,7 @@ func (s *Store) Refuse(r *Refusal) {
 	}
 	e.count++
 	e.spread = uint32(max(now-e.at, 0))
-	e.reason, e.token = place(reasons, s.reasonOf(r)), TokenOf(r.Token)
+	e.reason, e.token = name.reason, TokenOf(r.Token)
 }
 
 // TokenOf returns Record.Token of a token.

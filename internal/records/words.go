@@ -11,6 +11,8 @@ var (
 		"bad_frame", "bad_heartbeat", "too_long", "origin_refused", "token_refused", "key_unknown", "max_subscribers_per_key", "wrong_node", "auth_failed",
 		"resume_failed", "max_connections", "max_connections_per_address", "max_handshakes_per_address", "bad_proxy_header", "tls_handshake_failed", "kicked",
 		"draining", "busy", "shutdown", "http_timeout", "command_timeout", "lingered", TokenMissing, TokenExpired, NotAllowed,
+		TokenMalformed, TokenNoKey, TokenSignature, TokenAudience, TokenIssuer, TokenTooEarly, TokenWrongKind, TokenOtherKey, TokenOtherUser, TokenWithdrawn,
+		KeySetUnavailable,
 	}
 )
 

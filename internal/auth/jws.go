@@ -1,0 +1,128 @@
+package auth
+
+import (
+	"encoding/json"
+	"slices"
+	"strings"
+
+	"github.com/golang-jwt/jwt/v5"
+
+	"gopush/internal/jwtkey"
+)
+
+// maxAttempts limits the number of keys that one signature is compared with. Without it, a forged
+// token without a key ID would cost one verification for each key of a large set.
+const maxAttempts = 32
+
+// A jws is a token that is split into its parts and not verified yet: RFC 7515, section 7.1.
+type jws struct {
+	algorithm string
+	keyID     string // "" if the header names no key
+	method    jwt.SigningMethod
+	signed    string // the encoded header and payload
+	payload   []byte
+	signature []byte
+}
+
+// parseJWS decodes a token. Its errors wrap ErrMalformed.
+func parseJWS(token string) (*jws, error) {
+	if !LooksLikeJWT(token) {
+		return nil, refuse(ErrMalformed, "it does not consist of three parts in base64 with dots between them")
+	}
+	token = bareToken(token)
+	var parts [3][]byte
+	for i, part := range strings.Split(token, ".") {
+		var err error
+		if parts[i], err = jwtkey.DecodeBase64(part); err != nil {
+			return nil, refuse(ErrMalformed, "its part %d is not base64", i+1)
+		}
+	}
+	var header struct {
+		Alg  string
+		Kid  json.RawMessage
+		Crit []string
+	}
+	if json.Unmarshal(parts[0], &header) != nil {
+		return nil, refuse(ErrMalformed, "its header is not a JSON object with an algorithm")
+	}
+	if len(header.Crit) > 0 { // RFC 7515, section 4.1.11
+		return nil, refuse(ErrMalformed, "its header demands extensions (crit)")
+	}
+	var keyID jwtkey.Text
+	_ = json.Unmarshal(header.Kid, &keyID) // a missing or odd kid names no key
+	t := &jws{
+		algorithm: jwtkey.Algorithm(header.Alg), keyID: string(keyID),
+		signed: token[:strings.LastIndexByte(token, '.')], payload: parts[1], signature: parts[2],
+	}
+	if t.method = jwt.GetSigningMethod(t.algorithm); t.method == nil || t.algorithm == "none" {
+		return nil, refuse(ErrMalformed, "its algorithm %.16q is not supported", header.Alg)
+	}
+	return t, nil
+}
+
+// isSymmetric reports whether t is signed with a shared secret.
+func (t *jws) isSymmetric() bool { return strings.HasPrefix(t.algorithm, "HS") }
+
+// fits reports whether key may have signed t. Key IDs are optional on both sides, and several keys
+// may have the same ID: RFC 7517, section 4.5.
+func (t *jws) fits(key jwtkey.Key) bool {
+	return (t.keyID == "" || key.ID == "" || t.keyID == key.ID) && slices.Contains(key.Algorithms, t.algorithm)
+}
+
+// signerIn returns the key that signed t, if it is one of keys.
+func (t *jws) signerIn(keys []jwtkey.Key) (jwtkey.Key, bool) {
+	attempts := 0
+	for _, key := range keys {
+		if !t.fits(key) {
+			continue
+		}
+		if t.method.Verify(t.signed, t.signature, key.Material) == nil {
+			return key, true
+		}
+		if attempts++; attempts == maxAttempts {
+			break
+		}
+	}
+	return jwtkey.Key{}, false
+}
+
+// refusal returns the error for a token that none of keys has signed.
+func (t *jws) refusal(keys []jwtkey.Key) error {
+	switch {
+	case slices.ContainsFunc(keys, t.fits):
+		return refuse(ErrSignature, "its algorithm is %s", t.algorithm)
+	case t.isSymmetric():
+		return refuse(ErrNoKey, "its algorithm %s needs jwt.hmac_secret", t.algorithm)
+	case t.keyID != "":
+		return refuse(ErrNoKey, "neither jwt.public_key nor jwt.jwks_url has a key for %s with the kid %.64q", t.algorithm, t.keyID)
+	}
+	return refuse(ErrNoKey, "neither jwt.public_key nor jwt.jwks_url has a key for %s", t.algorithm)
+}
+
+// bareToken returns token without white space around it, and without the prefix "Bearer " that
+// applications copy from their Authorization header.
+func bareToken(token string) string {
+	const scheme = "bearer "
+	token = strings.TrimSpace(token)
+	if len(token) > len(scheme) && strings.EqualFold(token[:len(scheme)], scheme) {
+		token = strings.TrimSpace(token[len(scheme):])
+	}
+	return token
+}
+
+// LooksLikeJWT reports whether token has the three parts of a JWT. It checks nothing else.
+func LooksLikeJWT(token string) bool {
+	token = bareToken(token)
+	dots, length := 0, 0 // length is that of the current part
+	for i := range len(token) {
+		switch c := token[i]; {
+		case c == '.' && length > 0:
+			dots, length = dots+1, 0
+		case 'a' <= c && c <= 'z' || 'A' <= c && c <= 'Z' || '0' <= c && c <= '9' || strings.IndexByte("-_+/=", c) >= 0:
+			length++
+		default:
+			return false
+		}
+	}
+	return dots == 2 && length > 0
+}

@@ -1,0 +1,164 @@
+package auth
+
+import (
+	"crypto/sha256"
+	"fmt"
+	"slices"
+	"sync"
+	"sync/atomic"
+
+	"gopush/internal/jwtkey"
+)
+
+// A Signer identifies the origin of verified tokens: their key, issuer and audience. A connection
+// keeps this number instead of its token. The zero value stands for no token.
+type Signer uint32
+
+// Trusts reports whether the tokens of s are still accepted. It never waits for I/O.
+func (j *JWT) Trusts(s Signer) bool { return j != nil && j.signers.trusts(s) }
+
+// Withdrawals counts how often Trusts has become false for some signers.
+func (j *JWT) Withdrawals() uint64 { return j.signers.withdrawals.Load() }
+
+const (
+	// maxOrigins limits the table of signers, because a provider may use one key for any number of
+	// audiences. Above it, tokens share the signer of the configured audience and issuer. Their
+	// clients then have to reconnect when these settings change, even if the tokens stay valid.
+	maxOrigins = 4096
+
+	// maxWithdrawnKeys is how many withdrawn keys are remembered for ErrWithdrawn. Tokens of older
+	// keys fail with ErrSignature or ErrNoKey.
+	maxWithdrawnKeys = 16
+)
+
+// An origin has everything in a verified token that a change of the settings can invalidate.
+type origin struct {
+	key       [sha256.Size]byte // fingerprint
+	algorithm string
+	issuer    string
+	audience  []string
+}
+
+// name returns a text that differs for different origins.
+func (o *origin) name() string {
+	return fmt.Sprintf("%s%s%q%q", o.key[:], o.algorithm, o.issuer, o.audience)
+}
+
+// signers numbers the origins of verified tokens, and withdraws numbers when the keys change. A
+// withdrawn number is never used again.
+type signers struct {
+	withdrawals atomic.Uint64
+
+	mu               sync.RWMutex
+	accepted         []jwtkey.Key // the keys that verify tokens now
+	known            []jwtkey.Key // accepted, and the keys of a key set that is too old
+	withdrawn        []jwtkey.Key // the newest first; replaced as a whole
+	audience, issuer string
+	byName           map[string]Signer
+	origins          map[Signer]*origin
+	last             Signer
+}
+
+// number returns the signer of o, or why tokens of o are not accepted.
+func (s *signers) number(o *origin) (Signer, error) {
+	name := o.name()
+	s.mu.RLock()
+	signer := s.byName[name]
+	s.mu.RUnlock()
+	if signer != 0 {
+		return signer, nil
+	}
+
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if err := s.check(o); err != nil {
+		return 0, err
+	}
+	if len(s.origins) >= maxOrigins {
+		o = &origin{o.key, o.algorithm, s.issuer, []string{s.audience}}
+		name = o.name()
+	}
+	if s.origins == nil {
+		s.byName, s.origins = map[string]Signer{}, map[Signer]*origin{}
+	}
+	if s.byName[name] == 0 {
+		s.last++
+		s.byName[name], s.origins[s.last] = s.last, o
+	}
+	return s.byName[name], nil
+}
+
+// check returns why tokens of o are not accepted, or nil. The caller holds s.mu.
+func (s *signers) check(o *origin) error {
+	signed := func(key jwtkey.Key) bool {
+		return key.Fingerprint == o.key && slices.Contains(key.Algorithms, o.algorithm)
+	}
+	switch {
+	case !slices.ContainsFunc(s.accepted, signed):
+		return ErrWithdrawn
+	case s.issuer != "" && o.issuer != s.issuer:
+		return refuse(ErrIssuer, "its claim iss is %.200q, want %q", o.issuer, s.issuer)
+	case s.audience != "" && !slices.Contains(o.audience, s.audience):
+		return refuse(ErrAudience, "its claim aud is %.200q, want %q", o.audience, s.audience)
+	}
+	return nil
+}
+
+// update takes over the keys that current returns, and reports whether that has withdrawn a
+// signer. It calls current under its lock, so that concurrent updates end with the newest keys.
+func (s *signers) update(current func() *jwtKeys) (withdrew bool) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	keys := current()
+	known, accepted := keys.local, keys.local
+	if keys.remote != nil {
+		fetched, tooOld := keys.remote.keys(keys.maxAge)
+		if known = slices.Concat(known, fetched); !tooOld {
+			accepted = known
+		}
+	}
+	if sameKeys(accepted, s.accepted) && sameKeys(known, s.known) && keys.audience == s.audience && keys.issuer == s.issuer {
+		return false
+	}
+	withdrawn := slices.DeleteFunc(slices.Concat(s.known, s.withdrawn), func(old jwtkey.Key) bool {
+		return slices.ContainsFunc(known, func(key jwtkey.Key) bool { return key.Fingerprint == old.Fingerprint })
+	})
+	s.withdrawn = withdrawn[:min(len(withdrawn), maxWithdrawnKeys)]
+	s.known, s.accepted, s.audience, s.issuer = known, accepted, keys.audience, keys.issuer
+	for signer, o := range s.origins {
+		if s.check(o) != nil {
+			delete(s.origins, signer)
+			delete(s.byName, o.name())
+			withdrew = true
+		}
+	}
+	if withdrew {
+		s.withdrawals.Add(1)
+	}
+	return withdrew
+}
+
+func sameKeys(a, b []jwtkey.Key) bool {
+	return slices.EqualFunc(a, b, func(a, b jwtkey.Key) bool {
+		return a.Fingerprint == b.Fingerprint && a.ID == b.ID && slices.Equal(a.Algorithms, b.Algorithms)
+	})
+}
+
+func (s *signers) trusts(signer Signer) bool {
+	s.mu.RLock()
+	defer s.mu.RUnlock()
+	return s.origins[signer] != nil
+}
+
+// isWithdrawn reports whether signer was in use once and is no longer trusted.
+func (s *signers) isWithdrawn(signer Signer) bool {
+	s.mu.RLock()
+	defer s.mu.RUnlock()
+	return signer != 0 && signer <= s.last && s.origins[signer] == nil
+}
+
+func (s *signers) withdrawnKeys() []jwtkey.Key {
+	s.mu.RLock()
+	defer s.mu.RUnlock()
+	return s.withdrawn
+}

@@ -1,0 +1,149 @@
+package config
+
+import (
+	"fmt"
+	"net/url"
+	"os"
+	"slices"
+	"strings"
+
+	"gopush/internal/jwtkey"
+)
+
+// HasJWT reports whether there are keys to check JWTs with.
+func (c *Config) HasJWT() bool {
+	return c.JWTSecret != "" || c.JWTOldSecret != "" || c.JWTPublicKey+c.JWKSURL != ""
+}
+
+// checkJWT finds keys for JWTs that cannot be used.
+func (c *Config) checkJWT(add func(name, text string)) {
+	for _, s := range c.jwtSecrets() {
+		if *s.secret != "" && len(*s.secret) < jwtkey.MinSecretBytes {
+			add(s.name, textShortSecret)
+		}
+	}
+	if _, err := c.publicKeys(); err != nil {
+		add("jwt.public_key", err.Error())
+	}
+	if u, err := url.Parse(c.JWKSURL); c.JWKSURL != "" && (err != nil || u.Host == "" || u.Scheme != "https" && u.Scheme != "http") {
+		add("jwt.jwks_url", "must be https://HOST/PATH, or http://HOST/PATH in a network that you trust; a file with a JWK Set belongs in jwt.public_key")
+	}
+	if c.JWTAudience+c.JWTIssuer != "" && !c.HasJWT() {
+		add("jwt.hmac_secret", "missing: jwt.audience and jwt.issuer are for JWTs; set it, jwt.public_key or jwt.jwks_url, or leave them out")
+	}
+}
+
+const textShortSecret = "must be 16 bytes or more: every client could guess a shorter one; create it with openssl rand -hex 32"
+
+// jwtSecret is a setting with a secret for JWTs, and the file that it may come from.
+type jwtSecret struct {
+	name   string
+	secret *Secret
+	file   string
+}
+
+func (c *Config) jwtSecrets() []jwtSecret {
+	return []jwtSecret{{"jwt.hmac_secret", &c.JWTSecret, c.JWTSecretFile}, {"jwt.old_hmac_secret", &c.JWTOldSecret, c.JWTOldSecretFile}}
+}
+
+// JWTKeys are the secrets and public keys for JWTs. Those that are not set are empty.
+type JWTKeys struct{ Secret, OldSecret, PublicKey []byte }
+
+// JWTFiles returns the names of the files that ReadJWTKeys reads, with "" for each unused one.
+func (c *Config) JWTFiles() [3]string {
+	files := [3]string{c.JWTSecretFile, c.JWTOldSecretFile}
+	if !isKeyText(c.JWTPublicKey) {
+		files[2] = c.JWTPublicKey
+	}
+	return files
+}
+
+// ReadJWTKeys returns the keys for JWTs as their files have them now.
+func (c Config) ReadJWTKeys() (JWTKeys, error) {
+	for _, s := range c.jwtSecrets() {
+		if s.file == "" {
+			continue
+		}
+		var err error
+		if _, *s.secret, err = readSecretFile(s.file); err != nil {
+			return JWTKeys{}, fmt.Errorf("%s_file: %w", s.name, err)
+		}
+		if len(*s.secret) < jwtkey.MinSecretBytes {
+			return JWTKeys{}, fmt.Errorf("%s_file: the secret %s", s.name, textShortSecret)
+		}
+	}
+	public, err := c.readPublicKey()
+	if err != nil {
+		return JWTKeys{}, fmt.Errorf("jwt.public_key: %w", err)
+	}
+	return JWTKeys{[]byte(c.JWTSecret), []byte(c.JWTOldSecret), public}, nil
+}
+
+// readPublicKey returns the content of jwt.public_key, which is never empty if that is set.
+func (c *Config) readPublicKey() ([]byte, error) {
+	if c.JWTPublicKey == "" || isKeyText(c.JWTPublicKey) {
+		return []byte(c.JWTPublicKey), nil
+	}
+	content, err := os.ReadFile(c.JWTPublicKey)
+	if err == nil && len(content) == 0 {
+		err = fmt.Errorf("%s is empty", c.JWTPublicKey)
+	}
+	return content, err
+}
+
+// publicKeys returns the keys of jwt.public_key.
+func (c *Config) publicKeys() (jwtkey.Set, error) {
+	content, err := c.readPublicKey()
+	if err != nil || len(content) == 0 {
+		return jwtkey.Set{}, err
+	}
+	return jwtkey.Parse(content)
+}
+
+// isKeyText reports whether a value of jwt.public_key contains keys instead of a file name.
+func isKeyText(value string) bool {
+	set, err := jwtkey.Parse([]byte(value))
+	return err == nil || set.Private || strings.Contains(value, "-----BEGIN") || strings.Contains(value, `kty`) && strings.Contains(value, "{")
+}
+
+// mayBeSecret reports whether a value of jwt.public_key may contain a private key.
+func mayBeSecret(value string) bool {
+	set, err := jwtkey.Parse([]byte(value))
+	return set.Private || err != nil && isKeyText(value)
+}
+
+// AccessWarnings returns the part of Warnings that is about JWTs and the rules that need them. In
+// each text, a semicolon separates the risk from the advice.
+func (c Config) AccessWarnings() (found Mistakes) {
+	add := func(setting, text string) { found = append(found, Mistake{Setting: setting, Text: text}) }
+	if c.JWKSURL != "" && c.JWTAudience == "" { // RFC 8725, section 3.9
+		add("jwt.jwks_url", "without jwt.audience, the node accepts tokens that the identity provider has signed for other applications; "+
+			"set jwt.audience to the claim aud of the tokens for this one")
+	}
+	for _, s := range c.jwtSecrets() {
+		if strings.Contains(string(*s.secret), "-----BEGIN") {
+			add(s.name, "it contains a key in PEM, so anybody who knows that key can sign tokens; put a public key into jwt.public_key instead")
+		}
+	}
+	if set, err := c.publicKeys(); err == nil {
+		for _, risk := range set.Risks {
+			add("jwt.public_key", risk)
+		}
+		for _, skipped := range set.Skipped {
+			add("jwt.public_key", "the node ignores "+strings.ReplaceAll(skipped, ";", ",")+"; correct or remove that key")
+		}
+	}
+	for _, r := range c.Rules {
+		rights := []string{r.Subscribe, r.Publish, r.History}
+		switch {
+		case c.HasJWT():
+		case slices.Contains(rights, "users"):
+			add("rules", fmt.Sprintf("the rule for %q grants rights to users, but no client is a user without a key for JWTs; "+doSetJWTKey, r.Prefix))
+		case slices.Contains(rights, "token") && c.Auth == "none":
+			add("rules", fmt.Sprintf("the rule for %q needs a token, but no token is valid with auth = none and without a key for JWTs; "+doSetJWTKey, r.Prefix))
+		}
+	}
+	return found
+}
+
+const doSetJWTKey = "set jwt.hmac_secret, jwt.public_key or jwt.jwks_url"

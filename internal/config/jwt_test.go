@@ -1,0 +1,77 @@
+package config_test
+
+import (
+	"crypto/ed25519"
+	"crypto/x509"
+	"encoding/base64"
+	"fmt"
+	"strings"
+	"testing"
+
+	"gopush/internal/config"
+)
+
+// keyPair returns a public and a private key in base64, without the lines of PEM around them.
+func keyPair(t *testing.T) (public, private string) {
+	t.Helper()
+	publicKey, privateKey, _ := ed25519.GenerateKey(nil)
+	publicDER, _ := x509.MarshalPKIXPublicKey(publicKey)
+	privateDER, _ := x509.MarshalPKCS8PrivateKey(privateKey)
+	return base64.StdEncoding.EncodeToString(publicDER), base64.StdEncoding.EncodeToString(privateDER)
+}
+
+func inPEM(label, body string) string {
+	return "-----BEGIN " + label + "-----\n" + body + "\n-----END " + label + "-----\n"
+}
+
+func TestAccessWarnings(t *testing.T) {
+	t.Parallel()
+	public, private := keyPair(t)
+	for _, tt := range []struct {
+		environ []string
+		want    string
+	}{
+		{[]string{"GOPUSH_JWT_JWKS_URL=https://login.example.com/keys"}, "without jwt.audience"},
+		{[]string{"GOPUSH_JWT_JWKS_URL=https://login.example.com/keys", "GOPUSH_JWT_AUDIENCE=push"}, ""},
+		{[]string{"GOPUSH_AUTH=token", "GOPUSH_RULES=a=subscribe:users"}, "no client is a user"},
+		{[]string{"GOPUSH_AUTH=token", "GOPUSH_RULES=a=subscribe:token"}, ""},
+		{[]string{"GOPUSH_RULES=a=subscribe:everybody publish:token"}, "no token is valid"},
+		{[]string{"GOPUSH_JWT_PUBLIC_KEY=" + inPEM("PUBLIC KEY", public)}, ""},
+		{[]string{"GOPUSH_JWT_PUBLIC_KEY=" + public}, ""},
+		{[]string{"GOPUSH_JWT_PUBLIC_KEY=" + write(t, "key", "\ufeff"+inPEM("PUBLIC KEY", public))}, ""},
+		{[]string{"GOPUSH_JWT_PUBLIC_KEY=" + write(t, "key", inPEM("PRIVATE KEY", private))}, "contains a private key"},
+		{[]string{"GOPUSH_JWT_PUBLIC_KEY=" + inPEM("PUBLIC KEY", public) + inPEM("PUBLIC KEY", public[4:])}, "ignores key 2"},
+		{[]string{"GOPUSH_JWT_HMAC_SECRET=" + inPEM("PUBLIC KEY", public)}, "put a public key into jwt.public_key"},
+	} {
+		c, err := config.Load(nil, tt.environ)
+		found := c.Warnings()
+		if err != nil || (len(found) == 0) != (tt.want == "") || !strings.Contains(found.Error(), tt.want) {
+			t.Errorf("%q: %v, warnings %v, want %q", tt.environ, err, found, tt.want)
+		}
+	}
+}
+
+func TestSecretsInKeysAndURLsAreNotPrinted(t *testing.T) {
+	t.Parallel()
+	const secret = "0123456789abcdef0123456789abcdef"
+	_, private := keyPair(t)
+	private = private[:24] + secret + private[24+len(secret):] // any bytes are a valid seed
+	for _, variable := range []string{
+		"GOPUSH_JWT_PUBLIC_KEY=" + inPEM("PRIVATE KEY", private),
+		"GOPUSH_JWT_PUBLIC_KEY=" + inPEM("PRIVATE KEY", private[4:]),
+		"GOPUSH_JWT_PUBLIC_KEY=" + private,
+		`GOPUSH_JWT_PUBLIC_KEY={"kty":"oct","k":"` + secret + `"}`,
+		`GOPUSH_JWT_PUBLIC_KEY={"kty":"EC","d":"` + secret,
+		"GOPUSH_JWT_JWKS_URL=https://login.example.com/keys?key=" + secret,
+		"GOPUSH_JWT_JWKS_URL=https://me:" + secret + "@login.example.com/keys",
+		"GOPUSH_JWT_JWKS_URL=ftp://login.example.com/keys?key=" + secret,
+		"GOPUSH_ADMIN=http://me:" + secret + "@127.0.0.1:1",
+		"GOPUSH_ALLOWED_ORIGINS=https://me:" + secret + "@example.com",
+		"GOPUSH_JWT_OLD_HMAC_SECRET=" + secret,
+	} {
+		c, err := config.Load(nil, []string{variable})
+		if printed := fmt.Sprint(err, c.Warnings(), c.Map(), c.TOML()); strings.Contains(printed, secret) {
+			t.Errorf("with %s, the secret is printed; the error is %v", variable, err)
+		}
+	}
+}

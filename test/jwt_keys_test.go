@@ -1,0 +1,310 @@
+package test
+
+import (
+	"context"
+	"crypto/ed25519"
+	"crypto/x509"
+	"encoding/base64"
+	"encoding/pem"
+	"fmt"
+	"maps"
+	"net/http"
+	"net/http/httptest"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"sync/atomic"
+	"testing"
+
+	signer "github.com/golang-jwt/jwt/v5"
+)
+
+// signingKey is a key pair for JWTs.
+type signingKey struct {
+	t       *testing.T
+	public  ed25519.PublicKey
+	private ed25519.PrivateKey
+}
+
+func newSigningKey(t *testing.T) signingKey {
+	public, private, _ := ed25519.GenerateKey(nil)
+	return signingKey{t, public, private}
+}
+
+func (k signingKey) pem() string {
+	der, _ := x509.MarshalPKIXPublicKey(k.public)
+	return string(pem.EncodeToMemory(&pem.Block{Type: "PUBLIC KEY", Bytes: der}))
+}
+
+func (k signingKey) jwk() string {
+	return fmt.Sprintf(`{"kty":"OKP","crv":"Ed25519","x":%q}`, base64.RawURLEncoding.EncodeToString(k.public))
+}
+
+func (k signingKey) sign(claims signer.MapClaims) string {
+	k.t.Helper()
+	token, err := signer.NewWithClaims(signer.SigningMethodEdDSA, claims).SignedString(k.private)
+	if err != nil {
+		k.t.Fatal(err)
+	}
+	return token
+}
+
+func signWithSecret(t *testing.T, secret string, claims signer.MapClaims) string {
+	t.Helper()
+	token, err := signer.NewWithClaims(signer.SigningMethodHS256, claims).SignedString([]byte(secret))
+	if err != nil {
+		t.Fatal(err)
+	}
+	return token
+}
+
+// keySetServer publishes a JWK Set. It returns its URL and a function that replaces the response.
+func keySetServer(t *testing.T, keys ...signingKey) (url string, publish func(body string)) {
+	var body atomic.Value
+	body.Store(keySet(keys...))
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { fmt.Fprint(w, body.Load()) }))
+	t.Cleanup(server.Close)
+	return server.URL, func(next string) { body.Store(next) }
+}
+
+func keySet(keys ...signingKey) string {
+	var all []string
+	for _, key := range keys {
+		all = append(all, key.jwk())
+	}
+	return `{"keys":[` + strings.Join(all, ",") + `]}`
+}
+
+// expectPush waits for a push with text in it.
+func (c *centrifugeRaw) expectPush(text string) {
+	c.t.Helper()
+	ctx, cancel := context.WithTimeout(c.t.Context(), patience)
+	defer cancel()
+	for {
+		_, frame, err := c.conn.Read(ctx)
+		if got := fmt.Sprint(string(frame), err); strings.Contains(got, text) {
+			return
+		} else if err != nil {
+			c.t.Fatalf("got %s, want %s", got, text)
+		}
+	}
+}
+
+// Whatever makes a token invalid, its subscriptions end in every protocol, and others stay.
+func TestWithdrawnKeysEndTheirSubscriptions(t *testing.T) {
+	t.Parallel()
+	type sign func(signer.MapClaims) string
+	withClaim := func(key signingKey, name, value string) sign {
+		return func(claims signer.MapClaims) string {
+			claims[name] = value
+			return key.sign(claims)
+		}
+	}
+	withSecret := func(secret string) sign {
+		return func(claims signer.MapClaims) string { return signWithSecret(t, secret, claims) }
+	}
+	old, kept := newSigningKey(t), newSigningKey(t)
+	url, publish := keySetServer(t, old, kept)
+	inline := func(keys string) string { return fmt.Sprintf("jwt.public_key = %q\n", keys) }
+	for name, tt := range map[string]struct {
+		before, after string // the configuration
+		ended, stays  sign
+	}{
+		"public key": {inline(old.pem() + kept.pem()), inline(kept.pem()), old.sign, kept.sign},
+		"secret": {
+			fmt.Sprintf("jwt.hmac_secret = %q\njwt.old_hmac_secret = %q", jwtSecret, jwtSecret+"!"), fmt.Sprintf("jwt.hmac_secret = %q", jwtSecret),
+			withSecret(jwtSecret + "!"), withSecret(jwtSecret),
+		},
+		"key set":  {fmt.Sprintf("jwt.jwks_url = %q", url), fmt.Sprintf("jwt.jwks_url = %q", url), old.sign, kept.sign},
+		"audience": {inline(kept.pem()), inline(kept.pem()) + `jwt.audience = "push"`, withClaim(kept, "aud", "blog"), withClaim(kept, "aud", "push")},
+		"issuer":   {inline(kept.pem()), inline(kept.pem()) + `jwt.issuer = "shop"`, withClaim(kept, "iss", "blog"), withClaim(kept, "iss", "shop")},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			file := filepath.Join(t.TempDir(), "gopush.toml")
+			writeFile(t, file, []byte(tt.before))
+			n := serve(t, "--store=memory", "--auth=token", "--config", file)
+			token := tt.ended(signer.MapClaims{"channel": "k"})
+			expiring := tt.ended(signer.MapClaims{"channel": "k", "exp": 4e9})
+			stays, tcp, web := n.subscribe("k", tt.stays(signer.MapClaims{"channel": "k"})), n.subscribe("k", token), n.subscribeWS("k", "&token="+expiring)
+			stream := openStream(t, n.public[0], "/v1/sub/k?token="+token)
+			redis, reader, blocked := dial(t, n.public[0]), dial(t, n.public[0]), dial(t, n.public[0])
+			redis.send(command("AUTH", "k", token) + command("SUBSCRIBE", "k"))
+			redis.expect("+OK\r\n*3\r\n$9\r\nsubscribe\r\n$1\r\nk\r\n:1\r\n")
+			reader.send(command("AUTH", "k", token))
+			reader.expect("+OK\r\n")
+			blocked.send(command("AUTH", "k", token) + command("XREAD", "BLOCK", "0", "STREAMS", "k", "$"))
+			blocked.expect("+OK\r\n")
+			subscriber, user := rawCentrifuge(t, n, ""), rawCentrifuge(t, n, tt.ended(signer.MapClaims{"sub": "42"}))
+			if code := subscriber.ask("subscribe", `{"channel":"k","token":"`+expiring+`"}`); code != 0 {
+				t.Fatalf("subscribe answers with the error %d", code)
+			}
+
+			writeFile(t, file, []byte(tt.after))
+			if name == "key set" {
+				publish(keySet(kept))
+			}
+			n.reload(`msg="configuration reloaded"`)
+
+			tcp.expectEnd("-a\r\n")
+			web.expectText("-a\r\n")
+			redis.expectEnd("")
+			blocked.expect("-NO") // NOPERM, or NOAUTH if the command had not begun to wait yet
+			reader.send(command("XLEN", "k"))
+			reader.expect("-NOAUTH")
+			for !strings.Contains(stream.line(), "token_refused") {
+			}
+			subscriber.expectPush(`"unsubscribe":{"code":2501`)
+			user.expectPush("connection expired")
+			n.refused("k", token, "-a\r\n")
+			n.push("k", `"later"`, "")
+			if got := stays.message(); !strings.Contains(got, "later") {
+				t.Errorf("the client with a valid token got %s, want the message", got)
+			}
+		})
+	}
+}
+
+// The node notices new content in a key file without a signal, also with auth = none.
+func TestKeyFilesAreReadAgain(t *testing.T) {
+	t.Parallel()
+	old, next := newSigningKey(t), newSigningKey(t)
+	keyFile, secretFile := filepath.Join(t.TempDir(), "key.pem"), filepath.Join(t.TempDir(), "secret")
+	writeFile(t, keyFile, []byte(old.pem()))
+	writeFile(t, secretFile, []byte(jwtSecret+"\n"))
+	n := serve(t, "--store=memory", "--jwt.public-key", keyFile, "--jwt.hmac-secret-file", secretFile)
+	c := rawCentrifuge(t, n, "")
+	if code := c.ask("subscribe", `{"channel":"$k","token":"`+old.sign(signer.MapClaims{"channel": "$k"})+`"}`); code != 0 {
+		t.Fatalf("subscribe answers with the error %d", code)
+	}
+
+	writeFile(t, keyFile, []byte(next.pem()[:40]))
+	n.expectProblems("token_keys_fail")
+	rawCentrifuge(t, n, old.sign(signer.MapClaims{}))
+
+	writeFile(t, secretFile, []byte(jwtSecret+"!\n"))
+	writeFile(t, keyFile, []byte(next.pem()))
+	c.expectPush(`"unsubscribe":{"code":2501`)
+	n.expectProblems()
+	rawCentrifuge(t, n, next.sign(signer.MapClaims{}))
+	rawCentrifuge(t, n, signWithSecret(t, jwtSecret+"!", signer.MapClaims{}))
+	for _, token := range []string{old.sign(signer.MapClaims{}), signWithSecret(t, jwtSecret, signer.MapClaims{})} {
+		if got := n.askToConnect(token); !strings.Contains(got, "token expired") {
+			t.Errorf("a token of a withdrawn key is answered %s, want that it has expired", got)
+		}
+	}
+}
+
+func TestStatusReportsProblemsWithJWTKeys(t *testing.T) {
+	t.Parallel()
+	url, publish := keySetServer(t)
+	publish("<html>")
+	n := serve(t, "--store=memory", "--auth=token", "--jwt.jwks-url", url+"/keys?key=hunter2")
+	n.expectProblems("token_keys_fail", "risky_setting")
+	key := newSigningKey(t)
+	redis := dial(t, n.public[0])
+	redis.send(command("AUTH", "k", key.sign(signer.MapClaims{"channel": "k"})))
+	redis.expect("-ERR the keys of jwt.jwks_url are not available, try again later\r\n")
+	status := fmt.Sprint(n.status().Problems)
+	for _, text := range []string{status, n.stderr.String()} {
+		if !strings.Contains(text, "not valid JSON") || !strings.Contains(text, "without jwt.audience") || strings.Contains(text, "hunter2") {
+			t.Errorf("want both causes and no secret in:\n%s", text)
+		}
+	}
+	publish(keySet(key))
+	n.subscribe("k", key.sign(signer.MapClaims{"channel": "k"}))
+	n.expectProblems("risky_setting")
+}
+
+// The debug log and gopush why name the cause of a refusal, whichever protocol the client speaks.
+func TestCausesOfRefusedJWTs(t *testing.T) {
+	t.Parallel()
+	n := serve(t, "--auth=token", "--jwt.hmac-secret", jwtSecret, "--jwt.audience", "push", "--log-level", "debug")
+	protocols := map[string]func(key, token string){
+		"tcp":    func(key, token string) { n.refused(key, token, "-a\r\n") },
+		"stream": func(key, token string) { do(t, "GET", n.publicURL("/v1/sub/"+key+"?token="+token), "") },
+		"redis": func(key, token string) {
+			p := dial(t, n.public[0])
+			p.send(command("AUTH", key, token))
+			p.expect("-WRONGPASS")
+		},
+		"centrifuge": func(key, token string) {
+			rawCentrifuge(t, n, "").ask("subscribe", `{"channel":"`+key+`","token":"`+token+`"}`)
+		},
+	}
+	expectLogged := func(key, text, token string) {
+		t.Helper()
+		eventually(t, key+" is logged with "+text, func() bool {
+			return regexp.MustCompile(`key=` + key + ` err=.*` + text).MatchString(n.stderr.String())
+		})
+		if strings.Contains(n.stderr.String(), token) {
+			t.Errorf("the log contains the token of %s", key)
+		}
+	}
+	for name, tt := range map[string]struct {
+		secret      string
+		claims      signer.MapClaims
+		logged, why string
+	}{
+		"secret":   {jwtSecret + "!", nil, "another key or secret", "signed with another key or secret"},
+		"audience": {jwtSecret, signer.MapClaims{"aud": "blog"}, "blog", "had another audience"},
+		"expired":  {jwtSecret, signer.MapClaims{"exp": 1}, "exp is 1970", "had expired"},
+		"key":      {jwtSecret, signer.MapClaims{"channel": "other"}, "other", "was for another key"},
+	} {
+		tokenFor := func(key string) string {
+			claims := signer.MapClaims{"channel": key, "aud": "push"}
+			maps.Copy(claims, tt.claims)
+			return signWithSecret(t, tt.secret, claims)
+		}
+		for protocol, subscribe := range protocols {
+			key := name + "-" + protocol
+			id := n.pushID(key, "1", "")
+			subscribe(key, tokenFor(key))
+			expectLogged(key, tt.logged, tokenFor(key))
+			n.expectWhy(key, id, "waiting", tt.why)
+		}
+		key := name + "-history"
+		do(t, "GET", n.publicURL("/1/msg/get?m=0&k="+key+"&token="+tokenFor(key)), "")
+		expectLogged(key, tt.logged, tokenFor(key))
+	}
+}
+
+func TestMarkersLimitRules(t *testing.T) {
+	t.Parallel()
+	const all = "subscribe publish history"
+	for _, ignore := range []bool{false, true} {
+		n := serve(t, "--store=memory", "--auth=token", "--jwt.hmac-secret", jwtSecret, "--rules", "=subscribe:users publish:users",
+			fmt.Sprint("--rules-ignore-markers=", ignore))
+		for _, tt := range []struct {
+			key             string
+			withToken, open bool
+		}{
+			{"room", false, true},
+			{"dm:inbox#17,99", false, true},
+			{"dm:inbox#17", false, ignore},
+			{"dm:inbox#17", true, true},
+			{"$private", false, ignore},
+			{"$private", true, true},
+		} {
+			token, want := "", ""
+			if tt.withToken {
+				token = signWithSecret(t, jwtSecret, signer.MapClaims{"sub": "99", "channel": tt.key})
+			}
+			if tt.open {
+				want = all
+			}
+			if got := rawCentrifuge(t, n, signWithSecret(t, jwtSecret, signer.MapClaims{"sub": 99})).rights(tt.key, token); got != want {
+				t.Errorf("rules_ignore_markers = %v, %+v: user 99 may %q, want %q", ignore, tt, got, want)
+			}
+		}
+	}
+}
+
+// Without keys for JWTs there are no users, so a # in a key of an open node reserves nothing.
+func TestHashSignsAreOrdinaryWithoutUsers(t *testing.T) {
+	t.Parallel()
+	n := serve(t, "--store=memory")
+	if got, want := rawCentrifuge(t, n, "").rights("room#1", ""), "subscribe history"; got != want {
+		t.Errorf("a client may %q, want %q", got, want)
+	}
+}
