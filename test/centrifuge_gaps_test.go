@@ -173,3 +173,16 @@ func TestCentrifugeHistoryIsNeverCutShort(t *testing.T) {
 		}
 	}
 }
+
+// The positions that a cluster hands out are valid from its first moment.
+func TestNewClusterReportsNoFalseGap(t *testing.T) {
+	t.Parallel()
+	n := newCluster(t, clusterConfig{nodes: 1}).members[0].node
+	s := openStream(t, n.public[0], "/v1/sub/k")
+	position := connectWire(t, n, "{}").ask("subscribe", `{"channel":"empty"}`).Subscribe.Offset
+	n.push("k", "1", "")
+	s.expect("k", "1")
+	if r := connectWire(t, n, "{}").ask("subscribe", `{"channel":"empty","recover":true,"offset":%d}`, position); !r.Subscribe.Recovered {
+		t.Errorf("resuming an empty key: %+v, want it recovered", r)
+	}
+}

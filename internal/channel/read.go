@@ -182,6 +182,16 @@ func (h *Hub) Position() int64 {
 	return align(position) - message.MidStep
 }
 
+// SharedPosition is like Position, but allows for other nodes whose clocks are behind. It is never
+// before the creation of the store, because a client that resumed there would get a gap notice.
+func (h *Hub) SharedPosition() int64 {
+	moment := h.Moment()
+	if s, ok := h.cfg.Store.(Dated); ok {
+		moment = max(moment, s.Created())
+	}
+	return min(h.Position(), moment)
+}
+
 // Furthest returns a mid that no message has passed which is not stored and was given its mid here. Where mids have fallen behind the clock
 // it is above Position by more than a step: some are in the reserve below the limit.
 func (h *Hub) Furthest() int64 { return h.clock.furthest() }

@@ -220,6 +220,13 @@ type Tokens interface {
 	DeleteTokens(ctx context.Context, key string, hashes ...[32]byte) (int, error)
 }
 
+// Dated is a shared store that knows when it was created.
+type Dated interface {
+	// Created returns the message ID that stands for the time at which the store was created or
+	// last lost all its data, or 0 if that is not known. It does not block.
+	Created() int64
+}
+
 // Health is a store that can tell why it refuses pushes.
 type Health interface {
 	// Healthy returns nil, or why stored pushes are refused now.

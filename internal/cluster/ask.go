@@ -153,6 +153,4 @@ func (c *Cluster) Keys(ctx context.Context, prefix, cursor string, limit int) (k
 func (c *Cluster) CountKeys(ctx context.Context) (int, error) { return c.hub.CountKeys(ctx) }
 
 // Position returns a mid that all nodes' pushes from now on are above, if their clocks are not more than a second apart.
-func (c *Cluster) Position() int64 {
-	return min(c.hub.Position(), c.hub.Moment())
-}
+func (c *Cluster) Position() int64 { return c.hub.SharedPosition() }

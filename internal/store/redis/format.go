@@ -42,6 +42,14 @@ func (s *Store) Identity() string {
 	return ""
 }
 
+// Created implements channel.Dated.
+func (s *Store) Created() int64 {
+	if r := s.record.Load(); r != nil {
+		return r.created
+	}
+	return 0
+}
+
 func (s *Store) formatName() string { return s.cfg.Prefix + "format" }
 
 // readable tells whether Redis has gopush's format, though it takes no writes now, which is why. It may be read from then.
