@@ -4,12 +4,15 @@ import (
 	"testing"
 	"time"
 
+	"gopush/internal/testenv"
 	"gopush/test/proof"
 )
 
 // Each build that breaks one promise on purpose is caught, by a breach of that promise.
 func TestBrokenBuildsAreCaught(t *testing.T) {
 	t.Parallel()
+	testenv.Slow(t)
+	testenv.Program(t, "redis-server")
 	single := func(dir, binary string) (*proof.Topology, error) { return proof.Single(binary, dir) }
 	unpowered := func(dir, binary string) (*proof.Topology, error) {
 		topology, err := proof.Single(binary, dir)

@@ -19,6 +19,11 @@ func dialects() []*dialect {
 	}
 }
 
+// noticeDialects returns the dialects that have noticesOnly set.
+func noticeDialects() []*dialect {
+	return append(centrifugeDialects(), &dialect{name: "EventSource", noticesOnly: true, listen: listenEventSource})
+}
+
 // ways are all ways to push.
 func ways() []*way {
 	return []*way{
@@ -38,24 +43,50 @@ func (r *run) draw(what string, number int) *rand.Rand {
 
 // gather makes the devices: of each dialect as many as the load says, spread over the keys.
 func (r *run) gather() {
+	keys := r.loadKeys()
 	for _, how := range dialects() {
 		for i := range r.cfg.Load.Devices {
-			number := len(r.devices)
-			r.devices = append(r.devices, &device{
-				r: r, number: number, how: how, key: r.ledger.keys[i%len(r.ledger.keys)], draw: r.draw("device", number),
-				slack: i/len(r.ledger.keys)%2 == 0, has: map[int]bool{},
-			})
+			r.addDevice(how, keys[i%len(keys)]).slack = i/len(keys)%2 == 0
 		}
 	}
+	// These dialects are variants of two protocols, so each needs fewer devices.
+	for _, how := range noticeDialects() {
+		for range (r.cfg.Load.Devices + 2) / 3 {
+			i := len(r.devices)
+			d := r.addDevice(how, keys[i%len(keys)])
+			d.slack = d.draw.IntN(2) == 0
+			if d.draw.IntN(3) == 0 {
+				d.rate = slowRate
+			}
+			if d.draw.IntN(3) == 0 && len(keys) > 1 {
+				d.second = keys[(i+1)%len(keys)]
+			}
+		}
+	}
+	r.roaming = len(r.devices)
+	r.prepareScenarios()
 }
+
+// addDevice adds a device to the run. The device is not connected.
+func (r *run) addDevice(how *dialect, key *keyLog) *device {
+	number := len(r.devices)
+	d := &device{
+		r: r, number: number, how: how, key: key, draw: r.draw("device", number),
+		has: map[int]bool{}, positions: map[string]streamPosition{},
+	}
+	r.devices = append(r.devices, d)
+	return d
+}
+
+// loadKeys returns the keys of the random load. The other keys belong to scenarios.
+func (r *run) loadKeys() []*keyLog { return r.ledger.keys[:r.cfg.Load.Keys] }
 
 // start has all devices come and go until ctx ends. The returned function waits for their end.
 func (r *run) start(ctx context.Context) (wait func()) {
-	var all sync.WaitGroup
-	for _, d := range r.devices {
-		all.Go(func() { d.run(ctx) })
+	for _, d := range r.devices[:r.roaming] {
+		r.listening.Go(func() { d.run(ctx) })
 	}
-	return all.Wait
+	return r.listening.Wait
 }
 
 // push has all pushers push until ctx ends.

@@ -18,6 +18,13 @@ type device struct {
 	draw   *rand.Rand // the device's goroutine's
 	slack  bool       // it stops reading now and then
 
+	// The following fields are also owned by the device's goroutine.
+	second      *keyLog                   // Another key on the same connection, whose messages are ignored, or nil.
+	rate        int                       // The speed of the link in bytes per second, or 0 for no limit.
+	stall       *stall                    // The place where a scenario stops the device, or nil.
+	positions   map[string]streamPosition // The positions of a Centrifuge client, by channel.
+	lastEventID string                    // The position of an EventSource.
+
 	mu     sync.Mutex
 	events []event
 	has    map[int]bool // numbers of the messages that it got
@@ -36,6 +43,10 @@ type dialect struct {
 	group   bool // what it has not acknowledged may come again
 	stored  bool // it gets stored messages only
 	listen  func(ctx context.Context, d *device, n *Node) error
+
+	// noticesOnly means that the client starts with new messages, keeps its position by itself, and
+	// can learn of a gap only from a gap notice.
+	noticesOnly bool
 }
 
 // reads reports whether what it gets is read from the store, not posted.
@@ -48,6 +59,7 @@ const (
 	gap      = 'g' // it was told that messages are gone; mid is the first that can still be had
 	answered = 'a' // a message was acknowledged, and that was answered
 	closed   = 'c' // the connection ended
+	loaded   = 's' // the app loaded a state that includes all messages up to mid
 )
 
 type event struct {
@@ -68,12 +80,34 @@ func (d *device) String() string {
 func (d *device) run(ctx context.Context) {
 	for ctx.Err() == nil {
 		d.rest(ctx, d.away())
-		n := d.r.cfg.Topology.Nodes[d.draw.IntN(len(d.r.cfg.Topology.Nodes))]
 		visit, cancel := d.stay(ctx)
-		err := d.how.listen(visit, d, n)
+		d.listen(visit)
 		cancel()
-		d.left(err)
 	}
+}
+
+// listen connects to any node and reads until the connection or ctx ends.
+func (d *device) listen(ctx context.Context) {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	n := d.r.cfg.Topology.Nodes[d.draw.IntN(len(d.r.cfg.Topology.Nodes))]
+	d.left(d.how.listen(ctx, d, n))
+}
+
+// keyNames returns the keys to which the device subscribes.
+func (d *device) keyNames() []string {
+	if d.second == nil {
+		return []string{d.key.name}
+	}
+	return []string{d.second.name, d.key.name}
+}
+
+// giveUp reports an answer after which a real client would stop for good, and returns it as an
+// error. The device connects again, so that the run can find more.
+func (d *device) giveUp(format string, args ...any) error {
+	err := fmt.Errorf(format, args...)
+	d.r.ledger.find(Refused, "%v would give up at %.3f s: %v", d, d.r.ledger.now().Seconds(), err)
+	return err
 }
 
 // away is how long the device is not there. When the load has ended it comes back at once.
@@ -119,6 +153,20 @@ func (d *device) stay(ctx context.Context) (context.Context, context.CancelFunc)
 // subscribed notes that a connection to a node is.
 func (d *device) subscribed(n *Node) { d.connected(n, false) }
 
+// subscribedOnce calls subscribed, unless the current connection has already subscribed.
+func (d *device) subscribedOnce(n *Node) {
+	if !d.isOpen() {
+		d.subscribed(n)
+	}
+}
+
+// isOpen reports whether the device has a connection that has subscribed.
+func (d *device) isOpen() bool {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	return d.open
+}
+
 // connected is subscribed, again by a client that remembers what it told.
 func (d *device) connected(n *Node, again bool) {
 	d.mu.Lock()
@@ -152,6 +200,7 @@ func (d *device) take(text string, exact bool, mid, prev int64) {
 	d.has[number] = true
 	d.last = max(d.last, mid)
 	d.mu.Unlock()
+	d.stall.wait()
 	d.lag()
 }
 
@@ -178,8 +227,16 @@ func (d *device) recognize(text string, exact bool, mid int64) int {
 // gone notes that the device was told of a gap, up to from.
 func (d *device) gone(from int64) {
 	d.mu.Lock()
-	defer d.mu.Unlock()
 	d.note(event{what: gap, mid: from})
+	d.mu.Unlock()
+	d.stall.wait()
+}
+
+// loadedState notes that the app has loaded a state that includes all messages up to mid.
+func (d *device) loadedState(mid int64) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	d.note(event{what: loaded, mid: mid})
 }
 
 // acknowledged notes that messages are.

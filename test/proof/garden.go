@@ -13,7 +13,7 @@ import (
 func (r *run) garden(ctx context.Context) {
 	draw := r.draw("gardener", 0)
 	var fleeting []*keyLog
-	for _, k := range r.ledger.keys {
+	for _, k := range r.loadKeys() {
 		if k.fleeting {
 			fleeting = append(fleeting, k)
 		}
@@ -37,12 +37,21 @@ func (r *run) remove(ctx context.Context, n *Node, key *keyLog, draw *rand.Rand)
 		_ = r.do(req, nil)
 		return
 	}
+	_ = r.trim(ctx, n, key, draw.IntN(8), draw)
+}
+
+// trim removes all but the newest keep messages of a key. After an error, the outcome is unknown.
+func (r *run) trim(ctx context.Context, n *Node, key *keyLog, keep int, draw *rand.Rand) error {
+	ctx, cancel := context.WithTimeout(ctx, attemptTime)
+	defer cancel()
 	c, err := r.cfg.Topology.connect(ctx, n.Admin, draw)
 	if err != nil {
-		return
+		return err
 	}
 	defer c.Close()
-	if c.greet(r.cfg.Topology.APIKey) == nil {
-		_, _ = c.ask("XTRIM", key.name, "MAXLEN", "=", fmt.Sprint(draw.IntN(8)))
+	if err := c.greet(r.cfg.Topology.APIKey); err != nil {
+		return err
 	}
+	_, err = c.ask("XTRIM", key.name, "MAXLEN", "=", fmt.Sprint(keep))
+	return err
 }

@@ -6,12 +6,14 @@ import (
 	"testing"
 	"time"
 
+	"gopush/internal/testenv"
 	"gopush/test/proof"
 )
 
 // What is broken inside a node is broken and mended, in whatever state the node is.
 func TestBreakInside(t *testing.T) {
 	t.Parallel()
+	testenv.Slow(t)
 	topology, err := proof.Single(build(t, "proof"), t.TempDir())
 	if err != nil {
 		t.Fatal(err)

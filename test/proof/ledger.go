@@ -2,6 +2,7 @@ package proof
 
 import (
 	"fmt"
+	"strings"
 	"sync"
 	"time"
 )
@@ -105,11 +106,11 @@ func (l *Ledger) find(kind Breach, format string, args ...any) {
 }
 
 // add returns a push with the next number of the key.
-func (k *keyLog) add(seed uint64) *push {
+func (k *keyLog) add(seed uint64, padding int) *push {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	p := &push{number: len(k.pushes)}
-	p.text = payloadOf(seed, k.index, p.number)
+	p.text = payloadOf(seed, k.index, p.number) + strings.Repeat("x", padding)
 	k.pushes = append(k.pushes, p)
 	return p
 }

@@ -19,14 +19,14 @@ import (
 func nodeFlags() []string {
 	return []string{
 		"--min-free-bytes", "0", "--max-stored-per-key", "100000",
-		"--log-level", "warn",
+		"--log-level", "warn", "--jwt.hmac-secret", jwtSecret,
 	}
 }
 
 // newNode returns a node called name at host, which is not started. Its log, and its store if it has one of its own, are in dir.
 func newNode(binary, name, host, dir string, flags ...string) *Node {
 	at := func(port int) string { return fmt.Sprintf("%s:%d", host, port) }
-	n := &Node{Public: at(6969), Admin: at(6970), Ops: at(6971)}
+	n := &Node{Binary: binary, Public: at(6969), Admin: at(6970), Ops: at(6971)}
 	args := append([]string{"serve", "--public", n.Public, "--admin", n.Admin, "--ops", n.Ops}, nodeFlags()...)
 	n.Process = &Process{
 		Name: name, Log: filepath.Join(dir, name+".log"),

@@ -41,11 +41,7 @@ func (d *device) lately() string {
 
 // awaitOpen waits until all devices are connected, or for long enough.
 func (r *run) awaitOpen(ctx context.Context) {
-	away := func(d *device) bool {
-		d.mu.Lock()
-		defer d.mu.Unlock()
-		return !d.open
-	}
+	away := func(d *device) bool { return !d.isOpen() }
 	for until := r.ledger.now() + probeTime; slices.ContainsFunc(r.devices, away) && r.ledger.now() < until && ctx.Err() == nil; {
 		pause(ctx, 20*time.Millisecond)
 	}

@@ -25,6 +25,9 @@ type Config struct {
 	Duration time.Duration // of the load; 0 is 20 s. Settling comes after it
 	Pause    time.Duration // between two faults, on average; 0 is 1 s
 	Lanes    int           // how many faults may be in force at a time; 0 is 1
+	// Scenarios are played during the load, each on a key of its own. Their starts are spread over
+	// Duration, and the load does not end before they are complete.
+	Scenarios []Scenario
 	// SettleFor is how long devices have at most, when everything works again, to get what they are owed; 0 is 90 s: who has lost a connection
 	// without noticing finds that out within the SDK's 45 s.
 	SettleFor time.Duration
@@ -35,5 +38,12 @@ type Config struct {
 // owed, and returns what was found. The error tells that the run could not be made: a process that did not start, a fault
 // that was not healed. What is wrong with the service is in the report.
 func Run(ctx context.Context, cfg Config) (*Report, error) {
+	cfg.Duration, cfg.Load = orElse(cfg.Duration, 20*time.Second), cfg.Load.filled()
 	return newRun(cfg).run(ctx)
+}
+
+// RunScenario is like Run with a single scenario, without random load and without faults. It ends
+// as soon as the scenario is complete.
+func RunScenario(ctx context.Context, t *Topology, s Scenario) (*Report, error) {
+	return newRun(Config{Topology: t, Scenarios: []Scenario{s}}).run(ctx)
 }

@@ -99,7 +99,8 @@ func (p *pusher) close() {
 
 // one pushes one message until it is acknowledged, or given up.
 func (p *pusher) one(ctx context.Context) {
-	key := p.r.ledger.keys[p.draw.IntN(len(p.r.ledger.keys))]
+	keys := p.r.loadKeys()
+	key := keys[p.draw.IntN(len(keys))]
 	m := p.new(key, p.expire(key))
 	p.insist(ctx, m)
 	if m.acked && m.idem != "" {
@@ -108,8 +109,11 @@ func (p *pusher) one(ctx context.Context) {
 }
 
 // new returns a push that is kept for so many seconds; 0: it is live only.
-func (p *pusher) new(key *keyLog, expire int) *push {
-	m := key.add(p.r.cfg.Seed)
+func (p *pusher) new(key *keyLog, expire int) *push { return p.newPadded(key, expire, 0) }
+
+// newPadded is like new, but it makes the payload longer by padding bytes.
+func (p *pusher) newPadded(key *keyLog, expire, padding int) *push {
+	m := key.add(p.r.cfg.Seed, padding)
 	m.key, m.way, m.begun = key, p.how, p.r.ledger.now()
 	m.expire, m.stored = expire, expire > 0
 	if m.stored && p.how.idem {

@@ -17,13 +17,16 @@ type run struct {
 	devices []*device
 	http    *http.Client
 	over    chan struct{} // closed when the load has ended
+
+	roaming   int            // The first roaming devices come and go at random. Scenarios control the others.
+	stages    []*stage       // There is one for each of cfg.Scenarios.
+	listening sync.WaitGroup // It counts the goroutines of the devices.
 }
 
 func newRun(cfg Config) *run {
-	cfg.Duration = orElse(cfg.Duration, 20*time.Second)
 	cfg.SettleFor = orElse(cfg.SettleFor, 90*time.Second)
 	cfg.Pause = orElse(cfg.Pause, time.Second)
-	cfg.Lanes, cfg.Load = max(1, cfg.Lanes), cfg.Load.filled()
+	cfg.Lanes = max(1, cfg.Lanes)
 	r := &run{cfg: cfg, ledger: newLedger(cfg.Load.Keys), over: make(chan struct{})}
 	r.http = &http.Client{Timeout: startTime, Transport: &http.Transport{
 		DisableKeepAlives: true,
@@ -45,19 +48,26 @@ func (r *run) run(ctx context.Context) (report *Report, err error) {
 	if err := r.load(ctx); err != nil {
 		return nil, err
 	}
-	loaded := r.ledger.now()
+	loadEnded := r.ledger.now()
 	histories, err := r.settle(ctx)
 	if err != nil {
 		return nil, err
 	}
 	cancel()
 	wait()
-	return r.verify(histories, loaded), nil
+	return r.verify(histories, loadEnded), nil
 }
 
 // load has the load and the faults go on for the duration.
 func (r *run) load(ctx context.Context) error {
 	defer close(r.over)
+	played := make(chan error, 1)
+	go func() { played <- r.playScenarios(ctx) }()
+	return errors.Join(r.loadAtRandom(ctx), <-played)
+}
+
+// loadAtRandom runs the random pushes and faults for the duration.
+func (r *run) loadAtRandom(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, r.cfg.Duration)
 	defer cancel()
 	var pushing sync.WaitGroup

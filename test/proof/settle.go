@@ -83,7 +83,7 @@ func (r *run) ackedMids() [][]mark {
 	acked := make([][]mark, len(r.ledger.keys))
 	for i, key := range r.ledger.keys {
 		for _, p := range key.pushes {
-			if p.acked && p.stored && p.mid > 0 {
+			if r.isOwed(p) && p.mid > 0 {
 				acked[i] = append(acked[i], mark{p.mid, p.done})
 			}
 		}
@@ -92,7 +92,7 @@ func (r *run) ackedMids() [][]mark {
 		d.mu.Lock()
 		for _, e := range d.events {
 			if e.what == got && e.number >= 0 {
-				if p := d.key.pushes[e.number]; p.acked && p.stored && p.mid == 0 {
+				if p := d.key.pushes[e.number]; r.isOwed(p) && p.mid == 0 {
 					acked[d.key.index] = append(acked[d.key.index], mark{e.mid, p.done})
 				}
 			}
@@ -117,7 +117,9 @@ func lastGap(events []event) event {
 		case gap:
 			return e
 		case opened:
-			return event{}
+			if !e.again {
+				return event{}
+			}
 		}
 	}
 	return event{}
@@ -139,4 +141,10 @@ func (d *device) lacks(history []kept) bool {
 		}
 	}
 	return false
+}
+
+// isOwed reports whether the run waits until clients have received p or a gap notice. It does not
+// wait for a message that a restore may have removed: a client at position 0 gets no notice of it.
+func (r *run) isOwed(p *push) bool {
+	return p.acked && p.stored && !r.ledger.mayBeRolledBack(p)
 }

@@ -32,6 +32,7 @@ type Topology struct {
 // Node is one gopush process.
 type Node struct {
 	*Process
+	Binary             string // path of the program
 	Public, Admin, Ops string // addresses, the same after every restart
 	Data               string // directory of the embedded store; "" where nodes share one
 	FaultSocket        string // where a binary with the build tag "proof" takes faults; "" where it is another one

@@ -8,9 +8,9 @@ import (
 )
 
 // verify holds what was written down against the promises. Nobody writes any more.
-func (r *run) verify(histories [][]kept, loaded time.Duration) *Report {
+func (r *run) verify(histories [][]kept, loadEnded time.Duration) *Report {
 	report := newReport()
-	report.Seed, report.Topology, report.Seconds = r.cfg.Seed, r.cfg.Topology.Name, loaded.Seconds()
+	report.Seed, report.Topology, report.Seconds = r.cfg.Seed, r.cfg.Topology.Name, loadEnded.Seconds()
 	for _, f := range r.ledger.findings {
 		report.find(f)
 	}

@@ -15,6 +15,8 @@ func (c *check) device(d *device) {
 		c.increasing(d)
 	}
 	switch {
+	case d.how.noticesOnly:
+		c.notices(d)
 	case d.how.resumes:
 		c.whole(d)
 		c.liveHoles(d)
@@ -30,8 +32,11 @@ func (c *check) device(d *device) {
 func (c *check) increasing(d *device) {
 	var last event
 	for _, e := range d.events {
-		if e.what == opened && !d.how.resumes {
+		if e.what == opened && !d.how.resumes && !d.how.noticesOnly {
 			last = event{} // another node may be behind
+		}
+		if e.what == loaded {
+			last = e // The state replaces all that the client has received.
 		}
 		if e.what != got {
 			continue
@@ -52,7 +57,7 @@ func (c *check) increasing(d *device) {
 func (c *check) whole(d *device) {
 	for _, k := range c.history {
 		c.report.Checks["devices with the store"]++
-		if k.number >= 0 && !d.has[k.number] {
+		if k.number >= 0 && !d.has[k.number] && !c.mayBeRevived(k.number) {
 			c.find(Lost, "%v: mid %d is stored, and did not come: %s; the last mid that came is %d; its connection %d to %s ended with %v; %s",
 				d, k.mid, c.name(k.number), d.last, d.visit, d.node, d.why, c.passed(d, k.mid))
 		}
@@ -70,7 +75,7 @@ func (c *check) group(d *device) {
 			done[e.mid] = e
 		case got:
 			c.report.Checks["deliveries with acknowledgements"]++
-			if a, ok := done[e.mid]; ok {
+			if a, ok := done[e.mid]; ok && !c.r.ledger.restoredBetween(a.at, e.at) {
 				c.find(Redelivered, "%v: mid %d came over connection %d, and was acknowledged over connection %d: %s; %s", d, e.mid, e.visit, a.visit, c.name(int(e.number)), c.story(d, e))
 			}
 			if here[e.mid] {
@@ -177,8 +182,8 @@ func (c *check) toldRight(d *device, e event, last int64) {
 	if e.mid > 0 && e.mid <= last {
 		c.find(Wrong, "%v: was told over connection %d at %.3f s of a gap up to %d, and has got %d", d, e.visit, e.at.Seconds(), e.mid, last)
 	}
-	if !c.key.fleeting {
-		c.find(FalseGap, "%v: was told over connection %d at %.3f s of a gap up to %d, and nothing was removed; faults: %q", d, e.visit, e.at.Seconds(), e.mid, c.around(e.at, e.at))
+	if !c.key.fleeting && !c.restoredSince(last, e.at) {
+		c.find(FalseGap, "%v: was told over connection %d at %.3f s of a gap up to %d, and nothing was removed; %s", d, e.visit, e.at.Seconds(), e.mid, c.story(d, e))
 	}
 }
 
@@ -191,6 +196,9 @@ func (c *check) told(d *device, e event, last, resumed, told int64, since time.D
 		return
 	}
 	switch {
+	case (told >= 0 || last == 0) && c.r.ledger.mayBeRolledBack(c.key.pushes[c.seen[missed].number]):
+		// A restored store may not know the key at all. It then cannot name the message in prev, and
+		// it has no notice for a client that asks for all stored messages.
 	case e.prev <= last:
 		c.find(SilentGap, "%v: mid %d over connection %d has prev %d, the last that came is %d, and %d did not come: %s", d, e.mid, e.visit, e.prev, last, missed, c.name(c.seen[missed].number))
 	case resumed >= 0 && told < 0 && c.key.pushes[c.seen[missed].number].done > since:

@@ -2,6 +2,7 @@ package proof
 
 import (
 	"cmp"
+	"math"
 	"slices"
 )
 
@@ -32,6 +33,9 @@ func (c *check) store() {
 // push checks one push, of which there are messages with these mids.
 func (c *check) push(p *push, mids []int64, stored bool) {
 	c.report.Checks["pushes with the store"]++
+	if c.r.ledger.mayBeRolledBack(p) {
+		return // A restore may have removed the message and its idempotency key.
+	}
 	if len(mids) > p.copies() {
 		c.find(Doubled, "%s is there %d times, may be %d: mids %d", c.name(p.number), len(mids), p.copies(), mids)
 	}
@@ -68,6 +72,8 @@ func (c *check) prevs() {
 		switch {
 		case w.prev >= mid:
 			c.find(Wrong, "mid %d (%s) has prev %d for %s", mid, c.name(w.number), w.prev, w.who)
+		case w.prev != before && c.restoredSince(before, math.MaxInt64):
+			// A restore may have removed the message before this one. Clients get a notice instead.
 		case w.prev < before:
 			c.find(SilentGap, "mid %d (%s) has prev %d for %s, but %d is stored between: %s", mid, c.name(w.number), w.prev, w.who, before, c.name(c.seen[before].number))
 		case w.prev > before && !c.key.fleeting:

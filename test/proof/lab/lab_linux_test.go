@@ -14,6 +14,7 @@ import (
 	"testing"
 	"time"
 
+	"gopush/internal/testenv"
 	"gopush/test/proof/lab"
 )
 
@@ -26,9 +27,7 @@ const (
 // newLab returns a lab with hosts.
 func newLab(t *testing.T, names ...string) (l *lab.Lab, hosts []*lab.Host) {
 	t.Helper()
-	if err := lab.Missing(); err != nil && os.Getenv("CI") == "" {
-		t.Skip(err)
-	}
+	testenv.Need(t, "root and network namespaces", lab.Missing)
 	l, err := lab.New()
 	if err != nil {
 		t.Fatal(err)

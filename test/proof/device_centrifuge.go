@@ -1,0 +1,295 @@
+package proof
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"time"
+
+	"github.com/coder/websocket"
+	"github.com/golang-jwt/jwt/v5"
+)
+
+// jwtSecret signs the connection tokens of Centrifuge clients.
+const jwtSecret = "the secret of the connection tokens of a proof"
+
+// A subscriptionKind is a way in which an app that uses a Centrifuge SDK subscribes.
+type subscriptionKind string
+
+const (
+	clientSide   subscriptionKind = "subscribe" // The app subscribes.
+	withGetState subscriptionKind = "getState"  // The app subscribes and has a getState callback.
+	serverSide   subscriptionKind = "token"     // The connection token names the channels.
+)
+
+// Constants of the Centrifuge protocol.
+const (
+	flagChannelIDs      = 1 << 0 // The SDK offers short channel IDs.
+	flagGetState        = 1 << 1 // The SDK asks for error 112 instead of recovered:false.
+	codeUnrecoverable   = 112
+	codeResubscribeFrom = 2500 // An unsubscribe push with a lower code is final.
+)
+
+// centrifugeDialects returns a dialect for each encoding and each kind of subscription.
+func centrifugeDialects() (all []*dialect) {
+	for _, encoding := range []string{"JSON", "protobuf"} {
+		for _, kind := range []subscriptionKind{clientSide, withGetState, serverSide} {
+			all = append(all, &dialect{
+				name: fmt.Sprintf("Centrifuge %s %s", encoding, kind), noticesOnly: true,
+				listen: func(ctx context.Context, d *device, n *Node) error {
+					c := &centrifugeClient{d: d, node: n, kind: kind, binary: encoding == "protobuf"}
+					return c.run(ctx)
+				},
+			})
+		}
+	}
+	return all
+}
+
+// A centrifugeClient is one connection of a Centrifuge SDK. It treats positions as centrifuge-js
+// 5.8 does: it takes them from subscribe replies and publications, and never checks them. The
+// positions outlive the connection in device.positions.
+type centrifugeClient struct {
+	d      *device
+	node   *Node
+	kind   subscriptionKind
+	binary bool // The client uses protobuf instead of JSON.
+
+	conn       *websocket.Conn
+	lastID     uint64
+	pending    map[uint64]replyHandler // by the ID of the command
+	subscribed map[string]bool         // by channel
+}
+
+// A replyHandler handles the reply to a command. Its error ends the connection.
+type replyHandler func(context.Context, centrifugeReply) error
+
+// run connects, subscribes, and reads until the connection ends.
+func (c *centrifugeClient) run(ctx context.Context) error {
+	link, err := c.d.dialLink(ctx, c.node)
+	if err != nil {
+		return err
+	}
+	defer link.Close()
+	options := &websocket.DialOptions{HTTPClient: link.httpClient()}
+	if c.binary {
+		options.Subprotocols = []string{"centrifuge-protobuf"}
+	}
+	c.conn, _, err = websocket.Dial(ctx, "ws://"+c.node.Public+"/connection/websocket", options)
+	if err != nil {
+		return err
+	}
+	defer c.conn.CloseNow()
+	c.conn.SetReadLimit(-1)
+	c.pending, c.subscribed = map[uint64]replyHandler{}, map[string]bool{}
+	for err = c.connect(ctx); err == nil; {
+		err = c.readFrame(ctx)
+	}
+	if code := websocket.CloseStatus(err); isFinalCloseCode(code) {
+		return c.d.giveUp("the connection was closed with code %d", code)
+	}
+	return err
+}
+
+// isFinalCloseCode reports whether an SDK stops reconnecting after a close frame with this code.
+func isFinalCloseCode(code websocket.StatusCode) bool {
+	return code == websocket.StatusMessageTooBig || 3500 <= code && code < 4000 || 4500 <= code && code < 5000
+}
+
+// send sends a command. Unless handle is nil, it is called with the reply.
+func (c *centrifugeClient) send(ctx context.Context, cmd centrifugeCommand, handle replyHandler) error {
+	if handle != nil {
+		c.lastID++
+		cmd.ID, c.pending[c.lastID] = c.lastID, handle
+	}
+	if c.binary {
+		return c.conn.Write(ctx, websocket.MessageBinary, cmd.encodeProtobuf())
+	}
+	text, err := json.Marshal(cmd)
+	if err != nil {
+		return err
+	}
+	return c.conn.Write(ctx, websocket.MessageText, text)
+}
+
+// readFrame reads one frame and handles the replies in it.
+func (c *centrifugeClient) readFrame(ctx context.Context) error {
+	_, frame, err := c.conn.Read(ctx)
+	if err != nil {
+		return err
+	}
+	decode := decodeJSONReplies
+	if c.binary {
+		decode = decodeProtobufReplies
+	}
+	replies, err := decode(frame)
+	if err != nil {
+		return c.d.giveUp("the frame %.100q is malformed: %v", frame, err)
+	}
+	for _, r := range replies {
+		if err := c.handle(ctx, r); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (c *centrifugeClient) handle(ctx context.Context, r centrifugeReply) error {
+	switch handle := c.pending[r.ID]; {
+	case handle != nil:
+		delete(c.pending, r.ID)
+		return handle(ctx, r)
+	case r.Push != nil:
+		return c.handlePush(ctx, r.Push)
+	case r.ID == 0:
+		return c.send(ctx, centrifugeCommand{}, nil)
+	}
+	return nil
+}
+
+// connect sends the connect command, with the positions of all server-side subscriptions.
+func (c *centrifugeClient) connect(ctx context.Context) (err error) {
+	request := &connectRequest{Subs: map[string]subscribeRequest{}}
+	if c.kind == serverSide {
+		claims := jwt.MapClaims{"sub": fmt.Sprint(c.d.number), "channels": c.d.keyNames()}
+		request.Token, err = jwt.NewWithClaims(jwt.SigningMethodHS256, claims).SignedString([]byte(jwtSecret))
+		if err != nil {
+			return err
+		}
+		for channel, at := range c.d.positions {
+			request.Subs[channel] = subscribeRequest{Recover: true, Epoch: at.Epoch, Offset: at.Offset}
+		}
+	}
+	return c.send(ctx, centrifugeCommand{Connect: request}, c.handleConnected)
+}
+
+func (c *centrifugeClient) handleConnected(ctx context.Context, r centrifugeReply) error {
+	if r.Connect == nil {
+		return c.failure("connect", r.Error)
+	}
+	for _, channel := range c.d.keyNames() {
+		switch result := r.Connect.Subs[channel]; {
+		case c.kind != serverSide:
+			if err := c.subscribe(ctx, channel); err != nil {
+				return err
+			}
+		case result == nil:
+			delete(c.d.positions, channel)
+		default:
+			// The SDK drops the publications of a server-side subscription that was not recovered.
+			if !result.Recovered {
+				result.Publications = nil
+			}
+			c.setSubscribed(channel, result)
+		}
+	}
+	return nil
+}
+
+// failure returns the error with which the connection ends after a command has failed. An SDK tries
+// again only after a temporary error.
+func (c *centrifugeClient) failure(command string, e *centrifugeError) error {
+	if e != nil && e.Temporary {
+		return fmt.Errorf("%s failed: %+v", command, e)
+	}
+	return c.d.giveUp("%s failed: %+v", command, e)
+}
+
+// subscribe starts a client-side subscription, from its position if it has one.
+func (c *centrifugeClient) subscribe(ctx context.Context, channel string) error {
+	at, hasPosition := c.d.positions[channel]
+	request := &subscribeRequest{
+		Channel: channel, Recover: hasPosition, Epoch: at.Epoch, Offset: at.Offset, Flag: flagChannelIDs,
+	}
+	if c.kind == withGetState {
+		if !hasPosition {
+			return c.getState(ctx, channel)
+		}
+		request.Flag |= flagGetState
+	}
+	return c.send(ctx, centrifugeCommand{Subscribe: request}, func(ctx context.Context, r centrifugeReply) error {
+		switch {
+		case r.Subscribe != nil:
+			c.setSubscribed(channel, r.Subscribe)
+			return nil
+		case r.Error != nil && r.Error.Code == codeUnrecoverable && c.kind == withGetState:
+			delete(c.d.positions, channel)
+			if channel == c.d.key.name {
+				c.d.gone(0)
+			}
+			pause(ctx, 20*time.Millisecond) // The SDK backs off.
+			return c.subscribe(ctx, channel)
+		}
+		return c.failure("subscribe", r.Error)
+	})
+}
+
+// getState does what the app's callback does: it loads the state, and subscribes from the position
+// that belongs to it. An app knows that the position is 0 if its backend has never pushed.
+func (c *centrifugeClient) getState(ctx context.Context, channel string) error {
+	subscribeAt := func(ctx context.Context, at streamPosition) error {
+		c.d.positions[channel] = at
+		if channel == c.d.key.name {
+			c.d.loadedState(int64(at.Offset))
+		}
+		return c.subscribe(ctx, channel)
+	}
+	if channel == c.d.key.name && c.d.key.pushed(0) == nil {
+		return subscribeAt(ctx, streamPosition{})
+	}
+	return c.send(ctx, centrifugeCommand{History: &historyRequest{channel}}, func(ctx context.Context, r centrifugeReply) error {
+		if r.History == nil {
+			return c.failure("history", r.Error)
+		}
+		return subscribeAt(ctx, *r.History)
+	})
+}
+
+// setSubscribed takes the position, the gap notice and the publications from a subscribe result.
+func (c *centrifugeClient) setSubscribed(channel string, r *subscribeResult) {
+	c.subscribed[channel] = true
+	delete(c.d.positions, channel)
+	if r.Recoverable {
+		c.d.positions[channel] = r.streamPosition
+	}
+	if channel == c.d.key.name {
+		c.d.subscribedOnce(c.node)
+		// An app with getState loads its state again only after error 112.
+		if r.WasRecovering && !r.Recovered && c.kind != withGetState {
+			c.d.gone(0)
+		}
+	}
+	for _, pub := range r.Publications {
+		c.deliver(channel, pub)
+	}
+}
+
+func (c *centrifugeClient) handlePush(ctx context.Context, p *centrifugePush) error {
+	switch {
+	case p.Subscribe != nil && c.kind == serverSide:
+		c.setSubscribed(p.Channel, p.Subscribe)
+	case !c.subscribed[p.Channel]: // The SDK drops the push.
+	case p.Pub != nil:
+		c.deliver(p.Channel, *p.Pub)
+	case p.Unsubscribe == nil:
+	case c.kind == serverSide: // The SDK forgets the subscription and its position.
+		delete(c.subscribed, p.Channel)
+		delete(c.d.positions, p.Channel)
+	case p.Unsubscribe.Code < codeResubscribeFrom:
+		return c.d.giveUp("the subscription ended with code %d", p.Unsubscribe.Code)
+	default:
+		delete(c.subscribed, p.Channel)
+		return c.subscribe(ctx, p.Channel)
+	}
+	return nil
+}
+
+// deliver hands a publication to the app and advances the position.
+func (c *centrifugeClient) deliver(channel string, pub publication) {
+	if at, ok := c.d.positions[channel]; ok && pub.Offset > 0 {
+		c.d.positions[channel] = streamPosition{at.Epoch, pub.Offset}
+	}
+	if channel == c.d.key.name {
+		c.d.take(pub.Data, c.binary, int64(pub.Offset), -1)
+	}
+}

@@ -1,0 +1,105 @@
+package proof
+
+import (
+	"bufio"
+	"context"
+	"encoding/json"
+	"net/http"
+	"net/url"
+	"strings"
+
+	"gopush/internal/message"
+)
+
+// listenEventSource is one connection of a browser's EventSource. The page subscribes without a
+// position and relies on the browser to resume. Like Firefox, the client keeps an ID only from an
+// event that has data.
+func listenEventSource(ctx context.Context, d *device, n *Node) error {
+	link, err := d.dialLink(ctx, n)
+	if err != nil {
+		return err
+	}
+	defer link.Close()
+	target := "http://" + n.Public + "/v1/sub?" + url.Values{"key": d.keyNames()}.Encode()
+	req, err := http.NewRequestWithContext(ctx, http.MethodGet, target, nil)
+	if err != nil {
+		return err
+	}
+	req.Header.Set("Accept", "text/event-stream")
+	if d.lastEventID != "" {
+		req.Header.Set("Last-Event-ID", d.lastEventID)
+	}
+	resp, err := link.httpClient().Do(req)
+	if err != nil {
+		return err
+	}
+	defer resp.Body.Close()
+	if resp.StatusCode != http.StatusOK {
+		return d.giveUp("the status is %s", resp.Status)
+	}
+	for body := bufio.NewReader(resp.Body); ; {
+		e, err := readEvent(body)
+		if err != nil {
+			return err
+		}
+		if e.hasID && e.hasData {
+			d.lastEventID = e.id
+		}
+		// A refusal also has the status 200, but it begins with the event "end".
+		if e.name != "end" {
+			d.subscribedOnce(n)
+		}
+		if err := d.dispatchEvent(e); err != nil {
+			return d.giveUp("the event %.100q is malformed: %v", e.data, err)
+		}
+	}
+}
+
+// A serverEvent is the fields of an event stream up to an empty line.
+type serverEvent struct {
+	name, id, data string
+	hasID, hasData bool
+}
+
+// readEvent returns the next complete event.
+func readEvent(r *bufio.Reader) (e serverEvent, err error) {
+	for {
+		line, err := r.ReadString('\n')
+		if err != nil {
+			return serverEvent{}, err
+		}
+		if line = strings.TrimRight(line, "\r\n"); line == "" {
+			return e, nil
+		}
+		field, value, _ := strings.Cut(line, ":")
+		value = strings.TrimPrefix(value, " ")
+		switch field {
+		case "event":
+			e.name = value
+		case "id":
+			e.id, e.hasID = value, true
+		case "data":
+			e.data, e.hasData = e.data+value+"\n", true
+		}
+	}
+}
+
+// dispatchEvent does what a page does that listens to the events "message" and "gap".
+func (d *device) dispatchEvent(e serverEvent) error {
+	if !e.hasData || e.name != "" && e.name != "message" && e.name != "gap" {
+		return nil
+	}
+	var data struct{ ID, Key, Msg string }
+	if err := json.Unmarshal([]byte(e.data), &data); err != nil || data.Key != d.key.name {
+		return err
+	}
+	if e.name == "gap" {
+		d.gone(0)
+		return nil
+	}
+	mid, err := message.ParseID(data.ID)
+	if err == nil {
+		d.take(data.Msg, false, mid, -1)
+	}
+	return err
+}

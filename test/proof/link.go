@@ -1,0 +1,59 @@
+package proof
+
+import (
+	"context"
+	"net"
+	"net/http"
+	"time"
+)
+
+const (
+	// silenceLimit is how long a Centrifuge SDK waits for data: the server's ping interval and 10 s.
+	// The Server-Sent Events client uses it, too.
+	silenceLimit = 35 * time.Second
+
+	// receiveBuffer is the size of a link's socket buffer. With a fixed size, the kernel cannot hide
+	// from the server that the client reads slowly.
+	receiveBuffer = 200 << 10
+
+	// slowRate is the speed, in bytes per second, of the slow link of a device that comes and goes.
+	// It is a few times what the default load pushes to a key.
+	slowRate = 64 << 10
+)
+
+// A link is the connection of a client that uses an HTTP or WebSocket library.
+type link struct {
+	net.Conn
+	ctx context.Context
+	d   *device
+}
+
+// dialLink connects the device to a node. The connection is closed when ctx ends.
+func (d *device) dialLink(ctx context.Context, n *Node) (*link, error) {
+	c, err := d.r.cfg.Topology.connect(ctx, n.Public, d.draw)
+	if err != nil {
+		return nil, err
+	}
+	if tcp, ok := c.Conn.(*net.TCPConn); ok {
+		tcp.SetReadBuffer(receiveBuffer)
+	}
+	return &link{c.Conn, ctx, d}, nil
+}
+
+// Read reads no faster than the device's rate until the load has ended.
+func (l *link) Read(b []byte) (int, error) {
+	l.SetReadDeadline(time.Now().Add(silenceLimit))
+	if l.d.rate == 0 || l.d.r.settling() {
+		return l.Conn.Read(b)
+	}
+	n, err := l.Conn.Read(b[:min(len(b), l.d.rate/20)])
+	pause(l.ctx, time.Duration(n)*time.Second/time.Duration(l.d.rate))
+	return n, err
+}
+
+// httpClient returns a client that can send one request over the link.
+func (l *link) httpClient() *http.Client {
+	return &http.Client{Transport: &http.Transport{
+		DialContext: func(context.Context, string, string) (net.Conn, error) { return l, nil },
+	}}
+}

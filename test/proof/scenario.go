@@ -1,0 +1,123 @@
+package proof
+
+import "time"
+
+// A Scenario is a sequence of steps that random load rarely produces. It is played on a new key,
+// with one client of each dialect that gets gap notices. It has no expectations of its own: the
+// same checks apply as to the random load.
+type Scenario struct {
+	Name string
+
+	removes bool // The scenario removes messages, so gap notices are justified.
+	rate    int  // The speed of the clients' links in bytes per second, or 0 for no limit.
+	play    func(*stage)
+}
+
+const (
+	// largePayload is the size of the messages in a backlog.
+	largePayload = 48 << 10
+	// backlog is a number of large messages that do not fit into the socket buffers, which Linux
+	// limits to 4 MiB for the sender by default.
+	backlog = 120
+	// overflow is a number of large messages that a node does not hold in memory for a client that
+	// is catching up.
+	overflow = 12
+)
+
+// AllScenarios returns the scenarios that can be played under any load.
+func AllScenarios() []Scenario {
+	return []Scenario{EmptyKey(), SecondGap(), EmptyKeyTrimmed(), TrimDuringCatchUp(), EmptyKeyCleared(), SlowLink()}
+}
+
+// Scenarios returns count of AllScenarios in rotation. The seed selects the first.
+func Scenarios(seed uint64, count int) []Scenario {
+	all := AllScenarios()
+	chosen := make([]Scenario, count)
+	for i := range chosen {
+		chosen[i] = all[(seed+uint64(i))%uint64(len(all))]
+	}
+	return chosen
+}
+
+// EmptyKey pushes the first messages of a key while its subscribers are offline.
+func EmptyKey() Scenario {
+	return Scenario{Name: "empty key", play: func(s *stage) {
+		s.connect()
+		s.disconnect()
+		s.push(5, 0)
+		s.connect()
+	}}
+}
+
+// EmptyKeyTrimmed is like EmptyKey, but some messages are removed before the subscribers return.
+func EmptyKeyTrimmed() Scenario { return emptyKeyTrimmedTo("empty key, trimmed", 2) }
+
+// EmptyKeyCleared is like EmptyKey, but all messages are removed before the subscribers return.
+func EmptyKeyCleared() Scenario { return emptyKeyTrimmedTo("empty key, cleared", 0) }
+
+func emptyKeyTrimmedTo(name string, keep int) Scenario {
+	return Scenario{Name: name, removes: true, play: func(s *stage) {
+		s.connect()
+		s.disconnect()
+		s.push(5, 0)
+		s.trim(keep)
+		s.connect()
+	}}
+}
+
+// TrimDuringCatchUp stalls the subscribers at the start of a long catch-up. Meanwhile it pushes
+// more messages and removes nearly all.
+func TrimDuringCatchUp() Scenario { return stalledCatchUp("trim during a catch-up", false) }
+
+// SecondGap is like TrimDuringCatchUp, but the catch-up already begins with a gap notice. That
+// notice does not cover the messages that are pushed and removed later.
+func SecondGap() Scenario { return stalledCatchUp("second gap", true) }
+
+func stalledCatchUp(name string, beginsWithGap bool) Scenario {
+	return Scenario{Name: name, removes: true, play: func(s *stage) {
+		s.fallBehind()
+		if beginsWithGap {
+			s.trim(backlog - 1)
+		}
+		release := s.connectAndStall()
+		defer release()
+		s.push(overflow, largePayload)
+		s.trim(2)
+	}}
+}
+
+// SlowLink keeps pushing and trimming while the subscribers catch up over slow links.
+func SlowLink() Scenario {
+	return Scenario{Name: "slow link", removes: true, rate: 2 << 20, play: func(s *stage) {
+		s.fallBehind()
+		s.connect()
+		for keep := backlog; keep > 0; keep -= backlog / 8 {
+			s.push(overflow/2, largePayload)
+			s.trim(keep / 4)
+			pause(s.ctx, 100*time.Millisecond)
+		}
+	}}
+}
+
+// Restore loses messages by restoring a backup while the subscribers are offline. It affects all
+// keys, so it is only for RunScenario with one node.
+func Restore() Scenario { return restoreWith("restore", true) }
+
+// RestoreWithoutKey is like Restore, but the key is still empty when the backup is made.
+func RestoreWithoutKey() Scenario { return restoreWith("restore without the key", false) }
+
+func restoreWith(name string, keyInBackup bool) Scenario {
+	return Scenario{Name: name, play: func(s *stage) {
+		s.connect()
+		if keyInBackup {
+			s.deliver()
+		}
+		s.during(RestoreBackup(), func() {
+			s.deliver()
+			s.disconnect()
+			s.push(2, 0)
+		})
+		s.push(2, 0)
+		s.connect()
+	}}
+}

@@ -1,0 +1,73 @@
+package proof_test
+
+import (
+	"runtime"
+	"slices"
+	"strings"
+	"testing"
+
+	"gopush/internal/testenv"
+	"gopush/test/proof"
+)
+
+func TestScenariosLeaveNoUnreportedGap(t *testing.T) {
+	t.Parallel()
+	for _, scenario := range append(proof.AllScenarios(), proof.Restore(), proof.RestoreWithoutKey()) {
+		t.Run(scenario.Name, func(t *testing.T) {
+			t.Parallel()
+			if report := play(t, build(t), scenario); report.Broken() {
+				t.Error(report)
+			}
+		})
+	}
+}
+
+// The checker must find the known faults of commit 37447db, in each client that they affect.
+func TestCheckerFindsKnownUnreportedGaps(t *testing.T) {
+	t.Parallel()
+	binary := testenv.Released(t)
+	for _, test := range []struct {
+		fault    string
+		scenario proof.Scenario
+		clients  []string
+	}{
+		{"only the first gap of a catch-up is reported", proof.SecondGap(), []string{
+			"Centrifuge JSON subscribe", "Centrifuge protobuf subscribe",
+			"Centrifuge JSON token", "Centrifuge protobuf token",
+		}},
+		{"error 112 is not sent at position 0", proof.EmptyKeyTrimmed(), []string{
+			"Centrifuge JSON getState", "Centrifuge protobuf getState",
+		}},
+		{"the first event has no data", proof.EmptyKey(), []string{"EventSource"}},
+	} {
+		t.Run(test.fault, func(t *testing.T) {
+			t.Parallel()
+			report := play(t, binary, test.scenario)
+			for _, client := range test.clients {
+				found := func(f proof.Finding) bool {
+					return f.Breach == proof.SilentGap && strings.Contains(f.Text, "("+client+" of ")
+				}
+				if !slices.ContainsFunc(report.Findings, found) {
+					t.Errorf("no unreported gap was found for the client %q in this run:\n%v", client, report)
+				}
+			}
+		})
+	}
+}
+
+// play plays a scenario on a new node with the embedded store.
+func play(t *testing.T, binary string, scenario proof.Scenario) *proof.Report {
+	t.Helper()
+	if runtime.GOOS != "linux" {
+		t.Skip("each node gets its own loopback address, which only Linux has")
+	}
+	topology, err := proof.Single(binary, keptDir(t))
+	if err != nil {
+		t.Fatal(err)
+	}
+	report, err := proof.RunScenario(t.Context(), topology, scenario)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return report
+}

@@ -1,0 +1,196 @@
+package proof
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+)
+
+// A stage has the key and the clients of one scenario. Its methods are the steps of scenarios. Each
+// step waits for its effect, so the order of events does not depend on the speed of the machine.
+// After a step has failed, the later steps do nothing.
+type stage struct {
+	Scenario
+	r       *run
+	key     *keyLog
+	devices []*device
+	pusher  *pusher
+
+	runCtx context.Context    // It ends with the run. The devices stay connected until then.
+	ctx    context.Context    // It ends when a step has failed or the scenario takes too long.
+	cancel context.CancelFunc // It ends ctx.
+	err    error              // It says which step failed.
+
+	disconnect func() // It closes the connections of all devices and waits until they are closed.
+}
+
+// prepareScenarios adds a key and devices to the run for each scenario.
+func (r *run) prepareScenarios() {
+	for i, scenario := range r.cfg.Scenarios {
+		index := len(r.ledger.keys)
+		key := &keyLog{index: index, name: fmt.Sprintf("%s %d", scenario.Name, index), fleeting: scenario.removes}
+		r.ledger.keys = append(r.ledger.keys, key)
+		s := &stage{Scenario: scenario, r: r, key: key, pusher: r.newPusher(-2-i, ways()[0])}
+		for _, how := range append(dialects(), noticeDialects()...) {
+			if how.told || how.noticesOnly {
+				d := r.addDevice(how, key)
+				d.rate = scenario.rate
+				s.devices = append(s.devices, d)
+			}
+		}
+		r.stages = append(r.stages, s)
+	}
+}
+
+// playScenarios starts the scenarios at even intervals and waits until all are complete.
+func (r *run) playScenarios(ctx context.Context) error {
+	errs := make([]error, len(r.stages))
+	var playing sync.WaitGroup
+	for i, s := range r.stages {
+		playing.Go(func() {
+			start := r.cfg.Duration * time.Duration(i) / time.Duration(len(r.stages))
+			pause(ctx, start)
+			// A fault can block a scenario until the end of the load.
+			errs[i] = s.run(ctx, r.cfg.Duration-start+healTime+r.cfg.SettleFor)
+		})
+	}
+	playing.Wait()
+	return errors.Join(errs...)
+}
+
+func (s *stage) run(ctx context.Context, timeout time.Duration) error {
+	defer s.pusher.close()
+	s.runCtx = ctx
+	s.ctx, s.cancel = context.WithTimeout(ctx, timeout)
+	defer s.cancel()
+	s.r.logf("scenario %q", s.key.name)
+	s.play(s)
+	if err := cmp.Or(s.err, s.ctx.Err()); err != nil {
+		return fmt.Errorf("scenario %q: %w", s.key.name, err)
+	}
+	return nil
+}
+
+// await waits until done is true for every device.
+func (s *stage) await(what string, done func(*device) bool) {
+	if s.ctx.Err() != nil {
+		return
+	}
+	for waiting := slices.Clone(s.devices); ; pause(s.ctx, 5*time.Millisecond) {
+		if waiting = slices.DeleteFunc(waiting, done); len(waiting) == 0 {
+			return
+		}
+		if s.ctx.Err() != nil {
+			s.err = fmt.Errorf("%v did not %s; %s", waiting[0], what, waiting[0].lately())
+			return
+		}
+	}
+}
+
+// startDevices connects all devices. They reconnect by themselves until disconnect is called.
+func (s *stage) startDevices() {
+	ctx, cancel := context.WithCancel(s.runCtx)
+	var connected sync.WaitGroup
+	for _, d := range s.devices {
+		connected.Go(func() {
+			for ; ctx.Err() == nil; pause(ctx, 20*time.Millisecond) {
+				d.listen(ctx)
+			}
+		})
+	}
+	s.r.listening.Go(connected.Wait)
+	s.disconnect = func() {
+		cancel()
+		connected.Wait()
+	}
+}
+
+// connect connects all devices and waits until they have subscribed.
+func (s *stage) connect() {
+	s.startDevices()
+	s.await("subscribe", (*device).isOpen)
+}
+
+// connectAndStall connects all devices and waits until each has received a message or a gap notice.
+// The devices then read nothing more until release is called.
+func (s *stage) connectAndStall() (release func()) {
+	released := make(chan struct{})
+	for _, d := range s.devices {
+		d.stall = &stall{released: released}
+	}
+	s.startDevices()
+	s.await("receive a message or a notice", func(d *device) bool { return d.stall.reached.Load() })
+	return func() { close(released) }
+}
+
+// A stall blocks the goroutine of a device, as a link does that has stopped.
+type stall struct {
+	reached  atomic.Bool
+	released <-chan struct{}
+}
+
+// wait blocks until the stall is released. A nil stall does not block.
+func (s *stall) wait() {
+	if s != nil {
+		s.reached.Store(true)
+		<-s.released
+	}
+}
+
+// push stores count messages, each with padding additional bytes. It returns the last one.
+func (s *stage) push(count, padding int) (last *push) {
+	for range count {
+		last = s.pusher.newPadded(s.key, 86400, padding)
+		s.pusher.insist(s.ctx, last)
+	}
+	return last
+}
+
+// deliver stores a message and waits until every device has received it, or a later one. It stores
+// another message from time to time, because a device may get a gap notice instead of the first.
+func (s *stage) deliver() {
+	first := s.push(1, 0)
+	pushed := time.Now()
+	s.await("receive a message", func(d *device) bool {
+		if time.Since(pushed) > probeTime {
+			s.push(1, 0)
+			pushed = time.Now()
+		}
+		return d.after() >= first.mid
+	})
+}
+
+// fallBehind gives every device the position of a message, disconnects it, and stores a backlog.
+func (s *stage) fallBehind() {
+	s.connect()
+	s.deliver()
+	s.disconnect()
+	s.push(backlog, largePayload)
+}
+
+// trim removes all but the newest keep messages.
+func (s *stage) trim(keep int) {
+	nodes, draw := s.r.cfg.Topology.Nodes, s.pusher.draw
+	for s.ctx.Err() == nil && s.r.trim(s.ctx, nodes[draw.IntN(len(nodes))], s.key, keep, draw) != nil {
+		pause(s.ctx, 100*time.Millisecond)
+	}
+}
+
+// during calls steps while a fault is in force.
+func (s *stage) during(kind Kind, steps func()) {
+	f := kind.New(s.r.cfg.Topology, s.pusher.draw)
+	defer s.r.ledger.healed(s.r.ledger.fault(kind.Name, f.Name()))
+	injected := f.Inject(s.ctx)
+	if injected == nil {
+		steps()
+	}
+	if err := errors.Join(injected, f.Heal(s.ctx)); err != nil {
+		s.err = cmp.Or(s.err, err)
+		s.cancel()
+	}
+}
