@@ -92,6 +92,9 @@
 // to 256 messages or 256 KiB. Above that, the oldest are dropped: stored ones will be read from the store, unstored ones are counted as lost. Pages
 // and waiting messages are merged by ID.
 //
+// Every gap is reported to the protocol. A protocol that can report gaps only in the answer to a
+// subscription gets the first page before that answer (firstpage.go).
+//
 // Each subscription of a connection resumes for itself. They take turns, a page each, while the connection's other keys stay live: what is read ahead and what
 // waits is limited for all of them together.
 //
@@ -119,7 +122,7 @@
 // immediately. Each loop publishes its sum and its highest class once per turn.
 //
 // Resumes leave a quarter of the memory free and wait for it before they read a page. If none gets any for 5 s, the largest connections are closed.
-// Replies of reading commands may use a quarter while they are made. If the store is in the process, twice as many commands read at once as there
+// Replies of reading commands and pages may use a quarter while they are read (pages.go). If the store is in the process, twice as many commands read at once as there
 // are processors. Bodies of requests in net/http have another quarter on top, twice their length each. The process uses at most twice the limit,
 // since the garbage collector leaves as much garbage as there is memory in use, plus idle connections, caches of the store, and inboxes (8 MiB of
 // payload per loop).

@@ -156,6 +156,7 @@ func (d *driver) connect(r request) error {
 	d.client.OnSubscribed(func(e centrifuge.ServerSubscribedEvent) {
 		d.subscribed(e.Channel, e.WasRecovering, e.Recovered, e.StreamPosition)
 	})
+	d.client.OnUnsubscribed(func(e centrifuge.ServerUnsubscribedEvent) { d.tell(event{Event: "unsubscribed", Channel: e.Channel}) })
 	d.client.OnPublication(func(e centrifuge.ServerPublicationEvent) { d.published(e.Channel, e.Publication) })
 	return d.client.Connect()
 }

@@ -60,7 +60,7 @@ func (p *Protocol) refresh(s gateway.Session, c *client, cmd *command, do *gatew
 	case v.err != nil:
 		return refuseToken(s, v, token, do), true
 	case v.User != c.user:
-		s.ReportRefusal(v.Channels, token, gateway.TokenRefused, errOtherUser)
+		s.ReportRefusal(v.Channels, token, gateway.TokenRefused, auth.ErrOtherUser)
 		return &reply{Error: errDenied}, true
 	}
 	c.signer, c.expires = v.Signer, unix(v.Expires)
@@ -93,11 +93,11 @@ func (p *Protocol) verify(s gateway.Session, c *client, token string, do *gatewa
 // checkChannels applies the limits of subscriptions to the channels of a connection token.
 func checkChannels(channels []string, limits *gateway.Limits) error {
 	if most := limits.MaxSubscriptions; most > 0 && len(channels) > most {
-		return fmt.Errorf("%w: it names %d channels, and max_subscriptions_per_connection is %d", message.ErrToken, len(channels), most)
+		return fmt.Errorf("%w: it names %d channels, and max_subscriptions_per_connection is %d", auth.ErrMalformed, len(channels), most)
 	}
 	for _, key := range channels {
 		if err := message.CheckKey(key, limits.MaxKeyBytes); err != nil {
-			return fmt.Errorf("%w: claim channels or subs: %v", message.ErrToken, err)
+			return fmt.Errorf("%w: claim channels or subs: %v", auth.ErrMalformed, err)
 		}
 	}
 	return nil

@@ -86,7 +86,7 @@ func (p *Protocol) ask(s gateway.Session, c *client, id uint32, r *subscribeRequ
 		p.deny(c, &j, ErrRules, id, r, do)
 		return nil
 	case !rule.Subscribe.Has(c.user, r.Token != ""):
-		p.deny(c, &j, errNoToken, id, r, do)
+		p.deny(c, &j, message.ErrToken, id, r, do)
 		return nil
 	}
 	if r.Token == "" || !rule.UsesToken() {
@@ -96,7 +96,7 @@ func (p *Protocol) ask(s gateway.Session, c *client, id uint32, r *subscribeRequ
 	}
 	claims, isJWT := p.claimsOf(r.Token)
 	if isJWT && claims.User != c.user {
-		p.deny(c, &j, errOtherUser, id, r, do)
+		p.deny(c, &j, auth.ErrOtherUser, id, r, do)
 		return nil
 	}
 	p.add(c, &j, asked{id: id, expires: claims.Expires}, r, do)
@@ -105,11 +105,6 @@ func (p *Protocol) ask(s gateway.Session, c *client, id uint32, r *subscribeRequ
 
 // ErrRules is what a subscription fails with that is not allowed with any token. It wraps message.ErrToken.
 var ErrRules = fmt.Errorf("%w: the setting rules does not allow it", message.ErrToken)
-
-var (
-	errNoToken   = fmt.Errorf("%w: the client sent no token for this key", message.ErrToken)
-	errOtherUser = fmt.Errorf("%w: its claim sub is not the user of the connection", message.ErrToken)
-)
 
 // isFull reports whether the connection reaches its limit with the subscriptions that do asks for.
 func isFull(s gateway.Session, do *gateway.Step) bool {
@@ -198,10 +193,10 @@ func (p *Protocol) refreshSubscription(s gateway.Session, c *client, cmd *comman
 	case !s.Subscribes(key, gateway.Live):
 		return &reply{Error: errBadRequest}
 	case r.Token == "":
-		s.ReportRefusal([]string{key}, "", gateway.TokenRefused, errNoToken)
+		s.ReportRefusal([]string{key}, "", gateway.TokenRefused, message.ErrToken)
 		return &reply{Error: errDenied}
 	case isJWT && claims.User != c.user:
-		s.ReportRefusal([]string{key}, r.Token, gateway.TokenRefused, errOtherUser)
+		s.ReportRefusal([]string{key}, r.Token, gateway.TokenRefused, auth.ErrOtherUser)
 		return &reply{Error: errDenied}
 	}
 	c.asking = &asking{all: []asked{{id: cmd.ID, refreshes: true, expires: claims.Expires}}}
