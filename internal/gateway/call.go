@@ -33,6 +33,8 @@ const (
 	effortOfPush = 8
 	effortOfName = 4  // to subscribe to one, or not any more
 	effortBytes  = 64 // of answers that are there at once, for each unit
+
+	effortInflatedBytes = 256 // by which a WebSocket message is larger than its last frame, for each unit
 )
 
 // What a burst leaves behind.

@@ -19,7 +19,7 @@ type conn struct {
 	since      uint32  // second at which it connected
 	timer              // when to look at it again
 	remembered         // what package records knows of it
-	in         *[]byte // input that is not a whole request yet, or waits; nil: none
+	in         *buffer // input that is not a whole request yet, or waits; nil: none
 	out        *queue  // output that could not be written at once; nil: none
 	aux        *aux    // nil: nothing of it
 	first      subscription

@@ -104,3 +104,14 @@ func opOf(f flags) ws.Op {
 	}
 	return ws.Text
 }
+
+// EncodeKey is Encode for the subscription to one key, if the client has one.
+func (s Session) EncodeKey(key string, encoding func(ways Way) Encoding) {
+	sub := s.l.subscriptionTo(s.c, subscriptionName{name: key})
+	if sub == nil {
+		return
+	}
+	if ways := sub.how &^ (marks | follows); ways != 0 {
+		sub.encoding = s.l.g.encodings.number(encoding(Way(ways)))
+	}
+}

@@ -258,8 +258,8 @@ func (p *publisher) check(t *testing.T, want string) {
 	if s := c.aux.progress; sum != s.pushes || sum > maxPushesInProgress+100 || s.bytes > maxBytesInProgress+4000 {
 		t.Fatalf("%d pushes of %d bytes are under way, and said to be %d", sum, s.bytes, s.pushes)
 	}
-	if c.in != nil && len(*c.in) > readBuffer {
-		t.Fatalf("%d bytes of input are kept", len(*c.in))
+	if c.unread() > readBuffer {
+		t.Fatalf("%d bytes of input are kept", c.unread())
 	}
 }
 

@@ -38,8 +38,24 @@ type progress struct {
 	retry  time.Duration // when the client may connect again then
 	detail string
 
-	rest   []byte  // of a WebSocket message whose first requests have begun
+	scan   Scan    // of the request that is not whole yet
+	rest   *buffer // of a WebSocket message whose first requests have begun
 	errand *errand // the last read that a reply is made of; nil: there was none
+}
+
+// Scan is where a protocol notes how far it has checked a request that is not whole yet.
+type Scan struct{ Offset, Left int }
+
+// longRequest is from how many bytes on it is worth to keep a Scan.
+const longRequest = 1 << 10
+
+// Scan returns the notes on the incomplete request that in begins with, which are zero at first. It
+// returns nil if the request is new or short: the protocol then parses it from the start.
+func (s Session) Scan(in []byte) *Scan {
+	if len(in) < longRequest || !s.IsPartial() {
+		return nil
+	}
+	return &s.c.aux.progress.scan
 }
 
 // inProgress returns what c has in progress, or nil.
@@ -119,7 +135,9 @@ func (l *loop) request(c *conn, b []byte) (n int, next next) {
 		next = incomplete
 	}
 	if p := c.inProgress(); p != nil {
-		p.partial = next == incomplete
+		if p.partial = next == incomplete; !p.partial {
+			p.scan = Scan{}
+		}
 	}
 	l.carryOut(c, do, n, from)
 	return n, next
@@ -291,7 +309,9 @@ func (l *loop) frame(c *conn, b []byte) int {
 	if c.aux != nil {
 		part = c.aux.part
 	}
-	l.parser.MaxMessage = l.protocolOf(c).(WebSocket).MaxMessage(l.g.limits.Load())
+	protocol := l.protocolOf(c).(WebSocket)
+	l.parser.MaxMessage = protocol.MaxMessage(l.g.limits.Load())
+	_, l.parser.KeepStart = protocol.(Batching)
 	msg, n, part, err := l.parser.Next(b, part, c.flags&deflates != 0)
 	if err != nil {
 		l.frameError(c, err)
@@ -300,6 +320,7 @@ func (l *loop) frame(c *conn, b []byte) int {
 	if n > 0 {
 		l.keepPart(c, part)
 		l.received(c, msg)
+		l.calls.effort += max(len(msg.Payload)-n, 0) / effortInflatedBytes
 	}
 	return n
 }

@@ -1,7 +1,6 @@
 package gateway
 
 import (
-	"bytes"
 	"errors"
 	"fmt"
 	"time"
@@ -17,15 +16,20 @@ func (l *loop) finishMessage(c *conn) bool {
 	}
 	rest := p.rest
 	p.rest = nil
-	l.message(c, rest)
-	p = c.inProgress()
-	return p == nil || p.rest == nil
+	rest.used += l.requests(c, rest.bytes())
+	if len(rest.bytes()) == 0 || c.state != open || c.hasEnded() {
+		l.weigh(c)
+		return true
+	}
+	c.startProgress().rest = rest
+	l.weigh(c)
+	return false
 }
 
 // message carries out the requests of a whole message.
 func (l *loop) message(c *conn, payload []byte) {
 	if used := l.requests(c, payload); used < len(payload) && c.state == open && !c.hasEnded() {
-		c.startProgress().rest = bytes.Clone(payload[used:])
+		c.startProgress().rest = newBuffer(payload[used:])
 		l.weigh(c)
 	}
 }
@@ -42,11 +46,24 @@ func (l *loop) keepPart(c *conn, part *ws.Assembly) {
 	}
 }
 
+// Batching is a WebSocket protocol whose clients put many requests into one message, and take the
+// close code 1009 as final. They get that code only if a single request is too large. If too many
+// requests came together, Closing chooses the code.
+type Batching interface {
+	WebSocket
+	// IsOneRequest reports whether a message is too large because of a single request. start is the
+	// beginning of the message, up to about MaxMessage bytes.
+	IsOneRequest(s Session, start []byte) bool
+}
+
+// frameError closes c, whose client has sent a bad frame.
 func (l *loop) frameError(c *conn, err error) {
 	closing := &ws.CloseError{Code: ws.CloseInternal}
 	errors.As(err, &closing)
 	code, reason := closing.Code, closing.Reason
-	if own, _ := l.protocolOf(c).(WebSocket).Closing(Session{l, c}, BadFrame); own != 0 {
+	batching, ok := l.protocolOf(c).(Batching)
+	isFinal := ok && code == ws.CloseTooBig && batching.IsOneRequest(Session{l, c}, closing.Start)
+	if own, _ := l.protocolOf(c).(WebSocket).Closing(Session{l, c}, BadFrame); own != 0 && !isFinal {
 		code = own
 	}
 	l.closeWS(c, code, reason, BadFrame)

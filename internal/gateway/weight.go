@@ -76,7 +76,7 @@ func (s *scales) release(h *held) {
 const (
 	sizeOfQueue = int(unsafe.Sizeof(queue{}))
 	sizeOfChunk = int(unsafe.Sizeof(chunk{}))
-	sizeOfInput = 32 // a slice of its own
+	sizeOfInput = int(unsafe.Sizeof(buffer{}))
 
 	fewWaiting         = 1 << 10 // bytes of a read that waits; a shorter one is not weighed
 	sizeOfSubscription = 256     // with the channel, if nobody else subscribes to it, but for its name
@@ -84,9 +84,7 @@ const (
 
 // holds returns how many bytes c alone holds: what is allocated, not what is in use.
 func (c *conn) holds() (n int) {
-	if c.in != nil {
-		n += sizeOfInput + cap(*c.in)
-	}
+	n = c.in.size()
 	if c.out != nil {
 		n += sizeOfQueue + sizeOfChunk*cap(c.out.chunks) + c.out.own
 	}
@@ -103,7 +101,7 @@ func (c *conn) holds() (n int) {
 		n += c.aux.latest.size()
 	}
 	if c.aux.progress != nil {
-		n += c.aux.progress.bytes + cap(c.aux.progress.rest)
+		n += c.aux.progress.bytes + c.aux.progress.rest.size()
 	}
 	if c.aux.wait != nil {
 		n += c.aux.wait.holds()

@@ -88,7 +88,7 @@ func TestTheHeaviestGoFirst(t *testing.T) {
 				if all := f.living(); len(all) > 0 {
 					c := rapid.SampledFrom(all).Draw(t, "who")
 					in := make([]byte, rapid.IntRange(0, 20000).Draw(t, "bytes"))
-					c.in = &in
+					c.in = &buffer{data: in}
 					f.loop.weigh(c)
 				}
 			},
@@ -143,7 +143,7 @@ func TestTheHeaviestGoFirstInAnotherLoop(t *testing.T) {
 		f.join("k", -1)
 		c := f.living()[len(f.living())-1]
 		in := make([]byte, n)
-		c.in = &in
+		c.in = &buffer{data: in}
 		f.loop.weigh(c)
 		return c
 	}
@@ -248,7 +248,7 @@ func TestTheBoundIsKeptOverTurns(t *testing.T) {
 		}
 		for i, c := range f.living() {
 			in := make([]byte, each+i)
-			c.in = &in
+			c.in = &buffer{data: in}
 			f.loop.weigh(c)
 		}
 		f.loop.scales.publish()
@@ -289,7 +289,7 @@ func TestMemoryOfConnectionsWithoutACredential(t *testing.T) {
 				f.join("k", -1)
 				c := f.living()[len(f.living())-1]
 				in := make([]byte, n)
-				c.in, c.flags = &in, c.flags|flags
+				c.in, c.flags = &buffer{data: in}, c.flags|flags
 				f.loop.weigh(c)
 				return c.id
 			}

@@ -49,8 +49,12 @@ func (p Protocol) Read(s gateway.Session, in []byte, do *gateway.Step) int {
 func (p Protocol) readCommand(s gateway.Session, in []byte, do *gateway.Step) int {
 	limits := s.Limits()
 	most := limits.MaxCommandBytes[s.Kind()]
+	bounds := resp.Limits{MaxArgs: limits.MaxArguments, MaxArgBytes: most, MaxBytes: most}
+	if scan := s.Scan(in); scan != nil && (*resp.Progress)(scan).Incomplete(in, bounds) {
+		return 0
+	}
 	var room [8][]byte
-	args, n, err := resp.ParseCommand(room[:0], in, resp.Limits{MaxArgs: limits.MaxArguments, MaxArgBytes: most, MaxBytes: most})
+	args, n, err := resp.ParseCommand(room[:0], in, bounds)
 	if err == nil && n == 0 && s.Kind() == gateway.Public {
 		return 0
 	}

@@ -38,8 +38,9 @@ type Protocol struct {
 // maxBody is the largest body that a loop serves, in bytes.
 const maxBody = 32 << 10
 
-// maxHead is how many bytes of headers Match looks at: those that have come are no more than max_head_bytes.
-const maxHead = 1 << 30
+// maxHead is the largest head that a loop serves, in bytes. It is parsed again for each piece of a
+// request that arrives, so longer ones are left to net/http.
+const maxHead = 8 << 10
 
 // Match takes a connection that begins with a strict request, whose headers are whole.
 func (*Protocol) Match(first []byte) gateway.Match {
@@ -68,7 +69,7 @@ func (p *Protocol) Read(s gateway.Session, in []byte, do *gateway.Step) int {
 		r = new(http1.Request)
 		do.Scratch = r
 	}
-	n, strict := http1.Parse(r, in, http1.Limits{MaxHead: s.Limits().MaxHeadBytes, MaxBody: maxBody})
+	n, strict := http1.Parse(r, in, http1.Limits{MaxHead: min(s.Limits().MaxHeadBytes, maxHead), MaxBody: maxBody})
 	if strict && n == 0 {
 		if !s.IsPartial() {
 			s.SetDue(s.ReadTimeout())

@@ -83,7 +83,11 @@ func (p *Protocol) Read(s gateway.Session, in []byte, do *gateway.Step) int {
 	}
 	limits := s.Limits()
 	most := limits.MaxCommandBytes[s.Kind()]
-	args, n, err := resp.ParseRequest(sc.args[:0], in, resp.Limits{MaxArgs: limits.MaxArguments, MaxArgBytes: most, MaxBytes: most}, s.Kind() == gateway.Admin)
+	bounds := resp.Limits{MaxArgs: limits.MaxArguments, MaxArgBytes: most, MaxBytes: most}
+	if scan := s.Scan(in); scan != nil && (*resp.Progress)(scan).Incomplete(in, bounds) {
+		return 0
+	}
+	args, n, err := resp.ParseRequest(sc.args[:0], in, bounds, s.Kind() == gateway.Admin)
 	if sc.args = args; cap(args) > maxSpareArgs {
 		sc.args = nil
 	}

@@ -167,7 +167,9 @@ func (p *Protocol) Joined(s gateway.Session, dst []byte, joins []gateway.Join) (
 		}
 	}
 	if c.Subscriptions.Shards > 0 && c.Subscriptions.Channels > 0 {
-		s.Encode(c.encoding)
+		for i := range joins {
+			s.EncodeKey(joins[i].Key, c.encoding)
+		}
 	}
 	return dst, true
 }
@@ -193,7 +195,7 @@ func (c *client) count(how redis.How) *int32 {
 func unsubscribe(s gateway.Session, c *client, step *redis.Step, do *gateway.Step) {
 	names, way := step.Names, wayOf(step.How)
 	inTwoWays := c.Subscriptions.Shards > 0 && c.Subscriptions.Channels > 0
-	if len(names) == 0 {
+	if len(names) == 0 && *c.count(step.How) > 0 {
 		for _, name := range s.Names(way) {
 			names = append(names, []byte(name))
 		}
@@ -206,9 +208,9 @@ func unsubscribe(s gateway.Session, c *client, step *redis.Step, do *gateway.Ste
 			*c.count(step.How)--
 		}
 		do.Reply = c.AppendSubscribed(do.Reply, step.How, true, name)
-	}
-	if inTwoWays {
-		s.Encode(c.encoding)
+		if inTwoWays {
+			s.EncodeKey(string(name), c.encoding)
+		}
 	}
 }
 
@@ -221,6 +223,12 @@ func (p *Protocol) wait(s gateway.Session, c *client, step *redis.Step, do *gate
 		return
 	}
 	w := step.Wait
+	if most := s.Limits().MaxSubscriptions; most > 0 && len(w.Keys) > most {
+		if !step.Mute {
+			do.Reply = p.server.AppendError(do.Reply, errSubscriptions)
+		}
+		return
+	}
 	do.Wait = &gateway.Wait{
 		Keys: w.Keys, After: w.After, Group: w.Group, Block: w.Block, Try: w.Try, Append: w.Append, Fail: p.server.AppendError, None: w.None,
 		Mute: step.Mute, Size: w.Size, MaxReply: w.Most,

@@ -28,6 +28,10 @@ const maxReason = maxControl - 2
 type CloseError struct {
 	Code   int    // CloseProtocol, CloseInvalidData or CloseTooBig
 	Reason string // at most 123 bytes; has no byte of the peer's
+
+	// Start is the inflated beginning of a message that is too big, if Parser.KeepStart is set. It is
+	// valid until the next call of Next.
+	Start []byte
 }
 
 func (e *CloseError) Error() string {
@@ -78,7 +82,7 @@ func parseClose(payload []byte) (code int, reason string, err error) {
 		return 0, "", protocolError("close code %d", code)
 	}
 	if !utf8.Valid(payload[2:]) {
-		return 0, "", &CloseError{CloseInvalidData, "close reason is not UTF-8"}
+		return 0, "", &CloseError{Code: CloseInvalidData, Reason: "close reason is not UTF-8"}
 	}
 	return code, string(payload[2:]), nil
 }

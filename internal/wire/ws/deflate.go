@@ -70,12 +70,21 @@ func (f *inflater) inflate(data []byte, limit int) ([]byte, error) {
 	case len(f.out) > limit:
 		return nil, tooBig(limit)
 	case err != nil:
-		return nil, &CloseError{CloseInvalidData, "message is not deflated data"}
+		return nil, &CloseError{Code: CloseInvalidData, Reason: "message is not deflated data"}
 	case len(data) > 1 || len(data) == 1 && data[0] != 0:
 		// After a final block stands at most the empty one of section 7.2.3.4.
-		return nil, &CloseError{CloseInvalidData, "data after the final block of deflated data"}
+		return nil, &CloseError{Code: CloseInvalidData, Reason: "data after the final block of deflated data"}
 	}
 	return f.out, nil
+}
+
+// inflateStart returns what can be inflated of a message that is cut off, up to about limit bytes.
+func (f *inflater) inflateStart(data []byte, limit int) []byte {
+	f.reset(data)
+	f.in.end = ""
+	_ = f.readAll(limit) // It fails where the data ends.
+	f.in.data = nil
+	return f.out
 }
 
 func (f *inflater) reset(data []byte) {

@@ -12,8 +12,9 @@ type header struct {
 	op         Op
 	masked     bool
 	mask       [maskBytes]byte
-	length     int // of the payload
-	size       int // of the header itself; 0 until all of it is there
+	length     int  // of the payload
+	tooBig     bool // the message exceeds its limit, and length is what is left up to the limit
+	size       int  // of the header itself; 0 until all of it is there
 }
 
 // parseHeader reads the header at the start of buf. What is wrong with it is an error as soon
@@ -36,8 +37,11 @@ func (p *Parser) parseHeader(buf []byte, part *Assembly, deflate bool) (h header
 	if at == 0 || err != nil {
 		return h, err
 	}
-	if !h.op.control() && h.length > p.MaxMessage-part.size() {
-		return h, tooBig(p.MaxMessage)
+	if left := p.MaxMessage - part.size(); !h.op.control() && h.length > left {
+		if !p.KeepStart {
+			return h, tooBig(p.MaxMessage)
+		}
+		h.tooBig, h.length = true, max(left, 0)
 	}
 	h.parseMask(buf, at)
 	return h, nil

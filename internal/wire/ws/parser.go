@@ -28,6 +28,10 @@ type Parser struct {
 	MaxMessage int  // bytes of a message, as it is sent and inflated
 	Client     bool // the peer is a server: its frames are not masked
 
+	// KeepStart delays the error for a message that is too big until MaxMessage bytes of it have
+	// come, and puts these into CloseError.Start.
+	KeepStart bool
+
 	inflater inflater
 }
 
@@ -58,6 +62,8 @@ func (p *Parser) Next(buf []byte, part *Assembly, deflate bool) (msg Message, n 
 	case h.op.control():
 		next = part
 		msg, err = control(h.op, payload)
+	case h.tooBig:
+		err = p.refuse(part.last(h, payload))
 	case h.fin:
 		msg, err = p.message(part.last(h, payload))
 	default:
@@ -82,13 +88,25 @@ func control(op Op, payload []byte) (msg Message, err error) {
 func (p *Parser) message(op Op, compressed bool, data []byte) (msg Message, err error) {
 	if compressed {
 		if data, err = p.inflater.inflate(data, p.MaxMessage); err != nil {
+			if p.KeepStart && len(p.inflater.out) > p.MaxMessage {
+				err = p.refuse(op, false, p.inflater.out)
+			}
 			return Message{}, err
 		}
 	}
 	if op == Text && !utf8.Valid(data) {
-		return Message{}, &CloseError{CloseInvalidData, "text is not UTF-8"}
+		return Message{}, &CloseError{Code: CloseInvalidData, Reason: "text is not UTF-8"}
 	}
 	return Message{Op: op, Payload: data}, nil
+}
+
+// refuse returns the error for a message that is too big and begins with start.
+func (p *Parser) refuse(_ Op, compressed bool, start []byte) error {
+	err := tooBig(p.MaxMessage)
+	if err.Start = start; compressed {
+		err.Start = p.inflater.inflateStart(start, p.MaxMessage)
+	}
+	return err
 }
 
 // size returns how many bytes of the message there are.

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
+	"reflect"
 	"strings"
 	"testing"
 
@@ -47,6 +48,7 @@ func listen(t testing.TB, p *ws.Parser, deflate bool, in []byte, cuts ...int) (c
 					t.Fatalf("Next(%x) = %d, %v, want a *CloseError", buf, n, err)
 				}
 				c.err = *closing
+				c.err.Start = bytes.Clone(closing.Start) // the parser uses it again
 				return c
 			}
 			if n == 0 {
@@ -66,7 +68,7 @@ func listen(t testing.TB, p *ws.Parser, deflate bool, in []byte, cuts ...int) (c
 }
 
 func (c conversation) equal(d conversation) bool {
-	if len(c.said) != len(d.said) || c.err != d.err || c.left != d.left {
+	if len(c.said) != len(d.said) || !reflect.DeepEqual(c.err, d.err) || c.left != d.left {
 		return false
 	}
 	for i := range c.said {
@@ -301,6 +303,24 @@ func TestNextOfPlainFramesDoesNotAllocate(t *testing.T) {
 	}
 }
 
+func TestKeepStartReturnsBeginningOfTooBigMessage(t *testing.T) {
+	t.Parallel()
+	const plain = "the quick brown fox jumps over the lazy dog"
+	repeated := strings.Repeat(plain[:4], 20)
+	var d ws.Deflater
+	for name, c := range map[string]struct{ in, want string }{
+		"one frame":           {frame(fin|text, plain), plain[:30]},
+		"fragments":           {frame(text, plain[:20]) + frame(more, plain[20:]), plain[:30]},
+		"too big inflated":    {frame(fin|rsv1|text, "\x2a\xc9\x48\x55\x28\xa1\x22\x06\x00"), repeated[:30]},
+		"too big as it comes": {frame(fin|rsv1|text, string(d.Append(nil, []byte(plain)))), plain[:10]},
+	} {
+		got := hear(t, &ws.Parser{MaxMessage: 30, KeepStart: true}, true, []byte(c.in))
+		if got.err.Code != ws.CloseTooBig || !strings.HasPrefix(string(got.err.Start), c.want) {
+			t.Errorf("%s: close code %d with the start %q, want %d and %q", name, got.err.Code, got.err.Start, ws.CloseTooBig, c.want)
+		}
+	}
+}
+
 func FuzzNext(f *testing.F) {
 	for _, seed := range []string{
 		frame(fin|text, "h"), frame(text, "a") + frame(fin|ping, "p") + frame(fin|more, "b"), frame(fin|closing, "\x03\xe8bye"),
@@ -316,6 +336,7 @@ func FuzzNext(f *testing.F) {
 		if len(in) > 300 {
 			return // every cut is tried
 		}
+		hear(t, &ws.Parser{MaxMessage: 4, Client: client, KeepStart: true}, deflate, in)
 		got := hear(t, &ws.Parser{MaxMessage: maxMessage, Client: client}, deflate, in)
 		if c := got.err.Code; c != 0 && c != ws.CloseProtocol && c != ws.CloseInvalidData && c != ws.CloseTooBig {
 			t.Fatalf("%x ends with close code %d", in, c)

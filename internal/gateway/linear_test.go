@@ -1,0 +1,89 @@
+package gateway
+
+import (
+	"bytes"
+	"net/http"
+	"strings"
+	"testing"
+	"time"
+
+	"gopush/internal/message"
+	"gopush/internal/wire/ws"
+)
+
+// waitingLines is a protocol in which each line is a push that waits for the one before it. It
+// notices when the gateway has moved the input: its last byte then has another address.
+type waitingLines struct {
+	PushOnly
+	lines, moved int
+	last         *byte
+}
+
+func (p *waitingLines) Read(s Session, in []byte, do *Step) int {
+	if last := &in[len(in)-1]; last != p.last {
+		p.last, p.moved = last, p.moved+len(in)
+	}
+	if do.Later = s.IsBusy(); do.Later {
+		return 0
+	}
+	p.lines++
+	do.Push = make([]message.Push, 1)
+	return bytes.IndexByte(in, '\n') + 1
+}
+
+func (*waitingLines) Due(Session, *Step)                                          {}
+func (*waitingLines) Bye(_ Session, dst []byte, _ Reason, _ time.Duration) []byte { return dst }
+func (*waitingLines) Subprotocol(*http.Request) string                            { return "" }
+func (*waitingLines) Opened(Session, *http.Request, *Step)                        {}
+func (*waitingLines) Closing(Session, Reason) (code int, text string)             { return 0, "" }
+func (*waitingLines) MaxMessage(*Limits) int                                      { return 1 << 20 }
+
+func TestWaitingRequestsAreNotCopiedAgainAndAgain(t *testing.T) {
+	t.Parallel()
+	const count = 1000
+	lines := []byte(strings.Repeat("a request\n", count))
+	for name, c := range map[string]struct {
+		flags flags
+		in    []byte
+	}{
+		"stream":           {0, lines},
+		"frame":            {isWebSocket, ws.AppendMasked(nil, ws.Text, false, [4]byte{}, lines)},
+		"compressed frame": {isWebSocket | deflates, ws.AppendMasked(nil, ws.Text, true, [4]byte{}, new(ws.Deflater).Append(nil, lines))},
+	} {
+		p, protocol := newPublisher(t), new(waitingLines)
+		p.keys.late = func() bool { return true }
+		p.conn().flags |= c.flags
+		p.loop.speak(p.conn(), protocol)
+		p.feed(string(c.in))
+		p.settle()
+		if protocol.lines != count || protocol.moved > 3*len(lines) {
+			t.Errorf("%s: %d of %d requests were read, and their %d bytes caused copies of %d bytes", name, protocol.lines, count, len(lines), protocol.moved)
+		}
+		if held := p.conn().holds(); held != 0 {
+			t.Errorf("%s: the connection holds %d bytes after all requests", name, held)
+		}
+	}
+}
+
+// The test puts an empty line into the part of the head that the gateway has seen, so it fails if
+// that part is searched again.
+func TestTricklingHeadIsSearchedOnce(t *testing.T) {
+	t.Parallel()
+	p, field := newPublisher(t), "Accept: a\r\n"
+	start := "POST /1 HTTP/1.1\r\nHost: h\r\nContent-Length: 0\r\n" + strings.Repeat(field, 200)
+	p.feed(start)
+	seen := func() []byte { return p.conn().in.bytes()[len(start)-2*len(field):] }
+	copy(seen(), "\r\n")
+	for _, b := range strings.Repeat(field, 20) {
+		if p.feed(string(b)); p.conn() == nil || p.conn().state != inHead {
+			t.Fatal("the start of the head was searched again")
+		}
+	}
+	copy(seen(), field)
+	p.feed("\r")
+	p.feed("\n")
+	p.settle()
+	if got := p.got.String(); got != "/1\n" {
+		t.Errorf("the request was answered with %q, want %q", got, "/1\n")
+	}
+}

@@ -1,0 +1,40 @@
+package resp
+
+// Progress remembers how far an incomplete array of bulk strings has been checked. With it, a
+// request that arrives in many pieces costs time linear in its size. The zero value is the start of
+// a request.
+type Progress struct {
+	Offset int // where the next argument begins; 0: the count has not been read
+	Left   int // arguments from there on
+}
+
+// Incomplete reports whether ParseRequest would ask for more bytes than buf. It looks only at the
+// arguments that earlier calls have not seen whole, so buf must begin with the same bytes each time.
+// If it returns false, the caller parses buf, which may still turn out to be incomplete.
+func (p *Progress) Incomplete(buf []byte, lim Limits) bool {
+	if len(buf) == 0 || buf[0] != '*' || len(buf) >= lim.MaxBytes {
+		return false
+	}
+	if p.Offset == 0 {
+		count, n, err := long(buf, true)
+		if n == 0 || err != nil || count > lim.MaxArgs {
+			return false
+		}
+		p.Offset, p.Left = n, count
+	}
+	for ; p.Left > 0; p.Left-- {
+		length, head, err := long(buf[p.Offset:], false)
+		if head == 0 || err != nil {
+			return err == nil
+		}
+		end := p.Offset + head + length + len(crlf)
+		if length > lim.MaxArgBytes || end > lim.MaxBytes {
+			return false
+		}
+		if end > len(buf) {
+			return true
+		}
+		p.Offset = end
+	}
+	return false
+}
