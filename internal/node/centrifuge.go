@@ -11,6 +11,7 @@ import (
 func (n *Node) openCentrifuge() {
 	cfg := centrifuge.Config{
 		Keys: n.keys, JWT: n.jwt, Rules: n.rules, Expire: func() time.Duration { return n.settings.Load().DefaultExpire }, Node: nodeName(n.cfg.Load()),
+		Quota: n.quota, Log: log(n.log, "centrifuge"),
 	}
 	if n.cluster != nil {
 		cfg.Forward = n.cluster.FeedClient

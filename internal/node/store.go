@@ -19,6 +19,7 @@ type store interface {
 	channel.Groups
 	channel.Tokens
 	channel.Limits
+	Space() (free, capacity int64) // as in quota.Config
 	SetMaxStoredPerKey(n int)
 	SetMaxDevicesPerKey(n int)
 	SetIdempotencyWindow(d time.Duration)

@@ -90,8 +90,8 @@ func New(cfg Config) *Limiter {
 		Help: "Publishes of clients that were within all limits.",
 	})
 	l.refused = prometheus.NewCounterVec(prometheus.CounterOpts{
-		Name: "gopush_client_publishes_refused_total",
-		Help: "Publishes of clients that were refused, by the setting that refused them.",
+		Name: "gopush_client_writes_refused_total",
+		Help: "Publishes and consumer group commands of clients that were refused, by the setting that refused them.",
 	}, []string{"limit"})
 	l.counters = map[error]prometheus.Counter{
 		ErrRate:    l.refused.WithLabelValues("client_publish_rate"),
@@ -115,6 +115,22 @@ func (l *Limiter) Admit(p Publish) error {
 	}
 	l.accepted.Inc()
 	return nil
+}
+
+// AdmitGroupWrite returns ErrReserve if a client may not create a consumer group, a consumer or
+// pending entries now. These take little space, and clients need them to receive messages. So they
+// have no rate, and may use the first half of the reserve.
+func (l *Limiter) AdmitGroupWrite() error {
+	half := (l.cfg.Limits().Reserve + 1) / 2
+	l.mu.Lock()
+	refused := l.space.isWithin(half, 0)
+	l.mu.Unlock()
+	if !refused {
+		return nil
+	}
+	l.counters[ErrReserve].Inc()
+	l.cfg.Log.Debug("consumer group command of a client refused", "err", ErrReserve)
+	return ErrReserve
 }
 
 func (l *Limiter) charge(p Publish, limits Limits) error {

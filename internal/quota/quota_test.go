@@ -147,5 +147,16 @@ func TestReserveHoldsBetweenMeasurements(t *testing.T) {
 		free = 30_000
 		nextMeasurement()
 		expectAdmitted(t, l, p, 5, ErrReserve)
+
+		for _, c := range []struct {
+			free int64
+			want error
+		}{{20_000, nil}, {12_000, ErrReserve}} {
+			free = c.free
+			nextMeasurement()
+			if err := l.AdmitGroupWrite(); !errors.Is(err, c.want) {
+				t.Errorf("AdmitGroupWrite with %d bytes free = %v, want %v", free, err, c.want)
+			}
+		}
 	})
 }

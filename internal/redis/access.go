@@ -24,11 +24,23 @@ func (c *call) allowed() bool {
 		c.errorf("NOPERM this user has no permissions to run the '%s' command: this is a public listener, use an admin listener (by default port 6970)", c.command.full)
 	case !c.has(c.command.right):
 	case !rights.has(unchecked) && !c.mayUseKeys():
+	case rights.has(growsGroups) && !c.mayGrowGroups():
 	case !rights.has(subscribed) && c.onlySubscribed():
 		c.errorf("ERR Can't execute '%s': only (P|S)SUBSCRIBE / (P|S)UNSUBSCRIBE / PING / QUIT / RESET are allowed in this context", c.command.full)
 	default:
 		return true
 	}
+	return false
+}
+
+// mayGrowGroups reports whether the store has space for a command that adds to consumer groups.
+// Otherwise it has replied, with the error code that a full Redis uses.
+func (c *call) mayGrowGroups() bool {
+	admit := c.server.cfg.AdmitGroupWrite
+	if c.session.is(admin) || admit == nil || admit() == nil {
+		return true
+	}
+	c.error("OOM the rest of the store is reserved for backends, try again later")
 	return false
 }
 

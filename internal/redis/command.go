@@ -36,12 +36,13 @@ type keys struct {
 type rights uint8
 
 const (
-	adminOnly  rights = 1 << iota // on admin listeners only
-	anybody                       // also who did not authenticate
-	subscribed                    // also RESP2 clients that subscribe
-	asChannels                    // its keys are spoken of as channels, and COMMAND GETKEYS does not see them
-	unchecked                     // keys are neither checked nor need to be open
-	unlisted                      // it is there to be refused
+	adminOnly   rights = 1 << iota // on admin listeners only
+	anybody                        // also who did not authenticate
+	subscribed                     // also RESP2 clients that subscribe
+	asChannels                     // its keys are spoken of as channels, and COMMAND GETKEYS does not see them
+	unchecked                      // keys are neither checked nor need to be open
+	unlisted                       // it is there to be refused
+	growsGroups                    // it may add a consumer group, a consumer or pending entries to the store
 )
 
 // has tells whether r has all of what.

@@ -40,6 +40,10 @@ type Config struct {
 	Log    *slog.Logger            // of what admins destroy; nil: there is none
 	Record func(a auditlog.Action) // keeps what admins destroy; nil: nobody does
 
+	// AdmitGroupWrite returns an error while clients of public listeners may not add consumer groups,
+	// consumers or pending entries to the store. It does not block. nil: they always may.
+	AdmitGroupWrite func() error
+
 	Limits func() Limits
 	Facts  func() Facts // for INFO and CONFIG GET
 	Now    func() time.Time

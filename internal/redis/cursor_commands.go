@@ -9,7 +9,7 @@ func cursorCommands() []command {
 			about: about{"A container for consumer groups commands", "5.0.0", "stream"},
 		},
 		{
-			name: "xreadgroup", arity: -7, flags: "write blocking movablekeys", categories: "write stream slow blocking", keys: keys{find: streamKeys}, do: xreadgroup,
+			name: "xreadgroup", arity: -7, flags: "write blocking movablekeys", categories: "write stream slow blocking", keys: keys{find: streamKeys}, rights: growsGroups, do: xreadgroup,
 			about: about{"Return new entries from a stream using a consumer group, or access the history of the pending entries for a given consumer. Can block.", "5.0.0", "stream"},
 		},
 		{
@@ -21,11 +21,11 @@ func cursorCommands() []command {
 			about: about{"Return information and entries from a stream consumer group pending entries list, that are messages fetched but never acknowledged.", "5.0.0", "stream"},
 		},
 		{
-			name: "xclaim", arity: -6, flags: "write fast", categories: fast, keys: oneKey(), do: xclaim,
+			name: "xclaim", arity: -6, flags: "write fast", categories: fast, keys: oneKey(), rights: growsGroups, do: xclaim,
 			about: about{"Changes (or acquires) ownership of a message in a consumer group, as if the message was delivered to the specified consumer.", "5.0.0", "stream"},
 		},
 		{
-			name: "xautoclaim", arity: -6, flags: "write fast", categories: fast, keys: oneKey(), do: xautoclaim,
+			name: "xautoclaim", arity: -6, flags: "write fast", categories: fast, keys: oneKey(), rights: growsGroups, do: xautoclaim,
 			about: about{"Changes (or acquires) ownership of messages in a consumer group, as if the messages were delivered to the specified consumer.", "6.2.0", "stream"},
 		},
 	}
@@ -36,7 +36,7 @@ func groupCommands() []command {
 	const write = "write stream slow"
 	return []command{
 		{
-			name: "create", arity: -5, flags: "write denyoom", categories: write, keys: subKey(), do: xgroupCreate,
+			name: "create", arity: -5, flags: "write denyoom", categories: write, keys: subKey(), rights: growsGroups, do: xgroupCreate,
 			about: about{"Create a consumer group.", "5.0.0", "stream"},
 		},
 		{
@@ -48,7 +48,7 @@ func groupCommands() []command {
 			about: about{"Destroy a consumer group.", "5.0.0", "stream"},
 		},
 		{
-			name: "createconsumer", arity: 5, flags: "write denyoom", categories: write, keys: subKey(), do: xgroupCreateConsumer,
+			name: "createconsumer", arity: 5, flags: "write denyoom", categories: write, keys: subKey(), rights: growsGroups, do: xgroupCreateConsumer,
 			about: about{"Create a consumer in a consumer group.", "6.2.0", "stream"},
 		},
 		{

@@ -1,27 +1,65 @@
 package centrifuge
 
 import (
+	"bytes"
+	"errors"
+
 	"gopush/internal/gateway"
 	"gopush/internal/message"
+	"gopush/internal/quota"
 )
 
-// publish pushes a message.
+// errMessageTooLarge answers a publish whose data is larger than max_message_bytes.
+var errMessageTooLarge = &failure{errBadRequest.Code, "message too large", false}
+
+// publish pushes a message of a client. It returns the reply if the publish is refused.
 func (p *Protocol) publish(s gateway.Session, c *client, cmd *command, do *gateway.Step) *reply {
-	r := cmd.Publish
-	switch {
-	case message.CheckKey(r.Channel, s.Limits().MaxKeyBytes) != nil || len(r.Data) == 0:
-		return &reply{Error: errBadRequest}
-	case !c.may(s, p.cfg.Rules().For(r.Channel).Publish, r.Channel):
-		return &reply{Error: errDenied}
+	r, expire := cmd.Publish, p.cfg.Expire()
+	if f := p.checkPublish(s, c, r, expire > 0); f != nil {
+		return &reply{Error: f}
 	}
 	id, form := cmd.ID, c.form
-	do.Push = []message.Push{{Key: r.Channel, Payload: append([]byte(nil), r.Data...), Expire: p.cfg.Expire()}}
+	do.Push = []message.Push{{Key: r.Channel, Payload: bytes.Clone(r.Data), Expire: expire}}
 	do.Answer = func(dst []byte, receipts []message.Receipt, _ bool) []byte {
-		answer := &reply{ID: id, Publish: &empty{}}
-		if receipts[0].Err != nil {
-			answer = &reply{ID: id, Error: errInternal}
+		if err := receipts[0].Err; err != nil {
+			return form.append(dst, &reply{ID: id, Error: failureOfPush(err)})
 		}
-		return form.append(dst, answer)
+		return form.append(dst, &reply{ID: id, Publish: &empty{}})
 	}
 	return nil
+}
+
+// checkPublish returns why c may not publish r, or charges r to the quota of c and returns nil.
+// The quota comes last, so that a publish that can never succeed does not get a temporary error.
+func (p *Protocol) checkPublish(s gateway.Session, c *client, r *publishRequest, stored bool) *failure {
+	limits := s.Limits()
+	switch {
+	case message.CheckKey(r.Channel, limits.MaxKeyBytes) != nil || len(r.Data) == 0:
+		return errBadRequest
+	case !c.may(s, p.cfg.Rules().For(r.Channel).Publish, r.Channel):
+		return errDenied
+	case limits.MaxMessageBytes > 0 && len(r.Data) > limits.MaxMessageBytes:
+		return errMessageTooLarge
+	case p.cfg.Quota == nil:
+		return nil
+	}
+	publish := quota.Publish{User: c.user, Address: s.Address(), Key: r.Channel, Bytes: len(r.Data), Stored: stored}
+	if p.cfg.Quota.Admit(publish) != nil {
+		return errBusy
+	}
+	return nil
+}
+
+// failureOfPush returns how a client is told that its push failed. The node that owns the key may
+// have lower limits than this one, so a push that passed checkPublish can still fail for good.
+func failureOfPush(err error) *failure {
+	switch {
+	case errors.Is(err, message.ErrTooLarge):
+		return errMessageTooLarge
+	case errors.Is(err, message.ErrKey):
+		return errBadRequest
+	case errors.Is(err, message.ErrWrongNode):
+		return errNotAvailable
+	}
+	return errInternal
 }

@@ -43,3 +43,14 @@ func (s *Store) Healthy() error {
 	s.sweep(s.cfg.Now(), 0)
 	return s.fullError()
 }
+
+// Space returns how many bytes the store can still take, and its limit. If the store is more than
+// half full, it first removes some expired messages, because without pushes nothing else would.
+func (s *Store) Space() (free, capacity int64) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if !s.closed && s.size() > s.cfg.MaxBytes/2 {
+		s.sweepRecords(s.cfg.Now(), sweepIfFull)
+	}
+	return max(s.cfg.MaxBytes-s.size(), 0), s.cfg.MaxBytes
+}

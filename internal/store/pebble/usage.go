@@ -40,3 +40,15 @@ func (s *Store) FreeBytes() float64 {
 	}
 	return float64(usage.AvailBytes)
 }
+
+// Space returns how many bytes the store can still take before it reaches MinFreeBytes, and that
+// plus its own size. Files of other programs are not part of the capacity, so an empty store on a
+// mostly full disk is still empty. Both results are 0 if the disk cannot be read.
+func (s *Store) Space() (free, capacity int64) {
+	onDisk, size := s.FreeBytes(), s.diskSize()
+	if math.IsNaN(onDisk) || math.IsNaN(size) {
+		return 0, 0
+	}
+	free = max(int64(onDisk)-s.cfg.MinFreeBytes, 0)
+	return free, free + int64(size)
+}

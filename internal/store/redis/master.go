@@ -22,6 +22,7 @@ type masterState struct {
 	policy  string // maxmemory-policy; "": not known
 	used    int64  // bytes of memory
 	limit   int64  // maxmemory; 0: none
+	machine int64  // bytes of memory that its machine has; 0: not known
 
 	replicas int // that follow it now
 }
@@ -83,6 +84,8 @@ func parseMaster(info string) *masterState {
 			m.evicted, _ = strconv.ParseInt(value, 10, 64)
 		case "maxmemory":
 			m.limit, _ = strconv.ParseInt(value, 10, 64)
+		case "total_system_memory":
+			m.machine, _ = strconv.ParseInt(value, 10, 64)
 		case "used_memory":
 			m.used, _ = strconv.ParseInt(value, 10, 64)
 		case "maxmemory_policy":
