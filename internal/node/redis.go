@@ -27,7 +27,7 @@ func (n *Node) redisConfig() redis.Config {
 		rc.Far = n.cluster
 	}
 	if n.tokens != nil {
-		rc.Authorize, rc.Revocations = n.tokens.Admit, n.tokens.Revocations
+		rc.Authorize, rc.Revocations = n.admitRedis, n.tokens.Revocations
 	}
 	return rc
 }

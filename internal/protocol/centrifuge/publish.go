@@ -36,7 +36,7 @@ func (p *Protocol) checkPublish(s gateway.Session, c *client, r *publishRequest,
 	switch {
 	case message.CheckKey(r.Channel, limits.MaxKeyBytes) != nil || len(r.Data) == 0:
 		return errBadRequest
-	case !c.may(s, p.cfg.Rules().For(r.Channel).Publish, r.Channel):
+	case !c.may(s, p.cfg.Rules().ForUser(r.Channel, c.user).Publish, r.Channel):
 		return errDenied
 	case limits.MaxMessageBytes > 0 && len(r.Data) > limits.MaxMessageBytes:
 		return errMessageTooLarge
