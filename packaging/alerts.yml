@@ -144,6 +144,16 @@ groups:
             Replace its files. The server notices without a reload.
           manual: docs/operate.md#change-secrets
 
+      - alert: GopushTokenKeysFail
+        expr: gopush_jwt_keys_failing == 1
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: '{{ $labels.instance }} cannot read the keys for JWTs'
+          description: >-
+            "gopush top" names the cause. Repair the key file or the identity provider; the server then continues by itself.
+          manual: docs/jwt.md#change-keys
+
       - alert: GopushReloadFailed
         expr: gopush_config_reload_failed == 1
         for: 5m
