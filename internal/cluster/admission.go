@@ -91,6 +91,11 @@ func (c *Cluster) setOutside(ctx context.Context, why error) {
 	before := c.admission.outside
 	c.admission.outside = why
 	c.admission.mu.Unlock()
+	if isRefused(why) {
+		c.refusal.Store(&why)
+	} else {
+		c.refusal.Store(nil)
+	}
 	if why != nil && (before == nil || before.Error() != why.Error()) {
 		facts := []any{"err", why}
 		if !errors.Is(why, ErrNotReached) {
@@ -223,6 +228,9 @@ func (c *Cluster) consult(ctx context.Context, waited time.Duration, onlyJoined 
 	if why = verdict(c.cfg.Self().Name, false, others); why != nil {
 		return why, beats >= companyBeats || slices.ContainsFunc(others, func(o opinion) bool { return o.joined && o.stance == refuses })
 	}
+	if why, decided = c.listVerdict(others, beats); why != nil || !decided {
+		return why, decided
+	}
 	isAccepted := slices.ContainsFunc(others, func(o opinion) bool { return o.joined && o.stance == accepts })
 	return nil, c.heardEnough(others, beats, onlyJoined) && (isAccepted || !c.isKeptOut())
 }
@@ -331,7 +339,7 @@ func (c *Cluster) opinionOf(ctx context.Context, name string, registered bool) o
 func (c *Cluster) Stay(ctx context.Context) error {
 	tick := time.NewTicker(c.beat())
 	defer tick.Stop()
-	for refused := 0; ; {
+	for refused, unlisted := 0, 0; ; {
 		select {
 		case <-ctx.Done():
 			return nil
@@ -342,7 +350,13 @@ func (c *Cluster) Stay(ctx context.Context) error {
 		if refused++; why == nil || c.cfg.Registry.Healthy() != nil {
 			refused = 0
 		}
-		if refused < refusedBeats || refused < lastBeats && givesUpLast(c.cfg.Self().Name, why, others) {
+		conflict := c.unlistedOwner()
+		if unlisted++; conflict == nil {
+			unlisted = 0
+		}
+		if unlisted > lastBeats+silentBeats { // the other node would have yielded by now
+			why = conflict
+		} else if refused < refusedBeats || refused < lastBeats && givesUpLast(c.cfg.Self().Name, why, others) {
 			continue
 		}
 		c.held.Store(true)

@@ -35,6 +35,9 @@ type Pulse interface {
 	Silent(name string) // it is not, or has left
 	Listed() []Node     // all others that may be there: links with them are kept, or they would never be heard again
 
+	// Weight returns the weight of this node in its own list.
+	Weight() int
+
 	Place() []string             // where this node is to be: nobody else keeps two processes from having one name
 	Taken(err error) (was error) // another process is there, under this node's name; nil: none is. While one is, this one stands by
 }
@@ -49,12 +52,13 @@ type Cluster struct {
 	answers map[string]Answer // by topic; see Inform
 	sink    channel.SinkID
 
-	view    atomic.Pointer[view] // never nil
-	joined  atomic.Bool          // admitted, until Leave
-	held    atomic.Bool          // never admitted, or not any more: it does nothing for others
-	seeing  sync.Mutex           // held while the nodes change
-	linked  chan struct{}        // has room for one: a link has come up
-	owning  chan struct{}        // closed when this node first owns keys
+	view    atomic.Pointer[view]  // never nil
+	joined  atomic.Bool           // admitted, until Leave
+	held    atomic.Bool           // never admitted, or not any more: it does nothing for others
+	refusal atomic.Pointer[error] // why other nodes refuse this one; nil if they do not
+	seeing  sync.Mutex            // held while the nodes change
+	linked  chan struct{}         // has room for one: a link has come up
+	owning  chan struct{}         // closed when this node first owns keys
 	relays  relays
 	pattern patterns
 	strays  strays
@@ -90,7 +94,7 @@ func (c *Cluster) Serve(hub *channel.Hub) *link.Links {
 	c.hub = hub
 	cfg := c.cfg.Links
 	cfg.Keys, cfg.Handler, cfg.Self, cfg.Log = own{hub, c}, peers{c}, c.hello, c.cfg.Log
-	cfg.StoreTimeout = c.cfg.StoreTimeout
+	cfg.StoreTimeout, cfg.Lists = c.cfg.StoreTimeout, c.lists
 	c.links = link.New(cfg)
 	return c.links
 }
@@ -98,6 +102,7 @@ func (c *Cluster) Serve(hub *channel.Hub) *link.Links {
 func (c *Cluster) hello() link.Hello {
 	h := c.cfg.Self()
 	h.Joined, h.KeptOut = c.joined.Load(), c.isKeptOut()
+	c.describeList(&h)
 	return h
 }
 

@@ -55,7 +55,7 @@ func (c peers) heard(h link.Hello) {
 	switch {
 	case !ok:
 	case h.Joined:
-		p.Heard(Node{Name: h.Name, Weight: h.Weight, Admin: h.Admin, TCP: h.TCP, WS: h.WS})
+		p.Heard(Node{Name: h.Name, Weight: h.ListWeight, Admin: h.Admin, TCP: h.TCP, WS: h.WS})
 	default:
 		p.Silent(h.Name)
 	}

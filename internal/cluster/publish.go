@@ -44,6 +44,9 @@ func (v *view) ownsAll(pushes []message.Push) bool {
 
 // start has the owners of the keys carry out pushes. told tells whether there is a sink from, to be flushed after done.
 func (c *Cluster) start(from channel.SinkID, told bool, pushes []message.Push, done func([]message.Receipt)) ([]message.Receipt, channel.SinkSet) {
+	if why := c.refusal.Load(); why != nil {
+		return failed(len(pushes), fmt.Errorf("%w: the cluster does not admit this node: %v", message.ErrUnreachable, *why)), 0
+	}
 	v := c.view.Load()
 	g := &gathering{receipts: make([]message.Receipt, len(pushes)), done: done}
 	parts := g.split(v, pushes)

@@ -36,7 +36,7 @@
 //
 //	-VERSION   the nodes speak different versions of the protocol
 //	-SECRET    the MAC is wrong: cluster.secret differs
-//	-DIFFERS   redis.prefix, the store or auth differs
+//	-DIFFERS   redis.prefix, the store or auth differs, or the dialling node is not in the static list
 //	-CLUSTER   the accepting node has no secret, so it is in no cluster
 //	-ERR       the command is malformed or not the expected one
 //

@@ -172,6 +172,9 @@ func (ls *Links) receive(ctx context.Context, in *input) (hello, error) {
 	if err := Differ(ls.cfg.Self(), h.Hello); err != nil {
 		return hello{}, ls.refuse(ErrDiffers, "DIFFERS", "%s", err)
 	}
+	if err := ls.checkListed(h.Hello); err != nil {
+		return hello{}, err
+	}
 	text := ls.self()
 	in.said = text
 	return h, in.say(push, "welcome", string(mac(secret, "accepts", peer, me, text)), string(text))

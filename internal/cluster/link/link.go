@@ -30,6 +30,9 @@ type Config struct {
 	Old     []byte       // cluster.old_secret, accepted too; nil: none
 	Self    func() Hello // what others are told of this node. Name and Instance never change; see Announce
 
+	// Lists reports whether the node of a name may link to this one. If it is nil, all nodes may.
+	Lists func(name string) bool
+
 	TLS             *tls.Config                                              // nil: dial without. ServerName is the address's host where it is empty
 	Roots           func() *x509.CertPool                                    // who may have signed peers' certificates, asked for each connection; nil: TLS says so
 	Dial            func(ctx context.Context, addr string) (net.Conn, error) // nil: TCP
@@ -62,6 +65,10 @@ type Hello struct {
 	Prefix string            `json:"prefix,omitempty"` // redis.prefix
 	Limits map[string]string `json:"limits,omitempty"` // settings that may differ while they are changed node by node
 
+	// Only nodes with a static registry set these fields, and earlier versions do not.
+	ListWeight int      `json:"list_weight,omitempty"` // its weight in its own list
+	Owners     []string `json:"owners,omitempty"`      // the nodes in its ring
+
 	Features []string `json:"features,omitempty"` // what it knows beyond the first version of links; set by Links
 	Visit    bool     `json:"visit,omitempty"`    // it only looks who is there: no link is wanted; set by Links
 }
@@ -85,6 +92,7 @@ type Links struct {
 	linked   atomic.Bool   // some link was up since the start
 	changed  chan struct{} // has room for one: Run is to look at the peers
 	refusals refusals
+	unlisted unlisted
 	secrets  secrets
 
 	mu       sync.Mutex
@@ -110,6 +118,7 @@ func New(cfg Config) *Links {
 	ls.maxBytes.Store(int64(cfg.MaxMessageBytes))
 	ls.secrets.set(cfg.Secret, cfg.Old)
 	ls.refusals.logged = map[refusedPeer]time.Time{}
+	ls.unlisted.nodes = map[string]unlistedNode{}
 	ls.sink = newSink(ls)
 	ls.sink.id = cfg.Keys.Attach(ls.sink)
 	return ls

@@ -33,8 +33,7 @@ type Registry struct {
 	holder cluster.Node            // that process, as it says itself
 }
 
-// New returns the registry of the node self in a list, as registry.Parse returns it. Its weight is the one in the list, which is
-// the same everywhere.
+// New returns the registry of the node self in a list, as registry.Parse returns it. Its weight is the one in the list.
 func New(self cluster.Node, list []cluster.Node) (*Registry, error) {
 	r := &Registry{listed: map[string]cluster.Node{}, changed: make(chan struct{}, 1), there: map[string]cluster.Node{}}
 	for _, n := range list {
@@ -88,6 +87,9 @@ func (r *Registry) Healthy() error {
 	return r.taken
 }
 
+// Weight returns the weight of this node in the list.
+func (r *Registry) Weight() int { return r.self.Weight }
+
 // Place returns where the list says that this node is.
 func (r *Registry) Place() []string { return r.listed[r.self.Name].Admin }
 
@@ -103,13 +105,17 @@ func (r *Registry) Taken(err error) (was error) {
 }
 
 // Heard says that there is a link to a node, and that the node says of itself, over it, that it has joined. A node that is not listed does
-// not count; the weight, and the addresses where nodes reach it, are those of the list.
+// not count. The addresses where nodes reach it are those of the list. Its weight is the one that
+// it announces, so that all nodes use the same one; if it announces none, the list's is used.
 func (r *Registry) Heard(n cluster.Node) {
 	listed, ok := r.listed[n.Name]
 	if !ok {
 		return
 	}
-	n.Weight, n.Admin, n.Self = listed.Weight, listed.Admin, false
+	if n.Weight < 1 || n.Weight > registry.MaxWeight {
+		n.Weight = listed.Weight
+	}
+	n.Admin, n.Self = listed.Admin, false
 	n.TCP, n.WS = slices.Clone(n.TCP), slices.Clone(n.WS)
 	if n.Name == r.self.Name {
 		r.change(func() { r.holder = n })

@@ -94,11 +94,15 @@ func TestANodeIsWhatItSaysAndWhatTheListSays(t *testing.T) {
 	<-told
 	r.Heard(cluster.Node{Name: "a", Weight: 9, Admin: []string{"evil:1"}, TCP: []string{"h:4"}, WS: []string{"h:5"}, Self: true})
 	want := []cluster.Node{
-		{Name: "a", Weight: 3, Admin: []string{"h:1"}, TCP: []string{"h:4"}, WS: []string{"h:5"}},
+		{Name: "a", Weight: 9, Admin: []string{"h:1"}, TCP: []string{"h:4"}, WS: []string{"h:5"}},
 		{Name: "b", Weight: 2, Admin: []string{"h:2"}, TCP: []string{"h:6"}, WS: []string{"h:7"}, Self: true},
 	}
 	if diff := cmp.Diff(want, <-told); diff != "" {
 		t.Errorf("after Join and Heard(a), told of (-want +got):\n%s", diff)
+	}
+	r.Heard(cluster.Node{Name: "a"})
+	if got := (<-told)[0].Weight; got != 3 {
+		t.Errorf("a node that announces no weight has %d, want 3, as in the list", got)
 	}
 }
 

@@ -1,0 +1,62 @@
+package link
+
+import (
+	"maps"
+	"sync"
+	"time"
+)
+
+// unlistedBeats is how long a refused node is remembered. A running node dials at least every
+// 1.5 seconds.
+const unlistedBeats = 3
+
+// unlisted remembers the nodes that proved the secret and were refused by Config.Lists.
+type unlisted struct {
+	mu    sync.Mutex
+	nodes map[string]unlistedNode // by name; at most maxRefused
+}
+
+type unlistedNode struct {
+	joined bool
+	until  time.Time
+}
+
+// checkListed returns the refusal for a peer that is not in the static list of this node.
+func (ls *Links) checkListed(peer Hello) error {
+	if ls.cfg.Lists == nil || ls.cfg.Lists(peer.Name) {
+		return nil
+	}
+	u := &ls.unlisted
+	u.mu.Lock()
+	if _, known := u.nodes[peer.Name]; known || len(u.nodes) < maxRefused {
+		u.nodes[peer.Name] = unlistedNode{peer.Joined, time.Now().Add(unlistedBeats * ls.cfg.Beat)}
+	}
+	u.mu.Unlock()
+	return ls.refuse(ErrDiffers, "DIFFERS", "%s", NotListed(peer.Name, ls.cfg.Self().Name))
+}
+
+// NotListed returns the error that node is missing from the static list of the node owner. It
+// wraps ErrDiffers.
+func NotListed(node, owner string) error {
+	return &failure{"cluster.registry differs: node " + printable(node) + " is not in the list of node " + printable(owner), ErrDiffers}
+}
+
+// Unlisted returns the running nodes that dial this one and are not in its static list. The value
+// reports whether the node owns keys.
+func (ls *Links) Unlisted() map[string]bool {
+	u, now := &ls.unlisted, time.Now()
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	maps.DeleteFunc(u.nodes, func(_ string, n unlistedNode) bool { return now.After(n.until) })
+	all := make(map[string]bool, len(u.nodes))
+	for name, n := range u.nodes {
+		all[name] = n.joined
+	}
+	return all
+}
+
+// Callers returns the Hellos of the nodes that have a link to this one.
+func (ls *Links) Callers() (all []Hello) {
+	ls.eachAccepted(func(a *accepted) { all = append(all, a.peer) })
+	return all
+}
