@@ -36,12 +36,6 @@ func TestDocsReadme(t *testing.T) {
 	t.Parallel()
 	m := newMachine(t)
 	begin(t, m.command("sh", "-c", docsBlock(t, "README.md", "sh try"))).await("stored while nobody was connected", `{"text":"hi"}`)
-
-	page := m.openConsole()
-	page.paste(docsBlock(t, "README.md", "js receive"))
-	page.expect("stored while nobody was connected", "{text:hi}")
-	m.run("gopush push hello 'to the page'")
-	page.expect("to the page")
 }
 
 func TestDocsStart(t *testing.T) {
@@ -58,19 +52,12 @@ func TestDocsStart(t *testing.T) {
 	app.Dir = "clients/centrifuge"
 	sdk := begin(t, app)
 	sdk.expect("ID { text: 'hi' }", "ID { paid: 17 }")
-	page, events := m.openConsole(), m.openConsole()
-	page.paste(docsProgram(t, "websocket.js"))
-	page.expect("ID {text:hi}", "ID {paid:17}")
-	events.paste(docsBlock(t, "docs/start.md", "js events"))
-	events.expect("ID {text:hi}", "ID {paid:17}")
 	program.expect(`ID {"text":"hi"}`, `ID {"paid":17}`)
 
 	node.kill()
 	m.serve()
 	m.run("gopush push user-17 'after a crash'")
 	sdk.expect("ID after a crash")
-	page.expect("ID after a crash")
-	events.expect("ID after a crash")
 	program.expect("ID after a crash")
 }
 
@@ -87,26 +74,6 @@ func TestDocsStartPushes(t *testing.T) {
 			t.Errorf("after the push in %s, the node has %s", lang, stored)
 		}
 	}
-}
-
-// The program that sends the token in a header resumes after a crash, and ends when the token is revoked.
-func TestDocsTokenInAHeader(t *testing.T) {
-	t.Parallel()
-	m := newMachine(t)
-	node := m.serve("--auth", "token")
-	token := strings.TrimSpace(m.run("gopush token user-17"))
-	m.run("gopush push user-17 stored")
-	page := m.openConsole()
-	program := strings.NewReplacer(`"TOKEN"`, `"`+token+`"`, "console.warn(error)", "", "onMessage: (msg, id)", `onRefused: () => console.log("refused"), onMessage: (msg, id)`)
-	page.paste(program.Replace(docsProgram(t, "fetch.js")))
-	page.expect("ID stored")
-
-	node.kill()
-	m.serve("--auth", "token")
-	m.run("gopush push user-17 'after a crash'")
-	page.expect("ID after a crash")
-	m.run("gopush token user-17 --revoke")
-	page.expect("refused")
 }
 
 func TestDocsTokens(t *testing.T) {

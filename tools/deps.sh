@@ -36,6 +36,7 @@ if [ "${1:-}" != peers ]; then
 	need "commands of the manual" curl curl
 	need "TLS client" openssl openssl
 	need "browser tests" chromium chromium chromium-browser google-chrome
+	need "browser tests" chromium-driver chromedriver
 	need "browser tests" firefox-esr firefox-esr firefox
 	need "Redis client redis-cli" redis-tools redis-cli
 	need "Redis client redis-py" python3-redis /usr/lib/python3/dist-packages/redis/__init__.py
