@@ -144,7 +144,7 @@ func (m *machine) checkInstalled() {
 	}
 	m.run("test -L /etc/systemd/system/multi-user.target.wants/gopush.service")
 	m.run("sed -n 's/.* manual: \\([^#]*\\).*/\\1/p' /usr/share/gopush/alerts.yml | sort -u | (cd /usr/share/doc/gopush && xargs ls)")
-	m.run("test -f /usr/share/man/man1/gopush.1")
+	m.run("gzip --test /usr/share/man/man1/gopush.1.gz")
 }
 
 // serveAsUnit runs the command of the unit as systemd does with DynamicUser and SupplementaryGroups, pushes, and receives.
