@@ -3,7 +3,6 @@ package test
 import (
 	"net"
 	"os/exec"
-	"strings"
 	"testing"
 	"time"
 )
@@ -22,10 +21,7 @@ type storeServer struct {
 // startStore starts one for the time of a test.
 func startStore(t *testing.T) *storeServer {
 	t.Helper()
-	s := &storeServer{t: t, addr: loopbackHost() + ":6379", dir: t.TempDir(), output: new(lockedBuffer)}
-	if strings.HasPrefix(s.addr, "127.0.0.1:") {
-		s.addr = freeAddress(t)
-	}
+	s := &storeServer{t: t, addr: freeAddress(t), dir: t.TempDir(), output: new(lockedBuffer)}
 	s.start()
 	t.Cleanup(func() { s.kill() })
 	return s

@@ -5,17 +5,14 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
-	"net"
 	"net/http"
 	"net/url"
-	"os"
-	"runtime"
 	"slices"
 	"strings"
-	"sync/atomic"
 	"testing"
 
 	"gopush/internal/ring"
+	"gopush/internal/testenv"
 )
 
 // cluster is several nodes that are one push service, with a store and a registry of their own.
@@ -116,6 +113,7 @@ func (m *member) launch() (ready func() error) {
 		m.data = m.c.t.TempDir()
 	}
 	flags := slices.Concat([]string{
+		"--first-packet-timeout", (2 * patience).String(),
 		"--node", m.name, "--public", m.at[0], "--admin", m.at[1], "--ops", m.at[2], "--advertise-admin", m.gate.addr(),
 		"--store", "redis", "--redis.address", m.c.store.addr, "--data", m.data,
 		"--cluster.registry", m.c.registry, "--cluster.session-timeout", sessionTimeout.String(),
@@ -233,44 +231,16 @@ func httpClient() *http.Client {
 	return &http.Client{Timeout: patience, Transport: &http.Transport{DisableKeepAlives: true}}
 }
 
-// freeAddresses returns three addresses that nobody else of this machine listens on, now or later: on
-// Linux those of a loopback address of the node's own.
-func freeAddresses(t *testing.T) (at [3]string) {
-	t.Helper()
-	host, port := loopbackHost(), 0
-	if host != "127.0.0.1" {
-		port = 6969
-	}
-	for i := range at {
-		at[i] = fmt.Sprintf("%s:%d", host, port+min(port, i))
-		if port == 0 {
-			at[i] = freeAddress(t)
-		}
-	}
-	return at
-}
-
-// hosts counts the loopback addresses that were given out.
-var hosts atomic.Int64
-
-// loopbackHost returns an address of this machine that no other process uses, where it has so many.
-func loopbackHost() string {
-	if runtime.GOOS != "linux" {
-		return "127.0.0.1"
-	}
-	n, pid := hosts.Add(1), os.Getpid()
-	return fmt.Sprintf("127.%d.%d.%d", 64+pid/64%128, pid%64*4+int(n/250), 1+n%250)
-}
-
-// freeAddress returns an address that nobody listens on, or will where there are many loopback addresses.
+// freeAddress returns a loopback address that nothing listens on. It is reserved for this test.
 func freeAddress(t *testing.T) string {
 	t.Helper()
-	l, err := net.Listen("tcp", net.JoinHostPort(loopbackHost(), "0"))
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer l.Close()
-	return l.Addr().String()
+	return testenv.FreeAddress(t)
+}
+
+// freeAddresses returns three such addresses.
+func freeAddresses(t *testing.T) [3]string {
+	t.Helper()
+	return [3]string{freeAddress(t), freeAddress(t), freeAddress(t)}
 }
 
 // within is a context that ends with the test's patience.

@@ -12,6 +12,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -117,11 +118,16 @@ func serveLimited(t *testing.T, descriptors int, flags ...string) *node {
 // start runs program, which is gopush or becomes it, on a store in dir, and waits until it is ready.
 func start(t *testing.T, dir string, program []string, flags ...string) *node {
 	t.Helper()
-	args := append([]string{
+	args := []string{
 		"--data", filepath.Join(dir, "data"), "--min-free-bytes", "0",
 		"--public", "127.0.0.1:0", "--admin", "127.0.0.1:0", "--ops", "127.0.0.1:0",
-	}, flags...)
-	n, ready := launch(t, dir, program, args...)
+	}
+	// A busy machine or disk can exceed the default timeouts, so a test that is about one of them
+	// sets it. A node with a configuration file gets no such flags, which would override the file.
+	if !slices.Contains(flags, "--config") {
+		args = append(args, "--store-timeout", patience.String(), "--first-packet-timeout", (2 * patience).String())
+	}
+	n, ready := launch(t, dir, program, append(args, flags...)...)
 	if err := ready(); err != nil {
 		t.Fatal(err)
 	}

@@ -91,10 +91,7 @@ func newOperations(t *testing.T) *operations {
 		flags: []string{"--drain-delay", "1s", "--drain-rate", "100"},
 	})
 	for _, m := range c.members {
-		at := strings.TrimSuffix(m.at[0], ":6969") + ":6972"
-		if at == m.at[0]+":6972" {
-			at = freeAddress(t)
-		}
+		at := freeAddress(t)
 		o.secure = append(o.secure, at)
 		m.flags = append(m.flags, "--public", at+"?tls_cert="+url.QueryEscape(cert)+"&tls_key="+url.QueryEscape(key))
 	}

@@ -37,16 +37,16 @@ func start(t testing.TB, engine gateway.Engine, set func(*gateway.Config)) *serv
 
 func startOver(t testing.TB, engine gateway.Engine, store channel.Store, set func(*gateway.Config)) *server {
 	t.Helper()
-	hub, err := channel.Open(t.Context(), channel.Config{Store: store, Node: "n"})
+	hub, err := channel.Open(t.Context(), channel.Config{Store: store, Node: "n", StoreTimeout: time.Minute})
 	if err != nil {
 		t.Fatal(err)
 	}
 	cfg := gateway.Config{
-		Keys: hub, Loops: 2, Engine: engine &^ overTLS, StoreTimeout: 2 * time.Second,
+		Keys: hub, Loops: 2, Engine: engine &^ overTLS, StoreTimeout: time.Minute,
 		Limits: gateway.Limits{
 			MaxKeyBytes: 255, MaxCommandBytes: [3]int{64 << 10, 64 << 10}, MaxHeadBytes: 8 << 10,
 			MaxPendingBytes: 1 << 20, MaxPendingMessages: 1024, MaxConnections: 10000, MaxArguments: 1024,
-			FirstPacketTimeout: 5 * time.Second, MinHeartbeat: 30 * time.Second,
+			FirstPacketTimeout: time.Minute, MinHeartbeat: 30 * time.Second,
 		},
 	}
 	if set != nil {

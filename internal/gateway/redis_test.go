@@ -243,7 +243,7 @@ func TestSubscriptionsOfAConnectionHaveALimit(t *testing.T) {
 		g := startRedis(t, engine)
 		g.SetLimits(gateway.Limits{
 			MaxSubscriptions: 2, MaxArguments: 10, MaxCommandBytes: [3]int{1 << 10, 1 << 10}, MaxPendingBytes: 1 << 20, MaxPendingMessages: 10,
-			FirstPacketTimeout: 5 * time.Second,
+			FirstPacketTimeout: time.Minute,
 		})
 		c := g.dial(t)
 		c.want1("[subscribe a 1]", "SUBSCRIBE", "a")

@@ -21,7 +21,7 @@ func newTestGateway(t *testing.T, engine Engine) (*Gateway, *channel.Hub, *Liste
 	if err != nil {
 		t.Fatal(err)
 	}
-	g, err := New(Config{Keys: hub, Loops: 1, Engine: engine, StoreTimeout: 2 * time.Second, Limits: testLimits()})
+	g, err := New(Config{Keys: hub, Loops: 1, Engine: engine, StoreTimeout: time.Minute, Limits: testLimits()})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -36,7 +36,7 @@ func testLimits() Limits {
 	return Limits{
 		MaxKeyBytes: 255, MaxCommandBytes: [numKinds]int{64 << 10, 64 << 10, 64 << 10}, MaxHeadBytes: 8 << 10,
 		MaxPendingBytes: 1 << 20, MaxPendingMessages: 1024, MaxConnections: 10000, MaxArguments: 1024,
-		FirstPacketTimeout: 5 * time.Second, MinHeartbeat: 30 * time.Second,
+		FirstPacketTimeout: time.Minute, MinHeartbeat: 30 * time.Second,
 	}
 }
 

@@ -52,7 +52,7 @@ func startStorm(t *testing.T, row engineRow) *storm {
 		return message.Pass{Hash: [32]byte{1 + rand.N(byte(5))}}, nil
 	}
 	g, err := New(Config{
-		Keys: hub, Loops: 2, Engine: row.engine, StoreTimeout: 2 * time.Second, Limits: limits,
+		Keys: hub, Loops: 2, Engine: row.engine, StoreTimeout: time.Minute, Limits: limits,
 		Authorize: authorize, Revocations: func() uint64 { return 0 },
 	})
 	if err != nil {

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"gopush/internal/cluster/link"
+	"gopush/internal/testenv"
 )
 
 // Handshakes that one address leaves half open, more than there may be, keep no node out.
@@ -42,15 +43,10 @@ func TestHalfOpenHandshakesKeepNoNodeOut(t *testing.T) {
 func TestMissingLinksAreTold(t *testing.T) {
 	t.Parallel()
 	n := start(t, "n1", nil)
-	gone, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	gone.Close()
 	if err := n.links.Missing(); err != nil {
 		t.Errorf("without peers: %v", err)
 	}
-	n.links.SetPeers([]link.Peer{{Name: "n2", Addrs: []string{gone.Addr().String()}}})
+	n.links.SetPeers([]link.Peer{{Name: "n2", Addrs: []string{testenv.FreeAddress(t)}}})
 	waitFor(t, "n2 is missing", func() bool {
 		err := n.links.Missing()
 		return err != nil && strings.Contains(err.Error(), "no link to node n2: ")

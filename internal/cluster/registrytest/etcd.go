@@ -10,8 +10,7 @@ import (
 	"gopush/internal/testenv"
 )
 
-// StartEtcd starts a real etcd that answers. It grants leases from one second. Where none is installed the test is skipped, or
-// fails on CI.
+// StartEtcd starts a real etcd that answers. It grants leases from one second.
 func StartEtcd(t testing.TB) *Server {
 	t.Helper()
 	testenv.Program(t, "etcd")
@@ -39,10 +38,10 @@ func StartSecuredEtcd(t testing.TB, c Certificate) *Server {
 	})
 }
 
-// etcd is shippedEtcd with shorter times.
+// etcd is shippedEtcd with shorter times. It does not wait for the disk, which other tests keep busy.
 func etcd(addr, dir string) *exec.Cmd {
 	cmd := shippedEtcd(addr, dir)
-	cmd.Args = append(cmd.Args, "--heartbeat-interval", "50", "--election-timeout", "500")
+	cmd.Args = append(cmd.Args, "--heartbeat-interval", "50", "--election-timeout", "500", "--unsafe-no-fsync")
 	return cmd
 }
 

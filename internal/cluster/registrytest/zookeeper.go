@@ -20,8 +20,7 @@ const (
 	zooKeeperLogs    = "/usr/share/java/slf4j-simple.jar"
 )
 
-// StartZooKeeper starts a real ZooKeeper that answers. It grants session timeouts from 200 ms to a minute. Where
-// none is installed the test is skipped, or fails on CI.
+// StartZooKeeper starts a real ZooKeeper that answers. It grants session timeouts from 200 ms to a minute.
 func StartZooKeeper(t testing.TB) *Server {
 	t.Helper()
 	needZooKeeper(t)
