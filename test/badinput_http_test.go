@@ -128,7 +128,7 @@ func TestBadHeads(t *testing.T) {
 		{"two lengths", "POST /1/time/get HTTP/1.1\r\nHost: x\r\nContent-Length: 1\r\nContent-Length: 2\r\n\r\nx", http.StatusBadRequest},
 		{"a negative length", "POST /1/time/get HTTP/1.1\r\nHost: x\r\nContent-Length: -1\r\n\r\n", http.StatusBadRequest},
 		{"an unknown transfer encoding", "POST /1/time/get HTTP/1.1\r\nHost: x\r\nTransfer-Encoding: x\r\n\r\n", http.StatusNotImplemented},
-		{"a head that is too long", "GET /1/time/get HTTP/1.1\r\nHost: x\r\n" + strings.Repeat("X-Long: "+strings.Repeat("x", 1000)+"\r\n", 20) + "\r\n", http.StatusRequestHeaderFieldsTooLarge},
+		{"a head that is too long", "GET /1/time/get HTTP/1.1\r\nHost: x\r\n" + strings.Repeat("X-Long: "+strings.Repeat("x", 1000)+"\r\n", 80) + "\r\n", http.StatusRequestHeaderFieldsTooLarge},
 	}
 	onEngines(t, nil, func(t *testing.T, n *node) {
 		w := newWitness(n)
