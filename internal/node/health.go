@@ -35,6 +35,7 @@ type checkup struct {
 	mu     sync.Mutex // guards all below
 	last   report     // of this node
 	absent absent
+	list   listWatch
 
 	asking chan struct{} // has one while the nodes are asked, which owns asked
 	asked  answers
@@ -91,6 +92,7 @@ func (c *checkup) look(o *observer, now time.Time) {
 	if c.n.cluster != nil {
 		c.absent.look(now, c.n.links.All(), c.self)
 		found.Refused = refusals(c.n.links.All())
+		found.List = c.list.look(now, c.n)
 	}
 	found.Absent = c.absent.copy()
 	c.last = found

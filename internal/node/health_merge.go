@@ -50,6 +50,7 @@ type located struct {
 // problemsOf returns the problems of all nodes, the most important first.
 func problemsOf(a answers) []web.Problem {
 	found, down := clockProblems(a.clocks), downNodes(a.reports)
+	found = append(found, listProblems(a)...)
 	for name, since := range down {
 		found = append(found, located{downProblem(name, since, a.reports), name})
 	}

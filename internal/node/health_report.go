@@ -21,6 +21,7 @@ type report struct {
 	Absent   map[string]time.Time `json:"absent"`  // nodes that it cannot reach, and since when
 	Refused  map[string]string    `json:"refused"` // those of them that run, but cannot be in one cluster with it, and why
 	Clock    time.Time            `json:"clock"`   // when it answered, by its own clock
+	List     listReport           `json:"list,omitzero"`
 }
 
 // observer makes the reports of a node. One goroutine uses it.
