@@ -134,6 +134,7 @@ func (n *Node) open(ctx context.Context, cfg *config.Config) (err error) {
 		return fmt.Errorf("start event loops: %w", err)
 	}
 	n.serveRecords()
+	n.quota = n.openQuota()
 	n.redis = redis.New(n.redisConfig())
 	n.commands = commands.New(n.gateway, n.redis)
 	n.redis.SetClients(n.commands)
