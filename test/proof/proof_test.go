@@ -20,6 +20,7 @@ var (
 	hours  = flag.Float64("proof.hours", 0, "runs of TestProof, one after the other, of each kind; 0: one of each")
 	only   = flag.String("proof.only", "", "runs of TestProof whose names contain this, only")
 	result = flag.String("proof.results", "", "file that the reports of the runs are added to, as JSON")
+	other  = flag.String("proof.binary", "", "absolute path of a gopush binary to check instead of a build of this tree")
 )
 
 // trial is a sort of run.
@@ -39,6 +40,13 @@ func trials() []trial {
 		{name: "one node", start: func(binary, dir string) (proof.Config, error) {
 			topology, err := proof.Single(binary, dir)
 			return proof.Config{Topology: topology, Faults: []proof.Kind{proof.KillNode(), proof.HaltNode(), proof.RestartNode()}}, err
+		}},
+		{name: "restores from backups", start: func(binary, dir string) (proof.Config, error) {
+			topology, err := proof.Single(binary, dir)
+			if err == nil {
+				topology.Name = "one node, embedded store, restored from backups"
+			}
+			return proof.Config{Topology: topology, Faults: []proof.Kind{proof.RestoreBackup()}}, err
 		}},
 		{name: "cluster with etcd", programs: []string{"redis-server", "etcd"}, start: func(binary, dir string) (proof.Config, error) {
 			topology, err := proof.Cluster(binary, dir, "etcd")
@@ -97,6 +105,7 @@ func (tr trial) run(t *testing.T, seed uint64) {
 		t.Fatal(err)
 	}
 	cfg.Seed, cfg.Duration, cfg.Log = seed, *length, t.Output()
+	cfg.Scenarios = proof.Scenarios(seed, int(*length/(4*time.Second)))
 	report := run(t, cfg)
 	t.Log(report)
 	if report.Broken() {
@@ -160,8 +169,15 @@ func TestMain(m *testing.M) {
 	os.Exit(code)
 }
 
+// build returns the binary to check: the one of -proof.binary, or else a build of this tree.
 func build(t *testing.T, tags ...string) string {
 	t.Helper()
+	if *other != "" {
+		if len(tags) > 0 {
+			t.Skipf("-proof.binary does not apply: this test needs a build with the tags %q", tags)
+		}
+		return *other
+	}
 	binary, err := binaries.Build(t.Context(), tags...)
 	if err != nil {
 		t.Fatal(err)
