@@ -3,6 +3,7 @@ package centrifuge
 import (
 	"bytes"
 	"encoding/binary"
+	"fmt"
 
 	"gopush/internal/gateway"
 )
@@ -27,4 +28,22 @@ func (f form) wholeCommands(b []byte) (n int) {
 		}
 		n += head + int(size)
 	}
+}
+
+// replaceOversized takes the first of commands, which is too large to be passed to a connection
+// over HTTP, and returns its length and a small command that stands in for it: an empty publish with
+// the same ID. The connection answers that with a permanent error, also on a node of an older
+// version. SDKs ignore the HTTP status of their request and would otherwise wait for a time-out.
+func (f form) replaceOversized(commands []byte) (standIn []byte, n int) {
+	cmd, n, _ := (&client{form: f}).next(commands)
+	switch {
+	case cmd.ID == 0: // the client expects no answer
+		return nil, n
+	case !f.isProtobuf():
+		return fmt.Appendf(nil, "{\"id\":%d,\"publish\":{}}\n", cmd.ID), n
+	}
+	var e encoder
+	e.number(1, uint64(cmd.ID))
+	e.message(7, nil)
+	return appendWithLength(nil, e), n
 }
