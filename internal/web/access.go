@@ -74,13 +74,18 @@ func (l *listener) admit(c caller, g guard) error {
 	return nil
 }
 
-// apiKey returns the API key that c has sent; nil: a wrong one.
+// apiKey returns the API key that c has sent, or nil if it has sent only wrong ones. Both headers
+// are tried, because a single sign-on proxy may put a token of its own into Authorization.
 func (s *Settings) apiKey(c *caller) (key *auth.APIKey, sent bool) {
-	secret := c.credential()
-	if secret == "" || !s.HadAPIKeys {
+	if !s.HadAPIKeys {
 		return nil, false
 	}
-	return s.APIKeys.Find(secret), true
+	for _, secret := range [...]string{http1.Bearer(c.authorization), c.apiKey} {
+		if secret != "" && key == nil {
+			key, sent = s.APIKeys.Find(secret), true
+		}
+	}
+	return key, sent
 }
 
 // mayUse returns nil if key is one that has the right to do what c asks for.
@@ -151,14 +156,6 @@ func (s *Settings) trustsProxy(a netip.Addr) bool {
 // address returns what c shares its part of what has a bound with.
 func (c caller) address() fair.Address { return fair.AddressOfPeer(c.peer) }
 
-// credential returns the API key that c sent, "" if none.
-func (c *caller) credential() string {
-	if secret := http1.Bearer(c.authorization); secret != "" {
-		return secret
-	}
-	return c.apiKey
-}
-
 // local reports whether host, as a request names it, is this machine. A page whose name was
 // made to point here (DNS rebinding) still shows that name.
 func (s *Settings) local(host string) bool {
@@ -193,7 +190,10 @@ func (s *Settings) trusts(addr string) bool {
 // origin where the Host was looked at, as it is for callers that need no key.
 func (s *Settings) allowsOrigin(c caller, needsKey bool) bool {
 	if c.origin != "" {
-		return trust.HasOrigin(s.AdminOrigins, c.origin) || !needsKey && sameOrigin(c.origin, c.host)
+		// Behind a proxy that rewrites Host, only the browser knows that the page is our own. It
+		// says so only for https and localhost, which DNS rebinding cannot imitate.
+		ownPage := sameOrigin(c.origin, c.host) || c.site == "same-origin"
+		return trust.HasOrigin(s.AdminOrigins, c.origin) || !needsKey && ownPage
 	}
 	return c.site != "cross-site" && c.site != "same-site"
 }

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"crypto/sha256"
 	"embed"
+	"encoding/base64"
 	"encoding/hex"
 	"html"
 	"io/fs"
@@ -24,8 +25,17 @@ var consoleFiles embed.FS
 
 // consolePolicy has the browser refuse whatever the page does not need: other origins, scripts and styles in the HTML, frames, and text that is
 // parsed as HTML.
-const consolePolicy = "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self'; connect-src 'self'; frame-ancestors 'none'; " +
-	"base-uri 'none'; form-action 'none'; require-trusted-types-for 'script'; trusted-types 'none'"
+func consolePolicy() string {
+	sum := sha256.Sum256([]byte(addSlash))
+	return "default-src 'none'; script-src 'self' 'sha256-" + base64.StdEncoding.EncodeToString(sum[:]) + "'; " +
+		"style-src 'self'; img-src 'self'; connect-src 'self'; frame-ancestors 'none'; " +
+		"base-uri 'none'; form-action 'none'; require-trusted-types-for 'script'; trusted-types 'none'"
+}
+
+// addSlash is the only script inside the HTML. The console uses relative URLs, so that a proxy can
+// serve it below a prefix such as /gopush/. They need the final slash, and the node cannot see
+// whether the browser's URL has one.
+const addSlash = `if (!location.pathname.endsWith("/")) location.pathname += "/";`
 
 // ConsoleSettings are what the console cannot ask for with an API key that only reads. Clients know all of it.
 type ConsoleSettings struct {
@@ -59,7 +69,7 @@ func consoleFrame(text string, s ConsoleSettings) http.Handler {
 		auth = "token"
 	}
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		filled := strings.NewReplacer("{clients}", html.EscapeString(s.Clients()), "{auth}", auth).Replace(text)
+		filled := strings.NewReplacer("{clients}", html.EscapeString(s.Clients()), "{auth}", auth, "{addSlash}", addSlash).Replace(text)
 		consoleFile("index.html", []byte(filled)).ServeHTTP(w, r)
 	})
 }
@@ -72,7 +82,7 @@ func consoleFile(name string, content []byte) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		header := w.Header()
 		header.Set("Content-Type", kind)
-		header.Set("Content-Security-Policy", consolePolicy)
+		header.Set("Content-Security-Policy", consolePolicy())
 		header.Set("Cross-Origin-Opener-Policy", "same-origin")
 		header.Set("Cross-Origin-Resource-Policy", "same-origin")
 		header.Set("Referrer-Policy", "no-referrer")

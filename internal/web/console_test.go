@@ -29,7 +29,11 @@ func TestConsoleLoadsWithoutAPIKey(t *testing.T) {
 	if w := ask(h, "GET", "/v1/me", "", "From: 192.0.2.1:5"); w.Code != 401 {
 		t.Errorf("GET /v1/me without an API key = %d, want 401", w.Code)
 	}
-	for _, target := range regexp.MustCompile(`(?:src|href)="(/[^"]*)"`).FindAllStringSubmatch(page.Body.String(), -1) {
+	for _, target := range regexp.MustCompile(`(?:src|href)="([^"#]+)"`).FindAllStringSubmatch(page.Body.String(), -1) {
+		if strings.HasPrefix(target[1], "/") {
+			t.Errorf("%s is not relative, so it does not load below a path prefix", target[1])
+		}
+		target[1] = "/" + target[1]
 		w := ask(h, "GET", target[1], "", "From: 192.0.2.1:5")
 		if w.Code != 200 || w.Header().Get("X-Content-Type-Options") != "nosniff" || w.Header().Get("Content-Type") == "" {
 			t.Errorf("GET %s = %d with %v", target[1], w.Code, w.Header())

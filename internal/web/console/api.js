@@ -1,6 +1,7 @@
 // Sends all requests, only to the node that the page comes from.
 
 import {setClock} from "./words.js";
+import {base} from "./state.js";
 
 // Refusal is an answer that says why not. code is one of docs/reference/http.md, "Errors".
 export class Refusal extends Error {
@@ -14,17 +15,20 @@ export class Refusal extends Error {
 export class Unreachable extends Error {}
 
 // The API key stays in this tab: it is no cookie, so no other page can use it.
-const stored = "gopush-api-key";
+const stored = `gopush-api-key ${base}`; // a host may have the consoles of several clusters
 export const apiKey = () => sessionStorage.getItem(stored);
 export const keep = secret => secret ? sessionStorage.setItem(stored, secret) : sessionStorage.removeItem(stored);
 
-// heard is called whenever the node answers, with whatever status.
+// heard is called whenever the node itself answers, with whatever status.
 let heard = () => {};
 export const onAnswer = f => { heard = f; };
 
 // refused is called whenever the node answers that the API key is none.
 let refused = () => {};
 export const onRefusal = f => { refused = f; };
+
+// proxy.wantsSignIn is true if a proxy has answered the last request by asking the user to sign in.
+export const proxy = {wantsSignIn: false};
 
 const lists = ["problems", "nodes", "needs", "missing", "connections", "keys", "groups", "messages", "events", "entries"];
 
@@ -35,18 +39,27 @@ async function send(method, path, {query, body, signal, headers} = {}) {
   const secret = apiKey();
   let answer;
   try {
-    answer = await fetch(path + (given.length ? "?" + new URLSearchParams(given) : ""),
-      {method, body, signal, headers: {...headers, ...(secret ? {Authorization: `Bearer ${secret}`} : {})}, credentials: "omit", cache: "no-store"});
+    // A proxy in front of the node may need its cookies and the header Authorization.
+    answer = await fetch(base + path + (given.length ? "?" + new URLSearchParams(given) : ""),
+      {method, body, signal, headers: {...headers, ...(secret ? {"X-API-Key": secret} : {})}, credentials: "same-origin", redirect: "manual", cache: "no-store"});
   } catch (error) {
     if (signal?.aborted && signal.reason?.name !== "TimeoutError") throw error;
     throw new Unreachable("the node does not answer", {cause: error});
   }
-  heard();
-  if (answer.ok) return answer;
-  if (answer.status === 401) refused();
+  if (answer.ok) {
+    proxy.wantsSignIn = false;
+    heard();
+    return answer;
+  }
   const text = await answer.text();
   let problem;
   try { problem = JSON.parse(text).error; } catch { /* not of gopush: a proxy on the way */ }
+  if (typeof problem?.code !== "string") problem = undefined;
+  proxy.wantsSignIn = !problem && (answer.type === "opaqueredirect" || answer.status === 401);
+  if (proxy.wantsSignIn) throw new Unreachable("your session at the proxy has ended; reload the page to sign in again");
+  if (!problem && answer.status >= 502) throw new Unreachable(`the node does not answer; the proxy reports ${answer.status}`);
+  if (problem) heard();
+  if (answer.status === 401) refused();
   if (problem?.code === "unavailable") problem.message = `messages cannot be read or stored: ${problem.message.replace(/^.*store unavailable: /s, "").replace(/; nothing was stored.*$/s, "")}`;
   throw new Refusal(answer.status, problem ?? {code: "", message: `${answer.status} ${text.slice(0, 200)}`});
 }
@@ -66,7 +79,7 @@ export const get = (path, query, signal) => call("GET", path, {query, signal});
 // keyPath returns the path of a key, whatever characters it has.
 export const keyPath = (key, more = "") => `/v1/keys/${encodeURIComponent(key)}${more}`;
 
-// listen calls each({event, id, data}) for each Server-Sent Event of path until the stream ends. EventSource cannot send Authorization.
+// listen calls each({event, id, data}) for each Server-Sent Event of path until the stream ends. EventSource cannot send the API key.
 // https://html.spec.whatwg.org/multipage/server-sent-events.html#event-stream-interpretation
 export async function listen(path, query, signal, each, opened = () => {}) {
   const answer = await send("GET", path, {query, signal, headers: {Accept: "text/event-stream"}});

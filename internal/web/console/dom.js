@@ -46,8 +46,14 @@ export function isUsed(node) {
   return pressed || !selection.isCollapsed && node.contains(selection.anchorNode);
 }
 
+// Browsers do not report every release, for example behind an open menu, so other events correct the state.
 let pressed = false;
-for (const [event, value] of [["pointerdown", true], ["pointerup", false], ["pointercancel", false]]) addEventListener(event, () => { pressed = value; }, true);
+for (const event of ["pointerdown", "pointerup", "pointercancel", "pointermove", "keydown"]) addEventListener(event, e => { pressed = e.buttons === 1; }, true);
+
+// released waits until the user presses nothing, and the click that ends a press has been handled.
+export async function released() {
+  while (pressed) await new Promise(done => setTimeout(done, 50));
+}
 
 const icon = path => s("svg", {viewBox: "0 0 16 16", "aria-hidden": "true"}, s("path", {d: path}));
 export const icons = {

@@ -1,7 +1,7 @@
 // The frame around the screens: which is shown, who looks, and whether the node answers.
 
-import {$, drawFoot, empty, h, icons, refill, toast} from "./dom.js";
-import {apiKey, get, keep, onRefusal, Refusal, Unreachable} from "./api.js";
+import {$, drawFoot, empty, h, icons, refill, released, toast} from "./dom.js";
+import {apiKey, get, keep, onRefusal, proxy, Refusal, Unreachable} from "./api.js";
 import {capital, clock, duration, isAddress, now, trim} from "./words.js";
 import {pulse, start, watch} from "./pulse.js";
 import {link, me} from "./state.js";
@@ -48,6 +48,7 @@ export async function show({focus = false} = {}) {
       silent ? h("p", {}, "This is shown as soon as it does.") : h("p", {}, `${capital(error.message)}.`),
       fails ? h("p", {}, h("a", {href: "#/"}, "The overview"), " says what to do. This is shown as soon as it works.") : null))]};
   }
+  await released(); // a click is lost if its button is replaced between press and release
   if (ended.signal.aborted) return;
   document.title = `${shown.title} · gopush`;
   $("main").replaceChildren(...shown.body.filter(Boolean));
@@ -75,7 +76,8 @@ function drawLink() {
   $("link").className = pulse.lost ? "down" : "";
   const others = me.nodes.filter(n => n.address && n.address !== location.host);
   refill($("link"), !pulse.lost ? [] : [`No answer for ${duration(now() - pulse.heard)}. What you see is from ${clock(pulse.heard)}. `,
-    others.length ? ["The console of another node may know more: ", others.map((n, i) => [i ? ", " : "", h("a", {href: `${location.protocol}//${n.address}/`}, n.name)]), "."]
+    proxy.wantsSignIn ? "Your session at the proxy has ended. Reload the page to sign in again."
+      : others.length ? ["The console of another node may know more: ", others.map((n, i) => [i ? ", " : "", h("a", {href: `${location.protocol}//${n.address}/`}, n.name)]), "."]
       : "Look at the log of the process, and at the machine."]);
 }
 
@@ -104,9 +106,11 @@ async function begin() {
   try {
     me.become(await get("/v1/me"));
   } catch (error) {
-    const was = apiKey();
-    keep("");
-    if (error.status === 401) return signIn(was ? "No API key of this node has this secret." : "");
+    if (error.status === 401) {
+      const was = apiKey();
+      keep("");
+      return signIn(was ? "No API key of this node has this secret." : "");
+    }
     $("main").replaceChildren(h("section", {class: "panel"}, empty("The node does not let this page in", h("p", {}, error.message))));
     return;
   }

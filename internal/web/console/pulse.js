@@ -3,7 +3,10 @@
 import {get, listen, onAnswer, Refusal} from "./api.js";
 import {now, setClock} from "./words.js";
 
-const silence = 4000; // ms without an answer after which the node counts as lost; it sends something every second
+// The node sends something every second, and counts as lost after this many checks without an answer. Checks are counted instead of time,
+// so that a browser that was suspended or busy reads its waiting answers before it blames the node.
+const silence = 4;
+let silentChecks = 0;
 
 // pulse is what is known. lost: the node does not answer. heard: when it last did.
 export const pulse = {lost: false, heard: now(), latest: null};
@@ -20,6 +23,7 @@ const tell = () => { for (const f of [...watchers]) f(pulse); };
 
 function hear() {
   pulse.heard = now();
+  silentChecks = 0;
   if (pulse.lost) {
     pulse.lost = false;
     tell();
@@ -68,7 +72,7 @@ export function start() {
   document.addEventListener("visibilitychange", hear); // nobody asked while the page was hidden
   beat();
   setInterval(() => {
-    if (document.hidden || now() - pulse.heard < silence) return;
+    if (document.hidden || ++silentChecks <= silence) return;
     pulse.lost = true;
     tell();
   }, 1000);

@@ -2,7 +2,7 @@
 
 import {apiKey, keyPath} from "./api.js";
 import {quoted} from "./words.js";
-import {node} from "./state.js";
+import {base, node} from "./state.js";
 
 const string = text => JSON.stringify(text); // a literal of JavaScript, Python and Go
 const template = text => string(text).replaceAll("$", "\\$"); // of Dart and Kotlin, where $ begins a variable
@@ -13,7 +13,7 @@ const port = location.port || (secured ? "443" : "80");
 
 // pushing returns the samples for backends. expire is in seconds; "": the node's default.
 export function pushing({key, payload, expire}) {
-  const url = `${location.origin}/v1/push/${encodeURIComponent(key)}${expire === "" ? "" : `?expire=${expire}`}`;
+  const url = `${base}/v1/push/${encodeURIComponent(key)}${expire === "" ? "" : `?expire=${expire}`}`;
   const needsKey = Boolean(apiKey());
   return {
     curl: `curl ${needsKey ? `-H "Authorization: Bearer $GOPUSH_API_KEY" \\\n  ` : ""}${payload.startsWith("@") ? "--data-raw" : "-d"} ${quoted(payload)} \\\n  ${quoted(url)}`,
@@ -29,7 +29,7 @@ import (
 
 func main() {
 	backend, err := client.NewPublisher(client.PublisherConfig{
-		Addr: ${string(location.origin)},${needsKey ? `\n		APIKey: os.Getenv("GOPUSH_API_KEY"),` : ""}
+		Addr: ${string(base)},${needsKey ? `\n		APIKey: os.Getenv("GOPUSH_API_KEY"),` : ""}
 	})
 	if err != nil {
 		log.Fatal(err)
@@ -59,7 +59,7 @@ urlopen(${string(url)},
 export function listening({key}) {
   const clients = node.clients ?? new URL("http://HOST:6969"), tls = clients.protocol === "https:", host = `${clients.hostname}:${clients.port || (tls ? 443 : 80)}`;
   const socket = `${tls ? "wss" : "ws"}://${host}/connection/websocket`, token = node.needsToken;
-  const note = sign => token ? `${sign} TOKEN comes from your backend: curl -X POST ${location.origin}${keyPath(key, "/tokens")}\n` : "";
+  const note = sign => token ? `${sign} TOKEN comes from your backend: curl -X POST ${base}${keyPath(key, "/tokens")}\n` : "";
   const emulator = /^(127\.|localhost|\[::1\])/.test(host) ? "// The Android emulator reaches this machine at 10.0.2.2.\n" : "";
   return {
     Browser: `// npm install centrifuge

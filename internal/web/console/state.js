@@ -1,5 +1,8 @@
 // What all screens know.
 
+// base is the URL of the admin listener as the browser sees it, with the path prefix of a proxy and without a final slash.
+export const base = location.origin + location.pathname.replace(/\/[^/]*$/, "");
+
 // link returns the URL of a screen: link("key", "user-42", {id}).
 export function link(screen, name, query) {
   const given = Object.entries(query ?? {}).filter(([, value]) => value);
@@ -12,7 +15,7 @@ export function onHere(command) {
     const url = node.clients;
     return !url || url.host === "127.0.0.1:6969" ? command : `${command} --addr ${url.protocol === "https:" ? "tls://" : ""}${url.host}`;
   }
-  return location.origin === "http://127.0.0.1:6970" ? command : `${command} --admin ${location.protocol === "https:" ? location.origin : location.host}`;
+  return base === "http://127.0.0.1:6970" ? command : `${command} --admin ${base === `http://${location.host}` ? location.host : base}`;
 }
 
 // me is the user's API key, and what it may do.

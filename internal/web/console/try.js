@@ -4,7 +4,7 @@ import {choice, copy, h, refill, toast} from "./dom.js";
 import {call, get, keyPath, listen, Refusal} from "./api.js";
 import {clock, compareIDs, duration, now, quoted, timeOfID, trim} from "./words.js";
 import {watch} from "./pulse.js";
-import {link, me, node} from "./state.js";
+import {base, link, me, node} from "./state.js";
 import {listening as listeningCode, pushing as pushingCode} from "./samples.js";
 
 // Inbox receives the messages of a key while it listens, and goes on where it stopped.
@@ -154,7 +154,7 @@ export function tryIt({query, signal}) {
 
 // firstDay is the overview until the first client connects: push something, see it arrive.
 export function firstDay({signal, show}) {
-  const next = h("p"), where = node.clients ? `Clients connect to ${node.clients.host}, backends to ${location.host}.` : "";
+  const next = h("p"), where = node.clients ? `Clients connect to ${node.clients.host}, backends to ${base.replace("http://", "")}.` : "";
   watch(({latest}) => {
     if (latest?.connections > 1) refill(next, "A client has connected. ", h("button", {type: "button", class: "quiet", onclick: () => show({focus: true})}, "See the overview"));
   }, signal);
