@@ -7,6 +7,7 @@ import java.io.IOException
 import java.net.HttpURLConnection
 import java.net.URL
 import kotlin.random.Random
+import org.json.JSONException
 import org.json.JSONObject
 
 // subscribe returns when the token is refused. It ends with an InterruptedException within 25 seconds after its thread was interrupted.
@@ -29,6 +30,8 @@ fun subscribe(url: String, token: String, after: String, onMessage: (id: String,
             }
         } catch (e: IOException) {
             Log.i("push", "connection lost", e)
+        } catch (e: JSONException) {
+            Log.i("push", "connection lost in the middle of a line", e)
         }
         Thread.sleep(Random.nextLong(1000, 5000))
     }
