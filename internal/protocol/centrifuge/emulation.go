@@ -36,14 +36,11 @@ func (r *refusal) Refused() (status int, code string, retryAfter time.Duration) 
 	return r.status, r.code, 0
 }
 
-// maxEmulation is how many bytes a request has at most: centrifuge-js sends all its subscriptions together.
-const maxEmulation = 2 * maxCommands
-
 var (
 	errEmulation = &refusal{http.StatusBadRequest, "bad_body", "the body has no session, node and data of the Centrifuge protocol"}
 	errSession   = &refusal{http.StatusNotFound, "session", "no node that can be reached has a connection with this session: connect again"}
 	errTooLarge  = &refusal{http.StatusRequestEntityTooLarge, "too_large", "a command over HTTP may have 64 KiB at most"}
-	errTooMany   = &refusal{http.StatusRequestEntityTooLarge, "too_large", "a request with commands may have 128 KiB at most: subscribe to fewer channels at once, or use WebSocket"}
+	errTooMany   = &refusal{http.StatusRequestEntityTooLarge, "too_large", "the request is larger than a WebSocket message may be: send fewer or smaller commands at once"}
 )
 
 // Emulate gives the commands of a request to the connection that they are for, on this node or another one.
@@ -52,7 +49,7 @@ func (p *Protocol) Emulate(g *gateway.Gateway) func(http.ResponseWriter, *http.R
 		if err := g.CheckOrigin(r); err != nil {
 			return err
 		}
-		e, err := readEmulation(r)
+		e, err := readEmulation(r, max(p.MaxMessage(g.Limits()), 2*maxCommands))
 		if err != nil {
 			return err
 		}
@@ -69,25 +66,27 @@ func (p *Protocol) Emulate(g *gateway.Gateway) func(http.ResponseWriter, *http.R
 }
 
 // pass gives the commands of e to the connection that has the session: some at a time, since centrifuge-js sends all its subscriptions together.
-func (p *Protocol) pass(ctx context.Context, g *gateway.Gateway, e *emulation, session []byte) error {
+func (p *Protocol) pass(ctx context.Context, g *gateway.Gateway, e *emulation, session []byte) (err error) {
 	isElsewhere := p.cfg.Forward != nil && e.Node != "" && e.Node != p.cfg.Node
 	for rest := e.commands(); len(rest) > 0; {
 		n := e.form.fit(rest, maxCommands)
+		commands := rest[:n]
 		if n == 0 {
-			return errTooLarge
+			commands, n = e.form.replaceOversized(rest)
+			err = errTooLarge
 		}
 		found := false
 		if isElsewhere {
-			found, _ = p.cfg.Forward(ctx, e.Node, session, rest[:n]) // after an error the client connects again, to a node that can be reached
+			found, _ = p.cfg.Forward(ctx, e.Node, session, commands) // after an error the client connects again, to a node that can be reached
 		} else {
-			found = Feed(ctx, g, session, rest[:n])
+			found = Feed(ctx, g, session, commands)
 		}
 		if !found {
 			return errSession
 		}
 		rest = rest[n:]
 	}
-	return nil
+	return err
 }
 
 // Feed gives commands to the connection of this node that has a session, and reports whether there is one.
@@ -126,13 +125,13 @@ func (e *emulation) commands() []byte {
 	return data
 }
 
-// readEmulation reads a request in JSON or protobuf.
-func readEmulation(r *http.Request) (e emulation, err error) {
-	body, err := io.ReadAll(io.LimitReader(r.Body, maxEmulation+1))
+// readEmulation reads a request of at most limit bytes, in JSON or protobuf.
+func readEmulation(r *http.Request, limit int) (e emulation, err error) {
+	body, err := io.ReadAll(io.LimitReader(r.Body, int64(limit)+1))
 	switch {
 	case err != nil:
 		return e, errEmulation
-	case len(body) > maxEmulation:
+	case len(body) > limit:
 		return e, errTooMany
 	}
 	e.form = lineJSON

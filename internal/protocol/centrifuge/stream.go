@@ -34,10 +34,12 @@ func (h *httpStream) session(s gateway.Session) string {
 func (p *Protocol) Stream(ln *gateway.Listener) func(http.ResponseWriter, *http.Request) error {
 	return func(w http.ResponseWriter, r *http.Request) error {
 		c, contentType := &client{form: lineJSON, stream: new(httpStream)}, "application/json"
-		first, err := io.ReadAll(io.LimitReader(r.Body, maxCommands))
+		first, err := io.ReadAll(io.LimitReader(r.Body, maxCommands+1))
 		switch {
 		case err != nil:
 			return nil // the client has gone
+		case len(first) > maxCommands:
+			return errTooLarge
 		case r.Method == http.MethodGet:
 			c.form, contentType, first = eventJSON, "text/event-stream", []byte(r.URL.Query().Get("cf_connect"))
 		case r.Header.Get("Content-Type") == "application/octet-stream":
