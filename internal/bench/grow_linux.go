@@ -57,11 +57,16 @@ type growing struct {
 	keys int // that were filled
 }
 
-func (g *growing) start(ctx context.Context) (err error) {
+// start starts the node. If that fails, g.node remains the previous process, which can be stopped again.
+func (g *growing) start(ctx context.Context) error {
 	const free = "127.0.0.1:0"
-	g.node, err = start(ctx, "ops", g.Binary, "serve", "--public", free, "--admin", free, "--ops", free,
+	node, err := start(ctx, "ops", g.Binary, "serve", "--public", free, "--admin", free, "--ops", free,
 		"--data", filepath.Join(g.dir, "data"), "--log-level", "warn", "--store-timeout", "1m", "--max-stored-per-key", "1000000") // what expires must not go because of the limit
-	return err
+	if err != nil {
+		return err
+	}
+	g.node = node
+	return nil
 }
 
 // step fills more keys and measures.

@@ -38,6 +38,9 @@ func (p *process) gone() bool {
 	}
 }
 
+// startLimit is how long a server may take to start. A node may have to replay its log first.
+const startLimit = time.Minute
+
 // start runs binary and returns when it has printed the address of the last kind.
 func start(ctx context.Context, last, binary string, args ...string) (*process, error) {
 	cmd := exec.Command(binary, args...)
@@ -50,7 +53,7 @@ func start(ctx context.Context, last, binary string, args ...string) (*process, 
 	select {
 	case <-said.complete:
 	case <-ended:
-	case <-time.After(patience):
+	case <-time.After(startLimit):
 	}
 	target, ok := said.target()
 	if !ok {
