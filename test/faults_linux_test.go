@@ -14,6 +14,8 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"gopush/internal/testenv"
 )
 
 // breakable is the path of a binary that can be broken from inside (CONTRIBUTING.md, "Breaking a node from inside").
@@ -40,6 +42,7 @@ type broken struct {
 // serveBroken starts one on a store in dir. It breaks a promise, if one is named ("sync"). With losesPower what is not synced does not survive its end.
 func serveBroken(t *testing.T, promise, dir string, losesPower bool, flags ...string) broken {
 	t.Helper()
+	testenv.Slow(t) // It builds a second binary.
 	path, err := breakable()
 	if err != nil {
 		t.Fatal(err)

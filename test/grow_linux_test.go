@@ -5,10 +5,13 @@ import (
 	"os/exec"
 	"strings"
 	"testing"
+
+	"gopush/internal/testenv"
 )
 
 // TestBenchGrow: the measurement runs to its end with a small store, which loses nothing.
 func TestBenchGrow(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	cmd := exec.CommandContext(t.Context(), gopush, "bench", "grow", "--keys", "1000,2000", "--during", "100ms", "--json")
 	var said strings.Builder

@@ -397,9 +397,14 @@ func dial(t *testing.T, addr string) *peer {
 	if err != nil {
 		t.Fatal(err)
 	}
+	return peerOn(t, c)
+}
+
+// peerOn returns a peer that uses c, and closes c when the test ends.
+func peerOn(t *testing.T, c net.Conn) *peer {
 	t.Cleanup(func() { c.Close() })
-	c.SetDeadline(time.Now().Add(patience))
-	return &peer{t, c, bufio.NewReader(c)}
+	patient := &patientConn{Conn: c}
+	return &peer{t, patient, bufio.NewReader(patient)}
 }
 
 func (p *peer) send(s string) {

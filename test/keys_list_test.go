@@ -52,14 +52,16 @@ func (l *keyList) rows() (all []string) {
 // Keys with a prefix are those of the store and those that clients subscribe to, each once, in pages of any size.
 func TestKeysByName(t *testing.T) {
 	t.Parallel()
-	for name, flags := range map[string]func() []string{
-		"embedded": func() []string { return nil },
-		"memory":   func() []string { return []string{"--store", "memory"} },
-		"redis":    func() []string { return []string{"--store", "redis", "--redis.address", startStore(t).addr} },
+	for name, flags := range map[string]func(*testing.T) []string{
+		"embedded": func(*testing.T) []string { return nil },
+		"memory":   func(*testing.T) []string { return []string{"--store", "memory"} },
+		"redis": func(t *testing.T) []string {
+			return []string{"--store", "redis", "--redis.address", startStore(t).addr}
+		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			n := serve(t, flags()...)
+			n := serve(t, flags(t)...)
 			var want []string
 			for i := range 25 {
 				key := fmt.Sprintf("user-%02d", i)

@@ -10,6 +10,8 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"gopush/internal/testenv"
 )
 
 const (
@@ -21,7 +23,8 @@ const (
 // hurt has do try to make a node with a small budget grow, while a device that reads gets everything, and returns the most that the process grew.
 func hurt(t *testing.T, do func(n *node), flags ...string) {
 	t.Helper()
-	onEngines(t, append([]string{"--max-memory-bytes", "16MiB", "--loops", "2", "--store", "memory", "--first-packet-timeout", "1m"}, flags...), func(t *testing.T, n *node) {
+	testenv.Slow(t)
+	onEngines(t, append([]string{"--max-memory-bytes", "16MiB", "--loops", "2", "--store", "memory", "--first-packet-timeout", "1h"}, flags...), func(t *testing.T, n *node) {
 		live := dial(t, n.public[len(n.public)-1])
 		live.send(command("sub", "live", "3600", "", "1")) // it sends no heartbeat
 		live.expect("+h\r\n")
@@ -60,7 +63,6 @@ func hurt(t *testing.T, do func(n *node), flags ...string) {
 		do(n)
 		close(done)
 		pushing.Wait()
-		live.SetDeadline(time.Now().Add(patience))
 		for i := range pushed {
 			if m := live.message(); !strings.Contains(m, fmt.Sprintf(`"msg":%d,`, i)) {
 				t.Fatalf("the device that reads got %s, want number %d", m, i)
@@ -97,7 +99,7 @@ func TestStalledReadersKeepWithinTheBudget(t *testing.T) {
 		const readers, messages = 20, 6
 		for i := range readers {
 			p := deaf(n.t, n.public[len(n.public)-1])
-			p.send(command("sub", fmt.Sprint("deaf", i), "60", "", "1"))
+			p.send(command("sub", fmt.Sprint("deaf", i), "3600", "", "1"))
 			p.expect("+h\r\n")
 		}
 		payload := `"` + strings.Repeat("x", 900<<10) + `"`
@@ -143,7 +145,7 @@ func TestResumesKeepWithinTheBudget(t *testing.T) {
 			p := deaf(n.t, n.public[len(n.public)-1])
 			p.SetDeadline(time.Now().Add(4 * patience))
 			reading.Go(func() {
-				p.write(command("sub", "backlog", "60", "", "1", "0"))
+				p.write(command("sub", "backlog", "3600", "", "1", "0"))
 				_, err := p.r.ReadString('\n') // +h
 				for got := 0; err == nil && got < messages; {
 					var line string

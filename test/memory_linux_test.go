@@ -6,6 +6,8 @@ import (
 	"os"
 	"strings"
 	"testing"
+
+	"gopush/internal/testenv"
 )
 
 // memory returns how many bytes the process has from the system. What the race detector keeps
@@ -30,6 +32,7 @@ func (n *node) memory() int {
 
 // What a burst of connections took goes back to the system soon after they have gone.
 func TestMemoryAfterABurst(t *testing.T) {
+	testenv.Slow(t)
 	onEngines(t, nil, func(t *testing.T, n *node) {
 		before := n.memory()
 		const half = 1500

@@ -49,7 +49,7 @@ var closings = []struct {
 		return n.sent(strings.Replace(handshake("k", ""), "Version: 13", "Version: 12", 1))
 	}},
 	{"bad_frame", func(n *node) *peer { return n.sent(handshake("k", "") + unmasked(fin|opText, "h")) }},
-	{"too_long", func(n *node) *peer { return n.sent("GET /" + strings.Repeat("x", 10_000)) }},
+	{"too_long", func(n *node) *peer { return n.sent("GET /" + strings.Repeat("x", 70_000)) }},
 	{"origin_refused", func(n *node) *peer { return n.sent(handshake("k", "", "Origin: https://evil.example")) }},
 	{"first_packet_timeout", func(n *node) *peer { return n.sent("") }},
 	{"kicked", func(n *node) *peer {

@@ -1,7 +1,6 @@
 package test
 
 import (
-	"bufio"
 	"context"
 	"crypto/tls"
 	"fmt"
@@ -12,7 +11,6 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/coder/websocket"
 )
@@ -41,13 +39,6 @@ func dialFrom(t *testing.T, from, addr string) *peer {
 		t.Fatal(err)
 	}
 	return peerOn(t, c)
-}
-
-func peerOn(t *testing.T, c net.Conn) *peer {
-	t.Helper()
-	t.Cleanup(func() { c.Close() })
-	c.SetDeadline(time.Now().Add(patience))
-	return &peer{t, c, bufio.NewReader(c)}
 }
 
 // A real haproxy tells where devices come from, by every way it has, and in every dialect messages arrive behind it.

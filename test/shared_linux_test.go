@@ -12,6 +12,8 @@ import (
 	"sync/atomic"
 	"testing"
 	"time"
+
+	"gopush/internal/testenv"
 )
 
 // What clients share has a bound, and one address that fills it does not keep the others waiting: docs/security.md has the list. Here an address fills it
@@ -110,8 +112,9 @@ func strangers(t *testing.T, addr string, count int, says string) (came *atomic.
 }
 
 // Strangers who hold connections to any listener, more than the node has descriptors, keep nobody out.
+// The test measures time, and each case keeps a processor busy, so nothing runs in parallel.
 func TestStrangersDoNotTakeAllConnections(t *testing.T) {
-	t.Parallel()
+	testenv.Slow(t)
 	for _, tt := range []struct{ name, says string }{
 		{"PING", "PING\r\n"},
 		{"half a command", "*2\r\n$4\r\nAUTH\r\n"},
@@ -121,7 +124,6 @@ func TestStrangersDoNotTakeAllConnections(t *testing.T) {
 	} {
 		for _, to := range []string{"public", "admin", "ops"} {
 			t.Run(tt.name+" to "+to, func(t *testing.T) {
-				t.Parallel()
 				n := serveLimited(t, 400, "--admin", "0.0.0.0:0", "--ops", "0.0.0.0:0", "--api-keys", "backend:"+sharedKey, "--first-packet-timeout", "1m")
 				addr := map[string]string{"public": n.public[0], "admin": onLoopback(t, n.admin[1]), "ops": onLoopback(t, n.ops[1])}[to]
 				before, err := n.fastest()

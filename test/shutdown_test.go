@@ -3,7 +3,6 @@ package test
 import (
 	"fmt"
 	"io"
-	"net"
 	"net/http"
 	"slices"
 	"strings"
@@ -58,9 +57,7 @@ func TestShutdownWaitsForWhoReads(t *testing.T) {
 	n := serve(t, "--max-pending-bytes", "64MiB", "--shutdown-timeout", "20s")
 	const count, size, pace = 30, 1000 << 10, 250 * time.Millisecond
 	p, quick := n.subscribe("k", "", "1"), n.subscribeWS("other", "")
-	if err := p.Conn.(*net.TCPConn).SetReadBuffer(64 << 10); err != nil { // so that the rest waits in the node
-		t.Fatal(err)
-	}
+	p.setReadBuffer(64 << 10) // so that the rest waits in the node
 	n.pushLarge("k", count, size)
 	ended := make(chan error, 1)
 	go func() { ended <- n.terminate() }()

@@ -13,11 +13,14 @@ import (
 	"sync"
 	"testing"
 	"time"
+
+	"gopush/internal/testenv"
 )
 
 // Devices that were cut off all come back at once and read what they missed, while others are pushed to. Those come to no harm: what they
 // get is late by a multiple of what it is late without the storm, all devices are back, and none has missed anything.
 func TestStormOfDevicesThatComeBack(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	const devices, keys, missed = 2000, 40, 20
 	n := serve(t, "--max-joining", "256", "--first-packet-timeout", patience.String())

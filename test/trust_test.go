@@ -1,6 +1,8 @@
 package test
 
 import (
+	"cmp"
+	"errors"
 	"fmt"
 	"io"
 	"net"
@@ -8,6 +10,8 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"gopush/internal/testenv"
 )
 
 // caller is somebody who connects to a loopback listener, from an address, with what a proxy writes before all else, or into each request.
@@ -174,19 +178,19 @@ func (c caller) dial(t *testing.T, addr string) *peer {
 }
 
 // ownAddress returns an address of this machine that is not loopback.
-func ownAddress(t *testing.T) string {
+func ownAddress(t *testing.T) (address string) {
 	t.Helper()
-	all, err := net.InterfaceAddrs()
-	if err != nil {
-		t.Fatal(err)
-	}
-	for _, a := range all {
-		if ip, ok := a.(*net.IPNet); ok && ip.IP.To4() != nil && !ip.IP.IsLoopback() {
-			return ip.IP.String()
+	testenv.Need(t, "a network interface", func() error {
+		all, err := net.InterfaceAddrs()
+		for _, a := range all {
+			if ip, ok := a.(*net.IPNet); ok && ip.IP.To4() != nil && !ip.IP.IsLoopback() {
+				address = ip.IP.String()
+				return nil
+			}
 		}
-	}
-	t.Skip("this machine has loopback addresses only")
-	return ""
+		return cmp.Or(err, errors.New("this machine has only loopback addresses"))
+	})
+	return address
 }
 
 // With api_keys_on_loopback, which a reload turns on, nodes of one machine stay linked, and checks of health need no key.

@@ -2,7 +2,6 @@ package test
 
 import (
 	"encoding/json"
-	"net"
 	"net/http"
 	"net/url"
 	"slices"
@@ -224,9 +223,7 @@ func TestWhyOfSlowReader(t *testing.T) {
 	t.Parallel()
 	n := serve(t, "--max-pending-bytes", "1MiB")
 	p := n.come("127.0.0.2", "k", "", "")
-	if err := p.Conn.(*net.TCPConn).SetReadBuffer(4 << 10); err != nil {
-		t.Fatal(err)
-	}
+	p.setReadBuffer(4 << 10)
 	id := ""
 	eventually(t, "it is closed", func() bool {
 		id = n.pushID("k", strings.Repeat("x", 512<<10), "")

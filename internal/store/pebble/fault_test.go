@@ -16,6 +16,7 @@ import (
 	"gopush/internal/channel"
 	"gopush/internal/message"
 	"gopush/internal/store/pebble"
+	"gopush/internal/testenv"
 )
 
 // faults fails operations on files.
@@ -82,6 +83,7 @@ func isRead(op errorfs.Op) bool {
 // below gets by without: whatever fails, and whenever, nothing that was acknowledged is lost,
 // nothing that was refused appears, and the store recovers by itself.
 func TestFaults(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	for _, c := range []struct {
 		name string

@@ -15,6 +15,7 @@ import (
 
 	"gopush/internal/channel"
 	"gopush/internal/store/pebble"
+	"gopush/internal/testenv"
 )
 
 var (
@@ -33,6 +34,7 @@ const (
 // the store is opened, and while it is closed; now and then operations on the disk fail before. Each time another part of what is not synced survives. What comes up on the disk
 // that is left has all that was acknowledged or shown, and nothing that was not asked for.
 func TestPowerLosses(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	var total, opening, failing, ops atomic.Int64
 	machines := (*powerLosses + lossesInARow - 1) / lossesInARow
