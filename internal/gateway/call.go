@@ -218,6 +218,9 @@ func (l *loop) goOn() bool {
 // proceed answers what is done, in order, and goes on with what was read of c.
 func (l *loop) proceed(c *conn, p *progress) {
 	p.ready = false
+	if c.out == nil {
+		p.unsent = unsentAnswers{}
+	}
 	from := len(l.calls.answers)
 	n, long := 0, []byte(nil) // the last reply: nothing begins behind a read
 	for ; n < len(p.calls) && p.calls[n].done; n++ {
@@ -329,6 +332,7 @@ func (l *loop) sendAnswers(c *conn, from int) {
 	case len(answers) == 0:
 	case c.out != nil || c.flags&batched != 0: // a few bytes are not to hold the answers of the whole turn
 		l.send(c, bytes.Clone(answers), l.countsFor(c))
+		l.countUnsentAnswers(c, len(answers))
 	default:
 		at := len(leaving.bytes)
 		leaving.bytes = append(leaving.bytes, answers...)

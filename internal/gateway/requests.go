@@ -38,9 +38,10 @@ type progress struct {
 	retry  time.Duration // when the client may connect again then
 	detail string
 
-	scan   Scan    // of the request that is not whole yet
-	rest   *buffer // of a WebSocket message whose first requests have begun
-	errand *errand // the last read that a reply is made of; nil: there was none
+	unsent unsentAnswers // of a client that sends batches
+	scan   Scan          // of the request that is not whole yet
+	rest   *buffer       // of a WebSocket message whose first requests have begun
+	errand *errand       // the last read that a reply is made of; nil: there was none
 }
 
 // Scan is where a protocol notes how far it has checked a request that is not whole yet.
@@ -76,7 +77,8 @@ func (c *conn) startProgress() *progress {
 
 // isNothing reports whether p can be forgotten.
 func (p *progress) isNothing() bool {
-	return len(p.calls) == 0 && !p.crowded && !p.busy && !p.ready && !p.waits && !p.partial && !p.handsOver && !p.ended && p.why == 0 && p.rest == nil
+	return len(p.calls) == 0 && !p.crowded && !p.busy && !p.ready && !p.waits && !p.partial && !p.handsOver && !p.ended && p.why == 0 && p.rest == nil &&
+		p.unsent.count == 0
 }
 
 // speak has c speak p from now on.
@@ -174,7 +176,7 @@ func (l *loop) mayBegin(c *conn) bool {
 	if c.state != open || c.hasEnded() {
 		return false
 	}
-	if c.out != nil && c.flags&listens == 0 {
+	if c.out != nil && (c.flags&listens == 0 || l.hasManyUnsentAnswers(c)) {
 		c.startProgress() // c goes on when its answers have left
 		return false
 	}

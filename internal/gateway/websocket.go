@@ -56,6 +56,25 @@ type Batching interface {
 	IsOneRequest(s Session, start []byte) bool
 }
 
+// unsentAnswers counts the answers that were queued for a connection since its queue was last empty.
+type unsentAnswers struct{ count, bytes int }
+
+// countUnsentAnswers notes that n bytes of answers were sent to c, if they have to wait.
+func (l *loop) countUnsentAnswers(c *conn, n int) {
+	if _, batches := l.protocolOf(c).(Batching); batches && c.out != nil && !c.closing() {
+		p := c.startProgress()
+		p.unsent.count++
+		p.unsent.bytes += n
+	}
+}
+
+// hasManyUnsentAnswers reports whether the requests of c have to wait until its queue is empty. A
+// batch can ask for more answers than the queue holds, and its client would be closed as slow.
+func (l *loop) hasManyUnsentAnswers(c *conn) bool {
+	p, limits := c.inProgress(), l.g.limits.Load()
+	return p != nil && (p.unsent.count > limits.MaxPendingMessages/2 || p.unsent.bytes > limits.MaxPendingBytes/2)
+}
+
 // frameError closes c, whose client has sent a bad frame.
 func (l *loop) frameError(c *conn, err error) {
 	closing := &ws.CloseError{Code: ws.CloseInternal}

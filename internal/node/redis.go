@@ -22,6 +22,7 @@ func (n *Node) redisConfig() redis.Config {
 	rc := redis.Config{
 		Keys: n.keys, Groups: n.store, APIKey: n.isAPIKey, APIKeyHash: n.isAPIKeyHash, APIKeys: func() any { return n.settings.Load() },
 		Rights: n.apiKey, Log: log(n.log, "redis"), Record: n.record, Limits: n.redisLimits, Facts: n.facts, Now: n.faults.now(),
+		AdmitGroupWrite: n.quota.AdmitGroupWrite,
 	}
 	if n.cluster != nil {
 		rc.Far = n.cluster

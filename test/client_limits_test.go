@@ -1,0 +1,273 @@
+package test
+
+import (
+	"encoding/json"
+	"fmt"
+	"net/http"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/coder/websocket"
+	signer "github.com/golang-jwt/jwt/v5"
+	"github.com/redis/go-redis/v9"
+	"google.golang.org/protobuf/encoding/protowire"
+
+	"gopush/internal/redis/redisserver"
+)
+
+const everybodyPublishes = "chat/=subscribe:everybody publish:everybody"
+
+// outcome is how a command of a Centrifuge client ended. The zero value is success.
+type outcome struct {
+	Code      int // of the error
+	Temporary bool
+	Closed    websocket.StatusCode
+}
+
+var (
+	tooManyRequests = outcome{Code: 111, Temporary: true}
+	invalidCommand  = outcome{Code: 107}
+)
+
+// chatter is a Centrifuge client that speaks JSON over a WebSocket, and waits for each reply.
+type chatter struct {
+	t    *testing.T
+	conn *websocket.Conn
+}
+
+// connectChatter connects as user; "" is anonymous.
+func connectChatter(t *testing.T, n *node, user string, options *websocket.DialOptions) *chatter {
+	t.Helper()
+	conn, _, err := websocket.Dial(t.Context(), "ws://"+n.public[0]+"/connection/websocket", options)
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { _ = conn.CloseNow() })
+	token := ""
+	if user != "" {
+		if token, err = signer.NewWithClaims(signer.SigningMethodHS256, signer.MapClaims{"sub": user}).SignedString([]byte(jwtSecret)); err != nil {
+			t.Fatal(err)
+		}
+	}
+	c := &chatter{t, conn}
+	if got := c.ask(`{"id":1,"connect":{"token":"` + token + `"}}`); got != (outcome{}) {
+		t.Fatalf("connect as %q: %+v", user, got)
+	}
+	return c
+}
+
+// ask sends a frame and returns the outcome of its first command.
+func (c *chatter) ask(frame string) outcome {
+	c.t.Helper()
+	if err := c.conn.Write(c.t.Context(), websocket.MessageText, []byte(frame)); err != nil {
+		c.t.Fatal(err)
+	}
+	for {
+		_, answer, err := c.conn.Read(c.t.Context())
+		if err != nil {
+			return outcome{Closed: websocket.CloseStatus(err)}
+		}
+		for line := range strings.Lines(string(answer)) {
+			var reply struct {
+				ID    int
+				Error outcome
+			}
+			if err := json.Unmarshal([]byte(line), &reply); err != nil {
+				c.t.Fatalf("reply %q: %v", line, err)
+			}
+			if reply.ID != 0 {
+				return reply.Error
+			}
+			_ = c.conn.Write(c.t.Context(), websocket.MessageText, []byte("{}")) // it was a ping
+		}
+	}
+}
+
+// publishCommand returns a command with data of size bytes. The ID comes last, as from centrifuge-js.
+func publishCommand(key string, size int) string {
+	return fmt.Sprintf(`{"publish":{"channel":%q,"data":"%s"},"id":2}`, key, strings.Repeat("x", size-2))
+}
+
+func (c *chatter) expectPublish(key string, size int, want outcome) {
+	c.t.Helper()
+	if got := c.ask(publishCommand(key, size)); got != want {
+		c.t.Errorf("publish of %d bytes to %s: %+v, want %+v", size, key, got, want)
+	}
+}
+
+// With one byte per second, each client gets one message of the largest size and no second one.
+func TestClientPublishesAreLimitedByUserOrAddress(t *testing.T) {
+	t.Parallel()
+	const largest = 100_000
+	file := filepath.Join(t.TempDir(), "gopush.toml")
+	writeFile(t, file, []byte("client_publish_bytes = 1"))
+	n := serve(t, "--config", file, "--rules", everybodyPublishes, "--jwt.hmac-secret", jwtSecret,
+		"--max-message-bytes", fmt.Sprint(largest), "--trusted-proxies", "127.0.0.1/32", "--log-level", "debug")
+	var last *chatter
+	for _, c := range []struct {
+		user, address string
+		want          outcome
+	}{
+		{"ada", "192.0.2.1", outcome{}},
+		{"ada", "192.0.2.2", tooManyRequests},
+		{"bob", "192.0.2.1", outcome{}},
+		{"", "192.0.2.1", outcome{}},
+		{"", "192.0.2.1", tooManyRequests},
+		{"", "2001:db8::1", outcome{}},
+		{"", "2001:db8::2", tooManyRequests},
+	} {
+		last = connectChatter(t, n, c.user, &websocket.DialOptions{HTTPHeader: http.Header{"X-Forwarded-For": {c.address}}})
+		last.expectPublish("chat/"+c.user+c.address, largest, c.want)
+	}
+	last.expectPublish("chat/large", largest+1, invalidCommand) // permanent errors come first
+	last.expectPublish("other", largest, outcome{Code: 103})
+	if got := n.count(`gopush_client_writes_refused_total{limit="client_publish_bytes"}`); got != 3 {
+		t.Errorf("%v refusals are counted, want 3", got)
+	}
+	eventually(t, "the refusal in the debug log", func() bool {
+		return strings.Contains(n.stderr.String(), `msg="client publish refused" part=quota user=ada peer=192.0.2.2`)
+	})
+
+	writeFile(t, file, []byte("client_publish_bytes = 0"))
+	n.reload("reloaded")
+	last.expectPublish("chat/again", largest, outcome{})
+}
+
+func TestClientPublishesAreLimitedByDefault(t *testing.T) {
+	t.Parallel()
+	c := connectChatter(t, serve(t, "--rules", everybodyPublishes, "--store", "memory"), "", nil)
+	c.expectPublish("chat/large", 1<<20, outcome{})
+	for sent := 1; sent < 1000; sent++ {
+		if got := c.ask(publishCommand("chat/room", 10)); got != (outcome{}) {
+			if sent < 100 || got != tooManyRequests {
+				t.Errorf("after %d publishes: %+v, want a burst of 100 and then %+v", sent, got, tooManyRequests)
+			}
+			return
+		}
+	}
+	t.Error("1000 publishes in a row were accepted")
+}
+
+// A client without a rate limit publishes until it is refused. The backend can still push.
+func TestClientsLeaveReserveForBackends(t *testing.T) {
+	t.Parallel()
+	for name, flags := range map[string]func(*testing.T) []string{
+		"memory": func(*testing.T) []string { return []string{"--store", "memory", "--max-memory-bytes", "16MiB"} },
+		"pebble": func(*testing.T) []string { return []string{"--backend-reserve", "100"} }, // the disk is shared
+		"redis": func(t *testing.T) []string {
+			user, err := filepath.Abs("../packaging/redis-user.conf")
+			if err != nil {
+				t.Fatal(err)
+			}
+			server := redisserver.Start(t, "--include", user, "--maxmemory", "24mb", "--maxmemory-policy", "noeviction")
+			return []string{"--store", "redis", "--redis.address", server.Addr, "--redis.username", "gopush", "--redis.password", "CHANGE-THIS-PASSWORD"}
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			n := serve(t, append(flags(t), "--rules", everybodyPublishes, "--client-publish-rate", "0", "--client-publish-bytes", "0")...)
+			c := connectChatter(t, n, "", nil)
+			var got outcome
+			for i := 0; i < 300 && got == (outcome{}); i++ {
+				got = c.ask(publishCommand(fmt.Sprint("chat/", i), 100_000))
+			}
+			if got != tooManyRequests {
+				t.Fatalf("the last publish: %+v, want %+v", got, tooManyRequests)
+			}
+			for i := range 10 {
+				n.push(fmt.Sprint("user-", i), strings.Repeat("x", 100_000), "?expire=600")
+			}
+		})
+	}
+}
+
+func TestConsumerGroupsOfClientsLeaveReserveForBackends(t *testing.T) {
+	t.Parallel()
+	n := serve(t, "--store", "memory", "--max-memory-bytes", "16MiB", "--backend-reserve", "100")
+	public := redis.NewClient(&redis.Options{Addr: n.public[0]})
+	defer public.Close()
+	ctx := t.Context()
+	if err := public.XGroupCreateMkStream(ctx, "k", "g", "0").Err(); err != nil {
+		t.Fatal(err)
+	}
+	for range 9 {
+		n.push("k", strings.Repeat("x", 1<<20), "?expire=600")
+	}
+	eventually(t, "XGROUP CREATE to be refused", func() bool {
+		return redis.HasErrorPrefix(public.XGroupCreate(ctx, "k", "g", "0").Err(), "OOM")
+	})
+	for _, args := range [][]any{
+		{"XGROUP", "CREATECONSUMER", "k", "g", "c"},
+		{"XREADGROUP", "GROUP", "g", "c", "STREAMS", "k", ">"},
+		{"XCLAIM", "k", "g", "c", "0", "1-0"},
+		{"XAUTOCLAIM", "k", "g", "c", "0", "0"},
+	} {
+		if err := public.Do(ctx, args...).Err(); !redis.HasErrorPrefix(err, "OOM") {
+			t.Errorf("%v on a public listener: %v, want OOM", args, err)
+		}
+	}
+	if err := public.XAck(ctx, "k", "g", "1-0").Err(); err != nil {
+		t.Errorf("XACK on a public listener: %v", err)
+	}
+	if err := n.redisClient(t).XGroupCreate(ctx, "k", "backend", "0").Err(); err != nil {
+		t.Errorf("XGROUP CREATE on an admin listener: %v", err)
+	}
+}
+
+// SDKs never connect again after the close code 1009.
+func TestOversizedCommandsGetAnswerOrFinalCloseCode(t *testing.T) {
+	t.Parallel()
+	n := serve(t, "--rules", everybodyPublishes, "--max-message-bytes", "64KiB")
+	for _, mode := range []websocket.CompressionMode{websocket.CompressionDisabled, websocket.CompressionNoContextTakeover} {
+		connect := func() *chatter { return connectChatter(t, n, "", &websocket.DialOptions{CompressionMode: mode}) }
+		c := connect()
+		c.expectPublish("chat/room", 64<<10+1, invalidCommand)
+		c.expectPublish("chat/room", 1_100_000, invalidCommand)
+		c.expectPublish("chat/room", 64<<10, outcome{})
+		c.expectPublish("chat/room", 3<<20, outcome{Closed: websocket.StatusMessageTooBig})
+
+		if got := connect().ask("{}\n" + publishCommand("chat/room", 3<<20)); got.Closed != websocket.StatusMessageTooBig {
+			t.Errorf("a small and a huge command in one frame: %+v, want the close code 1009", got)
+		}
+		if got := connect().ask(strings.Repeat(publishCommand("chat/room", 1000)+"\n", 3000)); got.Closed != 3000 {
+			t.Errorf("too many small commands in one frame: %+v, want the close code 3000", got)
+		}
+	}
+	for size, want := range map[int]websocket.StatusCode{3 << 20: websocket.StatusMessageTooBig, 1 << 10: 3000} {
+		c := dialFrames(t, n, strings.NewReplacer())
+		c.send(strings.Repeat(string(protowire.AppendBytes(nil, make([]byte, size))), 3<<20/size))
+		if _, _, err := c.conn.Read(t.Context()); websocket.CloseStatus(err) != want {
+			t.Errorf("3 MiB of protobuf commands of %d bytes: %v, want the close code %d", size, err, want)
+		}
+	}
+}
+
+func TestBlockingReadCountsAsSubscriptions(t *testing.T) {
+	t.Parallel()
+	p := dial(t, serve(t, "--max-subscriptions-per-connection", "2").public[0])
+	p.send(command("XREAD", "BLOCK", "1", "STREAMS", "a", "b", "$", "$") + command("XREAD", "BLOCK", "1", "STREAMS", "a", "b", "c", "$", "$", "$"))
+	p.expect("*-1\r\n-ERR max_subscriptions_per_connection reached")
+}
+
+// The answers are far more than max_pending_bytes and the sockets hold.
+func TestBatchWaitsForClientToReadAnswers(t *testing.T) {
+	t.Parallel()
+	const count = 100_000
+	n := serve(t, "--max-pending-bytes", "2MiB", "--max-pending-messages", "16")
+	c := connectChatter(t, n, "", nil)
+	c.conn.SetReadLimit(-1)
+	if err := c.conn.Write(t.Context(), websocket.MessageText, []byte(strings.Repeat(`{"id":2,"rpc":{}}`+"\n", count))); err != nil {
+		t.Fatal(err)
+	}
+	eventually(t, "the node to wait for the client, or to close it", func() bool {
+		return n.closed("slow") > 0 || n.count("gopush_memory_bytes") > 2<<20
+	})
+	for answers := 0; answers < count; {
+		_, frame, err := c.conn.Read(t.Context())
+		if err != nil {
+			t.Fatalf("after %d of %d answers: %v", answers, count, err)
+		}
+		answers += strings.Count(string(frame), `"error"`)
+	}
+}
