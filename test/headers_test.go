@@ -1,0 +1,139 @@
+package test
+
+import (
+	"io"
+	"net/http"
+	"path/filepath"
+	"strings"
+	"testing"
+)
+
+func cookieOf(size int) string { return "Cookie: session=" + strings.Repeat("c", size) }
+
+var upgradeFields = []string{"Connection: Upgrade", "Upgrade: websocket", "Sec-WebSocket-Version: 13", "Sec-WebSocket-Key: c2l4dGVlbiBieXRlcyBvaw=="}
+
+// usedConnection returns a connection that has made a request, as a browser's or a proxy's has.
+func usedConnection(t *testing.T, addr string) *peer {
+	t.Helper()
+	p := dial(t, addr)
+	if _, err := io.ReadAll(p.responseHead("GET", "/1/time/get").Body); err != nil {
+		t.Fatal(err)
+	}
+	return p
+}
+
+// expectRefusalLogged waits for a log line about a refused client that contains all words.
+func (n *node) expectRefusalLogged(words ...string) {
+	n.t.Helper()
+	eventually(n.t, "the log has a refusal with "+strings.Join(words, " and "), func() bool {
+		for line := range strings.Lines(n.stderr.String()) {
+			found := strings.Contains(line, "client refused")
+			for _, word := range words {
+				found = found && strings.Contains(line, word)
+			}
+			if found {
+				return true
+			}
+		}
+		return false
+	})
+}
+
+func TestEveryPathAcceptsLargeCookies(t *testing.T) {
+	onEngines(t, nil, func(t *testing.T, n *node) {
+		cookie := cookieOf(60 << 10)
+		for _, connect := range []func(*testing.T, string) *peer{dial, usedConnection} {
+			for _, tt := range publicPaths {
+				want := n.responseHead(tt.method, tt.path).StatusCode
+				if got := connect(t, n.public[0]).responseHead(tt.method, tt.path, cookie).StatusCode; got != want {
+					t.Errorf("%s %s with cookies: status %d, want %d", tt.method, tt.path, got, want)
+				}
+			}
+			for _, path := range []string{"/sub?key=k&heartbeat=30", "/connection/websocket"} {
+				if r := connect(t, n.public[0]).responseHead("GET", path, append([]string{cookie}, upgradeFields...)...); r.StatusCode != http.StatusSwitchingProtocols {
+					t.Errorf("a handshake for %s with cookies: %s", path, r.Status)
+				}
+			}
+			for _, tt := range []struct{ addr, method, path string }{
+				{n.admin[0], "GET", "/"}, {n.admin[0], "POST", "/v1/keys/k/tokens"}, {n.admin[0], "POST", "/v1/push/k"}, {n.ops[0], "GET", "/readyz"},
+			} {
+				want := dial(t, tt.addr).responseHead(tt.method, tt.path).StatusCode
+				if got := connect(t, tt.addr).responseHead(tt.method, tt.path, cookie).StatusCode; got != want {
+					t.Errorf("%s %s with cookies: status %d, want %d", tt.method, tt.path, got, want)
+				}
+			}
+		}
+	})
+}
+
+func TestOversizedHeadersAreLoggedOnce(t *testing.T) {
+	t.Parallel()
+	for name, connect := range map[string]func(*testing.T, string) *peer{"first request": dial, "later request": usedConnection} {
+		t.Run(name, func(t *testing.T) {
+			n := serve(t)
+			for range 3 {
+				if r := connect(t, n.public[0]).responseHead("GET", "/v1/sub/k", cookieOf(80<<10)); r.StatusCode != http.StatusRequestHeaderFieldsTooLarge {
+					t.Errorf("the status is %s, want 431", r.Status)
+				}
+			}
+			n.expectRefusalLogged("max_head_bytes")
+			n.kill()
+			if got := strings.Count(n.stderr.String(), "client refused"); got != 1 {
+				t.Errorf("three refusals are logged %d times, want once", got)
+			}
+		})
+	}
+}
+
+func TestReloadRaisesTheLimitOfHeaders(t *testing.T) {
+	t.Parallel()
+	file := filepath.Join(t.TempDir(), "gopush.toml")
+	writeFile(t, file, []byte(`max_head_bytes = "8KiB"`))
+	n := serve(t, "--config", file)
+	writeFile(t, file, []byte(`max_head_bytes = "64KiB"`))
+	n.reload(`msg="configuration reloaded"`)
+	if r := n.responseHead("GET", "/v1/sub/k", cookieOf(40<<10)); r.StatusCode != http.StatusOK {
+		t.Errorf("after the reload, the status is %s, want 200", r.Status)
+	}
+}
+
+// Incomplete headers count against max_memory_bytes in a later request of a connection, too.
+func TestPartialHeadersOfLaterRequestsKeepWithinTheBudget(t *testing.T) {
+	t.Parallel()
+	const peers, memory = 100, 16 << 20
+	n := serve(t, "--max-memory-bytes", "16MiB")
+	for range peers {
+		usedConnection(t, n.public[0]).write("GET / HTTP/1.1\r\n" + strings.Repeat("A: b\r\n", 10_000))
+	}
+	n.expectClosed("max_memory", peers/2)
+	n.expectRefusalLogged("max_memory_bytes")
+	eventually(t, "connections hold no more than the budget", func() bool { return n.count("gopush_memory_bytes") <= memory })
+	if r := n.responseHead("GET", "/v1/sub/k", cookieOf(9000)); r.StatusCode != http.StatusOK {
+		t.Errorf("another client with cookies gets %s, want 200", r.Status)
+	}
+}
+
+func TestRefusalsThatPagesCannotSeeAreLogged(t *testing.T) {
+	t.Parallel()
+	const origin = "https://other.example"
+	page := append([]string{"Origin: " + origin}, upgradeFields...)
+	proxied := append([]string{"X-Forwarded-For: 192.0.2.1"}, upgradeFields...)
+	for name, tt := range map[string]struct {
+		method, path string
+		fields, want []string
+	}{
+		"origin of a WebSocket": {"GET", "/connection/websocket", page, []string{"allowed_origins", origin}},
+		"origin of a stream":    {"GET", "/v1/sub/k", page[:1], []string{"allowed_origins", origin}},
+		"origin of a preflight": {"OPTIONS", "/emulation", page[:1], []string{"allowed_origins", origin}},
+		"proxy without Upgrade": {"GET", "/connection/websocket", nil, []string{"Upgrade"}},
+		"limit of an address":   {"GET", "/connection/websocket", proxied, []string{"max_connections_per_address", "192.0.2.1"}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			n := serve(t, "--allowed-origins", "https://shop.example", "--trusted-proxies", "127.0.0.1/32", "--max-connections-per-address", "1")
+			for range 2 {
+				n.responseHead(tt.method, tt.path, tt.fields...)
+			}
+			n.expectRefusalLogged(tt.want...)
+		})
+	}
+}

@@ -1,0 +1,32 @@
+package test
+
+import (
+	"net/url"
+	"strings"
+	"testing"
+)
+
+// No format that has a message per line contains a character at which some readers end a line.
+func TestLineFormatsEscapeUnicodeLineBreaks(t *testing.T) {
+	t.Parallel()
+	const breaks, key = "\u0085\u2028\u2029", "k\u2028"
+	n := serve(t)
+	n.push(url.PathEscape(key), `{"text":"`+breaks+`"}`, "")
+	commands := `{"id":1,"connect":{}}` + "\n" + `{"id":2,"subscribe":{"channel":"` + key + `"}}` + "\n" +
+		`{"id":3,"history":{"channel":"` + key + `","limit":1}}` + "\n"
+	streams := map[string]*openedStream{
+		"JSON lines": openStream(t, n.public[0], "/v1/sub/"+url.PathEscape(key)+"?after=0"),
+		"events":     openStream(t, n.public[0], "/v1/sub/"+url.PathEscape(key)+"?after=0", "Accept", eventStream),
+		"Centrifuge": openStream(t, n.public[0], "/connection/sse?cf_connect="+url.QueryEscape(commands)),
+	}
+	for _, want := range []string{`{"text":"\u0085\u2028\u2029"}`, `"live\u0085\u2028\u2029"`} {
+		for name, s := range streams {
+			for line := ""; !strings.Contains(line, want); {
+				if line = s.line(); strings.ContainsAny(line, breaks) {
+					t.Fatalf("%s: got %q", name, line)
+				}
+			}
+		}
+		n.push(url.PathEscape(key), "live"+breaks, "")
+	}
+}
