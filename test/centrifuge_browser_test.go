@@ -8,6 +8,8 @@ import (
 	"strconv"
 	"strings"
 	"testing"
+
+	"gopush/internal/testenv"
 )
 
 // centrifugePage serves clients/centrifuge/page.html, and has its clients.
@@ -17,8 +19,8 @@ type centrifugePage struct {
 	events   []io.Writer // of each client
 }
 
-// browseCentrifuge opens a page in Chromium with a client of centrifuge-js for each form, json or protobuf.
-func browseCentrifuge(t *testing.T, forms []string) []*centrifugeClient {
+// browseCentrifuge opens a page in a browser with a client of centrifuge-js for each form, json or protobuf.
+func browseCentrifuge(t *testing.T, b *browser, forms []string) []*centrifugeClient {
 	t.Helper()
 	p := &centrifugePage{requests: make(chan string, 100)}
 	for i := range forms {
@@ -30,7 +32,7 @@ func browseCentrifuge(t *testing.T, forms []string) []*centrifugeClient {
 	}
 	server := httptest.NewServer(p.handler())
 	t.Cleanup(server.Close)
-	browse(t, server.URL+"/page.html?forms="+strings.Join(forms, ","))
+	b.browse(t, server.URL+"/page.html?forms="+strings.Join(forms, ","))
 	for _, c := range p.clients {
 		c.next("ready", "")
 	}
@@ -72,8 +74,10 @@ func (p *centrifugePage) handler() http.Handler {
 }
 
 // Everything works in a browser, too, over each transport. One page has the clients of all servers.
-func TestCentrifugeBrowser(t *testing.T) {
-	t.Parallel()
+func TestCentrifugeBrowser(t *testing.T) { inBrowsers(t, testCentrifugeBrowser) }
+
+func testCentrifugeBrowser(t *testing.T, b *browser) {
+	testenv.File(t, "centrifuge-js", "clients/centrifuge/node_modules/centrifuge")
 	type use struct {
 		s               *centrifugeServer
 		form, transport string
@@ -86,7 +90,7 @@ func TestCentrifugeBrowser(t *testing.T) {
 			uses, forms = append(uses, u), append(forms, u.form)
 		}
 	}
-	for i, c := range browseCentrifuge(t, forms) {
+	for i, c := range browseCentrifuge(t, b, forms) {
 		u := uses[i]
 		t.Run(fmt.Sprintf("%s/%s-%s", u.s.name, u.transport, u.form), func(t *testing.T) {
 			t.Parallel()

@@ -3,7 +3,7 @@ package test
 import "testing"
 
 // The console of any node shows the clients of all, finds out what another node did with a message, and says what to do when a node is killed.
-func consoleCluster(t *testing.T, b *chromium) {
+func consoleCluster(t *testing.T, b *browser) {
 	c := newCluster(t, clusterConfig{})
 	first, second := c.members[0], c.members[1]
 	for _, m := range c.members {

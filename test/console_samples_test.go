@@ -8,6 +8,8 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"gopush/internal/testenv"
 )
 
 // sample returns the code of "Try it" in a language, as the page shows it.
@@ -31,7 +33,9 @@ func (r *running) awaitPart(text string) {
 }
 
 // The code of "Try it" runs as it is shown, whatever the key and the payload are.
-func consoleSamples(t *testing.T, b *chromium) {
+func consoleSamples(t *testing.T, b *browser) {
+	node := testenv.Program(t, "node")
+	testenv.File(t, "centrifuge-js", "clients/centrifuge/node_modules/centrifuge")
 	n := serve(t)
 	p := b.openTab(t, n.adminURL("/#/try"))
 	p.awaitText(".inbox", "Listening")
@@ -63,11 +67,7 @@ func consoleSamples(t *testing.T, b *chromium) {
 	}
 	run("", "sh", "-c", listen["curl"])
 	run("", build("listen", listen["Go"]))
-	if _, err := os.Stat("clients/centrifuge/node_modules"); err == nil {
-		run("clients/centrifuge", "node", "--input-type=module", "-e", `import WebSocket from "ws"; globalThis.WebSocket = WebSocket;`+listen["Browser"])
-	} else {
-		t.Log("centrifuge-js is not here (make deps installs it)")
-	}
+	run("clients/centrifuge", node, "--input-type=module", "-e", `import WebSocket from "ws"; globalThis.WebSocket = WebSocket;`+listen["Browser"])
 	all := fmt.Sprintf(`"subscribers":%d`, 1+len(apps))
 	eventually(t, "the page and the apps listen", func() bool {
 		return strings.Contains(do(t, "GET", n.adminURL("/v1/keys/"+url.PathEscape(key)), "").body, all)
@@ -92,7 +92,7 @@ func consoleSamples(t *testing.T, b *chromium) {
 }
 
 // The code for phones is that of the manual.
-func consolePhones(t *testing.T, b *chromium) {
+func consolePhones(t *testing.T, b *browser) {
 	manual, err := os.ReadFile("../docs/start.md")
 	if err != nil {
 		t.Fatal(err)

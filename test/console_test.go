@@ -5,27 +5,27 @@ import (
 	"os"
 	"strings"
 	"testing"
+
+	"gopush/internal/testenv"
 )
 
 // The console in a real browser. Each part has a tab of its own.
 func TestConsole(t *testing.T) {
 	t.Parallel()
-	b := openChromium(t)
-	for name, test := range map[string]func(*testing.T, *chromium){
+	for name, test := range map[string]func(*testing.T, *browser){
 		"3 a.m.":    consoleAtNight,
 		"looks":     consoleLooks,
 		"first day": consoleFirstDay, "support": consoleSupport, "drain": consoleDrain, "sign in": consoleSignIn, "lost": consoleLost, "policy": consolePolicy, "samples": consoleSamples, "phones": consolePhones,
 		"keyboard": consoleKeyboard, "cluster": consoleCluster,
+		"click during a refresh": consoleClickDuringRefresh, "nginx": consoleBehindNginx, "single sign-on": consoleBehindSingleSignOn,
+		"rewritten host": consoleWithRewrittenHost,
 	} {
-		t.Run(name, func(t *testing.T) {
-			t.Parallel()
-			test(t, b)
-		})
+		t.Run(name, func(t *testing.T) { inBrowsers(t, test) })
 	}
 }
 
 // At 3 a.m. an operator sees whether something is wrong, and what to do, without a click.
-func consoleAtNight(t *testing.T, b *chromium) {
+func consoleAtNight(t *testing.T, b *browser) {
 	console := serveBadNight(t, serve(t))
 	p := b.openTab(t, console+"/")
 	p.awaitText("h1", "Working, with 4 things to look at")
@@ -53,32 +53,31 @@ func consoleAtNight(t *testing.T, b *chromium) {
 var consoleScreens = []string{"#/", "#/connections", "#/keys", "#/key/user-42", "#/key/" + url.PathEscape(strings.Repeat("long-", 50)), "#/try", "#/audit"}
 
 // Nothing is wider than the screen, and axe-core finds nothing that keeps people from using the page.
-func consoleLooks(t *testing.T, b *chromium) {
+func consoleLooks(t *testing.T, b *browser) {
+	const axeFile = "clients/axe/node_modules/axe-core/axe.min.js"
+	testenv.File(t, "axe-core", axeFile)
 	n := serve(t)
 	n.push("user-42", `{"type":"order.shipped","order":1182}`, "")
 	console := serveBadNight(t, n)
 	p := b.openTab(t, console+"/")
-	axe, err := os.ReadFile("clients/axe/node_modules/axe-core/axe.min.js")
+	axe, err := os.ReadFile(axeFile)
 	if err != nil {
-		t.Log("axe-core is not here (make deps installs it): ", err)
+		t.Fatal(err)
 	}
 	for _, screen := range consoleScreens {
 		p.open(console + "/" + screen)
 		for _, width := range []int{320, 390, 768, 1024, 1440} {
-			p.resize(width, 800, false)
+			p.resize(width, 800)
 			if over := p.evaluate(`document.documentElement.scrollWidth - document.documentElement.clientWidth`); over != "0" {
 				t.Errorf("%s is %s px too wide for %d px", screen, over, width)
 			}
 		}
-		if axe == nil {
-			continue
-		}
 		p.evaluate(string(axe) + ";0")
-		for _, dark := range []bool{false, true} {
-			p.resize(1440, 900, dark)
+		for _, theme := range []string{"light", "dark"} {
+			p.evaluate(`document.documentElement.dataset.theme = ` + quote(theme))
 			found := p.evaluate(`axe.run().then(r => r.violations.map(v => v.id + ": " + v.nodes.map(n => n.target.join(" ")).join(", ")).join("\n"))`)
 			if found != "" {
-				t.Errorf("%s, dark=%v: axe-core finds\n%s", screen, dark, found)
+				t.Errorf("%s, %s: axe-core finds\n%s", screen, theme, found)
 			}
 		}
 	}

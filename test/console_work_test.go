@@ -6,10 +6,12 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"gopush/internal/testenv"
 )
 
 // On the first day the console listens already, and one click shows a message that arrives. What was missed comes later.
-func consoleFirstDay(t *testing.T, b *chromium) {
+func consoleFirstDay(t *testing.T, b *browser) {
 	n := serve(t)
 	p := b.openTab(t, n.adminURL("/"))
 	p.awaitText("h1", "ready for a first message")
@@ -39,7 +41,7 @@ func consoleFirstDay(t *testing.T, b *chromium) {
 }
 
 // Support finds a key by keyboard and sees what became of its messages. Each change takes two clicks, and is in the audit log with its reason.
-func consoleSupport(t *testing.T, b *chromium) {
+func consoleSupport(t *testing.T, b *browser) {
 	n := serve(t, "--auth", "token")
 	key := "user/42 " + strangeKey
 	path := "/v1/keys/" + url.PathEscape(key)
@@ -102,7 +104,7 @@ func consoleSupport(t *testing.T, b *chromium) {
 }
 
 // A node is drained with two clicks, and taken back with one.
-func consoleDrain(t *testing.T, b *chromium) {
+func consoleDrain(t *testing.T, b *browser) {
 	n := serve(t, "--node", "n1", "--drain-delay", "1h")
 	n.subscribe("a")
 	n.subscribe("b")
@@ -120,7 +122,7 @@ func consoleDrain(t *testing.T, b *chromium) {
 }
 
 // Beyond loopback, users sign in with an API key, which stays in the tab. One that may only read sees what it cannot do.
-func consoleSignIn(t *testing.T, b *chromium) {
+func consoleSignIn(t *testing.T, b *browser) {
 	const full, reads = "a-secret-of-shop", "a-secret-of-watch"
 	keys := filepath.Join(t.TempDir(), "keys")
 	writeFile(t, keys, []byte("shop:"+full+"\n"))
@@ -164,24 +166,25 @@ func consoleSignIn(t *testing.T, b *chromium) {
 }
 
 // When the node does not answer, the page says since when, and claims nothing else.
-func consoleLost(t *testing.T, b *chromium) {
-	n := serve(t)
+func consoleLost(t *testing.T, b *browser) {
+	addr := testenv.FreeAddress(t)
+	n := serve(t, "--admin", addr)
 	n.subscribe("a")
 	n.subscribe("b")
-	p := b.openTab(t, n.adminURL("/"))
+	p := b.openTab(t, "http://"+addr+"/")
 	p.awaitText("h1", "Working")
 	n.kill()
 	p.awaitText("#link", "No answer for")
 	p.awaitText("h1", "Not known")
 	p.await(`document.body.dataset.stale === "true"`)
 	p.await(`![...document.querySelectorAll(".act")].some(e => e.offsetParent)`)
-	serveIn(t, n.dir, "--admin", n.admin[0])
+	serveIn(t, n.dir, "--admin", addr)
 	p.awaitText("h1", "Working")
 	p.await(`document.body.dataset.stale === "false"`)
 }
 
 // The browser itself refuses to take text for HTML, and to ask anybody else.
-func consolePolicy(t *testing.T, b *chromium) {
+func consolePolicy(t *testing.T, b *browser) {
 	n := serve(t)
 	p := b.openTab(t, n.adminURL("/"))
 	for _, attempt := range []string{
@@ -198,7 +201,7 @@ func consolePolicy(t *testing.T, b *chromium) {
 }
 
 // The keyboard does all that the mouse does.
-func consoleKeyboard(t *testing.T, b *chromium) {
+func consoleKeyboard(t *testing.T, b *browser) {
 	console := serveBadNight(t, serve(t))
 	p := b.openTab(t, console+"/")
 	for i, title := range []string{"Working, with 4 things to look at", "Connections", "Keys", "Try it", "Audit log"} {
@@ -216,4 +219,36 @@ func consoleKeyboard(t *testing.T, b *chromium) {
 			t.Errorf("Tab does not come to %q, but to %v", want, seen)
 		}
 	}
+}
+
+// After a change, the console loads the screen again. A click that has begun by then still counts.
+func consoleClickDuringRefresh(t *testing.T, b *browser) {
+	n := serve(t)
+	n.push("k", "1", "")
+	p := b.openTab(t, n.adminURL("/#/key/k"))
+	p.evaluate(`{
+		const send = fetch;
+		var held = Promise.withResolvers(), sent = 0, answered = 0;
+		window.fetch = async (url, options) => {
+			if (options.method === "GET" && document.querySelector("main[aria-busy]")) {
+				sent++;
+				await held.promise;
+				const response = await send(url, {...options, signal: null});
+				const value = await response.json();
+				answered++;
+				return {ok: true, json: async () => value};
+			}
+			return send(url, options);
+		};
+	}; 0`)
+	p.click("Disconnect…")
+	p.awaitText("dialog", "0 connections are closed")
+	p.click("Disconnect")
+	p.await(`sent > 0`)
+	p.clickSlowly("Revoke tokens…", func() {
+		p.evaluate(`held.resolve()`)
+		p.await(`answered === sent`)
+	})
+	p.awaitText("dialog[open]", "stop working")
+	p.awaitScreen()
 }

@@ -1,175 +1,136 @@
 package test
 
 import (
-	"bufio"
-	"bytes"
-	"cmp"
-	"encoding/json"
-	"fmt"
-	"os"
-	"os/exec"
-	"sort"
+	"net/http"
+	"net/http/httputil"
+	"net/url"
 	"strings"
+	"sync/atomic"
 	"testing"
-	"time"
+
+	"gopush/internal/testenv"
 )
 
-// console is that of an empty page (about:blank) in Chromium.
-type console struct {
-	t       *testing.T
-	to      *os.File
-	session string
-	printed chan string // what scripts of the page print
-	answers chan devtoolsMessage
-	last    int
+// withAddress replaces the default public address in a script of the manual.
+func withAddress(t *testing.T, script, addr string) string {
+	t.Helper()
+	const standard = "127.0.0.1:6969"
+	if !strings.Contains(script, standard) {
+		t.Fatalf("the script does not connect to %s:\n%s", standard, script)
+	}
+	return strings.ReplaceAll(script, standard, addr)
 }
 
-// devtoolsMessage is what Chromium answers or reports. https://chromedevtools.github.io/devtools-protocol
-type devtoolsMessage struct {
-	ID     int
-	Method string
-	Error  json.RawMessage
-	Result struct {
-		TargetID, SessionID string
-		ExceptionDetails    json.RawMessage
-	}
-	Params struct {
-		Args []struct {
-			Value   any
-			Preview struct {
-				Properties []struct{ Name, Value string }
-			}
-		}
-	}
-}
-
-// openConsole starts a browser on m. It ends with the test.
-func (m *machine) openConsole() *console {
-	m.t.Helper()
-	chromium, err := exec.LookPath(cmp.Or(os.Getenv("CHROMIUM"), "chromium"))
-	if err != nil {
-		m.t.Skip("no Chromium here (make deps installs it, CHROMIUM names another): ", err)
-	}
-	profile, err := os.MkdirTemp("", "gopush-chromium")
-	if err != nil {
-		m.t.Fatal(err)
-	}
-	fromTest, to, err := os.Pipe()
-	if err != nil {
-		m.t.Fatal(err)
-	}
-	from, toTest, err := os.Pipe()
-	if err != nil {
-		m.t.Fatal(err)
-	}
-	cmd := m.command(chromium, "--headless", "--no-sandbox", "--disable-gpu", "--disable-dev-shm-usage", "--no-first-run",
-		"--disable-background-networking", "--remote-debugging-pipe", "--user-data-dir="+profile)
-	cmd.ExtraFiles = []*os.File{fromTest, toTest} // which Chromium reads and writes as 3 and 4
-	if err := cmd.Start(); err != nil {
-		m.t.Fatal(err)
-	}
-	fromTest.Close()
-	toTest.Close()
-	m.t.Cleanup(func() {
-		endGroup(cmd)
-		_ = cmd.Wait()
-		to.Close()
-		os.RemoveAll(profile)
+func TestDocsReadmeInABrowser(t *testing.T) {
+	inBrowsers(t, func(t *testing.T, b *browser) {
+		n := serve(t)
+		n.push("hello", "stored while nobody was connected", "")
+		n.push("hello", `{"text":"hi"}`, "")
+		p := b.newTab(t)
+		p.paste(withAddress(t, docsBlock(t, "README.md", "js receive"), n.public[0]))
+		p.expectPrinted("stored while nobody was connected", `{"text":"hi"}`)
+		n.push("hello", "to the page", "")
+		p.expectPrinted("to the page")
 	})
-	c := &console{t: m.t, to: to, printed: make(chan string, 1000), answers: make(chan devtoolsMessage, 1)}
-	go c.read(from)
-	target := c.call("Target.createTarget", map[string]any{"url": "about:blank"}).Result.TargetID
-	c.session = c.call("Target.attachToTarget", map[string]any{"targetId": target, "flatten": true}).Result.SessionID
-	c.call("Runtime.enable", map[string]any{})
-	return c
 }
 
-// read takes what Chromium sends until it ends.
-func (c *console) read(from *os.File) {
-	defer from.Close()
-	defer close(c.answers)
-	for r := bufio.NewReader(from); ; {
-		text, err := r.ReadBytes(0)
-		if err != nil {
-			return
+func TestDocsScriptsResumeAfterACrash(t *testing.T) {
+	inBrowsers(t, func(t *testing.T, b *browser) {
+		addr := testenv.FreeAddress(t)
+		n := serve(t, "--public", addr)
+		n.push("user-17", `{"text":"hi"}`, "")
+		var tabs []*tab
+		for _, script := range []string{docsProgram(t, "websocket.js"), docsBlock(t, "docs/start.md", "js events")} {
+			p := b.newTab(t)
+			p.paste(withAddress(t, script, addr))
+			p.expectPrinted(`ID {"text":"hi"}`)
+			tabs = append(tabs, p)
 		}
-		var m devtoolsMessage
-		if err := json.Unmarshal(bytes.TrimSuffix(text, []byte{0}), &m); err != nil {
-			continue // an event with other types than those that matter here
+		n.restart("--public", addr).push("user-17", "after a crash", "")
+		for _, p := range tabs {
+			p.expectPrinted("ID after a crash")
 		}
-		switch {
-		case m.ID != 0:
-			c.answers <- m
-		case m.Method == "Runtime.consoleAPICalled":
-			c.printed <- m.text()
-		}
-	}
+	})
 }
 
-// text is what a call of console.log has printed; objects as {name:value}.
-func (m devtoolsMessage) text() string {
-	var words []string
-	for _, arg := range m.Params.Args {
-		if arg.Value != nil {
-			if number, ok := arg.Value.(float64); ok {
-				arg.Value = fmt.Sprintf("%.0f", number)
-			}
-			words = append(words, fmt.Sprint(arg.Value))
-			continue
-		}
-		var members []string
-		for _, p := range arg.Preview.Properties {
-			members = append(members, p.Name+":"+p.Value)
-		}
-		sort.Strings(members)
-		words = append(words, "{"+strings.Join(members, ",")+"}")
-	}
-	return strings.Join(words, " ")
+// The program that sends the token in a header resumes after a crash, and ends when the token is
+// revoked.
+func TestDocsTokenInAHeader(t *testing.T) {
+	inBrowsers(t, func(t *testing.T, b *browser) {
+		addr := testenv.FreeAddress(t)
+		flags := []string{"--auth", "token", "--public", addr}
+		n := serve(t, flags...)
+		program := strings.NewReplacer(
+			`"TOKEN"`, quote(n.register("user-17", "")),
+			"onMessage: (msg, id)", `onRefused: () => console.log("refused"), onMessage: (msg, id)`,
+		).Replace(docsProgram(t, "fetch.js"))
+		n.push("user-17", "stored", "")
+		p := b.newTab(t)
+		p.paste(withAddress(t, program, addr))
+		p.expectPrinted("ID stored")
+
+		n = n.restart(flags...)
+		n.push("user-17", "after a crash", "")
+		p.expectPrinted("ID after a crash")
+		do(t, "DELETE", n.adminURL("/v1/keys/user-17/tokens"), "")
+		p.expectPrinted("refused")
+	})
 }
 
-func (c *console) call(method string, params map[string]any) devtoolsMessage {
-	c.t.Helper()
-	c.last++
-	request := map[string]any{"id": c.last, "method": method, "params": params}
-	if c.session != "" {
-		request["sessionId"] = c.session
-	}
-	text, err := json.Marshal(request)
-	if err == nil {
-		_, err = c.to.Write(append(text, 0))
-	}
-	if err != nil {
-		c.t.Fatal(err)
-	}
-	select {
-	case answer, ok := <-c.answers:
-		if !ok || answer.Error != nil || answer.Result.ExceptionDetails != nil {
-			c.t.Fatalf("Chromium refuses %s: %s%s", text, answer.Error, answer.Result.ExceptionDetails)
+// The manual's EventSource subscribes again at its last position after a proxy has answered 502.
+func TestDocsEventSourceReopensAfterAnError(t *testing.T) {
+	inBrowsers(t, func(t *testing.T, b *browser) {
+		n := serve(t)
+		way := newGate(t, n.public[0])
+		var failed atomic.Bool
+		proxy := httputil.NewSingleHostReverseProxy(&url.URL{Scheme: "http", Host: way.addr()})
+		proxy.ErrorHandler = func(w http.ResponseWriter, r *http.Request, _ error) {
+			w.Header().Set("Access-Control-Allow-Origin", r.Header.Get("Origin"))
+			w.WriteHeader(http.StatusBadGateway)
+			failed.Store(true)
 		}
-		return answer
-	case <-time.After(3 * patience): // a browser takes its time to start
-		c.t.Fatalf("Chromium does not answer %s", method)
-		return devtoolsMessage{}
-	}
+		n.push("user-17", "before", "")
+		p := b.browse(t, serveEmptyPage(t).URL)
+		p.paste(withAddress(t, docsBlock(t, "docs/start.md", "js events"), strings.TrimPrefix(serveHandler(t, proxy), "http://")))
+		p.expectPrinted("ID before")
+		way.cut()
+		if !pollBrowser(failed.Load) {
+			t.Fatal("the browser did not reconnect")
+		}
+		n.push("user-17", "missed", "")
+		way.release()
+		p.expectPrinted("ID missed")
+	})
 }
 
-// paste runs a script of the manual.
-func (c *console) paste(script string) {
-	c.t.Helper()
-	c.call("Runtime.evaluate", map[string]any{"expression": script})
-}
+// Behind the manual's proxies, a plain EventSource of another origin survives a crash of the node.
+func TestDocsProxiesKeepEventSourceAlive(t *testing.T) {
+	t.Parallel()
+	for name, run := range map[string]func(*testing.T, string) documentedProxy{"nginx": documentedNginx, "haproxy": documentedHAProxy} {
+		t.Run(name, func(t *testing.T) {
+			testenv.Program(t, name)
+			inBrowsers(t, func(t *testing.T, b *browser) {
+				addr := testenv.FreeAddress(t)
+				n := serve(t, "--public", addr)
+				stream := "http://" + run(t, addr).addr + "/v1/sub/k.json"
+				p := b.browse(t, serveEmptyPage(t).URL)
+				p.paste(`var opened = 0, source = new EventSource(` + quote(stream) + `, {withCredentials: true});
+					source.onopen = () => opened++;
+					source.addEventListener("position", () => console.log("subscribed"));
+					source.onmessage = ({data}) => console.log(JSON.parse(data).msg);`)
+				p.expectPrinted("subscribed")
 
-// expect has the page print these lines next. ID stands for the ID of a message.
-func (c *console) expect(lines ...string) {
-	c.t.Helper()
-	for _, want := range lines {
-		select {
-		case got := <-c.printed:
-			if withoutIDs(got) != want {
-				c.t.Fatalf("the page printed %q, want %q", got, want)
-			}
-		case <-time.After(3 * patience):
-			c.t.Fatalf("the page did not print %q", want)
-		}
+				n.kill()
+				cookies := "session=" + strings.Repeat("x", 20<<10)
+				if a := do(t, "GET", stream, "", "Accept", eventStream, "Cookie", cookies); a.status != http.StatusOK || a.body != "retry: 2000\n" {
+					t.Errorf("without the node, the proxy answers %d %q, want a stream with retry", a.status, a.body)
+				}
+				p.await(`opened > 1`)
+				elsewhere := serveIn(t, n.dir) // the browser cannot reach this node
+				elsewhere.push("k.json", "missed", "")
+				elsewhere.restart("--public", addr)
+				p.expectPrinted("subscribed", "missed")
+			})
+		})
 	}
 }

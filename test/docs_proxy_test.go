@@ -16,9 +16,6 @@ func TestDocsHAProxy(t *testing.T) {
 	t.Parallel()
 	needProgram(t, "haproxy")
 	m := newMachine(t)
-	if m.enter == nil {
-		t.Skip("port 443 is not this test's")
-	}
 	cert, key, _ := selfSigned(t, m.dir)
 	config := strings.ReplaceAll(docsBlock(t, "docs/operate.md", "haproxy proxy"), "/etc/haproxy/push.pem", filepath.Join(m.dir, "both.pem"))
 	if err := os.WriteFile(filepath.Join(m.dir, "haproxy.cfg"), []byte(config), 0o600); err != nil {

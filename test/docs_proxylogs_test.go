@@ -6,6 +6,8 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"gopush/internal/testenv"
 )
 
 // documentedProxy is a proxy of docs/operate.md that runs.
@@ -65,12 +67,7 @@ func documentedNginx(t *testing.T, node string) documentedProxy {
 // runNginx runs nginx for a site that listens at addr, with its files in dir.
 func runNginx(t *testing.T, dir, site, addr string) {
 	t.Helper()
-	program, err := exec.LookPath("nginx")
-	if err != nil {
-		if program = "/usr/sbin/nginx"; !exists(program) {
-			missing(t, err.Error())
-		}
-	}
+	program := testenv.Program(t, "nginx")
 	for _, kind := range []string{"client_body", "proxy", "fastcgi", "uwsgi", "scgi"} {
 		site = kind + "_temp_path " + filepath.Join(dir, kind) + ";\n" + site
 	}

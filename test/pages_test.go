@@ -1,76 +1,33 @@
 package test
 
 import (
-	"context"
-	"encoding/json"
 	"fmt"
 	"net/http"
 	"net/http/httptest"
 	"path/filepath"
-	"regexp"
 	"strings"
 	"testing"
-
-	"github.com/coder/websocket"
-	"github.com/coder/websocket/wsjson"
 )
 
-// browser is a Chromium whose pages have a console that tests type into.
-type browser struct {
-	t    *testing.T
-	addr string // of its DevTools
-}
-
-func newBrowser(t *testing.T, flags ...string) browser {
+// serveEmptyPage serves an empty web page at every path, until the test ends.
+func serveEmptyPage(t *testing.T) *httptest.Server {
 	t.Helper()
-	said := runChromium(t, append(flags, "--remote-debugging-port=0", "about:blank")...)
-	listens := regexp.MustCompile(`DevTools listening on ws://([^/]+)/`)
-	eventually(t, "Chromium has a console", func() bool { return listens.MatchString(said.String()) })
-	return browser{t, listens.FindStringSubmatch(said.String())[1]}
-}
-
-// console types a promise into the console of a new tab that shows page, and returns the text that it comes to.
-func (b browser) console(page, promise string) string {
-	b.t.Helper()
-	var tab struct {
-		Console string `json:"webSocketDebuggerUrl"`
-	}
-	if err := json.Unmarshal([]byte(do(b.t, "PUT", "http://"+b.addr+"/json/new?"+page, "").body), &tab); err != nil {
-		b.t.Fatal(err)
-	}
-	ctx, cancel := context.WithTimeout(b.t.Context(), patience)
-	defer cancel()
-	c, _, err := websocket.Dial(ctx, tab.Console, nil)
-	if err != nil {
-		b.t.Fatal(err)
-	}
-	defer c.CloseNow()
-	evaluate := func(expression string) string {
-		request := map[string]any{"id": 1, "method": "Runtime.evaluate", "params": map[string]any{"expression": expression, "awaitPromise": true}}
-		var reply struct {
-			Result struct{ Result struct{ Value string } }
-		}
-		if err := wsjson.Write(ctx, c, request); err != nil {
-			b.t.Fatal(err)
-		}
-		if err := wsjson.Read(ctx, c, &reply); err != nil {
-			b.t.Fatal(err)
-		}
-		return reply.Result.Result.Value
-	}
-	eventually(b.t, page+" is shown", func() bool { return evaluate("document.readyState + location.href") == "complete"+page })
-	return evaluate(promise)
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		fmt.Fprint(w, "<!doctype html><title>An empty page</title>")
+	}))
+	t.Cleanup(server.Close)
+	return server
 }
 
 // Any page of this machine reads a loopback node, and so does the console of an empty tab; a web site does not, unless allowed_origins names it, or
 // subscribers need a token.
-func TestPagesThatReadALoopbackNode(t *testing.T) {
-	t.Parallel()
-	server := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) {}))
-	t.Cleanup(server.Close)
+func TestPagesThatReadALoopbackNode(t *testing.T) { inBrowsers(t, testPagesThatReadALoopbackNode) }
+
+func testPagesThatReadALoopbackNode(t *testing.T, b *browser) {
+	server := serveEmptyPage(t)
 	file := filepath.Join(t.TempDir(), "page.html")
 	writeFile(t, file, []byte("<p>A page that was saved."))
-	b := newBrowser(t, "--host-resolver-rules=MAP site.example 127.0.0.1")
+	p := b.newTab(t)
 	port := server.URL[strings.LastIndex(server.URL, ":"):]
 	pages := map[string]string{
 		"console": "about:blank", "file": "file://" + file, "address": "http://127.0.0.1" + port + "/", "localhost": "http://localhost" + port + "/",
@@ -92,13 +49,13 @@ func TestPagesThatReadALoopbackNode(t *testing.T) {
 			if strings.Contains(" "+strings.Join(tt.reads, " ")+" ", " "+name+" ") {
 				want = `"secret"`
 			}
-			// The snippet of the README.
+			p.navigate(page)
 			socket := fmt.Sprintf(`new Promise(done => {
 				const ws = new WebSocket("ws://%s/sub?key=hello&heartbeat=60&ver=1&mid=0");
 				ws.onmessage = e => e.data.startsWith("{") && done(JSON.stringify(JSON.parse(e.data).msg));
 				ws.onerror = () => done("refused");
 			})`, n.public[0])
-			if got := b.console(page, socket); got != want {
+			if got := p.evaluate(socket); got != want {
 				t.Errorf("%s: over WebSocket a page of %s gets %s, want %s", tt.name, page, got, want)
 			}
 			script := fmt.Sprintf(`new Promise(done => {
@@ -108,7 +65,7 @@ func TestPagesThatReadALoopbackNode(t *testing.T) {
 				s.src = "http://%s/1/msg/get?k=hello&m=0&cb=read";
 				document.documentElement.append(s);
 			})`, n.public[0])
-			if got := b.console(page, script); got != want {
+			if got := p.evaluate(script); got != want {
 				t.Errorf("%s: through JSONP a page of %s gets %s, want %s", tt.name, page, got, want)
 			}
 		}

@@ -3,66 +3,104 @@ package test
 import (
 	"encoding/json"
 	"fmt"
-	"net/http"
-	"net/http/httptest"
 	"net/url"
-	"strings"
+	"os/exec"
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
+
+	"gopush/internal/testenv"
 )
 
-// EventSource of a real browser connects again by itself: nothing is lost or doubled over 20 cuts under load, with one key and with several.
+// An EventSource reconnects by itself. No message is lost or duplicated when its connection breaks
+// ten times under load, with one key and with several.
 func TestEventSourceOverManyCuts(t *testing.T) {
 	t.Parallel()
 	for _, keys := range [][]string{{"a"}, {"b", "c", "d"}} {
 		t.Run(fmt.Sprint(len(keys), " keys"), func(t *testing.T) {
-			t.Parallel()
-			const cuts, messages = 10, 300
-			n := serve(t)
-			way := newGate(t, n.public[0])
-			s := &page{t: t, told: make(chan string, 100)}
-			mux := http.NewServeMux()
-			mux.Handle("/tell", s)
-			mux.HandleFunc("/", func(w http.ResponseWriter, r *http.Request) { http.ServeFile(w, r, "testdata/eventsource.html") })
-			server := httptest.NewServer(mux)
-			t.Cleanup(server.Close)
-			path := "http://" + way.addr() + "/v1/sub?" + url.Values{"key": keys}.Encode()
-			browse(t, server.URL+"/?url="+url.QueryEscape(path))
-			s.expect("open")
-
-			want := make(map[string][]string) // by key: what is missed comes key by key
-			for i := range messages {
-				key, query := keys[i%len(keys)], "?expire=0"
-				if i%10 > 0 {
-					query = ""
-				}
-				if i%(messages/cuts) == 0 {
-					before := n.count("gopush_subscriptions_total")
-					way.drop()
-					if query != "" { // what is not stored is for connections that are there
-						eventually(t, "the page has connected again", func() bool { return n.count("gopush_subscriptions_total") > before })
-					}
-				}
-				n.push(key, fmt.Sprint(i), query)
-				want[key] = append(want[key], fmt.Sprint(i))
-			}
-			n.push(keys[0], `"end"`, "")
-			var got struct {
-				Opened int
-				Seen   []string
-			}
-			if err := json.Unmarshal([]byte(s.next()), &got); err != nil {
-				t.Fatal(err)
-			}
-			seen := make(map[string][]string)
-			for _, text := range got.Seen {
-				key, msg, _ := strings.Cut(text, " ")
-				seen[key] = append(seen[key], msg)
-			}
-			if diff := cmp.Diff(want, seen); got.Opened < cuts || diff != "" {
-				t.Errorf("the page has connected %d times, want at least %d; messages (-want +got):\n%s", got.Opened, cuts, diff)
-			}
+			inBrowsers(t, func(t *testing.T, b *browser) { testEventSourceOverManyCuts(t, b, keys) })
 		})
 	}
+}
+
+func testEventSourceOverManyCuts(t *testing.T, b *browser, keys []string) {
+	const cuts, messages = 10, 300
+	n := serve(t)
+	way := newGate(t, n.public[0])
+	p := b.browse(t, serveEmptyPage(t).URL)
+	p.evaluate(`
+		var opened = 0, seen = {}, source = new EventSource(` + quote("http://"+way.addr()+"/v1/sub?"+url.Values{"key": keys}.Encode()) + `);
+		source.addEventListener("position", () => opened++);
+		source.addEventListener("gap", ({data}) => (seen.gaps ??= []).push(data));
+		source.onmessage = ({data}) => {
+			const {key, msg} = JSON.parse(data);
+			(seen[key] ??= []).push(String(msg));
+		}; 0`)
+	p.await(`opened === 1`)
+
+	want := make(map[string][]string)
+	push := func(key, payload, query string) {
+		n.push(key, payload, query)
+		want[key] = append(want[key], payload)
+	}
+	for i := range messages {
+		key := keys[i%len(keys)]
+		if i%(messages/cuts) == 0 {
+			way.drop()
+		}
+		if i%(messages/cuts) != messages/cuts/2 {
+			push(key, fmt.Sprint(i), "")
+			continue
+		}
+		// An unstored message needs a connection, and must arrive before the next cut.
+		p.await(fmt.Sprint("opened === ", 2+i/(messages/cuts)))
+		push(key, fmt.Sprint(i), "?expire=0")
+		p.await(fmt.Sprintf(`seen[%q].includes("%d")`, key, i))
+	}
+	for _, key := range keys {
+		push(key, "end", "")
+		p.await(fmt.Sprintf(`seen[%q].includes("end")`, key))
+	}
+	var seen map[string][]string
+	p.must(json.Unmarshal([]byte(p.evaluate(`JSON.stringify(seen)`)), &seen))
+	if diff := cmp.Diff(want, seen); diff != "" {
+		t.Errorf("messages (-want +got):\n%s", diff)
+	}
+}
+
+// An EventSource gets the messages that it missed, even if its connection broke before the first
+// message. The script waits for the event "open" only, as pages do.
+func TestEventSourceResumesBeforeItsFirstMessage(t *testing.T) {
+	test := func(t *testing.T, run func(script string) (expect func(...string))) {
+		n := serve(t)
+		way := newGate(t, n.public[0])
+		expect := run(`const source = new EventSource("http://` + way.addr() + `/v1/sub/k");
+			source.onopen = () => { source.onopen = null; console.log("open"); };
+			source.onmessage = ({data}) => console.log(JSON.parse(data).msg);`)
+		expect("open")
+		way.cut()
+		n.push("k", "missed", "")
+		way.release()
+		eventually(t, "the client has reconnected", func() bool { return n.count("gopush_subscriptions_total") >= 2 })
+		n.push("k", "new", "")
+		expect("missed", "new")
+	}
+	inBrowsers(t, func(t *testing.T, b *browser) {
+		test(t, func(script string) func(...string) {
+			p := b.browse(t, serveEmptyPage(t).URL)
+			p.paste(script)
+			return p.expectPrinted
+		})
+	})
+	t.Run("npm", func(t *testing.T) {
+		node := testenv.Program(t, "node")
+		testenv.File(t, "eventsource", "clients/centrifuge/node_modules/eventsource")
+		t.Parallel()
+		test(t, func(script string) func(...string) {
+			cmd := exec.Command(node, "--input-type=module", "-e", `import {EventSource} from "eventsource";`+script)
+			cmd.Dir = "clients/centrifuge"
+			inGroup(cmd)
+			return begin(t, cmd).expect
+		})
+	})
 }

@@ -2,7 +2,6 @@ package test
 
 import (
 	"bufio"
-	"cmp"
 	"encoding/json"
 	"fmt"
 	"io"
@@ -14,6 +13,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"gopush/internal/testenv"
 )
 
 // page is the server of testdata/subscriber.html and what it says.
@@ -46,7 +47,7 @@ func (s *page) next() string {
 	select {
 	case text := <-s.told:
 		return text
-	case <-time.After(3 * patience): // a browser takes its time to start
+	case <-time.After(browserPatience):
 		s.t.Fatal("the page tells nothing")
 		return ""
 	}
@@ -69,50 +70,16 @@ func (s *page) expect(want string) {
 	}
 }
 
-// browse opens url in a headless Chromium until the test ends.
-func browse(t *testing.T, url string) { runChromium(t, url) }
-
-// runChromium runs a headless Chromium with more arguments until the test ends, and returns what it says.
-func runChromium(t *testing.T, more ...string) (said *lockedBuffer) {
-	t.Helper()
-	chromium, err := exec.LookPath(cmp.Or(os.Getenv("CHROMIUM"), "chromium"))
-	if err != nil {
-		t.Skip("no Chromium here (make deps installs it, CHROMIUM names another): ", err)
-	}
-	profile, err := os.MkdirTemp("", "gopush-chromium")
-	if err != nil {
-		t.Fatal(err)
-	}
-	cmd := exec.Command(chromium, append([]string{
-		"--headless", "--no-sandbox", "--disable-gpu", "--disable-dev-shm-usage",
-		"--no-first-run", "--disable-background-networking", "--user-data-dir=" + profile,
-	}, more...)...)
-	said = new(lockedBuffer)
-	cmd.Stdout, cmd.Stderr = said, said
-	inGroup(cmd)
-	if err := cmd.Start(); err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() {
-		endGroup(cmd)
-		cmd.Wait()
-		os.RemoveAll(profile)
-		if t.Failed() {
-			t.Logf("Chromium said:\n%s", said.String())
-		}
-	})
-	return said
-}
-
 // A page in a real browser gets messages in order, and after a reload what it missed.
-func TestBrowser(t *testing.T) {
-	t.Parallel()
+func TestBrowser(t *testing.T) { inBrowsers(t, testBrowserWebSocket) }
+
+func testBrowserWebSocket(t *testing.T, b *browser) {
 	n := serve(t)
 	s := &page{t: t, told: make(chan string, 100), reload: make(chan struct{})}
 	server := httptest.NewServer(s)
 	t.Cleanup(server.Close)
 	n.push("k", `"before"`, "?expire=60")
-	browse(t, server.URL+"/?key=k&node="+url.QueryEscape(n.public[0]))
+	b.browse(t, server.URL+"/?key=k&node="+url.QueryEscape(n.public[0]))
 
 	s.expect("+h\r\n")
 	greeted := []string{s.next(), s.next()} // a heartbeat's answer and what is stored, in any order
@@ -152,13 +119,8 @@ func TestBrowser(t *testing.T) {
 // Node's own WebSocket, which is the one that browsers have.
 func TestNode(t *testing.T) {
 	t.Parallel()
-	program, err := exec.LookPath("node")
-	if err != nil {
-		t.Skip("no Node here: ", err)
-	}
-	if err := exec.CommandContext(t.Context(), program, "--experimental-websocket", "--eval", "0").Run(); err != nil {
-		t.Skip("this Node is older than its WebSocket: ", err)
-	}
+	program := testenv.Program(t, "node")
+	testenv.Need(t, "WebSocket in Node", exec.Command(program, "--experimental-websocket", "--eval", "0").Run)
 	n := serve(t)
 	cmd := exec.CommandContext(t.Context(), program, "--experimental-websocket", "testdata/subscriber.mjs",
 		"ws://"+n.public[0]+"/sub?key=k&heartbeat=30&ver=1&mid=0")
