@@ -34,6 +34,10 @@ type Process struct {
 	Name      string
 	Address   string // where operators find it; no spaces
 	InCluster bool   // cluster.registry is set
+
+	// Listed has the names in its static list, if it has one. Nodes that do not list each other
+	// never dial each other, so only Redis shows that they serve side by side.
+	Listed []string
 }
 
 func (p Process) kind() string {
@@ -144,7 +148,10 @@ func (s *Store) announce(ctx context.Context, state string) ([]foreign, error) {
 	}
 	ctx, cancel := context.WithTimeout(ctx, askTimeout)
 	defer cancel()
-	args := []string{s.presence.id, self.kind(), state, self.Address, self.Name}
+	args := []string{s.presence.id, self.kind(), state, self.Address, self.Name, ""}
+	if self.Listed != nil {
+		args[5] = "static"
+	}
 	texts, err := s.runAll(ctx, []scriptCall{{announceScript, []string{s.presenceName()}, args}})[0].AsStrSlice()
 	if err != nil {
 		return nil, err
@@ -155,6 +162,7 @@ func (s *Store) announce(ctx context.Context, state string) ([]foreign, error) {
 			found = append(found, foreign{Process{Name: fields[3], Address: fields[2], InCluster: fields[0] == "cluster"}, fields[1] == "waits"})
 		}
 	}
+	found = slices.DeleteFunc(found, func(f foreign) bool { return f.InCluster && slices.Contains(self.Listed, f.Name) })
 	slices.SortFunc(found, func(a, b foreign) int { return cmp.Or(cmp.Compare(a.Name, b.Name), cmp.Compare(a.Address, b.Address)) })
 	return found, nil
 }
@@ -180,6 +188,8 @@ func describeConflict(self Process, others []foreign) error {
 		text += fmt.Sprintf(" (and %d more)", len(others)-1)
 	}
 	switch {
+	case self.InCluster && first.InCluster:
+		text += " uses the same Redis and redis.prefix, and is not in the list of cluster.registry: set the same list on all nodes, or another redis.prefix"
 	case self.InCluster:
 		text += " uses the same Redis and redis.prefix without cluster.registry: set cluster.registry there, or another redis.prefix"
 	case first.InCluster:

@@ -1,6 +1,7 @@
 -- KEYS: the nodes that use this prefix, a hash by ID of the process. ARGV: ID of this one, "cluster" or "alone", whether it "asks" to serve or "serves",
--- address, name. A value is "SEEN BEGAN KIND STATE ADDRESS NAME", with times of this server in ms. STATE is "serves" or "waits".
--- Replies "KIND STATE ADDRESS NAME" of each node that keeps this one from serving; if it serves, of each that does not belong with it.
+-- address, name, "static" if it has a static list. A value is "SEEN BEGAN KIND STATE ADDRESS NAME", with times of this server in ms. STATE is "serves" or "waits".
+-- Replies "KIND STATE ADDRESS NAME" of each node that keeps this one from serving; if it serves, of each that does not belong with it. With a static list, it
+-- replies all others, and the caller looks them up in the list.
 local N, id, kind, state, address, name = KEYS[1], ARGV[1], ARGV[2], ARGV[3], ARGV[4], ARGV[5]
 local call = redis.call
 local KNOWN = 10000 -- a node that was killed can be started again in this time before others take its place
@@ -19,7 +20,7 @@ for i = 1, #all, 2 do
       call('HDEL', N, all[i])
     elseif state == 'asks' and differs and itsState == 'serves'
       -- What was last seen before this one began may be dead.
-      or state == 'serves' and (differs or kind == 'alone') and tonumber(seen) >= began then
+      or state == 'serves' and (differs or kind == 'alone' or ARGV[6] == 'static') and tonumber(seen) >= began then
       found[#found + 1] = all[i + 1]:match('^%d+ %d+ (.*)$')
     end
   end
