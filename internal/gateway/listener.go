@@ -36,10 +36,21 @@ type Listener struct {
 // maxListeners is what a connection can remember.
 const maxListeners = 256
 
+// ListenConfig returns the options for a socket that is given to ListenOn.
+func ListenConfig(kind Kind) *net.ListenConfig {
+	lc := new(net.ListenConfig)
+	if kind == Public {
+		lc.Control = limitUnsent
+		// Go listens with multipath TCP by default, and such a socket does not pass the limit on
+		// to plain TCP connections. Clients that offer multipath TCP fall back to TCP.
+		lc.SetMultipathTCP(false)
+	}
+	return lc
+}
+
 // Listen listens on addr for peers of kind. With TLS every connection speaks it; it is never guessed.
 func (g *Gateway) Listen(ctx context.Context, kind Kind, addr string, tlsConfig *tls.Config) (*Listener, error) {
-	var lc net.ListenConfig
-	socket, err := lc.Listen(ctx, "tcp", addr)
+	socket, err := ListenConfig(kind).Listen(ctx, "tcp", addr)
 	if err != nil {
 		return nil, err
 	}

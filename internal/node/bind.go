@@ -37,8 +37,7 @@ func (n *Node) bind(ctx context.Context, cfg *config.Config) error {
 }
 
 func (s *socket) listen(ctx context.Context) error {
-	var lc net.ListenConfig
-	ln, err := lc.Listen(ctx, "tcp", s.addr.HostPort)
+	ln, err := gateway.ListenConfig(s.kind).Listen(ctx, "tcp", s.addr.HostPort)
 	if err != nil {
 		return fmt.Errorf("listen on %s (%v): %w%s", s.addr.HostPort, s.kind, err, s.advice(err))
 	}

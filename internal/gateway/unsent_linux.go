@@ -1,0 +1,20 @@
+package gateway
+
+import (
+	"syscall"
+
+	"golang.org/x/sys/unix"
+)
+
+// maxUnsent is how many bytes a socket of a client takes that the kernel cannot send yet. Without a
+// limit, a client that stops reading holds up to 4 MiB there, where max_memory_bytes and
+// max_pending_bytes do not see it. Bytes in flight do not count, so fast links stay fast.
+const maxUnsent = 256 << 10
+
+// limitUnsent sets maxUnsent on a listening socket, from which accepted sockets inherit it.
+func limitUnsent(_, _ string, socket syscall.RawConn) error {
+	return socket.Control(func(fd uintptr) {
+		// Some sandboxes lack the option. The node works without it.
+		_ = unix.SetsockoptInt(int(fd), unix.IPPROTO_TCP, unix.TCP_NOTSENT_LOWAT, maxUnsent)
+	})
+}
