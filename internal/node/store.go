@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"gopush/internal/channel"
+	"gopush/internal/cluster/registry"
 	"gopush/internal/config"
 	"gopush/internal/store/memory"
 	"gopush/internal/store/pebble"
@@ -49,7 +50,13 @@ func openStore(cfg *config.Config, f faults, log *slog.Logger) (store, error) {
 // process describes this node to others that use its Redis.
 func (n *Node) process(cfg *config.Config) redis.Process {
 	addrs := slices.Concat(cfg.AdvertiseAdmin, texts(n.addrs.Admin), texts(n.addrs.Public), texts(n.addrs.Ops), []string{"?"})
-	return redis.Process{Name: nodeName(cfg), Address: addrs[0], InCluster: cfg.ClusterRegistry != ""}
+	p := redis.Process{Name: nodeName(cfg), Address: addrs[0], InCluster: cfg.ClusterRegistry != ""}
+	if setting, err := registry.Parse(cfg.ClusterRegistry); err == nil {
+		for _, listed := range setting.Nodes {
+			p.Listed = append(p.Listed, listed.Name)
+		}
+	}
+	return p
 }
 
 func openRedis(cfg *config.Config, now func() time.Time, log *slog.Logger) (store, error) {
