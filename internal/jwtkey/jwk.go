@@ -40,13 +40,22 @@ func parseJSON(text []byte, isFile bool) (Set, error) {
 			break
 		}
 		if err != nil { // The text of err may quote a part of a private key.
-			return Set{}, errors.New("it is not valid JSON")
+			return Set{}, invalidJSON(text)
 		}
 		if err := set.addJSON(value); err != nil {
 			return Set{}, err
 		}
 	}
 	return set, nil
+}
+
+// invalidJSON returns an error that names the line in which text stops being one JSON value.
+func invalidJSON(text []byte) error {
+	end := len(text)
+	if syntax, ok := errors.AsType[*json.SyntaxError](json.Unmarshal(text, new(json.RawMessage))); ok {
+		end = min(end, int(syntax.Offset))
+	}
+	return fmt.Errorf("it is not valid JSON (line %d)", 1+bytes.Count(text[:end], []byte("\n")))
 }
 
 func (s *Set) addJSON(value json.RawMessage) error {

@@ -135,6 +135,7 @@ func TestParseExplainsWhatItCannotRead(t *testing.T) {
 		secret:                                            "no public key",
 		"ssh-ed25519 " + secret:                           "ssh-keygen",
 		`{"d":` + secret + `}`:                            "not valid JSON",
+		"{\"keys\":[\n{},\n]}":                            "not valid JSON (line 3)",
 		`{"keys":[]}`:                                     "no key",
 		`{"jwks_uri":"https:/"}`:                          "jwks_uri",
 		`{"kty":"oct","k":"` + secret + `"}`:              "jwt.hmac_secret",

@@ -48,7 +48,7 @@ var causes = map[string]cause{
 	records.TokenOtherKey:     refusal("its token was for another key", "Put this key into the claim channel of the token."),
 	records.TokenOtherUser:    refusal("its token was for another user", "Give the tokens of one connection the same claim sub."),
 	records.TokenWithdrawn:    refusal("its token was signed with a key that has been withdrawn", doNewToken),
-	records.KeySetUnavailable: refusal("the keys of the identity provider were not available", `Look at "gopush status" and at jwt.jwks_url.`),
+	records.KeySetUnavailable: refusal("the keys of the identity provider were not available", `Look at "gopush top" and at jwt.jwks_url.`),
 	"key_unknown":             {"the key has no tokens", "the key has no tokens", doNewToken},
 	"max_subscribers_per_key": {"the key had max_subscribers_per_key", "the key had too many subscribers", "Raise max_subscribers_per_key."},
 	"busy":                    {"the node was busy", "the node was busy", ""},
