@@ -102,10 +102,9 @@ func (t *jws) refusal(keys []jwtkey.Key) error {
 // bareToken returns token without white space around it, and without the prefix "Bearer " that
 // applications copy from their Authorization header.
 func bareToken(token string) string {
-	const scheme = "bearer "
 	token = strings.TrimSpace(token)
-	if len(token) > len(scheme) && strings.EqualFold(token[:len(scheme)], scheme) {
-		token = strings.TrimSpace(token[len(scheme):])
+	if scheme, rest, ok := strings.Cut(token, " "); ok && strings.EqualFold(scheme, "Bearer") {
+		return strings.TrimSpace(rest)
 	}
 	return token
 }
