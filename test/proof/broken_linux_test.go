@@ -1,0 +1,32 @@
+package proof_test
+
+import (
+	"slices"
+	"testing"
+	"time"
+
+	"gopush/internal/testenv"
+	"gopush/test/proof"
+	"gopush/test/proof/lab"
+	"gopush/test/proof/network"
+)
+
+// While nodes with a static list have no contact, two of them own the same key. The checker must
+// notice if Redis then accepts messages from both.
+func TestBuildWithoutFencingIsCaught(t *testing.T) {
+	t.Parallel()
+	testenv.Slow(t)
+	testenv.Need(t, "root and network namespaces", lab.Missing)
+	testenv.Program(t, "redis-server")
+	const length = 8 * time.Second
+	breaches := []proof.Breach{proof.SilentGap, proof.Lost, proof.Doubled, proof.Disordered}
+	catch(t, "order", breaches, func(dir, binary string) (proof.Config, error) {
+		n, err := network.New(network.Setup{Binary: binary, Dir: dir})
+		if err != nil {
+			return proof.Config{}, err
+		}
+		cuts := slices.DeleteFunc(n.Kinds(), func(k proof.Kind) bool { return k.Name != "cut between node and node" })
+		cuts[0].Shortest, cuts[0].Longest = length, length
+		return proof.Config{Topology: n.Topology, Faults: cuts, Duration: length}, nil
+	})
+}
