@@ -75,6 +75,9 @@ func problemOf(err error) *problem {
 		p.Status, p.Code = http.StatusForbidden, "token"
 	case errors.Is(err, message.ErrUnknownKey): // nobody learns which keys have tokens
 		p.Status, p.Code, p.Message = http.StatusForbidden, "token", message.ErrToken.Error()
+	case errors.Is(err, auth.ErrKeySet): // The details have the address of the identity provider.
+		p.Status, p.Code, p.Message = http.StatusServiceUnavailable, "unavailable", auth.ErrKeySet.Error()+", try again later"
+		p.header = map[string]string{"Retry-After": "1"}
 	case errors.Is(err, message.ErrTooLarge):
 		p.Status, p.Code = http.StatusRequestEntityTooLarge, "too_large"
 	case errors.Is(err, message.ErrSkipped):
