@@ -27,11 +27,16 @@ func testPagesThatReadALoopbackNode(t *testing.T, b *browser) {
 	server := serveEmptyPage(t)
 	file := filepath.Join(t.TempDir(), "page.html")
 	writeFile(t, file, []byte("<p>A page that was saved."))
-	p := b.newTab(t)
 	port := server.URL[strings.LastIndex(server.URL, ":"):]
 	pages := map[string]string{
 		"console": "about:blank", "file": "file://" + file, "address": "http://127.0.0.1" + port + "/", "localhost": "http://localhost" + port + "/",
 		"web site": "http://site.example" + port + "/",
+	}
+	tabs := map[string]*tab{"console": b.newTab(t)} // after a navigation, about:blank has the origin of the page before
+	for name, page := range pages {
+		if tabs[name] == nil {
+			tabs[name] = b.browse(t, page)
+		}
 	}
 	for _, tt := range []struct {
 		name  string
@@ -49,7 +54,7 @@ func testPagesThatReadALoopbackNode(t *testing.T, b *browser) {
 			if strings.Contains(" "+strings.Join(tt.reads, " ")+" ", " "+name+" ") {
 				want = `"secret"`
 			}
-			p.navigate(page)
+			p := tabs[name]
 			socket := fmt.Sprintf(`new Promise(done => {
 				const ws = new WebSocket("ws://%s/sub?key=hello&heartbeat=60&ver=1&mid=0");
 				ws.onmessage = e => e.data.startsWith("{") && done(JSON.stringify(JSON.parse(e.data).msg));
