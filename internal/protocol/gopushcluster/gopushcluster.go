@@ -26,7 +26,7 @@ type Protocol struct {
 
 const (
 	grace       = 5 * time.Second // how much longer than its heartbeat a subscriber may be silent
-	maxArgument = 4096            // bytes of each argument of sub
+	maxArgument = 4096            // bytes of each argument of sub, except for a JWT
 	knowsPrev   = 1 << 31         // Session.Period has it beside the seconds of the heartbeat, if the client came with an ID
 )
 
@@ -62,7 +62,7 @@ func (p Protocol) readCommand(s gateway.Session, in []byte, do *gateway.Step) in
 	if err == nil && n > 0 {
 		sub, err = wire.ParseSub(args, subLimits(s))
 	}
-	long := func(arg []byte) bool { return len(arg) > maxArgument }
+	long := func(arg []byte) bool { return len(arg) > maxArgument && !hasFormOfJWT(arg) }
 	if err != nil || s.Kind() != gateway.Public || slices.ContainsFunc(args, long) {
 		why := gateway.BadCommand
 		if len(in) > limits.MaxHeadBytes {
@@ -74,6 +74,10 @@ func (p Protocol) readCommand(s gateway.Session, in []byte, do *gateway.Step) in
 	subscribe(s, &sub, sub.Variant(), do)
 	return n
 }
+
+// hasFormOfJWT reports whether arg has the three parts of a JWT. The tokens of identity providers
+// can be longer than maxArgument, so only max_command_bytes limits them.
+func hasFormOfJWT(arg []byte) bool { return bytes.Count(arg, []byte(".")) == 2 }
 
 func subLimits(s gateway.Session) wire.Limits {
 	limits := s.Limits()
