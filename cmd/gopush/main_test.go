@@ -4,6 +4,8 @@ import (
 	"testing"
 
 	"github.com/rogpeppe/go-internal/testscript"
+
+	"gopush/internal/testenv"
 )
 
 func TestMain(m *testing.M) {
@@ -16,4 +18,10 @@ func TestMain(m *testing.M) {
 // TestScripts runs testdata/*.txtar: what a person types, and what comes back.
 func TestScripts(t *testing.T) {
 	testscript.Run(t, testscript.Params{Dir: "testdata"})
+}
+
+// TestScriptsWithRedis runs the scripts whose commands start a Redis server.
+func TestScriptsWithRedis(t *testing.T) {
+	testenv.Program(t, "redis-server")
+	testscript.Run(t, testscript.Params{Dir: "testdata/redis"})
 }
