@@ -91,6 +91,7 @@ func TestClusterNodeThatIsKeptOutDoesNotTakeOver(t *testing.T) {
 			elsewhere.store = startStore(t)
 			wrong.c = &elsewhere
 			good.start()
+			c.agree(good) // A node greets after 5 s even if it has not joined yet.
 			good.push("k", `"kept"`, "?expire=60")
 			wrong.start()
 			for _, end := range []func(){good.kill, func() { good.stop() }} {
