@@ -205,6 +205,10 @@ func TestStatusReportsProblemsWithJWTKeys(t *testing.T) {
 	redis := dial(t, n.public[0])
 	redis.send(command("AUTH", "k", key.sign(signer.MapClaims{"channel": "k"})))
 	redis.expect("-ERR the keys of jwt.jwks_url are not available, try again later\r\n")
+	history := do(t, "GET", n.publicURL("/1/msg/get?k=k&m=0&token="+key.sign(signer.MapClaims{"channel": "k"})), "")
+	if text := fmt.Sprint(history); !strings.Contains(text, "not available, try again later") || strings.Contains(text, url) {
+		t.Errorf("the history answers %s, want a temporary error without the provider's address", text)
+	}
 	status := fmt.Sprint(n.status().Problems)
 	for _, text := range []string{status, n.stderr.String()} {
 		if !strings.Contains(text, "not valid JSON") || !strings.Contains(text, "without jwt.audience") || strings.Contains(text, "hunter2") {
@@ -266,6 +270,22 @@ func TestCausesOfRefusedJWTs(t *testing.T) {
 		key := name + "-history"
 		do(t, "GET", n.publicURL("/1/msg/get?m=0&k="+key+"&token="+tokenFor(key)), "")
 		expectLogged(key, tt.logged, tokenFor(key))
+	}
+}
+
+// Identity providers put all groups of a user into the token.
+func TestLongJWTs(t *testing.T) {
+	t.Parallel()
+	n := serve(t, "--store=memory", "--auth=token", "--jwt.hmac-secret", jwtSecret)
+	token := signWithSecret(t, jwtSecret, signer.MapClaims{"channel": "k", "groups": strings.Repeat("x", 12000)})
+	n.subscribe("k", token)
+	n.subscribeWS("k", "&token="+token)
+	openStream(t, n.public[0], "/v1/sub/k", "Authorization", "Bearer "+token)
+	redis := dial(t, n.public[0])
+	redis.send(command("AUTH", "k", token))
+	redis.expect("+OK\r\n")
+	if code := rawCentrifuge(t, n, "").ask("subscribe", `{"channel":"k","token":"Bearer `+token+`"}`); code != 0 {
+		t.Errorf("a Centrifuge client gets the error %d", code)
 	}
 }
 
