@@ -65,6 +65,10 @@ contents:
   - src: docs/reference/*.md
     dst: /usr/share/doc/gopush/docs/reference/
     file_info: {mode: 0644}
+  - src: ${STAGE}/changelog.gz
+    dst: /usr/share/doc/gopush/changelog.gz
+    expand: true
+    file_info: {mode: 0644}
   - src: ${STAGE}/copyright
     dst: /usr/share/doc/gopush/copyright
     expand: true

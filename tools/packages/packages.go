@@ -55,8 +55,10 @@ func (r *release) stage(t target) (string, error) {
 	if err := writeFile(filepath.Join(stage, "gopush.service"), bytes.ReplaceAll(unit, []byte(byHand), []byte(packed)), 0o644); err != nil {
 		return "", err
 	}
-	if err := compressFile(filepath.Join(stage, "gopush.1.gz"), filepath.Join(r.source, "packaging", "gopush.1")); err != nil {
-		return "", err
+	for name, from := range map[string]string{"gopush.1.gz": "packaging/gopush.1", "changelog.gz": "CHANGELOG.md"} {
+		if err := compressFile(filepath.Join(stage, name), filepath.Join(r.source, from)); err != nil {
+			return "", err
+		}
 	}
 	licences, err := r.licences(t)
 	if err != nil {
