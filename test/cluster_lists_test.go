@@ -1,0 +1,193 @@
+package test
+
+import (
+	"fmt"
+	"net/http"
+	"strings"
+	"testing"
+
+	"gopush/internal/testenv"
+)
+
+// listOf returns a static registry with the given members.
+func listOf(members ...*member) string { return (&cluster{members: members}).static() }
+
+// startWith starts m with a registry of its own, and stops it first if it runs.
+func (m *member) startWith(registry string) {
+	m.c.t.Helper()
+	if m.node != nil {
+		if err := m.stop(); err != nil {
+			m.c.t.Fatal(err)
+		}
+	}
+	m.flags = []string{"--cluster.registry", registry}
+	m.start()
+}
+
+// expectKeptOut waits until m is not ready for the given reason, and checks that it acknowledges
+// no push.
+func (m *member) expectKeptOut(reason string) {
+	t := m.c.t
+	t.Helper()
+	eventually(t, m.name+" is not ready because of "+reason, func() bool {
+		a := m.readyz()
+		return a.status == http.StatusServiceUnavailable && strings.Contains(a.body, reason)
+	})
+	for i := range 20 {
+		if m.tryPush(fmt.Sprint("k", i), "1", "?expire=0") == nil {
+			t.Fatalf("%s is not admitted, but acknowledged a push", m.name)
+		}
+	}
+}
+
+// expectInStatus waits until the status of m contains text.
+func (m *member) expectInStatus(text string) {
+	m.c.t.Helper()
+	var last string
+	if !poll(func() bool {
+		last = do(m.c.t, http.MethodGet, m.adminURL("/v1/status"), "").body
+		return strings.Contains(last, text)
+	}) {
+		m.c.t.Fatalf("the status of %s does not contain %q: %s", m.name, text, last)
+	}
+}
+
+// expectOneRing waits until all members are ready and name the same owners, and checks that
+// unstored messages pushed to each member reach a subscriber at the first.
+func expectOneRing(t *testing.T, members ...*member) {
+	t.Helper()
+	const keys = 40
+	eventually(t, "all nodes have the same ring", func() bool {
+		owners := map[string]bool{}
+		for i := range keys {
+			want, _ := members[0].ownerOf(fmt.Sprint("k", i))
+			owners[want] = true
+			for _, m := range members[1:] {
+				if got, err := m.ownerOf(fmt.Sprint("k", i)); err != nil || got != want {
+					return false
+				}
+			}
+		}
+		return len(owners) == len(members)
+	})
+	for i := range keys {
+		key := fmt.Sprint("k", i)
+		p := members[0].subscribe(key, "", "1")
+		for _, m := range members {
+			m.push(key, `"`+m.name+`"`, "?expire=0")
+			if got := p.message(); !strings.Contains(got, m.name) {
+				t.Fatalf("%s: received %s, want the push to %s", key, got, m.name)
+			}
+		}
+	}
+}
+
+// forEachVersionMix runs test with the members n1, n2 and n3, of which none is started: once with
+// this version only, and once for each of the given sets of members with the released version.
+func forEachVersionMix(t *testing.T, mixes []string, test func(t *testing.T, n1, n2, n3 *member)) {
+	t.Parallel()
+	for _, old := range append(mixes, "none") {
+		t.Run("released: "+old, func(t *testing.T) {
+			t.Parallel()
+			testenv.Slow(t)
+			c := newCluster(t, clusterConfig{idle: true})
+			for _, m := range c.members {
+				if strings.Contains(old, m.name) {
+					m.binary = testenv.Released(t)
+				}
+			}
+			test(t, c.members[0], c.members[1], c.members[2])
+		})
+	}
+}
+
+func TestNodeWithLongerListJoinsWhenAllListIt(t *testing.T) {
+	forEachVersionMix(t, []string{"n1 n2", "n3"}, func(t *testing.T, n1, n2, n3 *member) {
+		n1.startWith(listOf(n1, n2))
+		n2.startWith(listOf(n1, n2))
+		n3.startWith(listOf(n1, n2, n3))
+		n3.expectKeptOut("node n3 is not in the list of node n")
+		n3.expectInStatus("node n3 is not in the list of node n")
+		if n1.binary == "" {
+			n1.expectInStatus("refuses running nodes that are not in its cluster.registry: n3.")
+		}
+		expectOneRing(t, n1, n2)
+
+		n1.startWith(listOf(n1, n2, n3))
+		n2.startWith(listOf(n1, n2, n3))
+		expectOneRing(t, n1, n2, n3)
+	})
+}
+
+func TestNodeWithShorterListJoinsWhenTheUnlistedNodeStops(t *testing.T) {
+	forEachVersionMix(t, []string{"n2 n3"}, func(t *testing.T, n1, n2, n3 *member) {
+		n1.c.startAll()
+		n1.startWith(listOf(n1, n2))
+		n1.expectKeptOut("node n3 is not in the list of node n1, and owns keys")
+		expectOneRing(t, n2, n3)
+
+		if err := n3.stop(); err != nil {
+			t.Fatal(err)
+		}
+		expectOneRing(t, n1, n2)
+		n2.startWith(listOf(n1, n2))
+		expectOneRing(t, n1, n2)
+	})
+}
+
+func TestNodeIsAddedAsTheManualSays(t *testing.T) {
+	forEachVersionMix(t, []string{"n1 n3"}, func(t *testing.T, n1, n2, n3 *member) {
+		n1.startWith(listOf(n1, n2))
+		n2.startWith(listOf(n1, n2))
+		for _, m := range []*member{n1, n2} {
+			m.startWith(listOf(n1, n2, n3))
+			expectOneRing(t, n1, n2)
+		}
+		n3.startWith(listOf(n1, n2, n3))
+		expectOneRing(t, n1, n2, n3)
+	})
+}
+
+func TestNodeWithWrongAddressInItsListDoesNotJoin(t *testing.T) {
+	forEachVersionMix(t, nil, func(t *testing.T, n1, n2, n3 *member) {
+		n1.start()
+		n2.start()
+		n3.startWith(listOf(n1, n3) + ",n2=" + testenv.FreeAddress(t))
+		n3.expectInStatus("node n2 owns keys and is not linked with this one")
+		n1.expectInStatus("The cluster.registry of n3 differs from that of n1. Only the former has n2=")
+		expectOneRing(t, n1, n2)
+	})
+}
+
+func TestListsWithDifferentWeights(t *testing.T) {
+	forEachVersionMix(t, []string{"n1"}, func(t *testing.T, n1, n2, _ *member) {
+		n1.startWith(listOf(n1, n2))
+		n2.startWith(listOf(n1, n2) + "*3")
+		if n1.binary != "" { // it does not know the weight that n2 announces
+			n2.expectInStatus(`"code":"rings_differ","level":"critical"`)
+			return
+		}
+		expectOneRing(t, n1, n2)
+		n1.expectInStatus("Only the former has n2=" + n2.gate.addr() + "*3.")
+	})
+}
+
+// Each node starts while it cannot reach the other, so both own all keys.
+func TestOneOfTwoOwnersWithDifferentListsYields(t *testing.T) {
+	forEachVersionMix(t, nil, func(t *testing.T, n1, n2, _ *member) {
+		n2.gate.cut()
+		n1.startWith(listOf(n1, n2))
+		n2.startWith(listOf(n2))
+		n2.gate.release()
+		n2.expectKeptOut("node n1 is not in the list of node n2, and owns keys")
+		expectOneRing(t, n1)
+	})
+}
+
+func TestNodesThatDoNotListEachOtherReportIt(t *testing.T) {
+	forEachVersionMix(t, []string{"n1"}, func(t *testing.T, n1, n2, _ *member) {
+		n1.startWith(listOf(n1))
+		n2.startWith(listOf(n2))
+		n2.expectInStatus("node n1 at " + n1.gate.addr() + " uses the same Redis and redis.prefix, and is not in the list of cluster.registry")
+	})
+}
