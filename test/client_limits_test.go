@@ -7,6 +7,7 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/coder/websocket"
 	signer "github.com/golang-jwt/jwt/v5"
@@ -269,5 +270,22 @@ func TestBatchWaitsForClientToReadAnswers(t *testing.T) {
 			t.Fatalf("after %d of %d answers: %v", answers, count, err)
 		}
 		answers += strings.Count(string(frame), `"error"`)
+	}
+}
+
+func TestChannelsOfConnectionTokenObeyLimits(t *testing.T) {
+	t.Parallel()
+	n := serve(t, "--jwt.hmac-secret", jwtSecret, "--max-subscriptions-per-connection", "2", "--max-key-bytes", "4")
+	refused := outcome{Closed: 3500}
+	for channels, want := range map[string]outcome{"a b": {}, "a b c": refused, "abcde": refused} {
+		conn, _, err := websocket.Dial(t.Context(), "ws://"+n.public[0]+"/connection/websocket", nil)
+		if err != nil {
+			t.Fatal(err)
+		}
+		token := signCentrifuge(t, jwtSecret, "", time.Hour, strings.Fields(channels)...)
+		if got := (&chatter{t, conn}).ask(`{"id":1,"connect":{"token":"` + token + `"}}`); got != want {
+			t.Errorf("connect with the channels %q: %+v, want %+v", channels, got, want)
+		}
+		_ = conn.CloseNow()
 	}
 }
