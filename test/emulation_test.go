@@ -11,7 +11,7 @@ import (
 func TestLongCommandsOverHTTPAreNamed(t *testing.T) {
 	t.Parallel()
 	n := serve(t, "--store", "memory")
-	for size, want := range map[int]string{10 << 10: `"session"`, 100 << 10: "a command over HTTP may have 64 KiB", 200 << 10: "a request with commands may have 128 KiB"} {
+	for size, want := range map[int]string{10 << 10: `"session"`, 100 << 10: "a command over HTTP may have 64 KiB", 1100 << 10: "the request is larger than a WebSocket message may be"} {
 		body := fmt.Sprintf(`{"session":"AAAA","node":"","data":"%s"}`, strings.Repeat("x", size))
 		a := do(t, http.MethodPost, n.publicURL("/emulation"), body)
 		if !strings.Contains(a.body, want) {
