@@ -2,6 +2,7 @@ package centrifuge
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"crypto/subtle"
 	"encoding/base64"
@@ -82,7 +83,7 @@ func (p *Protocol) pass(ctx context.Context, g *gateway.Gateway, e *emulation, s
 			found = Feed(ctx, g, session, commands)
 		}
 		if !found {
-			return errSession
+			return cmp.Or(err, error(errSession))
 		}
 		rest = rest[n:]
 	}
