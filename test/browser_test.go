@@ -130,6 +130,7 @@ func firefoxPreferences() object {
 		"browser.safebrowsing.phishing.enabled":           false,
 		"browser.safebrowsing.provider.mozilla.updateURL": "",
 		"browser.newtabpage.enabled":                      false,
+		"ui.useOverlayScrollbars":                         1, // as on phones, they take no space
 		"ui.prefersReducedMotion":                         1,
 		"layout.frame_rate":                               10, // drawing in software takes much processor time
 	}

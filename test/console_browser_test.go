@@ -38,3 +38,13 @@ func (p *tab) awaitScreen() {
 	p.t.Helper()
 	p.await(`document.querySelector("main:not([aria-busy])").children.length > 0`)
 }
+
+// subscribeSilently is like subscribe, but the client needs no heartbeat for an hour. A browser on
+// a busy machine may take longer than the usual minute.
+func (n *node) subscribeSilently(key string, more ...string) *peer {
+	n.t.Helper()
+	p := dial(n.t, n.public[0])
+	p.send(command(append([]string{"sub", key, "3600"}, more...)...))
+	p.expect("+h\r\n")
+	return p
+}

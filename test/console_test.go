@@ -72,6 +72,9 @@ func consoleLooks(t *testing.T, b *browser) {
 				t.Errorf("%s is %s px too wide for %d px", screen, over, width)
 			}
 		}
+		if b.name != "chromium" {
+			continue // axe-core is slow, and its findings depend on the page, not on the browser
+		}
 		p.evaluate(string(axe) + ";0")
 		for _, theme := range []string{"light", "dark"} {
 			p.evaluate(`document.documentElement.dataset.theme = ` + quote(theme))

@@ -34,8 +34,8 @@ func consoleFirstDay(t *testing.T, b *browser) {
 	}
 	p.expectClean(n.adminURL(""))
 
-	n.subscribe("first")
-	n.subscribe("second")
+	n.subscribeSilently("first")
+	n.subscribeSilently("second")
 	p.click("See the overview")
 	p.awaitText("h1", "Working")
 }
@@ -50,7 +50,7 @@ func consoleSupport(t *testing.T, b *browser) {
 	}
 	n.push("other", "other", "")
 	do(t, "POST", n.adminURL(path+"/tokens"), `{"token":"t1"}`)
-	client := n.subscribe(key, "t1", "1.0")
+	client := n.subscribeSilently(key, "t1", "1.0")
 
 	p := b.openTab(t, n.adminURL("/"))
 	p.press("/")
@@ -106,8 +106,8 @@ func consoleSupport(t *testing.T, b *browser) {
 // A node is drained with two clicks, and taken back with one.
 func consoleDrain(t *testing.T, b *browser) {
 	n := serve(t, "--node", "n1", "--drain-delay", "1h")
-	n.subscribe("a")
-	n.subscribe("b")
+	n.subscribeSilently("a")
+	n.subscribeSilently("b")
 	p := b.openTab(t, n.adminURL("/"))
 	p.await(`/serves [23] connections/.test(document.querySelector("main").innerText)`)
 	p.click("Drain n1")
@@ -169,8 +169,8 @@ func consoleSignIn(t *testing.T, b *browser) {
 func consoleLost(t *testing.T, b *browser) {
 	addr := testenv.FreeAddress(t)
 	n := serve(t, "--admin", addr)
-	n.subscribe("a")
-	n.subscribe("b")
+	n.subscribeSilently("a")
+	n.subscribeSilently("b")
 	p := b.openTab(t, "http://"+addr+"/")
 	p.awaitText("h1", "Working")
 	n.kill()
