@@ -23,7 +23,7 @@ const sessionTimeout = 2 * time.Second
 // node in every dialect. Nobody is disturbed, so everybody gets everything, live-only messages too.
 func TestClusterAnyNodeTakesAnyRequest(t *testing.T) {
 	t.Parallel()
-	c, a := newCluster(t, clusterConfig{}), newAccount()
+	c, a := newCluster(t, withoutFaults()), newAccount()
 	var keys []string
 	var devices []*listener
 	for _, owner := range c.members {
@@ -47,7 +47,7 @@ func TestClusterAnyNodeTakesAnyRequest(t *testing.T) {
 // What one connection pushes stays in its order, also where many pushes are under way at once at a node that owns none of the keys.
 func TestClusterKeepsTheOrderOfAPusher(t *testing.T) {
 	t.Parallel()
-	c, a := newCluster(t, clusterConfig{}), newAccount()
+	c, a := newCluster(t, withoutFaults()), newAccount()
 	const count = 500
 	owner, wrong := c.members[0], c.members[1]
 	keys := c.keysOf(owner, 2)
@@ -165,7 +165,7 @@ func pushBatches(t *testing.T, a *account, at *member, keys []string, count int)
 // What several dialects say of a key is the same on all nodes: who listens, what is stored, who owns it.
 func TestClusterTellsTheSameEverywhere(t *testing.T) {
 	t.Parallel()
-	c, a := newCluster(t, clusterConfig{}), newAccount()
+	c, a := newCluster(t, withoutFaults()), newAccount()
 	key := c.keyOf(c.members[2])
 	for _, m := range c.members {
 		for range 2 {

@@ -53,6 +53,12 @@ type clusterConfig struct {
 	config   string   // file of settings, with cluster.secret; "": the secret is a flag
 }
 
+// withoutFaults configures a cluster for a test in which nothing fails or hangs. Such a test never
+// waits for the store timeout, so the timeout can be longer than any delay on a busy machine.
+func withoutFaults() clusterConfig {
+	return clusterConfig{flags: []string{"--store-timeout", patience.String()}}
+}
+
 // newCluster starts a cluster and returns when all of its nodes know each other.
 func newCluster(t *testing.T, cfg clusterConfig) *cluster {
 	t.Helper()

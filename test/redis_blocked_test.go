@@ -92,7 +92,7 @@ func TestABlockedReadGetsTheFirstPush(t *testing.T) {
 // The same in a cluster, whoever owns the streams, and wherever the push comes in.
 func TestClusterBlockedReadGetsTheFirstPush(t *testing.T) {
 	t.Parallel()
-	c := newCluster(t, clusterConfig{})
+	c := newCluster(t, withoutFaults())
 	var clients []*redis.Client
 	for _, m := range c.members {
 		clients = append(clients, blockingClient(t, m.node))

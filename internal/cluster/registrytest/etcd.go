@@ -38,10 +38,11 @@ func StartSecuredEtcd(t testing.TB, c Certificate) *Server {
 	})
 }
 
-// etcd is shippedEtcd with shorter times. It does not wait for the disk, which other tests keep busy.
+// etcd is shippedEtcd with shorter times. It does not wait for the disk, which other tests keep busy,
+// and it hashes passwords cheaply, because that counts towards the timeout of a request.
 func etcd(addr, dir string) *exec.Cmd {
 	cmd := shippedEtcd(addr, dir)
-	cmd.Args = append(cmd.Args, "--heartbeat-interval", "50", "--election-timeout", "500", "--unsafe-no-fsync")
+	cmd.Args = append(cmd.Args, "--heartbeat-interval", "50", "--election-timeout", "500", "--unsafe-no-fsync", "--bcrypt-cost", "4")
 	return cmd
 }
 
