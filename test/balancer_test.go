@@ -3,7 +3,6 @@ package test
 import (
 	"fmt"
 	"net"
-	"os"
 	"os/exec"
 	"path/filepath"
 	"strings"
@@ -75,9 +74,4 @@ func runProxy(t *testing.T, cmd *exec.Cmd, addrs ...string) *lockedBuffer {
 		})
 	}
 	return out
-}
-
-func exists(file string) bool {
-	_, err := os.Stat(file)
-	return err == nil
 }

@@ -203,14 +203,18 @@ func (tr *traffic) more(count int64, keys ...string) {
 			}
 		}
 	}
-	reached := func() bool {
-		return !slices.ContainsFunc(goals, func(g goal) bool { return g.acks.Load() < g.want })
+	remaining := func() (sum int64) {
+		for _, g := range goals {
+			sum += max(0, g.want-g.acks.Load())
+		}
+		return sum
 	}
-	deadline := time.Now().Add(patience)
-	for !reached() && time.Now().Before(deadline) { // pushers go on meanwhile: what poll is late by is work for all
-		time.Sleep(2 * time.Millisecond)
-	}
-	if !reached() {
-		tr.t.Fatalf("not every pusher had %d more pushes to each key acknowledged within %v; they failed with: %.1000v", count, patience, tr.a.failures())
+	// Patience limits the time without progress, because the total time depends on the machine.
+	for left, deadline := remaining(), time.Now().Add(patience); left > 0; time.Sleep(2 * time.Millisecond) {
+		if now := remaining(); now < left {
+			left, deadline = now, time.Now().Add(patience)
+		} else if time.Now().After(deadline) {
+			tr.t.Fatalf("not every pusher had %d more pushes to each key acknowledged, and none came closer for %v; they failed with: %.1000v", count, patience, tr.a.failures())
+		}
 	}
 }

@@ -2,7 +2,6 @@ package test
 
 import (
 	"bufio"
-	"errors"
 	"fmt"
 	"io"
 	"os"
@@ -20,12 +19,6 @@ import (
 func needProgram(t *testing.T, name string) string {
 	t.Helper()
 	return testenv.Program(t, name)
-}
-
-// missing ends a test whose dependency is not installed.
-func missing(t *testing.T, why string) {
-	t.Helper()
-	testenv.Need(t, "a dependency", func() error { return errors.New(why) })
 }
 
 // redisProgram is a program in clients that uses a server as the users of its library do, and checks what it gets.
@@ -104,11 +97,6 @@ func withNode(t *testing.T, script string) []string {
 	node := needProgram(t, "node")
 	testenv.File(t, "ioredis and node-redis", "clients/node/node_modules")
 	return []string{node, filepath.Join("clients/node", script)}
-}
-
-func lastLine(text []byte) string {
-	lines := strings.Split(strings.TrimSpace(string(text)), "\n")
-	return lines[len(lines)-1]
 }
 
 // run runs a program that has to pass these checks, in this order.

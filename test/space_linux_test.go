@@ -14,7 +14,8 @@ import (
 // files are at most twice as large as what is left.
 func TestPurgedDiskTakesPushesAgain(t *testing.T) {
 	t.Parallel()
-	const size, free, message, keep = 200, 32, 100_000, 3 // one key in so many is kept
+	// With a reserve below 64 MiB, the store can fill the disk completely, and then cannot delete.
+	const size, free, message, keep = 232, 64, 100_000, 3 // one key in so many is kept
 	dir := smallDisk(t, size)
 	n := serveIn(t, dir, "--min-free-bytes", fmt.Sprint(free<<20))
 	payload := make([]byte, message) // nothing that could be compressed

@@ -2,6 +2,7 @@ package test
 
 import (
 	"bufio"
+	"context"
 	"encoding/json"
 	"fmt"
 	"net"
@@ -86,7 +87,9 @@ func (n *node) comeBack(devices, keys, count int) (came []comer) {
 	if err != nil {
 		n.t.Fatal(err)
 	}
-	cmd := exec.CommandContext(within(n.t), self)
+	ctx, cancel := context.WithTimeout(n.t.Context(), 6*patience) // for thousands of clients
+	defer cancel()
+	cmd := exec.CommandContext(ctx, self)
 	cmd.Env = append(os.Environ(), fmt.Sprintf("%s=%s %d %d %d", comersVariable, n.public[0], devices, keys, count))
 	cmd.Stderr = os.Stderr
 	out, err := cmd.Output()
