@@ -145,9 +145,11 @@ func TestBadHeads(t *testing.T) {
 				}
 			})
 		}
-		want := float64(2*len(tests) - 1) // a first head that is too long is a connection's too_long
+		// A head that is too long closes its connection as too_long. If it is the first head of the
+		// connection, it does not reach the HTTP server and is not counted as a bad head.
+		want := float64(2*len(tests) - 1)
 		eventually(t, "each bad head is counted", func() bool {
-			return n.count(`gopush_http_refused_total{reason="bad_head"}`) == want && n.closed("too_long") == 1
+			return n.count(`gopush_http_refused_total{reason="bad_head"}`) == want && n.closed("too_long") == 2
 		})
 		w.check(t)
 	})
