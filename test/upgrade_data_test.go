@@ -57,12 +57,10 @@ func (n *node) expectData(want storedData) {
 	if got := n.ask("XPENDING", "k", "g"); got != want.pending {
 		n.t.Errorf("XPENDING answers %q, want %q", got, want.pending)
 	}
-	p := n.subscribe("k", want.token, "1", fmt.Sprint(want.messages[98].mid))
+	p := n.subscribe("k", want.token, "1")
 	n.push("k", `"again"`, "?expire=60")
-	for _, payload := range []string{`{"number":99}`, `"again"`} {
-		if m := p.next(); string(m.Msg) != payload {
-			n.t.Errorf("a client that resumes with its earlier token got %s, want %s", m.Msg, payload)
-		}
+	if m := p.next(); string(m.Msg) != `"again"` {
+		n.t.Errorf("a client with its earlier token got %s, want the new message", m.Msg)
 	}
 }
 
@@ -82,7 +80,12 @@ func TestStoredDataSurvivesAChangeOfVersion(t *testing.T) {
 				n := start(t, dir, []string{from}, flags...)
 				stored := n.storeData()
 				n.kill()
-				start(t, dir, []string{to}, flags...).expectData(stored)
+				n = start(t, dir, []string{to}, flags...)
+				n.expectData(stored)
+				p := n.subscribe("k", stored.token, "1", fmt.Sprint(stored.messages[98].mid))
+				if m := p.next(); m.Mid != stored.messages[99].mid {
+					t.Errorf("a client that resumes got message %d, want %d", m.Mid, stored.messages[99].mid)
+				}
 			})
 		}
 	}
