@@ -3,25 +3,32 @@ package channel_test
 import (
 	"context"
 	"fmt"
+	"sync"
 	"testing"
 	"time"
 
+	"gopush/internal/channel"
 	"gopush/internal/store/memory"
 )
 
 // Whoever waits for strays is told of each, however they come, until its ctx ends.
 func TestStraysAreToldOfUntilTheEnd(t *testing.T) {
 	t.Parallel()
-	all := members(t, &shared{Store: memory.New(memory.Config{})}, "a", "b")
-	b := all[1] // which owns nothing
-	ctx, cancel := context.WithTimeout(t.Context(), 10*time.Second)
+	b, _ := open(t, &shared{Store: memory.New(memory.Config{})}, 0, func(cfg *channel.Config) {
+		cfg.StoreTimeout, cfg.Owns = time.Minute, func(string) bool { return false }
+	})
+	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
+	var pushing sync.WaitGroup
+	defer pushing.Wait()
 	const keys = 2000
-	go func() {
+	pushing.Go(func() {
 		for i := range keys {
-			b.push(t, fmt.Sprint("k", i), "x", time.Minute)
+			if r := publish(t, b, push(fmt.Sprint("k", i), "x", time.Minute))[0]; r.Err != nil {
+				t.Errorf("push %d: %v", i, r.Err)
+			}
 		}
-	}()
+	})
 	told := map[string]bool{}
 	for len(told) < keys {
 		found := b.Strays(ctx)
