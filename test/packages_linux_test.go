@@ -102,6 +102,7 @@ func throwaway(t *testing.T, given ...string) *machine {
 		mount --bind /dev "$0/root/dev"
 		mount -t tmpfs run "$0/root/run" # the scripts of a package must not find the systemd of this machine
 		mount --bind "$0/changed" "$0/root/mnt"
+		rm -f "$0/root/var/lib/man-db/auto-update" # or installing a man page indexes all pages again
 		mkdir "$0/root/given"
 		cp "$@" "$0/root/given"`, append([]string{m.dir}, given...)...), "chroot", root)
 	return m

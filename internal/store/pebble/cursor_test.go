@@ -17,6 +17,7 @@ import (
 	"gopush/internal/channel"
 	"gopush/internal/message"
 	"gopush/internal/store/pebble"
+	"gopush/internal/testenv"
 )
 
 // device pushes to a key, reads it with a cursor, and acknowledges some of what it gets.
@@ -306,6 +307,7 @@ func testCursorFault(t *testing.T, f *faults, n, many int64) bool {
 // TestManyCursors: the cursors of devices that are away cost no memory: the heap may grow by less for each than the name and the
 // numbers of one would take. It measures the heap, so it runs alone.
 func TestManyCursors(t *testing.T) {
+	testenv.Program(t, "cc") // Without cgo, the caches of Pebble are part of the heap.
 	skipWithRaceDetector(t)
 	const keys, few, many = 500, 2, 12 // groups of each key
 	s := mustOpen(t, pebble.Config{Dir: t.TempDir(), CacheBytes: 1 << 20, MemTableBytes: 256 << 10})
