@@ -328,3 +328,30 @@ func TestHashSignsAreOrdinaryWithoutUsers(t *testing.T) {
 		t.Errorf("a client may %q, want %q", got, want)
 	}
 }
+
+// An empty JWK Set and an empty file for the old secret withdraw the keys that they replace.
+func TestEmptiedKeyFilesWithdrawTheirKeys(t *testing.T) {
+	t.Parallel()
+	key := newSigningKey(t)
+	keyFile, oldFile := filepath.Join(t.TempDir(), "keys"), filepath.Join(t.TempDir(), "old")
+	writeFile(t, keyFile, []byte(key.pem()))
+	writeFile(t, oldFile, []byte(jwtSecret+"\n"))
+	n := serve(t, "--store=memory", "--jwt.public-key", keyFile, "--jwt.old-hmac-secret-file", oldFile)
+	tokens := []string{key.sign(signer.MapClaims{}), signWithSecret(t, jwtSecret, signer.MapClaims{})}
+	var clients []*wireClient
+	for _, token := range tokens {
+		clients = append(clients, connectWire(t, n, fmt.Sprintf(`{"token":%q}`, token)))
+	}
+
+	writeFile(t, keyFile, []byte(`{"keys":[]}`))
+	writeFile(t, oldFile, []byte("\n"))
+	for i, c := range clients {
+		if r := c.next(); !r.isClosed {
+			t.Errorf("client %d got %+v, want its connection closed", i, r)
+		}
+		if got := n.askToConnect(tokens[i]); strings.Contains(got, `"connect"`) {
+			t.Errorf("the token of client %d is still accepted: %s", i, got)
+		}
+	}
+	n.expectProblems("risky_setting")
+}

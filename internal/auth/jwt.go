@@ -71,7 +71,7 @@ func (j *JWT) Enabled() bool {
 		return false
 	}
 	keys := j.keys.Load()
-	return len(keys.local) > 0 || keys.remote != nil
+	return len(keys.local) > 0 || keys.hasPublic || keys.remote != nil
 }
 
 // Connection is what a connection token says of a client.

@@ -14,6 +14,7 @@ import (
 type jwtKeys struct {
 	local            []jwtkey.Key // secrets and public keys
 	remote           *jwks        // nil without a URL
+	hasPublic        bool         // public keys are configured, even if their set is empty
 	maxAge           time.Duration
 	audience, issuer string
 }
@@ -22,9 +23,9 @@ type jwtKeys struct {
 func (j *JWT) newKeys(cfg JWTConfig) (*jwtKeys, error) {
 	keys := &jwtKeys{
 		local:  slices.Concat(jwtkey.FromSecret(cfg.HMACSecret), jwtkey.FromSecret(cfg.OldHMACSecret)),
-		maxAge: cfg.JWKSMaxAge, audience: cfg.Audience, issuer: cfg.Issuer,
+		maxAge: cfg.JWKSMaxAge, audience: cfg.Audience, issuer: cfg.Issuer, hasPublic: len(cfg.PublicKey) > 0,
 	}
-	if len(cfg.PublicKey) > 0 {
+	if keys.hasPublic {
 		set, err := jwtkey.Parse(cfg.PublicKey)
 		if err != nil {
 			return nil, fmt.Errorf("jwt.public_key: %w", err)

@@ -37,13 +37,17 @@ const textShortSecret = "must be 16 bytes or more: every client could guess a sh
 
 // jwtSecret is a setting with a secret for JWTs, and the file that it may come from.
 type jwtSecret struct {
-	name   string
-	secret *Secret
-	file   string
+	name       string
+	secret     *Secret
+	file       string
+	mayBeEmpty bool // an empty file stands for no secret
 }
 
 func (c *Config) jwtSecrets() []jwtSecret {
-	return []jwtSecret{{"jwt.hmac_secret", &c.JWTSecret, c.JWTSecretFile}, {"jwt.old_hmac_secret", &c.JWTOldSecret, c.JWTOldSecretFile}}
+	return []jwtSecret{
+		{"jwt.hmac_secret", &c.JWTSecret, c.JWTSecretFile, false},
+		{"jwt.old_hmac_secret", &c.JWTOldSecret, c.JWTOldSecretFile, true},
+	}
 }
 
 // JWTKeys are the secrets and public keys for JWTs. Those that are not set are empty.
@@ -62,6 +66,10 @@ func (c *Config) JWTFiles() [3]string {
 func (c Config) ReadJWTKeys() (JWTKeys, error) {
 	for _, s := range c.jwtSecrets() {
 		if s.file == "" {
+			continue
+		}
+		if s.mayBeEmpty && isBlank(s.file) { // Emptying the file ends a rotation.
+			*s.secret = ""
 			continue
 		}
 		var err error

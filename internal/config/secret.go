@@ -38,7 +38,9 @@ func (f *Flags) readSecrets(l *loader) {
 	_, c.SentinelPassword = l.readSecret("redis.sentinel_password", c.SentinelPassword, c.SentinelPassFile)
 	_, c.RedisPassword = l.readSecret("redis.password", c.RedisPassword, c.RedisPasswordFile)
 	_, c.JWTSecret = l.readSecret("jwt.hmac_secret", c.JWTSecret, c.JWTSecretFile)
-	_, c.JWTOldSecret = l.readSecret("jwt.old_hmac_secret", c.JWTOldSecret, c.JWTOldSecretFile)
+	if !isBlank(c.JWTOldSecretFile) {
+		_, c.JWTOldSecret = l.readSecret("jwt.old_hmac_secret", c.JWTOldSecret, c.JWTOldSecretFile)
+	}
 	_, c.RegistryPassword = l.readSecret("cluster.registry_password", c.RegistryPassword, c.RegistryPasswordFile)
 	f.readClusterSecrets(l)
 }
@@ -86,6 +88,12 @@ func readSecretFile(file string) (saved, text Secret, err error) {
 		return "", "", fmt.Errorf("%s must hold one line, the secret", file)
 	}
 	return Secret(strings.TrimRight(string(b), "\r\n")), Secret(line), nil
+}
+
+// isBlank reports whether file can be read and contains nothing but white space.
+func isBlank(file string) bool {
+	_, text, err := readSaved(file)
+	return err == nil && strings.TrimSpace(string(text)) == ""
 }
 
 // readSaved returns what a file with secrets has, as it was saved and as UTF-8 without a byte-order mark. Where it is no text both are the same: secrets may be

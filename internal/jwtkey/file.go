@@ -21,7 +21,8 @@ import (
 //   - a JSON Web Key, a list of them, or a JWK Set;
 //   - any of the above in base64.
 //
-// Parse fails if there is no usable key. Set.Private is valid even then.
+// Parse fails if there is no usable key, except for a JWK Set that is empty: such a set withdraws
+// all keys. Set.Private is valid even after an error.
 func Parse(data []byte) (Set, error) {
 	set, err := parse(data)
 	if errors.Is(err, errForm) {
@@ -35,6 +36,10 @@ func Parse(data []byte) (Set, error) {
 	if set.Private {
 		set.Risks = append(set.Risks, "it contains a private key, with which anybody who reads it can sign tokens; "+
 			"give the node only the public key (openssl pkey -in FILE -pubout)")
+	}
+	if len(set.Keys)+len(set.Skipped) == 0 && strings.HasPrefix(asText(data), "{") {
+		set.Risks = append(set.Risks, "its JWK Set is empty, so it verifies no token; add a key or remove the setting")
+		return set, nil
 	}
 	return set, set.Empty()
 }
