@@ -85,3 +85,14 @@ func TestWhyOfRefusedToken(t *testing.T) {
 	c.do(centrifugeRequest{Do: "subscribe", Channel: "closed"})
 	n.expectWhy("closed", id, "waiting", "the setting rules does not allow it")
 }
+
+// The cause of a refusal can be found before the first message is pushed to the key.
+func TestWhyNamesRefusalsOfAnEmptyKey(t *testing.T) {
+	t.Parallel()
+	n := serve(t, "--jwt.hmac-secret", jwtSecret)
+	rawCentrifuge(t, n, signCentrifuge(t, jwtSecret, "", time.Hour)).rights("$k", signCentrifuge(t, otherSecret, "$k", time.Hour))
+	out, errs, _ := runCommand(t, "", "why", "--admin", n.admin[0], "$k")
+	if !strings.Contains(out, "refused") || !strings.Contains(out, "sign") {
+		t.Errorf("gopush why prints %q and %q, want a refusal because of the signature", out, errs)
+	}
+}

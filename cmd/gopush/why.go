@@ -42,16 +42,22 @@ func (c *whyCmd) Validate() error {
 // explanation is what the node answers about one message.
 type explanation struct {
 	Outcome, Text, Do string
-	Events            []struct {
-		Time time.Time
-		Text string
-	}
-	Similar []string
+	Events            []event
+	Similar           []string
 }
+
+// event is something that happened to a message or to a client.
+type event struct {
+	Time time.Time
+	Text string
+}
+
+func (e event) String() string { return timeOf(e.Time, time.Now()) + "  " + cell(e.Text) }
 
 // outcomes is what the node answers about all messages of a key.
 type outcomes struct {
 	Messages []struct{ ID, Outcome, Text string }
+	Refusals []event
 	Missing  []string
 	More     bool
 }
@@ -100,7 +106,7 @@ func (e *explanation) print(out, _ io.Writer) error {
 		text += "\nSimilar keys: " + cell(strings.Join(e.Similar, ", "))
 	}
 	for _, step := range e.Events {
-		text += "\n" + timeOf(step.Time, time.Now()) + "  " + cell(step.Text)
+		text += "\n" + step.String()
 	}
 	_, err := fmt.Fprintln(out, text)
 	return err
@@ -128,6 +134,9 @@ func (o *outcomes) isDelivered() bool {
 func (o *outcomes) print(out, errs io.Writer) error {
 	if len(o.Messages) == 0 {
 		fmt.Fprintln(errs, "gopush: no message is stored for this key")
+	}
+	for _, refusal := range o.Refusals {
+		fmt.Fprintln(out, refusal)
 	}
 	table := tabwriter.NewWriter(out, 0, 0, 3, ' ', 0)
 	for _, m := range o.Messages {

@@ -46,12 +46,17 @@ func (e *explainer) Why(ctx context.Context, key string, id int64) (answer web.E
 	}
 	answer = web.Explanation{
 		Key: key, ID: message.FormatID(id), Outcome: string(found.Outcome), Text: found.Text, Do: found.Do,
-		Events: []web.Event{}, Similar: f.Others, Missing: append([]string{}, f.Missing...),
-	}
-	for _, step := range found.Events {
-		answer.Events = append(answer.Events, web.Event{Time: step.Time.UTC(), Node: step.Node, Text: step.Text})
+		Events: eventsOf(found.Events), Similar: f.Others, Missing: append([]string{}, f.Missing...),
 	}
 	return answer, nil
+}
+
+func eventsOf(steps []why.Event) []web.Event {
+	events := make([]web.Event, len(steps))
+	for i, step := range steps {
+		events[i] = web.Event{Time: step.Time.UTC(), Node: step.Node, Text: step.Text}
+	}
+	return events
 }
 
 // lookElsewhere adds the facts that explain why a message is not stored.
@@ -86,11 +91,12 @@ func (e *explainer) Outcomes(ctx context.Context, key string, limit int) (list w
 		list.Messages = append(list.Messages, web.Outcome{ID: message.FormatID(f.Kept[i].ID), Outcome: string(found.Outcome), Text: found.Text})
 	}
 	slices.Reverse(list.Messages)
-	if len(f.Kept) > 0 {
-		var older []message.Message
-		older, err = e.hub.Range(ctx, key, 0, f.Kept[0].ID-1, true, 1, 1)
-		list.More = len(older) > 0
+	if len(f.Kept) == 0 {
+		list.Refusals = eventsOf(f.Refusals())
+		return list, nil
 	}
+	older, err := e.hub.Range(ctx, key, 0, f.Kept[0].ID-1, true, 1, 1)
+	list.More = len(older) > 0
 	return list, err
 }
 

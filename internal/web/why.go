@@ -41,7 +41,8 @@ type Event struct {
 type Outcomes struct {
 	Key      string    `json:"key"`
 	Messages []Outcome `json:"messages"`
-	More     bool      `json:"more,omitempty"` // there are older ones
+	More     bool      `json:"more,omitempty"`     // there are older ones
+	Refusals []Event   `json:"refusals,omitempty"` // of subscribers; only set if the key has no messages
 	Missing  []string  `json:"missing"`
 }
 

@@ -18,6 +18,30 @@ const mostRefused = 20
 // forever is longer than any message is kept that expires.
 const forever = 100 * 365 * 24 * time.Hour
 
+// Refusals returns the newest attempts to subscribe to the key that were refused, and those of
+// clients that were refused before they named their keys.
+func (f *Facts) Refusals() []Event {
+	known := f.clients()
+	all := refusalEvents(slices.Concat(known.unnamed, known.refused))
+	slices.SortStableFunc(all, func(a, b Event) int { return a.Time.Compare(b.Time) })
+	return all
+}
+
+// refusalEvents describes the last records of refused.
+func refusalEvents(refused []*records.Record) (all []Event) {
+	for _, r := range refused[max(0, len(refused)-mostRefused):] { // the newest
+		why := causeOf(r).step
+		if r.Perhaps {
+			why += ", before it named its keys"
+		}
+		if r.Refused > 1 {
+			why += fmt.Sprintf(", %d times", r.Refused)
+		}
+		all = append(all, Event{r.Began, r.Node, fmt.Sprintf("%s refused (%s): %s", address(r), r.Node, why)})
+	}
+	return all
+}
+
 // events returns the steps of the message, the oldest first.
 func (f *Facts) events(m *subject, found *fates) (all []Event) {
 	all = append(all, Event{m.pushed, "", f.pushedText(m)})
@@ -30,17 +54,7 @@ func (f *Facts) events(m *subject, found *fates) (all []Event) {
 			}
 		}
 	}
-	refused := slices.Concat(found.unnamed, found.refused)
-	for _, r := range refused[max(0, len(refused)-mostRefused):] { // the newest
-		why := causeOf(r).step
-		if r.Perhaps {
-			why += ", before it named its keys"
-		}
-		if r.Refused > 1 {
-			why += fmt.Sprintf(", %d times", r.Refused)
-		}
-		all = append(all, Event{r.Began, r.Node, fmt.Sprintf("%s refused (%s): %s", address(r), r.Node, why)})
-	}
+	all = append(all, refusalEvents(slices.Concat(found.unnamed, found.refused))...)
 	if d := f.deletionOf(m.id); m.kept == nil && d != nil {
 		all = append(all, Event{d.Time, "", fmt.Sprintf("deleted by %q", d.By)})
 	}

@@ -117,7 +117,7 @@ func speech(speaks string) string {
 
 func address(r *records.Record) string {
 	if !r.Address.IsValid() {
-		return "a client behind a proxy"
+		return "a client with an unknown address"
 	}
 	return r.Address.String()
 }
