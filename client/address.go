@@ -78,8 +78,9 @@ func parseAddress(s, all string) (address, error) {
 	return address{scheme: sch, host: host, base: base}, nil
 }
 
-// redact returns addresses for an error message, without the parts that may be secrets: a user and
-// password, a query and a fragment. It does not parse them, since they may be malformed.
+// redact returns addrs in a form that is safe for an error message. It masks the parts that may be
+// secrets: the user and password, the query and the fragment. It does not parse the addresses,
+// because they may be malformed.
 func redact(addrs string) string {
 	scheme, rest, ok := strings.Cut(addrs, "://")
 	if scheme += "://"; !ok || strings.ContainsAny(scheme, "@?#") {
@@ -98,8 +99,9 @@ func redact(addrs string) string {
 	return scheme + rest
 }
 
-// parseError returns the cause of err, which url.Parse returned for one of addrs, unless that may
-// quote a secret.
+// parseError returns the error to report when url.Parse has failed with err for an address in
+// addrs. The result is normally the cause that err wraps. If addrs may contain a secret, the result
+// is a general error instead, because the cause could quote the secret.
 func parseError(addrs string, err error) error {
 	if parse, ok := errors.AsType[*url.Error](err); ok && redact(addrs) == addrs {
 		return parse.Err

@@ -175,7 +175,8 @@ func (b *browser) start(launch launcher) error {
 	return b.call("session.new", object{"capabilities": object{"alwaysMatch": capabilities}}, nil)
 }
 
-// pollBrowser is poll for a condition that waits for a browser.
+// pollBrowser is like poll, but waits for up to browserPatience instead of patience, because the
+// shared browser can be slow. It reports whether ok returned true in time.
 func pollBrowser(ok func() bool) bool {
 	for deadline := time.Now().Add(browserPatience); !ok(); time.Sleep(50 * time.Millisecond) {
 		if time.Now().After(deadline) {

@@ -174,7 +174,8 @@ func TestCentrifugeHistoryIsNeverCutShort(t *testing.T) {
 	}
 }
 
-// The positions that a cluster hands out are valid from its first moment.
+// A position that a client gets right after the cluster has started is valid: resuming from that
+// position does not cause a gap notice.
 func TestNewClusterReportsNoFalseGap(t *testing.T) {
 	t.Parallel()
 	n := newCluster(t, clusterConfig{nodes: 1}).members[0].node

@@ -97,7 +97,8 @@ func (c *chatter) expectPublish(key string, size int, want outcome) {
 	}
 }
 
-// With one byte per second, each client gets one message of the largest size and no second one.
+// With a limit of one byte per second, each client can publish one message of the largest size, but
+// not a second message.
 func TestClientPublishesAreLimitedByUserOrAddress(t *testing.T) {
 	t.Parallel()
 	const largest = 100_000
@@ -251,7 +252,7 @@ func TestBlockingReadCountsAsSubscriptions(t *testing.T) {
 	p.expect("*-1\r\n-ERR max_subscriptions_per_connection reached")
 }
 
-// The answers are far more than max_pending_bytes and the sockets hold.
+// The answers to the batch are much larger than max_pending_bytes and the socket buffers together.
 func TestBatchWaitsForClientToReadAnswers(t *testing.T) {
 	t.Parallel()
 	const count = 100_000

@@ -82,8 +82,9 @@ func expectOneRing(t *testing.T, members ...*member) {
 	}
 }
 
-// forEachVersionMix runs test with the members n1, n2 and n3, of which none is started: once with
-// this version only, and once for each of the given sets of members with the released version.
+// forEachVersionMix runs test with three members, n1, n2 and n3, that are not started yet. In one
+// run, all members have this version. There is one more run for each entry of mixes, in which the
+// members that the entry names have the released version.
 func forEachVersionMix(t *testing.T, mixes []string, test func(t *testing.T, n1, n2, n3 *member)) {
 	t.Parallel()
 	for _, old := range append(mixes, "none") {

@@ -90,7 +90,8 @@ func (c *centrifugeRaw) expectPush(text string) {
 	}
 }
 
-// Whatever makes a token invalid, its subscriptions end in every protocol, and others stay.
+// When a token becomes invalid for any reason, its subscriptions end in every protocol. The
+// subscriptions of other tokens stay.
 func TestWithdrawnKeysEndTheirSubscriptions(t *testing.T) {
 	t.Parallel()
 	type sign func(signer.MapClaims) string

@@ -45,8 +45,9 @@ func askAdmin(ctx context.Context, addr, path, apiKey string, secured *tlsFlags)
 	return nil, refusalOf(resp)
 }
 
-// newGet returns a request for path at the listener addr. A user and password in addr become a
-// header, so that no error repeats them.
+// newGet returns a GET request for path at the listener addr. If addr contains a user and password,
+// newGet moves them to the Authorization header, so that errors that quote the URL do not show
+// them.
 func newGet(ctx context.Context, addr, path string) (*http.Request, error) {
 	addr = nodeURL(addr)
 	if _, err := client.NewPublisher(client.PublisherConfig{Addr: addr}); err != nil { // it checks the address

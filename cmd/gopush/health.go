@@ -28,7 +28,7 @@ type healthCmd struct {
 	TLS tlsFlags `embed:""`
 }
 
-// Help is printed behind the description.
+// Help returns the text that is printed after the command's description.
 func (*healthCmd) Help() string {
 	return `It exits with 0 if the node is ready, and otherwise prints the reason and exits with 1. It finds the address as gopush serve does, from GOPUSH_OPS and the configuration file. In a container, it also reads the flags that the container's gopush serve was started with.
 
@@ -52,7 +52,8 @@ func (h *healthCmd) Run(ctx context.Context, app *kong.Kong) error {
 		if secured == nil {
 			secured = new(tls.Config)
 		}
-		// The node is on this machine, and its certificate has its public name. No secret is sent.
+		// The node runs on this machine, but its certificate is issued for its public name and
+		// would not match the local address. Skipping the check is safe because no secret is sent.
 		secured.InsecureSkipVerify = h.TLS.CA == ""
 	}
 	path := "/readyz"
@@ -100,9 +101,10 @@ func (h *healthCmd) configuredAddress() (string, error) {
 	return localURL(parsed.Serve.Config.Ops[0])
 }
 
-// serveLine returns "serve" and its flags from the command line of a container's first process,
-// whose arguments end with NUL. That process is the program itself, or an init that starts it.
-// For any other process, it returns "serve" alone.
+// serveLine returns "serve" and the flags that follow it in cmdline. cmdline is the command line of
+// a container's first process, in which each argument ends with a NUL byte. That process is either
+// the program itself or an init process that starts the program. For any other process, serveLine
+// returns only "serve".
 func serveLine(cmdline, program string) commandLine {
 	args := strings.Split(strings.TrimSuffix(cmdline, "\x00"), "\x00")
 	for i := 1; i < len(args); i++ {

@@ -23,8 +23,8 @@ import (
 	"gopush/internal/config"
 )
 
-// maxWireBytes has room for the largest message that a node can be set to accept, 64 MiB, of which
-// each byte can take six in JSON.
+// maxWireBytes is enough for the largest message that a node can be configured to accept. That
+// message has 64 MiB, and JSON can encode each of its bytes as six bytes.
 const maxWireBytes = 6*64<<20 + 1<<10
 
 type subCmd struct {

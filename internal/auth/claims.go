@@ -14,8 +14,8 @@ import (
 	"gopush/internal/jwtkey"
 )
 
-// claims are those that backends of Centrifuge clients put into tokens. Others are ignored,
-// whatever their type. A claim that is null counts as missing.
+// claims holds the JWT claims that backends of Centrifuge clients put into tokens. All other claims
+// are ignored, whatever their type. A claim that is null counts as missing.
 type claims struct {
 	Subject    jwtkey.Text
 	Issuer     jwtkey.Text
@@ -91,8 +91,9 @@ func (d date) time() time.Time { return time.Unix(int64(d), 0) }
 
 func (d date) String() string { return d.time().UTC().Format(time.RFC3339) }
 
-// A list is a JSON array of strings. It may also be an object with these strings as its values:
-// PHP writes an array from which an element was removed that way, and Lua an empty one.
+// A list is a JSON array of strings. It may also be a JSON object whose values are the strings. PHP
+// writes such an object for an array from which an element was removed, and Lua writes one for an
+// empty array.
 type list []string
 
 func (l *list) UnmarshalJSON(value []byte) error {
@@ -132,8 +133,9 @@ func (s *subs) UnmarshalJSON(value []byte) error {
 	return json.Unmarshal(value, (*map[string]json.RawMessage)(s))
 }
 
-// expires returns when what the token opened ends, or the zero time for never. It fails with
-// ErrExpired.
+// expires returns the time at which the connection or subscription that the token authorizes must
+// end, or the zero time if there is no such limit. It fails with ErrExpired if the time in the
+// claim exp or expire_at has passed.
 func (c *claims) expires(now time.Time) (time.Time, error) {
 	end := c.ExpiresAt
 	if end != nil && !now.Before(end.time()) {

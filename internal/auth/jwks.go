@@ -27,7 +27,8 @@ const (
 	jwksBurst = 3
 	jwksPause = 5 * time.Second
 
-	// maxMisses is how many such tokens are remembered. Above it, all of them are forgotten.
+	// maxMisses is how many tokens without a known key are remembered. When one more such token
+	// arrives, all remembered tokens are forgotten.
 	maxMisses = 4096
 )
 
@@ -50,7 +51,8 @@ type jwks struct {
 	ended     uint64        // and that have ended
 	paidUntil time.Time     // each fetch for a token moves it by jwksPause
 
-	// misses has the value of begun at the time when a token without a known key was first seen.
+	// misses remembers the tokens that no known key has signed. It maps the hash of each token to
+	// the value that the counter begun had when the token was first seen.
 	misses map[[sha256.Size]byte]uint64
 }
 
@@ -101,7 +103,8 @@ func (s *jwks) lastFailure() error {
 	return s.failure
 }
 
-// problem returns the error of the last fetch, or why the set has no key, or nil.
+// problem returns the error of the last fetch. If that fetch succeeded but the set has no usable
+// key, problem returns an error that says why. Otherwise it returns nil.
 func (s *jwks) problem() error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -137,8 +140,9 @@ func (s *jwks) refresh(ctx context.Context, interval time.Duration) bool {
 
 var errFetchedJustNow = errors.New("no known key has signed the token, and the keys were fetched just now: try again in some seconds")
 
-// refreshFor waits for a fetch because no known key has signed t. It returns nil if a fetch has
-// ended since t was first seen, so that the caller can give a final answer.
+// refreshFor is called when no known key has signed t. It starts a fetch if the rate limit allows
+// one, or waits for the fetch in progress. It returns nil if a fetch has ended since t was first
+// seen, so that the caller can give a final answer.
 func (s *jwks) refreshFor(ctx context.Context, t *jws) error {
 	name := sha256.Sum256(append([]byte(t.signed), t.signature...))
 	s.mu.Lock()

@@ -10,7 +10,8 @@ import (
 	"gopush/internal/jwtkey"
 )
 
-// jwtKeys is the part of a JWTConfig that can be replaced. It never changes.
+// jwtKeys holds the part of a JWTConfig that Replace can change. A jwtKeys value is never modified:
+// Replace creates a new one.
 type jwtKeys struct {
 	local            []jwtkey.Key // secrets and public keys
 	remote           *jwks        // nil without a URL
@@ -142,9 +143,10 @@ func (j *JWT) findKey(ctx context.Context, t *jws) (jwtkey.Key, error) {
 	return jwtkey.Key{}, t.refusal(tried)
 }
 
-// findRemote returns the key of the key set that signed t. If there is none, the provider may have
-// a new key, even under a known ID, so findRemote fetches the set again. It then fails with
-// ErrSignature and the keys that it has tried, or with ErrKeySet if the set may be out of date.
+// findRemote looks in the provider's key set for the key that signed t. If no key matches,
+// findRemote fetches the set again and retries, because the provider may have a new key, even under
+// a known key ID. If there is still no match, it returns ErrSignature and the keys that it has
+// tried. It returns ErrKeySet instead if the set may be out of date.
 func (k *jwtKeys) findRemote(ctx context.Context, t *jws) (key jwtkey.Key, tried []jwtkey.Key, err error) {
 	fetched := k.remote.refresh(context.WithoutCancel(ctx), k.refreshInterval()) // usually Run was first
 	tried = k.remote.usable(k.maxAge)

@@ -10,15 +10,17 @@ import (
 	"gopush/internal/message"
 )
 
-// No store has JWTs, so the hash in the pass of a JWT carries what the node must know later.
+// JWTs are not kept in any store. The Hash field of a JWT's pass therefore carries the information
+// that the node needs later, at these byte offsets:
 //
 //	0        4        8          16      32
 //	│ digest │ signer │ expires  │ seal  │
 //
-// The digest is that of the token. The first 8 bytes are the tag, which every subscription keeps
-// anyway, so finding the subscriptions of a withdrawn key costs no memory. Expires is in Unix
-// seconds. The seal is the digest of the first 16 bytes, and distinguishes the hash from that of a
-// registered token. A token that never expires has only the digest and the signer.
+// The digest is the start of the token's SHA-256 hash. The first 8 bytes of the field are the tag,
+// which every subscription keeps anyway, so finding the subscriptions of a withdrawn key costs no
+// memory. Expires is in Unix seconds. The seal is the digest of the first 16 bytes, and
+// distinguishes the hash of a JWT from the hash of a registered token. For a token that never
+// expires, the field contains only the digest and the signer.
 
 const (
 	passSigner  = 4
@@ -49,9 +51,10 @@ func (j *JWT) Admit(ctx context.Context, key, token string) (message.Pass, error
 	return jwtPass(hash, s.Expires, j.now()), nil
 }
 
-// IsWithdrawn reports whether tag is that of a pass from Admit whose signer is no longer trusted.
-// It does not block. The tags of other tokens are random, and one in four billion matches each
-// withdrawn signer by chance. The client of such a token has to subscribe again.
+// IsWithdrawn reports whether tag belongs to a pass that Admit returned and whose signer is no
+// longer trusted. It does not block. The tags of tokens that are not JWTs are random, so one in
+// four billion of them matches a given withdrawn signer by chance. The client of such a token has
+// to subscribe again.
 func (j *JWT) IsWithdrawn(tag uint64) bool { return j.signers.isWithdrawn(Signer(uint32(tag))) }
 
 // jwtPass returns the pass of a token with this digest that expires after now.

@@ -48,12 +48,13 @@ func (r Rules) For(key string) (found Rule) {
 	return found
 }
 
-// ForUser returns the rule that applies to user, who may be "", for key.
+// ForUser returns the rule that applies when user accesses key. The user may be "".
 //
-// Two markers in a key reserve it, as in Centrifugo. A key that begins with "$" is reserved for
-// clients with a token for it, unless the prefix of the rule begins with "$" too. A key such as
-// "name#17,18" is reserved for the listed users and for clients with a token for it. A marker only
-// takes rights away: what the rule grants to users or to everybody then needs a token.
+// As in Centrifugo, the markers "$" and "#" reserve a key for certain clients. A key that begins
+// with "$" is reserved for clients with a token for that key, unless the prefix of the rule begins
+// with "$" too. A key such as "name#17,18" is reserved for the listed users and for clients with a
+// token for that key. A marker only takes rights away: other clients then need a token for the
+// rights that the rule grants to users or to everybody.
 func (r Rules) ForUser(key, user string) Rule {
 	rule := r.For(key)
 	if !rule.IgnoreMarkers && rule.excludes(key, user) {

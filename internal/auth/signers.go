@@ -21,9 +21,10 @@ func (j *JWT) Trusts(s Signer) bool { return j != nil && j.signers.trusts(s) }
 func (j *JWT) Withdrawals() uint64 { return j.signers.withdrawals.Load() }
 
 const (
-	// maxOrigins limits the table of signers, because a provider may use one key for any number of
-	// audiences. Above it, tokens share the signer of the configured audience and issuer. Their
-	// clients then have to reconnect when these settings change, even if the tokens stay valid.
+	// maxOrigins limits the size of the table of signers, because a provider may use one key for
+	// any number of audiences. When the table is full, tokens of further origins share the signer
+	// of the configured audience and issuer. The clients of these tokens have to reconnect when the
+	// audience or issuer setting changes, even if the tokens stay valid.
 	maxOrigins = 4096
 
 	// maxWithdrawnKeys is how many withdrawn keys are remembered for ErrWithdrawn. Tokens of older
@@ -104,8 +105,9 @@ func (s *signers) check(o *origin) error {
 	return nil
 }
 
-// update takes over the keys that current returns, and reports whether that has withdrawn a
-// signer. It calls current under its lock, so that concurrent updates end with the newest keys.
+// update switches to the keys that current returns, and reports whether a signer was withdrawn as a
+// result. It calls current while it holds s.mu, so that concurrent updates end with the newest
+// keys.
 func (s *signers) update(current func() *jwtKeys) (withdrew bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -182,8 +182,9 @@ func (h *Hub) Position() int64 {
 	return align(position) - message.MidStep
 }
 
-// SharedPosition is like Position, but allows for other nodes whose clocks are behind. It is never
-// before the creation of the store, because a client that resumed there would get a gap notice.
+// SharedPosition is like Position, but returns an earlier position to allow for other nodes whose
+// clocks are behind. That allowance never reaches back before the creation of the store, because a
+// client that resumed from such a position would get a gap notice.
 func (h *Hub) SharedPosition() int64 {
 	moment := h.Moment()
 	if s, ok := h.cfg.Store.(Dated); ok {

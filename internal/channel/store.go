@@ -222,8 +222,9 @@ type Tokens interface {
 
 // Dated is a shared store that knows when it was created.
 type Dated interface {
-	// Created returns the message ID that stands for the time at which the store was created or
-	// last lost all its data, or 0 if that is not known. It does not block.
+	// Created returns the time at which the store was created or last lost all its data. Message
+	// IDs are based on time, and the result is that time converted to a message ID. It is 0 if the
+	// time is not known. Created does not block.
 	Created() int64
 }
 

@@ -19,8 +19,9 @@ import (
 //     learns of those that it does not list from their attempts to dial, and from Hello.Owners.
 //   - The weight of a node is the one in its own list (Hello.ListWeight).
 //
-// Nodes of earlier versions send neither field, accept all links and use their own list for all
-// weights. That such a node does not list this one shows only in that it never dials.
+// Nodes of earlier versions send neither Hello.Owners nor Hello.ListWeight, accept all links, and
+// take all weights from their own list. If such a node does not list this node, the only sign is
+// that it never dials this node.
 
 // How long a joining node waits, in beats.
 const (
@@ -50,7 +51,8 @@ func (c *Cluster) describeList(h *link.Hello) {
 	}
 }
 
-// lists reports whether the node of a name may be in the cluster. Only a static list excludes any.
+// lists reports whether the node with the given name may be in the cluster. Only a static list
+// excludes nodes; with any other registry, the result is always true.
 func (c *Cluster) lists(name string) bool {
 	p, ok := c.cfg.Registry.(Pulse)
 	return !ok || name == c.cfg.Self().Name || slices.ContainsFunc(p.Listed(), func(n Node) bool { return n.Name == name })
@@ -79,8 +81,9 @@ func (c *Cluster) otherOwners() []string {
 	return slices.Sorted(maps.Keys(owners))
 }
 
-// listVerdict returns nil if this node would have the same ring as the nodes that own keys, or why
-// it would not. The result is not decided while waiting for more beats may change it.
+// listVerdict checks whether this node would have the same ring as the nodes that own keys. If so,
+// why is nil; otherwise why gives the reason. decided is false while waiting for more beats may
+// still change the result.
 func (c *Cluster) listVerdict(others []opinion, beats int) (why error, decided bool) {
 	if _, ok := c.cfg.Registry.(Pulse); !ok {
 		return nil, true
@@ -119,9 +122,10 @@ func errUnlistedOwner(name, self string) error {
 	return fmt.Errorf("%w, and owns keys: add it to the list, or stop it", link.NotListed(name, self))
 }
 
-// unlistedOwner returns why this node, which owns keys, must yield to one that it does not list.
-// That happens when two nodes start at once or a split network heals. If neither lists the other,
-// neither dials the other, and the node with the higher name yields.
+// unlistedOwner is called on a node that owns keys. It returns an error if this node must give up
+// its keys because a node that is not in its list also owns keys. That happens when two nodes start
+// at once or a split network heals. If neither node lists the other, neither dials the other, and
+// the node with the higher name gives up its keys.
 func (c *Cluster) unlistedOwner() error {
 	self, dialling := c.cfg.Self().Name, c.links.Unlisted()
 	for _, name := range c.otherOwners() {

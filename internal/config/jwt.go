@@ -87,7 +87,8 @@ func (c Config) ReadJWTKeys() (JWTKeys, error) {
 	return JWTKeys{[]byte(c.JWTSecret), []byte(c.JWTOldSecret), public}, nil
 }
 
-// readPublicKey returns the content of jwt.public_key, which is never empty if that is set.
+// readPublicKey returns the key text that jwt.public_key contains, or the content of the file that
+// the setting names. If the setting is not empty, an empty file is an error.
 func (c *Config) readPublicKey() ([]byte, error) {
 	if c.JWTPublicKey == "" || isKeyText(c.JWTPublicKey) {
 		return []byte(c.JWTPublicKey), nil

@@ -68,7 +68,7 @@ func (l *loader) Resolve(_ *kong.Context, _ *kong.Path, flag *kong.Flag) (any, e
 	return nil, nil
 }
 
-// userInURL matches the user and the password of a URL that the text of a mistake repeats.
+// userInURL matches the user and password of a URL that is quoted in a configuration error.
 var userInURL = regexp.MustCompile(`://\S*@`)
 
 // add keeps a mistake, the first of its setting only: what follows from it is noise.

@@ -141,7 +141,8 @@ func (l *loop) sent(s *sending) {
 	}
 }
 
-// reached returns the position of c before what is being sent to it: it has the message with this ID.
+// reached returns the ID of the last message that c got before the messages that are now being sent
+// to it.
 func (l *loop) reached(c *conn) int64 {
 	if l.before != 0 {
 		return l.before

@@ -105,7 +105,8 @@ func opOf(f flags) ws.Op {
 	return ws.Text
 }
 
-// EncodeKey is Encode for the subscription to one key, if the client has one.
+// EncodeKey is like Encode, but changes only the subscription to key. It does nothing if the client
+// has not subscribed to key.
 func (s Session) EncodeKey(key string, encoding func(ways Way) Encoding) {
 	sub := s.l.subscriptionTo(s.c, subscriptionName{name: key})
 	if sub == nil {

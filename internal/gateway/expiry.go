@@ -138,8 +138,9 @@ func (l *loop) endLook(id id, looks []look) {
 	}
 }
 
-// EndWithdrawn ends the subscriptions whose token isWithdrawn recognizes by its tag, and returns
-// their number. The event loops call isWithdrawn, so it must not block.
+// EndWithdrawn calls isWithdrawn with the tag of each subscription's token, and ends the
+// subscriptions for which it returns true. It returns the number of ended subscriptions. The event
+// loops call isWithdrawn, so that function must not block.
 func (g *Gateway) EndWithdrawn(ctx context.Context, isWithdrawn func(tag uint64) bool) (ended int) {
 	for _, l := range g.loops {
 		n, _ := ask(ctx, l, func(l *loop, done chan<- int) {

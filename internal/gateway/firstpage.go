@@ -86,8 +86,9 @@ func (g *Gateway) readFirstPages(from fair.Address, joins []Join) {
 	others.Wait()
 }
 
-// readFirstPage sets j.Gone and j.first, or j.Why. The counter answered has the encoded size of the
-// messages that other joins of the request keep for the answer.
+// readFirstPage reads the first page of missed messages for j. It sets j.Gone and j.first on
+// success, and j.Why on failure. The counter answered holds the encoded size of the messages that
+// the other joins of the request keep for the answer.
 func (g *Gateway) readFirstPage(from fair.Address, j *Join, answered *atomic.Int64) {
 	page, err := g.readPage(j.Key, j.After, true)
 	if err != nil {
@@ -160,7 +161,7 @@ func (s Session) Delay(key string, d time.Duration) {
 	}
 }
 
-// Hasten shortens all delays of the connection to d at most.
+// Hasten shortens each delay that Delay has set on the connection, so that it ends within d.
 func (s Session) Hasten(d time.Duration) {
 	for r := s.c.resuming(); r != nil; r = r.next {
 		if r.isDelayed() && time.Until(r.earliest) > d {

@@ -21,8 +21,9 @@ const (
 	headLinger = 500 * time.Millisecond
 )
 
-// headMeter measures the headers of the current request of a connection that net/http serves.
-// Only reading is used by more than the connection's goroutine.
+// headMeter measures the headers of the current request of a connection that net/http serves. The
+// field reading is shared between goroutines. Only the connection's goroutine uses the other
+// fields.
 type headMeter struct {
 	reading atomic.Bool // net/http is reading the headers
 	refused bool
@@ -61,8 +62,9 @@ func (c *handed) Read(p []byte) (int, error) {
 	return n, err
 }
 
-// weighHead adds a part of the headers to the memory that connections hold. If large headers take
-// more than their share, the oldest such request of the address that has most of them is closed.
+// weighHead counts part, a piece of the request headers, towards the memory that connections use.
+// If large headers use more than their share of the memory budget, weighHead finds the client
+// address with the most requests that have large headers, and closes the oldest of these requests.
 func (c *handed) weighHead(part []byte) {
 	h, g := &c.head, c.g
 	h.size += len(part)

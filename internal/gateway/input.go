@@ -14,8 +14,8 @@ func newBuffer(b []byte) *buffer { return &buffer{data: bytes.Clone(b)} }
 // bytes returns what has not been consumed.
 func (b *buffer) bytes() []byte { return b.data[b.used:] }
 
-// consume drops n bytes. It moves the rest to the front only if that is no more than has been
-// dropped since the last move.
+// consume drops the first n unconsumed bytes. It moves the remaining bytes to the front of the
+// buffer only if at least as many bytes have been dropped since the last move.
 func (b *buffer) consume(n int) {
 	if b.used += n; b.used >= len(b.data)-b.used {
 		b.data, b.used = append(b.data[:0], b.bytes()...), 0
@@ -62,12 +62,14 @@ func (l *loop) input(c *conn, data []byte) {
 	}
 }
 
-// shortHead is up to how many bytes of an HTTP head are searched again whenever more has come.
+// shortHead is the size, in bytes, up to which incomplete HTTP request headers are searched from
+// the start each time more input arrives.
 const shortHead = 1 << 10
 
-// awaitsEndOfHead reports whether b is still an incomplete HTTP head within its limit, given that
-// its first known bytes were one. It searches only the new bytes for the end, so that a long head
-// that arrives byte by byte is not searched again and again.
+// awaitsEndOfHead reports whether b still holds incomplete HTTP request headers that are within the
+// size limit. The caller has already found b[:known] to be incomplete. Only the new bytes are
+// searched for the end, so that long headers that arrive byte by byte are not searched again and
+// again.
 func (l *loop) awaitsEndOfHead(c *conn, b []byte, known int) bool {
 	if c.state != inHead || known <= shortHead || len(b) > l.g.limits.Load().MaxHeadBytes {
 		return false

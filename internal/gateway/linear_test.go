@@ -11,8 +11,9 @@ import (
 	"gopush/internal/wire/ws"
 )
 
-// waitingLines is a protocol in which each line is a push that waits for the one before it. It
-// notices when the gateway has moved the input: its last byte then has another address.
+// waitingLines is a protocol in which each line is a push that waits for the previous push. The
+// protocol detects that the gateway has copied the input, because the last byte of the input then
+// has a different memory address.
 type waitingLines struct {
 	PushOnly
 	lines, moved int

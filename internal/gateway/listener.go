@@ -41,8 +41,9 @@ func ListenConfig(kind Kind) *net.ListenConfig {
 	lc := new(net.ListenConfig)
 	if kind == Public {
 		lc.Control = limitUnsent
-		// Go listens with multipath TCP by default, and such a socket does not pass the limit on
-		// to plain TCP connections. Clients that offer multipath TCP fall back to TCP.
+		// Go listens with multipath TCP by default, and plain TCP connections do not inherit the
+		// limit on unsent bytes from such a socket. Clients that offer multipath TCP fall back to
+		// TCP.
 		lc.SetMultipathTCP(false)
 	}
 	return lc

@@ -13,9 +13,10 @@ import (
 // budget of replies. After the read it keeps only the page's real size, until the loop has taken
 // the page.
 
-// readPages runs read in the pool for c, when there is memory for a page. The function read
-// returns the size of the messages that it keeps. The loop then calls then, unless c has been
-// closed; done is false if the pool was too busy to run read.
+// readPages waits until there is memory for a page, and then runs the function read in the pool on
+// behalf of c. That function returns the size of the messages that it keeps. Afterwards the loop
+// calls the function then, unless c has been closed. The argument done is false if the pool was too
+// busy to run read.
 func (l *loop) readPages(c *conn, read func() (size int), then func(c *conn, done bool)) {
 	g, id, from, reserved := l.g, c.id, l.address(c), l.g.largestPage()
 	finish := func(size int, done bool) {

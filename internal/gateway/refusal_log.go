@@ -58,7 +58,8 @@ func (g *Gateway) logRefusedOrigin(r *http.Request, peer string) {
 	g.logRefusal(OriginRefused, peer, "origin", origin[:min(len(origin), longest)])
 }
 
-// CheckOrigin returns a *Refusal if a web page sent r and may not use a public listener.
+// CheckOrigin returns a *Refusal if r comes from a web page that is not allowed to use a public
+// listener.
 func (g *Gateway) CheckOrigin(r *http.Request) error {
 	if g.allowsPage(r, func() trust.Caller { return trust.FromContext(r.Context()) }) {
 		return nil

@@ -208,8 +208,9 @@ func (l *loop) closeWithout(c *conn, why Reason, lost int) {
 	l.close(c, why)
 }
 
-// ReportRefusal tells package records that the client may not connect, for its token. keys are those that the token names; none: nobody knows what the client wants.
-// It also logs err at the debug level.
+// ReportRefusal tells package records that the client was refused because of its token. keys are
+// the keys that the token names. If keys is empty, it is not known which keys the client wanted.
+// ReportRefusal also logs err at the debug level.
 func (s Session) ReportRefusal(keys []string, token string, why Reason, err error) {
 	if log := s.l.g.cfg.Log; log.Enabled(context.Background(), slog.LevelDebug) {
 		log.Debug("token refused", "reason", why.String(), "peer", s.l.peer(s.c), "err", err)
@@ -227,8 +228,8 @@ func (s Session) ReportRefusal(keys []string, token string, why Reason, err erro
 	}
 }
 
-// reportRefusal logs and records that a client was refused before it had a connection of a loop. If
-// some of joins have a reason of their own, only these are logged.
+// reportRefusal logs and records that a client was refused before its connection was handed to an
+// event loop. If some of the joins have their own reason in Join.Why, only those joins are logged.
 func (g *Gateway) reportRefusal(from netip.AddrPort, p Protocol, joins []Join, why Reason) {
 	speaks := ""
 	if g.naming != nil {

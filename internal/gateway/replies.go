@@ -71,7 +71,8 @@ func (r *replies) end(size, most int64) {
 	}
 }
 
-// release frees size bytes and the places of some readers, and starts the reads that fit then.
+// release returns size bytes to the memory budget, and lowers the number of running reads by
+// readers. It then starts the waiting reads that now fit.
 func (r *replies) release(readers int, size, most int64) {
 	var ready []waitingReply
 	r.mu.Lock()

@@ -47,11 +47,12 @@ type progress struct {
 // Scan is where a protocol notes how far it has checked a request that is not whole yet.
 type Scan struct{ Offset, Left int }
 
-// longRequest is from how many bytes on it is worth to keep a Scan.
+// longRequest is the request size, in bytes, from which keeping a Scan is worthwhile.
 const longRequest = 1 << 10
 
-// Scan returns the notes on the incomplete request that in begins with, which are zero at first. It
-// returns nil if the request is new or short: the protocol then parses it from the start.
+// Scan returns the saved parsing progress for the incomplete request at the start of in. The
+// progress is zero until the protocol updates it. Scan returns nil if the request is new or short;
+// the protocol then parses the request from the start.
 func (s Session) Scan(in []byte) *Scan {
 	if len(in) < longRequest || !s.IsPartial() {
 		return nil

@@ -53,8 +53,9 @@ func (l *loop) resumesMayUse(size int) bool {
 	return held+int64(size) <= l.g.roomForResumes() || held == 0
 }
 
-// hasRoomFor reports whether c may keep page, which has just been read. The size of a page is only
-// known then. If it is larger than r had reserved, r reserves that much from now on.
+// hasRoomFor reports whether the memory budget allows c to keep page, which has just been read. The
+// size of a page is known only after the read. If the page is larger than the memory that r had
+// reserved, r reserves the larger size from now on.
 func (l *loop) hasRoomFor(c *conn, r *resume, page *channel.Page) bool {
 	size := l.g.capPage(sizeOf(page.Messages))
 	if size <= r.nextPage() {
@@ -65,7 +66,8 @@ func (l *loop) hasRoomFor(c *conn, r *resume, page *channel.Page) bool {
 	return l.hasRoom(r)
 }
 
-// capPage limits the bytes that a resume waits for, so that it does not wait for ever.
+// capPage limits size to half of the memory budget for resumes, so that a resume does not wait
+// forever for memory.
 func (g *Gateway) capPage(size int) int { return int(min(int64(size), g.roomForResumes()/2)) }
 
 // waitForRoom has c read on when there is room.

@@ -6,9 +6,10 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// maxUnsent is how many bytes a socket of a client takes that the kernel cannot send yet. Without a
-// limit, a client that stops reading holds up to 4 MiB there, where max_memory_bytes and
-// max_pending_bytes do not see it. Bytes in flight do not count, so fast links stay fast.
+// maxUnsent limits the bytes that the kernel accepts for a client's socket but cannot send yet.
+// Without a limit, a client that stops reading holds up to 4 MiB of kernel memory, which
+// max_memory_bytes and max_pending_bytes do not count. Bytes in flight do not count towards
+// maxUnsent, so fast links stay fast.
 const maxUnsent = 256 << 10
 
 // limitUnsent sets maxUnsent on a listening socket, from which accepted sockets inherit it.

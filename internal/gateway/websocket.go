@@ -59,7 +59,8 @@ type Batching interface {
 // unsentAnswers counts the answers that were queued for a connection since its queue was last empty.
 type unsentAnswers struct{ count, bytes int }
 
-// countUnsentAnswers notes that n bytes of answers were sent to c, if they have to wait.
+// countUnsentAnswers counts an answer of n bytes if it had to be queued for c instead of being
+// written at once. It counts only for Batching protocols.
 func (l *loop) countUnsentAnswers(c *conn, n int) {
 	if _, batches := l.protocolOf(c).(Batching); batches && c.out != nil && !c.closing() {
 		p := c.startProgress()

@@ -91,8 +91,9 @@ func ClockWrong(since time.Time, by time.Duration) Problem {
 	}
 }
 
-// RiskySetting is the problem that a setting lets in more clients than the operator may expect, or
-// none. It has no alert, because it does not begin while nobody is looking.
+// RiskySetting returns the problem for a setting that admits more clients than the operator may
+// expect, or that admits no clients at all. The problem has no alert, because it does not arise
+// while the node runs unattended.
 func RiskySetting(since time.Time, setting, risk, do string) Problem {
 	return Problem{"risky_setting", Warning, since, fmt.Sprintf("Check the setting %s of {node}: %s.", setting, risk), do}
 }

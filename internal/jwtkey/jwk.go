@@ -29,7 +29,8 @@ func ParseSet(data []byte) (Set, error) {
 
 var errNoSet = errors.New(`it is not a JWK Set: there is no list "keys"`)
 
-// parseJSON reads one JSON value with keys or, in a file, several in a row.
+// parseJSON returns the keys in the JSON text. If isFile is true, text may contain several JSON
+// values in a row, and parseJSON reads all of them. Otherwise it reads only the first value.
 func parseJSON(text []byte, isFile bool) (Set, error) {
 	var set Set
 	decoder := json.NewDecoder(bytes.NewReader(text))
@@ -97,7 +98,8 @@ func (s *Set) addKeysMember(value json.RawMessage) error {
 	return nil
 }
 
-// addCertificates adds an object that maps key IDs to PEM.
+// addCertificates adds the keys in object to s. Each member of object has a key ID as its name, and
+// a certificate or key in PEM format as its value.
 func (s *Set) addCertificates(object map[string]json.RawMessage) error {
 	if len(object) == 0 {
 		return errNoSet

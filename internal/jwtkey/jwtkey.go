@@ -45,7 +45,8 @@ type Set struct {
 	Private bool     // the input contains a private key or a shared secret
 }
 
-// add adds key, or records why the entry with this name is skipped.
+// add adds key to s if err is nil. Otherwise it records err as the reason why the entry with the
+// given name is skipped.
 func (s *Set) add(name string, key Key, err error) {
 	if err != nil {
 		s.Skipped = append(s.Skipped, name+": "+err.Error())

@@ -7,7 +7,7 @@ import (
 	"gopush/internal/protocol/centrifuge"
 )
 
-// openCentrifuge makes what serves the Centrifuge SDKs.
+// openCentrifuge creates n.centrifuge, the protocol that serves the Centrifuge SDKs.
 func (n *Node) openCentrifuge() {
 	cfg := centrifuge.Config{
 		Keys: n.keys, JWT: n.jwt, Rules: n.rules, Expire: func() time.Duration { return n.settings.Load().DefaultExpire }, Node: nodeName(n.cfg.Load()),
@@ -19,7 +19,7 @@ func (n *Node) openCentrifuge() {
 	n.centrifuge = centrifuge.New(cfg)
 }
 
-// feedClient gives a client of this node commands that came to another one.
+// feedClient passes commands that arrived at another node to the client's connection on this node.
 func (n *Node) feedClient(ctx context.Context, session, commands []byte) bool {
 	return centrifuge.Feed(ctx, n.gateway, session, commands)
 }

@@ -86,7 +86,8 @@ func (f *finding) busiest(ctx context.Context) (err error) {
 	return nil
 }
 
-// idlePart begins the After of a page of idle keys. The After of a list by name follows it.
+// idlePart is the prefix of a KeyQuery.After value that continues with the idle keys. The rest of
+// the value is the After value for listing keys by name.
 const idlePart = "idle:"
 
 // idle fills the page with keys that are not busy, by name.

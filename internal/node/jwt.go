@@ -25,7 +25,8 @@ type jwtFiles struct {
 	read [3]stamp       // the files when they were last read, with or without success
 }
 
-// jwtState is what the status says about the keys. It never changes.
+// jwtState holds what the node's status reports about the keys for JWTs. A jwtState value is never
+// modified after it is created.
 type jwtState struct {
 	since    time.Time       // when the keys were last replaced
 	warnings config.Mistakes // about the keys in use

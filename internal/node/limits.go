@@ -9,15 +9,17 @@ import (
 	"gopush/internal/gateway"
 )
 
-// aroundMessage is how much larger than a message a command may be by default, and how large
-// one is that carries none.
+// aroundMessage is the default size limit, in bytes, for a command without its message. On a public
+// listener it limits the whole command. On an admin listener, where a command can carry a message,
+// the default limit is aroundMessage plus max_message_bytes.
 const aroundMessage = 64 << 10
 
-// aroundPublish is how much larger than a message a frame of a client may be. A publish that exceeds
-// max_message_bytes by less than this gets an error, and its client stays connected.
+// aroundPublish is the number of bytes by which a client's frame may exceed max_message_bytes. A
+// publish that exceeds max_message_bytes by less than aroundPublish gets an error, and its client
+// stays connected.
 const aroundPublish = 1 << 20
 
-// limitsOf returns what one connection may cost.
+// limitsOf returns the gateway's limits for connections, as cfg sets them.
 func limitsOf(cfg *config.Config) gateway.Limits {
 	l := gateway.Limits{
 		MaxKeyBytes: int(cfg.MaxKeyBytes), MaxHeadBytes: int(cfg.MaxHeadBytes),
@@ -46,7 +48,8 @@ func limitsOf(cfg *config.Config) gateway.Limits {
 	return l
 }
 
-// slowConsumers returns what becomes of messages that connections do not read.
+// slowConsumers returns the configured policies, by key prefix, for subscribers that do not read
+// their messages fast enough.
 func slowConsumers(cfg *config.Config) (all []gateway.SlowConsumers) {
 	policies := map[string]gateway.SlowPolicy{"close": gateway.SlowClose, "drop": gateway.SlowDrop, "latest": gateway.SlowLatest}
 	for _, s := range cfg.SlowConsumers {
@@ -55,6 +58,7 @@ func slowConsumers(cfg *config.Config) (all []gateway.SlowConsumers) {
 	return all
 }
 
-// reservedDescriptors are for the store, the listeners and what else is not a connection;
-// where there are few, half of them.
+// reservedDescriptors is the number of file descriptors that are kept for the store, the listeners
+// and everything else that is not a connection. If the process has only few descriptors, half of
+// them are kept instead.
 const reservedDescriptors = 256

@@ -12,7 +12,8 @@ import (
 	"gopush/internal/health"
 )
 
-// ringSettles is how long after a change of the ring all nodes are expected to have the same one.
+// ringSettles is the time after a change of the ring by which all nodes are expected to have the
+// same ring.
 const ringSettles = 5 * time.Second
 
 // listReport is what a node with a static registry tells other nodes about its list.
@@ -73,8 +74,9 @@ func listProblems(a answers) (all []located) {
 	return all
 }
 
-// ringsDiffer reports whether the shares of keys that the nodes claim do not add up to all keys.
-// Admission prevents that, except beside nodes of earlier versions, which do not send their lists.
+// ringsDiffer reports whether the nodes have different rings. It detects this when the shares of
+// keys that the nodes claim do not add up to all keys. The checks for joining nodes prevent
+// different rings, unless the cluster has nodes of earlier versions, which do not send their lists.
 func ringsDiffer(a answers) bool {
 	sum := 0.0
 	for i := range a.reports {

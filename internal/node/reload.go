@@ -13,8 +13,10 @@ import (
 	"gopush/internal/web"
 )
 
-// Reload takes over what can be changed while the node runs: log level, limits, API keys, rules, the keys for JWTs,
-// the secrets of the cluster and certificates. With an error nothing has changed; see KeepOld. cfg differs from the node's only in that.
+// Reload applies the settings that can change while the node runs: the log level, limits, API keys,
+// rules, the keys for JWTs, the cluster's secrets, and certificates. cfg must differ from the
+// node's configuration only in these settings. If Reload returns an error, nothing has changed; see
+// KeepOld.
 func (n *Node) Reload(ctx context.Context, cfg config.Config) error {
 	read, err := n.readCertificates(&cfg)
 	if err != nil {

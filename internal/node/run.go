@@ -61,8 +61,10 @@ func (n *Node) endRevokedSoon() {
 	}
 }
 
-// endRevoked closes, whenever the configuration or a certificate was read again, connections whose API key is none any more, or whose certificate
-// no authority has signed that is trusted now. It also ends what a withdrawn JWT key or a changed rule had allowed.
+// endRevoked checks the connections each time the configuration or a certificate has been reloaded.
+// It closes those whose API key is no longer valid, or whose certificate is not signed by an
+// authority that is still trusted. It also ends the connections and subscriptions that depended on
+// a withdrawn JWT key or on a rule that has changed.
 func (n *Node) endRevoked(ctx context.Context) {
 	for {
 		select {

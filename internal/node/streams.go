@@ -8,7 +8,8 @@ import (
 	"gopush/internal/web"
 )
 
-// streams returns the ways to subscribe that begin with a request of net/http. Administrators have one, to watch a key.
+// streams returns the routes for subscriptions that begin with a request to net/http. An admin
+// listener has only one such route, with which administrators watch a key.
 func (n *Node) streams(ln *gateway.Listener, kind gateway.Kind) []web.Stream {
 	events := sse.Config{
 		Listener: ln, Now: n.keys.Position, MaxKeyBytes: func() int { return int(n.cfg.Load().MaxKeyBytes) },

@@ -28,7 +28,7 @@ var (
 )
 
 const (
-	// burst is for how long a client may save up its allowance.
+	// burst is the longest time for which a client can save up unused allowance to spend at once.
 	burst = 10 * time.Second
 
 	// overhead is how many bytes a message costs besides its key and payload. Without it, tiny

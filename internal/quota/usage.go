@@ -23,7 +23,8 @@ func (u usage) at(now time.Duration, limits Limits) usage {
 	}
 }
 
-// add returns u with a message that costs so many bytes, or the error of the bucket that overflows.
+// add returns u with one more message of cost bytes. If the message overflows a bucket, add returns
+// ErrRate or ErrBytes.
 func (u usage) add(cost int, limits Limits) (usage, error) {
 	if limits.Rate > 0 {
 		if u.messages++; u.messages > float64(limits.Rate)*burst.Seconds() {

@@ -144,8 +144,8 @@ type refusal struct {
 // maxRefusals is how many entries about refusals are written in a minute, at most. Further ones are counted as dropped: untrusted clients may send any key.
 const maxRefusals = 512
 
-// Refuse records an attempt that failed. A minute later there is one entry for all attempts from an address to subscribe to a key
-// that failed for the same reason.
+// Refuse records a failed attempt to subscribe. Attempts with the same address, key and reason are
+// combined into one entry, which appears a minute later.
 func (s *Store) Refuse(r *Refusal) {
 	name, now := refusal{nameOf(r.Key), r.Address.Addr(), place(reasons, s.reasonOf(r))}, s.cfg.Now().UnixMilli()
 	s.mu.Lock()

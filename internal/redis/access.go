@@ -33,8 +33,8 @@ func (c *call) allowed() bool {
 	return false
 }
 
-// mayGrowGroups reports whether the store has space for a command that adds to consumer groups.
-// Otherwise it has replied, with the error code that a full Redis uses.
+// mayGrowGroups reports whether the store has space for a command that adds to consumer groups. If
+// there is no space, it replies to the client with the error code that a full Redis uses.
 func (c *call) mayGrowGroups() bool {
 	admit := c.server.cfg.AdmitGroupWrite
 	if c.session.is(admin) || admit == nil || admit() == nil {

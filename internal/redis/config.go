@@ -40,8 +40,9 @@ type Config struct {
 	Log    *slog.Logger            // of what admins destroy; nil: there is none
 	Record func(a auditlog.Action) // keeps what admins destroy; nil: nobody does
 
-	// AdmitGroupWrite returns an error while clients of public listeners may not add consumer groups,
-	// consumers or pending entries to the store. It does not block. nil: they always may.
+	// AdmitGroupWrite returns an error while clients of public listeners may not add consumer
+	// groups, consumers or pending entries to the store. It does not block. If the field is nil,
+	// these writes are always allowed.
 	AdmitGroupWrite func() error
 
 	Limits func() Limits

@@ -190,8 +190,9 @@ func (s *Settings) trusts(addr string) bool {
 // origin where the Host was looked at, as it is for callers that need no key.
 func (s *Settings) allowsOrigin(c caller, needsKey bool) bool {
 	if c.origin != "" {
-		// Behind a proxy that rewrites Host, only the browser knows that the page is our own. It
-		// says so only for https and localhost, which DNS rebinding cannot imitate.
+		// Behind a proxy that rewrites Host, only the browser knows that the page comes from this
+		// node, and it reports that in Sec-Fetch-Site. Browsers send this header only for https and
+		// localhost, which DNS rebinding cannot imitate.
 		ownPage := sameOrigin(c.origin, c.host) || c.site == "same-origin"
 		return trust.HasOrigin(s.AdminOrigins, c.origin) || !needsKey && ownPage
 	}

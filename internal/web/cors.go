@@ -49,7 +49,8 @@ func (l *listener) answerPage(rt *route, w http.ResponseWriter, r *http.Request)
 	return true
 }
 
-// shareResponse lets a page of origin read a response. An empty origin stands for a program.
+// shareResponse sets the CORS headers in h that let a web page of the given origin read the
+// response. An empty origin means that the request comes from a program and not from a web page.
 func (l *listener) shareResponse(h http.Header, origin string) {
 	if origin != "" || l.public {
 		h.Set("Vary", "Origin")

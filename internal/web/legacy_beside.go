@@ -12,7 +12,8 @@ import (
 type Beside interface {
 	// StoredBeside returns the messages of key after a mid, oldest first. Some may be copies of this node's, with the same mids.
 	StoredBeside(ctx context.Context, key string, after int64) ([]message.Message, error)
-	// Seen returns the ID under which a message is stored that a client received with the ID mid.
+	// Seen converts mid, the ID with which a client received a message, to the ID under which the
+	// message is stored.
 	Seen(mid int64) int64
 	// RemoveBeside removes what is stored for key.
 	RemoveBeside(ctx context.Context, key string) error

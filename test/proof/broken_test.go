@@ -44,7 +44,8 @@ func TestBrokenBuildsAreCaught(t *testing.T) {
 	}
 }
 
-// catch makes random runs of a build that breaks a promise, until the checker finds one of breaches.
+// catch repeats random runs with a build that breaks the given promise, until the checker finds one
+// of the given breaches.
 func catch(t *testing.T, promise string, breaches []proof.Breach, setup func(dir, binary string) (proof.Config, error)) {
 	t.Helper()
 	binary := build(t, "proof")

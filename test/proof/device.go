@@ -102,8 +102,9 @@ func (d *device) keyNames() []string {
 	return []string{d.second.name, d.key.name}
 }
 
-// giveUp reports an answer after which a real client would stop for good, and returns it as an
-// error. The device connects again, so that the run can find more.
+// giveUp records a finding for an answer after which a real client would never reconnect, and
+// returns the answer as an error. The device reconnects anyway, so that the run can find more
+// problems.
 func (d *device) giveUp(format string, args ...any) error {
 	err := fmt.Errorf(format, args...)
 	d.r.ledger.find(Refused, "%v would give up at %.3f s: %v", d, d.r.ledger.now().Seconds(), err)

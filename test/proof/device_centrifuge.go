@@ -224,8 +224,9 @@ func (c *centrifugeClient) subscribe(ctx context.Context, channel string) error 
 	})
 }
 
-// getState does what the app's callback does: it loads the state, and subscribes from the position
-// that belongs to it. An app knows that the position is 0 if its backend has never pushed.
+// getState imitates the app's getState callback: it loads the state, and subscribes from the
+// position of that state. If the app's backend has never pushed, the app knows that the position is
+// 0.
 func (c *centrifugeClient) getState(ctx context.Context, channel string) error {
 	subscribeAt := func(ctx context.Context, at streamPosition) error {
 		c.d.positions[channel] = at

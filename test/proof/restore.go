@@ -69,7 +69,7 @@ func (l *Ledger) mayBeRolledBack(p *push) bool {
 }
 
 // mayBeRevived reports whether a restore may have brought back a message that had been removed.
-// Clients that have passed its place do not receive it.
+// Clients whose position is already past that message do not receive it.
 func (c *check) mayBeRevived(number int) bool {
 	return c.key.fleeting && c.r.ledger.restoredBetween(c.key.pushes[number].begun, math.MaxInt64)
 }

@@ -29,7 +29,8 @@ func AllScenarios() []Scenario {
 	return []Scenario{EmptyKey(), SecondGap(), EmptyKeyTrimmed(), TrimDuringCatchUp(), EmptyKeyCleared(), SlowLink()}
 }
 
-// Scenarios returns count of AllScenarios in rotation. The seed selects the first.
+// Scenarios returns count scenarios. It takes them from AllScenarios in order and wraps around at
+// the end. The seed selects the first scenario.
 func Scenarios(seed uint64, count int) []Scenario {
 	all := AllScenarios()
 	chosen := make([]Scenario, count)
@@ -65,8 +66,9 @@ func emptyKeyTrimmedTo(name string, keep int) Scenario {
 	}}
 }
 
-// TrimDuringCatchUp stalls the subscribers at the start of a long catch-up. Meanwhile it pushes
-// more messages and removes nearly all.
+// TrimDuringCatchUp returns a scenario in which the subscribers stop reading at the start of a long
+// catch-up. While they are stalled, the scenario pushes more messages and then removes all but the
+// newest two messages of the key.
 func TrimDuringCatchUp() Scenario { return stalledCatchUp("trim during a catch-up", false) }
 
 // SecondGap is like TrimDuringCatchUp, but the catch-up already begins with a gap notice. That

@@ -128,7 +128,8 @@ func (s *stage) connectAndStall() (release func()) {
 	return func() { close(released) }
 }
 
-// A stall blocks the goroutine of a device, as a link does that has stopped.
+// A stall blocks the goroutine of a device, to simulate a network connection that has stopped
+// delivering data.
 type stall struct {
 	reached  atomic.Bool
 	released <-chan struct{}

@@ -58,8 +58,9 @@ func (s *Server) spanOf(mid int64) message.Span {
 	return message.Span{First: mid, Last: mid + message.MidStep - 1}
 }
 
-// Seen returns the ID under which a message is stored that a client received with the ID mid. The
-// two differ only if comet processes of gopush-cluster can deliver messages, or one has called.
+// Seen converts mid, the ID with which a client received a message, to the ID under which the
+// message is stored. The two IDs differ only if comet processes of gopush-cluster can deliver
+// messages, or if a comet process has called this server.
 func (s *Server) Seen(mid int64) int64 {
 	if s.cfg.Comets || s.roundedID.Load() {
 		return message.Seen(mid)

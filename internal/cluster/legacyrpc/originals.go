@@ -108,8 +108,9 @@ func call(ctx context.Context, client *rpc.Client, method string, args, reply an
 	}
 }
 
-// read returns the messages of key after a mid that are stored there, oldest first. It fails if no
-// process answers, because a client would continue after an incomplete list and never get the rest.
+// read returns the messages of key that the message processes of gopush-cluster have stored with an
+// ID above after, oldest first. It fails if no process answers, because a client would continue
+// after an incomplete list and never get the missing messages.
 func (o *originals) read(ctx context.Context, key string, after int64) ([]*Message, error) {
 	if !o.exist() {
 		return nil, nil

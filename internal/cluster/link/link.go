@@ -30,7 +30,9 @@ type Config struct {
 	Old     []byte       // cluster.old_secret, accepted too; nil: none
 	Self    func() Hello // what others are told of this node. Name and Instance never change; see Announce
 
-	// Lists reports whether the node of a name may link to this one. If it is nil, all nodes may.
+	// Lists reports whether the node with the given name is allowed to open a link to this node.
+	// The cluster uses it to refuse nodes that are not in its static list. If Lists is nil, all
+	// nodes are allowed.
 	Lists func(name string) bool
 
 	TLS             *tls.Config                                              // nil: dial without. ServerName is the address's host where it is empty
@@ -65,7 +67,8 @@ type Hello struct {
 	Prefix string            `json:"prefix,omitempty"` // redis.prefix
 	Limits map[string]string `json:"limits,omitempty"` // settings that may differ while they are changed node by node
 
-	// Only nodes with a static registry set these fields, and earlier versions do not.
+	// Only nodes with a static registry set the next two fields. Nodes of earlier versions never
+	// set them.
 	ListWeight int      `json:"list_weight,omitempty"` // its weight in its own list
 	Owners     []string `json:"owners,omitempty"`      // the nodes in its ring
 

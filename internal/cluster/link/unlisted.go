@@ -10,7 +10,8 @@ import (
 // 1.5 seconds.
 const unlistedBeats = 3
 
-// unlisted remembers the nodes that proved the secret and were refused by Config.Lists.
+// unlisted remembers the nodes that proved that they know the cluster's secret, but that
+// Config.Lists refused.
 type unlisted struct {
 	mu    sync.Mutex
 	nodes map[string]unlistedNode // by name; at most maxRefused
@@ -35,14 +36,14 @@ func (ls *Links) checkListed(peer Hello) error {
 	return ls.refuse(ErrDiffers, "DIFFERS", "%s", NotListed(peer.Name, ls.cfg.Self().Name))
 }
 
-// NotListed returns the error that node is missing from the static list of the node owner. It
-// wraps ErrDiffers.
+// NotListed returns an error that says that node is missing from the static list of the node named
+// owner. The error wraps ErrDiffers.
 func NotListed(node, owner string) error {
 	return &failure{"cluster.registry differs: node " + printable(node) + " is not in the list of node " + printable(owner), ErrDiffers}
 }
 
-// Unlisted returns the running nodes that dial this one and are not in its static list. The value
-// reports whether the node owns keys.
+// Unlisted returns the running nodes that dial this node but are not in its static list. The result
+// maps the name of each such node to whether that node owns keys.
 func (ls *Links) Unlisted() map[string]bool {
 	u, now := &ls.unlisted, time.Now()
 	u.mu.Lock()

@@ -33,7 +33,8 @@ type Registry struct {
 	holder cluster.Node            // that process, as it says itself
 }
 
-// New returns the registry of the node self in a list, as registry.Parse returns it. Its weight is the one in the list.
+// New returns the registry for the node self. The list has the form that registry.Parse returns.
+// The weight of self is taken from the list.
 func New(self cluster.Node, list []cluster.Node) (*Registry, error) {
 	r := &Registry{listed: map[string]cluster.Node{}, changed: make(chan struct{}, 1), there: map[string]cluster.Node{}}
 	for _, n := range list {
@@ -104,9 +105,10 @@ func (r *Registry) Taken(err error) (was error) {
 	return was
 }
 
-// Heard says that there is a link to a node, and that the node says of itself, over it, that it has joined. A node that is not listed does
-// not count. The addresses where nodes reach it are those of the list. Its weight is the one that
-// it announces, so that all nodes use the same one; if it announces none, the list's is used.
+// Heard records that there is a link to the node n, and that n has announced over this link that it
+// has joined. Heard ignores a node that is not in the list. The addresses at which other nodes
+// reach n are taken from the list. The weight is the one that n announces, so that all nodes use
+// the same weight. If n announces no weight, the weight in the list is used.
 func (r *Registry) Heard(n cluster.Node) {
 	listed, ok := r.listed[n.Name]
 	if !ok {

@@ -168,8 +168,9 @@ func unix(t time.Time) uint32 {
 	return uint32(max(t.Unix(), 1))
 }
 
-// ttl returns when a client should send a new token. That is before the old one expires, because
-// clients wait for exactly this time before they fetch a token.
+// ttl returns the number of seconds after which a client should send a new token. That time ends
+// before the old token expires, because clients wait for the full time before they start to fetch a
+// token.
 func ttl(expires time.Time) (doesExpire bool, seconds uint32) {
 	if expires.IsZero() {
 		return false, 0

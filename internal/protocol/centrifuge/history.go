@@ -18,7 +18,8 @@ const (
 	messageEnvelope = 40   // bytes of a message in an answer besides its data, at most
 )
 
-// history answers with stored messages: those after a position, or with reverse those before it.
+// history answers a history command with the stored messages after the requested position. If the
+// request sets reverse, it answers with the messages before that position.
 func (p *Protocol) history(s gateway.Session, c *client, cmd *command, do *gateway.Step) *reply {
 	r, id, form := cmd.History, cmd.ID, c.form
 	switch {
@@ -48,8 +49,8 @@ func (p *Protocol) history(s gateway.Session, c *client, cmd *command, do *gatew
 	return nil
 }
 
-// readHistory reads all messages that r asks for. It reports whether they fit into most bytes. A
-// single message always fits.
+// readHistory reads all messages that r asks for. It reports whether their size is within the limit
+// most, in bytes. A single message always counts as within the limit.
 func (p *Protocol) readHistory(ctx context.Context, r *historyRequest, f form, most int) (result *historyResult, fits bool, err error) {
 	info, err := p.cfg.Keys.Info(ctx, r.Channel)
 	if err != nil {

@@ -102,9 +102,10 @@ func (p *Protocol) answerJoin(s gateway.Session, c *client, j *gateway.Join, a *
 // positionMargin is more than the clocks of two working nodes differ.
 const positionMargin = 24 * time.Hour
 
-// earliestPosition returns the lowest position that a new subscriber is given, also for an empty
-// key. With position 0 it would not be notified if the store lost the key entirely. The position is
-// not the current time, because the node that assigns the key's IDs may have a slower clock.
+// earliestPosition returns the lowest position that a new subscriber is given, even for an empty
+// key. A subscriber at position 0 would not be notified if the store lost the key entirely. The
+// position is not the current time, because the clock of the node that assigns the key's IDs may be
+// behind.
 func (p *Protocol) earliestPosition() int64 {
 	return max(p.started, p.cfg.Keys.Position()-int64(positionMargin/message.MidTick))
 }

@@ -16,7 +16,8 @@ func (*Protocol) IsOneRequest(s gateway.Session, start []byte) bool {
 	return s.State().(*client).form.wholeCommands(start) <= len(start)/16
 }
 
-// wholeCommands returns how many bytes of b, which may end anywhere, are complete commands.
+// wholeCommands returns the length of the complete commands at the start of b. The last command in
+// b may be cut off at any byte.
 func (f form) wholeCommands(b []byte) (n int) {
 	if !f.isProtobuf() {
 		return bytes.LastIndexByte(b, '\n') + 1
@@ -30,10 +31,11 @@ func (f form) wholeCommands(b []byte) (n int) {
 	}
 }
 
-// replaceOversized takes the first of commands, which is too large to be passed to a connection
-// over HTTP, and returns its length and a small command that stands in for it: an empty publish with
-// the same ID. The connection answers that with a permanent error, also on a node of an older
-// version. SDKs ignore the HTTP status of their request and would otherwise wait for a time-out.
+// replaceOversized handles the case that the first command in commands is too large to be passed to
+// a connection over HTTP. It returns a small substitute, which is an empty publish with the same
+// ID, and the length of the original command. The connection answers the substitute with a
+// permanent error, even on a node of an older version. SDKs ignore the HTTP status of their
+// request, so without that answer they would wait for a timeout.
 func (f form) replaceOversized(commands []byte) (standIn []byte, n int) {
 	cmd, n, _ := (&client{form: f}).next(commands)
 	switch {

@@ -106,7 +106,8 @@ func (p *Protocol) ask(s gateway.Session, c *client, id uint32, r *subscribeRequ
 // ErrRules is what a subscription fails with that is not allowed with any token. It wraps message.ErrToken.
 var ErrRules = fmt.Errorf("%w: the setting rules does not allow it", message.ErrToken)
 
-// isFull reports whether the connection reaches its limit with the subscriptions that do asks for.
+// isFull reports whether the connection's current subscriptions, together with those requested in
+// do.Join, reach the limit of subscriptions.
 func isFull(s gateway.Session, do *gateway.Step) bool {
 	most := s.Limits().MaxSubscriptions
 	return most > 0 && s.Subscriptions()+len(do.Join) >= most

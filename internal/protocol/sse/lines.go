@@ -9,8 +9,8 @@ import (
 // lines writes a JSON object a line. A client keeps the ID of the last message of each key.
 type lines struct{}
 
-// begin appends nothing, because existing clients take every other line for a message. They find
-// their position in a header of the response.
+// begin appends nothing, because existing clients would mistake an additional line for a message.
+// Clients find their position in a header of the response instead.
 func (lines) begin(dst []byte, _ []int64) []byte { return dst }
 
 // Append implements gateway.Encoding.

@@ -36,7 +36,8 @@ type stream struct {
 	unreported map[string]position
 }
 
-// position is a message ID for the key with an index in the request.
+// position is the client's position in one key. It holds the index of the key in the request, and a
+// message ID.
 type position struct {
 	index uint16
 	id    int64

@@ -140,14 +140,16 @@ func isText(b []byte) bool {
 	return false
 }
 
-// withSample returns read, which are the last bytes read, and some of the input behind them.
+// withSample returns a copy of read, which holds the bytes that were read last, followed by up to
+// sampleBytes of further input.
 func (r *blockReader) withSample(read []byte) []byte {
 	more, _ := io.ReadAll(io.LimitReader(r.in, sampleBytes)) // an error only makes the sample shorter
 	return append(bytes.Clone(read), more...)
 }
 
-// explainBlock returns a better error than err for the block that begins with read, if it finds
-// the cause. The block has a wrong checksum, or is incomplete.
+// explainBlock examines a block that has a wrong checksum or is incomplete. read holds the bytes of
+// the block that have been read so far. If explainBlock finds the cause of the damage, it returns
+// an error that names the cause. Otherwise it returns err.
 func (r *blockReader) explainBlock(read []byte, err error) error {
 	block := r.withSample(read)
 	if len(block) < blockHeader {
@@ -182,7 +184,9 @@ func (r *blockReader) explainBlock(read []byte, err error) error {
 	return err
 }
 
-// explainLength returns the error for damaged contents that were written with length bytes.
+// explainLength returns the error for a block with damaged contents. It finds the cause by
+// comparing the size of contents with length, the size that was written. If the sizes are equal, it
+// returns err.
 func explainLength(contents []byte, length int, err error) error {
 	missing, lineEnds := length-len(contents), bytes.Count(contents, []byte("\n"))
 	switch {

@@ -139,7 +139,7 @@ func (r *blockReader) next() (kind byte, contents []byte, err error) {
 	return 0, nil, r.damaged()
 }
 
-// isHeader reports whether b begins with the intact header of the block with a number.
+// isHeader reports whether b begins with an intact header of the block with the given number.
 func isHeader(number uint64, b []byte) bool {
 	return len(b) >= blockHeader && binary.LittleEndian.Uint32(b[2:]) <= maxBlock && binary.LittleEndian.Uint32(b[10:]) == checksum(number, b[:10])
 }
@@ -174,7 +174,8 @@ func (*blockReader) cut(at int64) error {
 	return fmt.Errorf("%w: it ends after %d bytes, before its last block", errCut, at)
 }
 
-// failed returns what err of reading means before the end of a backup.
+// failed returns the error to report when a read fails with err before the end of the backup. The
+// end of the input means that the backup was cut off.
 func (r *blockReader) failed(err error) error {
 	if err == io.EOF || err == io.ErrUnexpectedEOF {
 		return r.cut(r.at)

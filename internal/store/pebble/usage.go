@@ -41,9 +41,10 @@ func (s *Store) FreeBytes() float64 {
 	return float64(usage.AvailBytes)
 }
 
-// Space returns how many bytes the store can still take before it reaches MinFreeBytes, and that
-// plus its own size. Files of other programs are not part of the capacity, so an empty store on a
-// mostly full disk is still empty. Both results are 0 if the disk cannot be read.
+// Space returns the free space and the capacity of the store, in bytes. The free space is what the
+// store can still take before the disk reaches MinFreeBytes. The capacity is the free space plus
+// the size of the store. Files of other programs are not part of the capacity, so an empty store on
+// a mostly full disk still counts as empty. Both results are 0 if the disk cannot be read.
 func (s *Store) Space() (free, capacity int64) {
 	onDisk, size := s.FreeBytes(), s.diskSize()
 	if math.IsNaN(onDisk) || math.IsNaN(size) {

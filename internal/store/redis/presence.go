@@ -35,8 +35,8 @@ type Process struct {
 	Address   string // where operators find it; no spaces
 	InCluster bool   // cluster.registry is set
 
-	// Listed has the names in its static list, if it has one. Nodes that do not list each other
-	// never dial each other, so only Redis shows that they serve side by side.
+	// Listed holds the names in the node's static list, if the node has such a list. Nodes that do
+	// not list each other never dial each other, so only Redis shows that they serve side by side.
 	Listed []string
 }
 

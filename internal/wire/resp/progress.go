@@ -8,9 +8,9 @@ type Progress struct {
 	Left   int // arguments from there on
 }
 
-// Incomplete reports whether ParseRequest would ask for more bytes than buf. It looks only at the
-// arguments that earlier calls have not seen whole, so buf must begin with the same bytes each time.
-// If it returns false, the caller parses buf, which may still turn out to be incomplete.
+// Incomplete reports whether ParseRequest would need more bytes than buf contains. It skips the
+// arguments that earlier calls found complete, so buf must begin with the same bytes in each call.
+// If Incomplete returns false, the caller parses buf, which may still turn out to be incomplete.
 func (p *Progress) Incomplete(buf []byte, lim Limits) bool {
 	if len(buf) == 0 || buf[0] != '*' || len(buf) >= lim.MaxBytes {
 		return false

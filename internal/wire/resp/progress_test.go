@@ -8,7 +8,8 @@ import (
 	"gopush/internal/wire/resp"
 )
 
-// The test destroys the arguments that were whole, so it fails if they are looked at again.
+// The test overwrites the arguments that were already complete, so it fails if Progress reads them
+// again.
 func TestProgressChecksEachArgumentOnce(t *testing.T) {
 	t.Parallel()
 	const count, argument = "*100\r\n", "$2\r\nab\r\n"
