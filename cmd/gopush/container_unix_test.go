@@ -8,6 +8,8 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"gopush/internal/testenv"
 )
 
 // engine stands for podman. It checks that the file to build is there, has a node judge the variables of run, and looks at the command line of exec.
@@ -33,6 +35,7 @@ esac
 // TestCommandsOfTheContainerfile types what its comments say to type. There is no engine here, and curl has nobody to talk to.
 func TestCommandsOfTheContainerfile(t *testing.T) {
 	t.Parallel()
+	testenv.Program(t, "openssl")
 	text, err := os.ReadFile("../../packaging/Containerfile")
 	if err != nil {
 		t.Fatal(err)
