@@ -122,8 +122,9 @@ func start(t *testing.T, dir string, program []string, flags ...string) *node {
 		"--data", filepath.Join(dir, "data"), "--min-free-bytes", "0",
 		"--public", "127.0.0.1:0", "--admin", "127.0.0.1:0", "--ops", "127.0.0.1:0",
 	}
-	// A busy machine or disk can exceed the default timeouts, so a test that is about one of them
-	// sets it. A node with a configuration file gets no such flags, which would override the file.
+	// A busy machine or disk can exceed the default timeouts, so the harness raises them. A test of
+	// one of these timeouts sets that timeout itself. A node with a configuration file does not get
+	// these flags, because they would override the file.
 	if !slices.Contains(flags, "--config") {
 		args = append(args, "--store-timeout", patience.String(), "--first-packet-timeout", (2 * patience).String())
 	}

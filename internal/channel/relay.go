@@ -61,8 +61,9 @@ func (h *Hub) Moment() int64 { return message.MidAt(h.clock.now().Add(-maxSkew))
 // stored from now on and is not fed is read when there is one. The bucket is locked.
 func (h *Hub) heardAfar(c *Channel) {
 	if h.becomeRelay(c); c.state&placed == 0 && c.listeners() == 0 {
-		// The channel may have emitted messages that this node stored itself. It must not go back
-		// before them, or a resume would not find that they are missing.
+		// The channel may have emitted messages that this node stored itself. The high-water mark
+		// must not move back before these messages, or a resume would not detect that they are
+		// missing.
 		c.released = max(h.Moment(), min(c.stored, c.released))
 	}
 }

@@ -62,7 +62,8 @@ func build(commit string) (binary string, err error) {
 		return "", err
 	}
 	defer os.RemoveAll(source)
-	// The tests of another package may build the same commit now, so the file appears by a rename.
+	// The tests of another package may be building the same commit at the same time. Build into a
+	// temporary file and then rename it, so that no test runs a partly written binary.
 	partial := fmt.Sprintf("%s.%d", binary, os.Getpid())
 	for _, step := range [][]string{
 		{"git", "-C", root, "archive", "-o", filepath.Join(source, "source.tar"), commit},

@@ -9,7 +9,8 @@ import (
 	"gopush/internal/testenv"
 )
 
-// recorder notes how a declaration ends a test.
+// recorder is a fake testing.TB. It records whether a function of this package, such as Need or
+// Slow, leaves the test out, skips it or fails it.
 type recorder struct {
 	testing.TB
 	outcome string

@@ -10,7 +10,8 @@ import (
 	"gopush/internal/testenv"
 )
 
-// StartEtcd starts a real etcd that answers. It grants leases from one second.
+// StartEtcd starts a real etcd server and waits until it answers. The server grants leases of one
+// second or longer.
 func StartEtcd(t testing.TB) *Server {
 	t.Helper()
 	testenv.Program(t, "etcd")
@@ -38,8 +39,9 @@ func StartSecuredEtcd(t testing.TB, c Certificate) *Server {
 	})
 }
 
-// etcd is shippedEtcd with shorter times. It does not wait for the disk, which other tests keep busy,
-// and it hashes passwords cheaply, because that counts towards the timeout of a request.
+// etcd is like shippedEtcd, but sets a shorter heartbeat interval and election timeout. The server
+// does not sync to the disk, which other tests keep busy. It also hashes passwords cheaply, because
+// the time for hashing counts towards the timeout of a request.
 func etcd(addr, dir string) *exec.Cmd {
 	cmd := shippedEtcd(addr, dir)
 	cmd.Args = append(cmd.Args, "--heartbeat-interval", "50", "--election-timeout", "500", "--unsafe-no-fsync", "--bcrypt-cost", "4")
