@@ -173,13 +173,10 @@ func (s Session) Hasten(d time.Duration) {
 func (l *loop) delay(c *conn, r *resume, d time.Duration) {
 	id := c.id
 	r.earliest = time.Now().Add(d)
-	time.AfterFunc(d, func() {
-		l.inbox.put(item{do: func(l *loop) {
-			if c := l.find(id); c != nil {
-				l.readMissed(c)
-			}
-		}})
-		l.poll.wake()
+	l.after(d, func(l *loop) {
+		if c := l.find(id); c != nil {
+			l.readMissed(c)
+		}
 	})
 }
 

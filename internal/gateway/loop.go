@@ -65,6 +65,7 @@ type loop struct {
 	scales     scales
 	origins    map[uint32]origin // by index, of connections whose peer's address is not all there is to know
 	hungry     hungry
+	shortSince time.Time      // since when long replies have found no free memory; zero: the last one did
 	arrived    fair.Queue[id] // connections that wait for their turn to join
 	buf        []byte         // what was read last
 	parser     ws.Parser
@@ -233,6 +234,14 @@ func crash() {
 func (l *loop) do(f func(*loop)) {
 	l.inbox.put(item{do: f})
 	l.Flush()
+}
+
+// after runs f on the loop when d has passed.
+func (l *loop) after(d time.Duration, f func(*loop)) {
+	time.AfterFunc(d, func() {
+		l.inbox.put(item{do: f})
+		l.poll.wake()
+	})
 }
 
 // drain empties the inbox: messages become work of the walks, and who pushed gets its answers.

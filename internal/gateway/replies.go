@@ -4,6 +4,7 @@ import (
 	"context"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"gopush/internal/fair"
 )
@@ -19,6 +20,8 @@ const (
 	repliesShare = 4         // the part of the memory that replies may have, one in so many
 	longReply    = 16 << 10  // bytes; longer ones wait for a turn that has time for them
 	maxAnswers   = 256 << 10 // bytes of short ones that leave together
+
+	replyPatience = 3 * time.Second // how long replies wait while memory is short
 )
 
 // replies are those that are being made, of all loops.
@@ -141,8 +144,27 @@ func (l *loop) hand(from fair.Address, done joined) {
 	if done.effort < longReply/effortJoinBytes {
 		l.do(done.then)
 	} else {
-		l.do(func(l *loop) { l.joins.Add(from, done) })
+		l.do(func(l *loop) { l.queueLong(from, done) })
 	}
+}
+
+// queueLong continues with a long reply when the connections leave memory for it. Otherwise replies
+// could be made faster than their clients read them, and these clients would be closed. If memory
+// stays short for replyPatience, replies stop waiting, and the largest connections are closed.
+func (l *loop) queueLong(from fair.Address, done joined) {
+	l.joins.Add(from, joined{func(l *loop) {
+		switch {
+		case l.resumesMayUse(done.effort * effortJoinBytes):
+			l.shortSince = time.Time{}
+		case l.shortSince.IsZero():
+			l.shortSince = time.Now()
+			fallthrough
+		case time.Since(l.shortSince) < replyPatience:
+			l.after(joinLook, func(l *loop) { l.queueLong(from, done) })
+			return
+		}
+		done.then(l)
+	}, done.effort})
 }
 
 // sendLong sends c a reply that is too long for the answers that a loop sends together. It leaves at once. It is not changed any more.
