@@ -11,6 +11,9 @@ HOURS    ?= 1
 SEED     ?= $(shell date +%s)
 ATONCE   ?= $(shell expr 3 '*' $$(getconf _NPROCESSORS_ONLN))
 
+# The tests of some packages mostly wait for their servers, so one more package than cores runs at once.
+PACKAGES ?= $(shell expr 1 + $$(getconf _NPROCESSORS_ONLN))
+
 # Without this, each process with the race detector waits for a second before it ends. Tests start hundreds.
 export GORACE := atexit_sleep_ms=0 $(GORACE)
 
@@ -62,7 +65,7 @@ test-all race: export TESTENV := all
 test-all: RUN_FLAGS := -left-out bin/left-out
 test-all: bin test deps others ## Run "make test", install what the other tests need, run them and the race detector
 	$(RUN) $(GOTEST) -parallel $(ATONCE) -run "$$(cat bin/left-out)" $(SERVERS) $(FULL)
-	RAPID_CHECKS=25 $(RUN) $(GOTEST) -race $(LONGEST) $$($(GO) list ./... | grep -vx $(SERVERS:./%=-e gopush/%))
+	RAPID_CHECKS=25 $(RUN) $(GOTEST) -race -p $(PACKAGES) $(LONGEST) $$($(GO) list ./... | grep -vx $(SERVERS:./%=-e gopush/%))
 
 others:
 	$(GO) test -race -count=1 -tags proof ./internal/fault

@@ -5,6 +5,7 @@ import (
 	"log/slog"
 	"net/netip"
 	"strconv"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -121,11 +122,12 @@ func TestMemoryIsBoundedAndActiveClientsAreRemembered(t *testing.T) {
 
 func TestReserveHoldsBetweenMeasurements(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		free, measured := int64(100_000), 0
+		var free, measured atomic.Int64
+		free.Store(100_000)
 		l := newLimiter(&Limits{Reserve: 25})
 		l.cfg.Space = func() (int64, int64) {
-			measured++
-			return free, 100_000
+			measured.Add(1)
+			return free.Load(), 100_000
 		}
 		go l.Run(t.Context())
 		nextMeasurement := func() {
@@ -136,15 +138,15 @@ func TestReserveHoldsBetweenMeasurements(t *testing.T) {
 
 		p := Publish{User: "ada", Bytes: 1000 - overhead, Stored: true}
 		expectAdmitted(t, l, p, 75, ErrReserve)
-		if measured != 1 {
-			t.Errorf("the store was measured %d times, want once", measured)
+		if n := measured.Load(); n != 1 {
+			t.Errorf("the store was measured %d times, want once", n)
 		}
 		if err := l.Admit(Publish{User: "ada", Bytes: 1000}); err != nil {
 			t.Errorf("Admit of an unstored message = %v", err)
 		}
 		nextMeasurement() // It does not show the writes yet.
 		expectAdmitted(t, l, p, 0, ErrReserve)
-		free = 30_000
+		free.Store(30_000)
 		nextMeasurement()
 		expectAdmitted(t, l, p, 5, ErrReserve)
 
@@ -152,10 +154,10 @@ func TestReserveHoldsBetweenMeasurements(t *testing.T) {
 			free int64
 			want error
 		}{{20_000, nil}, {12_000, ErrReserve}} {
-			free = c.free
+			free.Store(c.free)
 			nextMeasurement()
 			if err := l.AdmitGroupWrite(); !errors.Is(err, c.want) {
-				t.Errorf("AdmitGroupWrite with %d bytes free = %v, want %v", free, err, c.want)
+				t.Errorf("AdmitGroupWrite with %d bytes free = %v, want %v", c.free, err, c.want)
 			}
 		}
 	})
