@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"strconv"
 	"strings"
 
 	"gopush/internal/message"
@@ -133,6 +134,11 @@ func listenGroup(ctx context.Context, d *device, n *Node) error {
 
 var errForgot = errors.New("the device went before it had acknowledged")
 
+// errNotPending ends a connection whose XACK has not counted all messages. Deliveries do not wait
+// for replicas, so a failover of Redis can undo one. Such a message is not acknowledged, and the
+// group delivers it again.
+var errNotPending = errors.New("XACK reported that a delivered message was not pending")
+
 // ordered finds what an XREADGROUP brought out of its order.
 func (d *device) ordered(from string, messages []entry) {
 	for i, m := range messages[1:] {
@@ -163,8 +169,12 @@ func (d *device) takeEntries(c *line, group, from string, v value) (next string,
 	if d.draw.IntN(20) == 0 && !d.r.settling() {
 		return "", errForgot
 	}
-	if _, err := c.ask(ack...); err != nil {
+	count, err := c.ask(ack...)
+	if err != nil {
 		return "", err
+	}
+	if d.r.cfg.Topology.MayVanish != "" && count.text != strconv.Itoa(len(mids)) {
+		return "", errNotPending
 	}
 	d.acknowledged(mids)
 	if from != ">" {
