@@ -228,12 +228,12 @@ func TestLinksOverTLS(t *testing.T) {
 	}
 	defer listener.Close()
 	go two.accept(listener)
-	one := start(t, "n1", func(cfg *link.Config) { cfg.TLS = &tls.Config{RootCAs: pool}; cfg.Beat = 100 * time.Millisecond })
+	one := start(t, "n1", func(cfg *link.Config) { cfg.TLS = &tls.Config{RootCAs: pool} })
 	strict := start(t, "n3", func(cfg *link.Config) { cfg.TLS = &tls.Config{} })
 	strict.links.SetPeers([]link.Peer{{Name: "n2", Addrs: []string{listener.Addr().String()}}})
 	one.links.SetPeers([]link.Peer{{Name: "n2", Addrs: []string{listener.Addr().String()}}})
 	one.handler.event(t, "up n2 n2")
-	time.Sleep(300 * time.Millisecond) // reads that time out do not harm it
+	time.Sleep(300 * time.Millisecond) // A read times out after a quarter of a beat, which TLS must survive.
 	to := one.links.To("n2")
 	to.Follow("k", 0)
 	one.handler.event(t, "followed k")
