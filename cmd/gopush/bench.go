@@ -7,6 +7,7 @@ import (
 	"io"
 	"os"
 	"slices"
+	"time"
 
 	"github.com/alecthomas/kong"
 
@@ -18,6 +19,7 @@ type benchCmd struct {
 	Unicast   benchUnicastCmd   `cmd:"" help:"Push to many keys with one subscriber each."`
 	Mixed     benchMixedCmd     `cmd:"" help:"Push stored messages while clients disconnect and resume."`
 	Store     benchStoreCmd     `cmd:"" help:"Store messages that have no subscribers, in memory or on disk."`
+	Keys      benchKeysCmd      `cmd:"" help:"Push to many keys that are stored in Redis, over a network delay."`
 	Resume    benchResumeCmd    `cmd:"" help:"Reconnect many clients at once, each with missed messages."`
 	Grow      benchGrowCmd      `cmd:"" help:"Fill the embedded store and measure what must not grow with it."`
 	Failover  benchFailoverCmd  `cmd:"" help:"Measure how long a cluster is interrupted when a node ends."`
@@ -44,6 +46,8 @@ CPU is the user and system time of the server, including the push. Latency is th
     gopush bench broadcast --protocol centrifuge,ws --subject centrifuge,gopush
     gopush bench unicast -n 1000 -p 8 --batch 64 --window 1024 --protocol redis --subject gopush,redis
     gopush bench store --protocol streams --subject gopush,redis --store disk
+    gopush bench keys --delay 1ms --subject gopush,cluster-spread,centrifuge
+    gopush bench resume -n 4000 --store redis --delay 1ms --protocol centrifuge --subject gopush,centrifuge
     gopush bench broadcast -n 100000 --nodes 10 -m 5 --subject cluster
     gopush bench unicast --pipelined --subject cluster,cluster-wrong
     gopush bench failover --registry static,etcd
@@ -54,10 +58,12 @@ CPU is the user and system time of the server, including the push. Latency is th
 
 // benchFlags are those that every measurement has.
 type benchFlags struct {
-	Subject   []string         `default:"gopush" help:"Servers to measure in turn: gopush, cluster (several nodes and a redis-server, with pushes to the node that owns all keys), cluster-wrong (pushes to another node), floor (the baseline in C), redis, nats, mosquitto, nchan, centrifuge (a small server built with the library of that name). make peers-deps installs the others."`
+	Subject   []string         `default:"gopush" help:"Servers to measure in turn: gopush, cluster (several nodes and a redis-server, with pushes to the node that owns all keys), cluster-wrong (pushes to another node), cluster-spread (all nodes own keys, and one gets the pushes), other (the binary of --other), floor (the baseline in C), redis, nats, mosquitto, nchan, centrifuge (a small server built with the library of that name). make peers-deps installs the others."`
+	Other     string           `placeholder:"FILE" help:"Another gopush binary, such as the last release, for the subject other."`
 	Nodes     int              `default:"3" help:"Number of nodes in a cluster. The subscribers are spread over all of them."`
 	Protocol  []bench.Protocol `default:"tcp" enum:"tcp,ws,tls,wss,sse,lines,centrifuge,redis,streams" help:"Protocols to measure in turn. Subscribers use tcp, ws, tls, wss, HTTP (sse, lines), or that of the Centrifuge SDKs (centrifuge, JSON over WebSocket), and publishers HTTP; or both use redis (SUBSCRIBE and PUBLISH) or streams (XREAD BLOCK and XADD). Redis itself has only the last two."`
-	Store     bench.Store      `default:"default" enum:"default,memory,disk" help:"Where a message is stored when gopush or redis acknowledges it: in memory or on disk. Default: gopush on disk, redis in memory."`
+	Store     bench.Store      `default:"default" enum:"default,memory,disk,redis" help:"Where a message is stored when gopush or redis acknowledges it: in memory or on disk. With redis, gopush or centrifuge stores it in a new redis-server. Default: gopush on disk, redis in memory."`
+	Delay     time.Duration    `help:"Time that a proxy adds to each round trip to the store redis, such as 1ms."`
 	Runs      int              `default:"3" help:"Number of runs. The table shows medians."`
 	Processes int              `placeholder:"N" help:"Number of processes for the subscribers. Default: as many as the limit of open files requires."`
 	JSON      bool             `name:"json" help:"Print the results of every run as JSON instead of a table."`
@@ -73,6 +79,12 @@ func (f *benchFlags) check() error {
 	if slices.Contains(given, true) && slices.Contains(given, false) {
 		return errors.New("to measure a server that already runs, give --server, --admin and --pid together")
 	}
+	if f.Delay < 0 || f.Delay > 0 && f.Store != bench.InRedis {
+		return fmt.Errorf("--delay=%s: want a positive time, together with --store redis", f.Delay)
+	}
+	if slices.Contains(f.Subject, "other") != (f.Other != "") {
+		return errors.New("to measure another binary, give --subject other and --other together")
+	}
 	return errors.Join(atLeast("runs", f.Runs, 1), atLeast("processes", f.Processes, 0), atLeast("nodes", f.Nodes, 2))
 }
 
@@ -86,7 +98,7 @@ func atLeast(flag string, value, least int) error {
 
 // config is what the flags come to. done removes the line of progress.
 func (f *benchFlags) config(app *kong.Kong) (c bench.Config, done func(), err error) {
-	c = bench.Config{Runs: f.Runs, Processes: f.Processes, Subjects: f.subjects(), Nodes: f.Nodes, Store: f.Store}
+	c = bench.Config{Runs: f.Runs, Processes: f.Processes, Subjects: f.subjects(), Nodes: f.Nodes, Store: f.Store, Delay: f.Delay, Other: f.Other}
 	done = func() {}
 	if c.Binary, err = os.Executable(); err != nil {
 		return c, done, err
@@ -105,7 +117,7 @@ func (f *benchFlags) config(app *kong.Kong) (c bench.Config, done func(), err er
 func (f *benchFlags) subjects() (names []string) {
 	for _, s := range f.Subject {
 		switch s {
-		case "gopush", "cluster", "cluster-wrong":
+		case "gopush", "other", "cluster", "cluster-wrong", "cluster-spread":
 			for _, p := range f.Protocol {
 				names = append(names, s+" "+string(p))
 			}

@@ -39,9 +39,11 @@ type Config struct {
 	Subjects  []string      // measured in turn: "gopush tcp", "gopush streams", "floor", a peer
 	Floor     string        // program made of bench/floor.c, for the subject "floor"
 	Binary    string        // gopush, started as "gopush serve" on free ports for each run, and as "gopush bench worker"
+	Other     string        // another gopush binary, for the subjects "other …"
 	Target    *Target       // measured instead, if not nil
 	Nodes     int           // of the subjects "cluster …"; 0: 3
 	Store     Store         // where what is stored has to be when a push is answered
+	Delay     time.Duration // added to each round trip to the store InRedis
 	Runs      int           // how often all is repeated; at least once
 	Processes int           // that subscribers are spread over; 0: as many as the limit of open files asks for
 	Patience  time.Duration // without any message, until what is missing is lost; 0: 10 s
@@ -98,4 +100,5 @@ const (
 	AsItComes Store = "default" // as the server does it if nobody says: gopush on disk, redis-server in memory
 	Memory    Store = "memory"  // lost with the process
 	Disk      Store = "disk"    // synced
+	InRedis   Store = "redis"   // in a new redis-server without persistence
 )

@@ -29,6 +29,7 @@ type cluster struct {
 	protocol Protocol
 	nodes    int
 	wrong    bool
+	spread   bool // all nodes own keys, as in production; pushes arrive at the first
 
 	registry string        // cluster.registry; "": static
 	session  time.Duration // cluster.session_timeout; 0: as it comes
@@ -38,6 +39,9 @@ type cluster struct {
 func (c *Config) nodes() int { return cmp.Or(c.Nodes, 3) }
 
 func (c *cluster) name() string {
+	if c.spread {
+		return "cluster-spread " + string(c.protocol)
+	}
 	if c.wrong {
 		return "cluster-wrong " + string(c.protocol)
 	}
@@ -48,6 +52,8 @@ func (c *cluster) dialect(t *Target) dialect { return c.node().dialect(t) }
 
 func (c *cluster) backend(t *Target, expire int) backend { return c.node().backend(t, expire) }
 
+func (c *cluster) streamOf(key string) string { return c.node().streamOf(key) }
+
 // node is one of them, as a subject.
 func (c *cluster) node() *gopush { return &gopush{binary: c.binary, protocol: c.protocol} }
 
@@ -55,7 +61,7 @@ func (c *cluster) start(ctx context.Context, need needs) (*process, error) {
 	if c.nodes < 2 {
 		return nil, fmt.Errorf("a cluster of %d nodes: want at least 2", c.nodes)
 	}
-	store, err := redisStreams().start(ctx, needs{store: need.store})
+	store, err := clusterStore(ctx, need)
 	if err != nil {
 		return nil, fmt.Errorf("the store of a cluster: %w", err)
 	}
@@ -65,7 +71,7 @@ func (c *cluster) start(ctx context.Context, need needs) (*process, error) {
 		return nil, err
 	}
 	started, err := c.startNodes(ctx, dir, store.Public, need)
-	p := &process{ended: make(chan struct{}), stop: func() {
+	p := &process{spread: c.spread, ended: make(chan struct{}), stop: func() {
 		for _, n := range started {
 			n.stop()
 		}
@@ -89,6 +95,14 @@ func (c *cluster) start(ctx context.Context, need needs) (*process, error) {
 		return nil, err
 	}
 	return p, nil
+}
+
+// clusterStore returns the store that the caller has started, or starts one.
+func clusterStore(ctx context.Context, need needs) (*process, error) {
+	if need.store == InRedis {
+		return &process{Target: Target{Public: need.redis}, stop: func() {}}, nil
+	}
+	return redisStreams().start(ctx, needs{store: need.store})
 }
 
 // startNodes starts all nodes at once, since each waits for the others, and returns those that started, in their order.

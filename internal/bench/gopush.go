@@ -13,9 +13,17 @@ import (
 type gopush struct {
 	binary   string
 	protocol Protocol
+	other    bool // binary is another version, to compare with
 }
 
-func (g *gopush) name() string { return "gopush " + string(g.protocol) }
+func (g *gopush) name() string {
+	if g.other {
+		return "other " + string(g.protocol)
+	}
+	return "gopush " + string(g.protocol)
+}
+
+func (*gopush) streamOf(key string) string { return "gopush:s{" + key + "}" }
 
 func (g *gopush) start(ctx context.Context, need needs) (*process, error) {
 	dir, err := os.MkdirTemp("", "gopush-bench-")
@@ -30,9 +38,13 @@ func (g *gopush) start(ctx context.Context, need needs) (*process, error) {
 			return nil, err
 		}
 	}
+	level := "warn"
+	if need.store == InRedis {
+		level = "error" // The node warns of a Redis without persistence.
+	}
 	args := []string{
 		"serve", "--public", public, "--admin", free, "--ops", free,
-		"--data", filepath.Join(dir, "data"), "--log-level", "warn",
+		"--data", filepath.Join(dir, "data"), "--log-level", level,
 	}
 	if need.stored > 0 {
 		args = append(args, "--max-stored-per-key", strconv.Itoa(need.stored))
@@ -42,6 +54,8 @@ func (g *gopush) start(ctx context.Context, need needs) (*process, error) {
 		args = append(args, "--store", "memory")
 	case Disk:
 		args = append(args, "--store", "pebble")
+	case InRedis:
+		args = append(args, "--store", "redis", "--redis.address", need.redis)
 	}
 	p, err := start(ctx, "ops", g.binary, args...)
 	if err != nil {

@@ -25,6 +25,9 @@ func Resume(context.Context, ResumeConfig) (*ResumeReport, error) { return nil, 
 // Stored measures what storing messages costs; here it answers that it cannot.
 func Stored(context.Context, StoreConfig) (*StoreReport, error) { return nil, errSystem }
 
+// Keys measures stored pushes to many keys; here it answers that it cannot.
+func Keys(context.Context, KeysConfig) (*KeysReport, error) { return nil, errSystem }
+
 // Failover measures how long a cluster takes without one of its nodes; here it answers that it cannot.
 func Failover(context.Context, FailoverConfig) (*FailoverReport, error) { return nil, errSystem }
 

@@ -19,13 +19,22 @@ func (reference) start(ctx context.Context, need needs) (*process, error) {
 	if err != nil {
 		return nil, err
 	}
-	p, err := start(ctx, "public", program, "serve")
+	args := []string{"serve"}
+	if need.store == InRedis {
+		args = append(args, "-redis", need.redis)
+		if need.stored > 0 {
+			args = append(args, "-history", strconv.Itoa(need.stored))
+		}
+	}
+	p, err := start(ctx, "public", program, args...)
 	if err != nil {
 		return nil, err
 	}
 	p.Admin = p.Public
 	return p, nil
 }
+
+func (reference) streamOf(key string) string { return "centrifuge.stream." + key }
 
 func (reference) dialect(t *Target) dialect { return newCentrifuge(t.Public) }
 

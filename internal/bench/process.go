@@ -16,6 +16,7 @@ import (
 type process struct {
 	Target          // where publishers push
 	nodes  []Target // of a cluster: all of them, first the one that owns all keys
+	spread bool     // all nodes own keys, not only the first
 	stop   func()
 	ended  <-chan struct{} // closed when the process has ended; nil: it is not ours
 }

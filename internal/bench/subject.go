@@ -21,8 +21,15 @@ type subject interface {
 
 // needs is what a run asks of the server.
 type needs struct {
-	stored int   // messages kept for a key; 0: it does not matter
-	store  Store // where
+	stored int    // messages kept for a key; 0: it does not matter
+	store  Store  // where
+	redis  string // address of the store InRedis, which the caller has started
+}
+
+// redisUser is a subject that can store its messages in Redis.
+type redisUser interface {
+	// streamOf returns the name of the Redis stream that holds the messages of key.
+	streamOf(key string) string
 }
 
 // dialect is the subscriber's side of a protocol. It keeps nothing of a connection: one serves all.
@@ -124,6 +131,15 @@ func (c *Config) subject(name string) (subject, error) {
 		&cluster{binary: c.Binary, protocol: TCP, nodes: c.nodes(), wrong: true},
 		&cluster{binary: c.Binary, protocol: WebSocket, nodes: c.nodes(), wrong: true},
 		&cluster{binary: c.Binary, protocol: Redis, nodes: c.nodes(), wrong: true},
+		&cluster{binary: c.Binary, protocol: TCP, nodes: c.nodes(), spread: true},
+		&cluster{binary: c.Binary, protocol: WebSocket, nodes: c.nodes(), spread: true},
+		&cluster{binary: c.Binary, protocol: Centrifuge, nodes: c.nodes(), spread: true},
+		&cluster{binary: c.Binary, protocol: Redis, nodes: c.nodes(), spread: true},
+		&gopush{binary: c.Other, protocol: TCP, other: true},
+		&gopush{binary: c.Other, protocol: WebSocket, other: true},
+		&gopush{binary: c.Other, protocol: Centrifuge, other: true},
+		&gopush{binary: c.Other, protocol: Redis, other: true},
+		&gopush{binary: c.Other, protocol: Streams, other: true},
 		&floor{program: c.Floor},
 		redis(), redisStreams(), nats(), mosquitto(), nchan(),
 		reference{},

@@ -13,6 +13,7 @@ type trial struct {
 	subject subject
 	layout  layout
 	server  *process
+	store   *sharedStore // nil unless the store is InRedis
 	crowd   *crowd
 	clock   clock
 	pushers []*pusher
@@ -38,16 +39,32 @@ type layout struct {
 
 // trial starts a subject and a crowd without connections yet.
 func (c *Config) trial(ctx context.Context, s subject, l layout) (*trial, error) {
-	server, err := s.start(ctx, needs{stored: l.stored, store: c.Store})
-	if err != nil {
+	t := &trial{subject: s, layout: l, sent: make([]int64, l.keys)}
+	if err := t.start(ctx, c); err != nil {
+		t.close()
 		return nil, err
 	}
-	t := &trial{subject: s, layout: l, server: server, sent: make([]int64, l.keys)}
 	if err := t.populate(ctx, c); err != nil {
 		t.close()
 		return nil, err
 	}
 	return t, nil
+}
+
+// start starts the server, and before that its store if that is Redis.
+func (t *trial) start(ctx context.Context, c *Config) (err error) {
+	need := needs{stored: t.layout.stored, store: c.Store}
+	if c.Store == InRedis {
+		if _, ok := t.subject.(redisUser); !ok {
+			return errors.New("only gopush, other, the clusters and centrifuge can be started with Redis as their store")
+		}
+		if t.store, err = startSharedStore(ctx, c.Delay); err != nil {
+			return err
+		}
+		need.redis = t.store.address
+	}
+	t.server, err = t.subject.start(ctx, need)
+	return err
 }
 
 // populate makes the crowd and the pushers.
@@ -63,7 +80,7 @@ func (t *trial) populate(ctx context.Context, c *Config) (err error) {
 	p := plan{Subject: t.subject.name(), Target: target, Shared: l.shared, Key: uniqueKey(), Later: l.later}
 	for _, node := range t.server.all() {
 		p.Servers = append(p.Servers, node.Public)
-		if len(t.server.nodes) > 0 {
+		if len(t.server.nodes) > 0 && !t.server.spread {
 			p.Owners = append(p.Owners, node.Name)
 		}
 	}
@@ -115,5 +132,10 @@ func (t *trial) close() {
 	if t.crowd != nil {
 		t.crowd.close()
 	}
-	t.server.stop()
+	if t.server != nil {
+		t.server.stop()
+	}
+	if t.store != nil {
+		t.store.close()
+	}
 }

@@ -34,10 +34,13 @@ func command(args []string) error {
 		return errors.New("neither serve nor client")
 	}
 	flags := flag.NewFlagSet("centrifuge serve", flag.ExitOnError)
-	addr := flags.String("addr", "127.0.0.1:0", "address to listen on")
-	secret := flags.String("secret", "", "secret of the clients' tokens, HS256; without it, clients need none")
+	var c config
+	flags.StringVar(&c.addr, "addr", "127.0.0.1:0", "address to listen on")
+	flags.StringVar(&c.redis, "redis", "", "address of the Redis server for the broker and the history; without it, they are in memory")
+	flags.IntVar(&c.history, "history", mostStored, "number of pushed messages that a key keeps")
+	flags.StringVar(&c.secret, "secret", "", "secret of the clients' tokens, HS256; without it, clients need none")
 	if err := flags.Parse(args[1:]); err != nil {
 		return err
 	}
-	return serve(*addr, []byte(*secret))
+	return serve(c)
 }

@@ -24,26 +24,54 @@ const mostQueued = 64 << 20
 // slowAfter is how long a write may take. A client that reads nothing for so long is disconnected.
 const slowAfter = 300 * time.Millisecond
 
-// serve serves until the process is killed. It keeps messages in memory.
-func serve(addr string, secret []byte) error {
+// config holds the flags of the server.
+type config struct {
+	addr    string
+	secret  string
+	redis   string // address of Redis; without it, messages are kept in memory
+	history int    // number of pushed messages that a key keeps
+}
+
+// serve serves until the process is killed.
+func serve(c config) error {
 	node, err := centrifuge.New(centrifuge.Config{ClientQueueMaxSize: mostQueued})
 	if err != nil {
 		return err
 	}
-	access{secret}.guard(node)
+	if c.redis != "" {
+		if err := useRedis(node, c.redis); err != nil {
+			return fmt.Errorf("connect to Redis: %w", err)
+		}
+	}
+	access{[]byte(c.secret)}.guard(node)
 	if err := node.Run(); err != nil {
 		return err
 	}
-	listener, err := net.Listen("tcp", addr)
+	listener, err := net.Listen("tcp", c.addr)
 	if err != nil {
 		return err
 	}
 	fmt.Println("public", listener.Addr())
-	return http.Serve(listener, handler(node))
+	return http.Serve(listener, handler(node, c.history))
+}
+
+// useRedis gives node the Redis broker with the library's defaults: history in streams, and
+// automatic pipelining.
+func useRedis(node *centrifuge.Node, addr string) error {
+	shard, err := centrifuge.NewRedisShard(node, centrifuge.RedisShardConfig{Address: addr})
+	if err != nil {
+		return err
+	}
+	broker, err := centrifuge.NewRedisBroker(node, centrifuge.RedisBrokerConfig{Shards: []*centrifuge.RedisShard{shard}})
+	if err != nil {
+		return err
+	}
+	node.SetBroker(broker)
+	return nil
 }
 
 // handler has the routes that gopush has on its public listener, and the push.
-func handler(node *centrifuge.Node) http.Handler {
+func handler(node *centrifuge.Node, history int) http.Handler {
 	mux := http.NewServeMux()
 	anywhere := func(*http.Request) bool { return true }
 	mux.Handle("/connection/websocket", centrifuge.NewWebsocketHandler(node, centrifuge.WebsocketConfig{CheckOrigin: anywhere, WriteTimeout: slowAfter}))
@@ -51,7 +79,7 @@ func handler(node *centrifuge.Node) http.Handler {
 	mux.Handle("/connection/sse", forPages(centrifuge.NewSSEHandler(node, centrifuge.SSEConfig{})))
 	mux.Handle("/emulation", forPages(centrifuge.NewEmulationHandler(node, centrifuge.EmulationConfig{})))
 	mux.HandleFunc("POST /push/{key}", func(w http.ResponseWriter, r *http.Request) {
-		offset, err := push(node, r)
+		offset, err := push(node, r, history)
 		if err != nil {
 			http.Error(w, err.Error(), http.StatusBadRequest)
 			return
@@ -62,7 +90,7 @@ func handler(node *centrifuge.Node) http.Handler {
 }
 
 // push publishes the body of r, and returns its offset, or 0 if it is not stored.
-func push(node *centrifuge.Node, r *http.Request) (offset uint64, err error) {
+func push(node *centrifuge.Node, r *http.Request, history int) (offset uint64, err error) {
 	data, err := io.ReadAll(r.Body)
 	if err != nil {
 		return 0, err
@@ -76,7 +104,7 @@ func push(node *centrifuge.Node, r *http.Request) (offset uint64, err error) {
 	}
 	var stored []centrifuge.PublishOption
 	if seconds > 0 {
-		stored = append(stored, centrifuge.WithHistory(mostStored, time.Duration(seconds)*time.Second))
+		stored = append(stored, centrifuge.WithHistory(history, time.Duration(seconds)*time.Second))
 	}
 	result, err := node.Publish(r.PathValue("key"), data, stored...)
 	return result.Offset, err

@@ -1,0 +1,57 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/alecthomas/kong"
+
+	"gopush/internal/bench"
+)
+
+type benchKeysCmd struct {
+	benchFlags
+	Keys     int           `short:"k" default:"1000000" help:"Number of keys. Each push goes to one of them at random."`
+	InFlight int           `short:"p" default:"64" help:"Number of requests in flight, each on its own connection."`
+	Size     int           `default:"128" help:"Size of a payload in bytes."`
+	Duration time.Duration `default:"3s" help:"Duration of a run, after a warm-up of a fifth of that."`
+	Pause    time.Duration `help:"Pause of each connection after a reply. With --in-flight 1, this measures a push to an idle server."`
+}
+
+// Help is printed behind the description.
+func (*benchKeysCmd) Help() string {
+	return `Publishers push over HTTP to random keys that have no subscribers. The server stores the messages in a new redis-server without persistence, and --delay puts that Redis a network hop away. At the end, the messages of each key are counted in Redis and compared with the acknowledged pushes.
+
+    gopush bench keys --delay 1ms --subject gopush,centrifuge
+    gopush bench keys --delay 1ms --subject gopush,cluster-spread
+    gopush bench keys --delay 5ms --in-flight 1024
+    gopush bench keys --in-flight 1 --pause 2ms --subject gopush,other --other /usr/bin/gopush
+`
+}
+
+// Validate is called by kong.
+func (b *benchKeysCmd) Validate() error {
+	if b.Store != bench.AsItComes && b.Store != bench.InRedis {
+		return fmt.Errorf("--store=%s: this load always stores in Redis; gopush bench store measures the other stores", b.Store)
+	}
+	b.Store = bench.InRedis
+	if b.Duration <= 0 || b.Pause < 0 {
+		return errors.New("--duration must be positive, and --pause must not be negative")
+	}
+	return errors.Join(b.check(), atLeast("keys", b.Keys, 1), atLeast("in-flight", b.InFlight, 1), atLeast("size", b.Size, bench.MinPayload))
+}
+
+// Run measures and prints.
+func (b *benchKeysCmd) Run(ctx context.Context, app *kong.Kong) error {
+	cfg, done, err := b.config(app)
+	if err != nil {
+		return err
+	}
+	report, err := bench.Keys(ctx, bench.KeysConfig{
+		Config: cfg, Keys: b.Keys, InFlight: b.InFlight, Size: b.Size, Duration: b.Duration, Pause: b.Pause,
+	})
+	done()
+	return b.print(app.Stdout, report, err)
+}

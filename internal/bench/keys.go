@@ -1,0 +1,63 @@
+package bench
+
+import (
+	"fmt"
+	"io"
+	"time"
+)
+
+// KeysConfig describes stored pushes over HTTP to random keys that have no subscribers.
+type KeysConfig struct {
+	Config
+	Keys     int           // from which each push chooses one at random
+	InFlight int           // connections, each with one request in flight
+	Size     int           // of a payload in bytes, at least MinPayload
+	Duration time.Duration // of the measured part of a run; a fifth as much warms the server up
+	Pause    time.Duration // of a connection after each reply, to measure an idle server
+}
+
+// KeysReport is what Keys measured.
+type KeysReport struct {
+	Keys     int       `json:"keys"`
+	InFlight int       `json:"in_flight"`
+	Size     int       `json:"payload_bytes"`
+	Runs     []KeysRun `json:"runs"`
+	Tally    Tally     `json:"tally"` // of all runs
+}
+
+// KeysRun is one run of Keys.
+type KeysRun struct {
+	Subject         string  `json:"subject"`
+	PushesPerSecond float64 `json:"pushes_per_second"`
+	CPUPerPush      float64 `json:"cpu_us_per_push"`       // of all nodes
+	RedisCPUPerPush float64 `json:"redis_cpu_us_per_push"` // of redis-server
+	LoadCPUPerPush  float64 `json:"load_cpu_us_per_push"`  // of the publishers and the proxy
+	AllocsPerPush   float64 `json:"allocs_per_push"`       // 0 unless the subject is gopush
+	Acknowledged    int     `json:"acknowledged"`          // pushes, including the warm-up
+	KeysUsed        int     `json:"keys_used"`             // keys that got at least one of them
+	RedisPerKey     float64 `json:"redis_bytes_per_key"`   // growth of used_memory by KeysUsed
+	RoundTrip       float64 `json:"round_trip_us"`         // of a PING to the idle store
+	Delay           float64 `json:"delay_us"`              // that the proxy added under load, on average
+	Answered        Latency `json:"answered"`
+	Tally           Tally   `json:"tally"` // messages in Redis, compared with acknowledged pushes
+}
+
+// WriteTable writes the report for people.
+func (r *KeysReport) WriteTable(w io.Writer) error {
+	fmt.Fprintf(w, "pushes of %d bytes to %s at random, %d in flight, stored in Redis\n", r.Size, plural(r.Keys, "key"), r.InFlight)
+	columns := []column[KeysRun]{
+		{"pushes/s", "%.0f", func(run KeysRun) float64 { return run.PushesPerSecond }},
+		{"µs CPU/push", "%.1f", func(run KeysRun) float64 { return run.CPUPerPush }},
+		{"of Redis", "%.1f", func(run KeysRun) float64 { return run.RedisCPUPerPush }},
+		{"of the load", "%.1f", func(run KeysRun) float64 { return run.LoadCPUPerPush }},
+		{"allocs/push", "%.0f", func(run KeysRun) float64 { return run.AllocsPerPush }},
+		{"Redis bytes/key", "%.0f", func(run KeysRun) float64 { return run.RedisPerKey }},
+		{"idle PING ms", "%.2f", func(run KeysRun) float64 { return run.RoundTrip / 1000 }},
+		{"delay ms", "%.2f", func(run KeysRun) float64 { return run.Delay / 1000 }},
+	}
+	columns = append(columns, latencies("answer", func(run KeysRun) Latency { return run.Answered })...)
+	if err := writeTable(w, func(run KeysRun) string { return run.Subject }, r.Runs, columns); err != nil {
+		return err
+	}
+	return writeTally(w, "counted in Redis", r.Tally)
+}
