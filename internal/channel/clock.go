@@ -164,6 +164,9 @@ func (k *clock) time(now time.Time) int64 {
 	return max(k.crept(now), min(message.MidAt(now), k.limited()-k.reserve))
 }
 
+// lags reports whether the limit keeps new IDs behind the clock.
+func (k *clock) lags(now time.Time) bool { return k.time(now) < message.MidAt(now) }
+
 // rise has no mid be minted at or below floor.
 func (k *clock) rise(floor int64) {
 	k.begun.Store(message.MidAt(k.now()))
@@ -200,12 +203,17 @@ func (k *clock) next(now time.Time, last int64) (mid int64, ok bool) {
 	mid = align(max(k.time(now), last+message.MidStep)) // time is above the floor
 	limit := k.limit.Load()
 	if message.MidAt(now) > limit-k.renewAt {
-		select {
-		case k.renew <- struct{}{}:
-		default:
-		}
+		k.requestRenewal()
 	}
 	return mid, mid <= limit
+}
+
+// requestRenewal asks run to move the limit. It does not block.
+func (k *clock) requestRenewal() {
+	select {
+	case k.renew <- struct{}{}:
+	default:
+	}
 }
 
 // align returns the last mid that is not above mid.

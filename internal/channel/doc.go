@@ -53,6 +53,11 @@
 // and unstored messages are still delivered. The limit moves only when IDs come close to it, so an idle node writes nothing, and the first push
 // after a pause waits for it. The clock is a parameter, so that tests can set it. Within a process it never goes back.
 //
+// In a cluster, the IDs of stored messages never fall behind the clock, because a client that
+// subscribes while the store and the key's owner do not answer starts at a position that is taken
+// from the clock. Such an ID may pass the limit. Later unstored messages of that key then fail until
+// the limit has been moved.
+//
 // # IDs that the caller chooses
 //
 // XADD can ask for an ID. It must be at most an hour ahead of the clock, above all stored messages, and above what was released to current

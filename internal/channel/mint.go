@@ -35,6 +35,13 @@ func (h *Hub) mint(b *bucket, newest int64, p *pending, now time.Time) error {
 	if p.push.Mids != (message.Span{}) {
 		return p.mintExplicit(newest, now)
 	}
+	if p.stored() && h.cfg.Owns != nil && h.clock.lags(now) {
+		// Subscribers on other nodes may have started at a position that they took from the clock
+		// (Moment), and would skip a lower ID. The message therefore follows the clock past the
+		// limit, like a message of a key that is ahead. The store remembers its ID.
+		h.clock.requestRenewal()
+		return h.mintAhead(max(newest, b.last, message.MidAt(now)), p)
+	}
 	if newest > b.last && newest > h.clock.time(now) {
 		return h.mintAhead(newest, p)
 	}

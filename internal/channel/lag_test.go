@@ -1,0 +1,95 @@
+package channel_test
+
+import (
+	"context"
+	"crypto/rand"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"gopush/internal/channel"
+	"gopush/internal/store/memory"
+)
+
+// frozenLimits is a store that can refuse to move ID limits while everything else works.
+type frozenLimits struct {
+	*memory.Store
+	isFrozen atomic.Bool
+}
+
+func (s *frozenLimits) SetLimitIn(ctx context.Context, epoch int64, node string, limit int64) (channel.Epoch, error) {
+	if s.isFrozen.Load() {
+		return channel.Epoch{}, channel.ErrUnavailable
+	}
+	return s.Store.SetLimitIn(ctx, epoch, node, limit)
+}
+
+// laggingOwner returns the owner of all keys, whose ID limit is a minute behind the clock.
+func laggingOwner(t *testing.T, store *frozenLimits) (*channel.Hub, *sink) {
+	t.Helper()
+	h, sink := owner(t, store, "owner")
+	publish(t, h, push("other", "x", time.Hour))
+	store.isFrozen.Store(true)
+	time.Sleep(time.Minute)
+	publish(t, h, push("other", "x", 0))
+	synctest.Wait()
+	return h, sink
+}
+
+// A client that subscribes while neither the store nor the key's owner answers starts at a position
+// that is taken from the clock. It would silently skip a later message with a lower ID.
+func TestStoredMessageIsAboveEarlierStartPositionsWhileIDsLag(t *testing.T) {
+	t.Parallel()
+	for name, staysFrozen := range map[string]bool{"the store is back": false, "only appends work": true} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			synctest.Test(t, func(t *testing.T) {
+				store := &frozenLimits{Store: memory.New(memory.Config{})}
+				h, _ := laggingOwner(t, store)
+				store.isFrozen.Store(false)
+				relay, sinks := open(t, store, 1, func(c *channel.Config) {
+					c.Node, c.Owns = "relay", func(string) bool { return false }
+				})
+				store.isFrozen.Store(staysFrozen)
+				_, _, start := subscribe(t, relay, sinks[0], "k", 1)
+				position := relay.SharedPosition()
+
+				last := max(start, position)
+				for _, r := range publish(t, h, push("k", "1", time.Hour), push("k", "2", time.Hour)) {
+					if r.Err != nil || r.Mid <= last {
+						t.Errorf("a stored push returned %+v, want an ID above %d (start ID %d, position %d)",
+							r, last, start, position)
+					}
+					last = max(last, r.Mid)
+				}
+			})
+		})
+	}
+}
+
+// A stored message above the ID limit must not keep the node from renewing the limit, and must not
+// stop the unstored messages of other keys in the meantime.
+func TestUnstoredMessagesContinueAfterAStoredMessageAboveTheLimit(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		store := &frozenLimits{Store: memory.New(memory.Config{})}
+		h, sink := laggingOwner(t, store)
+		c, _, start := subscribe(t, h, sink, "k", 1)
+		subscribe(t, h, sink, "other", 2)
+		for range 4096 { // These keys reach every bucket.
+			publish(t, h, push(rand.Text(), "x", time.Hour))
+		}
+		publish(t, h, push("k", "1", time.Hour))
+		if r := publish(t, h, push("other", "x", 0))[0]; r.Err != nil {
+			t.Errorf("an unstored push to another key failed: %v", r.Err)
+		}
+
+		store.isFrozen.Store(false)
+		publish(t, h, push("k", "2", 0), push("k", "3", time.Hour))
+		if got := textOf(sink.of(c)); got != "123" {
+			t.Errorf("the subscriber got %q, want 123", got)
+		}
+		checkChain(t, sink.of(c), start)
+	})
+}
