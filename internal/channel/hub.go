@@ -77,6 +77,10 @@ type Hub struct {
 	recent    recent         // keys that were appended to lately
 	strays    strays         // keys that were appended to though another node owns them
 	turns     sync.Pool      // of *turnHere: what who stores needs for it, with Config.Instant
+
+	// These are Store.Info and Epochs.Own, in batches if the store allows it. Open sets them.
+	info  func(ctx context.Context, key string) (Info, error)
+	claim func(ctx context.Context, c Claim) (Info, error)
 }
 
 // Open makes a hub over cfg.Store. Run must be running for stored pushes to end.
@@ -98,6 +102,7 @@ func Open(ctx context.Context, cfg Config) (*Hub, error) {
 	if k.epoch != nil {
 		k.epoch.disown = h.disown
 	}
+	h.useBatches()
 	h.patterns.most = cfg.MaxPatterns
 	h.loading.init()
 	h.appending.init()
@@ -126,9 +131,7 @@ func (h *Hub) Attach(s Sink) SinkID {
 // under way then are still answered.
 func (h *Hub) Run(ctx context.Context) {
 	var loaders, wg sync.WaitGroup
-	for range numLoaders() {
-		loaders.Go(h.runLoader)
-	}
+	loaders.Go(h.runLoaders)
 	h.appenders.Go(func() { h.runAppender(new(batch)) })
 	wg.Go(func() { h.clock.run(ctx) })
 	<-ctx.Done()

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"math"
 	"runtime"
+	"sync"
 	"time"
 
 	"gopush/internal/message"
@@ -15,16 +16,31 @@ import (
 // releases the live-only pushes that no stored one stands before, so that they do not wait for what is stored of
 // other keys, and hands the rest to the appender.
 
-// numLoaders is how many reads of the store may be under way.
-func numLoaders() int { return max(2, runtime.GOMAXPROCS(0)) }
+// maxSharedLoaders is how many channels are loaded from a shared store at the same time. Their
+// calls are batched, so a loader costs a goroutine and, if it has to read messages, one page.
+const maxSharedLoaders = 512
 
-func (h *Hub) runLoader() {
-	var one []*Channel
-	for {
-		if one = h.loading.take(one, 1); len(one) == 0 {
+// runLoaders loads the channels that wait for it, until the hub is closed. It starts loaders when
+// they are needed, so an idle node has none.
+func (h *Hub) runLoaders() {
+	most := max(2, runtime.GOMAXPROCS(0)) // a local store is limited by the CPU
+	if h.clock.epoch != nil {
+		most = maxSharedLoaders
+	}
+	var loaders sync.WaitGroup
+	defer loaders.Wait()
+	for slots := make(chan struct{}, most); ; {
+		slots <- struct{}{}
+		next := h.loading.take(nil, 1)
+		if len(next) == 0 {
 			return
 		}
-		h.load(h.placeOf(one[0]))
+		loaders.Go(func() {
+			for ; len(next) > 0; next = h.loading.takeNow(next, 1) {
+				h.load(h.placeOf(next[0]))
+			}
+			<-slots
+		})
 	}
 }
 
@@ -133,7 +149,7 @@ func (h *Hub) learn(ctx context.Context, at place, state state, from int64, fina
 		_ = h.catchUp(ctx, at, from, final) // what stays in doubt meets ErrOrder
 		return false
 	}
-	info, err := h.cfg.Store.Info(ctx, at.channel.key)
+	info, err := h.info(ctx, at.channel.key)
 	if err != nil {
 		return false
 	}
@@ -195,7 +211,7 @@ func (h *Hub) catchUp(ctx context.Context, at place, from int64, final bool) err
 			from = found[len(found)-1].Mid
 			continue
 		}
-		info, err := h.cfg.Store.Info(ctx, c.key)
+		info, err := h.info(ctx, c.key)
 		if err != nil {
 			return err
 		}

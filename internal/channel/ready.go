@@ -1,9 +1,6 @@
 package channel
 
-import (
-	"slices"
-	"sync"
-)
+import "sync"
 
 // readyQueue has the channels that wait for a loader or the appender, each once: with pushes under way, or
 // since the store is to be read for those who subscribe.
@@ -45,9 +42,7 @@ func (q *readyQueue) take(dst []*Channel, most int) []*Channel {
 	for len(q.queue) == 0 && !q.closed {
 		q.filled.Wait()
 	}
-	n := min(len(q.queue), most)
-	dst = append(dst[:0], q.queue[:n]...)
-	q.queue = slices.Delete(q.queue, 0, n)
+	dst = q.pop(dst, most)
 	if len(q.queue) > 0 {
 		q.filled.Signal()
 	}
@@ -58,9 +53,19 @@ func (q *readyQueue) take(dst []*Channel, most int) []*Channel {
 func (q *readyQueue) takeNow(dst []*Channel, most int) []*Channel {
 	q.mu.Lock()
 	defer q.mu.Unlock()
+	return q.pop(dst, most)
+}
+
+// pop moves the first channels of the queue, at most most, to dst[:0]. q.mu is held.
+func (q *readyQueue) pop(dst []*Channel, most int) []*Channel {
 	n := min(len(q.queue), most)
 	dst = append(dst[:0], q.queue[:n]...)
-	q.queue = slices.Delete(q.queue, 0, n)
+	clear(q.queue[:n])
+	if n == len(q.queue) {
+		q.queue = q.queue[:0] // use the array again
+	} else {
+		q.queue = q.queue[n:]
+	}
 	return dst
 }
 

@@ -59,7 +59,7 @@ func (d *Duplicate) Error() string { return fmt.Sprintf("already stored as %d", 
 
 // Store keeps messages for clients that are offline. All methods may be called concurrently. store/storetest is the contract as a test.
 //
-// A store may have more abilities, each a small interface that is found by type assertion: Groups (consumer groups), tokens, Limits, Epochs, Firm.
+// A store may have more abilities, each a small interface that is found by type assertion: Groups (consumer groups), tokens, Limits, Epochs, Batches, Firm.
 type Store interface {
 	// Append makes entries durable and answers one result for each, in order: nil, a *Duplicate, ErrOrder
 	// (Prev is not the key's last stored mid), ErrUnavailable (not stored) or ErrUnknown (it may or may not be there). Entries of
@@ -156,6 +156,29 @@ type Epochs interface {
 	// Own has owner own key from now on, unless the error is *Owned, and returns what Info does. It is durable when it returns. An owner is forgotten a week after
 	// it came, or came again in the second half of it.
 	Own(ctx context.Context, key string, owner Owner) (Info, error)
+}
+
+// A Claim asks the store to make Owner the owner of Key.
+type Claim struct {
+	Key   string
+	Owner Owner
+}
+
+// A Result is the outcome of one request in a batch operation.
+type Result[T any] struct {
+	Value T
+	Err   error
+}
+
+// Batches is a shared store that serves many keys in one round trip. The hub combines concurrent
+// requests into calls of these methods. Each method returns one result for each request, in order,
+// exactly as the method for a single key would. A key may occur more than once, and a request that
+// fails does not affect the others.
+type Batches interface {
+	// InfoBatch is Store.Info for many keys.
+	InfoBatch(ctx context.Context, keys []string) []Result[Info]
+	// OwnBatch is Epochs.Own for many keys.
+	OwnBatch(ctx context.Context, claims []Claim) []Result[Info]
 }
 
 // Groups keeps the cursors of devices: the consumer groups of keys, with the semantics of Redis

@@ -30,23 +30,10 @@ func (s *Store) buildWhole(c *scriptCall) rueidis.Completed {
 	return s.client.B().Eval().Script(c.text).Numkeys(int64(len(c.names))).Key(c.names...).Arg(c.args...).Build()
 }
 
-// run calls a script for one key, whose names are given. Where it only reads it is called once more if the connection broke.
+// run calls a script for one key, whose names are given, as runBatch does.
 func (s *Store) run(ctx context.Context, sc script, names []string, args ...string) (rueidis.RedisMessage, error) {
-	if err := s.readyFor(ctx, names[0]); err != nil {
-		return rueidis.RedisMessage{}, err
-	}
-	calls, run := []scriptCall{{sc, names, args}}, s.runAll
-	if sc.kept {
-		run = s.runKept
-	}
-	reply, err := run(ctx, calls)[0].ToMessage()
-	if sc.reads && broken(ctx, err) {
-		reply, err = s.runAll(ctx, calls)[0].ToMessage()
-	}
-	if err != nil && sc.reads {
-		err = fmt.Errorf("%w: %w", channel.ErrUnavailable, err)
-	}
-	return reply, s.failed(err)
+	r := s.runBatch(ctx, []scriptCall{{sc, names, args}})[0]
+	return r.Value, r.Err
 }
 
 // broken tells whether err is of a connection that was lost, so that the next one may do.

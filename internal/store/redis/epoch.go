@@ -103,15 +103,8 @@ func parseEpoch(reply rueidis.RedisMessage) (channel.Epoch, error) {
 
 // Own implements channel.Epochs.
 func (s *Store) Own(ctx context.Context, key string, owner channel.Owner) (channel.Info, error) {
-	reply, err := s.runKey(ctx, ownScript, key, formatOwner(&owner))
-	if err != nil {
-		return channel.Info{}, fmt.Errorf("own %q: %w", key, err)
-	}
-	info, err := parseOwned(reply)
-	if err != nil {
-		return channel.Info{}, fmt.Errorf("own %q: %w", key, err)
-	}
-	return info, nil
+	r := s.OwnBatch(ctx, []channel.Claim{{Key: key, Owner: owner}})[0]
+	return r.Value, r.Err
 }
 
 // parseOwned reads what own.lua replies.

@@ -1,0 +1,110 @@
+package channel
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"sync"
+	"time"
+)
+
+// Bounds of a batcher. Requests beyond them wait for a later call.
+const (
+	maxBatchCalls    = 8   // calls in progress
+	maxBatchRequests = 256 // requests in one call
+)
+
+// A batcher combines concurrent requests into calls of a batch operation of the store. A request
+// on an idle node is sent at once. Under load, a call takes all the requests that are waiting, so
+// throughput does not depend on the round-trip time.
+type batcher[Q, A any] struct {
+	call    func(context.Context, []Q) []Result[A] // returns one result for each query, in order
+	timeout time.Duration                          // for requests whose context has no deadline
+
+	mu      sync.Mutex
+	waiting []*request[Q, A] // at most one for each goroutine that has called do; guarded by mu
+	callers int              // goroutines that execute run; guarded by mu
+}
+
+// A request is one query that waits for its result.
+type request[Q, A any] struct {
+	ctx    context.Context
+	query  Q
+	result chan Result[A] // has room for the result
+}
+
+// do returns the answer to query. If ctx ends first, the error is ErrUnavailable, and the store may
+// still execute the query.
+func (b *batcher[Q, A]) do(ctx context.Context, query Q) (answer A, err error) {
+	r := &request[Q, A]{ctx, query, make(chan Result[A], 1)}
+	b.mu.Lock()
+	b.waiting = append(b.waiting, r)
+	if len(b.waiting)%maxBatchRequests == 1 && b.callers < maxBatchCalls {
+		b.callers++ // r begins a new batch
+		go b.run()
+	}
+	b.mu.Unlock()
+	select {
+	case result := <-r.result:
+		return result.Value, result.Err
+	case <-ctx.Done():
+		return answer, fmt.Errorf("%w: %w", ErrUnavailable, ctx.Err())
+	}
+}
+
+// run sends batches until no request is waiting.
+func (b *batcher[Q, A]) run() {
+	for requests := b.take(); requests != nil; requests = b.take() {
+		b.send(requests)
+	}
+}
+
+// take returns the next batch. If it returns nil, the caller must end.
+func (b *batcher[Q, A]) take() []*request[Q, A] {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	b.waiting = slices.DeleteFunc(b.waiting, func(r *request[Q, A]) bool { return r.ctx.Err() != nil })
+	n := min(len(b.waiting), maxBatchRequests)
+	if n == 0 {
+		b.waiting = nil
+		b.callers--
+		return nil
+	}
+	requests := b.waiting[:n:n]
+	b.waiting = b.waiting[n:]
+	return requests
+}
+
+// send makes one call for requests. The call may last until the latest of their deadlines.
+func (b *batcher[Q, A]) send(requests []*request[Q, A]) {
+	queries := make([]Q, len(requests))
+	var latest time.Time
+	for i, r := range requests {
+		queries[i] = r.query
+		deadline, ok := r.ctx.Deadline()
+		if !ok {
+			deadline = time.Now().Add(b.timeout)
+		}
+		if deadline.After(latest) {
+			latest = deadline
+		}
+	}
+	ctx, cancel := context.WithDeadline(context.Background(), latest)
+	defer cancel()
+	for i, result := range b.call(ctx, queries) {
+		requests[i].result <- result
+	}
+}
+
+// useBatches sets h.info and h.claim. They use the store's batch operations if it has them.
+func (h *Hub) useBatches() {
+	if s, ok := h.cfg.Store.(Batches); ok {
+		h.info = (&batcher[string, Info]{call: s.InfoBatch, timeout: h.cfg.StoreTimeout}).do
+		h.claim = (&batcher[Claim, Info]{call: s.OwnBatch, timeout: h.cfg.StoreTimeout}).do
+		return
+	}
+	h.info = h.cfg.Store.Info
+	h.claim = func(ctx context.Context, c Claim) (Info, error) {
+		return h.clock.epoch.store.Own(ctx, c.Key, c.Owner)
+	}
+}

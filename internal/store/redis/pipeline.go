@@ -1,0 +1,90 @@
+package redis
+
+import (
+	"context"
+	"fmt"
+
+	"github.com/redis/rueidis"
+
+	"gopush/internal/channel"
+)
+
+// InfoBatch implements channel.Batches.
+func (s *Store) InfoBatch(ctx context.Context, keys []string) []channel.Result[channel.Info] {
+	calls, times := make([]scriptCall, len(keys)), s.times()
+	for i, key := range keys {
+		calls[i] = scriptCall{infoScript, s.names(key), times}
+	}
+	results := make([]channel.Result[channel.Info], len(keys))
+	for i, reply := range s.runBatch(ctx, calls) {
+		results[i] = parseResult(reply, parseInfo, "info of", keys[i])
+	}
+	return results
+}
+
+// OwnBatch implements channel.Batches.
+func (s *Store) OwnBatch(ctx context.Context, claims []channel.Claim) []channel.Result[channel.Info] {
+	calls, times := make([]scriptCall, len(claims)), s.times()
+	for i, c := range claims {
+		calls[i] = scriptCall{ownScript, s.names(c.Key), []string{times[0], times[1], formatOwner(&c.Owner)}}
+	}
+	results := make([]channel.Result[channel.Info], len(claims))
+	for i, reply := range s.runBatch(ctx, calls) {
+		results[i] = parseResult(reply, parseOwned, "own", claims[i].Key)
+	}
+	return results
+}
+
+// A reply is the outcome of one script call. Its error wraps channel.ErrUnavailable or
+// channel.ErrUnknown.
+type reply = channel.Result[rueidis.RedisMessage]
+
+// parseResult parses a reply. An error names the action and the key.
+func parseResult[T any](r reply, parse func(rueidis.RedisMessage) (T, error), action, key string) (result channel.Result[T]) {
+	if result.Err = r.Err; r.Err == nil {
+		result.Value, result.Err = parse(r.Value)
+	}
+	if result.Err != nil {
+		result.Err = fmt.Errorf("%s %q: %w", action, key, result.Err)
+	}
+	return result
+}
+
+// runBatch sends calls of one script in one pipeline for each server, and returns their replies in
+// order. Calls for a server that is known to be unreachable fail at once. If the script only reads,
+// the calls are sent once more when a connection breaks.
+func (s *Store) runBatch(ctx context.Context, calls []scriptCall) []reply {
+	replies := make([]reply, len(calls))
+	ready, indexes := make([]scriptCall, 0, len(calls)), make([]int, 0, len(calls))
+	for i := range calls {
+		if replies[i].Err = s.readyFor(ctx, calls[i].names[0]); replies[i].Err == nil {
+			ready, indexes = append(ready, calls[i]), append(indexes, i)
+		}
+	}
+	if len(ready) == 0 {
+		return replies
+	}
+	reads := calls[0].reads
+	for i, result := range s.send(ctx, ready) {
+		value, err := result.ToMessage()
+		if err != nil && reads {
+			err = fmt.Errorf("%w: %w", channel.ErrUnavailable, err)
+		}
+		replies[indexes[i]] = reply{Value: value, Err: s.failed(err)}
+	}
+	return replies
+}
+
+// send sends calls of one script in the way that the script requires.
+func (s *Store) send(ctx context.Context, calls []scriptCall) []rueidis.RedisResult {
+	if calls[0].kept {
+		return s.runKept(ctx, calls)
+	}
+	results := s.runAll(ctx, calls)
+	for _, r := range results {
+		if calls[0].reads && broken(ctx, r.Error()) {
+			return s.runAll(ctx, calls)
+		}
+	}
+	return results
+}
