@@ -22,7 +22,7 @@ export RAPID_SEED ?= 1
 
 .DEFAULT_GOAL := help
 .NOTPARALLEL:
-.PHONY: help run build deps test test-all others check lint race redis-next fuzz soak proof bench measure grow peers-deps bench-peers bench-redis bench-cluster bench-render packages FORCE
+.PHONY: help run build deps test test-all others check lint race redis-next fuzz soak proof bench measure grow peers-deps bench-peers bench-redis bench-cluster bench-keys bench-render packages FORCE
 
 help: ## List these targets
 	@awk -F ':.*## ' '/^[a-z-]+:.*## / { printf "  make %-12s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
@@ -138,6 +138,9 @@ bench-redis: build bin/peers ## Of these, only what clients of Redis do, beside 
 bench-cluster: build bin/peers ## Of these, only clusters of nodes: failover, relays, wrong nodes, 100,000 subscribers on ten; about 5 minutes
 	bin/peers -runs $(RUNS) -only '^cluster-' run
 	bin/peers render
+
+bench-keys: build bin/centrifuge bin/peers ## Measure pushes to many keys beside the Centrifuge library (OTHER=an older gopush); about 5 minutes
+	bin/peers -runs $(RUNS) -other '$(OTHER)' keys
 
 bench-render: bin/peers ## Write the tables and plots of docs/benchmarks.md from bench/results
 	bin/peers render

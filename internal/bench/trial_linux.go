@@ -56,7 +56,7 @@ func (t *trial) start(ctx context.Context, c *Config) (err error) {
 	need := needs{stored: t.layout.stored, store: c.Store}
 	if c.Store == InRedis {
 		if _, ok := t.subject.(redisUser); !ok {
-			return errors.New("only gopush, other, the clusters and centrifuge can be started with Redis as their store")
+			return errors.New("only new processes of gopush, other, the clusters and centrifuge can be measured with Redis as their store")
 		}
 		if t.store, err = startSharedStore(ctx, c.Delay); err != nil {
 			return err

@@ -9,6 +9,7 @@ package main
 
 import (
 	"context"
+	"errors"
 	"flag"
 	"fmt"
 	"os"
@@ -18,9 +19,10 @@ import (
 	"syscall"
 )
 
-const usage = `usage: peers [flags] run|render
+const usage = `usage: peers [flags] run|keys|render
 
   run     measure everything, about half an hour with nothing else on the machine: bench/results
+  keys    measure pushes to many keys beside the Centrifuge library, about 5 minutes, and render
   render  write the tables of docs/benchmarks.md and docs/plots from bench/results
 
 `
@@ -43,6 +45,7 @@ func command(ctx context.Context, args []string) error {
 	root := flags.String("root", ".", "the repository")
 	rounds := flags.Int("runs", 3, "how often each server is measured under each workload")
 	only := flags.String("only", "", "regular expression: measure the workloads with a matching id, keep the rest")
+	other := flags.String("other", "", "for keys: another gopush binary, whose latency on an idle node is compared")
 	if err := flags.Parse(args); err != nil {
 		return err
 	}
@@ -51,13 +54,15 @@ func command(ctx context.Context, args []string) error {
 		return fmt.Errorf("-only: %w", err)
 	}
 	results := filepath.Join(*root, "bench", "results")
+	r := runner{root: *root, results: results, rounds: max(1, *rounds), out: os.Stderr}
 	switch flags.Arg(0) {
 	case "run":
-		r := runner{root: *root, results: results, rounds: max(1, *rounds), out: os.Stderr}
 		return r.run(ctx, chosen)
+	case "keys":
+		return errors.Join(r.runKeys(ctx, *other), render(*root, results))
 	case "render":
 		return render(*root, results)
 	}
 	flags.Usage()
-	return fmt.Errorf("what to do? %q is neither run nor render", flags.Arg(0))
+	return fmt.Errorf("what to do? %q is not run, keys or render", flags.Arg(0))
 }

@@ -15,7 +15,7 @@ import (
 func repository(t *testing.T) string {
 	t.Helper()
 	root := t.TempDir()
-	page := "before\n" + beginMark + "old\n" + endMark + "\nafter\n"
+	page := "before\n" + beginMark + "old\n" + endMark + "\nafter\n" + keysMark + endMark
 	script := `#!/bin/sh
 case "$*" in
 *store*--subject\ gopush*streams*) echo '{"runs":[{"pushes_per_second":200,"cpu_us_per_push":4}],"tally":{"received":20}}' ;;
@@ -148,7 +148,7 @@ func TestRenderTwiceChangesNothing(t *testing.T) {
 func TestFillNeedsItsMarks(t *testing.T) {
 	t.Parallel()
 	for _, page := range []string{"", beginMark + "no end", endMark} {
-		if got, err := fill(page, "results"); err == nil {
+		if got, err := fill(page, beginMark, "results"); err == nil {
 			t.Errorf("fill(%q) = %q, want an error", page, got)
 		}
 	}

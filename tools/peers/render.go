@@ -11,6 +11,7 @@ import (
 // The results on the page are between these marks. All other text stays as it is.
 const (
 	beginMark = "<!-- generated -->\n"
+	keysMark  = "<!-- generated: keys -->\n"
 	endMark   = "<!-- end -->"
 )
 
@@ -33,7 +34,14 @@ func render(root, results string) error {
 	if err != nil {
 		return err
 	}
-	filled, err := fill(string(text), strings.Join(parts, "\n"))
+	var keys outcome
+	if err := load(results, keysID, &keys); err != nil {
+		return err
+	}
+	filled, err := fill(string(text), beginMark, strings.Join(parts, "\n"))
+	if err == nil {
+		filled, err = fill(filled, keysMark, keysMarkdown(&keys))
+	}
 	if err != nil {
 		return fmt.Errorf("%s: %w", page, err)
 	}
@@ -101,12 +109,12 @@ func (s *section) markdown(outcomes map[string]*outcome) string {
 	return b.String()
 }
 
-// fill replaces what is between the marks of page by results.
-func fill(page, results string) (string, error) {
-	before, rest, found := strings.Cut(page, beginMark)
+// fill replaces what is between the mark begin and the next end mark of page by results.
+func fill(page, begin, results string) (string, error) {
+	before, rest, found := strings.Cut(page, begin)
 	_, after, ended := strings.Cut(rest, endMark)
 	if !found || !ended {
-		return "", fmt.Errorf("no %q with %q behind it; put them where the results belong", strings.TrimSpace(beginMark), endMark)
+		return "", fmt.Errorf("no %q with %q behind it; put them where the results belong", strings.TrimSpace(begin), endMark)
 	}
-	return before + beginMark + "\n" + strings.Trim(results, "\n") + "\n\n" + endMark + after, nil
+	return before + begin + "\n" + strings.Trim(results, "\n") + "\n\n" + endMark + after, nil
 }

@@ -50,10 +50,15 @@ func title(s *series) string {
 	if strings.HasPrefix(name, "gopush") {
 		name = "**" + name + "**"
 	}
+	return name + s.faults()
+}
+
+// faults describes the failed runs and the missing messages of s, or returns "" if there are none.
+func (s *series) faults() (text string) {
 	if n := len(s.Errors); n > 0 {
-		name += fmt.Sprintf(" (%d of %d runs failed: %s)", n, len(s.Runs), s.Errors[0])
+		text = fmt.Sprintf(" (%d of %d runs failed: %s)", n, len(s.Runs), s.Errors[0])
 	}
-	return name + s.missing()
+	return text + s.missing()
 }
 
 // missing tells what did not come to s as it had to; "" if all did.
