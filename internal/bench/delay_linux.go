@@ -26,6 +26,7 @@ type delayProxy struct {
 	cancel   context.CancelFunc
 	running  sync.WaitGroup
 
+	paused atomic.Bool  // while it is set, requests are forwarded without the delay
 	chunks atomic.Int64 // forwarded so far
 	held   atomic.Int64 // nanoseconds for which those chunks were held, in sum
 }
@@ -96,7 +97,7 @@ func (p *delayProxy) serve(ctx context.Context, client net.Conn) {
 		client.Close()
 	})
 	for c := range queue {
-		if timer.sleep(p.delay-time.Since(c.read)) != nil {
+		if !p.paused.Load() && timer.sleep(p.delay-time.Since(c.read)) != nil {
 			client.Close()
 			continue
 		}

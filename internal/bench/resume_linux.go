@@ -32,6 +32,7 @@ func (cfg *ResumeConfig) run(ctx context.Context, s subject, which string) (run 
 	t.crowd.progress = func(r report) {
 		cfg.progress(fmt.Sprintf("%s: %d of %d devices, %d messages", which, r.Subscribed, cfg.Connections, r.Arrived))
 	}
+	t.store.pauseDelay(true) // A delay would only slow down the pushes that are not measured.
 	if err := cfg.miss(ctx, t); err != nil {
 		return run, err
 	}
@@ -63,6 +64,8 @@ func (cfg *ResumeConfig) miss(ctx context.Context, t *trial) error {
 // measure lets all come back. It ends with errStalled if they do not get all.
 func (cfg *ResumeConfig) measure(ctx context.Context, t *trial) (run ResumeRun, err error) {
 	messages := cfg.Connections * cfg.Backlog
+	t.store.pauseDelay(false)
+	defer t.store.pauseDelay(true)
 	before, _ := t.crowd.standing()
 	m, err := newMeter(t.server)
 	if err != nil {

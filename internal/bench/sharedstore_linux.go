@@ -47,6 +47,13 @@ func (s *sharedStore) close() {
 	s.stop()
 }
 
+// pauseDelay switches the delay off or on again. s may be nil.
+func (s *sharedStore) pauseDelay(paused bool) {
+	if s != nil && s.proxy != nil {
+		s.proxy.paused.Store(paused)
+	}
+}
+
 // meanDelay returns the delay that the proxy has really added since the previous call.
 func (s *sharedStore) meanDelay() time.Duration {
 	if s.proxy == nil {
