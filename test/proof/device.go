@@ -33,6 +33,8 @@ type device struct {
 	node   string       // of the connection
 	why    error        // why the last connection ended
 	open   bool         // a connection is subscribed
+
+	leaving bool // The visit is over, but its connection may still be open. It is guarded by mu.
 }
 
 // dialect is a way to listen.
@@ -148,7 +150,31 @@ func (d *device) stay(ctx context.Context) (context.Context, context.CancelFunc)
 	if d.draw.IntN(3) == 0 {
 		longest *= 7
 	}
-	return context.WithTimeout(ctx, upTo(d.draw, longest))
+	ctx, cancel := context.WithCancel(ctx)
+	// A visit does not end during the probes. A client that reconnects is not owed an unstored
+	// probe, and the new connection would hide an old one that receives nothing.
+	timer := time.AfterFunc(upTo(d.draw, longest), func() {
+		d.mu.Lock()
+		defer d.mu.Unlock()
+		if ctx.Err() == nil && !d.r.probing.Load() {
+			d.leaving = true
+			cancel()
+		}
+	})
+	return ctx, func() {
+		timer.Stop()
+		d.mu.Lock()
+		defer d.mu.Unlock()
+		d.leaving = false
+		cancel()
+	}
+}
+
+// isStaying reports whether the device has subscribed and is not about to disconnect.
+func (d *device) isStaying() bool {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	return d.open && !d.leaving
 }
 
 // subscribed notes that a connection to a node is.

@@ -16,6 +16,7 @@ const (
 // to those that are posted what is pushed, stored ones to all. A connection that is open and gets nothing is found so; what is
 // stored would come with the next one.
 func (r *run) probe(ctx context.Context, deadline time.Duration) {
+	r.probing.Store(true)
 	p := r.newPusher(-1, ways()[0])
 	defer p.close()
 	var deaf []*device
@@ -41,7 +42,7 @@ func (d *device) lately() string {
 
 // awaitOpen waits until all devices are connected, or for long enough.
 func (r *run) awaitOpen(ctx context.Context) {
-	away := func(d *device) bool { return !d.isOpen() }
+	away := func(d *device) bool { return !d.isStaying() }
 	for until := r.ledger.now() + probeTime; slices.ContainsFunc(r.devices, away) && r.ledger.now() < until && ctx.Err() == nil; {
 		pause(ctx, 20*time.Millisecond)
 	}

@@ -7,6 +7,7 @@ import (
 	"net"
 	"net/http"
 	"sync"
+	"sync/atomic"
 	"time"
 )
 
@@ -21,6 +22,7 @@ type run struct {
 	roaming   int            // The first roaming devices come and go at random. Scenarios control the others.
 	stages    []*stage       // There is one for each of cfg.Scenarios.
 	listening sync.WaitGroup // It counts the goroutines of the devices.
+	probing   atomic.Bool    // It is set when the probes begin.
 }
 
 func newRun(cfg Config) *run {
