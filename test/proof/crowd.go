@@ -63,6 +63,7 @@ func (r *run) gather() {
 			}
 		}
 	}
+	r.addRareDevices()
 	r.roaming = len(r.devices)
 	r.prepareScenarios()
 }
@@ -78,7 +79,7 @@ func (r *run) addDevice(how *dialect, key *keyLog) *device {
 	return d
 }
 
-// loadKeys returns the keys of the random load. The other keys belong to scenarios.
+// loadKeys returns the keys of the random load. The other keys are rare or belong to scenarios.
 func (r *run) loadKeys() []*keyLog { return r.ledger.keys[:r.cfg.Load.Keys] }
 
 // start has all devices come and go until ctx ends. The returned function waits for their end.
@@ -99,5 +100,6 @@ func (r *run) push(ctx context.Context) {
 		}
 	}
 	all.Go(func() { r.garden(ctx) })
+	all.Go(func() { r.pushToRareKeys(ctx) })
 	all.Wait()
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"math/rand/v2"
+	"slices"
 	"strconv"
 	"sync"
 	"time"
@@ -20,6 +21,7 @@ type device struct {
 
 	// The following fields are also owned by the device's goroutine.
 	second      *keyLog                   // Another key on the same connection, whose messages are ignored, or nil.
+	isRare      bool                      // The device has a rare key and is offline most of the time.
 	rate        int                       // The speed of the link in bytes per second, or 0 for no limit.
 	stall       *stall                    // The place where a scenario stops the device, or nil.
 	positions   map[string]streamPosition // The positions of a Centrifuge client, by channel.
@@ -82,6 +84,9 @@ func (d *device) String() string {
 func (d *device) run(ctx context.Context) {
 	for ctx.Err() == nil {
 		d.rest(ctx, d.away())
+		if d.isRare {
+			d.r.inFocus.Store(d.key)
+		}
 		visit, cancel := d.stay(ctx)
 		d.listen(visit)
 		cancel()
@@ -92,8 +97,11 @@ func (d *device) run(ctx context.Context) {
 func (d *device) listen(ctx context.Context) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	n := d.r.cfg.Topology.Nodes[d.draw.IntN(len(d.r.cfg.Topology.Nodes))]
-	d.left(d.how.listen(ctx, d, n))
+	nodes := d.r.cfg.Topology.Nodes
+	if d.how.noticesOnly {
+		nodes = slices.DeleteFunc(slices.Clone(nodes), func(n *Node) bool { return n.IsReleased })
+	}
+	d.left(d.how.listen(ctx, d, nodes[d.draw.IntN(len(nodes))]))
 }
 
 // keyNames returns the keys to which the device subscribes.
@@ -117,6 +125,9 @@ func (d *device) giveUp(format string, args ...any) error {
 func (d *device) away() time.Duration {
 	if d.r.settling() {
 		return 20 * time.Millisecond
+	}
+	if d.isRare {
+		return upTo(d.draw, min(rareAbsence, d.r.cfg.Duration))
 	}
 	switch d.draw.IntN(10) {
 	case 0:
@@ -147,7 +158,7 @@ func (d *device) stay(ctx context.Context) (context.Context, context.CancelFunc)
 		return context.WithCancel(ctx)
 	}
 	longest := d.r.cfg.Load.Visit
-	if d.draw.IntN(3) == 0 {
+	if d.draw.IntN(3) == 0 && !d.isRare {
 		longest *= 7
 	}
 	ctx, cancel := context.WithCancel(ctx)

@@ -18,8 +18,9 @@ type kept struct {
 	number int // of the push; -1: there is none
 }
 
-// history reads all that is stored for a key from a node, page by page.
-func (r *run) history(ctx context.Context, n *Node, key *keyLog) (all []kept, err error) {
+// history reads all that is stored for a key from the first node, page by page.
+func (r *run) history(ctx context.Context, client *http.Client, key *keyLog) (all []kept, err error) {
+	n := r.cfg.Topology.Nodes[0]
 	for after := "0"; after != ""; {
 		var page struct {
 			Messages []struct {
@@ -34,7 +35,7 @@ func (r *run) history(ctx context.Context, n *Node, key *keyLog) (all []kept, er
 		if err != nil {
 			return nil, err
 		}
-		if err := r.do(req, &page); err != nil {
+		if err := r.doWith(client, req, &page); err != nil {
 			return nil, fmt.Errorf("history of %q at %s: %w", key.name, n.Name, err)
 		}
 		for _, m := range page.Messages {
@@ -64,11 +65,14 @@ func (r *run) recognize(key *keyLog, mid int64, text string) int {
 }
 
 // do makes a call of the admin API and reads the answer into out, if that is not nil.
-func (r *run) do(req *http.Request, out any) error {
+func (r *run) do(req *http.Request, out any) error { return r.doWith(r.http, req, out) }
+
+// doWith is like do, but uses the given client.
+func (r *run) doWith(client *http.Client, req *http.Request, out any) error {
 	if key := r.cfg.Topology.APIKey; key != "" {
 		req.Header.Set("Authorization", "Bearer "+key)
 	}
-	resp, err := r.http.Do(req)
+	resp, err := client.Do(req)
 	if err != nil {
 		return err
 	}

@@ -11,6 +11,9 @@ type Load struct {
 	Pace time.Duration
 	// Visit is how long most connections of devices last at most, others seven times as long; 0: 3 s.
 	Visit time.Duration
+	// RareKeys is the number of additional keys that are seldom pushed to and mostly have no
+	// subscriber. They have their own pushers and devices.
+	RareKeys int
 }
 
 func (l Load) filled() Load {

@@ -1,6 +1,12 @@
 package proof_test
 
 import (
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"gopush/internal/testenv"
 	"gopush/test/proof"
 	"gopush/test/proof/lab"
 	"gopush/test/proof/network"
@@ -20,7 +26,7 @@ func networks() (all []trial) {
 		{"network, Redis Cluster that waits", false, network.Setup{Registry: network.Etcd, Shards: 3, Replicas: 1, Wait: 1}, (*network.Network).Failovers},
 		{"network, Redis Cluster that does not wait", true, network.Setup{Registry: network.Etcd, Shards: 3, Replicas: 1}, (*network.Network).Failovers},
 	} {
-		all = append(all, trial{name: n.name, long: n.long, needs: lab.Missing(), start: func(binary, dir string) (proof.Config, error) {
+		all = append(all, trial{name: n.name, long: n.long, needs: lab.Missing(), start: func(_ *testing.T, binary, dir string) (proof.Config, error) {
 			n.setup.Binary, n.setup.Dir = binary, dir
 			made, err := network.New(n.setup)
 			if err != nil {
@@ -29,7 +35,53 @@ func networks() (all []trial) {
 			return proof.Config{Topology: made.Topology, Faults: n.faults(made)}, nil
 		}})
 	}
+	return append(all, manyKeys()...)
+}
+
+// manyKeys returns the runs that have a delayed store and more keys than the nodes remember.
+func manyKeys() (all []trial) {
+	const ms = time.Millisecond
+	for _, n := range []struct {
+		name    string
+		isMixed bool
+		setup   network.Setup
+	}{
+		{"one Redis", false, network.Setup{StoreDelay: 5 * ms}},
+		{"Sentinel", false, network.Setup{StoreDelay: 2 * ms, Sentinels: 3, Replicas: 1, Wait: 1}},
+		{"Redis Cluster", false, network.Setup{StoreDelay: ms, Registry: network.Etcd, Shards: 3, Replicas: 1, Wait: 1}},
+		{"two versions", true, network.Setup{StoreDelay: ms, Registry: network.Etcd}},
+	} {
+		start := func(t *testing.T, binary, dir string) (proof.Config, error) {
+			n.setup.Binary, n.setup.Dir = binary, dir
+			if n.isMixed {
+				n.setup.Released = testenv.Released(t)
+			}
+			made, err := network.New(n.setup)
+			if err != nil {
+				return proof.Config{}, err
+			}
+			made.Name += ", many keys"
+			// A node remembers 4,096 keys without subscribers, and each of the three owns 8,000.
+			// The pauses between faults are long, because most pushers wait during a fault.
+			load := proof.Load{RareKeys: 24_000, Devices: 6, Pushers: 1}
+			return proof.Config{Topology: made.Topology, Load: load, Pause: 3 * time.Second, Faults: ownerFaults(made)}, nil
+		}
+		all = append(all, trial{name: "many keys, " + n.name, long: len(all) > 0, brief: true, needs: lab.Missing(), start: start})
+	}
 	return all
+}
+
+// ownerFaults returns the faults that move keys to other nodes or leave the outcome of an append
+// unknown.
+func ownerFaults(n *network.Network) []proof.Kind {
+	kinds := []proof.Kind{proof.KillNode(), proof.HaltNode(), proof.RestartNode()}
+	if failovers := n.Failovers(); len(failovers) > 0 {
+		return append(kinds, failovers...)
+	}
+	kinds = append(kinds, proof.KillStore(), proof.HaltStore())
+	return append(kinds, slices.DeleteFunc(n.Kinds(), func(k proof.Kind) bool {
+		return strings.HasSuffix(k.Name, "and devices") || strings.HasSuffix(k.Name, "and pushers")
+	})...)
 }
 
 // anything is what may happen to the network, and to the processes in it.

@@ -48,14 +48,15 @@ func (r *run) awaitOpen(ctx context.Context) {
 	}
 }
 
-// pushProbes pushes a stored message and a live-only one to each key. It returns them by key.
-func (r *run) pushProbes(ctx context.Context, p *pusher) (sent [][]*push) {
-	for _, key := range r.ledger.keys {
+// pushProbes pushes a stored message and a live-only one to each key that has a device. It returns them by key.
+func (r *run) pushProbes(ctx context.Context, p *pusher) [][]*push {
+	sent := make([][]*push, len(r.ledger.keys))
+	for _, key := range r.subscribedKeys() {
 		both := []*push{p.new(key, 86400), p.new(key, 0)}
 		for _, m := range both {
 			p.insist(ctx, m)
 		}
-		sent = append(sent, both)
+		sent[key.index] = both
 	}
 	return sent
 }

@@ -30,37 +30,40 @@ type trial struct {
 	long  bool     // it is made where hours are given, or it is asked for
 	needs error    // why it cannot be made here; nil: it can
 
+	// brief halves the load's duration if neither hours nor a name are given, as in CI.
+	brief bool
+
 	programs []string // that the run starts, besides gopush
-	start    func(binary, dir string) (proof.Config, error)
+	start    func(t *testing.T, binary, dir string) (proof.Config, error)
 }
 
 // trials are all sorts of runs.
 func trials() []trial {
 	return append([]trial{
-		{name: "one node", start: func(binary, dir string) (proof.Config, error) {
+		{name: "one node", start: func(_ *testing.T, binary, dir string) (proof.Config, error) {
 			topology, err := proof.Single(binary, dir)
 			return proof.Config{Topology: topology, Faults: []proof.Kind{proof.KillNode(), proof.HaltNode(), proof.RestartNode()}}, err
 		}},
-		{name: "restores from backups", start: func(binary, dir string) (proof.Config, error) {
+		{name: "restores from backups", start: func(_ *testing.T, binary, dir string) (proof.Config, error) {
 			topology, err := proof.Single(binary, dir)
 			if err == nil {
 				topology.Name = "one node, embedded store, restored from backups"
 			}
 			return proof.Config{Topology: topology, Faults: []proof.Kind{proof.RestoreBackup()}}, err
 		}},
-		{name: "cluster with etcd", programs: []string{"redis-server", "etcd"}, start: func(binary, dir string) (proof.Config, error) {
+		{name: "cluster with etcd", programs: []string{"redis-server", "etcd"}, start: func(_ *testing.T, binary, dir string) (proof.Config, error) {
 			topology, err := proof.Cluster(binary, dir, "etcd")
 			return proof.Config{Topology: topology, Faults: []proof.Kind{
 				proof.KillNode(), proof.HaltNode(), proof.RestartNode(), proof.KillStore(), proof.HaltStore(), proof.KillRegistry(),
 			}}, err
 		}},
-		{name: "cluster with static nodes", programs: []string{"redis-server"}, start: func(binary, dir string) (proof.Config, error) {
+		{name: "cluster with static nodes", programs: []string{"redis-server"}, start: func(_ *testing.T, binary, dir string) (proof.Config, error) {
 			topology, err := proof.Cluster(binary, dir, "static")
 			return proof.Config{Topology: topology, Lanes: 2, Faults: []proof.Kind{
 				proof.KillNode(), proof.HaltNode(), proof.RestartNode(), proof.KillStore(), proof.HaltStore(),
 			}}, err
 		}},
-		{name: "one node broken from inside", tags: []string{"proof"}, start: func(binary, dir string) (proof.Config, error) {
+		{name: "one node broken from inside", tags: []string{"proof"}, start: func(_ *testing.T, binary, dir string) (proof.Config, error) {
 			topology, err := proof.Single(binary, dir)
 			if err == nil {
 				topology.Name = "one node, embedded store, broken from inside"
@@ -100,12 +103,15 @@ func (tr trial) run(t *testing.T, seed uint64) {
 	for _, program := range tr.programs {
 		testenv.Program(t, program)
 	}
-	cfg, err := tr.start(build(t, tr.tags...), keptDir(t))
+	cfg, err := tr.start(t, build(t, tr.tags...), keptDir(t))
 	if err != nil {
 		t.Fatal(err)
 	}
 	cfg.Seed, cfg.Duration, cfg.Log = seed, *length, t.Output()
-	cfg.Scenarios = proof.Scenarios(seed, int(*length/(4*time.Second)))
+	if tr.brief && *only == "" && *hours == 0 {
+		cfg.Duration /= 2
+	}
+	cfg.Scenarios = proof.Scenarios(seed, int(cfg.Duration/(4*time.Second)))
 	report := run(t, cfg)
 	t.Log(report)
 	if report.Broken() {

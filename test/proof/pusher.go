@@ -19,6 +19,10 @@ type pusher struct {
 	http   *http.Client
 	lines  map[*Node]*line // that are open, of ways that keep one
 	known  []*push         // that were acknowledged and have an idempotency key; some of all
+
+	nextKey  func() *keyLog // It chooses the key of the next push.
+	maxKnown int            // It limits the length of known.
+	pace     time.Duration  // It is the longest pause between two pushes.
 }
 
 // way is a way to push.
@@ -46,13 +50,18 @@ func (e errMistake) Error() string { return e.why }
 const attemptTime = 5 * time.Second
 
 func (r *run) newPusher(number int, how *way) *pusher {
-	return &pusher{
+	p := &pusher{
 		r: r, number: number, how: how, draw: r.draw("pusher", number), lines: map[*Node]*line{},
+		maxKnown: maxKnown, pace: r.cfg.Load.Pace,
 		http: &http.Client{Transport: &http.Transport{
 			DialContext: func(ctx context.Context, _, addr string) (net.Conn, error) { return r.cfg.Topology.dialSoon(ctx, addr) },
 		}},
 	}
+	p.nextKey = func() *keyLog { return anyKey(r.loadKeys(), p.draw) }
+	return p
 }
+
+func anyKey(keys []*keyLog, draw *rand.Rand) *keyLog { return keys[draw.IntN(len(keys))] }
 
 // run pushes until ctx ends, and then gives up what is under way.
 func (p *pusher) run(ctx context.Context) {
@@ -62,7 +71,7 @@ func (p *pusher) run(ctx context.Context) {
 		if p.draw.IntN(6) == 0 && len(p.known) > 0 {
 			p.repeat(ctx, p.known[p.draw.IntN(len(p.known))])
 		}
-		pause(ctx, upTo(p.draw, p.r.cfg.Load.Pace))
+		pause(ctx, upTo(p.draw, p.pace))
 	}
 }
 
@@ -71,11 +80,11 @@ const maxKnown = 100
 
 // know keeps a push that may be repeated, in the place of any other.
 func (p *pusher) know(m *push) {
-	if len(p.known) < maxKnown {
+	if len(p.known) < p.maxKnown {
 		p.known = append(p.known, m)
 		return
 	}
-	p.known[p.draw.IntN(maxKnown)] = m
+	p.known[p.draw.IntN(p.maxKnown)] = m
 }
 
 // repeat pushes once more what was acknowledged, as who has forgotten that: it is answered with the first mid, and not stored again.
@@ -99,8 +108,7 @@ func (p *pusher) close() {
 
 // one pushes one message until it is acknowledged, or given up.
 func (p *pusher) one(ctx context.Context) {
-	keys := p.r.loadKeys()
-	key := keys[p.draw.IntN(len(keys))]
+	key := p.nextKey()
 	m := p.new(key, p.expire(key))
 	p.insist(ctx, m)
 	if m.acked && m.idem != "" {

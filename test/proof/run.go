@@ -23,18 +23,26 @@ type run struct {
 	stages    []*stage       // There is one for each of cfg.Scenarios.
 	listening sync.WaitGroup // It counts the goroutines of the devices.
 	probing   atomic.Bool    // It is set when the probes begin.
+
+	inFocus atomic.Pointer[keyLog] // It is the rare key that was used last, or nil.
 }
 
 func newRun(cfg Config) *run {
 	cfg.SettleFor = orElse(cfg.SettleFor, 90*time.Second)
 	cfg.Pause = orElse(cfg.Pause, time.Second)
 	cfg.Lanes = max(1, cfg.Lanes)
-	r := &run{cfg: cfg, ledger: newLedger(cfg.Load.Keys), over: make(chan struct{})}
-	r.http = &http.Client{Timeout: startTime, Transport: &http.Transport{
-		DisableKeepAlives: true,
-		DialContext:       func(ctx context.Context, _, addr string) (net.Conn, error) { return cfg.Topology.dialSoon(ctx, addr) },
-	}}
+	r := &run{cfg: cfg, ledger: newLedger(cfg.Load.Keys + cfg.Load.RareKeys), over: make(chan struct{})}
+	r.http = r.newClient()
+	r.http.Transport.(*http.Transport).DisableKeepAlives = true
 	return r
+}
+
+// newClient returns a client for the admin API that keeps its connections.
+func (r *run) newClient() *http.Client {
+	return &http.Client{Timeout: startTime, Transport: &http.Transport{
+		MaxIdleConnsPerHost: historyReaders,
+		DialContext:         func(ctx context.Context, _, addr string) (net.Conn, error) { return r.cfg.Topology.dialSoon(ctx, addr) },
+	}}
 }
 
 func (r *run) run(ctx context.Context) (report *Report, err error) {

@@ -1,9 +1,11 @@
 package proof
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
+	"sync"
 	"time"
 )
 
@@ -19,7 +21,7 @@ func (r *run) settle(ctx context.Context) (histories [][]kept, err error) {
 	}
 	r.logf("the load has ended")
 	for deadline := r.ledger.now() + r.cfg.SettleFor; ; pause(ctx, 250*time.Millisecond) {
-		if histories, err = r.histories(ctx, r.cfg.Topology.Nodes[0]); err != nil {
+		if histories, err = r.histories(ctx, r.subscribedKeys()); err != nil {
 			return nil, err
 		}
 		if r.complete(histories) && r.allTold() || r.ledger.now() > deadline {
@@ -33,22 +35,44 @@ func (r *run) settle(ctx context.Context) (histories [][]kept, err error) {
 func (r *run) probed(ctx context.Context, deadline time.Duration) (histories [][]kept, err error) {
 	r.probe(ctx, deadline)
 	r.logf("probed")
-	if histories, err = r.histories(ctx, r.cfg.Topology.Nodes[0]); err == nil {
+	if histories, err = r.histories(ctx, r.pushedKeys()); err == nil {
 		err = ctx.Err()
 	}
 	return histories, err
 }
 
-// histories reads all that is stored.
-func (r *run) histories(ctx context.Context, n *Node) (all [][]kept, err error) {
-	for _, key := range r.ledger.keys {
-		h, err := r.history(ctx, n, key)
-		if err != nil {
-			return nil, err
-		}
-		all = append(all, h)
+// historyReaders is the number of keys whose messages are read at the same time.
+const historyReaders = 32
+
+// histories reads all that is stored for keys. The result is indexed like the keys of the ledger.
+func (r *run) histories(ctx context.Context, keys []*keyLog) ([][]kept, error) {
+	all, errs := make([][]kept, len(r.ledger.keys)), make([]error, historyReaders)
+	client := r.newClient()
+	defer client.CloseIdleConnections()
+	var reading sync.WaitGroup
+	for reader := range errs {
+		reading.Go(func() {
+			for i := reader; i < len(keys) && errs[reader] == nil; i += historyReaders {
+				all[keys[i].index], errs[reader] = r.history(ctx, client, keys[i])
+			}
+		})
 	}
-	return all, nil
+	reading.Wait()
+	return all, cmp.Or(errs...)
+}
+
+// subscribedKeys returns the keys that have a device.
+func (r *run) subscribedKeys() (keys []*keyLog) {
+	for _, d := range r.devices {
+		keys = append(keys, d.key)
+	}
+	slices.SortFunc(keys, func(a, b *keyLog) int { return a.index - b.index })
+	return slices.Compact(keys)
+}
+
+// pushedKeys returns the keys to which a push was attempted.
+func (r *run) pushedKeys() []*keyLog {
+	return slices.DeleteFunc(slices.Clone(r.ledger.keys), func(k *keyLog) bool { return k.pushed(0) == nil })
 }
 
 // complete reports whether all devices that resume have what is stored.

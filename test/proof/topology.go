@@ -36,6 +36,10 @@ type Node struct {
 	Public, Admin, Ops string // addresses, the same after every restart
 	Data               string // directory of the embedded store; "" where nodes share one
 	FaultSocket        string // where a binary with the build tag "proof" takes faults; "" where it is another one
+
+	// IsReleased means that the node runs the released version in a cluster of two versions. That
+	// version has known faults with Centrifuge and EventSource clients, so these use other nodes.
+	IsReleased bool
 }
 
 // processes are all of t, in the order in which they are started.

@@ -15,6 +15,7 @@ func (r *run) verify(histories [][]kept, loadEnded time.Duration) *Report {
 		report.find(f)
 	}
 	r.count(report)
+	report.Checks["keys with the store"] = len(r.pushedKeys())
 	for i, key := range r.ledger.keys {
 		c := newCheck(r, report, key, histories[i])
 		c.store()

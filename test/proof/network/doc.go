@@ -3,5 +3,5 @@
 // two owners of a key, a Redis Cluster that fails over.
 //
 //	devices ──┐      ┌── n1 ──┬── n2 ──┬── n3 ──┐        ┌── registry: etcd or ZooKeeper
-//	pushers ──┴──────┴────────┴────────┴────────┴────────┴── store: a Redis, or the servers of a Redis Cluster
+//	pushers ──┴──────┴────────┴────────┴────────┴────────┴── store: a Redis, a Redis Cluster, or servers with Sentinels
 package network

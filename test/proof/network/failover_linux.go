@@ -10,10 +10,10 @@ import (
 	"gopush/test/proof/lab"
 )
 
-// Failovers are faults of the master of a shard of a Redis Cluster, most of them for so long that a replica takes its place; none where there is no
-// Redis Cluster with replicas.
+// Failovers are faults of the master of a shard, most of them for so long that a replica takes its place.
+// There are none if the store has no replicas.
 func (n *Network) Failovers() []proof.Kind {
-	if n.setup.Shards == 0 || n.setup.Replicas == 0 {
+	if n.setup.Replicas == 0 {
 		return nil
 	}
 	const drop = 1
@@ -44,7 +44,7 @@ func (n *Network) failover(name string, of func(n *Network, master int) proof.Fa
 	return proof.Kind{
 		Name: name, Shortest: 500 * time.Millisecond, Longest: longest,
 		New: func(_ *proof.Topology, draw *rand.Rand) proof.Fault {
-			return &failover{n: n, name: name, shard: draw.IntN(n.setup.Shards), of: of}
+			return &failover{n: n, name: name, shard: draw.IntN(max(1, n.setup.Shards)), of: of}
 		},
 	}
 }
@@ -62,7 +62,7 @@ func (f *failover) Name() string { return fmt.Sprintf("%s, shard %d", f.name, f.
 
 // Inject implements proof.Fault.
 func (f *failover) Inject(ctx context.Context) error {
-	at, err := f.n.shards.master(ctx, f.shard)
+	at, err := f.n.servers.master(ctx, f.shard)
 	if err != nil {
 		return err
 	}

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"net"
 	"strings"
+	"time"
 
 	"gopush/test/proof"
 	"gopush/test/proof/lab"
@@ -31,6 +32,13 @@ type Setup struct {
 	Replicas int      // of each shard
 	Wait     int      // redis.wait_replicas
 	Flags    []string // of all nodes
+
+	// Sentinels is the number of Sentinels that watch one master and its Replicas. Shards is 0 then.
+	Sentinels int
+	// StoreDelay is added to every round trip between a node and the store.
+	StoreDelay time.Duration
+	// Released is the binary of the last node. If it is empty, all nodes run Binary.
+	Released string
 }
 
 // Registry is a kind of registry.
@@ -52,9 +60,9 @@ type Network struct {
 	devices, pushers *lab.Host
 	operator         *lab.Host // asks whether processes are ready, and is never cut off
 	nodes            []*lab.Host
-	store            []*lab.Host // of a Redis Cluster: the first of each shard, then the second of each …
+	store            []*lab.Host // of a Redis Cluster: the first of each shard, then the second of each …; Sentinels are last
 	registry         []*lab.Host // none: static
-	shards           *shards     // nil: one Redis
+	servers          serverGroup // nil: one Redis
 }
 
 // New returns a cluster that is not started. Its Topology.Close lets go of the lab.
@@ -85,12 +93,30 @@ func (n *Network) build() error {
 	}
 	n.addStore()
 	registry := n.addRegistry()
-	for _, h := range n.nodes {
-		node := proof.NewMember(n.setup.Binary, h.Name, h.IP, n.setup.Dir, registry, strings.Join(n.addrs(n.store, redisPort), ","), n.flags()...)
+	for i, h := range n.nodes {
+		binary, isReleased := n.setup.Binary, n.setup.Released != "" && i == nodes-1
+		if isReleased {
+			binary = n.setup.Released
+		}
+		node := proof.NewMember(binary, h.Name, h.IP, n.setup.Dir, registry, n.redisAddress(), n.flags()...)
+		node.IsReleased = isReleased
 		n.place(node.Process, h, n.readyz(node.Ops))
 		n.Nodes = append(n.Nodes, node)
 	}
-	return nil
+	if n.setup.StoreDelay == 0 {
+		return nil
+	}
+	delay := lab.OneWay(n.nodes, n.store, lab.Rule{Late: n.setup.StoreDelay})
+	return n.lab.Fault("delay", delay...).Inject(context.Background())
+}
+
+// redisAddress returns the setting redis.address.
+func (n *Network) redisAddress() string {
+	hosts := n.store
+	if n.setup.Sentinels > 0 {
+		hosts = hosts[len(hosts)-n.setup.Sentinels:]
+	}
+	return strings.Join(n.addrs(hosts, redisPort), ",")
 }
 
 func (n *Network) addHosts() (err error) {
@@ -105,8 +131,11 @@ func (n *Network) addHosts() (err error) {
 	if n.setup.Registry != Static {
 		add("registry", &n.registry)
 	}
-	for i := range max(1, n.setup.Shards*(1+n.setup.Replicas)) {
+	for i := range max(1, n.setup.Shards) * (1 + n.setup.Replicas) {
 		add(fmt.Sprintf("store%d", i+1), &n.store)
+	}
+	for i := range n.setup.Sentinels {
+		add(fmt.Sprintf("sentinel%d", i+1), &n.store)
 	}
 	var people []*lab.Host
 	for _, name := range []string{"devices", "pushers", "operator"} {
@@ -121,12 +150,21 @@ func (n *Network) name() string {
 	if n.setup.Shards > 0 {
 		store = fmt.Sprintf("Redis Cluster with %d replicas, wait_replicas = %d", n.setup.Replicas, n.setup.Wait)
 	}
+	if n.setup.Sentinels > 0 {
+		store = fmt.Sprintf("Sentinel with %d replicas, wait_replicas = %d", n.setup.Replicas, n.setup.Wait)
+	}
+	if n.setup.StoreDelay > 0 {
+		store += fmt.Sprintf(", %d ms away", n.setup.StoreDelay.Milliseconds())
+	}
+	if n.setup.Released != "" {
+		store += ", one node of the released version"
+	}
 	return fmt.Sprintf("network of three nodes, %s, %s", n.setup.Registry, store)
 }
 
 // mayLose is why acknowledged messages may be lost.
 func (n *Network) mayLose() string {
-	if n.setup.Shards > 0 && n.setup.Wait < n.setup.Replicas {
+	if n.setup.Wait < n.setup.Replicas {
 		return "Redis answers before its replicas have what it answers, and one of them takes its place"
 	}
 	return ""
@@ -141,9 +179,13 @@ func (n *Network) mayVanish() string {
 }
 
 func (n *Network) flags() []string {
-	return append([]string{
+	flags := []string{
 		"--api-keys", "pushers:" + apiKey, "--public-without-auth", "--redis.wait-replicas", fmt.Sprint(n.setup.Wait),
-	}, n.setup.Flags...)
+	}
+	if n.setup.Sentinels > 0 {
+		flags = append(flags, "--redis.sentinel-master", masterName)
+	}
+	return append(flags, n.setup.Flags...)
 }
 
 // dial connects a device or a pusher to a node.

@@ -17,18 +17,33 @@ const (
 	failAfter = "1000" // ms without an answer after which a server of a Redis Cluster is taken for dead
 )
 
-// addStore adds a Redis, or the servers of a Redis Cluster. What they have answered is on disk.
+// A serverGroup is a store that consists of several servers and can fail over.
+type serverGroup interface {
+	// serve returns nil if the ith server, which answers a ping, can be used.
+	serve(ctx context.Context, i int) error
+	// master returns the index of the server that is the master of a shard.
+	master(ctx context.Context, shard int) (int, error)
+}
+
+// addStore adds a Redis, the servers of a Redis Cluster, or servers with their Sentinels. What they
+// have answered is on disk.
 func (n *Network) addStore() {
-	if n.setup.Shards > 0 {
-		n.shards = &shards{n: n}
+	switch {
+	case n.setup.Shards > 0:
+		n.servers = &shards{n: n}
+	case n.setup.Sentinels > 0:
+		n.servers = &sentinels{n: n}
 	}
 	for i, h := range n.store {
 		args := []string{"--appendfsync", "always", "--dbfilename", h.Name + ".rdb", "--repl-diskless-sync-delay", "0"}
-		if n.shards != nil {
+		if n.setup.Shards > 0 {
 			args = append(args, "--cluster-enabled", "yes", "--cluster-config-file", h.Name+".nodes", "--cluster-node-timeout", failAfter,
 				"--cluster-allow-replica-migration", "no")
 		}
 		p := proof.NewRedis(h.Name, h.IP, n.setup.Dir, args...)
+		if s, ok := n.servers.(*sentinels); ok {
+			s.configure(p, i)
+		}
 		n.place(p, h, func(ctx context.Context) error { return n.redisServes(ctx, i) })
 		n.Store = append(n.Store, p)
 	}
@@ -46,10 +61,10 @@ func (n *Network) redis(i int) *redis.Client {
 func (n *Network) redisServes(ctx context.Context, i int) error {
 	c := n.redis(i)
 	defer c.Close()
-	if err := c.Ping(ctx).Err(); err != nil || n.shards == nil {
+	if err := c.Ping(ctx).Err(); err != nil || n.servers == nil {
 		return err
 	}
-	return n.shards.serve(ctx, i)
+	return n.servers.serve(ctx, i)
 }
 
 // shards is a Redis Cluster. The ith server is of shard i mod Setup.Shards.
