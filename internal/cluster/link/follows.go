@@ -3,12 +3,14 @@ package link
 import (
 	"context"
 	"fmt"
+	"sync"
 
 	"gopush/internal/channel"
 )
 
-// followers is how many goroutines ask channels, which may read the store, for links that follow.
-const followers = 16
+// maxWorkers limits the groups that are worked on at once. A follow may wait for a round trip to the
+// store, and the channels combine concurrent reads into batches.
+const maxWorkers = 512
 
 // op is something to be done for a group.
 type op struct {
@@ -109,9 +111,16 @@ func (s *sink) submit(ref uint32, g *group, o op) {
 
 // work does what is submitted, until the jobs have ended.
 func (s *sink) work(ctx context.Context) {
+	var workers sync.WaitGroup
+	slots := make(chan struct{}, maxWorkers)
 	for ref := s.jobs.take(); ref != 0; ref = s.jobs.take() {
-		s.workOff(ctx, ref)
+		slots <- struct{}{}
+		workers.Go(func() {
+			s.workOff(ctx, ref)
+			<-slots
+		})
 	}
+	workers.Wait()
 }
 
 // workOff does all that waits for a group.

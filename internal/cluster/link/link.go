@@ -150,9 +150,7 @@ func setDefault[T int | time.Duration](v *T, to T) {
 // takes back what others followed, and returns when nothing of it runs any more.
 func (ls *Links) Run(ctx context.Context) error {
 	var wg, pool sync.WaitGroup
-	for range followers {
-		pool.Go(func() { ls.sink.work(ctx) })
-	}
+	pool.Go(func() { ls.sink.work(ctx) })
 	for ctx.Err() == nil {
 		ls.begin(ctx, &wg)
 		select {
