@@ -30,7 +30,9 @@ func centrifugeServers() map[string]func(t *testing.T, secret string) *centrifug
 // onCentrifugeServers runs test on each kind of server.
 func onCentrifugeServers(t *testing.T, secret string, test func(t *testing.T, s *centrifugeServer)) {
 	t.Parallel()
-	for name, start := range centrifugeServers() {
+	servers := centrifugeServers()
+	servers["gopush-redis"] = startCentrifugeRedis
+	for name, start := range servers {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			test(t, start(t, secret))
@@ -52,12 +54,25 @@ func onCentrifugeClients(t *testing.T, secret string, test func(t *testing.T, s 
 
 func startCentrifugeGopush(t *testing.T, secret string) *centrifugeServer {
 	t.Helper()
+	return centrifugeServerOf("gopush", serve(t, centrifugeFlags(secret)...))
+}
+
+// startCentrifugeRedis starts gopush with a shared store, which it reads in other ways.
+func startCentrifugeRedis(t *testing.T, secret string) *centrifugeServer {
+	t.Helper()
+	return centrifugeServerOf("gopush-redis", serveWithRedis(t, centrifugeFlags(secret)...))
+}
+
+func centrifugeFlags(secret string) []string {
 	flags := []string{"--max-stored-per-key", "100000", "--client-publish-rate", "0", "--rules", "chat:=subscribe:everybody publish:everybody"}
 	if secret != "" {
 		flags = append(flags, "--jwt.hmac-secret", secret)
 	}
-	n := serve(t, flags...)
-	return &centrifugeServer{"gopush", n.public[0], func(key, data string) error { return n.tryPush(key, data, "?expire=3600") }}
+	return flags
+}
+
+func centrifugeServerOf(name string, n *node) *centrifugeServer {
+	return &centrifugeServer{name, n.public[0], func(key, data string) error { return n.tryPush(key, data, "?expire=3600") }}
 }
 
 // buildCentrifuge returns the program of tools/centrifuge: the reference, and the client of the Go SDK.

@@ -82,6 +82,7 @@ type extra struct {
 	queue []*pending // pushes that wait for a loader or the appender, in order
 
 	followers int // of those that the slots count, who only waits for stored messages
+	pins      int // reads of the store that count as listeners, and are in no slot
 	links     int // of those that the slots count, other nodes that follow
 	afar      int // likewise, connections of those nodes
 
@@ -116,7 +117,7 @@ func (c *Channel) idle() bool { return c.state&scheduled == 0 && !c.waits() }
 
 // tidy drops c's extra if there is nothing in it.
 func (c *Channel) tidy() {
-	if x := c.extra; x != nil && len(x.slots) == 0 && len(x.queue) == 0 && x.followers == 0 && x.links == 0 && len(x.held) == 0 && !x.again && !x.looks && c.state&doubtful == 0 {
+	if x := c.extra; x != nil && len(x.slots) == 0 && len(x.queue) == 0 && x.followers == 0 && x.pins == 0 && x.links == 0 && len(x.held) == 0 && !x.again && !x.looks && c.state&doubtful == 0 {
 		c.extra = nil
 	}
 }
@@ -145,13 +146,14 @@ func (c *Channel) subscribers() int {
 	if c.extra == nil {
 		return int(c.count)
 	}
-	return c.listeners() - c.extra.followers
+	return c.listeners() - c.extra.followers - c.extra.pins
 }
 
-// listeners counts subscribers and followers.
+// listeners counts subscribers, followers and pins.
 func (c *Channel) listeners() int {
 	n := int(c.count)
 	if c.extra != nil {
+		n += c.extra.pins
 		for i := range c.extra.slots {
 			n += int(c.extra.slots[i].count)
 		}

@@ -81,6 +81,8 @@ type Hub struct {
 	// These are Store.Info and Epochs.Own, in batches if the store allows it. Open sets them.
 	info  func(ctx context.Context, key string) (Info, error)
 	claim func(ctx context.Context, c Claim) (Info, error)
+
+	backlogs *batcher[BacklogQuery, Backlog] // nil if the store does not implement Backlogs
 }
 
 // Open makes a hub over cfg.Store. Run must be running for stored pushes to end.
@@ -103,6 +105,7 @@ func Open(ctx context.Context, cfg Config) (*Hub, error) {
 		k.epoch.disown = h.disown
 	}
 	h.useBatches()
+	h.backlogs = newBacklogReader(&cfg)
 	h.patterns.most = cfg.MaxPatterns
 	h.loading.init()
 	h.appending.init()

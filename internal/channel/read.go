@@ -46,15 +46,26 @@ func (h *Hub) Resume(ctx context.Context, key string, mid int64, first bool) (Pa
 			return Page{}, err
 		}
 	}
+	return h.finishPage(ctx, key, mid, last, first, newPage(found, mid, upto, last, since))
+}
+
+// newPage returns the page of the messages that were found after mid and up to upto. The last
+// stored message that is not above upto has the ID last.
+func newPage(found []message.Message, mid, upto, last, since int64) Page {
 	p := Page{Messages: found, Upto: upto, Last: len(found) == 0 || found[len(found)-1].Mid >= last, From: last, Since: since}
 	if len(found) > 0 {
 		p.From = found[0].Mid
 	} else {
 		p.Gap = last > mid
 	}
+	return p
+}
+
+// finishPage looks for the gaps that only a first page can show, and counts the page.
+func (h *Hub) finishPage(ctx context.Context, key string, mid, last int64, first bool, p Page) (_ Page, err error) {
 	if first {
 		h.Stats.Resumes.Add(1)
-		err = h.findGap(ctx, key, mid, last, since, &p)
+		err = h.findGap(ctx, key, mid, last, p.Since, &p)
 	}
 	if p.Gap {
 		h.Stats.Gaps.Add(1)
@@ -89,7 +100,7 @@ func (h *Hub) released(key string, stored int64) (upto, last int64, known bool) 
 // standing returns what released does, with all that the store has to be asked for, and since when it knows the key.
 func (h *Hub) standing(ctx context.Context, key string) (upto, last, since int64, err error) {
 	for {
-		info, err := h.cfg.Store.Info(ctx, key)
+		info, err := h.info(ctx, key)
 		if err != nil {
 			return 0, 0, 0, err
 		}
@@ -108,7 +119,7 @@ func (h *Hub) standing(ctx context.Context, key string) (upto, last, since int64
 // lastUpto returns the mid of the last stored message of key that is not above upto, also of one that is gone. known is false if the first one
 // above is gone, too: it alone could tell. The store is asked anew where the key stands: what it said before upto was known may be less.
 func (h *Hub) lastUpto(ctx context.Context, key string, upto int64) (last int64, known bool, err error) {
-	info, err := h.cfg.Store.Info(ctx, key)
+	info, err := h.info(ctx, key)
 	if err != nil || info.Last <= upto {
 		return info.Last, err == nil, err
 	}
@@ -262,7 +273,7 @@ func (h *Hub) Subscribed(pattern string, limit int) (keys []string) {
 
 // Info returns what is known of key.
 func (h *Hub) Info(ctx context.Context, key string) (message.KeyInfo, error) {
-	info, err := h.cfg.Store.Info(ctx, key)
+	info, err := h.info(ctx, key)
 	return message.KeyInfo{
 		Subscribers: h.Subscribers(key), Last: info.Last, Stored: info.Length, First: info.First, Added: info.Added, Exists: info.Exists,
 	}, err

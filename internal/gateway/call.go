@@ -60,6 +60,7 @@ type call struct {
 	then     func(Session)           // nil: nothing
 	one      [1]message.Push         // of a request that pushes once
 	work     work                    // to be done when the calls before it have been answered
+	short    shortWork               // is tried before work; nil: there is none, or it was tried
 	busy     []byte                  // the reply if the pool has no room for it
 	told     func([]message.Receipt) // tell
 	came     func(*loop)             // take
@@ -67,6 +68,9 @@ type call struct {
 
 // work makes a reply somewhere where it may block, as Step.Work says.
 type work func(ctx context.Context, dst []byte) (reply []byte, then func(Session))
+
+// shortWork is Step.Short.
+type shortWork func(ctx context.Context, dst []byte) (reply []byte, ok bool)
 
 // newCall returns a call whose told may be given away.
 func (l *loop) newCall() *call {
@@ -297,6 +301,7 @@ func (l *loop) beginWork(c *conn, do *Step, n int) {
 	call := l.newCall()
 	call.conn, call.bytes, call.alone, call.again = c.id, n, true, n == 0
 	call.work, call.room, call.busy = do.Work, roomFor(do.MaxReply), do.Busy
+	call.short = do.Short
 	l.putInProgress(c, call)
 	p := c.aux.progress
 	if p.busy = true; p.calls[0] == call {
@@ -307,6 +312,10 @@ func (l *loop) beginWork(c *conn, do *Step, n int) {
 // beginHead has the pool do the work of the first call, which waited for those before it.
 func (l *loop) beginHead(p *progress) {
 	call := p.calls[0]
+	if call.short != nil {
+		l.beginShort(p, call)
+		return
+	}
 	work := call.work
 	call.work = nil
 	l.fetch(call.conn, p, call.room, func(ctx context.Context) joined {
@@ -315,13 +324,36 @@ func (l *loop) beginHead(p *progress) {
 			call.reply, call.then = reply, then
 			call.take(l)
 		}, len(reply) / effortJoinBytes}
-	}, func(l *loop) {
-		if call.again {
-			p.why = AuthFailed // its request would be answered twice
-		}
-		call.reply = call.busy
-		call.take(l)
-	})
+	}, func(l *loop) { l.refuseCall(p, call) })
+}
+
+// beginShort tries the short form of the first call's work, and begins the work itself if that
+// gives no answer. The small reservation is released before the call waits for the large one.
+func (l *loop) beginShort(p *progress, call *call) {
+	short, work, room := call.short, call.work, call.room
+	call.short, call.work, call.room = nil, nil, roomFor(ShortReply)
+	l.fetch(call.conn, p, call.room, func(ctx context.Context) joined {
+		reply, ok := short(ctx, nil)
+		return joined{func(l *loop) {
+			if ok || l.find(call.conn) == nil {
+				call.reply = reply
+				call.take(l)
+				return
+			}
+			l.g.endReply(call.room)
+			call.work, call.room = work, room
+			l.beginHead(p)
+		}, len(reply) / effortJoinBytes}
+	}, func(l *loop) { l.refuseCall(p, call) })
+}
+
+// refuseCall answers a call whose work the pool has not taken.
+func (l *loop) refuseCall(p *progress, call *call) {
+	if call.again {
+		p.why = AuthFailed // its request would be answered twice
+	}
+	call.reply = call.busy
+	call.take(l)
 }
 
 // sendAnswers sends c the answers that begin at from. What is in progress bounds them, and nothing more of

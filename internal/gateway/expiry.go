@@ -22,6 +22,9 @@ const (
 	lookAgain = 5 * time.Second // after a look that failed
 )
 
+// looksAtOnce returns maxLooks, or the same share of a larger pool.
+func (g *Gateway) looksAtOnce() int { return max(maxLooks, maxLooks*g.pool.most/poolWorkers) }
+
 // expiring has the connections of a loop whose tokens have to be looked at.
 type expiring struct {
 	waits []id // until fewer looks are in progress
@@ -54,7 +57,7 @@ func (l *loop) lookAtTokens(c *conn) {
 // beginLooks begins as many looks as may be in progress.
 func (l *loop) beginLooks() {
 	e := &l.expiring
-	for len(e.waits) > 0 && e.looks < maxLooks {
+	for len(e.waits) > 0 && e.looks < l.g.looksAtOnce() {
 		if c := l.find(e.waits[0]); c != nil && !c.closing() {
 			l.beginLook(c)
 		}

@@ -1,11 +1,13 @@
 package gateway
 
 import (
+	"errors"
 	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
 
+	"gopush/internal/channel"
 	"gopush/internal/fair"
 	"gopush/internal/message"
 )
@@ -32,6 +34,7 @@ const (
 // firstPage is what the gateway knows of the first missed messages of a Join.
 type firstPage struct {
 	isRead   bool
+	isLong   bool              // a short read was not enough
 	hasMore  bool              // stored messages exist besides messages
 	messages []message.Message // nil if they are too large for the answer
 	start    int64             // an ID above all lost messages that precede the page, and below the page
@@ -41,12 +44,18 @@ type firstPage struct {
 
 func needsFirstPage(j Join) bool { return j.Why == 0 && j.Check && !j.first.isRead }
 
+func needsLongRead(j Join) bool { return j.first.isLong && needsFirstPage(j) }
+
 // readFirstPages reads the first page of each join that needs one, and then continues with joins.
 func (l *loop) readFirstPages(c *conn, joins []Join) {
 	c.startProgress().busy = true
 	from := l.address(c)
-	l.readPages(c, func() (size int) {
-		l.g.readFirstPages(from, joins)
+	short := l.g.cfg.Backlogs != nil && !slices.ContainsFunc(joins, needsLongRead)
+	l.readPages(c, l.g.roomForPage(short), func() (size int) {
+		l.g.readFirstPages(from, joins, short)
+		if slices.ContainsFunc(joins, needsLongRead) {
+			dropFirstPages(joins)
+		}
 		for i := range joins {
 			size += sizeOf(joins[i].first.messages)
 		}
@@ -63,19 +72,29 @@ func (l *loop) readFirstPages(c *conn, joins []Join) {
 	})
 }
 
+// dropFirstPages forgets the pages that have messages, so that they are read again. A request must
+// not keep messages while it waits for memory, because nothing would account for them.
+func dropFirstPages(joins []Join) {
+	for i := range joins {
+		if len(joins[i].first.messages) > 0 {
+			joins[i].first = firstPage{}
+		}
+	}
+}
+
 // readFirstPages reads several pages at once if memory is free. The caller has reserved memory for
 // one read.
-func (g *Gateway) readFirstPages(from fair.Address, joins []Join) {
+func (g *Gateway) readFirstPages(from fair.Address, joins []Join, short bool) {
 	var next, answered atomic.Int64
 	read := func() {
 		for i := next.Add(1); int(i) <= len(joins); i = next.Add(1) {
 			if j := &joins[i-1]; needsFirstPage(*j) {
-				g.readFirstPage(from, j, &answered)
+				g.readFirstPage(from, j, &answered, short)
 			}
 		}
 	}
 	var others sync.WaitGroup
-	size := g.largestPage()
+	size := g.roomForPage(short)
 	for n := 1; n < min(maxChecks, len(joins)) && g.replies.tryBegin(size, g.roomForReplies()); n++ {
 		others.Go(func() {
 			defer g.endReply(size)
@@ -89,8 +108,12 @@ func (g *Gateway) readFirstPages(from fair.Address, joins []Join) {
 // readFirstPage reads the first page of missed messages for j. It sets j.Gone and j.first on
 // success, and j.Why on failure. The counter answered holds the encoded size of the messages that
 // the other joins of the request keep for the answer.
-func (g *Gateway) readFirstPage(from fair.Address, j *Join, answered *atomic.Int64) {
-	page, err := g.readPage(j.Key, j.After, true)
+func (g *Gateway) readFirstPage(from fair.Address, j *Join, answered *atomic.Int64, short bool) {
+	page, err := g.readPage(j.Key, j.After, true, short)
+	if errors.Is(err, channel.ErrNotShort) {
+		j.first.isLong = true
+		return
+	}
 	if err != nil {
 		j.Why, j.Err = ResumeFailed, err
 		if g.failedChecks.isDue() {
@@ -99,7 +122,7 @@ func (g *Gateway) readFirstPage(from fair.Address, j *Join, answered *atomic.Int
 		return
 	}
 	j.Gone = page.Gap
-	j.first = firstPage{isRead: true, start: page.From, upto: page.Upto, since: page.Since}
+	j.first = firstPage{isRead: true, isLong: j.first.isLong, start: page.From, upto: page.Upto, since: page.Since}
 	if len(page.Messages) == 0 {
 		return
 	}
@@ -137,6 +160,7 @@ func (l *loop) resumeChecked(c *conn, s *subscription, j *Join) {
 	if l.settle(c); len(j.Missed) > 0 && (c.out != nil || !l.resumesMayUse(sizeOf(j.Missed))) {
 		j.Missed, j.More = nil, true // They are read again when the client can take them.
 	}
+	r.isAnswered, r.isLong = !j.More, j.More && j.first.isLong
 }
 
 // skipAnswered moves the subscriptions of c past the messages that the answer to joins contains.

@@ -66,6 +66,14 @@ type Keys interface {
 	Admit()
 }
 
+// Backlogs reads short backlogs from a shared store. *channel.Hub implements it, and describes the
+// methods.
+type Backlogs interface {
+	Info(ctx context.Context, key string) (message.KeyInfo, error)
+	ResumeShort(ctx context.Context, key string, mid int64, first bool) (channel.Page, error)
+	IsCurrent(key string, mid int64) bool
+}
+
 // Limits bounds what a connection may cost; the names are those of the settings. They may be
 // changed while the gateway runs, for what comes after.
 type Limits struct {
@@ -111,6 +119,10 @@ type Config struct {
 	// Readers is how many commands that read keys may be under way at once; 0: any number. Where the store is in the process they calculate: all others would wait for a
 	// processor behind them.
 	Readers int
+
+	// Backlogs is set if the store is reached over a network. The gateway then tries to read a
+	// backlog in one round trip, and runs more reads and token checks at once.
+	Backlogs Backlogs
 
 	// MaxHandshakes is how many TLS handshakes are under way at once on listeners of one kind; 0: 4096. For another one the address that has most gives up
 	// its oldest.
@@ -198,7 +210,11 @@ func New(cfg Config) (*Gateway, error) {
 	cfg.ReadTimeout = cmp.Or(cfg.ReadTimeout, time.Minute)
 	cfg.MaxHandshakes = cmp.Or(cfg.MaxHandshakes, maxHandshakes)
 	cfg.IdleTimeout = cmp.Or(cfg.IdleTimeout, 2*time.Minute)
-	g := &Gateway{cfg: cfg, pool: newPool(poolWorkers), checks: make(chan struct{}, poolWorkers), replies: replies{readers: cfg.Readers}, handshakes: newPool(int(numKinds) * cfg.MaxHandshakes), tlsBuffers: findTLSBuffers(), calculating: fair.NewRoom(int64(runtime.GOMAXPROCS(0))), scans: scans{turn: make(chan struct{}, 1)}}
+	workers := poolWorkers
+	if cfg.Backlogs != nil {
+		workers = networkWorkers
+	}
+	g := &Gateway{cfg: cfg, pool: newPool(workers), checks: make(chan struct{}, workers), replies: replies{readers: cfg.Readers}, handshakes: newPool(int(numKinds) * cfg.MaxHandshakes), tlsBuffers: findTLSBuffers(), calculating: fair.NewRoom(int64(runtime.GOMAXPROCS(0))), scans: scans{turn: make(chan struct{}, 1)}}
 	for kind := range g.shaking {
 		g.shaking[kind].most = cfg.MaxHandshakes
 	}

@@ -12,13 +12,19 @@ import (
 // known after the read. So each read reserves enough for the largest possible page from the memory
 // budget of replies. After the read it keeps only the page's real size, until the loop has taken
 // the page.
+//
+// That reservation allows few reads at once, which is slow if each waits for a network. So a shared
+// store is first asked for a short backlog, which has a strict size limit (channel.Hub.ResumeShort).
 
-// readPages waits until there is memory for a page, and then runs the function read in the pool on
+// maxShort is an upper bound for the bytes of a short backlog, and of the messages in an answer.
+const maxShort = maxAnswered / maxEscaped
+
+// readPages waits until it can reserve memory, and then runs the function read in the pool on
 // behalf of c. That function returns the size of the messages that it keeps. Afterwards the loop
 // calls the function then, unless c has been closed. The argument done is false if the pool was too
 // busy to run read.
-func (l *loop) readPages(c *conn, read func() (size int), then func(c *conn, done bool)) {
-	g, id, from, reserved := l.g, c.id, l.address(c), l.g.largestPage()
+func (l *loop) readPages(c *conn, reserved int64, read func() (size int), then func(c *conn, done bool)) {
+	g, id, from := l.g, c.id, l.address(c)
 	finish := func(size int, done bool) {
 		kept := min(int64(size), reserved)
 		g.joining.end(from)
@@ -41,15 +47,22 @@ func (l *loop) readPages(c *conn, read func() (size int), then func(c *conn, don
 	})
 }
 
-// largestPage returns the bytes that the read of one page may need.
-func (g *Gateway) largestPage() int64 {
-	return roomFor(max(g.limits.Load().MaxMessageBytes, maxAnswered/maxEscaped))
+// roomForPage returns the bytes that the read of one page may need.
+func (g *Gateway) roomForPage(short bool) int64 {
+	if short {
+		return roomFor(maxShort)
+	}
+	return roomFor(max(g.limits.Load().MaxMessageBytes, maxShort))
 }
 
-// readPage reads the stored messages of key after position. It may block for StoreTimeout.
-func (g *Gateway) readPage(key string, position int64, first bool) (channel.Page, error) {
+// readPage reads the stored messages of key after position. It may block for StoreTimeout. If short
+// is set, it may return channel.ErrNotShort.
+func (g *Gateway) readPage(key string, position int64, first, short bool) (channel.Page, error) {
 	ctx, cancel := context.WithTimeout(context.Background(), g.cfg.StoreTimeout)
 	defer cancel()
+	if short {
+		return g.cfg.Backlogs.ResumeShort(ctx, key, position, first)
+	}
 	return g.cfg.Keys.Resume(ctx, key, position, first)
 }
 

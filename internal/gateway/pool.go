@@ -8,8 +8,12 @@ import (
 
 const (
 	poolWorkers = 96      // how many things that may block run at once for all loops
-	poolShare   = 64      // of these, those of one address: others wait behind none of its slow ones
 	poolQueue   = 1 << 16 // how many may wait; a client that comes then is closed, to come back later
+
+	// networkWorkers replaces poolWorkers if the store is reached over a network. Workers then
+	// mostly wait for answers, and the store's client sends their calls together. With a round trip
+	// of 5 ms, one address can make 100,000 calls a second, which is more than Redis can answer.
+	networkWorkers = 768
 )
 
 // pool runs what a loop must not wait for: store reads, token checks.
@@ -30,6 +34,10 @@ type pool struct {
 }
 
 func newPool(most int) *pool { return &pool{most: most} }
+
+// share returns how many workers one address may use. The other workers are left for other
+// addresses, so that these never wait behind its slow jobs.
+func (p *pool) share() int { return max(p.most*2/3, 1) }
 
 // run has job run by a worker, started if there are not enough. It returns false if the queue
 // is full or p was stopped: the job will not run.
@@ -60,7 +68,7 @@ func (p *pool) runFor(from fair.Address, job func()) bool {
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if p.shares[from] >= poolShare && !p.stopped && len(p.jobs)+p.later.Len() < poolQueue {
+	if p.shares[from] >= p.share() && !p.stopped && len(p.jobs)+p.later.Len() < poolQueue {
 		p.later.Add(from, shared)
 		return true
 	}

@@ -54,6 +54,11 @@ type Step struct {
 	MaxReply int    // bytes of payload that the answer of Work may have; 0: few
 	Busy     []byte // the answer if too many others wait
 
+	// Short is tried before Work, with a small reservation of memory, so that many more can run at
+	// once. It may read at most ShortReply bytes of payload, and must change nothing. It reports
+	// whether it has appended the answer. If it has not, Work is called. Short may be nil.
+	Short func(ctx context.Context, dst []byte) (answer []byte, ok bool)
+
 	Join []Join
 	Wait *Wait
 
@@ -65,6 +70,9 @@ type Step struct {
 
 	Scratch any // what the protocol has left here the last time, on the same event loop
 }
+
+// ShortReply is the most bytes of payload that Step.Short may read.
+const ShortReply = maxShort
 
 // Gap is where messages of a key are gone.
 type Gap struct {

@@ -1,6 +1,7 @@
 package gateway
 
 import (
+	"errors"
 	"math"
 	"slices"
 	"time"
@@ -34,6 +35,9 @@ type resume struct {
 	hungry   bool               // it waits for room to read the next page
 	page     int                // bytes of the last page, as it was sent; the next is taken to be as large
 	behind   bool               // the connection was live, and did not read
+
+	isLong     bool // a short read was not enough, and is not tried again
+	isAnswered bool // the answer to the subscription had all messages that were stored at its time
 }
 
 // Bounds of what is held back for one connection that reads what it missed. Past them the
@@ -91,27 +95,52 @@ func (l *loop) readMissed(c *conn) {
 	if r == nil || r.reading || r.hungry || !c.readsOn() || c.closing() || r.isDelayed() {
 		return
 	}
-	if !l.hasRoom(r) {
+	switch {
+	case l.isCurrent(r):
+		l.skipRead(c, r)
+	case l.hasRoom(r):
+		l.readPage(c, r)
+	default:
 		l.waitForRoom(c, r)
-		return
 	}
-	l.readPage(c, r)
+}
+
+// isCurrent reports whether nothing was stored between the first page of r and its subscription.
+func (l *loop) isCurrent(r *resume) bool {
+	backlogs := l.g.cfg.Backlogs
+	return r.isAnswered && backlogs != nil && backlogs.IsCurrent(l.groups.at(r.ref).channel.Key(), r.position)
+}
+
+// skipRead continues r with an empty last page. It does so later, because the answer to the
+// subscription may not have been sent yet.
+func (l *loop) skipRead(c *conn, r *resume) {
+	r.reading, r.isAnswered = true, false
+	id := c.id
+	l.joins.Add(l.address(c), joined{func(l *loop) {
+		if c := l.find(id); c != nil && c.resuming() == r {
+			l.missed(c, r, channel.Page{Last: true, Since: r.since}, nil)
+		}
+	}, 1})
 }
 
 // readPage has the next page read.
 func (l *loop) readPage(c *conn, r *resume) {
-	r.reading = true
+	r.reading, r.isAnswered = true, false
 	l.weigh(c)
 	l.scales.publish() // at once: other loops look for room, too
 	key, position, first := l.groups.at(r.ref).channel.Key(), r.position, !r.begun
 	var page channel.Page
 	var err error
-	l.readPages(c, func() (size int) {
-		page, err = l.g.readPage(key, position, first)
+	short := l.g.cfg.Backlogs != nil && !r.isLong
+	l.readPages(c, l.g.roomForPage(short), func() (size int) {
+		page, err = l.g.readPage(key, position, first, short)
 		return sizeOf(page.Messages)
 	}, func(c *conn, done bool) {
 		switch {
 		case c.resuming() != r:
+		case errors.Is(err, channel.ErrNotShort):
+			r.isLong = true
+			l.readPage(c, r)
 		case done:
 			l.missed(c, r, page, err)
 		default:

@@ -38,6 +38,10 @@ type Wait struct {
 	None   []byte                             // the answer when time is up
 	Mute   bool                               // nobody is answered
 
+	// RepeatsKey means that the request names a key twice. After has only the first position, and
+	// Try may find messages after the other one.
+	RepeatsKey bool
+
 	Size     int // bytes that it holds, about
 	MaxReply int // as in Step
 }
@@ -99,10 +103,12 @@ func (l *loop) beginWait(c *conn, w *Wait) {
 	l.endFollowing(c)
 	wt := &waiting{Wait: w, conn: c.id, positions: positions{after: slices.Clone(w.After)}, place: -1}
 	c.more().wait = wt
-	uptodate, err := l.follow(c, wt)
+	uptodate, isBehind, err := l.follow(c, wt)
 	switch {
 	case uptodate:
 		l.block(wt)
+	case err == nil && !isBehind && l.g.cfg.Backlogs != nil && len(w.Keys) == 1:
+		l.lookAtEnd(c, wt)
 	case err == nil:
 		l.look(c, wt)
 	default:
@@ -135,12 +141,14 @@ func (l *loop) waitsAgain(c *conn, w *Wait) bool {
 func (l *loop) hasUndelivered() bool { return l.inbox.waiting.Load() > 0 || l.delivering() }
 
 // follow has wt told of what is stored for its keys. uptodate: nothing that it waits for is stored yet.
-func (l *loop) follow(c *conn, wt *waiting) (uptodate bool, err error) {
-	uptodate = wt.Append != nil
+// isBehind reports whether Wait.Try has to be called, whatever the last IDs of the keys are.
+func (l *loop) follow(c *conn, wt *waiting) (uptodate, isBehind bool, err error) {
+	uptodate = wt.Append != nil && !wt.RepeatsKey
+	isBehind = !uptodate
 	for i, key := range wt.Keys {
 		s, last, known, err := l.join(c, subscriptionName{name: key}, follows)
 		if err != nil {
-			return false, err
+			return false, false, err
 		}
 		s.nth = uint16(i)
 		if wt.Passes != nil {
@@ -153,8 +161,9 @@ func (l *loop) follow(c *conn, wt *waiting) (uptodate bool, err error) {
 			wt.positions.begin(i, last, known)
 		}
 		uptodate = uptodate && known && last <= wt.after[i]
+		isBehind = isBehind || known && last > wt.after[i]
 	}
-	return uptodate, nil
+	return uptodate, isBehind, nil
 }
 
 // endFollowing has c follow nothing any more, and wait for nothing.
@@ -190,6 +199,26 @@ func (l *loop) look(c *conn, wt *waiting) {
 		l.looked(wt, fail(nil, errBusy), true, nil)
 		l.g.endReply(room)
 	})
+}
+
+// lookAtEnd is like look for a read of one key, but first asks only for the key's last ID. That
+// needs no memory for a reply, and is enough for a reader that has seen all messages.
+func (l *loop) lookAtEnd(c *conn, wt *waiting) {
+	l.become(wt, looking)
+	l.setDeadline(wt)
+	key, after, fail := wt.Keys[0], wt.after[0], wt.Fail
+	l.fetch(wt.conn, c.startProgress(), 0, func(ctx context.Context) joined {
+		info, err := l.g.cfg.Backlogs.Info(ctx, key)
+		return joined{then: func(l *loop) {
+			switch c := l.find(wt.conn); {
+			case c == nil || c.waits() != wt || wt.state != looking:
+			case err == nil && (after == message.LastMid || info.Last <= after):
+				l.looked(wt, nil, false, []int64{info.Last})
+			default: // Wait.Try also words the errors.
+				l.look(c, wt)
+			}
+		}}
+	}, func(l *loop) { l.looked(wt, fail(nil, errBusy), true, nil) })
 }
 
 // errBusy is what a request fails with that finds too many others waiting for the store.

@@ -226,7 +226,9 @@ func (n *Node) gatewayConfig(cfg *config.Config) gateway.Config {
 		Origins: n.allowsOrigin, StoreTimeout: time.Duration(cfg.StoreTimeout), ReadTimeout: httpReadTimeout, IdleTimeout: httpIdleTimeout,
 		Records: n.recorded, Log: log(n.log, "comet"),
 	}
-	if cfg.Store != "redis" {
+	if cfg.Store == "redis" {
+		gc.Backlogs = n.hub
+	} else {
 		gc.Readers = 2 * runtime.GOMAXPROCS(0)
 	}
 	gc.AuthorizeToken, gc.Extend, gc.Revocations = n.jwt.Admit, n.jwt.Extend, n.jwt.Withdrawals

@@ -35,16 +35,21 @@ type Keys interface {
 	Position() int64 // an ID below those of all future messages
 }
 
+// Backlog returns all stored messages of key after an ID, and the key's last ID, with one small read
+// of the store. If the messages are too many or too large for that, isShort is false.
+type Backlog func(ctx context.Context, key string, after int64) (messages []message.Message, last int64, isShort bool, err error)
+
 // Config has what the protocol needs of a node.
 type Config struct {
-	Keys   Keys
-	JWT    *auth.JWT            // connection tokens are only read while it is enabled
-	Rules  func() auth.Rules    // who may do what
-	Expire func() time.Duration // for how long a published message is stored
-	Ping   time.Duration        // between pings; 0: 25 s
-	Node   string               // its name in the cluster
-	Quota  *quota.Limiter       // limits what clients publish; nil: no limits
-	Log    *slog.Logger         // nil: nothing is logged
+	Keys    Keys
+	Backlog Backlog              // nil unless the store is reached over a network
+	JWT     *auth.JWT            // connection tokens are only read while it is enabled
+	Rules   func() auth.Rules    // who may do what
+	Expire  func() time.Duration // for how long a published message is stored
+	Ping    time.Duration        // between pings; 0: 25 s
+	Node    string               // its name in the cluster
+	Quota   *quota.Limiter       // limits what clients publish; nil: no limits
+	Log     *slog.Logger         // nil: nothing is logged
 
 	// Forward gives commands to the client of another node that has a session, and reports whether there is one. It gets 64 KiB at most. nil: the
 	// node is alone.

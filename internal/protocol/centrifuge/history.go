@@ -1,8 +1,11 @@
 package centrifuge
 
 import (
+	"cmp"
 	"context"
+	"errors"
 	"math"
+	"slices"
 
 	"gopush/internal/gateway"
 	"gopush/internal/message"
@@ -11,6 +14,8 @@ import (
 // errLongHistory answers a request for more messages than one answer may have. The protocol cannot
 // say that an answer is incomplete.
 var errLongHistory = &failure{Code: errLimit.Code, Message: "limit exceeded: the answer would be larger than max_pending_bytes; ask for fewer messages"}
+
+var errNotShort = errors.New("the history needs more than one small read")
 
 const (
 	historyPage     = 1024 // messages that are read at once
@@ -34,19 +39,69 @@ func (p *Protocol) history(s gateway.Session, c *client, cmd *command, do *gatew
 	do.MaxReply = most
 	do.Busy = form.append(nil, &reply{ID: id, Error: errBusy})
 	do.Work = func(ctx context.Context, dst []byte) ([]byte, func(gateway.Session)) {
-		answer := &reply{ID: id}
-		switch result, fits, err := p.readHistory(ctx, r, form, most-historyEnvelope); {
-		case err != nil:
-			p.cfg.Log.Debug("history not read", "key", r.Channel, "err", err)
-			answer.Error = errInternal
-		case !fits:
-			answer.Error = errLongHistory
-		default:
-			answer.History = result
+		result, fits, err := p.readHistory(ctx, r, form, most-historyEnvelope)
+		return form.append(dst, p.answerHistory(id, r, result, fits, err)), nil
+	}
+	if p.cfg.Backlog != nil {
+		do.Short = func(ctx context.Context, dst []byte) ([]byte, bool) {
+			result, fits, err := p.readShortHistory(ctx, r, form, most-historyEnvelope)
+			if errors.Is(err, errNotShort) {
+				return dst, false
+			}
+			return form.append(dst, p.answerHistory(id, r, result, fits, err)), true
 		}
-		return form.append(dst, answer), nil
 	}
 	return nil
+}
+
+// answerHistory returns the answer to the command id for the results of readHistory.
+func (p *Protocol) answerHistory(id uint32, r *historyRequest, result *historyResult, fits bool, err error) *reply {
+	switch {
+	case err != nil:
+		p.cfg.Log.Debug("history not read", "key", r.Channel, "err", err)
+		return &reply{ID: id, Error: errInternal}
+	case !fits:
+		return &reply{ID: id, Error: errLongHistory}
+	}
+	return &reply{ID: id, History: result}
+}
+
+// readShortHistory is like readHistory, but makes one small read. It returns errNotShort if
+// the key has too many messages after the lowest ID that r asks for.
+func (p *Protocol) readShortHistory(ctx context.Context, r *historyRequest, f form, most int) (result *historyResult, fits bool, err error) {
+	from, _, limit := r.bounds(math.MaxInt64 - 1)
+	if limit == 0 {
+		from = math.MaxInt64 // The client asks only for the position.
+	}
+	messages, last, isShort, err := p.cfg.Backlog(ctx, r.Channel, max(from, 1)-1)
+	if err != nil || !isShort {
+		return nil, false, cmp.Or(err, errNotShort)
+	}
+	_, to, _ := r.bounds(last)
+	messages = slices.DeleteFunc(messages, func(m message.Message) bool { return m.Mid > to })
+	if r.Reverse {
+		slices.Reverse(messages)
+	}
+	result = newHistoryResult(last)
+	_, fits = result.add(f, messages[:min(limit, len(messages))], most)
+	return result, fits, nil
+}
+
+func newHistoryResult(last int64) *historyResult {
+	return &historyResult{Publications: []publication{}, Epoch: epoch, Offset: last}
+}
+
+// add appends messages to h, which may grow by most bytes. It returns the bytes that are left, and
+// reports whether all messages fit. The first message of h always fits.
+func (h *historyResult) add(f form, messages []message.Message, most int) (left int, fits bool) {
+	for i := range messages {
+		pub := f.publication(&messages[i])
+		if most -= len(pub.Data) + messageEnvelope; most < 0 && len(h.Publications) > 0 {
+			return most, false
+		}
+		h.Publications = append(h.Publications, pub)
+	}
+	return most, true
 }
 
 // readHistory reads all messages that r asks for. It reports whether their size is within the limit
@@ -56,19 +111,15 @@ func (p *Protocol) readHistory(ctx context.Context, r *historyRequest, f form, m
 	if err != nil {
 		return nil, false, err
 	}
-	result = &historyResult{Publications: []publication{}, Epoch: epoch, Offset: info.Last}
+	result = newHistoryResult(info.Last)
 	from, to, left := r.bounds(info.Last)
 	for left > 0 && from <= to {
 		messages, err := p.cfg.Keys.Range(ctx, r.Channel, from, to, r.Reverse, min(left, historyPage), max(most, 1))
 		if err != nil || len(messages) == 0 {
 			return result, true, err
 		}
-		for i := range messages {
-			pub := f.publication(&messages[i])
-			if most -= len(pub.Data) + messageEnvelope; most < 0 && len(result.Publications) > 0 {
-				return nil, false, nil
-			}
-			result.Publications = append(result.Publications, pub)
+		if most, fits = result.add(f, messages, most); !fits {
+			return nil, false, nil
 		}
 		left -= len(messages)
 		if last := messages[len(messages)-1].Mid; r.Reverse {

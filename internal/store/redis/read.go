@@ -15,6 +15,7 @@ import (
 // How many entries are asked for at once: at first, and at most.
 const (
 	firstPage = 32
+	blindPage = 64 // with a limit of bytes, while the size of the messages is not known
 	mostPage  = 512
 )
 
@@ -36,6 +37,9 @@ func (r *reading) all(ctx context.Context) ([]message.Message, error) {
 	r.now, r.page = r.s.cfg.Now(), firstPage
 	if r.limit > 0 {
 		r.page = min(r.limit, mostPage)
+	}
+	if r.maxBytes > 0 {
+		r.page = min(r.page, blindPage)
 	}
 	for r.from <= r.to && !r.done {
 		if err := r.next(ctx); err != nil {
@@ -84,6 +88,9 @@ func (r *reading) next(ctx context.Context) error {
 		}
 	}
 	r.page = min(2*r.page, mostPage)
+	if r.limit > 0 && r.bytes > 0 {
+		r.page = min(r.limit-len(r.found), mostPage)
+	}
 	if r.maxBytes > 0 && r.bytes > 0 {
 		r.page = max(1, min(r.page, (r.maxBytes-r.bytes)*len(r.found)/r.bytes+1))
 	}

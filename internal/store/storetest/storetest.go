@@ -39,7 +39,8 @@ type Config struct {
 type Open func(t *testing.T, cfg Config) Store
 
 // Run tests that the stores that open returns keep the contract of channel.Store,
-// channel.Groups, channel.Tokens and channel.Limits, and of channel.Epochs where they have it.
+// channel.Groups, channel.Tokens and channel.Limits, and of channel.Epochs and channel.Backlogs
+// where they have them.
 func Run(t *testing.T, open Open) {
 	tests := groupTests()
 	maps.Copy(tests, duplicateTests())
@@ -59,6 +60,10 @@ func Run(t *testing.T, open Open) {
 		"range/expired":                  rangeExpired,
 		"range/caller owns what it gets": rangeOwned,
 		"range/similar keys":             rangeSimilarKeys,
+		"backlog/messages":               backlogMessages,
+		"backlog/strict limits":          backlogLimits,
+		"backlog/expired and deleted":    backlogRemoved,
+		"backlog/many keys":              backlogManyKeys,
 		"info/record":                    infoRecord,
 		"info/since":                     infoSince,
 		"info/forgotten after 30 days":   infoForgotten,

@@ -1,0 +1,158 @@
+package channel
+
+import (
+	"context"
+	"errors"
+	"slices"
+
+	"gopush/internal/message"
+)
+
+// Most clients that resume have missed a few small messages, or none. A shared store can return
+// such a backlog in one round trip, and the caller knows beforehand how much memory that takes.
+// Longer backlogs are read page by page with Resume.
+
+// backlogMessages is the most messages of a short backlog. Its payload has at most pageBytes.
+const backlogMessages = 256
+
+// ErrNotShort means that one small read of the store is not enough. The caller has to read in the
+// general way.
+var ErrNotShort = errors.New("the backlog cannot be read at once")
+
+// Backlog is what a store has of a key after some message ID, at one moment.
+type Backlog struct {
+	Last     int64             // Info.Last
+	Since    int64             // Info.Since
+	Messages []message.Message // all unexpired messages after the ID, oldest first; nil if TooLong
+	TooLong  bool              // the messages exceed a limit
+}
+
+// BacklogQuery asks for the messages of Key with an ID above After. If there are more than Limit, or
+// if they have more than MaxBytes of payload, the store transfers none of them and sets TooLong.
+// Expired messages may count towards both limits.
+type BacklogQuery struct {
+	Key             string
+	After           int64
+	Limit, MaxBytes int
+}
+
+// Backlogs is a store that is reached over a network, and reads many backlogs in one round trip.
+type Backlogs interface {
+	// BacklogBatch returns one result for each query, in order. A key may occur more than once, and
+	// a query that fails does not affect the others. The caller owns the messages.
+	BacklogBatch(ctx context.Context, queries []BacklogQuery) []Result[Backlog]
+}
+
+// newBacklogReader returns a batcher for the store of cfg, or nil if it does not implement Backlogs.
+func newBacklogReader(cfg *Config) *batcher[BacklogQuery, Backlog] {
+	if s, ok := cfg.Store.(Backlogs); ok {
+		return &batcher[BacklogQuery, Backlog]{call: s.BacklogBatch, timeout: cfg.StoreTimeout}
+	}
+	return nil
+}
+
+// Backlog returns the stored messages of key after mid, if they fit on one page. It returns
+// ErrNotShort if they do not, or if the store does not implement Backlogs.
+func (h *Hub) Backlog(ctx context.Context, key string, mid int64) (Backlog, error) {
+	if h.backlogs == nil {
+		return Backlog{}, ErrNotShort
+	}
+	b, err := h.backlogs.do(ctx, BacklogQuery{key, mid, backlogMessages, pageBytes})
+	if err == nil && b.TooLong {
+		err = ErrNotShort
+	}
+	return b, err
+}
+
+// ResumeShort returns the same page as Resume, with one call of the store and at most 64 KiB of
+// payload. If that is not possible, it returns ErrNotShort, and the caller has to call Resume.
+func (h *Hub) ResumeShort(ctx context.Context, key string, mid int64, first bool) (Page, error) {
+	if h.cfg.Owns == nil {
+		defer h.unpin(h.pin(key))
+	} else if h.elsewhere(key) {
+		if err := h.Load(ctx, key); err != nil {
+			return Page{}, err
+		}
+	}
+	before := h.snapshotOf(key)
+	b, err := h.Backlog(ctx, key, mid)
+	if err != nil {
+		return Page{}, err
+	}
+	upto, last, ok := h.standingBy(key, b.Last, before)
+	if !ok {
+		return Page{}, ErrNotShort
+	}
+	if last <= mid {
+		upto = last
+	}
+	found := slices.DeleteFunc(b.Messages, func(m message.Message) bool { return m.Mid > upto })
+	p := newPage(found, mid, upto, last, b.Since)
+	if !p.Last {
+		return Page{}, ErrNotShort // The newest message is gone.
+	}
+	return h.finishPage(ctx, key, mid, last, first, p)
+}
+
+// snapshot is what a channel knew at one moment. The zero value stands for a key without a channel.
+type snapshot struct {
+	released, stored int64
+	state            state
+}
+
+func (h *Hub) snapshotOf(key string) snapshot {
+	at := h.lock(key)
+	defer at.bucket.mu.Unlock()
+	if c := at.bucket.find(at.hash, key); c != nil {
+		return snapshot{c.released, c.stored, c.state}
+	}
+	return snapshot{}
+}
+
+// knowsLast reports whether stored is the last stored message that has been emitted, and whether
+// all later messages will be emitted.
+func (s snapshot) knowsLast() bool {
+	isFed := s.state&(relayed|placed) == relayed|placed
+	return s.stored <= s.released && (s.state.certain() || isFed && (s.state&^relayed).certain())
+}
+
+// standingBy is like standing, but does not call the store. The store has just answered that stored
+// is the key's last ID, and before was taken before that call. standingBy reports whether the
+// answer covers all stored messages up to upto.
+func (h *Hub) standingBy(key string, stored int64, before snapshot) (upto, last int64, ok bool) {
+	upto, last, known := h.released(key, stored)
+	switch {
+	case !known: // A relay has its position, but does not know the last stored message.
+		isUnchanged := before.state&placed != 0 && before.released == upto
+		return upto, stored, isUnchanged && stored <= upto && h.noteLast(key, upto, stored)
+	case last > stored: // Messages were emitted during the call. Subscribers have been posted them.
+		return before.released, before.stored, before.knowsLast() && before.stored <= stored
+	}
+	return upto, last, true
+}
+
+// IsCurrent reports whether a subscriber of key that has all stored messages up to mid will be
+// posted all later ones. It does not call the store, and returns false if it would have to.
+func (h *Hub) IsCurrent(key string, mid int64) bool {
+	s := h.snapshotOf(key)
+	return s.knowsLast() && s.stored <= mid && h.elsewhere(key) == (s.state&relayed != 0)
+}
+
+// pin adds a listener to the channel of key that is posted nothing. The channel then sees all
+// pushes during a read of the store, so it can keep the last ID that the read returns. A client
+// that subscribes after the read finds that ID, and needs no second read.
+func (h *Hub) pin(key string) place {
+	at := h.lock(key)
+	defer at.bucket.mu.Unlock()
+	at.channel = at.bucket.open(at.hash, key)
+	at.channel.more().pins++
+	return at
+}
+
+func (h *Hub) unpin(at place) {
+	at.bucket.mu.Lock()
+	defer at.bucket.mu.Unlock()
+	at.channel.extra.pins--
+	at.channel.tidy()
+	at.bucket.forget(at.hash, at.channel)
+}

@@ -1,0 +1,169 @@
+package channel_test
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"math"
+	"math/rand/v2"
+	"reflect"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"gopush/internal/channel"
+	"gopush/internal/store/memory"
+)
+
+// backlogStore adds channel.Backlogs to the memory store.
+type backlogStore struct {
+	*memory.Store
+	calls     atomic.Int64           // of BacklogBatch and Info
+	afterRead atomic.Pointer[func()] // is called once, before the next backlog is returned
+}
+
+func newBacklogStore() *backlogStore { return &backlogStore{Store: memory.New(memory.Config{})} }
+
+func (s *backlogStore) Info(ctx context.Context, key string) (channel.Info, error) {
+	s.calls.Add(1)
+	return s.Store.Info(ctx, key)
+}
+
+func (s *backlogStore) BacklogBatch(ctx context.Context, queries []channel.BacklogQuery) (results []channel.Result[channel.Backlog]) {
+	s.calls.Add(1)
+	for _, q := range queries {
+		info, errInfo := s.Store.Info(ctx, q.Key)
+		found, errRange := s.Range(ctx, q.Key, q.After+1, math.MaxInt64, false, 0, 0)
+		size := 0
+		for _, m := range found {
+			size += len(m.Payload)
+		}
+		b := channel.Backlog{Last: info.Last, Since: info.Since, TooLong: len(found) > q.Limit || size > q.MaxBytes}
+		if !b.TooLong {
+			b.Messages = found
+		}
+		results = append(results, channel.Result[channel.Backlog]{Value: b, Err: errors.Join(errInfo, errRange)})
+	}
+	if f := s.afterRead.Swap(nil); f != nil {
+		(*f)()
+	}
+	return results
+}
+
+func TestResumeShortAgreesWithResume(t *testing.T) {
+	t.Parallel()
+	seed := rand.Uint64()
+	random := rand.New(rand.NewPCG(seed, 0))
+	h, sinks := open(t, newBacklogStore(), 1, nil)
+	short := 0
+	for i := range 300 {
+		key, positions := fmt.Sprint("k", i), []int64{0, 1}
+		subscribe(t, h, sinks[0], key, 1)
+		for range random.IntN(6) {
+			payload := strings.Repeat("x", []int{1, 1, 1, 40 << 10}[random.IntN(4)])
+			r := publish(t, h, push(key, payload, time.Duration(random.IntN(4))*time.Hour))[0]
+			if positions = append(positions, r.Mid); random.IntN(4) == 0 {
+				_, _ = h.Delete(t.Context(), key, r.Mid)
+			}
+		}
+		for _, position := range positions {
+			first := random.IntN(2) == 0
+			got, err := h.ResumeShort(t.Context(), key, position, first)
+			if errors.Is(err, channel.ErrNotShort) {
+				continue
+			}
+			short++
+			want, _ := h.Resume(t.Context(), key, position, first)
+			if len(got.Messages) == 0 && len(want.Messages) == 0 {
+				got.Messages = want.Messages
+			}
+			if err != nil || !reflect.DeepEqual(got, want) {
+				t.Fatalf("seed %d: ResumeShort(%q, %d, %v) = %.20v, %v, want %.20v", seed, key, position, first, got, err, want)
+			}
+		}
+	}
+	if short < 300 {
+		t.Errorf("seed %d: only %d resumes were short", seed, short)
+	}
+}
+
+// A client that reads its backlog before it subscribes needs no second read, unless a message was
+// stored in between.
+func TestClientIsCurrentUntilAMessageIsStored(t *testing.T) {
+	t.Parallel()
+	store := newBacklogStore()
+	earlier, _ := open(t, store, 1, nil)
+	last := publish(t, earlier, push("k", "1", time.Hour))[0].Mid
+	h, _ := open(t, store, 1, nil)
+	if h.IsCurrent("k", last) {
+		t.Error("IsCurrent is true before the store was read")
+	}
+	store.calls.Store(0)
+	p, err := h.ResumeShort(t.Context(), "k", 0, true)
+	if calls := store.calls.Load(); err != nil || textOf(p.Messages) != "1" || !p.Last || calls != 1 {
+		t.Fatalf("ResumeShort = %+v, %v after %d calls of the store, want the message after one", p, err, calls)
+	}
+	if !h.IsCurrent("k", last) || h.IsCurrent("k", last-1) {
+		t.Error("IsCurrent is not true from the last message on")
+	}
+	publish(t, h, push("k", "2", time.Hour))
+	if h.IsCurrent("k", last) {
+		t.Error("IsCurrent is true although another message was stored")
+	}
+}
+
+// The hub must not take an old answer of the store for the key's last ID, even if so many other keys
+// were used during the read that it would have forgotten the key.
+func TestPushDuringShortResumeIsNotForgotten(t *testing.T) {
+	t.Parallel()
+	store := newBacklogStore()
+	h, _ := open(t, store, 1, nil)
+	pushAndForget := func() {
+		publish(t, h, push("k", "1", time.Hour))
+		for i := range 20_000 {
+			_ = h.Load(t.Context(), fmt.Sprint("other", i))
+		}
+	}
+	store.afterRead.Store(&pushAndForget)
+	p, err := h.ResumeShort(t.Context(), "k", 0, true)
+	if !errors.Is(err, channel.ErrNotShort) && textOf(p.Messages) != "1" && h.IsCurrent("k", 0) {
+		t.Errorf("ResumeShort = %+v, %v, and the client is current without the message", p, err)
+	}
+}
+
+// A subscriber of a busy key needs one read: it is posted what is stored during the read.
+func TestResumeShortOfBusyKey(t *testing.T) {
+	t.Parallel()
+	store := newBacklogStore()
+	h, sinks := open(t, store, 1, nil)
+	first := publish(t, h, push("k", "1", time.Hour))[0].Mid
+	c, _, _ := subscribe(t, h, sinks[0], "k", 1)
+	pushMore := func() { publish(t, h, push("k", "2", time.Hour)) }
+	store.afterRead.Store(&pushMore)
+	p, err := h.ResumeShort(t.Context(), "k", 0, true)
+	if err != nil || textOf(p.Messages) != "1" || !p.Last || p.Gap || p.Upto != first || textOf(sinks[0].of(c)) != "2" {
+		t.Errorf("ResumeShort = %+v, %v, and %q was posted", p, err, textOf(sinks[0].of(c)))
+	}
+}
+
+func TestResumeShortAtRelay(t *testing.T) {
+	t.Parallel()
+	store := newBacklogStore()
+	owner, _ := open(t, store, 1, nil)
+	last := publish(t, owner, push("k", "1", time.Hour))[0].Mid
+	relay, _ := open(t, store, 1, func(c *channel.Config) { c.Node, c.Owns = "relay", func(string) bool { return false } })
+	for _, key := range []string{"k", "behind"} {
+		relay.Relay(key)
+		relay.Followed(key, last)
+	}
+	store.calls.Store(0)
+	p, err := relay.ResumeShort(t.Context(), "k", 0, true)
+	if calls := store.calls.Load(); err != nil || textOf(p.Messages) != "1" || calls != 1 || !relay.IsCurrent("k", last) {
+		t.Errorf("ResumeShort = %+v, %v after %d calls of the store, want the message after one", p, err, calls)
+	}
+	publish(t, owner, push("behind", "not fed yet", time.Hour))
+	if p, _ := relay.ResumeShort(t.Context(), "behind", 0, true); len(p.Messages) > 0 {
+		t.Errorf("ResumeShort = %+v, want no message that the relay has not emitted", p)
+	}
+}

@@ -1,0 +1,147 @@
+package gateway_test
+
+import (
+	"context"
+	"fmt"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"gopush/internal/channel"
+	"gopush/internal/gateway"
+	"gopush/internal/message"
+	"gopush/internal/redis"
+	"gopush/internal/trust"
+)
+
+// concurrentClients is more than the workers for a local store, and more than the reads for which
+// startDistant leaves memory if each reserves enough for a large message.
+const concurrentClients = 200
+
+// gate holds calls until concurrentClients of them are in progress.
+type gate struct {
+	calls atomic.Int64
+	open  chan struct{}
+}
+
+func newGate() *gate { return &gate{open: make(chan struct{})} }
+
+func (g *gate) pass() {
+	if g.calls.Add(1) == concurrentClients {
+		close(g.open)
+	}
+	select {
+	case <-g.open:
+	case <-time.After(patience):
+	}
+}
+
+func (g *gate) await(t *testing.T) {
+	t.Helper()
+	select {
+	case <-g.open:
+	case <-time.After(patience / 2):
+		t.Fatalf("%d calls are in progress, want %d", g.calls.Load(), concurrentClients)
+	}
+}
+
+// distant is a hub whose short reads wait at a gate. It finds every backlog too long.
+type distant struct {
+	*channel.Hub
+	*gate
+}
+
+func (d distant) ResumeShort(context.Context, string, int64, bool) (channel.Page, error) {
+	d.pass()
+	return channel.Page{}, channel.ErrNotShort
+}
+
+func (d distant) Info(ctx context.Context, key string) (message.KeyInfo, error) {
+	d.pass()
+	return d.Hub.Info(ctx, key)
+}
+
+func startDistant(t *testing.T, held *gate) *server {
+	t.Helper()
+	return start(t, gateway.EngineAuto, func(c *gateway.Config) {
+		c.Backlogs = distant{c.Keys.(*channel.Hub), held}
+		c.Limits.MaxMemory, c.Limits.MaxMessageBytes = 256<<20, 1<<20
+	})
+}
+
+func TestResumesShareRoundTrips(t *testing.T) {
+	t.Parallel()
+	held := newGate()
+	g := startDistant(t, held)
+	var clients []*device
+	for i := range concurrentClients {
+		key := fmt.Sprint("k", i)
+		g.push(t, key, fmt.Sprintf("%q", key), time.Hour)
+		d, err := subscribe(g.addr, key, 0)
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer d.Close()
+		clients = append(clients, d)
+	}
+	held.await(t)
+	for i, d := range clients {
+		expect(t, "the backlog", texts(t, d, 1), fmt.Sprint("k", i))
+	}
+}
+
+func TestTokenChecksShareRoundTrips(t *testing.T) {
+	t.Parallel()
+	held := newGate()
+	g := start(t, gateway.EngineAuto, func(c *gateway.Config) {
+		c.Backlogs = c.Keys.(*channel.Hub)
+		c.Authorize = func(context.Context, string, string) (message.Pass, error) {
+			held.pass()
+			return message.Pass{}, nil
+		}
+	})
+	results := make(chan error, concurrentClients)
+	for i := range concurrentClients {
+		go func() {
+			d, err := subscribe(g.addr, fmt.Sprint("k", i), -1)
+			if err == nil {
+				d.Close()
+			}
+			results <- err
+		}()
+	}
+	held.await(t)
+	for range concurrentClients {
+		if err := <-results; err != nil {
+			t.Error(err)
+		}
+	}
+}
+
+func TestBlockingReadsShareRoundTrips(t *testing.T) {
+	t.Parallel()
+	held := newGate()
+	g := &redisGateway{server: startDistant(t, held)}
+	ln, addr := listenAs(t, g.Gateway, gateway.EngineAuto, gateway.Admin)
+	ln.TrustLocal(new(trust.Rule))
+	ln.ServeRedis(redis.New(redis.Config{
+		Keys: g.hub, Now: time.Now, Facts: func() redis.Facts { return redis.Facts{} },
+		Limits: func() redis.Limits {
+			return redis.Limits{MaxKeyBytes: 255, MaxMessageBytes: 1 << 20, MaxReplyBytes: [...]int{1 << 20, 1 << 20}}
+		},
+	}))
+	g.addr = addr
+	var clients []*redisClient
+	for i := range concurrentClients {
+		c := g.dial(t)
+		fmt.Fprintf(c, "XREAD BLOCK 0 STREAMS k%d %s\r\n", i, []string{"$", "0"}[i%2])
+		clients = append(clients, c)
+	}
+	held.await(t)
+	for i, c := range clients {
+		g.push(t, fmt.Sprint("k", i), "new", time.Hour)
+		if line, err := c.r.ReadString('\n'); line != "*1\r\n" {
+			t.Fatalf("client %d got %q, %v, want the new message", i, line, err)
+		}
+	}
+}

@@ -1,0 +1,107 @@
+package storetest
+
+import (
+	"fmt"
+	"math"
+	"testing"
+	"time"
+
+	"gopush/internal/channel"
+)
+
+// startBacklogs is like start, but skips the test if the store does not implement Backlogs.
+func startBacklogs(t *testing.T, open Open) *fixture {
+	t.Helper()
+	f := start(t, open, 0)
+	if _, ok := f.s.(channel.Backlogs); !ok {
+		t.Skip("the store does not read backlogs")
+	}
+	return f
+}
+
+// backlog reads a backlog, and checks that it agrees with Info.
+func (f *fixture) backlog(key string, after int64, limit, maxBytes int) channel.Backlog {
+	f.t.Helper()
+	query := channel.BacklogQuery{Key: key, After: after, Limit: limit, MaxBytes: maxBytes}
+	result := f.s.(channel.Backlogs).BacklogBatch(f.ctx, []channel.BacklogQuery{query})[0]
+	b, err := result.Value, result.Err
+	if info := f.info(key); err != nil || b.Last != info.Last || b.Since != info.Since {
+		f.t.Fatalf("Backlog(%q, %d) = %+v, %v, want Last and Since of %+v", key, after, b, err, info)
+	}
+	return b
+}
+
+func backlogMessages(t *testing.T, open Open) {
+	f := startBacklogs(t, open)
+	entries := f.chain("k", 0, 99, time.Hour)
+	f.mustAppend(entries...)
+	for n := range entries {
+		f.wantSame("Backlog", f.backlog("k", mid(n), 100, 1<<20).Messages, entries[n+1:])
+	}
+	f.wantSame("Backlog after 0", f.backlog("k", 0, 100, 1<<20).Messages, entries)
+	f.wantSame("Backlog between IDs", f.backlog("k", mid(97)+1, 100, 1<<20).Messages, entries[98:])
+	for key, after := range map[string]int64{"k": math.MaxInt64, "unknown": 0} {
+		if b := f.backlog(key, after, 100, 1<<20); len(b.Messages) > 0 || b.TooLong {
+			t.Errorf("Backlog(%q, %d) = %+v, want an empty backlog", key, after, b)
+		}
+	}
+}
+
+func backlogLimits(t *testing.T, open Open) {
+	f := startBacklogs(t, open)
+	entries := f.chain("k", 0, 49, time.Hour)
+	for i := range entries {
+		entries[i].Payload = make([]byte, 10)
+	}
+	f.mustAppend(entries...)
+	for _, c := range []struct{ after, limit, maxBytes, want int }{
+		{9, 40, 400, 40},
+		{9, 39, 400, 0},
+		{9, 40, 399, 0},
+		{48, 1, 10, 1},
+		{48, 1, 9, 0}, // Unlike Range, Backlog makes no exception for a single message.
+	} {
+		b := f.backlog("k", mid(c.after), c.limit, c.maxBytes)
+		if len(b.Messages) != c.want || b.TooLong != (c.want == 0) {
+			t.Errorf("%+v: got %d messages, TooLong = %v", c, len(b.Messages), b.TooLong)
+		}
+	}
+}
+
+func backlogManyKeys(t *testing.T, open Open) {
+	f := startBacklogs(t, open)
+	var queries []channel.BacklogQuery
+	var want [][]channel.Entry
+	for i := range 100 {
+		key := fmt.Sprint("k", i)
+		entries := f.chain(key, 0, 1+i%3, time.Hour)
+		f.mustAppend(entries...)
+		queries = append(queries,
+			channel.BacklogQuery{Key: key, Limit: 10, MaxBytes: 1000},
+			channel.BacklogQuery{Key: key, Limit: 1, MaxBytes: 1000},
+			channel.BacklogQuery{Key: key, After: mid(0), Limit: 10, MaxBytes: 1000},
+			channel.BacklogQuery{Key: "unknown " + key, Limit: 10, MaxBytes: 1000})
+		want = append(want, entries, nil, entries[1:], nil)
+	}
+	results := f.s.(channel.Backlogs).BacklogBatch(f.ctx, queries)
+	for i, q := range queries {
+		b, err := results[i].Value, results[i].Err
+		if err != nil || b.TooLong != (q.Limit == 1) || b.Last != f.info(q.Key).Last {
+			t.Fatalf("the result for %+v is %+v, %v", q, b, err)
+		}
+		f.wantSame(fmt.Sprintf("the backlog for %+v", q), b.Messages, want[i])
+	}
+}
+
+func backlogRemoved(t *testing.T, open Open) {
+	f := startBacklogs(t, open)
+	f.mustAppend(f.entry("k", 0, -1, time.Hour), f.entry("k", 1, 0, time.Second))
+	f.mustAppend(f.chain("k", 2, 3, time.Hour)...)
+	n, err := f.s.Delete(f.ctx, "k", mid(3))
+	f.wantCount("Delete", n, err, 1)
+	f.clock.step(time.Minute)
+	f.wantMids("Backlog", f.backlog("k", 0, 10, 1<<20).Messages, 0, 2)
+	n, err = f.s.Delete(f.ctx, "k")
+	f.wantCount("Delete", n, err, 2)
+	f.wantMids("Backlog of a deleted key", f.backlog("k", 0, 10, 1<<20).Messages)
+}

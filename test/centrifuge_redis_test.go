@@ -1,0 +1,101 @@
+package test
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+
+	"gopush/internal/redis/redisserver"
+)
+
+// serveWithRedis starts a node whose store is a new Redis server.
+func serveWithRedis(t *testing.T, flags ...string) *node {
+	t.Helper()
+	return serve(t, append(flags, "--store", "redis", "--redis.address", redisserver.Start(t).Addr)...)
+}
+
+// resumeAll subscribes to keys after the same position with one frame, and returns the IDs of the
+// first count messages of each key.
+func (c *wireClient) resumeAll(keys []string, after int64, count int) map[string][]int64 {
+	c.t.Helper()
+	frame, firstID := "", c.lastID+1
+	for _, key := range keys {
+		frame += c.command("subscribe", `{"channel":%q,"recover":true,"offset":%d}`, key, after)
+	}
+	c.send(frame)
+	got := make(map[string][]int64)
+	for slices.ContainsFunc(keys, func(key string) bool { return len(got[key]) < count }) {
+		switch r := c.next(); {
+		case r.Push.Pub != nil:
+			got[r.Push.Channel] = append(got[r.Push.Channel], r.Push.Pub.Offset)
+		case r.Subscribe.Recovered:
+			for _, pub := range r.Subscribe.Publications {
+				got[keys[r.ID-firstID]] = append(got[keys[r.ID-firstID]], pub.Offset)
+			}
+		default:
+			c.t.Fatalf("got %+v, want a message or a recovered subscription", r)
+		}
+	}
+	return got
+}
+
+// Backlogs that fit into one small read of Redis, and those that do not, arrive alike.
+func TestCentrifugeMixesShortAndLongBacklogs(t *testing.T) {
+	t.Parallel()
+	n := serveWithRedis(t)
+	want := map[string][]int64{
+		"short": n.fillMids("short", 3, "x"),
+		"long":  n.fillMids("long", 3, strings.Repeat("x", 30_000)),
+		"large": n.fillMids("large", 3, strings.Repeat("x", 100_000)),
+	}
+	c := connectWire(t, n, "{}")
+	for key, got := range c.resumeAll([]string{"short", "long", "large"}, 0, 3) {
+		if !slices.Equal(got, want[key]) {
+			t.Errorf("%s: got the messages %v, want %v", key, got, want[key])
+		}
+	}
+	for key := range want {
+		if got := c.ask("history", `{"channel":%q,"limit":-1}`, key).History; len(got.Publications) != 3 || got.Offset != want[key][2] {
+			t.Errorf("%s: the history has %d messages up to %d, want %v", key, len(got.Publications), got.Offset, want[key])
+		}
+	}
+}
+
+// A message that is stored between the read of the backlog and the subscription is not skipped,
+// even if no other message follows it.
+func TestCentrifugeResumesDuringPushes(t *testing.T) {
+	t.Parallel()
+	n := serveWithRedis(t)
+	for round := range 100 {
+		c, key := connectWire(t, n, "{}"), fmt.Sprint("k", round)
+		count := 1 + round%3
+		var want []int64
+		var pushing sync.WaitGroup
+		pushing.Go(func() { want = n.fillMids(key, count, "x") })
+		got := c.resumeAll([]string{key}, 0, count)[key]
+		if pushing.Wait(); !slices.Equal(got, want) {
+			t.Fatalf("%s: got the messages %v, want %v", key, got, want)
+		}
+		_ = c.conn.CloseNow()
+	}
+}
+
+func TestCentrifugeReportsGapsInRedis(t *testing.T) {
+	t.Parallel()
+	n := serveWithRedis(t, "--max-stored-per-key", "2")
+	mids := n.fillMids("k", 4, "x")
+	recovers := func(after int64) bool {
+		return connectWire(t, n, "{}").ask("subscribe", `{"channel":"k","recover":true,"offset":%d}`, after).Subscribe.Recovered
+	}
+	if recovers(mids[0]) || !recovers(mids[1]) {
+		t.Error("the gap before the oldest stored message is not reported exactly")
+	}
+	if a := do(t, "DELETE", n.adminURL("/v1/keys/k/messages"), ""); a.status != 200 {
+		t.Fatalf("deleting the messages: %d %s", a.status, a.body)
+	}
+	if recovers(mids[2]) || !recovers(mids[3]) {
+		t.Error("the loss of the newest message is not reported exactly")
+	}
+}
