@@ -93,6 +93,11 @@ func (s *Store) freeze(ctx context.Context) (*moment, error) {
 		<-s.turn
 		return nil, err
 	}
+	if err := in.backlog.drain(ctx); err != nil {
+		in.using.RUnlock()
+		<-s.turn
+		return nil, unavailable(err)
+	}
 	m := &moment{in: in, snapshot: in.db.NewSnapshot(), hot: in.hot.after(""), over: make(chan struct{})}
 	<-s.turn
 	m.size, _ = in.db.EstimateDiskUsage(firstName, lastName) // for the progress alone

@@ -17,7 +17,7 @@ type candidate struct {
 func (s *Store) Claim(ctx context.Context, cl message.Claim, mids []int64) ([]message.Message, error) {
 	var all []candidate
 	err := s.readGroup(ctx, cl.Key, cl.Group, func(in *instance, g *group) (err error) {
-		all, err = in.candidates(g, &cl, mids, s.cfg.Now())
+		all, err = in.candidates(ctx, g, &cl, mids, s.cfg.Now())
 		return err
 	})
 	if err != nil {
@@ -50,7 +50,7 @@ func (s *Store) claimAll(ctx context.Context, cl *message.Claim, all []candidate
 }
 
 // candidates returns those of mids that may be claimed, with their messages, as many as fit.
-func (in *instance) candidates(g *group, cl *message.Claim, mids []int64, now time.Time) ([]candidate, error) {
+func (in *instance) candidates(ctx context.Context, g *group, cl *message.Claim, mids []int64, now time.Time) ([]candidate, error) {
 	if err := in.warm(g.consumerKey(cl.Consumer)); err != nil {
 		return nil, err
 	}
@@ -69,7 +69,7 @@ func (in *instance) candidates(g *group, cl *message.Claim, mids []int64, now ti
 				return nil, unavailable(err)
 			}
 		}
-		if fits, err := found.add(mid, &p); !fits || err != nil {
+		if fits, err := found.add(ctx, mid, &p); !fits || err != nil {
 			return found.all, err
 		}
 	}
@@ -88,8 +88,8 @@ type candidates struct {
 }
 
 // add adds mid, pending as p says, if it is gone or idle; it does not if its message does not fit any more.
-func (f *candidates) add(mid int64, p *pending) (fits bool, err error) {
-	m, err := f.in.message(f.g.key, mid, f.now.UnixMilli())
+func (f *candidates) add(ctx context.Context, mid int64, p *pending) (fits bool, err error) {
+	m, err := f.in.message(ctx, f.g.key, mid, f.now.UnixMilli())
 	if err != nil {
 		return false, unavailable(err)
 	}
@@ -161,7 +161,7 @@ func (s *Store) AutoClaim(ctx context.Context, cl message.Claim, from int64, cou
 	var all []candidate
 	var next int64
 	err := s.readGroup(ctx, cl.Key, cl.Group, func(in *instance, g *group) (err error) {
-		all, next, err = in.autoCandidates(g, &cl, from, count, s.cfg.Now())
+		all, next, err = in.autoCandidates(ctx, g, &cl, from, count, s.cfg.Now())
 		return err
 	})
 	if err != nil {
@@ -175,7 +175,7 @@ func (s *Store) AutoClaim(ctx context.Context, cl message.Claim, from int64, cou
 }
 
 // autoCandidates returns at most count that may be claimed from a mid on, and where to go on.
-func (in *instance) autoCandidates(g *group, cl *message.Claim, from int64, count int, now time.Time) (all []candidate, next int64, err error) {
+func (in *instance) autoCandidates(ctx context.Context, g *group, cl *message.Claim, from int64, count int, now time.Time) (all []candidate, next int64, err error) {
 	if err := in.warm(g.consumerKey(cl.Consumer)); err != nil {
 		return nil, 0, err
 	}
@@ -184,7 +184,7 @@ func (in *instance) autoCandidates(g *group, cl *message.Claim, from int64, coun
 	err = g.scan(in.db, from, never, func(mid int64, p pending, _ []byte) bool {
 		fits := len(found.all) < count && looked < autoLook*count
 		if fits {
-			fits, failed = found.add(mid, &p)
+			fits, failed = found.add(ctx, mid, &p)
 		}
 		if !fits {
 			next = mid

@@ -214,7 +214,7 @@ func (c *commit) commit() error {
 	if err := c.in.cause(); err != nil {
 		return err
 	}
-	if err := c.in.db.Apply(c.batch, pebbledb.NoSync); err != nil {
+	if err := c.in.backlog.apply(c.batch); err != nil {
 		return err
 	}
 	c.in.hot.put(c.hot, c.forgot)
@@ -223,7 +223,14 @@ func (c *commit) commit() error {
 }
 
 func (c *commit) turnJournal() {
-	if err := c.in.journal.turn(c.in.db, &c.in.hot, c.ends); err != nil {
+	if !c.in.journal.isDue(c.ends) {
+		return
+	}
+	err := c.in.backlog.drain(context.Background())
+	if err == nil {
+		err = c.in.journal.turn(c.in.db, &c.in.hot, c.ends)
+	}
+	if err != nil {
 		c.in.fail(err)
 	}
 }
@@ -269,6 +276,9 @@ type commit struct {
 // read returns what tells what will be there. Few commits read more than cached records: an index
 // of what is written is made for the first that does.
 func (c *commit) read() (pebbledb.Reader, error) {
+	if err := c.in.backlog.drain(context.Background()); err != nil {
+		return nil, err
+	}
 	if c.batch.Empty() {
 		return c.in.db, nil
 	}

@@ -145,7 +145,7 @@ func (c *commit) forgetPending(r *record, g *group, most int64) error {
 func (s *Store) ReadPending(ctx context.Context, key, name, consumer string, after int64, count, maxBytes int) ([]message.Delivery, error) {
 	var read []message.Delivery
 	err := s.readGroup(ctx, key, name, func(in *instance, g *group) (err error) {
-		read, err = in.pendingWith(g, consumer, after, count, maxBytes, s.cfg.Now().UnixMilli())
+		read, err = in.pendingWith(ctx, g, consumer, after, count, maxBytes, s.cfg.Now().UnixMilli())
 		return err
 	})
 	if err != nil {
@@ -160,7 +160,7 @@ func (s *Store) ReadPending(ctx context.Context, key, name, consumer string, aft
 }
 
 // pendingWith returns what is pending with a consumer of g after a mid.
-func (in *instance) pendingWith(g *group, consumer string, after int64, count, maxBytes int, now int64) (found []message.Delivery, err error) {
+func (in *instance) pendingWith(ctx context.Context, g *group, consumer string, after int64, count, maxBytes int, now int64) (found []message.Delivery, err error) {
 	if err := in.warm(g.consumerKey(consumer)); err != nil {
 		return nil, err
 	}
@@ -174,7 +174,7 @@ func (in *instance) pendingWith(g *group, consumer string, after int64, count, m
 			return false
 		}
 		var m *message.Message
-		if m, failed = in.message(g.key, mid, now); failed != nil {
+		if m, failed = in.message(ctx, g.key, mid, now); failed != nil {
 			return false
 		}
 		d := message.Delivery{Message: message.Message{Key: g.key, Mid: mid}, Gone: m == nil}

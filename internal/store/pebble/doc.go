@@ -19,6 +19,10 @@
 // journals are read into pebble. The changed record of a key is only in the journal and in memory until then, at most 2,048 of them: half of what a
 // memtable would have to sort. Journals are filled with zeros before they are written, since a sync is fastest if the file does not grow.
 //
+// An append is acknowledged when the journal has it. Its messages reach the memtable later, through a
+// backlog that another goroutine inserts in sorted chunks (backlog.go). A reader of messages first
+// waits until the backlog is inserted, so it sees every message that was acknowledged.
+//
 // # Growth
 //
 // No call takes longer because much is stored. The number of keys is counted once after the store was opened, then kept. Keys of which all was deleted

@@ -136,7 +136,7 @@ func (s *Store) GroupsOf(ctx context.Context, key string) ([]message.Group, erro
 	r.key = key
 	groups, err := in.groupsOf(&r)
 	if err == nil {
-		err = in.countLags(&r, groups, s.cfg.Now().UnixMilli())
+		err = in.countLags(ctx, &r, groups, s.cfg.Now().UnixMilli())
 	}
 	if err != nil {
 		return nil, unavailable(err)
@@ -169,7 +169,7 @@ func (in *instance) groupsOf(r *record) ([]message.Group, error) {
 }
 
 // countLags counts for each of groups the living messages of r's key after its last one, in one walk from the newest.
-func (in *instance) countLags(r *record, groups []message.Group, now int64) error {
+func (in *instance) countLags(ctx context.Context, r *record, groups []message.Group, now int64) error {
 	order := make([]*message.Group, len(groups)) // who has delivered most first
 	for i := range groups {
 		order[i] = &groups[i]
@@ -177,6 +177,9 @@ func (in *instance) countLags(r *record, groups []message.Group, now int64) erro
 	slices.SortFunc(order, func(a, b *message.Group) int { return cmp.Compare(b.Last, a.Last) })
 	if len(order) == 0 || r.count == 0 || order[len(order)-1].Last >= r.last {
 		return nil
+	}
+	if err := in.backlog.drain(ctx); err != nil {
+		return err
 	}
 	iter, err := messages(in.db, r.key, max(r.first, order[len(order)-1].Last+1), never)
 	if err != nil {

@@ -1,6 +1,7 @@
 package pebble
 
 import (
+	"context"
 	"encoding/binary"
 	"errors"
 	"fmt"
@@ -21,6 +22,7 @@ type instance struct {
 	db       *pebbledb.DB
 	journal  *journal // of who commits
 	hot      hotRecords
+	backlog  *backlog
 	known    generations
 	count    keyCount
 	removed  atomic.Int64 // bytes of messages of which the reclaimer has not given back the space, about
@@ -65,6 +67,7 @@ func openInstance(cfg *Config, lock *pebbledb.Lock) (*instance, error) {
 	db, err := pebbledb.Open(cfg.Dir, opts)
 	if err == nil {
 		in.db = db
+		in.backlog = newBacklog(db, cfg.MemTableBytes, in.fail)
 		err = in.checkFormat(cfg)
 	}
 	if err == nil {
@@ -195,9 +198,9 @@ func (in *instance) shut() error {
 	if in.db == nil {
 		return nil
 	}
-	var err error
+	err := in.backlog.drain(context.Background())
 	if in.journal != nil {
-		err = in.journal.close(in.db, &in.hot)
+		err = errors.Join(err, in.journal.close(in.db, &in.hot))
 	}
 	return errors.Join(err, in.db.Close())
 }

@@ -303,11 +303,11 @@ func (j *journal) write(durable bool, batches ...[]byte) {
 	}
 }
 
-// turn begins another journal when this one is full, or if it is to end and is not empty. All that was written is in db, or hot.
+// isDue reports whether the journal is full, or is to end and is not empty.
+func (j *journal) isDue(ends bool) bool { return j.size >= j.limit || ends && j.size > 0 }
+
+// turn begins another journal. Everything that was written must be in db or in hot.
 func (j *journal) turn(db *pebbledb.DB, hot *hotRecords, ends bool) error {
-	if j.size < j.limit && (!ends || j.size == 0) {
-		return nil
-	}
 	j.write(true)
 	if err := hot.writeBack(db); err != nil {
 		return err

@@ -23,6 +23,9 @@ func (s *Store) Range(ctx context.Context, key string, from, to int64, reverse b
 	if err != nil || !found || r.count == 0 || max(from, r.first) > to {
 		return nil, err
 	}
+	if err := in.backlog.drain(ctx); err != nil {
+		return nil, unavailable(err)
+	}
 	iter, err := messages(in.db, key, max(from, r.first), to) // what was removed below first is slow to skip
 	if err != nil {
 		return nil, unavailable(err)
@@ -119,7 +122,10 @@ func iterMessage(iter *pebbledb.Iterator, now int64) (m message.Message, living 
 }
 
 // message returns the living message mid of key, nil if there is none.
-func (in *instance) message(key string, mid, now int64) (*message.Message, error) {
+func (in *instance) message(ctx context.Context, key string, mid, now int64) (*message.Message, error) {
+	if err := in.backlog.drain(ctx); err != nil {
+		return nil, err
+	}
 	value, err := get(in.db, messageKey(key, mid))
 	if value == nil || err != nil {
 		return nil, err

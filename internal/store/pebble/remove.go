@@ -241,6 +241,9 @@ func (c *commit) settle(r *record) error {
 
 // look reads the oldest messages of r's key, from r.first on. There is one.
 func (c *commit) look(r *record) error {
+	if err := c.in.backlog.drain(context.Background()); err != nil {
+		return err
+	}
 	from := pebbledb.Reader(c.in.db)
 	if r.changed { // else c has nothing of its messages, and needs no index for them
 		var err error

@@ -88,6 +88,7 @@ func (r *restore) fill(cfg *Config, format int64, lock *pebbledb.Lock) error {
 	db, err := pebbledb.Open(cfg.Dir, opts)
 	if err == nil {
 		in.db = db
+		in.backlog = newBacklog(db, cfg.MemTableBytes, in.fail)
 		err = r.copyTo(in)
 	}
 	if err == nil {

@@ -92,7 +92,7 @@ func (s *Store) readPage(ctx context.Context, w sweep) (page, error) {
 	if w.tokens {
 		return in.oldTokens(w.cursor, s.cfg.Now())
 	}
-	return in.dueKeys(w.cursor, w.most, s.cfg.Now())
+	return in.dueKeys(ctx, w.cursor, w.most, s.cfg.Now())
 }
 
 // due is what is to be removed of a key.
@@ -105,13 +105,16 @@ type due struct {
 }
 
 // dueKeys looks at the keys after cursor for what is to be removed: what is expired, and all but the newest most messages, unless most is 0.
-func (in *instance) dueKeys(cursor string, most int64, now time.Time) (page, error) {
+func (in *instance) dueKeys(ctx context.Context, cursor string, most int64, now time.Time) (page, error) {
 	p := page{cursor: cursor, next: never}
 	iter, err := in.recordsAfter(cursor)
 	if err != nil {
 		return p, err
 	}
 	defer iter.Close()
+	if err := in.backlog.drain(ctx); err != nil {
+		return p, err
+	}
 	messages, err := all(in.db, []byte{messagePrefix}) // after the records: each message that a record knows of is there
 	if err != nil {
 		return p, err

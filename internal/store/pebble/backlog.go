@@ -1,0 +1,177 @@
+package pebble
+
+import (
+	"context"
+	"sync"
+
+	pebbledb "github.com/cockroachdb/pebble/v2"
+)
+
+const (
+	// chunksPerMemTable sets the size of a full chunk as a fraction of a memtable. Pebble would
+	// write a separate table for a chunk of one key that is larger than half of a memtable.
+	chunksPerMemTable = 4
+
+	// writeOverhead is about what pebble reserves in a memtable for a write, beside its bytes.
+	writeOverhead = 200
+)
+
+// backlog holds the writes of messages that are in the journal but not yet in a memtable.
+//
+// Inserting a message into a memtable is the most expensive step of a commit, because messages of
+// different keys belong at distant places of its skip list. The backlog collects the writes of many
+// commits in a chunk. Another goroutine then inserts them in the order of their keys, which takes
+// a fraction of the time, while the next commit waits for the disk.
+//
+// Code that reads messages from pebble must call drain first, and after it has read the records
+// that it relies on. All other data never passes through the backlog.
+//
+// The backlog has at most two chunks that are full. A commit that would start a third one waits.
+type backlog struct {
+	db     *pebbledb.DB
+	fail   func(error)  // called if pebble does not take a chunk
+	limit  int          // the size of a full chunk
+	writer *chunkWriter // used by one attempt at a time
+
+	mu      sync.Mutex // guards all below
+	open    chunk      // collects writes
+	size    int        // of open: the bytes that it needs in a memtable
+	spare   chunk      // an empty buffer for the next chunk
+	started *attempt   // the last chunk that was closed; nil if there was none
+}
+
+// newBacklog returns the backlog of db, whose memtables have memTableBytes.
+func newBacklog(db *pebbledb.DB, memTableBytes int, fail func(error)) *backlog {
+	return &backlog{db: db, fail: fail, limit: memTableBytes / chunksPerMemTable, writer: newChunkWriter(db)}
+}
+
+// attempt is the insertion of a chunk.
+type attempt struct {
+	done chan struct{}
+	err  error // of this chunk or an earlier one; valid after done is closed
+}
+
+// wait waits until the attempt and all earlier ones have ended. A nil attempt has ended.
+func (a *attempt) wait(ctx context.Context) error {
+	if a == nil {
+		return nil
+	}
+	select {
+	case <-a.done:
+		return a.err
+	default:
+	}
+	select {
+	case <-a.done:
+		return a.err
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+}
+
+// apply makes the writes of batch visible to readers, as db.Apply does. The journal must have the
+// batch already. Only the goroutine that commits may call apply.
+func (b *backlog) apply(batch *pebbledb.Batch) error {
+	messages, canSplit := classify(batch)
+	if messages == 0 {
+		return b.db.Apply(batch, pebbledb.NoSync)
+	}
+	if !canSplit || batch.Len()+messages*writeOverhead >= b.limit {
+		if err := b.drain(context.Background()); err != nil {
+			return err
+		}
+		return b.db.Apply(batch, pebbledb.NoSync)
+	}
+	if err := b.add(batch).wait(context.Background()); err != nil {
+		return err
+	}
+	if messages == int(batch.Count()) {
+		return nil
+	}
+	return b.applyOthers(batch)
+}
+
+// classify counts the writes of messages in batch, and reports whether they may be applied apart
+// from the other writes. That is so if batch has only what appends write: single messages, records
+// and idempotency keys. Readers rely on the atomicity of all other batches.
+func classify(batch *pebbledb.Batch) (messages int, canSplit bool) {
+	canSplit = true
+	for r := batch.Reader(); len(r) > 0; {
+		kind, name, _, _, _ := r.Next() // a batch that this package has written is well-formed
+		switch name[0] {
+		case messagePrefix:
+			messages++
+		case recordPrefix, idemPrefix:
+		default:
+			canSplit = false
+		}
+		if kind == pebbledb.InternalKeyKindRangeDelete {
+			canSplit = false
+		}
+	}
+	return messages, canSplit
+}
+
+// add adds the writes of messages in batch to the open chunk. If that fills the chunk, add starts
+// its insertion and returns the previous attempt, for which the caller must wait.
+func (b *backlog) add(batch *pebbledb.Batch) *attempt {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	for r := batch.Reader(); len(r) > 0; {
+		write := r
+		if _, name, _, _, _ := r.Next(); name[0] == messagePrefix {
+			write = write[:len(write)-len(r)]
+			b.open = append(b.open, write...)
+			b.size += len(write) + writeOverhead
+		}
+	}
+	if b.size < b.limit {
+		return nil
+	}
+	previous := b.started
+	b.start()
+	return previous
+}
+
+// applyOthers applies the writes in batch that add has left out.
+func (b *backlog) applyOthers(batch *pebbledb.Batch) error {
+	others := b.db.NewBatch()
+	defer others.Close()
+	for r := batch.Reader(); len(r) > 0; {
+		if kind, name, value, _, _ := r.Next(); name[0] != messagePrefix {
+			if err := addWrite(others, kind, name, value); err != nil {
+				return err
+			}
+		}
+	}
+	return b.db.Apply(others, pebbledb.NoSync)
+}
+
+// drain returns when pebble has all writes that were applied before the call, or when ctx ends.
+func (b *backlog) drain(ctx context.Context) error {
+	b.mu.Lock()
+	if len(b.open) > 0 {
+		b.start()
+	}
+	last := b.started
+	b.mu.Unlock()
+	return last.wait(ctx)
+}
+
+// start closes the open chunk and inserts it after the previous one. The caller holds b.mu.
+func (b *backlog) start() {
+	c, previous, next := b.open, b.started, &attempt{done: make(chan struct{})}
+	b.open, b.size, b.spare, b.started = b.spare, 0, nil, next
+	go func() {
+		defer close(next.done)
+		if next.err = previous.wait(context.Background()); next.err == nil {
+			next.err = b.writer.insert(c)
+		}
+		if next.err != nil {
+			b.fail(next.err)
+		}
+		b.mu.Lock()
+		defer b.mu.Unlock()
+		b.spare = c[:0]
+	}()
+}

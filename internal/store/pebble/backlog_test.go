@@ -1,0 +1,119 @@
+package pebble_test
+
+import (
+	"fmt"
+	"math"
+	"slices"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/cockroachdb/pebble/v2/vfs"
+
+	"gopush/internal/channel"
+	"gopush/internal/message"
+	"gopush/internal/store/pebble"
+)
+
+// rounds appends one message to each of many keys at a time, as a node does under load.
+type rounds struct {
+	keys []string
+	mids []int64 // of the rounds so far; all keys have the same IDs
+}
+
+func newRounds(prefix string, keys int) *rounds {
+	r := new(rounds)
+	for i := range keys {
+		r.keys = append(r.keys, fmt.Sprint(prefix, i))
+	}
+	return r
+}
+
+// append appends the next round in one call.
+func (r *rounds) append(t *testing.T, s channel.Store) {
+	t.Helper()
+	prev := int64(0)
+	if len(r.mids) > 0 {
+		prev = r.mids[len(r.mids)-1]
+	}
+	mid := message.NextMid(time.Now(), prev)
+	entries := make([]channel.Entry, len(r.keys))
+	for i, key := range r.keys {
+		entries[i].Message = message.Message{Key: key, Mid: mid, Prev: prev, Expires: message.Never, Payload: []byte(key)}
+	}
+	for i, err := range s.Append(t.Context(), entries) {
+		if err != nil {
+			t.Fatalf("Append to %s in round %d: %v", r.keys[i], len(r.mids), err)
+		}
+	}
+	r.mids = append(r.mids, mid)
+}
+
+// check checks that each key has exactly the messages of the last rounds, at most maxStored.
+func (r *rounds) check(t *testing.T, when string, s channel.Store, maxStored int) {
+	t.Helper()
+	want := r.mids[max(len(r.mids)-maxStored, 0):]
+	for _, key := range r.keys {
+		got, err := s.Range(t.Context(), key, 0, math.MaxInt64, false, 0, 0)
+		same := func(m message.Message, mid int64) bool { return m.Mid == mid && string(m.Payload) == key }
+		if err != nil || !slices.EqualFunc(got, want, same) {
+			t.Fatalf("%s: Range(%s) = %v, %v, want the IDs %v", when, key, got, err, want)
+		}
+	}
+}
+
+// TestAcknowledgedMessagesAreReadable checks messages that may not have reached a memtable yet. The
+// numbers of rounds end at different fillings of the backlog, and span several journals.
+func TestAcknowledgedMessagesAreReadable(t *testing.T) {
+	t.Parallel()
+	const maxStored = 100
+	for _, n := range []int{1, 7, 150} {
+		t.Run(fmt.Sprint(n, " rounds"), func(t *testing.T) {
+			t.Parallel()
+			disk := vfs.NewCrashableMem()
+			cfg := pebble.Config{Dir: "data", FS: disk, MemTableBytes: 128 << 10, MaxStoredPerKey: maxStored}
+			s, r := mustOpen(t, cfg), newRounds("key", 60)
+			for range n {
+				r.append(t, s)
+			}
+			crashed := cfg
+			crashed.FS = disk.CrashClone(vfs.CrashCloneCfg{})
+			r.check(t, "after the appends", s, maxStored)
+			r.check(t, "after a power failure", mustOpen(t, crashed), maxStored)
+
+			r.append(t, s)
+			if err := s.Close(); err != nil {
+				t.Fatalf("Close: %v", err)
+			}
+			r.check(t, "after a restart", mustOpen(t, cfg), maxStored)
+		})
+	}
+}
+
+// TestLastMessageIsReadableDuringAppends checks that a message can be read as soon as Info names it.
+func TestLastMessageIsReadableDuringAppends(t *testing.T) {
+	t.Parallel()
+	s := mustOpen(t, pebble.Config{Dir: "data", FS: vfs.NewMem(), MemTableBytes: 128 << 10})
+	r := newRounds("key", 60)
+	r.append(t, s)
+	var readers sync.WaitGroup
+	for _, key := range r.keys[:3] {
+		readers.Go(func() {
+			for range 300 {
+				info, err := s.Info(t.Context(), key)
+				if err != nil {
+					t.Errorf("Info(%s): %v", key, err)
+					return
+				}
+				if got, err := s.Range(t.Context(), key, info.Last, info.Last, false, 0, 0); len(got) != 1 {
+					t.Errorf("Range(%s) of the last message %d = %v, %v, want it", key, info.Last, got, err)
+					return
+				}
+			}
+		})
+	}
+	defer readers.Wait()
+	for range 200 {
+		r.append(t, s)
+	}
+}
