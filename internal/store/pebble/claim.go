@@ -1,6 +1,7 @@
 package pebble
 
 import (
+	"cmp"
 	"context"
 	"time"
 
@@ -55,6 +56,7 @@ func (in *instance) candidates(ctx context.Context, g *group, cl *message.Claim,
 		return nil, err
 	}
 	found := candidates{in: in, g: g, cl: cl, now: now}
+	taken := map[int64]bool{}
 	for _, mid := range mids {
 		value, err := get(in.db, g.pendingKey(mid))
 		if err != nil {
@@ -69,9 +71,14 @@ func (in *instance) candidates(ctx context.Context, g *group, cl *message.Claim,
 				return nil, unavailable(err)
 			}
 		}
+		if taken[mid] { // the first claim of a repeated ID resets its idle time
+			p.delivered = cmp.Or(cl.Delivered, now).UnixMilli()
+		}
+		before := len(found.all)
 		if fits, err := found.add(ctx, mid, &p); !fits || err != nil {
 			return found.all, err
 		}
+		taken[mid] = taken[mid] || len(found.all) > before
 	}
 	return found.all, nil
 }

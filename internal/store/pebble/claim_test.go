@@ -1,0 +1,29 @@
+package pebble_test
+
+import (
+	"testing"
+	"time"
+
+	"github.com/cockroachdb/pebble/v2/vfs"
+
+	"gopush/internal/message"
+	"gopush/internal/store/pebble"
+)
+
+// TestClaimCountsRepeatedIDOnce checks that an ID which is repeated, and not claimed again because
+// it is no longer idle, does not use up MaxBytes.
+func TestClaimCountsRepeatedIDOnce(t *testing.T) {
+	t.Parallel()
+	s, r := mustOpen(t, pebble.Config{Dir: "data", FS: vfs.NewMem()}), newRounds("key", 1)
+	r.append(t, s)
+	r.append(t, s)
+	key := r.keys[0] // it is also the payload
+	if err := s.CreateGroup(t.Context(), key, "g", 0, false); err != nil {
+		t.Fatalf("CreateGroup: %v", err)
+	}
+	claim := message.Claim{Key: key, Group: "g", Consumer: "c", Force: true, MinIdle: time.Hour, MaxBytes: 2 * len(key)}
+	got, err := s.Claim(t.Context(), claim, []int64{r.mids[0], r.mids[0], r.mids[1]})
+	if len(got) != 2 || err != nil {
+		t.Errorf("Claim = %v, %v, want both messages", got, err)
+	}
+}
