@@ -16,7 +16,10 @@ const maxDropped = 1024
 
 // Append implements channel.Store.
 func (s *Store) Append(ctx context.Context, entries []channel.Entry) []error {
-	results := make([]error, 0, len(entries))
+	if len(entries) == 0 {
+		return []error{}
+	}
+	results := s.appendSome(ctx, entries)
 	for len(results) < len(entries) {
 		results = append(results, s.appendSome(ctx, entries[len(results):])...)
 	}

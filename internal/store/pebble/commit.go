@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"sync/atomic"
 	"time"
 
@@ -168,6 +169,7 @@ func (s *Store) write(in *instance, ops []*op) error {
 	c := &commit{in: in, batch: in.db.NewBatch(), cache: s.cache, now: s.cfg.Now(), generations: in.known.all}
 	defer c.close()
 	for _, o := range ops {
+		c.changed = slices.Grow(c.changed, min(o.entries, batchEntries))
 		if err := o.apply(c); err != nil {
 			return unavailable(err)
 		}
@@ -218,6 +220,7 @@ func (c *commit) commit() error {
 		return err
 	}
 	c.in.hot.put(c.hot, c.forgot)
+	c.in.lookups.invalidate(c.changed)
 	c.turnJournal()
 	return nil
 }
@@ -361,8 +364,17 @@ func (c *commit) storedRecord(key string) (*record, error) {
 	if c.forgot[key] {
 		return nil, nil
 	}
-	if r, found := c.in.hot.get(key); found {
+	if hot, found := c.in.hot.get(key); found {
+		r := hot // only this copy is allocated
 		r.existed = r.exists
+		return &r, nil
+	}
+	if l := c.in.lookups.get(key); l != nil {
+		if !l.found {
+			return nil, nil
+		}
+		r := l.record
+		r.key, r.existed = key, r.exists
 		return &r, nil
 	}
 	value, err := get(c.in.db, recordKey(key))
@@ -394,7 +406,7 @@ func (c *commit) putRecord(r *record) error {
 		return setRecord(c.batch, r)
 	}
 	if c.later == nil {
-		c.later = c.in.db.NewBatch()
+		c.later, c.hot = c.in.db.NewBatch(), make([]*record, 0, len(c.changed))
 	}
 	c.hot = append(c.hot, r)
 	return setRecord(c.later, r)

@@ -23,6 +23,7 @@ type instance struct {
 	journal  *journal // of who commits
 	hot      hotRecords
 	backlog  *backlog
+	lookups  lookups
 	known    generations
 	count    keyCount
 	removed  atomic.Int64 // bytes of messages of which the reclaimer has not given back the space, about

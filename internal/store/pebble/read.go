@@ -157,7 +157,7 @@ func (s *Store) Info(ctx context.Context, key string) (channel.Info, error) {
 		return channel.Info{}, err
 	}
 	defer in.using.RUnlock()
-	r, found, err := in.record(key)
+	r, found, err := in.lookUp(key)
 	if err != nil {
 		return channel.Info{}, err
 	}

@@ -1,0 +1,75 @@
+package pebble
+
+import (
+	"sync"
+	"sync/atomic"
+)
+
+// maxLookups is how many lookups are kept. When there are more, all are dropped, and commits read
+// their records again.
+const maxLookups = 4096
+
+// lookups holds the records that Info has recently read from pebble. A node calls Info before it
+// appends to a key that it does not know, so the commit finds the record here and does not have to
+// search the tables a second time.
+//
+// A reader calls begin before it reads, and a commit calls invalidate after it has written. A
+// result that a commit may have outdated is therefore never found.
+type lookups struct {
+	mu    sync.Mutex
+	byKey map[string]*lookup
+}
+
+// lookup is one read of a record.
+type lookup struct {
+	record record
+	found  bool        // the key has a record
+	done   atomic.Bool // the other fields are set
+}
+
+// begin registers a lookup of key. The caller sets its result.
+func (l *lookups) begin(key string) *lookup {
+	next := new(lookup)
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.byKey == nil {
+		l.byKey = map[string]*lookup{}
+	}
+	if len(l.byKey) >= maxLookups {
+		clear(l.byKey)
+	}
+	l.byKey[key] = next
+	return next
+}
+
+// get returns the finished lookup of key, or nil.
+func (l *lookups) get(key string) *lookup {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if found := l.byKey[key]; found != nil && found.done.Load() {
+		return found
+	}
+	return nil
+}
+
+// invalidate drops the lookups of the records that a commit has changed or removed.
+func (l *lookups) invalidate(changed []*record) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	for _, r := range changed {
+		delete(l.byKey, r.key)
+	}
+}
+
+// lookUp is like record, but keeps the result for the next commit that needs it.
+func (in *instance) lookUp(key string) (r record, found bool, err error) {
+	if r, found := in.hot.get(key); found {
+		return r, true, nil
+	}
+	l := in.lookups.begin(key)
+	if r, found, err = in.record(key); err == nil {
+		l.record, l.found = r, found
+		l.done.Store(true)
+	}
+	return r, found, err
+}

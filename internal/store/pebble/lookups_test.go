@@ -1,0 +1,32 @@
+package pebble_test
+
+import (
+	"testing"
+
+	"github.com/cockroachdb/pebble/v2/vfs"
+
+	"gopush/internal/store/pebble"
+)
+
+// TestAppendIgnoresOutdatedInfo checks that an append does not use a record that Info has read
+// before the previous append. The other keys push the records out of the store's caches.
+func TestAppendIgnoresOutdatedInfo(t *testing.T) {
+	t.Parallel()
+	s := mustOpen(t, pebble.Config{Dir: "data", FS: vfs.NewMem()})
+	r, others := newRounds("key", 200), newRounds("other", 5000)
+	for range 3 {
+		others.append(t, s)
+		if len(r.mids) < 2 {
+			for _, key := range r.keys {
+				if _, err := s.Info(t.Context(), key); err != nil {
+					t.Fatalf("Info(%s): %v", key, err)
+				}
+			}
+		}
+		r.append(t, s)
+	}
+	r.check(t, "after the appends", s, len(r.mids))
+	if n, err := s.CountKeys(t.Context()); n != 5200 || err != nil {
+		t.Errorf("CountKeys = %d, %v, want 5200", n, err)
+	}
+}
