@@ -108,8 +108,8 @@ fuzz: ## Fuzz every target for FUZZTIME each (10m; PKG=./internal/wire/... for s
 soak: ## Have peers come and go under load for DURATION (10m): nothing may be lost, and nothing left
 	$(GO) test -count=1 -v -timeout 0 -run '^TestSoak$$' ./test -soak $(DURATION)
 
-proof: ## Break nodes, clusters, disks and networks under load for HOURS (1), and check what was promised; docs/reliability.md
-	$(GO) test -count=1 -v -timeout 0 -run '^TestProof$$' ./test/proof -proof.hours $(HOURS) -proof.run 2m -proof.seed $(SEED) -proof.results testdata/results.json
+proof: ## Break nodes, clusters, disks and networks under load for HOURS (1), and check what was promised; ONLY selects runs by name; docs/reliability.md
+	$(GO) test -count=1 -v -timeout 0 -run '^TestProof$$' ./test/proof -proof.hours $(HOURS) -proof.run 2m -proof.seed $(SEED) -proof.only '$(ONLY)' -proof.results testdata/results.json
 	$(GO) test -count=1 -run '^TestTables' ./test/proof -update
 
 bench: ## Run every benchmark COUNT times (10); compare two outputs with benchstat
