@@ -69,6 +69,7 @@ type Store struct {
 	closed     atomic.Bool
 
 	presence presence
+	waiting  waitQueues
 
 	evictions, policies reminder // of Open, then of watch
 }

@@ -3,18 +3,18 @@ package redis
 import (
 	"context"
 	"fmt"
-	"strconv"
+	"slices"
 	"strings"
-	"sync"
 	"time"
 
 	"github.com/redis/rueidis"
 
 	"gopush/internal/channel"
+	"gopush/internal/parallel"
 )
 
 const (
-	waitSlots = 16 // of a Redis Cluster whose calls wait for replicas at the same time
+	waitSlots = 16 // connections to one server that wait for replicas at the same time
 	waitShare = 10 // of the time that is left one part is for the answer to come
 )
 
@@ -24,63 +24,54 @@ func (s *Store) runKept(ctx context.Context, calls []scriptCall) []rueidis.Redis
 	if s.cfg.WaitReplicas == 0 {
 		return s.runAll(ctx, calls)
 	}
-	results := make([]rueidis.RedisResult, len(calls))
-	var running sync.WaitGroup
-	room := make(chan struct{}, waitSlots)
-	for _, at := range s.bySlot(calls) {
-		running.Go(func() {
-			room <- struct{}{}
-			defer func() { <-room }()
-			some := make([]scriptCall, len(at))
-			for n, i := range at {
-				some[n] = calls[i]
-			}
-			found := s.runWaiting(ctx, some)
-			s.followMoved(ctx, some, found, true)
-			for n, r := range found {
-				results[at[n]] = r
-			}
-		})
+	results := s.runWaiting(ctx, calls, s.build)
+	unknown, at := []scriptCall(nil), []int(nil)
+	for i := range results {
+		if e, ok := rueidis.IsRedisErr(results[i].Error()); ok && e.IsNoScript() {
+			unknown, at = append(unknown, calls[i]), append(at, i)
+		}
 	}
-	running.Wait()
+	if len(unknown) > 0 {
+		for i, r := range s.runWaiting(ctx, unknown, s.buildWhole) {
+			results[at[i]] = r
+		}
+	}
+	s.followMoved(ctx, calls, results, true)
 	return results
 }
 
-// bySlot returns which calls go to the same connection: those of one slot of a Redis Cluster, else all.
-func (s *Store) bySlot(calls []scriptCall) map[uint16][]int {
-	groups := map[uint16][]int{}
+// runWaiting sends calls, waits for the replicas, and returns one result for each call.
+func (s *Store) runWaiting(ctx context.Context, calls []scriptCall, build func(*scriptCall) rueidis.Completed) []rueidis.RedisResult {
+	requests := make([]*waitRequest, len(calls))
 	for i := range calls {
-		slot := uint16(0)
-		if s.client.Mode() == rueidis.ClientModeCluster {
-			slot = s.slotOf(calls[i].names[0])
-		}
-		groups[slot] = append(groups[slot], i)
+		requests[i] = &waitRequest{names: calls[i].names, commands: []rueidis.Completed{build(&calls[i])}}
 	}
-	return groups
-}
-
-// runWaiting sends calls and a WAIT on one connection: it waits for what that connection wrote, on the server that it is with.
-func (s *Store) runWaiting(ctx context.Context, calls []scriptCall) []rueidis.RedisResult {
-	most := waitTime(ctx)
-	return s.background(ctx, len(calls), func(ctx context.Context) []rueidis.RedisResult {
-		client, release := s.client.Dedicate()
-		defer release()
-		results := s.sendWaiting(ctx, client, calls, most, s.build)
-		for _, r := range results {
-			if e, ok := rueidis.IsRedisErr(r.Error()); ok && e.IsNoScript() { // then all are
-				return s.sendWaiting(ctx, client, calls, most, s.buildWhole)
-			}
-		}
-		return results
+	s.enqueue(ctx, requests)
+	results := make([]rueidis.RedisResult, len(calls))
+	parallel.Each(len(calls), waitSlots, func(i int) error { // Confirming blocks while a slot moves.
+		results[i] = s.await(ctx, requests[i])[0]
+		return nil
 	})
+	return results
 }
 
-func (s *Store) sendWaiting(ctx context.Context, client rueidis.DedicatedClient, calls []scriptCall, most time.Duration, build func(*scriptCall) rueidis.Completed) []rueidis.RedisResult {
-	commands := make([]rueidis.Completed, 0, len(calls)+2)
-	for i := range calls {
-		commands = append(commands, build(&calls[i]))
+// await returns the confirmed results of a queued request, or errors if ctx ends first.
+func (s *Store) await(ctx context.Context, r *waitRequest) []rueidis.RedisResult {
+	select {
+	case <-r.done:
+	case <-ctx.Done():
 	}
-	return s.doWaiting(ctx, client, client.DoMulti, calls[0].names, commands, most)
+	select {
+	case <-r.done: // An answer is used even if ctx has ended, too.
+	default:
+		return failAll(len(r.commands), ctx.Err())
+	}
+	most := waitTime(ctx)
+	confirm := func(ctx context.Context) []rueidis.RedisResult { return s.confirm(ctx, r, most) }
+	if moved(r.touch.Error()) { // Only then does confirm call Redis.
+		return s.background(ctx, len(r.commands), confirm)
+	}
+	return confirm(ctx)
 }
 
 // doKept sends commands for what is in the slot of name, and whose changes are to stay, as runKept does.
@@ -91,14 +82,14 @@ func (s *Store) doKept(ctx context.Context, name string, commands ...rueidis.Com
 	for i := range commands {
 		commands[i] = commands[i].Pin() // it may be sent twice
 	}
-	most, names := waitTime(ctx), []string{name}
+	r := &waitRequest{names: []string{name}, commands: commands}
+	s.enqueue(ctx, []*waitRequest{r})
+	results := s.await(ctx, r)
+	if !moved(results[0].Error()) {
+		return results
+	}
+	most, names := waitTime(ctx), r.names
 	return s.background(ctx, len(commands), func(ctx context.Context) []rueidis.RedisResult {
-		client, release := s.client.Dedicate()
-		defer release()
-		results := s.doWaiting(ctx, client, client.DoMulti, names, commands, most)
-		if !moved(results[0].Error()) {
-			return results
-		}
 		return s.doGathered(ctx, s.withTouch(names), results, func(client rueidis.DedicatedClient) []rueidis.RedisResult {
 			return s.doWaiting(ctx, client, asking(client), names, commands, most)
 		})
@@ -110,22 +101,66 @@ type sender func(context.Context, ...rueidis.Completed) []rueidis.RedisResult
 
 // doWaiting sends commands for names, which are in one slot, on one connection. Where the replicas do not have all that its server had when
 // it had carried them out, a result that would be none is an error.
-//
-// WAIT is about the last write of its own connection, since Redis 7.2 and in Valkey. A command that changed nothing, since an earlier one did so
-// whose wait failed, or that only reads, has none. So something is written before WAIT. That also finds out a server that was halted while a replica took
-// its place: its replicas acknowledge no write.
 func (s *Store) doWaiting(ctx context.Context, client rueidis.DedicatedClient, send sender, names []string, commands []rueidis.Completed, most time.Duration) []rueidis.RedisResult {
-	touch := s.touchName(names[0])
-	set := func() rueidis.Completed { return client.B().Set().Key(touch).Value("").Px(touched).Build() }
-	all := send(ctx, append(commands[:len(commands):len(commands)], set(), s.waitCommand(client, most))...)
-	results, waited := all[:len(commands)], all[len(commands):]
-	if e, ok := rueidis.IsRedisErr(waited[0].Error()); ok && strings.HasPrefix(e.Error(), "OOM") {
-		call := scriptCall{touchScript, []string{touch}, []string{strconv.FormatInt(touched.Milliseconds(), 10)}}
-		waited = send(ctx, s.buildWhole(&call), s.waitCommand(client, most))
+	r := &waitRequest{names: names, commands: commands}
+	s.sendWaiting(ctx, client, send, []*waitRequest{r}, most)
+	return s.confirm(ctx, r, most)
+}
+
+// sendWaiting sends the commands of requests and one WAIT in a pipeline, and sets their results.
+//
+// Since Redis 7.2, and in Valkey, WAIT covers only the last write of its own connection. A command
+// that only reads, or that repeats a change whose WAIT failed, writes nothing. So a dummy name is
+// written before WAIT. That write also exposes a server that was halted while a replica took its
+// place, because its replicas acknowledge nothing. In a Redis Cluster each request gets its own
+// dummy write, because the server may refuse the slot of one request and accept the others.
+func (s *Store) sendWaiting(ctx context.Context, client rueidis.DedicatedClient, send sender, requests []*waitRequest, most time.Duration) {
+	touching := requests[:1]
+	if s.client.Mode() == rueidis.ClientModeCluster {
+		touching = requests
 	}
-	if moved(waited[0].Error()) && !moved(results[0].Error()) { // what the commands did moves, too
-		waited = s.doGathered(ctx, s.withTouch(names), waited, func(client rueidis.DedicatedClient) []rueidis.RedisResult {
-			return asking(client)(ctx, set(), s.waitCommand(client, most))
+	commands := make([]rueidis.Completed, 0, len(requests)+len(touching)+1)
+	for _, r := range requests {
+		commands = append(commands, r.commands...)
+	}
+	for _, r := range touching {
+		commands = append(commands, s.touchCommand(client, r.names[0]))
+	}
+	results := send(ctx, append(commands, s.waitCommand(client, most))...)
+	for _, r := range requests {
+		n := len(r.commands)
+		r.results, results = results[:n:n], results[n:]
+	}
+	if slices.ContainsFunc(results, isOutOfMemory) {
+		commands = nil
+		for _, r := range touching {
+			call := scriptCall{touchScript, []string{s.touchName(r.names[0])}, []string{formatMS(touched)}}
+			commands = append(commands, s.buildWhole(&call))
+		}
+		results = send(ctx, append(commands, s.waitCommand(client, most))...)
+	}
+	for i, r := range requests {
+		r.touch, r.waited = results[min(i, len(touching)-1)], results[len(touching)]
+	}
+}
+
+func isOutOfMemory(r rueidis.RedisResult) bool {
+	e, ok := rueidis.IsRedisErr(r.Error())
+	return ok && strings.HasPrefix(e.Error(), "OOM")
+}
+
+// touchCommand returns the dummy write for the slot of name.
+func (s *Store) touchCommand(client rueidis.DedicatedClient, name string) rueidis.Completed {
+	return client.B().Set().Key(s.touchName(name)).Value("").Px(touched).Build()
+}
+
+// confirm returns the results of a request that was sent. If too few replicas have its effects,
+// successful results are replaced by errors.
+func (s *Store) confirm(ctx context.Context, r *waitRequest, most time.Duration) []rueidis.RedisResult {
+	results, waited := r.results, []rueidis.RedisResult{r.touch, r.waited}
+	if moved(r.touch.Error()) && !moved(results[0].Error()) { // The effects of the commands move, too.
+		waited = s.doGathered(ctx, s.withTouch(r.names), waited, func(client rueidis.DedicatedClient) []rueidis.RedisResult {
+			return asking(client)(ctx, s.touchCommand(client, r.names[0]), s.waitCommand(client, most))
 		})
 	}
 	err := s.replicated(waited)
