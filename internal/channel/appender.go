@@ -9,9 +9,9 @@ import (
 	"time"
 )
 
-// The appender takes channels with pushes that wait, stores all those pushes in one call, and
-// releases what was stored. Under load its batches grow by themselves, and there is one appender only: two
-// have half of what waits each, and the disk twice as much to do.
+// An appender takes channels with waiting pushes, stores all those pushes in one call, and emits
+// the messages that were stored. Under load its batches grow by themselves. A local store has one
+// appender, because two would halve the batches and double the work of the disk.
 //
 //	loaders ─> take ─> build ─> Store.Append ─> settle ─> release, receipts
 //	             ^                                │
@@ -19,6 +19,11 @@ import (
 //
 // It waits for the disk itself, if that is how the store is: nothing can interrupt that. Where the store has not come back when
 // its time is up, another goroutine goes on as the appender: overdue.
+
+// sharedAppenders is how many appends to a shared store may be in progress. With more than one, a
+// push does not wait for the round trip of the previous batch, and the node and the store work at
+// the same time.
+const sharedAppenders = 4
 
 // Bounds of one append: the rest goes into the next one.
 const (
@@ -71,6 +76,9 @@ type work struct {
 	pushes  []*pending // taken from the channel's queue; after the first stored one, live-only ones too
 	entries []Entry    // of the stored ones, in order; part of the batch's
 	results []error    // of the entries
+
+	unclaimed  bool // the key was not claimed for this append: see unclaimed.go
+	emitsLater bool // a loader will read the stored messages from the store and emit them
 }
 
 // runAppender is the appender until nothing waits and the hub is closed, or until it does not come back from the store.
@@ -114,13 +122,29 @@ func (h *Hub) turn(b *batch, channels []*Channel) bool {
 func (h *Hub) finish(b *batch, results []error) {
 	kept := slices.ContainsFunc(results, isUnknown) // the store may still look at the entries
 	var touched SinkSet
+	var conflicts []place
 	for i := range b.works {
 		w := &b.works[i]
 		w.results, results = results[:len(w.entries)], results[len(w.entries):]
-		touched |= h.settle(w)
+		posted, conflict := h.settle(w)
+		if touched |= posted; conflict {
+			conflicts = append(conflicts, w.place)
+		}
 	}
 	h.Flush(touched)
 	b.end(kept)
+	if len(conflicts) > 0 {
+		h.resolveConflicts(conflicts)
+	}
+}
+
+// resolveConflicts reads all the keys at the same time: after a failover, every key may conflict.
+func (h *Hub) resolveConflicts(conflicts []place) {
+	var readers sync.WaitGroup
+	for _, at := range conflicts {
+		readers.Go(func() { h.resolveConflict(at) })
+	}
+	readers.Wait()
 }
 
 // storeUntil begins an append, which has until the oldest push of b times out.

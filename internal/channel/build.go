@@ -14,8 +14,14 @@ import (
 func (h *Hub) build(b *batch, w *work) (touched SinkSet) {
 	w.bucket.mu.Lock()
 	defer w.bucket.mu.Unlock()
+	w.unclaimed = h.canAppendUnclaimed(w.channel)
 	h.takePushes(b, w)
-	return h.buildEntries(b, w)
+	touched = h.buildEntries(b, w)
+	if w.unclaimed = w.unclaimed && len(w.entries) > 0; w.unclaimed {
+		w.entries[0].Prev = AnyPrev
+		w.channel.state |= unclaimed
+	}
+	return touched
 }
 
 // takePushes may take none, when the batch is full: they wait for the next one.
@@ -89,7 +95,7 @@ func (h *Hub) mintNext(w *work, newest int64, p *pending, now time.Time) error {
 	if p.push.Expire == 0 {
 		return h.mintLive(w.bucket, w.channel, newest, p, now)
 	}
-	if w.channel.state&unowned != 0 {
+	if w.channel.state&unowned != 0 && !w.unclaimed {
 		return errUnowned
 	}
 	return h.mintOwned(w.bucket, w.channel, newest, p, now)
@@ -113,7 +119,7 @@ func (h *Hub) storable(c *Channel, p *pending, now time.Time) bool {
 	switch {
 	case p.skipped():
 		return false
-	case c.state&loaded == 0:
+	case c.state&(loaded|unowned) == 0: // an unowned key is appended to unclaimed, or loaded first
 		p.fail(fmt.Errorf("%w: the key's last message could not be read", ErrUnavailable))
 		return false
 	case now.Sub(p.since) > h.cfg.StoreTimeout-h.cfg.StoreTimeout/appendShare:

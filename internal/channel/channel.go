@@ -58,6 +58,7 @@ const (
 	behind                      // the store may hold what was not released, and nobody will say so: read on from released
 	fedAnew                     // with relayed: the feed has begun, and no stored message has come by it
 	unowned                     // others may give the key's messages their order: the store is to be asked first
+	unclaimed                   // an append is in progress that did not claim the key: see unclaimed.go
 )
 
 // certain tells whether what is known of the store holds.

@@ -167,7 +167,7 @@ func TestAKeyIsOwnedAndLoadedInOneCall(t *testing.T) {
 	publish(t, a, push("before", "", time.Hour))
 	s.infos.Store(0)
 	s.owns.Store(0)
-	publish(t, a, push("k", "", time.Hour))
+	publish(t, a, push("k", "", time.Hour), push("k", "an unstored push needs the claim", 0))
 	if infos, owns := s.infos.Load(), s.owns.Load(); infos != 0 || owns != 1 {
 		t.Errorf("the store was asked %d times about the key, and to own it %d times; want 0 and 1", infos, owns)
 	}

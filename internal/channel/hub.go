@@ -72,7 +72,7 @@ type Hub struct {
 	sinks     []Sink         // set by Attach, before Run
 	loading   readyQueue     // channels of which the store has to be asked something first
 	appending readyQueue     // channels with pushes to store
-	appenders sync.WaitGroup // the appender, and those that have not come back from the store
+	appenders sync.WaitGroup // the appenders, and those that have not come back from the store
 	givenUp   atomic.Int32   // appends that were given up and have not come back: what they were to store may be stored yet
 	recent    recent         // keys that were appended to lately
 	strays    strays         // keys that were appended to though another node owns them
@@ -135,7 +135,13 @@ func (h *Hub) Attach(s Sink) SinkID {
 func (h *Hub) Run(ctx context.Context) {
 	var loaders, wg sync.WaitGroup
 	loaders.Go(h.runLoaders)
-	h.appenders.Go(func() { h.runAppender(new(batch)) })
+	appenders := 1
+	if h.clock.epoch != nil {
+		appenders = sharedAppenders
+	}
+	for range appenders {
+		h.appenders.Go(func() { h.runAppender(new(batch)) })
+	}
 	wg.Go(func() { h.clock.run(ctx) })
 	<-ctx.Done()
 	h.loading.close()

@@ -76,8 +76,11 @@ func (h *Hub) prepare(at place) (err error) {
 	ctx, cancel := h.untilTimeout(at)
 	defer cancel()
 	at.bucket.mu.Lock()
-	wants := at.channel.wantsOwner() || h.doubts(at.channel)
+	wants, needsOnlyIDs := at.channel.wantsOwner() || h.doubts(at.channel), h.canAppendUnclaimed(at.channel)
 	at.bucket.mu.Unlock()
+	if needsOnlyIDs {
+		return h.reserveIDs(ctx, at)
+	}
 	var owner *Owner
 	var last int64
 	if wants {
@@ -103,15 +106,26 @@ func (h *Hub) prepare(at place) (err error) {
 	default:
 		err = h.owned(at.channel, owner, last)
 	}
+	at.bucket.mu.Unlock()
+	if err != nil {
+		return err
+	}
+	return h.reserveIDs(ctx, at)
+}
+
+// reserveIDs moves the ID limit if the pushes that wait in the channel need that. It returns
+// errLimit if the limit cannot be moved.
+func (h *Hub) reserveIDs(ctx context.Context, at place) error {
+	at.bucket.mu.Lock()
 	waits, need := at.channel.waits(), int64(0)
 	if waits {
 		need = at.mostMid(h.clock.now())
 	}
 	at.bucket.mu.Unlock()
-	if err == nil && waits && h.clock.reach(ctx, need) != nil {
+	if waits && h.clock.reach(ctx, need) != nil {
 		return errLimit
 	}
-	return err
+	return nil
 }
 
 // untilTimeout returns a context that ends when the oldest push that waits in the channel has

@@ -151,7 +151,8 @@ func (h *Hub) enqueue(at place, p *pending, now time.Time) {
 // ready tells whether the store need not be asked before pushes of the channel have mids. The bucket is
 // locked.
 func (h *Hub) ready(at place, now time.Time) bool {
-	return at.channel.state.minting() && h.clock.reaches(now, at.mostMid(now))
+	c := at.channel
+	return (c.state.minting() || h.canAppendUnclaimed(c)) && h.clock.reaches(now, at.mostMid(now))
 }
 
 // unheard tells whether nobody subscribes to the key with channel c (nil: it has none) and nothing of

@@ -91,6 +91,7 @@ func (h *Hub) released(key string, stored int64) (upto, last int64, known bool) 
 		return c.released, min(c.stored, c.released), c.state&loaded != 0
 	case c.state&loaded != 0: // what it knows may be newer than the answer of the store
 		stored = max(stored, c.stored)
+	case c.state&unclaimed != 0 && stored > c.released: // the append has yet to emit this message
 	case c.state&behind == 0 && (h.cfg.Owns == nil || stored <= c.released):
 		c.know(stored)
 	}

@@ -10,32 +10,36 @@ import (
 	"gopush/internal/message"
 )
 
-// settle releases what was stored of w, and the live-only messages between, in order; fails
-// what was not stored; and has the rest wait for the next turn.
-func (h *Hub) settle(w *work) (touched SinkSet) {
+// settle emits the messages of w that were stored, and the unstored ones between them, in order. It
+// fails the pushes that were not stored, and lets the rest wait for the next append. If conflict is
+// true, another node has appended to the key, and the caller must call resolveConflict.
+func (h *Hub) settle(w *work) (touched SinkSet, conflict bool) {
 	w.bucket.mu.Lock()
 	defer w.bucket.mu.Unlock()
-	touched, fenced := h.settlePushes(w)
-	if fenced {
-		from := w.channel.stored
-		w.bucket.mu.Unlock()
-		h.Flush(touched)
-		touched = 0
-		h.seeOthers(w.place, from)
-		w.bucket.mu.Lock()
+	if w.unclaimed {
+		h.endUnclaimed(w)
 	}
-	return touched | h.reschedule(w.place)
+	touched, conflict = h.settlePushes(w)
+	if conflict && !w.unclaimed { // after an unclaimed append, a loader claims and reads the key
+		return touched, true
+	}
+	return touched | h.reschedule(w.place), false
 }
 
-// seeOthers releases what another owner has stored after mid from.
-func (h *Hub) seeOthers(at place, from int64) {
+// resolveConflict emits the messages that another node has stored for the channel's key, and then
+// lets the waiting pushes go on.
+func (h *Hub) resolveConflict(at place) {
 	h.Stats.Fenced.Add(1)
 	ctx, cancel := h.untilTimeout(at)
 	defer cancel()
 	at.bucket.mu.Lock()
-	final := h.final(at.channel, nil)
+	from, final := at.channel.stored, h.final(at.channel, nil)
 	at.bucket.mu.Unlock()
-	_ = h.catchUp(ctx, at, from, final) // what is not seen now meets ErrOrder again
+	_ = h.catchUp(ctx, at, from, final) // if this fails, the next append has the same conflict
+	at.bucket.mu.Lock()
+	touched := h.reschedule(at)
+	at.bucket.mu.Unlock()
+	h.Flush(touched)
 }
 
 // reschedule has the pushes that wait in the channel go on, or sets it free. The bucket is locked.
@@ -98,7 +102,7 @@ func (h *Hub) settlePushes(w *work) (touched SinkSet, fenced bool) {
 		first := duplicateOf(err)
 		switch {
 		case err == nil:
-			touched |= h.settleStored(w.channel, p, e)
+			touched |= h.settleStored(w, p, e)
 		case first > w.channel.stored && broken == nil && p.fenced < maxFenced:
 			w.requeueFrom(i, first) // somebody else stored it: it is to be released before it is answered
 			return touched, true
@@ -134,13 +138,18 @@ func (w *work) nextResult() (e *Entry, err error) {
 }
 
 // settleStored releases a message that is in the store.
-func (h *Hub) settleStored(c *Channel, p *pending, e *Entry) (touched SinkSet) {
+func (h *Hub) settleStored(w *work, p *pending, e *Entry) (touched SinkSet) {
+	c := w.channel
 	switch {
 	case h.cfg.Owns == nil:
 	case h.elsewhere(c.key):
 		h.strays.add(c.key)
 	default:
 		h.recent.add(c.key, p.since)
+	}
+	if w.emitsLater {
+		p.done(e.Mid, true, c.receivers())
+		return 0
 	}
 	m := &e.Message
 	if c.listeners() > 0 || h.matches(c.key) {

@@ -98,8 +98,9 @@ func TestALivePushDoesNotWaitForOtherKeys(t *testing.T) {
 			}
 		}
 
-		s.answer <- asItIs
-		s.answer <- asItIs
+		for range 3 { // one append for each stored push
+			s.answer <- asItIs
+		}
 		stored.Wait()
 		behind.Wait()
 	})

@@ -112,6 +112,7 @@ func (unreadable) Own(context.Context, string, channel.Owner) (channel.Info, err
 func TestStartTellsWhatFailed(t *testing.T) {
 	t.Parallel()
 	h, sinks := open(t, unreadable{memory.New(memory.Config{})}, 1, nil)
+	subscribe(t, h, sinks[0], "k", 1) // so that the key has to be read first
 	l := newLate(sinks[0])
 	got, posted := h.Start(sinks[0].id, []message.Push{push("k", "a", time.Minute), push("k", "b", time.Minute)}, l.done)
 	h.Flush(posted)

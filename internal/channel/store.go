@@ -18,6 +18,11 @@ type Entry struct {
 	Owner   *Owner       // who appends; nil: it is not asked. Of one call all of a key have the same
 }
 
+// AnyPrev may be the Prev of a key's first entry in a call of Append, if the store implements
+// Epochs. The entry then follows the key's last message, whichever that is, provided that its ID is
+// higher; otherwise the result is ErrOrder. If the entry is stored, Append sets its Prev.
+const AnyPrev = -1
+
 // Info is what a store knows of a key without reading its messages.
 type Info struct {
 	First  int64 // mid of the oldest message that can still be read; 0: none. May lag behind expiry.

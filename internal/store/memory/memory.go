@@ -173,12 +173,15 @@ func (s *Store) put(e *channel.Entry, now time.Time, refused error) error {
 	r := s.table.byKey[e.Key]
 	if r == nil {
 		r = &record{key: e.Key, since: s.since(now)}
-		if e.Prev <= s.lost { // the caller may know the key for longer than the store
+		if e.Prev != channel.AnyPrev && e.Prev <= s.lost { // the caller may know the key for longer than the store
 			r.last = e.Prev
 		}
 	}
-	if e.Prev != r.last || e.Mid <= r.last {
+	if e.Prev != channel.AnyPrev && e.Prev != r.last || e.Mid <= r.last {
 		return fmt.Errorf("append %d after %d to %q, whose last is %d: %w", e.Mid, e.Prev, e.Key, r.last, channel.ErrOrder)
+	}
+	if e.Prev == channel.AnyPrev {
+		e.Prev = r.last
 	}
 	if r.number == 0 {
 		s.table.add(r)

@@ -5,25 +5,27 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strconv"
+	"strings"
 
 	"github.com/redis/rueidis"
 
 	"gopush/internal/channel"
 )
 
+// Bounds of one call of append.lua, so that other clients of Redis do not wait long. A single entry
+// may have more bytes.
 const (
-	entryArgs    = 9       // of append.lua for an entry
-	callBytes    = 4 << 20 // of payload in one call, so that nobody else waits long; one entry may have more
+	callBytes    = 4 << 20 // of payload
 	callMessages = 256
+	callKeys     = 64
 )
 
-// part is the entries of one key that one call of append.lua stores.
+// A part is consecutive entries of one key that one call of append.lua stores.
 type part struct {
 	key     string
-	entries []int // of those that Append was called with
+	entries []int // indexes of the entries that Append was called with
 	bytes   int
-	refused bool // one before it was not stored: none of it is, but what of it was stored before is found
+	refused bool // an earlier entry was not stored, so the script only looks for duplicates
 }
 
 // Append implements channel.Store.
@@ -55,18 +57,7 @@ func (s *Store) appendFirst(ctx context.Context, parts []part, entries []channel
 		of[p.key] = len(first)
 		first = append(first, p)
 	}
-	calls, at := make([]scriptCall, 0, len(first)), make([]int, 0, len(first))
-	for i := range first {
-		call := s.appendCall(&first[i], entries)
-		if err := s.readyFor(ctx, call.names[0]); err != nil {
-			s.setResults(results, &first[i], entries, rueidis.NewErrorResult(err))
-			continue
-		}
-		calls, at = append(calls, call), append(at, i)
-	}
-	for i, r := range s.runKept(ctx, calls) {
-		s.setResults(results, &first[at[i]], entries, r)
-	}
+	s.appendParts(ctx, first, entries, results)
 	for i := range rest {
 		before := first[of[rest[i].key]].entries
 		rest[i].follow(results[before[len(before)-1]], entries, results)
@@ -108,65 +99,54 @@ func divide(entries []channel.Entry) []part {
 	return parts
 }
 
-func (s *Store) appendCall(p *part, entries []channel.Entry) scriptCall {
-	args := make([]string, 0, 4+entryArgs*len(p.entries))
-	args = append(args, s.times()...)
-	args = append(args, strconv.FormatInt(s.maxStored.Load(), 10), formatOwner(entries[p.entries[0]].Owner))
-	for _, i := range p.entries {
-		e := &entries[i]
-		minMid := ""
-		if e.Trim.MinMid > 0 {
-			minMid = formatID(e.Trim.MinMid)
-		}
-		args = append(args, formatMid(e.Mid), formatMid(e.Prev), formatTime(e.Expires), strconv.Itoa(e.GID), strconv.Itoa(int(e.Form)),
-			rueidis.BinaryString(e.Payload), strconv.Itoa(e.Trim.Keep), minMid, formatID(e.Mid))
+// appendParts stores parts of different keys in one round trip, and sets their results.
+func (s *Store) appendParts(ctx context.Context, parts []part, entries []channel.Entry, results []error) {
+	groups := s.groupParts(parts)
+	calls := make([]scriptCall, len(groups))
+	for i, group := range groups {
+		calls[i] = s.appendCall(group, entries)
 	}
-	names, args := s.addIdemNames(s.names(p.key), args, p, entries)
-	return scriptCall{appendScript, names, args}
-}
-
-// addIdemNames adds the idempotency keys of p to what append.lua is called with, if there are any.
-func (s *Store) addIdemNames(names, args []string, p *part, entries []channel.Entry) (_, _ []string) {
-	for n, i := range p.entries {
-		if len(entries[i].IdemKey) == 0 {
+	for i, r := range s.runBatch(ctx, calls) {
+		if len(groups[i]) > 1 && isCrossSlot(r.Err) {
+			s.isSharded.Store(true)
+			s.appendParts(ctx, groups[i], entries, results)
 			continue
 		}
-		if len(names) == len(kinds) {
-			args = append(args, strconv.FormatInt(s.window.Load(), 10), formatBool(p.refused))
-		}
-		names, args = append(names, s.idemName(&entries[i])), append(args, strconv.Itoa(n+1))
-	}
-	return names, args
-}
-
-// setResults sets the results of the entries of p.
-func (s *Store) setResults(results []error, p *part, entries []channel.Entry, r rueidis.RedisResult) {
-	stored, last, firsts, err := parseAppended(r)
-	err = s.failed(err)
-	for n, i := range p.entries {
-		switch e := &entries[i]; {
-		case err != nil:
-			results[i] = fmt.Errorf("append to %q: %w", p.key, err)
-		case len(firsts) > 1 && firsts[0] == int64(n+1):
-			results[i] = &channel.Duplicate{Mid: firsts[1]}
-			firsts = firsts[2:]
-		case n >= stored:
-			results[i] = fmt.Errorf("append %d after %d to %q, whose last was %d: %w", e.Mid, e.Prev, p.key, last, channel.ErrOrder)
+		replies, err := splitReply(r, len(groups[i]))
+		for n := range groups[i] {
+			outcome := appended{err: err}
+			if err == nil {
+				outcome = parseAppended(&replies[n])
+				outcome.err = s.failed(outcome.err)
+			}
+			outcome.setResults(results, &groups[i][n], entries)
 		}
 	}
 }
 
-// parseAppended reads what append.lua replies. firsts are numbers of entries and mids in turn.
-func parseAppended(r rueidis.RedisResult) (stored int, last int64, firsts []int64, err error) {
-	values, err := r.AsIntSlice()
-	if err != nil {
-		return 0, 0, nil, err
+// groupParts returns the parts for each call of append.lua. A call for many keys costs Redis much
+// less than one call for each, but all names of a call must be on one server.
+func (s *Store) groupParts(parts []part) (groups [][]part) {
+	most := callKeys
+	if s.client.Mode() == rueidis.ClientModeCluster || s.isSharded.Load() {
+		most = 1
 	}
-	if err := refusedOwner(values); err != nil {
-		return 0, 0, nil, err
+	for len(parts) > 0 {
+		n, bytes, messages := 1, parts[0].bytes, len(parts[0].entries)
+		for ; n < min(most, len(parts)); n++ {
+			bytes, messages = bytes+parts[n].bytes, messages+len(parts[n].entries)
+			if bytes > callBytes || messages > callMessages {
+				break
+			}
+		}
+		groups, parts = append(groups, parts[:n]), parts[n:]
 	}
-	if len(values) < 2 || len(values)%2 != 0 {
-		return 0, 0, nil, fmt.Errorf("append.lua replied %v", values)
-	}
-	return int(values[0]), values[1], values[2:], nil
+	return groups
+}
+
+// isCrossSlot reports whether a call was refused because its names are on different servers. A
+// proxy that presents several servers as one answers in this way.
+func isCrossSlot(err error) bool {
+	var e *rueidis.RedisError
+	return errors.As(err, &e) && strings.HasPrefix(e.Error(), "CROSSSLOT")
 }

@@ -198,7 +198,7 @@ func (s *Store) dropReplica(err error) {
 
 // refusals are how errors of Redis begin that come before anything was done.
 var refusals = []string{
-	"CLUSTERDOWN", "LOADING", "MASTERDOWN", "MISCONF", "MOVED", "ASK", "NOAUTH", "NOPERM", "NOREPLICAS", "NOSCRIPT",
+	"CLUSTERDOWN", "CROSSSLOT", "LOADING", "MASTERDOWN", "MISCONF", "MOVED", "ASK", "NOAUTH", "NOPERM", "NOREPLICAS", "NOSCRIPT",
 	"OOM", "READONLY", "TRYAGAIN", "WRONGPASS", "BUSY",
 }
 

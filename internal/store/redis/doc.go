@@ -1,11 +1,11 @@
 // Package redis is the store that the nodes of a cluster share: Redis 7.0 or later, as a single server, behind Sentinels, or as a Redis Cluster.
 //
-//	Append ──> a call of append.lua for each key ──> one pipeline for each server ──> WAIT, if asked for ──> results
+//	Append ──> calls of append.lua, each for up to 64 keys ──> one pipeline for each server ──> WAIT, if asked for ──> results
 //
 // lua/record.lua describes what is stored for a key. All of it has one hash tag, so it is in one slot of a Redis Cluster: a stream of messages with
 // the entry IDs MS-SEQ, a record, consumer groups, and the owner of the key.
 //
-// Each method is one call of a script, so it is atomic, whichever nodes call. Redis keeps what it acknowledged as well as it is configured to: with
+// Each method is one call of a script, so it is atomic for each key, whichever nodes call. Redis keeps what it acknowledged as well as it is configured to: with
 // appendfsync always also through a power failure, with everysec all but the last second.
 //
 // # Errors

@@ -49,11 +49,21 @@ func (s *Store) idemName(e *channel.Entry) string {
 
 // names returns the names of all that is kept of key, for record.lua.
 func (s *Store) names(key string) []string {
-	names := make([]string, len(kinds))
+	return s.appendNames(make([]string, 0, len(kinds)), key)
+}
+
+// appendNames appends the names of key to dst. They share one allocation.
+func (s *Store) appendNames(dst []string, key string) []string {
+	first := s.name(kinds[0], key)
+	var all strings.Builder
+	all.Grow(len(kinds) * len(first))
 	for i := range kinds {
-		names[i] = s.name(kinds[i], key)
+		all.WriteString(s.cfg.Prefix)
+		all.WriteByte(kinds[i])
+		all.WriteString(first[len(s.cfg.Prefix)+1:])
+		dst = append(dst, all.String()[i*len(first):])
 	}
-	return names
+	return dst
 }
 
 // escapeGlob makes a pattern for SCAN of a prefix.

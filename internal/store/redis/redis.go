@@ -67,6 +67,7 @@ type Store struct {
 	out        atomic.Pointer[outage]      // of a Redis Cluster; nil: none
 	slots      atomic.Pointer[[]slotRange] // of a Redis Cluster
 	closed     atomic.Bool
+	isSharded  atomic.Bool // a call for several keys was refused: see isCrossSlot
 
 	presence presence
 	waiting  waitQueues

@@ -29,6 +29,8 @@ func epochTests() map[string]func(*testing.T, Open) {
 		"owner/before duplicates":              ownerDuplicates,
 		"owner/large appends":                  ownerLarge,
 		"epoch/of a closed store":              epochClosed,
+		"append/after any message":             appendAnyPrev,
+		"batches":                              batchesAgree,
 	}
 	all := map[string]func(*testing.T, Open){}
 	for name, test := range tests {

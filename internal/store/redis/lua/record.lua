@@ -8,13 +8,14 @@ local C = KEYS[5] -- hash, by group and consumer: when it was seen
 local O = KEYS[6] -- who owns the key, "EPOCH NAME GENERATION": no part of the record, and there whatever becomes of it; Redis forgets it after a week
 local now, since = tonumber(ARGV[1]), ARGV[2]:sub(1, 19)
 local unpassed, masters = ARGV[2]:sub(20, 38), ARGV[2]:sub(39) -- '' unless one evicts keys when it is full; else a mid that no message has passed, and for each master " RUN=EVICTED+" or the like, as it was when since was found out
-local call = redis.call
+local call, format, max, tonumber = redis.call, string.format, math.max, tonumber
 
 local MINUTE, HOUR, DAY = 60000, 3600000, 86400000
 local REMEMBER = 30 * DAY + HOUR -- use is noted to the half hour
 local ZERO = '0000000000000000000'
 
 local rec -- nil: none
+local checked = false -- began has asked the server about evictions
 
 local function id(mid) return string.format('%.0f-%d', mid:sub(1, 15), mid:sub(16)) end
 
@@ -41,7 +42,7 @@ local function load()
     sd = tonumber(sd), -- when Redis forgets S and X
     rd = tonumber(rd), -- when Redis forgets the rest
   }
-  if math.max(rec.used + REMEMBER, rec.x) <= now then
+  if rec.used + REMEMBER <= now and rec.x <= now then
     if not reads then call('DEL', R, S, X, G, C) end
     rec = nil
   end
@@ -50,12 +51,12 @@ end
 -- began returns since when this server knows all that was stored for a key without a record. It is from now on if it has evicted keys that nodes have not
 -- noticed yet: one of them may have been the record.
 local function began()
-  if masters ~= '' then
+  if masters ~= '' and not checked then
     local info = call('INFO', 'server', 'stats')
     local count = info:match('evicted_keys:(%d+)')
     local known = masters:match(' ' .. info:match('run_id:(%w+)'):sub(1, 12) .. '=(%d+)')
     if known ~= count and (known or count ~= '0' or masters:find('!', 1, true)) then since = unpassed end -- as in setformat.lua
-    masters = ''
+    checked = true
   end
   return since
 end
@@ -71,17 +72,17 @@ end
 -- save writes the record, and has Redis forget the key in time: messages when the last has expired, where there are no groups.
 local function save()
   local all, messages = false, false
-  local keep = math.max(rec.used + REMEMBER, rec.x)
+  local keep = max(rec.used + REMEMBER, rec.x)
   if keep > rec.rd then all, rec.rd = true, keep + DAY end
   local wanted = rec.groups > 0 and rec.rd or rec.x
   if wanted > rec.sd then
     messages = true
-    rec.sd = rec.groups > 0 and rec.rd or math.min(rec.rd, rec.x + math.max(MINUTE, math.floor((rec.x - now) / 8)))
+    rec.sd = rec.groups > 0 and rec.rd or math.min(rec.rd, rec.x + max(MINUTE, math.floor((rec.x - now) / 8)))
   end
-  local v = string.format('%s %d %s %d %d %d %d %d %d %d', rec.last, rec.added, rec.since, rec.used, rec.x,
+  local v = format('%s %d %s %d %d %d %d %d %d %d', rec.last, rec.added, rec.since, rec.used, rec.x,
     rec.exists and 1 or 0, rec.groups, rec.early and 1 or 0, rec.sd, rec.rd)
   if all then
-    local left = string.format('%d', rec.rd - now)
+    local left = format('%d', rec.rd - now)
     call('SET', R, v, 'PX', left)
     if rec.groups > 0 then
       call('PEXPIRE', G, left)
@@ -91,7 +92,7 @@ local function save()
     call('SET', R, v, 'KEEPTTL')
   end
   if messages then
-    local left = math.max(MINUTE, rec.sd - now)
+    local left = format('%d', max(MINUTE, rec.sd - now))
     call('PEXPIRE', S, left)
     if rec.early then call('PEXPIRE', X, left) end
   end

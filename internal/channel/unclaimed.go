@@ -1,0 +1,48 @@
+package channel
+
+import (
+	"slices"
+
+	"gopush/internal/message"
+)
+
+// Most pushes go to keys that nobody listens to. With a shared store, such a push takes one round
+// trip: the node neither claims the key nor reads its last ID first. It assigns an ID from the
+// clock and appends with AnyPrev, and the store links the message to the key's last one.
+//
+// The claim can be left out because it exists for unstored messages, which the store does not see.
+// The store still refuses the append if another node has claimed the key in this epoch or a later
+// one, or if the ID is not above the key's last. The node then claims the key and tries again. IDs
+// of earlier epochs' unstored messages are below the floor of this epoch. An earlier append of this
+// node whose outcome is unknown has a lower ID, so it is either stored first or refused.
+
+// canAppendUnclaimed reports whether the pushes that wait in c can be appended without a claim.
+// The bucket is locked.
+func (h *Hub) canAppendUnclaimed(c *Channel) bool {
+	return c.state&(unowned|doubtful|relayed|behind) == unowned &&
+		c.listeners() == 0 && c.waits() && !slices.ContainsFunc(c.extra.queue, (*pending).needsClaim) &&
+		!h.clock.entering() && !h.elsewhere(c.key) && !h.matches(c.key)
+}
+
+// needsClaim reports whether p is unstored, chooses its own ID, or has been tried before.
+func (p *pending) needsClaim() bool {
+	return !p.stored() || p.push.Mids != (message.Span{}) || p.fenced > 0
+}
+
+// endUnclaimed updates the channel with the outcome of w, an unclaimed append. A client may have
+// subscribed during the append. If it could miss a message, the channel is marked as behind, and a
+// loader emits the messages from the store. The bucket is locked.
+func (h *Hub) endUnclaimed(w *work) {
+	c := w.channel
+	c.state &^= unclaimed
+	switch {
+	case w.results[0] == nil:
+		prev := w.entries[0].Prev
+		if c.listeners() > 0 && prev > c.released {
+			c.state |= behind
+		}
+		w.emitsLater = h.learned(c, prev)
+	case isUnknown(w.results[0]) && c.state&loaded == 0:
+		c.state |= behind
+	}
+}

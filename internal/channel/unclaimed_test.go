@@ -1,0 +1,191 @@
+package channel_test
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"gopush/internal/channel"
+	"gopush/internal/message"
+	"gopush/internal/store/memory"
+)
+
+// roundTrip is how long each call of a distant store takes, on the fake clock of synctest.
+const roundTrip = 5 * time.Millisecond
+
+// distant is a shared store with batch operations that is one round trip away.
+type distant struct {
+	*memory.Store
+	calls atomic.Int32
+}
+
+func (s *distant) travel() {
+	s.calls.Add(1)
+	time.Sleep(roundTrip)
+}
+
+func (s *distant) Append(ctx context.Context, entries []channel.Entry) []error {
+	s.travel()
+	return s.Store.Append(ctx, entries)
+}
+
+func (s *distant) InfoBatch(ctx context.Context, keys []string) []channel.Result[channel.Info] {
+	s.travel()
+	results := make([]channel.Result[channel.Info], len(keys))
+	for i, key := range keys {
+		results[i].Value, results[i].Err = s.Info(ctx, key)
+	}
+	return results
+}
+
+func (s *distant) OwnBatch(ctx context.Context, claims []channel.Claim) []channel.Result[channel.Info] {
+	s.travel()
+	results := make([]channel.Result[channel.Info], len(claims))
+	for i, c := range claims {
+		results[i].Value, results[i].Err = s.Own(ctx, c.Key, c.Owner)
+	}
+	return results
+}
+
+// mustStore pushes a stored message and returns its ID.
+func mustStore(t *testing.T, h *channel.Hub, p message.Push) int64 {
+	t.Helper()
+	r := publish(t, h, p)[0]
+	if r.Err != nil || !r.Stored {
+		t.Errorf("push of %q to %q: %+v, want it to be stored", p.Payload, p.Key, r)
+	}
+	return r.Mid
+}
+
+func TestPushToUnknownKeyTakesOneRoundTrip(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		s := &distant{Store: memory.New(memory.Config{})}
+		earlier, _ := alone(t, s)
+		first := mustStore(t, earlier, push("k", "1", time.Hour))
+		h, _ := alone(t, s)
+		s.calls.Store(0)
+		mustStore(t, h, push("k", "2", time.Hour))
+		if calls := s.calls.Load(); calls != 1 {
+			t.Errorf("the push made %d calls of the store, want 1", calls)
+		}
+		page, err := h.Resume(t.Context(), "k", 0, true)
+		if err != nil || page.Gap || textOf(page.Messages) != "12" || page.Messages[1].Prev != first {
+			t.Errorf("Resume = %+v, %v, want both messages, the second with prev %d", page, err, first)
+		}
+	})
+}
+
+func TestPushesToManyKeysShareRoundTrips(t *testing.T) {
+	t.Parallel()
+	for _, isSubscribed := range []bool{false, true} {
+		t.Run(fmt.Sprint("subscribed ", isSubscribed), func(t *testing.T) {
+			t.Parallel()
+			synctest.Test(t, func(t *testing.T) {
+				const keys, mostRoundTrips = 2000, 20
+				h, sink := alone(t, &distant{Store: memory.New(memory.Config{})})
+				began := time.Now()
+				var pushers sync.WaitGroup
+				for i := range keys {
+					if isSubscribed {
+						subscribe(t, h, sink, fmt.Sprint(i), uint32(i+1))
+					}
+					pushers.Go(func() { mustStore(t, h, push(fmt.Sprint(i), "x", time.Hour)) })
+				}
+				pushers.Wait()
+				if n := time.Since(began) / roundTrip; n > mostRoundTrips {
+					t.Errorf("%d pushes took %d round trips, want at most %d", keys, n, mostRoundTrips)
+				}
+			})
+		})
+	}
+}
+
+// A client that subscribes while an unclaimed append is in progress gets that message exactly once
+// and before later ones, also if another client resumes meanwhile or the outcome is unknown.
+func TestSubscriberDuringUnclaimedAppendGetsTheMessage(t *testing.T) {
+	t.Parallel()
+	hubs := map[string]func(*testing.T, channel.Store) (*channel.Hub, *sink){
+		"single node": alone,
+		"cluster":     func(t *testing.T, s channel.Store) (*channel.Hub, *sink) { return owner(t, s, "a") },
+	}
+	answers := map[string]func([]error) []error{"stored": asItIs, "unknown": unknown}
+	for hubName, openHub := range hubs {
+		for answerName, answer := range answers {
+			for _, resumes := range []bool{false, true} {
+				t.Run(fmt.Sprintf("%s, %s, resume %v", hubName, answerName, resumes), func(t *testing.T) {
+					t.Parallel()
+					synctest.Test(t, func(t *testing.T) {
+						s := &gated{memory.New(memory.Config{}), make(chan func([]error) []error)}
+						h, sink := openHub(t, s)
+						go publish(t, h, push("k", "1", time.Hour))
+						synctest.Wait()
+						c, _, _ := subscribe(t, h, sink, "k", 1)
+						if resumes {
+							if _, err := h.Resume(t.Context(), "k", 0, true); err != nil {
+								t.Error(err)
+							}
+						}
+						s.answer <- answer
+						time.Sleep(2 * time.Second)
+						if got := textOf(sink.of(c)); got != "1" {
+							t.Errorf("the subscriber got %q, want 1", got)
+						}
+						publish(t, h, push("k", "2", 0))
+						if got := sink.of(c); textOf(got) != "12" || got[1].Prev != got[0].Mid {
+							t.Errorf("the subscriber got %+v, want 1, and 2 with 1 as prev", got)
+						}
+					})
+				})
+			}
+		}
+	}
+}
+
+// An unstored message is in no store, so only the claim of its node shows that later IDs have to be
+// above it.
+func TestUnclaimedAppendStaysAboveUnstoredMessagesOfAnotherNode(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		s := newPicky()
+		a, sink := owner(t, s, "a")
+		b, _ := owner(t, s, "b")
+		subscribe(t, a, sink, "k", 1)
+		var unstored int64
+		for range 3 { // the fake clock stands still, so these IDs are ahead of b's
+			unstored = publish(t, a, push("k", "x", 0))[0].Mid
+		}
+		if stored := mustStore(t, b, push("k", "y", time.Hour)); stored <= unstored {
+			t.Errorf("the stored message has ID %d, want it above the unstored %d", stored, unstored)
+		}
+	})
+}
+
+func TestUnclaimedAppendFollowsAKeyThatIsAheadOfTheClock(t *testing.T) {
+	t.Parallel()
+	s := newPicky()
+	earlier, _ := alone(t, s)
+	first := mustStore(t, earlier, ahead("k", "1", time.Minute))
+	h, _ := alone(t, s)
+	if second := mustStore(t, h, push("k", "2", time.Hour)); second <= first {
+		t.Errorf("the second message has ID %d, want it above %d", second, first)
+	}
+}
+
+func TestLateUnclaimedAppendIsRefusedAfterALaterOne(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		s := &tardy{picky: newPicky()}
+		h, _ := alone(t, s)
+		giveUp(t, h, time.Hour)
+		mustStore(t, h, push("k", "next", time.Hour))
+		if err := s.land(t); !errors.Is(err, channel.ErrOrder) {
+			t.Errorf("the late append = %v, want ErrOrder", err)
+		}
+	})
+}

@@ -1,0 +1,67 @@
+package redis_test
+
+import (
+	"errors"
+	"fmt"
+	"strings"
+	"testing"
+
+	"gopush/internal/channel"
+	"gopush/internal/redis/redisserver"
+	"gopush/internal/store/redis"
+)
+
+// firstEntries returns the first entry of each of n keys.
+func firstEntries(n int) (entries []channel.Entry) {
+	for i := range n {
+		entries = append(entries, entry(fmt.Sprint("key ", i), 4, 0))
+	}
+	return entries
+}
+
+func TestAppendToManyKeysSharesScriptCalls(t *testing.T) {
+	t.Parallel()
+	server := redisserver.Start(t)
+	s := mustOpen(t, redis.Config{Addresses: []string{server.Addr}})
+	mustAppend(t, s, "loads the script")
+	c := raw(t, server.Addr)
+	send(t, c, "CONFIG", "RESETSTAT")
+	if err := errors.Join(s.Append(t.Context(), firstEntries(640))...); err != nil {
+		t.Fatal(err)
+	}
+	var calls int
+	_, stats, _ := strings.Cut(send(t, c, "INFO", "commandstats"), "cmdstat_evalsha:")
+	if _, err := fmt.Sscanf(stats, "calls=%d", &calls); err != nil || calls > 320 {
+		t.Errorf("640 keys took %d script calls (%v), want about 10 and the health checks", calls, err)
+	}
+}
+
+func TestDamagedKeyDoesNotFailOtherKeysOfAnAppend(t *testing.T) {
+	t.Parallel()
+	server := redisserver.Start(t)
+	s := mustOpen(t, redis.Config{Addresses: []string{server.Addr}})
+	c := raw(t, server.Addr)
+	send(t, c, "HSET", "gopush:r{key 1}", "wrong", "type")
+	send(t, c, "SET", "gopush:r{key 3}", "not a record")
+	for i, err := range s.Append(t.Context(), firstEntries(5)) {
+		if isDamaged := i%2 == 1; (err != nil) != isDamaged {
+			t.Errorf("append to key %d = %v, want an error: %v", i, err, isDamaged)
+		}
+	}
+}
+
+// Some services present several servers as one, and refuse calls for names in different slots. A
+// Redis Cluster that hides its CLUSTER command behaves in the same way.
+func TestAppendWorksBehindAShardingProxy(t *testing.T) {
+	t.Parallel()
+	server := redisserver.Start(t, "--cluster-enabled", "yes", "--rename-command", "CLUSTER", "HIDDEN")
+	c := raw(t, server.Addr)
+	send(t, c, "HIDDEN", "ADDSLOTSRANGE", "0", "16383")
+	eventually(t, "the server takes its slots", func() bool {
+		return strings.Contains(send(t, c, "HIDDEN", "INFO"), "cluster_state:ok")
+	})
+	s := mustOpen(t, redis.Config{Addresses: []string{server.Addr}})
+	if err := errors.Join(s.Append(t.Context(), firstEntries(100))...); err != nil {
+		t.Error(err)
+	}
+}

@@ -1,0 +1,115 @@
+package redis
+
+import (
+	"fmt"
+	"strconv"
+
+	"github.com/redis/rueidis"
+
+	"gopush/internal/channel"
+)
+
+// This file writes the arguments of lua/append.lua and reads its reply. The script describes both.
+
+const (
+	partArgs  = 2 // arguments of each key
+	entryArgs = 8 // arguments of each entry
+)
+
+// appendCall returns the call that stores parts, which belong to different keys.
+func (s *Store) appendCall(parts []part, entries []channel.Entry) scriptCall {
+	names := make([]string, 0, len(kinds)*len(parts))
+	args := append(make([]string, 0, 4+(partArgs+entryArgs)*len(parts)), s.times()...)
+	args = append(args, strconv.FormatInt(s.maxStored.Load(), 10), strconv.FormatInt(s.window.Load(), 10))
+	owner, ownerText := (*channel.Owner)(nil), ""
+	for _, p := range parts {
+		if o := entries[p.entries[0]].Owner; o != owner {
+			owner, ownerText = o, formatOwner(o)
+		}
+		count := len(p.entries)
+		if p.refused {
+			count = -count
+		}
+		names, args = s.appendNames(names, p.key), append(args, ownerText, strconv.Itoa(count))
+		for _, i := range p.entries {
+			args = appendEntryArgs(args, &entries[i])
+			if len(entries[i].IdemKey) > 0 {
+				names = append(names, s.idemName(&entries[i]))
+			}
+		}
+	}
+	return scriptCall{appendScript, names, args}
+}
+
+func appendEntryArgs(args []string, e *channel.Entry) []string {
+	prev, options := "", ""
+	if e.Prev != channel.AnyPrev {
+		prev = formatMid(e.Prev)
+	}
+	if len(e.IdemKey) > 0 || e.Trim.Keep != 0 || e.Trim.MinMid > 0 {
+		options = formatBool(len(e.IdemKey) > 0) + " " + strconv.Itoa(e.Trim.Keep) + " "
+	}
+	if e.Trim.MinMid > 0 {
+		options += formatID(e.Trim.MinMid)
+	}
+	return append(args, formatMid(e.Mid), prev, formatTime(e.Expires), strconv.Itoa(e.GID),
+		strconv.Itoa(int(e.Form)), rueidis.BinaryString(e.Payload), formatID(e.Mid), options)
+}
+
+// splitReply returns the replies for the n keys of a call.
+func splitReply(r reply, n int) ([]rueidis.RedisMessage, error) {
+	if r.Err != nil {
+		return nil, r.Err
+	}
+	replies, err := r.Value.ToArray()
+	if err != nil || len(replies) != n {
+		return nil, fmt.Errorf("%w: append.lua replied for %d of %d keys", channel.ErrUnknown, len(replies), n)
+	}
+	return replies, nil
+}
+
+// appended is the outcome of a part.
+type appended struct {
+	err        error   // of all entries; the other fields are not valid then
+	stored     int     // the number of entries that are stored, or allStored
+	last       int64   // the key's last ID before the call
+	duplicates []int64 // pairs of an entry's number, from 1, and the ID that was stored first
+}
+
+const allStored = callMessages
+
+// parseAppended parses the reply for one key.
+func parseAppended(r *rueidis.RedisMessage) appended {
+	if !r.IsArray() {
+		last, err := r.AsInt64()
+		return appended{err: err, stored: allStored, last: last}
+	}
+	values, err := r.AsIntSlice()
+	if err == nil {
+		err = refusedOwner(values)
+	}
+	if err == nil && (len(values) < 2 || len(values)%2 != 0) {
+		err = fmt.Errorf("append.lua replied %v", values)
+	}
+	if err != nil {
+		return appended{err: err}
+	}
+	return appended{stored: int(values[0]), last: values[1], duplicates: values[2:]}
+}
+
+// setResults sets the results of the entries of p, and the Prev that Redis has chosen.
+func (a appended) setResults(results []error, p *part, entries []channel.Entry) {
+	for n, i := range p.entries {
+		switch e := &entries[i]; {
+		case a.err != nil:
+			results[i] = fmt.Errorf("append to %q: %w", p.key, a.err)
+		case len(a.duplicates) > 0 && a.duplicates[0] == int64(n+1):
+			results[i] = &channel.Duplicate{Mid: a.duplicates[1]}
+			a.duplicates = a.duplicates[2:]
+		case n >= a.stored:
+			results[i] = fmt.Errorf("append %d after %d to %q, whose last was %d: %w", e.Mid, e.Prev, p.key, a.last, channel.ErrOrder)
+		case e.Prev == channel.AnyPrev:
+			e.Prev = a.last
+		}
+	}
+}

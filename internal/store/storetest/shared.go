@@ -1,0 +1,67 @@
+package storetest
+
+import (
+	"fmt"
+	"slices"
+	"testing"
+	"time"
+
+	"gopush/internal/channel"
+)
+
+// anyPrev lets the store choose the Prev of e.
+func anyPrev(e channel.Entry) channel.Entry {
+	e.Prev = channel.AnyPrev
+	return e
+}
+
+// appendAnyPrev checks that an entry with AnyPrev follows the key's last message, and only that.
+func appendAnyPrev(t *testing.T, f *fixture, s channel.Epochs) {
+	f.mustAppend(f.entry("old", 1, -1, time.Hour), f.entry("ahead", 9, -1, time.Hour), f.idem("once", "repeated", 1, -1))
+	f.own(s, "claimed", "b", 1, 0)
+	entries := as("a", 1,
+		anyPrev(f.entry("new", 5, -1, time.Hour)), anyPrev(f.entry("old", 5, -1, time.Hour)), f.entry("old", 6, 5, time.Hour),
+		anyPrev(f.entry("ahead", 9, -1, time.Hour)), f.entry("ahead", 10, 9, time.Hour), anyPrev(f.idem("once", "repeated", 5, -1)))
+	f.wantResults(entries, "", "", "", "order", "order", "1")
+	if entries[0].Prev != 0 || entries[1].Prev != mid(1) {
+		t.Errorf("Append set Prev to %d and %d, want 0 and %d", entries[0].Prev, entries[1].Prev, mid(1))
+	}
+	f.wantSame("Range of a new key", f.all("new"), entries[:1])
+	f.wantSame("Range of an old key", f.all("old")[1:], entries[1:3])
+	f.wantMids("Range of a key that is ahead", f.all("ahead"), 9)
+	f.wantAppend(as("a", 1, anyPrev(f.entry("claimed", 5, -1, time.Hour))), 1)
+}
+
+// batchesAgree checks that the batch operations, if the store has them, answer as the single ones.
+func batchesAgree(t *testing.T, f *fixture, s channel.Epochs) {
+	batches, ok := s.(channel.Batches)
+	if !ok {
+		return
+	}
+	var keys []string
+	var claims []channel.Claim
+	for i := range 300 {
+		key := fmt.Sprint("key ", i%200) // some keys occur twice
+		if i < 100 {
+			f.mustAppend(f.entry(key, i, -1, time.Hour))
+		}
+		keys, claims = append(keys, key), append(claims, channel.Claim{Key: key, Owner: channel.Owner{Name: "a", Epoch: 1}})
+	}
+	taken := []string{keys[7], keys[150]}
+	for _, key := range taken {
+		f.own(s, key, "b", 2, 0)
+	}
+	infos, owns := batches.InfoBatch(f.ctx, keys), batches.OwnBatch(f.ctx, claims)
+	for i, key := range keys {
+		want := channel.Result[channel.Info]{Value: f.info(key)}
+		if infos[i] != want {
+			t.Errorf("InfoBatch for %q = %+v, want %+v", key, infos[i], want)
+		}
+		if slices.Contains(taken, key) {
+			f.wantOwned("OwnBatch for "+key, owns[i].Err, 2)
+		} else if owns[i] != want {
+			t.Errorf("OwnBatch for %q = %+v, want %+v", key, owns[i], want)
+		}
+	}
+	f.own(s, keys[0], "b", 1, 1)
+}
