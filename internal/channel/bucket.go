@@ -18,10 +18,6 @@ type bucket struct {
 	last     int64               // no key without a channel here has had a mid above it, but for stored ones; guarded by mu
 }
 
-// keptChannels is how many unused channels a bucket keeps that know what the store has of their key: the store
-// is not asked again for those that are pushed to all the time.
-const keptChannels = 16
-
 // kept is a channel that is unused or was.
 type kept struct {
 	channel *Channel // nil: none

@@ -61,12 +61,15 @@ func manyKeys() (all []trial) {
 				return proof.Config{}, err
 			}
 			made.Name += ", many keys"
-			// A node remembers 4,096 keys without subscribers, and each of the three owns 8,000.
+			// With the build tag "proof", a node remembers only 256 keys without subscribers.
 			// The pauses between faults are long, because most pushers wait during a fault.
-			load := proof.Load{RareKeys: 24_000, Devices: 6, Pushers: 1}
+			load := proof.Load{RareKeys: 4000, Devices: 6, Pushers: 1}
 			return proof.Config{Topology: made.Topology, Load: load, Pause: 3 * time.Second, Faults: ownerFaults(made)}, nil
 		}
-		all = append(all, trial{name: "many keys, " + n.name, long: len(all) > 0, brief: true, needs: lab.Missing(), start: start})
+		all = append(all, trial{
+			name: "many keys, " + n.name, tags: []string{"proof"}, long: len(all) > 0, brief: true,
+			scenarioEvery: 20 * time.Second, needs: lab.Missing(), start: start,
+		})
 	}
 	return all
 }

@@ -1,6 +1,7 @@
 package proof_test
 
 import (
+	"cmp"
 	"context"
 	"flag"
 	"os"
@@ -32,6 +33,8 @@ type trial struct {
 
 	// brief halves the load's duration if neither hours nor a name are given, as in CI.
 	brief bool
+	// scenarioEvery is the time between the starts of two scenarios. The default is 4 s.
+	scenarioEvery time.Duration
 
 	programs []string // that the run starts, besides gopush
 	start    func(t *testing.T, binary, dir string) (proof.Config, error)
@@ -111,7 +114,7 @@ func (tr trial) run(t *testing.T, seed uint64) {
 	if tr.brief && *only == "" && *hours == 0 {
 		cfg.Duration /= 2
 	}
-	cfg.Scenarios = proof.Scenarios(seed, int(cfg.Duration/(4*time.Second)))
+	cfg.Scenarios = proof.Scenarios(seed, int(cfg.Duration/cmp.Or(tr.scenarioEvery, 4*time.Second)))
 	report := run(t, cfg)
 	t.Log(report)
 	if report.Broken() {

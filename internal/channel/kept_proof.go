@@ -1,0 +1,7 @@
+//go:build proof
+
+package channel
+
+// keptChannels is small in a build for the reliability tests, so that nodes forget and claim keys
+// all the time, even if few pushes get through.
+const keptChannels = 1
