@@ -150,10 +150,17 @@ func (b *backlog) applyOthers(batch *pebbledb.Batch) error {
 // drain returns when pebble has all writes that were applied before the call, or when ctx ends.
 func (b *backlog) drain(ctx context.Context) error {
 	b.mu.Lock()
+	last, isEmpty := b.started, len(b.open) == 0
+	b.mu.Unlock()
+	// Waiting first keeps readers from closing one small chunk after another while pebble stalls.
+	if err := last.wait(ctx); err != nil || isEmpty {
+		return err
+	}
+	b.mu.Lock()
 	if len(b.open) > 0 {
 		b.start()
 	}
-	last := b.started
+	last = b.started
 	b.mu.Unlock()
 	return last.wait(ctx)
 }

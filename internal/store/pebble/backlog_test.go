@@ -1,14 +1,19 @@
 package pebble_test
 
 import (
+	"context"
 	"fmt"
 	"math"
+	"path"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
+	"github.com/cockroachdb/pebble/v2/vfs/errorfs"
 
 	"gopush/internal/channel"
 	"gopush/internal/message"
@@ -116,4 +121,47 @@ func TestLastMessageIsReadableDuringAppends(t *testing.T) {
 	for range 200 {
 		r.append(t, s)
 	}
+}
+
+// TestBacklogIsBoundedDuringStall checks that appends wait soon after pebble has stalled, even if a
+// reader drains the backlog after each of them. The reader must return when its time is up.
+func TestBacklogIsBoundedDuringStall(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		const memTableBytes = 1 << 20
+		var hanging atomic.Bool
+		resume := make(chan struct{})
+		hang := errorfs.InjectorFunc(func(op errorfs.Op) error {
+			if op.Kind == errorfs.OpCreate && path.Ext(op.Path) == ".sst" && hanging.Load() {
+				<-resume
+			}
+			return nil
+		})
+		disk := errorfs.Wrap(vfs.NewMem(), hang)
+		s := mustOpen(t, pebble.Config{Dir: "data", FS: disk, MemTableBytes: memTableBytes})
+		hanging.Store(true)
+		// The clock is simulated. It reaches this time only when an append waits for the disk.
+		time.AfterFunc(time.Minute, func() { hanging.Store(false); close(resume) })
+
+		const batch, batchBytes = 200, 200 * 200 // bytes that pebble reserves in a memtable
+		appends, stalled := 0, 0
+		for ; hanging.Load(); appends++ {
+			key := fmt.Sprint("key", appends)
+			mustChain(t, s, time.Now(), key, batch, time.Hour)
+			ctx, cancel := context.WithTimeout(t.Context(), time.Millisecond)
+			if _, err := s.Range(ctx, key, 0, math.MaxInt64, true, 1, 0); err != nil {
+				stalled++
+			}
+			cancel()
+		}
+		if most := memTableBytes / 2 / batchBytes; stalled == 0 || stalled > most {
+			t.Errorf("%d appends succeeded during the stall, want 1 to %d", stalled, most)
+		}
+		for i := range appends {
+			key := fmt.Sprint("key", i)
+			if got, err := s.Range(t.Context(), key, 0, math.MaxInt64, false, 0, 0); len(got) != batch {
+				t.Fatalf("Range(%s) after the stall = %d messages, %v, want %d", key, len(got), err, batch)
+			}
+		}
+	})
 }

@@ -21,7 +21,8 @@
 //
 // An append is acknowledged when the journal has it. Its messages reach the memtable later, through a
 // backlog that another goroutine inserts in sorted chunks (backlog.go). A reader of messages first
-// waits until the backlog is inserted, so it sees every message that was acknowledged.
+// waits until the backlog is inserted, so it sees every message that was acknowledged. While
+// pebble stalls writes because tables are written too slowly, such readers wait, too.
 //
 // # Growth
 //
