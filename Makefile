@@ -127,20 +127,17 @@ measure: build bin/floor ## Measure a node as docs/benchmarks.md has it, about t
 grow: build ## Fill the embedded store and measure what must not grow with it, about ten minutes and 8 GiB of disk
 	bin/gopush bench grow
 
-bench-peers: build bin/floor bin/nats-server bin/peers ## Measure a node beside other servers, RUNS times each (3), about half an hour
-	bin/peers -runs $(RUNS) run
-	bin/peers render
+bench-peers: build bin/floor bin/nats-server bin/centrifuge bin/peers ## Compare a node with other servers, RUNS times each (default 3; about 20 minutes); ONLY=REGEXP selects loads
+	bin/peers -runs $(RUNS) -only '$(value ONLY)' -other '$(OTHER)' run
 
-bench-redis: build bin/peers ## Of these, only what clients of Redis do, beside redis-server, about 6 minutes
+bench-redis: build bin/peers ## Measure only the loads of Redis clients, about 3 minutes
 	bin/peers -runs $(RUNS) -only '^redis-' run
-	bin/peers render
 
-bench-cluster: build bin/peers ## Of these, only clusters of nodes: failover, relays, wrong nodes, 100,000 subscribers on ten; about 5 minutes
+bench-cluster: build bin/peers ## Measure only the loads of clusters, about 4 minutes
 	bin/peers -runs $(RUNS) -only '^cluster-' run
-	bin/peers render
 
-bench-keys: build bin/centrifuge bin/peers ## Measure pushes to many keys beside the Centrifuge library (OTHER=an older gopush); about 5 minutes
-	bin/peers -runs $(RUNS) -other '$(OTHER)' keys
+bench-keys: build bin/centrifuge bin/peers ## Measure only the loads with many keys in Redis, about 4 minutes (OTHER=an earlier gopush)
+	bin/peers -runs $(RUNS) -only '^keys-' -other '$(OTHER)' run
 
 bench-render: bin/peers ## Write the tables and plots of docs/benchmarks.md from bench/results
 	bin/peers render

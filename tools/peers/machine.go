@@ -25,14 +25,20 @@ type machine struct {
 	Versions []string `json:"versions"`
 }
 
-// String says it in a sentence each.
+// String returns a Markdown list.
 func (m machine) String() string {
-	return fmt.Sprintf("%s. %s, %s, %s, %s descriptors a process, load average %s before the run. %s.",
-		m.Date, m.System, m.CPU, m.Memory, m.Limit, m.Load, strings.Join(m.Versions, ", "))
+	return fmt.Sprintf("- Date: %s.\n- Machine: %s, %s of memory, %s, at most %s open files per process.\n- Versions: %s.\n",
+		m.Date, m.CPU, m.Memory, m.System, m.Limit, strings.Join(m.Versions, ", "))
 }
 
-// describe looks at the machine and asks the servers for their versions.
-func describe(root string) machine {
+// facts returns the values that String shows.
+func (m machine) facts() []string {
+	return append([]string{m.Date, m.CPU, m.Memory, m.System, m.Limit}, m.Versions...)
+}
+
+// describe inspects the machine and asks the servers for their versions. other is the binary of an
+// earlier gopush, or "".
+func describe(root, other string) machine {
 	return machine{
 		Date:     time.Now().UTC().Format(time.DateOnly),
 		System:   field("/etc/os-release", "PRETTY_NAME=") + ", Linux " + version(`[0-9.]+`, "uname -r"),
@@ -40,23 +46,27 @@ func describe(root string) machine {
 		Memory:   memory(),
 		Limit:    descriptors(),
 		Load:     firstWord("/proc/loadavg"),
-		Versions: versions(root),
+		Versions: versions(root, other),
 	}
 }
 
-// versions asks every server, and names those that are not there.
-func versions(root string) (all []string) {
+// versions returns the name and the version of each server.
+func versions(root, other string) (all []string) {
+	const ours = `gopush (.*) go[0-9]`
 	for _, v := range []struct{ name, pattern, command string }{
-		{"gopush", ` ([0-9a-f]{12}\+?) go`, filepath.Join(root, "bin", "gopush") + " version"},
+		{"gopush", ours, filepath.Join(root, "bin", "gopush") + " version"},
 		{"Go", `go([0-9.]+)`, "go version"},
-		{"C compiler", `.*`, "cc -dumpfullversion"},
-		{"redis-server", `v=([0-9.]+)`, "redis-server --version"},
-		{"nats-server", `v[0-9.]+`, filepath.Join(root, "bin", "nats-server") + " --version"},
-		{"mosquitto", `version ([0-9.]+)`, "mosquitto -h"},
+		{"Redis", `v=([0-9.]+)`, "redis-server --version"},
+		{"NATS", `v([0-9.]+)`, filepath.Join(root, "bin", "nats-server") + " --version"},
+		{"Mosquitto", `version ([0-9.]+)`, "mosquitto -h"},
 		{"nginx", `nginx/([0-9.]+)`, "nginx -v"},
-		{"nchan", `[0-9]\S*`, "dpkg-query -f ${Version} -W libnginx-mod-nchan"},
+		{"Nchan", `[0-9]+\.[0-9.]+`, "dpkg-query -f ${Version} -W libnginx-mod-nchan"},
+		{"Centrifuge library", `centrifugal/centrifuge\s+v(\S+)`, "go version -m " + filepath.Join(root, "bin", "centrifuge")},
 	} {
 		all = append(all, v.name+" "+version(v.pattern, v.command))
+	}
+	if other != "" {
+		all = append(all, "earlier gopush "+version(ours, other+" version"))
 	}
 	return all
 }

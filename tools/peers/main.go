@@ -1,10 +1,10 @@
-// Command peers measures a node beside the floor and beside other servers, under the same loads,
-// on the same machine and in turn, and makes docs/benchmarks.md and docs/plots of it.
+// Command peers measures gopush and other servers under the same loads on one machine, and writes
+// the tables of docs/benchmarks.md and the plots in docs/plots.
 //
 //	plan.go ── workloads ──> run ── gopush bench … --json ──> bench/results/*.json ──> render ──> tables, plots
 //
-// "make bench-peers" does all of it, "make bench-redis" what clients of Redis do, "make bench-cluster" what clusters do, "make bench-render" only the last step. It knows the command
-// line of "gopush bench" and what that prints, and no package of the product.
+// "make bench-peers" runs all steps, and "make bench-render" only the last one. The command depends
+// on the flags and the output of "gopush bench", but imports no package of the product.
 package main
 
 import (
@@ -19,10 +19,9 @@ import (
 	"syscall"
 )
 
-const usage = `usage: peers [flags] run|keys|render
+const usage = `usage: peers [flags] run|render
 
-  run     measure everything, about half an hour with nothing else on the machine: bench/results
-  keys    measure pushes to many keys beside the Centrifuge library, about 5 minutes, and render
+  run     measure each load, save it in bench/results, and render (about 20 minutes)
   render  write the tables of docs/benchmarks.md and docs/plots from bench/results
 
 `
@@ -44,8 +43,8 @@ func command(ctx context.Context, args []string) error {
 	}
 	root := flags.String("root", ".", "the repository")
 	rounds := flags.Int("runs", 3, "how often each server is measured under each workload")
-	only := flags.String("only", "", "regular expression: measure the workloads with a matching id, keep the rest")
-	other := flags.String("other", "", "for keys: another gopush binary, whose latency on an idle node is compared")
+	only := flags.String("only", "", "measure only the loads whose names match this regular expression, and keep the other results")
+	other := flags.String("other", "", "an earlier gopush binary to compare with in the load keys-single")
 	if err := flags.Parse(args); err != nil {
 		return err
 	}
@@ -54,15 +53,13 @@ func command(ctx context.Context, args []string) error {
 		return fmt.Errorf("-only: %w", err)
 	}
 	results := filepath.Join(*root, "bench", "results")
-	r := runner{root: *root, results: results, rounds: max(1, *rounds), out: os.Stderr}
+	r := runner{root: *root, results: results, rounds: max(1, *rounds), other: *other, out: os.Stderr}
 	switch flags.Arg(0) {
 	case "run":
-		return r.run(ctx, chosen)
-	case "keys":
-		return errors.Join(r.runKeys(ctx, *other), render(*root, results))
+		return errors.Join(r.run(ctx, chosen), render(*root, results))
 	case "render":
 		return render(*root, results)
 	}
 	flags.Usage()
-	return fmt.Errorf("what to do? %q is not run, keys or render", flags.Arg(0))
+	return fmt.Errorf("unknown command %q: want run or render", flags.Arg(0))
 }

@@ -15,7 +15,10 @@ import (
 func repository(t *testing.T) string {
 	t.Helper()
 	root := t.TempDir()
-	page := "before\n" + beginMark + "old\n" + endMark + "\nafter\n" + keysMark + endMark
+	page := "before\n" + beginMark("summary") + "stale\n" + endMark + "\nafter\n" + beginMark("machine") + endMark
+	for _, s := range sections() {
+		page += beginMark(s.id) + endMark
+	}
 	script := `#!/bin/sh
 case "$*" in
 *store*--subject\ gopush*streams*) echo '{"runs":[{"pushes_per_second":200,"cpu_us_per_push":4}],"tally":{"received":20}}' ;;
@@ -23,6 +26,11 @@ case "$*" in
 *--expire*) echo '{"runs":[{"cpu_us_per_delivery":30,"read_back":{"received":15,"lost":5}}],"tally":{"received":20}}'; exit 1 ;;
 *redis*) echo '{"runs":[{"cpu_us_per_delivery":8,"latency":{"p99_us":4000}}],"tally":{"received":20,"lost":3}}'; exit 1 ;;
 *nats*) echo "gopush: bench: nats: start nats-server: it ended" >&2; exit 1 ;;
+*keys*--subject\ other*--other\ true) echo '{"runs":[{"answered":{"p50_us":250}}]}' ;;
+*keys*--subject\ gopush*) echo '{"runs":[{"pushes_per_second":105,"answered":{"p50_us":200}}]}' ;;
+*keys*) echo '{"runs":[{"pushes_per_second":100,"answered":{"p50_us":500}}]}' ;;
+*idle*mosquitto*) echo '{"runs":[{"bytes_per_connection":100}]}' ;;
+*idle*) echo '{"runs":[{"bytes_per_connection":300}]}' ;;
 *floor*) echo '{"runs":[{"cpu_us_per_delivery":4}],"tally":{"received":20}}' ;;
 *) echo '{"runs":[{"cpu_us_per_delivery":3,"latency":{"p99_us":2000}}],"tally":{"received":20}}' ;;
 esac
@@ -39,21 +47,15 @@ esac
 	return root
 }
 
-func sectionIDs() (ids []string) {
-	for _, s := range sections() {
-		ids = append(ids, s.id)
-	}
-	return ids
-}
-
 func TestRunAndRender(t *testing.T) {
 	t.Parallel()
 	root := repository(t)
 	results := filepath.Join(root, "bench", "results")
 	var progress bytes.Buffer
-	r := runner{root: root, results: results, rounds: 2, out: &progress}
-	if err := r.run(t.Context(), regexp.MustCompile("broadcast-.-2000|unicast-stored|redis-disk-64")); err != nil {
-		t.Fatal(err)
+	r := runner{root: root, results: results, rounds: 2, other: "true", out: &progress}
+	err := r.run(t.Context(), regexp.MustCompile("^broadcast-1|unicast-stored|redis-disk-512|idle|keys-million|keys-single"))
+	if want := "broadcast-1, redis (6 lost, 40 messages received)"; err == nil || !strings.Contains(err.Error(), want) {
+		t.Errorf("run returned %v, want an error with %q", err, want)
 	}
 	if err := render(root, results); err != nil {
 		t.Fatal(err)
@@ -63,36 +65,49 @@ func TestRunAndRender(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, want := range []string{
-		"before\n" + beginMark + "\n",
-		"### Broadcast, one message at a time\n\n    gopush bench broadcast",
-		"| 2,000 connections | **gopush tcp** | 3.00 | 0.75 |",
-		"| 2,000 connections | redis (6 lost of 40) | 8.00 |",
-		"| 2,000 connections | nats (2 of 2 runs failed: gopush: bench: nats: start nats-server: it ended) | – |",
-		"| 64 publishers, HTTP, stored | **gopush tcp** (10 lost of 30 read back) | 30.0 |",
-		"| broadcast, one at a time, 2,000, TCP | ≤ 0.90 × floor | 0.75 | met by 17 % |",
-		"| broadcast, 8 in progress, 2,000, p99 latency | ≤ 1.00 × redis | 0.50 | met by 50 % |",
-		"| unicast, stored | ≤ 60.0 µs | 30.0 | **missed**: (10 lost of 30 read back) |",
-		"| 64 in progress, 8 publishers | **gopush streams** | 200 | 2.00 | 4.00 |",
-		"| 64 in progress, 8 publishers | redis streams | 100 | 1.00 | 5.00 |",
-		"| XADD on disk, 64 in progress, pushes/s of redis | ≤ 1.00 × gopush | 0.50 | met by 50 % |",
-		"| unicast over HTTP | ≤ 30.0 µs | – | not measured |",
-		"![Broadcast, one message at a time](plots/broadcast-1.svg)",
+		"before\n" + beginMark("summary") + "\n",
+		"    gopush bench " + oneAtATime + "  # broadcast-1\n",
+		"| gopush, TCP | 3.00 | 0.75 |",
+		"| Redis (6 lost, 40 messages received) | 8.00 |",
+		"| NATS (2 of 2 runs failed: gopush: bench: nats: start nats-server: it ended) | – |",
+		"| 64 HTTP publishers, stored on disk | gopush, TCP (10 lost, 30 messages read back) | 30.0 |",
+		"| 512 pushes in flight | gopush | 200 | 2.00 | 4.00 |",
+		"| Redis | 100 | 1.00 | 5.00 |",
+		"| Earlier version of gopush | 250 | 0.50 |",
+		"| gopush, TCP | 300 | 286 |",
+		// These are rows of the summary.
+		"| Pushes per second | 200 | Redis: 100 | 2.00 | gopush |",
+		"| Bytes per connection | 300 | Mosquitto: 100 | 3.00 | Mosquitto |",
+		"| Pushes per second | 105 | Centrifuge library: 100 | 1.05 | about equal |",
+		"| Messages per second | – | – | – | not measured |",
 		endMark + "\nafter\n",
 	} {
 		if !strings.Contains(string(text), want) {
 			t.Errorf("the page lacks %q:\n%s", want, text)
 		}
 	}
-	if strings.Contains(string(text), "old") {
-		t.Errorf("the page has still what was between the marks:\n%s", text)
+	if strings.Contains(string(text), "stale") {
+		t.Errorf("the page still has the old text between the marks:\n%s", text)
 	}
-	for _, id := range sectionIDs() {
-		if plot, err := os.ReadFile(filepath.Join(root, "docs", "plots", id+".svg")); err != nil || !bytes.Contains(plot, []byte("</svg>")) {
-			t.Errorf("plot of %s: %.80q, %v", id, plot, err)
+	for _, s := range sections() {
+		if plot, err := os.ReadFile(filepath.Join(root, "docs", "plots", s.id+".svg")); bytes.Contains(plot, []byte("</svg>")) != (s.plot != "") {
+			t.Errorf("plot of %s: %.80q, %v", s.id, plot, err)
 		}
 	}
-	if want := "broadcast-1-2000, redis, round 2: 8.00 µs CPU per delivery"; !strings.Contains(progress.String(), want) {
+	if want := "broadcast-1, redis, round 2: CPU time per delivery (µs) = 8.00"; !strings.Contains(progress.String(), want) {
 		t.Errorf("progress lacks %q:\n%s", want, progress.String())
+	}
+}
+
+func TestSummaryDoesNotCreditGopushWhenItLosesMessages(t *testing.T) {
+	t.Parallel()
+	o := &outcome{Series: []series{
+		{Subject: gopush.id, Runs: []figures{{pushRate.name: 900, "tally.lost": 1}}},
+		{Subject: library.id, Runs: []figures{{pushRate.name: 100}}},
+	}}
+	cells := headline{metric: pushRate, ours: gopush, rivals: []subject{library}}.cells(o)
+	if got := cells[len(cells)-1]; got != "gopush failed" {
+		t.Errorf("the summary says %q, want %q", got, "gopush failed")
 	}
 }
 
@@ -104,24 +119,23 @@ func TestRunOfNothing(t *testing.T) {
 	}
 }
 
-func TestPageTellsWhatWasMeasuredWhereAndWith(t *testing.T) {
+func TestMachineListNamesOnlyTheDifferences(t *testing.T) {
 	t.Parallel()
 	measured := func(date string) *outcome {
-		return &outcome{Machine: machine{Date: date}, Series: []series{{Subject: floor}}}
+		return &outcome{Machine: machine{Date: date, CPU: "Z80"}, Series: []series{{Subject: baseline.id}}}
 	}
-	outcomes := map[string]*outcome{}
-	for _, s := range sections() {
-		for _, w := range s.workloads {
-			outcomes[w.id] = &outcome{}
-		}
+	outcomes, err := loadAll(t.TempDir())
+	if err != nil {
+		t.Fatal(err)
 	}
 	outcomes["connect"], outcomes["resume"] = measured("monday"), measured("monday")
-	if got := machines(outcomes); !strings.HasPrefix(got, "monday. ") || strings.Contains(got, "connect") {
-		t.Errorf("one run: %q, want only where and with what it was", got)
+	common := outcomes["connect"].Machine.String()
+	if got := machines(outcomes); got != common {
+		t.Errorf("after one run, machines = %q, want %q", got, common)
 	}
 	outcomes["idle"] = measured("sunday")
-	if got := machines(outcomes); !strings.HasPrefix(got, "- idle: sunday. ") || !strings.Contains(got, "\n- connect, resume: monday. ") {
-		t.Errorf("two runs: %q, want what belongs to which", got)
+	if got, want := machines(outcomes), common+"- Measured separately (sunday): `idle`.\n"; got != want {
+		t.Errorf("after two runs, machines = %q, want %q", got, want)
 	}
 }
 
@@ -147,8 +161,8 @@ func TestRenderTwiceChangesNothing(t *testing.T) {
 
 func TestFillNeedsItsMarks(t *testing.T) {
 	t.Parallel()
-	for _, page := range []string{"", beginMark + "no end", endMark} {
-		if got, err := fill(page, beginMark, "results"); err == nil {
+	for _, page := range []string{"", beginMark("x") + "no end", endMark} {
+		if got, err := fill(page, beginMark("x"), "results"); err == nil {
 			t.Errorf("fill(%q) = %q, want an error", page, got)
 		}
 	}

@@ -7,7 +7,6 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
-	"strings"
 
 	"gonum.org/v1/plot"
 	"gonum.org/v1/plot/plotter"
@@ -17,29 +16,31 @@ import (
 	"gonum.org/v1/plot/vg/vgsvg"
 )
 
-// bar is a line of a plot: a subject, or a workload, without values, above them.
+// bar is a line of a plot. It is a subject, or the heading of a workload, which has no values.
 type bar struct {
-	name   string
-	values []float64 // one for each run
+	subject
+	values []float64 // has one value for each run
 }
 
 // bars lists the lines of a plot from top to bottom.
 func (s *section) bars(outcomes map[string]*outcome) (all []bar) {
 	for _, w := range s.workloads {
-		all = append(all, bar{name: w.title})
-		for _, subject := range w.subjects {
-			all = append(all, bar{name: subject, values: s.metrics[0].of(outcomes[w.id].of(subject))})
+		if len(s.workloads) > 1 {
+			all = append(all, bar{subject: subject{label: w.title + ":"}})
+		}
+		for _, sub := range w.subjects {
+			all = append(all, bar{sub, s.metrics[0].of(outcomes[w.id].of(sub.id))})
 		}
 	}
 	return all
 }
 
-// hue has gopush and its clusters, the floor and the others in colours that differ in grey, too.
+// hue returns the colour of b. The three colours also differ when they are printed in grey.
 func (b bar) hue() color.Color {
 	switch {
-	case strings.HasPrefix(b.name, "gopush"), strings.HasPrefix(b.name, "cluster"):
+	case b.ours:
 		return color.RGBA{R: 0x00, G: 0x5b, B: 0x96, A: 0xff}
-	case b.name == floor:
+	case b.subject == baseline:
 		return color.RGBA{R: 0x88, G: 0x88, B: 0x88, A: 0xff}
 	}
 	return color.RGBA{R: 0xf0, G: 0xb0, B: 0x50, A: 0xff}
@@ -52,12 +53,12 @@ func (s *section) draw(dir string, outcomes map[string]*outcome) error {
 	bars := s.bars(outcomes)
 	slices.Reverse(bars) // the axis goes up
 	p := plot.New()
-	p.Title.Text = s.title
+	p.Title.Text = s.plot
 	p.X.Label.Text, p.X.Min = s.metrics[0].title, 0
 	p.Y.LineStyle.Width, p.Y.Tick.LineStyle.Width = 0, 0
 	names := make([]string, len(bars))
 	for i, b := range bars {
-		names[i] = b.name
+		names[i] = b.label
 		if err := b.add(p, i, s.metrics[0].digits); err != nil {
 			return err
 		}

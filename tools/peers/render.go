@@ -1,120 +1,97 @@
 package main
 
 import (
-	"cmp"
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 )
 
-// The results on the page are between these marks. All other text stays as it is.
-const (
-	beginMark = "<!-- generated -->\n"
-	keysMark  = "<!-- generated: keys -->\n"
-	endMark   = "<!-- end -->"
-)
+// endMark ends a generated part of the page. All text outside these parts is written by hand.
+const endMark = "<!-- end -->"
 
-// render writes the results into docs/benchmarks.md, between its marks, and the plots into docs/plots.
+// beginMark returns the line that begins the generated part with the given name.
+func beginMark(name string) string { return "<!-- generated: " + name + " -->\n" }
+
+// render writes the tables into docs/benchmarks.md and the plots into docs/plots.
 func render(root, results string) error {
 	outcomes, err := loadAll(results)
 	if err != nil {
 		return err
 	}
-	plots := filepath.Join(root, "docs", "plots")
-	parts := []string{machines(outcomes), "### Targets\n", targetTable(outcomes)}
+	parts := map[string]string{"summary": summary(outcomes), "machine": machines(outcomes)}
 	for _, s := range sections() {
-		if err := s.draw(plots, outcomes); err != nil {
+		parts[s.id] = s.table(outcomes) + "\n" + s.commands(outcomes)
+		if s.plot == "" {
+			continue
+		}
+		if err := s.draw(filepath.Join(root, "docs", "plots"), outcomes); err != nil {
 			return err
 		}
-		parts = append(parts, s.markdown(outcomes))
 	}
-	page := filepath.Join(root, "docs", "benchmarks.md")
-	text, err := os.ReadFile(page)
+	file := filepath.Join(root, "docs", "benchmarks.md")
+	text, err := os.ReadFile(file)
 	if err != nil {
 		return err
 	}
-	var keys outcome
-	if err := load(results, keysID, &keys); err != nil {
-		return err
+	page := string(text)
+	for name, part := range parts {
+		if page, err = fill(page, beginMark(name), part); err != nil {
+			return fmt.Errorf("%s: %w", file, err)
+		}
 	}
-	filled, err := fill(string(text), beginMark, strings.Join(parts, "\n"))
-	if err == nil {
-		filled, err = fill(filled, keysMark, keysMarkdown(&keys))
-	}
-	if err != nil {
-		return fmt.Errorf("%s: %w", page, err)
-	}
-	return os.WriteFile(page, []byte(filled), 0o644)
+	return os.WriteFile(file, []byte(page), 0o644)
 }
 
-// loadAll reads the outcomes of all workloads; those that were not measured are empty.
+// loadAll reads the outcomes of all workloads. A workload that was not measured has an empty one.
 func loadAll(results string) (map[string]*outcome, error) {
 	outcomes := map[string]*outcome{}
-	for _, s := range sections() {
-		for _, w := range s.workloads {
-			o := &outcome{}
-			if err := load(results, w.id, o); err != nil {
-				return nil, err
-			}
-			outcomes[w.id] = o
+	for _, w := range workloads() {
+		outcomes[w.id] = &outcome{}
+		if err := load(results, w.id, outcomes[w.id]); err != nil {
+			return nil, err
 		}
 	}
 	return outcomes, nil
 }
 
-// machines says where and with what all was measured, and of each what, if that was not one run.
+// machines describes the date, machine and versions with which most workloads were measured. For
+// the other workloads it lists only the differences.
 func machines(outcomes map[string]*outcome) string {
-	var texts []string
-	measured := map[string][]string{}
-	for _, s := range sections() {
-		for _, w := range s.workloads {
-			if o := outcomes[w.id]; len(o.Series) > 0 {
-				text := o.Machine.String()
-				if measured[text] == nil {
-					texts = append(texts, text)
-				}
-				measured[text] = append(measured[text], w.id)
-			}
-		}
-	}
-	switch len(texts) {
-	case 0:
-		return "Nothing was measured.\n"
-	case 1:
-		return texts[0] + "\n"
-	}
-	for i, text := range texts {
-		texts[i] = "- " + strings.Join(measured[text], ", ") + ": " + text
-	}
-	return strings.Join(texts, "\n") + "\n"
-}
-
-// markdown is the title of a section, what it is about, its commands, its table and its plot.
-func (s *section) markdown(outcomes map[string]*outcome) string {
-	var b strings.Builder
-	fmt.Fprintf(&b, "### %s\n\n", s.title)
-	if s.about != "" {
-		fmt.Fprintf(&b, "%s\n\n", s.about)
-	}
-	for _, w := range s.workloads {
-		args := cmp.Or(outcomes[w.id].Args, w.args)
-		if strings.HasPrefix(args, failoverArgs) {
-			fmt.Fprintf(&b, "    gopush bench %s --end HOW --registry REGISTRY\n", args)
+	type group struct{ facts, ids []string }
+	var groups []group
+	for _, w := range workloads() {
+		if len(outcomes[w.id].Series) == 0 {
 			continue
 		}
-		fmt.Fprintf(&b, "    gopush bench %s --subject SERVER\n", args)
+		facts := outcomes[w.id].Machine.facts()
+		i := slices.IndexFunc(groups, func(g group) bool { return slices.Equal(g.facts, facts) })
+		if i < 0 {
+			i, groups = len(groups), append(groups, group{facts: facts})
+		}
+		groups[i].ids = append(groups[i].ids, w.id)
 	}
-	fmt.Fprintf(&b, "\n%s\n![%s](plots/%s.svg)\n", s.table(outcomes), s.title, s.id)
-	return b.String()
+	if len(groups) == 0 {
+		return "Nothing was measured.\n"
+	}
+	slices.SortStableFunc(groups, func(a, b group) int { return len(b.ids) - len(a.ids) })
+	text := outcomes[groups[0].ids[0]].Machine.String()
+	for _, g := range groups[1:] {
+		differences := slices.DeleteFunc(g.facts, func(fact string) bool { return slices.Contains(groups[0].facts, fact) })
+		if len(differences) > 0 {
+			text += fmt.Sprintf("- Measured separately (%s): `%s`.\n", strings.Join(differences, ", "), strings.Join(g.ids, "`, `"))
+		}
+	}
+	return text
 }
 
-// fill replaces what is between the mark begin and the next end mark of page by results.
+// fill replaces the text between the mark begin and the next end mark of page by results.
 func fill(page, begin, results string) (string, error) {
 	before, rest, found := strings.Cut(page, begin)
 	_, after, ended := strings.Cut(rest, endMark)
 	if !found || !ended {
-		return "", fmt.Errorf("no %q with %q behind it; put them where the results belong", strings.TrimSpace(begin), endMark)
+		return "", fmt.Errorf("the marks %q and %q are missing; put them where the results belong", strings.TrimSpace(begin), endMark)
 	}
 	return before + begin + "\n" + strings.Trim(results, "\n") + "\n\n" + endMark + after, nil
 }

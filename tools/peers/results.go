@@ -29,6 +29,7 @@ func (f figures) flatten(prefix string, object map[string]any) {
 // series is what one subject did under one workload, round by round.
 type series struct {
 	Subject string    `json:"subject"`
+	Command string    `json:"command"`
 	Runs    []figures `json:"runs"`             // one for each round; null: it failed
 	Errors  []string  `json:"errors,omitempty"` // of the rounds that failed
 }

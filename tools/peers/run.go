@@ -11,7 +11,9 @@ import (
 	"os/exec"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
+	"sync"
 	"syscall"
 	"time"
 )
@@ -19,17 +21,24 @@ import (
 // runAtMost ends a run that hangs; the slowest takes a minute.
 const runAtMost = 4 * time.Minute
 
+// idleAtOnce is the number of servers whose idle memory is measured at the same time. Such a run
+// mostly waits for the memory to settle, and reports no time that other processes could distort.
+const idleAtOnce = 6
+
 // runner measures workloads one after the other.
 type runner struct {
 	root    string
 	results string
 	rounds  int
-	out     io.Writer // is told what is going on
+	other   string    // is the binary of the subject earlier, or ""
+	out     io.Writer // receives a line for each run
 }
 
-// run measures all workloads that are chosen, and saves each when it is done.
+// run measures the chosen workloads and saves each as soon as it is complete. It continues after
+// a run that failed or lost messages, and names all such runs in its error.
 func (r *runner) run(ctx context.Context, chosen *regexp.Regexp) error {
-	began, on, measured := time.Now(), describe(r.root), false
+	began, on, measured := time.Now(), describe(r.root, r.other), false
+	var faults []error
 	for _, s := range sections() {
 		for _, w := range s.workloads {
 			if !chosen.MatchString(w.id) {
@@ -39,35 +48,54 @@ func (r *runner) run(ctx context.Context, chosen *regexp.Regexp) error {
 				fmt.Fprintf(r.out, "%8s  %s: %s\n", time.Since(began).Round(time.Second), what, s.metrics[0].said(f, err))
 			})
 			if err != nil {
-				return err
+				return fmt.Errorf("%s: %w", w.id, err)
 			}
 			o.Machine, measured = on, true
 			if err := save(r.results, w.id, o); err != nil {
 				return err
 			}
+			for _, s := range o.Series {
+				if text := s.faults(); text != "" {
+					faults = append(faults, fmt.Errorf("%s, %s%s", w.id, s.Subject, text))
+				}
+			}
 		}
 	}
 	if !measured {
-		return fmt.Errorf("no workload is called %q", chosen)
+		return fmt.Errorf("no load has a name that matches %q", chosen)
 	}
-	return nil
+	return errors.Join(faults...)
 }
 
-// measure lets all subjects of w have their turn, and again, until each had its rounds. A subject
-// that fails is part of the outcome; the end of ctx is the error.
-func (r *runner) measure(ctx context.Context, w workload, tell func(what string, f figures, err error)) (*outcome, error) {
-	o := &outcome{Taken: time.Now().UTC().Format(time.DateTime), Args: w.args, Series: make([]series, len(w.subjects))}
+// measure runs each subject of w once per round. A failed run is part of the outcome. The error
+// is only set if ctx ends.
+func (r *runner) measure(ctx context.Context, w workload, report func(what string, f figures, err error)) (*outcome, error) {
+	o := &outcome{Taken: time.Now().UTC().Format(time.DateTime), Args: w.args}
+	subjects := slices.DeleteFunc(slices.Clone(w.subjects), func(s subject) bool { return s == earlier && r.other == "" })
+	for _, s := range subjects {
+		o.Series = append(o.Series, series{Subject: s.id, Command: strings.TrimSpace(s.env + " gopush bench " + w.args + " " + s.flags)})
+	}
+	atOnce := 1
+	if w.id == idleID {
+		atOnce = idleAtOnce
+	}
 	for round := range r.rounds {
-		for i, subject := range w.subjects {
-			args, env := w.command(subject)
-			f, err := r.bench(ctx, args, env)
+		for batch := range slices.Chunk(subjects, atOnce) {
+			results, errs := make([]figures, len(batch)), make([]error, len(batch))
+			var running sync.WaitGroup
+			for i, s := range batch {
+				running.Go(func() { results[i], errs[i] = r.bench(ctx, w, s) })
+			}
+			running.Wait()
 			if ctx.Err() != nil {
 				return nil, context.Cause(ctx)
 			}
-			o.Series[i].Subject = subject
-			o.Series[i].add(f, err)
-			tell(fmt.Sprintf("%s, %s, round %d", w.id, subject, round+1), f, err)
+			for i, s := range batch {
+				o.of(s.id).add(results[i], errs[i])
+				report(fmt.Sprintf("%s, %s, round %d", w.id, s.id, round+1), results[i], errs[i])
+			}
 		}
+		slices.Reverse(subjects) // No server always runs first.
 	}
 	return o, nil
 }
@@ -77,16 +105,18 @@ func (m metric) said(f figures, err error) string {
 	if err != nil {
 		return "failed: " + err.Error()
 	}
-	return number(f[m.name]/m.per, m.digits) + " " + m.title
+	return m.title + " = " + number(f[m.name]/m.per, m.digits)
 }
 
 // bench runs one measurement. Messages that were lost are part of what it returns, no error.
-func (r *runner) bench(ctx context.Context, args, env []string) (figures, error) {
+func (r *runner) bench(ctx context.Context, w workload, s subject) (figures, error) {
 	ctx, cancel := context.WithTimeout(ctx, runAtMost)
 	defer cancel()
-	cmd := exec.CommandContext(ctx, filepath.Join("bin", "gopush"), append([]string{"bench"}, args...)...)
-	cmd.Args = append(cmd.Args, "--runs", "1", "--json")
-	cmd.Dir, cmd.Env = r.root, append(os.Environ(), env...)
+	cmd := exec.CommandContext(ctx, filepath.Join("bin", "gopush"), strings.Fields("bench "+w.args+" "+s.flags+" --runs 1 --json")...)
+	if s == earlier {
+		cmd.Args = append(cmd.Args, "--other", r.other)
+	}
+	cmd.Dir, cmd.Env = r.root, append(os.Environ(), strings.Fields(s.env)...)
 	cmd.Cancel = func() error { return cmd.Process.Signal(syscall.SIGTERM) }
 	cmd.WaitDelay = time.Minute
 	var stdout, stderr bytes.Buffer

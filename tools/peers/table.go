@@ -1,56 +1,69 @@
 package main
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
 )
 
-// table returns a section in Markdown.
+// table returns the results of s in Markdown. A section with one workload has no column for it.
 func (s *section) table(outcomes map[string]*outcome) string {
-	var b strings.Builder
-	heads := []string{"load", "server"}
+	first := 0
+	if len(s.workloads) == 1 {
+		first = 1
+	}
+	heads := []string{"Load", cmp.Or(s.column, "Server")}
 	for i, m := range s.metrics {
 		heads = append(heads, m.title)
-		if i == 0 && s.base != "" {
-			heads = append(heads, "× "+s.base)
+		if i == 0 && s.base.id != "" {
+			heads = append(heads, "Ratio")
 		}
 	}
-	row(&b, heads)
-	row(&b, slices.Repeat([]string{"---"}, len(heads)))
+	var b strings.Builder
+	header(&b, heads[first:])
 	for _, w := range s.workloads {
-		o := outcomes[w.id]
-		for _, subject := range w.subjects {
-			row(&b, append([]string{w.title}, s.cells(o, subject)...))
+		o, title := outcomes[w.id], w.title
+		for _, sub := range w.subjects {
+			if sub == earlier && len(o.of(sub.id).Runs) == 0 {
+				continue
+			}
+			row(&b, append([]string{title}, s.cells(o, sub)...)[first:])
+			title = ""
 		}
 	}
 	return b.String()
+}
+
+// commands returns a code block with the command and the name of each workload of s.
+func (s *section) commands(outcomes map[string]*outcome) string {
+	var b strings.Builder
+	for _, w := range s.workloads {
+		fmt.Fprintf(&b, "    gopush bench %s  # %s\n", cmp.Or(outcomes[w.id].Args, w.args), w.id)
+	}
+	return b.String()
+}
+
+func header(b *strings.Builder, titles []string) {
+	row(b, titles)
+	row(b, slices.Repeat([]string{"---"}, len(titles)))
 }
 
 func row(b *strings.Builder, cells []string) {
 	fmt.Fprintf(b, "| %s |\n", strings.Join(cells, " | "))
 }
 
-// cells are those of one subject under one workload, its name first.
-func (s *section) cells(o *outcome, subject string) []string {
-	of := o.of(subject)
-	cells := []string{title(of)}
+// cells returns the label and the figures of one subject under one workload.
+func (s *section) cells(o *outcome, sub subject) []string {
+	of := o.of(sub.id)
+	cells := []string{sub.label + of.faults()}
 	for i, m := range s.metrics {
 		cells = append(cells, spread(m.of(of), m.digits))
-		if i == 0 && s.base != "" {
-			cells = append(cells, spread(o.ratios(subject, s.base, m.name), 2))
+		if i == 0 && s.base.id != "" {
+			cells = append(cells, spread(o.ratios(sub.id, s.base.id, m.name), 2))
 		}
 	}
 	return cells
-}
-
-// title names the subject of s, and tells what went wrong.
-func title(s *series) string {
-	name := string(s.Subject)
-	if strings.HasPrefix(name, "gopush") {
-		name = "**" + name + "**"
-	}
-	return name + s.faults()
 }
 
 // faults describes the failed runs and the missing messages of s, or returns "" if there are none.
@@ -61,13 +74,15 @@ func (s *series) faults() (text string) {
 	return text + s.missing()
 }
 
-// missing tells what did not come to s as it had to; "" if all did.
+// missing describes the messages of s that did not arrive once and in order, or returns "".
 func (s *series) missing() (text string) {
-	for _, t := range []struct{ tally, where string }{{"tally.", ""}, {"read_back.", " read back"}} {
-		for _, what := range []string{"lost", "doubled", "out_of_order", "closed"} {
-			if n := sum(s.values(t.tally + what)); n > 0 {
+	for _, t := range []struct{ tally, what string }{{"tally.", "received"}, {"read_back.", "read back"}} {
+		for _, fault := range []struct{ name, what string }{
+			{"lost", "lost"}, {"doubled", "duplicated"}, {"out_of_order", "reordered"}, {"closed", "connections closed"},
+		} {
+			if n := sum(s.values(t.tally + fault.name)); n > 0 {
 				received := number(sum(s.values(t.tally+"received")), 0)
-				text += fmt.Sprintf(" (%s %s of %s%s)", number(n, 0), strings.ReplaceAll(what, "_", " "), received, t.where)
+				text += fmt.Sprintf(" (%s %s, %s messages %s)", number(n, 0), fault.what, received, t.what)
 			}
 		}
 	}

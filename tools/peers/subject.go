@@ -1,0 +1,65 @@
+package main
+
+// subject is a server in one configuration. It is a row of a table and a bar of a plot.
+type subject struct {
+	id    string // names its series in bench/results
+	label string // names it for the reader
+	flags string // select it in gopush bench
+	env   string // is a variable for gopush bench, or ""
+	ours  bool   // is true for this version of gopush
+}
+
+// node returns a gopush node whose clients use the given protocol. The engine is set so that a
+// run fails, instead of measuring epoll, where io_uring is not available.
+func node(protocol, label string) subject {
+	return subject{"gopush " + protocol, label, "--subject gopush --protocol " + protocol, "GOPUSH_ENGINE=io_uring", true}
+}
+
+// peer returns a server other than gopush.
+func peer(name, label string) subject {
+	return subject{id: name, label: label, flags: "--subject " + name}
+}
+
+// cluster returns several nodes that share a Redis. kind is the subject of gopush bench.
+func cluster(kind, label string) subject {
+	return subject{id: kind + " tcp", label: label, flags: "--subject " + kind, ours: true}
+}
+
+// as returns s with another label.
+func (s subject) as(label string) subject {
+	s.label = label
+	return s
+}
+
+// with returns s with more flags.
+func (s subject) with(flags string) subject {
+	s.flags += " " + flags
+	return s
+}
+
+// The subjects that several loads share.
+var (
+	gopushTCP     = node("tcp", "gopush, TCP")
+	gopushWS      = node("ws", "gopush, WebSocket")
+	gopushTLS     = node("tls", "gopush, TCP with TLS")
+	gopushWSS     = node("wss", "gopush, WebSocket with TLS")
+	gopushSDK     = node("centrifuge", "gopush")
+	gopushPubSub  = node("redis", "gopush")
+	gopushStreams = node("streams", "gopush")
+	gopushEpoll   = subject{"gopush epoll", "gopush, TCP without io_uring", "--subject gopush", "GOPUSH_ENGINE=epoll", true}
+	gopush        = subject{id: "gopush", label: "gopush", flags: "--subject gopush", ours: true}
+
+	baseline     = peer("floor", "Baseline")
+	redis        = peer("redis", "Redis")
+	redisStreams = subject{id: "redis streams", label: "Redis", flags: "--subject redis --protocol streams"}
+	nats         = peer("nats", "NATS")
+	mosquitto    = peer("mosquitto", "Mosquitto")
+	nchan        = peer("nchan", "Nchan")
+	library      = peer("centrifuge", "Centrifuge library")
+
+	// earlier is the binary that the flag -other names. Without that flag it is not measured.
+	earlier = peer("other", "Earlier version of gopush")
+)
+
+// brokers returns the other servers that have a protocol of their own.
+func brokers() []subject { return []subject{redis, nats, mosquitto, nchan} }
