@@ -30,14 +30,14 @@ help: ## List these targets
 run: build ## Build and start a node with its embedded store (ARGS="--log-level debug")
 	@exec bin/gopush serve $(ARGS)
 
-build: ## Build bin/gopush, one static binary
+build: ## Build bin/gopush as a static binary
 	CGO_ENABLED=0 $(GO) build -trimpath -o bin/gopush ./cmd/gopush
 
-packages: bin/packages ## Build the packages, archives and container folder of the last commit, in dist
+packages: bin/packages ## Build the packages, archives and container directory of the last commit into dist
 	@rm -rf dist
 	bin/packages dist
 
-deps: bin/nats-server bin/centrifuge ## Print and install what the tests need besides Go
+deps: bin/nats-server bin/centrifuge ## List and install the programs that the tests need besides Go
 	@sh tools/deps.sh
 
 # RUN prints what "go test" prints, and then which tests did not run. Results are never cached,
@@ -63,7 +63,7 @@ test-all race: export PATH := $(PATH):$(CURDIR)/bin
 test-all race: export TESTENV := all
 
 test-all: RUN_FLAGS := -left-out bin/left-out
-test-all: bin test deps others ## Run "make test", install what the other tests need, run them and the race detector
+test-all: bin test deps others ## Run "make test", then install the dependencies of the other tests and run them and the race detector
 	$(RUN) $(GOTEST) -parallel $(ATONCE) -run "$$(cat bin/left-out)" $(SERVERS) $(FULL)
 	RAPID_CHECKS=25 $(RUN) $(GOTEST) -race -p $(PACKAGES) $(LONGEST) $$($(GO) list ./... | grep -vx $(SERVERS:./%=-e gopush/%))
 
@@ -71,12 +71,12 @@ others:
 	$(GO) test -race -count=1 -tags proof ./internal/fault
 	$(GO) -C tools test -race ./...
 
-check: lint test-all ## Run all that must pass before a push
+check: lint test-all ## Run all checks that must pass before you push
 
 # Packages with files for make proof alone.
 PROOF := ./internal/fault ./internal/node
 
-lint: ## Format, vet for three systems, staticcheck
+lint: ## Check the formatting, and run go vet for three operating systems and staticcheck
 	@unformatted=$$($(TOOL) gofumpt -l .) && test -z "$$unformatted" || \
 		{ echo "run 'go tool -modfile=tools/go.mod gofumpt -w .' for:" $$unformatted; exit 1; }
 	$(GO) vet ./...
@@ -89,14 +89,14 @@ lint: ## Format, vet for three systems, staticcheck
 	$(GO) -C tools vet ./...
 	$(GO) -C tools tool staticcheck ./...
 
-race: deps others ## Run all tests with the race detector, including those that start servers: half an hour
+race: deps others ## Run all tests with the race detector, including those that start servers (about 30 minutes)
 	$(RUN) $(GOTEST) -race -timeout 45m ./...
 	$(RUN) $(GOTEST) $(FULL)
 
 redis-next: ## Run the tests of the Redis store on the newest Redis and Valkey (or GOPUSH_TEST_REDIS_SERVER=/path/to/redis-server)
 	@GO="$(GO)" GOPUSH_TEST_REDIS_SERVER="$(GOPUSH_TEST_REDIS_SERVER)" sh tools/redis-next.sh
 
-fuzz: ## Fuzz every target for FUZZTIME each (10m; PKG=./internal/wire/... for some)
+fuzz: ## Run each fuzz target for FUZZTIME (default 10m); PKG=./internal/wire/... selects packages
 	@set -e; for pkg in $$($(GO) list $(PKG)); do \
 		listed=$$($(GO) test -list '^Fuzz' $$pkg); \
 		for target in $$(echo "$$listed" | grep '^Fuzz'); do \
@@ -105,17 +105,17 @@ fuzz: ## Fuzz every target for FUZZTIME each (10m; PKG=./internal/wire/... for s
 		done; \
 	done
 
-soak: ## Have peers come and go under load for DURATION (10m): nothing may be lost, and nothing left
+soak: ## Connect and disconnect clients under load for DURATION (default 10m), and check for lost messages and leaks
 	$(GO) test -count=1 -v -timeout 0 -run '^TestSoak$$' ./test -soak $(DURATION)
 
-proof: ## Break nodes, clusters, disks and networks under load for HOURS (1), and check what was promised; ONLY selects runs by name; docs/reliability.md
+proof: ## Inject faults under load for HOURS (default 1) and check the guarantees; ONLY=TEXT selects runs
 	$(GO) test -count=1 -v -timeout 0 -run '^TestProof$$' ./test/proof -proof.hours $(HOURS) -proof.run 2m -proof.seed $(SEED) -proof.only '$(ONLY)' -proof.results testdata/results.json
 	$(GO) test -count=1 -run '^TestTables' ./test/proof -update
 
-bench: ## Run every benchmark COUNT times (10); compare two outputs with benchstat
+bench: ## Run every benchmark COUNT times (default 10); compare two outputs with benchstat
 	$(GO) test -run '^$$' -bench . -benchmem -count $(COUNT) $(PKG)
 
-measure: build bin/floor ## Measure a node as docs/benchmarks.md has it, about ten minutes
+measure: build bin/floor ## Run the main loads of "gopush bench" on a single node (about 10 minutes)
 	bin/gopush bench broadcast --runs 5 --subject floor,gopush --protocol tcp,ws
 	bin/gopush bench unicast --runs 5
 	bin/gopush bench unicast --runs 5 -n 64 -p 64 --expire 3600
@@ -124,25 +124,25 @@ measure: build bin/floor ## Measure a node as docs/benchmarks.md has it, about t
 	bin/gopush bench connect --subject floor,gopush --protocol tcp,ws
 	bin/gopush bench idle --protocol tcp,ws
 
-grow: build ## Fill the embedded store and measure what must not grow with it, about ten minutes and 8 GiB of disk
+grow: build ## Measure whether a node slows down as its embedded store grows (about 10 minutes, 8 GiB of disk)
 	bin/gopush bench grow
 
 bench-peers: build bin/floor bin/nats-server bin/centrifuge bin/peers ## Compare a node with other servers, RUNS times each (default 3; about 20 minutes); ONLY=REGEXP selects loads
 	bin/peers -runs $(RUNS) -only '$(value ONLY)' -other '$(OTHER)' run
 
-bench-redis: build bin/peers ## Measure only the loads of Redis clients, about 3 minutes
+bench-redis: build bin/peers ## Run only the part of bench-peers that compares Redis commands with redis-server (about 3 minutes)
 	bin/peers -runs $(RUNS) -only '^redis-' run
 
-bench-cluster: build bin/peers ## Measure only the loads of clusters, about 4 minutes
+bench-cluster: build bin/peers ## Run only the cluster part of bench-peers (about 4 minutes)
 	bin/peers -runs $(RUNS) -only '^cluster-' run
 
-bench-keys: build bin/centrifuge bin/peers ## Measure only the loads with many keys in Redis, about 4 minutes (OTHER=an earlier gopush)
+bench-keys: build bin/centrifuge bin/peers ## Run only the part of bench-peers with many keys in Redis; OTHER=FILE adds an older gopush binary (about 4 minutes)
 	bin/peers -runs $(RUNS) -only '^keys-' -other '$(OTHER)' run
 
 bench-render: bin/peers ## Write the tables and plots of docs/benchmarks.md from bench/results
 	bin/peers render
 
-peers-deps: bin/floor bin/nats-server bin/centrifuge ## Install the servers that bench-peers measures beside a node
+peers-deps: bin/floor bin/nats-server bin/centrifuge ## Install the servers that bench-peers compares with a node
 	@sh tools/deps.sh peers
 
 bin:
