@@ -23,6 +23,12 @@ func TestPackages(t *testing.T) {
 	pack.Dir = ".."
 	finish(t, pack)
 
+	version := strings.Fields(finish(t, exec.Command(gopush, "version")))[1]
+	if got := finish(t, exec.Command("dpkg", "--field", one(t, dir, "*.deb"), "Version")); got != version+"\n" {
+		t.Errorf("the deb has the version %q, want %q", got, version)
+	}
+	one(t, dir, "gopush-"+version+"-*.rpm")
+
 	t.Run("deb", func(t *testing.T) { t.Parallel(); testDeb(t, one(t, dir, "*.deb")) })
 	t.Run("deb after an installation by hand", func(t *testing.T) { t.Parallel(); testDebAfterHand(t, one(t, dir, "*.deb")) })
 	t.Run("rpm", func(t *testing.T) { t.Parallel(); testRPM(t, one(t, dir, "*.rpm")) })

@@ -6,6 +6,7 @@ import (
 	"runtime/debug"
 
 	"github.com/alecthomas/kong"
+	"gopush/internal/node"
 )
 
 type versionCmd struct{}
@@ -16,15 +17,14 @@ func (versionCmd) Run(app *kong.Kong) error {
 	return err
 }
 
-// version names the release, the commit it was built from where the build knows it, and the Go
-// it was built with.
+// version returns the version number, the commit if the build recorded it, the Go version and the
+// platform.
 func version() string {
-	name, commit := "(devel)", ""
+	commit := ""
 	if info, ok := debug.ReadBuildInfo(); ok {
-		name = info.Main.Version
 		commit = revision(info.Settings)
 	}
-	return fmt.Sprintf("gopush %s%s %s %s/%s", name, commit, runtime.Version(), runtime.GOOS, runtime.GOARCH)
+	return fmt.Sprintf("gopush %s%s %s %s/%s", node.Version, commit, runtime.Version(), runtime.GOOS, runtime.GOARCH)
 }
 
 // revision is the commit as " 1a2b3c4d5e6f", with "+" behind it when files had changed.

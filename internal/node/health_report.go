@@ -104,7 +104,7 @@ func milliseconds(seconds float64) *float64 {
 func (n *Node) status() web.NodeStatus {
 	cfg := n.cfg.Load()
 	s := web.NodeStatus{
-		Name: nodeName(cfg), State: "serving", Version: version(), Started: n.started.UTC().Truncate(time.Second), Share: 1,
+		Name: nodeName(cfg), State: "serving", Version: Version, Started: n.started.UTC().Truncate(time.Second), Share: 1,
 		QueuedBytes: n.gateway.Held(), QueuedMaxBytes: n.gateway.MaxMemory(), MemoryBytes: processMemory(),
 	}
 	if addrs := slices.Concat(cfg.AdvertiseAdmin, texts(n.addrs.Admin)); len(addrs) > 0 {

@@ -13,7 +13,7 @@ func (n *Node) registerFacts() {
 	}
 	n.metrics.MustRegister(prometheus.NewGaugeFunc(prometheus.GaugeOpts{
 		Name: "gopush_build_info", Help: "Always 1. The label has the version of the program.",
-		ConstLabels: prometheus.Labels{"version": version()},
+		ConstLabels: prometheus.Labels{"version": Version},
 	}, func() float64 { return 1 }))
 	gauge("gopush_connections_max", "Connections that may be open: max_connections, or fewer if the process may not have enough file descriptors.",
 		func() float64 { return float64(n.maxConnections()) })

@@ -40,11 +40,11 @@ func run(folder string, binary []string) error {
 	if len(binary) == 0 {
 		return r.all()
 	}
-	if err := r.describe(); err != nil {
-		return err
-	}
 	path, err := filepath.Abs(binary[0])
 	if err != nil {
+		return err
+	}
+	if err := r.describe(path); err != nil {
 		return err
 	}
 	return r.linux(target{"linux", runtime.GOARCH}, path)

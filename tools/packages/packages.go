@@ -2,7 +2,6 @@ package main
 
 import (
 	"bytes"
-	"cmp"
 	"compress/gzip"
 	"errors"
 	"fmt"
@@ -21,11 +20,8 @@ func (r *release) packages(t target, binary string) error {
 	if err != nil {
 		return err
 	}
-	// v0.0.0-20261224010203-0123456789ab is 0.0.0~20261224010203.0123456789ab: before 0.0.0, and without a "-", which begins the revision.
-	number, before, _ := strings.Cut(strings.TrimPrefix(cmp.Or(r.version, "v0.0.0-test"), "v"), "-")
-	version := strings.TrimSuffix(number+"-"+strings.ReplaceAll(before, "-", "."), "-")
 	env := []string{
-		"VERSION=" + version, "ARCH=" + t.arch, "MAINTAINER=" + r.maintainer,
+		"VERSION=" + r.version, "ARCH=" + t.arch, "MAINTAINER=" + r.maintainer,
 		"BINARY=" + binary, "STAGE=" + stage, fmt.Sprint("SOURCE_DATE_EPOCH=", r.made.Unix()),
 	}
 	if err := os.MkdirAll(r.out, 0o755); err != nil {

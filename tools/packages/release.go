@@ -2,12 +2,12 @@ package main
 
 import (
 	"bytes"
-	"debug/buildinfo"
 	"errors"
 	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
+	"runtime"
 	"strconv"
 	"strings"
 	"time"
@@ -18,7 +18,7 @@ type release struct {
 	source  string // folder with the files of the commit
 	temp    string // folder for what is made on the way
 	out     string // folder for the results
-	version string // as gopush version prints it: v1.2.3, or v0.0.0-20261224010203-0123456789ab without a tag
+	version string // as "gopush version" prints it, such as 1.2.3
 
 	made       time.Time // of the commit
 	maintainer string    // who made the commit
@@ -43,7 +43,11 @@ func (r *release) all() error {
 	if err := r.clone(); err != nil {
 		return err
 	}
-	if err := r.describe(); err != nil {
+	native, err := r.build(target{runtime.GOOS, runtime.GOARCH})
+	if err != nil {
+		return err
+	}
+	if err := r.describe(native); err != nil {
 		return err
 	}
 	for _, t := range targets() {
@@ -71,7 +75,8 @@ func (r *release) linux(t target, binary string) error {
 	return r.container(t, binary)
 }
 
-// clone gets the files of the last commit. go build finds out the version from a clone, but not from a worktree.
+// clone gets the files of the last commit. go build records the commit in a clone, but not in a
+// worktree.
 func (r *release) clone() error {
 	changed, err := output(".", "git", "status", "--porcelain", "--untracked-files=no")
 	if err != nil {
@@ -92,8 +97,16 @@ func (r *release) clone() error {
 	return err
 }
 
-// describe finds out when the commit was made and by whom.
-func (r *release) describe() error {
+// describe reads the version from a binary that runs on this machine, and the time and the committer
+// from the last commit.
+func (r *release) describe(binary string) error {
+	printed, err := output(".", binary, "version")
+	if err != nil {
+		return err
+	}
+	if _, err := fmt.Sscanf(printed, "gopush %s", &r.version); err != nil {
+		return fmt.Errorf("read the version from %q: %w", printed, err)
+	}
 	line, err := output(r.source, "git", "log", "-1", "--format=%ct %cn <%ce>")
 	if err != nil {
 		return err
@@ -112,18 +125,7 @@ func (r *release) build(t target) (string, error) {
 	}
 	env := []string{"CGO_ENABLED=0", "GOOS=" + t.os, "GOARCH=" + t.arch, "GOAMD64=v1", "GOARM64=v8.0", "GOFLAGS=", "GOWORK=off", "GOEXPERIMENT="}
 	_, err := outputWith(env, r.source, "go", "build", "-trimpath", "-buildvcs=true", "-ldflags=-s", "-o", binary, "./cmd/gopush")
-	if err != nil {
-		return "", err
-	}
-	info, err := buildinfo.ReadFile(binary)
-	if err != nil {
-		return "", err
-	}
-	r.version = info.Main.Version
-	if !strings.HasPrefix(r.version, "v") {
-		return "", fmt.Errorf("%s does not know its version, but says %q", binary, r.version)
-	}
-	return binary, nil
+	return binary, err
 }
 
 // output runs a command in a folder to its end and returns what it printed, without the last line break.
