@@ -12,8 +12,16 @@ import (
 
 // ReadGroup implements channel.Groups.
 func (s *Store) ReadGroup(ctx context.Context, q message.GroupRead) ([]message.Message, error) {
-	values, err := s.runGroup(ctx, readGroupScript, "read", q.Key, q.Group, q.Consumer, strconv.Itoa(q.Count), strconv.Itoa(q.MaxBytes),
-		formatBool(q.NoAck), s.mostDevices(), strconv.FormatInt(s.maxStored.Load(), 10))
+	return s.readGroup(ctx, q)
+}
+
+// readGroup calls readgroup.lua. optional is appended to the arguments of the script.
+func (s *Store) readGroup(ctx context.Context, q message.GroupRead, optional ...string) ([]message.Message, error) {
+	args := []string{
+		q.Consumer, strconv.Itoa(q.Count), strconv.Itoa(q.MaxBytes), formatBool(q.NoAck), s.mostDevices(),
+		strconv.FormatInt(s.maxStored.Load(), 10),
+	}
+	values, err := s.runGroup(ctx, readGroupScript, "read", q.Key, q.Group, append(args, optional...)...)
 	if err != nil {
 		return nil, err
 	}

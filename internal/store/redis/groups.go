@@ -63,6 +63,8 @@ func checked(values []rueidis.RedisMessage) ([]rueidis.RedisMessage, error) {
 		return nil, message.ErrGroupExists
 	case first == "FULL":
 		return nil, message.ErrTooManyGroups
+	case first == "LARGE":
+		return nil, errDeliveryTooLarge
 	}
 	return nil, fmt.Errorf("the reply %q", first)
 }

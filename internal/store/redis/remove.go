@@ -1,11 +1,13 @@
 package redis
 
 import (
+	"cmp"
 	"context"
 	"fmt"
+	"slices"
 	"strconv"
-	"sync"
-	"sync/atomic"
+
+	"github.com/redis/rueidis"
 )
 
 // Delete implements channel.Store.
@@ -22,33 +24,25 @@ func (s *Store) Delete(ctx context.Context, key string, mids ...int64) (int, err
 	return s.remove(ctx, "delete from", deleteScript, key, ids...)
 }
 
-// deletedAtOnce is how many keys DeleteKeys deletes at the same time.
-const deletedAtOnce = 256
+var deleteKeyScript = newRemover("record", "remove", "deletekey")
 
-// DeleteKeys implements channel.Store. After an error it begins with no more keys.
-func (s *Store) DeleteKeys(ctx context.Context, keys []string) (int, error) {
-	var existed, begun atomic.Int64
-	var failed atomic.Pointer[error]
-	var deleting sync.WaitGroup
-	for range min(len(keys), deletedAtOnce) {
-		deleting.Go(func() {
-			for i := begun.Add(1); i <= int64(len(keys)) && failed.Load() == nil; i = begun.Add(1) {
-				info, err := s.Info(ctx, keys[i-1])
-				if err == nil && info.Exists {
-					existed.Add(1)
-					_, err = s.Delete(ctx, keys[i-1])
-				}
-				if err != nil {
-					failed.CompareAndSwap(nil, &err)
-				}
-			}
-		})
+// DeleteKeys implements channel.Store. It takes one round trip for each batchKeys keys, and starts
+// no further batch after an error.
+func (s *Store) DeleteKeys(ctx context.Context, keys []string) (existed int, err error) {
+	for batch := range slices.Chunk(keys, batchKeys) {
+		calls, times := make([]scriptCall, len(batch)), s.times()
+		for i, key := range batch {
+			calls[i] = scriptCall{deleteKeyScript, s.names(key), times}
+		}
+		for i, reply := range s.runBatch(ctx, calls) {
+			r := parseResult(reply, func(m rueidis.RedisMessage) (int64, error) { return m.AsInt64() }, "delete", batch[i])
+			existed, err = existed+int(r.Value), cmp.Or(err, r.Err)
+		}
+		if err != nil {
+			return existed, err
+		}
 	}
-	deleting.Wait()
-	if err := failed.Load(); err != nil {
-		return int(existed.Load()), *err
-	}
-	return int(existed.Load()), nil
+	return existed, nil
 }
 
 // Trim implements channel.Store.

@@ -1,23 +1,29 @@
 -- ARGV: now, since, group, consumer, most messages, most bytes (0: any number), 1: nothing is pending, most consumers, most
--- pending of what is gone. Replies entries.
+-- pending of what is gone, and optionally the bytes that each message counts for beside its payload. Replies entries.
+-- With the last argument, the delivery is all or nothing: if the messages exceed the most bytes, the reply is LARGE.
 local g, missing = need()
 if missing then return missing end
 local consumer, count, most, noAck = ARGV[4], tonumber(ARGV[5]), tonumber(ARGV[6]), ARGV[7] == '1'
+local overhead = tonumber(ARGV[10])
 if not room(g, consumer, tonumber(ARGV[8])) then return { 'FULL' } end
 
 -- unseen returns the living messages after the group's last that fit.
 local function unseen()
   local found, from, size = { 'OK' }, id(g.last), 0
+  local step = overhead and 2 or 64 -- The first pages are small if the messages may be far too large.
   while g.last < rec.last do
-    local page = call('XRANGE', S, '(' .. from, '+', 'COUNT', count > 0 and math.min(count, 64) or 64)
+    local page = call('XRANGE', S, '(' .. from, '+', 'COUNT', count > 0 and math.min(count, step) or step)
+    step = math.min(4 * step, 64)
     for _, e in ipairs(page) do
       if living(e) then
-        size = size + bytes(e)
-        if count > 0 and #found > count or most > 0 and size > most and #found > 1 then return found end
+        if count > 0 and #found > count then return found end
+        size = size + bytes(e) + (overhead or 0)
+        if overhead and size > most then return { 'LARGE' } end
+        if most > 0 and size > most and #found > 1 then return found end
         found[#found + 1] = e
       end
     end
-    if #page == 0 then return found end
+    if #page == 0 or count > 0 and #found > count then return found end
     from = page[#page][1]
   end
   return found

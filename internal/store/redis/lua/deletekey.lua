@@ -1,0 +1,8 @@
+-- Deletes all messages and groups of a key. ARGV: now, since. Replies 1 if the key existed, else 0.
+load()
+if not rec or not rec.exists then return 0 end
+call('DEL', S, X, G, C)
+rec.exists, rec.groups = false, 0
+removed()
+save()
+return 1

@@ -1,0 +1,76 @@
+package redis
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strconv"
+
+	"github.com/redis/rueidis"
+
+	"gopush/internal/channel"
+	"gopush/internal/message"
+	"gopush/internal/parallel"
+)
+
+// batchKeys is the most keys that one operation deletes or delivers from in one round trip.
+const batchKeys = 512
+
+var excerptScript = newReader("excerpt")
+
+var _ channel.BatchReader = (*Store)(nil)
+
+// RangeBatch implements channel.BatchReader. Redis applies the limits, so large messages that do not
+// fit are not sent over the network.
+func (s *Store) RangeBatch(ctx context.Context, queries []message.RangeQuery) ([]message.Excerpt, error) {
+	calls, now := make([]scriptCall, len(queries)), strconv.FormatInt(s.nowMS(), 10)
+	for i, q := range queries {
+		start, end := formatID(q.From), formatID(q.To)
+		if q.Reverse {
+			start, end = end, start
+		}
+		calls[i] = scriptCall{excerptScript, []string{s.name(streamKind, q.Key)}, []string{
+			now, start, end, formatBool(q.Reverse), strconv.Itoa(q.Limit), strconv.Itoa(q.MaxBytes),
+			strconv.Itoa(message.BatchOverhead),
+		}}
+	}
+	excerpts := make([]message.Excerpt, len(queries))
+	for i, reply := range s.runBatch(ctx, calls) {
+		key := queries[i].Key
+		r := parseResult(reply, func(m rueidis.RedisMessage) (message.Excerpt, error) { return parseExcerpt(key, m) }, "read", key)
+		if r.Err != nil {
+			return nil, r.Err
+		}
+		excerpts[i] = r.Value
+	}
+	return excerpts, nil
+}
+
+// parseExcerpt reads the reply of excerpt.lua.
+func parseExcerpt(key string, reply rueidis.RedisMessage) (e message.Excerpt, err error) {
+	values, err := reply.ToArray()
+	if err != nil || len(values) == 0 {
+		return e, fmt.Errorf("excerpt.lua replied no values: %v", err)
+	}
+	if e.Complete, err = values[0].AsBool(); err == nil {
+		e.Messages, err = parseEntries(key, values[1:])
+	}
+	return e, err
+}
+
+// errDeliveryTooLarge means that readgroup.lua delivered nothing because of its byte limit.
+var errDeliveryTooLarge = errors.New("the messages exceed the limit")
+
+// ReadGroupBatch implements channel.BatchReader. The Redis client pipelines the concurrent calls.
+func (s *Store) ReadGroupBatch(ctx context.Context, reads []message.GroupRead) []message.GroupResult {
+	results := make([]message.GroupResult, len(reads))
+	parallel.Each(len(reads), batchKeys, func(i int) error {
+		r := &results[i]
+		r.Messages, r.Err = s.readGroup(ctx, reads[i], strconv.Itoa(message.BatchOverhead))
+		if errors.Is(r.Err, errDeliveryTooLarge) {
+			*r = message.GroupResult{TooLarge: true}
+		}
+		return nil
+	})
+	return results
+}

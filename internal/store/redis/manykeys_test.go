@@ -1,0 +1,16 @@
+package redis_test
+
+import (
+	"testing"
+
+	"gopush/internal/redis/redisserver"
+	"gopush/internal/store/redis"
+	"gopush/internal/store/storetest"
+)
+
+func TestBatchReader(t *testing.T) {
+	t.Parallel()
+	server := redisserver.Start(t, userFile)
+	send(t, raw(t, server.Addr), "ACL", "SETUSER", "gopush", "allkeys") // The stores have other prefixes.
+	storetest.RunBatchReader(t, opener(asUser(redis.Config{Addresses: []string{server.Addr}})))
+}

@@ -1,0 +1,100 @@
+package storetest
+
+import (
+	"fmt"
+	"math"
+	"testing"
+	"time"
+
+	"gopush/internal/channel"
+	"gopush/internal/message"
+)
+
+// RunBatchReader tests the contract of channel.BatchReader, which the stores must implement.
+func RunBatchReader(t *testing.T, open Open) {
+	for name, test := range map[string]func(*testing.T, Open){
+		"ranges":           rangeBatch,
+		"expired messages": rangeBatchSkipsExpired,
+		"group deliveries": readGroupBatch,
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			test(t, open)
+		})
+	}
+}
+
+// batchBytes returns what n of the first ten messages of the key "k" count for in a batch.
+func batchBytes(n int) int { return n * (len("payload 0 of k") + message.BatchOverhead) }
+
+func rangeBatch(t *testing.T, open Open) {
+	f := start(t, open, 0)
+	f.mustAppend(f.chain("k", 0, 5, time.Hour)...)
+	f.mustAppend(f.chain("long", 0, 99, time.Hour)...)
+	const end, plenty = math.MaxInt64, 1 << 20
+	tests := []struct {
+		query    message.RangeQuery
+		want     []int
+		complete bool
+	}{
+		{message.RangeQuery{Key: "k", To: end, Limit: 10, MaxBytes: plenty}, seq(0, 6), true},
+		{message.RangeQuery{Key: "k", To: end, Limit: 6, MaxBytes: batchBytes(6)}, seq(0, 6), true},
+		{message.RangeQuery{Key: "k", To: end, Limit: 5, MaxBytes: plenty}, seq(0, 5), false},
+		{message.RangeQuery{Key: "k", To: end, Limit: 10, MaxBytes: batchBytes(3) - 1}, seq(0, 2), false},
+		{message.RangeQuery{Key: "k", To: end, Limit: 10, MaxBytes: batchBytes(1) - 1}, nil, false},
+		{message.RangeQuery{Key: "k", From: mid(2), To: mid(4), Limit: 10, MaxBytes: plenty}, seq(2, 5), true},
+		{message.RangeQuery{Key: "k", From: mid(2), To: mid(4), Reverse: true, Limit: 10, MaxBytes: plenty}, []int{4, 3, 2}, true},
+		{message.RangeQuery{Key: "k", To: end, Reverse: true, Limit: 1, MaxBytes: plenty}, []int{5}, false},
+		{message.RangeQuery{Key: "k", From: mid(4), To: mid(2), Limit: 10, MaxBytes: plenty}, nil, true},
+		{message.RangeQuery{Key: "unknown", To: end, Limit: 10}, nil, true},
+		{message.RangeQuery{Key: "long", To: end, Limit: 100, MaxBytes: plenty}, seq(0, 100), true},
+	}
+	var queries []message.RangeQuery
+	for _, test := range tests {
+		queries = append(queries, test.query)
+	}
+	excerpts, err := f.s.(channel.BatchReader).RangeBatch(f.ctx, queries)
+	f.wantError("RangeBatch", err, nil)
+	for i, test := range tests {
+		what := fmt.Sprintf("RangeBatch(%+v)", test.query)
+		f.wantMids(what, excerpts[i].Messages, test.want...)
+		if excerpts[i].Complete != test.complete {
+			t.Errorf("%s: Complete = %v, want %v", what, excerpts[i].Complete, test.complete)
+		}
+	}
+}
+
+func rangeBatchSkipsExpired(t *testing.T, open Open) {
+	f := start(t, open, 0)
+	f.mustAppend(f.entry("k", 0, -1, time.Hour))
+	f.mustAppend(f.chain("k", 1, 20, time.Minute)...)
+	f.mustAppend(f.entry("k", 21, 20, time.Hour))
+	f.clock.step(time.Minute)
+	query := message.RangeQuery{Key: "k", To: math.MaxInt64, Limit: 100, MaxBytes: batchBytes(3)}
+	excerpts, err := f.s.(channel.BatchReader).RangeBatch(f.ctx, []message.RangeQuery{query})
+	f.wantError("RangeBatch", err, nil)
+	f.wantMids("RangeBatch", excerpts[0].Messages, 0, 21)
+}
+
+func readGroupBatch(t *testing.T, open Open) {
+	f := withGroup(t, open)
+	read := func(count, maxBytes int) message.GroupResult {
+		results := f.s.(channel.BatchReader).ReadGroupBatch(f.ctx, []message.GroupRead{
+			{Key: "unknown", Group: "g", Consumer: "c", MaxBytes: maxBytes},
+			{Key: "k", Group: "g", Consumer: "c", Count: count, MaxBytes: maxBytes},
+		})
+		f.wantError("ReadGroupBatch of an unknown key", results[0].Err, message.ErrNoKey)
+		f.wantError("ReadGroupBatch", results[1].Err, nil)
+		return results[1]
+	}
+	if r := read(0, batchBytes(6)-1); !r.TooLarge || len(r.Messages) > 0 {
+		t.Fatalf("ReadGroupBatch with too few bytes = %+v, want TooLarge and no messages", r)
+	}
+	f.wantPending("g")
+	f.wantMids("ReadGroupBatch of 2", read(2, batchBytes(2)).Messages, 0, 1)
+	f.wantPending("g", pend(0, "c", 1), pend(1, "c", 1))
+	f.wantMids("ReadGroupBatch of the rest", read(0, batchBytes(4)).Messages, seq(2, 6)...)
+	if r := read(0, 1); r.TooLarge || len(r.Messages) > 0 {
+		t.Errorf("ReadGroupBatch without new messages = %+v, want nothing", r)
+	}
+}
