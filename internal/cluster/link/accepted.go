@@ -38,8 +38,10 @@ type accepted struct {
 	gone   bool // the link has broken: nothing is followed any more
 }
 
-// maxAsks bounds the questions of a link that are being answered: more fail.
-const maxAsks = 32
+// maxAsks bounds the questions of a link that are being answered: more fail. Each request of a
+// backend that revokes a token, kicks or counts subscribers asks one question, so the bound must be
+// above the number of requests that backends have in flight.
+const maxAsks = 4096
 
 // followed names what a link follows.
 type followed struct {

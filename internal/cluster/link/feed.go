@@ -12,7 +12,7 @@ import (
 const MaxFeed = 64 << 10
 
 const (
-	maxFeeds = maxAsks / 2 // of a link at the same time: more wait for their turn, and the peer has room for other questions
+	maxFeeds = 16          // of a link at the same time; more wait. Older nodes answer only 32 questions at once
 	feedTime = time.Second // for each of three: to wait for a turn, to pass the link, and to reach the client. SDKs give up after 5 s
 )
 
