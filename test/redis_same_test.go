@@ -13,10 +13,14 @@ import (
 // does more of it.
 func TestRepliesAreThoseOfRedis(t *testing.T) {
 	t.Parallel()
-	for _, store := range []string{"memory", "pebble"} {
+	for _, store := range []string{"memory", "pebble", "redis"} {
 		t.Run(store, func(t *testing.T) {
 			t.Parallel()
-			redis, tested, runs := redistest.Start(t), serve(t, "--store", store).admin[0], 0
+			flags := []string{"--store", store}
+			if store == "redis" {
+				flags = append(flags, "--redis.address", startStore(t).addr)
+			}
+			redis, tested, runs := redistest.Start(t), serve(t, flags...).admin[0], 0
 			for _, part := range redistest.Parts {
 				t.Run(part.Name, func(t *testing.T) {
 					scripts := redistest.Draw(part.Commands)

@@ -124,6 +124,11 @@ func (c *Cluster) Info(ctx context.Context, key string) (message.KeyInfo, error)
 	return info, err
 }
 
+// Infos is channel.Hub's. It asks no other node, and so counts only this node's subscribers.
+func (c *Cluster) Infos(ctx context.Context, keys []string) ([]message.KeyInfo, error) {
+	return c.hub.Infos(ctx, keys)
+}
+
 // Range is channel.Hub's, as all that only concerns the shared store.
 func (c *Cluster) Range(ctx context.Context, key string, from, to int64, reverse bool, limit, maxBytes int) ([]message.Message, error) {
 	return c.hub.Range(ctx, key, from, to, reverse, limit, maxBytes)

@@ -3,14 +3,12 @@ package node
 import (
 	"cmp"
 	"context"
-	"errors"
 	"math"
 	"slices"
 	"strings"
-	"sync"
 
 	"gopush/internal/channel"
-	"gopush/internal/message"
+	"gopush/internal/parallel"
 	"gopush/internal/web"
 )
 
@@ -85,28 +83,18 @@ func sumKeys(seen []seenKey) (all []seenKey) {
 	return all
 }
 
-// infos returns what the store knows of keys.
-func (d *directory) infos(ctx context.Context, keys []string) ([]message.KeyInfo, error) {
-	return askStore(keys, func(key string) (message.KeyInfo, error) { return d.hub.Info(ctx, key) })
-}
-
 // askedAtOnce is how many questions a store is asked at the same time.
 const askedAtOnce = 64
 
 // askStore asks a store about each of all, some at a time, and returns the answers in order. After an error it asks no more.
 func askStore[Q, A any](all []Q, ask func(Q) (A, error)) ([]A, error) {
-	answers := make([]A, 0, len(all))
-	for some := range slices.Chunk(all, askedAtOnce) {
-		found, errs := make([]A, len(some)), make([]error, len(some))
-		var asking sync.WaitGroup
-		for i := range some {
-			asking.Go(func() { found[i], errs[i] = ask(some[i]) })
-		}
-		asking.Wait()
-		if err := errors.Join(errs...); err != nil {
-			return nil, err
-		}
-		answers = append(answers, found...)
+	answers := make([]A, len(all))
+	err := parallel.Each(len(all), askedAtOnce, func(i int) (err error) {
+		answers[i], err = ask(all[i])
+		return err
+	})
+	if err != nil {
+		return nil, err
 	}
 	return answers, nil
 }

@@ -169,7 +169,7 @@ func (f *finding) subscribed(ctx context.Context, after string) error {
 		for i := range seen {
 			names[i] = seen[i].Key
 		}
-		infos, err := f.infos(ctx, names)
+		infos, err := f.hub.Infos(ctx, names)
 		if err != nil {
 			return err
 		}
@@ -195,7 +195,7 @@ func (f *finding) describe(ctx context.Context) ([]web.KeyRow, error) {
 	if len(f.found) == 0 {
 		return nil, nil
 	}
-	infos, err := f.infos(ctx, f.found)
+	infos, err := f.hub.Infos(ctx, f.found)
 	if err != nil {
 		return nil, err
 	}

@@ -3,7 +3,6 @@ package node
 import (
 	"context"
 
-	"gopush/internal/message"
 	"gopush/internal/why"
 )
 
@@ -13,7 +12,7 @@ const maxSimilar = 5
 // similar returns keys that the caller may have meant, and whether the first of them has the message with an ID.
 func (e *explainer) similar(ctx context.Context, key string, id int64) (found []string, hasMessage bool, err error) {
 	variants := why.Variants(key)
-	infos, err := askStore(variants, func(variant string) (message.KeyInfo, error) { return e.hub.Info(ctx, variant) })
+	infos, err := e.hub.Infos(ctx, variants)
 	if err != nil {
 		return nil, false, err
 	}

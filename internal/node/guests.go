@@ -17,7 +17,7 @@ func (n *Node) openRPC(cfg *config.Config) {
 		return
 	}
 	rc := legacyrpc.Config{
-		Keys: recordedKeys{n.keys, n.record, log(n.log, "legacy_rpc")}, Settings: n.rpcSettings,
+		Keys: recordedKeys{n.keys, n.record, log(n.log, "legacy_rpc")}, Excerpts: n.batches(), Settings: n.rpcSettings,
 		Metrics: legacyrpc.NewMetrics(n.metrics), Log: log(n.log, "legacy_rpc"), Comets: n.allowsComets(),
 	}
 	if n.cluster != nil {

@@ -92,7 +92,7 @@ func (n *Node) handler(ln *gateway.Listener, kind gateway.Kind, cfg web.Config) 
 
 func (n *Node) webConfig() web.Config {
 	return web.Config{
-		Keys: n.keys, Settings: n.settings.Load, Tokens: n.tokens, Addresses: n.addresses, Cluster: n.membership(), Drain: n.drain, Beside: n.beside(),
+		Keys: n.keys, Excerpts: n.batches(), Settings: n.settings.Load, Tokens: n.tokens, Addresses: n.addresses, Cluster: n.membership(), Drain: n.drain, Beside: n.beside(),
 		Ready: n.conditions(), Shared: n.sharedConditions(), Stats: stats{n}, Started: n.started, Now: n.faults.now(), Level: n.level,
 		Exposition: promhttp.HandlerFor(n.metrics, promhttp.HandlerOpts{}),
 		Bodies:     web.NewBodies(maxMemory(n.cfg.Load()) / bodiesShare), Metrics: web.NewMetrics(n.metrics), Log: log(n.log, "web"),

@@ -20,7 +20,7 @@ const adminReplies = 16
 
 func (n *Node) redisConfig() redis.Config {
 	rc := redis.Config{
-		Keys: n.keys, Groups: n.store, APIKey: n.isAPIKey, APIKeyHash: n.isAPIKeyHash, APIKeys: func() any { return n.settings.Load() },
+		Keys: n.keys, Groups: n.store, Batches: n.batches(), APIKey: n.isAPIKey, APIKeyHash: n.isAPIKeyHash, APIKeys: func() any { return n.settings.Load() },
 		Rights: n.apiKey, Log: log(n.log, "redis"), Record: n.record, Limits: n.redisLimits, Facts: n.facts, Now: n.faults.now(),
 		AdmitGroupWrite: n.quota.AdmitGroupWrite,
 	}
@@ -31,6 +31,12 @@ func (n *Node) redisConfig() redis.Config {
 		rc.Authorize, rc.Revocations = n.admitRedis, n.tokens.Revocations
 	}
 	return rc
+}
+
+// batches returns the store if it reads messages in batches, and otherwise nil.
+func (n *Node) batches() channel.BatchReader {
+	b, _ := n.store.(channel.BatchReader)
+	return b
 }
 
 // isAPIKey reports whether secret is that of the API key with name, or of any where a client names none.

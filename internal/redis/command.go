@@ -18,7 +18,8 @@ type command struct {
 	right  string // that an API key needs for it; "": none; likewise
 	byName table  // of the subcommands; likewise
 
-	destroys bool // it leaves a line in the log; likewise
+	destroys  bool // it leaves a line in the log; likewise
+	pipelined bool // it can be part of a Pipeline; likewise
 }
 
 // about is what COMMAND DOCS tells.
@@ -80,6 +81,7 @@ func (t table) add(numbered []*command, commands []command, parent string) []*co
 		numbered = append(numbered, c)
 		c.full, c.number = parent+c.name, uint16(len(numbered))
 		c.right, c.destroys = rightFor(c), contains(destroying, c.full)
+		c.pipelined = contains(pipelined, c.full)
 		if c.subcommands != nil {
 			c.byName = make(table, len(c.subcommands))
 			numbered = c.byName.add(numbered, c.subcommands, c.name+"|")

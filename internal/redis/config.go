@@ -22,6 +22,7 @@ type Config struct {
 	Keys    Keys
 	Far     Far     // nil: every key is near
 	Groups  Groups  // nil: this node's store keeps none
+	Batches Batches // nil: the store is in the process, so nothing is gained by overlapping calls
 	Clients Clients // may be set later, before the first command
 
 	// Authorize checks the token that somebody shows for key. It may block. Errors wrap message.ErrUnknownKey or

@@ -42,6 +42,7 @@ func xclaim(c *call) {
 		return
 	}
 	mids, problem := parseClaim(c.args[4:], &g.claim)
+	c.expects(len(mids))
 	c.work(func(ctx context.Context, r *reply) {
 		if len(mids) == 0 || problem != "" {
 			g.refuse(ctx, r, problem)
@@ -158,6 +159,7 @@ func xautoclaim(c *call) {
 		c.error(problem)
 		return
 	}
+	c.expects(count)
 	c.work(func(ctx context.Context, r *reply) {
 		claimed, gone, next, err := g.groups.AutoClaim(ctx, g.claim, from, count)
 		if err != nil {

@@ -167,7 +167,7 @@ func xgroupCreate(c *call) {
 
 // refuse replies p's problem, but first that there is no key where there must be one.
 func (g *cursor) refuse(ctx context.Context, r *reply, p placing) {
-	info, err := g.keys.Info(ctx, g.key)
+	info, err := infoOf(ctx, g.keys, g.key)
 	switch {
 	case err != nil:
 		r.failed(err)

@@ -63,6 +63,9 @@ func xpending(c *call) {
 		return
 	}
 	maxBytes, now := c.maxReplyBytes(), c.server.cfg.Now
+	if entry := c.limits().MaxKeyBytes + entryBytes; f.Count < maxBytes/entry { // A consumer's name is limited like a key.
+		c.reads(f.Count * entry)
+	}
 	c.work(func(ctx context.Context, r *reply) {
 		if f.Count == 0 {
 			if err := g.look(ctx); err != nil {

@@ -1,10 +1,13 @@
 package redis
 
 import (
+	"cmp"
 	"context"
 	"errors"
+	"slices"
 
 	"gopush/internal/message"
+	"gopush/internal/parallel"
 )
 
 // xreadgroup is XREADGROUP GROUP group consumer [COUNT count] [BLOCK milliseconds] [NOACK] STREAMS key [key ...] id [id ...].
@@ -19,13 +22,17 @@ func xreadgroup(c *call) {
 		return
 	}
 	l := &delivery{
-		groups: groups, maxBytes: c.maxReplyBytes(),
+		groups: groups, batches: c.server.cfg.Batches, callsAtOnce: c.server.callsAtOnce(), maxBytes: c.maxReplyBytes(),
 		read: message.GroupRead{Group: string(o.group), Consumer: string(o.consumer), Count: o.count, NoAck: o.noAck},
 	}
+	c.expects(min(o.count, l.maxBytes) * len(o.keys))
 	l.positions(o)
 	if o.blocks && l.fresh() {
 		c.wait(l.waiting(o, c))
 		return
+	}
+	if len(l.streams) == 1 && l.fresh() {
+		c.try(1, l.tryOne)
 	}
 	c.work(func(ctx context.Context, r *reply) {
 		if !l.reply(ctx, r) {
@@ -36,11 +43,13 @@ func xreadgroup(c *call) {
 
 // delivery is what an XREADGROUP looks for.
 type delivery struct {
-	groups   Groups
-	read     message.GroupRead // but for its Key and MaxBytes
-	streams  []cursorPosition
-	maxBytes int    // in all
-	problem  string // "", or the error that stands where streams end
+	groups      Groups
+	batches     Batches // may be nil
+	callsAtOnce int
+	read        message.GroupRead // but for its Key and MaxBytes
+	streams     []cursorPosition
+	maxBytes    int    // in all
+	problem     string // "", or the error that stands where streams end
 }
 
 // cursorPosition is what is wanted of a stream: what was not delivered yet, or what is pending above a mid.
@@ -112,7 +121,28 @@ func (l *delivery) reply(ctx context.Context, r *reply) bool {
 			return true
 		}
 	}
-	all, err := l.deliver(ctx)
+	return r.delivered(l.deliver(ctx))
+}
+
+// tryOne delivers the new messages of the only stream if they fit maxBytes, and reports whether it
+// has replied.
+func (l *delivery) tryOne(ctx context.Context, r *reply, maxBytes int) bool {
+	result := l.readBatch(ctx, maxBytes)[0]
+	if result.TooLarge {
+		return false
+	}
+	var all []delivered
+	if len(result.Messages) > 0 {
+		all = append(all, delivered{key: l.streams[0].key, fresh: result.Messages})
+	}
+	if !r.delivered(all, l.explain(l.streams[0].key, result.Err)) {
+		r.nullArray()
+	}
+	return true
+}
+
+// delivered replies with the result of delivery.deliver, and reports whether there was anything.
+func (r *reply) delivered(all []delivered, err error) bool {
 	switch {
 	case len(all) > 0: // delivered is delivered, whatever came then
 	case errors.As(err, new(*noGroup)):
@@ -141,17 +171,14 @@ func (e *noGroup) Error() string {
 
 // check tells whether all groups are there and all ids are good, before anything is delivered. Otherwise it has replied.
 func (l *delivery) check(ctx context.Context, r *reply) bool {
-	for _, p := range l.streams {
-		g := cursor{groups: l.groups, key: p.key, group: l.read.Group}
-		err := g.look(ctx)
-		switch {
-		case missing(err):
-			r.error((&noGroup{p.key, l.read.Group}).Error())
-		case err != nil:
-			r.failed(err)
-		default:
-			continue
-		}
+	errs := make([]error, len(l.streams))
+	parallel.Each(len(l.streams), l.callsAtOnce, func(i int) error {
+		g := cursor{groups: l.groups, key: l.streams[i].key, group: l.read.Group}
+		errs[i] = l.explain(g.key, g.look(ctx))
+		return errs[i]
+	})
+	if err := cmp.Or(errs...); err != nil {
+		r.delivered(nil, err)
 		return false
 	}
 	if l.problem != "" {
@@ -187,34 +214,76 @@ func (d *delivered) entries(r *reply) {
 	}
 }
 
-// deliver reads the streams one by one, until one fails or the reply is full.
+// explain returns a *noGroup if err means that key or its group is missing, and otherwise err.
+func (l *delivery) explain(key string, err error) error {
+	if missing(err) {
+		return &noGroup{key, l.read.Group}
+	}
+	return err
+}
+
+// readBatch delivers the new messages of all streams, each of which gets an equal part of maxBytes.
+func (l *delivery) readBatch(ctx context.Context, maxBytes int) []message.GroupResult {
+	reads := make([]message.GroupRead, len(l.streams))
+	for i, p := range l.streams {
+		reads[i] = l.read
+		reads[i].Key, reads[i].MaxBytes = p.key, max(maxBytes/len(reads), 1)
+	}
+	return l.batches.ReadGroupBatch(ctx, reads)
+}
+
+// canBatch reports whether the command asks a shared store for new messages of different streams.
+func (l *delivery) canBatch() bool {
+	if l.batches == nil || len(l.streams) < 2 || !l.fresh() {
+		return false
+	}
+	seen := seenKeys(len(l.streams))
+	return !slices.ContainsFunc(l.streams, func(p cursorPosition) bool { return seen.again(p.key) })
+}
+
+// deliver reads the streams in one batch if it can. It reads the remaining streams one by one,
+// until one fails or the reply is full. It returns all that was delivered, also with an error.
 func (l *delivery) deliver(ctx context.Context) (all []delivered, err error) {
 	room, left := l.maxBytes, mostEntries(l.maxBytes)
-	for _, p := range l.streams {
-		if room <= 0 || left <= 0 {
-			break
-		}
-		d, count := delivered{key: p.key}, atMost(l.read.Count, left)
-		if p.fresh {
-			read := l.read
-			read.Key, read.Count, read.MaxBytes = p.key, count, room
-			d.fresh, err = l.groups.ReadGroup(ctx, read)
-			room, left = room-size(d.fresh), left-len(d.fresh)
-		} else {
-			d.pending, err = l.groups.ReadPending(ctx, p.key, l.read.Group, l.read.Consumer, p.after, count, room)
-			left -= len(d.pending)
+	var batch []message.GroupResult
+	if l.canBatch() {
+		batch = l.readBatch(ctx, room)
+	}
+	for i, result := range batch {
+		room, left = room-size(result.Messages), left-len(result.Messages)
+		err = cmp.Or(err, l.explain(l.streams[i].key, result.Err))
+	}
+	for i, p := range l.streams {
+		d := delivered{key: p.key}
+		switch {
+		case batch != nil && !batch[i].TooLarge:
+			d.fresh = batch[i].Messages
+		case err != nil || room <= 0 || left <= 0:
+			continue
+		default:
+			if d, err = l.readOne(ctx, p, atMost(l.read.Count, left), room); err != nil {
+				continue
+			}
+			room, left = room-size(d.fresh), left-len(d.fresh)-len(d.pending)
 			for i := range d.pending {
 				room -= len(d.pending[i].Payload)
 			}
 		}
-		switch {
-		case missing(err):
-			return all, &noGroup{p.key, l.read.Group}
-		case err != nil:
-			return all, err
-		case !p.fresh || len(d.fresh) > 0:
+		if !p.fresh || len(d.fresh) > 0 {
 			all = append(all, d)
 		}
 	}
-	return all, nil
+	return all, err
+}
+
+// readOne delivers at most count messages and maxBytes of one stream.
+func (l *delivery) readOne(ctx context.Context, p cursorPosition, count, maxBytes int) (d delivered, err error) {
+	if d.key = p.key; p.fresh {
+		read := l.read
+		read.Key, read.Count, read.MaxBytes = p.key, count, maxBytes
+		d.fresh, err = l.groups.ReadGroup(ctx, read)
+	} else {
+		d.pending, err = l.groups.ReadPending(ctx, p.key, l.read.Group, l.read.Consumer, p.after, count, maxBytes)
+	}
+	return d, l.explain(p.key, err)
 }

@@ -43,11 +43,14 @@ func (k *fakeKeys) Range(_ context.Context, key string, _, to int64, _ bool, lim
 	return page, k.failure
 }
 
-func (k *fakeKeys) Info(_ context.Context, key string) (message.KeyInfo, error) {
+func (k *fakeKeys) Infos(_ context.Context, keys []string) (infos []message.KeyInfo, err error) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	stored, exists := k.stored[key]
-	return message.KeyInfo{Exists: exists, Stored: len(stored)}, k.failure
+	for _, key := range keys {
+		stored, exists := k.stored[key]
+		infos = append(infos, message.KeyInfo{Exists: exists, Stored: len(stored)})
+	}
+	return infos, k.failure
 }
 
 func (k *fakeKeys) Delete(_ context.Context, key string, _ ...int64) (int, error) {

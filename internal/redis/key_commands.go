@@ -6,8 +6,6 @@ import (
 	"math"
 	"slices"
 	"strconv"
-	"sync"
-	"sync/atomic"
 	"time"
 
 	"gopush/internal/message"
@@ -79,34 +77,13 @@ func texts(args [][]byte) []string {
 	return out
 }
 
-// keysAtOnce is how many keys of one command the store is asked for at a time.
-const keysAtOnce = 256
-
-// eachKey calls do for each of keys, for many at a time, and returns the first error. After an error it begins with no more.
-func eachKey(keys []string, do func(key string) error) error {
-	var begun atomic.Int64
-	var failed atomic.Pointer[error]
-	work := func() {
-		for failed.Load() == nil {
-			i := int(begun.Add(1)) - 1
-			if i >= len(keys) {
-				return
-			}
-			if err := do(keys[i]); err != nil {
-				failed.CompareAndSwap(nil, &err)
-			}
-		}
+// infoOf describes one key.
+func infoOf(ctx context.Context, keys Keys, key string) (message.KeyInfo, error) {
+	infos, err := keys.Infos(ctx, []string{key})
+	if err != nil {
+		return message.KeyInfo{}, err
 	}
-	var workers sync.WaitGroup
-	for range min(len(keys), keysAtOnce) - 1 {
-		workers.Go(work)
-	}
-	work()
-	workers.Wait()
-	if err := failed.Load(); err != nil {
-		return *err
-	}
-	return nil
+	return infos[0], nil
 }
 
 func exists(c *call) {
@@ -116,19 +93,19 @@ func exists(c *call) {
 	}
 	c.reads(len(times))
 	c.work(func(ctx context.Context, r *reply) {
-		var n atomic.Int64
-		err := eachKey(slices.Collect(maps.Keys(times)), func(name string) error {
-			info, err := keys.Info(ctx, name)
-			if info.Exists {
-				n.Add(times[name])
-			}
-			return err
-		})
+		names := slices.Collect(maps.Keys(times))
+		infos, err := keys.Infos(ctx, names)
 		if err != nil {
 			r.failed(err)
 			return
 		}
-		r.int(n.Load())
+		var n int64
+		for i, name := range names {
+			if infos[i].Exists {
+				n += times[name]
+			}
+		}
+		r.int(n)
 	})
 }
 
@@ -136,7 +113,7 @@ func exists(c *call) {
 func (c *call) ask(n int, answer func(ctx context.Context, r *reply, key string, info message.KeyInfo)) {
 	keys, key := c.server.cfg.Keys, string(c.args[n])
 	c.work(func(ctx context.Context, r *reply) {
-		info, err := keys.Info(ctx, key)
+		info, err := infoOf(ctx, keys, key)
 		if err != nil {
 			r.failed(err)
 			return

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"gopush/internal/message"
+	"gopush/internal/parallel"
 )
 
 // keyring is the keys that a session opened with tokens, by name.
@@ -110,9 +111,10 @@ func (c *call) check(stale []opened) {
 	server := c.server
 	c.step.Kind = Check
 	c.step.Work = func(ctx context.Context, dst []byte) ([]byte, func(*Session)) {
-		for i := range stale {
+		parallel.Each(len(stale), server.callsAtOnce(), func(i int) error {
 			server.authorize(ctx, &stale[i])
-		}
+			return nil
+		})
 		return dst, func(s *Session) { s.checked(stale) }
 	}
 }

@@ -66,6 +66,17 @@ func (k *keys) push(ctx context.Context, p *message.Push) message.Receipt {
 	return message.Receipt{Mid: mid, Stored: true, Err: k.Append(ctx, []channel.Entry{e})[0]}
 }
 
+func (k *keys) Infos(ctx context.Context, keys []string) ([]message.KeyInfo, error) {
+	infos := make([]message.KeyInfo, len(keys))
+	for i, key := range keys {
+		var err error
+		if infos[i], err = k.Info(ctx, key); err != nil {
+			return nil, err
+		}
+	}
+	return infos, nil
+}
+
 func (k *keys) Info(ctx context.Context, key string) (message.KeyInfo, error) {
 	info, err := k.store.Info(ctx, key)
 	return message.KeyInfo{Last: info.Last, Stored: info.Length, First: info.First, Added: info.Added, Exists: info.Exists}, err

@@ -20,7 +20,8 @@ type Keys interface {
 	// Publish pushes and returns a receipt for each when all are done.
 	Publish(ctx context.Context, pushes []message.Push) []message.Receipt
 	Range(ctx context.Context, key string, from, to int64, reverse bool, limit, maxBytes int) ([]message.Message, error)
-	Info(ctx context.Context, key string) (message.KeyInfo, error)
+	// Infos describes each of keys. The commands do not use KeyInfo.Subscribers.
+	Infos(ctx context.Context, keys []string) ([]message.KeyInfo, error)
 	Delete(ctx context.Context, key string, mids ...int64) (int, error)
 	Trim(ctx context.Context, key string, keep int, minMid int64) (int, error)
 	DeleteKeys(ctx context.Context, keys []string) (existed int, err error)
@@ -32,6 +33,12 @@ type Keys interface {
 	// FindSubscribed returns at most limit keys that match and somebody subscribes to, in no order.
 	FindSubscribed(ctx context.Context, pattern string, limit int) ([]string, error)
 	CountPatterns(ctx context.Context) (int, error) // different ones that somebody subscribes to
+}
+
+// Batches reads many keys of a shared store in one round trip. channel.BatchReader describes the methods.
+type Batches interface {
+	RangeBatch(ctx context.Context, queries []message.RangeQuery) ([]message.Excerpt, error)
+	ReadGroupBatch(ctx context.Context, reads []message.GroupRead) []message.GroupResult
 }
 
 // Far is where keys may be that other nodes own. Who subscribes to one, or waits for its messages, has it near first.
@@ -125,6 +132,9 @@ type Step struct {
 
 	Most int // bytes of payload that the reply of Work may have; 0: few
 
+	try     func(ctx context.Context, maxBytes int) (reply []byte, finished bool) // see call.try; may be nil
+	tryKeys int
+
 	call call // while Server.Command runs: a command costs no allocation
 }
 
@@ -137,6 +147,9 @@ type Waiting struct {
 	After []int64       // for each key, what a message has to be above; message.LastMid until Try has resolved it; nil for a group
 	Group string        // whose messages are waited for, each of which one of those who wait gets; "": of nobody's
 	Block time.Duration // 0: there is no end
+
+	// RepeatsKey means that the command names a key twice. After has only its first position.
+	RepeatsKey bool
 
 	// Try looks for messages and appends the reply, if there is one already. It may block. after is a copy of After, in
 	// which it resolves message.LastMid.

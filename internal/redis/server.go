@@ -42,6 +42,7 @@ func (s *Server) Command(c *Session, args [][]byte, dst []byte, step *Step) []by
 	if step.Kind == Check {
 		return reply[:len(dst)] // the same command comes again
 	}
+	c.advancePipeline()
 	s.Stats.Commands.Add(1)
 	s.Stats.countReply(reply[len(dst):])
 	if step.Mute = c.mutes(); step.Mute {
@@ -74,6 +75,14 @@ func (s *Server) run(c *call) {
 		c.command.do(c)
 		c.record()
 	}
+}
+
+// callsAtOnce returns how many store calls one command may have in progress.
+func (s *Server) callsAtOnce() int {
+	if s.cfg.Batches == nil {
+		return 1
+	}
+	return keysAtOnce
 }
 
 // maxShown is how much of an unknown command is shown, and how much of its arguments.

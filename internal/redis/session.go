@@ -43,6 +43,7 @@ type more struct {
 	name, library, version string       // as the client calls itself
 	shown                  shownKey
 	opened                 keyring
+	pipeline               *Pipeline          // which has run, and whose requests have not all been consumed
 	moved                  *message.WrongNode // why the command that comes again is refused; nil: it is not
 }
 

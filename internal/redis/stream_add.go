@@ -139,7 +139,7 @@ func (a *adding) setID(arg []byte) (problem string) {
 func (c *call) addIfThere(p message.Push) {
 	store := c.server.cfg.Keys
 	c.work(func(ctx context.Context, r *reply) {
-		info, err := store.Info(ctx, p.Key)
+		info, err := infoOf(ctx, store, p.Key)
 		switch {
 		case err != nil:
 			r.failed(err)

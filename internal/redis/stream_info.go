@@ -22,7 +22,7 @@ func xinfoStream(c *call) {
 		maxBytes: c.maxReplyBytes(), now: c.server.cfg.Now,
 	}
 	c.work(func(ctx context.Context, r *reply) {
-		info, err := s.keys.Info(ctx, s.key)
+		info, err := infoOf(ctx, s.keys, s.key)
 		switch {
 		case err != nil:
 			r.failed(err)
@@ -257,7 +257,7 @@ func xinfoGroups(c *call) {
 	c.reads(c.maxReplyBytes())
 	s := streamInfo{cursor: cursor{keys: c.server.cfg.Keys, groups: c.server.cfg.Groups, key: string(c.args[2])}}
 	c.work(func(ctx context.Context, r *reply) {
-		info, err := s.keys.Info(ctx, s.key)
+		info, err := infoOf(ctx, s.keys, s.key)
 		var groups []message.Group
 		if err == nil && info.Exists {
 			groups, err = s.list(ctx)

@@ -43,6 +43,19 @@ func (c *call) ranged(start, end int, reverse bool) {
 		return
 	}
 	c.expects(count)
+	batches := c.server.cfg.Batches
+	c.try(1, func(ctx context.Context, r *reply, maxBytes int) bool {
+		q := message.RangeQuery{Key: key, From: from, To: to, Reverse: reverse, Limit: atMost(count, tryMessages), MaxBytes: maxBytes}
+		switch found, err := batches.RangeBatch(ctx, []message.RangeQuery{q}); {
+		case err != nil:
+			r.failed(err)
+		case found[0].Complete || count > 0 && len(found[0].Messages) == count:
+			r.entries(found[0].Messages)
+		default:
+			return false
+		}
+		return true
+	})
 	c.work(func(ctx context.Context, r *reply) {
 		q := stretch{key: key, from: from, to: to, reverse: reverse, count: count, maxBytes: maxBytes}
 		messages, err := q.messages(ctx, store)
@@ -58,7 +71,7 @@ func (c *call) ranged(start, end int, reverse bool) {
 func (c *call) nothingOf(key string) {
 	store := c.server.cfg.Keys
 	c.work(func(ctx context.Context, r *reply) {
-		info, err := store.Info(ctx, key)
+		info, err := infoOf(ctx, store, key)
 		switch {
 		case err != nil:
 			r.failed(err)
@@ -110,7 +123,7 @@ func (q *stretch) more(ctx context.Context, store Keys, last int64) (bool, error
 func xlen(c *call) {
 	key, store := string(c.args[1]), c.server.cfg.Keys
 	c.work(func(ctx context.Context, r *reply) {
-		info, err := store.Info(ctx, key)
+		info, err := infoOf(ctx, store, key)
 		r.count(info.Stored, err)
 	})
 }
@@ -122,7 +135,7 @@ func xdel(c *call) {
 	c.work(func(ctx context.Context, r *reply) {
 		switch {
 		case !ok:
-			info, err := store.Info(ctx, key)
+			info, err := infoOf(ctx, store, key)
 			if err == nil && info.Exists {
 				r.error(textBadID)
 				return

@@ -2,6 +2,7 @@ package redis
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"math"
 	"slices"
@@ -16,7 +17,7 @@ func xread(c *call) {
 		c.error(problem)
 		return
 	}
-	l := &look{store: c.server.cfg.Keys, count: o.count, maxBytes: c.maxReplyBytes()}
+	l := &look{store: c.server.cfg.Keys, batches: c.server.cfg.Batches, count: o.count, maxBytes: c.maxReplyBytes()}
 	c.expects(o.count * len(o.keys))
 	if problem := l.positions(o); problem != "" {
 		c.error(problem)
@@ -26,6 +27,16 @@ func xread(c *call) {
 		c.wait(l.waiting(o, c))
 		return
 	}
+	c.try(len(l.streams), func(ctx context.Context, r *reply, maxBytes int) bool {
+		all, err := l.find(ctx, nil, maxBytes)
+		if err == errNeedsMemory {
+			return false
+		}
+		if !r.found(all, err) {
+			r.nullArray()
+		}
+		return true
+	})
 	c.work(func(ctx context.Context, r *reply) {
 		if !l.reply(ctx, r, nil) {
 			r.nullArray()
@@ -36,6 +47,7 @@ func xread(c *call) {
 // look is what an XREAD looks for.
 type look struct {
 	store    Keys
+	batches  Batches // may be nil
 	streams  []position
 	count    int // of each stream; 0: no limit
 	maxBytes int // in all
@@ -82,30 +94,64 @@ type found struct {
 // reply replies what there is, and tells whether there was anything, errors included. after, if not nil, is where those that are not
 // there again begin; the last mid replaces message.LastMid in it, and 0 where the last message is wanted and there is none.
 func (l *look) reply(ctx context.Context, r *reply, after []int64) bool {
-	var all []found
-	room, left := l.maxBytes, mostEntries(l.maxBytes)
+	return r.found(l.find(ctx, after, 0))
+}
+
+// errNeedsMemory means that the messages of an XREAD do not fit a small budget.
+var errNeedsMemory = errors.New("the messages exceed the budget")
+
+// find returns the messages for reply. If budget is above 0, find reads only batches of that many
+// bytes, and returns errNeedsMemory if they are not enough.
+func (l *look) find(ctx context.Context, after []int64, budget int) (all []found, err error) {
+	at := make([]*int64, len(l.streams))
 	for i, p := range l.streams {
+		if after != nil && !p.again {
+			at[i], after = &after[0], after[1:]
+		}
+	}
+	var batch []prefetched
+	room, left := l.maxBytes, mostEntries(l.maxBytes)
+	for i := range l.streams {
 		if room <= 0 || left <= 0 {
 			if slices.ContainsFunc(l.streams[i:], func(p position) bool { return p.newest }) {
 				// Another call would not continue here, and the stream would look empty.
-				r.failed(fmt.Errorf("the reply has more than %d bytes, ask for the last messages of fewer streams", l.maxBytes))
-				return true
+				return nil, fmt.Errorf("the reply has more than %d bytes, ask for the last messages of fewer streams", l.maxBytes)
 			}
 			break
 		}
-		var at *int64
-		if after != nil && !p.again {
-			at, after = &after[0], after[1:]
+		if i%keysAtOnce == 0 && l.batches != nil && (budget > 0 || len(l.streams) > 1) {
+			end, maxBytes := min(i+keysAtOnce, len(l.streams)), room
+			if budget > 0 {
+				maxBytes = budget / len(l.streams) * (end - i)
+			}
+			if batch, err = l.prefetch(ctx, l.streams[i:end], at[i:end], maxBytes); err != nil {
+				return nil, err
+			}
 		}
-		messages, err := l.read(ctx, &l.streams[i], at, atMost(l.count, left), room)
-		if err != nil {
-			r.failed(err)
-			return true
+		messages, known, count := []message.Message(nil), false, atMost(l.count, left)
+		if batch != nil {
+			messages, known = batch[i%keysAtOnce].within(count, room)
+		}
+		if !known && budget > 0 {
+			return nil, errNeedsMemory
+		} else if !known {
+			if messages, err = l.read(ctx, &l.streams[i], at[i], count, room); err != nil {
+				return nil, err
+			}
 		}
 		if len(messages) > 0 {
-			all = append(all, found{key: p.key, messages: messages})
+			all = append(all, found{key: l.streams[i].key, messages: messages})
 			room, left = room-size(messages), left-len(messages)
 		}
+	}
+	return all, nil
+}
+
+// found replies with the result of look.find, and reports whether there was a message or an error.
+func (r *reply) found(all []found, err error) bool {
+	if err != nil {
+		r.failed(err)
+		return true
 	}
 	if len(all) == 0 {
 		return false
@@ -147,7 +193,7 @@ func (l *look) read(ctx context.Context, p *position, at *int64, count, maxBytes
 	case at == nil:
 		return nil, nil
 	}
-	info, err := l.store.Info(ctx, p.key)
+	info, err := infoOf(ctx, l.store, p.key)
 	if err == nil {
 		*at = info.Last
 	}

@@ -16,6 +16,7 @@ func (l *look) waiting(o reading, c *call) *Waiting {
 			w.Keys, w.After = append(w.Keys, p.key), append(w.After, p.after)
 		}
 	}
+	w.RepeatsKey = len(w.Keys) < len(l.streams)
 	three, stats := c.three, &c.server.Stats
 	w.Try = func(ctx context.Context, dst []byte, after []int64) ([]byte, bool) {
 		r := reply{dst: dst, three: three}

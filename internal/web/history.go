@@ -51,8 +51,21 @@ func readHistory(ctx context.Context, l *listener, from fair.Address, key string
 			return nil, err
 		}
 	}
+	e, err := l.excerpt(ctx, message.RangeQuery{Key: key, From: h.first, To: h.to, Limit: excerptMessages})
+	if err != nil {
+		return nil, err
+	}
+	if e.Complete && len(h.beside) == 0 {
+		if len(e.Messages) == 0 {
+			return nil, nil
+		}
+		if page := h.encode(e.Messages, true); len(page) <= smallPage {
+			h.only, h.length = page, int64(len(page))
+			return h, nil
+		}
+	}
 	pages, last := 0, int64(0)
-	err := h.pages(ctx, func(page []byte, mid int64) error {
+	err = h.pages(ctx, func(page []byte, mid int64) error {
 		h.length += int64(len(page))
 		if pages++; pages == 1 && len(page) <= smallPage {
 			h.only = page

@@ -119,7 +119,7 @@ func (l *listener) list(_ http.ResponseWriter, r *http.Request) (any, error) {
 		return nil, err
 	}
 	key := r.PathValue("key")
-	found, err := l.cfg.Keys.Range(r.Context(), key, s.from, s.to, s.reverse, s.limit, pageBytes)
+	found, more, err := l.readSpan(r.Context(), key, s)
 	if err != nil {
 		return nil, err
 	}
@@ -127,24 +127,52 @@ func (l *listener) list(_ http.ResponseWriter, r *http.Request) (any, error) {
 	for i := range found {
 		p.Messages[i] = newListed(&found[i])
 	}
-	if len(found) > 0 {
-		p.Next, err = l.next(r.Context(), key, s, found[len(found)-1].Mid)
+	if more {
+		p.Next = message.FormatID(found[len(found)-1].Mid)
 	}
-	return p, err
+	return p, nil
 }
 
-// next returns the id of last if s has more messages behind it.
-func (l *listener) next(ctx context.Context, key string, s span, last int64) (string, error) {
-	if s.reverse {
+// readSpan returns the first page of s, and reports whether s has more messages.
+func (l *listener) readSpan(ctx context.Context, key string, s span) (found []message.Message, more bool, err error) {
+	q := message.RangeQuery{Key: key, From: s.from, To: s.to, Reverse: s.reverse, Limit: min(s.limit+1, excerptMessages)}
+	e, err := l.excerpt(ctx, q)
+	if found = e.Messages; err == nil && !e.Complete && len(found) <= s.limit {
+		found, err = l.cfg.Keys.Range(ctx, key, s.from, s.to, s.reverse, s.limit+1, pageBytes)
+	}
+	switch {
+	case err != nil:
+		return nil, false, err
+	case len(found) > s.limit:
+		return found[:s.limit], true, nil
+	case e.Complete || len(found) == 0:
+		return found, false, nil
+	}
+	// The page may have ended at its byte limit.
+	if last := found[len(found)-1].Mid; s.reverse {
 		s.to = last - 1
 	} else {
 		s.from = last + 1
 	}
-	more, err := l.cfg.Keys.Range(ctx, key, s.from, s.to, s.reverse, 1, 1)
-	if len(more) == 0 || err != nil {
-		return "", err
+	next, err := l.cfg.Keys.Range(ctx, key, s.from, s.to, s.reverse, 1, 1)
+	return found, len(next) > 0, err
+}
+
+// excerptMessages is the most messages that are read as an excerpt.
+const excerptMessages = 128
+
+// excerpt reads at most smallPage bytes of a range, which is all that most requests need. If the
+// store is in the process, the excerpt is empty and incomplete.
+func (l *listener) excerpt(ctx context.Context, q message.RangeQuery) (message.Excerpt, error) {
+	if l.cfg.Excerpts == nil {
+		return message.Excerpt{}, nil
 	}
-	return message.FormatID(last), nil
+	q.MaxBytes = smallPage
+	found, err := l.cfg.Excerpts.RangeBatch(ctx, []message.RangeQuery{q})
+	if err != nil {
+		return message.Excerpt{}, err
+	}
+	return found[0], nil
 }
 
 // remove forgets stored messages, those of the ids given or all.

@@ -60,9 +60,16 @@ type Keys interface {
 	Kick(ctx context.Context, key string, tags ...uint64) (int, error)
 }
 
+// Excerpts reads the start of a range from a shared store, and reports in the same round trip
+// whether the range has more messages. channel.BatchReader describes the method.
+type Excerpts interface {
+	RangeBatch(ctx context.Context, queries []message.RangeQuery) ([]message.Excerpt, error)
+}
+
 // Config is what the handlers of all listeners share. What is not marked as required may be nil.
 type Config struct {
 	Keys      Keys                                  // required
+	Excerpts  Excerpts                              // nil: the store is in the process
 	Settings  func() *Settings                      // required: the current ones, never nil
 	Tokens    *auth.Tokens                          // nil: auth = none
 	Cluster   Cluster                               // nil: the node is in none

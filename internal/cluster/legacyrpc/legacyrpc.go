@@ -33,6 +33,12 @@ type Keys interface {
 	Kick(ctx context.Context, key string, tags ...uint64) (int, error)
 }
 
+// Excerpts reads the start of a range from a shared store, and reports in the same round trip
+// whether the range has more messages. channel.BatchReader describes the method.
+type Excerpts interface {
+	RangeBatch(ctx context.Context, queries []message.RangeQuery) ([]message.Excerpt, error)
+}
+
 // Tokens is what subscribers show to be let in.
 type Tokens interface {
 	// Check fails with message.ErrUnknownKey or message.ErrToken for a token that is not good.
@@ -52,6 +58,7 @@ type Settings struct {
 
 // Config has what a server needs.
 type Config struct {
+	Excerpts Excerpts        // nil: the store is in the process
 	Keys     Keys            // required
 	Tokens   Tokens          // nil: subscribers need none
 	Settings func() Settings // required
@@ -90,6 +97,8 @@ const (
 	slack = 1 << 20
 	// pageBytes is how much payload is read from the store at a time (or one message).
 	pageBytes = 256 << 10
+	// excerptMessages is the most messages on the first page from a shared store.
+	excerptMessages = 128
 	// maxPushes is how many keys are pushed to at a time.
 	maxPushes = 1000
 	// workTimeout ends what a call began, whether or not its caller still waits.

@@ -109,6 +109,19 @@ func (s *Server) readAll(ctx context.Context, key string, after int64, reply *Me
 
 // read fills reply page by page, within what all answers may hold.
 func (s *Server) read(ctx context.Context, key string, after int64, reply *MessageGetResp) error {
+	if s.cfg.Excerpts != nil && after < math.MaxInt64 {
+		q := message.RangeQuery{Key: key, From: after + 1, To: math.MaxInt64, Limit: excerptMessages, MaxBytes: pageBytes}
+		found, err := s.cfg.Excerpts.RangeBatch(ctx, []message.RangeQuery{q})
+		if err != nil {
+			return err
+		}
+		if page := found[0].Messages; len(page) > 0 {
+			after, err = page[len(page)-1].Mid, s.hold(page, reply)
+		}
+		if err != nil || found[0].Complete {
+			return err
+		}
+	}
 	for after < math.MaxInt64 {
 		page, err := s.cfg.Keys.Range(ctx, key, after+1, math.MaxInt64, false, 0, pageBytes)
 		if err != nil || len(page) == 0 {

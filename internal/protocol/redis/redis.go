@@ -76,6 +76,11 @@ func (p *Protocol) Read(s gateway.Session, in []byte, do *gateway.Step) int {
 			return len(in)
 		}
 	}
+	if reply, n := c.Skip(do.Reply); n > 0 {
+		do.Reply = reply
+		p.rest(s, c)
+		return n
+	}
 	sc, _ := do.Scratch.(*scratch)
 	if sc == nil {
 		sc = new(scratch)
@@ -110,6 +115,12 @@ func (p *Protocol) Read(s gateway.Session, in []byte, do *gateway.Step) int {
 	case redis.Pushes(args[0]) && !s.HasRoom(), !redis.Pushes(args[0]) && s.IsBusy():
 		do.Later = true
 		return 0
+	}
+	if pipeline := p.server.NewPipeline(c.Session, args, n); pipeline != nil {
+		if fill(pipeline, in[n:], bounds, s.Kind() == gateway.Admin); pipeline.Worthwhile() {
+			p.runPipeline(c, pipeline, do)
+			return 0
+		}
 	}
 	from := len(do.Reply)
 	do.Reply = p.server.Command(c.Session, args, do.Reply, &sc.step)

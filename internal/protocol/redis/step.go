@@ -231,7 +231,7 @@ func (p *Protocol) wait(s gateway.Session, c *client, step *redis.Step, do *gate
 	}
 	do.Wait = &gateway.Wait{
 		Keys: w.Keys, After: w.After, Group: w.Group, Block: w.Block, Try: w.Try, Append: w.Append, Fail: p.server.AppendError, None: w.None,
-		Mute: step.Mute, Size: w.Size, MaxReply: w.Most,
+		Mute: step.Mute, Size: w.Size, MaxReply: w.Most, RepeatsKey: w.RepeatsKey,
 	}
 	if c.OpensKeys() {
 		do.Wait.Passes = make([]message.Pass, len(w.Keys))

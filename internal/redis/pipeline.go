@@ -1,0 +1,260 @@
+package redis
+
+import (
+	"context"
+
+	"gopush/internal/parallel"
+)
+
+// With a store that is reached over a network, consecutive commands of a connection run at the same
+// time if they do not depend on each other. Their replies keep the order of the commands.
+//
+//	commands ─> Pipeline.Add ─> Pipeline.Run ─┬─ finished: the reply
+//	                                          └─ needs more memory: Server.Command, in its turn
+//
+// A read does not know the size of its reply in advance. If each read reserved the largest reply,
+// few reads would fit into memory at once. In a pipeline, a read therefore gets a small budget
+// (call.try), and is repeated with the full budget if that is not enough.
+
+const (
+	// maxPipelined is the most commands in a Pipeline.
+	maxPipelined = 512
+	// commandBytes is the memory that a running command needs beside its reply.
+	commandBytes = 4 << 10
+	// tryBytes is the budget of a read for each of its keys.
+	tryBytes = 64 << 10
+	// tryMessages is the most messages of a key that a read with a small budget returns.
+	tryMessages = 128
+
+	// A finished reply may have to wait for an earlier command that is repeated, and the gateway
+	// does not account for it meanwhile. The commands of public clients therefore get less: all but
+	// the first share publicHeldBytes, and each read gets publicTryBytes for each of its keys.
+	publicHeldBytes = 64 << 10
+	publicTryBytes  = 4 << 10
+)
+
+// pipelined are the commands that affect only the keys that they name, and not the session.
+const pipelined = "del exists memory|usage pttl ttl type unlink xack xautoclaim xclaim xdel xlen xpending xrange " +
+	"xread xreadgroup xrevrange xtrim xinfo|consumers xinfo|groups xinfo|stream " +
+	"xgroup|create xgroup|createconsumer xgroup|delconsumer xgroup|destroy xgroup|setid"
+
+// Pipeline is a sequence of independent commands of one connection.
+type Pipeline struct {
+	server  *Server
+	session *Session
+	steps   []pipelineStep
+	bytes   int // sum of the reply budgets
+
+	users    map[string]*command // by key, the last command that names it
+	messages map[keyedID]bool    // the messages that XACK and XDEL commands name
+	madeMore bool                // Session.more exists only to hold the pipeline
+}
+
+type keyedID struct {
+	key string
+	mid int64
+}
+
+// pipelineStep is a command of a Pipeline.
+type pipelineStep struct {
+	size   int // of the request, in bytes
+	budget int // for the reply, in bytes
+	run    func(ctx context.Context) (reply []byte, finished bool)
+	reply  []byte // nil once it has been sent
+	done   bool
+	tries  bool // it may not finish
+}
+
+// NewPipeline returns a pipeline whose first command is args, a request of size bytes. It returns
+// nil if the command must be passed to Command instead.
+func (s *Server) NewPipeline(c *Session, args [][]byte, size int) *Pipeline {
+	if s.cfg.Batches == nil || c.state&(muted|mutedOnce|approached) != 0 || c.pipeline() != nil || s.findPipelined(args) == nil {
+		return nil
+	}
+	p := &Pipeline{server: s, session: c, users: map[string]*command{}}
+	if !p.Add(args, size) {
+		return nil
+	}
+	return p
+}
+
+// findPipelined returns the command that args name, or nil if it cannot be part of a pipeline.
+func (s *Server) findPipelined(args [][]byte) *command {
+	c := s.commands.find(args[0])
+	if c != nil && c.subcommands != nil && len(args) > 1 {
+		c = c.byName.find(args[1])
+	}
+	if c == nil || !c.pipelined || !c.fits(len(args)) {
+		return nil
+	}
+	if c.keys.find != nil { // XREAD and XREADGROUP may block.
+		if o, _ := parseReading(args, true); o.blocks {
+			return nil
+		}
+	}
+	return c
+}
+
+// Add appends the next command of the connection, a request of size bytes, and reports whether it
+// could. If it could not, the command has had no effect, and no further command may be added.
+func (p *Pipeline) Add(args [][]byte, size int) bool {
+	command := p.server.findPipelined(args)
+	if command == nil || len(p.steps) == maxPipelined || !p.claimKeys(command, args) {
+		return false
+	}
+	var step Step
+	step.call = call{reply: reply{three: p.session.RESP3()}, server: p.server, session: p.session, args: args, step: &step}
+	p.server.run(&step.call)
+	switch step.Kind {
+	case Done:
+		p.server.Stats.countReply(step.call.dst)
+		p.steps = append(p.steps, pipelineStep{size: size, reply: step.call.dst, done: true})
+		return true
+	case Work:
+		return p.addWork(&step, size)
+	}
+	return false
+}
+
+// claimKeys records the keys of a command. It reports whether the command is independent of the
+// earlier ones: it names other keys, or it acknowledges or deletes other messages of their key.
+func (p *Pipeline) claimKeys(c *command, args [][]byte) bool {
+	first, end, step := c.keysOf(args)
+	commutes := c.name == "xack" && p.claimMessages(args[1], args[3:]) || c.name == "xdel" && p.claimMessages(args[1], args[2:])
+	for i := first; i < end; i += step {
+		if user := p.users[string(args[i])]; user != nil && (user != c || !commutes) {
+			return false
+		}
+	}
+	for i := first; i < end; i += step {
+		p.users[string(args[i])] = c
+	}
+	return true
+}
+
+// claimMessages records message IDs of a key, and reports whether no earlier command named them.
+func (p *Pipeline) claimMessages(key []byte, ids [][]byte) bool {
+	mids, ok := parseMids(ids)
+	if p.messages == nil {
+		p.messages = map[keyedID]bool{}
+	}
+	name := string(key)
+	for _, mid := range mids {
+		ok = ok && !p.messages[keyedID{name, mid}]
+		p.messages[keyedID{name, mid}] = true
+	}
+	return ok
+}
+
+// addWork appends a command that calls the store, and reports whether its reply fits the budget.
+func (p *Pipeline) addWork(step *Step, size int) bool {
+	admin, first := p.session.is(admin), len(p.steps) == 0
+	work, try, budget := step.Work, step.try, step.Most
+	if try != nil && (admin || first) {
+		budget = min(budget, step.tryKeys*tryBytes)
+	} else if try != nil {
+		budget = min(budget, step.tryKeys*publicTryBytes)
+	}
+	most := p.server.cfg.Limits().MaxReplyBytes[1]
+	if !admin && !first {
+		most = p.steps[0].budget + publicHeldBytes
+	}
+	if !first && p.bytes+budget > most {
+		return false
+	}
+	run := func(ctx context.Context) ([]byte, bool) {
+		if try != nil {
+			return try(ctx, budget)
+		}
+		reply, _ := work(ctx, nil)
+		return reply, true
+	}
+	p.bytes += budget
+	p.steps = append(p.steps, pipelineStep{size: size, budget: budget, run: run, tries: try != nil})
+	return true
+}
+
+// Worthwhile reports whether the pipeline must be run. Otherwise it consists of one command that
+// has had no effect yet, and that the caller passes to Command.
+func (p *Pipeline) Worthwhile() bool { return len(p.steps) > 1 || p.steps[0].tries || p.steps[0].done }
+
+// MaxBytes returns the memory that Run needs, in the unit of Step.Most.
+func (p *Pipeline) MaxBytes() int { return p.bytes + len(p.steps)*commandBytes }
+
+// Run runs the commands concurrently, and may block. It appends the replies to dst, up to the first
+// command that must be repeated. The owner of the session then calls Session.Await.
+func (p *Pipeline) Run(ctx context.Context, dst []byte) []byte {
+	parallel.Each(len(p.steps), maxPipelined, func(i int) error {
+		s := &p.steps[i]
+		if !s.done {
+			s.reply, s.done = s.run(ctx)
+		}
+		if s.run = nil; s.done {
+			p.server.Stats.Commands.Add(1)
+		}
+		return nil
+	})
+	for i := 0; i < len(p.steps) && p.steps[i].done; i++ {
+		dst, p.steps[i].reply = append(dst, p.steps[i].reply...), nil
+	}
+	p.users, p.messages = nil, nil
+	return dst
+}
+
+// Await tells the session that the next requests of its connection are those of p, which has run.
+// The owner of the session calls Skip before it parses a request.
+func (c *Session) Await(p *Pipeline) {
+	p.madeMore = c.more == nil
+	c.also().pipeline = p
+}
+
+// Skip returns the total size of the next requests that a pipeline has finished. It appends a reply
+// to dst if one has not been sent yet. If size is 0, the next request must be passed to Command.
+func (c *Session) Skip(dst []byte) (reply []byte, size int) {
+	p := c.pipeline()
+	if p == nil {
+		return dst, 0
+	}
+	for from := len(dst); len(dst) == from && c.pipeline() != nil && p.steps[0].done; c.advancePipeline() {
+		dst, size = append(dst, p.steps[0].reply...), size+p.steps[0].size
+	}
+	return dst, size
+}
+
+// advancePipeline removes the first command of the session's pipeline, if there is a pipeline.
+func (c *Session) advancePipeline() {
+	p := c.pipeline()
+	if p == nil {
+		return
+	}
+	p.steps[0].reply = nil
+	if p.steps = p.steps[1:]; len(p.steps) > 0 {
+		return
+	}
+	if c.more.pipeline = nil; p.madeMore {
+		c.more = nil
+	}
+}
+
+func (c *Session) pipeline() *Pipeline {
+	if c.more == nil {
+		return nil
+	}
+	return c.more.pipeline
+}
+
+// try offers a way to run the command c with a small memory budget, which is shared by so many
+// keys. f reports whether it has replied. If it has not, it must have changed nothing.
+func (c *call) try(keys int, f func(ctx context.Context, r *reply, maxBytes int) bool) {
+	if c.server.cfg.Batches == nil {
+		return
+	}
+	three, stats := c.three, &c.server.Stats
+	c.step.tryKeys = keys
+	c.step.try = func(ctx context.Context, maxBytes int) ([]byte, bool) {
+		r := reply{three: three}
+		finished := f(ctx, &r, maxBytes)
+		stats.countReply(r.dst)
+		return r.dst, finished
+	}
+}
