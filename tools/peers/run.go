@@ -23,7 +23,7 @@ const runAtMost = 4 * time.Minute
 
 // idleAtOnce is the number of servers whose idle memory is measured at the same time. Such a run
 // mostly waits for the memory to settle, and reports no time that other processes could distort.
-const idleAtOnce = 6
+const idleAtOnce = 3
 
 // runner measures workloads one after the other.
 type runner struct {
