@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strconv"
 
 	"github.com/redis/rueidis"
@@ -14,27 +15,67 @@ import (
 
 var backlogScript = newReader("record", "backlog")
 
+// backlogKeys is the most keys in one call of backlog.lua. A call for many keys costs Redis about
+// half as much as one call for each.
+const backlogKeys = 16
+
 // BacklogBatch implements channel.Backlogs. It needs a script, because XRANGE cannot limit bytes.
 func (s *Store) BacklogBatch(ctx context.Context, queries []channel.BacklogQuery) []channel.Result[channel.Backlog] {
-	calls, times := make([]scriptCall, len(queries)), s.times()
-	for i, q := range queries {
-		args := []string{times[0], times[1], formatMid(q.After), formatID(q.After), strconv.Itoa(q.Limit), strconv.Itoa(q.MaxBytes)}
-		calls[i] = scriptCall{backlogScript, []string{s.name(recordKind, q.Key), s.name(streamKind, q.Key)}, args}
+	most := backlogKeys
+	if s.client.Mode() == rueidis.ClientModeCluster || s.isSharded.Load() {
+		most = 1
 	}
-	results := make([]channel.Result[channel.Backlog], len(queries))
+	groups := slices.Collect(slices.Chunk(queries, most))
+	calls := make([]scriptCall, len(groups))
+	for i, group := range groups {
+		calls[i] = s.backlogCall(group)
+	}
+	results := make([]channel.Result[channel.Backlog], 0, len(queries))
 	for i, r := range s.runBatch(ctx, calls) {
-		key := queries[i].Key
-		parse := func(m rueidis.RedisMessage) (channel.Backlog, error) { return s.parseBacklog(key, m) }
-		results[i] = parseResult(r, parse, "read", key)
+		if len(groups[i]) > 1 && isCrossSlot(r.Err) {
+			s.isSharded.Store(true)
+			results = append(results, s.BacklogBatch(ctx, groups[i])...)
+		} else {
+			results = s.appendBacklogs(results, r, groups[i])
+		}
 	}
 	return results
 }
 
-// parseBacklog reads the reply of backlog.lua.
+func (s *Store) backlogCall(queries []channel.BacklogQuery) scriptCall {
+	names := make([]string, 0, 2*len(queries))
+	args := slices.Grow(s.times(), 4*len(queries))
+	for _, q := range queries {
+		names = append(names, s.name(recordKind, q.Key), s.name(streamKind, q.Key))
+		args = append(args, formatMid(q.After), "("+formatID(q.After), strconv.Itoa(q.Limit), strconv.Itoa(q.MaxBytes))
+	}
+	return scriptCall{backlogScript, names, args}
+}
+
+// appendBacklogs appends a result for each of queries, which r answers.
+func (s *Store) appendBacklogs(results []channel.Result[channel.Backlog], r reply, queries []channel.BacklogQuery) []channel.Result[channel.Backlog] {
+	replies, _ := r.Value.ToArray()
+	if r.Err == nil && len(replies) != len(queries) {
+		r.Err = fmt.Errorf("%w: backlog.lua replied for %d of %d keys", channel.ErrUnavailable, len(replies), len(queries))
+	}
+	for i, q := range queries {
+		if r.Err == nil {
+			r.Value = replies[i]
+		}
+		parse := func(m rueidis.RedisMessage) (channel.Backlog, error) { return s.parseBacklog(q.Key, m) }
+		results = append(results, parseResult(r, parse, "read", q.Key))
+	}
+	return results
+}
+
+// parseBacklog reads the reply of backlog.lua for one key.
 func (s *Store) parseBacklog(key string, reply rueidis.RedisMessage) (channel.Backlog, error) {
 	values, err := reply.ToArray()
-	if err != nil || len(values) < 2 {
-		return channel.Backlog{}, errors.Join(fmt.Errorf("backlog.lua replied %d values", len(values)), err)
+	if err != nil {
+		return channel.Backlog{}, fmt.Errorf("%w: %w", channel.ErrUnavailable, err)
+	}
+	if len(values) < 2 {
+		return channel.Backlog{}, fmt.Errorf("backlog.lua replied %d values", len(values))
 	}
 	last, errLast := values[0].AsInt64()
 	since, errSince := values[1].AsInt64()

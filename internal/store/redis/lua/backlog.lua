@@ -1,22 +1,45 @@
--- KEYS: only the record and the stream.
--- ARGV: now, since, a message ID (19 digits), the same as a stream ID, the most entries, the most bytes of payload.
--- Replies the key's last ID, since, and the stream entries after the ID. The entries are left out if they exceed a limit.
-load()
-if not rec then return { ZERO, began(), {} } end
-local found = {}
-if rec.last <= ARGV[3] then return { rec.last, rec.since, found } end
+-- Reads the backlogs of one or more keys.
+--
+-- KEYS: the record and the stream of each key.
+-- ARGV: now, since, and then for each key: a message ID (19 digits), the same as the exclusive start
+-- of a stream range, the most entries, and the most bytes of payload.
+--
+-- The reply has one element for each key: { last ID, since, the stream entries after the ID }, or an
+-- error. The entries are left out if they exceed a limit.
+local KEYS, ARGV = KEYS, ARGV
 
--- Entries may be large, so the first read is small, and each further one is sized by the entries before it.
-local limit, maxBytes = tonumber(ARGV[5]), tonumber(ARGV[6])
-local from, count, bytes, n = ARGV[4], 8, 0, 0
-while true do
-  local page = call('XRANGE', S, '(' .. from, '+', 'COUNT', count)
-  for i = 1, #page do
-    n, bytes = n + 1, bytes + #field(page[i], 'v')
-    if n > limit or bytes > maxBytes then return { rec.last, rec.since } end
-    found[n] = page[i]
+-- entries returns the entries of the stream from a start on, or nil if they exceed a limit. Entries
+-- may be large, so the first read is small, and each further one is sized by the entries before it.
+local function entries(from, limit, maxBytes)
+  local count, bytes = 4, 0
+  local page = call('XRANGE', S, from, '+', 'COUNT', '4')
+  local found, n = page, 0
+  while true do
+    local size = #page
+    for i = 1, size do
+      n, bytes = n + 1, bytes + #field(page[i], 'v')
+      if n > limit or bytes > maxBytes then return nil end
+      found[n] = page[i]
+    end
+    if size < count then return found end
+    count = math.min(4 * count, limit - n + 1, math.floor((maxBytes - bytes) * n / (bytes + 1)) + 1)
+    page = call('XRANGE', S, '(' .. found[n][1], '+', 'COUNT', count)
   end
-  if #page < count then return { rec.last, rec.since, found } end
-  from = page[count][1]
-  count = math.min(4 * count, limit - n + 1, math.floor((maxBytes - bytes) * n / (bytes + 1)) + 1)
 end
+
+-- backlog returns the reply for the current key, whose arguments begin at ARGV[a].
+local function backlog(a)
+  load()
+  if not rec then return { ZERO, began(), {} } end
+  if rec.last <= ARGV[a] then return { rec.last, rec.since, {} } end
+  return { rec.last, rec.since, entries(ARGV[a + 1], tonumber(ARGV[a + 2]), tonumber(ARGV[a + 3])) }
+end
+
+local replies = {}
+for k = 1, #KEYS / 2 do
+  R, S, rec = KEYS[2 * k - 1], KEYS[2 * k], nil
+  local ok, reply = pcall(backlog, 4 * k - 1)
+  if not ok and type(reply) ~= 'table' then reply = { err = 'ERR ' .. reply } end
+  replies[k] = reply
+end
+return replies
