@@ -210,11 +210,11 @@ func New(cfg Config) (*Gateway, error) {
 	cfg.ReadTimeout = cmp.Or(cfg.ReadTimeout, time.Minute)
 	cfg.MaxHandshakes = cmp.Or(cfg.MaxHandshakes, maxHandshakes)
 	cfg.IdleTimeout = cmp.Or(cfg.IdleTimeout, 2*time.Minute)
-	workers := poolWorkers
+	workers := newPool(poolWorkers)
 	if cfg.Backlogs != nil {
-		workers = networkWorkers
+		workers = &pool{most: networkWorkers, linger: networkLinger}
 	}
-	g := &Gateway{cfg: cfg, pool: newPool(workers), checks: make(chan struct{}, workers), replies: replies{readers: cfg.Readers}, handshakes: newPool(int(numKinds) * cfg.MaxHandshakes), tlsBuffers: findTLSBuffers(), calculating: fair.NewRoom(int64(runtime.GOMAXPROCS(0))), scans: scans{turn: make(chan struct{}, 1)}}
+	g := &Gateway{cfg: cfg, pool: workers, checks: make(chan struct{}, workers.most), replies: replies{readers: cfg.Readers}, handshakes: newPool(int(numKinds) * cfg.MaxHandshakes), tlsBuffers: findTLSBuffers(), calculating: fair.NewRoom(int64(runtime.GOMAXPROCS(0))), scans: scans{turn: make(chan struct{}, 1)}}
 	for kind := range g.shaking {
 		g.shaking[kind].most = cfg.MaxHandshakes
 	}

@@ -153,7 +153,7 @@ func BenchmarkResume(b *testing.B) {
 			b.ReportAllocs()
 			for b.Loop() {
 				c := l.dial(hello)
-				l.g.pool.next()() // reads, and posts the page
+				l.g.pool.next(nil)() // reads, and posts the page
 				if c.resuming() != nil {
 					b.Fatal("the device is not live")
 				}

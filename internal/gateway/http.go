@@ -88,7 +88,7 @@ func mentionsWebSocket(head []byte) bool {
 
 // handshake serves a WebSocket handshake; other requests go to net/http.
 func (l *loop) handshake(c *conn, b []byte, size int) int {
-	r, err := http.ReadRequest(bufio.NewReader(bytes.NewReader(b[:size])))
+	r, err := http.ReadRequest(bufio.NewReaderSize(bytes.NewReader(b[:size]), size))
 	if err != nil || r.Method != http.MethodGet || r.Header.Get("Upgrade") == "" {
 		l.handOver(c, b)
 		return 0

@@ -2,6 +2,7 @@ package gateway
 
 import (
 	"sync"
+	"time"
 
 	"gopush/internal/fair"
 )
@@ -14,6 +15,10 @@ const (
 	// mostly wait for answers, and the store's client sends their calls together. With a round trip
 	// of 5 ms, one address can make 100,000 calls a second, which is more than Redis can answer.
 	networkWorkers = 768
+
+	// networkLinger is how long such workers wait for another job. A new goroutine has to grow its
+	// stack, which costs about as much as the rest of a read.
+	networkLinger = 100 * time.Millisecond
 )
 
 // pool runs what a loop must not wait for: store reads, token checks.
@@ -21,13 +26,17 @@ const (
 //	runFor ─┬─ the address has less than its share ─> jobs ─> workers
 //	        └─ later ─ when one of its jobs has ended ──^
 type pool struct {
-	most int // workers; set by newPool, never changed
-	wg   sync.WaitGroup
+	most   int           // workers; set by newPool, never changed
+	linger time.Duration // for how long idle workers stay; set before the first job
+	wg     sync.WaitGroup
 
 	mu      sync.Mutex
 	jobs    []func() // guarded by mu
 	running int      // workers; guarded by mu
 	stopped bool     // guarded by mu
+
+	idle    []chan func() // of the workers that linger, the most recent one last; guarded by mu
+	reaping bool          // a timer will end the idle workers; guarded by mu
 
 	shares map[fair.Address]int // jobs of addresses that wait for a worker or run; guarded by mu
 	later  fair.Queue[func()]   // jobs of addresses that have their share; guarded by mu
@@ -51,6 +60,11 @@ func (p *pool) run(job func()) bool {
 func (p *pool) add(job func()) bool {
 	if p.stopped || len(p.jobs)+p.later.Len() >= poolQueue {
 		return false
+	}
+	if n := len(p.idle) - 1; n >= 0 {
+		p.idle[n] <- job
+		p.idle = p.idle[:n]
+		return true
 	}
 	p.jobs = append(p.jobs, job)
 	if p.running < p.most {
@@ -100,24 +114,50 @@ func (p *pool) ended(from fair.Address) {
 
 // work runs jobs until there are none.
 func (p *pool) work() {
-	for job := p.next(); job != nil; job = p.next() {
+	var wake chan func()
+	if p.linger > 0 {
+		wake = make(chan func(), 1)
+	}
+	for job := p.next(wake); job != nil; job = p.next(wake) {
 		job()
 	}
 }
 
-// next returns the next job, or nil for a worker to end.
-func (p *pool) next() func() {
+// next returns the next job, or nil for a worker to end. If no job is queued and wake is not nil,
+// the worker lingers, and may receive a job from wake.
+func (p *pool) next(wake chan func()) func() {
 	p.mu.Lock()
-	defer p.mu.Unlock()
-	if len(p.jobs) == 0 {
+	if len(p.jobs) > 0 {
+		job := p.jobs[0]
+		p.jobs[0] = nil // may be long in the array
+		p.jobs = p.jobs[1:]
+		p.mu.Unlock()
+		return job
+	}
+	p.jobs = nil
+	if wake == nil || p.stopped {
 		p.running--
-		p.jobs = nil
+		p.mu.Unlock()
 		return nil
 	}
-	job := p.jobs[0]
-	p.jobs[0] = nil // may be long in the array
-	p.jobs = p.jobs[1:]
-	return job
+	if !p.reaping {
+		p.reaping = true
+		time.AfterFunc(p.linger, p.endIdle)
+	}
+	p.idle = append(p.idle, wake)
+	p.mu.Unlock()
+	return <-wake
+}
+
+// endIdle ends the workers that linger.
+func (p *pool) endIdle() {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	for _, wake := range p.idle {
+		close(wake)
+	}
+	p.running -= len(p.idle)
+	p.idle, p.reaping = nil, false
 }
 
 // workers returns how many run.
@@ -132,5 +172,6 @@ func (p *pool) stop() {
 	p.mu.Lock()
 	p.stopped, p.jobs, p.later = true, nil, fair.Queue[func()]{}
 	p.mu.Unlock()
+	p.endIdle()
 	p.wg.Wait()
 }

@@ -5,6 +5,7 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"gopush/internal/fair"
@@ -108,4 +109,30 @@ func isStopped(p *pool) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return p.stopped
+}
+
+func TestIdleWorkersAreReusedAndThenEnd(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		p := &pool{most: networkWorkers, linger: networkLinger}
+		ran := 0
+		for range 3 {
+			for range 10 {
+				p.run(func() { ran++ })
+				synctest.Wait()
+			}
+			if n := p.workers(); n != 1 {
+				t.Errorf("%d workers after jobs in sequence, want 1", n)
+			}
+			time.Sleep(2 * networkLinger)
+			if n := p.workers(); n != 0 {
+				t.Errorf("%d workers are left without jobs", n)
+			}
+		}
+		p.run(func() { ran++ })
+		synctest.Wait()
+		if p.stop(); ran != 31 || p.workers() != 0 {
+			t.Errorf("%d of 31 jobs have run, and %d workers are left after stop", ran, p.workers())
+		}
+	})
 }

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"gopush/internal/channel"
+	"gopush/internal/fair"
 	"gopush/internal/message"
 	"gopush/internal/promise"
 )
@@ -112,11 +113,11 @@ func (l *loop) isCurrent(r *resume) bool {
 }
 
 // skipRead continues r with an empty last page. It does so later, because the answer to the
-// subscription may not have been sent yet.
+// subscription may not have been sent yet. The step is so short that all addresses share one queue.
 func (l *loop) skipRead(c *conn, r *resume) {
 	r.reading, r.isAnswered = true, false
 	id := c.id
-	l.joins.Add(l.address(c), joined{func(l *loop) {
+	l.joins.Add(fair.Address{}, joined{func(l *loop) {
 		if c := l.find(id); c != nil && c.resuming() == r {
 			l.missed(c, r, channel.Page{Last: true, Since: r.since}, nil)
 		}
