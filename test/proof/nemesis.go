@@ -53,6 +53,7 @@ func (r *run) step(ctx context.Context, s step) error {
 	if err := errors.Join(injected, healed); err != nil {
 		return fmt.Errorf("%s: %w", f.Name(), err)
 	}
+	r.logf("healed: %s", s.kind.Name)
 	return nil
 }
 

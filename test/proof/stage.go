@@ -73,6 +73,7 @@ func (s *stage) run(ctx context.Context, timeout time.Duration) error {
 	if err := cmp.Or(s.err, s.ctx.Err()); err != nil {
 		return fmt.Errorf("scenario %q: %w", s.key.name, err)
 	}
+	s.r.logf("scenario %q is complete", s.key.name)
 	return nil
 }
 
