@@ -75,7 +75,8 @@ func (c *check) prevs() {
 		case w.prev != before && c.restoredSince(before, math.MaxInt64):
 			// A restore may have removed the message before this one. Clients get a notice instead.
 		case w.prev < before:
-			c.find(SilentGap, "mid %d (%s) has prev %d for %s, but %d is stored between: %s", mid, c.name(w.number), w.prev, w.who, before, c.name(c.seen[before].number))
+			c.find(SilentGap, "mid %d (%s) has prev %d for %s, but %d is stored between: %s, known to %s",
+				mid, c.name(w.number), w.prev, w.who, before, c.name(c.seen[before].number), c.seen[before].who)
 		case w.prev > before && !c.key.fleeting:
 			c.find(Wrong, "mid %d (%s) has prev %d for %s, which is nobody's: the last before it is %d", mid, c.name(w.number), w.prev, w.who, before)
 		}

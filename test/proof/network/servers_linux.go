@@ -24,7 +24,9 @@ func (n *Network) place(p *proof.Process, h *lab.Host, ready func(context.Contex
 	inner := p.Command
 	p.Command = func() *exec.Cmd {
 		cmd := inner()
-		return h.Command(cmd.Args[0], cmd.Args[1:]...)
+		placed := h.Command(cmd.Args[0], cmd.Args[1:]...)
+		placed.Dir = cmd.Dir
+		return placed
 	}
 	p.Ready = func(ctx context.Context) error {
 		ctx, cancel := context.WithTimeout(ctx, askTime)
