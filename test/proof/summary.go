@@ -40,66 +40,65 @@ func (s *Summary) WriteFile(file string) error {
 	return os.WriteFile(file, append(text, '\n'), 0o644)
 }
 
-// row is what the runs of a table's row have in common.
+// row holds the totals of several runs.
 type row struct {
-	name                                     string
-	runs, injected, pushes, deliveries, gaps int
-	seconds                                  float64
-	lost, doubled, disordered, silent, other int
+	runs, faults, pushes, deliveries, gaps int
+	seconds                                float64
+	violations, allowedLosses              int
 }
 
-func (w *row) add(r *Report, injected int) {
+func (w *row) add(r *Report) {
 	w.runs++
 	w.seconds += r.Seconds
-	w.injected += injected
+	w.faults += total(r.Faults)
 	w.pushes += total(r.Acknowledged)
 	w.deliveries += total(r.Deliveries)
 	w.gaps += total(r.GapsTold)
-	for breach, n := range r.Breaches {
-		switch breach {
-		case Lost:
-			w.lost += n
-		case Doubled, Redelivered:
-			w.doubled += n
-		case Disordered:
-			w.disordered += n
-		case SilentGap:
-			w.silent += n
-		default:
-			w.other += n
-		}
+	w.allowedLosses += r.Excused[Lost]
+	for _, n := range r.Breaches {
+		w.violations += n
 	}
 }
 
-// Tables returns the tables of docs/reliability.md: a row for each topology, and one for each kind of fault.
+// Tables returns the results for docs/reliability.md. Every statement is computed from the reports,
+// so that the page is true for any selection of runs.
 func (s *Summary) Tables() string {
-	topologies, kinds := map[string]*row{}, map[string]*row{}
-	of := func(rows map[string]*row, name string) *row {
-		rows[name] = cmp.Or(rows[name], &row{name: name})
-		return rows[name]
-	}
+	var all row
+	rows, faults, withCentrifuge := map[string]*row{}, map[string]bool{}, 0
 	for _, r := range s.Reports {
-		of(topologies, r.Topology).add(r, total(r.Faults))
-		for kind, n := range r.Faults {
-			of(kinds, kind).add(r, n)
+		all.add(r)
+		rows[r.Topology] = cmp.Or(rows[r.Topology], &row{})
+		rows[r.Topology].add(r)
+		for kind := range r.Faults {
+			faults[kind] = true
+		}
+		if r.hasCentrifugeClients() {
+			withCentrifuge++
 		}
 	}
 	var b strings.Builder
-	b.WriteString("| Nodes and store | Runs | Minutes | Faults | Acknowledged pushes | Deliveries | Gap notices | Lost | Repeated | Reordered | Unreported gaps | Other |\n" +
-		"| --- | --- | --- | --- | --- | --- | --- | --- | --- | --- | --- | --- |\n")
-	for _, name := range slices.Sorted(maps.Keys(topologies)) {
-		w := topologies[name]
-		fmt.Fprintf(&b, "| %s | %d | %.0f | %d | %d | %d | %d | %s\n", name, w.runs, w.seconds/60, w.injected, w.pushes, w.deliveries, w.gaps, w.breaches())
+	fmt.Fprintf(&b, "The table covers %d runs with %.0f minutes of load and %d faults of %d kinds. **Violations of the guarantees: %d.**\n",
+		all.runs, all.seconds/60, all.faults, len(faults), all.violations)
+	if withCentrifuge < all.runs {
+		fmt.Fprintf(&b, "%d of these runs used an earlier version of the test, without Centrifuge clients, EventSource clients and scenarios.\n",
+			all.runs-withCentrifuge)
 	}
-	b.WriteString("\n| Fault | Times | Acknowledged pushes in these runs | Deliveries | Lost | Repeated | Reordered | Unreported gaps | Other |\n" +
-		"| --- | --- | --- | --- | --- | --- | --- | --- | --- |\n")
-	for _, name := range slices.Sorted(maps.Keys(kinds)) {
-		w := kinds[name]
-		fmt.Fprintf(&b, "| %s | %d | %d | %d | %s\n", name, w.injected, w.pushes, w.deliveries, w.breaches())
+	b.WriteString("\n| Setup | Runs | Minutes | Faults | Acknowledged pushes | Deliveries | Gap notices | Violations |\n" +
+		"| --- | --- | --- | --- | --- | --- | --- | --- |\n")
+	for _, name := range slices.Sorted(maps.Keys(rows)) {
+		w := rows[name]
+		fmt.Fprintf(&b, "| %s | %d | %.0f | %d | %d | %d | %d | %d", name, w.runs, w.seconds/60, w.faults, w.pushes, w.deliveries, w.gaps, w.violations)
+		if w.allowedLosses > 0 {
+			fmt.Fprintf(&b, ", not counting %d losses that this setup [allows](#limits)", w.allowedLosses)
+		}
+		b.WriteString(" |\n")
 	}
 	return b.String()
 }
 
-func (w *row) breaches() string {
-	return fmt.Sprintf("%d | %d | %d | %d | %d |", w.lost, w.doubled, w.disordered, w.silent, w.other)
+// hasCentrifugeClients reports whether a client of the run used the Centrifuge protocol.
+func (r *Report) hasCentrifugeClients() bool {
+	return slices.ContainsFunc(slices.Collect(maps.Keys(r.Connections)), func(client string) bool {
+		return strings.HasPrefix(client, "Centrifuge")
+	})
 }
