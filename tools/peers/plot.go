@@ -56,6 +56,7 @@ func (s *section) draw(dir string, outcomes map[string]*outcome) error {
 	p.Title.Text = s.plot
 	p.X.Label.Text, p.X.Min = s.metrics[0].title, 0
 	p.Y.LineStyle.Width, p.Y.Tick.LineStyle.Width = 0, 0
+	p.Y.Padding = 24 // A viewer without the font may draw the labels wider.
 	names := make([]string, len(bars))
 	for i, b := range bars {
 		names[i] = b.label
