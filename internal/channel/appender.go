@@ -23,7 +23,7 @@ import (
 // sharedAppenders is how many appends to a shared store may be in progress. With more than one, a
 // push does not wait for the round trip of the previous batch, and the node and the store work at
 // the same time.
-const sharedAppenders = 4
+const sharedAppenders = 8
 
 // Bounds of one append: the rest goes into the next one.
 const (

@@ -89,6 +89,8 @@ type extra struct {
 
 	doubt message.Span // valid while doubtful: from the first to the last mid of those of which nobody knows whether they are stored
 
+	ended chan struct{} // closed when the unclaimed append ends; nil if no resume waits for that
+
 	held  []*message.Message // by mid: what was fed while nothing could be released
 	bytes int                // of held
 	looks bool               // a timer will have the store read again
@@ -118,7 +120,7 @@ func (c *Channel) idle() bool { return c.state&scheduled == 0 && !c.waits() }
 
 // tidy drops c's extra if there is nothing in it.
 func (c *Channel) tidy() {
-	if x := c.extra; x != nil && len(x.slots) == 0 && len(x.queue) == 0 && x.followers == 0 && x.pins == 0 && x.links == 0 && len(x.held) == 0 && !x.again && !x.looks && c.state&doubtful == 0 {
+	if x := c.extra; x != nil && len(x.slots) == 0 && len(x.queue) == 0 && x.followers == 0 && x.pins == 0 && x.links == 0 && len(x.held) == 0 && !x.again && !x.looks && c.state&(doubtful|unclaimed) == 0 {
 		c.extra = nil
 	}
 }

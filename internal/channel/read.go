@@ -91,7 +91,8 @@ func (h *Hub) released(key string, stored int64) (upto, last int64, known bool) 
 		return c.released, min(c.stored, c.released), c.state&loaded != 0
 	case c.state&loaded != 0: // what it knows may be newer than the answer of the store
 		stored = max(stored, c.stored)
-	case c.state&unclaimed != 0 && stored > c.released: // the append has yet to emit this message
+	case c.state&unclaimed != 0 && stored > c.released: // it may be the append's own message
+		return c.released, 0, false
 	case c.state&behind == 0 && (h.cfg.Owns == nil || stored <= c.released):
 		c.know(stored)
 	}
@@ -106,6 +107,9 @@ func (h *Hub) standing(ctx context.Context, key string) (upto, last, since int64
 			return 0, 0, 0, err
 		}
 		upto, last, known := h.released(key, info.Last)
+		if !known && h.awaitUnclaimed(ctx, key) {
+			continue
+		}
 		if !known {
 			if last, known, err = h.lastUpto(ctx, key, upto); known && !h.noteLast(key, upto, last) {
 				continue

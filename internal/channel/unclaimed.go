@@ -1,6 +1,7 @@
 package channel
 
 import (
+	"context"
 	"slices"
 
 	"gopush/internal/message"
@@ -35,6 +36,10 @@ func (p *pending) needsClaim() bool {
 func (h *Hub) endUnclaimed(w *work) {
 	c := w.channel
 	c.state &^= unclaimed
+	if x := c.extra; x != nil && x.ended != nil {
+		close(x.ended)
+		x.ended = nil
+	}
 	switch {
 	case w.results[0] == nil:
 		prev := w.entries[0].Prev
@@ -45,4 +50,26 @@ func (h *Hub) endUnclaimed(w *work) {
 	case isUnknown(w.results[0]) && c.state&loaded == 0:
 		c.state |= behind
 	}
+}
+
+// awaitUnclaimed waits until the unclaimed append to key has ended or ctx is done, and reports
+// whether there was one. A resume must not return the message of that append earlier: the replicas
+// may not have it yet, and a failover could still lose it.
+func (h *Hub) awaitUnclaimed(ctx context.Context, key string) bool {
+	at := h.lock(key)
+	c := at.bucket.find(at.hash, key)
+	if c == nil || c.state&unclaimed == 0 {
+		at.bucket.mu.Unlock()
+		return false
+	}
+	if c.more().ended == nil {
+		c.extra.ended = make(chan struct{})
+	}
+	ended := c.extra.ended
+	at.bucket.mu.Unlock()
+	select {
+	case <-ended:
+	case <-ctx.Done():
+	}
+	return true
 }

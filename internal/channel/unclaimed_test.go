@@ -127,10 +127,9 @@ func TestSubscriberDuringUnclaimedAppendGetsTheMessage(t *testing.T) {
 						synctest.Wait()
 						c, _, _ := subscribe(t, h, sink, "k", 1)
 						if resumes {
-							if _, err := h.Resume(t.Context(), "k", 0, true); err != nil {
-								t.Error(err)
-							}
+							go resumeAfterAnswer(t, h, time.Now().Add(roundTrip))
 						}
+						time.Sleep(roundTrip)
 						s.answer <- answer
 						time.Sleep(2 * time.Second)
 						if got := textOf(sink.of(c)); got != "1" {
@@ -144,6 +143,15 @@ func TestSubscriberDuringUnclaimedAppendGetsTheMessage(t *testing.T) {
 				})
 			}
 		}
+	}
+}
+
+// resumeAfterAnswer checks that a resume does not return a message before the store has answered
+// its append. Until then, a failover could lose the message.
+func resumeAfterAnswer(t *testing.T, h *channel.Hub, answered time.Time) {
+	page, err := h.Resume(t.Context(), "k", 0, true)
+	if early := time.Until(answered); err != nil || early > 0 && len(page.Messages) > 0 {
+		t.Errorf("Resume = %+v, %v, %v before the append was answered", page, err, early)
 	}
 }
 
