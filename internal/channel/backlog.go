@@ -76,6 +76,9 @@ func (h *Hub) ResumeShort(ctx context.Context, key string, mid int64, first bool
 	}
 	before := h.snapshotOf(key)
 	b, err := h.Backlog(ctx, key, mid)
+	if err == nil {
+		err = h.confirmLast(ctx, key, b.Last)
+	}
 	if err != nil {
 		return Page{}, err
 	}

@@ -102,7 +102,7 @@ func (h *Hub) released(key string, stored int64) (upto, last int64, known bool) 
 // standing returns what released does, with all that the store has to be asked for, and since when it knows the key.
 func (h *Hub) standing(ctx context.Context, key string) (upto, last, since int64, err error) {
 	for {
-		info, err := h.info(ctx, key)
+		info, err := h.confirmedInfo(ctx, key)
 		if err != nil {
 			return 0, 0, 0, err
 		}

@@ -143,7 +143,7 @@ func (h *Hub) Load(ctx context.Context, key string) error {
 	if h.Placed(key) {
 		return nil
 	}
-	info, err := h.cfg.Store.Info(ctx, key)
+	info, err := h.confirmedInfo(ctx, key)
 	if err != nil {
 		return err
 	}

@@ -1,0 +1,42 @@
+package channel
+
+import (
+	"context"
+	"time"
+
+	"gopush/internal/message"
+)
+
+// Replicated is a store whose reads may return messages that its replicas do not have yet. A
+// failover would lose such a message, and a retry of its push would store it under a new ID.
+type Replicated interface {
+	// AwaitReplicas returns when all that earlier reads of key have returned is as safe as an
+	// acknowledged append. Its error wraps ErrUnavailable. If appends do not wait for replicas, it
+	// returns nil at once.
+	AwaitReplicas(ctx context.Context, key string) error
+}
+
+// failoverTime is the age from which a message is delivered without asking the replicas. A master
+// that lost its replicas so long ago would have been replaced by now. Without this bound, no client
+// could resume while a replica is missing.
+const failoverTime = time.Minute
+
+// confirmLast returns nil if subscribers may get the messages of key up to last, an ID that the
+// store has just returned. It waits for the replicas only if that message is recent and the channel
+// does not know it yet.
+func (h *Hub) confirmLast(ctx context.Context, key string, last int64) error {
+	store, ok := h.cfg.Store.(Replicated)
+	if !ok || last < message.MidAt(h.clock.now().Add(-failoverTime)) || last <= h.snapshotOf(key).stored {
+		return nil
+	}
+	return store.AwaitReplicas(ctx, key)
+}
+
+// confirmedInfo is like Store.Info, but the last ID may be used as the position of subscribers.
+func (h *Hub) confirmedInfo(ctx context.Context, key string) (Info, error) {
+	info, err := h.info(ctx, key)
+	if err == nil {
+		err = h.confirmLast(ctx, key, info.Last)
+	}
+	return info, err
+}

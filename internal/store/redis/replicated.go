@@ -1,0 +1,19 @@
+package redis
+
+import (
+	"context"
+	"fmt"
+)
+
+// AwaitReplicas implements channel.Replicated.
+func (s *Store) AwaitReplicas(ctx context.Context, key string) error {
+	if s.cfg.WaitReplicas == 0 {
+		return nil
+	}
+	// Any read will do. It is sent together with a write and a WAIT.
+	stream := s.name(streamKind, key)
+	if _, err := s.readKept(ctx, stream, s.client.B().Xlen().Key(stream).Build()); err != nil {
+		return fmt.Errorf("wait for the replicas of %q: %w", key, err)
+	}
+	return nil
+}

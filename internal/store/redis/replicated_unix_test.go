@@ -1,0 +1,65 @@
+//go:build unix
+
+package redis_test
+
+import (
+	"context"
+	"errors"
+	"testing"
+	"time"
+
+	"gopush/internal/channel"
+	"gopush/internal/message"
+	"gopush/internal/redis/redisserver"
+	"gopush/internal/store/redis"
+)
+
+// A node that does not know a key must not resume a client with a message that no replica has.
+// Keys without recent messages can be resumed while the replica is missing.
+func TestResumeOfAnUnknownKeyDeliversOnlyReplicatedMessages(t *testing.T) {
+	t.Parallel()
+	master := redisserver.Start(t)
+	replica := redisserver.StartReplica(t, master)
+	s := mustOpen(t, redis.Config{Addresses: []string{master.Addr}, WaitReplicas: 1})
+	if err := appendTo(s, entry("old", message.MidAt(time.Now().Add(-time.Hour)), 0)); err != nil {
+		t.Fatal(err)
+	}
+	type resume func(context.Context, string, int64, bool) (channel.Page, error)
+	resumes := map[string]resume{}
+	for role, owns := range map[string]bool{"owner": true, "relay": false} {
+		h, err := channel.Open(t.Context(), channel.Config{Store: s, Node: role, Owns: func(string) bool { return owns }})
+		if err != nil {
+			t.Fatal(err)
+		}
+		resumes["Resume at the "+role], resumes["ResumeShort at the "+role] = h.Resume, h.ResumeShort
+	}
+	wantOneMessage := func(key string) {
+		t.Helper()
+		for name, resume := range resumes {
+			ctx, cancel := context.WithTimeout(t.Context(), 20*time.Second)
+			if page, err := resume(ctx, key, 0, true); err != nil || len(page.Messages) != 1 {
+				t.Errorf("%s of %q returned %d messages and %v, want 1 message", name, key, len(page.Messages), err)
+			}
+			cancel()
+		}
+	}
+
+	replica.Pause()
+	eventually(t, "the master has a message that the replica lacks", func() bool {
+		ctx, cancel := context.WithTimeout(t.Context(), 200*time.Millisecond)
+		defer cancel()
+		s.Append(ctx, []channel.Entry{entry("k", message.MidAt(time.Now().Add(time.Hour)), 0)})
+		info, _ := s.Info(t.Context(), "k")
+		return info.Length == 1
+	})
+	for name, resume := range resumes {
+		ctx, cancel := context.WithTimeout(t.Context(), 200*time.Millisecond)
+		if page, err := resume(ctx, "k", 0, true); !errors.Is(err, channel.ErrUnavailable) {
+			t.Errorf("%s returned %d messages and %v, want ErrUnavailable", name, len(page.Messages), err)
+		}
+		cancel()
+	}
+	wantOneMessage("old")
+	replica.Resume()
+	wantOneMessage("k")
+}
