@@ -8,7 +8,7 @@ import (
 // adminFlags name an admin listener, and have what it wants to see.
 type adminFlags struct {
 	Admin  string `aliases:"addr" default:"127.0.0.1:6970" placeholder:"ADDR" help:"Admin listener of a node: HOST:PORT, http://HOST:PORT or https://HOST:PORT (${default})."`
-	APIKey string `env:"GOPUSH_API_KEY" placeholder:"SECRET" help:"API key, if the admin listener requires one. Other users of this machine can see flags in the process list, so use the variable there"`
+	APIKey string `env:"GOPUSH_API_KEY" placeholder:"SECRET" help:"API key, if the admin listener requires one. Prefer the environment variable, because other users of this machine can see flags in the process list"`
 
 	TLS tlsFlags `embed:""`
 }

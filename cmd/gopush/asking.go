@@ -16,7 +16,7 @@ import (
 
 // askFlags are those of commands that ask any node what operators want to know. It answers for all nodes.
 type askFlags struct {
-	JSON bool `name:"json" help:"Print the answer of the node, which is JSON."`
+	JSON bool `name:"json" help:"Print the node's response as JSON."`
 
 	adminFlags `embed:""`
 }

@@ -15,15 +15,15 @@ import (
 )
 
 type auditCmd struct {
-	Key   string `arg:"" optional:"" help:"Only what was done to this key."`
-	Limit int    `default:"100" placeholder:"N" help:"Number of lines, at most 1000 (${default})."`
+	Key   string `arg:"" optional:"" help:"List only the actions that affected this key."`
+	Limit int    `default:"100" placeholder:"N" help:"Number of actions to list, at most 1000 (${default})."`
 
 	askFlags `embed:""`
 }
 
 // Help is printed behind the description.
 func (*auditCmd) Help() string {
-	return `The newest comes first. Each node keeps its last 10,000 actions. To record why you do something, add ?reason=TEXT to the request:
+	return `The newest action is listed first. Each node keeps its last 10,000 actions. To record the reason for an action, add ?reason=TEXT to its HTTP request:
 
     curl -X DELETE '127.0.0.1:6970/v1/keys/alice/messages?reason=asked+by+Alice'
     gopush audit alice

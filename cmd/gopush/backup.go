@@ -17,14 +17,14 @@ import (
 )
 
 type backupCmd struct {
-	File string `arg:"" help:"File to write, which must not exist. -: standard output."`
+	File string `arg:"" help:"Backup file to write, or - for standard output. The file must not exist yet."`
 
 	adminFlags `embed:""`
 }
 
 // Help is printed behind the description.
 func (*backupCmd) Help() string {
-	return `The node keeps running. The file has all that was stored when the backup began: messages, consumer groups and tokens. It appears when it is whole, and only you can read it.
+	return `The node keeps running during the backup. The file contains the messages, consumer groups and tokens that were stored when the backup began. The file appears only when it is complete, and only your user can read it.
 
     gopush backup gopush-$(date +%F).backup
     gopush backup - | zstd > gopush.backup.zst

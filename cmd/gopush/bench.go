@@ -19,20 +19,20 @@ type benchCmd struct {
 	Unicast   benchUnicastCmd   `cmd:"" help:"Push to many keys with one subscriber each."`
 	Mixed     benchMixedCmd     `cmd:"" help:"Push stored messages while clients disconnect and resume."`
 	Store     benchStoreCmd     `cmd:"" help:"Store messages that have no subscribers, in memory or on disk."`
-	Keys      benchKeysCmd      `cmd:"" help:"Push to many keys that are stored in Redis, over a network delay."`
+	Keys      benchKeysCmd      `cmd:"" help:"Push to many keys that are stored in Redis, with a simulated network delay."`
 	Resume    benchResumeCmd    `cmd:"" help:"Reconnect many clients at once, each with missed messages."`
-	Grow      benchGrowCmd      `cmd:"" help:"Fill the embedded store and measure what must not grow with it."`
-	Failover  benchFailoverCmd  `cmd:"" help:"Measure how long a cluster is interrupted when a node ends."`
+	Grow      benchGrowCmd      `cmd:"" help:"Fill the embedded store, and measure whether the node slows down as the store grows."`
+	Failover  benchFailoverCmd  `cmd:"" help:"Measure how long a cluster is interrupted when a node stops."`
 	Connect   benchConnectCmd   `cmd:"" help:"Connect and subscribe many clients."`
 	Idle      benchIdleCmd      `cmd:"" help:"Measure the memory per idle subscriber."`
-	Worker    benchWorkerCmd    `cmd:"" hidden:"" help:"Subscribers of a measurement in another process; started by the others."`
+	Worker    benchWorkerCmd    `cmd:"" hidden:"" help:"Run the subscribers of a measurement in a separate process. The other bench commands start this command."`
 }
 
 // Help is printed behind the description.
 func (*benchCmd) Help() string {
-	return `Starts a new node for each run, in a temporary directory (below TMPDIR), with the settings of GOPUSH_ variables. It can also measure a node that already runs on this machine. It counts every message at every subscriber, and exits with 0 only if no message was lost, duplicated or reordered and no connection was closed.
+	return `Each run starts a new node in a temporary directory (below TMPDIR). The node takes its settings from the GOPUSH_ environment variables. The command can also measure a node that is already running on this machine. It counts every message at every subscriber, and exits with 0 only if no message was lost, duplicated or reordered and no connection was closed.
 
-CPU is the user and system time of the server, including the push. Latency is the time from the push, or with --rate from when it was due, until a subscriber has read the message. Subscribers, publishers and server share this machine, so compare only results that were measured in turn. See docs/benchmarks.md for published results.
+CPU is the user and system time of the measured server, including the time for handling the push. Latency is the time from the push until a subscriber has read the message. With --rate, latency counts from the time for which the push was scheduled. The subscribers, the publishers and the server share this machine, so compare only results that were measured one after the other. See docs/benchmarks.md for published results.
 
     gopush bench broadcast --connections 10000 --subject floor,gopush
     gopush bench broadcast --connections 2000 --rate 100 --protocol tcp,ws
@@ -58,19 +58,19 @@ CPU is the user and system time of the server, including the push. Latency is th
 
 // benchFlags are those that every measurement has.
 type benchFlags struct {
-	Subject   []string         `default:"gopush" help:"Servers to measure in turn: gopush, cluster (several nodes and a redis-server, with pushes to the node that owns all keys), cluster-wrong (pushes to another node), cluster-spread (all nodes own keys, and one gets the pushes), other (the binary of --other), floor (the baseline in C), redis, nats, mosquitto, nchan, centrifuge (a small server built with the library of that name). make peers-deps installs the others."`
-	Other     string           `placeholder:"FILE" help:"Another gopush binary, such as the last release, for the subject other."`
+	Subject   []string         `default:"gopush" help:"Servers to measure, one after the other: gopush (one node), cluster (several nodes and a redis-server; pushes go to the node that owns all keys), cluster-wrong (pushes go to a node that does not own the keys), cluster-spread (all nodes own keys, and one node gets the pushes), other (the binary given with --other), floor (a baseline written in C), redis, nats, mosquitto, nchan, centrifuge (a small server built with the Centrifuge library). Run make peers-deps to install the servers other than gopush."`
+	Other     string           `placeholder:"FILE" help:"Another gopush binary, such as an older version, to measure with --subject other."`
 	Nodes     int              `default:"3" help:"Number of nodes in a cluster. The subscribers are spread over all of them."`
-	Protocol  []bench.Protocol `default:"tcp" enum:"tcp,ws,tls,wss,sse,lines,centrifuge,redis,streams" help:"Protocols to measure in turn. Subscribers use tcp, ws, tls, wss, HTTP (sse, lines), or that of the Centrifuge SDKs (centrifuge, JSON over WebSocket), and publishers HTTP; or both use redis (SUBSCRIBE and PUBLISH) or streams (XREAD BLOCK and XADD). Redis itself has only the last two."`
-	Store     bench.Store      `default:"default" enum:"default,memory,disk,redis" help:"Where a message is stored when gopush or redis acknowledges it: in memory or on disk. With redis, gopush or centrifuge stores it in a new redis-server. Default: gopush on disk, redis in memory."`
-	Delay     time.Duration    `help:"Time that a proxy adds to each round trip to the store redis, such as 1ms."`
+	Protocol  []bench.Protocol `default:"tcp" enum:"tcp,ws,tls,wss,sse,lines,centrifuge,redis,streams" help:"Protocols to measure, one after the other. With tcp, ws, tls, wss, sse, lines (an HTTP stream) and centrifuge (JSON over WebSocket), the subscribers use that protocol and the publishers use HTTP. With redis (SUBSCRIBE and PUBLISH) and streams (XREAD BLOCK and XADD), both use Redis commands. A Redis server supports only redis and streams."`
+	Store     bench.Store      `default:"default" enum:"default,memory,disk,redis" help:"Where gopush or Redis stores a message before it acknowledges the push: memory or disk. With the value redis, gopush or centrifuge stores the messages in a new redis-server. By default, gopush uses the disk and Redis uses memory."`
+	Delay     time.Duration    `help:"With --store redis: the delay that a proxy adds to each round trip to Redis, such as 1ms."`
 	Runs      int              `default:"3" help:"Number of runs. The table shows medians."`
 	Processes int              `placeholder:"N" help:"Number of processes for the subscribers. Default: as many as the limit of open files requires."`
 	JSON      bool             `name:"json" help:"Print the results of every run as JSON instead of a table."`
-	Server    string           `placeholder:"HOST:PORT" help:"Public address of a server that already runs on this machine, to measure instead of a new one. Needs --admin and --pid."`
-	Admin     string           `placeholder:"HOST:PORT" help:"Admin address of that server, for pushes."`
-	Ops       string           `placeholder:"HOST:PORT" help:"Ops address of that server, if it is a gopush node, to count allocations."`
-	PID       int              `name:"pid" placeholder:"PID" help:"Process ID of that server."`
+	Server    string           `placeholder:"HOST:PORT" help:"Public address of a server that is already running on this machine. The command measures this server instead of starting a new one. Requires --admin and --pid."`
+	Admin     string           `placeholder:"HOST:PORT" help:"With --server: the server's admin address, which receives the pushes."`
+	Ops       string           `placeholder:"HOST:PORT" help:"With --server: the ops address of a gopush node, from which the command reads the number of allocations."`
+	PID       int              `name:"pid" placeholder:"PID" help:"With --server: the server's process ID."`
 }
 
 // check judges the flags; kong calls only the Validate of a command itself.

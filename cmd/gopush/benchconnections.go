@@ -14,12 +14,12 @@ import (
 
 type benchIdleCmd struct {
 	benchFlags
-	Steps []int `default:"2000,6000,10000,14000,18000" help:"Numbers of connections at which memory is read; the result is the slope between the first and the last."`
+	Steps []int `default:"2000,6000,10000,14000,18000" help:"Connection counts at which memory use is measured. The result is the increase per connection between the first and the last count."`
 }
 
 // Help is printed behind the description.
 func (*benchIdleCmd) Help() string {
-	return `Each connection subscribes to a key of its own and is silent. Memory is the resident memory of the server when it has not moved for 5 s, 12 s after the last connect at the latest. At the end each connection gets one message, so that it is known that all were there.
+	return `Each connection subscribes to its own key and then stays idle. The server's resident memory is read when it has been stable for 5 seconds, or at the latest 12 seconds after the last connection was opened. At the end, one message is pushed to each connection to verify that all of them are still subscribed.
 
     gopush bench idle --protocol tcp,ws
     gopush bench idle --steps 1000,10000 --runs 1
@@ -29,7 +29,7 @@ func (*benchIdleCmd) Help() string {
 // Validate is called by kong.
 func (b *benchIdleCmd) Validate() error {
 	if len(b.Steps) < 2 || b.Steps[0] < 1 || !slices.IsSorted(b.Steps) || b.Steps[0] == b.Steps[len(b.Steps)-1] {
-		return fmt.Errorf("--steps=%v: want at least two numbers, growing", b.Steps)
+		return fmt.Errorf("--steps=%v: want at least two numbers in ascending order", b.Steps)
 	}
 	return b.benchFlags.check()
 }
@@ -53,7 +53,7 @@ type benchConnectCmd struct {
 
 // Help is printed behind the description.
 func (*benchConnectCmd) Help() string {
-	return `CPU and latency are of accepting and subscribing together; with --rate latency counts from when a connection was due. At the end each connection gets one message, so that it is known that all were there.
+	return `CPU time and latency cover both accepting the connection and subscribing. With --rate, latency counts from the time for which the connection was scheduled. At the end, one message is pushed to each connection to verify that all of them are subscribed.
 
     gopush bench connect --protocol tcp,ws --subject floor,gopush
     gopush bench connect -n 15000 --rate 5000
@@ -82,13 +82,13 @@ func (b *benchConnectCmd) Run(ctx context.Context, app *kong.Kong) error {
 type benchResumeCmd struct {
 	benchFlags
 	Connections int `short:"n" default:"15000" help:"Number of subscribers, each with its own key."`
-	Backlog     int `short:"b" default:"10" help:"Messages that each subscriber has missed."`
+	Backlog     int `short:"b" default:"10" help:"Number of messages that each subscriber has missed."`
 	Size        int `default:"128" help:"Size of a payload in bytes."`
 }
 
 // Help is printed behind the description.
 func (*benchResumeCmd) Help() string {
-	return `All devices see one message and leave; while they are away the backlog is pushed and stored. Then they come back at once, and everything counts until the last of them has all.
+	return `All clients receive one message and disconnect. While they are offline, the backlog is pushed and stored. Then all clients reconnect at once. The measurement ends when the last client has received all of its messages.
 
     gopush bench resume
     gopush bench resume -n 2000 --backlog 100 --protocol ws

@@ -13,12 +13,12 @@ import (
 )
 
 type benchFailoverCmd struct {
-	Registry       []string        `default:"static" enum:"static,zookeeper,etcd" help:"Registries to measure in turn: static, zookeeper, etcd. The last two must be installed."`
-	End            []string        `default:"kill,term" enum:"kill,term" help:"Signals that end the node, in turn: kill (SIGKILL), term (SIGTERM)."`
+	Registry       []string        `default:"static" enum:"static,zookeeper,etcd" help:"Registries to measure, one after the other: static, zookeeper, etcd. ZooKeeper and etcd must be installed."`
+	End            []string        `default:"kill,term" enum:"kill,term" help:"Signals with which to stop the node, one after the other: kill (SIGKILL), term (SIGTERM)."`
 	SessionTimeout config.Duration `default:"6s" help:"Time without contact after which the other nodes take over a node's keys."`
 	Nodes          int             `default:"3" help:"Number of nodes in the cluster."`
-	Connections    int             `short:"n" default:"5000" help:"Number of subscribers, each with its own key. All are on the node that ends, which owns these keys."`
-	Publishers     int             `short:"p" default:"16" help:"Number of publishers, all at another node."`
+	Connections    int             `short:"n" default:"5000" help:"Number of subscribers, each with its own key. All subscribers connect to the node that will be stopped, which owns their keys."`
+	Publishers     int             `short:"p" default:"16" help:"Number of publishers. All of them push to a node that keeps running."`
 	Size           int             `default:"128" help:"Size of a payload in bytes."`
 	Runs           int             `default:"3" help:"Number of runs. The table shows medians."`
 	JSON           bool            `name:"json" help:"Print the results of every run as JSON instead of a table."`
@@ -26,7 +26,7 @@ type benchFailoverCmd struct {
 
 // Help is printed behind the description.
 func (*benchFailoverCmd) Help() string {
-	return `Starts a cluster with a redis-server of its own. All devices are on one node, which owns all of their keys; publishers push stored messages to these keys at another node all the time, each when its last push was acknowledged. Then the node ends. Seconds count from the signal: until all devices have resumed elsewhere, until every publisher had a push acknowledged again, until every key had one, and until every device had all. Every message is counted at every device.
+	return `Starts a cluster with its own redis-server. All clients connect to one node, which owns all of their keys. Publishers continuously push stored messages to these keys through another node, and wait for the acknowledgement of each push. Then the clients' node is stopped. The command reports four times, each counted from the signal: until all clients have resumed on other nodes, until every publisher has had a push acknowledged again, until every key has had a push acknowledged again, and until every client has received all messages. Every message is counted at every client.
 
     gopush bench failover
     gopush bench failover --registry static,zookeeper,etcd --session-timeout 4s

@@ -13,16 +13,16 @@ import (
 )
 
 type benchGrowCmd struct {
-	Keys   []int         `default:"100000,1000000" help:"Numbers of keys, growing. At each, everything is measured."`
+	Keys   []int         `default:"100000,1000000" help:"Key counts at which to measure, in ascending order."`
 	PerKey int           `default:"10" help:"Number of messages per key."`
 	Size   int           `default:"128" help:"Size of a payload in bytes."`
-	During time.Duration `default:"20s" help:"How long an idle node, messages that expire, and large messages are measured, each."`
+	During time.Duration `default:"20s" help:"Duration of each of three measurements: the idle node, expiring messages and large messages."`
 	JSON   bool          `name:"json" help:"Print the results as JSON instead of a table."`
 }
 
 // Help is printed behind the description.
 func (*benchGrowCmd) Help() string {
-	return `Fills the embedded store of a new node, in a temporary directory (below TMPDIR), and measures at each step what must not grow with it: the CPU time of an idle node, commands, and how long pushes wait. Some million messages more are pushed, deleted and expire meanwhile. At the end of each step the node is killed and started again, and all messages are counted. The default takes about six minutes and needs some GiB of disk.
+	return `Fills the embedded store of a new node in a temporary directory (below TMPDIR). At each step, the command measures the costs that should not depend on the size of the store: the CPU time of the idle node, the duration of commands, and the latency of pushes. Meanwhile, a few million more messages are pushed, and are deleted or expire. At the end of each step, the node is killed and restarted, and all messages are counted. With the defaults, this takes about six minutes and needs a few GiB of disk space.
 
     gopush bench grow
     gopush bench grow --keys 10000
@@ -32,10 +32,10 @@ func (*benchGrowCmd) Help() string {
 // Validate is called by kong.
 func (b *benchGrowCmd) Validate() error {
 	if len(b.Keys) == 0 || b.Keys[0] < 1000 || !slices.IsSorted(b.Keys) {
-		return fmt.Errorf("--keys=%v: want numbers that grow, at least 1000", b.Keys)
+		return fmt.Errorf("--keys=%v: want ascending numbers, each at least 1000", b.Keys)
 	}
 	if b.During <= 0 {
-		return fmt.Errorf("--during=%v: want more than nothing", b.During)
+		return fmt.Errorf("--during=%v: want a positive duration", b.During)
 	}
 	return errors.Join(atLeast("per-key", b.PerKey, 1), atLeast("size", b.Size, bench.MinPayload))
 }

@@ -16,13 +16,13 @@ type benchKeysCmd struct {
 	Keys     int           `short:"k" default:"1000000" help:"Number of keys. Each push goes to one of them at random."`
 	InFlight int           `short:"p" default:"64" help:"Number of requests in flight, each on its own connection."`
 	Size     int           `default:"128" help:"Size of a payload in bytes."`
-	Duration time.Duration `default:"3s" help:"Duration of a run, after a warm-up of a fifth of that."`
+	Duration time.Duration `default:"3s" help:"Duration of a run. Each run is preceded by a warm-up of a fifth of this time."`
 	Pause    time.Duration `help:"Pause of each connection after a reply. With --in-flight 1, this measures a push to an idle server."`
 }
 
 // Help is printed behind the description.
 func (*benchKeysCmd) Help() string {
-	return `Publishers push over HTTP to random keys that have no subscribers. The server stores the messages in a new redis-server without persistence, and --delay puts that Redis a network hop away. At the end, the messages of each key are counted in Redis and compared with the acknowledged pushes.
+	return `Publishers push over HTTP to random keys that have no subscribers. The server stores the messages in a new redis-server without persistence, and --delay simulates the network between the server and Redis. At the end, the messages of each key are counted in Redis and compared with the acknowledged pushes.
 
     gopush bench keys --delay 1ms --subject gopush,centrifuge
     gopush bench keys --delay 1ms --subject gopush,cluster-spread

@@ -14,9 +14,9 @@ import (
 
 // benchLoad are the flags of measurements that push.
 type benchLoad struct {
-	Messages int `short:"m" placeholder:"N" help:"Number of messages per run. Default: enough for some seconds."`
+	Messages int `short:"m" placeholder:"N" help:"Number of messages per run. Default: enough for a run of a few seconds."`
 	Size     int `default:"128" help:"Size of a payload in bytes."`
-	Batch    int `default:"1" help:"Messages that a publisher writes in one call."`
+	Batch    int `default:"1" help:"Number of messages that a publisher writes in one call."`
 }
 
 // check judges the flags.
@@ -42,16 +42,16 @@ func (f *benchFlags) measure(ctx context.Context, app *kong.Kong, done func(), c
 type benchBroadcastCmd struct {
 	benchFlags
 	benchLoad
-	Connections int     `short:"n" default:"10000" help:"Number of subscribers, all of one key."`
+	Connections int     `short:"n" default:"10000" help:"Number of subscribers. All of them subscribe to the same key."`
 	Pipelined   bool    `help:"Push without waiting for each answer, with as many messages per write as the window allows."`
-	Window      int     `default:"1" help:"Number of messages in flight. 1: push the next one when all subscribers have the last one."`
-	Rate        float64 `placeholder:"N" help:"Messages per second, instead of a window."`
-	Stalled     int     `placeholder:"N" help:"Number of subscribers that stop reading before the run. Each run is measured without and with them."`
+	Window      int     `default:"1" help:"Number of messages in flight. With 1, a message is pushed when all subscribers have received the previous message."`
+	Rate        float64 `placeholder:"N" help:"Push this many messages per second, instead of limiting the messages in flight with --window."`
+	Stalled     int     `placeholder:"N" help:"Number of subscribers that stop reading before the run. Each run is measured twice, without and with these subscribers."`
 }
 
 // Help is printed behind the description.
 func (*benchBroadcastCmd) Help() string {
-	return `One publisher pushes to one key on which all connections are. With a window above 1, or several messages in a write (--batch), a server can join what goes to a connection: messages/read shows it.
+	return `One publisher pushes to one key, to which all connections subscribe. With a window above 1, or with several messages per write (--batch), a server can combine the messages for a connection into one write. The column messages/read shows this effect.
 
     gopush bench broadcast --subject floor,gopush --runs 5
     gopush bench broadcast -n 2000 -m 400 --window 8
@@ -111,15 +111,15 @@ type benchUnicastCmd struct {
 	Connections int     `short:"n" default:"2000" help:"Number of subscribers, each with its own key."`
 	Publishers  int     `short:"p" default:"4" help:"Number of publishers, each with its own connection and keys."`
 	Pipelined   bool    `help:"Push without waiting for each answer, with as many messages per write as the window allows."`
-	Random      bool    `help:"Push to random keys, instead of in turn."`
+	Random      bool    `help:"Choose the keys at random, instead of in round-robin order."`
 	Expire      int     `placeholder:"SECONDS" help:"Store the messages for this time, and read them back at the end. Default: do not store them."`
 	Window      int     `default:"64" help:"Number of messages in flight."`
-	Rate        float64 `placeholder:"N" help:"Messages per second, instead of a window."`
+	Rate        float64 `placeholder:"N" help:"Push this many messages per second, instead of limiting the messages in flight with --window."`
 }
 
 // Help is printed behind the description.
 func (*benchUnicastCmd) Help() string {
-	return `Publishers push to keys of which each has one subscriber; CPU is of push and delivery together. A publisher that is not pipelined pushes when its last push was answered.
+	return `Publishers push to keys that have one subscriber each. The CPU time covers both the push and the delivery. Without --pipelined, a publisher waits for the acknowledgement of each push before it sends the next push.
 
     gopush bench unicast
     gopush bench unicast --publishers 1 --pipelined --window 256
@@ -162,13 +162,13 @@ type benchMixedCmd struct {
 	Publishers  int           `short:"p" default:"16" help:"Number of publishers, each with its own connection and keys."`
 	Expire      int           `default:"3600" help:"How long messages are stored, in seconds."`
 	Rate        float64       `default:"2000" help:"Messages per second."`
-	Churn       float64       `default:"200" help:"Connections per second that disconnect."`
-	Away        time.Duration `default:"500ms" help:"How long each stays disconnected. Then it resumes after its last message."`
+	Churn       float64       `default:"200" help:"Number of subscribers that disconnect per second."`
+	Away        time.Duration `default:"500ms" help:"How long a subscriber stays disconnected. It then resumes after its last message."`
 }
 
 // Help is printed behind the description.
 func (*benchMixedCmd) Help() string {
-	return `A steady load of stored messages while connections leave and come back. Each must get everything once and in order, what was pushed while it was away included. "delivery" is the latency of messages to connections that were there, "missed" the time from when a connection was due to come back until it had a message that it had missed.
+	return `Pushes stored messages at a steady rate while subscribers disconnect and reconnect. Each subscriber must receive every message once and in order, including the messages that were pushed while it was offline. "delivery" is the latency of messages to connected subscribers. "missed" is the time from the scheduled reconnect until the subscriber has received a message that it missed.
 
     gopush bench mixed
     gopush bench mixed --rate 1000 --churn 1000 --away 100ms --protocol ws
@@ -181,7 +181,7 @@ func (b *benchMixedCmd) Validate() error {
 		return fmt.Errorf("--publishers=%d: want at most %d, one for each key", b.Publishers, b.Connections)
 	}
 	if b.Rate <= 0 || b.Churn <= 0 || b.Away < 0 {
-		return fmt.Errorf("--rate=%g --churn=%g --away=%s: want more than nothing a second", b.Rate, b.Churn, b.Away)
+		return fmt.Errorf("--rate=%g --churn=%g --away=%s: want a positive rate and churn, and a time that is not negative", b.Rate, b.Churn, b.Away)
 	}
 	return errors.Join(b.benchFlags.check(), b.benchLoad.check(), atLeast("connections", b.Connections, 1), atLeast("publishers", b.Publishers, 1),
 		atLeast("expire", b.Expire, 1))

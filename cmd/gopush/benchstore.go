@@ -13,13 +13,13 @@ import (
 type benchStoreCmd struct {
 	benchFlags
 	benchLoad
-	Keys       int `short:"k" default:"1000" help:"Number of keys, which are pushed to in turn."`
-	Publishers int `short:"p" default:"8" help:"Number of publishers, each with its own connection and keys, and with --batch pushes in flight."`
+	Keys       int `short:"k" default:"1000" help:"Number of keys. The publishers push to them in round-robin order."`
+	Publishers int `short:"p" default:"8" help:"Number of publishers. Each publisher has its own connection and keys, and keeps --batch pushes in flight."`
 }
 
 // Help is printed behind the description.
 func (*benchStoreCmd) Help() string {
-	return `Publishers push with XADD to keys that nobody reads: each writes a batch at once and goes on when all of it is answered. At the end every key is read with XLEN and XRANGE, and every message counted. --store says whether a push is answered when it is in memory or when it is on disk.
+	return `Publishers push with XADD to keys that have no subscribers. Each publisher writes a batch and waits for all replies before it writes the next batch. At the end, every key is read with XLEN and XRANGE, and every message is counted. --store selects whether a push is acknowledged when the message is in memory or when it is on disk.
 
     gopush bench store --protocol streams --subject gopush,redis --store disk --batch 8
     gopush bench store --protocol streams --subject gopush,redis --store memory -p 1

@@ -10,12 +10,12 @@ import (
 
 type checkConfigCmd struct {
 	config.Flags
-	Example bool `help:"Print an example file with every setting and its default instead."`
+	Example bool `help:"Print an example file with every setting and its default, instead of checking the configuration."`
 }
 
 // Help is printed behind the description.
 func (*checkConfigCmd) Help() string {
-	return `Takes the same settings as serve, from flags, variables and the file. It exits with 0 if they are valid and with 2 if not. The output is a configuration file in which secrets are masked.
+	return `Reads the same settings as gopush serve, from flags, environment variables and the configuration file. The exit code is 0 if the settings are valid and 2 otherwise. The output is a configuration file in which secrets are masked.
 
     gopush check-config --config gopush.toml
     gopush check-config --example > gopush.toml

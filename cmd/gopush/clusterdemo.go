@@ -16,19 +16,19 @@ import (
 )
 
 type clusterDemoCmd struct {
-	File           string          `arg:"" optional:"" type:"existingfile" help:"Text file to push line by line. Default: a text of this system, such as its package list or logs."`
-	Devices        int             `default:"600" help:"Clients that subscribe, half over TCP, half over WebSocket, on all nodes."`
-	Rooms          int             `default:"12" help:"Keys that the clients subscribe to, one each."`
-	Lines          int             `default:"2000" help:"Number of lines to push, at most."`
-	Rate           int             `default:"100" help:"Lines per second, each to all keys. 0: as fast as the nodes acknowledge them."`
+	File           string          `arg:"" optional:"" type:"existingfile" help:"Text file to push line by line. Default: a text file found on this machine, such as the package list or a log."`
+	Devices        int             `default:"600" help:"Number of clients, spread over all nodes. Half of them use TCP, and half use WebSocket."`
+	Rooms          int             `default:"12" help:"Number of keys. Each client subscribes to one key."`
+	Lines          int             `default:"2000" help:"Maximum number of lines to push."`
+	Rate           int             `default:"100" help:"Lines to push per second. Each line goes to every key. 0 means as fast as the nodes acknowledge the pushes."`
 	SessionTimeout config.Duration `default:"3s" help:"Time without contact after which the other nodes take over a node's keys, 1s to 1m."`
 }
 
 // Help is printed behind the description.
 func (*clusterDemoCmd) Help() string {
-	return `Starts a cluster on this machine: a redis-server (it must be installed) and three nodes on free ports, all in a temporary directory. The clients connect to all nodes. Every line of a text is pushed to every key, each time on another node.
+	return `Starts a cluster on this machine: a redis-server (it must be installed) and three nodes on free ports, all in a temporary directory. The clients connect to all nodes. Every line of a text is pushed to every key, through a different node each time.
 
-A third of the clients disconnect for a while. One node is killed with kill -9. Its clients continue on the other nodes, which take over its keys after --session-timeout. Until then, pushes to these keys are refused and repeated. Later, the node is started again and takes its keys back. At the end, a table compares what the clients received with what was pushed. The command exits with 0 only if no acknowledged message was lost, and no message duplicated or reordered.
+A third of the clients disconnect for a while. One node is killed with kill -9. Its clients continue on the other nodes, which take over its keys after --session-timeout. Until then, pushes to these keys are refused, and the demo retries them. Later, the node is started again and takes its keys back. At the end, a table compares what the clients received with what was pushed. The command exits with 0 only if no acknowledged message was lost, and no message was duplicated or reordered.
 
     gopush cluster-demo
     gopush cluster-demo --rate 0 --lines 10000 /var/log/syslog

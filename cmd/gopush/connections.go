@@ -15,12 +15,12 @@ import (
 )
 
 type connectionsCmd struct {
-	Key     string `placeholder:"KEY" help:"Only clients that subscribe to this key."`
-	Address string `placeholder:"IP" help:"Only clients at this address: IP, IP:PORT or a network such as 192.0.2.0/24."`
-	Node    string `placeholder:"NAME" help:"Only clients of this node."`
-	Speaks  string `placeholder:"PROTOCOL" help:"Only tcp, websocket, redis, centrifuge, stream or http."`
-	Slow    bool   `help:"Only clients that do not read fast enough."`
-	Newest  bool   `help:"The newest first, not the slowest."`
+	Key     string `placeholder:"KEY" help:"List only clients that subscribe to this key."`
+	Address string `placeholder:"IP" help:"List only clients at this address: IP, IP:PORT or a network such as 192.0.2.0/24."`
+	Node    string `placeholder:"NAME" help:"List only clients of this node."`
+	Speaks  string `placeholder:"PROTOCOL" help:"List only clients that use this protocol: tcp, websocket, redis, centrifuge, stream or http."`
+	Slow    bool   `help:"List only clients that do not read fast enough."`
+	Newest  bool   `help:"List the newest connections first, instead of the slowest."`
 	Limit   int    `default:"100" placeholder:"N" help:"Number of connections to list, at most 1000 (${default})."`
 
 	askFlags `embed:""`
@@ -28,7 +28,7 @@ type connectionsCmd struct {
 
 // Help is printed behind the description.
 func (*connectionsCmd) Help() string {
-	return `QUEUED is what waits for a client that does not read fast enough. SENT UP TO is the age of the newest message that its connection has taken, of any key.
+	return `The column QUEUED shows the data that is waiting to be sent to a client that does not read fast enough. SENT UP TO shows the age of the newest message, of any key, that was sent on the connection.
 
     gopush connections --slow --node n3
     gopush connections --address 192.0.2.0/24

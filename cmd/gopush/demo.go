@@ -13,12 +13,12 @@ import (
 )
 
 type demoCmd struct {
-	File    string `arg:"" optional:"" type:"existingfile" help:"Text file to push line by line. Default: a text of this system, such as its package list or logs."`
-	Devices int    `default:"1000" help:"Clients that subscribe, half over TCP, half over WebSocket."`
-	Rooms   int    `default:"10" help:"Keys that the clients subscribe to, one each."`
-	Lines   int    `default:"3000" help:"Number of lines to push, at most."`
-	Rate    int    `default:"100" help:"Lines per second, each to all clients. 0: as fast as the node acknowledges them."`
-	Store   string `default:"pebble" enum:"pebble,memory" help:"Store of the node: pebble (on disk), or memory to see what a crash loses then."`
+	File    string `arg:"" optional:"" type:"existingfile" help:"Text file to push line by line. Default: a text file found on this machine, such as the package list or a log."`
+	Devices int    `default:"1000" help:"Number of clients. Half of them use TCP, and half use WebSocket."`
+	Rooms   int    `default:"10" help:"Number of keys. Each client subscribes to one key."`
+	Lines   int    `default:"3000" help:"Maximum number of lines to push."`
+	Rate    int    `default:"100" help:"Lines to push per second. Each line goes to every client. 0 means as fast as the node acknowledges the pushes."`
+	Store   string `default:"pebble" enum:"pebble,memory" help:"Store of the node: pebble (on disk), or memory, to see which messages a crash loses without a disk."`
 }
 
 // Help is printed behind the description.

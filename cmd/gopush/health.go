@@ -20,8 +20,8 @@ import (
 )
 
 type healthCmd struct {
-	Ops     string          `aliases:"addr" placeholder:"ADDR" help:"Ops listener of the node: HOST:PORT, http://HOST:PORT or https://HOST:PORT. Default: the first address of the setting ops."`
-	Config  string          `placeholder:"FILE" help:"Configuration file of the node, to read the setting ops from."`
+	Ops     string          `aliases:"addr" placeholder:"ADDR" help:"Ops listener of the node: HOST:PORT, http://HOST:PORT or https://HOST:PORT. Default: the first address in the ops setting."`
+	Config  string          `placeholder:"FILE" help:"Configuration file of the node. The command reads the ops setting from this file."`
 	Live    bool            `help:"Check only that the process answers (/livez), not that it is ready for clients (/readyz)."`
 	Timeout config.Duration `default:"3s" help:"How long to wait for the answer."`
 
@@ -30,7 +30,7 @@ type healthCmd struct {
 
 // Help returns the text that is printed after the command's description.
 func (*healthCmd) Help() string {
-	return `It exits with 0 if the node is ready, and otherwise prints the reason and exits with 1. It finds the address as gopush serve does, from GOPUSH_OPS and the configuration file. In a container, it also reads the flags that the container's gopush serve was started with.
+	return `The command exits with 0 if the node is ready. Otherwise it prints the reason and exits with 1. Like gopush serve, it takes the node's address from GOPUSH_OPS or the configuration file. In a container, it also reads the flags with which gopush serve was started.
 
     gopush health
     gopush health --config /etc/gopush/gopush.toml

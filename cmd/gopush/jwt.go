@@ -18,7 +18,7 @@ import (
 
 // jwtFlags are those of gopush token that make a JWT.
 type jwtFlags struct {
-	JWT        bool   `name:"jwt" help:"Create a JSON Web Token without asking a node: a connection token for Centrifuge clients, or with KEY a subscription token for all clients."`
+	JWT        bool   `name:"jwt" help:"Sign a JSON Web Token locally, without contacting a node. Without KEY, this is a connection token for Centrifuge clients. With KEY, it is a subscription token for any client."`
 	User       string `placeholder:"ID" help:"With --jwt: the user that the token is for. Default: none."`
 	SecretFile string `name:"hmac-secret-file" placeholder:"FILE" help:"With --jwt: file with the secret of the nodes' jwt.hmac_secret. Default: the variable GOPUSH_JWT_HMAC_SECRET."`
 }

@@ -15,7 +15,7 @@ import (
 )
 
 type keysCmd struct {
-	Prefix string `arg:"" optional:"" help:"List the keys that begin with this, in the order of their names."`
+	Prefix string `arg:"" optional:"" help:"List only the keys that begin with this prefix, sorted by name."`
 	Limit  int    `default:"100" placeholder:"N" help:"Number of keys to list, at most 1000 (${default})."`
 
 	askFlags `embed:""`
@@ -23,7 +23,7 @@ type keysCmd struct {
 
 // Help is printed behind the description.
 func (*keysCmd) Help() string {
-	return `Without a prefix, it lists the keys with the most pushes first, and then the idle ones by name. PUSHES is their number per second, over about the last 20 seconds.
+	return `Without a prefix, the command lists the keys with the most pushes first, and then the idle keys by name. The column PUSHES shows the pushes per second, averaged over about the last 20 seconds.
 
     gopush keys
     gopush keys user-

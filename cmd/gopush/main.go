@@ -26,16 +26,16 @@ type cli struct {
 	Sub         subCmd           `cmd:"" help:"Subscribe to keys and print their messages."`
 	Push        pushCmd          `cmd:"" help:"Push a message, or each line of standard input."`
 	Connections connectionsCmd   `cmd:"" help:"List the connections of clients, the slowest first."`
-	Why         whyCmd           `cmd:"" help:"Find out what became of a message: who received it, and when, or why not."`
+	Why         whyCmd           `cmd:"" help:"Explain which clients received a message and when, or why it was not delivered."`
 	Keys        keysCmd          `cmd:"" help:"List keys, the busiest first."`
-	Top         topCmd           `cmd:"" help:"Watch all nodes: problems first, then their load."`
-	Health      healthCmd        `cmd:"" help:"Check that a node is ready, as the health check of a container."`
-	Audit       auditCmd         `cmd:"" help:"List what administrators deleted, disconnected, revoked or drained."`
+	Top         topCmd           `cmd:"" help:"Show the problems and the load of all nodes, updated continuously."`
+	Health      healthCmd        `cmd:"" help:"Check that a node is ready. Use this as the health check of a container."`
+	Audit       auditCmd         `cmd:"" help:"List the actions of administrators: deletions, disconnects, token revocations and drains."`
 	Token       tokenCmd         `cmd:"" help:"Create a token with which a client may subscribe to a key, or revoke tokens."`
-	Backup      backupCmd        `cmd:"" help:"Write all that a running node has stored to a file."`
-	Restore     restoreCmd       `cmd:"" help:"Make a data folder from a backup."`
-	Demo        demoCmd          `cmd:"" help:"Push a text to 1,000 clients, crash the node on the way, and count what arrives."`
-	ClusterDemo clusterDemoCmd   `cmd:"" name:"cluster-demo" help:"The same with three nodes, one of which is killed. Needs redis-server."`
+	Backup      backupCmd        `cmd:"" help:"Write the stored data of a running node to a backup file."`
+	Restore     restoreCmd       `cmd:"" help:"Create a data directory from a backup file."`
+	Demo        demoCmd          `cmd:"" help:"Push a text to 1,000 clients, crash the node meanwhile, and check that every message arrives."`
+	ClusterDemo clusterDemoCmd   `cmd:"" name:"cluster-demo" help:"Run the demo on a cluster of three nodes, and kill one node. Requires redis-server."`
 	Bench       benchCmd         `cmd:"" help:"Measure the speed, CPU time and memory of a node."`
 	Ring        ringCmd          `cmd:"" help:"Print which node of a cluster owns a key."`
 	CheckConfig checkConfigCmd   `cmd:"" help:"Check the configuration and print all settings."`
@@ -51,7 +51,7 @@ type helpCmd struct {
 
 // Help is printed by gopush --help, behind the description.
 func (*cli) Help() string {
-	return strings.ReplaceAll(`A first message, in three terminals:
+	return strings.ReplaceAll(`To send a first message, run each command in its own terminal:
 
     gopush serve
     gopush sub hello
@@ -149,7 +149,7 @@ func (line commandLine) parse() (*cli, *kong.Context, error) {
 	var c cli
 	options := append(config.Options(os.Environ()),
 		kong.Name("gopush"),
-		kong.Description("A push server. A backend pushes a message to a key, and every client that subscribes to the key receives it, in order. A client that was offline receives what it missed."),
+		kong.Description("A push server. A backend pushes a message to a key, and every client that subscribes to the key receives it, in order. A client that was offline receives the messages that it missed."),
 		kong.ConfigureHelp(kong.HelpOptions{Compact: true, NoExpandSubcommands: true, WrapUpperBound: 100}),
 		kong.Vars{"version": version()},
 		kong.Bind(line),

@@ -19,20 +19,20 @@ import (
 
 type pushCmd struct {
 	Key     firstWord        `arg:"" help:"Key to push to."`
-	Message *string          `arg:"" optional:"" help:"Message to push. Without it, or with -, each line of standard input is a message."`
-	Expire  *config.Duration `placeholder:"TIME" help:"How long the node stores the message for clients that are offline: 90s, 12h or 7d. 0: only clients that are connected now receive it. Default: the node's default_expire."`
-	Idem    string           `name:"idempotency-key" placeholder:"KEY" help:"Repeat the command with the same idempotency key, and the message is stored only once (see idempotency_window). Line N of standard input gets KEY#N. Not with --expire 0."`
-	Bytes   bool             `help:"Push lines as bytes. Without it, they must be text: UTF-8, or UTF-16 with a byte-order mark."`
+	Message *string          `arg:"" optional:"" help:"Message to push. If it is omitted or is -, each line of standard input is pushed as a message."`
+	Expire  *config.Duration `placeholder:"TIME" help:"How long the node stores the message for clients that are offline, such as 90s, 12h or 7d. With 0, the message is not stored, and only connected clients receive it. Default: the node's default_expire."`
+	Idem    string           `name:"idempotency-key" placeholder:"KEY" help:"Idempotency key. If you repeat the command with the same value, the message is stored only once (see idempotency_window). Line N of standard input uses KEY#N. Cannot be combined with --expire 0."`
+	Bytes   bool             `help:"Push the lines as raw bytes. Without this flag, the input must be text: UTF-8, or UTF-16 with a byte-order mark."`
 	Retry   config.Duration  `default:"0s" placeholder:"TIME" help:"How long to retry a failed push, such as 30s (${default}). The message is stored only once."`
-	Addr    string           `aliases:"admin" default:"127.0.0.1:6970" placeholder:"ADDR" help:"Admin listener of a node: HOST:PORT, http://HOST:PORT or https://HOST:PORT (${default}). For a cluster, give several with commas between them."`
-	APIKey  string           `env:"GOPUSH_API_KEY" placeholder:"SECRET" help:"API key, if the listener requires one. Other users of this machine can see flags in the process list, so use the variable there"`
+	Addr    string           `aliases:"admin" default:"127.0.0.1:6970" placeholder:"ADDR" help:"Admin listener of a node: HOST:PORT, http://HOST:PORT or https://HOST:PORT (${default}). For a cluster, give several addresses separated by commas."`
+	APIKey  string           `env:"GOPUSH_API_KEY" placeholder:"SECRET" help:"API key, if the listener requires one. Prefer the environment variable, because other users of this machine can see flags in the process list"`
 
 	TLS tlsFlags `embed:""`
 }
 
 // Help is printed behind the description.
 func (*pushCmd) Help() string {
-	return `The node acknowledges a message when it is on disk. Lines of standard input are pushed in order, many in one call. If the node refuses a line, the command prints its number and continues with the next one. If the node cannot take more messages now, the command stops there. It exits with 1 unless it has pushed everything. It retries only with --retry. With --idempotency-key, you can also repeat the whole command.
+	return `The node acknowledges a push when the message is stored. Lines of standard input are pushed in order, in batches. If the node refuses a line, the command prints the line number and continues with the next line. If the node cannot accept any more messages, the command stops. The exit code is 1 unless every message was pushed. Failed pushes are retried only with --retry. With --idempotency-key, you can safely repeat the whole command.
 
     gopush push alice 'hello'
     gopush push alice '{"text":"hello"}' --expire 1h

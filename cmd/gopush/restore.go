@@ -15,13 +15,13 @@ import (
 )
 
 type restoreCmd struct {
-	File string `arg:"" help:"Backup to read. -: standard input."`
-	Data string `required:"" placeholder:"DIR" help:"Folder for the data, as in gopush serve --data. It must be empty, or not exist."`
+	File string `arg:"" help:"Backup file to read, or - for standard input."`
+	Data string `required:"" placeholder:"DIR" help:"Data directory to create, as in gopush serve --data. If the directory exists, it must be empty."`
 }
 
 // Help is printed behind the description.
 func (*restoreCmd) Help() string {
-	return `What was stored after the backup is lost. Clients that may have missed something get a gap notice when they come back. Tokens that were revoked after the backup work again: revoke them once more.
+	return `Data that was stored after the backup is lost. Clients that may have missed messages get a gap notice when they reconnect. Tokens that were revoked after the backup become valid again, so revoke them again.
 
     gopush restore gopush-2026-12-24.backup --data gopush-data
     gopush serve --data gopush-data

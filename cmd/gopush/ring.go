@@ -20,14 +20,14 @@ import (
 )
 
 type ringCmd struct {
-	Keys   []string   `arg:"" optional:"" name:"key" help:"Keys to look up. Without any, each line of standard input is a key."`
-	Nodes  []ringNode `required:"" placeholder:"NAME:WEIGHT" help:"All nodes of the cluster. Default weight: 1."`
-	Shares bool       `help:"Print the share of all keys that each node owns instead, as NODE WEIGHT SHARE."`
+	Keys   []string   `arg:"" optional:"" name:"key" help:"Keys to look up. If none are given, each line of standard input is a key."`
+	Nodes  []ringNode `required:"" placeholder:"NAME:WEIGHT" help:"Names of all nodes of the cluster, each with an optional weight. The default weight is 1."`
+	Shares bool       `help:"Instead of looking up keys, print the share of all keys that each node owns, as NODE WEIGHT SHARE."`
 }
 
 // Help is printed behind the description.
 func (*ringCmd) Help() string {
-	return `Prints a line KEY NODE for each key, in the order of the keys. A key may contain spaces, a node name cannot. The command only computes and connects to no node: GET /v1/cluster of any node lists the nodes and their weights. It also works for gopush-cluster, which uses the same hash (ketama: SHA-1, 255 points per weight). The order of the nodes does not matter.
+	return `Prints a line KEY NODE for each key, in the order of the input. A key may contain spaces, but a node name cannot. The command computes the result locally and does not connect to a node. To get the names and weights of the nodes, call GET /v1/cluster on any node. The order of the nodes does not matter. The result is also valid for gopush-cluster, which uses the same hash (ketama: SHA-1, 255 points per unit of weight).
 
     gopush ring --nodes n1,n2,n3 alice bob
     gopush ring --nodes n1:1,n2:2 --shares

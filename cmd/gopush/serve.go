@@ -22,13 +22,13 @@ type serveCmd struct {
 
 // Help is printed behind the description.
 func (*serveCmd) Help() string {
-	return `Without flags, the node listens on this machine only and keeps its data in ./gopush-data. The flag --some-name is also the variable GOPUSH_SOME_NAME and the line some_name = ... of the configuration file. A flag overrides the variable, and the variable overrides the file. Sizes are bytes or have a unit (64KiB, 1MiB). Durations have a unit (250ms, 5s, 12h, 7d).
+	return `Without flags, the node listens on this machine only and keeps its data in ./gopush-data. Every setting can be given as a flag (--some-name), as an environment variable (GOPUSH_SOME_NAME) or in the configuration file (some_name = ...). A flag overrides the variable, and the variable overrides the file. A size is a number of bytes, or a number with a unit (64KiB, 1MiB). A duration needs a unit (250ms, 5s, 12h, 7d).
 
     gopush serve
     gopush serve --config gopush.toml --log-level debug
     gopush serve --public ':6969?tls_cert=push.pem&tls_key=push.key' --auth token
 
-On SIGTERM or Ctrl-C, the node asks its subscribers to reconnect elsewhere (--drain-rate per second), closes the store and exits with 0. A second signal ends it at once. On SIGHUP, it reads the configuration again and applies the log level, limits, API keys, rules, keys for JWTs and certificates. It exits with 78 if the configuration is wrong.
+On SIGTERM or Ctrl-C, the node asks its subscribers to reconnect elsewhere (--drain-rate per second), closes the store and exits with 0. A second signal stops the node immediately. On SIGHUP, the node reads the configuration again and applies the log level, limits, API keys, rules, keys for JWTs and certificates. If the configuration is invalid at startup, the exit code is 78.
 `
 }
 

@@ -28,12 +28,12 @@ import (
 const maxWireBytes = 6*64<<20 + 1<<10
 
 type subCmd struct {
-	Keys      []string        `arg:"" name:"key" help:"Keys to subscribe to. Each has its own connection."`
-	Addr      string          `default:"127.0.0.1:6969" placeholder:"ADDR" help:"Public listener of a node: HOST:PORT, tls://HOST:PORT, ws://HOST:PORT or wss://HOST:PORT (${default}). For a cluster, give several with commas between them: if one is unreachable, the next is tried."`
-	Token     string          `env:"GOPUSH_TOKEN" placeholder:"TOKEN" help:"Token for the keys, if the node requires one. Other users of this machine can see flags in the process list, so use the variable there"`
-	After     string          `placeholder:"ID" help:"Begin after the message with this ID. 0: begin with the oldest stored message. Default: only new messages."`
+	Keys      []string        `arg:"" name:"key" help:"Keys to subscribe to. Each key uses its own connection."`
+	Addr      string          `default:"127.0.0.1:6969" placeholder:"ADDR" help:"Public listener of a node: HOST:PORT, tls://HOST:PORT, ws://HOST:PORT or wss://HOST:PORT (${default}). For a cluster, give several addresses separated by commas. If a node is unreachable, the command tries the next address."`
+	Token     string          `env:"GOPUSH_TOKEN" placeholder:"TOKEN" help:"Token for the keys, if the node requires one. Prefer the environment variable, because other users of this machine can see flags in the process list"`
+	After     string          `placeholder:"ID" help:"Begin after the message with this ID. With 0, begin with the oldest stored message. Default: only new messages."`
 	JSON      bool            `name:"json" help:"Print each message as a JSON object with id, key and payload."`
-	Count     int             `short:"n" placeholder:"N" help:"Exit after N messages. 0: never."`
+	Count     int             `short:"n" placeholder:"N" help:"Exit after N messages. 0 means no limit."`
 	Heartbeat config.Duration `default:"30s" help:"Time between heartbeats, 30s to 1d."`
 
 	TLS tlsFlags `embed:""`
@@ -41,7 +41,7 @@ type subCmd struct {
 
 // Help is printed behind the description.
 func (*subCmd) Help() string {
-	return `Prints one message per line. Status messages go to standard error. After a lost connection, it reconnects and continues after the last message that it printed. With several keys, each line begins with the key and a tab. Text with line breaks or other control characters is printed in quotes, with escapes.
+	return `Prints one message per line. Status messages go to standard error. If the connection is lost, the command reconnects and continues after the last message that it printed. With several keys, each line begins with the key and a tab. Text with line breaks or other control characters is printed in quotes, with escapes.
 
     gopush sub alice bob
     gopush sub --after 0 --count 10 --json alice

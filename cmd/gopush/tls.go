@@ -12,7 +12,7 @@ import (
 type tlsFlags struct {
 	Cert string `name:"tls-cert" placeholder:"FILE" help:"Client certificate (PEM), if the listener has tls_client_ca."`
 	Key  string `name:"tls-key" placeholder:"FILE" help:"Private key (PEM) of --tls-cert."`
-	CA   string `name:"tls-ca" placeholder:"FILE" help:"CA certificates (PEM) for the certificate of the node. Default: those that this system trusts."`
+	CA   string `name:"tls-ca" placeholder:"FILE" help:"CA certificates (PEM) with which to verify the node's certificate. Default: the system's CA certificates."`
 }
 
 // Validate is asked by kong.

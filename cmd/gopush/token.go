@@ -21,12 +21,12 @@ import (
 
 type tokenCmd struct {
 	Key      string          `kong:"-"` // set by Validate
-	Named    firstWord       `arg:"" optional:"" name:"key" help:"Key that the token opens. Only a connection token (--jwt) has none."`
-	Token    *string         `arg:"" optional:"" help:"With --revoke: the token to revoke. Without it: all tokens of the key."`
-	Lifetime config.Duration `placeholder:"TIME" help:"The token expires if no client uses it for this time, such as 12h or 30d (30d). With --jwt, it expires after this time in any case (1h)."`
+	Named    firstWord       `arg:"" optional:"" name:"key" help:"Key that the token allows a client to subscribe to. Omit it only for a connection token (--jwt)."`
+	Token    *string         `arg:"" optional:"" help:"With --revoke: the token to revoke. Default: all tokens of the key."`
+	Lifetime config.Duration `placeholder:"TIME" help:"How long the token stays valid without being used, such as 12h or 30d (default: 30d). With --jwt, the token expires after this time even if it is used (default: 1h)."`
 	Revoke   bool            `help:"Revoke tokens, and disconnect the subscribers that use them."`
 	Quiet    bool            `short:"q" help:"Print the token and nothing else. This is the default if the output is not a terminal."`
-	Public   string          `placeholder:"ADDR" help:"Public listener for the examples that are printed: HOST:PORT, tls://HOST:PORT, ws://HOST:PORT or wss://HOST:PORT. Default: the host of --admin, port 6969."`
+	Public   string          `placeholder:"ADDR" help:"Address of the public listener to show in the printed examples: HOST:PORT, tls://HOST:PORT, ws://HOST:PORT or wss://HOST:PORT. Default: the host of --admin, port 6969."`
 
 	adminFlags `embed:""`
 	jwtFlags   `embed:""`
@@ -44,7 +44,7 @@ func (*tokenCmd) Help() string {
     gopush token alice --lifetime 12h
     gopush token alice --revoke
 
-With --jwt, it signs the token itself, as your backend would for the Centrifuge SDKs. The nodes need the same secret:
+With --jwt, the command signs the token itself, as your backend would for the Centrifuge SDKs. The nodes need the same secret:
 
     export GOPUSH_JWT_HMAC_SECRET=$(openssl rand -hex 32)
     gopush token --jwt --user 42

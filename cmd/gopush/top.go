@@ -21,7 +21,7 @@ type topCmd struct {
 
 // Help is printed behind the description.
 func (*topCmd) Help() string {
-	return `The first line says whether something is wrong. Then each problem has a line, with what to do; !! is urgent. 99 % is the time within which 99 of 100 messages were sent to their subscribers. QUEUED is how much of the memory for connections is in use, most of it for clients that do not read fast enough. Ctrl+C ends it.
+	return `The first line shows the overall state. Each problem follows on its own line, with advice; !! marks a critical problem. The column "99 %" shows the time within which 99 % of the messages were sent to their subscribers. QUEUED shows how much of the memory for connections is in use, mostly for clients that do not read fast enough. Press Ctrl+C to exit.
 
     gopush top
     gopush top --admin 10.0.0.5:6970 --once

@@ -16,14 +16,14 @@ import (
 
 type whyCmd struct {
 	Key string `arg:"" help:"The key that the message was pushed to."`
-	ID  string `arg:"" optional:"" name:"id" help:"The message's ID, as the answer to its push has it. Without one, all stored messages are listed."`
+	ID  string `arg:"" optional:"" name:"id" help:"The message ID from the response to the push. Without an ID, the command lists the stored messages of the key."`
 
 	askFlags `embed:""`
 }
 
 // Help is printed behind the description.
 func (*whyCmd) Help() string {
-	return `It ends with 0 if the message was delivered, else with 1.
+	return `The command exits with 0 if the message was delivered, and with 1 otherwise.
 
     gopush why alice
     gopush why alice 1797964219429-7236
