@@ -9,7 +9,7 @@ import (
 // Flags is what a subcommand embeds to take every setting, from all sources. The parser must
 // have been made with Options. When it has parsed, Config is complete and valid.
 type Flags struct {
-	File   string `name:"config" env:"GOPUSH_CONFIG" placeholder:"FILE" help:"TOML file with settings, such as packaging/gopush.example.toml. Variables and flags override it."`
+	File   string `name:"config" env:"GOPUSH_CONFIG" placeholder:"FILE" help:"TOML file with settings, such as packaging/gopush.example.toml. Environment variables and flags override the file."`
 	Config Config `embed:""`
 
 	keysRead bool // Config.APIKeys are those that were meant, whatever else is wrong

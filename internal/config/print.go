@@ -27,12 +27,14 @@ func Example() string {
 	c := Default()
 	return `# gopush.example.toml: every setting, with its default.
 #
-# The setting some_name is also the variable GOPUSH_SOME_NAME and the flag --some-name. A variable
-# overrides this file, and a flag overrides both. A setting with a dot, such as cluster.weight, may
-# also be a line of a table, [cluster], at the end of the file; its variable is GOPUSH_CLUSTER_WEIGHT.
-# Sizes are bytes or have a unit (64KiB, 1MiB, 2GiB); durations have one, too (250ms, 5s, 12h, 7d).
-# "gopush check-config --config FILE" checks a file. A running node applies changes of settings
-# marked [reload] on SIGHUP, and new certificates where [reload: certificates] stands.
+# The setting some_name can also be given as the environment variable GOPUSH_SOME_NAME or as the
+# flag --some-name. A variable overrides this file, and a flag overrides both.
+# A setting with a dot, such as cluster.weight, may also be written in a table, [cluster], at the
+# end of the file. Its variable is GOPUSH_CLUSTER_WEIGHT.
+# A size is a number of bytes, or a number with a unit (64KiB, 1MiB, 2GiB).
+# A duration needs a unit (250ms, 5s, 12h, 7d).
+# "gopush check-config --config FILE" checks a file. On SIGHUP, a running node applies the settings
+# marked [reload], and the new certificates of the settings marked [reload: certificates].
 ` + c.print("# ")
 }
 

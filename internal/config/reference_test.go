@@ -6,25 +6,46 @@ import (
 	"strings"
 )
 
-// Reference returns the page of the manual that lists every setting.
-func Reference() string {
-	var page strings.Builder
-	page.WriteString(`# Settings
+// introduction is the part of the page before the tables. A raw string cannot contain backticks,
+// so ´ stands for them.
+const introduction = `# Settings
 
 <!-- Written by "go test ./internal/config -update" from the tags of config.Config. -->
 
-Each setting can be a line of a TOML file, an environment variable or a flag. A variable overrides the file, and a flag overrides both.
+## Configuration sources
 
-- ` + "`gopush serve --config gopush.toml`" + ` reads a file; [gopush.example.toml](../../packaging/gopush.example.toml) has every setting.
-  A name with a dot, such as ` + "`redis.address`" + `, may also be a line of a table, ` + "`[redis]`" + `.
-- Sizes are bytes or have a unit: ` + "`64KiB`, `1MiB`, `2GiB`" + `. So are durations: ` + "`250ms`, `5s`, `12h`, `7d`" + `.
-- A list is ` + "`[\"a\", \"b\"]`" + ` in the file and ` + "`a,b`" + ` in a variable. A flag can be repeated.
-- Files with settings, keys or secrets may be saved as UTF-8, or as UTF-16 with a byte-order mark.
-- ` + "`gopush check-config`" + ` checks all sources and prints the result, or every mistake.
+A node reads its settings from three sources. A flag overrides an environment variable, and an environment variable
+overrides the configuration file. A setting that is in none of the sources has its default value.
 
-**Reload**: *yes* means that the node applies a new value on ` + "`SIGHUP`" + `, without a restart. *Certificates*: the node applies new certificate files by itself, and
-new file names on ` + "`SIGHUP`" + `. All other settings need a restart.
-`)
+| Source | Example | A list |
+| --- | --- | --- |
+| Flag | ´--log-level debug´ | Repeat the flag. |
+| Environment variable | ´GOPUSH_LOG_LEVEL=debug´ | ´a,b´ |
+| Configuration file (TOML) | ´log_level = "debug"´ | ´["a", "b"]´ |
+
+To use a configuration file, run ´gopush serve --config gopush.toml´ or set ´GOPUSH_CONFIG´.
+[gopush.example.toml](../../packaging/gopush.example.toml) lists every setting with its default.
+´gopush check-config´ reads the same sources as a node, and prints either the resulting configuration or all errors.
+
+- In the file, a setting with a dot in its name, such as ´redis.address´, may also be written as ´address´ in the table ´[redis]´.
+- A size is a number of bytes, or a number with a unit: ´64KiB´, ´1MiB´, ´2GiB´.
+- A duration needs a unit: ´250ms´, ´5s´, ´12h´, ´7d´.
+- An empty environment variable counts as not set. The value of a variable may be enclosed in quotation marks.
+- The node does not expand ´$NAME´ or ´~´ inside a value. It logs a warning if a value contains them.
+- Files that contain settings, API keys or secrets may be encoded as UTF-8, or as UTF-16 with a byte-order mark.
+
+The **Reload** column of the tables below says how to apply a changed setting:
+
+- *yes*: send ´SIGHUP´ to the node. No restart is needed.
+- *certificates*: the node notices by itself when the contents of the certificate files change. To apply new file names,
+  send ´SIGHUP´. To change the addresses, restart the node.
+- Empty: restart the node.
+`
+
+// Reference returns the page of the manual that lists every setting.
+func Reference() string {
+	var page strings.Builder
+	page.WriteString(strings.ReplaceAll(introduction, "´", "`"))
 	defaults, group := Default(), ""
 	for _, s := range settings() {
 		if group != s.Tag.Get("group") {
