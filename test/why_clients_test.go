@@ -35,14 +35,14 @@ func TestWhyOfStoppedProgram(t *testing.T) {
 	id := n.pushID("killed", "1", "")
 	n.expectWhy("killed", id, "delivered", "its machine has acknowledged") // nobody can know better yet
 	killed.Close()                                                         // what it has not read is lost, as when the system ends a program
-	n.expectWhy("killed", id, "unconfirmed", "its program had stopped")
+	n.expectWhy("killed", id, "unconfirmed", "The client program stopped")
 
 	hangs := dialFrom(t, "127.0.0.2", n.public[0])
 	hangs.send(command("sub", "hangs", "1", "", "1"))
 	hangs.expect("+h\r\n")
 	id = n.pushID("hangs", "1", "")
 	eventually(t, "it is closed", func() bool { return n.closed("heartbeat_timeout") > 0 })
-	n.expectWhy("hangs", id, "unconfirmed", "its program had stopped")
+	n.expectWhy("hangs", id, "unconfirmed", "The client program stopped")
 }
 
 // Clients of a room begin at the same position. Each is a client of its own: what one has read, another one has not.

@@ -69,7 +69,7 @@ func TestWhyOfRefusedToken(t *testing.T) {
 	n := serve(t, "--auth", "token", "--jwt.hmac-secret", jwtSecret, "--rules", "closed=subscribe:nobody")
 	for key, tt := range map[string]struct{ token, want, do string }{
 		"expired": {signCentrifuge(t, jwtSecret, "expired", -time.Hour), "its token had expired", "Give the client a new token"},
-		"missing": {"", "it sent no token", "Have the client send its token"},
+		"missing": {"", "it sent no token", "Make the client send its token"},
 		"wrong":   {"x", "its token was wrong, expired or revoked", "Give the client a new token"},
 	} {
 		n.register(key, "")
@@ -83,7 +83,7 @@ func TestWhyOfRefusedToken(t *testing.T) {
 	id := n.pushID("closed", `"1"`, "")
 	c := centrifugeKindOf("js-json").connect(t, centrifugeRequest{URL: n.public[0]})
 	c.do(centrifugeRequest{Do: "subscribe", Channel: "closed"})
-	n.expectWhy("closed", id, "waiting", "the setting rules does not allow it")
+	n.expectWhy("closed", id, "waiting", "the rules setting does not allow the subscription")
 }
 
 // The cause of a refusal can be found before the first message is pushed to the key.

@@ -126,7 +126,7 @@ func TestWhy(t *testing.T) {
 			eventually(t, "the client is gone", func() bool { return len(n.connections("?key=forgetful", "").Connections) == 0 })
 			id := n.pushID("forgetful", "1", "")
 			n.come("127.0.0.2", "forgetful", "", "")
-			n.expectWhy("forgetful", id, "waiting", "without the ID of its last message", "Have the client send the ID")
+			n.expectWhy("forgetful", id, "waiting", "without the ID of its last message", "Make the client send the ID")
 		},
 		"expired": func(t *testing.T, n *node) {
 			id := n.pushID("expired", "1", "?expire=1")
@@ -146,7 +146,7 @@ func TestWhy(t *testing.T) {
 			for range 3 {
 				n.push("displaced", "1", "")
 			}
-			n.expectWhy("displaced", id, "gone", "displaced")
+			n.expectWhy("displaced", id, "gone", "removed to make room for newer messages")
 		},
 		"not stored": func(t *testing.T, n *node) {
 			n.come("127.0.0.2", "unstored", "", "").Close()
@@ -159,7 +159,7 @@ func TestWhy(t *testing.T) {
 			if a := n.expectWhy("user-24", id, "never_pushed", `It was pushed to "user-42"`); !slices.Equal(a.Similar, []string{"user-42"}) {
 				t.Errorf("similar keys are %q", a.Similar)
 			}
-			n.expectWhy("nobody-ever-used-it", id, "never_pushed", "Nothing is known of this key")
+			n.expectWhy("nobody-ever-used-it", id, "never_pushed", "Nothing is known about this key")
 		},
 		"several clients": func(t *testing.T, n *node) {
 			here, away := n.come("127.0.0.2", "room", "", ""), n.come("127.0.0.3", "room", "", "")
@@ -167,7 +167,7 @@ func TestWhy(t *testing.T) {
 			eventually(t, "one is gone", func() bool { return len(n.connections("?key=room", "").Connections) == 1 })
 			id := n.pushID("room", "1", "")
 			here.next()
-			n.expectWhy("room", id, "waiting", "Received by 1 of 2 clients. Not by 127.0.0.3:", "(offline)")
+			n.expectWhy("room", id, "waiting", "Received by 1 of 2 clients. Not received by 127.0.0.3:", "(offline)")
 			n.come("127.0.0.3", "room", "", "0").next()
 			n.expectWhy("room", id, received, "Delivered to both clients")
 		},
@@ -327,9 +327,9 @@ func TestWhyBehindProxy(t *testing.T) {
 	waitFor(t, 2*time.Millisecond)
 	id := n.pushID("k", "1", "")
 	p.next()
-	n.expectWhy("k", id, "unconfirmed", "The proxy in front of the client has it", "192.0.2.7:4711")
+	n.expectWhy("k", id, "unconfirmed", "The proxy in front of the client has the message", "192.0.2.7:4711")
 	p.Close()
-	n.expectWhy("k", id, "unconfirmed", "192.0.2.7:4711 closed", "not known whether the client has received it", "acknowledged by the proxy")
+	n.expectWhy("k", id, "unconfirmed", "192.0.2.7:4711 closed", "not known whether the client has received the message", "acknowledged by the proxy")
 	n.come("127.0.0.2", "k", "", midOf(t, id)) // the app itself has confirmed it
 	n.expectWhy("k", id, "delivered")
 }

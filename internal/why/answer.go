@@ -43,7 +43,7 @@ func (f *Facts) sumUp(m *subject, found *fates) (a Answer) {
 		a.Text += fmt.Sprintf(" Not counted: %s that had left before the push.", clientsOf(found.left))
 	}
 	if found.perhaps != nil {
-		a.Text += fmt.Sprintf(" Not known: %s, which subscribes to patterns or to very many keys.", address(found.perhaps))
+		a.Text += fmt.Sprintf(" The result for %s is not known, because that client subscribes to patterns or to very many keys.", address(found.perhaps))
 	}
 	return f.doubt(m, f.withGroups(m, found, a))
 }
@@ -60,7 +60,7 @@ func (f *Facts) doubt(m *subject, a Answer) Answer {
 		a.Text = "Not known, because " + silent + " did not answer. As far as the other nodes know: " + a.Text
 	case a.Outcome != Unconfirmed && m.pushed.Before(f.Since.Add(-writingTime)):
 		a.Outcome = Unknown
-		a.Text = fmt.Sprintf("Not known: it was pushed %s before the first connection that is remembered. Since then: %s", lasting(f.Since.Sub(m.pushed)), a.Text)
+		a.Text = fmt.Sprintf("Not known: the message was pushed %s before the oldest connection record. According to the later records: %s", lasting(f.Since.Sub(m.pushed)), a.Text)
 	}
 	return a
 }
@@ -73,7 +73,7 @@ func (f *Facts) explainNobody(m *subject, found *fates) Answer {
 	a := f.explainAlone(m, found)
 	if r := found.perhaps; r != nil {
 		a.Outcome = Unknown
-		a.Text = fmt.Sprintf("Not known: %s subscribes to patterns or to very many keys, and only a few of them are remembered. Without it: %s", address(r), a.Text)
+		a.Text = fmt.Sprintf("Not known: %s subscribes to patterns or to very many keys, and only a few of them are recorded. Apart from that client: %s", address(r), a.Text)
 	}
 	return a
 }
@@ -87,7 +87,7 @@ func (f *Facts) explainAlone(m *subject, found *fates) (a Answer) {
 	} else if n := attempts(found.unnamed); n > 0 {
 		last := found.unnamed[len(found.unnamed)-1]
 		why := causeOf(last)
-		a.Text += fmt.Sprintf(" Perhaps this is why: %s refused before it named its keys, the last one at %s, because %s.", plural(n, "client was", "times a client was"), address(last), why.sentence)
+		a.Text += fmt.Sprintf(" A possible cause: %s refused before it named its keys, the last one at %s, because %s.", plural(n, "client was", "times a client was"), address(last), why.sentence)
 		a.Do = why.do
 	}
 	if m.kept == nil {
@@ -106,12 +106,12 @@ func (f *Facts) tell(m *subject, found *fates, t *fate) (text, do string) {
 	case Delivered:
 		text = "Delivered. The client was connected, and its machine has acknowledged the message."
 		if t.received.Proxied && t.received.Confirmed < m.id {
-			text = "Delivered, as far as the proxy tells that is in front of the client. It has acknowledged the message, and the connection went on."
+			text = "Delivered, as far as the node can tell. The proxy in front of the client acknowledged the message, and the connection stayed open."
 		}
 		return text, ""
 	case Unknown:
 		if t.perhapsHas(m) {
-			return fmt.Sprintf("Not known: the first that is remembered of the client is that it connected %s after the push with the ID of this message. So it has the message, or had begun after it.",
+			return fmt.Sprintf("Not known: the client's first recorded connection began %s after the push, with the ID of this message. The client either has the message or started its subscription after it.",
 				lasting(t.refrained.Began.Sub(m.pushed))), ""
 		}
 		return "Not known: the client was connected, but perhaps had not subscribed yet.", ""
@@ -122,20 +122,20 @@ func (f *Facts) tell(m *subject, found *fates, t *fate) (text, do string) {
 		return f.whyUnconfirmed(m, found, t)
 	case NotStored:
 		if t.skipped != nil {
-			return "Not received, perhaps. It was pushed without storing it, and the client did not read fast enough: so some messages were left out.", doReadFaster
+			return "Possibly not received. The message was not stored, and the node dropped some unstored messages because the client did not read fast enough.", doReadFaster
 		}
-		return "Not received. It was pushed without storing it, and the client was not connected.", doStore
+		return "Not received. The message was pushed without being stored, and the client was not connected.", doStore
 	case Gone:
 		why, do := f.whyGone(m)
 		if t.returned != nil {
-			why += fmt.Sprintf(" The client returned %s after the push, and received what was still stored then.", lasting(t.returned.Began.Sub(m.pushed)))
+			why += fmt.Sprintf(" The client returned %s after the push, and received the messages that were still stored at that time.", lasting(t.returned.Began.Sub(m.pushed)))
 		}
 		return "Not received. " + why, do
 	}
 	return f.whyWaiting(m, found, t)
 }
 
-const doStore = "To have it stored for clients that are offline, push it with expire above 0."
+const doStore = "To store a message for clients that are offline, push it with expire above 0."
 
 // whyNotAtOnce explains what kept the client from receiving the message when it was pushed.
 func (f *Facts) whyNotAtOnce(m *subject, found *fates, t *fate) (text, do string) {
@@ -152,7 +152,7 @@ func (f *Facts) whyNotAtOnce(m *subject, found *fates, t *fate) (text, do string
 		text = "The client was offline."
 	}
 	if t.isGuess() {
-		text += " Only its IP address says that it is the client that was there before."
+		text += " The client was recognized only by its IP address, so it may be a different client."
 	}
 	if refused, why, advice := found.refusals(m, t); refused != "" {
 		text += " When it returned, " + refused + ": " + why + "."
@@ -164,19 +164,19 @@ func (f *Facts) whyNotAtOnce(m *subject, found *fates, t *fate) (text, do string
 func (f *Facts) whyUnconfirmed(m *subject, found *fates, t *fate) (text, do string) {
 	switch {
 	case wasKilled(t.sent):
-		text = "The client was connected to " + t.sent.Node + ", which was killed: so it is not known whether the message arrived."
+		text = "The client was connected to " + t.sent.Node + ", which was killed, so it is not known whether the message arrived."
 	case t.sent.Open:
 		text = "Sent, but the client has not acknowledged it yet."
 		if t.sent.Unacknowledged < 0 {
-			text = "Sent. Whether the client has received it is not known: the node's system does not tell."
+			text = "Sent. The node's operating system does not report whether the client has received the message."
 		}
 		if t.sent.Proxied {
-			text = "Sent. The proxy in front of the client has it. Whether the client has it is known later: ask again in 2 minutes."
+			text = "Sent. The proxy in front of the client has the message. Ask again in 2 minutes to learn whether the client has received it."
 		}
 	case t.sent.Proxied && t.sent.Unacknowledged == 0:
-		text = "Sent to the proxy in front of the client. The connection ended soon after that: so it is not known whether the client has received it."
+		text = "Sent to the proxy in front of the client. The connection ended soon after that, so it is not known whether the client has received the message."
 	case hasStopped(t.sent):
-		text = "Sent, and acknowledged by the client's machine. But its program had stopped, or did so soon after that: so it is not known whether it has read the message."
+		text = "Sent, and acknowledged by the client's machine. The client program stopped before or soon after that, so it is not known whether the program has read the message."
 	default:
 		why := causeOf(t.sent)
 		text, do = "Sent, but never acknowledged: "+why.sentence+".", why.do
@@ -202,7 +202,7 @@ func (f *Facts) whyWaiting(m *subject, found *fates, t *fate) (text, do string) 
 	case t.refrained != nil:
 		return whyRefrained(m, t)
 	case last.Open:
-		return "The client is connected, but has not read what was sent before.", doReadFaster
+		return "The client is connected, but has not yet read the earlier messages.", doReadFaster
 	case refused != "":
 		text, do = fmt.Sprintf("The client has been offline for %s: %s, because %s.", lasting(f.Now.Sub(last.Ended)), refused, why), advice
 	case last.Ended.IsZero():
@@ -218,12 +218,12 @@ func (f *Facts) whyWaiting(m *subject, found *fates, t *fate) (text, do string) 
 func whyRefrained(m *subject, t *fate) (text, do string) {
 	after := lasting(t.refrained.Began.Sub(m.pushed))
 	if t.refrained.After >= m.id {
-		return fmt.Sprintf("The client connected %s after the push, and sent the ID of a later message. So it did not ask for this one.", after), ""
+		return fmt.Sprintf("The client connected %s after the push, and sent the ID of a later message, so it did not ask for this message.", after), ""
 	}
 	if t.client.connections[0] == t.refrained {
 		return fmt.Sprintf("The client connected for the first time %s after the push, and did not ask for older messages.", after), doAskForAll
 	}
-	return fmt.Sprintf("The client connected %s after the push without the ID of its last message. So it did not ask for older ones.", after), doSendID
+	return fmt.Sprintf("The client connected %s after the push without the ID of its last message, so it did not ask for older messages.", after), doSendID
 }
 
 // hadUnsubscribed reports whether the client had left the key, and perhaps not the node, before it received the message.
@@ -246,7 +246,7 @@ func (f *Facts) whyGone(m *subject) (text, do string) {
 	case d != nil:
 		return fmt.Sprintf("It was deleted by %q %s after the push.", d.By, lasting(d.Time.Sub(m.pushed))), ""
 	case f.Full:
-		return "Newer messages have displaced it: the key has as many as max_stored_per_key allows.", "Raise max_stored_per_key."
+		return "The message was removed to make room for newer messages, because the key has reached max_stored_per_key.", "Raise max_stored_per_key."
 	}
 	return "It has expired.", "To keep messages longer, push them with a higher expire, or raise default_expire."
 }
@@ -274,7 +274,7 @@ func (f *Facts) tellAll(m *subject, found *fates, worst *fate, arrived int) (tex
 		named = append(named, number(more)+" more")
 	}
 	_, do = f.tell(m, found, worst)
-	return fmt.Sprintf("Received by %s of %s. Not by %s.", number(arrived), clientsOf(len(found.all)), listing(named)), do
+	return fmt.Sprintf("Received by %s of %s. Not received by %s.", number(arrived), clientsOf(len(found.all)), listing(named)), do
 }
 
 // isGuess reports whether the client may be another one than before: it had no position, and no token of its own.
@@ -294,7 +294,7 @@ func (t *fate) brief() string {
 	case t.outcome == Unconfirmed:
 		return "sent, never acknowledged"
 	case t.outcome == Gone:
-		return "it was gone when the client returned"
+		return "no longer stored when the client returned"
 	case t.client.last().Open:
 		return "connected, but does not read"
 	}
@@ -322,20 +322,20 @@ func (f *Facts) explainUnseen(m *subject, found *fates) (a Answer) {
 	arrived := len(connected) > 0
 	switch {
 	case m.pushed.After(f.Now.Add(tolerance)):
-		a.Outcome, a.Text = NeverPushed, "There is no such message: its ID is of a time to come."
+		a.Outcome, a.Text = NeverPushed, "There is no such message: the time in its ID is in the future."
 	case f.Elsewhere:
 		a.Outcome, a.Text = NeverPushed, fmt.Sprintf("There is no such message for this key. It was pushed to %q.", f.Others[0])
 	case m.trace == noTrace:
-		a.Outcome, a.Text = Gone, "It is no longer stored, if it was pushed to this key: messages of that time have expired or were removed."
+		a.Outcome, a.Text = Gone, "If the message was pushed to this key, it is no longer stored: messages from that time have expired or were removed."
 		if arrived {
 			a.Outcome = Unknown
-			a.Text += " If it was, it was sent to " + few(connected) + "."
+			a.Text += " In that case, it was sent to " + few(connected) + "."
 		}
 	case f.Last == 0 && len(found.all) == 0 && len(f.Records) == 0:
-		a.Outcome, a.Text = NeverPushed, "Nothing is known of this key: no message was stored, and no client has subscribed."
+		a.Outcome, a.Text = NeverPushed, "Nothing is known about this key: no message was stored, and no client has subscribed."
 	case arrived:
 		a.Outcome = Unknown
-		a.Text = "No such message was stored for this key. If it was pushed without storing (expire=0), it was sent to " + few(connected) + "; else it was pushed to another key."
+		a.Text = "No such message was stored for this key. If it was pushed without storing (expire=0), it was sent to " + few(connected) + ". Otherwise it was pushed to another key."
 	default:
 		a.Outcome, a.Do = NotStored, "Check the key and the ID. "+doStore
 		a.Text = "Not received. No such message was stored for this key: it was pushed without storing (expire=0) while no client was connected, or to another key."

@@ -109,7 +109,7 @@ func (f *Facts) reached(m *subject, t *fate, r *records.Record) string {
 	isLater := m.isBefore(r)
 	switch {
 	case r.After >= m.id && t.received != nil:
-		return ", and had it"
+		return ", and already had the message"
 	case r.After == m.id:
 		return " with the ID of this message"
 	case r.After >= m.id:
@@ -125,7 +125,7 @@ func (f *Facts) reached(m *subject, t *fate, r *records.Record) string {
 	case r == t.received && r.Unacknowledged == 0:
 		return ", acknowledged"
 	case wasKilled(r):
-		return ", perhaps: the node was killed"
+		return ", result unknown: the node was killed"
 	case r.Sent < m.id:
 		return ", but not sent before the connection ended"
 	case r.Unacknowledged < 0:

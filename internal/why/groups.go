@@ -45,7 +45,7 @@ func (f *Facts) followGroups(m *subject) (found groupFates) {
 // tell returns the outcome for the groups, and a sentence for each thing that became of the message; "": there is nothing to say.
 func (g *groupFates) tell(m *subject) (is Outcome, text string) {
 	if len(g.done) > 0 {
-		is, text = Unknown, " Acknowledged by consumer group "+few(g.done)+", unless it began after the push."
+		is, text = Unknown, " Acknowledged by consumer group "+few(g.done)+", unless the group was created after the push."
 	}
 	if len(g.pending) > 0 {
 		is, text = Unconfirmed, text+" Read, and not acknowledged with XACK, by consumer group "+few(g.pending)+"."
@@ -53,7 +53,7 @@ func (g *groupFates) tell(m *subject) (is Outcome, text string) {
 	switch {
 	case len(g.unread) == 0:
 	case m.kept == nil:
-		is, text = Gone, text+" It was gone before it was read by consumer group "+few(g.unread)+"."
+		is, text = Gone, text+" The message was removed before it was read by consumer group "+few(g.unread)+"."
 	default:
 		is, text = Waiting, text+" Not read yet by consumer group "+few(g.unread)+"."
 	}

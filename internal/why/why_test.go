@@ -85,7 +85,7 @@ func TestExplain(t *testing.T) {
 				line(time.Minute, func(*records.Record) {}),
 				line(-time.Hour, func(r *records.Record) { ended(r, -time.Minute, "peer_closed") }),
 			}
-		}, why.Waiting, []string{"without the ID of its last message", "Have the client send"}},
+		}, why.Waiting, []string{"without the ID of its last message", "Make the client send"}},
 		"refused in the millisecond of the push": {func(f *why.Facts) {
 			f.Records = []records.Record{
 				line(0, func(r *records.Record) { r.Refused, r.Reason, r.Open, r.Ended = 1, "token_refused", false, r.Began }),
@@ -110,7 +110,7 @@ func TestExplain(t *testing.T) {
 		}, why.Waiting, []string{"The last subscription ended 1 h 31 min ago: disconnected by the backend"}},
 		"the client came with the ID of the message, and nothing is known of it before": {func(f *why.Facts) {
 			f.Records = []records.Record{line(time.Minute, func(r *records.Record) { r.After = m1 })}
-		}, why.Unknown, []string{"connected 1 min after the push with the ID of this message"}},
+		}, why.Unknown, []string{"began 1 min after the push, with the ID of this message"}},
 		"the client first came after the push, and then again": {func(f *why.Facts) {
 			f.Records = []records.Record{
 				line(3*time.Minute, func(r *records.Record) { r.After = m1 }),
@@ -138,9 +138,9 @@ func TestExplain(t *testing.T) {
 		"of another key": {func(f *why.Facts) {
 			f.Kept, f.Last, f.Others, f.Elsewhere = nil, 0, []string{"user-42"}, true
 		}, why.NeverPushed, []string{`It was pushed to "user-42".`}},
-		"unknown key":            {func(f *why.Facts) { f.Kept, f.Last = nil, 0 }, why.NeverPushed, []string{"Nothing is known of this key"}},
+		"unknown key":            {func(f *why.Facts) { f.Kept, f.Last = nil, 0 }, why.NeverPushed, []string{"Nothing is known about this key"}},
 		"a silent node":          {func(f *why.Facts) { f.Missing = []string{"n3"} }, why.Unknown, []string{"n3 did not answer", "Ask again"}},
-		"older than the records": {func(f *why.Facts) { f.Since = at(time.Minute) }, why.Unknown, []string{"before the first connection that is remembered"}},
+		"older than the records": {func(f *why.Facts) { f.Since = at(time.Minute) }, why.Unknown, []string{"before the oldest connection record"}},
 		"patterns": {func(f *why.Facts) {
 			f.Records = []records.Record{line(-time.Hour, func(r *records.Record) { r.Perhaps = true })}
 		}, why.Unknown, []string{"subscribes to patterns"}},
@@ -170,10 +170,10 @@ func TestExplain(t *testing.T) {
 		}, why.Delivered, nil},
 		"the program was killed before it had read everything": {func(f *why.Facts) {
 			f.Records = []records.Record{line(-time.Hour, func(r *records.Record) { ended(r, time.Minute, "failed"); r.Sent = m1 })}
-		}, why.Unconfirmed, []string{"its program had stopped", "acknowledged by the client's machine"}},
+		}, why.Unconfirmed, []string{"The client program stopped", "acknowledged by the client's machine"}},
 		"the program hung": {func(f *why.Facts) {
 			f.Records = []records.Record{line(-time.Hour, func(r *records.Record) { ended(r, time.Hour, "heartbeat_timeout"); r.Sent, r.Silent = m1, time.Hour })}
-		}, why.Unconfirmed, []string{"its program had stopped"}},
+		}, why.Unconfirmed, []string{"The client program stopped"}},
 		"the program hung later": {func(f *why.Facts) {
 			f.Records = []records.Record{line(-time.Hour, func(r *records.Record) {
 				ended(r, time.Hour, "heartbeat_timeout")
@@ -185,7 +185,7 @@ func TestExplain(t *testing.T) {
 				line(time.Minute, func(r *records.Record) { r.After, r.Sent = records.AfterAll, m1 }),
 				line(-time.Hour, func(r *records.Record) { ended(r, -time.Minute, "peer_closed") }),
 			}
-		}, why.Late, []string{"Only its IP address says"}},
+		}, why.Late, []string{"recognized only by its IP address"}},
 		"a consumer group has not read it": {func(f *why.Facts) {
 			f.Groups = []why.Group{{Name: "mailer", Last: m0, HasRead: true}}
 		}, why.Waiting, []string{`Not read yet by consumer group "mailer". The message is kept`}},
@@ -194,7 +194,7 @@ func TestExplain(t *testing.T) {
 		}, why.Unconfirmed, []string{`not acknowledged with XACK, by consumer group "mailer" (consumer "a").`}},
 		"a consumer group has it, or began later": {func(f *why.Facts) {
 			f.Groups = []why.Group{{Name: "mailer", Last: m1, HasRead: true}}
-		}, why.Unknown, []string{`Acknowledged by consumer group "mailer", unless it began after the push.`}},
+		}, why.Unknown, []string{`Acknowledged by consumer group "mailer", unless the group was created after the push.`}},
 		"a client has it, and a consumer group": {func(f *why.Facts) {
 			f.Groups = []why.Group{{Name: "mailer", Last: m1, HasRead: true}}
 			f.Records = []records.Record{line(-time.Minute, func(r *records.Record) { r.Sent = m1 })}
@@ -226,10 +226,10 @@ func TestExplain(t *testing.T) {
 		"a proxy has it": {func(f *why.Facts) {
 			f.Now = at(time.Second)
 			f.Records = []records.Record{line(-time.Minute, func(r *records.Record) { r.Sent, r.Proxied = m1, true })}
-		}, why.Unconfirmed, []string{"The proxy in front of the client has it"}},
+		}, why.Unconfirmed, []string{"The proxy in front of the client has the message"}},
 		"a proxy has it for long": {func(f *why.Facts) {
 			f.Records = []records.Record{line(-time.Minute, func(r *records.Record) { r.Sent, r.Proxied = m1, true })}
-		}, why.Delivered, []string{"as far as the proxy tells"}},
+		}, why.Delivered, []string{"as far as the node can tell. The proxy"}},
 		"a room": {func(f *why.Facts) {
 			for i := range 5000 {
 				f.Records = append(f.Records, line(-time.Minute, func(r *records.Record) {
@@ -239,7 +239,7 @@ func TestExplain(t *testing.T) {
 					}
 				}))
 			}
-		}, why.Unconfirmed, []string{"Received by 2,500 of 5,000 clients. Not by 10.0.", "2,497 more"}},
+		}, why.Unconfirmed, []string{"Received by 2,500 of 5,000 clients. Not received by 10.0.", "2,497 more"}},
 		"a room, and the last of its clients is offline": {func(f *why.Facts) {
 			for i := range 20 {
 				f.Records = append(f.Records, line(time.Duration(i-100)*time.Second, func(r *records.Record) {

@@ -18,8 +18,8 @@ type cause struct {
 const (
 	doReadFaster = "List slow clients with: gopush connections --slow"
 	doNewToken   = "Give the client a new token."
-	doAskForAll  = "To receive what was stored before, a client that has no ID yet sends 0."
-	doSendID     = "Have the client send the ID of its last message when it reconnects. Then it receives what it has missed."
+	doAskForAll  = "To receive the messages that are already stored, a new client must send 0 as its last message ID."
+	doSendID     = "Make the client send the ID of its last message when it reconnects. It then receives the messages that it missed."
 )
 
 var causes = map[string]cause{
@@ -35,25 +35,25 @@ var causes = map[string]cause{
 	"shutdown":                {"the node was stopped", "its node was stopped", ""},
 	"killed":                  {"the node was killed", "its node was killed", ""},
 	"token_refused":           {"its token was wrong, expired or revoked", "its token was wrong, expired or revoked", doNewToken},
-	records.TokenMissing:      {"it sent no token", "it sent no token", "Have the client send its token."},
+	records.TokenMissing:      {"it sent no token", "it sent no token", "Make the client send its token."},
 	records.TokenExpired:      {"its token had expired", "its token had expired", doNewToken},
-	records.NotAllowed:        {"the setting rules does not allow it", "the setting rules does not allow it", "Correct the setting rules: it says which clients may subscribe to which keys."},
+	records.NotAllowed:        {"the rules setting does not allow the subscription", "the rules setting does not allow the subscription", "Correct the rules setting, which says which clients may subscribe to which keys."},
 	records.TokenMalformed:    refusal("its token was not a valid JWT", `Correct the code that creates or sends the token. With log_level = "debug", the log says which part is wrong.`),
 	records.TokenNoKey:        refusal("the node had no key for the algorithm or the key ID of its token", "Add the key that signs the tokens to jwt.hmac_secret, jwt.public_key or jwt.jwks_url."),
 	records.TokenSignature:    refusal("its token was signed with another key or secret", "Give the backend and the node the same secret, or the two halves of one key pair."),
 	records.TokenAudience:     refusal("its token had another audience", "Make the claim aud of the tokens match jwt.audience."),
 	records.TokenIssuer:       refusal("its token had another issuer", "Make the claim iss of the tokens match jwt.issuer."),
 	records.TokenTooEarly:     refusal("its token was not valid yet", "Check the claim nbf, which is in seconds, and the clocks of the backend and the node."),
-	records.TokenWrongKind:    refusal("its token was of the wrong kind", "Use a token with the claim channel to subscribe, and one without it to connect."),
+	records.TokenWrongKind:    refusal("its token was of the wrong kind", "Use a token with the claim channel to subscribe, and a token without that claim to connect."),
 	records.TokenOtherKey:     refusal("its token was for another key", "Put this key into the claim channel of the token."),
 	records.TokenOtherUser:    refusal("its token was for another user", "Give the tokens of one connection the same claim sub."),
 	records.TokenWithdrawn:    refusal("its token was signed with a key that has been withdrawn", doNewToken),
-	records.KeySetUnavailable: refusal("the keys of the identity provider were not available", `Look at "gopush top" and at jwt.jwks_url.`),
+	records.KeySetUnavailable: refusal("the keys of the identity provider were not available", `Run "gopush top" to see the cause, and check jwt.jwks_url.`),
 	"key_unknown":             {"the key has no tokens", "the key has no tokens", doNewToken},
-	"max_subscribers_per_key": {"the key had max_subscribers_per_key", "the key had too many subscribers", "Raise max_subscribers_per_key."},
+	"max_subscribers_per_key": {"the key had reached max_subscribers_per_key", "the key had too many subscribers", "Raise max_subscribers_per_key."},
 	"busy":                    {"the node was busy", "the node was busy", ""},
-	"auth_failed":             {"its token could not be checked", "its token could not be checked", "Look at /readyz: the store could not be read."},
-	"resume_failed":           {"the store could not be read", "the store could not be read", "Look at /readyz: the store could not be read."},
+	"auth_failed":             {"its token could not be checked", "its token could not be checked", "The store could not be read. Check /readyz for the cause."},
+	"resume_failed":           {"the store could not be read", "the store could not be read", "The store could not be read. Check /readyz for the cause."},
 }
 
 // refusal returns the cause for a client that was refused.
