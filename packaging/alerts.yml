@@ -1,19 +1,19 @@
-# Alerts for Prometheus. List this file under rule_files in prometheus.yml, and have the nodes scraped:
+# Alerts for Prometheus. List this file under rule_files in prometheus.yml, and add a job that scrapes the nodes:
 #
 #   scrape_configs:
 #     - job_name: gopush
 #       static_configs: [{targets: ["10.0.0.5:6971"]}]             # the ops listener of each node
 #       authorization: {credentials_file: /etc/prometheus/api-key}  # the SECRET of an API key; not needed on the same machine
 #
-#   critical   Clients or backends are affected now: wake somebody.
-#   warning    They will be, or a few are: look at it today.
+#   critical   Clients or backends are affected now. Page the operator on call.
+#   warning    Clients or backends will be affected soon, or a few already are. Investigate today.
 #
-# No alert fires while nodes are restarted one after the other. "manual" is the page of gopush's manual, and its heading.
+# No alert fires while nodes are restarted one after the other. The annotation "manual" names the section of gopush's manual that explains the alert.
 
 groups:
   - name: gopush
     rules:
-      # Any target that was a gopush node during the last week, whatever its job is called.
+      # This matches every target that was a gopush node during the last week, whatever the name of its job.
       - alert: GopushDown
         expr: up == 0 and on (job, instance) last_over_time(gopush_ready[1w])
         for: 3m
@@ -21,7 +21,7 @@ groups:
         annotations:
           summary: '{{ $labels.instance }} is down'
           description: >-
-            Prometheus cannot read its metrics. Start the server; if it ends again, "journalctl -u gopush" says why.
+            Prometheus cannot read the node's metrics. Start the node. If it exits again, "journalctl -u gopush" shows the reason.
           manual: docs/troubleshooting.md#the-server-does-not-start
 
       - alert: GopushStoreUnhealthy
@@ -31,11 +31,10 @@ groups:
         annotations:
           summary: '{{ $labels.instance }} cannot store messages'
           description: >-
-            Backends get the status 503. /readyz says why: the disk is full or fails, or Redis cannot be reached, is full or lacks replicas. Repair that;
-            the server then continues by itself.
+            Backends get the status 503. /readyz shows the cause: the disk is full or fails, or Redis cannot be reached, is full or lacks replicas. Fix the cause. The node then recovers without a restart.
           manual: docs/troubleshooting.md#readyz-reports-a-problem
 
-      # A node that an operator drains is not ready on purpose. One that cannot store has its own alert.
+      # A draining node is deliberately not ready. A node that cannot store messages has its own alert.
       - alert: GopushNotReady
         expr: gopush_ready == 0 unless (gopush_draining == 1 or gopush_store_healthy == 0)
         for: 5m
@@ -43,7 +42,7 @@ groups:
         annotations:
           summary: '{{ $labels.instance }} does not accept clients'
           description: >-
-            Balancers send it no clients. /readyz says why. Correct that; the server then accepts clients by itself.
+            Load balancers send no clients to this node. /readyz shows the cause. Fix the cause. The node then accepts clients again without a restart.
           manual: docs/troubleshooting.md#readyz-reports-a-problem
 
       - alert: GopushPushesFail
@@ -56,7 +55,7 @@ groups:
         annotations:
           summary: 'More than 1 % of the pushes to {{ $labels.instance }} fail'
           description: >-
-            The store is too slow, or fails now and then. Look for "store" in the log, then at the load of the disk or of Redis.
+            The store is too slow or fails intermittently. Search the log for "store", and check the load on the disk or on Redis.
           manual: docs/troubleshooting.md#a-push-was-refused
 
       - alert: GopushDiskNearlyFull
@@ -66,10 +65,10 @@ groups:
         annotations:
           summary: 'Only {{ $value | humanize1024 }}B are free on the disk of {{ $labels.instance }}'
           description: >-
-            Below min_free_bytes, stored pushes fail. Delete messages or other files, or enlarge the disk.
+            Below min_free_bytes, pushes of stored messages fail. Delete messages or other files, or enlarge the disk.
           manual: docs/operate.md#plan-memory-and-disk
 
-      # Space that shrinks steadily, and not at once because somebody copied a file: after an hour that is no trend any more.
+      # This detects free space that shrinks steadily. A single drop, such as a copied file, leaves the one-hour trend before the alert fires.
       - alert: GopushDiskFullInADay
         expr: |
           gopush_store_free_bytes >= 2 * gopush_store_min_free_bytes
@@ -78,9 +77,9 @@ groups:
         for: 1h
         labels: {severity: warning}
         annotations:
-          summary: 'The disk of {{ $labels.instance }} will be full in a day'
+          summary: 'The disk of {{ $labels.instance }} will be full within a day'
           description: >-
-            Enlarge the disk, or keep fewer messages: lower default_expire or max_stored_per_key. If gopush_store_bytes does not grow, another program fills the disk.
+            Enlarge the disk, or keep fewer messages: lower default_expire or max_stored_per_key. If gopush_store_bytes does not grow, another program is filling the disk.
           manual: docs/operate.md#plan-memory-and-disk
 
       - alert: GopushTooManyConnections
@@ -90,7 +89,7 @@ groups:
         for: 10m
         labels: {severity: warning}
         annotations:
-          summary: '{{ $labels.instance }} has room for few more connections'
+          summary: '{{ $labels.instance }} is close to its connection limit'
           description: >-
             At the limit, new clients are refused. Raise the limit of file descriptors (LimitNOFILE in the systemd unit) and max_connections, or add a node.
           manual: docs/operate.md#plan-memory-and-disk
@@ -100,13 +99,13 @@ groups:
         for: 10m
         labels: {severity: warning}
         annotations:
-          summary: 'Connections of {{ $labels.instance }} use {{ $value | humanize1024 }}B, nearly all they may'
+          summary: 'Connections of {{ $labels.instance }} use {{ $value | humanize1024 }}B, which is close to the memory limit'
           description: >-
-            At the limit, the connections that hold the most are closed. "gopush connections --slow" lists them. Raise max_memory_bytes if the machine has more
+            At the limit, the connections that use the most memory are closed. Run "gopush connections --slow" to list the slow clients. Raise max_memory_bytes if the machine has more
             memory, or lower max_pending_bytes.
           manual: docs/operate.md#slow-clients
 
-      # In a minute 1 % of the clients, and at least 10: phones in tunnels are normal.
+      # The threshold is 1 % of the clients per minute, and at least 10. A few slow clients are normal on mobile networks.
       - alert: GopushSlowClients
         expr: |
           60 * sum without (reason) (rate(gopush_connections_closed_total{reason=~"slow|max_memory"}[10m]))
@@ -114,12 +113,13 @@ groups:
         for: 15m
         labels: {severity: warning}
         annotations:
-          summary: '{{ $labels.instance }} disconnects {{ $value | humanize }} slow clients a minute'
+          summary: '{{ $labels.instance }} disconnects {{ $value | humanize }} slow clients per minute'
           description: >-
-            They do not read as fast as you push. The log names their keys: push less to these, or choose another policy with slow_consumers.
+            These clients do not read as fast as messages are pushed. The log names the keys of these clients. Push less to those keys, or choose another policy with slow_consumers.
           manual: docs/operate.md#slow-clients
 
-      # Some clients always return late, and some ask for all messages of a key that no longer has them. So this compares with yesterday, of all nodes together.
+      # Some gap notices are normal: clients return late, or ask for all messages of a key whose oldest messages have expired.
+      # This alert therefore compares the total of all nodes with the same hour yesterday.
       - alert: GopushMessagesMissed
         expr: |
           sum by (job) (increase(gopush_resume_gaps_total[1h]))
@@ -127,10 +127,10 @@ groups:
         for: 30m
         labels: {severity: warning}
         annotations:
-          summary: '{{ $value | humanize }} clients returned within an hour and had missed messages for good'
+          summary: '{{ $value | humanize }} clients that reconnected in the last hour had missed messages that are no longer stored'
           description: >-
-            That is three times as many as yesterday. They were offline for longer than messages are kept: raise max_stored_per_key or default_expire. If Redis
-            was replaced or evicts keys, its messages are lost.
+            This is more than three times as many as yesterday. If the clients were offline for longer than messages are kept, raise max_stored_per_key or default_expire. If Redis
+            was replaced or evicts keys, the messages that it held are lost.
           manual: docs/guarantees.md#how-long-messages-are-kept
 
       # If your certificates are valid for less than a month, lower the limit.
@@ -141,7 +141,7 @@ groups:
         annotations:
           summary: 'A certificate of {{ $labels.instance }} ({{ $labels.of }}) expires in {{ $value | humanizeDuration }}'
           description: >-
-            Replace its files. The server notices without a reload.
+            Replace the certificate files. The node loads the new files without a reload.
           manual: docs/operate.md#change-secrets
 
       - alert: GopushTokenKeysFail
@@ -151,7 +151,7 @@ groups:
         annotations:
           summary: '{{ $labels.instance }} cannot read the keys for JWTs'
           description: >-
-            "gopush top" names the cause. Repair the key file or the identity provider; the server then continues by itself.
+            "gopush top" names the cause. Repair the key file or the identity provider. The node then recovers without a restart.
           manual: docs/jwt.md#change-keys
 
       - alert: GopushReloadFailed
@@ -161,7 +161,7 @@ groups:
         annotations:
           summary: '{{ $labels.instance }} does not use its new configuration'
           description: >-
-            It has a mistake. "gopush check-config" names it; correct it and reload. Until then, only API keys are taken over.
+            The new configuration has an error. Run "gopush check-config" to see the error, correct it, and reload. Until then, the node applies only changes to API keys.
           manual: docs/operate.md#configure
 
   - name: gopush-cluster
@@ -173,7 +173,7 @@ groups:
         annotations:
           summary: '{{ $labels.instance }} cannot reach another node'
           description: >-
-            Pushes between the two fail. /readyz names the node and the reason. Start it, or repair the network, the secret or the certificate.
+            Pushes between the two nodes fail. /readyz names the other node and the reason. Start the other node if it is down. Otherwise check the network, cluster.secret and the certificates.
           manual: docs/cluster.md#when-something-fails
 
       - alert: GopushRegistryUnreachable
@@ -183,7 +183,7 @@ groups:
         annotations:
           summary: '{{ $labels.instance }} cannot reach the registry'
           description: >-
-            The cluster works until a node fails: then nobody takes over its keys. Repair ZooKeeper or etcd, and do not restart nodes before.
+            The cluster keeps working, but if a node fails now, no other node takes over its keys. Repair ZooKeeper or etcd, and do not restart any node until the registry works again.
           manual: docs/cluster.md#when-something-fails
 
       - alert: GopushClockWrong
@@ -193,7 +193,7 @@ groups:
         annotations:
           summary: 'The clock of {{ $labels.instance }} is wrong by {{ $value | humanizeDuration }}'
           description: >-
-            Messages then expire at the wrong time, and clients of a cluster can miss some. If all nodes have this alert, the clock of Prometheus is wrong. Start a
+            Messages expire at the wrong time, and clients of a cluster can miss messages. If all nodes have this alert, the clock of Prometheus is wrong. Start a
             time service such as chrony.
           manual: docs/cluster.md#set-it-up
 
@@ -202,9 +202,9 @@ groups:
         for: 10m
         labels: {severity: warning}
         annotations:
-          summary: 'The Redis of {{ $labels.instance }} deletes messages when it is full'
+          summary: 'The Redis server of {{ $labels.instance }} is configured to delete messages when its memory is full'
           description: >-
-            Set its maxmemory-policy to noeviction, and give it more memory if gopush_redis_evicted_keys grows.
+            Set maxmemory-policy to noeviction in Redis, and give Redis more memory if gopush_redis_evicted_keys grows.
           manual: docs/guarantees.md#with-redis
 
       - alert: GopushRedisShared
@@ -214,5 +214,5 @@ groups:
         annotations:
           summary: 'Nodes outside the cluster of {{ $labels.instance }} use the same Redis'
           description: >-
-            Their clients miss unstored messages. Set the same cluster.registry on all nodes, or another redis.prefix on the others.
+            Clients of those nodes miss unstored messages. Set the same cluster.registry on all nodes, or give the nodes outside the cluster a different redis.prefix.
           manual: docs/cluster.md#set-it-up

@@ -32,7 +32,7 @@ func consoleCluster(t *testing.T, b *browser) {
 	p.awaitText("h1", "Working")
 	second.kill()
 	p.awaitText(".problems", "n2 does not answer.")
-	p.awaitText(".problems", "Start the server")
+	p.awaitText(".problems", "Start the node")
 	p.awaitText(".nodes", "does not answer")
 	p.awaitText(".problems", "The other nodes have taken over its keys")
 	p.awaitText("h1", "Working, with 1 thing to look at")

@@ -33,13 +33,13 @@ func consoleAtNight(t *testing.T, b *browser) {
 		p.awaitText("main", want)
 	}
 	p.expectClicks(0)
-	p.click("See them") // the slow clients of n3
+	p.click("See the clients") // the slow clients of n3
 	p.awaitText("h1", "Connections")
 	p.await(`document.querySelector("[aria-label='All nodes']").value === "n3"`)
 	p.expectClicks(1)
 	p.press("1")
 	p.click("Drain n3")
-	p.awaitText("dialog", "137,204 connections are asked to reconnect")
+	p.awaitText("dialog", "137,204 connections will be asked to reconnect")
 	p.press("Enter")
 	p.await(`document.querySelector("dialog").open`) // Enter in the field does not confirm
 	p.press("Escape")

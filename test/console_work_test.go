@@ -27,7 +27,7 @@ func consoleFirstDay(t *testing.T, b *browser) {
 	p.awaitText("#toast", "It arrives when you listen again")
 	p.click("Listen")
 	p.await(`document.querySelector(".inbox .text").textContent === ` + quote(strangeKey))
-	p.awaitText(".inbox", "caught up now")
+	p.awaitText(".inbox", "was not listening, received now")
 	p.await(`document.querySelectorAll(".goals .done").length === 3`)
 	if got := p.evaluate(`document.querySelectorAll(".inbox li").length`); got != "2" {
 		t.Errorf("%s messages arrived, want 2, each once:\n%s", got, p.text(".inbox"))
@@ -78,8 +78,8 @@ func consoleSupport(t *testing.T, b *browser) {
 	p.await(`document.querySelector("h1").textContent === ` + quote(key))
 
 	for _, change := range []struct{ button, says, confirm, done string }{
-		{"Delete messages…", "2 messages are gone for good", "Delete 2 messages", "Deleted 2 messages"},
-		{"Disconnect…", "1 connection is closed", "Disconnect", "1 connection closed"},
+		{"Delete messages…", "2 messages will be deleted permanently", "Delete 2 messages", "Deleted 2 messages"},
+		{"Disconnect…", "1 connection will be closed", "Disconnect", "1 connection closed"},
 		{"Revoke tokens…", "stop working", "Revoke", "Revoked 1 token"},
 	} {
 		p.click(change.button)
@@ -99,7 +99,7 @@ func consoleSupport(t *testing.T, b *browser) {
 	}
 	p.expectClicks(1)
 	p.fill("main input", "other")
-	p.awaitText("tbody", "Nobody has changed anything of other")
+	p.awaitText("tbody", "No actions are recorded for other")
 	p.expectClean(n.adminURL(""))
 }
 
@@ -111,11 +111,11 @@ func consoleDrain(t *testing.T, b *browser) {
 	p := b.openTab(t, n.adminURL("/"))
 	p.await(`/serves [23] connections/.test(document.querySelector("main").innerText)`)
 	p.click("Drain n1")
-	p.await(`/[23] connections are asked to reconnect/.test(document.querySelector("dialog").innerText)`) // that of the page counts for a moment
+	p.await(`/[23] connections will be asked to reconnect/.test(document.querySelector("dialog").innerText)`) // that of the page counts for a moment
 	p.click("Drain n1")
 	p.awaitText(".nodes", "draining")
 	p.expectClicks(2)
-	p.click("Take back n1")
+	p.click("Cancel drain of n1")
 	p.awaitText(".nodes", "serving")
 	p.expectClicks(1)
 	p.expectClean(n.adminURL(""))
@@ -137,9 +137,9 @@ func consoleSignIn(t *testing.T, b *browser) {
 	p.awaitText("main", "No API key of this node has this secret")
 	p.fill("#secret", reads)
 	p.press("Enter")
-	p.awaitText("#me", "watch · can only look")
+	p.awaitText("#me", "watch · read-only")
 	p.evaluate(`location.hash = "#/key/k"`)
-	p.awaitText("main", "Your API key may only look")
+	p.awaitText("main", "Your API key is read-only")
 	p.await(`[...document.querySelectorAll("main .act")].every(b => b.disabled) && document.querySelector("main .act")`)
 	if strings.Contains(p.text("body"), "secret payload") {
 		t.Error("an API key that may only look sees a payload")
@@ -242,7 +242,7 @@ func consoleClickDuringRefresh(t *testing.T, b *browser) {
 		};
 	}; 0`)
 	p.click("Disconnect…")
-	p.awaitText("dialog", "0 connections are closed")
+	p.awaitText("dialog", "0 connections will be closed")
 	p.click("Disconnect")
 	p.await(`sent > 0`)
 	p.clickSlowly("Revoke tokens…", func() {

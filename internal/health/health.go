@@ -74,8 +74,8 @@ func Codes() (all []string) {
 // Down is the problem that a node does not answer. Only other nodes find it.
 func Down(since time.Time) Problem {
 	return Problem{
-		"down", Critical, since, "{node} does not answer. Its clients reconnect to other nodes. Pushes to its keys fail until these take them over, within seconds.",
-		`Start the server; if it ends again, "journalctl -u gopush" says why.`,
+		"down", Critical, since, "{node} does not answer. Its clients reconnect to other nodes. Pushes to its keys fail for a few seconds, until the other nodes have taken over the keys.",
+		`Start the node. If it exits again, "journalctl -u gopush" shows the reason.`,
 	}
 }
 
@@ -86,7 +86,7 @@ const DownAndReplaced = "{node} does not answer. The other nodes have taken over
 func ClockWrong(since time.Time, by time.Duration) Problem {
 	return Problem{
 		"clock_wrong", Warning, since,
-		fmt.Sprintf("The clock of {node} is wrong by %v. Messages then expire at the wrong time, and clients of a cluster can miss some.", by.Round(100*time.Millisecond)),
+		fmt.Sprintf("The clock of {node} is wrong by %v. Messages expire at the wrong time, and clients of a cluster can miss messages.", by.Round(100*time.Millisecond)),
 		"Start a time service such as chrony.",
 	}
 }
@@ -101,8 +101,8 @@ func RiskySetting(since time.Time, setting, risk, do string) Problem {
 // Silent is the problem that a node is there and does not say how it is.
 func Silent(since time.Time) Problem {
 	return Problem{
-		"down", Note, since, "{node} is connected, but does not say how it is.",
-		"If it runs an older version, upgrade it. Else look at its load and its log.",
+		"down", Note, since, "{node} is connected, but does not report its status.",
+		"If the node runs an older version, upgrade it. Otherwise check its load and its log.",
 	}
 }
 

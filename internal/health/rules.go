@@ -31,49 +31,49 @@ func rules() []rule {
 	return []rule{
 		{
 			"store_unhealthy", Critical, 0, findStore,
-			"Repair that; the server then continues by itself.",
+			"Fix the cause. The node then recovers without a restart.",
 		}, {
 			"not_ready", Critical, 0, findNotReady,
-			"Correct that; the server then accepts clients by itself.",
+			"Fix the cause. The node then accepts clients again without a restart.",
 		}, {
 			"link_down", Critical, 0, findLink,
-			"Start it, or repair the network, the secret or the certificate.",
+			"Start the other node if it is down. Otherwise check the network, cluster.secret and the certificates.",
 		}, {
 			"registry_unreachable", Critical, 0, findRegistry,
-			"Repair ZooKeeper or etcd, and do not restart nodes before.",
+			"Repair ZooKeeper or etcd, and do not restart any node until the registry works again.",
 		}, {
 			"pushes_fail", Critical, 0, findFailedPushes,
-			`Look for "store" in the log, then at the load of the disk or of Redis.`,
+			`Search the log for "store", and check the load on the disk or on Redis.`,
 		}, {
 			"disk_nearly_full", Critical, 0, findFullDisk,
 			"Delete messages or other files, or enlarge the disk.",
 		}, {
 			"memory_near_limit", Warning, 0, findMemory,
-			`"gopush connections --slow" lists them. Raise max_memory_bytes if the machine has more memory, or lower max_pending_bytes.`,
+			`Run "gopush connections --slow" to list the slow clients. Raise max_memory_bytes if the machine has more memory, or lower max_pending_bytes.`,
 		}, {
 			"too_many_connections", Warning, 0, findConnections,
 			"Raise the limit of file descriptors (LimitNOFILE in the systemd unit) and max_connections, or add a node.",
 		}, {
 			"slow_clients", Warning, 0, findSlowClients,
-			"The log names their keys: push less to these, or choose another policy with slow_consumers.",
+			"The log names the keys of these clients. Push less to those keys, or choose another policy with slow_consumers.",
 		}, {
 			"disk_full_in_a_day", Warning, time.Hour, findFillingDisk,
-			"Enlarge the disk, or keep fewer messages: lower default_expire or max_stored_per_key. If gopush_store_bytes does not grow, another program fills the disk.",
+			"Enlarge the disk, or keep fewer messages: lower default_expire or max_stored_per_key. If gopush_store_bytes does not grow, another program is filling the disk.",
 		}, {
 			"redis_evicts", Warning, 0, findEvictions,
-			"Set its maxmemory-policy to noeviction, and give it more memory if gopush_redis_evicted_keys grows.",
+			"Set maxmemory-policy to noeviction in Redis, and give Redis more memory if gopush_redis_evicted_keys grows.",
 		}, {
 			"redis_shared", Warning, 0, findForeignNodes,
-			"Set the same cluster.registry on all nodes, or another redis.prefix on the others.",
+			"Set the same cluster.registry on all nodes, or give the nodes outside the cluster a different redis.prefix.",
 		}, {
 			"token_keys_fail", Warning, 0, findTokenKeys,
-			"Repair the key file or the identity provider; the server then continues by itself.",
+			"Repair the key file or the identity provider. The node then recovers without a restart.",
 		}, {
 			"reload_failed", Warning, 0, findReload,
-			`"gopush check-config" names it; correct it and reload. Until then, only API keys are taken over.`,
+			`Run "gopush check-config" to see the error, correct it, and reload. Until then, the node applies only changes to API keys.`,
 		}, {
 			"certificate_expires", Warning, 0, findCertificate,
-			"Replace its files. The server notices without a reload.",
+			"Replace the certificate files. The node loads the new files without a reload.",
 		},
 	}
 }
@@ -111,7 +111,7 @@ func findRegistry(m *Metrics) string {
 	if m.Value("gopush_cluster_registry_healthy") != 0 {
 		return ""
 	}
-	return because("The registry cannot be reached from {node}. The cluster works until a node fails: then nobody takes over its keys",
+	return because("The registry cannot be reached from {node}. The cluster keeps working, but if a node fails now, no other node takes over its keys",
 		m.reason("gopush_cluster_registry_healthy"))
 }
 
@@ -127,7 +127,7 @@ func findFailedPushes(m *Metrics) string {
 	if !(failed > 0.01*all) || m.Value("gopush_store_healthy") == 0 {
 		return ""
 	}
-	return fmt.Sprintf("%.0f %% of the pushes to {node} failed during the last 5 minutes. The store is too slow, or fails now and then.", math.Ceil(100*failed/all))
+	return fmt.Sprintf("%.0f %% of the pushes to {node} failed during the last 5 minutes. The store is too slow or fails intermittently.", math.Ceil(100*failed/all))
 }
 
 func findFullDisk(m *Metrics) string {
@@ -135,7 +135,7 @@ func findFullDisk(m *Metrics) string {
 	if !(free < 2*least) {
 		return ""
 	}
-	return fmt.Sprintf("Only %s are free on the disk of {node}. Below %s (min_free_bytes), stored pushes fail.", Bytes(free), Bytes(least))
+	return fmt.Sprintf("Only %s are free on the disk of {node}. Below %s (min_free_bytes), pushes of stored messages fail.", Bytes(free), Bytes(least))
 }
 
 func findFillingDisk(m *Metrics) string {
@@ -145,7 +145,7 @@ func findFillingDisk(m *Metrics) string {
 	if !(free >= 2*least && long < least && short < least) {
 		return ""
 	}
-	return fmt.Sprintf("The disk of {node} will be full in a day: %s are free, and they shrink. Then stored pushes fail.", Bytes(free))
+	return fmt.Sprintf("The disk of {node} will be full within a day: %s are free, and the free space is shrinking. When the disk is full, pushes of stored messages fail.", Bytes(free))
 }
 
 func findConnections(m *Metrics) string {
@@ -155,7 +155,7 @@ func findConnections(m *Metrics) string {
 	case open > 0.8*most:
 		return fmt.Sprintf("%.0f of %.0f possible connections to {node} are open. At the limit, new clients are refused.", open, most)
 	case failures > 0:
-		return "New clients of {node} are refused, since it has no file descriptor or no memory for them."
+		return "New clients of {node} are refused, because file descriptors or memory have run out."
 	}
 	return ""
 }
@@ -169,7 +169,7 @@ func findMemory(m *Metrics) string {
 	if n := m.Value(SlowClients); n > 0 {
 		who = fmt.Sprintf("%.0f clients of {node} do not read fast enough and", n)
 	}
-	return fmt.Sprintf("%s use %.0f %% of the memory for connections. At 100 %%, those that hold the most are closed, and resume later.", who, 100*used/most)
+	return fmt.Sprintf("%s use %.0f %% of the memory for connections. At 100 %%, the clients that use the most memory are disconnected, and resume later.", who, 100*used/most)
 }
 
 // SlowClients is the name of what Metrics tells besides metrics: how many clients do not read fast enough. It is read only while they hold much memory.
@@ -180,14 +180,14 @@ func findSlowClients(m *Metrics) string {
 	if !(closed > 0.01*max(m.Value("gopush_connections"), 1000)) {
 		return ""
 	}
-	return fmt.Sprintf("%.0f slow clients of {node} a minute are disconnected: they do not read as fast as you push.", closed)
+	return fmt.Sprintf("%.0f slow clients of {node} are disconnected per minute, because they do not read as fast as messages are pushed.", closed)
 }
 
 func findEvictions(m *Metrics) string {
 	if m.Value("gopush_redis_may_evict") != 1 {
 		return ""
 	}
-	return "The Redis of {node} deletes messages when it is full."
+	return "The Redis server of {node} is configured to delete messages when its memory is full."
 }
 
 func findForeignNodes(m *Metrics) string {
@@ -201,14 +201,14 @@ func findTokenKeys(m *Metrics) string {
 	if m.Value("gopush_jwt_keys_failing") != 1 {
 		return ""
 	}
-	return because("The keys for JWTs cannot be read at {node}, so valid tokens may be refused, and withdrawn ones accepted", m.reason("gopush_jwt_keys_failing"))
+	return because("The keys for JWTs cannot be read at {node}, so valid tokens may be refused, and tokens signed with a withdrawn key may be accepted", m.reason("gopush_jwt_keys_failing"))
 }
 
 func findReload(m *Metrics) string {
 	if m.Value("gopush_config_reload_failed") != 1 {
 		return ""
 	}
-	return because("The new configuration of {node} has a mistake and is not in use", m.reason("gopush_config_reload_failed"))
+	return because("The new configuration of {node} has an error and is not in use", m.reason("gopush_config_reload_failed"))
 }
 
 func findCertificate(m *Metrics) string {
@@ -223,9 +223,9 @@ func findCertificate(m *Metrics) string {
 	case days >= 14:
 		return ""
 	case days < 0:
-		return fmt.Sprintf("The certificate of {node} for %s has expired: clients refuse it.", of)
+		return fmt.Sprintf("The certificate of {node} for %s has expired, so clients refuse to connect.", of)
 	default:
-		return fmt.Sprintf("The certificate of {node} for %s expires in %.0f days. Then clients refuse it.", of, days)
+		return fmt.Sprintf("The certificate of {node} for %s expires in %.0f days. After that, clients will refuse to connect.", of, days)
 	}
 }
 

@@ -60,7 +60,7 @@ func downProblem(name string, since time.Time, reports []report) health.Problem 
 	for i := range reports {
 		if why, refused := reports[i].Refused[name]; refused {
 			problem.Text = "{node} runs, but cannot be in one cluster with the nodes that answer: " + why + "."
-			problem.Do = "Correct what differs; the nodes then find each other by themselves."
+			problem.Do = "Correct the setting that differs. The nodes then connect to each other by themselves."
 			return problem
 		}
 	}

@@ -13,7 +13,7 @@ export async function audit({query, signal}) {
   const load = async after => {
     const page = await get("/v1/audit", {key, limit: 100, after}, signal);
     shown = after ? [...shown, ...page.entries] : page.entries;
-    refill(rows, shown.length ? shown.map(row) : h("tr", {}, h("td", {colspan: 6}, key ? empty(`Nobody has changed anything of ${key}`, "An entry names 20 keys at most.") : empty("Nobody has changed anything", "Who deletes messages, disconnects clients, revokes tokens or drains a node is listed here."))));
+    refill(rows, shown.length ? shown.map(row) : h("tr", {}, h("td", {colspan: 6}, key ? empty(`No actions are recorded for ${key}`, "An entry lists at most 20 keys, so an action on more keys may not appear here.") : empty("No actions are recorded", "This page lists who deleted messages, disconnected clients, revoked tokens or drained a node."))));
     refill(pager, h("span", {}, many(shown.length, "entry", "entries")), page.missing.length ? h("span", {class: "warn"}, `· without ${page.missing.join(", ")}, which did not answer`) : null,
       page.next ? h("span", {class: "end"}, h("button", {type: "button", onclick: () => load(page.next)}, "Older")) : null);
   };

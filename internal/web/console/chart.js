@@ -75,7 +75,7 @@ function chart(history, {label, unit = "", name, second, format, smallest}) {
     other?.setAttribute("d", line(history[second], top));
     scale.textContent = format(top);
     const shown = pointed === null ? newest : values[pointed], half = second ? (pointed === null ? latest?.[second] ?? history.last(second) : history[second][pointed]) : null;
-    value.replaceChildren(format(shown), h("small", {}, unit && shown !== null ? ` ${unit}` : "", half === null ? "" : h("span", {class: "w2"}, ` · half within ${format(half)}`)));
+    value.replaceChildren(format(shown), h("small", {}, unit && shown !== null ? ` ${unit}` : "", half === null ? "" : h("span", {class: "w2"}, ` · median ${format(half)}`)));
     const at = i => clock(history.from + i * history.step);
     time.textContent = pointed === null ? "" : at(pointed);
     left.textContent = at(0).slice(0, 5);

@@ -25,7 +25,7 @@ export async function connections({query, signal}) {
   };
   const sorted = (title, order, css) => h("th", {class: css, "aria-sort": wanted.sort === order ? "descending" : null}, h("button", {type: "button", onclick: () => change("sort", order)}, title));
   const draw = () => {
-    refill(head, h("th", {}, "Key"), h("th", {class: "w2"}, "Address"), h("th", {class: "w3"}, "Speaks"), h("th", {class: "w2"}, "Node"), sorted("Connected", "connected", "num w2"),
+    refill(head, h("th", {}, "Key"), h("th", {class: "w2"}, "Address"), h("th", {class: "w3"}, "Protocol"), h("th", {class: "w2"}, "Node"), sorted("Connected", "connected", "num w2"),
       sorted("Queued", "pending", "num"), h("th", {class: "num w3"}, "Sent up to"), h("th", {class: "w2"}, h("span", {class: "hidden"}, "Actions")));
     refill(rows, page.connections.map(c => row(c, open === c.id, () => { open = open === c.id ? "" : c.id; draw(); }, load, signal)));
     if (!page.connections.length) refill(rows, h("tr", {}, h("td", {colspan: 8}, nobody(wanted))));
@@ -58,17 +58,17 @@ export async function connections({query, signal}) {
 }
 
 function nobody({find, show}) {
-  if (find && !isAddress(find)) return empty(`Nobody is connected for ${find}`, "A client may have been before: ", h("a", {href: link("key", find)}, "see the history of the key"));
-  if (show === "slow") return empty("Nobody is slow", "All clients read what they are sent.");
-  return empty("No connection", "Take a filter away to see more, or connect a client: ", h("a", {href: link("try")}, "Try it"), " has the code.");
+  if (find && !isAddress(find)) return empty(`No client is connected for ${find}`, "A client may have been connected earlier: ", h("a", {href: link("key", find)}, "see the history of the key"));
+  if (show === "slow") return empty("No slow clients", "All clients read their messages fast enough.");
+  return empty("No connections", "Remove a filter to see more, or connect a client: ", h("a", {href: link("try")}, "Try it"), " has example code.");
 }
 
 function row(c, open, toggle, load, signal) {
   const key = c.keys[0], more = c.subscriptions - 1, at = `${key === undefined ? "a client" : apart(key)} at ${c.address}`;
   const disconnect = css => h("button", {type: "button", class: `quiet act ${css}`, disabled: !me.admin, "aria-label": `Disconnect ${at}`, onclick: () => ask({
     title: `Disconnect ${at}?`, action: "Disconnect", request: ["DELETE", `/v1/connections/${encodeURIComponent(c.id)}`], about: `${key ?? "no key"} at ${c.address}`,
-    will: ["1 connection is closed.", "The app will connect again by itself, and misses nothing that is stored.", "To keep it out, revoke the tokens of its key as well."],
-    done: ({closed}) => { load(); return closed ? `Disconnected ${at}.` : "It had gone already."; },
+    will: ["1 connection will be closed.", "The client will reconnect by itself and will not miss any stored messages.", "To keep the client out, revoke the tokens of its key as well."],
+    done: ({closed}) => { load(); return closed ? `Disconnected ${at}.` : "The connection was already closed."; },
   })}, "Disconnect…");
   return [h("tr", {class: `row${open ? " open" : ""}`},
     h("td", {class: "cut"}, h("span", {class: "fold"}, h("button", {type: "button", class: "twist", "aria-expanded": String(open), "aria-label": `Details of ${at}`, onclick: toggle}),
@@ -77,7 +77,7 @@ function row(c, open, toggle, load, signal) {
     h("td", {class: "num w2"}, duration(now() - Date.parse(c.connected))),
     h("td", {class: "num"}, c.queued_bytes ? [meter(c.queued_bytes / 1048576, c.queued_bytes > muchQueued), h("span", {class: c.queued_bytes > muchQueued ? "warn" : ""}, bytes(c.queued_bytes))] : h("span", {class: "muted"}, "nothing")),
     h("td", {class: "num w3"}, c.sent_up_to ? ago(timeOfID(c.sent_up_to)) : h("span", {class: "muted"}, "nothing")), h("td", {class: "num w2"}, disconnect(""))),
-  open ? h("tr", {class: "open"}, h("td", {colspan: 8}, facts(c, signal), h("p", {class: "detail-actions"}, key === undefined ? null : h("a", {href: link("key", key)}, "What did it miss?"), disconnect("narrow")))) : null];
+  open ? h("tr", {class: "open"}, h("td", {colspan: 8}, facts(c, signal), h("p", {class: "detail-actions"}, key === undefined ? null : h("a", {href: link("key", key)}, "See which messages it missed"), disconnect("narrow")))) : null];
 }
 
 const position = id => id ? when(timeOfID(id), true) : "nothing";
@@ -86,9 +86,9 @@ const position = id => id ? when(timeOfID(id), true) : "nothing";
 function facts(c, signal) {
   const list = h("dl", {class: "facts"});
   const draw = past => refill(list, [
-    ["Connected", when(Date.parse(c.connected))], ["Address", c.address], ["Speaks", speaks(c.speaks) + (c.tls ? ", TLS" : "")], ["Connection", c.id],
+    ["Connected", when(Date.parse(c.connected))], ["Address", c.address], ["Protocol", speaks(c.speaks) + (c.tls ? ", TLS" : "")], ["Connection", c.id],
     ["Queued", c.queued_bytes ? `${many(c.queued_messages, "message")}, ${bytes(c.queued_bytes)}` : "nothing"], ["Sent up to", position(c.sent_up_to)],
-    ...past ? [["Resumed after", past.resumed_after ? position(past.resumed_after) : "nothing: it is new"]] : [],
+    ...past ? [["Resumed after", past.resumed_after ? position(past.resumed_after) : "none (new subscription)"]] : [],
     ...past?.acknowledged_up_to ? [["Acknowledged up to", position(past.acknowledged_up_to)]] : [],
     ...c.subscriptions > 1 ? [["Keys", c.keys.join(", ") + (c.subscriptions > c.keys.length ? ` and ${count(c.subscriptions - c.keys.length)} more` : "")]] : [],
   ].map(([title, text]) => h("div", {}, h("dt", {}, title), h("dd", {}, text))));

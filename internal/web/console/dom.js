@@ -93,7 +93,7 @@ export async function copy(text, button) {
     await navigator.clipboard.writeText(text);
     button.textContent = "Copied";
   } catch { // the page is not served over TLS from another machine, so there is no clipboard
-    button.textContent = "Select it and press Ctrl+C";
+    button.textContent = "Select the text and press Ctrl+C";
   }
   setTimeout(() => { button.textContent = "Copy"; }, 1500);
 }

@@ -15,7 +15,7 @@ const outcomes = {
 };
 
 export async function key({name, query, signal, show}) {
-  if (!name) return {title: "Key", command: "gopush keys", body: [h("section", {class: "panel"}, empty("Which key?", "Type it into the field above, or choose one of ", h("a", {href: link("keys")}, "all keys")))]};
+  if (!name) return {title: "Key", command: "gopush keys", body: [h("section", {class: "panel"}, empty("Which key?", "Type a key into the search field above, or choose one of ", h("a", {href: link("keys")}, "all keys")))]};
   const maybe = request => request.catch(error => ({error}));
   const [info, why, stored, past, groups, owner] = await Promise.all([
     get(keyPath(name), {}, signal), maybe(get("/v1/why", {key: name, limit: shownMessages}, signal)),
@@ -28,7 +28,7 @@ export async function key({name, query, signal, show}) {
   const isUnused = !info.last && !info.subscribers && !connections.length; // perhaps it is a typing error: the answer about any message names similar keys
   const similar = isUnused ? (await maybe(get("/v1/why", {key: name, id: `${Math.floor(now())}-0`}, signal))).similar ?? [] : [];
 
-  const answer = h("section", {class: "panel why", "aria-live": "polite", "aria-label": "What became of it"}), list = h("ul", {class: "messages"});
+  const answer = h("section", {class: "panel why", "aria-live": "polite", "aria-label": "Delivery of the message"}), list = h("ul", {class: "messages"});
   let asked = 0;
   const choose = id => {
     history.replaceState(null, "", link("key", name, {id})); // a reload shows it again, and a colleague who gets the link sees it, too
@@ -51,17 +51,17 @@ export async function key({name, query, signal, show}) {
   if (wanted) tell(wanted);
   else answer.hidden = true;
 
-  const facts = [info.subscribers ? many(info.subscribers, "connection") : "Nobody is connected", many(info.stored, "stored message"), info.last ? `last stored ${ago(timeOfID(info.last))}` : "nothing was ever stored", owner.node ? `owned by ${owner.node}` : ""].filter(Boolean).join(" · ");
+  const facts = [info.subscribers ? many(info.subscribers, "connection") : "No client is connected", many(info.stored, "stored message"), info.last ? `last stored ${ago(timeOfID(info.last))}` : "nothing was ever stored", owner.node ? `owned by ${owner.node}` : ""].filter(Boolean).join(" · ");
   return {title: name, command: `gopush why ${quoted(name)}${wanted ? " " + wanted : ""}`, body: [
-    h("div", {class: "title"}, h("h1", {}, name), h("div", {class: "end"}, actions(name, show)), h("p", {}, facts, " · ", h("a", {href: link("audit", "", {key: name})}, "who changed it?"))),
-    me.admin ? null : h("p", {class: "muted"}, "Your API key may only look: payloads are hidden, and it cannot push, disconnect, revoke or delete."),
+    h("div", {class: "title"}, h("h1", {}, name), h("div", {class: "end"}, actions(name, show)), h("p", {}, facts, " · ", h("a", {href: link("audit", "", {key: name})}, "audit log of this key"))),
+    me.admin ? null : h("p", {class: "muted"}, "Your API key is read-only: payloads are hidden, and you cannot push, disconnect, revoke or delete."),
     h("div", {class: "split"},
       h("div", {class: "stack"},
-        h("section", {class: "panel", "aria-label": "Messages"}, h("header", {}, h("h2", {}, "What became of a message?")), list,
-          h("div", {class: "hint"}, h("p", {}, messages.length ? "Not here? Then it was pushed to another key, was not stored, or has expired." : ["No message is stored. ", me.admin ? [h("a", {href: link("try", "", {key: name})}, "Push one"), ", or ask"] : "Ask", " about one that has expired:"]), askAbout(choose),
-          info.last || info.subscribers ? null : h("p", {}, similar.length ? ["Did you mean ", links(similar), "? "] : "Not the right key? ", "See ", h("a", {href: link("keys", "", {prefix: name})}, "those that begin with it"), "."))),
+        h("section", {class: "panel", "aria-label": "Messages"}, h("header", {}, h("h2", {}, "Was a message delivered?")), list,
+          h("div", {class: "hint"}, h("p", {}, messages.length ? "A message that is not listed was pushed to another key, was not stored, or has expired." : ["No message is stored. ", me.admin ? [h("a", {href: link("try", "", {key: name})}, "Push one"), ", or ask"] : "Ask", " about a message that has expired:"]), askAbout(choose),
+          info.last || info.subscribers ? null : h("p", {}, similar.length ? ["Did you mean ", links(similar), "? "] : "Not the right key? ", "See ", h("a", {href: link("keys", "", {prefix: name})}, "the keys that begin with this name"), "."))),
         groups.groups?.length ? panel("Consumer groups", null, groupTable(groups.groups)) : null),
-      h("div", {class: "stack"}, answer, panel("Its connections", past.missing?.length ? h("span", {class: "warn small"}, `without ${past.missing.join(", ")}, which did not answer`)
+      h("div", {class: "stack"}, answer, panel("Connections of this key", past.missing?.length ? h("span", {class: "warn small"}, `without ${past.missing.join(", ")}, which did not answer`)
         : past.more ? h("span", {class: "muted small"}, `only the newest ${count(connections.length)}`)
         : past.since && time(past.since) ? h("span", {class: "muted small"}, `since ${when(time(past.since))}`) : null, past.error ? empty("Not known", past.error.message) : connectionTable(connections, past.missing ?? [])))),
   ]};
@@ -77,13 +77,13 @@ function actions(name, show) {
   const fresh = then => async () => then(await get(path()));
   const again = text => { show(); return text; };
   const kick = fresh(({subscribers}) => ask({title: `Disconnect the clients of ${apart(name)}?`, action: "Disconnect", request: ["DELETE", path("/connections")],
-    will: [`${many(subscribers, "connection")} ${subscribers === 1 ? "is" : "are"} closed.`, "Apps connect again by themselves, and miss nothing that is stored.", "To keep them out, revoke the tokens instead."],
+    will: [`${many(subscribers, "connection")} will be closed.`, "Clients will reconnect by themselves and will not miss any stored messages.", "To keep them out, revoke the tokens instead."],
     done: ({closed}) => again(`Disconnected ${apart(name)}: ${many(closed, "connection")} closed.`)}));
   const revoke = fresh(({subscribers}) => ask({title: `Revoke all tokens of ${apart(name)}?`, action: "Revoke", request: ["DELETE", path("/tokens")],
-    will: ["All tokens that were registered for this key stop working, on every node.", `Of its ${many(subscribers, "connection")}, those that came with such a token are closed.`, "Clients need a new token to come back."],
+    will: ["All tokens that were registered for this key will stop working on every node.", `The key has ${many(subscribers, "connection")}. Connections that use one of these tokens will be closed.`, "Clients need a new token to reconnect."],
     done: ({revoked}) => again(`Revoked ${many(revoked ?? 0, "token")} of ${apart(name)}.`)}));
   const purge = fresh(({stored, subscribers}) => ask({title: `Delete the stored messages of ${apart(name)}?`, action: `Delete ${many(stored, "message")}`, request: ["DELETE", path("/messages")],
-    will: [`${many(stored, "message")} ${stored === 1 ? "is" : "are"} gone for good.`, "Clients that have not read them get a gap notice.", subscribers === 1 ? "1 connection stays open." : `${count(subscribers)} connections stay open.`],
+    will: [`${many(stored, "message")} will be deleted permanently.`, "Clients that have not read them get a gap notice.", subscribers === 1 ? "1 connection stays open." : `${count(subscribers)} connections stay open.`],
     done: ({deleted}) => again(`Deleted ${many(deleted, "message")} of ${apart(name)}.`)}));
   const button = (text, onclick) => h("button", {type: "button", class: "act", disabled: !me.admin, onclick}, text);
   return [me.admin ? h("a", {class: "button act", href: link("try", "", {key: name})}, "Watch or push") : button("Watch or push"), button("Disconnect…", kick), button("Revoke tokens…", revoke), button("Delete messages…", purge)];
@@ -123,9 +123,9 @@ function groupTable(groups) {
 }
 
 function connectionTable(connections, missing) {
-  if (!connections.length && missing.length) return empty("Not known", `No client has connected to another node than ${missing.join(", ")}.`);
-  if (!connections.length) return empty("No client has connected", "Clients of this key are listed here, also when they have gone.");
-  return table([["Address"], ["Speaks", "w3"], ["Node", "w2"], ["Connected"], ["For", "num w3"], ["State"]], connections.map(c => {
+  if (!connections.length && missing.length) return empty("Not known", `${missing.join(", ")} did not answer. No client has connected to the other nodes.`);
+  if (!connections.length) return empty("No client has connected", "Current and past connections of this key are listed here.");
+  return table([["Address"], ["Protocol", "w3"], ["Node", "w2"], ["Connected"], ["Duration", "num w3"], ["State"]], connections.map(c => {
     const began = Date.parse(c.connected), ended = c.ended ? Date.parse(c.ended) : null;
     return h("tr", {}, h("td", {class: "nowrap"}, c.address), h("td", {class: "w3"}, speaks(c.speaks)), h("td", {class: "w2"}, c.node), h("td", {class: "nowrap"}, when(began)), h("td", {class: "num w3"}, c.refused ? "" : duration((ended ?? now()) - began)),
       h("td", {class: "wrap"}, c.refused ? h("span", {class: "warn"}, `refused${c.refused > 1 ? ` ${count(c.refused)} times` : ""}: ${whyEnded(c.reason)}`) : ended === null ? h("span", {class: "state"}, "connected") : c.reason ? whyEnded(c.reason) : "ended"));

@@ -45,8 +45,8 @@ export async function show({focus = false} = {}) {
     retryAt = silent ? 0 : fails ? Date.now() + 5000 : Infinity;
     if (!(error instanceof Refusal) && !silent) console.error(error);
     shown = {title: "Not shown", command: "gopush top", body: [h("section", {class: "panel"}, empty(silent ? "The node does not answer" : fails ? "The node cannot answer now" : "The node refuses to answer",
-      silent ? h("p", {}, "This is shown as soon as it does.") : h("p", {}, `${capital(error.message)}.`),
-      fails ? h("p", {}, h("a", {href: "#/"}, "The overview"), " says what to do. This is shown as soon as it works.") : null))]};
+      silent ? h("p", {}, "This page will load as soon as the node answers.") : h("p", {}, `${capital(error.message)}.`),
+      fails ? h("p", {}, h("a", {href: "#/"}, "The overview"), " says what to do. This page will load as soon as the node recovers.") : null))]};
   }
   await released(); // a click is lost if its button is replaced between press and release
   if (ended.signal.aborted) return;
@@ -75,16 +75,16 @@ function drawLink() {
   document.body.dataset.stale = pulse.lost;
   $("link").className = pulse.lost ? "down" : "";
   const others = me.nodes.filter(n => n.address && n.address !== location.host);
-  refill($("link"), !pulse.lost ? [] : [`No answer for ${duration(now() - pulse.heard)}. What you see is from ${clock(pulse.heard)}. `,
+  refill($("link"), !pulse.lost ? [] : [`No answer for ${duration(now() - pulse.heard)}. The data on this page is from ${clock(pulse.heard)}. `,
     proxy.wantsSignIn ? "Your session at the proxy has ended. Reload the page to sign in again."
       : others.length ? ["The console of another node may know more: ", others.map((n, i) => [i ? ", " : "", h("a", {href: `${location.protocol}//${n.address}/`}, n.name)]), "."]
-      : "Look at the log of the process, and at the machine."]);
+      : "Check the node's log and its machine."]);
 }
 
 function drawMe() {
-  refill($("me"), me.name ? h("span", {title: "The API key that you signed in with"}, me.name, me.admin ? "" : " · can only look") : null,
+  refill($("me"), me.name ? h("span", {title: "The API key that you signed in with"}, me.name, me.admin ? "" : " · read-only") : null,
     apiKey() ? h("button", {type: "button", class: "quiet", onclick: () => { keep(""); location.reload(); }}, "Sign out") : null,
-    h("button", {type: "button", class: "icon", "aria-label": "Light, dark, or as the system", title: "Light, dark, or as the system", onclick: nextTheme}, icons.theme()));
+    h("button", {type: "button", class: "icon", "aria-label": "Switch theme: light, dark or system", title: "Switch theme: light, dark or system", onclick: nextTheme}, icons.theme()));
 }
 
 // signIn asks for an API key, and begins with it.
@@ -96,9 +96,9 @@ function signIn(problem = "") {
   $("main").replaceChildren(h("form", {class: "panel sign", onsubmit: e => { e.preventDefault(); keep(key.value.trim()); begin(); }},
     h("h1", {}, `gopush at ${location.hostname}`), h("p", {class: "muted"}, "This listener needs an API key."),
     h("label", {for: "secret"}, "API key"), key, problem ? h("p", {class: "bad", role: "alert"}, problem) : null,
-    isSecureContext ? null : h("p", {class: "warn"}, "This connection is not encrypted: others on the way can read the key. Use https, or a tunnel with ssh."), h("button", {class: "primary"}, "Sign in"),
-    h("p", {class: "muted small"}, "Kept in this tab until you close it. It is the secret of a key in the settings: one of ", h("code", {}, "api_keys"), " may do everything, one of ",
-      h("code", {}, "api_keys_read"), " may look.")));
+    isSecureContext ? null : h("p", {class: "warn"}, "This connection is not encrypted: others on the network can read the API key. Use HTTPS or an SSH tunnel."), h("button", {class: "primary"}, "Sign in"),
+    h("p", {class: "muted small"}, "Enter the secret of an API key. This tab remembers it until you close the tab. An API key from ", h("code", {}, "api_keys"), " has full access, and an API key from ",
+      h("code", {}, "api_keys_read"), " has read-only access.")));
   key.focus();
 }
 
@@ -111,12 +111,12 @@ async function begin() {
       keep("");
       return signIn(was ? "No API key of this node has this secret." : "");
     }
-    $("main").replaceChildren(h("section", {class: "panel"}, empty("The node does not let this page in", h("p", {}, error.message))));
+    $("main").replaceChildren(h("section", {class: "panel"}, empty("The node refuses requests from this page", h("p", {}, error.message))));
     return;
   }
   if (!me.reads) {
     keep("");
-    return signIn("This API key may only push. Use one of api_keys or api_keys_read.");
+    return signIn("This API key may only push. Use an API key from api_keys or api_keys_read.");
   }
   document.body.dataset.signedin = "yes";
   document.body.dataset.rights = me.admin ? "all" : "read";

@@ -59,7 +59,7 @@ export async function overview({signal, show}) {
     h("div", {class: "verdict"}, verdict, h("div", {class: "end"}, incomplete, range)), problems, lines.node, nodes.node,
     h("div", {class: "thirds"}, panel("Slowest clients", h("a", {href: link("connections", "", {show: "slow"})}, "All slow"), clients),
       panel("Why connections ended", h("span", {class: "muted small"}, `last ${duration(minutes * 6e4)}`), ends),
-      panel("Depends on", null, h("table", {}, needs)))]};
+      panel("Dependencies", null, h("table", {}, needs)))]};
 }
 
 // isFirstDay reports whether the user may try it, nothing is wrong, and no client has ever connected, as far as is known. This page itself connects for moments, and pushes to a key.
@@ -90,27 +90,27 @@ function listProblems(problems) {
     const [, first, rest] = /^(.*?[.!?])(?:\s+(.*))?$/s.exec(p.text) ?? ["", p.text, ""];
     const where = details[p.code];
     return h("li", {class: p.level}, (icons[p.level] ?? icons.note)(), h("p", {}, h("strong", {}, first), rest ? `${rest} ` : "", p.do),
-      h("time", {}, since(time(p.since) ?? now())), where ? h("a", {href: link("connections", "", {...where, node: p.node})}, "See them") : h("span"));
+      h("time", {}, since(time(p.since) ?? now())), where ? h("a", {href: link("connections", "", {...where, node: p.node})}, "See the clients") : h("span"));
   })));
 }
 
 const states = {serving: ["", "serving"], draining: ["off", "draining"], drained: ["off", "drained"], not_ready: ["bad", "not ready"]};
 
 function nodeTable(changed) {
-  const [node, rows] = table([["Node"], ["Connections", "num"], ["Deliveries a second", "num w2"], ["99 % within", "num w2"], ["Queued", "num"], ["CPU", "num w2"],
+  const [node, rows] = table([["Node"], ["Connections", "num"], ["Deliveries per second", "num w2"], ["99 % within", "num w2"], ["Queued", "num"], ["CPU", "num w2"],
     ["Memory", "num w2"], ["Share of keys", "num w3"], ["Version", "w3"], ["Up for", "num w3"], ["Actions", "", true]]);
   node.classList.add("nodes");
   const row = (n, alone) => {
     const part = n.queued_max_bytes ? n.queued_bytes / n.queued_max_bytes : 0, high = part > 0.8;
     const [mark, words] = states[n.state] ?? ["bad", n.state];
     return h("tr", {class: "row"},
-      h("td", {class: "nowrap"}, h("span", {class: `state ${mark || (high ? "warn" : "")}`}, h("strong", {}, n.name), h("span", {class: `muted${mark || high ? "" : " w2"}`}, high && !mark ? "short of memory" : words))),
+      h("td", {class: "nowrap"}, h("span", {class: `state ${mark || (high ? "warn" : "")}`}, h("strong", {}, n.name), h("span", {class: `muted${mark || high ? "" : " w2"}`}, high && !mark ? "low on memory" : words))),
       h("td", {class: "num"}, count(n.connections)), h("td", {class: "num w2"}, rate(n.deliveries)), h("td", {class: "num w2"}, n.p99_ms === null ? "–" : `${millis(n.p99_ms)} ms`),
       h("td", {class: `num${high ? " warn" : ""}`}, meter(part, high), `${Math.round(part * 100)} %`),
       h("td", {class: "num w2"}, `${Math.round(n.cpu * 100)} %`), h("td", {class: "num w2"}, bytes(n.memory_bytes)), h("td", {class: "num w3"}, `${Math.round(n.share * 1000) / 10} %`),
       h("td", {class: "w3 nowrap"}, n.version), h("td", {class: "num w3"}, duration(now() - time(n.started))),
       h("td", {class: "num"}, n.state.startsWith("drain")
-        ? h("button", {type: "button", class: "quiet act", disabled: !me.admin, "aria-label": `Take back ${n.name}`, onclick: () => takeBack(n, changed)}, "Take back")
+        ? h("button", {type: "button", class: "quiet act", disabled: !me.admin, "aria-label": `Cancel drain of ${n.name}`, onclick: () => takeBack(n, changed)}, "Cancel drain")
         : h("button", {type: "button", class: "quiet act", disabled: !me.admin, "aria-label": `Drain ${n.name}`, onclick: () => drain(n, alone, changed)}, "Drain…")));
   };
   const missing = name => h("tr", {class: "row"}, h("td", {class: "nowrap"}, h("span", {class: "state bad"}, h("strong", {}, name), "does not answer")), h("td", {colspan: 10}));
@@ -125,9 +125,9 @@ async function drain(shown, alone, changed) {
   const [path, query] = drainPath(n, alone);
   ask({
     title: `Drain ${n.name}?`, action: `Drain ${n.name}`, request: ["POST", path, query],
-    will: [`Its ${many(n.connections, "connection")} ${n.connections === 1 ? "is" : "are"} asked to reconnect, a few at a time.`,
-      alone ? "There is no other node: clients can connect again when you take this one back, or restart it." : "They reconnect to other nodes, which take over its keys at once.",
-      "Clients miss nothing that is stored.", "You can take the node back until its process ends."],
+    will: [`The node's ${many(n.connections, "connection")} will be asked to reconnect, a few at a time.`,
+      alone ? "There is no other node. Clients can connect again after you cancel the drain or restart the node." : "The clients will reconnect to the other nodes, which take over this node's keys immediately.",
+      "Clients will not miss any stored messages.", "You can cancel the drain as long as the node is running."],
     done: () => { changed(); return `${n.name} is draining.`; },
   });
 }
@@ -135,16 +135,16 @@ async function drain(shown, alone, changed) {
 async function takeBack(n, changed) {
   const [path, query] = drainPath(n, me.nodes.length === 1);
   await call("DELETE", path, {query});
-  toast(`${n.name} serves again. Clients come back as they reconnect.`);
+  toast(`${n.name} accepts clients again.`);
   changed();
 }
 
 const listSlow = connections => connections.length ? h("table", {}, h("tbody", {}, connections.map(c => h("tr", {class: "row"},
   h("td", {class: "cut"}, c.keys.length ? h("a", {class: "mono", href: link("key", c.keys[0])}, c.keys[0]) : "–"), h("td", {class: "muted nowrap w2"}, c.address), h("td", {class: "muted"}, c.node),
-  h("td", {class: "num"}, `${bytes(c.queued_bytes)} queued`))))) : empty("Nobody is slow", "All clients read what they are sent.");
+  h("td", {class: "num"}, `${bytes(c.queued_bytes)} queued`))))) : empty("No slow clients", "All clients read their messages fast enough.");
 
 function listEnds(closed) {
   const all = Object.entries(closed ?? {}).filter(([, n]) => n > 0).sort(([, a], [, b]) => b - a).slice(0, 6);
   return all.length ? h("ul", {class: "bars"}, all.map(([reason, n]) =>
-    h("li", {}, h("span", {}, why(reason)), h("i", {"--part": `${n / all[0][1] * 100}%`}), h("span", {class: "num"}, count(n))))) : empty("None has ended", "Reasons are listed here.");
+    h("li", {}, h("span", {}, why(reason)), h("i", {"--part": `${n / all[0][1] * 100}%`}), h("span", {class: "num"}, count(n))))) : empty("No connection has ended", "The reasons for closed connections are listed here.");
 }

@@ -42,7 +42,7 @@ export function timeline(id, connections, until) {
     c.refused ? h("i", {class: "mark no", "--from": x(began)}) : h("i", {class: `span${ended === null ? " live" : ""}`, "--from": x(began), "--for": `${(part(ended ?? to) - part(began)).toFixed(2)}%`}),
     h("i", {class: "when", "--from": x(pushed)}), at === null ? null : h("i", {class: `mark${lost ? " lost" : ""}`, "--from": x(at)}))];
   return [
-    h("div", {class: "lanes", role: "img", "aria-label": "The key's connections over time; the list below says the same"}, lanes.slice(0, maxLanes).map(lane),
+    h("div", {class: "lanes", role: "img", "aria-label": "The key's connections over time; the list below contains the same information"}, lanes.slice(0, maxLanes).map(lane),
       h("div", {class: "corner"}), h("div", {class: "ticks"}, ticks.map(t => h("span", {"--from": x(t)}, clock(t).slice(0, step < 6e4 ? 8 : 5))))),
     h("div", {class: "legend", "aria-hidden": "true"}, h("span", {class: "pushed"}, "pushed"), h("span", {class: "open"}, "connected"), lanes.some(l => l.lost) ? h("span", {class: "lost"}, "sent, not acknowledged") : null,
       lanes.some(l => l.c.refused) ? h("span", {class: "no"}, "refused") : null, arrived ? h("span", {}, "arrived") : null, lanes.length > maxLanes ? `and ${lanes.length - maxLanes} more connections` : null)];

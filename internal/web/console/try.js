@@ -76,17 +76,17 @@ function playground({signal, key = "demo"}) {
     state.className = `state ${inbox.state === "listening" ? "" : "off"}`;
     state.textContent = {off: "not listening", connecting: "connecting", listening: "listening"}[inbox.state];
     refill(goals, [["Listen to a key", seen || inbox.state === "listening"], ["Push, and see it arrive", seen], ["Stop, push, listen again: nothing is missed", caughtUp]].map(([text, done], i) => h("li", {"data-n": i + 1, class: done ? "done" : ""}, text, done ? h("span", {class: "hidden"}, " (done)") : null)));
-    if (!seen) refill(list, h("li", {class: "empty"}, !me.admin ? h("p", {}, h("strong", {}, "Your API key may only look"), "To push and to see payloads, sign in with one of api_keys. The code works as it is.")
-      : off ? h("p", {}, h("strong", {}, "Not listening"), "What is pushed now waits until you listen again.") : h("p", {}, h("strong", {}, inbox.state === "listening" ? "Listening" : "Connecting"), inbox.state === "connecting" && inbox.reason || "Push something: it arrives here.")));
+    if (!seen) refill(list, h("li", {class: "empty"}, !me.admin ? h("p", {}, h("strong", {}, "Your API key is read-only"), "To push and to see payloads, sign in with an API key from the api_keys setting. You can still copy the example code.")
+      : off ? h("p", {}, h("strong", {}, "Not listening"), "Stored messages that are pushed now will arrive when you listen again.") : h("p", {}, h("strong", {}, inbox.state === "listening" ? "Listening" : "Connecting"), inbox.state === "connecting" && inbox.reason || "Push a message, and it will appear here.")));
   };
 
-  const times = (push, here) => `${push.stored ? "stored" : "sent"} after ${duration(push.answered - push.began)}, here after ${duration(here - push.began)}`;
+  const times = (push, here) => `${push.stored ? "stored" : "sent"} after ${duration(push.answered - push.began)}, received after ${duration(here - push.began)}`;
   const arrived = (message, old) => {
     if (!seen) list.replaceChildren();
     seen = true;
     const here = performance.now(), push = pushed.get(message.id), missed = push ? push.missed : old;
     caughtUp ||= missed;
-    const note = h("small", {}, missed ? "pushed while nobody listened here, caught up now" : push ? times(push, here) : "");
+    const note = h("small", {}, missed ? "pushed while this page was not listening, received now" : push ? times(push, here) : "");
     if (!push) early.set(message.id, {note, here}); // the answer to a push may come after the message itself
     list.prepend(h("li", {class: "new"}, h("span", {class: "text"}, typeof message.msg === "string" ? message.msg : JSON.stringify(message.msg)), h("small", {}, clock(timeOfID(message.id), true)), note));
     while (list.children.length > 100) list.lastChild.remove();
@@ -105,7 +105,7 @@ function playground({signal, key = "demo"}) {
       const push = {began, missed, answered: performance.now(), stored}, came = early.get(id);
       pushed.set(id, push);
       if (came) came.note.textContent = times(push, came.here);
-      if (inbox.state !== "listening") toast(stored ? "Stored. It arrives when you listen again." : subscribers ? "Sent, and not stored." : "Nobody listened, and it was not stored: it is gone.");
+      if (inbox.state !== "listening") toast(stored ? "Stored. It arrives when you listen again." : subscribers ? "Sent, and not stored." : "The message was dropped, because it was not stored and no client was listening.");
     } catch (error) {
       if (!signal.aborted) toast(`Not pushed: ${error.message}`);
     }
@@ -149,7 +149,7 @@ function codePanel(title) {
 export function tryIt({query, signal}) {
   const key = query.get("key") ?? "demo";
   return {title: "Try it", command: `gopush sub ${quoted(key)}`, body: [
-    h("div", {class: "verdict"}, h("div", {}, h("h1", {}, "Try it"), h("p", {}, "Messages take the real way: they are stored first, then sent to all that listen."))), ...playground({signal, key})]};
+    h("div", {class: "verdict"}, h("div", {}, h("h1", {}, "Try it"), h("p", {}, "This page pushes real messages. The node stores each message and then sends it to all subscribers of the key."))), ...playground({signal, key})]};
 }
 
 // firstDay is the overview until the first client connects: push something, see it arrive.

@@ -63,13 +63,13 @@ export const apart = text => `\u2068${text}\u2069`;
 export const why = reason => reasons[reason] ?? reason.replaceAll("_", " ");
 
 const reasons = {
-  peer_closed: "The client closed it", unsubscribed: "The client unsubscribed", heartbeat_timeout: "No heartbeat in time", failed: "The network failed", slow: "Too slow", max_memory: "Memory was short",
-  token_malformed: "Token malformed", token_no_key: "No key for the token", token_signature: "Wrong signature", token_audience: "Wrong audience",
+  peer_closed: "The client closed it", unsubscribed: "The client unsubscribed", heartbeat_timeout: "No heartbeat in time", failed: "The network failed", slow: "Too slow", max_memory: "Memory limit reached",
+  token_malformed: "Token malformed", token_no_key: "Unknown signing key", token_signature: "Wrong signature", token_audience: "Wrong audience",
   token_issuer: "Wrong issuer", token_too_early: "Token not valid yet", token_wrong_kind: "Wrong kind of token", token_other_key: "Token of another key",
   token_other_user: "Token of another user", token_withdrawn: "Signing key withdrawn", key_set_unavailable: "Signing keys not available",
-  token_refused: "Token refused", token_missing: "No token sent", token_expired: "Token expired", not_allowed: "Not allowed by rules", key_unknown: "Key without a token", auth_failed: "Token not checked", resume_failed: "Messages not read", kicked: "Closed on request", draining: "The node was drained",
-  shutdown: "The node stopped", killed: "The node was killed", busy: "The node was busy", bad_command: "Wrong request", first_packet_timeout: "It said nothing", tls_handshake_failed: "TLS failed",
-  origin_refused: "Web page not allowed", max_connections: "Too many connections", max_connections_per_address: "Too many from its address", max_subscribers_per_key: "Too many of its key", lingered: "It did not read the end",
+  token_refused: "Token refused", token_missing: "No token sent", token_expired: "Token expired", not_allowed: "Not allowed by rules", key_unknown: "The key has no tokens", auth_failed: "Token check failed", resume_failed: "Store read failed", kicked: "Closed on request", draining: "The node was drained",
+  shutdown: "The node stopped", killed: "The node was killed", busy: "The node was busy", bad_command: "Invalid request", first_packet_timeout: "No request in time", tls_handshake_failed: "TLS failed",
+  origin_refused: "Web page not allowed", max_connections: "Too many connections", max_connections_per_address: "Too many connections from one address", max_subscribers_per_key: "Too many subscribers of one key", lingered: "Last data not read in time",
 };
 
 // protocols are the words of the API for what connections speak.
