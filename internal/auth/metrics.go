@@ -5,9 +5,9 @@ import "github.com/prometheus/client_golang/prometheus"
 // RegisterMetrics has reg show what happens to t.
 func (t *Tokens) RegisterMetrics(reg prometheus.Registerer) {
 	reg.MustRegister(prometheus.NewCounterFunc(prometheus.CounterOpts{
-		Name: "gopush_token_renew_errors_total", Help: "Uses of a valid token that could not extend its lifetime.",
+		Name: "gopush_token_renew_errors_total", Help: "Times the lifetime of a valid token could not be extended when a client used the token.",
 	}, func() float64 { return float64(t.RenewErrors()) }))
 	reg.MustRegister(prometheus.NewCounterFunc(prometheus.CounterOpts{
-		Name: "gopush_token_cached_checks_total", Help: "Checks of valid tokens that did not ask the shared store, because it had answered less than 5 s before.",
+		Name: "gopush_token_cached_checks_total", Help: "Checks of valid tokens that were answered from the cache, because the shared store had confirmed the token less than 5 seconds earlier.",
 	}, func() float64 { return float64(t.CachedChecks()) }))
 }

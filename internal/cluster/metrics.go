@@ -26,7 +26,7 @@ type Stats struct {
 func (c *Cluster) Register(reg prometheus.Registerer) {
 	c.Stats.lag.seconds = prometheus.NewHistogram(prometheus.HistogramOpts{
 		Name:    "gopush_cluster_relay_lag_seconds",
-		Help:    "Time from the ID of a message, which its owner's clock gave, until this node received it for its subscribers.",
+		Help:    "Time from when the key's owner assigned a message ID until this node received the message. Clock differences between the nodes affect the value.",
 		Buckets: []float64{.0001, .00025, .0005, .001, .0025, .005, .01, .025, .05, .1, .25, .5, 1, 2.5, 5, 10},
 	})
 	reg.MustRegister(c.Stats.lag.seconds)
@@ -36,15 +36,15 @@ func (c *Cluster) Register(reg prometheus.Registerer) {
 	gauge := func(name, help string, value func() float64) {
 		reg.MustRegister(prometheus.NewGaugeFunc(prometheus.GaugeOpts{Name: name, Help: help}, value))
 	}
-	counter("gopush_cluster_ring_changes_total", "Changes of the ring: a node joined, left or changed its weight.", &c.Stats.RingChanges)
-	counter("gopush_cluster_stale_forwards_total", "Keys for which this node stored messages that belonged to another node. It notified that node.", &c.Stats.Strays)
-	counter("gopush_cluster_stale_forwards_untold_total", "Keys in gopush_cluster_stale_forwards_total whose owner was not notified: too many notices were waiting.", &c.Stats.StraysLost)
+	counter("gopush_cluster_ring_changes_total", "Changes of the cluster's hash ring: a node joined, left or changed its weight.", &c.Stats.RingChanges)
+	counter("gopush_cluster_stale_forwards_total", "Keys for which this node stored messages although another node owned the key. This node then notifies the owner.", &c.Stats.Strays)
+	counter("gopush_cluster_stale_forwards_untold_total", "Keys in gopush_cluster_stale_forwards_total whose owner was not notified, because the queue of notifications was full.", &c.Stats.StraysLost)
 	counter("gopush_cluster_refollows_total", "Times this node subscribed again to a relayed key, at a new owner or over a new link.", &c.Stats.Refollowed)
-	counter("gopush_cluster_follows_refused_total", "Subscriptions to relayed keys that the owner refused.", &c.Stats.Refused)
-	gauge("gopush_cluster_nodes", "Nodes in the ring.", func() float64 { return float64(len(c.Nodes())) })
+	counter("gopush_cluster_follows_refused_total", "Requests of this node to relay a key that the key's owner refused.", &c.Stats.Refused)
+	gauge("gopush_cluster_nodes", "Nodes in the cluster's hash ring, as this node sees it.", func() float64 { return float64(len(c.Nodes())) })
 	gauge("gopush_cluster_owned_ratio", "Share of all keys that this node owns, 0 to 1.", c.share)
 	gauge("gopush_cluster_registry_healthy", "1 while the registry can be reached, else 0.", func() float64 { return oneIf(c.Healthy() == nil) })
-	gauge("gopush_cluster_links_up", "Links from this node to others that are up. Expected: gopush_cluster_nodes - 1.", c.linksUp)
+	gauge("gopush_cluster_links_up", "Working links from this node to other nodes. In a healthy cluster, this is gopush_cluster_nodes - 1.", c.linksUp)
 	gauge("gopush_cluster_relays", "Keys of other nodes that this node relays to its subscribers.", func() float64 { return float64(c.Stats.Relays.Load()) })
 	gauge("gopush_cluster_relays_catching_up", "Relayed keys whose missed messages are being read from the store.", func() float64 { return float64(c.hub.Stats.CatchingUp.Load()) })
 }

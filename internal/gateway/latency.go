@@ -83,7 +83,7 @@ type deliverySeconds struct {
 
 func newDeliverySeconds(of *Latencies) deliverySeconds {
 	return deliverySeconds{of, prometheus.NewDesc("gopush_delivery_seconds",
-		"Time from the ID of a message until it was sent to the subscribers of an event loop. A loop measures at most one message in 5 ms.", nil, nil)}
+		"Time from when a message got its ID until an event loop had sent it to the loop's subscribers. Each loop samples at most one message every 5 ms.", nil, nil)}
 }
 
 // Describe implements prometheus.Collector.

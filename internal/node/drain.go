@@ -277,8 +277,8 @@ func (d *drain) register(reg prometheus.Registerer) {
 		reg.MustRegister(prometheus.NewGaugeFunc(prometheus.GaugeOpts{Name: name, Help: help}, value))
 	}
 	gauge("gopush_draining", "1 while the node is draining, else 0.", func() float64 { return float64(d.active()) })
-	gauge("gopush_drain_left", "Subscribers that the drain still has to disconnect.", func() float64 { return float64(d.View().Left) })
-	gauge("gopush_drain_rate", "Subscribers per second that the drain disconnects.", func() float64 { return float64(d.View().Rate) })
+	gauge("gopush_drain_left", "Subscribers that the draining node has not disconnected yet.", func() float64 { return float64(d.View().Left) })
+	gauge("gopush_drain_rate", "Subscribers that the draining node disconnects per second.", func() float64 { return float64(d.View().Rate) })
 }
 
 // active is 1 while the node is drained, for metrics.

@@ -41,7 +41,7 @@ func (n *Node) openJWT(ctx context.Context, cfg *config.Config) (err error) {
 	}
 	n.tasks = append(n.tasks, n.jwt.Run, n.watchJWTFiles)
 	n.metrics.MustRegister(prometheus.NewGaugeFunc(prometheus.GaugeOpts{
-		Name: "gopush_jwt_keys_failing", Help: "1 while jwt.jwks_url cannot be fetched or has no usable key, or a changed file with keys for JWTs cannot be used, else 0.",
+		Name: "gopush_jwt_keys_failing", Help: "1 if the keys for verifying JWTs cannot be updated, otherwise 0. Either jwt.jwks_url is unreachable or has no usable key, or a changed key file is invalid.",
 	}, func() float64 {
 		if n.jwtProblem() != nil {
 			return 1

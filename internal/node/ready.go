@@ -86,6 +86,6 @@ func registerReadiness(reg prometheus.Registerer, isReady, isOutdated, isStoreHe
 		reg.MustRegister(prometheus.NewGaugeFunc(prometheus.GaugeOpts{Name: name, Help: help}, value))
 	}
 	gauge("gopush_ready", "1 while the node is ready for clients (/readyz answers 200), else 0.", isReady)
-	gauge("gopush_config_reload_failed", "1 while the last configuration that was to be reloaded has a mistake and is not in use, else 0.", isOutdated)
-	gauge("gopush_store_healthy", "1 while the store accepts messages, else 0: stored pushes fail, unstored ones still work.", isStoreHealthy)
+	gauge("gopush_config_reload_failed", "1 if the last reload failed and the node still uses the previous configuration, otherwise 0.", isOutdated)
+	gauge("gopush_store_healthy", "1 if the store accepts messages, otherwise 0. While the value is 0, pushes of stored messages fail, but unstored messages are still delivered.", isStoreHealthy)
 }

@@ -56,9 +56,9 @@ func (n *Node) openRecords(cfg *config.Config) {
 	counter := func(name, help string, value func() int64) {
 		n.metrics.MustRegister(prometheus.NewCounterFunc(prometheus.CounterOpts{Name: name, Help: help}, func() float64 { return float64(value()) }))
 	}
-	counter("gopush_connection_records_total", "Entries written about connections, for gopush why: two for most connections.", n.recorded.Stats.Written.Load)
+	counter("gopush_connection_records_total", "Connection records written for gopush why. Most connections produce two records.", n.recorded.Stats.Written.Load)
 	counter("gopush_connection_records_dropped_total",
-		"Entries about connections that are missing: they came faster than 5,000 a second, or the disk is nearly full. gopush why may not know of these connections.",
+		"Connection records that were not written, because more than 5,000 arrived per second or the disk was nearly full. gopush why may not know about these connections.",
 		n.recorded.Stats.Dropped.Load)
 }
 

@@ -196,7 +196,7 @@ func (n *Node) addCertificate(c *certificate) {
 	n.certificates = append(n.certificates, c)
 	c.current.Load().warn(c.name, n.log)
 	n.metrics.MustRegister(prometheus.NewGaugeFunc(prometheus.GaugeOpts{
-		Name: "gopush_certificate_expiry_seconds", Help: "Seconds until a certificate expires. Negative: it has expired.",
+		Name: "gopush_certificate_expiry_seconds", Help: "Seconds until a certificate expires. The value is negative if the certificate has expired.",
 		ConstLabels: prometheus.Labels{"of": c.name},
 	}, func() float64 { return time.Until(c.current.Load().expires).Seconds() }))
 }

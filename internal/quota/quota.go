@@ -87,11 +87,11 @@ func New(cfg Config) *Limiter {
 	l := &Limiter{cfg: cfg, seed: maphash.MakeSeed(), started: time.Now()}
 	l.accepted = prometheus.NewCounter(prometheus.CounterOpts{
 		Name: "gopush_client_publishes_total",
-		Help: "Publishes of clients that were within all limits.",
+		Help: "Publish requests from clients that passed all limits.",
 	})
 	l.refused = prometheus.NewCounterVec(prometheus.CounterOpts{
 		Name: "gopush_client_writes_refused_total",
-		Help: "Publishes and consumer group commands of clients that were refused, by the setting that refused them.",
+		Help: "Publish requests and consumer group commands from clients that were refused. The limit label names the setting that refused them.",
 	}, []string{"limit"})
 	l.counters = map[error]prometheus.Counter{
 		ErrRate:    l.refused.WithLabelValues("client_publish_rate"),

@@ -61,7 +61,7 @@ func kindOf(text []byte) ErrorKind {
 
 // Register makes what s counts metrics.
 func (s *Server) Register(reg prometheus.Registerer) {
-	counter(reg, "gopush_redis_commands_total", "Redis commands, applied or refused.", nil, &s.Stats.Commands)
+	counter(reg, "gopush_redis_commands_total", "Commands received from Redis clients, including refused commands.", nil, &s.Stats.Commands)
 	for k := range ErrorKind(errorKinds) {
 		counter(reg, "gopush_redis_errors_total", "Redis commands answered with an error, by the first word of the error.",
 			prometheus.Labels{"kind": k.String()}, &s.Stats.Errors[k])

@@ -43,7 +43,7 @@ func NewMetrics(reg prometheus.Registerer) *Metrics {
 	f := promauto.With(reg)
 	return &Metrics{
 		connections: f.NewGauge(prometheus.GaugeOpts{
-			Name: "gopush_legacy_rpc_connections", Help: "Open connections that speak the net/rpc of gopush-cluster.",
+			Name: "gopush_legacy_rpc_connections", Help: "Open connections that use the net/rpc protocol of gopush-cluster.",
 		}),
 		calls: f.NewCounterVec(prometheus.CounterOpts{
 			Name: "gopush_legacy_rpc_calls_total", Help: "Calls of gopush-cluster's net/rpc, by method and outcome.",

@@ -52,8 +52,8 @@ const (
 func (s *Stats) Register(reg prometheus.Registerer) {
 	counter(reg, "gopush_link_dials_total", "Attempts to connect to other nodes, by outcome.", prometheus.Labels{"outcome": "up"}, &s.Dialled)
 	counter(reg, "gopush_link_dials_total", "Attempts to connect to other nodes, by outcome.", prometheus.Labels{"outcome": "failed"}, &s.DialFailed)
-	counter(reg, "gopush_links_lost_total", "Links to other nodes that were up and broke.", nil, &s.Lost)
-	counter(reg, "gopush_links_accepted_total", "Links from other nodes that came up.", nil, &s.Accepted)
+	counter(reg, "gopush_links_lost_total", "Established links to other nodes that were lost.", nil, &s.Lost)
+	counter(reg, "gopush_links_accepted_total", "Links that other nodes have established to this node.", nil, &s.Accepted)
 	for r, reason := range [numRefusals]string{"secret", "version", "handshake", "settings"} {
 		counter(reg, "gopush_links_refused_total", "Connections from other nodes that were refused, by reason.", prometheus.Labels{"reason": reason}, &s.Refused[r])
 	}
@@ -61,11 +61,11 @@ func (s *Stats) Register(reg prometheus.Registerer) {
 		counter(reg, "gopush_links_broken_total", "Links to and from other nodes that ended, by reason.", prometheus.Labels{"reason": reason}, &s.Broken[b])
 	}
 	counter(reg, "gopush_forwarded_total", "Pushes forwarded to the nodes that own their keys.", nil, &s.Forwarded)
-	counter(reg, "gopush_forward_failures_total", "Forwarded pushes that the owner did not get or did not answer.", nil, &s.ForwardFailed)
-	counter(reg, "gopush_carried_total", "Pushes that other nodes forwarded here.", nil, &s.Carried)
-	counter(reg, "gopush_relayed_total", "Messages sent to other nodes, for their subscribers.", nil, &s.Relayed)
+	counter(reg, "gopush_forward_failures_total", "Forwarded pushes that the key's owner did not receive or did not answer.", nil, &s.ForwardFailed)
+	counter(reg, "gopush_carried_total", "Pushes that other nodes forwarded to this node.", nil, &s.Carried)
+	counter(reg, "gopush_relayed_total", "Messages that this node relayed to other nodes for their subscribers.", nil, &s.Relayed)
 	counter(reg, "gopush_relay_received_total", "Messages received from the owners of relayed keys.", nil, &s.Received)
-	counter(reg, "gopush_follows_dropped_total", "Relayed keys that were interrupted because too much data waited for a link.", nil, &s.Dropped)
+	counter(reg, "gopush_follows_dropped_total", "Times the relaying of a key to another node was interrupted because too much data was queued for the link to that node.", nil, &s.Dropped)
 }
 
 func counter(reg prometheus.Registerer, name, help string, labels prometheus.Labels, v *atomic.Int64) {

@@ -44,6 +44,6 @@ func clientOf(s gateway.Session) (redis.Client, bool) {
 
 // Register makes a metric of how many connections speak Redis.
 func (p *Protocol) Register(reg prometheus.Registerer) {
-	reg.MustRegister(prometheus.NewGaugeFunc(prometheus.GaugeOpts{Name: "gopush_redis_connections", Help: "Open connections that speak Redis."},
+	reg.MustRegister(prometheus.NewGaugeFunc(prometheus.GaugeOpts{Name: "gopush_redis_connections", Help: "Open connections of Redis clients."},
 		func() float64 { return float64(p.gateway.Speaking(p)) }))
 }

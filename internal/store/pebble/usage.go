@@ -13,7 +13,7 @@ func (s *Store) RegisterMetrics(reg prometheus.Registerer) {
 	}
 	gauge("gopush_store_bytes", "Size of the embedded store on disk.", s.diskSize)
 	gauge("gopush_store_free_bytes", "Free space on the disk of the embedded store.", s.FreeBytes)
-	gauge("gopush_store_min_free_bytes", "Free space that the embedded store needs: min_free_bytes. With less, stored pushes fail.",
+	gauge("gopush_store_min_free_bytes", "Free disk space that the embedded store requires (min_free_bytes). With less free space, pushes of stored messages fail.",
 		func() float64 { return float64(s.cfg.MinFreeBytes) })
 }
 

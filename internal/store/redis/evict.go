@@ -144,11 +144,11 @@ func (s *Store) RegisterMetrics(reg prometheus.Registerer) {
 	reg.MustRegister(
 		prometheus.NewGaugeFunc(prometheus.GaugeOpts{
 			Name: "gopush_redis_evicted_keys",
-			Help: "Keys that the Redis masters have evicted since they started. If it grows, stored messages are lost.",
+			Help: "Keys that the Redis masters have evicted since they started. If this number grows, stored messages are being lost.",
 		}, func() float64 { return float64(s.seen().evicted()) }),
 		prometheus.NewGaugeFunc(prometheus.GaugeOpts{
 			Name: "gopush_redis_may_evict",
-			Help: "1 if a Redis master evicts keys when it is full. Set its maxmemory-policy to noeviction.",
+			Help: "1 if a Redis master is configured to evict keys when its memory is full, otherwise 0. To prevent evictions, set maxmemory-policy to noeviction.",
 		}, func() float64 {
 			if s.MayEvict() {
 				return 1
@@ -157,6 +157,6 @@ func (s *Store) RegisterMetrics(reg prometheus.Registerer) {
 		}),
 		prometheus.NewGaugeFunc(prometheus.GaugeOpts{
 			Name: "gopush_redis_foreign_nodes",
-			Help: "Nodes that use the same redis.prefix and do not belong to the cluster of this one. If not 0, set cluster.registry on all nodes, or another redis.prefix.",
+			Help: "Nodes that use the same redis.prefix but are not in this node's cluster. If this is not 0, set the same cluster.registry on all nodes, or give the other nodes a different redis.prefix.",
 		}, func() float64 { return float64(s.ForeignNodes()) }))
 }
