@@ -6,6 +6,7 @@ FUZZTIME ?= 10m
 COUNT    ?= 10
 RUNS     ?= 3
 PKG      ?= ./...
+PREFIX   ?= /usr/local
 DURATION ?= 10m
 HOURS    ?= 1
 SEED     ?= $(shell date +%s)
@@ -22,7 +23,7 @@ export RAPID_SEED ?= 1
 
 .DEFAULT_GOAL := help
 .NOTPARALLEL:
-.PHONY: help run build deps test test-all others check lint race redis-next fuzz soak proof bench measure grow peers-deps bench-peers bench-redis bench-cluster bench-keys bench-render packages FORCE
+.PHONY: help run build install screenshot deps test test-all others check lint race redis-next fuzz soak proof bench measure grow peers-deps bench-peers bench-redis bench-cluster bench-keys bench-render packages FORCE
 
 help: ## List these targets
 	@awk -F ':.*## ' '/^[a-z-]+:.*## / { printf "  make %-12s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
@@ -32,6 +33,14 @@ run: build ## Build and start a node with its embedded store (ARGS="--log-level 
 
 build: ## Build bin/gopush as a static binary
 	CGO_ENABLED=0 $(GO) build -trimpath -o bin/gopush ./cmd/gopush
+
+install: build ## Install gopush and its man page below PREFIX (/usr/local); DESTDIR is put before PREFIX
+	mkdir -p "$(DESTDIR)$(PREFIX)/bin" "$(DESTDIR)$(PREFIX)/share/man/man1"
+	install -m 755 bin/gopush "$(DESTDIR)$(PREFIX)/bin/gopush"
+	install -m 644 packaging/gopush.1 "$(DESTDIR)$(PREFIX)/share/man/man1/gopush.1"
+
+screenshot: build ## Take the README's screenshot of the console, about 15 minutes
+	sh tools/screenshot.sh
 
 packages: bin/packages ## Build the packages, archives and container directory of the last commit into dist
 	@rm -rf dist
