@@ -2,7 +2,6 @@ package node
 
 import (
 	"crypto/sha256"
-	"runtime/debug"
 
 	"gopush/internal/channel"
 	commands "gopush/internal/protocol/redis"
@@ -64,7 +63,7 @@ func (n *Node) facts() redis.Facts {
 	cfg := n.cfg.Load()
 	g, h := &n.gateway.Stats, &n.hub.Stats
 	f := redis.Facts{
-		Version: version(), Node: nodeName(cfg), Started: n.started,
+		Version: Version, Node: nodeName(cfg), Started: n.started,
 		Connections: n.gateway.Connections(), Blocked: g.Blocked.Load(), Subscribers: h.Subscribed.Load() - h.Unsubscribed.Load(),
 		Accepted: g.Accepted.Load(), Pushed: h.Pushed.Load(), Stored: h.Stored.Load(),
 		Commands: n.redis.Stats.Commands.Load(), Durable: cfg.Store != "memory",
@@ -73,12 +72,4 @@ func (n *Node) facts() redis.Facts {
 		f.Addr = n.addrs.Admin[0].String()
 	}
 	return f
-}
-
-// version is the release that the binary is.
-func version() string {
-	if info, ok := debug.ReadBuildInfo(); ok && info.Main.Version != "" {
-		return info.Main.Version
-	}
-	return "(devel)"
 }
