@@ -26,7 +26,7 @@ func TestDocsReadmeInABrowser(t *testing.T) {
 		n := serve(t)
 		n.push("hello", "stored while nobody was connected", "")
 		n.push("hello", `{"text":"hi"}`, "")
-		p := b.newTab(t)
+		p := b.browse(t, "http://"+n.ops[0]+"/readyz") // the page that the README names
 		p.paste(withAddress(t, docsBlock(t, "README.md", "js receive"), n.public[0]))
 		p.expectPrinted("stored while nobody was connected", `{"text":"hi"}`)
 		n.push("hello", "to the page", "")
