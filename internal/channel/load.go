@@ -163,7 +163,7 @@ func (h *Hub) learn(ctx context.Context, at place, state state, from int64, fina
 		_ = h.catchUp(ctx, at, from, final) // what stays in doubt meets ErrOrder
 		return false
 	}
-	info, err := h.info(ctx, at.channel.key)
+	info, err := h.confirmedInfo(ctx, at.channel.key)
 	if err != nil {
 		return false
 	}
