@@ -103,6 +103,7 @@ func TestCommandsReachASharedStoreTogether(t *testing.T) {
 		{"XREAD STREAMS" + repeatNumbered(n, " k#") + repeatNumbered(n, " 0") + "\r\n", keys, "*-1\r\n"},
 		{"XREADGROUP GROUP g c STREAMS" + repeatNumbered(n, " k#") + repeatNumbered(n, " >") + "\r\n", keys, "*-1\r\n"},
 		{"DEL" + repeatNumbered(n, " k#") + "\r\n", keys, ":100\r\n"},
+		{repeatNumbered(n, "XGROUP CREATE k# g $ MKSTREAM\r\n"), keys, repeatNumbered(n, "+OK\r\n")},
 	} {
 		gate.expectTogether(t, n, test.pattern, func() { c.send(test.send) })
 		c.expect(test.want)
@@ -113,11 +114,19 @@ func TestCommandsReachASharedStoreTogether(t *testing.T) {
 	for range n {
 		readers = append(readers, dial(t, node.admin[0]))
 	}
-	gate.expectTogether(t, n, keys, func() {
-		for i, r := range readers {
-			r.send(fmt.Sprintf("XRANGE k%d - +\r\n", i))
+	for _, test := range []struct{ send, want string }{
+		{"XRANGE k# - +\r\n", "*0\r\n"},
+		{"XREADGROUP GROUP g c BLOCK 1 STREAMS k# >\r\n", "*-1\r\n"},
+	} {
+		gate.expectTogether(t, n, keys, func() {
+			for i, r := range readers {
+				r.send(strings.ReplaceAll(test.send, "#", fmt.Sprint(i+1)))
+			}
+		})
+		for _, r := range readers {
+			r.expect(test.want)
 		}
-	})
+	}
 }
 
 func TestShortHistoryTakesOneStoreCall(t *testing.T) {
@@ -163,7 +172,7 @@ func TestLargeRepliesKeepTheirPlaceInAPipeline(t *testing.T) {
 	fill := admin.Pipeline()
 	for key, count := range counts {
 		for range count {
-			size := map[string]int{"large": 40 << 10}[key] + 1
+			size := map[string]int{"large": 70 << 10}[key] + 1
 			fill.XAdd(ctx, &redis.XAddArgs{Stream: key, Values: []string{"msg", strings.Repeat("m", size)}})
 		}
 	}
@@ -203,6 +212,15 @@ func TestLargeRepliesKeepTheirPlaceInAPipeline(t *testing.T) {
 		}
 	}
 	for key, want := range counts {
+		admin.XGroupCreate(ctx, key, "blocking", "0")
+		for _, cmd := range []*redis.XStreamSliceCmd{
+			admin.XRead(ctx, &redis.XReadArgs{Streams: []string{key, "0"}, Block: patience}),
+			admin.XReadGroup(ctx, &redis.XReadGroupArgs{Group: "blocking", Consumer: "c", Streams: []string{key, ">"}, Block: patience}),
+		} {
+			if got, err := cmd.Result(); err != nil || len(got[0].Messages) != want {
+				t.Errorf("%v failed with %v, or did not return %d messages", cmd.Args(), err, want)
+			}
+		}
 		body := do(t, "GET", n.adminURL("/v1/keys/"+key+"/messages?limit=1000"), "").body
 		if got := strings.Count(body, `"id"`); got != want || strings.Contains(body, `"next"`) {
 			t.Errorf("the list of %q has %d messages, want %d and no next page", key, got, want)

@@ -31,6 +31,9 @@ type Wait struct {
 	// Try looks for messages and appends the answer, if there is one already. It may block. after is a copy of After, in
 	// which it resolves message.LastMid.
 	Try func(ctx context.Context, dst []byte, after []int64) (answer []byte, found bool)
+	// Short is tried before Try, as Step.Short is before Step.Work. If ok is false, it has changed
+	// nothing but after, and Try is called. Short may be nil.
+	Short func(ctx context.Context, dst []byte, after []int64) (answer []byte, found, ok bool)
 	// Append appends the answer that consists of these stored messages of Keys[key], all above After[key] and none in between
 	// missing, at least one. nil: Try has to look.
 	Append func(dst []byte, key int, messages []*message.Message) []byte
@@ -183,16 +186,31 @@ func (l *loop) endFollowing(c *conn) {
 }
 
 // look has the store looked into. What comes meanwhile has it looked into again. It sends nothing: whoever calls may be in the middle of a batch.
-func (l *loop) look(c *conn, wt *waiting) {
+func (l *loop) look(c *conn, wt *waiting) { l.lookWith(c, wt, wt.Short != nil) }
+
+// lookWith is look with Wait.Short if short is true, and otherwise with Wait.Try.
+func (l *loop) lookWith(c *conn, wt *waiting, short bool) {
 	l.become(wt, looking)
 	wt.news = false
 	l.setDeadline(wt)
-	try, fail, after := wt.Try, wt.Fail, slices.Clone(wt.after)
+	try, tryShort, fail, after := wt.Try, wt.Short, wt.Fail, slices.Clone(wt.after)
 	room := roomFor(wt.MaxReply)
+	if short {
+		room = min(room, roomFor(ShortReply))
+	}
 	l.fetch(wt.conn, c.startProgress(), room, func(ctx context.Context) joined {
-		reply, found := try(ctx, nil, after)
+		reply, found, ok := []byte(nil), false, true
+		if short {
+			reply, found, ok = tryShort(ctx, nil, after)
+		} else {
+			reply, found = try(ctx, nil, after)
+		}
 		return joined{func(l *loop) {
-			l.looked(wt, reply, found, after)
+			if ok {
+				l.looked(wt, reply, found, after)
+			} else if c := l.find(wt.conn); c != nil && c.waits() == wt && wt.state == looking {
+				l.lookWith(c, wt, false)
+			}
 			l.g.endReply(room)
 		}, len(reply) / effortJoinBytes}
 	}, func(l *loop) {

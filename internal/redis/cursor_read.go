@@ -32,7 +32,13 @@ func xreadgroup(c *call) {
 		return
 	}
 	if len(l.streams) == 1 && l.fresh() {
-		c.try(1, l.tryOne)
+		c.try(1, func(ctx context.Context, r *reply, maxBytes int) bool {
+			found, ok := l.tryOne(ctx, r, maxBytes)
+			if ok && !found {
+				r.nullArray()
+			}
+			return ok
+		})
 	}
 	c.work(func(ctx context.Context, r *reply) {
 		if !l.reply(ctx, r) {
@@ -110,6 +116,14 @@ func (l *delivery) waiting(o reading, c *call) *Waiting {
 		stats.countReply(r.dst[len(dst):])
 		return r.dst, ok
 	}
+	if l.batches != nil && len(l.streams) == 1 {
+		w.Short = func(ctx context.Context, dst []byte, _ []int64, maxBytes int) ([]byte, bool, bool) {
+			r := reply{dst: dst, three: three}
+			found, ok := l.tryOne(ctx, &r, maxBytes)
+			stats.countReply(r.dst[len(dst):])
+			return r.dst, found, ok
+		}
+	}
 	return w
 }
 
@@ -124,21 +138,18 @@ func (l *delivery) reply(ctx context.Context, r *reply) bool {
 	return r.delivered(l.deliver(ctx))
 }
 
-// tryOne delivers the new messages of the only stream if they fit maxBytes, and reports whether it
-// has replied.
-func (l *delivery) tryOne(ctx context.Context, r *reply, maxBytes int) bool {
+// tryOne is like reply for the new messages of the only stream. If they exceed maxBytes, it delivers
+// nothing and ok is false.
+func (l *delivery) tryOne(ctx context.Context, r *reply, maxBytes int) (found, ok bool) {
 	result := l.readBatch(ctx, maxBytes)[0]
 	if result.TooLarge {
-		return false
+		return false, false
 	}
 	var all []delivered
 	if len(result.Messages) > 0 {
 		all = append(all, delivered{key: l.streams[0].key, fresh: result.Messages})
 	}
-	if !r.delivered(all, l.explain(l.streams[0].key, result.Err)) {
-		r.nullArray()
-	}
-	return true
+	return r.delivered(all, l.explain(l.streams[0].key, result.Err)), true
 }
 
 // delivered replies with the result of delivery.deliver, and reports whether there was anything.

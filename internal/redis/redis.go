@@ -154,6 +154,9 @@ type Waiting struct {
 	// Try looks for messages and appends the reply, if there is one already. It may block. after is a copy of After, in
 	// which it resolves message.LastMid.
 	Try func(ctx context.Context, dst []byte, after []int64) (reply []byte, found bool)
+	// Short is like Try, but reads at most maxBytes. If that is not enough, ok is false and nothing
+	// was delivered. Short is nil if there is no such way to read.
+	Short func(ctx context.Context, dst []byte, after []int64, maxBytes int) (reply []byte, found, ok bool)
 	// Append appends the reply that consists of these stored messages of Keys[key], all above After[key] and none in between
 	// missing, at least one. nil: Try has to look.
 	Append func(dst []byte, key int, messages []*message.Message) []byte

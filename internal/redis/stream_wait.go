@@ -24,6 +24,18 @@ func (l *look) waiting(o reading, c *call) *Waiting {
 		stats.countReply(r.dst[len(dst):])
 		return r.dst, ok
 	}
+	if l.batches != nil {
+		w.Short = func(ctx context.Context, dst []byte, after []int64, maxBytes int) ([]byte, bool, bool) {
+			all, err := l.find(ctx, after, maxBytes)
+			if err == errNeedsMemory {
+				return dst, false, false
+			}
+			r := reply{dst: dst, three: three}
+			found := r.found(all, err)
+			stats.countReply(r.dst[len(dst):])
+			return r.dst, found, true
+		}
+	}
 	keys := w.Keys
 	w.Append = func(dst []byte, key int, messages []*message.Message) []byte {
 		r := reply{dst: dst, three: three}

@@ -233,6 +233,11 @@ func (p *Protocol) wait(s gateway.Session, c *client, step *redis.Step, do *gate
 		Keys: w.Keys, After: w.After, Group: w.Group, Block: w.Block, Try: w.Try, Append: w.Append, Fail: p.server.AppendError, None: w.None,
 		Mute: step.Mute, Size: w.Size, MaxReply: w.Most, RepeatsKey: w.RepeatsKey,
 	}
+	if short, maxBytes := w.Short, min(w.Most, gateway.ShortReply); short != nil {
+		do.Wait.Short = func(ctx context.Context, dst []byte, after []int64) ([]byte, bool, bool) {
+			return short(ctx, dst, after, maxBytes)
+		}
+	}
 	if c.OpensKeys() {
 		do.Wait.Passes = make([]message.Pass, len(w.Keys))
 		for i, key := range w.Keys {
