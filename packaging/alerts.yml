@@ -22,7 +22,7 @@ groups:
           summary: '{{ $labels.instance }} is down'
           description: >-
             Prometheus cannot read the node's metrics. Start the node. If it exits again, "journalctl -u gopush" shows the reason.
-          manual: docs/troubleshooting.md#the-server-does-not-start
+          manual: docs/troubleshooting.md#the-node-does-not-start
 
       - alert: GopushStoreUnhealthy
         expr: gopush_store_healthy == 0
