@@ -40,12 +40,12 @@ func (c *Cluster) Register(reg prometheus.Registerer) {
 	counter("gopush_cluster_stale_forwards_total", "Keys for which this node stored messages although another node owned the key. This node then notifies the owner.", &c.Stats.Strays)
 	counter("gopush_cluster_stale_forwards_untold_total", "Keys in gopush_cluster_stale_forwards_total whose owner was not notified, because the queue of notifications was full.", &c.Stats.StraysLost)
 	counter("gopush_cluster_refollows_total", "Times this node subscribed again to a relayed key, at a new owner or over a new link.", &c.Stats.Refollowed)
-	counter("gopush_cluster_follows_refused_total", "Requests of this node to relay a key that the key's owner refused.", &c.Stats.Refused)
+	counter("gopush_cluster_follows_refused_total", "Times the owner of a key refused this node's request to receive the key's messages for its subscribers.", &c.Stats.Refused)
 	gauge("gopush_cluster_nodes", "Nodes in the cluster's hash ring, as this node sees it.", func() float64 { return float64(len(c.Nodes())) })
 	gauge("gopush_cluster_owned_ratio", "Share of all keys that this node owns, 0 to 1.", c.share)
 	gauge("gopush_cluster_registry_healthy", "1 while the registry can be reached, else 0.", func() float64 { return oneIf(c.Healthy() == nil) })
 	gauge("gopush_cluster_links_up", "Working links from this node to other nodes. In a healthy cluster, this is gopush_cluster_nodes - 1.", c.linksUp)
-	gauge("gopush_cluster_relays", "Keys of other nodes that this node relays to its subscribers.", func() float64 { return float64(c.Stats.Relays.Load()) })
+	gauge("gopush_cluster_relays", "Keys that other nodes own and whose messages this node relays to its own subscribers.", func() float64 { return float64(c.Stats.Relays.Load()) })
 	gauge("gopush_cluster_relays_catching_up", "Relayed keys whose missed messages are being read from the store.", func() float64 { return float64(c.hub.Stats.CatchingUp.Load()) })
 }
 

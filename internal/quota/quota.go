@@ -87,7 +87,7 @@ func New(cfg Config) *Limiter {
 	l := &Limiter{cfg: cfg, seed: maphash.MakeSeed(), started: time.Now()}
 	l.accepted = prometheus.NewCounter(prometheus.CounterOpts{
 		Name: "gopush_client_publishes_total",
-		Help: "Publish requests from clients that passed all limits.",
+		Help: "Publish requests from clients that were not refused by client_publish_rate, client_publish_bytes or backend_reserve.",
 	})
 	l.refused = prometheus.NewCounterVec(prometheus.CounterOpts{
 		Name: "gopush_client_writes_refused_total",
