@@ -18,7 +18,9 @@ func xread(c *call) {
 		return
 	}
 	l := &look{store: c.server.cfg.Keys, batches: c.server.cfg.Batches, count: o.count, maxBytes: c.maxReplyBytes()}
-	c.expects(o.count * len(o.keys))
+	if o.count <= math.MaxInt/len(o.keys) { // a larger count is no limit
+		c.expects(o.count * len(o.keys))
+	}
 	if problem := l.positions(o); problem != "" {
 		c.error(problem)
 		return
