@@ -75,7 +75,8 @@ func (k *clock) setIn(ctx context.Context, in Epoch, limit int64) error {
 
 // firstLimit is what the limit is in an epoch at first.
 func (k *clock) firstLimit(in Epoch) int64 {
-	return max(k.limit.Load(), in.Floor+midsOf(epochAhead), message.MidAt(k.now())+k.ahead)
+	floor := max(in.Floor, k.floor.Load()) // at the start, the node's floor can be the higher one
+	return max(k.limit.Load(), floor+midsOf(epochAhead), message.MidAt(k.now())+k.ahead)
 }
 
 // lost tells whether the store had lost the limit of this node when an epoch began: others may mint in it what is not above. mu is held.

@@ -197,3 +197,19 @@ func TestLateUnclaimedAppendIsRefusedAfterALaterOne(t *testing.T) {
 		}
 	})
 }
+
+// A node begins its IDs a little above the limits of the other nodes. Its own first limit must
+// leave room for them, also if another node has only just renewed its limit.
+func TestNodeThatJoinsRightAfterARenewalCanStore(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		s := newPicky()
+		a, _ := owner(t, s, "a")
+		mustStore(t, a, push("before", "x", time.Hour))
+		time.Sleep(time.Minute)
+		mustStore(t, a, push("before", "renews the limit", time.Hour))
+		time.Sleep(time.Millisecond)
+		b, _ := owner(t, s, "b")
+		mustStore(t, b, push("k", "x", time.Hour))
+	})
+}
