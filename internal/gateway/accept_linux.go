@@ -10,16 +10,16 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// epollListener is an address whose one listening socket all loops watch; the kernel wakes one
-// of them for each connection.
+// epollListener is a listening socket that all loops watch. The kernel wakes one loop for each new
+// connection.
 type epollListener struct {
 	*Listener
 	fd    int
-	event uint32       // how events name it, from 1
-	users atomic.Int32 // loops that watch it; the last one closes it
+	event uint32       // identifies the listener in epoll events; starts at 1
+	users atomic.Int32 // number of loops that watch the socket; the last one closes it
 }
 
-// listenEpoll has all loops accept from socket until stop.
+// listenEpoll makes all loops accept connections from socket until stop is called.
 func (g *Gateway) listenEpoll(ln *Listener, socket net.Listener) (stop func(), err error) {
 	defer socket.Close()
 	tcp, ok := socket.(*net.TCPListener)
@@ -30,7 +30,7 @@ func (g *Gateway) listenEpoll(ln *Listener, socket net.Listener) (stop func(), e
 	if err != nil {
 		return nil, err
 	}
-	// What is accepted inherits this.
+	// Accepted sockets inherit this option.
 	if err := unix.SetsockoptInt(fd, unix.IPPROTO_TCP, unix.TCP_NODELAY, 1); err != nil {
 		unix.Close(fd)
 		return nil, err
@@ -55,8 +55,8 @@ func (e *epoll) watch(s *epollListener) {
 	}
 }
 
-// unlisten ends the accepting: a loop at a time, so that none accepts on a descriptor that is
-// somebody else's by then.
+// unlisten stops accepting connections. Each loop stops watching the socket before the last one
+// closes it, so that no loop accepts on a descriptor number that has been reused.
 func (s *epollListener) unlisten() {
 	for _, l := range s.g.loops {
 		l.do(func(l *loop) { l.poll.(*epoll).unlisten(s) })
@@ -77,7 +77,7 @@ func (e *epoll) unlisten(s *epollListener) {
 	}
 }
 
-// resume watches the listeners again that were left alone.
+// resume adds the suspended listeners back to the epoll set.
 func (e *epoll) resume() {
 	e.paused = false
 	resting := e.resting
@@ -87,12 +87,12 @@ func (e *epoll) resume() {
 	}
 }
 
-// accept takes some connections, each for the loop with the fewest. Where it fails for want of
-// descriptors or memory, the listener rests until the next tick: the connections wait in
-// the kernel, and nothing spins.
+// accept accepts up to maxAccepts connections and gives each to the loop with the fewest. If
+// accepting fails for lack of descriptors or memory, the listener is suspended until the next tick.
+// New connections then wait in the kernel, and the loop does not spin.
 func (e *epoll) accept(l *loop, s *epollListener) {
 	if s == nil {
-		return // closed after the event was found
+		return // The listener was closed after epoll reported the event.
 	}
 	for range maxAccepts {
 		if !s.g.mayAccept() {
@@ -116,7 +116,7 @@ func (e *epoll) accept(l *loop, s *epollListener) {
 	}
 }
 
-// pauseAccepting leaves s alone for a moment: see Gateway.mayAccept.
+// pauseAccepting suspends s for acceptPause. See Gateway.mayAccept.
 func (e *epoll) pauseAccepting(l *loop, s *epollListener) {
 	e.control(unix.EPOLL_CTL_DEL, s.fd, 0, id{})
 	e.resting = append(e.resting, s)
@@ -124,7 +124,7 @@ func (e *epoll) pauseAccepting(l *loop, s *epollListener) {
 	l.wakeAt(time.Now().Add(acceptPause))
 }
 
-// place gives an accepted socket to the loop with the fewest connections, l if that is as good.
+// place gives an accepted socket to the loop with the fewest connections. On a tie it prefers l.
 func (s *epollListener) place(l *loop, fd int, from unix.Sockaddr) {
 	o, first, ok := s.g.receive(s.kind, addrPortOf(from))
 	if !ok {
@@ -143,7 +143,7 @@ func (s *epollListener) place(l *loop, fd int, from unix.Sockaddr) {
 	})
 }
 
-// begin makes fd a connection of l that comes from o, and is in state first.
+// begin adds the socket fd to l as a connection with origin o and initial state first.
 func (s *epollListener) begin(l *loop, fd int, o origin, first state) {
 	if c := l.addEpoll(s.Listener, fd); c != nil {
 		if c.state = first; first == sniffing {
@@ -156,7 +156,7 @@ func (s *epollListener) begin(l *loop, fd int, o origin, first state) {
 	}
 }
 
-// addrPortOf returns the address of a peer; not valid: it is no TCP.
+// addrPortOf converts a peer's socket address. The result is invalid if sa is not an IP address.
 func addrPortOf(sa unix.Sockaddr) netip.AddrPort {
 	switch sa := sa.(type) {
 	case *unix.SockaddrInet4:

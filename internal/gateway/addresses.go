@@ -7,19 +7,22 @@ import (
 	"gopush/internal/fair"
 )
 
-// addresses counts the connections of each address, and how many came within the second. An address without connections that
-// did not come lately is not in it.
+// addresses counts, for each client address, the open connections and the connections made in the
+// current second. An address for which both are zero has no entry.
 type addresses struct {
 	mu     sync.Mutex
-	open   map[fair.Address]uint32 // guarded by mu, as all below
-	recent map[fair.Address]uint32 // that came within second
-	second int64                   // Unix
+	open   map[fair.Address]uint32 // guarded by mu, like all fields below
+	recent map[fair.Address]uint32 // connections made in the current second
+	second int64                   // the current second, in Unix time
 }
 
-// maxRecent bounds how many addresses are told apart by what came within a second; others are let in.
+// maxRecent limits how many addresses are tracked within one second. Further addresses are not
+// rate-limited.
 const maxRecent = 1 << 16
 
-// enter counts a connection, or returns why it is refused: there are most already (0: any number), or rate came within this second (0: any number).
+// enter counts a new connection from k, or returns the reason for refusing it. The argument most
+// limits the open connections of k, and rate limits its new connections per second. For both, 0
+// means no limit.
 func (a *addresses) enter(k fair.Address, most, rate int, now time.Time) Reason {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -39,7 +42,8 @@ func (a *addresses) enter(k fair.Address, most, rate int, now time.Time) Reason 
 	return 0
 }
 
-// came counts one that came within this second, or returns false: rate did already.
+// came counts a connection from k in the current second. It returns false if k has already reached
+// rate.
 func (a *addresses) came(k fair.Address, rate uint32) bool {
 	if a.recent == nil {
 		a.recent = make(map[fair.Address]uint32)
@@ -54,7 +58,7 @@ func (a *addresses) came(k fair.Address, rate uint32) bool {
 	return true
 }
 
-// leave is told that a connection that was counted has gone.
+// leave records that a connection which enter counted has been closed.
 func (a *addresses) leave(k fair.Address) {
 	a.mu.Lock()
 	defer a.mu.Unlock()

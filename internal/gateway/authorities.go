@@ -7,14 +7,16 @@ import (
 	"net"
 )
 
-// peerCertificates is what the client of a connection sent: its certificate, then those between that and an authority.
+// peerCertificates is the certificate chain that a client sent: its own certificate, followed by
+// the intermediate ones.
 type peerCertificates struct {
 	conn  id
 	chain []*x509.Certificate
 }
 
-// EndUntrusted closes the connections of ln whose client certificate trusts does not accept, and returns how many there were. Only connections
-// that loops have are closed. trusts may take long: no loop waits for it.
+// EndUntrusted closes the connections of ln whose client certificate chain is rejected by trusts,
+// and returns their number. It closes only connections that event loops serve. The function trusts
+// may be slow, because it does not run on a loop.
 func (g *Gateway) EndUntrusted(ctx context.Context, ln *Listener, trusts func(chain []*x509.Certificate) bool) (closed int) {
 	for _, l := range g.loops {
 		all, ok := ask(ctx, l, func(l *loop, found chan<- []peerCertificates) { l.findCertificates(ln, found) })
@@ -33,7 +35,8 @@ func (g *Gateway) EndUntrusted(ctx context.Context, ln *Listener, trusts func(ch
 	return closed
 }
 
-// findCertificates sends what the clients of ln sent, after some turns.
+// findCertificates collects the certificate chains of the clients of ln and sends them to found.
+// This may take several turns.
 func (l *loop) findCertificates(ln *Listener, found chan<- []peerCertificates) {
 	var all []peerCertificates
 	l.through(func(c *conn) int {
@@ -48,7 +51,7 @@ func (l *loop) findCertificates(ln *Listener, found chan<- []peerCertificates) {
 
 // tlsConn returns the TLS connection of c after its handshake, or nil.
 func (c *conn) tlsConn() *tls.Conn {
-	if c.flags&secured != 0 { // before, crypto/tls would have the loop wait
+	if c.flags&secured != 0 { // During the handshake, crypto/tls would block the loop.
 		return c.aux.secure.conn
 	}
 	if c.aux == nil || c.aux.net == nil {
@@ -58,7 +61,7 @@ func (c *conn) tlsConn() *tls.Conn {
 	return conn
 }
 
-// closeAllOf closes those connections, some in each turn.
+// closeAllOf closes the connections in ids, a few in each turn.
 func (l *loop) closeAllOf(ids []id, why Reason) {
 	l.begin(func(budget int) bool {
 		for ; len(ids) > 0 && budget > 0; budget-- {
@@ -71,7 +74,8 @@ func (l *loop) closeAllOf(ids []id, why Reason) {
 	})
 }
 
-// PeerCertificates returns what the client of a connection that Accept returned has sent, its own certificate first.
+// PeerCertificates returns the certificate chain that the client sent, its own certificate first. c
+// must have been returned by Listener.Accept.
 func PeerCertificates(c net.Conn) []*x509.Certificate {
 	if h, ok := c.(*handed); ok {
 		c = h.Conn

@@ -7,10 +7,12 @@ import (
 	"gopush/internal/fair"
 )
 
-// A node that is draining or busy rejects subscribers with a retry time, if their protocol has a word for it: docs/reference/protocol.md, "Retry times".
+// A node that is draining or busy rejects subscribers with a retry time, if their protocol can
+// express one. See docs/reference/protocol.md, "Retry times".
 
-// Away is when who comes to subscribe may come back: at Until or at once if that has passed, and up to Spread later, by chance, so
-// that they do not come together.
+// Away determines the retry time for rejected subscribers. A client may retry at Until, or
+// immediately if Until has passed. A random delay of up to Spread is added so that clients do not
+// all return at once.
 type Away struct {
 	Until  time.Time
 	Spread time.Duration
@@ -20,10 +22,12 @@ func (a *Away) hint() time.Duration {
 	return max(time.Until(a.Until), 0) + rand.N(max(a.Spread, 1))
 }
 
-// TurnAway has who comes to subscribe sent away; nil: it is welcome again. Those that have subscribed stay.
+// TurnAway makes the gateway reject new subscribers with a retry time from a. If a is nil, the
+// gateway accepts them again. Existing subscribers stay connected.
 func (g *Gateway) TurnAway(a *Away) { g.away.Store(a) }
 
-// unwelcome returns why clients of an address cannot subscribe now, and when to come back; 0: they can.
+// unwelcome returns the retry time and the reason if clients from an address cannot subscribe now.
+// The reason is 0 if they can.
 func (g *Gateway) unwelcome(from fair.Address) (hint time.Duration, why Reason) {
 	if a := g.away.Load(); a != nil {
 		return a.hint(), Draining

@@ -6,34 +6,39 @@ import (
 	"syscall"
 )
 
-// What a loop sends to its sockets within a turn leaves in batches: the engine may have a cheaper
-// way for many than one system call each.
+// A loop collects the writes of one turn in a batch, because the engine may be able to send them
+// with fewer system calls than one per socket.
 //
-//	send ─> batch ─┬─ full, or the turn ends, or something must come after ─> sendAll ─> sent
-//	               └─ a connection whose socket is full: its queue
+//	send ─> batch ─┬─ batch is full, turn ends, or order requires it ─> sendAll ─> sent
+//	               └─ the socket is full ─> the connection's output queue
 //
-// A connection is in the batch at most once, and then nothing waits in its queue. What comes behind is copied behind it, if it is not much.
+// A connection has at most one entry in the batch, and while it has one, its output queue is empty.
+// Further output for the connection is appended to a copy of that entry, up to maxCopied bytes.
 
-// maxBatch is how many sends leave together, at most those of a turn: they keep a processor in the kernel for some
-// milliseconds. A broadcast to 10,000 cost 0.96 of the C floor with 64, 0.90 with 256, 0.87 with 512.
+// maxBatch is the maximum number of sends in a batch. It is limited to the writes of one turn,
+// because a batch keeps a processor in the kernel for some milliseconds. A broadcast to 10,000
+// subscribers cost 0.96 times the baseline in C with batches of 64, 0.90 with 256, and 0.87 with
+// 512.
 const maxBatch = slice
 
-// maxCopied is how many bytes for one connection are copied together. Above that the batch leaves first.
+// maxCopied is the maximum number of bytes that are merged into one connection's batch entry. If
+// more would be needed, the batch is sent first.
 const maxCopied = 16 << 10
 
 // sending is one send of a batch.
 type sending struct {
-	bytes    []byte  // not changed until it has been sent
-	frames   *frames // that bytes are of, and that may be reused when they have been sent; nil: nobody changes them
-	conn     uint32  // its place in the loop
+	bytes []byte // must not be changed until it has been sent
+	// owner of bytes, which may reuse them after the send; nil if they never change
+	frames   *frames
+	conn     uint32 // index of the connection in the loop
 	fd       int32
-	copied   bool  // bytes are nobody else's
-	messages int32 // that end in bytes
-	result   int32 // how much the socket took, or below 0 the number of an error; set by sendAll
-	after    int64 // chunk.after
+	copied   bool  // bytes is a private copy
+	messages int32 // number of messages that end in bytes
+	result   int32 // bytes written, or a negated errno; set by sendAll
+	after    int64 // see chunk.after
 }
 
-// outcome returns how much was sent. A socket that takes nothing now is no error.
+// outcome returns the number of bytes sent. A full socket is not an error.
 func (s *sending) outcome() (n int, err error) {
 	switch errno := syscall.Errno(-s.result); {
 	case s.result >= 0:
@@ -45,12 +50,16 @@ func (s *sending) outcome() (n int, err error) {
 	}
 }
 
-// send sends b, in which so many messages end, to c behind what waits for it already; with 0
-// it counts as nothing that waits, and is bounded by whoever sends it. b must not be changed any more.
-// It leaves when the batch does. What is sent to a connection that has ended is lost.
+// send sends b to c, after any output that is already pending. The bytes are written with the
+// current batch, and the caller must not change them afterwards. If c has ended, they are
+// discarded.
+//
+// The argument messages is the number of messages that end in b. If it is 0, b does not count
+// towards the limits on pending output, and the caller must limit it.
 func (l *loop) send(c *conn, b []byte, messages int) { l.sendFrames(c, b, messages, nil) }
 
-// sendFrames is send for bytes of f, which is told if they are held on to.
+// sendFrames is like send for bytes that belong to f. If they have to be queued, f is marked as
+// held, so that its buffer is not reused.
 func (l *loop) sendFrames(c *conn, b []byte, messages int, f *frames) {
 	switch {
 	case c.hasEnded():
@@ -61,7 +70,7 @@ func (l *loop) sendFrames(c *conn, b []byte, messages int, f *frames) {
 	}
 }
 
-// sendPlain sends b as it is.
+// sendPlain sends b without encrypting it.
 func (l *loop) sendPlain(c *conn, b []byte, messages int, f *frames) {
 	if l.copied(c, b, messages) {
 		return
@@ -78,7 +87,7 @@ func (l *loop) sendPlain(c *conn, b []byte, messages int, f *frames) {
 	}
 }
 
-// enterBatch has b leave with the batch, which has nothing of c.
+// enterBatch adds b to the batch, which must not have an entry for c yet.
 func (l *loop) enterBatch(c *conn, b []byte, messages int, f *frames) {
 	c.flags |= batched
 	c.place = uint16(len(l.batch))
@@ -88,7 +97,8 @@ func (l *loop) enterBatch(c *conn, b []byte, messages int, f *frames) {
 	}
 }
 
-// copied adds b to a copy of what the batch has for c; false: it has nothing, or too much.
+// copied appends b to a copy of c's entry in the batch, and reports whether it did. It fails if c
+// has no entry or the entry would exceed maxCopied.
 func (l *loop) copied(c *conn, b []byte, messages int) bool {
 	if c.flags&batched == 0 {
 		return false
@@ -105,14 +115,16 @@ func (l *loop) copied(c *conn, b []byte, messages int) bool {
 	return true
 }
 
-// settle has c out of the batch: whatever comes next comes after it. If its socket has failed, c has ended.
+// settle sends the batch if it has an entry for c, so that whatever is done next happens after that
+// write. If the write fails, c has ended when settle returns.
 func (l *loop) settle(c *conn) {
 	if c.flags&batched != 0 {
 		l.sendBatch()
 	}
 }
 
-// sendBatch sends what is in the batch, and gives walks back whose frames were in it.
+// sendBatch sends the batch, and then recycles the buffers and finished fan-out passes that the
+// batch referred to.
 func (l *loop) sendBatch() {
 	if len(l.batch) > 0 {
 		l.poll.sendAll(l.batch)
@@ -127,7 +139,7 @@ func (l *loop) sendBatch() {
 	l.recycle()
 }
 
-// sent has the rest of s wait until its socket has room, if it did not take all.
+// sent handles the result of s. It queues any bytes that the socket did not accept.
 func (l *loop) sent(s *sending) {
 	c := l.conns.at(s.conn)
 	c.flags &^= batched
@@ -150,7 +162,8 @@ func (l *loop) reached(c *conn) int64 {
 	return c.first.seen
 }
 
-// setBefore says that messages of s are sent next, and that c has all up to before without them. l.before is set to 0 when they are.
+// setBefore records that c has all messages of s up to the ID before, not counting the ones that
+// are about to be sent. The caller must reset l.before to 0 after sending them.
 func (l *loop) setBefore(c *conn, s *subscription, before int64) {
 	l.before = max(before, beforeAll)
 	if s != &c.first {
@@ -161,15 +174,16 @@ func (l *loop) setBefore(c *conn, s *subscription, before int64) {
 // beforeAll is a message ID below those of all messages.
 const beforeAll = 1
 
-// wait queues piece for c. Its bytes are of f, if that is not nil.
+// wait appends piece to c's output queue. If f is not nil, it owns the bytes of piece.
 func (l *loop) wait(c *conn, piece chunk, f *frames) {
 	if c.out == nil {
 		c.out = &queue{moved: l.seconds()}
 		if c.state == open && c.flags&(listens|isUnproven) == 0 {
-			l.wheel.set(&l.conns, c, l.in(l.g.cfg.IdleTimeout)) // for some of the answers to be read
+			// The client must read some of its answers within this time.
+			l.wheel.set(&l.conns, c, l.in(l.g.cfg.IdleTimeout))
 		}
 	}
-	if f == &l.sealed { // a few bytes are not to hold what was encrypted for all
+	if f == &l.sealed { // Copy, so that a few bytes do not keep the shared ciphertext buffer alive.
 		piece.bytes, f = bytes.Clone(piece.bytes), nil
 	}
 	if f != nil {

@@ -5,13 +5,14 @@ import (
 	"net"
 )
 
-// begun is a connection of which something was read already: that comes first.
+// begun is a connection from which some bytes have already been read. Read returns them first.
 type begun struct {
 	net.Conn
 	unread []byte // owned by the reader
 }
 
-// Begun returns a connection that reads as unread, which is its own from now on, and then as conn.
+// Begun returns a connection whose Read returns the bytes of unread and then reads from conn. It
+// takes ownership of unread.
 func Begun(conn net.Conn, unread []byte) net.Conn { return &begun{conn, unread} }
 
 func (c *begun) Read(p []byte) (int, error) {
@@ -25,7 +26,7 @@ func (c *begun) Read(p []byte) (int, error) {
 	return n, nil
 }
 
-// CloseWrite tells the peer that nothing more comes, for who closes politely.
+// CloseWrite shuts down the writing side of the connection, for a graceful close.
 func (c *begun) CloseWrite() error {
 	if half, ok := c.Conn.(interface{ CloseWrite() error }); ok {
 		return half.CloseWrite()

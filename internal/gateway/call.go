@@ -9,35 +9,37 @@ import (
 	"gopush/internal/message"
 )
 
-// calls is what a loop has for the connections that it serves.
+// calls holds the request state that all connections of a loop share.
 type calls struct {
-	answers    []byte          // that are being made; a flush leaves them alone
-	leaving    frames          // that are in the batch
-	posted     channel.SinkSet // to be flushed
-	ready      []id            // connections to look at before the turn ends
-	later      []id            // connections whose next request waits for a turn with room for it, in order
-	effort     int             // of this turn
+	answers    []byte          // answers that are being built; sending the batch does not reset them
+	leaving    frames          // answers that are in the batch
+	posted     channel.SinkSet // sinks that pushes have posted to and that need a flush
+	ready      []id            // connections to continue before the turn ends
+	later      []id            // connections whose next request waits for a turn with effort left, in order
+	effort     int             // effort spent in this turn
 	spare      []*call
-	inProgress int             // calls of all connections
-	stopped    bool            // no more are begun
-	idle       chan<- struct{} // told when none is in progress; nil: nobody waits for it
+	inProgress int             // number of calls in progress on all connections
+	stopped    bool            // no new calls are started
+	idle       chan<- struct{} // notified when no call is in progress; may be nil
 
-	crowd     []id // connections that wait for room
-	admitting bool // for which somebody waits
+	crowd     []id // connections that wait for space in the inboxes
+	admitting bool // a pool worker is waiting for that space
 }
 
-// effortATurn is how much a loop begins in a turn, and one request: behind that it looks at its other
-// connections. A few bytes can ask for very much.
+// Effort measures the work that requests cause, because a few bytes can ask for a lot of it. A loop
+// starts no further requests in a turn once it has spent effortATurn, so that its other connections
+// are served too.
 const (
 	effortATurn  = 256 * effortOfPush
 	effortOfPush = 8
-	effortOfName = 4  // to subscribe to one, or not any more
-	effortBytes  = 64 // of answers that are there at once, for each unit
+	effortOfName = 4  // for subscribing to or unsubscribing from one name
+	effortBytes  = 64 // bytes of immediate answers per unit of effort
 
-	effortInflatedBytes = 256 // by which a WebSocket message is larger than its last frame, for each unit
+	// bytes by which a WebSocket message exceeds its last frame, per unit of effort
+	effortInflatedBytes = 256
 )
 
-// What a burst leaves behind.
+// Limits on the memory that is kept for reuse after a burst.
 const (
 	maxSpareCalls   = 1024
 	maxSpareAnswers = 64 << 10 // bytes
@@ -45,34 +47,35 @@ const (
 
 // call is a request in progress.
 type call struct {
-	loop   *loop // set by newCall, never changed, as told and came are
-	conn   id
-	answer func(dst []byte, receipts []message.Receipt, last bool) []byte // nil: reply is the answer, if there is one
+	loop *loop // set by newCall and never changed, like told and came
+	conn id
+	// builds the answer; if nil, the answer is reply, which may be empty
+	answer func(dst []byte, receipts []message.Receipt, last bool) []byte
 	pushes int
-	bytes  int   // of the request
-	room   int64 // that the reply has among the replies; 0: it is short
-	alone  bool  // nothing else of the connection is begun meanwhile
-	again  bool  // its request comes again, and is answered then
-	done   bool  // receipts or reply are there
+	bytes  int   // size of the request
+	room   int64 // bytes reserved for the reply in Gateway.replies; 0 for a short reply
+	alone  bool  // no other request of the connection starts while this call runs
+	again  bool  // the request is read again after this call, and answered then
+	done   bool  // receipts or reply has been set
 
-	receipts []message.Receipt // the loop's once done, as reply and then are
+	receipts []message.Receipt // owned by the loop once done is set, like reply and then
 	reply    []byte
-	then     func(Session)           // nil: nothing
-	one      [1]message.Push         // of a request that pushes once
-	work     work                    // to be done when the calls before it have been answered
-	short    shortWork               // is tried before work; nil: there is none, or it was tried
-	busy     []byte                  // the reply if the pool has no room for it
-	told     func([]message.Receipt) // tell
-	came     func(*loop)             // take
+	then     func(Session)           // called by the loop when the call is done; may be nil
+	one      [1]message.Push         // storage for a request with a single push
+	work     work                    // runs when all earlier calls have been answered
+	short    shortWork               // tried before work; nil if there is none or it has been tried
+	busy     []byte                  // the reply if the pool's queue is full
+	told     func([]message.Receipt) // the method value call.tell, allocated once
+	came     func(*loop)             // the method value call.take, allocated once
 }
 
-// work makes a reply somewhere where it may block, as Step.Work says.
+// work builds a reply on a goroutine that may block. See Step.Work.
 type work func(ctx context.Context, dst []byte) (reply []byte, then func(Session))
 
 // shortWork is Step.Short.
 type shortWork func(ctx context.Context, dst []byte) (reply []byte, ok bool)
 
-// newCall returns a call whose told may be given away.
+// newCall returns an unused call. Its told function may be passed to other goroutines.
 func (l *loop) newCall() *call {
 	if n := len(l.calls.spare); n > 0 {
 		call := l.calls.spare[n-1]
@@ -84,10 +87,10 @@ func (l *loop) newCall() *call {
 	return call
 }
 
-// calledAgain is what a call is before it is used again.
+// calledAgain returns the value to which c is reset for reuse.
 func calledAgain(c *call) call { return call{loop: c.loop, told: c.told, came: c.came} }
 
-// giveBack keeps a call that nobody will tell any more for another request.
+// giveBack keeps call for reuse. Its told function must not be called afterwards.
 func (l *loop) giveBack(call *call) {
 	*call = calledAgain(call)
 	if len(l.calls.spare) < maxSpareCalls {
@@ -95,7 +98,8 @@ func (l *loop) giveBack(call *call) {
 	}
 }
 
-// putInProgress has call answered when it is done and all before it are.
+// putInProgress appends call to the calls of c. It is answered when it and all earlier calls are
+// done.
 func (l *loop) putInProgress(c *conn, call *call) {
 	p := c.startProgress()
 	p.calls = append(p.calls, call)
@@ -104,25 +108,26 @@ func (l *loop) putInProgress(c *conn, call *call) {
 	l.calls.inProgress++
 }
 
-// tell brings the receipts to the loop, which whoever calls will flush. Anyone may call it.
+// tell passes the receipts to the loop through its inbox. It may be called from any goroutine. The
+// caller must flush the loop afterwards.
 func (call *call) tell(receipts []message.Receipt) {
 	call.receipts = receipts
 	call.loop.inbox.put(item{do: call.came})
 }
 
-// take has the receipts answered in their turn.
+// take marks the call as done, so that it is answered in request order.
 func (call *call) take(l *loop) {
 	call.done = true
 	switch c := l.remembered(call.conn); {
 	case c == nil:
-		call.append(nil, true) // it is counted
+		call.append(nil, true) // The answer is discarded, but building it updates counters.
 		l.end(call)
-	case !c.hasEnded(): // else abandon ends it
+	case !c.hasEnded(): // If c has ended, abandon ends the call.
 		l.came(c, call)
 	}
 }
 
-// came has c go on if it waits for call.
+// came handles a call of c that is done. If it is the oldest call, c is scheduled to continue.
 func (l *loop) came(c *conn, call *call) {
 	p := c.aux.progress
 	if call.alone {
@@ -136,7 +141,7 @@ func (l *loop) came(c *conn, call *call) {
 	}
 }
 
-// append appends the answer.
+// append appends the answer of the call to dst.
 func (call *call) append(dst []byte, last bool) []byte {
 	if call.answer == nil {
 		return append(dst, call.reply...)
@@ -144,18 +149,18 @@ func (call *call) append(dst []byte, last bool) []byte {
 	return call.answer(dst, call.receipts, last)
 }
 
-// abandon ends those calls of a connection that is closed which only waited for others before them: to be answered, or
-// to begin. take ends the others.
+// abandon ends those calls of a closed connection that were only waiting for earlier calls, either
+// to be answered or to start. The calls that are still running are ended by take.
 func (l *loop) abandon(p *progress) {
 	for _, call := range p.calls {
 		if call.done || call.work != nil {
-			call.append(nil, true) // it is counted
+			call.append(nil, true) // The answer is discarded, but building it updates counters.
 			l.end(call)
 		}
 	}
 }
 
-// end forgets a call that was in progress.
+// end releases a call that was in progress, and the memory reserved for its reply.
 func (l *loop) end(call *call) {
 	l.g.endReply(call.room)
 	l.giveBack(call)
@@ -163,7 +168,8 @@ func (l *loop) end(call *call) {
 	l.tellIdle()
 }
 
-// endPushes begins no more pushes, and idle is told when those in progress are answered.
+// endPushes stops the loop from starting pushes. It notifies idle when all calls in progress have
+// been answered.
 func (l *loop) endPushes(idle chan<- struct{}) {
 	l.calls.stopped, l.calls.idle = true, idle
 	l.tellIdle()
@@ -176,7 +182,7 @@ func (l *loop) tellIdle() {
 	}
 }
 
-// goesOn has c looked at before the loop's turn ends.
+// goesOn schedules c to be continued before the current turn ends.
 func (l *loop) goesOn(c *conn, p *progress) {
 	if !p.ready {
 		p.ready = true
@@ -184,10 +190,11 @@ func (l *loop) goesOn(c *conn, p *progress) {
 	}
 }
 
-// newTurn lets requests begin again.
+// newTurn resets the effort, so that requests can start again.
 func (l *loop) newTurn() { l.calls.effort = 0 }
 
-// waitsForTurn reports whether enough requests have begun in this turn. c continues in a later one.
+// waitsForTurn reports whether the effort of this turn is used up. If so, it schedules c for a
+// later turn.
 func (l *loop) waitsForTurn(c *conn) bool {
 	if l.calls.effort < effortATurn {
 		return false
@@ -199,7 +206,7 @@ func (l *loop) waitsForTurn(c *conn) bool {
 	return true
 }
 
-// goOn looks at the connections that can go on, and tells whether there were any.
+// goOn continues the scheduled connections and reports whether there were any.
 func (l *loop) goOn() bool {
 	ready := l.calls.ready
 	for _, id := range ready {
@@ -219,14 +226,15 @@ func (l *loop) goOn() bool {
 	return len(ready)+n > 0
 }
 
-// proceed answers what is done, in order, and goes on with what was read of c.
+// proceed sends the answers of c's finished calls in order, and then processes c's buffered input.
 func (l *loop) proceed(c *conn, p *progress) {
 	p.ready = false
 	if c.out == nil {
 		p.unsent = unsentAnswers{}
 	}
 	from := len(l.calls.answers)
-	n, long := 0, []byte(nil) // the last reply: nothing begins behind a read
+	// A long reply is always the last, because no request starts during a read.
+	n, long := 0, []byte(nil)
 	for ; n < len(p.calls) && p.calls[n].done; n++ {
 		call := p.calls[n]
 		last := l.whyEnd(c, p) != 0 && n == len(p.calls)-1
@@ -257,7 +265,9 @@ func (l *loop) proceed(c *conn, p *progress) {
 	}
 }
 
-// answerInTurn has what c was answered at once, from from on, wait for the answers to the requests before it.
+// answerInTurn keeps answers in request order. If earlier calls of c are in progress, it moves the
+// immediate answer, l.calls.answers[from:], into a call that waits behind them. The request had n
+// bytes.
 func (l *loop) answerInTurn(c *conn, n, from int) {
 	reply := l.calls.answers[from:]
 	if p := c.inProgress(); p == nil || len(p.calls) == 0 || len(reply) == 0 {
@@ -274,7 +284,7 @@ func (l *loop) answerInTurn(c *conn, n, from int) {
 func (l *loop) push(c *conn, do *Step, n int) {
 	l.calls.effort += len(do.Push) * effortOfPush
 	call, pushes := l.newCall(), do.Push
-	if len(pushes) == 1 { // the caller uses its slice again
+	if len(pushes) == 1 { // Copy the push, because the caller reuses its slice.
 		call.one[0] = pushes[0]
 		pushes = call.one[:]
 	}
@@ -295,7 +305,8 @@ func (l *loop) push(c *conn, do *Step, n int) {
 	l.putInProgress(c, call)
 }
 
-// beginWork has the pool do what may block. Nothing else of c begins before it has ended.
+// beginWork schedules do.Work, which may block, to run in the pool. No other request of c starts
+// until it has finished.
 func (l *loop) beginWork(c *conn, do *Step, n int) {
 	l.calls.effort += effortOfPush
 	call := l.newCall()
@@ -309,7 +320,7 @@ func (l *loop) beginWork(c *conn, do *Step, n int) {
 	}
 }
 
-// beginHead has the pool do the work of the first call, which waited for those before it.
+// beginHead starts the work of the oldest call in the pool.
 func (l *loop) beginHead(p *progress) {
 	call := p.calls[0]
 	if call.short != nil {
@@ -347,22 +358,23 @@ func (l *loop) beginShort(p *progress, call *call) {
 	}, func(l *loop) { l.refuseCall(p, call) })
 }
 
-// refuseCall answers a call whose work the pool has not taken.
+// refuseCall answers a call whose work the pool has rejected.
 func (l *loop) refuseCall(p *progress, call *call) {
 	if call.again {
-		p.why = AuthFailed // its request would be answered twice
+		p.why = AuthFailed // Close the connection, or the request would be answered twice.
 	}
 	call.reply = call.busy
 	call.take(l)
 }
 
-// sendAnswers sends c the answers that begin at from. What is in progress bounds them, and nothing more of
-// c is begun before they have left.
+// sendAnswers sends l.calls.answers[from:] to c. Their size is bounded by the limits on requests in
+// progress, and c starts no further request until they have been written.
 func (l *loop) sendAnswers(c *conn, from int) {
 	answers, leaving := l.calls.answers[from:], &l.calls.leaving
 	switch {
 	case len(answers) == 0:
-	case c.out != nil || c.flags&batched != 0: // a few bytes are not to hold the answers of the whole turn
+	// Copy, so that a few queued bytes do not keep the answers of the whole turn alive.
+	case c.out != nil || c.flags&batched != 0:
 		l.send(c, bytes.Clone(answers), l.countsFor(c))
 		l.countUnsentAnswers(c, len(answers))
 	default:
@@ -377,7 +389,8 @@ func (l *loop) sendAnswers(c *conn, from int) {
 	}
 }
 
-// countsFor returns how many messages an answer counts for that waits for c. Where c is read whatever waits, nothing else bounds that.
+// countsFor returns how many pending messages a queued answer for c counts as. A connection with
+// the listens flag is read even while output is pending, so only this count limits its answers.
 func (*loop) countsFor(c *conn) int {
 	if c.flags&listens != 0 {
 		return 1
@@ -385,8 +398,9 @@ func (*loop) countsFor(c *conn) int {
 	return 0
 }
 
-// flushPosted lets go what requests have posted. It may do some work of other loops, with the lock of
-// this one held: they never wait for each other's.
+// flushPosted flushes the sinks that requests have posted messages to. It may do work of other
+// loops while it holds the lock of this one. That cannot deadlock, because a loop never waits for
+// another loop's lock.
 func (l *loop) flushPosted() {
 	if posted := l.calls.posted; posted != 0 {
 		l.calls.posted = 0
@@ -394,7 +408,8 @@ func (l *loop) flushPosted() {
 	}
 }
 
-// waitsForRoom tells whether there is no room for what is posted. c goes on when there is.
+// waitsForRoom reports whether the inboxes are too full for another push. If so, c is continued
+// when they have space again.
 func (l *loop) waitsForRoom(c *conn) bool {
 	keys := l.g.cfg.Keys
 	if !keys.Crowded() {

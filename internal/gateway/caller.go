@@ -7,10 +7,12 @@ import (
 	"gopush/internal/trust"
 )
 
-// TrustLocal has ln judge by rule which callers need no API key. Without it, all need one.
+// TrustLocal sets the rule that decides which callers of ln need no API key. Without a rule, all
+// callers need one.
 func (ln *Listener) TrustLocal(rule *trust.Rule) { ln.local.Store(rule) }
 
-// caller returns who is on the other end of c. Every protocol is handed this, and decides nothing of it by itself.
+// caller returns the trust information about the peer of c. All protocols get it from here and do
+// not make trust decisions of their own.
 func (l *loop) caller(c *conn) trust.Caller { return l.judge(c).At(l.peer(c)) }
 
 func (l *loop) judge(c *conn) trust.Caller {

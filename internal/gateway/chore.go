@@ -5,32 +5,34 @@ import (
 	"slices"
 )
 
-// chore is work on very many connections, done a slice in each turn of the loop so that others
-// are served in between. It goes on for at most budget connections, at least one, and tells
-// whether any are left.
+// chore is a task that involves many connections. It runs in portions, one per turn of the loop, so
+// that other connections are served in between. Each call handles at most budget connections, where
+// budget is at least 1, and reports whether any are left.
 type chore func(budget int) (more bool)
 
-// begin does the first few connections of a chore at once, like a publisher's, and leaves the rest to
-// the turns of the loop.
+// begin runs the chore c for its first publisherWrites connections immediately, and leaves the rest
+// to later turns.
 func (l *loop) begin(c chore) {
 	if c(publisherWrites) {
 		l.chores = append(l.chores, c)
 	}
 }
 
-// work goes on with each chore for its share of budget.
+// work continues each chore with an equal share of budget.
 func (l *loop) work(budget int) {
 	chores := l.chores
-	l.chores = nil // one may begin others
+	l.chores = nil // A chore may begin other chores.
 	share := budget / max(len(chores), 1)
 	chores = slices.DeleteFunc(chores, func(c chore) bool { return !c(max(share, 1)) })
 	l.chores = append(chores, l.chores...)
 }
 
-// looksATurn is how many connections are looked at in a turn, those for which there is nothing to do included.
+// looksATurn is the maximum number of connections that a chore visits in one turn, including those
+// that need no work.
 const looksATurn = 16 * slice
 
-// through calls f for all connections, and then done. f returns how much of the turn's budget it has used.
+// through calls f for each connection, over several turns if necessary, and then calls done. The
+// function f returns how much of the turn's budget it has used.
 func (l *loop) through(f func(*conn) (used int), done func()) {
 	next := uint32(1)
 	l.begin(func(budget int) bool {
@@ -48,7 +50,8 @@ func (l *loop) through(f func(*conn) (used int), done func()) {
 	})
 }
 
-// ask has l do something that ends with an answer, now or some turns later; false: ctx has ended before.
+// ask runs do on l and waits for its answer, which may come some turns later. If ctx ends first, ok
+// is false.
 func ask[T any](ctx context.Context, l *loop, do func(l *loop, answer chan<- T)) (answer T, ok bool) {
 	answers := make(chan T, 1)
 	l.do(func(l *loop) { do(l, answers) })

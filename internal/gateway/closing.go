@@ -8,21 +8,24 @@ import (
 	"gopush/internal/wire/ws"
 )
 
-// How long a peer may take to read some more of our last bytes, and to close after them. Many clients read no answer before they have sent all of a
-// request: while more comes, one that was refused for its length has some time for that.
+// Timeouts for closing a connection. The peer has flushTimeout to read more of the remaining
+// output, and then lingerTimeout to close its side. Many clients read no answer until they have
+// sent the whole request. So that they see why a request that is too long was refused, the wait is
+// extended while input arrives, up to lingerMost.
 const (
 	flushTimeout  = 5 * time.Second
 	lingerTimeout = 2 * time.Second
 	lingerMost    = 20 * time.Second
 )
 
-// refuseHTTP answers a head that cannot be accepted, and closes.
+// refuseHTTP answers an HTTP request with the refusal r and closes c.
 func (l *loop) refuseHTTP(c *conn, r *Refusal) {
 	l.send(c, r.answer().Response(), 1)
 	l.finish(c, r.why)
 }
 
-// dismiss closes c when its requests in progress are answered. The client is told why, and when it may connect again; 0: that is not known.
+// dismiss closes c once its requests in progress have been answered. The client gets a disconnect
+// notice with the reason and the retry time. A retry time of 0 means unknown.
 func (l *loop) dismiss(c *conn, why Reason, retry time.Duration) {
 	switch {
 	case c.closing():
@@ -44,7 +47,7 @@ func (l *loop) dismiss(c *conn, why Reason, retry time.Duration) {
 	l.finish(c, why)
 }
 
-// sayBye tells c's client that the connection is closed, unless it knows.
+// sayBye sends the disconnect notice to c, unless it has already been sent.
 func (l *loop) sayBye(c *conn, why Reason, retry time.Duration, detail string) {
 	if c.flags&saidBye != 0 {
 		return
@@ -64,7 +67,8 @@ func (l *loop) sayBye(c *conn, why Reason, retry time.Duration, detail string) {
 	}
 }
 
-// Public returns what a client hears of why. Whether a key has tokens is not for those who have none.
+// Public returns the name of the reason as clients see it. It hides KeyUnknown, because a client
+// without a token must not learn whether a key has tokens.
 func (why Reason) Public() string {
 	if why == KeyUnknown {
 		why = TokenRefused
@@ -72,14 +76,14 @@ func (why Reason) Public() string {
 	return why.String()
 }
 
-// finish lets what waits for c leave, then lingers.
+// finish closes c gracefully. It lets the pending output be written, and then calls linger.
 func (l *loop) finish(c *conn, why Reason) {
 	l.reportEnd(c, why, 0)
 	if l.settle(c); c.closing() {
 		return
 	}
 	c.why = why
-	l.debugClose(c, why) // while it has its keys
+	l.debugClose(c, why) // Log before unsubscribing, while the key is still known.
 	l.unsubscribe(c)
 	if c.out == nil {
 		l.linger(c)
@@ -89,9 +93,10 @@ func (l *loop) finish(c *conn, why Reason) {
 	l.wheel.set(&l.conns, c, l.in(flushTimeout))
 }
 
-// linger tells the peer that nothing more comes and waits a little for it to close.
+// linger shuts down the writing side of c and waits briefly for the peer to close.
 func (l *loop) linger(c *conn) {
-	if l.goodbye(c); c.out != nil { // it did not leave at once; then c lingers
+	// The TLS close alert was queued. linger is called again when it has been written.
+	if l.goodbye(c); c.out != nil {
 		c.state = flushing
 		l.wheel.set(&l.conns, c, l.in(flushTimeout))
 		return
@@ -102,15 +107,17 @@ func (l *loop) linger(c *conn) {
 	l.wheel.set(&l.conns, c, l.in(lingerTimeout))
 }
 
-// ignore drops what comes from a peer that is to read our last bytes.
+// ignore handles discarded input of a lingering connection. It extends the deadline, up to
+// lingerMost, so that the peer can still read the last output.
 func (l *loop) ignore(c *conn) {
 	if l.seconds()-c.heard < uint32(lingerMost/tick) {
 		l.wheel.set(&l.conns, c, l.in(lingerTimeout))
 	}
 }
 
-// kick closes the connections of a group, or ends the subscriptions with a tag of tags, and tells closed how
-// many there were.
+// kick closes the connections of the subscriber set ref. If tags is not empty, it instead ends only
+// the subscriptions whose token has one of these tags. It sends the number of affected connections
+// to closed.
 func (l *loop) kick(ch *channel.Channel, ref uint32, tags []uint64, closed chan<- int) {
 	l.closeThose(ch, ref, func(c *conn) bool {
 		s := l.subscriptionIn(c, ref)
@@ -126,7 +133,8 @@ func (l *loop) kick(ch *channel.Channel, ref uint32, tags []uint64, closed chan<
 	}, func(n int) { closed <- n })
 }
 
-// closeThose calls end for each connection of a group, and tells done how many that has closed.
+// closeThose calls end for each connection of the subscriber set ref. It then calls done with the
+// number of connections for which end returned true.
 func (l *loop) closeThose(ch *channel.Channel, ref uint32, end func(*conn) bool, done func(n int)) {
 	at, last, closed := uint32(1), l.conns.top, 0
 	l.begin(func(budget int) bool {
@@ -144,8 +152,9 @@ func (l *loop) closeThose(ch *channel.Channel, ref uint32, end func(*conn) bool,
 	})
 }
 
-// drainAll tells every connection to go, once what was posted has been delivered, and left when
-// all have gone. What is posted from now on comes too late, and so does who subscribes.
+// drainAll delivers the messages that have already been posted, then dismisses every connection,
+// and notifies left when all are closed. From now on the loop drops new messages and refuses new
+// subscriptions.
 func (l *loop) drainAll(left chan<- struct{}) {
 	l.draining, l.leaving, l.calls.stopped = true, left, true
 	l.begin(func(int) bool {
@@ -160,7 +169,7 @@ func (l *loop) drainAll(left chan<- struct{}) {
 	})
 }
 
-// tellLeft tells whoever drains the loop that its last connection has gone.
+// tellLeft notifies the caller of drainAll if the loop has no connections left.
 func (l *loop) tellLeft() {
 	if l.leaving != nil && l.load.Load() == 0 {
 		l.leaving <- struct{}{}

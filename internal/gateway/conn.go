@@ -2,92 +2,96 @@ package gateway
 
 import "gopush/internal/wire/ws"
 
-// conn is one connection of a loop. It is small because there are very many, and nearly all of
-// them idle: what few need at a time is behind out and aux. Everything is owned by the loop.
+// conn is one connection of a loop. It is kept small because there are very many connections and
+// nearly all are idle. State that few connections need at a time is behind the pointers out and
+// aux. All fields are owned by the loop.
 type conn struct {
-	id                // where it is in the loop
-	fd         int32  // of the epoll engine; -1: aux.net moves its bytes
-	state      state  //
+	id               // identifies the connection within the loop
+	fd         int32 // socket of the epoll engine; -1 if aux.net does the I/O
+	state      state
 	from       uint8  // the listener's number
 	protocol   uint8  // the protocol's number; 0: not known yet
-	why        Reason // it is being closed; 0: it is not
+	why        Reason // why it is being closed; 0 if it is not
 	flags      flags
-	place      uint16  // in the loop's batch, if it is there
-	look       uint32  // second at which its tokens have to be looked at again; 0: never
+	place      uint16  // index in the loop's batch, if the flag batched is set
+	look       uint32  // second at which its tokens must be checked again; 0 means never
 	heard      uint32  // second at which its client sent the last request
-	period     uint32  // the protocol's own
+	period     uint32  // for use by the protocol; see Session.SetPeriod
 	since      uint32  // second at which it connected
-	timer              // when to look at it again
-	remembered         // what package records knows of it
-	in         *buffer // input that is not a whole request yet, or waits; nil: none
-	out        *queue  // output that could not be written at once; nil: none
-	aux        *aux    // nil: nothing of it
+	timer              // entry in the timing wheel
+	remembered         // what has been reported to package records
+	in         *buffer // incomplete or postponed input; may be nil
+	out        *queue  // output that could not be written at once; may be nil
+	aux        *aux    // rarely needed state; may be nil
 	first      subscription
 }
 
-// id finds a connection again, or finds that it has gone.
+// id identifies a connection within its loop. The id of a closed connection does not match a later
+// connection at the same index.
 type id struct {
 	index uint32 // in the loop's slab; 0 is never used
-	gen   uint32 // which of all that the loop ever had
+	gen   uint32 // serial number among all connections that the loop has had
 }
 
-// state says what the next byte of a connection means.
+// state determines how the next input of a connection is interpreted.
 type state uint8
 
 const (
-	free        state = iota // not a connection now
+	free        state = iota // the slot is unused
 	announced                // a PROXY header may come first
-	arriving                 // to a public listener, nothing has come yet
-	queued                   // it waits for its turn to join, and is not read: joining.go
-	handshaking              // TLS
+	arriving                 // a connection to a public listener that has sent nothing yet
+	queued                   // waits for admission and is not read; see joining.go
+	handshaking              // the TLS handshake is in progress
 	sniffing                 // the protocol is not known
-	inHead                   // likewise, and it may be HTTP
-	open                     // requests of its protocol
-	flushing                 // closing: what waits in out leaves first
-	lingering                // closing: the peer reads our last bytes, its own are dropped
+	inHead                   // the protocol is not known, and the input may be HTTP headers
+	open                     // the input is requests of its protocol
+	flushing                 // closing: the output queue is still being written
+	lingering                // closing: waits for the peer to close, and discards input
 )
 
 type flags uint16
 
 const (
-	watched    flags = 1 << iota // the epoll engine tells when there is room to write
-	saidBye                      // its client knows that the connection is closed
-	batched                      // something for it is in the loop's batch
-	paused                       // it is not read
-	secured                      // it speaks TLS: aux.secure; set when the handshake has ended
-	isUnproven                   // it may have to make room for others: its origin has its seat
-	ended                        // nothing is read of it or sent to it any more: the loop forgets it before its turn ends
-	givenAway                    // its socket is somebody else's by now
+	watched    flags = 1 << iota // epoll reports when the socket is writable
+	saidBye                      // the disconnect notice has been sent
+	batched                      // has an entry in the loop's batch
+	paused                       // reading is paused
+	secured                      // the TLS handshake has finished; see aux.secure
+	isUnproven                   // may be closed in favor of a new connection; see unproven.go
+	ended                        // no more I/O; the loop removes it before the turn ends
+	givenAway                    // the socket was handed over to net/http or hijacked
 
-	isWebSocket // its requests and messages are those of a WebSocket
+	isWebSocket // requests and messages are WebSocket messages
 	deflates    // permessage-deflate was negotiated
-	expires     // its first subscription does, with the token whose hash is in the loop's tokenHashes
-	mayHandOver // its next request may be for net/http
+	expires     // the token of its first subscription expires; the hash is in loop.tokens
+	mayHandOver // its next request may be handed over to net/http
 	listens     // its client sends only heartbeats, or nothing
 
-	isBinary // its messages are binary frames
+	isBinary // messages are sent as binary frames
 
-	framing = isWebSocket | deflates | isBinary // above the bits of an encoding's number
+	// The flags that affect framing. They are above the low 8 bits, where a variant has the number
+	// of its encoding.
+	framing = isWebSocket | deflates | isBinary
 )
 
-// kindShift is where flags have the Kind of the connection's listener.
+// kindShift is the bit position in flags of the Kind of the connection's listener.
 const kindShift = 14
 
 func (c *conn) kind() Kind { return Kind(c.flags >> kindShift) }
 
-// aux is what few connections have at a time.
+// aux holds the state that only a few connections need at a time.
 type aux struct {
-	net      *netConn     // net.Conn engine: what moves its bytes
+	net      *netConn     // does the I/O with the net.Conn engine
 	part     *ws.Assembly // the fragments of a WebSocket message so far
-	resume   *resume      // what it missed is being read
+	resume   *resume      // list of the subscriptions that are catching up
 	progress *progress    // its requests in progress
-	latest   *latest      // waits beside out
-	weight   weight       // what all of it holds
-	secure   *secure      // epoll engine: its TLS
-	wait     *waiting     // a read that waits for messages, or did
-	state    any          // the protocol's own
+	latest   *latest      // messages kept back by the policy SlowLatest
+	weight   weight       // memory accounting of the connection
+	secure   *secure      // TLS state with the epoll engine
+	wait     *waiting     // the current or last blocking read
+	state    any          // see Session.SetState
 
-	subscriptions *subscriptions // besides the first
+	subscriptions *subscriptions // all subscriptions except the first
 }
 
 func (c *conn) more() *aux {
@@ -97,7 +101,7 @@ func (c *conn) more() *aux {
 	return c.aux
 }
 
-// tidy forgets aux when nothing is in it.
+// tidy releases c.aux if it is empty.
 func (c *conn) tidy() {
 	if c.aux != nil && *c.aux == (aux{}) {
 		c.aux = nil
@@ -111,7 +115,7 @@ func (c *conn) resuming() *resume {
 	return c.aux.resume
 }
 
-// waits returns what c waits for or did last, or nil.
+// waits returns the current or last blocking read of c, or nil.
 func (c *conn) waits() *waiting {
 	if c.aux == nil {
 		return nil
@@ -119,10 +123,10 @@ func (c *conn) waits() *waiting {
 	return c.aux.wait
 }
 
-// closing tells whether nothing more is to be sent to c than what waits.
+// closing reports whether c is being closed, so that no new output may be sent to it.
 func (c *conn) closing() bool {
 	return c.flags&ended != 0 || c.state == flushing || c.state == lingering || c.state == free
 }
 
-// hasEnded tells whether c is about to be forgotten.
+// hasEnded reports whether c has ended and is about to be removed from the loop.
 func (c *conn) hasEnded() bool { return c.flags&ended != 0 }

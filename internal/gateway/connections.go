@@ -11,59 +11,66 @@ import (
 	"gopush/internal/records"
 )
 
-// Operators look for connections. All who ask at the same time share one look at them, which event loops take in slices:
+// Operators can search the open connections. Concurrent searches share one scan, which each event
+// loop runs in short portions:
 //
-//	Find ─> scan: searches ─┬─> loop: a slice each turn ─> the best of each search ─> described ─┬─> merged
-//	                        └─> loop …                                                            ┘
+//	Find ─> scan ─┬─> loop: a portion per turn ─> best matches ─> descriptions ─┬─> merge
+//	              └─> loop …                                                    ┘
 
 // Connection describes an open connection.
 type Connection struct {
 	Place
-	Address       string    // IP:PORT of the client; "unknown" if a proxy does not tell it
-	Speaks        string    // what NameProtocols says; "": it has not sent enough to know
-	TLS           bool      // between the client, or its proxy, and this node
-	Connected     time.Time // to the second
-	Keys          []string  // keys and patterns that it subscribes to: the first few
-	Subscriptions int       // how many there are
-	Bytes         int       // that wait for the client to read, as they take memory
-	Messages      int       // that wait; those that it reads to catch up do not count
-	Sent          int64     // the newest message of any key that the client's socket is known to have taken; 0: none
+	Address       string    // IP:PORT of the client; "unknown" if a proxy does not report it
+	Speaks        string    // protocol name from NameProtocols; "" if not detected yet
+	TLS           bool      // whether the client, or its proxy, uses TLS to this node
+	Connected     time.Time // accurate to a second
+	Keys          []string  // the first few keys and patterns that it subscribes to
+	Subscriptions int       // total number of subscriptions
+	Bytes         int       // memory used by output that waits for the client to read
+	Messages      int       // pending messages, not counting those of a catch-up
+	// ID of the newest message, of any key, known to be written to the socket; 0 if none
+	Sent int64
 
-	// If Search.Key is set, what a record of package records has, as of now.
+	// Record is the current state of the subscription to Search.Key, if that is set.
 	Record records.Record
 }
 
-// Place is where a connection is in the order of a search: the highest rank comes first, then the lowest number.
+// Place is the position of a connection in the results of a search. Results are sorted by
+// descending Rank, then by ascending Number.
 type Place struct {
-	Rank   int64
-	Number uint64 // finds the connection again. It is not used again soon, nor after a restart. Above 1
+	Rank int64
+	// Number identifies the connection and is above 1. It is not reused soon, even after a restart.
+	Number uint64
 }
 
-// Compare returns below 0 if p comes before q.
+// Compare returns a negative number if p sorts before q, 0 if they are equal, and a positive number
+// otherwise.
 func (p Place) Compare(q Place) int {
 	return cmp.Or(cmp.Compare(q.Rank, p.Rank), cmp.Compare(p.Number, q.Number))
 }
 
 // Search says which connections to find. Its zero value finds none: set Limit.
 type Search struct {
-	Key     string       // that they subscribe to; "": any
-	Network netip.Prefix // that the client is in; not valid: any
-	Port    uint16       // of the client; 0: any
-	Speaks  string       // see Connection; "": anything
-	Slow    bool         // only those for which something waits
-	Newest  bool         // the newest have the highest rank, not those for which most bytes wait
-	After   Place        // only those behind this place; zero: from the beginning
-	Limit   int          // how many, at most MaxFound
+	Key     string       // a key that they subscribe to; "" matches any
+	Network netip.Prefix // the client's network; an invalid prefix matches any
+	Port    uint16       // the client's port; 0 matches any
+	Speaks  string       // see Connection.Speaks; "" matches any
+	Slow    bool         // only connections with pending output
+	Newest  bool         // rank by connection time instead of by pending bytes
+	After   Place        // only connections after this place; zero starts at the beginning
+	Limit   int          // maximum number of results, at most MaxFound
 }
 
-// MaxFound is the most that a Search finds.
+// MaxFound is the maximum number of results of a Search.
 const MaxFound = 1001
 
-// NameProtocols has the protocols of connections named in Connection.Speaks. It is called before Run.
+// NameProtocols sets the function that names protocols for Connection.Speaks. It must be called
+// before Run.
 func (g *Gateway) NameProtocols(name func(p Protocol, webSocket bool) string) { g.naming = name }
 
-// Find returns the connections of s in their order. Those that net/http has, or that belong to other nodes, are not among them. It fails with ErrBusy
-// if the event loops have no time for it, or too many callers ask for different things.
+// Find returns the connections that match s, sorted by Place. Connections that net/http serves and
+// links of other nodes are not included. Find returns ErrBusy if the event loops do not finish the
+// scan in time, or if too many different searches are waiting.
 func (g *Gateway) Find(ctx context.Context, s Search) ([]Connection, error) {
 	if s.After == (Place{}) {
 		s.After.Rank = math.MaxInt64
@@ -86,7 +93,8 @@ func (g *Gateway) Find(ctx context.Context, s Search) ([]Connection, error) {
 	return sc.found[nth], sc.err
 }
 
-// Disconnect closes the connection with a number, as an operator has asked for. It returns the first keys that it subscribed to; nil: it was not there.
+// Disconnect closes the connection with the given Place.Number on behalf of an operator. It returns
+// the first few keys that the connection subscribed to, or nil if there is no such connection.
 func (g *Gateway) Disconnect(ctx context.Context, number uint64) (keys []string, err error) {
 	nth, id := parseNumber(number)
 	if nth >= len(g.loops) {
@@ -107,9 +115,10 @@ func (g *Gateway) Disconnect(ctx context.Context, number uint64) (keys []string,
 	return keys, nil
 }
 
-// Parts of a number: that of the loop above that of the place above that of the connection.
+// A connection number consists of the loop's number, id.index and id.gen, from the high bits to the
+// low bits.
 const (
-	loopShift  = 58 // there are at most channel.MaxSinks, which is 64
+	loopShift  = 58 // There are at most channel.MaxSinks (64) loops.
 	indexShift = 32
 	maxIndex   = 1<<(loopShift-indexShift) - 1
 )
@@ -123,7 +132,7 @@ func parseNumber(number uint64) (nth int, _ id) {
 	return int(number >> loopShift), id{index: uint32(number >> indexShift & maxIndex), gen: uint32(number)}
 }
 
-// merge returns the first connections of all loops together.
+// merge sorts the results of all loops and returns the first limit connections.
 func merge(found [][]Connection, limit int) []Connection {
 	all := slices.Concat(found...)
 	slices.SortFunc(all, func(a, b Connection) int { return a.Compare(b.Place) })

@@ -10,37 +10,41 @@ import (
 	"time"
 )
 
-// ErrBusy is why connections are not looked through now.
+// ErrBusy means that the node cannot search its connections now.
 var ErrBusy = errors.New("the node is busy: try again later")
 
 const (
-	scanTime    = 2 * time.Second        // a scan that takes longer is given up
-	scanSlice   = 400 * time.Microsecond // that a loop is held at a time. It looks at the clock after a few connections, so that it is below 1 ms
-	scanStep    = 32                     // connections between two looks at the clock
-	maxSearches = 64                     // different ones that a scan serves. Further callers get ErrBusy
+	scanTime = 2 * time.Second // a scan that takes longer is abandoned
+	// scanSlice is how long a scan occupies a loop at a time. The clock is read only after every
+	// few connections, so a portion takes a little longer, but less than 1 ms.
+	scanSlice   = 400 * time.Microsecond
+	scanStep    = 32 // connections between two readings of the clock
+	maxSearches = 64 // different searches per scan; further callers get ErrBusy
 
-	maxKeysFound = 3 // of Connection.Keys
+	maxKeysFound = 3 // maximum length of Connection.Keys
 )
 
-// scans has callers take turns: one goes through all connections for all that have asked by then.
+// scans runs one scan at a time. The caller that starts a scan runs it for all searches that have
+// been submitted by then.
 type scans struct {
-	turn chan struct{} // has one while a scan runs
+	turn chan struct{} // holds a value while a scan runs
 
 	mu   sync.Mutex
-	next *scan // that has not begun; guarded by mu
+	next *scan // the scan that has not started yet; guarded by mu
 }
 
-// scan is one look at all connections.
+// scan is one pass over all connections.
 type scan struct {
 	searches []Search // guarded by scans.mu until it has begun, never changed after that
 	givenUp  atomic.Bool
-	ended    chan struct{} // closed when all below is set
+	ended    chan struct{} // closed when the fields below are set
 
-	found [][]Connection // of each search
+	found [][]Connection // the results of each search
 	err   error
 }
 
-// join returns the next scan, and which of its searches is s; nil: it has too many.
+// join adds search to the next scan, and returns that scan and the index of search in it. It
+// returns nil if the scan already has maxSearches.
 func (s *scans) join(search Search) (sc *scan, nth int) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -58,7 +62,8 @@ func (s *scans) join(search Search) (sc *scan, nth int) {
 	return sc, len(sc.searches) - 1
 }
 
-// begin reports whether sc has not begun yet. Nobody joins it any more then.
+// begin marks sc as started, so that no more searches join it. It returns false if sc has already
+// been started.
 func (s *scans) begin(sc *scan) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -72,7 +77,8 @@ func (s *scans) begin(sc *scan) bool {
 // scan looks through the connections of all loops.
 func (g *Gateway) scan(sc *scan) {
 	defer close(sc.ended)
-	ctx, cancel := context.WithTimeout(context.Background(), scanTime) // others wait for it, too
+	// The caller's context is not used, because other callers wait for the scan too.
+	ctx, cancel := context.WithTimeout(context.Background(), scanTime)
 	defer cancel()
 	parts := make(chan *scanPart, len(g.loops))
 	for i, l := range g.loops {
@@ -99,23 +105,24 @@ func (g *Gateway) scan(sc *scan) {
 	}
 }
 
-// scanPart is a scan in one loop, which owns it until the part is done.
+// scanPart is the part of a scan that runs in one loop. The loop owns it until it is done.
 type scanPart struct {
 	scan      *scan
 	loop      int // number of the loop
 	listeners []*Listener
 	next      uint32 // the next connection to look at
 	heavy     []uint32
-	isHeavy   bool // only slow ones are wanted: those in heavy are looked at, which use memory
-	begun     bool
-	results   []scanResult
+	// all searches want slow connections, so only those in heavy, which use memory, are visited
+	isHeavy bool
+	begun   bool
+	results []scanResult
 }
 
-// scanResult has the best connections of a search.
+// scanResult holds the best matches of one search in one loop.
 type scanResult struct {
 	*Search
-	best      []Place // not sorted, and twice as many as wanted at most
-	last      Place   // none behind it is wanted
+	best      []Place // unsorted; at most twice Limit
+	last      Place   // connections after this place cannot be among the results
 	described []Connection
 }
 
@@ -127,7 +134,8 @@ func newScanPart(sc *scan, nth int, listeners []*Listener) *scanPart {
 	return p
 }
 
-// work goes on for a slice. It sends p to done when all is found, and reports whether there is more to do.
+// work continues the scan for scanSlice and reports whether there is more to do. When the part is
+// finished, it sends p to done.
 func (p *scanPart) work(l *loop, done chan<- *scanPart) (more bool) {
 	if p.scan.givenUp.Load() {
 		return false
@@ -152,7 +160,7 @@ func (p *scanPart) begin(l *loop) {
 	}
 }
 
-// look looks at the next few connections, and reports whether there were any.
+// look visits the next few connections and reports whether there were any.
 func (p *scanPart) look(l *loop) bool {
 	if p.isHeavy {
 		few := p.heavy[:min(len(p.heavy), scanStep)]
@@ -172,7 +180,7 @@ func (p *scanPart) look(l *loop) bool {
 	return true
 }
 
-// consider has each search judge the connection at index, if there is one.
+// consider offers the connection at index, if there is one, to each search.
 func (p *scanPart) consider(l *loop, index uint32) {
 	c := l.living(index)
 	if c == nil || c.closing() {
@@ -183,7 +191,7 @@ func (p *scanPart) consider(l *loop, index uint32) {
 	}
 }
 
-// consider keeps c if the search wants it.
+// consider adds c to the best matches if it qualifies.
 func (r *scanResult) consider(l *loop, c *conn, nth int) {
 	place := Place{r.rank(l, c), numberOf(nth, c.id)}
 	if place.Compare(r.After) <= 0 || place.Compare(r.last) >= 0 || !l.fits(c, r.Search) {
@@ -195,7 +203,7 @@ func (r *scanResult) consider(l *loop, c *conn, nth int) {
 	}
 }
 
-// trim leaves the best, in their order.
+// trim sorts the matches and keeps the best Limit of them.
 func (r *scanResult) trim() {
 	slices.SortFunc(r.best, Place.Compare)
 	r.best = r.best[:min(len(r.best), r.Limit)]
@@ -208,7 +216,7 @@ func (r *scanResult) rank(l *loop, c *conn) int64 {
 	return int64(c.out.size())
 }
 
-// size returns how many bytes wait in q, which may be nil, as they take memory.
+// size returns the bytes of memory that the output in q uses. q may be nil.
 func (q *queue) size() int {
 	if q == nil {
 		return 0
@@ -216,7 +224,7 @@ func (q *queue) size() int {
 	return q.own + q.shared
 }
 
-// fits reports whether s wants c. What costs most is looked at last.
+// fits reports whether c matches s. The most expensive condition is checked last.
 func (l *loop) fits(c *conn, s *Search) bool {
 	return (!s.Slow || c.out != nil) &&
 		(s.Speaks == "" || l.speech(c) == s.Speaks) &&
@@ -228,7 +236,7 @@ func (s *Search) comesFrom(a netip.AddrPort) bool {
 	return (!s.Network.IsValid() || s.Network.Contains(a.Addr())) && (s.Port == 0 || s.Port == a.Port())
 }
 
-// speech returns what c speaks.
+// speech returns the name of c's protocol, or "" if it is not known.
 func (l *loop) speech(c *conn) string {
 	if c.protocol == 0 || l.g.naming == nil {
 		return ""

@@ -8,14 +8,17 @@ import (
 	"syscall"
 )
 
-// spareDescriptor is kept for the moment in which a socket has two descriptors: between an event loop and Go's net, which makes connections only from
-// copies. Without it, a connection that has the last free descriptor could not be handed over, and would be closed.
+// spareDescriptor reserves one file descriptor. A socket briefly needs two descriptors when it
+// moves between an event loop and package net, which only works with duplicates. Without the
+// reserve, a connection that got the last free descriptor could not be handed over and would be
+// closed.
 type spareDescriptor struct {
 	sync.Mutex
-	file *os.File // guarded by Mutex; nil: somebody else has it
+	file *os.File // guarded by Mutex; nil if the descriptor could not be reserved
 }
 
-// copying calls duplicate, which makes a second descriptor of a socket, and closes first, which has the first one.
+// copying calls duplicate, which creates a second descriptor for a socket, and then closes first,
+// the original. If the process is out of descriptors, copying frees the reserve and tries again.
 func (s *spareDescriptor) copying(first io.Closer, duplicate func() error) error {
 	err := duplicate()
 	if errors.Is(err, syscall.EMFILE) {
@@ -29,7 +32,7 @@ func (s *spareDescriptor) copying(first io.Closer, duplicate func() error) error
 	return err
 }
 
-// keep opens what takes a descriptor and needs nothing else.
+// keep reserves a descriptor by opening the null device.
 func (s *spareDescriptor) keep() { s.file, _ = os.Open(os.DevNull) }
 
 func (s *spareDescriptor) end() {

@@ -1,161 +1,218 @@
-// Package gateway has the connections of clients. It accepts them, finds out which protocol they speak, subscribes them, and writes pushed messages to them.
+// Package gateway manages client connections. It accepts them, detects their protocol, subscribes
+// them to keys, and writes pushed messages to them.
 //
-//	accept ─> loop ─> match ─┬─> Protocol.Read ─> Step ─┬─ Join: token, key ─> channel.Subscribe ─> what was missed
+//	accept ─> loop ─> match ─┬─> Protocol.Read ─> Step ─┬─ Join ─> check ─> subscribe ─> catch up
 //	                         │                          ├─ Push ─> Keys.Start ─> answer
 //	                         │                          └─ Work, Wait ─> answer
-//	                         └─> net/http, with the socket and the bytes that were read ─> perhaps back to a loop: GET /sub, GET /v1/sub/KEY
-//	channel.Post ─> inbox of the loop ─> walk through the subscribers of the key ─> one write per connection
+//	                         └─> net/http, with the socket and the bytes read so far
+//	                               └─> back to a loop for GET /sub and GET /v1/sub/KEY
 //
-// Bytes come in by socketReady (engine_epoll_linux.go) or gotNet (engine_net.go). Package node says who serves what: node/protocols.go.
-// To follow a pushed message, read Post and drain (loop.go), enqueue, walk and deliver (fanout.go), and send (batch.go). For a request, read session (input.go),
-// match (match.go), requests (requests.go) and subscribe (subscribe.go).
+//	channel.Post ─> inbox of the loop ─> fan-out pass ─> one write per connection
 //
-// It promises:
+// Input enters through socketReady (engine_epoll_linux.go) or gotNet (engine_net.go). The file
+// node/protocols.go decides which listener serves which protocols. To follow a pushed message, read
+// Post and drain (loop.go), enqueue, walk and deliver (fanout.go), and send (batch.go). To follow a
+// request, read session (input.go), match (match.go), requests (requests.go) and subscribe
+// (subscribe.go).
 //
-//   - A connection gets the messages of a key in the order of their IDs, each at most once. If it resumes, it gets all that are stored.
-//   - A slow, silent or hostile client uses a limited number of bytes and delays no other one.
-//   - A connection belongs to one loop for life. Only the goroutine that holds the loop's lock touches it.
+// The package guarantees:
 //
-// The package does not know stores, clusters or credentials: a function that it is given checks tokens. What requests and messages look like is for the
-// packages below protocol.
+//   - A connection gets the messages of a key in the order of their IDs, each at most once. If it
+//     resumes, it gets all that are stored.
+//   - A slow, silent or hostile client uses a limited amount of memory and delays no other client.
+//   - A connection belongs to one loop for life. Only the goroutine that holds the loop's lock
+//     accesses it.
 //
-// # Words
+// The package does not know about stores, clusters or credentials. Functions in [Config] check
+// tokens, and the packages in internal/protocol define the formats of requests and messages.
 //
-//	loop    an event loop with its connections
-//	group   the connections of one loop that subscribe to one key
-//	walk    the delivery of some messages to a group, connection by connection
-//	batch   what a loop is about to send to several sockets
-//	pool    goroutines for work that may block: reads from the store, checks of tokens
+// # Terms
 //
-// # A connection ends
+//	loop            an event loop with its connections
+//	turn            one iteration of a loop
+//	subscriber set  the connections of one loop that subscribe to one key (type group)
+//	fan-out pass    the delivery of some messages to a subscriber set (type walk)
+//	batch           the writes that a loop is about to make to several sockets
+//	pool            goroutines for work that may block, such as store reads and token checks
+//	catch-up        reading the messages that a subscriber missed from the store (type resume)
+//	unproven        a connection that has neither sent a credential nor subscribed
 //
-// A send may fail, and others close connections too, while much else is in progress for them. So a closed connection is only marked: nothing more is sent to
-// it or read of it. The loop forgets it when its turn ends, when nothing is in progress for any. A publisher that does a part of a loop's work ends in the same way.
+// # Closing a connection
+//
+// A connection can be closed in the middle of other work on it, for example when a send fails. So
+// closing only marks it as ended, and nothing more is sent to it or read from it. The loop removes
+// it at the end of the turn, when no code is using any connection. A publisher that does some of a
+// loop's work ends with the same cleanup.
 //
 // # Event loops
 //
-// An idle connection has no goroutine, buffer or timer. A loop has one read buffer. A connection keeps input only while a command is incomplete, and
-// has an output queue only while its socket does not take everything. The number of loops begins at half of the processor cores: with more, fewer
-// messages are sent together. The loops share one listening socket for each address, so that a second process cannot listen there unnoticed. A new
-// connection goes to the loop with the fewest. With engine = net, and on other systems than Linux, a goroutine reads each connection and posts the
-// bytes to its loop; session code is the same.
+// An idle connection has no goroutine, buffer or timer. Each loop has one read buffer. A connection
+// keeps input only while a command is incomplete, and has an output queue only while its socket is
+// full. By default there are half as many loops as processor cores, because with more loops fewer
+// messages are sent together. The loops share one listening socket per address, so that a second
+// process cannot listen on that address unnoticed. A new connection goes to the loop with the
+// fewest connections. With engine = net, and on systems other than Linux, a goroutine reads each
+// connection and posts the bytes to its loop. The session code is the same.
 //
-// A loop waits for its epoll descriptor in Go's own poller: half the context switches of a thread that blocks in epoll_wait, and 5 to 25 % less CPU
-// time. System calls that never wait are raw: if the Go scheduler is notified of them, it takes the processor from a loop that is about to return,
-// and wakes a thread to use it (15 % of a push to one subscriber).
+// A loop waits for its epoll descriptor in Go's own poller. Compared with a thread that blocks in
+// epoll_wait, that needs half the context switches and 5 to 25 % less CPU time. System calls that
+// never block are made as raw calls. If the Go scheduler were notified of them, it would take the
+// processor from a loop that is about to return and wake another thread to use it, which costs 15 %
+// of a push to one subscriber.
 //
-// A goroutine that publishes puts the message into the inbox of the loop, and then tries to get the loop's lock. If it gets it, it delivers the
-// messages itself, so that a single push wakes no thread: 30 % less CPU time and latency. If not, the holder of the lock looks into the inbox again
-// after it has unlocked. For more than a few subscribers the loop does the work. An inbox is limited in bytes: HTTP publishers wait, and a loop
-// stops reading from connections that publish.
+// A publishing goroutine puts the message into the loop's inbox and then tries to take the loop's
+// lock. If it succeeds, it delivers the messages itself, so that a single push wakes no thread.
+// That saves 30 % of CPU time and latency. If it fails, the holder of the lock checks the inbox
+// again after unlocking. If there are more than a few subscribers, the loop does the work. An inbox
+// is limited in bytes. While it is full, HTTP publishers wait, and loops stop reading from
+// connections that publish.
 //
 // # Sending
 //
-// Messages of a walk are encoded once for each format, in one buffer, and each connection gets its part in one write. Messages that arrive during a
-// walk are sent together in the next one. So with a low load, a message leaves immediately, and with a high load, single writes contain more. A walk
-// through many subscribers is interrupted for other connections. It follows the order in memory: a group is a set of bits.
+// The messages of a fan-out pass are encoded once per format into one buffer, and each connection
+// gets its part in one write. Messages that arrive during a pass are sent together in the next one.
+// So under low load a message is sent immediately, and under high load each write contains more
+// messages. A pass over many subscribers is interrupted to serve other connections. A subscriber
+// set is a bit set, so a pass visits connections in memory order.
 //
-// After a walk of 1 ms or more, a group rests for an eighth of that time, at most 5 ms: messages that clients push in answer to one that has just
-// arrived everywhere then leave together. With 8 messages in progress, one write contains nearly all of them instead of half.
+// After a pass of 1 ms or more, the subscriber set pauses for an eighth of that time, at most 5 ms.
+// Messages that clients push in response to the one just delivered are then sent together. With 8
+// messages in progress, one write contains nearly all of them instead of half.
 //
-// All writes of a turn are a batch of at most 512. With io_uring, they need one system call, otherwise one sendto each. Sends never wait, so each
-// has ended when the call returns: no buffer has to live longer, and nothing is ever cancelled. A second message for a connection is copied behind the first,
-// if it is not large. A send took 0.8 to 0.9 times as long as send() in C,
-// and a sendto from Go 1.0 to 1.1 times.
+// The writes of a turn form batches of at most 512. With io_uring a batch needs one system call,
+// and otherwise one sendto per write. Sends never block, so each has finished when the call
+// returns. No buffer has to live longer, and nothing is ever cancelled. A second message for the
+// same connection is appended to a copy of the first, unless it is large. A send through io_uring
+// took 0.8 to 0.9 times as long as send() in C, and a sendto from Go 1.0 to 1.1 times.
 //
 // # Requests
 //
-// Requests of a connection begin, and are answered, in their order. Pushes run at the same time. Work for the pool waits for earlier pushes and
-// delays later requests, only on its own connection. A connection is not read while it has 1,024 pushes or 256 KiB of requests in progress, or, unless it
-// subscribes, does not read its answers. A turn begins at most 256 pushes, and one more request, so that a few bytes that ask for much delay nobody. Requests in
-// progress are applied even if the client disconnects or the node stops.
+// The requests of a connection start, and are answered, in order. Pushes run concurrently. Work for
+// the pool waits for earlier pushes and delays later requests, but only on its own connection. A
+// connection is not read while it has 1,024 pushes or 256 KiB of requests in progress. Unless it is
+// a subscriber, it is also not read while the client does not read its answers. A turn starts at
+// most 256 pushes plus one request, so that a short request that causes much work delays no other
+// client. Requests in progress are applied even if the client disconnects or the node stops.
 //
-// Plain pushes over HTTP have a protocol of their own, because net/http alone needs more time than push and delivery together. The request has to be in the
-// strictest form of HTTP/1.1 (package wire/http1), and the caller must be allowed to push. Everything else, also what would be refused, goes to
-// net/http unchanged, after the answers to earlier requests, and so does the rest of the connection. So one place words errors, and no request can
-// be read in two ways. Tests compare both byte for byte.
+// Plain pushes over HTTP have their own protocol implementation, because net/http alone takes
+// longer than the push and its delivery together. The request must be in the strictest form of
+// HTTP/1.1 (package wire/http1), and the caller must be allowed to push. Any other request,
+// including one that would be refused, goes to net/http unchanged once earlier requests are
+// answered, and so does the rest of the connection. As a result, all error responses come from one
+// place, and no request can be parsed in two ways. Tests compare both paths byte for byte.
 //
-// A read that waits for messages subscribes like other clients, without goroutine or timer. After its reply it stays subscribed for 10 s, so that the
-// next call, which readers usually make, does not ask the store.
+// A blocking read, which waits for new messages, subscribes like other clients and needs no
+// goroutine or timer. It stays subscribed for 10 s after its reply, so that the reader's next call
+// usually does not query the store.
 //
-// Links of other nodes and net/rpc on admin listeners are hijacked, as by http.Hijacker: the package that serves them gets the socket
-// and the bytes that were read, has goroutines of its own, and closes the connection.
+// Links of other nodes and net/rpc connections on admin listeners are hijacked, as with
+// http.Hijacker. The package that serves them gets the socket and the bytes read so far, runs its
+// own goroutines, and closes the connection.
 //
 // # Subscriptions
 //
-// A connection may have several subscriptions, each with its token, position and encoding. The first is part of the connection, since most have no other.
-// All subscriptions with the same encoding share the bytes of a message. An encoding with a prefix has some bytes of the connection's own before each message.
+// A connection may have several subscriptions, each with its own token, position and encoding. The
+// first is stored in the connection itself, since most connections have no other. All subscriptions
+// with the same encoding share the bytes of a message. A [Prefixed] encoding adds some bytes that
+// are specific to the connection before each message.
 //
 // # Resume
 //
-// A subscriber that resumes is in its group first and then reads pages from the store (package channel, "Resume"). New messages wait meanwhile, up
-// to 256 messages or 256 KiB. Above that, the oldest are dropped: stored ones will be read from the store, unstored ones are counted as lost. Pages
-// and waiting messages are merged by ID.
+// A resuming subscriber first joins its subscriber set and then reads pages from the store (package
+// channel, "Resume"). Meanwhile new messages are buffered, up to 256 messages or 256 KiB. Above
+// that, the oldest are dropped. Stored ones are later read from the store, and unstored ones are
+// counted as lost. Pages and buffered messages are merged by ID.
 //
 // Every gap is reported to the protocol. A protocol that can report gaps only in the answer to a
 // subscription gets the first page before that answer (firstpage.go).
 //
-// Each subscription of a connection resumes for itself. They take turns, a page each, while the connection's other keys stay live: what is read ahead and what
-// waits is limited for all of them together.
+// Each subscription of a connection resumes separately. They take turns, one page each, while the
+// connection's other keys stay live. The limits on read-ahead and on buffered messages apply to all
+// of them together.
 //
 // # Admission
 //
-// Many clients that connect at once join as fast as the node can serve them, without delaying those that are connected. A loop accepts 16
-// connections per turn. Handshakes, token checks and catch-up reads are counted. Above max_joining, new connections to public listeners wait before
-// anything is done for them. Their addresses take turns, and one with little in progress does not wait for one with much. Results are processed after
-// the live messages of a turn, about 64 KiB per turn. If the wait would be longer than joining_wait, at the rate of the last moments, the node rejects
-// new clients with a random retry time. Connections that send nothing do not count: they would keep others out.
+// When many clients connect at once, they are admitted as fast as the node can serve them without
+// delaying connected clients. A loop accepts 16 connections per turn. The gateway counts the
+// handshakes, token checks and catch-up reads in progress. Above max_joining, new connections to
+// public listeners wait before any work is done for them. Their addresses take turns, and an
+// address with little work in progress does not wait for one with much. Results are processed after
+// the live messages of a turn, about 64 KiB per turn. If the wait, estimated from the recent rate,
+// would exceed joining_wait, the node rejects new clients with a random retry time. Connections
+// that send nothing do not count, because they would keep others out.
 //
 // # Tokens
 //
-// A subscription ends when its token expires. With a good token, a connection gets a pass, which says when the token has to be checked again: after half
-// of its lifetime, and at its end. Package auth says what counts as a use. The timing wheel has a second time for each connection for that, so there is no
-// timer and no list of tokens. At most 16 checks of a loop run at a time. While the store does not answer, nobody is disconnected. The client gets -a, or
-// an error as the reply to a Redis command that waits. A Redis subscriber is disconnected without a word, as by Redis itself: some client libraries
-// crash on an error that answers no command. A connection with a token uses 24 bytes more, for the rest of the hash.
+// A subscription ends when its token expires. A valid token yields a pass (message.Pass), which
+// says when the token must be checked again: after half of its lifetime, and at its end. Package
+// auth defines what counts as a use of a token. The timing wheel keeps the time of the next check
+// for each connection next to its deadline, so no timer or list of tokens is needed. Each loop runs
+// at most 16 checks at a time. While the store does not answer, no client is disconnected. When a
+// token has expired, the client gets the reply -a, or an error as the reply to a blocking Redis
+// command. A Redis subscriber is disconnected without a notice, as Redis itself does, because some
+// client libraries crash on an error that answers no command. A connection with a token uses 24
+// more bytes, for the rest of the token's hash.
 //
 // # Memory
 //
-// The memory use of a connection is its waiting output, partial input, requests in progress and pages that it resumes from, as allocated; frames
-// that several connections wait for count once. If the sum is above max_memory_bytes, the connections that use most are closed, on whichever loop,
-// and none while another one uses a quarter more. Only connections that use some memory are in the list, in classes, so that the largest is found
-// immediately. Each loop publishes its sum and its highest class once per turn.
+// The memory use of a connection is the allocated size of its pending output, partial input,
+// requests in progress and catch-up pages. Frames that are pending for several connections count
+// once. If the total exceeds max_memory_bytes, the connections that use most are closed, whichever
+// loop they are on. No connection is closed while another one uses a quarter more. Only connections
+// that use memory are tracked, in size classes, so that the largest is found immediately. Each loop
+// publishes its total and its highest class once per turn.
 //
-// Resumes leave a quarter of the memory free and wait for it before they read a page. If none gets any for 5 s, the largest connections are closed.
-// Replies of reading commands and pages may use a quarter while they are read (pages.go). If the store is in the process, twice as many commands read at once as there
-// are processors. Bodies of requests in net/http have another quarter on top, twice their length each. The process uses at most twice the limit,
-// since the garbage collector leaves as much garbage as there is memory in use, plus idle connections, caches of the store, and inboxes (8 MiB of
-// payload per loop).
+// Catch-ups leave a quarter of the memory budget free, and wait for memory before they read a page.
+// If none of them gets any for 5 s, the largest connections are closed. Replies of read commands
+// and pages may use a quarter of the budget while they are being read (pages.go). With an embedded
+// store, twice as many commands read at once as there are processors. Request bodies in net/http
+// have an additional quarter, and each counts with twice its length. The process uses at most twice
+// the limit, since the garbage collector leaves as much garbage as there is live memory. Idle
+// connections, the caches of the store, and the inboxes (8 MiB of payload per loop) come on top of
+// that.
 //
 // # Draining
 //
-// One goroutine paces all loops: it allows a few disconnects at a time, waits until the loops have used them, then waits again. A pause that was too
-// long is not made up for, and the pace is a tenth below the limit, so that no second has more than drain_rate, also when some are delayed on the
-// way. If drain_timeout would not suffice, it counts who is left and goes faster. A subscriber first gets what is on its way, then the retry time.
-// In a cluster that is immediate, since the pace is what the other nodes can take. A single node names the time when it will run again, the same for
-// all, so that clients return at the pace at which they left.
+// One goroutine paces all loops. It allows a few disconnects, waits until the loops have made them,
+// and then pauses. It does not make up for a pause that was too long, and its pace is a tenth below
+// the limit, so that no second has more than drain_rate disconnects even if some notices are
+// delayed in transit. If drain_timeout would not suffice, it counts the remaining subscribers and
+// speeds up. A subscriber first gets its pending messages and then the retry time. In a cluster the
+// client may retry immediately, since the pace is chosen so that the other nodes can take the
+// clients. A single node gives all clients the same delay until it runs again, so that they return
+// at the pace at which they left.
 //
 // # Slow clients
 //
-// Above max_pending_bytes or max_pending_messages, slow_consumers decides. An empty queue accepts any single message. With the policy latest, the
-// newest unstored message of a key waits next to the queue, not in it, and is encoded when it is sent: nothing is ever removed from a queue, of
-// which a part may be written or encrypted. Policies apply from the moment when a socket has taken less than it was given. If a stored message does
-// not fit, the subscriber switches to catch-up, which is a resume from its last message. Subscribers to patterns are closed.
+// When pending output exceeds max_pending_bytes or max_pending_messages, the setting slow_consumers
+// decides what happens. An empty queue accepts any single message. With the policy latest, the
+// newest unstored message of a key is kept outside the queue and is encoded when it is sent.
+// Nothing is ever removed from a queue, because part of it may already be written or encrypted.
+// Policies apply from the moment a socket accepts fewer bytes than it was given. If a stored
+// message does not fit, the subscriber switches to catch-up, which is a resume from its last
+// message. Subscribers to patterns are closed instead.
 //
 // # TLS
 //
-// crypto/tls runs between socket and session, without a goroutine. It reads the ciphertext that the loop has read. When that is used up, its
-// connection returns a temporary net.Error, which crypto/tls forgets, so that the next read continues, also within a record. Output is encrypted
-// into a buffer of the loop and leaves with the batch; pending output is ciphertext. A turn decrypts at most 16 KiB per connection. An idle
-// connection has no buffers: those of crypto/tls are released through their private names (release.go).
+// Package crypto/tls runs between the socket and the session, without a goroutine. It reads the
+// ciphertext that the loop has received. When that is used up, it gets a temporary net.Error. It
+// does not remember such an error, so the next read continues, even within a record. Output is
+// encrypted into a buffer of the loop and sent with the batch, so pending output is ciphertext. A
+// turn decrypts at most 16 KiB per connection. An idle connection has no buffers, because those of
+// crypto/tls are released through its unexported fields (release.go).
 //
-// Only a handshake cannot be interrupted. It has a goroutine, at most 4,096 at a time, from when the client's first record is complete, so clients
-// that send nothing cost none. As many handshakes calculate at once as there are processors, so that they do not delay the loops.
+// Only the handshake cannot be interrupted, so it has a goroutine, with at most 4,096 at a time.
+// The goroutine starts when the client's first record is complete, so clients that send nothing
+// cost none. Only as many handshakes compute at once as there are processors, so that they do not
+// delay the loops.
 //
 // # Size of an idle connection
 //
-// An idle connection with a key of its own uses at most 271 bytes of heap (connection 104, group, channel, key, map entry), and at most 500 bytes of
-// the process. size_test.go and million_bench_test.go hold these limits. Connections are in slabs, found by index; the lowest free index is used
-// first, and empty parts of a slab are released. Keys are found by a seeded 64-bit hash, because they come from untrusted clients, and because a map
-// keyed by string would cost more than the connection. The node returns memory to the system within 10 s of a burst of connections.
+// An idle connection with a key of its own uses at most 271 bytes of heap: 104 for the connection,
+// and the rest for its subscriber set, channel, key and map entry. It adds at most 500 bytes to the
+// process. size_test.go and million_bench_test.go check these limits. Connections are stored in
+// slabs and found by index. The lowest free index is used first, and empty chunks of a slab are
+// released. Keys are found by a seeded 64-bit hash, because they come from untrusted clients, and
+// because a map keyed by string would cost more than the connection. The node returns memory to the
+// system within 10 s of a burst of connections.
 package gateway

@@ -7,32 +7,37 @@ import (
 	"gopush/internal/message"
 )
 
-// A node that is drained tells its subscribers to go, so many a second, wherever they are. Until one is told everything
-// goes on for it.
+// A draining node sends disconnect notices to its subscribers at a limited rate, across all loops.
+// Each subscriber is served normally until it gets its notice.
 //
-//	pacer ── quota ──> loop: tells so many, from the lowest place on ── told ──> pacer, which waits, and goes on
+//	pacer ── quota ──> loop: disconnects that many, in index order ── done ──> pacer pauses
 //
-// Who is not a subscriber, such as a backend, stays until Dismiss.
+// Connections that are not subscribers, such as backends, stay open until Dismiss.
 
-// DrainPlan says how subscribers are told to go.
+// DrainPlan configures how Drain disconnects subscribers.
 type DrainPlan struct {
-	Rate     int           // how many are told in any second, at most
-	Deadline time.Time     // all are told by then, if need be at a higher rate; zero: there is none
-	Hint     time.Duration // when who is told may connect again, from then
+	Rate     int           // maximum number of disconnects in any second
+	Deadline time.Time     // the rate is raised if necessary to finish by then; zero means no deadline
+	Hint     time.Duration // retry time in the disconnect notice
 
-	// Progress is called by the goroutine of Drain whenever left or rate has changed: how many are still to be told, and how many
-	// a second are. nil: nobody is.
+	// Progress, if not nil, is called on the goroutine of Drain whenever left or rate has changed.
+	// left is the number of subscribers still to be disconnected, and rate is disconnects per
+	// second.
 	Progress func(left, rate int)
 }
 
 const (
-	paceTicks = 20  // how often a second some are told, at most
-	paceSlack = 1.1 // how much slower than the rate: what is held up on its way to the devices comes a little closer together
-	paceHaste = 1.2 // how much faster than needed where time is short: timers and loops are late
+	paceTicks = 20 // maximum number of rounds of disconnects per second
+	// paceSlack slows the pace below the rate, because notices that are delayed in transit reach
+	// the clients closer together.
+	paceSlack = 1.1
+	// paceHaste raises the pace above what the deadline requires, because timers and loops run
+	// late.
+	paceHaste = 1.2
 )
 
-// Drain tells every subscriber to go, each in its dialect, at the pace of plan, and returns when all have been told or ctx ends.
-// Who came meanwhile is told, too.
+// Drain sends every subscriber a disconnect notice in its protocol, at the pace of plan. That
+// includes clients that connect meanwhile. It returns when all have been notified or ctx ends.
 func (g *Gateway) Drain(ctx context.Context, plan DrainPlan) {
 	p := &pacer{g: g, plan: plan, rate: max(plan.Rate, 1), left: make([]int, len(g.loops))}
 	for p.count(ctx) > 0 {
@@ -44,12 +49,12 @@ func (g *Gateway) Drain(ctx context.Context, plan DrainPlan) {
 	}
 }
 
-// pacer has subscribers told to go. Only the goroutine of Drain touches it.
+// pacer limits the rate of disconnects. Only the goroutine of Drain uses it.
 type pacer struct {
 	g    *Gateway
 	plan DrainPlan
 	rate int
-	left []int // of each loop, as far as is known: some go by themselves
+	left []int // estimated subscribers left on each loop; some disconnect by themselves
 }
 
 func (p *pacer) sum() (n int) {
@@ -59,7 +64,7 @@ func (p *pacer) sum() (n int) {
 	return n
 }
 
-// count counts who is to be told, and has the loops begin at the beginning.
+// count counts the remaining subscribers, and makes each loop start over at its first connection.
 func (p *pacer) count(ctx context.Context) (n int) {
 	for i, l := range p.g.loops {
 		found, ok := ask(ctx, l, (*loop).countSubscribers)
@@ -79,7 +84,8 @@ func (p *pacer) progress() {
 	}
 }
 
-// tell has the next few told, then waits until others may be; false: ctx has ended.
+// tell disconnects the next few subscribers and then pauses until the next round is due. It returns
+// false if ctx has ended.
 func (p *pacer) tell(ctx context.Context) bool {
 	if p.needed() > p.rate && p.count(ctx) > 0 {
 		p.rate = max(p.rate, p.needed())
@@ -101,7 +107,8 @@ func (p *pacer) tell(ctx context.Context) bool {
 		}
 	}
 	p.progress()
-	// From when the last was told, and never made up for: so no second has more.
+	// The pause starts after the last disconnect, and lost time is never made up. So no second
+	// exceeds the rate.
 	pause := time.NewTimer(time.Duration(float64(batch) * paceSlack / float64(p.rate) * float64(time.Second)))
 	defer pause.Stop()
 	select {
@@ -112,7 +119,7 @@ func (p *pacer) tell(ctx context.Context) bool {
 	}
 }
 
-// needed is the rate at which all are told by the deadline.
+// needed returns the rate that is necessary to disconnect all subscribers by the deadline.
 func (p *pacer) needed() int {
 	if p.plan.Deadline.IsZero() {
 		return 0
@@ -121,7 +128,8 @@ func (p *pacer) needed() int {
 	return int(float64(p.sum())*paceHaste/rest.Seconds()) + 1
 }
 
-// share takes so many out of what is left, of the loops with the most.
+// share distributes batch disconnects among the loops that have most subscribers left, and
+// subtracts them from p.left.
 func (p *pacer) share(batch int) (quotas []int) {
 	quotas = make([]int, len(p.left))
 	for batch > 0 {
@@ -142,7 +150,8 @@ func (p *pacer) share(batch int) (quotas []int) {
 	return quotas
 }
 
-// countSubscribers tells how many are to be told to go, and begins with the first of them.
+// countSubscribers sends the number of connections that a drain must disconnect to found. It also
+// resets the position of the drain to the first connection.
 func (l *loop) countSubscribers(found chan<- int) {
 	l.drainAt = 1
 	n := 0
@@ -154,7 +163,7 @@ func (l *loop) countSubscribers(found chan<- int) {
 	}, func() { found <- n })
 }
 
-// tellSome tells the next so many, or as many as there are.
+// tellSome disconnects up to quota subscribers and then signals told.
 func (l *loop) tellSome(quota int, hint time.Duration, told chan<- struct{}) {
 	l.begin(func(budget int) bool {
 		for looks := looksATurn; l.drainAt <= l.conns.top && looks > 0 && quota > 0 && budget > 0; looks-- {
@@ -173,21 +182,24 @@ func (l *loop) tellSome(quota int, hint time.Duration, told chan<- struct{}) {
 	})
 }
 
-// isClient reports whether c is one of those that a drain tells to go: devices, and what else subscribes or waits.
+// isClient reports whether a drain must disconnect c. That applies to open connections of public
+// listeners, and to any other connection with a subscription or blocking read.
 func (l *loop) isClient(c *conn) bool {
 	p := c.inProgress()
 	return c.state == open && (p == nil || p.why == 0) && (c.kind() == Public || c.subscribes())
 }
 
-// tellToGo tells c to go, and when it may connect again, as far as its dialect can.
+// tellToGo sends c its pending messages and a disconnect notice, with the retry time hint if the
+// protocol supports one.
 func (l *loop) tellToGo(c *conn, hint time.Duration) {
 	l.g.Stats.Told.Add(1)
 	l.catchUp(c)
 	l.dismiss(c, Draining, hint)
 }
 
-// catchUp sends c what is on its way to it: when it has been told nothing more comes. Of what it has missed the rest
-// comes where it resumes.
+// catchUp sends c the messages that fan-out passes have not delivered to it yet, because nothing
+// can follow the disconnect notice. It skips subscriptions that are still reading missed messages.
+// The client gets the rest of those when it resumes.
 func (l *loop) catchUp(c *conn) {
 	for s := range c.subscriptions() {
 		if w := l.groups.at(s.ref).walk; w != nil && s.how&lively != 0 && c.resumeOf(s.ref) == nil {
@@ -196,7 +208,7 @@ func (l *loop) catchUp(c *conn) {
 	}
 }
 
-// sendPosted sends c those messages of w that it has not had.
+// sendPosted sends c the messages of w that it has not received yet.
 func (l *loop) sendPosted(c *conn, s *subscription, w *walk) {
 	var out []byte
 	n := 0

@@ -9,24 +9,26 @@ import (
 	"gopush/internal/wire/ws"
 )
 
-// Encoding is how messages look to some subscribers. All subscriptions with an equal Encoding share the bytes of a message.
+// Encoding is the format in which subscribers receive messages. All subscriptions with an equal
+// Encoding share the encoded bytes of a message.
 type Encoding interface {
 	// Append appends a message. name is the key, or the pattern, that is subscribed to.
 	Append(dst []byte, name string, m *message.Message) []byte
 }
 
-// Prefixed is an Encoding that has some bytes for each connection before a message.
+// Prefixed is an Encoding that puts bytes specific to the connection before each message.
 type Prefixed interface {
 	Encoding
 	AppendPrefix(dst []byte, s Session) []byte
 }
 
-// registry numbers values, so that a connection remembers one in a byte. There are few, and none is forgotten.
+// registry assigns numbers to values, so that a connection can refer to a value with one byte. It
+// is meant for a few values, and never removes any.
 type registry[T comparable] struct {
 	list atomic.Pointer[[]T]
 }
 
-// number returns the number of v, from 1 on.
+// number returns the number of v, assigning one if necessary. Numbers start at 1.
 func (r *registry[T]) number(v T) uint8 {
 	if n := r.find(v); n != 0 {
 		return n
@@ -43,7 +45,7 @@ func (r *registry[T]) number(v T) uint8 {
 	}
 }
 
-// find returns the number of v; 0: it has none.
+// find returns the number of v, or 0 if it has none.
 func (r *registry[T]) find(v T) uint8 {
 	if all := r.list.Load(); all != nil {
 		return uint8(slices.Index(*all, v) + 1)
@@ -54,14 +56,15 @@ func (r *registry[T]) find(v T) uint8 {
 // at returns the value with a number.
 func (r *registry[T]) at(number uint8) T { return (*r.list.Load())[number-1] }
 
-// variant is how messages look on some connections: the number of an Encoding, and those flags of the connection that are framing.
+// variant identifies the exact bytes of a message on the wire. It combines the number of an
+// Encoding with the framing flags of a connection.
 type variant uint16
 
 func (c *conn) variantOf(s *subscription) variant {
 	return variant(s.encoding) | variant(c.flags&framing)
 }
 
-// appendMessage appends a message of ch as all subscriptions of a variant get it.
+// appendMessage appends m, a message of ch, encoded and framed for the variant v.
 func (l *loop) appendMessage(dst []byte, v variant, ch *channel.Channel, m *message.Message) []byte {
 	e := l.g.encodings.at(uint8(v))
 	if flags(v)&isWebSocket == 0 {
@@ -79,7 +82,7 @@ func (l *loop) appendMessage(dst []byte, v variant, ch *channel.Channel, m *mess
 	return dst
 }
 
-// maxSpareFrames is how much of its scratch, in bytes, a loop keeps for the next message.
+// maxSpareFrames is the largest scratch buffer, in bytes, that a loop keeps for the next message.
 const maxSpareFrames = 64 << 10
 
 func spare(b []byte) []byte {
@@ -89,7 +92,7 @@ func spare(b []byte) []byte {
 	return b
 }
 
-// framed returns b with all that stands behind from as one message of c.
+// framed wraps b[from:] in a WebSocket frame if c is a WebSocket, and returns the updated b.
 func (l *loop) framed(c *conn, b []byte, from int) []byte {
 	if c.flags&isWebSocket == 0 || len(b) == from {
 		return b

@@ -25,34 +25,36 @@ const haveEpoll = true
 
 const (
 	maxEvents  = 256
-	maxAccepts = 16 // in a row, before other events
-	maxIovecs  = 64 // in one writev
+	maxAccepts = 16 // connections accepted in a row before other events are handled
+	maxIovecs  = 64 // buffers in one writev call
 )
 
 // epoll watches the sockets of one loop.
 type epoll struct {
-	file *os.File        // of the epoll descriptor, in Go's poller
-	raw  syscall.RawConn // of file
+	file *os.File        // the epoll descriptor, registered with Go's poller
+	raw  syscall.RawConn // raw access to file
 	fd   int             // the same descriptor
 
-	rung    atomic.Bool // bell was written to and not read yet
-	ringing sync.Mutex  // guards bell against its end
-	bell    int         // eventfd that wake writes to; -1: there is none any more
+	rung    atomic.Bool // bell has been written to and not read yet
+	ringing sync.Mutex  // prevents writing to bell while it is being closed
+	bell    int         // eventfd that wake writes to; -1 after it is closed
 
-	events  [maxEvents]unix.EpollEvent
-	found   int                // events in use
-	resting []*epollListener   // out of the set until the next tick, since accepting failed, or a moment, since many are about to be closed
-	paused  bool               // some are for a moment
+	events [maxEvents]unix.EpollEvent
+	found  int // number of valid entries in events
+	// resting holds the listeners that are suspended from the epoll set: until the next tick if
+	// accepting failed, or briefly if Gateway.mayAccept returned false.
+	resting []*epollListener
+	paused  bool               // some listeners are suspended because of Gateway.mayAccept
 	next    time.Time          // the next tick
 	ticked  bool               // a tick has passed since the last dispatch
-	look    func(uintptr) bool // poll, for raw
+	look    func(uintptr) bool // calls poll; the callback for raw.Read
 
-	ring  *ring // nil: sends leave one by one
+	ring  *ring // if nil, each send is a system call
 	log   *slog.Logger
 	rings *atomic.Int64 // counts the rings of all loops
 
-	listeners map[uint32]*epollListener // by how events name them
-	iovecs    [][]byte                  // scratch of flushing
+	listeners map[uint32]*epollListener // by epollListener.event
+	iovecs    [][]byte                  // scratch space for writeOut
 }
 
 func newPoller(cfg *Config, rings *atomic.Int64) (poller, error) {
@@ -84,8 +86,8 @@ func newPoller(cfg *Config, rings *atomic.Int64) (poller, error) {
 	return e, nil
 }
 
-// Events carry an id: of a connection, or with index 0 the number of a listener in gen, where
-// 0 is the bell.
+// control calls epoll_ctl. Events for fd will carry id, which normally identifies a connection. If
+// id.index is 0, id.gen is the number of a listener, or 0 for the bell.
 func (e *epoll) control(op, fd int, events uint32, id id) error {
 	return unix.EpollCtl(e.fd, op, fd, &unix.EpollEvent{Events: events, Fd: int32(id.index), Pad: int32(id.gen)})
 }
@@ -99,7 +101,7 @@ func (e *epoll) wait(block bool) {
 		e.poll()
 		return
 	}
-	_ = e.raw.Read(e.look) // its only error is the deadline, the next tick
+	_ = e.raw.Read(e.look) // The only possible error is the deadline, which is the next tick.
 }
 
 // poll looks for events without waiting.
@@ -142,17 +144,17 @@ func (e *epoll) wake() {
 	}
 }
 
-// silence reads the bell before it lets it be rung again: the other way round it could take a
-// ring away that rung still tells of, and then nobody would ever ring again. Who finds the bell
-// rung in between is in time: the loop looks at its inbox after this.
+// silence reads the eventfd and only then clears rung. In the opposite order, the read could
+// consume a new wake-up while rung stays set, and no goroutine would ever wake the loop again. A
+// wake call that finds rung still set is not lost, because the loop checks its inbox afterwards.
 func (e *epoll) silence() {
 	var count [8]byte
 	unix.Read(e.bell, count[:])
 	e.rung.Store(false)
 }
 
-// openRing has sends leave through an io_uring, if the kernel lets us; if not, that is an error only
-// where nothing else will do.
+// openRing sets up an io_uring for sending. If the kernel does not allow it, that is an error only
+// with EngineRing.
 func (e *epoll) openRing(engine Engine) (err error) {
 	if engine != EngineAuto && engine != EngineRing {
 		return nil
@@ -168,7 +170,8 @@ func (e *epoll) openRing(engine Engine) (err error) {
 	return nil
 }
 
-// end closes the bell under its lock: by then its number may be somebody else's file.
+// end closes the descriptors. It closes the bell under its lock, so that wake cannot write to a
+// descriptor number that has been reused.
 func (e *epoll) end() {
 	e.file.Close()
 	if e.ring != nil {
@@ -180,8 +183,8 @@ func (e *epoll) end() {
 	e.bell = -1
 }
 
-// addEpoll makes fd, a non-blocking socket counted as open, a connection of l; nil if the
-// loop takes no more or the kernel does not let it be watched.
+// addEpoll adds fd to l as a connection. fd must be a non-blocking socket that is already counted
+// as open. addEpoll returns nil if the loop is closed or epoll rejects the socket.
 func (l *loop) addEpoll(from *Listener, fd int) *conn {
 	c := l.add(from, int32(fd))
 	if l.closed {
@@ -195,7 +198,8 @@ func (l *loop) addEpoll(from *Listener, fd int) *conn {
 	return c
 }
 
-// socketReady writes what waits for c, if there is room, and reads once.
+// socketReady handles epoll events for c. It writes pending output if the socket is writable, and
+// then reads once.
 func (l *loop) socketReady(c *conn, e *epoll, events uint32) {
 	if events&unix.EPOLLOUT != 0 && c.out != nil {
 		e.writeOut(l, c)
@@ -223,7 +227,8 @@ func (l *loop) socketReady(c *conn, e *epoll, events uint32) {
 	}
 }
 
-// readAtOnce returns how much is read of c in a turn. What it asks for is done in the same turn.
+// readAtOnce returns how many bytes are read from c in one turn. The requests in them are handled
+// in the same turn.
 func readAtOnce(c *conn) int {
 	if c.state == open && c.flags&listens == 0 || c.flags&secured != 0 {
 		return pushBuffer
@@ -231,7 +236,7 @@ func readAtOnce(c *conn) int {
 	return readBuffer
 }
 
-// sendAll sends through the ring, if there is one and it pays.
+// sendAll uses the io_uring if there is one and there are several sends.
 func (e *epoll) sendAll(sends []sending) {
 	if e.ring != nil && len(sends) > 1 {
 		n, err := e.ring.send(sends)
@@ -245,7 +250,7 @@ func (e *epoll) sendAll(sends []sending) {
 	}
 }
 
-// ringFailed goes on without the ring.
+// ringFailed closes the io_uring and falls back to one system call per send.
 func (e *epoll) ringFailed(err error) {
 	e.log.Warn("io_uring failed: sends leave one by one from now on", "err", err)
 	e.ring.close()
@@ -253,7 +258,7 @@ func (e *epoll) ringFailed(err error) {
 	e.rings.Add(-1)
 }
 
-// flush waits for room: c.out is what the socket did not take.
+// flush asks epoll to report when the socket is writable, because it did not accept c.out.
 func (e *epoll) flush(l *loop, c *conn) {
 	if c.flags&watched == 0 {
 		c.flags |= watched
@@ -263,7 +268,8 @@ func (e *epoll) flush(l *loop, c *conn) {
 
 func (e *epoll) read(c *conn) { e.rewatch(c) }
 
-// rewatch has the kernel tell what c's flags say. It cannot fail: the socket is in the set.
+// rewatch updates the epoll events of c to match its flags. It cannot fail, because the socket is
+// in the epoll set.
 func (e *epoll) rewatch(c *conn) {
 	var events uint32
 	if c.flags&paused == 0 {
@@ -275,7 +281,7 @@ func (e *epoll) rewatch(c *conn) {
 	e.control(unix.EPOLL_CTL_MOD, int(c.fd), events, c.id)
 }
 
-// writeOut writes what waits for c, as much as there is room for.
+// writeOut writes as much of c's output queue as the socket accepts.
 func (e *epoll) writeOut(l *loop, c *conn) {
 	e.iovecs = e.iovecs[:0]
 	for i := range c.out.chunks[:min(len(c.out.chunks), maxIovecs)] {
@@ -313,23 +319,25 @@ func (e *epoll) detach(l *loop, c *conn) (nc net.Conn, err error) {
 	return nc, nil
 }
 
-// errGone is why a connection is given to nobody whose peer has reset it: it has no address any more, which all others rely on.
+// errGone means that a connection cannot be handed over because its peer has reset it. Such a
+// socket has no remote address, and the receivers rely on having one.
 var errGone = errors.New("the peer has gone")
 
-// How long a peer may be silent before the kernel asks whether it is there, how long it waits for an answer, and how
-// often it asks.
+// TCP keep-alive settings: the idle time before the first probe, the time between probes, and the
+// number of probes.
 const (
 	keepAliveIdle     = 300 // seconds
 	keepAliveInterval = 30  // seconds
 	keepAliveProbes   = 4
 
-	// vanishedAfter is how long a peer may leave what it was sent without an answer. While something is, the kernel does not ask: it would only send
-	// that again, for 16 minutes.
+	// vanishedAfter is how long sent data may stay unacknowledged. The kernel sends no keep-alive
+	// probes in that state, and by default would retransmit for 16 minutes.
 	vanishedAfter = keepAliveIdle + keepAliveProbes*keepAliveInterval // seconds
 )
 
-// endVanished has the kernel end a connection whose peer has gone without a word while something was sent to it. It fails for multipath TCP, which the
-// kernel does not let a listening socket set it for either; there heartbeats and timeouts have to do.
+// endVanished makes the kernel close the connection if sent data stays unacknowledged for
+// vanishedAfter. The option fails for multipath TCP, where it cannot be set on the listening socket
+// either. Such connections rely on heartbeats and timeouts.
 func endVanished(fd int) {
 	_ = unix.SetsockoptInt(fd, unix.IPPROTO_TCP, unix.TCP_USER_TIMEOUT, vanishedAfter*1000)
 }
@@ -343,7 +351,8 @@ func endVanishedNet(nc net.Conn) {
 	}
 }
 
-// keepAlive cannot fail on a TCP socket.
+// keepAlive enables TCP keep-alive for c. Errors are ignored, because the calls cannot fail on a
+// TCP socket.
 func (e *epoll) keepAlive(c *conn) {
 	unix.SetsockoptInt(int(c.fd), unix.IPPROTO_TCP, unix.TCP_KEEPIDLE, keepAliveIdle)
 	unix.SetsockoptInt(int(c.fd), unix.IPPROTO_TCP, unix.TCP_KEEPINTVL, keepAliveInterval)
@@ -355,8 +364,8 @@ func (e *epoll) unacknowledged(c *conn) int { return unacknowledged(c.fd) }
 
 func (e *epoll) peerAddr(c *conn) netip.AddrPort { return peerAddress(c.fd) }
 
-// takeDescriptor takes the socket of nc out of Go's poller, or returns -1 if nc is not a plain
-// socket that the epoll engine is to have.
+// takeDescriptor takes the socket of nc out of Go's poller and returns its descriptor. It returns
+// -1 if nc is not a plain TCP connection or the epoll engine is not in use.
 func (g *Gateway) takeDescriptor(nc net.Conn) (fd int, err error) {
 	tcp, ok := nc.(*net.TCPConn)
 	if !ok || !g.usesEpoll() {
@@ -369,7 +378,7 @@ func (g *Gateway) takeDescriptor(nc net.Conn) (fd int, err error) {
 	return fd, err
 }
 
-// duplicate returns a second descriptor of s, which outlives it.
+// duplicate returns a second descriptor for s, which stays valid after s is closed.
 func duplicate(s syscall.Conn) (fd int, err error) {
 	raw, err := s.SyscallConn()
 	if err != nil {

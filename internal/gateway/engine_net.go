@@ -18,25 +18,26 @@ import (
 // there is something to write. Both end when the connection is closed.
 
 const (
-	netReadBuffer = 4 << 10   // what the reader of one connection reads at a time
-	netWrite      = 256 << 10 // what its writer writes at a time: how far it got is known in between
+	netReadBuffer = 4 << 10   // bytes that the reader of a connection reads at a time
+	netWrite      = 256 << 10 // bytes that its writer writes before it reports progress to the loop
 )
 
-// acceptRetry is how long to wait after an accept that failed: no busy loop, and no listener
-// that ends.
+// acceptRetry is the pause after a failed accept. It avoids a busy loop while the listener keeps
+// running.
 const acceptRetry = 100 * time.Millisecond
 
-// netConn moves the bytes of one connection. It is an engine.
+// netConn implements engine for a single connection.
 type netConn struct {
-	nc      net.Conn
-	id      id        // set by addNet before the reader starts, never changed
-	taken   chan bool // the loop is done with what was read: is it also with nc?
-	held    bool      // the reader waits until the connection is read on; owned by the loop
-	writing bool      // a writer is at work; owned by the loop
-	ended   bool      // the loop has done with nc, or somebody else has it; owned by the loop
+	nc net.Conn
+	id id // set by addNet before the reader starts, never changed
+	// tells the reader that the loop has processed its data; true means stop reading
+	taken   chan bool
+	held    bool // the reader is blocked because reading is paused; owned by the loop
+	writing bool // a writer goroutine is running; owned by the loop
+	ended   bool // nc has been closed or handed over; owned by the loop
 }
 
-// listenNet accepts from socket until stop.
+// listenNet accepts connections from socket until stop is called.
 func (g *Gateway) listenNet(ln *Listener, socket net.Listener, tlsConfig *tls.Config) (stop func()) {
 	ctx, cancel := context.WithCancel(context.Background())
 	g.wg.Go(func() { g.acceptNet(ctx, ln, socket, tlsConfig) })
@@ -71,7 +72,8 @@ func (g *Gateway) acceptNet(ctx context.Context, ln *Listener, socket net.Listen
 	}
 }
 
-// placeNet gives an accepted connection to a loop, if it may come in: with TLS when its handshake has ended.
+// placeNet gives an accepted connection to a loop if the limits allow it. With TLS, it does so
+// after the handshake.
 func (g *Gateway) placeNet(ctx context.Context, ln *Listener, nc net.Conn, tlsConfig *tls.Config) {
 	o, first, ok := g.receive(ln.kind, remoteAddrPort(nc))
 	switch {
@@ -84,7 +86,8 @@ func (g *Gateway) placeNet(ctx context.Context, ln *Listener, nc net.Conn, tlsCo
 	}
 }
 
-// remoteAddrPort returns the address of nc's peer; not valid: it is no TCP.
+// remoteAddrPort returns the address of nc's peer. The result is invalid if nc is not a TCP
+// connection.
 func remoteAddrPort(nc net.Conn) netip.AddrPort {
 	tcp, ok := nc.RemoteAddr().(*net.TCPAddr)
 	if !ok {
@@ -93,7 +96,8 @@ func remoteAddrPort(nc net.Conn) netip.AddrPort {
 	return unmapped(tcp.AddrPort())
 }
 
-// handshakeTLS does what may block, then gives the connection to a loop.
+// handshakeTLS reads the PROXY header if there is one, performs the TLS handshake, and then gives
+// the connection to a loop. It blocks.
 func (g *Gateway) handshakeTLS(ctx context.Context, ln *Listener, plain net.Conn, tlsConfig *tls.Config, o origin, first state) {
 	ctx, cancel := context.WithTimeout(ctx, g.limits.Load().FirstPacketTimeout)
 	defer cancel()
@@ -121,7 +125,7 @@ func (g *Gateway) handshakeTLS(ctx context.Context, ln *Listener, plain net.Conn
 	g.adoptNew(ln, nc, o, sniffing)
 }
 
-// giveUp closes a connection that is no loop's yet.
+// giveUp closes a connection that does not belong to a loop yet.
 func (g *Gateway) giveUp(nc net.Conn, o *origin, why Reason) {
 	nc.Close()
 	g.open.Add(-1)
@@ -129,7 +133,8 @@ func (g *Gateway) giveUp(nc net.Conn, o *origin, why Reason) {
 	g.discount(o)
 }
 
-// awaitIntroduction reads the PROXY header of nc, which a trusted proxy may send first, and returns a connection with all that came behind it.
+// awaitIntroduction reads the PROXY header that a trusted proxy may send first. The returned
+// connection continues after the header.
 func (g *Gateway) awaitIntroduction(ctx context.Context, kind Kind, nc net.Conn) (_ net.Conn, o origin, why Reason) {
 	defer context.AfterFunc(ctx, func() { nc.SetReadDeadline(time.Now()) })()
 	var b []byte
@@ -154,7 +159,7 @@ func (g *Gateway) awaitIntroduction(ctx context.Context, kind Kind, nc net.Conn)
 	}
 }
 
-// adoptNew makes nc, which comes from o, a connection of a loop, in state first.
+// adoptNew adds nc to the loop with the fewest connections, with origin o and initial state first.
 func (g *Gateway) adoptNew(ln *Listener, nc net.Conn, o origin, first state) {
 	g.placing.Add(1)
 	g.wg.Add(1)
@@ -173,7 +178,7 @@ func (g *Gateway) adoptNew(ln *Listener, nc net.Conn, o origin, first state) {
 	})
 }
 
-// awaitRoom waits until another connection may be accepted; false: ctx has ended.
+// awaitRoom waits until another connection may be accepted. It returns false if ctx ends first.
 func (g *Gateway) awaitRoom(ctx context.Context) bool {
 	for !g.mayAccept() {
 		select {
@@ -194,12 +199,12 @@ func (g *Gateway) acceptFailed(err error) {
 	}
 }
 
-// addNet makes nc a connection of l and starts its reader; nil if the loop takes no more.
+// addNet adds nc to l as a connection and starts its reader. It returns nil if the loop is closed.
 func (l *loop) addNet(from *Listener, nc net.Conn) *conn {
 	c := l.add(from, -1)
 	n := &netConn{nc: nc, id: c.id, taken: make(chan bool, 1)}
 	c.more().net = n
-	l.g.wg.Add(1) // until nc is closed or somebody else's
+	l.g.wg.Add(1) // done when nc is closed or handed over
 	if l.closed {
 		l.close(c, Shutdown)
 		return nil
@@ -208,7 +213,8 @@ func (l *loop) addNet(from *Listener, nc net.Conn) *conn {
 	return c
 }
 
-// serve hands what comes to the loop until the connection ends or is somebody else's.
+// serve reads from the connection and passes the data to the loop, until the connection ends or is
+// handed over.
 func (n *netConn) serve(l *loop) {
 	buf := make([]byte, netReadBuffer)
 	for {
@@ -223,7 +229,7 @@ func (n *netConn) serve(l *loop) {
 	}
 }
 
-// letGo has the reader read on, unless the connection is paused.
+// letGo lets the reader continue, unless reading is paused.
 func (n *netConn) letGo(l *loop) {
 	c := l.find(n.id)
 	if n.held = !n.ended && c != nil && c.flags&paused != 0; !n.held {
@@ -237,7 +243,7 @@ func (n *netConn) read(c *conn) {
 	}
 }
 
-// release lets a reader go that is held.
+// release unblocks the reader if it is blocked.
 func (n *netConn) release() {
 	if n.held {
 		n.held = false
@@ -262,7 +268,8 @@ func (l *loop) gotNet(n *netConn, data []byte, err error) {
 	}
 	switch {
 	case err == nil:
-	case readReason(err) == PeerClosed && c.state == flushing: // a writer is at work; then c lingers
+	// A writer is still running. c starts lingering when it is done.
+	case readReason(err) == PeerClosed && c.state == flushing:
 	case readReason(err) == PeerClosed:
 		l.noMore(c)
 	default:
@@ -277,8 +284,8 @@ func readReason(err error) Reason {
 	return Failed
 }
 
-// flush has a writer write some of c.out, unless one writes already. What it has waits no more
-// than what is in the system's buffer.
+// flush starts a goroutine that writes part of c.out, unless one is already running. Like bytes in
+// the kernel's buffer, the bytes given to that goroutine no longer count as pending.
 func (n *netConn) flush(l *loop, c *conn) {
 	if n.writing {
 		return
@@ -302,7 +309,8 @@ func (l *loop) wroteNet(n *netConn, k int, err error) {
 	}
 }
 
-// shutdown and close may wait for TLS to say goodbye, so they are not for the loop.
+// shutdown, like close, does its work on another goroutine, because sending the TLS close alert may
+// block.
 func (n *netConn) shutdown(l *loop, _ *conn) {
 	if half, ok := n.nc.(interface{ CloseWrite() error }); ok {
 		l.g.wg.Go(func() { half.CloseWrite() })
@@ -318,7 +326,8 @@ func (n *netConn) close(l *loop, _ *conn) {
 	}()
 }
 
-// detach is called while the reader waits for the loop: it reads no more.
+// detach must be called while the reader waits for the loop. The reader then exits without reading
+// again.
 func (n *netConn) detach(l *loop, _ *conn) (net.Conn, error) {
 	n.ended = true
 	n.release()
@@ -326,12 +335,13 @@ func (n *netConn) detach(l *loop, _ *conn) (net.Conn, error) {
 	return n.nc, nil
 }
 
-// keepAlive has nothing to do: package net has it on by default.
+// keepAlive does nothing, because package net enables keep-alive by default.
 func (n *netConn) keepAlive(*conn) {}
 
 func (n *netConn) unacknowledged(*conn) int { return -1 }
 
 func (n *netConn) peerAddr(*conn) netip.AddrPort {
-	a, _ := netip.ParseAddrPort(n.nc.RemoteAddr().String()) // not all are TCP addresses: see unknownAddr
+	// Not every address is a TCP address. See unknownAddr.
+	a, _ := netip.ParseAddrPort(n.nc.RemoteAddr().String())
 	return a
 }

@@ -13,7 +13,7 @@ const haveEpoll = false
 
 // doorbell is the poller of a loop whose connections are all net.Conns.
 type doorbell struct {
-	netConn // never called: no connection has it for an engine
+	netConn // only satisfies the interface; no connection uses the doorbell as its engine
 	bell    chan struct{}
 	ticker  *time.Ticker
 }

@@ -8,30 +8,33 @@ import (
 	"gopush/internal/message"
 )
 
-// A subscription ends when its token expires or is revoked where this node does not hear of it. A pass says when to look at the token again; the
-// wheel keeps that second for each connection, beside its deadline.
+// Tokens are checked again from time to time, because they can expire, or be revoked without this
+// node being notified. A token's pass says when the next check is due. The timing wheel keeps that
+// second for each connection, next to its deadline.
 //
-//	wheel ─> lookAtTokens ─> pool: Extend ─┬─ good: the next look
-//	                                       ├─ no good: a word in the client's protocol, and the end
-//	                                       └─ not known: look again soon
+//	wheel ─> lookAtTokens ─> pool: Extend ─┬─ valid: schedule the next check
+//	                                       ├─ invalid: notify the client, end the subscription
+//	                                       └─ unknown: check again soon
 //
-// Only the store knows whether a token was used elsewhere. While it does not answer nobody is closed.
+// Only the store knows whether a token was used elsewhere. So no subscription is ended while the
+// store does not answer.
 
 const (
-	maxLooks  = 16              // of a loop at once: the pool has others to serve
-	lookAgain = 5 * time.Second // after a look that failed
+	maxLooks  = 16              // concurrent checks per loop, which leaves pool workers for other jobs
+	lookAgain = 5 * time.Second // delay after a check that failed
 )
 
-// looksAtOnce returns maxLooks, or the same share of a larger pool.
+// looksAtOnce returns maxLooks, scaled up in proportion if the pool is larger than poolWorkers.
 func (g *Gateway) looksAtOnce() int { return max(maxLooks, maxLooks*g.pool.most/poolWorkers) }
 
-// expiring has the connections of a loop whose tokens have to be looked at.
+// expiring tracks the connections of a loop whose tokens are due for a check.
 type expiring struct {
-	waits []id // until fewer looks are in progress
-	looks int  // in progress
+	waits []id // connections that wait until fewer checks are in progress
+	looks int  // number of checks in progress
 }
 
-// keepPass has s, one of c's subscriptions, end with its token.
+// keepPass attaches pass to s, a subscription of c, so that s ends when the token expires or is
+// revoked.
 func (l *loop) keepPass(c *conn, s *subscription, pass message.Pass) {
 	if s.tag = pass.Tag(); pass.Again == 0 {
 		l.forgetHash(c, s)
@@ -41,20 +44,20 @@ func (l *loop) keepPass(c *conn, s *subscription, pass message.Pass) {
 	l.lookWithin(c, pass.Again)
 }
 
-// lookWithin has c's tokens looked at after d, or before.
+// lookWithin schedules a check of c's tokens after d, unless an earlier one is scheduled.
 func (l *loop) lookWithin(c *conn, d time.Duration) {
 	if at := l.in(d); c.look == 0 || at < c.look {
 		l.wheel.setLook(&l.conns, c, at)
 	}
 }
 
-// lookAtTokens has those tokens of c looked at that may have expired.
+// lookAtTokens queues a check of those tokens of c that can expire.
 func (l *loop) lookAtTokens(c *conn) {
 	l.expiring.waits = append(l.expiring.waits, c.id)
 	l.beginLooks()
 }
 
-// beginLooks begins as many looks as may be in progress.
+// beginLooks starts queued checks, up to the limit on concurrent checks.
 func (l *loop) beginLooks() {
 	e := &l.expiring
 	for len(e.waits) > 0 && e.looks < l.g.looksAtOnce() {
@@ -68,7 +71,7 @@ func (l *loop) beginLooks() {
 	}
 }
 
-// look is a look at the token of a subscription.
+// look is one check of a subscription's token, with its result.
 type look struct {
 	name subscriptionName
 	pass message.Pass
@@ -98,7 +101,8 @@ func (l *loop) beginLook(c *conn) {
 	}
 }
 
-// tokensOf returns the tokens of c's subscriptions that expire: looking at one more costs less than to remember for each when.
+// tokensOf returns a check for each of c's tokens that can expire. Checking all of them is cheaper
+// than storing a due time for each.
 func (l *loop) tokensOf(c *conn) (all []look) {
 	for s := range c.subscriptions() {
 		if hash, ok := l.hashOf(c, s); ok {
@@ -108,7 +112,7 @@ func (l *loop) tokensOf(c *conn) (all []look) {
 	return all
 }
 
-// extend looks at a token. It may block, for store_timeout.
+// extend checks a token again. It may block for up to store_timeout.
 func (g *Gateway) extend(k *look, idle time.Duration) {
 	ctx, cancel := context.WithTimeout(context.Background(), g.cfg.StoreTimeout)
 	defer cancel()
@@ -118,7 +122,8 @@ func (g *Gateway) extend(k *look, idle time.Duration) {
 	}
 }
 
-// endLook ends the subscriptions whose tokens are no good any more.
+// endLook applies the results of checks. It ends the subscriptions whose tokens are no longer
+// valid, and schedules the next check for the others.
 func (l *loop) endLook(id id, looks []look) {
 	for i := range looks {
 		c, k := l.find(id), &looks[i]
@@ -127,7 +132,8 @@ func (l *loop) endLook(id id, looks []look) {
 		}
 		s := l.subscriptionTo(c, k.name)
 		switch {
-		case s == nil || s.tag != message.TagOf(k.pass.Hash): // it has ended meanwhile, or another one has begun
+		// The subscription has ended or got another token meanwhile.
+		case s == nil || s.tag != message.TagOf(k.pass.Hash):
 		case k.err == nil:
 			if k.pass.Again > 0 {
 				l.lookWithin(c, k.pass.Again)
@@ -171,7 +177,7 @@ func (l *loop) endWithdrawn(c *conn, isWithdrawn func(tag uint64) bool) int {
 	return len(withdrawn)
 }
 
-// refusedFor returns why a token is no good.
+// refusedFor returns the Reason for an error that rejects a token.
 func refusedFor(err error) Reason {
 	if errors.Is(err, message.ErrUnknownKey) {
 		return KeyUnknown

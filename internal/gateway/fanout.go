@@ -8,37 +8,38 @@ import (
 	"gopush/internal/message"
 )
 
-// group has the connections of a loop that subscribe to one channel.
+// group is a subscriber set: the connections of one loop that subscribe to one channel.
 type group struct {
-	channel *channel.Channel // nil: the group is not in use
-	one     uint32           // the only connection, when many is nil; 0: none
+	channel *channel.Channel // nil if the group is unused
+	one     uint32           // index of the only connection if many is nil; 0 if there is none
 	many    *members         // all connections, when there are several
-	walk    *walk            // messages on their way to them; nil: none
+	walk    *walk            // the fan-out pass; nil if no messages are pending
 }
 
-// walk delivers messages to a group, in the order of its connections in memory, in slices. What
-// is posted meanwhile waits and goes out joined, one write for each connection.
+// walk is a fan-out pass. It delivers messages to a subscriber set in portions, visiting the
+// connections in memory order. Messages that are posted meanwhile are sent together in the next
+// pass, with one write per connection.
 //
-// A connection that joins meanwhile needs nothing of what is being delivered, whether the walk has
-// passed its place or not: its barrier is above.
+// A connection that subscribes during a pass needs none of its messages, whether or not the pass
+// has reached it, because its start ID covers them.
 type walk struct {
-	now    []*message.Message // being delivered
-	later  []*message.Message // to be delivered next
-	began  time.Time          // when the first connection got now; not known of a single one
-	at     uint32             // connections from this place on still wait for now; 0: none do
-	frames []*frames          // those that were needed
+	now    []*message.Message // messages of the current pass
+	later  []*message.Message // messages for the next pass
+	began  time.Time          // start of the current pass; not set for a single subscriber
+	at     uint32             // connections from this index on still need the current messages; 0 if none do
+	frames []*frames          // the current messages, encoded for each variant that was needed
 }
 
 // frames are messages encoded for one variant, one after the other in one buffer.
 type frames struct {
 	variant variant
-	prefix  Prefixed // nil: nothing of the connection's own stands before a message
+	prefix  Prefixed // nil unless the encoding has a prefix for each connection
 	bytes   []byte
 	starts  []int // where the frame of each message begins
-	held    *held // what connections hold on to of bytes; nil: nobody does
+	held    *held // accounts for bytes while output queues refer to them; otherwise nil
 }
 
-// hold tells that a connection holds on to bytes.
+// hold records that an output queue refers to f.bytes, so that the buffer is not reused.
 func (f *frames) hold() *held {
 	if f.held == nil {
 		f.held = &held{size: cap(f.bytes)}
@@ -46,10 +47,10 @@ func (f *frames) hold() *held {
 	return f.held
 }
 
-// maxSpareFrame bounds the buffers that a walk keeps for its next messages.
+// maxSpareFrame is the largest buffer, in bytes, that a fan-out pass keeps for its next messages.
 const maxSpareFrame = 4 << 10
 
-// joinBytes and joinMessages bound what goes out in one write.
+// joinBytes and joinMessages limit the messages that are combined into one write.
 const (
 	joinBytes    = 64 << 10
 	joinMessages = 256
@@ -57,7 +58,8 @@ const (
 
 func (g *group) empty() bool { return g.one == 0 && g.many == nil }
 
-// next returns the first connection that is not below from; 0: there is none, as in no group.
+// next returns the lowest connection index in g that is at least from. It returns 0 if there is
+// none or g is nil.
 func (g *group) next(from uint32) uint32 {
 	switch {
 	case g == nil:
@@ -85,7 +87,7 @@ func (g *group) join(index uint32) {
 	}
 }
 
-// leave takes a connection out.
+// leave removes a connection from the group.
 func (g *group) leave(index uint32) {
 	if g.many == nil {
 		g.one = 0
@@ -96,11 +98,12 @@ func (g *group) leave(index uint32) {
 	}
 }
 
-// enqueue has a message delivered by its group's walk.
+// enqueue adds a posted message to the next fan-out pass of its subscriber set.
 func (l *loop) enqueue(it *item) {
 	g := l.group(it.channel, it.ref)
 	if g == nil || l.draining {
-		l.inbox.delivered(cost(it.message)) // all have left since it was posted, or are told to go
+		// All subscribers have left since the message was posted, or the loop is shutting down.
+		l.inbox.delivered(cost(it.message))
 		return
 	}
 	if g.walk == nil {
@@ -119,8 +122,8 @@ func (l *loop) newWalk() *walk {
 	return new(walk)
 }
 
-// walk goes on with what is to be delivered for about budget writes, each group in its turn,
-// and tells whether anything is left.
+// walk continues the fan-out passes, in rotation, for about budget writes. It reports whether any
+// passes are unfinished.
 func (l *loop) walk(budget int) (more bool) {
 	l.rise()
 	for budget > 0 && len(l.walks) > 0 {
@@ -135,7 +138,7 @@ func (l *loop) walk(budget int) (more bool) {
 	return len(l.walks) > 0
 }
 
-// round gives each group a turn while the budget lasts, and returns what is left of it.
+// round advances each fan-out pass once while the budget lasts, and returns the remaining budget.
 func (l *loop) round(budget int) int {
 	n, kept := 0, len(l.walks)
 	for ; n < kept && budget > 0; n++ {
@@ -156,12 +159,12 @@ func (l *loop) round(budget int) int {
 	return budget
 }
 
-// step delivers to at most budget connections of g and returns how many there were, at least one.
+// step delivers to at most budget connections of g. It returns their number, but at least 1.
 func (l *loop) step(ref uint32, g *group, budget int) (n int) {
 	w := g.walk
 	if w.at == 0 {
 		if len(w.now) > 0 {
-			l.sendBatch() // it may have frames of w
+			l.sendBatch() // The batch may still refer to the frames of w.
 		}
 		w.next(&l.inbox)
 		if w.at = 1; g.many != nil {
@@ -180,7 +183,8 @@ func (l *loop) step(ref uint32, g *group, budget int) (n int) {
 	return max(n, 1)
 }
 
-// next turns to the messages that came meanwhile, as many as are to be joined.
+// next finishes the current messages and takes the next ones from w.later, up to joinMessages and
+// about joinBytes.
 func (w *walk) next(b *inbox) {
 	w.finish(b)
 	n, bytes := 0, 0
@@ -192,7 +196,7 @@ func (w *walk) next(b *inbox) {
 	w.later = slices.Delete(w.later, 0, n)
 }
 
-// finish forgets the messages that were delivered.
+// finish releases the delivered messages and subtracts them from the size of the inbox.
 func (w *walk) finish(b *inbox) {
 	bytes := int64(0)
 	for _, m := range w.now {
@@ -208,7 +212,8 @@ func (w *walk) finish(b *inbox) {
 	}
 }
 
-// framesOf returns w's messages as connections of a variant get them, or none yet.
+// framesOf returns the frames of w for the variant v. They are empty if the messages have not been
+// encoded for v yet.
 func (w *walk) framesOf(v variant) *frames {
 	for _, f := range w.frames {
 		if f.variant == v {
@@ -220,8 +225,8 @@ func (w *walk) framesOf(v variant) *frames {
 	return f
 }
 
-// reset forgets the frames, which have been sent or are held on to, and keeps their buffer if it has at most so
-// many bytes.
+// reset empties f after its frames have been sent or queued. It keeps the buffer for reuse unless a
+// queue refers to it or its capacity exceeds most bytes.
 func (f *frames) reset(most int) {
 	if f.held != nil || cap(f.bytes) > most {
 		f.bytes, f.held = nil, nil
@@ -229,7 +234,8 @@ func (f *frames) reset(most int) {
 	f.bytes, f.starts = f.bytes[:0], f.starts[:0]
 }
 
-// endWalk gives the walk of g back, once its frames have left, and the group if nobody is left in it.
+// endWalk ends the fan-out pass of g, which is recycled once the batch has been sent. It frees g if
+// g is empty.
 func (l *loop) endWalk(ref uint32, g *group) {
 	l.ended = append(l.ended, g.walk)
 	g.walk = nil
@@ -238,7 +244,7 @@ func (l *loop) endWalk(ref uint32, g *group) {
 	}
 }
 
-// recycle keeps walks that have ended for other groups. None of their frames is in the batch.
+// recycle keeps finished fan-out passes for reuse. The batch must not refer to any of their frames.
 func (l *loop) recycle() {
 	for _, w := range l.ended {
 		w.finish(&l.inbox)
@@ -250,10 +256,11 @@ func (l *loop) recycle() {
 	l.ended = l.ended[:0]
 }
 
-// maxSpareWalks bounds what many messages to many keys leave behind.
+// maxSpareWalks limits the fan-out passes that are kept for reuse after a burst to many keys.
 const maxSpareWalks = 256
 
-// group returns the group that c has or had by the name of ref, or nil if all have left since.
+// group returns the subscriber set ref if it still belongs to the channel c. It returns nil if all
+// subscribers have left.
 func (l *loop) group(c *channel.Channel, ref uint32) *group {
 	if g := l.groups.find(ref); g != nil && g.channel == c {
 		return g
@@ -261,14 +268,15 @@ func (l *loop) group(c *channel.Channel, ref uint32) *group {
 	return nil
 }
 
-// freeGroup gives a group back. The fresh one is always one of the lowest, so that it is in nobody's way.
+// freeGroup frees the subscriber set ref. The lower of ref and l.fresh becomes the reserved index,
+// so that the reservation does not keep a high chunk of the slab allocated.
 func (l *loop) freeGroup(ref uint32, g *group) {
 	*g = group{}
 	l.groups.give(max(ref, l.fresh))
 	l.fresh = min(ref, l.fresh)
 }
 
-// deliver queues w's messages for c, or keeps them back while c is reading what it missed.
+// deliver sends the current messages of w to c, or buffers them if the subscription is catching up.
 func (l *loop) deliver(c *conn, ref uint32, g *group, w *walk) {
 	s, r := l.subscriptionIn(c, ref), c.resumeOf(ref)
 	switch {
@@ -287,7 +295,7 @@ func (l *loop) deliver(c *conn, ref uint32, g *group, w *walk) {
 	}
 }
 
-// deliverSince queues those of w's messages for c that s has not seen.
+// deliverSince sends c those messages of w that the subscription s has not seen.
 func (l *loop) deliverSince(c *conn, s *subscription, g *group, w *walk) {
 	first := 0
 	for first < len(w.now) && w.now[first].Mid <= s.seen {
@@ -303,7 +311,8 @@ func (l *loop) deliverSince(c *conn, s *subscription, g *group, w *walk) {
 	l.before = 0
 }
 
-// sendWalk queues w's messages for c from the first on. before is the mid up to which c has what is stored.
+// sendWalk sends w.now[first:] to c. The connection already has all stored messages up to the ID
+// before.
 func (l *loop) sendWalk(c *conn, s *subscription, g *group, w *walk, first int, before int64) {
 	f := w.framesOf(c.variantOf(s))
 	if len(f.starts) == 0 {
@@ -333,7 +342,7 @@ func (l *loop) encode(f *frames, ch *channel.Channel, messages []*message.Messag
 	}
 }
 
-// sendPrefixed queues w's messages for c from the first on, each behind some bytes of c's own. before is the mid up to which c has what is stored.
+// sendPrefixed is like sendWalk, but puts the connection's own prefix before each message.
 func (l *loop) sendPrefixed(c *conn, s *subscription, g *group, w *walk, f *frames, first int, before int64) {
 	if (c.out != nil || c.flags&batched != 0) && l.policyOf(g) != SlowClose {
 		size := len(f.bytes) - f.starts[first] + (len(w.now)-first)*c.count()*sizeOfPosition
@@ -351,10 +360,10 @@ func (l *loop) sendPrefixed(c *conn, s *subscription, g *group, w *walk, f *fram
 	l.send(c, out, len(w.now)-first)
 }
 
-// sizeOfPosition is about how long the position in one key is, in bytes.
+// sizeOfPosition is the approximate size, in bytes, of one key's position in a prefix.
 const sizeOfPosition = 24
 
-// appendFrame appends a message for c alone.
+// appendFrame encodes m for c alone and appends it to dst.
 func (l *loop) appendFrame(dst []byte, c *conn, s *subscription, m *message.Message) []byte {
 	if p, ok := l.g.encodings.at(s.encoding).(Prefixed); ok {
 		dst = p.AppendPrefix(dst, Session{l, c})

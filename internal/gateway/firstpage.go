@@ -27,7 +27,7 @@ const (
 	maxAnswered = 768 << 10
 	// maxEscaped is the most bytes that one byte of payload needs when it is encoded.
 	maxEscaped = 6
-	// maxEnvelope is the most bytes that an encoded message of Join.Missed has besides its payload.
+	// maxEnvelope is the maximum overhead, in bytes, of an encoded message of Join.Missed.
 	maxEnvelope = 48
 )
 
@@ -35,7 +35,7 @@ const (
 type firstPage struct {
 	isRead   bool
 	isLong   bool              // a short read was not enough
-	hasMore  bool              // stored messages exist besides messages
+	hasMore  bool              // more stored messages exist than the field messages holds
 	messages []message.Message // nil if they are too large for the answer
 	start    int64             // an ID above all lost messages that precede the page, and below the page
 	upto     int64             // Page.Upto

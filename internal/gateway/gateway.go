@@ -17,29 +17,30 @@ import (
 	"gopush/internal/trust"
 )
 
-// Kind is how far a listener's peers are trusted, and so what they may ask for.
+// Kind is the trust level of a listener. It determines what the listener's peers may request.
 type Kind uint8
 
 const (
-	Public Kind = iota // devices, browsers: subscribe, public HTTP
-	Admin              // backends: HTTP that pushes and administers
-	Ops                // operators: HTTP only
+	Public Kind = iota // for clients such as apps and browsers: subscriptions and public HTTP
+	Admin              // for backends: pushes and administration
+	Ops                // for operators: HTTP only
 	numKinds
 )
 
 func (k Kind) String() string { return [...]string{"public", "admin", "ops"}[k] }
 
-// Engine is how the bytes of connections are moved.
+// Engine selects how the gateway does network I/O.
 type Engine uint8
 
 const (
-	EngineAuto  Engine = iota // the first of these that the system has
-	EngineRing                // Linux: as EngineEpoll, and sends leave in batches through an io_uring
+	EngineAuto  Engine = iota // the first of the following that the system supports
+	EngineRing                // Linux: like EngineEpoll, but sends in batches through an io_uring
 	EngineEpoll               // Linux: event loops over non-blocking sockets
-	EngineNet                 // anywhere: net.Conn, a goroutine that reads each
+	EngineNet                 // any system: net.Conn, with a reading goroutine per connection
 )
 
-// Keys is how connections reach keys; *channel.Hub is one.
+// Keys is the interface through which connections subscribe and push to keys. *channel.Hub
+// implements it.
 type Keys interface {
 	Attach(channel.Sink) channel.SinkID
 	Subscribe(sink channel.SinkID, key string, spare uint32) (c *channel.Channel, ref uint32, barrier int64, err error)
@@ -49,17 +50,22 @@ type Keys interface {
 	Unfollow(sink channel.SinkID, c *channel.Channel)
 	SubscribePattern(sink channel.SinkID, pattern string, spare uint32) (c *channel.Channel, ref uint32, err error)
 	UnsubscribePattern(sink channel.SinkID, c *channel.Channel)
-	Furthest() int64 // no message that is not stored has a higher mid by now
+	Furthest() int64 // current upper bound for the IDs of unstored messages
 
-	// Near tells whether what is pushed to key once Subscribe or Follow has returned is posted to who subscribed, wherever it was
-	// pushed. It does not block. Where it is false, Approach makes it so, for a while if nobody subscribes then; it may block, and
-	// when ctx has ended it still begins to. Its error is a *message.WrongNode, of who must not subscribe here, or says why it is
-	// not so yet: then it will be later, without a gap.
+	// Near reports whether this node already receives every new message of key, whichever node it
+	// is pushed on. If so, a subscriber gets everything that is pushed after Subscribe or Follow
+	// returns. Near does not block.
+	//
+	// If Near returns false, Approach makes the node start receiving. If no client then subscribes,
+	// that lasts only for a while. Approach may block, and it starts the process even if ctx has
+	// ended. It returns a *message.WrongNode if clients must not subscribe on this node. Any other
+	// error says why the node is not receiving yet. It will then start later, without a gap.
 	Near(key string) bool
 	Approach(ctx context.Context, key string) error
 
-	// Start pushes without waiting; Flush lets go what that posted; Crowded tells that there is no room for
-	// more, and Admit waits for it. channel.Hub says more.
+	// Start begins pushes without blocking, and Flush delivers the messages that Start has posted.
+	// Crowded reports whether the inboxes are too full for more pushes, and Admit waits until they
+	// are not. See channel.Hub for details.
 	Start(from channel.SinkID, pushes []message.Push, done func([]message.Receipt)) ([]message.Receipt, channel.SinkSet)
 	Flush(posted channel.SinkSet)
 	Crowded() bool
@@ -74,34 +80,41 @@ type Backlogs interface {
 	IsCurrent(key string, mid int64) bool
 }
 
-// Limits bounds what a connection may cost; the names are those of the settings. They may be
-// changed while the gateway runs, for what comes after.
+// Limits bounds the resources that connections may use. The fields are named after the settings.
+// Limits may be changed while the gateway runs; see [Gateway.SetLimits].
 type Limits struct {
-	MaxKeyBytes        int
-	MaxCommandBytes    [numKinds]int
-	MaxHeadBytes       int
-	MaxPendingBytes    int // waiting for one connection; past it the connection is closed as slow
+	MaxKeyBytes     int
+	MaxCommandBytes [numKinds]int
+	MaxHeadBytes    int
+	// pending output of one connection; above it, the connection is closed as slow
+	MaxPendingBytes    int
 	MaxPendingMessages int
-	MaxMemory          int64 // bytes that all connections hold; past it the heaviest are closed; 0: unlimited
-	MaxArguments       int   // of a command of Redis
-	MaxSubscriptions   int   // of one connection that speaks Redis; 0: unlimited
-	MaxConnections     int   // in all, HTTP included; past it those of public listeners are refused
+	// bytes for all connections; above it, the largest are closed; 0 means no limit
+	MaxMemory        int64
+	MaxArguments     int // arguments of a Redis command
+	MaxSubscriptions int // per Redis connection; 0 means no limit
+	// in total, including HTTP; above it, public listeners refuse connections
+	MaxConnections int
 
-	MaxMessageBytes int // of the payload of a message; 0: only Keys checks it
-	MaxPublishFrame int // bytes of a WebSocket message in which a client may publish; 0: no client may publish
+	MaxMessageBytes int // payload size of a message; if 0, only Keys checks the size
+	// size of a WebSocket message in which a client may publish; 0 if clients may not publish
+	MaxPublishFrame int
 
-	SlowConsumers []SlowConsumers // of keys that begin with none of them: SlowClose
+	SlowConsumers []SlowConsumers // policies by key prefix; the default is SlowClose
 
-	MaxPerAddress           int // connections of one address to public listeners; 0: unlimited
-	MaxHandshakesPerAddress int // new ones within a second; 0: unlimited
+	MaxPerAddress           int // connections of one address to public listeners; 0 means no limit
+	MaxHandshakesPerAddress int // new connections of one address per second; 0 means no limit
 
-	// Whom connections and handshakes are taken to be forwarded for that come from these is what they say of it. RequireProxyHeader
-	// has each connection of theirs begin with a header of the PROXY protocol.
+	// TrustedProxies are the proxies that are trusted to report the client's address for
+	// connections and handshakes. If RequireProxyHeader is set, each of their connections must
+	// begin with a PROXY protocol header.
 	TrustedProxies     []netip.Prefix
 	RequireProxyHeader bool
 
-	// Handshakes, token checks and reads of what was missed that wait or are under way. Past it new connections to public listeners wait, and
-	// their addresses take turns; 0: unlimited. Where that takes longer than JoiningWait clients are told when to come back.
+	// MaxJoining limits the handshakes, token checks and catch-up reads that are queued or in
+	// progress; 0 means no limit. Above it, new connections to public listeners wait, and their
+	// addresses take turns. If the wait would exceed JoiningWait, clients are rejected with a retry
+	// time.
 	MaxJoining  int
 	JoiningWait time.Duration
 
@@ -109,69 +122,78 @@ type Limits struct {
 	MinHeartbeat       time.Duration
 }
 
-// Config has what a gateway needs.
+// Config configures a Gateway.
 type Config struct {
 	Keys   Keys
 	Limits Limits
-	Loops  int // event loops, fewer than channel.MaxSinks; 0: half the cores, at least one
+	// number of event loops, below channel.MaxSinks; 0 means half the cores, at least one
+	Loops  int
 	Engine Engine
 
-	// Readers is how many commands that read keys may be under way at once; 0: any number. Where the store is in the process they calculate: all others would wait for a
-	// processor behind them.
+	// Readers limits how many commands may read from the store at once; 0 means no limit. With an
+	// embedded store these reads use the CPU, so without a limit all other work would wait behind
+	// them for a processor.
 	Readers int
 
 	// Backlogs is set if the store is reached over a network. The gateway then tries to read a
 	// backlog in one round trip, and runs more reads and token checks at once.
 	Backlogs Backlogs
 
-	// MaxHandshakes is how many TLS handshakes are under way at once on listeners of one kind; 0: 4096. For another one the address that has most gives up
-	// its oldest.
+	// MaxHandshakes limits the concurrent TLS handshakes on the listeners of one kind; 0 means
+	// 4096. At the limit, a new handshake replaces the oldest one of the address that has most.
 	MaxHandshakes int
 
-	// Authorize checks the token that a subscriber of key presents. The connection is found by the pass's tag
-	// when the token is revoked. It may block. Errors wrap
-	// message.ErrUnknownKey or message.ErrToken; others close the connection. nil: all may subscribe.
+	// Authorize checks the token that a subscriber of key has sent. It may block. The tag of the
+	// returned pass is used to find the connection when the token is revoked. An error that wraps
+	// message.ErrUnknownKey or message.ErrToken refuses the token, and other errors close the
+	// connection. If Authorize is nil, all clients may subscribe.
 	Authorize func(ctx context.Context, key, token string) (message.Pass, error)
 
-	// AuthorizeToken is Authorize for subscriptions that need a token though others need none. nil: no token is good.
+	// AuthorizeToken is like Authorize, for subscriptions that need a token although others need
+	// none (see Join.Secret). If it is nil, all such tokens are refused.
 	AuthorizeToken func(ctx context.Context, key, token string) (message.Pass, error)
 
-	// Extend looks at the token of a connection again, when pass.Again is over. idle is how long ago the client sent something, rounded up
-	// to a second. It may block. Errors are those of Authorize: the first two end the connection, after others it is
-	// called again. Needed with Authorize if passes have an Again.
+	// Extend checks a connection's token again after pass.Again has elapsed. It may block. idle is
+	// the time since the client last sent something, rounded up to a second. An error that wraps
+	// message.ErrUnknownKey or message.ErrToken ends the subscription. After any other error,
+	// Extend is called again. It is required if Authorize returns passes with Again set.
 	Extend func(ctx context.Context, key string, pass message.Pass, idle time.Duration) (message.Pass, error)
 
-	// Revocations counts what was revoked; it moves after a revocation took effect and before
-	// connections are kicked for it. Needed with Authorize.
+	// Revocations returns the number of revocations so far. The number must increase after a
+	// revocation takes effect and before connections are kicked for it. It is required if Authorize
+	// is set.
 	Revocations func() uint64
 
-	// Origins judges the Origin of WebSocket handshakes that have one, and come from a caller. nil: all are welcome.
+	// Origins reports whether a WebSocket handshake with this Origin header is allowed from this
+	// caller. It is not called for handshakes without the header. If it is nil, all origins are
+	// allowed.
 	Origins func(origin string, from trust.Caller) bool
 
-	Records      *records.Store // keeps what became of connections; nil: nothing is kept
-	StoreTimeout time.Duration  // for reading what a device missed
-	ReadTimeout  time.Duration  // for a request that pushes to come whole; 0: 1 minute
-	IdleTimeout  time.Duration  // between requests that push, and for some more of their answers to be read; 0: 2 minutes
-	Log          *slog.Logger   // nil: none
+	Records      *records.Store // keeps the history of connections; may be nil
+	StoreTimeout time.Duration  // timeout for store calls, such as reading missed messages
+	ReadTimeout  time.Duration  // time for a push request to arrive completely; 0 means 1 minute
+	// time allowed between push requests, and for reading more of their answers; 0 means 2 minutes
+	IdleTimeout time.Duration
+	Log         *slog.Logger // nil disables logging
 }
 
-// Gateway has the listeners and the loops.
+// Gateway owns the listeners and the event loops.
 type Gateway struct {
 	Stats Stats
 
-	cfg    Config // set at New, never changed but for Limits
+	cfg    Config // set by New and never changed; the current limits are in the next field
 	limits atomic.Pointer[Limits]
-	away   atomic.Pointer[Away] // nil: who comes to subscribe is welcome
+	away   atomic.Pointer[Away] // nil while new subscribers are accepted
 
 	joining joining
 	loops   []*loop
 	pool    *pool
-	replies replies       // of commands that read
-	checks  chan struct{} // has one for each key that is being checked
+	replies replies       // memory budget for the replies of read commands
+	checks  chan struct{} // semaphore with one value for each key that is being checked
 
 	tlsBuffers  tlsBuffers // set by New, never changed
 	handshakes  *pool
-	calculating *fair.Room // a slot for each handshake that calculates
+	calculating *fair.Room // one slot for each handshake that is using the CPU
 
 	protocols registry[Protocol]
 	encodings registry[Encoding]
@@ -183,14 +205,16 @@ type Gateway struct {
 	spare     spareDescriptor
 	naming    func(p Protocol, webSocket bool) string // see NameProtocols; set before Run
 	unproven  replaceable                             // connections without a credential
-	shaking   [numKinds]replaceable                   // handshakes under way
+	shaking   [numKinds]replaceable                   // TLS handshakes in progress
 
-	open    atomic.Int64   // connections, those handed to net/http included
-	leaving atomic.Int64   // of these, those that are about to be closed for others
-	placing atomic.Int64   // accepted, and no loop has them yet
-	wg      sync.WaitGroup // goroutines and connections of the net.Conn engine, and those on their way to a loop
+	open    atomic.Int64 // connections, those handed to net/http included
+	leaving atomic.Int64 // open connections that are about to be closed in favor of new ones
+	placing atomic.Int64 // connections that are accepted but not in a loop yet
+	// counts goroutines and connections of the net.Conn engine, and connections on their way to a
+	// loop
+	wg sync.WaitGroup
 
-	// What clients can cause again and again is logged once a second.
+	// These limit the logging of events that clients can cause repeatedly to once a second.
 	acceptFailures, shedding, failedChecks everySecond
 
 	refusalLogged [numReasons]atomic.Int64 // when logRefusal last logged each reason, in Unix nanoseconds
@@ -202,7 +226,8 @@ type Gateway struct {
 	listeners []*Listener // by number; guarded by mu
 }
 
-// New makes a gateway whose loops are attached to cfg.Keys. Run must run for anything to happen.
+// New returns a gateway whose loops are attached to cfg.Keys. It serves nothing until Run is
+// called.
 func New(cfg Config) (*Gateway, error) {
 	if cfg.Log == nil {
 		cfg.Log = slog.New(slog.DiscardHandler)
@@ -232,7 +257,8 @@ func New(cfg Config) (*Gateway, error) {
 	return g, nil
 }
 
-// SetLimits changes the limits for what comes after; that of memory at once.
+// SetLimits replaces the limits. The memory limit is enforced immediately, and the others apply to
+// future operations.
 func (g *Gateway) SetLimits(limits Limits) {
 	before := g.limits.Swap(&limits)
 	g.joining.limit(limits.MaxJoining)
@@ -245,8 +271,8 @@ func (g *Gateway) SetLimits(limits Limits) {
 	}
 }
 
-// Run serves until ctx ends, and returns when all that it started has ended: all
-// connections are closed then, except those that net/http has.
+// Run serves connections until ctx ends, and returns when all goroutines that it started have
+// finished. By then all connections are closed, except those that net/http serves.
 func (g *Gateway) Run(ctx context.Context) {
 	var wg sync.WaitGroup
 	loopCtx, stop := context.WithCancel(context.WithoutCancel(ctx))
@@ -258,7 +284,7 @@ func (g *Gateway) Run(ctx context.Context) {
 	for _, l := range g.loops {
 		l.do((*loop).closeAll)
 	}
-	// The loops are the last to go: whatever else runs has something to tell them.
+	// The loops stop last, because all other goroutines report their results to them.
 	g.wg.Wait()
 	g.handshakes.stop()
 	g.pool.stop()
@@ -270,26 +296,26 @@ func (g *Gateway) Run(ctx context.Context) {
 	g.closeLoops()
 }
 
-// StopAccepting closes all listening sockets. Connections live on.
+// StopAccepting closes all listening sockets. Existing connections stay open.
 func (g *Gateway) StopAccepting() {
 	for _, ln := range g.all() {
 		ln.stopOnce.Do(ln.stop)
 	}
 }
 
-// EndPushes begins no more pushes of connections that loops serve, and returns when those under way
-// are answered and posted or ctx ends.
+// EndPushes stops the event loops from starting new pushes. It returns when the pushes in progress
+// have been answered and their messages posted, or when ctx ends.
 func (g *Gateway) EndPushes(ctx context.Context) {
 	g.await(ctx, func(l *loop, idle chan<- struct{}) { l.endPushes(idle) })
 }
 
-// Dismiss tells every connection to go, each in its dialect, once what waits for it has left,
-// and returns when all have gone or ctx ends. Nothing is delivered any more.
+// Dismiss sends every connection its pending output and then a disconnect notice in its protocol.
+// No new messages are delivered. It returns when all connections are closed or ctx ends.
 func (g *Gateway) Dismiss(ctx context.Context) {
 	g.await(ctx, func(l *loop, left chan<- struct{}) { l.drainAll(left) })
 }
 
-// await has all loops do something, and returns when each has told that it is done or ctx ends.
+// await runs do on every loop, and returns when each has signaled done or ctx ends.
 func (g *Gateway) await(ctx context.Context, do func(l *loop, done chan<- struct{})) {
 	done := make(chan struct{}, len(g.loops))
 	for _, l := range g.loops {
@@ -325,8 +351,9 @@ func (g *Gateway) lightest() *loop {
 	return best
 }
 
-// admit counts a new connection of an address, or returns false: there are max_connections already, and none makes room. Backends
-// and operators are let in all the same, so that devices cannot shut them out.
+// admit counts a new connection from an address. It returns false if max_connections is reached and
+// no other connection can be closed in its favor. Backends and operators are always admitted, so
+// that clients cannot lock them out.
 func (g *Gateway) admit(kind Kind, from fair.Address) bool {
 	g.Stats.Accepted.Add(1)
 	if g.open.Add(1); g.hasRoom() || kind != Public || g.makeRoomFor(from) {
@@ -337,10 +364,10 @@ func (g *Gateway) admit(kind Kind, from fair.Address) bool {
 	return false
 }
 
-// everySecond is something to be done at most once a second.
+// everySecond limits an action to once a second.
 type everySecond struct{ last atomic.Int64 } // Unix nanoseconds
 
-// isDue reports whether it is to be done now.
+// isDue reports whether the action may run now. If so, it starts the next interval.
 func (e *everySecond) isDue() bool {
 	now, last := time.Now().UnixNano(), e.last.Load()
 	return now-last >= int64(time.Second) && e.last.CompareAndSwap(last, now)

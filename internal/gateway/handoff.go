@@ -15,14 +15,14 @@ import (
 	"gopush/internal/trust"
 )
 
-// handed is a connection on its way from a loop to net/http.
+// handed is a connection that a loop has handed over to net/http.
 type handed struct {
 	begun
 	g      *Gateway
-	origin origin // counts until the connection is closed
+	origin origin // counts towards the limits of its address until the connection is closed
 	caller trust.Caller
-	socket net.Conn // below TLS; set by handOver, never changed, as seat
-	seat   *seat    // among the unproven
+	socket net.Conn // the connection below TLS; set by handOver and never changed, like seat
+	seat   *seat    // entry in Gateway.unproven
 	ended  sync.Once
 	head   headMeter
 
@@ -35,10 +35,11 @@ func (c *handed) Write(p []byte) (int, error) {
 	return n, err
 }
 
-// Written returns how many bytes were written to the connection since net/http has it.
+// Written returns the number of bytes written since the connection was handed over to net/http.
 func (c *handed) Written() int64 { return c.written.Load() }
 
-// Close closes the connection, and then gives its place free: until then it has its descriptor. TLS may wait to say goodbye.
+// Close closes the connection and only then stops counting it as open. Sending the TLS close alert
+// may block, and the descriptor is in use until then.
 func (c *handed) Close() (err error) {
 	c.ended.Do(func() {
 		err = c.Conn.Close()
@@ -49,13 +50,14 @@ func (c *handed) Close() (err error) {
 	return err
 }
 
-// Caller returns who is on the other end, as the listener has judged: see trust.Of.
+// Caller returns the listener's trust information about the peer. See trust.Of.
 func (c *handed) Caller() trust.Caller { return c.caller }
 
 // RemoteAddr returns the address that the connection comes from.
 func (c *handed) RemoteAddr() net.Addr { return c.origin.remote(c.Conn) }
 
-// handOver gives c's socket to net/http, with all that was read of it.
+// handOver gives c's socket to net/http, together with the input that has been read but not
+// consumed.
 func (l *loop) handOver(c *conn, unread []byte) {
 	ln := l.g.all()[c.from]
 	if nc, o, from := l.detach(c); nc != nil {
@@ -68,8 +70,9 @@ func (l *loop) handOver(c *conn, unread []byte) {
 	}
 }
 
-// detach takes c's socket out of the loop, or returns nil: it has failed. Its origin counts still. There is no other way out, so that everybody who
-// gets a connection is told of its caller.
+// detach takes c's socket out of the loop. It returns a nil connection if the socket has failed.
+// The returned origin still counts towards the limits of its address. This is the only way for a
+// socket to leave a loop, so that every receiver also gets the trust information.
 func (l *loop) detach(c *conn) (net.Conn, origin, trust.Caller) {
 	if l.settle(c); c.hasEnded() {
 		return nil, origin{}, trust.Caller{}
@@ -93,7 +96,8 @@ func (l *loop) detach(c *conn) (net.Conn, origin, trust.Caller) {
 	return nc, o, from
 }
 
-// WebSocket serves the handshakes of a path on connections that net/http has: after other requests. The connection goes back to a loop.
+// WebSocket returns a handler for WebSocket handshakes to path on connections that net/http serves,
+// which happens when other requests came first. The handler moves the connection back to a loop.
 func (ln *Listener) WebSocket(path string) http.Handler {
 	g := ln.g
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
@@ -111,7 +115,8 @@ func (ln *Listener) WebSocket(path string) http.Handler {
 			g.refuseRequest(w, r, refused)
 			return
 		}
-		handshake := r.Clone(context.Background()) // net/http has its own back when this returns
+		// net/http owns r again when the handler returns.
+		handshake := r.Clone(context.Background())
 		if err := ln.takeBack(w, o, func(l *loop, c *conn) { l.upgraded(c, ln.webSocketAt(path), reply, deflate, handshake) }); err != nil {
 			g.discount(&o)
 			g.cfg.Log.Debug("handshake not taken over", "peer", r.RemoteAddr, "key", r.URL.Query().Get("key"), "err", err)
@@ -139,13 +144,14 @@ func (g *Gateway) refuseRequest(w http.ResponseWriter, r *http.Request, refused 
 	http.Error(w, answer.Reason, answer.Status)
 }
 
-// requestPeer returns the address that r came from; not valid: it is not known.
+// requestPeer returns the remote address of r. The result is invalid if the address is not known.
 func requestPeer(r *http.Request) netip.Addr {
 	a, _ := netip.ParseAddrPort(r.RemoteAddr)
 	return unmapped(a).Addr()
 }
 
-// takeBack makes net/http's connection a loop's again, which begins with it. It comes from o, if that says anything.
+// takeBack hijacks the connection from net/http, moves it to a loop, and calls begin there. If o is
+// not zero, it replaces the origin of the connection.
 func (ln *Listener) takeBack(w http.ResponseWriter, o origin, begin func(*loop, *conn)) error {
 	hijacker, ok := w.(http.Hijacker)
 	if !ok {
@@ -159,11 +165,11 @@ func (ln *Listener) takeBack(w http.ResponseWriter, o origin, begin func(*loop, 
 	if h, ok := nc.(*handed); ok {
 		taken := false
 		if h.ended.Do(func() { taken = true }); !taken {
-			return net.ErrClosed // for another one
+			return net.ErrClosed // It was closed in favor of a new connection.
 		}
 		unread = append(unread, bytes.Clone(h.unread)...)
-		nc = h.Conn // it counts as open still
-		h.Prove()   // or it is closed soon
+		nc = h.Conn // The connection still counts as open.
+		h.Prove()   // It either subscribes or is closed soon.
 		if o == (origin{}) {
 			o = h.origin
 		} else {
@@ -177,8 +183,7 @@ func (ln *Listener) takeBack(w http.ResponseWriter, o origin, begin func(*loop, 
 	return nil
 }
 
-// adopt makes nc a connection of a loop, which then is told to begin with it. It is counted as
-// open already.
+// adopt adds nc to a loop and calls begin there. nc must already be counted as open.
 func (g *Gateway) adopt(from *Listener, nc net.Conn, o origin, begin func(*loop, *conn)) {
 	l, s := g.lightest(), secureOf(nc)
 	if s != nil {
@@ -211,7 +216,7 @@ func (g *Gateway) adopt(from *Listener, nc net.Conn, o origin, begin func(*loop,
 	}
 }
 
-// take makes fd, or else nc, a connection of l; nil if that cannot be.
+// take adds the socket fd to l as a connection, or nc if fd is negative. It returns nil on failure.
 func (l *loop) take(from *Listener, fd int, nc net.Conn) *conn {
 	if fd >= 0 {
 		return l.addEpoll(from, fd)

@@ -12,43 +12,47 @@ import (
 	"gopush/internal/fair"
 )
 
-// A TLS handshake waits for the peer in the middle, so it has a goroutine. It begins when the peer's first record is there
-// whole: who connects and says nothing costs none.
+// A TLS handshake blocks while it waits for the peer, so it runs on a goroutine. The goroutine
+// starts when the peer's first record is complete, so a client that sends nothing costs none.
 //
 //	socket ─> loop ─> give ─> handshake.read ─> crypto/tls ─> out ─> loop ─> socket
 //
-// How many are under way is bounded by the pool of handshakes; how many calculate at once by the processors, so
-// that many of them do not stand before a loop.
+// The handshake pool limits how many handshakes are in progress. Only as many compute at once as
+// there are processors, so that they do not delay the loops.
 
-// maxHandshakes is Config.MaxHandshakes by default. Each kind of listener has its own, so that devices do not keep backends and operators out.
+// maxHandshakes is the default of Config.MaxHandshakes. The limit applies to each kind of listener
+// separately, so that clients cannot lock out backends and operators.
 const maxHandshakes = 4096
 
-// maxHandshakeBytes is how much is read ahead of a handshake.
+// maxHandshakeBytes limits the input that is buffered for a handshake.
 const maxHandshakeBytes = 64 << 10
 
-// handshakeSize is about what a handshake takes, its goroutine included.
+// handshakeSize is the approximate memory use of a handshake in bytes, including its goroutine.
 const handshakeSize = 32 << 10
 
-// handshake is the state of a connection while it shakes hands.
+// handshake is the state of a connection during its TLS handshake.
 type handshake struct {
 	loop   *loop
-	id     id // of the connection
+	id     id // the connection
 	from   fair.Address
-	others *replaceable // those under way on listeners of its kind
-	place  *seat        // among them
-	out    []byte       // to be sent when the goroutine waits; owned by the goroutine, by the loop when it has ended
+	others *replaceable // all handshakes in progress on listeners of the same kind
+	place  *seat        // entry in others
+	// output to send when the goroutine next waits; owned by the goroutine, then by the loop
+	out []byte
 
-	mu      sync.Mutex
-	came    sync.Cond
-	in      []byte // of the peer; guarded by mu, owned by the loop when the goroutine has ended
-	ended   bool   // the peer sends no more; guarded by mu
-	aborted bool   // guarded by mu
+	mu   sync.Mutex
+	came sync.Cond
+	// input from the peer; guarded by mu, and owned by the loop after the goroutine ends
+	in      []byte
+	ended   bool // the peer has closed its side; guarded by mu
+	aborted bool // guarded by mu
 }
 
-// errNoTLS is why what speaks something else is closed.
+// errNoTLS means that a client sent something other than TLS to a TLS port.
 var errNoTLS = errors.New("the first bytes are no TLS")
 
-// beginsTLS tells whether b begins as TLS does, and whether the first record is whole.
+// beginsTLS reports whether b contains a complete first TLS record. It returns errNoTLS if b cannot
+// be the start of a TLS connection.
 func beginsTLS(b []byte) (whole bool, err error) {
 	const typeHandshake, maxRecord = 22, 16 << 10
 	if b[0] != typeHandshake || len(b) > 1 && b[1] != 3 {
@@ -64,7 +68,7 @@ func beginsTLS(b []byte) (whole bool, err error) {
 	return len(b) >= recordHead+size, nil
 }
 
-// shake takes what came from c while it shakes hands.
+// shake handles input of c during the TLS handshake, and returns the number of bytes consumed.
 func (l *loop) shake(c *conn, b []byte) int {
 	if c.speaksTLS() == nil {
 		whole, err := beginsTLS(b)
@@ -86,7 +90,8 @@ func (l *loop) shake(c *conn, b []byte) int {
 	return len(b)
 }
 
-// beginHandshake has the handshake of c done; false: too many wait already.
+// beginHandshake starts the TLS handshake of c. It returns false if too many handshakes are
+// waiting.
 func (l *loop) beginHandshake(c *conn) bool {
 	h := &handshake{loop: l, id: c.id, from: l.address(c), others: &l.g.shaking[c.kind()]}
 	h.place = h.others.enter(h.from, h.giveUp)
@@ -102,7 +107,7 @@ func (l *loop) beginHandshake(c *conn) bool {
 	return false
 }
 
-// giveUp closes the connection of h, for another one.
+// giveUp closes the connection of h in favor of a newer handshake.
 func (h *handshake) giveUp() {
 	h.loop.do(func(l *loop) {
 		if c := l.find(h.id); c != nil && c.state == handshaking {
@@ -111,7 +116,7 @@ func (h *handshake) giveUp() {
 	})
 }
 
-// do shakes hands.
+// do performs the handshake and reports the result to the loop.
 func (h *handshake) do(conn *tls.Conn) {
 	h.calculate()
 	err := conn.Handshake()
@@ -120,7 +125,7 @@ func (h *handshake) do(conn *tls.Conn) {
 	h.loop.do(func(l *loop) { l.shaken(h, err) })
 }
 
-// give adds to what came and returns how much of it waits.
+// give appends b to the input of the handshake, and returns the number of buffered bytes.
 func (h *handshake) give(b []byte) int {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -129,7 +134,7 @@ func (h *handshake) give(b []byte) int {
 	return len(h.in)
 }
 
-// end has the handshake know that nothing more comes.
+// end notifies the handshake that the peer has closed its side.
 func (h *handshake) end() {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -137,7 +142,7 @@ func (h *handshake) end() {
 	h.came.Signal()
 }
 
-// abort ends the handshake: its connection is closed.
+// abort stops the handshake because its connection has been closed.
 func (h *handshake) abort() {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -155,7 +160,7 @@ func (h *handshake) read(s *secure, p []byte) (int, error) {
 	switch {
 	case h.aborted:
 		return 0, net.ErrClosed
-	case len(h.in) == 0: // ended
+	case len(h.in) == 0: // The peer has closed its side.
 		return 0, io.EOF
 	}
 	n := s.records.take(p, h.in)
@@ -169,7 +174,8 @@ func (h *handshake) has() bool {
 	return len(h.in) > 0 || h.ended || h.aborted
 }
 
-// wait sends what is to be sent, then waits for the peer, and meanwhile lets others calculate.
+// wait sends the pending output and waits for input from the peer. It gives up its CPU slot
+// meanwhile.
 func (h *handshake) wait() {
 	h.rest()
 	out := h.out
@@ -183,18 +189,20 @@ func (h *handshake) wait() {
 	h.calculate()
 }
 
-// calculate waits until it may: the addresses take turns.
+// calculate waits for a CPU slot. Client addresses take turns.
 func (h *handshake) calculate() {
 	g := h.loop.g
 	g.joining.begin(h.from)
-	_ = g.calculating.Take(context.Background(), h.from, 1) // which has no end
+	// Take cannot fail, because the context never ends.
+	_ = g.calculating.Take(context.Background(), h.from, 1)
 	g.joining.end(h.from)
 }
 
-// rest lets others calculate.
+// rest releases the CPU slot.
 func (h *handshake) rest() { h.loop.g.calculating.Give(h.from, 1) }
 
-// sendHandshake sends out, and has the connection read, whose handshake waits for it.
+// sendHandshake sends out and resumes reading the connection, because its handshake needs more
+// input.
 func (l *loop) sendHandshake(id id, out []byte) {
 	c := l.find(id)
 	if c == nil || c.state != handshaking {
@@ -206,11 +214,11 @@ func (l *loop) sendHandshake(id id, out []byte) {
 	l.read(c, true)
 }
 
-// shaken goes on with a connection whose handshake has ended.
+// shaken continues with a connection whose handshake has finished or failed.
 func (l *loop) shaken(h *handshake, err error) {
 	if l.sendHandshake(h.id, h.out); err != nil {
 		if c := l.find(h.id); c != nil && c.state == handshaking {
-			c.aux.secure = nil // it has ended: while c lingers it holds nothing
+			c.aux.secure = nil // Release the TLS state, so that c uses no memory while it lingers.
 			l.weigh(c)
 			l.handshakeFailed(c, err)
 		}
@@ -245,7 +253,7 @@ func (l *loop) abortHandshake(c *conn) {
 	}
 }
 
-// handshakeFailed closes c. What crypto/tls had to say of it has been sent.
+// handshakeFailed closes c. Any alert from crypto/tls has already been sent.
 func (l *loop) handshakeFailed(c *conn, err error) {
 	l.g.cfg.Log.Debug("TLS handshake failed", "peer", l.peer(c), "err", err)
 	l.finish(c, HandshakeFailed)

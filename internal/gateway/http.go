@@ -10,7 +10,7 @@ import (
 	"gopush/internal/wire/ws"
 )
 
-// sniff looks at the first byte of c.
+// sniff starts protocol detection by looking at the first byte of c's input.
 func (l *loop) sniff(c *conn, b []byte) {
 	switch {
 	case isUpper(b[0]):
@@ -22,7 +22,8 @@ func (l *loop) sniff(c *conn, b []byte) {
 	}
 }
 
-// head waits for whole HTTP headers, if they are such.
+// head waits until the HTTP request headers in b are complete, and then routes the request. If b
+// turns out not to be HTTP, it tries the other protocols. It returns the number of bytes consumed.
 func (l *loop) head(c *conn, b []byte) int {
 	line, _, whole := bytes.Cut(b, []byte("\n"))
 	if whole && !isRequestLine(line) {
@@ -55,15 +56,15 @@ func (l *loop) headTooLong(c *conn, isHTTP bool, b []byte) {
 	l.refuseHTTP(c, errHead)
 }
 
-// isRequestLine tells whether line ends as HTTP's do: " HTTP/1.0" or " HTTP/1.1".
+// isRequestLine reports whether line ends with " HTTP/1.0" or " HTTP/1.1".
 func isRequestLine(line []byte) bool {
 	line = bytes.TrimSuffix(line, []byte("\r"))
 	n := len(line) - 1
 	return n > 0 && bytes.HasSuffix(line[:n], []byte(" HTTP/1.")) && (line[n] == '0' || line[n] == '1')
 }
 
-// headSize returns the length of the HTTP head that b begins with, its empty line included,
-// or 0 if it is not all there. Like net/http it takes a bare LF for a line end.
+// headSize returns the length of the HTTP request headers at the start of b, including the empty
+// line, or 0 if they are incomplete. Like net/http, it accepts a bare LF as a line ending.
 func headSize(b []byte) int {
 	for at := 0; ; {
 		i := bytes.IndexByte(b[at:], '\n')
@@ -80,8 +81,8 @@ func headSize(b []byte) int {
 	}
 }
 
-// mentionsWebSocket tells quickly that a head cannot be a WebSocket handshake, so that it
-// need not be parsed here.
+// mentionsWebSocket reports whether the request headers contain the word "websocket". It is a quick
+// test that avoids parsing requests which cannot be WebSocket handshakes.
 func mentionsWebSocket(head []byte) bool {
 	return bytes.Contains(bytes.ToLower(head), []byte("websocket"))
 }
@@ -118,20 +119,22 @@ func (l *loop) handshake(c *conn, b []byte, size int) int {
 	return size
 }
 
-// WebSocket is a Protocol whose clients connect to a path.
+// WebSocket is a Protocol that clients speak over a WebSocket at a certain URL path.
 type WebSocket interface {
 	Protocol
-	// Subprotocol returns that of those which the handshake r offers that the client is to speak; "": none.
+	// Subprotocol chooses one of the subprotocols that the handshake r offers, or returns "" for
+	// none.
 	Subprotocol(r *http.Request) string
-	// Opened carries out what the handshake r asks for, as Read does for a message.
+	// Opened handles what the handshake r requests, as Read does for a message.
 	Opened(s Session, r *http.Request, do *Step)
-	// Closing returns what a close frame says; 0: what the gateway says.
+	// Closing returns the code and text of the close frame. If code is 0, the gateway chooses them.
 	Closing(s Session, why Reason) (code int, text string)
-	// MaxMessage is how many bytes a message may have.
+	// MaxMessage returns the maximum size of a client's message in bytes.
 	MaxMessage(limits *Limits) int
 }
 
-// ServeWebSocket has clients that connect to path by WebSocket speak p. It is called before ln has connections.
+// ServeWebSocket makes ln serve the protocol p to WebSocket clients at path. It must be called
+// before ln has connections.
 func (ln *Listener) ServeWebSocket(path string, p WebSocket) {
 	all := map[string]WebSocket{path: p}
 	if before := ln.webSockets.Load(); before != nil {
@@ -162,7 +165,9 @@ func (l *loop) upgraded(c *conn, p WebSocket, reply []byte, deflate bool, r *htt
 	l.arrange(c, nil)
 }
 
-// forwarded has c come from where the handshake r says, if a trusted proxy sent it; false: it is refused for that.
+// forwarded sets the origin of c from the headers of the handshake r, if a trusted proxy sent it.
+// It returns false if it has refused c because of these headers or the limits of the forwarded
+// address.
 func (l *loop) forwarded(c *conn, r *http.Request) bool {
 	if len(l.g.limits.Load().TrustedProxies) == 0 {
 		return true
@@ -181,7 +186,8 @@ func (l *loop) forwarded(c *conn, r *http.Request) bool {
 	return true
 }
 
-// acceptWS checks a WebSocket handshake. from returns whose connection it came on.
+// acceptWS checks a WebSocket handshake and returns the reply or a refusal. The function from
+// returns the caller that sent r.
 func (g *Gateway) acceptWS(r *http.Request, p WebSocket, from func() trust.Caller) (reply []byte, deflate bool, refused *Refusal) {
 	if !g.allowsPage(r, from) {
 		return nil, false, errOrigin
@@ -193,7 +199,8 @@ func (g *Gateway) acceptWS(r *http.Request, p WebSocket, from func() trust.Calle
 	return reply, deflate, nil
 }
 
-// allowsPage reports whether the page that sent r may subscribe, if it was one. from returns whose connection r came on.
+// allowsPage reports whether the web page that sent r may subscribe. A request without an Origin
+// header is always allowed. The function from returns the caller that sent r.
 func (g *Gateway) allowsPage(r *http.Request, from func() trust.Caller) bool {
 	origin := r.Header.Get("Origin")
 	return origin == "" || g.cfg.Origins == nil || g.cfg.Origins(origin, from().Behind(r.Header))

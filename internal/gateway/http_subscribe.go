@@ -12,8 +12,12 @@ import (
 	"gopush/internal/wire/proxy"
 )
 
-// Subscribe has a client that sent a request to net/http subscribe, and speak p from then on: p's Joined begins the response. state is what
-// Session.State returns. The connection belongs to the gateway then. Otherwise the error is a *Refusal, or says that the client has gone.
+// Subscribe takes over the connection of a request that net/http has read, and subscribes it as
+// joins specify. The connection uses the protocol p from then on, and p.Joined writes the start of
+// the response. Session.State will return state.
+//
+// On success, the connection belongs to the gateway. Otherwise the error is a *Refusal, or means
+// that the client has disconnected.
 func (ln *Listener) Subscribe(w http.ResponseWriter, r *http.Request, p Protocol, state any, joins []Join) error {
 	err := ln.begin(w, r, func(from fair.Address) error {
 		checked, err := ln.g.checkAll(r.Context(), from, joins)
@@ -28,7 +32,8 @@ func (ln *Listener) Subscribe(w http.ResponseWriter, r *http.Request, p Protocol
 	return err
 }
 
-// clientOf returns the address that r comes from; not valid: it is not known.
+// clientOf returns the address of the client that sent r. The result is invalid if the address is
+// not known.
 func (g *Gateway) clientOf(r *http.Request) netip.AddrPort {
 	peer, _ := netip.ParseAddrPort(r.RemoteAddr)
 	peer = unmapped(peer)
@@ -46,7 +51,8 @@ func (g *Gateway) clientOf(r *http.Request) netip.AddrPort {
 	return peer
 }
 
-// Open has a client that sent a request to net/http speak p. head begins the response, and first is its first request. Errors are those of Subscribe.
+// Open is like Subscribe, but does not subscribe. It sends head as the start of the response, and
+// passes first to p as the client's first request. It returns the same errors as Subscribe.
 func (ln *Listener) Open(w http.ResponseWriter, r *http.Request, p Protocol, state any, head, first []byte) error {
 	return ln.begin(w, r, func(from fair.Address) error {
 		if hint, why := ln.g.unwelcome(from); why != 0 {
@@ -62,7 +68,8 @@ func (ln *Listener) Open(w http.ResponseWriter, r *http.Request, p Protocol, sta
 	})
 }
 
-// begin takes the connection of r back from net/http, if its client may connect and check allows it, and has a loop begin with it.
+// begin moves the connection of r from net/http to a loop, and calls the function begin there. It
+// does so only if the client may connect and check returns nil.
 func (ln *Listener) begin(w http.ResponseWriter, r *http.Request, check func(from fair.Address) error, begin func(*loop, *conn)) error {
 	o, err := ln.judge(r)
 	if err == nil {
@@ -80,21 +87,23 @@ func (ln *Listener) begin(w http.ResponseWriter, r *http.Request, check func(fro
 	return err
 }
 
-// StreamHead returns the head of a response that ends with its connection: in chunks, messages could not be shared by connections. It adds to h.
+// StreamHead returns the status line and headers of a response that lasts until the connection
+// closes. The response is not chunked, because connections could then not share the bytes of
+// messages. StreamHead modifies h.
 func StreamHead(h http.Header, contentType string) []byte {
 	h.Set("Content-Type", contentType)
 	h.Set("Cache-Control", "no-store, no-transform")
-	h.Set("X-Accel-Buffering", "no") // nginx would keep messages back
+	h.Set("X-Accel-Buffering", "no") // Otherwise nginx would buffer the messages.
 	h.Set("Connection", "close")
 	h.Set("Date", time.Now().UTC().Format(http.TimeFormat))
 	var b bytes.Buffer
 	b.WriteString("HTTP/1.1 200 OK\r\n")
-	_ = h.Write(&b) // a buffer takes everything
+	_ = h.Write(&b) // Writing to a bytes.Buffer cannot fail.
 	b.WriteString("\r\n")
 	return b.Bytes()
 }
 
-// judge returns where r comes from, or why its client may not connect.
+// judge returns the origin of r, or an error if its client may not connect.
 func (ln *Listener) judge(r *http.Request) (o origin, err error) {
 	if err := ln.g.CheckOrigin(r); err != nil {
 		return o, err
@@ -106,7 +115,8 @@ func (ln *Listener) judge(r *http.Request) (o origin, err error) {
 	return o, nil
 }
 
-// addressOf returns what the client of r, which comes from o, shares its part of what has a bound with.
+// addressOf returns the address whose share of limited resources the client of r uses. o is the
+// origin of r.
 func (ln *Listener) addressOf(r *http.Request, o *origin) fair.Address {
 	if o.client != (fair.Address{}) {
 		return o.client
@@ -114,7 +124,7 @@ func (ln *Listener) addressOf(r *http.Request, o *origin) fair.Address {
 	return fair.AddressOf(requestPeer(r))
 }
 
-// beginWith has c speak p, and subscribe.
+// beginWith sets the protocol and state of c, and subscribes it.
 func (l *loop) beginWith(c *conn, p Protocol, state any, joins []Join) {
 	l.speak(c, p)
 	c.more().state = state
@@ -124,7 +134,8 @@ func (l *loop) beginWith(c *conn, p Protocol, state any, joins []Join) {
 	l.arrange(c, nil)
 }
 
-// checkAll checks the tokens of a client, and that its keys are near. It waits for that.
+// checkAll checks the tokens of joins and makes the node receive their keys. It blocks until that
+// is done or ctx ends.
 func (g *Gateway) checkAll(ctx context.Context, from fair.Address, joins []Join) ([]Join, error) {
 	if hint, why := g.unwelcome(from); why != 0 {
 		return nil, comeBack(hint, why)
@@ -133,7 +144,8 @@ func (g *Gateway) checkAll(ctx context.Context, from fair.Address, joins []Join)
 	g.joining.begin(from)
 	queued := g.pool.runFor(from, func() {
 		defer g.joining.end(from)
-		checked := append([]Join(nil), joins...) // the caller may be gone
+		// Work on a copy, because the caller may have returned.
+		checked := append([]Join(nil), joins...)
 		g.check(from, checked)
 		done <- checked
 	})
@@ -149,7 +161,7 @@ func (g *Gateway) checkAll(ctx context.Context, from fair.Address, joins []Join)
 	}
 }
 
-// refusalOfAny returns why one of joins is refused, or nil.
+// refusalOfAny returns a *Refusal for the first refused join, or nil if there is none.
 func refusalOfAny(joins []Join) error {
 	for i := range joins {
 		switch j := &joins[i]; j.Why {
@@ -165,8 +177,9 @@ func refusalOfAny(joins []Join) error {
 	return nil
 }
 
-// Feed gives a connection bytes of its client that came in another way. number is what Session.Number returned, and isClient judges the state of the connection.
-// It reports whether there is such a connection.
+// Feed passes b to a connection as input that its client sent by another route. number is the
+// connection's Session.Number. The function isClient gets the connection's Session.State and must
+// confirm that it belongs to that client. Feed reports whether it found such a connection.
 func (g *Gateway) Feed(ctx context.Context, number uint64, isClient func(state any) bool, b []byte) (found bool) {
 	nth, id := parseNumber(number)
 	if nth >= len(g.loops) {

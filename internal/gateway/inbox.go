@@ -8,12 +8,13 @@ import (
 	"gopush/internal/message"
 )
 
-// inboxBytes bounds the payload that waits in a loop's inbox and in its walks. Above it
-// publishers wait in Admit until the loop has caught up; who is admitted already may pass it
-// by one message.
+// inboxBytes limits the payload that waits in a loop's inbox and fan-out passes. Above it,
+// publishers wait in Admit until the loop has caught up. A publisher that is already admitted may
+// exceed the limit by one message.
 const inboxBytes = 8 << 20
 
-// item is one thing for the holder of the loop's lock to do: a message to deliver, or do.
+// item is a task for the holder of the loop's lock: either a message to deliver or a function to
+// run.
 type item struct {
 	channel *channel.Channel
 	message *message.Message
@@ -21,17 +22,17 @@ type item struct {
 	do      func(*loop)
 }
 
-// inbox is the way into a loop for everybody else. Items leave in the order they came.
+// inbox is the FIFO queue through which other goroutines pass work to a loop.
 type inbox struct {
 	mu    sync.Mutex
 	room  sync.Cond
 	items []item // guarded by mu
 	spare []item // the slice that was drained last, for the next turn; guarded by mu
 
-	waiting atomic.Int64 // items; written under mu, read by anyone
-	bytes   atomic.Int64 // of payload not yet delivered
+	waiting atomic.Int64 // number of items; written under mu, read by anyone
+	bytes   atomic.Int64 // cost of the messages that are not delivered yet
 
-	timing timing // of what came in; the holder of the loop's lock owns it
+	timing timing // samples delivery latency; owned by the holder of the loop's lock
 }
 
 func (b *inbox) init() { b.room.L = &b.mu }
@@ -68,10 +69,11 @@ func (b *inbox) giveBack(items []item) {
 	b.mu.Unlock()
 }
 
-// maxSpareItems bounds what a burst leaves behind.
+// maxSpareItems is the largest capacity of a slice that is kept for reuse after a burst.
 const maxSpareItems = 4096
 
-// delivered takes messages off the account and lets publishers in.
+// delivered subtracts bytes from the size of the inbox, and wakes waiting publishers if it is no
+// longer full.
 func (b *inbox) delivered(bytes int64) {
 	if now := b.bytes.Add(-bytes); now <= inboxBytes && now+bytes > inboxBytes {
 		b.mu.Lock()
@@ -80,10 +82,10 @@ func (b *inbox) delivered(bytes int64) {
 	}
 }
 
-// crowded tells whether too much is under way.
+// crowded reports whether the undelivered messages exceed inboxBytes.
 func (b *inbox) crowded() bool { return b.bytes.Load() > inboxBytes }
 
-// admit waits while too much is under way.
+// admit blocks while the inbox is crowded.
 func (b *inbox) admit() {
 	if !b.crowded() {
 		return
@@ -95,5 +97,6 @@ func (b *inbox) admit() {
 	b.mu.Unlock()
 }
 
-// cost is what a message counts for while it waits: its payload and about what else it takes.
+// cost returns the bytes that an undelivered message counts for: its payload plus an estimated
+// overhead.
 func cost(m *message.Message) int64 { return int64(len(m.Payload)) + 64 }

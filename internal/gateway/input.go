@@ -22,7 +22,7 @@ func (b *buffer) consume(n int) {
 	}
 }
 
-// size returns how many bytes of memory b holds; nil holds none.
+// size returns the bytes of memory that b uses. b may be nil.
 func (b *buffer) size() int {
 	if b == nil {
 		return 0
@@ -30,7 +30,7 @@ func (b *buffer) size() int {
 	return sizeOfInput + cap(b.data)
 }
 
-// unread returns how many bytes of c's input wait to be carried out.
+// unread returns the number of bytes of c's input that have not been processed yet.
 func (c *conn) unread() int {
 	if c.in == nil {
 		return 0
@@ -38,7 +38,7 @@ func (c *conn) unread() int {
 	return len(c.in.bytes())
 }
 
-// input takes what was read from c. The bytes are the caller's.
+// input processes data that was read from c. It copies whatever it needs to keep.
 func (l *loop) input(c *conn, data []byte) {
 	kept, before := c.in, c.unread()
 	if kept != nil {
@@ -78,11 +78,12 @@ func (l *loop) awaitsEndOfHead(c *conn, b []byte, known int) bool {
 	if end := bytes.IndexByte(b[known:], '\n'); end < 0 {
 		return true
 	}
-	endsFirstLine := bytes.LastIndexByte(b[:known], '\n') < 0 // then it may turn out not to be HTTP
+	// If the first line ends now, the input may turn out not to be HTTP.
+	endsFirstLine := bytes.LastIndexByte(b[:known], '\n') < 0
 	return !endsFirstLine && headSize(b[known-emptyLine:]) == 0
 }
 
-// consume goes through b command by command and returns how much of it is done with.
+// consume processes b request by request and returns the number of bytes consumed.
 func (l *loop) consume(c *conn, b []byte) (used int) {
 	for used < len(b) && !c.hasEnded() {
 		before := c.state
@@ -94,8 +95,8 @@ func (l *loop) consume(c *conn, b []byte) (used int) {
 	return len(b)
 }
 
-// session does one thing with b: it returns how many bytes it is done with, or changes c's
-// state; neither means that more bytes are needed.
+// session processes the start of b according to c's state, and returns the number of bytes
+// consumed. If it consumes nothing and does not change the state, more input is needed.
 func (l *loop) session(c *conn, b []byte) int {
 	switch c.state {
 	case announced:

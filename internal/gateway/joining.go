@@ -8,36 +8,40 @@ import (
 	"gopush/internal/fair"
 )
 
-// When very many clients connect at once, as after a restart, they join at the rate at which the node can serve them, and subscribers do not suffer.
-// All are accepted, but while max_joining is reached nothing is done for new ones. They wait, and their addresses take turns. Where the wait would be
-// long, because the store is slow, clients are told when to come back instead.
+// When very many clients connect at once, as after a restart, connection setup is limited to the
+// rate that the node can serve without hurting existing subscribers. All connections are accepted,
+// but while max_joining is reached, new ones wait and their addresses take turns. If the wait would
+// be long because the store is slow, clients are rejected with a retry time instead.
 //
-//	accept ─> first bytes ─> line, by address ─> handshake, token, what was missed: at most max_joining ─> a few a turn ─> live
+//	accept ─> first bytes ─> queue, by address ─> handshake, token check, catch-up ─> live
+//	                                              (at most max_joining at once)
 //
-// An address alone may have all of max_joining. Beside it there is a quarter more, for addresses that have less than such a quarter: so one that floods
-// the node does not keep the others waiting. A client that connects and says nothing does not count.
+// A single address may use all of max_joining. An extra quarter is reserved for addresses that use
+// less than a quarter, so that an address that floods the node does not delay the others. A client
+// that connects and sends nothing does not count.
 
-// joining counts the work in progress for clients that join, of all loops.
+// joining counts the connection setup jobs in progress on all loops.
 type joining struct {
 	mu       sync.Mutex
-	most     int                  // max_joining; 0: any number; guarded by mu, as all below
-	of       map[fair.Address]int // work for each address
-	underWay int                  // the sum
-	taken    int                  // the same, but no address counts for more than most
+	most     int                  // max_joining, or 0 for no limit; guarded by mu, like all fields below
+	of       map[fair.Address]int // jobs in progress for each address
+	underWay int                  // total number of jobs in progress
+	taken    int                  // like underWay, but each address counts only up to most
 	ended    int64
 
-	since  time.Time // when ended was before
+	since  time.Time // start of the measuring interval, when ended had the value before
 	before int64
-	rate   float64 // that end in a second; 0: not known
+	rate   float64 // jobs finished per second; 0 if unknown
 }
 
 const (
-	joinsEvery  = 200 * time.Millisecond // how long the rate is measured, at least
-	joinsForget = 2 * time.Second        // and at most: nobody asked, so there was no hurry
+	joinsEvery = 200 * time.Millisecond // shortest interval over which the rate is measured
+	// a longer interval is discarded, because the node was not overloaded during it
+	joinsForget = 2 * time.Second
 	maxJoinHint = 30 * time.Second
 )
 
-// limit changes how much work there may be.
+// limit sets the maximum number of jobs in progress.
 func (j *joining) limit(most int) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
@@ -75,14 +79,14 @@ func (j *joining) end(from fair.Address) {
 	}
 }
 
-// size returns how much work is in progress.
+// size returns the number of jobs in progress.
 func (j *joining) size() int64 {
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	return int64(j.underWay)
 }
 
-// isFull reports whether nothing more may begin for an address.
+// isFull reports whether new jobs for an address have to wait.
 func (j *joining) isFull(from fair.Address) bool {
 	j.mu.Lock()
 	defer j.mu.Unlock()
@@ -90,7 +94,8 @@ func (j *joining) isFull(from fair.Address) bool {
 	return j.most > 0 && j.taken >= j.most && (j.of[from] >= extra || j.taken >= j.most+extra)
 }
 
-// wait returns how long it takes for what is under way to end, by how it went lately; 0: not known.
+// wait estimates from the recent rate how long the jobs in progress will take. It returns 0 if the
+// rate is not known.
 func (j *joining) wait(now time.Time) time.Duration {
 	j.mu.Lock()
 	defer j.mu.Unlock()
@@ -110,7 +115,8 @@ func (j *joining) wait(now time.Time) time.Duration {
 	return time.Duration(float64(j.underWay) / j.rate * float64(time.Second))
 }
 
-// crowd reports whether clients of an address have to wait before they join, and if that takes too long, when to come back.
+// crowd reports whether new clients from an address have to wait for admission. If the wait would
+// be too long, it also returns a retry time.
 func (g *Gateway) crowd(from fair.Address) (full bool, hint time.Duration) {
 	if !g.joining.isFull(from) {
 		return false, 0
@@ -122,18 +128,20 @@ func (g *Gateway) crowd(from fair.Address) (full bool, hint time.Duration) {
 	return true, hint
 }
 
-// mustWait reports whether a new connection of an address has to wait: to be served, or to be sent away.
+// mustWait reports whether a new connection from an address has to be queued, instead of being
+// served or rejected now.
 func (g *Gateway) mustWait(from fair.Address) bool {
 	full, hint := g.crowd(from)
 	return full && hint == 0
 }
 
 const (
-	joinLook     = 5 * time.Millisecond // how often a loop looks whether connections that wait to join may do so
-	joinsAtATurn = 16                   // how many of them do in a turn
+	// how often a loop checks whether queued connections can be admitted
+	joinLook     = 5 * time.Millisecond
+	joinsAtATurn = 16 // maximum number of queued connections admitted in one turn
 )
 
-// arrive has c, whose first bytes have come, join now or wait for its turn.
+// arrive admits or queues c, whose first bytes have arrived.
 func (l *loop) arrive(c *conn) {
 	from := l.address(c)
 	if !l.arrived.Has(from) && !l.g.mustWait(from) {
@@ -150,7 +158,8 @@ func (l *loop) arrive(c *conn) {
 	l.wakeAt(time.Now().Add(joinLook))
 }
 
-// speaksFirst returns what the first bytes of c are, which may join. Over TLS it arrives twice: to shake hands, and with what it asks for.
+// speaksFirst returns the state in which c continues after admission. A TLS connection passes
+// admission twice: before its handshake and before its first request.
 func (l *loop) speaksFirst(c *conn) state {
 	if c.flags&secured != 0 {
 		return sniffing
@@ -158,7 +167,7 @@ func (l *loop) speaksFirst(c *conn) state {
 	return l.g.all()[c.from].speaks()
 }
 
-// letArrive has some connections join that have waited for their turn.
+// letArrive admits some of the queued connections.
 func (l *loop) letArrive() {
 	if l.arrived.Len() == 0 {
 		return
@@ -177,7 +186,9 @@ func (l *loop) letArrive() {
 				l.read(c, true)
 			}
 			l.input(c, nil)
-			if c.inProgress() == nil { // only now: it may have been given away, and then nobody must be reading
+			// Resume reading only now. The input may have caused a handover, and no read may be in
+			// progress then.
+			if c.inProgress() == nil {
 				l.read(c, true)
 			}
 		}
@@ -187,20 +198,22 @@ func (l *loop) letArrive() {
 	}
 }
 
-// joined is what comes of work for one that joins.
+// joined is the result of a pool job for a client: a function that the loop must run.
 type joined struct {
 	then   func(*loop)
-	effort int // of then
+	effort int // cost of running then
 }
 
-// Effort of what is done for those that join, and how much of it there is in a turn: some hundred microseconds.
+// Effort measures the loop's work for connection setup. The budget of one turn, effortJoinsATurn,
+// corresponds to a few hundred microseconds.
 const (
 	effortToJoin     = 4
-	effortJoinBytes  = 1 << 10 // of what was missed, for each unit
+	effortJoinBytes  = 1 << 10 // bytes of missed messages per unit of effort
 	effortJoinsATurn = 64
 )
 
-// admit has the pool work for c, which joins, and then does what that returns, in a turn that has room for it; false: too much waits.
+// admit runs work in the pool as part of c's connection setup. The loop runs the result in a turn
+// that has effort left. admit returns false if the pool's queue is full.
 func (l *loop) admit(c *conn, work func() joined) bool {
 	from := l.address(c)
 	l.g.joining.begin(from)
@@ -215,7 +228,8 @@ func (l *loop) admit(c *conn, work func() joined) bool {
 	return queued
 }
 
-// letIn goes on with those that join, for about budget. Their addresses take turns.
+// letIn runs queued results of pool jobs until about budget effort is spent. Client addresses take
+// turns.
 func (l *loop) letIn(budget int) {
 	for budget > 0 {
 		next, ok := l.joins.Next()

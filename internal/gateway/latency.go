@@ -10,10 +10,11 @@ import (
 	"gopush/internal/message"
 )
 
-// How long messages take is measured for a few of them only, since reading the clock for each one would cost a part of its delivery. An ID is a
-// time, so it says without a clock whether its message is due:
+// Delivery latency is measured only for a sample of the messages, because reading the clock for
+// each would add noticeably to the cost of delivery. A message ID is a timestamp, so it shows
+// whether a sample is due without reading the clock:
 //
-//	step: a group has got its messages ─> choose, by the ID ─> sendBatch ─> end: the clock is read ─> Latencies
+//	step finishes a pass ─> choose, by ID ─> sendBatch ─> end reads the clock ─> Latencies
 
 // timeEvery is the time between two messages that a loop measures, as a difference of IDs.
 const timeEvery = int64(5 * time.Millisecond / message.MidTick)
@@ -21,10 +22,11 @@ const timeEvery = int64(5 * time.Millisecond / message.MidTick)
 // timing chooses the messages that a loop measures. The holder of the loop's lock owns it.
 type timing struct {
 	last int64 // ID of the message that was measured last
-	now  int64 // ID of the one to be measured when the batch has been sent; 0: none
+	now  int64 // ID of the message to measure after the batch is sent; 0 if none
 }
 
-// choose has the delivery of m measured if that is due. The clocks of other nodes, whose messages come here too, may be behind.
+// choose selects m for measurement if a sample is due. IDs can also go backwards, because messages
+// come from other nodes too, whose clocks may be behind.
 func (t *timing) choose(m *message.Message) {
 	if since := m.Mid - t.last; since >= timeEvery || since <= -timeEvery {
 		t.last, t.now = m.Mid, m.Mid
@@ -39,13 +41,15 @@ func (t *timing) end(s *Latencies) {
 	}
 }
 
-// latencyBounds are the upper bounds of the buckets of Latencies, in microseconds. The last bucket has none.
+// latencyBounds are the upper bounds of the buckets of Latencies, in microseconds. One more bucket
+// has no upper bound.
 var latencyBounds = [...]int64{
 	50, 70, 100, 150, 200, 300, 500, 700, 1000, 1500, 2000, 3000, 5000, 7000, 10_000, 15_000, 20_000, 30_000, 50_000, 70_000,
 	100_000, 150_000, 200_000, 300_000, 500_000, 700_000, 1_000_000, 2_000_000, 5_000_000, 10_000_000,
 }
 
-// LatencyBounds returns the upper bounds of the buckets that Latencies.Counts returns, but for the last one, which has none.
+// LatencyBounds returns the upper bounds of the buckets that Latencies.Counts returns. The last
+// bucket has no bound and is not included.
 func LatencyBounds() []time.Duration {
 	bounds := make([]time.Duration, len(latencyBounds))
 	for i, micros := range latencyBounds {
@@ -54,7 +58,8 @@ func LatencyBounds() []time.Duration {
 	return bounds
 }
 
-// Latencies counts how long messages took from their ID to the sockets of their subscribers. Written by loops, read by anyone.
+// Latencies is a histogram of the time from when a message got its ID until it was written to its
+// subscribers' sockets. The loops write it, and any goroutine may read it.
 type Latencies struct {
 	counts [len(latencyBounds) + 1]atomic.Int64 // by bucket
 	sum    atomic.Int64                         // nanoseconds
@@ -75,7 +80,7 @@ func (s *Latencies) Counts(dst []int64) []int64 {
 	return dst
 }
 
-// deliverySeconds is Latencies as a metric.
+// deliverySeconds exports Latencies as a Prometheus histogram.
 type deliverySeconds struct {
 	of   *Latencies
 	desc *prometheus.Desc

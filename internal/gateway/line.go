@@ -2,24 +2,26 @@ package gateway
 
 import "slices"
 
-// Those of a loop who wait for messages of the same group of a key stand in a line: what is stored is looked for by the
-// first alone, and by the next when it was found, since there may be more.
+// The blocking reads of one loop that wait on the same consumer group of a key form a queue. When a
+// message is stored, only the first read queries the store. If it finds something, the next read
+// queries too, since there may be more.
 
-// line is those who wait for messages of a group.
+// line is the queue of blocking reads for one consumer group of a key.
 type line struct {
-	waits   []*waiting // blocked or looking, the first to come first
-	looking *waiting   // who looks now; nil: nobody
-	upto    int64      // mid of the newest message that somebody looked for
-	more    bool       // something newer came while somebody looked
+	waits   []*waiting // in order of arrival; each is blocked or querying the store
+	looking *waiting   // the read that is querying the store; may be nil
+	upto    int64      // ID of the newest message that the queue was notified of
+	more    bool       // the store may have more messages, so the next read must query it
 }
 
-// lineName is what lines are found by: the subscriber set of a key, and the group that Redis knows.
+// lineName identifies a line by the subscriber set of the key and the name of the consumer group.
 type lineName struct {
 	ref   uint32
 	group string
 }
 
-// standInLine has wt wait behind the others of its group at each of its keys, unless it stands there already.
+// standInLine appends wt to the queue of its consumer group for each of its keys, unless it is
+// already there.
 func (l *loop) standInLine(c *conn, wt *waiting) {
 	for s := range c.subscriptions() {
 		if s.how&follows == 0 {
@@ -37,7 +39,8 @@ func (l *loop) standInLine(c *conn, wt *waiting) {
 	}
 }
 
-// leaveLine takes wt out of its lines, and has the next one look where wt did: more tells that something may be left for it.
+// leaveLine removes wt from its queues. If wt was querying the store and more is true, messages may
+// be left, so the next read in the queue queries the store.
 func (l *loop) leaveLine(c *conn, wt *waiting, more bool) {
 	for s := range c.subscriptions() {
 		if s.how&follows == 0 {
@@ -63,18 +66,19 @@ func (l *loop) leaveLine(c *conn, wt *waiting, more bool) {
 	}
 }
 
-// lookFirst has the first in line look.
+// lookFirst makes the first read in ln query the store.
 func (l *loop) lookFirst(ln *line) {
 	wt := ln.waits[0]
 	ln.looking, ln.more = wt, false
 	if wt.state == blocked {
 		l.look(l.remembered(wt.conn), wt)
 	} else {
-		wt.news = true // it looks for another key of its own
+		wt.news = true // It is already querying for another of its keys, and will query again.
 	}
 }
 
-// storedInLine tells those who wait for a group at ref of a message that was stored.
+// storedInLine notifies the queue of wt's consumer group at the subscriber set ref that the message
+// with the ID mid was stored.
 func (l *loop) storedInLine(ref uint32, wt *waiting, mid int64) {
 	ln := l.lines[lineName{ref, wt.Group}]
 	if ln == nil || mid <= ln.upto {
@@ -88,7 +92,8 @@ func (l *loop) storedInLine(ref uint32, wt *waiting, mid int64) {
 	l.lookFirst(ln)
 }
 
-// foundNothing has those go on waiting who stood behind wt while it looked.
+// foundNothing records that wt's query of the store found nothing. The first read of a queue
+// queries again only if a message was stored meanwhile.
 func (l *loop) foundNothing(c *conn, wt *waiting) {
 	for s := range c.subscriptions() {
 		ln := l.lines[lineName{s.ref, wt.Group}]

@@ -11,18 +11,18 @@ import (
 	"gopush/internal/trust"
 )
 
-// Listener is an address that is listened on. As a net.Listener it gives the connections that
-// turned out to speak plain HTTP, for an http.Server to serve; their queue is bounded by
-// max_connections.
+// Listener is an address that the gateway listens on. It implements net.Listener for an
+// http.Server: Accept returns the connections that turned out to speak plain HTTP. The queue of
+// these connections is bounded by max_connections.
 type Listener struct {
 	g        *Gateway
 	kind     Kind
-	number   uint8 // in g.listeners
+	number   uint8 // index in g.listeners
 	addr     net.Addr
-	tls      *tls.Config // nil: plain; set by ListenOn, never changed
-	stop     func()      // ends the accepting and nothing else
+	tls      *tls.Config // nil without TLS; set by ListenOn and never changed
+	stop     func()      // stops accepting, but leaves connections open
 	stopOnce sync.Once
-	local    atomic.Pointer[trust.Rule] // nil: every caller is a stranger; see TrustLocal
+	local    atomic.Pointer[trust.Rule] // if nil, no caller is trusted; see TrustLocal
 
 	services   atomic.Pointer[[]Service]
 	webSockets atomic.Pointer[map[string]WebSocket] // by path
@@ -33,7 +33,7 @@ type Listener struct {
 	closed bool       // guarded by mu
 }
 
-// maxListeners is what a connection can remember.
+// maxListeners follows from the size of conn.from, which is one byte.
 const maxListeners = 256
 
 // ListenConfig returns the options for a socket that is given to ListenOn.
@@ -49,7 +49,8 @@ func ListenConfig(kind Kind) *net.ListenConfig {
 	return lc
 }
 
-// Listen listens on addr for peers of kind. With TLS every connection speaks it; it is never guessed.
+// Listen listens on addr for peers of the given kind. If tlsConfig is not nil, every connection
+// must use TLS. TLS is never detected automatically.
 func (g *Gateway) Listen(ctx context.Context, kind Kind, addr string, tlsConfig *tls.Config) (*Listener, error) {
 	socket, err := ListenConfig(kind).Listen(ctx, "tcp", addr)
 	if err != nil {
@@ -58,7 +59,8 @@ func (g *Gateway) Listen(ctx context.Context, kind Kind, addr string, tlsConfig 
 	return g.ListenOn(kind, socket, tlsConfig)
 }
 
-// ListenOn is Listen on a socket that listens already, which is the gateway's from now on.
+// ListenOn is like Listen for a socket that is already listening. The gateway takes ownership of
+// the socket.
 func (g *Gateway) ListenOn(kind Kind, socket net.Listener, tlsConfig *tls.Config) (*Listener, error) {
 	ln := &Listener{g: g, kind: kind, addr: socket.Addr(), tls: tlsConfig, stop: func() {}}
 	ln.filled.L = &ln.mu
@@ -95,10 +97,10 @@ func (g *Gateway) all() []*Listener {
 	return g.listeners[:len(g.listeners):len(g.listeners)]
 }
 
-// Addr returns the address that ln got.
+// Addr returns the address that ln is bound to.
 func (ln *Listener) Addr() net.Addr { return ln.addr }
 
-// push gives c to Accept.
+// push queues c for Accept, or closes c if ln is closed.
 func (ln *Listener) push(c net.Conn) {
 	ln.mu.Lock()
 	defer ln.mu.Unlock()
@@ -126,7 +128,8 @@ func (ln *Listener) Accept() (net.Conn, error) {
 	return c, nil
 }
 
-// Close ends Accept once the queue is empty. The socket is the gateway's and stays.
+// Close makes Accept return net.ErrClosed once the queue is empty. The listening socket belongs to
+// the gateway and stays open.
 func (ln *Listener) Close() error {
 	ln.mu.Lock()
 	defer ln.mu.Unlock()

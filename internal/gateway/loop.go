@@ -17,87 +17,95 @@ import (
 	"gopush/internal/wire/ws"
 )
 
-// Budgets of one turn: who waits behind them waits no longer than they take.
+// Budgets for one turn. They bound how long other work has to wait.
 const (
-	readBuffer      = 64 << 10
-	pushBuffer      = 16 << 10 // of a connection that pushes: each request is much more work than its bytes
-	slice           = 512      // writes of walks before the loop looks at its sockets again
-	publisherRounds = 2        // times that a publisher drains the inbox before it leaves the rest to the loop
-	publisherWrites = 16       // writes that a publisher does itself before it leaves the rest to the loop
+	readBuffer = 64 << 10
+	// bytes read from a connection that pushes, whose requests cause much more work per byte
+	pushBuffer      = 16 << 10
+	slice           = 512 // fan-out writes before the loop polls its sockets again
+	publisherRounds = 2   // times that a publisher drains the inbox before it leaves the rest to the loop
+	publisherWrites = 16  // writes that a publisher does itself before it leaves the rest to the loop
 )
 
-// tick is how often deadlines are looked at.
+// tick is the interval at which deadlines are checked.
 const tick = time.Second
 
-// loop owns connections. Whoever holds mu may touch them: the loop's own goroutine, or a
-// publisher that found it free and delivers its message itself.
+// loop is an event loop and owns its connections. Only the holder of mu may access them. That is
+// either the loop's own goroutine, or a publisher that found mu unlocked and delivers its message
+// itself.
 type loop struct {
 	g     *Gateway
 	id    channel.SinkID // set by New
 	start time.Time
 	poll  poller
 	inbox inbox
-	load  atomic.Int64 // connections; written by the holder of mu, read by anyone
+	load  atomic.Int64 // number of connections; written by the holder of mu, read by anyone
 
-	mu         sync.Mutex // guards all below, and every connection
-	conns      slab[conn]
-	added      uint32   // number of the newest connection; the first has a random one, so that numbers of the last run are not used again
-	over       []uint32 // connections that have ended and are not forgotten yet
+	mu    sync.Mutex // guards all below, and every connection
+	conns slab[conn]
+	// id.gen of the newest connection; starts at a random value, so that numbers from before a
+	// restart are not reused
+	added      uint32
+	over       []uint32 // connections that have ended and are not removed yet
 	groups     slab[group]
-	fresh      uint32      // a group that nobody has yet: the next subscription may take it
-	walks      []uint32    // groups with messages to deliver, in turn
-	resting    []uint32    // groups with messages to deliver once they have rested
-	alarm      *time.Timer // wakes the loop when the first has
+	fresh      uint32      // an unused subscriber set, reserved for the next subscription to a new key
+	walks      []uint32    // subscriber sets with messages to deliver, in rotation
+	resting    []uint32    // subscriber sets that pause before their next pass; see rest.go
+	alarm      *time.Timer // wakes the loop at alarmAt; see wakeAt
 	alarmAt    time.Time
-	ended      []*walk // whose frames may be in the batch still
+	ended      []*walk // finished passes whose frames may still be in the batch
 	spareWalks []*walk
 	batch      []sending
-	sealed     frames // what is encrypted for connections and in the batch
-	opened     []byte // what was decrypted last
-	behind     []id   // connections of which more than was read is there
+	sealed     frames // ciphertext that is in the batch
+	opened     []byte // buffer for decrypted input
+	behind     []id   // TLS connections with buffered input to decrypt
 	chores     []chore
-	joins      fair.Queue[joined] // come of work for those that join; each waits for its turn
-	delivered  int64              // messages to connections, not yet in Stats
-	before     int64              // position of the client that messages are being sent to, without them; 0: nobody is sent any. See reached
+	joins      fair.Queue[joined] // results of pool jobs that wait for a turn
+	delivered  int64              // deliveries not yet added to Stats
+	before     int64              // the client's position before the messages now being sent, or 0; see reached
 	wheel      wheel
 	tokens     tokenHashes
 	expiring   expiring
 	scales     scales
-	origins    map[uint32]origin // by index, of connections whose peer's address is not all there is to know
-	hungry     hungry
-	shortSince time.Time      // since when long replies have found no free memory; zero: the last one did
-	arrived    fair.Queue[id] // connections that wait for their turn to join
-	buf        []byte         // what was read last
+	// by connection index; only for connections that have a non-zero origin
+	origins map[uint32]origin
+	hungry  hungry
+	// since when long replies have found no free memory; zero if the last one found some
+	shortSince time.Time
+	arrived    fair.Queue[id] // connections that wait for admission
+	buf        []byte         // read buffer
 	parser     ws.Parser
 	deflater   ws.Deflater
-	plain      []byte             // scratch of a frame
-	packed     []byte             // scratch of a compressed one
-	calls      calls              // what connections with requests share
-	asked      Step               // scratch of a request
+	plain      []byte             // scratch space for the payload of a frame
+	packed     []byte             // scratch space for a compressed payload
+	calls      calls              // request state shared by all connections
+	asked      Step               // scratch space for the current request
 	scratch    [256]any           // Step.Scratch, by the number of the protocol
-	found      []*message.Message // scratch of what a wait was for
-	reply      []byte             // scratch of its reply
-	lines      map[lineName]*line // of reads that wait for groups
-	deadlines  deadlines          // of reads that wait
-	drainAt    uint32             // the next connection that a drain looks at
-	draining   bool               // all are told to go, and nothing more is delivered
-	leaving    chan<- struct{}    // told when the last connection has gone; nil: nobody waits for it
-	closed     bool               // connections that still come are closed at once
+	found      []*message.Message // scratch space for the messages that end a blocking read
+	reply      []byte             // scratch space for the reply to a blocking read
+	lines      map[lineName]*line // queues of blocking reads for consumer groups
+	deadlines  deadlines          // timeouts of blocking reads
+	drainAt    uint32             // index of the next connection that a drain visits
+	draining   bool               // all connections are being dismissed, and new messages are dropped
+	leaving    chan<- struct{}    // notified when the last connection is closed; may be nil
+	closed     bool               // new connections are closed immediately
 }
 
-// poller waits for what concerns a loop: its sockets, if it has any itself, and wake.
-// It is the engine of the connections whose sockets it watches.
+// poller waits for the events of a loop: activity on the sockets that it watches, if any, and calls
+// of wake. It is also the engine of those sockets.
 type poller interface {
 	engine
-	// wait returns when there is something to do, or at the next tick; at once unless block.
+	// wait returns when there is an event or at the next tick. If block is false, it returns
+	// immediately.
 	wait(block bool)
-	// sendAll sends what sends ask for, to sockets that it watches, without checking, and sets their results.
+	// sendAll performs the sends and sets their results. It does not check that the sockets are
+	// ones that it watches.
 	sendAll(sends []sending)
 	// dispatch handles what wait found. The caller holds the loop's lock.
 	dispatch(*loop)
-	// wake ends a wait, this one or the next. Anyone may call it.
+	// wake interrupts the current or the next call of wait. Any goroutine may call it.
 	wake()
-	// end gives back what the poller has. No other method is called any more but wake.
+	// end releases the poller's resources. Only wake may be called afterwards.
 	end()
 }
 
@@ -105,7 +113,7 @@ func loopCount(n int) int {
 	if n == 0 {
 		n = runtime.GOMAXPROCS(0) / 2
 	}
-	return min(max(n, 1), channel.MaxSinks-1) // one is for links of other nodes
+	return min(max(n, 1), channel.MaxSinks-1) // One sink is reserved for the links of other nodes.
 }
 
 func newLoop(g *Gateway) (*loop, error) {
@@ -119,7 +127,8 @@ func newLoop(g *Gateway) (*loop, error) {
 	return l, err
 }
 
-// run turns until ctx ends and all that was posted before is done. All connections have been closed by then.
+// run runs turns until ctx ends and all work posted before that is done. All connections must be
+// closed before ctx ends.
 func (l *loop) run(ctx context.Context) {
 	defer context.AfterFunc(ctx, l.poll.wake)()
 	busy := false
@@ -132,13 +141,15 @@ func (l *loop) run(ctx context.Context) {
 	}
 }
 
-// turn does what there is to do, a slice of it, and tells whether anything is left. Who found
-// the lock taken meanwhile relies on the look at the inbox after it.
+// turn does a bounded amount of each kind of pending work, and reports whether any is left. It
+// checks the inbox after unlocking, which goroutines that failed to take the lock rely on.
 func (l *loop) turn() (busy bool) {
-	looked := l.seconds() // what has come since is read in the next turn
+	// Deadlines are compared with this time, because input that arrives later is only read in the
+	// next turn.
+	looked := l.seconds()
 	l.mu.Lock()
 	l.newTurn()
-	l.goOn() // who waited for this turn comes before who asks only now
+	l.goOn() // Postponed requests come before new ones.
 	l.decryptMore()
 	l.letArrive()
 	l.poll.dispatch(l)
@@ -155,15 +166,15 @@ func (l *loop) turn() (busy bool) {
 	return busy || l.inbox.waiting.Load() > 0
 }
 
-// hasMore tells whether anything waits for the next turn besides walks.
+// hasMore reports whether work other than fan-out passes is waiting for the next turn.
 func (l *loop) hasMore() bool {
 	return len(l.chores) > 0 || l.joins.Len() > 0 || len(l.calls.ready) > 0 || len(l.calls.later) > 0 || len(l.behind) > 0
 }
 
-// seconds is the time since the loop began, which deadlines are counted in.
+// seconds returns the whole seconds since the loop was created. Deadlines use this clock.
 func (l *loop) seconds() uint32 { return uint32(time.Since(l.start) / tick) }
 
-// in returns the moment d from now, rounded up.
+// in returns the value of the seconds clock after d, rounded up.
 func (l *loop) in(d time.Duration) uint32 {
 	return uint32((time.Since(l.start) + d + tick - 1) / tick)
 }
@@ -196,8 +207,9 @@ func (l *loop) Crowded() bool { return l.inbox.crowded() }
 // Admit implements channel.Sink.
 func (l *loop) Admit() { l.inbox.admit() }
 
-// Flush implements channel.Sink: if the loop is free, the caller does the work, so that a
-// single message needs no wake-up; if not, the holder of the lock looks again when it lets go.
+// Flush implements channel.Sink. If the loop's lock is free, the caller does the work itself, so
+// that a single message needs no wake-up. Otherwise the holder of the lock checks the inbox again
+// after unlocking.
 func (l *loop) Flush() {
 	for range publisherRounds {
 		if l.inbox.waiting.Load() == 0 || !l.mu.TryLock() {
@@ -210,7 +222,8 @@ func (l *loop) Flush() {
 	l.poll.wake()
 }
 
-// help does some of the loop's work for a caller that has taken the lock, and lets go of it.
+// help does some of the loop's work and reports whether more is left. The caller must hold the
+// lock, and help unlocks it.
 func (l *loop) help() (more bool) {
 	defer crash()
 	l.drain()
@@ -220,8 +233,9 @@ func (l *loop) help() (more bool) {
 	return more
 }
 
-// crash ends the process when its caller panics. Publishers are goroutines of net/http, which
-// recovers their panics: the loop would stay locked for ever, and nobody would know why.
+// crash, when deferred, terminates the process if the caller panics. Publishers run on goroutines
+// of net/http, which recovers panics. The loop would then stay locked forever with no sign of the
+// cause.
 func crash() {
 	if v := recover(); v != nil {
 		stack := debug.Stack()
@@ -230,7 +244,7 @@ func crash() {
 	}
 }
 
-// do has f run by whoever holds the loop's lock next.
+// do queues f to be run under the loop's lock. If the lock is free, f may run before do returns.
 func (l *loop) do(f func(*loop)) {
 	l.inbox.put(item{do: f})
 	l.Flush()
@@ -244,7 +258,8 @@ func (l *loop) after(d time.Duration, f func(*loop)) {
 	})
 }
 
-// drain empties the inbox: messages become work of the walks, and who pushed gets its answers.
+// drain empties the inbox. It queues messages for fan-out, runs the queued functions, and answers
+// finished pushes.
 func (l *loop) drain() {
 	for l.inbox.waiting.Load() > 0 || l.goOn() {
 		items := l.inbox.take()
@@ -261,7 +276,7 @@ func (l *loop) drain() {
 	l.flushPosted()
 }
 
-// find returns the connection with id, or nil if it has gone.
+// find returns the connection with id, or nil if it has ended.
 func (l *loop) find(id id) *conn {
 	if c := l.living(id.index); c != nil && c.gen == id.gen {
 		return c
@@ -277,7 +292,7 @@ func (l *loop) living(index uint32) *conn {
 	return nil
 }
 
-// remembered returns the connection with id, also one that has ended, or nil if it is forgotten.
+// remembered is like find, but also returns a connection that has ended and is not removed yet.
 func (l *loop) remembered(id id) *conn {
 	if c := l.conns.find(id.index); c != nil && c.gen == id.gen {
 		return c
@@ -285,7 +300,7 @@ func (l *loop) remembered(id id) *conn {
 	return nil
 }
 
-// each calls f for every connection, which may close it.
+// each calls f for every connection. f may close the connection.
 func (l *loop) each(f func(*conn)) {
 	for i := uint32(1); i <= l.conns.top; i++ {
 		if c := l.living(i); c != nil {
@@ -294,13 +309,14 @@ func (l *loop) each(f func(*conn)) {
 	}
 }
 
-// closeAll closes all connections, and has those that still come closed at once.
+// closeAll closes all connections, and makes the loop close new ones immediately.
 func (l *loop) closeAll() {
 	l.closed = true
 	l.each(func(c *conn) { l.close(c, Shutdown) })
 }
 
-// add makes a connection accepted by from, sniffing, with its first deadline.
+// add creates a connection for the listener from, in the state sniffing and with its first
+// deadline.
 func (l *loop) add(from *Listener, fd int32) *conn {
 	index := l.conns.take()
 	c := l.conns.at(index)
@@ -311,12 +327,12 @@ func (l *loop) add(from *Listener, fd int32) *conn {
 	return c
 }
 
-// close ends c at once. What waits for it is lost to it; nothing stored is.
+// close ends c immediately and discards its pending output. Stored messages stay in the store.
 func (l *loop) close(c *conn, why Reason) {
 	if c.hasEnded() {
 		return
 	}
-	if c.why == 0 { // else it was on its way already
+	if c.why == 0 { // If c was already closing, it keeps the first reason.
 		c.why = why
 	}
 	l.reportEnd(c, c.why, 0)
@@ -326,7 +342,8 @@ func (l *loop) close(c *conn, why Reason) {
 	l.retire(c)
 }
 
-// retire has the loop forget c before its turn ends. Until then c is there for all that is in progress.
+// retire marks c as ended. The loop removes c before the turn ends, so running code can still use
+// it until then.
 func (l *loop) retire(c *conn) {
 	if c.hasEnded() {
 		return
@@ -338,9 +355,10 @@ func (l *loop) retire(c *conn) {
 	l.over = append(l.over, c.index)
 }
 
-// forgetEnded forgets the connections that have ended. Nothing is in progress for any connection.
+// forgetEnded removes the connections that have ended. No code up the call stack may be using any
+// connection.
 func (l *loop) forgetEnded() {
-	for i := 0; i < len(l.over); i++ { // a flush may end more
+	for i := 0; i < len(l.over); i++ { // Sending the batch may end more connections.
 		c := l.conns.at(l.over[i])
 		l.settle(c)
 		if c.flags&givenAway == 0 {
@@ -358,7 +376,8 @@ func (l *loop) closeSocket(c *conn) {
 	case c.why == Slow:
 		bytes, messages := c.out.waits()
 		l.g.cfg.Log.Info("closed a slow connection", "peer", l.peer(c), "key", l.keyOf(c), "pending_bytes", bytes, "pending_messages", messages)
-	case c.state != flushing && c.state != lingering: // else finish has said so
+	// Otherwise finish has already logged the close.
+	case c.state != flushing && c.state != lingering:
 		l.debugClose(c, c.why)
 	}
 	if p := c.inProgress(); p != nil {
@@ -371,7 +390,7 @@ func (l *loop) closeSocket(c *conn) {
 	l.g.open.Add(-1)
 }
 
-// forget forgets c, whose socket is closed or somebody else's by now.
+// forget removes c from the loop. Its socket must have been closed or handed over.
 func (l *loop) forget(c *conn) {
 	if c.protocol != 0 {
 		l.g.speaking[c.protocol].Add(-1)
@@ -398,7 +417,7 @@ func (l *loop) debugClose(c *conn, why Reason) {
 	}
 }
 
-// keyOf returns the first key that c subscribes to; "": it has none, or none any more.
+// keyOf returns the key of c's first subscription, or "" if there is none.
 func (l *loop) keyOf(c *conn) string {
 	if c.first.ref == 0 {
 		return ""
@@ -406,7 +425,8 @@ func (l *loop) keyOf(c *conn) string {
 	return l.groups.at(c.first.ref).channel.Key()
 }
 
-// expired looks at c's tokens, or closes c, which was silent for too long. It is out of the wheel.
+// expired handles a connection that the timing wheel has taken out because a token check or its
+// deadline is due. It then puts c back into the wheel.
 func (l *loop) expired(c *conn) {
 	if l.wheel.takeLook(c) {
 		l.lookAtTokens(c)
@@ -417,7 +437,7 @@ func (l *loop) expired(c *conn) {
 	l.wheel.place(&l.conns, c)
 }
 
-// tooLate returns why c is closed, of which nothing has come.
+// tooLate returns the reason for closing c when it has sent nothing in time.
 func (l *loop) tooLate(c *conn) Reason {
 	if l.g.all()[c.from].speaks() == handshaking {
 		return HandshakeFailed
@@ -425,13 +445,15 @@ func (l *loop) tooLate(c *conn) Reason {
 	return FirstPacketTimeout
 }
 
-// closeSilent closes c, which was silent for too long.
+// closeSilent handles the deadline of c. Depending on the state, it closes c, extends the deadline,
+// or notifies the protocol.
 func (l *loop) closeSilent(c *conn) {
 	switch c.state {
 	case handshaking:
 		l.close(c, HandshakeFailed)
 	case queued:
-		l.wheel.set(&l.conns, c, l.in(l.g.limits.Load().FirstPacketTimeout)) // it is the node that is slow
+		// The delay is the node's fault, not the client's.
+		l.wheel.set(&l.conns, c, l.in(l.g.limits.Load().FirstPacketTimeout))
 	case arriving:
 		l.close(c, l.tooLate(c))
 	case announced, sniffing, inHead:
@@ -439,7 +461,8 @@ func (l *loop) closeSilent(c *conn) {
 	case flushing, lingering:
 		l.close(c, Lingered)
 	case open:
-		if p := c.inProgress(); p != nil && p.waits { // likewise: its request has come, and waits for a turn
+		// The request has arrived and waits for a turn, so the client is not at fault.
+		if p := c.inProgress(); p != nil && p.waits {
 			l.wheel.set(&l.conns, c, l.in(tick))
 			return
 		}

@@ -9,34 +9,37 @@ import (
 	"gopush/internal/trust"
 )
 
-// What a client speaks is known by its first bytes:
+// The gateway detects a client's protocol from its first bytes:
 //
-//	a capital letter ─> HTTP? ─┬─ GET /sub, Upgrade: websocket ─> the WebSocket protocol of that path
-//	                           ├─ a plain request that a protocol matches ─> that protocol
-//	                           └─ everything else ─> net/http
-//	others ────────────────────> the first protocol of the listener that matches
+//	capital letter ─> HTTP? ─┬─ GET /sub, Upgrade: websocket ─> WebSocket protocol of the path
+//	                         ├─ a plain request that a protocol matches ─> that protocol
+//	                         └─ any other request ─> net/http
+//	anything else ───────────> the first protocol of the listener that matches
 
 // Match says whether a protocol is the one that a client speaks.
 type Match uint8
 
 const (
-	No       Match = iota
-	Yes            //
-	NeedMore       // more bytes will tell
+	No Match = iota
+	Yes
+	NeedMore // more bytes are needed to decide
 )
 
-// Service is a protocol of a listener, and how its clients are known.
+// Service is a protocol that a listener offers, with the function that recognizes its clients.
 type Service struct {
 	Protocol Protocol
-	Match    func(first []byte) Match // first is all that has come
+	Match    func(first []byte) Match // first is all input received so far
 
-	// Requests has Match get the HTTP requests of an admin listener, with whole headers. A connection on which one matches speaks Protocol until that hands over.
+	// Requests means that Match is called for the HTTP requests of an admin listener, once their
+	// headers are complete. After a match, the connection uses Protocol until Protocol hands it
+	// over to net/http.
 	Requests bool
 
-	// Hijack, if it is not nil, gets the connection, which is no connection of the gateway any more. unread is what was read of it, from its caller, as all
-	// protocols are told. It does not block.
+	// Hijack, if not nil, takes over the connection, which then no longer belongs to the gateway.
+	// unread is the input read so far, and from is the same trust information that protocols get.
+	// Hijack must not block.
 	Hijack func(conn net.Conn, unread []byte, from trust.Caller)
-	Count  *atomic.Int64 // of such connections
+	Count  *atomic.Int64 // counts the hijacked connections
 }
 
 // Serve adds a service to ln. Services are asked in the order in which they are added.
@@ -62,7 +65,7 @@ func (l *loop) offered(c *conn) []Service {
 	return nil
 }
 
-// match finds the protocol of c, whose first bytes are no HTTP.
+// match detects the protocol of c, whose first bytes are not HTTP.
 func (l *loop) match(c *conn, b []byte) {
 	for _, s := range l.offered(c) {
 		if s.Requests {
@@ -81,7 +84,7 @@ func (l *loop) match(c *conn, b []byte) {
 	l.finish(c, BadCommand)
 }
 
-// begins has c speak the protocol of s.
+// begins switches c to the protocol of s, or lets s hijack it.
 func (l *loop) begins(c *conn, s Service, b []byte) {
 	if s.Hijack == nil {
 		l.speak(c, s.Protocol)
@@ -100,7 +103,8 @@ func (l *loop) begins(c *conn, s Service, b []byte) {
 	s.Hijack(nc, bytes.Clone(b), from)
 }
 
-// matchRequest has c, whose first headers are whole, speak a protocol that takes the request; false: none does.
+// matchRequest switches c to a protocol that accepts the HTTP request in b, and reports whether
+// there is one. The request headers must be complete.
 func (l *loop) matchRequest(c *conn, b []byte) bool {
 	for _, s := range l.offered(c) {
 		if s.Requests && s.Match(b) == Yes {
@@ -112,7 +116,8 @@ func (l *loop) matchRequest(c *conn, b []byte) bool {
 	return false
 }
 
-// MatchCommand matches connections whose first command is name, in any case, in the form of RESP.
+// MatchCommand returns a Service.Match function for connections whose first command is the RESP
+// command name. It ignores case.
 func MatchCommand(name string) func(first []byte) Match {
 	const longestCount = len("*1000000000\r\n")
 	want := fmt.Appendf(nil, "$%d\r\n%s\r\n", len(name), name)

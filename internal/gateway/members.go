@@ -6,15 +6,17 @@ import (
 	"time"
 )
 
-// members is a set of indexes into a slab. Going through it from the least to the greatest is
-// going through memory in order, however the members came and went.
+// members is a set of indexes into a slab. Iterating in ascending order visits the slab in memory
+// order, regardless of the order in which members were added and removed.
 type members struct {
-	blocks []block // by number; none is empty
+	blocks []block // sorted by number; none is empty
 	size   int
-	rested time.Time // no walk of the group begins before; here, since small groups have no use for it
+	// earliest start of the next fan-out pass; kept here because small subscriber sets do not need
+	// it
+	rested time.Time
 }
 
-// block has blockSize members at most, those from number*blockSize on, a bit each.
+// block is a bit set for the blockSize indexes that start at number*blockSize.
 type block struct {
 	number uint32
 	bits   [blockSize / 64]uint64
@@ -22,7 +24,7 @@ type block struct {
 
 const blockSize = 256
 
-// search returns where the block with number is, or belongs.
+// search returns the position of the block with number, or the position at which to insert it.
 func (m *members) search(number uint32) (at int, found bool) {
 	low, high := 0, len(m.blocks)
 	for low < high {
@@ -66,10 +68,10 @@ func (m *members) remove(index uint32) {
 	}
 }
 
-// minBlocks is the room that is not worth giving back.
+// minBlocks is the capacity up to which the slice of blocks is not worth shrinking.
 const minBlocks = 16
 
-// next returns the first member that is not below from; 0: there is none.
+// next returns the lowest member that is at least from, or 0 if there is none.
 func (m *members) next(from uint32) uint32 {
 	number, word, bit := place(from)
 	at, found := m.search(number)

@@ -6,7 +6,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 )
 
-// Register makes what g counts metrics.
+// Register registers the gateway's metrics with reg.
 func (g *Gateway) Register(reg prometheus.Registerer) {
 	s := &g.Stats
 	counter(reg, "gopush_connections_accepted_total", "Connections accepted.", nil, &s.Accepted)
