@@ -11,29 +11,35 @@ import (
 	"gopush/internal/wire/proxy"
 )
 
-// Where a connection comes from is its peer's address, or, behind a proxy of trusted_proxies, what that says:
+// The origin of a connection is the address of its peer. If the peer is in trusted_proxies, it is
+// the client address that the proxy reports:
 //
-//	accept ─┬─ from a trusted proxy: announced ─> PROXY header ─┐
-//	        └─ from anybody else ───────────────────────────────┴─> limits of its address ─> its first bytes
-//	WebSocket handshake, from a trusted proxy ─> X-Forwarded-For or Forwarded ─> limits of its address
+//	accept ─┬─ from a trusted proxy ─> PROXY header ─┐
+//	        └─ from any other peer ──────────────────┴─> limits of the address ─> first bytes
 //
-// It is remembered for those connections only where it is not simply their peer's, or counts.
+//	WebSocket handshake from a trusted proxy ─> X-Forwarded-For or Forwarded ─> limits
+//
+// A loop stores the origin only for connections that are forwarded, unproven, or counted towards
+// the limits of their address.
 
-// origin is what is remembered of where a connection comes from.
+// origin records where a connection comes from.
 type origin struct {
-	addr      netip.AddrPort // not valid: its peer's, or, if it is forwarded, not known
-	forwarded bool           // a proxy passes it on for a client
-	counted   bool           // by Gateway.addresses, under client
-	client    fair.Address   // remembered while the connection counts or is unproven
-	seat      *seat          // among the unproven; nil: it is none of them
+	// the forwarded address; invalid if the connection is direct or the address is unknown
+	addr      netip.AddrPort
+	forwarded bool         // a proxy forwards the connection for a client
+	counted   bool         // Gateway.addresses counts the connection under client
+	client    fair.Address // kept while the connection is counted or unproven
+	seat      *seat        // entry in Gateway.unproven; nil if the connection is proven
 }
 
-// trustsProxy tells whether what the peer at a says of whom it forwards is believed.
+// trustsProxy reports whether the peer at a is trusted to report client addresses.
 func (l *Limits) trustsProxy(a netip.Addr) bool {
 	return slices.ContainsFunc(l.TrustedProxies, func(p netip.Prefix) bool { return p.Contains(a) })
 }
 
-// receive judges a connection that has been accepted from the address from; ok: it may come in.
+// receive applies the connection limits to a connection that was just accepted from the address
+// from. It returns the origin and the initial state, and reports whether the connection is
+// admitted.
 func (g *Gateway) receive(kind Kind, from netip.AddrPort) (o origin, s state, ok bool) {
 	limits := g.limits.Load()
 	if limits.trustsProxy(from.Addr()) {
@@ -55,8 +61,9 @@ func (g *Gateway) receive(kind Kind, from netip.AddrPort) (o origin, s state, ok
 	return o, sniffing, ok
 }
 
-// countAddress counts a connection from a, or returns why it is refused. Those from this machine, those of trusted proxies, who come for many, and those to admin and
-// ops listeners are not limited.
+// countAddress counts a connection from a towards the per-address limits, or returns the reason for
+// refusing it. The limits do not apply to loopback addresses, to trusted proxies, which serve many
+// clients, or to admin and ops listeners.
 func (g *Gateway) countAddress(o *origin, kind Kind, a netip.Addr) Reason {
 	o.client = fair.AddressOf(a)
 	limits := g.limits.Load()
@@ -70,7 +77,8 @@ func (g *Gateway) countAddress(o *origin, kind Kind, a netip.Addr) Reason {
 	return why
 }
 
-// discount is told that a connection of o has gone.
+// discount removes a connection with origin o from the per-address counts and from the unproven
+// connections.
 func (g *Gateway) discount(o *origin) {
 	if o.counted {
 		g.addresses.leave(o.client)
@@ -80,7 +88,7 @@ func (g *Gateway) discount(o *origin) {
 	o.seat = nil
 }
 
-// setOrigin remembers where c comes from, if there is anything to remember.
+// setOrigin stores the origin of c, unless it holds no information.
 func (l *loop) setOrigin(c *conn, o origin) {
 	if !o.counted && o.seat == nil {
 		o.client = fair.Address{}
@@ -94,7 +102,8 @@ func (l *loop) setOrigin(c *conn, o origin) {
 	l.origins[c.index] = o
 }
 
-// takeOrigin forgets where c comes from, and returns it: it counts still.
+// takeOrigin removes the origin of c from the loop and returns it. It stays counted until discount
+// is called.
 func (l *loop) takeOrigin(c *conn) origin {
 	if len(l.origins) == 0 {
 		return origin{}
@@ -114,7 +123,7 @@ func (l *loop) peer(c *conn) string {
 	return "unknown"
 }
 
-// peerAddr returns the address that c comes from; not valid: it is not known.
+// peerAddr returns the address of c's client. The result is invalid if the address is not known.
 func (l *loop) peerAddr(c *conn) netip.AddrPort {
 	if o, ok := l.origins[c.index]; ok && (o.forwarded || o.addr.IsValid()) {
 		return unmapped(o.addr)
@@ -126,7 +135,7 @@ func unmapped(a netip.AddrPort) netip.AddrPort {
 	return netip.AddrPortFrom(a.Addr().Unmap().WithZone(""), a.Port())
 }
 
-// introduce takes the PROXY header of c, which a trusted proxy may send first, and returns its size.
+// introduce parses the PROXY header that a trusted proxy may send first on c, and returns its size.
 func (l *loop) introduce(c *conn, b []byte) int {
 	h, err := proxy.Parse(b)
 	switch {
@@ -150,7 +159,7 @@ func (l *loop) introduce(c *conn, b []byte) int {
 	return h.Size
 }
 
-// begins returns the state of a new connection of ln, behind a PROXY header.
+// begins returns the initial state of a connection to ln, after any PROXY header.
 func (ln *Listener) begins() state {
 	if ln.kind == Public {
 		return arriving
@@ -158,7 +167,7 @@ func (ln *Listener) begins() state {
 	return ln.speaks()
 }
 
-// speaks returns what the first bytes of a connection of ln are that may join.
+// speaks returns the state of a connection to ln once it has been admitted.
 func (ln *Listener) speaks() state {
 	if ln.tls != nil && ln.g.usesEpoll() {
 		return handshaking
@@ -166,7 +175,8 @@ func (ln *Listener) speaks() state {
 	return sniffing
 }
 
-// originOf returns what h says of where a connection comes from, or why it is refused.
+// originOf returns the origin that the PROXY header h reports, and the reason if the connection is
+// refused.
 func (g *Gateway) originOf(kind Kind, h *proxy.Header) (o origin, why Reason) {
 	if h.Local {
 		return o, 0
@@ -175,8 +185,8 @@ func (g *Gateway) originOf(kind Kind, h *proxy.Header) (o origin, why Reason) {
 	return o, g.countAddress(&o, kind, h.Source.Addr())
 }
 
-// forwardedFor returns where the handshake r, which came from the address peer, comes from if it was forwarded by a trusted proxy, or why it is
-// refused.
+// forwardedFor returns the origin that the headers of r report, or a refusal. It returns the zero
+// origin unless peer, the sender of r, is a trusted proxy that forwarded the request.
 func (g *Gateway) forwardedFor(r *http.Request, peer netip.Addr) (o origin, refused *Refusal) {
 	limits := g.limits.Load()
 	if !limits.trustsProxy(peer) {
@@ -199,16 +209,16 @@ func (g *Gateway) forwardedFor(r *http.Request, peer netip.Addr) (o origin, refu
 	return o, nil
 }
 
-// guest is a forwarded connection that was given away.
+// guest is a hijacked connection that a proxy has forwarded.
 type guest struct {
 	net.Conn
 	origin origin
 }
 
-// RemoteAddr returns the address of who stands behind the connection.
+// RemoteAddr returns the address of the client behind the proxy.
 func (c *guest) RemoteAddr() net.Addr { return c.origin.remote(c.Conn) }
 
-// remote returns the address that nc, which has this origin, comes from.
+// remote returns the client address of nc, whose origin is o.
 func (o *origin) remote(nc net.Conn) net.Addr {
 	if !o.forwarded {
 		return nc.RemoteAddr()
@@ -219,7 +229,7 @@ func (o *origin) remote(nc net.Conn) net.Addr {
 	return net.TCPAddrFromAddrPort(o.addr)
 }
 
-// unknownAddr is the address of a client that its proxy does not tell.
+// unknownAddr stands for a client address that the proxy did not report.
 type unknownAddr struct{}
 
 func (unknownAddr) Network() string { return "tcp" }

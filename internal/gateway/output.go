@@ -6,27 +6,28 @@ import (
 	"slices"
 )
 
-// queue has output that waits until a connection can take it. The slices are shared with
-// other connections: they are never changed.
+// queue holds the output that a connection's socket has not accepted yet. The byte slices may be
+// shared with other connections and must never be changed.
 type queue struct {
 	chunks   []chunk // never empty
-	messages int     // in chunks
-	bytes    int     // in those chunks that have messages
+	messages int     // number of pending messages in chunks
+	bytes    int     // size of the chunks that contain messages
 
-	moved uint32 // second at which something of it was taken last
+	moved uint32 // second at which the socket last accepted some of the output
 
-	own    int // bytes that nobody else holds
-	shared int // bytes that others may wait for, too
+	own    int // bytes of memory that only this queue uses
+	shared int // bytes that other queues may refer to as well
 }
 
-// chunk is some bytes and how many messages end in it; 0: it does not count as waiting, for what
-// made it has a bound of its own.
+// chunk is a piece of output, with the number of messages that end in it. If messages is 0, the
+// chunk does not count towards the limits on pending output, because its producer has its own
+// limit.
 type chunk struct {
 	bytes    []byte
 	messages int32
-	own      uint32 // how much memory nobody else has a part of
-	of       *held  // what others may hold, too; nil: nobody does
-	after    int64  // the client has the message with this ID when it has what waits before this chunk
+	own      uint32 // bytes of memory that only this chunk uses
+	of       *held  // the shared buffer that contains bytes; nil if they are not shared
+	after    int64  // ID of the last message that precedes this chunk
 }
 
 func (q *queue) put(s *scales, c chunk) {
@@ -41,7 +42,7 @@ func (q *queue) put(s *scales, c chunk) {
 	}
 }
 
-// letGo takes c, what is left of it, off the account.
+// letGo subtracts what is left of c from the totals of q.
 func (q *queue) letGo(s *scales, c *chunk) {
 	q.messages -= int(c.messages)
 	if c.messages > 0 {
@@ -53,8 +54,8 @@ func (q *queue) letGo(s *scales, c *chunk) {
 	}
 }
 
-// lend returns the first bytes, at most so many, for somebody to write. The chunks that they are of
-// do not count as waiting any more.
+// lend returns up to most bytes from the front of q for a writer goroutine. The chunks that contain
+// them no longer count as pending.
 func (q *queue) lend(most int) (bufs net.Buffers) {
 	for i := 0; i < len(q.chunks) && most > 0; i++ {
 		c := &q.chunks[i]
@@ -70,7 +71,7 @@ func (q *queue) lend(most int) (bufs net.Buffers) {
 	return bufs
 }
 
-// written takes the first n bytes out and tells whether anything is left.
+// written removes the first n bytes from q and reports whether any are left.
 func (q *queue) written(s *scales, n int) (left bool) {
 	whole := 0
 	for n > 0 {
@@ -87,7 +88,7 @@ func (q *queue) written(s *scales, n int) (left bool) {
 	return len(q.chunks) > 0
 }
 
-// cut takes the first n bytes of c out, not all of it.
+// cut removes the first n bytes of c. n must be less than the length of c.
 func (q *queue) cut(c *chunk, n int) {
 	if c.messages > 0 {
 		q.bytes -= n
@@ -98,7 +99,7 @@ func (q *queue) cut(c *chunk, n int) {
 	c.bytes = c.bytes[n:]
 }
 
-// forget lets go of all that waits.
+// forget discards all output in q.
 func (q *queue) forget(s *scales) {
 	for i := range q.chunks {
 		q.letGo(s, &q.chunks[i])
@@ -106,7 +107,8 @@ func (q *queue) forget(s *scales) {
 	q.chunks = nil
 }
 
-// waits returns how much waits in q, which may be nil: who fell behind is closed with nothing on its way.
+// waits returns the pending bytes and messages in q. q may be nil, because a subscriber that
+// switched to catch-up can be closed as slow without pending output.
 func (q *queue) waits() (bytes, messages int) {
 	if q == nil {
 		return 0, 0
@@ -114,7 +116,7 @@ func (q *queue) waits() (bytes, messages int) {
 	return q.bytes, q.messages
 }
 
-// rest returns all bytes that are left, one after the other.
+// rest returns all bytes of q as one slice.
 func (q *queue) rest() (all []byte) {
 	if q != nil {
 		for i := range q.chunks {
@@ -124,28 +126,30 @@ func (q *queue) rest() (all []byte) {
 	return all
 }
 
-// engine moves the bytes of connections. There are two: they differ in reading, writing
-// and waking, and in nothing else.
+// engine does the I/O of connections. The two implementations, epoll and netConn, differ only in
+// how they read, write and wake the loop.
 type engine interface {
-	// read goes on or stops reading c, as its flag paused says.
+	// read pauses or resumes reading c, according to its flag paused.
 	read(c *conn)
-	// flush goes on with c.out, now or when there is room; the loop's written is told.
+	// flush writes c.out, now or when the socket is writable, and reports progress to loop.written.
 	flush(l *loop, c *conn)
-	// shutdown tells the peer that nothing more comes.
+	// shutdown closes the writing side of the socket.
 	shutdown(l *loop, c *conn)
-	// close closes the socket. c is forgotten next.
+	// close closes the socket. The loop removes c next.
 	close(l *loop, c *conn)
-	// detach takes the socket out of the engine. c has ended then.
+	// detach takes the socket out of the engine and returns it. The caller must then end c.
 	detach(l *loop, c *conn) (net.Conn, error)
-	// keepAlive has the system find out when the peer has gone without a word: c has no heartbeat.
+	// keepAlive enables TCP keep-alive, to detect a dead peer on a connection without heartbeats.
 	keepAlive(c *conn)
-	// unacknowledged returns how many bytes c's socket has taken and the peer has not acknowledged; -1: that is not known.
+	// unacknowledged returns how many bytes written to c's socket the peer has not acknowledged, or
+	// -1 if that is not known.
 	unacknowledged(c *conn) int
-	// peerAddr returns the address of the other end; not valid: it is not known, or not any more.
+	// peerAddr returns the remote address of the socket. The result is invalid if the address is
+	// not known, or no longer known.
 	peerAddr(c *conn) netip.AddrPort
 }
 
-// engine returns what moves c's bytes.
+// engine returns the engine that does the I/O of c.
 func (l *loop) engine(c *conn) engine {
 	if c.fd < 0 {
 		return c.aux.net
@@ -153,15 +157,16 @@ func (l *loop) engine(c *conn) engine {
 	return l.poll
 }
 
-// overfull tells whether so much more would be too much. Where nothing waits there is room for
-// any one message.
+// overfull reports whether adding bytes and messages to c's queue would exceed the limits on
+// pending output. A queue without pending messages accepts any single message.
 func (l *loop) overfull(c *conn, bytes, messages int) bool {
 	limits := l.g.limits.Load()
 	return messages > 0 && c.out.messages > 0 &&
 		(c.out.bytes+bytes > limits.MaxPendingBytes || c.out.messages+messages > limits.MaxPendingMessages)
 }
 
-// written is told by the engine: n bytes of c.out have left, or the connection has failed.
+// written is called by the engine when it has written n bytes of c.out, or when writing has failed
+// with err.
 func (l *loop) written(c *conn, n int, err error) {
 	if err != nil {
 		l.close(c, Failed)

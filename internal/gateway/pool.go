@@ -8,8 +8,9 @@ import (
 )
 
 const (
-	poolWorkers = 96      // how many things that may block run at once for all loops
-	poolQueue   = 1 << 16 // how many may wait; a client that comes then is closed, to come back later
+	poolWorkers = 96 // maximum number of concurrent jobs, for all loops together
+	// maximum number of queued jobs; further clients are disconnected and must retry
+	poolQueue = 1 << 16
 
 	// networkWorkers replaces poolWorkers if the store is reached over a network. Workers then
 	// mostly wait for answers, and the store's client sends their calls together. With a round trip
@@ -21,25 +22,26 @@ const (
 	networkLinger = 100 * time.Millisecond
 )
 
-// pool runs what a loop must not wait for: store reads, token checks.
+// pool runs jobs that would block a loop, such as store reads and token checks.
 //
-//	runFor ─┬─ the address has less than its share ─> jobs ─> workers
+//	runFor ─┬─ the address uses less than its share ─> jobs ─> workers
 //	        └─ later ─ when one of its jobs has ended ──^
 type pool struct {
-	most   int           // workers; set by newPool, never changed
+	most   int           // maximum number of workers; never changed
 	linger time.Duration // for how long idle workers stay; set before the first job
 	wg     sync.WaitGroup
 
 	mu      sync.Mutex
 	jobs    []func() // guarded by mu
-	running int      // workers; guarded by mu
+	running int      // number of workers; guarded by mu
 	stopped bool     // guarded by mu
 
-	idle    []chan func() // of the workers that linger, the most recent one last; guarded by mu
+	idle    []chan func() // one channel per idle worker, the most recent one last; guarded by mu
 	reaping bool          // a timer will end the idle workers; guarded by mu
 
-	shares map[fair.Address]int // jobs of addresses that wait for a worker or run; guarded by mu
-	later  fair.Queue[func()]   // jobs of addresses that have their share; guarded by mu
+	// for each address, its jobs that are running or in jobs; guarded by mu
+	shares map[fair.Address]int
+	later  fair.Queue[func()] // jobs of addresses that have used up their share; guarded by mu
 }
 
 func newPool(most int) *pool { return &pool{most: most} }
@@ -48,15 +50,15 @@ func newPool(most int) *pool { return &pool{most: most} }
 // addresses, so that these never wait behind its slow jobs.
 func (p *pool) share() int { return max(p.most*2/3, 1) }
 
-// run has job run by a worker, started if there are not enough. It returns false if the queue
-// is full or p was stopped: the job will not run.
+// run queues job for a worker, and starts a worker if necessary. It returns false if the queue is
+// full or p has been stopped. The job does not run in that case.
 func (p *pool) run(job func()) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return p.add(job)
 }
 
-// add is run. mu is held.
+// add is like run, but the caller must hold mu.
 func (p *pool) add(job func()) bool {
 	if p.stopped || len(p.jobs)+p.later.Len() >= poolQueue {
 		return false
@@ -74,7 +76,8 @@ func (p *pool) add(job func()) bool {
 	return true
 }
 
-// runFor is run for a job that a client of an address has caused.
+// runFor is like run for a job of a client at the address from. The job waits while that address
+// uses its full share of the workers.
 func (p *pool) runFor(from fair.Address, job func()) bool {
 	shared := func() {
 		job()
@@ -96,12 +99,13 @@ func (p *pool) runFor(from fair.Address, job func()) bool {
 	return true
 }
 
-// ended has the next job of an address take the place of one that has ended.
+// ended is called when a job of an address has finished. It queues the next postponed job of that
+// address.
 func (p *pool) ended(from fair.Address) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if next, ok := p.later.NextOf(from); ok {
-		p.jobs = append(p.jobs, next) // its worker comes back for it
+		p.jobs = append(p.jobs, next) // The calling worker will pick it up.
 		return
 	}
 	if p.shares[from]--; p.shares[from] > 0 {
@@ -129,7 +133,7 @@ func (p *pool) next(wake chan func()) func() {
 	p.mu.Lock()
 	if len(p.jobs) > 0 {
 		job := p.jobs[0]
-		p.jobs[0] = nil // may be long in the array
+		p.jobs[0] = nil // The backing array may live long, so drop the reference.
 		p.jobs = p.jobs[1:]
 		p.mu.Unlock()
 		return job
@@ -160,14 +164,14 @@ func (p *pool) endIdle() {
 	p.idle, p.reaping = nil, false
 }
 
-// workers returns how many run.
+// workers returns the number of workers.
 func (p *pool) workers() int64 {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return int64(p.running)
 }
 
-// stop forgets the jobs that wait and returns when none runs.
+// stop discards the queued jobs and waits for the running ones to finish.
 func (p *pool) stop() {
 	p.mu.Lock()
 	p.stopped, p.jobs, p.later = true, nil, fair.Queue[func()]{}

@@ -7,7 +7,8 @@ import (
 	"gopush/internal/message"
 )
 
-// Protocol is one way to talk to clients. It reads requests and writes answers and messages; the gateway does everything else.
+// Protocol is a wire protocol for clients. It parses requests and encodes answers and notices. The
+// gateway does everything else.
 //
 //	bytes ─> Read ─┬─ Step.Reply ──────────────────────────────> answer
 //	               ├─ Step.Join ─> token, key ─> Joined ───────> answer, then messages
@@ -15,44 +16,55 @@ import (
 //	               ├─ Step.Work ─> a goroutine that may block ─> answer
 //	               └─ Step.Wait ─> stored messages ────────────> answer
 //
-// One value serves all connections at once, so nothing in it changes. The methods are called by an event loop: they do not block, and keep nothing that they are
-// given. What one call appends is one message, where the connection is a WebSocket.
+// One value serves all connections concurrently, so it must be immutable. Event loops call the
+// methods, which therefore must not block and must not retain their arguments. On a WebSocket, the
+// bytes that one call appends are sent as one message.
 type Protocol interface {
-	// Read carries out the request that in begins with, or puts into do what is left to do, and returns its length. If it returns 0 and asks for nothing, it is
-	// called again when more bytes have come.
+	// Read handles the request at the start of in and returns its length. It describes any
+	// remaining work in do. If it returns 0 and requests nothing in do, it is called again when
+	// more input has arrived.
 	Read(s Session, in []byte, do *Step) (used int)
-	// Joined answers Step.Join. Messages of the keys follow. If stays is false, the connection is closed.
+	// Joined appends the answer to Step.Join to dst. The messages of the keys follow that answer.
+	// If stays is false, the connection is closed.
 	Joined(s Session, dst []byte, joins []Join) (answer []byte, stays bool)
 	// Gap notifies the client that messages are gone. It is called for every gap, except for those
 	// that the answer to a Join with Check has covered. If stays is false, the connection is closed.
 	Gap(s Session, dst []byte, gap Gap) (notice []byte, stays bool)
-	// Ended says that the gateway has ended the subscription to key. The other subscriptions go on, unless stays is false.
+	// Ended notifies the client that the gateway has ended its subscription to key. The other
+	// subscriptions continue, unless stays is false.
 	Ended(s Session, dst []byte, key string, why Reason) (notice []byte, stays bool)
-	// Due is called when the time has passed that Session.SetDue asked for.
+	// Due is called when the time set with Session.SetDue has elapsed.
 	Due(s Session, do *Step)
-	// Bye says that the connection is about to be closed, and when the client may connect again; 0: it is not known. A close frame follows on a WebSocket.
+	// Bye appends the disconnect notice to dst. retry is the time after which the client may
+	// reconnect, or 0 if unknown. On a WebSocket, a close frame follows the notice.
 	Bye(s Session, dst []byte, why Reason, retry time.Duration) []byte
 }
 
-// Confirming is a Protocol whose clients say by themselves what they have received.
+// Confirming is a Protocol whose clients acknowledge the messages that they have received.
 type Confirming interface {
 	Protocol
-	// Confirmed returns up to which ID the client has received all messages of its only subscription; 0: that is not known.
+	// Confirmed returns the ID up to which the client has received all messages of its only
+	// subscription, or 0 if that is not known.
 	Confirmed(s Session) int64
 }
 
-// Step is what a request needs besides its answer. Requests of a connection begin, and are answered, in their order. Pushes begin without waiting for those before
-// them; requests behind a Work, Join or Wait begin when that has ended.
+// Step holds the immediate answer to a request and describes the work that the gateway must do for
+// it. The requests of a connection start, and are answered, in order. A push starts without waiting
+// for earlier pushes. Requests that follow a Work, Join or Wait start when that has finished.
 type Step struct {
-	Reply []byte // the answer is appended to it
+	Reply []byte // the protocol appends its immediate answer here
 
-	Push   []message.Push
-	Answer func(dst []byte, receipts []message.Receipt, last bool) []byte // nil: nobody is answered; last: nothing follows on the connection
+	Push []message.Push
+	// Answer appends the answer to Push. If it is nil, no answer is sent. The argument last is true
+	// if the connection is closed after this answer.
+	Answer func(dst []byte, receipts []message.Receipt, last bool) []byte
 
-	// Work may block. It appends the answer to dst; then, if not nil, is called by the event loop. If Read has returned 0, it gets the same request again after that.
+	// Work runs on a goroutine and may block. It appends the answer to dst. If the result then is
+	// not nil, the event loop calls it afterwards. If Read returned 0, Read then gets the same
+	// request again.
 	Work     func(ctx context.Context, dst []byte) (answer []byte, then func(Session))
-	MaxReply int    // bytes of payload that the answer of Work may have; 0: few
-	Busy     []byte // the answer if too many others wait
+	MaxReply int    // maximum payload bytes in the answer of Work; 0 for a short answer
+	Busy     []byte // the answer if too many jobs are queued to run Work
 
 	// Short is tried before Work, with a small reservation of memory, so that many more can run at
 	// once. It may read at most ShortReply bytes of payload, and must change nothing. It reports
@@ -62,26 +74,29 @@ type Step struct {
 	Join []Join
 	Wait *Wait
 
-	Later    bool // Read has returned 0, and gets the request again when those in progress are answered
-	HandOver bool // the request and all that follow are for net/http
+	// Later, when Read returns 0, makes the gateway pass the request to Read again once the
+	// requests in progress are answered.
+	Later    bool
+	HandOver bool // hand this request and the rest of the connection over to net/http
 
-	Close  Reason // the connection is closed when everything is answered; 0: it stays
-	Detail string // what a WebSocket's close frame says besides Close
+	Close  Reason // if not 0, the connection is closed once all requests are answered
+	Detail string // text that a WebSocket close frame adds to the reason
 
-	Scratch any // what the protocol has left here the last time, on the same event loop
+	Scratch any // scratch space of the protocol, kept between calls on the same event loop
 }
 
 // ShortReply is the most bytes of payload that Step.Short may read.
 const ShortReply = maxShort
 
-// Gap is where messages of a key are gone.
+// Gap describes a place in a key's history where messages have expired or been deleted.
 type Gap struct {
 	Key    string
-	First  int64 // ID of the next message that is still there, or of the last one if there is none
-	Within bool  // between two messages that the client gets
+	First  int64 // ID of the next message that still exists, or of the last message if none does
+	Within bool  // the gap is between two messages that the client gets
 }
 
-// PushOnly has those methods of a Protocol that clients never need which only send requests.
+// PushOnly implements the subscription methods of Protocol as stubs. Protocols whose clients never
+// subscribe can embed it.
 type PushOnly struct{}
 
 // Joined implements Protocol.

@@ -10,12 +10,13 @@ import (
 	"gopush/internal/wire/ws"
 )
 
-// Refusal is why a client that sent an HTTP request may not connect or subscribe. Nothing has been written for it.
+// Refusal is the error for an HTTP request whose client may not connect or subscribe. No response
+// has been written yet.
 type Refusal struct {
-	Status     int // of HTTP
+	Status     int // HTTP status code
 	Code       string
 	Text       string        // what is wrong and what to do
-	RetryAfter time.Duration // 0: trying again does not help
+	RetryAfter time.Duration // 0 if retrying does not help
 
 	why Reason
 }
@@ -42,19 +43,19 @@ var (
 	errHead      = refusal(http.StatusRequestHeaderFieldsTooLarge, TooLong, "the request head is longer than max_head_bytes")
 )
 
-// addressRetry is when a client may try again whose address has too many connections.
+// addressRetry is the retry time for a client whose address has too many connections.
 const addressRetry = 30 * time.Second
 
 func tooMany(why Reason) *Refusal {
 	return &Refusal{http.StatusTooManyRequests, why.String(), "too many connections from this address: " + why.String(), addressRetry, why}
 }
 
-// comeBack refuses a client that may try again after hint.
+// comeBack returns a refusal with the retry time hint.
 func comeBack(hint time.Duration, why Reason) *Refusal {
 	return &Refusal{http.StatusServiceUnavailable, why.String(), fmt.Sprintf("the node is %v, retry-after-ms=%d", why, hint.Milliseconds()), hint, why}
 }
 
-// badHandshake refuses a WebSocket handshake that is none.
+// badHandshake returns the refusal for an invalid WebSocket handshake.
 func badHandshake(err error) *Refusal {
 	answer := &ws.HandshakeError{Status: http.StatusBadRequest, Reason: err.Error()}
 	errors.As(err, &answer)

@@ -7,12 +7,13 @@ import (
 	"unsafe"
 )
 
-// A tls.Conn keeps the buffers that its handshake was read into, and the one of the largest record that ever came, for
-// life: 4 KiB of the 9 that an idle connection would cost, and 33 for any client that once sends a large record. There is no call
-// to let them go, so they are let go by their names: of a buffer that is empty, and only between calls, an empty one is as
-// good. Where crypto/tls has no such fields any more nothing is let go, and a test says so.
+// A tls.Conn never frees the buffers that held its handshake and its largest record. They account
+// for 4 KiB of the 9 KiB that an idle connection would cost, and for 33 KiB once a client has sent
+// a large record. crypto/tls has no API to release them, so the gateway finds the unexported fields
+// by name and resets them. That is safe for an empty buffer between calls. If a future crypto/tls
+// lacks these fields, nothing is released and a test fails.
 
-// tlsBuffers tells where a tls.Conn has them.
+// tlsBuffers holds the offsets of these buffers within a tls.Conn.
 type tlsBuffers struct {
 	offsets []uintptr
 }
@@ -26,7 +27,7 @@ func findTLSBuffers() (b tlsBuffers) {
 	return b
 }
 
-// release lets those of conn go that are empty. Nobody uses conn meanwhile.
+// release frees the empty buffers of conn. No other goroutine may use conn meanwhile.
 func (b tlsBuffers) release(conn *tls.Conn) {
 	for _, offset := range b.offsets {
 		if buffer := (*bytes.Buffer)(unsafe.Add(unsafe.Pointer(conn), offset)); buffer.Len() == 0 {

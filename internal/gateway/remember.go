@@ -11,17 +11,22 @@ import (
 	"gopush/internal/records"
 )
 
-// Package records gets an entry when a client subscribes, is refused, and stops, so that operators can find out later why it did not get a message. Messages cost nothing.
+// The gateway reports to package records when a client subscribes, is refused, or stops
+// subscribing, so that operators can find out later why it did not get a message. Nothing is
+// recorded per message.
 
-// remembered says what package records knows of a connection.
+// remembered is a set of flags that track what has been reported to package records about a
+// connection.
 type remembered uint8
 
 const (
-	isShared    remembered             = 1 << iota // its own entry, for several keys
-	hasOthers                                      // that it subscribes to keys that have no entry
-	hasSkipped                                     // unstored messages were left out; this is not reported yet
-	isWatching                                     // an administrator watches, see Join.Watch
-	maxRecorded = records.MaxPositions             // keys of a connection that are remembered each
+	// the connection has an entry of its own, which several keys share
+	isShared   remembered = 1 << iota
+	hasOthers             // it was reported to have subscriptions that are not recorded individually
+	hasSkipped            // unstored messages were dropped, and that is not reported yet
+	isWatching            // the client is a watching administrator; see Join.Watch
+	// maximum number of a connection's keys that are recorded individually
+	maxRecorded = records.MaxPositions
 )
 
 // recordID returns the number by which package records knows c.
@@ -43,7 +48,7 @@ func (l *loop) debugRefusals(c *conn, joins []Join) {
 	}
 }
 
-// reportJoins tells package records what came of joins.
+// reportJoins reports the results of joins to package records.
 func (l *loop) reportJoins(c *conn, joins []Join) {
 	if len(joins) > 0 && joins[0].Watch {
 		c.remembered |= isWatching
@@ -77,7 +82,8 @@ func (l *loop) reportJoins(c *conn, joins []Join) {
 	}
 }
 
-// reportJoin tells package records that c has subscribed as j says. It had some subscriptions before.
+// reportJoin reports the successful subscription j of c to package records. before is the number of
+// subscriptions that c already had.
 func (l *loop) reportJoin(c *conn, known *records.Connection, j *Join, before int) {
 	r, s := l.g.cfg.Records, l.subscriptionTo(c, subscriptionName{j.Key, j.Way == Pattern})
 	if s == nil || s.how&recorded != 0 {
@@ -105,8 +111,10 @@ func (l *loop) reportJoin(c *conn, known *records.Connection, j *Join, before in
 	r.BeginFurther(known.ID, &to)
 }
 
-// reportEnd tells package records that all subscriptions of c end, of which nobody has told it yet. why is 0 if c stays. So many bytes for c are lost that do not wait in its
-// queue. It is called before c's client gets the disconnect notice, so that what it has not acknowledged are messages.
+// reportEnd reports the end of all of c's subscriptions to package records, unless that has been
+// done. why is 0 if c stays open. lost is the number of bytes for c that were discarded without
+// being queued. reportEnd must be called before the disconnect notice is sent, so that the
+// unacknowledged bytes are only messages.
 func (l *loop) reportEnd(c *conn, why Reason, lost int) {
 	if l.g.cfg.Records == nil || c.first.how&recorded == 0 && c.remembered&isShared == 0 {
 		return
@@ -129,7 +137,7 @@ func (l *loop) reportEnd(c *conn, why Reason, lost int) {
 	c.remembered = 0
 }
 
-// reportLeft tells package records that s, one of c's subscriptions, ends, and c stays.
+// reportLeft reports to package records that the subscription s ends while c stays open.
 func (l *loop) reportLeft(c *conn, s *subscription, why Reason) {
 	if s.how&recorded == 0 {
 		return
@@ -143,7 +151,8 @@ func (l *loop) positionOf(c *conn, s *subscription) records.Position {
 	return records.Position{Key: l.groups.at(s.ref).channel.Key(), Sent: s.seen, Confirmed: l.confirmed(c)}
 }
 
-// confirmed returns Record.Confirmed of c's only subscription; 0: it has others, too.
+// confirmed returns Record.Confirmed for c's only subscription. It returns 0 if c has several
+// subscriptions or its protocol has no acknowledgements.
 func (l *loop) confirmed(c *conn) int64 {
 	if p, ok := l.protocolOf(c).(Confirming); ok && len(c.further()) == 0 {
 		return p.Confirmed(Session{l, c})
@@ -166,7 +175,9 @@ func (l *loop) endOf(c *conn, why Reason, lost int) records.End {
 	return end
 }
 
-// underWay returns how many bytes for c have not left this machine, and how many its client's machine has not acknowledged, these included; -1: that is not known.
+// underWay returns how many bytes for c have not been written to the socket, and how many the
+// client's machine has not acknowledged. The second number includes the first, and is -1 if it is
+// not known.
 func (l *loop) underWay(c *conn, lost int) (unsent, unacknowledged int) {
 	unsent = lost + c.out.length()
 	if c.flags&batched != 0 {
@@ -178,7 +189,8 @@ func (l *loop) underWay(c *conn, lost int) (unsent, unacknowledged int) {
 	return unsent, unacknowledged
 }
 
-// record returns what can be known now of c's subscription to key. It lacks what only package records remembers.
+// record returns the current state of c's subscription to key. It omits the fields that only
+// package records knows.
 func (l *loop) record(c *conn, key string) records.Record {
 	known := l.recordOf(c)
 	r := records.Record{
@@ -186,7 +198,8 @@ func (l *loop) record(c *conn, key string) records.Record {
 		Began: l.start.Add(time.Duration(c.since) * tick).UTC(), After: records.AfterUnknown, Skipped: c.remembered&hasSkipped != 0,
 	}
 	r.Unsent, r.Unacknowledged = l.underWay(c, 0)
-	if s := l.subscriptionTo(c, subscriptionName{name: key}); s != nil { // it may have ended since the connection was found
+	// The subscription may have ended since the scan found c.
+	if s := l.subscriptionTo(c, subscriptionName{name: key}); s != nil {
 		r.Sent, r.Token, r.Confirmed = s.seen, uint32(s.tag>>32), l.confirmed(c)
 	}
 	return r
@@ -202,7 +215,7 @@ func (q *queue) length() (n int) {
 	return n
 }
 
-// closeWithout ends c at once, and with it some bytes that were to be sent to it.
+// closeWithout closes c immediately, and records that lost bytes of output were discarded.
 func (l *loop) closeWithout(c *conn, why Reason, lost int) {
 	l.reportEnd(c, why, lost)
 	l.close(c, why)
@@ -248,7 +261,7 @@ func (g *Gateway) reportRefusal(from netip.AddrPort, p Protocol, joins []Join, w
 	}
 }
 
-// refusalOf is what package records is told of a refused subscription.
+// refusalOf describes a refused subscription for package records.
 func refusalOf(j *Join, from netip.AddrPort, speaks string, why Reason) *records.Refusal {
 	return &records.Refusal{Key: j.Key, Address: from, Speaks: speaks, Token: j.Token, Reason: why.String(), Err: j.Err}
 }

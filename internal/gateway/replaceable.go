@@ -7,20 +7,22 @@ import (
 	"gopush/internal/fair"
 )
 
-// replaceable has connections of all loops that wait for their peers, and make room for others when there are too many: the oldest of the address that
-// has most goes.
+// replaceable is a set of connections, from all loops, that are waiting for their peers and may be
+// closed in favor of new ones. The one that is closed is the oldest connection of the address that
+// has most.
 type replaceable struct {
-	most   int          // past it the next one that comes has another one make room; 0: any number. Set by New, never changed
-	gaveUp atomic.Int64 // closed for others
+	most   int          // at this size, adding a connection closes another; 0 means no limit; set by New
+	gaveUp atomic.Int64 // number of connections closed in favor of others
 
 	mu sync.Mutex
-	in fair.Crowd[func()] // each closes its connection, and does not wait for that
+	in fair.Crowd[func()] // each function closes its connection without blocking
 }
 
-// seat is the place of a replaceable connection.
+// seat is the entry of a connection in a replaceable.
 type seat = fair.Place[func()]
 
-// enter adds a connection of an address, which closes closes. The caller has it leave.
+// enter adds a connection from an address. The function closes must close that connection. The
+// caller must later pass the returned seat to leave.
 func (r *replaceable) enter(from fair.Address, closes func()) *seat {
 	if r.most > 0 {
 		r.makeRoom(r.most - 1)
@@ -30,7 +32,7 @@ func (r *replaceable) enter(from fair.Address, closes func()) *seat {
 	return r.in.Add(from, closes)
 }
 
-// leave forgets a connection; nil: it has left before.
+// leave removes a connection from r. It does nothing if s is nil.
 func (r *replaceable) leave(s *seat) {
 	if s == nil {
 		return
@@ -40,7 +42,7 @@ func (r *replaceable) leave(s *seat) {
 	r.in.Remove(s)
 }
 
-// makeRoom closes a connection if there are more than few; false: there are not.
+// makeRoom closes one connection if r has more than few, and reports whether it did.
 func (r *replaceable) makeRoom(few int) bool {
 	r.mu.Lock()
 	if r.in.Len() <= few {
@@ -54,7 +56,7 @@ func (r *replaceable) makeRoom(few int) bool {
 	return true
 }
 
-// size returns how many there are.
+// size returns the number of connections in r.
 func (r *replaceable) size() int64 {
 	r.mu.Lock()
 	defer r.mu.Unlock()

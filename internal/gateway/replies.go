@@ -9,28 +9,30 @@ import (
 	"gopush/internal/fair"
 )
 
-// What requests read (XREAD, XRANGE …) makes replies of up to max_pending_bytes each, many times that for backends. They are read where there
-// is room for them: a quarter of max_memory_bytes has those that are being made or wait for their turn. A request that finds no room waits in a
-// line; nobody else waits for him, nor for long replies, which leave a few a turn.
+// The reply to a read command, such as XREAD or XRANGE, can be as large as max_pending_bytes, and
+// many times that for backends. So a read first reserves memory. Replies that are being built or
+// wait for their turn share a quarter of max_memory_bytes. A request that cannot reserve memory is
+// queued, without delaying other kinds of work. Long replies do not delay other work either,
+// because only a few are sent per turn.
 //
-//	request ─> room ─> pool: read the store, encode ─┬─ short ──────────────────────────┬─> answered, the room is free
-//	                                                 └─ long: as what was missed, in turn ┘
+//	request ─> reserve ─> pool: read, encode ─┬─ short ───────────────────┬─> answer, release
+//	                                          └─ long: queue in loop.joins ┘
 
 const (
-	repliesShare = 4         // the part of the memory that replies may have, one in so many
-	longReply    = 16 << 10  // bytes; longer ones wait for a turn that has time for them
-	maxAnswers   = 256 << 10 // bytes of short ones that leave together
+	repliesShare = 4         // replies may use 1/repliesShare of max_memory_bytes
+	longReply    = 16 << 10  // bytes; a longer reply waits for a turn with effort left
+	maxAnswers   = 256 << 10 // bytes of short replies at which the batch is sent
 
 	replyPatience = 3 * time.Second // how long replies wait while memory is short
 )
 
-// replies are those that are being made, of all loops.
+// replies is the memory budget for the replies that are being built, shared by all loops.
 type replies struct {
-	readers int // that may be under way at once; 0: any number. Set by New, never changed
+	readers int // maximum number of concurrent reads, or 0 for no limit; set by New
 
 	mu      sync.Mutex
 	running int
-	taken   int64 // bytes that they may have
+	taken   int64 // bytes reserved
 	line    fair.Queue[waitingReply]
 }
 
@@ -39,7 +41,9 @@ type waitingReply struct {
 	begin func()
 }
 
-// begin calls f when size bytes are free of most, at once if they are, and no other reply waits for them. The addresses take turns. Each is ended by end.
+// begin reserves size bytes of the budget most and then calls f. It calls f immediately if the
+// bytes are free and no other reply is queued. Otherwise it queues f, and client addresses take
+// turns. The caller must return the bytes with end.
 func (r *replies) begin(from fair.Address, size, most int64, f func()) {
 	r.mu.Lock()
 	if r.line.Len() > 0 || !r.take(size, most) {
@@ -57,7 +61,9 @@ func (r *replies) tryBegin(size, most int64) bool {
 	return r.line.Len() == 0 && r.take(size, most)
 }
 
-// take takes size bytes, if they are free of most and another one may begin, or nobody has any. mu is held.
+// take reserves size bytes and reports whether it did. It fails if the limit on concurrent reads is
+// reached, or if the total would exceed most. The size is not checked if nothing is reserved yet.
+// The caller must hold mu.
 func (r *replies) take(size, most int64) bool {
 	if r.taken > 0 && r.taken+size > most || r.running > 0 && r.running == r.readers {
 		return false
@@ -67,7 +73,7 @@ func (r *replies) take(size, most int64) bool {
 	return true
 }
 
-// end gives size bytes back, and begins what there is room for.
+// end releases a reservation of size bytes, and starts the queued reads that now fit.
 func (r *replies) end(size, most int64) {
 	if size > 0 {
 		r.release(1, size, most)
@@ -91,22 +97,30 @@ func (r *replies) release(readers int, size, most int64) {
 	}
 }
 
-// roomFor returns what a reply counts for until it is answered that has up to payload bytes, which are there twice while it is encoded.
+// roomFor returns the bytes to reserve for a reply with up to payload bytes. The payload is in
+// memory twice while it is being encoded.
 func roomFor(payload int) int64 { return 2 * int64(payload) }
 
-// roomForReplies is how much all of them may have.
+// roomForReplies returns the memory budget for all replies, in bytes.
 func (g *Gateway) roomForReplies() int64 { return g.maxMemory() / repliesShare }
 
 func (g *Gateway) endReply(size int64) { g.replies.end(size, g.roomForReplies()) }
 
-// errand is work for a connection that waits for the pool, or for room. nil: the pool has taken it, or the connection has gone and with it what the work holds.
+// errand holds a connection's job while it waits for memory or for a worker. The pointer is nil
+// once a worker has taken the job. It is also cleared when the connection ends, which frees the
+// memory that the job refers to.
 type errand struct {
 	atomic.Pointer[func(context.Context) joined]
 }
 
-// fetch has the pool do work for p, which the connection conn has in progress, when there is room for a reply of size bytes (0: it is short), and then does what that returns. refused is called instead if too
-// much waits for the pool, or if nobody is there any more for whom to read: what a group's consumer is given is gone for others. Either comes later, by the inbox, and
-// ends the reply.
+// fetch reserves size bytes for a reply, runs work in the pool, and then runs its result on the
+// loop. A size of 0 means a short reply that needs no reservation. p is the request state of the
+// connection conn.
+//
+// The loop calls refused instead if the pool's queue is full, or if the connection has ended before
+// the read. Such a read must not run, because messages that are assigned to one consumer of a group
+// are not available to the others. Both callbacks arrive through the inbox, and must release the
+// reservation.
 func (l *loop) fetch(conn id, p *progress, size int64, work func(context.Context) joined, refused func(*loop)) {
 	var from fair.Address
 	if c := l.find(conn); c != nil {
@@ -139,7 +153,8 @@ func (l *loop) fetch(conn id, p *progress, size int64, work func(context.Context
 	}
 }
 
-// hand has the loop go on with done, for a client of an address: in a turn that has time for it.
+// hand passes done, the result of a job for a client at from, to the loop. A long reply waits for a
+// turn with effort left.
 func (l *loop) hand(from fair.Address, done joined) {
 	if done.effort < longReply/effortJoinBytes {
 		l.do(done.then)
@@ -167,7 +182,8 @@ func (l *loop) queueLong(from fair.Address, done joined) {
 	}, done.effort})
 }
 
-// sendLong sends c a reply that is too long for the answers that a loop sends together. It leaves at once. It is not changed any more.
+// sendLong immediately sends c a reply that is too long for the loop's shared answer buffer. The
+// caller must not change reply afterwards.
 func (l *loop) sendLong(c *conn, reply []byte) {
 	l.send(c, reply, l.countsFor(c))
 	l.settle(c)

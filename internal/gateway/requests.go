@@ -6,45 +6,47 @@ import (
 	"gopush/internal/wire/ws"
 )
 
-// Requests of a connection begin in their order, and are answered in it. What one asks for may take a while, such as a push that is to be stored.
+// The requests of a connection start, and are answered, in order. Some take a while, such as a push
+// that has to be stored.
 //
-//	input ─> requests ─> Protocol.Read ─┬─ answered at once ───────────────┬─> answers, in order, in one write
-//	                                    └─ a call: later, by the inbox ────┘
+//	input ─> requests ─> Protocol.Read ─┬─ answered at once ───────┬─> answers, in order,
+//	                                    └─ a call, answered later ─┘   in one write
 
-// Bounds of what one connection may have in progress, and one request. Past them nothing more is
-// begun, and nothing read, until half of that is answered.
+// Limits on the requests in progress on one connection, which one more request may exceed. At a
+// limit, the connection starts no more requests and is not read until it is down to half.
 const (
 	maxPushesInProgress = 1024
-	maxBytesInProgress  = 256 << 10  // of requests
-	maxUnread           = pushBuffer // of requests that cannot begin yet
+	maxBytesInProgress  = 256 << 10  // total size of the requests
+	maxUnread           = pushBuffer // bytes of buffered requests that cannot start yet
 )
 
-// progress is what a connection has in progress. Most connections have nothing, and no progress.
+// progress is the state of a connection's requests in progress. Most connections have no such
+// requests, and then no progress.
 type progress struct {
 	calls  []*call // in the order of their requests
-	pushes int     // of calls
-	bytes  int     // of calls
+	pushes int     // number of pushes in calls
+	bytes  int     // size of the requests in calls
 
-	full      bool // it came to the bounds, and not yet back to half of them
-	crowded   bool // it waits for room for what is pushed
-	busy      bool // something lets nothing else begin
-	ready     bool // it is to be looked at before the loop's turn ends
-	waits     bool // for a turn with room for its next request
-	partial   bool // the next request is not whole yet
+	full      bool // a limit was reached, and the load is not yet down to half of it
+	crowded   bool // waits for space in the inboxes
+	busy      bool // a request is running that no other may overlap
+	ready     bool // scheduled to continue before the turn ends
+	waits     bool // the next request waits for a turn with effort left
+	partial   bool // the next request is incomplete
 	handsOver bool // the next request is for net/http
-	ended     bool // the peer sends no more
+	ended     bool // the peer has closed its side
 
-	why    Reason        // it is closed when all is answered; 0: it goes on
-	retry  time.Duration // when the client may connect again then
+	why    Reason        // if not 0, the connection is closed once all requests are answered
+	retry  time.Duration // retry time for the disconnect notice
 	detail string
 
-	unsent unsentAnswers // of a client that sends batches
-	scan   Scan          // of the request that is not whole yet
-	rest   *buffer       // of a WebSocket message whose first requests have begun
-	errand *errand       // the last read that a reply is made of; nil: there was none
+	unsent unsentAnswers // only for Batching protocols
+	scan   Scan          // parsing progress of the incomplete request
+	rest   *buffer       // the unprocessed requests of a WebSocket message
+	errand *errand       // the last job that reserved memory for a reply; may be nil
 }
 
-// Scan is where a protocol notes how far it has checked a request that is not whole yet.
+// Scan is where a protocol saves how far it has parsed an incomplete request.
 type Scan struct{ Offset, Left int }
 
 // longRequest is the request size, in bytes, from which keeping a Scan is worthwhile.
@@ -76,13 +78,13 @@ func (c *conn) startProgress() *progress {
 	return a.progress
 }
 
-// isNothing reports whether p can be forgotten.
+// isNothing reports whether p holds no state and can be released.
 func (p *progress) isNothing() bool {
 	return len(p.calls) == 0 && !p.crowded && !p.busy && !p.ready && !p.waits && !p.partial && !p.handsOver && !p.ended && p.why == 0 && p.rest == nil &&
 		p.unsent.count == 0
 }
 
-// speak has c speak p from now on.
+// speak sets the protocol of c to p and marks c as open.
 func (l *loop) speak(c *conn, p Protocol) {
 	c.state, c.protocol = open, l.g.protocols.number(p)
 	l.g.speaking[c.protocol].Add(1)
@@ -90,7 +92,7 @@ func (l *loop) speak(c *conn, p Protocol) {
 
 func (l *loop) protocolOf(c *conn) Protocol { return l.g.protocols.at(c.protocol) }
 
-// serve carries out what b asks for, as far as that may begin now, and returns how much of b is done with.
+// serve handles the requests in b that may start now, and returns the number of bytes consumed.
 func (l *loop) serve(c *conn, b []byte) (used int) {
 	if c.flags&isWebSocket != 0 {
 		return l.frame(c, b)
@@ -98,19 +100,20 @@ func (l *loop) serve(c *conn, b []byte) (used int) {
 	return l.requests(c, b)
 }
 
-// next says what comes after a request was looked at.
+// next says how to continue after a request has been parsed.
 type next uint8
 
 const (
-	goOn       next = iota // the next request
-	incomplete             // more bytes have to come
-	later                  // the same request, when something has ended that it waits for
+	goOn       next = iota // continue with the next request
+	incomplete             // wait for more input
+	later                  // try the same request again when the work that it waits for is done
 )
 
-// requests is serve for bytes without frames.
+// requests is like serve for input without WebSocket framing.
 func (l *loop) requests(c *conn, b []byte) (used int) {
 	from, next := len(l.calls.answers), goOn
-	for begun := false; next == goOn && (used < len(b) || !begun) && l.mayBegin(c) && !l.waitsForTurn(c); begun = true { // a message may be empty
+	// Run at least once, because a WebSocket message may be empty.
+	for begun := false; next == goOn && (used < len(b) || !begun) && l.mayBegin(c) && !l.waitsForTurn(c); begun = true {
 		n := 0
 		n, next = l.request(c, b[used:])
 		used += n
@@ -123,7 +126,7 @@ func (l *loop) requests(c *conn, b []byte) (used int) {
 	return used
 }
 
-// request carries out the request that b begins with, as far as that may be now, and returns its length.
+// request handles the request at the start of b as far as is possible now, and returns its length.
 func (l *loop) request(c *conn, b []byte) (n int, next next) {
 	from, do := len(l.calls.answers), &l.asked
 	*do = Step{Reply: l.calls.answers, Scratch: l.scratch[c.protocol]}
@@ -146,7 +149,8 @@ func (l *loop) request(c *conn, b []byte) (n int, next next) {
 	return n, next
 }
 
-// carryOut does what a request of n bytes asks for. The answers begin at from, with what it was answered at once.
+// carryOut performs the Step of a request of n bytes. The immediate answer to the request starts at
+// do.Reply[from].
 func (l *loop) carryOut(c *conn, do *Step, n, from int) {
 	l.calls.answers, l.scratch[c.protocol] = do.Reply, do.Scratch
 	l.calls.effort += 1 + (len(l.calls.answers)-from)/effortBytes
@@ -172,13 +176,14 @@ func (l *loop) carryOut(c *conn, do *Step, n, from int) {
 	*do = Step{}
 }
 
-// mayBegin reports whether the next request of c may begin now. If not, c goes on when it may.
+// mayBegin reports whether the next request of c may start now. If not, c is continued
+// automatically when it may.
 func (l *loop) mayBegin(c *conn) bool {
 	if c.state != open || c.hasEnded() {
 		return false
 	}
 	if c.out != nil && (c.flags&listens == 0 || l.hasManyUnsentAnswers(c)) {
-		c.startProgress() // c goes on when its answers have left
+		c.startProgress() // c continues when its answers have been written.
 		return false
 	}
 	p := c.inProgress()
@@ -197,7 +202,7 @@ func (l *loop) mayBegin(c *conn) bool {
 	return !p.full && !p.busy && !p.handsOver && l.whyEnd(c, p) == 0
 }
 
-// whyEnd returns why c is closed when its requests are answered; 0: it goes on.
+// whyEnd returns the reason for closing c once its requests are answered, or 0 if c stays open.
 func (l *loop) whyEnd(c *conn, p *progress) Reason {
 	if p.why == 0 && l.calls.stopped && c.flags&listens == 0 {
 		return Shutdown
@@ -205,17 +210,20 @@ func (l *loop) whyEnd(c *conn, p *progress) Reason {
 	return p.why
 }
 
-// arrange decides how c goes on. rest is what was read and is not used yet.
+// arrange decides whether c is closed, handed over, paused or read further. rest is the input that
+// has not been consumed.
 func (l *loop) arrange(c *conn, rest []byte) {
 	p := c.inProgress()
 	if p == nil || c.state != open || len(p.calls) == 0 && l.leaves(c, p, rest) {
 		return
 	}
 	if l.weigh(c); c.flags&mayHandOver != 0 {
-		// While something of c could begin, it may be handed over: then nobody must be reading.
+		// Pause reading while a buffered request could start. That request may cause a handover,
+		// and no read may be in progress then.
 		l.read(c, !p.ended && (len(rest) == 0 || p.partial) && l.mayBegin(c) && !l.waitsForRoom(c))
 	} else {
-		l.read(c, !p.ended && (p.partial || len(rest) < maxUnread)) // also while it waits: so it is known when its peer goes
+		// Keep reading while requests wait, to notice when the peer disconnects.
+		l.read(c, !p.ended && (p.partial || len(rest) < maxUnread))
 	}
 	if wt := c.waits(); c.deadline == 0 && wt != nil && wt.state == follower {
 		l.wheel.set(&l.conns, c, l.in(followOn))
@@ -226,11 +234,13 @@ func (l *loop) arrange(c *conn, rest []byte) {
 	}
 }
 
-// leaves ends c, for which no call is in progress, or gives it to net/http, if it is time to.
+// leaves closes c or hands it over to net/http if that is due, and reports whether it did. c must
+// have no calls in progress.
 func (l *loop) leaves(c *conn, p *progress, rest []byte) bool {
 	why := l.whyEnd(c, p)
 	if why == 0 && !p.handsOver && !p.ended {
-		return false // without a look at the batch, so that answers of several connections leave together
+		// Do not send the batch, so that the answers of several connections are sent together.
+		return false
 	}
 	switch l.settle(c); {
 	case why == Slow:
@@ -240,7 +250,7 @@ func (l *loop) leaves(c *conn, p *progress, rest []byte) bool {
 		l.sayBye(c, why, p.retry, p.detail)
 		l.finish(c, why)
 	case c.out != nil:
-		return false // c goes on when it has left
+		return false // c continues when its output has been written.
 	case p.ended && (len(rest) == 0 || c.flags&mayHandOver == 0 && (p.partial || p.busy)):
 		l.close(c, PeerClosed)
 	case p.handsOver, p.partial && p.ended:
@@ -251,8 +261,8 @@ func (l *loop) leaves(c *conn, p *progress, rest []byte) bool {
 	return true
 }
 
-// behindPost returns b without the line ends that some clients send behind the body of a POST. net/http
-// ignores as many, where it has seen the POST.
+// behindPost returns b without the line endings that some clients send after the body of a POST.
+// net/http skips the same number of bytes, but only if it has read the POST itself.
 func behindPost(b []byte) []byte {
 	for n := 0; n < 4 && len(b) > 0 && (b[0] == '\r' || b[0] == '\n'); n++ {
 		b = b[1:]
@@ -260,7 +270,7 @@ func behindPost(b []byte) []byte {
 	return b
 }
 
-// read has c read, or not.
+// read resumes reading c if on is true, and pauses it otherwise.
 func (l *loop) read(c *conn, on bool) {
 	if on != (c.flags&paused == 0) && !c.hasEnded() {
 		c.flags ^= paused
@@ -271,7 +281,8 @@ func (l *loop) read(c *conn, on bool) {
 	}
 }
 
-// noMore is told that c's peer sends no more. What it pushed is carried out and answered.
+// noMore handles the end of c's input. Pushes that have been received are still applied and
+// answered.
 func (l *loop) noMore(c *conn) {
 	p := c.inProgress()
 	if c.state != open || p == nil && c.flags&listens != 0 {
@@ -283,7 +294,7 @@ func (l *loop) noMore(c *conn) {
 	l.proceed(c, p)
 }
 
-// due is told that the time has come that c's protocol has asked for.
+// due calls Protocol.Due when the time set with Session.SetDue has elapsed.
 func (l *loop) due(c *conn) {
 	if wt := c.waits(); wt != nil && wt.state == follower {
 		l.endFollowing(c)
@@ -297,12 +308,12 @@ func (l *loop) due(c *conn) {
 	case p == nil:
 	case p.why != 0:
 		l.arrange(c, nil)
-	case p.crowded: // there may be room, and nobody who says so
+	case p.crowded: // The inboxes may have space again without a notification.
 		l.goesOn(c, p)
 	}
 }
 
-// frame takes a WebSocket frame that b begins with and returns its length.
+// frame processes the WebSocket frame at the start of b and returns its length.
 func (l *loop) frame(c *conn, b []byte) int {
 	if !l.mayBegin(c) || !l.finishMessage(c) {
 		l.arrange(c, b)

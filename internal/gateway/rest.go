@@ -2,18 +2,18 @@ package gateway
 
 import "time"
 
-// After a walk that took long its group rests for a little of that time. What is pushed in answer to
-// the messages that just came everywhere joins what came during the walk, and leaves in one
-// write with it: under load that makes the writes of each message fewer by half. A message that comes after a
-// pause never waits.
+// After a long fan-out pass, the subscriber set pauses for a fraction of the time that the pass
+// took. Messages that clients push in response to the ones just delivered are then sent in one
+// write with those that arrived during the pass. Under load, that halves the number of writes per
+// message. A message that arrives after an idle period never waits.
 
 const (
-	restShare = 8                    // the part of a walk's time that its group rests, one in so many
-	restFrom  = time.Millisecond     // what a walk takes at least for its group to rest
-	restMost  = 5 * time.Millisecond // how long a group rests at most
+	restShare = 8                    // the pause is 1/restShare of the duration of the pass
+	restFrom  = time.Millisecond     // shortest pass that is followed by a pause
+	restMost  = 5 * time.Millisecond // longest pause
 )
 
-// restAfter returns how long a group rests after a walk that took so long.
+// restAfter returns the pause after a fan-out pass of the duration took.
 func restAfter(took time.Duration) time.Duration {
 	if took < restFrom {
 		return 0
@@ -21,7 +21,7 @@ func restAfter(took time.Duration) time.Duration {
 	return min(took/restShare, restMost)
 }
 
-// setOut has the walk of g begin, now or when g has rested.
+// setOut schedules the fan-out pass of g to start now, or when g's pause is over.
 func (l *loop) setOut(ref uint32, g *group) {
 	if g.many == nil || l.draining || !time.Now().Before(g.many.rested) {
 		l.walks = append(l.walks, ref)
@@ -31,7 +31,7 @@ func (l *loop) setOut(ref uint32, g *group) {
 	l.resting = append(l.resting, ref)
 }
 
-// wakeAt has the loop look at what there is to do at that time, too.
+// wakeAt makes sure that the loop runs a turn no later than at.
 func (l *loop) wakeAt(at time.Time) {
 	if now := time.Now(); l.alarmAt.Before(now) || at.Before(l.alarmAt) {
 		l.alarmAt = at
@@ -39,7 +39,7 @@ func (l *loop) wakeAt(at time.Time) {
 	}
 }
 
-// passed has g rest, if it is large: its walk has come to the end.
+// passed starts the pause of g after a fan-out pass, if g has several subscribers.
 func (l *loop) passed(g *group) {
 	if g.many != nil {
 		now := time.Now()
@@ -47,7 +47,7 @@ func (l *loop) passed(g *group) {
 	}
 }
 
-// rise has the walks of groups begin that have rested.
+// rise starts the fan-out passes of the subscriber sets whose pause is over.
 func (l *loop) rise() {
 	resting := l.resting
 	l.resting = l.resting[:0]
@@ -56,5 +56,5 @@ func (l *loop) rise() {
 	}
 }
 
-// delivering tells whether messages are on their way.
+// delivering reports whether any fan-out pass is running or waiting to start.
 func (l *loop) delivering() bool { return len(l.walks) > 0 || len(l.resting) > 0 }

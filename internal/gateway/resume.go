@@ -12,37 +12,43 @@ import (
 	"gopush/internal/promise"
 )
 
-// resume is the state of a subscription that reads from the store what its connection missed.
+// resume is the state of a subscription that is catching up, that is, reading missed messages from
+// the store.
 //
-// The connection is subscribed already: what is posted meanwhile is held, within bounds. It reads the store
-// page by page, each when the one before has left. If several of its subscriptions resume they take turns, a page each. When the store was read up to what had been
-// released then, and no stored message beyond had to be dropped, what is held follows the last
-// page without a gap, and the connection is live. A connection sees mids in order all along:
-// pages and held messages are merged, and what both have is sent once.
+// The connection is already subscribed, and new messages are buffered in held, within limits. The
+// store is read page by page, each page after the previous one has been written. If several
+// subscriptions of a connection are catching up, they take turns, one page each.
+//
+// The subscription becomes live when the store has been read up to the last emitted message, and no
+// stored message after that was dropped from held. The buffered messages then follow the last page
+// without a gap. The client always sees IDs in order, because pages and buffered messages are
+// merged, and a message that is in both is sent once.
 type resume struct {
-	ref      uint32             // of the subscription's group
-	next     *resume            // of the same connection; its turn is later
-	position int64              // all stored messages up to it have been queued, or are gone
-	lost     int64              // mid of the last stored message that was dropped from held; it is in the store
-	held     []*message.Message // by mid
-	newest   int64              // mid of the last message that was held, also when it is no more
-	bytes    int                // of held
+	ref      uint32  // the subscriber set
+	next     *resume // the next catch-up of the same connection, in the order of their turns
+	position int64   // all stored messages up to this ID have been queued or no longer exist
+	// ID of the last stored message dropped from held; it must be read from the store
+	lost     int64
+	held     []*message.Message // buffered new messages, sorted by ID
+	newest   int64              // ID of the last message added to held, even if it has been removed since
+	bytes    int                // payload size of held
 	reading  bool               // a page is being read
-	begun    bool               // the first page has come
+	begun    bool               // the first page has been read
 	since    int64              // Page.Since of the last page
 	covered  int64              // the answer to the subscription reported the loss of messages up to this ID
 	earliest time.Time          // no page is read before this time; see Session.Delay
-	beyond   bool               // the device came with a mid that nobody can have given it
-	hungry   bool               // it waits for room to read the next page
-	page     int                // bytes of the last page, as it was sent; the next is taken to be as large
-	behind   bool               // the connection was live, and did not read
+	beyond   bool               // the client sent an ID that no message can have had yet
+	hungry   bool               // waits for memory to read the next page
+	page     int                // encoded size of the last page, used as the estimate for the next
+	behind   bool               // the subscription was live and switched to catch-up because the client was slow
 
 	isLong     bool // a short read was not enough, and is not tried again
 	isAnswered bool // the answer to the subscription had all messages that were stored at its time
 }
 
-// Bounds of what is held back for one connection that reads what it missed. Past them the
-// oldest are dropped: stored ones are read from the store instead, live-only ones are lost and counted.
+// Limits on the new messages that are buffered for one connection during catch-up. Above them, the
+// oldest are dropped. Stored messages are then read from the store instead, and unstored messages
+// are lost and counted.
 const (
 	heldMessages = 256
 	heldBytes    = 256 << 10
@@ -62,7 +68,7 @@ func (l *loop) resumeAt(c *conn, s *subscription, position int64) *resume {
 	return r
 }
 
-// addResume puts r behind the others.
+// addResume appends r to the connection's list of catch-ups.
 func (a *aux) addResume(r *resume) {
 	at := &a.resume
 	for *at != nil {
@@ -71,7 +77,7 @@ func (a *aux) addResume(r *resume) {
 	*at = r
 }
 
-// takeResume takes r out.
+// takeResume removes r from the connection's list of catch-ups.
 func (a *aux) takeResume(r *resume) {
 	for at := &a.resume; *at != nil; at = &(*at).next {
 		if *at == r {
@@ -81,7 +87,8 @@ func (a *aux) takeResume(r *resume) {
 	}
 }
 
-// resumeOf returns what c reads of a group's key; nil: it is live.
+// resumeOf returns the catch-up of c for the subscriber set ref, or nil if that subscription is
+// live.
 func (c *conn) resumeOf(ref uint32) *resume {
 	r := c.resuming()
 	for r != nil && r.ref != ref {
@@ -90,7 +97,8 @@ func (c *conn) resumeOf(ref uint32) *resume {
 	return r
 }
 
-// readMissed has the next page read, unless one is or the last has not left.
+// readMissed starts reading the next page for c, unless a read is in progress or the previous page
+// has not been written.
 func (l *loop) readMissed(c *conn) {
 	r := c.resuming()
 	if r == nil || r.reading || r.hungry || !c.readsOn() || c.closing() || r.isDelayed() {
@@ -124,11 +132,11 @@ func (l *loop) skipRead(c *conn, r *resume) {
 	}, 1})
 }
 
-// readPage has the next page read.
+// readPage starts reading the next page of r in the pool.
 func (l *loop) readPage(c *conn, r *resume) {
 	r.reading, r.isAnswered = true, false
 	l.weigh(c)
-	l.scales.publish() // at once: other loops look for room, too
+	l.scales.publish() // Publish now, because other loops check the memory budget too.
 	key, position, first := l.groups.at(r.ref).channel.Key(), r.position, !r.begun
 	var page channel.Page
 	var err error
@@ -147,20 +155,21 @@ func (l *loop) readPage(c *conn, r *resume) {
 		default:
 			p := c.startProgress()
 			p.why = ResumeFailed
-			l.goesOn(c, p) // an answer may be on its way
+			l.goesOn(c, p) // Do not close c immediately, because an answer may still be pending.
 		}
 	})
 }
 
-// maxAhead is how many bytes may wait for a connection when it reads the next page, if other subscriptions of it are live: then something always waits.
+// maxAhead is how many bytes may be pending for a connection with several subscriptions when its
+// next page is read. Live subscriptions may keep its queue from ever being empty.
 const maxAhead = 64 << 10
 
-// readsOn tells whether the next page of what c missed may be read.
+// readsOn reports whether c has little enough pending output to read its next page.
 func (c *conn) readsOn() bool {
 	return c.out == nil || len(c.further()) > 0 && c.out.own+c.out.shared < maxAhead
 }
 
-// missed queues a page for c, and makes it live if that was all.
+// missed sends a page to c, and makes the subscription live if it has caught up.
 func (l *loop) missed(c *conn, r *resume, page channel.Page, err error) {
 	r.reading = false
 	defer l.weigh(c)
@@ -193,7 +202,7 @@ func (l *loop) missed(c *conn, r *resume, page channel.Page, err error) {
 	}
 	if r.page = l.g.capPage(cap(out)); len(out) > 0 {
 		l.setBefore(c, s, before)
-		l.send(c, out, 0) // bounded by the page and by what may be held
+		l.send(c, out, 0) // The size is bounded by the page and by the limits on held.
 		l.before = 0
 	}
 	if c.resuming() != nil && (promise.Live.IsKept() || !live) {
@@ -202,7 +211,8 @@ func (l *loop) missed(c *conn, r *resume, page channel.Page, err error) {
 	}
 }
 
-// appendPage appends the messages of a page and the held ones between them. stays is false if c has to go because messages are gone.
+// appendPage appends the messages of page, merged with the buffered messages between them. stays is
+// false if the protocol wants c closed because of a gap.
 func (l *loop) appendPage(out []byte, c *conn, s *subscription, r *resume, page *channel.Page) (_ []byte, stays bool) {
 	stays = true
 	hasGap := r.startsWithGap(page)
@@ -231,7 +241,7 @@ func (r *resume) startsWithGap(page *channel.Page) bool {
 	return r.beyond || isForgotten || page.Gap && (r.covered == 0 || page.From > r.covered)
 }
 
-// appendGap tells c that messages are gone.
+// appendGap appends the protocol's gap notice for c.
 func (l *loop) appendGap(dst []byte, c *conn, s *subscription, gap Gap) ([]byte, bool) {
 	from := len(dst)
 	gap.Key = l.nameOf(s.ref).name
@@ -239,7 +249,7 @@ func (l *loop) appendGap(dst []byte, c *conn, s *subscription, gap Gap) ([]byte,
 	return l.framed(c, dst, from), stays
 }
 
-// appendHeld appends the held messages below mid, and forgets them.
+// appendHeld appends the buffered messages with an ID below mid, and removes them from the buffer.
 func (l *loop) appendHeld(out []byte, c *conn, s *subscription, r *resume, mid int64) []byte {
 	n := 0
 	for ; n < len(r.held) && r.held[n].Mid < mid; n++ {
@@ -259,8 +269,8 @@ func (l *loop) appendMissed(out []byte, c *conn, s *subscription, m *message.Mes
 	return l.appendFrame(out, c, s, m)
 }
 
-// holdPosted holds what is on its way to r's group: it was posted before the page that has come
-// was read, so that it may belong before messages of the page.
+// holdPosted buffers the messages that are still in the fan-out pass of r's subscriber set. They
+// may have been posted before the page was read, so they may belong before messages of the page.
 func (l *loop) holdPosted(c *conn, r *resume) {
 	if w := l.groups.at(r.ref).walk; w != nil {
 		l.hold(c, r, w.now)
@@ -268,8 +278,8 @@ func (l *loop) holdPosted(c *conn, r *resume) {
 	}
 }
 
-// hold keeps messages back until what is missed before them has been read. Those that are held
-// already come again, by the walk.
+// hold buffers messages until the missed messages before them have been read. It skips messages
+// that it has already seen, because the fan-out pass repeats those that holdPosted added.
 func (l *loop) hold(c *conn, r *resume, messages []*message.Message) {
 	for _, m := range messages {
 		if m.Mid > r.newest {
@@ -287,7 +297,8 @@ func (l *loop) hold(c *conn, r *resume, messages []*message.Message) {
 	}
 }
 
-// held returns how much is held back for c, and which of its resumes has most of the messages.
+// held returns the catch-up of c with the most buffered messages, and the totals of all its
+// catch-ups.
 func (c *conn) held() (most *resume, messages, bytes int) {
 	for r := c.resuming(); r != nil; r = r.next {
 		messages += len(r.held)

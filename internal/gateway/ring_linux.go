@@ -9,27 +9,29 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// ring sends to many sockets in one system call: an io_uring, used for nothing but sends that never
-// wait. Each ends before the call returns, so that the ring is empty between calls, and what is sent
-// need not outlive them. Not safe for concurrent use, but any thread may use it.
+// ring is an io_uring that sends to many sockets in one system call. It is used only for
+// non-blocking sends. Each send completes before the call returns, so the ring is empty between
+// calls, and the buffers need not outlive a call. A ring is not safe for concurrent use, but it is
+// not tied to a thread.
 //
-// The layout of what is shared with the kernel is that of io_uring_setup(2) and linux/io_uring.h.
+// The layout of the memory shared with the kernel follows io_uring_setup(2) and linux/io_uring.h.
 type ring struct {
 	fd      int
 	shared  []byte // the indexes of both queues, and the completions
-	entries []byte // what is submitted
+	entries []byte // the submission queue entries
 
-	submitted *uint32 // tail of the submission queue, ours
-	taken     *uint32 // head of the submission queue, the kernel's
-	done      *uint32 // tail of the completion queue, the kernel's
-	seen      *uint32 // head of the completion queue, ours
-	sqes      []sqe   // a power of two
-	cqes      []cqe   // a power of two
+	submitted *uint32 // tail of the submission queue; written by this process
+	taken     *uint32 // head of the submission queue; written by the kernel
+	done      *uint32 // tail of the completion queue; written by the kernel
+	seen      *uint32 // head of the completion queue; written by this process
+	sqes      []sqe   // the length is a power of two
+	cqes      []cqe   // the length is a power of two
 
-	sending []sending // what is sent is on the heap because of it: a stack may move while the kernel reads from it
+	// forces the buffers onto the heap, because a stack may move while the kernel reads from it
+	sending []sending
 }
 
-// sqe is struct io_uring_sqe, what is to be done.
+// sqe is struct io_uring_sqe, a submission queue entry.
 type sqe struct {
 	opcode   uint8
 	_        uint8
@@ -43,14 +45,15 @@ type sqe struct {
 	_        [3]uint64
 }
 
-// cqe is struct io_uring_cqe, what became of it.
+// cqe is struct io_uring_cqe, a completion queue entry.
 type cqe struct {
 	userData uint64
 	res      int32
 	_        uint32
 }
 
-// ringParams is struct io_uring_params: what the kernel made, and where in shared memory that is.
+// ringParams is struct io_uring_params. The kernel fills in the sizes of the queues and their
+// offsets in shared memory.
 type ringParams struct {
 	sqEntries, cqEntries uint32
 	_                    [3]uint32
@@ -71,7 +74,7 @@ type ringParams struct {
 	}
 }
 
-// Of linux/io_uring.h.
+// Constants from linux/io_uring.h.
 const (
 	opSend         = 26
 	enterGetEvents = 1 << 0
@@ -81,10 +84,10 @@ const (
 	offSQEs        = 0x10000000
 )
 
-// errRing says that a kernel has io_uring, but not such as is needed.
+// errRing means that the kernel's io_uring lacks a required feature or behavior.
 var errRing = errors.New("io_uring does not do what it should")
 
-// openRing makes a ring for size sends at a time, a power of two, and tries it.
+// openRing creates and tests a ring for size sends at a time. size must be a power of two.
 func openRing(size uint32) (*ring, error) {
 	var p ringParams
 	fd, _, errno := unix.Syscall(unix.SYS_IO_URING_SETUP, uintptr(size), uintptr(unsafe.Pointer(&p)), 0)
@@ -103,7 +106,7 @@ func openRing(size uint32) (*ring, error) {
 	return r, nil
 }
 
-// share maps what is shared with the kernel.
+// share maps the memory that is shared with the kernel.
 func (r *ring) share(p *ringParams) (err error) {
 	if need := uint32(featSingleMmap | featNoDrop); p.features&need != need {
 		return errRing
@@ -127,7 +130,7 @@ func (r *ring) share(p *ringParams) (err error) {
 	return nil
 }
 
-// sharedAt returns what is at an offset of shared memory.
+// sharedAt returns a pointer to the T at offset in the shared memory b.
 func sharedAt[T any](b []byte, offset uint32) *T { return (*T)(unsafe.Pointer(&b[offset])) }
 
 func (r *ring) close() {
@@ -140,15 +143,15 @@ func (r *ring) close() {
 	unix.Close(r.fd)
 }
 
-// send does what sends ask for, at most as many as the ring has room for, and notes in each what became
-// of it. With an error those from n on were not tried, and the ring is of no use any more.
+// send performs the sends, which must fit into the ring, and sets the result of each. After an
+// error, sends[n:] have not been attempted and the ring is unusable.
 func (r *ring) send(sends []sending) (n int, err error) {
 	r.sending = sends
 	defer func() { r.sending = nil }()
 	tail := *r.submitted
 	for i := range sends {
 		s := &sends[i]
-		s.result = -int32(unix.EIO) // until the kernel has told
+		s.result = -int32(unix.EIO) // overwritten by the completion
 		r.sqes[tail&uint32(len(r.sqes)-1)] = sqe{
 			opcode: opSend, fd: s.fd, addr: uint64(uintptr(unsafe.Pointer(unsafe.SliceData(s.bytes)))), len: uint32(len(s.bytes)),
 			msgFlags: sendFlags, userData: uint64(i),
@@ -167,11 +170,11 @@ func (r *ring) send(sends []sending) (n int, err error) {
 	return n, nil
 }
 
-// maxTries bounds how often the kernel is asked again for the same sends. It takes them at once unless it
-// has no memory.
+// maxTries limits how often the same sends are submitted again. The kernel accepts them at once
+// unless it is out of memory.
 const maxTries = 100
 
-// enter has the kernel take what was submitted, and waits until so many completions are there.
+// enter passes submit entries to the kernel, and waits for complete completions.
 func (r *ring) enter(submit, complete int) error {
 	_, _, errno := unix.RawSyscall6(unix.SYS_IO_URING_ENTER, uintptr(r.fd), uintptr(submit), uintptr(complete), enterGetEvents, 0, 0)
 	switch errno {
@@ -181,7 +184,7 @@ func (r *ring) enter(submit, complete int) error {
 	return fmt.Errorf("io_uring_enter: %w", errno)
 }
 
-// reap notes what became of sends and returns how many have ended since the last time.
+// reap copies the results of new completions to sends, and returns their number.
 func (r *ring) reap(sends []sending) (n int) {
 	head, tail := *r.seen, atomic.LoadUint32(r.done)
 	for ; head != tail; head++ {
@@ -193,7 +196,7 @@ func (r *ring) reap(sends []sending) (n int) {
 	return n
 }
 
-// probe tells whether sends end at once, as they must: one that a socket takes, and one that it does not.
+// probe checks that sends complete immediately, both on a socket with free space and on a full one.
 func (r *ring) probe() error {
 	pair, err := unix.Socketpair(unix.AF_UNIX, unix.SOCK_STREAM|unix.SOCK_CLOEXEC, 0)
 	if err != nil {

@@ -9,24 +9,27 @@ import (
 	"gopush/internal/message"
 )
 
-// A connection that resumes reads a page of what it missed only where there is room for it: the last quarter of max_memory_bytes
-// is for live messages. Those that find none wait in a line, and their addresses take turns. An address that holds nearly all of it gives connections
-// up for the others at once. Where there is no such address, and for a while nobody of the line got any, those that hold most are closed until there is some.
+// A catch-up reads a page only if the memory budget allows it. The last quarter of max_memory_bytes
+// is reserved for live messages. Catch-ups that find no memory are queued, and their addresses take
+// turns. If one address uses nearly all of the memory, its connections are closed immediately in
+// favor of other addresses. If there is no such address, and no queued catch-up has got memory for
+// hungerLimit, the largest connections are closed until memory is free.
 
 const (
-	pageReserve  = 80 << 10 // bytes that a page counts for at least until it has come: channel reads 64 KiB of payload
+	// minimum bytes reserved for a page being read; package channel reads 64 KiB of payload
+	pageReserve  = 80 << 10
 	hungerLook   = 20 * time.Millisecond
 	hungerLimit  = 5 * time.Second
-	resumesShare = 4 // the part of the memory that resumes leave free, one in so many
+	resumesShare = 4 // catch-ups leave 1/resumesShare of max_memory_bytes free
 )
 
-// hungry are the resumes that wait for room.
+// hungry is the queue of catch-ups that are waiting for memory.
 type hungry struct {
 	line  fair.Queue[id]
-	since time.Time // that nobody of the line got any
+	since time.Time // since when no queued catch-up has got memory
 }
 
-// size returns how many bytes r holds, those of a page that is being read included.
+// size returns the bytes of memory that r uses, including the reservation for a page being read.
 func (r *resume) size() (n int) {
 	n = int(unsafe.Sizeof(*r)) + r.bytes + cap(r.held)*int(unsafe.Sizeof((*message.Message)(nil)))
 	if r.reading {
@@ -35,16 +38,16 @@ func (r *resume) size() (n int) {
 	return n
 }
 
-// nextPage returns how many bytes the next page of r is taken to have.
+// nextPage returns the estimated size of r's next page in bytes.
 func (r *resume) nextPage() int { return max(r.page, pageReserve) }
 
-// roomForResumes is how much connections may hold for another page to be read.
+// roomForResumes returns the total memory use of connections up to which another page may be read.
 func (g *Gateway) roomForResumes() int64 {
 	most := g.maxMemory()
 	return most - most/resumesShare
 }
 
-// hasRoom tells whether the next page of r may be read.
+// hasRoom reports whether the memory budget allows reading the next page of r.
 func (l *loop) hasRoom(r *resume) bool { return l.resumesMayUse(r.nextPage()) }
 
 // resumesMayUse reports whether resumes may use size more bytes.
@@ -70,7 +73,7 @@ func (l *loop) hasRoomFor(c *conn, r *resume, page *channel.Page) bool {
 // forever for memory.
 func (g *Gateway) capPage(size int) int { return int(min(int64(size), g.roomForResumes()/2)) }
 
-// waitForRoom has c read on when there is room.
+// waitForRoom queues the catch-up r of c until there is memory for its next page.
 func (l *loop) waitForRoom(c *conn, r *resume) {
 	r.hungry = true
 	h := &l.hungry
@@ -84,8 +87,9 @@ func (l *loop) waitForRoom(c *conn, r *resume) {
 	}
 }
 
-// resumeHungry has those read for whom there is room, so many at most, and makes some if there was none for long. It tells
-// whether it is to go on in the next turn.
+// resumeHungry continues up to budget queued catch-ups for which there is memory. If none has got
+// memory for hungerLimit, it closes connections to free some. It reports whether there is more to
+// do in the next turn.
 func (l *loop) resumeHungry(budget int) (more bool) {
 	h := &l.hungry
 	fed := 0
@@ -104,7 +108,8 @@ func (l *loop) resumeHungry(budget int) (more bool) {
 	case fed > 0:
 		h.since = time.Now()
 	case time.Since(h.since) <= hungerLimit:
-	case l.g.hoarder.Load().exists(): // others read what they got
+	// Close only that address's connections. The other clients do read their output.
+	case l.g.hoarder.Load().exists():
 		l.g.hoarder.Load().giveUp(pageReserve, func() {})
 	default:
 		more = l.shed(l.g.roomForResumes()-pageReserve, budget)
@@ -113,18 +118,21 @@ func (l *loop) resumeHungry(budget int) (more bool) {
 	return more
 }
 
-// feed has a resume read on that was taken out of the line.
+// feed continues a catch-up that has been taken from the queue.
 func (l *loop) feed(id id) {
 	l.g.Stats.Hungry.Add(-1)
 	if c := l.waits(id); c != nil {
-		if c.aux.resume.hungry = false; c.out == nil { // else when that has left
+		// Otherwise the page is read when the output has been written.
+		if c.aux.resume.hungry = false; c.out == nil {
 			l.readPage(c, c.aux.resume)
 		}
 	}
 }
 
-// nextHungry takes the next resume out of the line for which there is room; false: there is none. It has some made for one of another address than that
-// which holds nearly all, and that one fed then.
+// nextHungry takes the next catch-up from the queue if there is memory for it, and reports whether
+// it did. If there is none because one address uses nearly all memory, it takes a catch-up of
+// another address instead and returns false. That catch-up continues once connections of the first
+// address have been closed.
 func (l *loop) nextHungry() (next id, ok bool) {
 	first, ok := l.hungry.line.First()
 	if !ok {
@@ -149,16 +157,18 @@ func (l *loop) nextHungry() (next id, ok bool) {
 	return next, false
 }
 
-// hoarder is an address that holds nearly all of the memory. For each page that others read it gives connections up.
+// hoarder is an address that uses nearly all of the memory budget. Some of its connections are
+// closed for each page that other addresses need.
 type hoarder struct {
 	from  fair.Address
-	loop  *loop // has its heaviest connections; nil: there is no such address
+	loop  *loop // the loop with its largest connections; nil if there is no such address
 	found time.Time
 }
 
 func (h *hoarder) exists() bool { return h != nil && h.loop != nil }
 
-// giveUp has connections of h closed that hold so many bytes, and then calls done, which does not block.
+// giveUp asynchronously closes connections of h until size bytes are freed, and then calls done,
+// which must not block.
 func (h *hoarder) giveUp(size int, done func()) {
 	h.loop.inbox.put(item{do: func(l *loop) {
 		l.closeHeaviestOf(h.from, size)
@@ -169,11 +179,13 @@ func (h *hoarder) giveUp(size int, done func()) {
 }
 
 const (
-	hoarderLasts   = 100 * time.Millisecond // then it is looked for again
-	heaviestLooked = 32                     // connections; it has three quarters of them
+	hoarderLasts = 100 * time.Millisecond // how long the result of lookForHoarder is valid
+	// number of largest connections examined; a hoarder has three quarters of them
+	heaviestLooked = 32
 )
 
-// findHoarder returns the address that holds nearly all of the memory; nil: there is none, or it is being looked for.
+// findHoarder returns the address that uses nearly all of the memory. It returns nil if there is
+// none, or if the last result is too old, in which case it starts a new search.
 func (g *Gateway) findHoarder() *hoarder {
 	h := g.hoarder.Load()
 	if h == nil || time.Since(h.found) > hoarderLasts {
@@ -188,7 +200,8 @@ func (g *Gateway) findHoarder() *hoarder {
 	return h
 }
 
-// lookForHoarder looks which address has the heaviest connections.
+// lookForHoarder checks whether one address has most of the loop's largest connections, and stores
+// the result in Gateway.hoarder.
 func (l *loop) lookForHoarder() {
 	h, counts, looked := &hoarder{found: time.Now()}, make(map[fair.Address]int), 0
 	l.eachHeavy(func(_ *conn, from fair.Address) (more bool) {
@@ -204,7 +217,7 @@ func (l *loop) lookForHoarder() {
 	l.g.hoarder.Store(h)
 }
 
-// closeHeaviestOf closes connections of an address that holds much, until they have given up so many bytes.
+// closeHeaviestOf closes the largest connections of the address from until size bytes are freed.
 func (l *loop) closeHeaviestOf(from fair.Address, size int) {
 	for size > 0 {
 		var heaviest *conn
@@ -226,7 +239,8 @@ func (l *loop) closeHeaviestOf(from fair.Address, size int) {
 	}
 }
 
-// eachHeavy calls f for connections that hold something, the heaviest first, until it returns false.
+// eachHeavy calls f for the proven connections that use memory, largest first, until f returns
+// false.
 func (l *loop) eachHeavy(f func(c *conn, from fair.Address) (more bool)) {
 	for class := l.scales.top(with); class > 0; class-- {
 		for _, index := range l.scales.classes[class] {
@@ -237,7 +251,7 @@ func (l *loop) eachHeavy(f func(c *conn, from fair.Address) (more bool)) {
 	}
 }
 
-// waits returns the connection with id if it waits for room still, or nil.
+// waits returns the connection with id if it is still waiting for memory, and nil otherwise.
 func (l *loop) waits(id id) *conn {
 	if c := l.find(id); c != nil && c.resuming() != nil && c.resuming().hungry {
 		return c
@@ -245,7 +259,7 @@ func (l *loop) waits(id id) *conn {
 	return nil
 }
 
-// forgetGone takes those out of the line who have gone.
+// forgetGone removes connections that no longer wait for memory from the queue.
 func (l *loop) forgetGone() {
 	before := l.hungry.line.Len()
 	l.hungry.line.Keep(func(id id) bool { return l.waits(id) != nil })

@@ -8,30 +8,33 @@ import (
 	"gopush/internal/fair"
 )
 
-// When max_connections are open and proven, an address that has many of them makes room for those that have few. Who has how many is not counted, since
-// that would cost memory for each connection: while the node is full it is estimated from some that are chosen at random.
+// When max_connections is reached and the connections are proven, an address with many connections
+// loses one in favor of an address with few. Connections are not counted per address for this,
+// since that would cost memory for each connection. Instead, the counts are estimated from a random
+// sample while the node is full.
 
 const (
 	sampleSize  = 128
 	sampleEvery = 200 * time.Millisecond
-	manyOfAll   = 8 // an address that has one in so many may have to make room
+	manyOfAll   = 8 // an address with 1/manyOfAll of the connections may lose some
 	triesToFind = 8 * manyOfAll
 )
 
-// sample says how many connections addresses have, of sampleSize.
+// sample holds the number of connections per address among sampleSize random picks.
 type sample struct {
 	taken  time.Time
 	counts map[fair.Address]int
-	most   fair.Address // that has most
+	most   fair.Address // the address with the highest count
 }
 
-// samples has the last one.
+// samples holds the latest sample.
 type samples struct {
 	last   atomic.Pointer[sample]
 	taking atomic.Bool
 }
 
-// takesFrom returns the address that has to make room for a connection from another one; false: none has.
+// takesFrom returns the address that must lose a connection in favor of newcomer, and reports
+// whether there is one.
 func (s *sample) takesFrom(newcomer fair.Address) (fair.Address, bool) {
 	if s == nil {
 		return fair.Address{}, false
@@ -40,7 +43,8 @@ func (s *sample) takesFrom(newcomer fair.Address) (fair.Address, bool) {
 	return s.most, many >= sampleSize/manyOfAll && 2*s.counts[newcomer] < many
 }
 
-// makeRoomFor has an address that has many connections give one up for a connection of another; false: there is none.
+// makeRoomFor closes a connection of an address that has many, in favor of newcomer. It reports
+// whether there is such an address.
 func (g *Gateway) makeRoomFor(newcomer fair.Address) bool {
 	last := g.samples.last.Load()
 	if (last == nil || time.Since(last.taken) > sampleEvery) && g.samples.taking.CompareAndSwap(false, true) {
@@ -58,7 +62,7 @@ func (g *Gateway) makeRoomFor(newcomer fair.Address) bool {
 	return ok
 }
 
-// takeSample looks at some connections.
+// takeSample counts the addresses of randomly chosen connections and stores the result.
 func (l *loop) takeSample() {
 	s := &sample{taken: time.Now(), counts: make(map[fair.Address]int)}
 	for range sampleSize {
@@ -73,7 +77,8 @@ func (l *loop) takeSample() {
 	l.g.samples.taking.Store(false)
 }
 
-// closeOneOf closes a connection of an address that has many.
+// closeOneOf closes a random connection of the address from, if it finds one within triesToFind
+// picks.
 func (l *loop) closeOneOf(from fair.Address) {
 	for range triesToFind {
 		if c := l.anyPublic(); c != nil && l.address(c) == from {
@@ -83,7 +88,8 @@ func (l *loop) closeOneOf(from fair.Address) {
 	}
 }
 
-// anyPublic returns a connection to a public listener, chosen at random, or nil: there is none where it looked.
+// anyPublic picks a random slot and returns its connection. It returns nil if the slot does not
+// hold a connection to a public listener.
 func (l *loop) anyPublic() *conn {
 	if l.conns.top == 0 {
 		return nil

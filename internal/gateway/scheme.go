@@ -6,8 +6,9 @@ import (
 	"net/http"
 )
 
-// A client that uses https:// for a port without TLS, or http:// for one with TLS, gets a plain HTTP answer at once. Browsers, curl and
-// most libraries then report the mistake; without an answer they report a broken connection, or wait for a time-out.
+// A client that uses https:// on a port without TLS, or http:// on a port with TLS, immediately
+// gets a plain HTTP answer. Browsers, curl and most libraries then report the mistake. Without an
+// answer they would report a broken connection or wait for a timeout.
 
 const tlsHandshake = 22 // the first byte of a TLS connection: RFC 8446, section 5.1
 
@@ -16,7 +17,8 @@ var (
 	errTLSPort   = refusal(http.StatusBadRequest, BadHandshake, "this port uses TLS: connect with https://, wss:// or tls://")
 )
 
-// refusalInPlain returns the answer to a client without TLS on a port with TLS, by the first byte that it sent: HTTP and RESP have an answer, others get none.
+// refusalInPlain returns the answer for a client that does not use TLS on a TLS port, based on the
+// first byte that it sent. It returns nil unless the client speaks HTTP or RESP.
 func refusalInPlain(first byte) []byte {
 	switch {
 	case isUpper(first):
@@ -38,7 +40,8 @@ func (l *loop) refusePlain(c *conn, b []byte) {
 // answerPlain is refusePlain for a connection of the engine "net", whose handshake failed with err.
 func answerPlain(err error) {
 	if plain, ok := errors.AsType[tls.RecordHeaderError](err); ok && plain.Conn != nil {
-		_, _ = plain.Conn.Write(refusalInPlain(plain.RecordHeader[0])) // it is closed anyway
+		// Errors do not matter, because the connection is closed next.
+		_, _ = plain.Conn.Write(refusalInPlain(plain.RecordHeader[0]))
 	}
 }
 

@@ -8,44 +8,45 @@ import (
 	"time"
 )
 
-// TLS on a connection whose socket its loop has: crypto/tls stands between the socket and the session, without a
-// goroutine.
+// With the epoll engine, crypto/tls runs between the socket and the session, without a goroutine.
 //
 //	socket ─> decrypt ─> unread ─> tls.Conn.Read ─> input
-//	send ─> seal ─> tls.Conn.Write ─> the loop's sealed ─> batch ─> socket
+//	send ─> seal ─> tls.Conn.Write ─> loop.sealed ─> batch ─> socket
 //
-// crypto/tls is given what is there, record by record. When that is used up it gets an error that is temporary, and
-// its read can be gone on with when there is more: of a record that came in part, too. A handshake cannot; it has a goroutine
-// (handshake.go). A connection that is handed over takes all this along, and then it waits for its socket as others do.
+// crypto/tls gets the available input record by record. When the input is used up, it gets a
+// temporary error, and the read can be continued later, even in the middle of a record. A handshake
+// cannot be continued that way, so it has a goroutine (handshake.go). A connection that is handed
+// over keeps its TLS state, and from then on blocks on its socket like any net.Conn.
 
-// secure is the connection below crypto/tls. It belongs to its loop, to the goroutine of its handshake until that has
-// ended, and to whoever has it when it was detached.
+// secure is the net.Conn underneath a tls.Conn. It is owned by the handshake's goroutine during the
+// handshake, then by the loop, and by the receiver of the connection after detach.
 type secure struct {
 	conn    *tls.Conn
-	records tlsRecords // where crypto/tls is in what it was given
-	unread  []byte     // of the peer, that crypto/tls has not been given
-	out     *loop      // whose sealed gets what crypto/tls writes
-	shaking *handshake // nil: it has ended
-	ended   bool       // the peer sends no more
-	behind  bool       // crypto/tls may have more than it was asked for
-	away    *away      // not nil: it is detached
+	records tlsRecords // position of crypto/tls in the stream of records
+	unread  []byte     // ciphertext that has not been passed to crypto/tls yet
+	out     *loop      // the loop whose sealed buffer receives the output of crypto/tls
+	shaking *handshake // nil after the handshake
+	ended   bool       // the peer has closed its side
+	behind  bool       // input may be left to decrypt, here or within crypto/tls
+	away    *away      // set while the connection is detached from the loop
 }
 
-// away is the socket of a connection that is no loop's.
+// away is the socket of a TLS connection that has been detached from its loop.
 type away struct {
 	net.Conn
-	unsent []byte // goes before all that is written
+	unsent []byte // pending ciphertext, sent before the next write
 }
 
-// nothing is what a read is answered when there is nothing yet: crypto/tls forgets an error that is temporary.
+// nothing is the error that Read returns when no input is available. It is temporary, so crypto/tls
+// allows further reads.
 type nothing struct{}
 
 func (nothing) Error() string   { return "nothing has come" }
 func (nothing) Timeout() bool   { return true }
 func (nothing) Temporary() bool { return true }
 
-// Read gives crypto/tls what is there, at most up to the end of a record's head or of the record: so it never keeps more
-// than one.
+// Read passes available input to crypto/tls. It stops at the end of a record header or of a record,
+// so that crypto/tls never buffers more than one record.
 func (s *secure) Read(p []byte) (n int, err error) {
 	if s.shaking != nil {
 		return s.shaking.read(s, p)
@@ -68,7 +69,7 @@ func (s *secure) Read(p []byte) (n int, err error) {
 	return n, nil
 }
 
-// Write takes what crypto/tls sends, which keeps p.
+// Write takes the output of crypto/tls. It does not retain p.
 func (s *secure) Write(p []byte) (int, error) {
 	switch {
 	case s.shaking != nil:
@@ -91,7 +92,8 @@ func (a *away) write(p []byte) (int, error) {
 	return a.Conn.Write(p)
 }
 
-// Close closes the socket of one that is detached. A loop closes its own.
+// Close closes the socket if s is detached. Otherwise it does nothing, because the loop closes the
+// socket.
 func (s *secure) Close() error {
 	if s.away != nil {
 		return s.away.Close()
@@ -120,12 +122,13 @@ func (s *secure) SetWriteDeadline(t time.Time) error { return s.deadline(net.Con
 
 func (s *secure) deadline(set func(net.Conn, time.Time) error, t time.Time) error {
 	if s.away == nil {
-		return nil // a loop never waits
+		return nil // I/O on a loop never blocks, so it needs no deadline.
 	}
 	return set(s.away.Conn, t)
 }
 
-// secureOf returns what is below nc if that is a TLS connection which was a loop's before it was detached, or nil.
+// secureOf returns the secure underneath nc if nc is a TLS connection that was detached from a
+// loop, and nil otherwise.
 func secureOf(nc net.Conn) *secure {
 	if conn, ok := nc.(*tls.Conn); ok {
 		s, _ := conn.NetConn().(*secure)
@@ -145,7 +148,8 @@ func socketOf(nc net.Conn) net.Conn {
 	return nc
 }
 
-// detach makes a connection of s that waits for socket. unsent has not left yet.
+// detach switches s to blocking I/O on socket, and returns the TLS connection. unsent is ciphertext
+// that has not been written yet.
 func (s *secure) detach(socket net.Conn, unsent []byte) net.Conn {
 	s.unread = bytes.Clone(s.unread)
 	s.away = &away{socket, unsent}
@@ -153,7 +157,7 @@ func (s *secure) detach(socket net.Conn, unsent []byte) net.Conn {
 	return s.conn
 }
 
-// attach makes c, whose socket was detached with s, speak TLS as before.
+// attach reverses detach. It makes c continue the TLS session of s.
 func (l *loop) attach(c *conn, s *secure) {
 	unsent := s.away.unsent
 	s.out, s.away, s.behind = l, nil, true
@@ -164,7 +168,8 @@ func (l *loop) attach(c *conn, s *secure) {
 	c.flags |= secured
 }
 
-// comes takes what was read from c's socket. The bytes are the caller's.
+// comes processes bytes that were read from c's socket, decrypting them if necessary. It does not
+// retain b.
 func (l *loop) comes(c *conn, b []byte) {
 	if c.flags&secured != 0 {
 		l.decrypt(c, b)
@@ -173,7 +178,7 @@ func (l *loop) comes(c *conn, b []byte) {
 	}
 }
 
-// comesNoMore is told that nothing more comes from c's socket.
+// comesNoMore handles the end of input on c's socket.
 func (l *loop) comesNoMore(c *conn) {
 	switch s := c.speaksTLS(); {
 	case s == nil || c.closing():
@@ -187,7 +192,8 @@ func (l *loop) comesNoMore(c *conn) {
 	}
 }
 
-// speaksTLS returns what c has of TLS; nil: it speaks none, or nothing has come yet.
+// speaksTLS returns the TLS state of c. It returns nil if c does not use TLS or its handshake has
+// not started.
 func (c *conn) speaksTLS() *secure {
 	if c.aux == nil {
 		return nil
@@ -195,10 +201,12 @@ func (c *conn) speaksTLS() *secure {
 	return c.aux.secure
 }
 
-// maxPlain is the most that a TLS record carries (RFC 8446 section 5.1): so crypto/tls keeps nothing of one.
+// maxPlain is the maximum plaintext size of a TLS record (RFC 8446 section 5.1). With a read buffer
+// of this size, crypto/tls never has to keep part of a record.
 const maxPlain = 16 << 10
 
-// decrypt takes what was read from c. The bytes are the caller's.
+// decrypt decrypts b and any buffered ciphertext of c, and processes the plaintext. It does not
+// retain b.
 func (l *loop) decrypt(c *conn, b []byte) {
 	if c.closing() {
 		return
@@ -216,7 +224,7 @@ func (l *loop) decrypt(c *conn, b []byte) {
 			l.input(c, l.opened[:n])
 		}
 		if c.hasEnded() {
-			return // s may be somebody else's
+			return // s may have been handed over.
 		}
 		if err != nil {
 			s.behind = false
@@ -230,7 +238,7 @@ func (l *loop) decrypt(c *conn, b []byte) {
 	l.weigh(c)
 }
 
-// holds returns how many bytes s holds that an idle one does not.
+// holds returns how many more bytes of memory s uses than an idle connection.
 func (s *secure) holds() (n int) {
 	if s.shaking != nil {
 		return handshakeSize
@@ -241,7 +249,7 @@ func (s *secure) holds() (n int) {
 	return n + cap(s.unread)
 }
 
-// readFailed goes on with c, of which crypto/tls has no more.
+// readFailed handles an error from tls.Conn.Read, which may only mean that the input is used up.
 func (l *loop) readFailed(c *conn, err error) {
 	switch {
 	case err == error(nothing{}):
@@ -252,14 +260,14 @@ func (l *loop) readFailed(c *conn, err error) {
 	}
 }
 
-// decryptAgain has the loop look at what it has of c, which is read again.
+// decryptAgain schedules the decryption of c's buffered input after reading has been resumed.
 func (l *loop) decryptAgain(c *conn) {
 	if c.flags&secured != 0 && c.aux.secure.behind {
 		l.behind = append(l.behind, c.id)
 	}
 }
 
-// decryptMore goes on with connections that were not read for a while.
+// decryptMore decrypts the buffered input of the connections that decryptAgain has scheduled.
 func (l *loop) decryptMore() {
 	behind := l.behind
 	l.behind = nil
@@ -270,9 +278,9 @@ func (l *loop) decryptMore() {
 	}
 }
 
-// What is encrypted in a turn, for all connections together.
+// Limits on loop.sealed, the ciphertext buffer that all connections of a loop share.
 const (
-	maxSealed      = 256 << 10 // bytes, past which the batch leaves
+	maxSealed      = 256 << 10 // bytes at which the batch is sent
 	maxSpareSealed = 2 * maxSealed
 )
 
@@ -297,13 +305,15 @@ func (l *loop) seal(c *conn, b []byte, messages int) {
 	l.sendFrom(c, from, messages)
 }
 
-// sealedLast tells whether what came last into the batch is c's, and stands at the end of sealed.
+// sealedLast reports whether the last entry of the batch belongs to c and is at the end of
+// l.sealed.
 func (l *loop) sealedLast(c *conn) bool {
 	last := &l.batch[len(l.batch)-1]
 	return last.conn == c.index && last.frames == &l.sealed
 }
 
-// sendFrom sends what stands in sealed from there on, all of it c's. Of what the batch has for c it comes last.
+// sendFrom sends the ciphertext l.sealed.bytes[from:] to c, after any output that the batch already
+// has for c.
 func (l *loop) sendFrom(c *conn, from, messages int) {
 	b := l.sealed.bytes[from:]
 	switch {
@@ -316,7 +326,7 @@ func (l *loop) sendFrom(c *conn, from, messages int) {
 		last.messages += int32(messages)
 	case l.copied(c, b, messages):
 		l.sealed.bytes = l.sealed.bytes[:from]
-	case c.flags&batched != 0: // it leaves first, with all that is in sealed
+	case c.flags&batched != 0: // The batch must be sent first, which resets l.sealed.
 		b = bytes.Clone(b)
 		l.settle(c)
 		l.sendPlain(c, b, messages, nil)
@@ -325,7 +335,8 @@ func (l *loop) sendFrom(c *conn, from, messages int) {
 	}
 }
 
-// sendSealed sends what crypto/tls itself had to say since from: alerts, answers to updates of keys.
+// sendSealed sends l.sealed.bytes[from:], which crypto/tls wrote on its own, such as alerts and
+// answers to key updates.
 func (l *loop) sendSealed(c *conn, from int) {
 	if own := bytes.Clone(l.sealed.bytes[from:]); len(own) > 0 {
 		l.sealed.bytes = l.sealed.bytes[:from]
@@ -333,13 +344,13 @@ func (l *loop) sendSealed(c *conn, from int) {
 	}
 }
 
-// goodbye tells the peer of a connection that speaks TLS that nothing more comes.
+// goodbye sends the TLS close alert, if c uses TLS and has no pending output.
 func (l *loop) goodbye(c *conn) {
 	if c.flags&secured == 0 || c.out != nil {
 		return
 	}
 	from := len(l.sealed.bytes)
-	_ = c.aux.secure.conn.CloseWrite() // what it writes is what counts
+	_ = c.aux.secure.conn.CloseWrite() // Only the bytes that it writes matter.
 	l.sendSealed(c, from)
 	l.settle(c)
 }

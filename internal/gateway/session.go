@@ -9,13 +9,14 @@ import (
 	"gopush/internal/trust"
 )
 
-// Session is a connection as its protocol sees it. It is good for the call that it was given to.
+// Session is a protocol's view of a connection. It is valid only during the call that it was passed
+// to.
 type Session struct {
 	l *loop
 	c *conn
 }
 
-// State returns what SetState was given last, or nil.
+// State returns the value last passed to SetState, or nil.
 func (s Session) State() any {
 	if s.c.aux == nil {
 		return nil
@@ -23,40 +24,42 @@ func (s Session) State() any {
 	return s.c.aux.state
 }
 
-// SetState has the connection remember something of the protocol. A pointer, or nil.
+// SetState stores protocol-specific state with the connection. state must be a pointer or nil.
 func (s Session) SetState(state any) {
 	s.c.more().state = state
 	s.c.tidy()
 }
 
-// Period returns what SetPeriod was given: a small number that costs no memory.
+// Period returns the value last passed to SetPeriod.
 func (s Session) Period() uint32 { return s.c.period }
 
-// SetPeriod has the connection remember a small number of the protocol.
+// SetPeriod stores a protocol-specific number with the connection. Unlike SetState, it needs no
+// extra memory.
 func (s Session) SetPeriod(period uint32) { s.c.period = period }
 
-// Kind returns that of the listener.
+// Kind returns the kind of the connection's listener.
 func (s Session) Kind() Kind { return s.c.kind() }
 
-// Number returns the number by which Gateway.Feed finds the connection. It is that of its Place.
+// Number returns the number by which Gateway.Feed finds the connection. It equals Place.Number.
 func (s Session) Number() uint64 { return numberOf(slices.Index(s.l.g.loops, s.l), s.c.id) }
 
-// SetBinary has messages be binary frames of a WebSocket.
+// SetBinary makes a WebSocket connection send binary frames instead of text frames.
 func (s Session) SetBinary() { s.c.flags |= isBinary }
 
-// IsWebSocket reports whether requests are messages of a WebSocket.
+// IsWebSocket reports whether the connection is a WebSocket.
 func (s Session) IsWebSocket() bool { return s.c.flags&isWebSocket != 0 }
 
-// Limits returns those of the gateway as they are now.
+// Limits returns the current limits of the gateway.
 func (s Session) Limits() *Limits { return s.l.g.limits.Load() }
 
-// ReadTimeout is how long a request may take to come whole, once it has begun.
+// ReadTimeout returns the time within which a request must arrive completely once it has begun.
 func (s Session) ReadTimeout() time.Duration { return s.l.g.cfg.ReadTimeout }
 
-// IdleTimeout is how long a client that sends requests may be silent, or read nothing of its answers.
+// IdleTimeout returns how long a client that sends requests may stay silent or leave its answers
+// unread.
 func (s Session) IdleTimeout() time.Duration { return s.l.g.cfg.IdleTimeout }
 
-// Caller returns what the listener knows of the client.
+// Caller returns the listener's trust information about the client.
 func (s Session) Caller() trust.Caller { return s.l.caller(s.c) }
 
 // Peer returns the client's address, "IP:PORT".
@@ -65,13 +68,13 @@ func (s Session) Peer() string { return s.l.peer(s.c) }
 // Local returns the address of the listener.
 func (s Session) Local() string { return s.l.g.all()[s.c.from].addr.String() }
 
-// Now returns the seconds since the event loop has begun.
+// Now returns the number of seconds since the event loop started.
 func (s Session) Now() uint32 { return s.l.seconds() }
 
 // Idle returns how long ago the client sent its last request.
 func (s Session) Idle() time.Duration { return time.Duration(s.l.seconds()-s.c.heard) * tick }
 
-// SetDue has Due called after d; 0: never.
+// SetDue schedules a call of Protocol.Due after d. If d is 0, it cancels the call.
 func (s Session) SetDue(d time.Duration) {
 	if d == 0 {
 		s.l.wheel.remove(&s.l.conns, s.c)
@@ -80,27 +83,31 @@ func (s Session) SetDue(d time.Duration) {
 	}
 }
 
-// Prove has the gateway know that the client has sent a good credential. Others are disconnected first when there is no room.
+// Prove records that the client has sent a valid credential. When max_connections is reached,
+// connections without one are closed first.
 func (s Session) Prove() { s.l.prove(s.c) }
 
 // IsProven reports whether Prove was called, or the client has subscribed.
 func (s Session) IsProven() bool { return s.c.flags&isUnproven == 0 }
 
-// Listen says that the client sends only heartbeats from now on, or nothing: they are read whatever waits for it.
+// Listen declares that the client sends only heartbeats, or nothing, from now on. The gateway then
+// keeps reading the connection even while output is pending.
 func (s Session) Listen() { s.c.flags |= listens }
 
-// Heard says that the client is there, though it has sent nothing.
+// Heard resets the idle time, as if the client had just sent a request.
 func (s Session) Heard() { s.c.heard = s.l.seconds() }
 
-// KeepAlive has the system find out whether the client is there still: for protocols without heartbeats.
+// KeepAlive enables TCP keep-alive, so that protocols without heartbeats detect dead clients.
 func (s Session) KeepAlive() { s.l.engine(s.c).keepAlive(s.c) }
 
-// Refused reports why clients of this address cannot subscribe now, and when they may try again; 0: they can.
+// Refused returns the retry time and the reason if clients from this address cannot subscribe now.
+// The reason is 0 if they can.
 func (s Session) Refused() (retry time.Duration, why Reason) {
 	return s.l.g.unwelcome(s.l.address(s.c))
 }
 
-// Draining returns when clients may try again, if the node takes no new subscriptions.
+// Draining reports whether the node rejects new subscriptions because it is draining. If so, it
+// also returns the retry time.
 func (s Session) Draining() (retry time.Duration, yes bool) {
 	if a := s.l.g.away.Load(); a != nil {
 		return a.hint(), true
@@ -114,16 +121,18 @@ func (s Session) IsBusy() bool {
 	return p != nil && (len(p.calls) > 0 || p.busy || p.crowded)
 }
 
-// IsPartial reports whether a request has begun to come, and not ended.
+// IsPartial reports whether only a part of the next request has arrived.
 func (s Session) IsPartial() bool {
 	p := s.c.inProgress()
 	return p != nil && p.partial
 }
 
-// HasRoom reports whether another push may begin. If not, Read gets the request again when there is room: it sets Step.Later.
+// HasRoom reports whether another push may start. If not, Read must set Step.Later, and gets the
+// request again when the inboxes have space.
 func (s Session) HasRoom() bool { return !s.l.waitsForRoom(s.c) }
 
-// Unread returns for how long the client has taken nothing of what waits for it; 0: nothing waits.
+// Unread returns for how long the client has read none of its pending output, or 0 if no output is
+// pending.
 func (s Session) Unread() time.Duration {
 	if s.c.out == nil {
 		return 0
@@ -134,7 +143,7 @@ func (s Session) Unread() time.Duration {
 // Subscriptions returns how many keys and patterns the client subscribes to.
 func (s Session) Subscriptions() int { return s.c.count() }
 
-// Names returns what the client subscribes to in one way.
+// Names returns the keys or patterns that the client subscribes to in the given way.
 func (s Session) Names(way Way) (names []string) {
 	for sub := range s.c.subscriptions() {
 		if sub.how&how(way) != 0 {
@@ -144,7 +153,7 @@ func (s Session) Names(way Way) (names []string) {
 	return names
 }
 
-// Unsubscribe ends one way of a subscription, and reports whether there was one.
+// Unsubscribe ends the subscription to name in the given way, and reports whether there was one.
 func (s Session) Unsubscribe(name string, way Way) bool {
 	s.l.calls.effort += effortOfName
 	sub := s.l.subscriptionTo(s.c, subscriptionName{name, way == Pattern})
@@ -156,11 +165,12 @@ func (s Session) Unsubscribe(name string, way Way) bool {
 	}
 	s.l.part(s.c, sub, how(way))
 	s.l.weigh(s.c)
-	s.l.readMissed(s.c) // of the others: they take turns
+	s.l.readMissed(s.c) // The catch-up of another subscription may be next.
 	return true
 }
 
-// Admit has the client's subscription to key end with another token than before.
+// Admit replaces the token of the client's subscription to key. The subscription then expires with
+// pass.
 func (s Session) Admit(key string, pass message.Pass) {
 	if sub := s.l.subscriptionTo(s.c, subscriptionName{name: key}); sub != nil {
 		s.l.keepPass(s.c, sub, pass)
@@ -179,13 +189,14 @@ func (s Session) HasToken(key string) bool {
 	return sub != nil && sub.tag != 0
 }
 
-// UnsubscribeAll ends all subscriptions and what the client waits for.
+// UnsubscribeAll ends all subscriptions of the client and its blocking read, if any.
 func (s Session) UnsubscribeAll() {
 	s.l.reportEnd(s.c, 0, 0)
 	s.l.unsubscribe(s.c)
 }
 
-// Encode changes how messages of all subscriptions look. encoding is given all ways in which the client subscribes to a name.
+// Encode changes the encoding of all subscriptions. It calls encoding for each name, with all the
+// ways in which the client subscribes to that name.
 func (s Session) Encode(encoding func(ways Way) Encoding) {
 	for sub := range s.c.subscriptions() {
 		if ways := sub.how &^ (marks | follows); ways != 0 {
@@ -194,14 +205,16 @@ func (s Session) Encode(encoding func(ways Way) Encoding) {
 	}
 }
 
-// Positions sets at[Join.Ref] for each subscription: all messages up to this ID have been sent, or are not for the client.
+// Positions sets at[Join.Ref] to the position of each subscription. All messages up to that ID have
+// been sent or are not meant for the client.
 func (s Session) Positions(at []int64) {
 	for sub := range s.c.subscriptions() {
 		at[sub.nth] = sub.seen
 	}
 }
 
-// Position returns the position of the client's only subscription, as Positions does; 0: it has none, or others.
+// Position returns the position of the client's only subscription, as Positions does. It returns 0
+// if the client has no subscription or several.
 func (s Session) Position() int64 {
 	if s.c.first.ref == 0 || len(s.c.further()) > 0 {
 		return 0
@@ -215,7 +228,7 @@ func (s Session) IsWaiting() bool {
 	return w != nil && w.state != follower
 }
 
-// Disconnect closes the connection, as an operator has asked for.
+// Disconnect closes the connection on behalf of an operator.
 func (s Session) Disconnect() { s.Close(Kicked) }
 
 // Close closes the connection when its requests in progress are answered. It is for the callback
@@ -238,7 +251,8 @@ func (s Session) Ref(key string) uint16 {
 	return 0
 }
 
-// Visit calls f for the connections that speak p, loop by loop, until it returns false. f has the lock of the loop: it does not block.
+// Visit calls f for each connection that uses the protocol p, loop by loop, until f returns false.
+// f runs under the loop's lock and must not block.
 func (g *Gateway) Visit(p Protocol, f func(Session) (more bool)) {
 	number := g.protocols.number(p)
 	for _, l := range g.loops {
@@ -258,7 +272,7 @@ func (g *Gateway) Visit(p Protocol, f func(Session) (more bool)) {
 	}
 }
 
-// Limits returns those that are in force.
+// Limits returns the current limits.
 func (g *Gateway) Limits() *Limits { return g.limits.Load() }
 
 // Speaking returns how many connections speak p.

@@ -1,23 +1,25 @@
 package gateway
 
-// slab has values of T found by index, in chunks that never move: a walk in index order is a
-// walk in memory order, and growing copies nothing. Index 0 is never given out. The lowest index that is
-// free is given out first, and a chunk of which nothing is in use is let go, but for the last such.
+// slab stores values of T by index, in chunks that never move. Index order is therefore memory
+// order, and growing copies nothing. Index 0 is never used, and the lowest free index is allocated
+// first. A chunk that becomes empty is released, except for the one that became empty last.
 type slab[T any] struct {
-	chunks []*[slabChunk]T // nil: let go
-	used   []uint16        // how many of each chunk are in use
-	empty  uint32          // a chunk of which nothing was in use when it was looked at last
-	spare  members         // indexes that were given back
-	top    uint32          // indexes below and this were given out at least once
+	chunks []*[slabChunk]T // nil for a released chunk
+	used   []uint16        // number of used entries in each chunk
+	empty  uint32          // the chunk that became empty last; it may be in use again
+	spare  members         // free indexes up to top
+	top    uint32          // the highest index ever allocated
 }
 
-// slabChunk is so many that a chunk is worth pages of its own: the allocator rounds up what is smaller.
+// slabChunk is the number of entries in a chunk. It is large enough for a chunk to get its own
+// memory pages, because the allocator rounds smaller sizes up.
 const slabChunk = 1024
 
-// at returns what is at i, which is in use.
+// at returns the entry at i, which must be in use.
 func (s *slab[T]) at(i uint32) *T { return &s.chunks[i/slabChunk][i%slabChunk] }
 
-// find returns what is at i, which may have been given back, or nil if that has been let go.
+// find returns the entry at i, which may be free. It returns nil if the chunk of i is not
+// allocated.
 func (s *slab[T]) find(i uint32) *T {
 	if chunk := i / slabChunk; int(chunk) >= len(s.chunks) || s.chunks[chunk] == nil {
 		return nil
@@ -25,10 +27,10 @@ func (s *slab[T]) find(i uint32) *T {
 	return s.at(i)
 }
 
-// inUse returns how many there are.
+// inUse returns the number of used entries.
 func (s *slab[T]) inUse() int { return int(s.top) - s.spare.size }
 
-// take returns an index; what is there is what was left there, or the zero value.
+// take allocates an index. Its entry holds either the zero value or its previous contents.
 func (s *slab[T]) take() uint32 {
 	i := s.spare.next(1)
 	if i != 0 {
@@ -48,7 +50,7 @@ func (s *slab[T]) take() uint32 {
 	return i
 }
 
-// give takes an index back.
+// give frees the index i.
 func (s *slab[T]) give(i uint32) {
 	s.spare.add(i)
 	chunk := i / slabChunk
@@ -58,5 +60,5 @@ func (s *slab[T]) give(i uint32) {
 	if s.used[s.empty] == 0 && s.empty != chunk {
 		s.chunks[s.empty] = nil
 	}
-	s.empty = chunk // it stays: what comes and goes at the edge of a chunk must not cost one each time
+	s.empty = chunk // Keep this chunk, so that use at a chunk boundary does not allocate each time.
 }

@@ -9,16 +9,18 @@ import (
 	"gopush/internal/message"
 )
 
-// What becomes of messages for a connection for which others wait already is decided by their key:
+// When a connection already has pending output, the policy of the key decides what happens to new
+// messages:
 //
-//	close   they wait, too; past max_pending_bytes or max_pending_messages the connection is closed
-//	drop    they wait, too; past that live-only ones are left out
-//	latest  of the live-only ones only the newest waits, beside the queue, until that has left
+//	close   queue them; above max_pending_bytes or max_pending_messages, close the connection
+//	drop    queue them; above these limits, drop unstored messages
+//	latest  keep only the newest unstored message, outside the queue, until the queue is empty
 //
-// Stored messages are never left out. Where one has no room the connection is closed, or, if its dialect resumes, falls behind: it reads
-// the rest from the store once what waits has left, like one that comes back.
+// Stored messages are never dropped. If one does not fit, the connection is closed, or it switches
+// to catch-up if its protocol can resume. It then reads the rest from the store once its pending
+// output has been written, like a client that reconnects.
 
-// SlowPolicy is what becomes of messages for connections that do not read them.
+// SlowPolicy determines what happens to messages for a connection that reads too slowly.
 type SlowPolicy uint8
 
 const (
@@ -33,7 +35,7 @@ type SlowConsumers struct {
 	Policy SlowPolicy
 }
 
-// policyOf returns what becomes of messages of g: what the longest prefix of its name says.
+// policyOf returns the policy with the longest prefix that matches the key or pattern of g.
 func (l *loop) policyOf(g *group) (p SlowPolicy) {
 	longest := -1
 	for _, s := range l.g.limits.Load().SlowConsumers {
@@ -44,10 +46,11 @@ func (l *loop) policyOf(g *group) (p SlowPolicy) {
 	return p
 }
 
-// latest has live-only messages that wait beside a queue, one at most of each group.
+// latest holds unstored messages outside a connection's output queue, at most one per subscriber
+// set.
 type latest struct {
-	of    map[uint32]latestMessage // by group
-	bytes int                      // of payload
+	of    map[uint32]latestMessage // by subscriber set
+	bytes int                      // total payload size
 }
 
 type latestMessage struct {
@@ -56,13 +59,13 @@ type latestMessage struct {
 	variant variant
 }
 
-// sizeOfLatest is about what one more costs besides its payload.
+// sizeOfLatest is the approximate overhead of one entry of latest, in bytes.
 const sizeOfLatest = 64
 
 func (q *latest) size() int { return q.bytes + sizeOfLatest*len(q.of) }
 
-// sendSlowly queues those of w's messages, from the first on, for c, for which others wait, that its policy lets wait. before is the mid up to
-// which c has what is stored.
+// sendSlowly applies the policy p to w.now[first:] for a connection with pending output. c already
+// has all stored messages up to the ID before.
 func (l *loop) sendSlowly(c *conn, s *subscription, p SlowPolicy, w *walk, f *frames, first int, before int64) {
 	newest := len(w.now) - 1
 	if p == SlowLatest {
@@ -95,7 +98,7 @@ func (l *loop) skip(c *conn) {
 	c.remembered |= hasSkipped
 }
 
-// frame returns that of the ith message.
+// frame returns the frame of the ith message.
 func (f *frames) frame(i int) []byte {
 	if i+1 < len(f.starts) {
 		return f.bytes[f.starts[i]:f.starts[i+1]]
@@ -103,8 +106,9 @@ func (f *frames) frame(i int) []byte {
 	return f.bytes[f.starts[i]:]
 }
 
-// fallBehind has c, for which there is no room for the first of messages, read it and what follows from the store; or closes it,
-// since a pattern has no messages in the store.
+// fallBehind switches s to catch-up because the first of messages does not fit into c's queue. That
+// message and the following ones are then read from the store. If s subscribes to a pattern, which
+// cannot be read from the store, c is closed instead.
 func (l *loop) fallBehind(c *conn, s *subscription, before int64, messages []*message.Message) {
 	if c.state != open || s.how&pattern != 0 {
 		l.close(c, Slow)
@@ -119,7 +123,8 @@ func (l *loop) fallBehind(c *conn, s *subscription, before int64, messages []*me
 	l.weigh(c)
 }
 
-// keepLatest has m wait beside c's queue, in place of the one before; false: there is no room even so.
+// keepLatest keeps m outside c's queue as the newest message of the subscriber set ref. It returns
+// false if that would exceed the limits on pending output.
 func (l *loop) keepLatest(c *conn, ref uint32, v variant, m *message.Message) bool {
 	limits, q := l.g.limits.Load(), c.more().latest
 	if q == nil {
@@ -135,7 +140,9 @@ func (l *loop) keepLatest(c *conn, ref uint32, v variant, m *message.Message) bo
 	return true
 }
 
-// forgetLatest forgets what waits of a group beside c's queue: a newer one has come, or nobody is to get it any more.
+// forgetLatest discards the message that keepLatest kept for the subscriber set ref, because a
+// newer one has arrived or the subscription has ended. If dropped is true, it counts as a dropped
+// message.
 func (l *loop) forgetLatest(c *conn, ref uint32, dropped bool) {
 	if c.aux == nil || c.aux.latest == nil {
 		return
@@ -155,7 +162,7 @@ func (l *loop) forgetLatest(c *conn, ref uint32, dropped bool) {
 	l.weigh(c)
 }
 
-// sendLatest sends what waited beside c's queue, which has left.
+// sendLatest sends the messages that keepLatest kept. It is called when c's queue has become empty.
 func (l *loop) sendLatest(c *conn) {
 	if c.aux == nil || c.aux.latest == nil {
 		return

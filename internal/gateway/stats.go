@@ -5,30 +5,30 @@ import (
 	"sync/atomic"
 )
 
-// Stats counts what a gateway did. Written by loops, read by anyone.
+// Stats holds the counters of a gateway. The loops write them, and any goroutine may read them.
 type Stats struct {
 	Accepted      atomic.Int64 // connections
-	JoinsWaited   atomic.Int64 // new connections that waited, since enough joined
-	AcceptFailed  atomic.Int64 // accepts that failed: no descriptors, no memory
+	JoinsWaited   atomic.Int64 // new connections that waited because max_joining was reached
+	AcceptFailed  atomic.Int64 // accepts that failed for lack of descriptors or memory
 	HandedToHTTP  atomic.Int64 // connections that turned out to speak plain HTTP
 	HandedToLinks atomic.Int64 // connections that turned out to be links of other nodes
 	HandedToRPC   atomic.Int64 // connections that turned out to speak net/rpc
 	Subscribed    atomic.Int64 // connections that became subscribers
-	Told          atomic.Int64 // connections that a drain told to go
-	Heartbeats    atomic.Int64 // answered
-	Delivered     atomic.Int64 // messages written to or queued for connections, live
-	Resent        atomic.Int64 // the same, from what they had missed
-	DroppedSlow   atomic.Int64 // live-only messages left out for connections that did not read those before
-	FellBehind    atomic.Int64 // times that a connection which did not read was to read the rest from the store
-	DroppedLive   atomic.Int64 // live-only messages dropped for connections that read what they missed
+	Told          atomic.Int64 // connections that a drain disconnected
+	Heartbeats    atomic.Int64 // heartbeats answered
+	Delivered     atomic.Int64 // live messages written to or queued for connections
+	Resent        atomic.Int64 // missed messages written to or queued for connections
+	DroppedSlow   atomic.Int64 // unstored messages dropped for slow connections
+	FellBehind    atomic.Int64 // times that a slow connection switched to catch-up
+	DroppedLive   atomic.Int64 // unstored messages dropped for connections during catch-up
 
 	PushRequests atomic.Int64 // requests over HTTP that loops served themselves
 
-	Blocked atomic.Int64 // connections that wait for what is stored, now
+	Blocked atomic.Int64 // current number of connections in a blocking read
 
-	Hungry            atomic.Int64 // resumes that wait for room now
-	Handshakes        atomic.Int64 // of TLS, that succeeded
-	HandshakesResumed atomic.Int64 // of these, those that resumed a session
+	Hungry            atomic.Int64 // current number of catch-ups that wait for memory
+	Handshakes        atomic.Int64 // successful TLS handshakes
+	HandshakesResumed atomic.Int64 // successful TLS handshakes that resumed a session
 
 	Rings atomic.Int64 // loops that send through an io_uring now
 
@@ -37,7 +37,8 @@ type Stats struct {
 	Latencies Latencies
 }
 
-// Clients returns how many connections event loops have: neither those of net/http, such as a page for operators, nor links.
+// Clients returns the number of connections that the event loops serve. That excludes links of
+// other nodes and connections of net/http, such as an operator's web page.
 func (g *Gateway) Clients() (sum int64) {
 	for _, l := range g.loops {
 		sum += l.load.Load()
@@ -45,10 +46,11 @@ func (g *Gateway) Clients() (sum int64) {
 	return sum
 }
 
-// MaxMemory returns how many bytes all connections may hold.
+// MaxMemory returns how many bytes of memory all connections together may use.
 func (g *Gateway) MaxMemory() int64 { return g.maxMemory() }
 
-// Waiting returns how many connections hold memory, most of them because their clients do not read fast enough. It waits for the event loops, or until ctx ends.
+// Waiting returns how many connections use memory, mostly because their clients do not read fast
+// enough. It blocks until the event loops answer or ctx ends.
 func (g *Gateway) Waiting(ctx context.Context) int {
 	sum := 0
 	for _, l := range g.loops {
@@ -70,34 +72,34 @@ type Reason uint8
 const (
 	PeerClosed         Reason = iota + 1 // the peer closed or half-closed
 	Failed                               // reading or writing failed: reset, unreachable
-	Slow                                 // more waited for it than max_pending_bytes or max_pending_messages
-	Memory                               // all hold more than max_memory_bytes, and it most
+	Slow                                 // pending output exceeded max_pending_bytes or max_pending_messages
+	Memory                               // max_memory_bytes was exceeded, and this connection used most
 	HeartbeatTimeout                     // silent for heartbeat + 5 s
 	FirstPacketTimeout                   // no whole first command within first_packet_timeout
 	BadCommand                           // malformed or unknown command, bad argument
 	BadHandshake                         // WebSocket handshake refused
 	BadFrame                             // WebSocket protocol error
 	BadHeartbeat                         // something other than a heartbeat from a subscriber
-	TooLong                              // input past max_command_bytes or max_head_bytes
-	OriginRefused                        // allowed_origins
+	TooLong                              // input exceeded max_command_bytes or max_head_bytes
+	OriginRefused                        // the origin is not in allowed_origins
 	TokenRefused                         // token wrong, empty or expired
 	KeyUnknown                           // tokens are required and the key has none
 	SubscriberLimit                      // max_subscribers_per_key
 	WrongNode                            // another node owns the key, and relay = off
-	AuthFailed                           // the token could not be checked, or too many wait for that
-	ResumeFailed                         // what it missed could not be read
+	AuthFailed                           // the token could not be checked, or too many checks are queued
+	ResumeFailed                         // the missed messages could not be read
 	MaxConnections                       // max_connections
 	AddressLimit                         // max_connections_per_address
 	AddressRate                          // max_handshakes_per_address
-	BadProxyHeader                       // trusted_proxies: no PROXY header, or a malformed one; or what they say disagrees
-	HandshakeFailed                      // TLS
-	Kicked                               // closed on request, or its token or API key was taken away
-	Draining                             // the node is drained: told to go, or came to subscribe
-	Busy                                 // max_joining, and no end to be seen
+	BadProxyHeader                       // a trusted proxy sent a missing, malformed or contradictory client address
+	HandshakeFailed                      // the TLS handshake failed
+	Kicked                               // closed on request, or its token or API key was revoked
+	Draining                             // disconnected or rejected because the node is draining
+	Busy                                 // max_joining is reached, and the wait would be too long
 	Shutdown                             // the node stops
-	HTTPTimeout                          // no whole request in time on a connection that pushes
-	CommandTimeout                       // no whole command of Redis, or none that says who it is, in time
-	Lingered                             // was being closed, and the peer did not read in time
+	HTTPTimeout                          // a connection that pushes over HTTP sent no complete request in time
+	CommandTimeout                       // a Redis client did not complete a command, or did not authenticate, in time
+	Lingered                             // the peer did not read the last output in time during closing
 	numReasons
 )
 

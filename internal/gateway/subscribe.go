@@ -12,32 +12,32 @@ import (
 	"gopush/internal/message"
 )
 
-// Before a client subscribes, its tokens are checked, and the node begins to receive the keys' messages. Both may block: a goroutine does it, for all keys of a
-// request together.
+// Before a client subscribes, its tokens are checked, and the node starts receiving the messages of
+// the keys. Both steps may block, so one pool job does them for all keys of a request.
 //
-//	Step.Join ─> subscribe ─┬─ nothing to ask ─────────────────────────┬─> enter ─> Protocol.Joined ─> what was missed
-//	                        └─ pool: Authorize ─> Keys.Approach ───────┘
+//	Step.Join ─> subscribe ─┬─ nothing to check ─────────────────┬─> enter ─> Protocol.Joined
+//	                        └─ pool: Authorize ─> Keys.Approach ─┘              └─> catch-up
 
 // Join is a subscription that a client asks for.
 type Join struct {
-	Key      string // or a pattern
-	Token    string // "": none
-	Secret   bool   // Token is needed, even if subscribers need none
-	Way      Way    // 0: Live
+	Key      string // a key, or a pattern if Way is Pattern
+	Token    string // "" if the client sent none
+	Secret   bool   // Token is required even if subscribers normally need none
+	Way      Way    // 0 means Live
 	Encoding Encoding
-	Ref      uint16 // the protocol's own, which Positions uses
+	Ref      uint16 // chosen by the protocol; the index that Session.Positions uses
 
-	Resume bool  // the client gets all messages after the ID After that are stored
-	After  int64 // likewise
+	Resume bool  // the client gets all stored messages with an ID above After
+	After  int64 // see Resume
 	Relay  bool  // the subscription stays when another node owns the key, even with relay = off
 	Check  bool  // with Resume: Gone and Missed are known when Joined is called
-	Now    bool  // After is the ID of a moment ago: nothing before it can be missing
-	Watch  bool  // an administrator watches, and does not count as a client in package records
+	Now    bool  // After is an ID for the present moment, so no earlier message can be missing
+	Watch  bool  // the client is a watching administrator, whom package records ignores
 
-	// What came of it, when the protocol's Joined is called.
-	Why   Reason        // it was refused for that; 0: the client has subscribed
-	Err   error         // says more of Why; nil: there is no more
-	Retry time.Duration // when the client may try again; 0: that is not known
+	// The following fields hold the result when Protocol.Joined is called.
+	Why   Reason        // why the subscription was refused; 0 if it succeeded
+	Err   error         // details for Why; may be nil
+	Retry time.Duration // time until the client may try again; 0 if unknown
 	Again bool          // the client had subscribed in that way already
 	Gone  bool          // with Check: messages after After are gone
 	From  int64         // all messages after this ID are sent
@@ -49,18 +49,21 @@ type Join struct {
 
 	first    firstPage
 	pass     message.Pass
-	admitted bool   // pass is that of a good token, or none is needed
-	checked  bool   // everything was asked
-	found    uint64 // how many tokens had been revoked when it was found good, and one; 0: the protocol has had it checked
+	admitted bool // the token is valid and pass belongs to it, or no token is needed
+	checked  bool // all checks have been made
+	// 1 plus Config.Revocations at the time of the token check; 0 if the protocol checked the token
+	found uint64
 }
 
-// Admit says that the client may subscribe: the protocol has had the token checked, whose pass this is, or none is needed.
+// Admit tells the gateway to skip the token check, because the protocol has already checked the
+// token and got pass, or because no token is needed.
 func (j *Join) Admit(pass message.Pass) { j.pass, j.admitted = pass, true }
 
-// Received says that the node receives the messages of the key, or will soon: nothing has to be asked for that.
+// Received tells the gateway that the node already receives the messages of the key, or soon will,
+// so that no further check is needed.
 func (j *Join) Received() { j.checked = true }
 
-// subscribe has c subscribe, and its client answered, now or when everything is checked.
+// subscribe subscribes c and answers the client, either now or when the checks are done.
 func (l *loop) subscribe(c *conn, joins []Join) {
 	l.calls.effort += len(joins) * effortOfName
 	if c.kind() == Public && !c.subscribes() {
@@ -72,7 +75,7 @@ func (l *loop) subscribe(c *conn, joins []Join) {
 	l.checkFirst(c, joins)
 }
 
-// checkFirst has c subscribe when joins are checked.
+// checkFirst starts any checks and reads that joins still need. If there are none, it subscribes c.
 func (l *loop) checkFirst(c *conn, joins []Join) {
 	switch {
 	case !l.areChecked(joins):
@@ -102,16 +105,16 @@ func (l *loop) checkInPool(c *conn, joins []Join) {
 	}
 }
 
-// checked takes what came of the check of joins.
+// checked continues with joins after their checks or reads have finished.
 func (l *loop) checked(c *conn, joins []Join) {
 	c.startProgress().busy = false
 	from := len(l.calls.answers)
-	l.checkFirst(c, joins) // again, if a token was revoked meanwhile: perhaps one of these
+	l.checkFirst(c, joins) // If any token was revoked meanwhile, this checks the tokens again.
 	l.sendAnswers(c, from)
 	l.goesOn(c, c.startProgress())
 }
 
-// areChecked reports whether nothing has to be asked before joins.
+// areChecked reports whether joins need no further checks.
 func (l *loop) areChecked(joins []Join) bool {
 	found := 1 + l.g.revocations()
 	for i := range joins {
@@ -126,7 +129,7 @@ func (l *loop) areChecked(joins []Join) bool {
 	return true
 }
 
-// refuseAll refuses joins for one reason.
+// refuseAll refuses all joins with the same reason and retry time.
 func (l *loop) refuseAll(c *conn, joins []Join, why Reason, retry time.Duration) {
 	for i := range joins {
 		joins[i].Why, joins[i].Retry = why, retry
@@ -134,7 +137,7 @@ func (l *loop) refuseAll(c *conn, joins []Join, why Reason, retry time.Duration)
 	l.answerJoins(c, joins)
 }
 
-// enterAll subscribes c, whose tokens are good, and answers its client.
+// enterAll subscribes c to the checked joins that were not refused, and answers the client.
 func (l *loop) enterAll(c *conn, joins []Join) {
 	if l.draining {
 		l.refuseAll(c, joins, Shutdown, 0)
@@ -208,10 +211,11 @@ func (l *loop) answerJoins(c *conn, joins []Join) {
 	}
 }
 
-// maxChecks is how many keys of one request are checked at once, if no other requests need the same workers.
+// maxChecks is the maximum number of keys of one request that are checked concurrently. Fewer are
+// checked if other requests use the same workers.
 const maxChecks = 32
 
-// check asks all that has to be asked before the joins of a client. It may block, for store_timeout at each step.
+// check makes all checks that joins need. Each step may block for up to store_timeout.
 func (g *Gateway) check(from fair.Address, joins []Join) {
 	if len(joins) == 1 {
 		g.checkOne(from, &joins[0])
@@ -231,7 +235,8 @@ func (g *Gateway) check(from fair.Address, joins []Join) {
 	all.Wait()
 }
 
-// checkOne checks the token, and then has the node receive the key's messages: not for clients without a good token.
+// checkOne checks the token of j. Only if it is valid does the node start receiving the key's
+// messages.
 func (g *Gateway) checkOne(from fair.Address, j *Join) {
 	if j.Why != 0 {
 		return
@@ -241,7 +246,9 @@ func (g *Gateway) checkOne(from fair.Address, j *Join) {
 	err := g.authorize(j)
 	if err == nil && j.Way != Pattern && !g.cfg.Keys.Near(j.Key) {
 		if err = g.approach(j.Key); err == nil && j.found != 0 && 1+g.revocations() != j.found {
-			err = g.authorize(j) // here, and not in another round: however long approaching takes, there are few of those
+			// Check again here instead of in another round, so that the number of rounds stays
+			// small however long approach takes.
+			err = g.authorize(j)
 		}
 	}
 	switch j.Err = err; {
@@ -259,7 +266,8 @@ func (g *Gateway) checkOne(from fair.Address, j *Join) {
 	}
 }
 
-// checkFailed logs that nobody knows whether a client may subscribe to key, at most once a second: clients can cause it.
+// checkFailed logs that the check of a subscription to key has failed. It logs at most once a
+// second, because clients can cause such failures.
 func (g *Gateway) checkFailed(from fair.Address, key string, err error) {
 	if g.failedChecks.isDue() {
 		g.cfg.Log.Warn("token not checked", "peer", from, "key", key, "err", err)
@@ -284,12 +292,12 @@ func (g *Gateway) authorize(j *Join) (err error) {
 	return err
 }
 
-// noToken is AuthorizeToken where no token is good.
+// noToken is the default for Config.AuthorizeToken. It refuses every token.
 func noToken(context.Context, string, string) (message.Pass, error) {
 	return message.Pass{}, message.ErrToken
 }
 
-// revocations counts what was revoked; 0 where nothing is.
+// revocations returns the number of revocations so far, or 0 if Config.Revocations is nil.
 func (g *Gateway) revocations() uint64 {
 	if g.cfg.Revocations == nil {
 		return 0
@@ -297,7 +305,8 @@ func (g *Gateway) revocations() uint64 {
 	return g.cfg.Revocations()
 }
 
-// approach has the node receive the messages of key. Its error refuses the subscriber; a key whose messages come a little later refuses none.
+// approach makes the node start receiving the messages of key. It returns an error only if the
+// subscriber must be refused. A delay in receiving is not an error.
 func (g *Gateway) approach(key string) error {
 	ctx, cancel := context.WithTimeout(context.Background(), g.cfg.StoreTimeout)
 	defer cancel()
@@ -309,12 +318,13 @@ func (g *Gateway) approach(key string) error {
 	return nil
 }
 
-// isRefusal reports whether err says that a token is no good, and not that it could not be checked.
+// isRefusal reports whether err means that a token is invalid, as opposed to a failure to check it.
 func isRefusal(err error) bool {
 	return errors.Is(err, message.ErrToken) || errors.Is(err, message.ErrUnknownKey)
 }
 
-// endSubscription ends one of c's subscriptions, or c if its protocol wants that.
+// endSubscription ends the subscription s of c and notifies the client. It closes c if the protocol
+// asks for that.
 func (l *loop) endSubscription(c *conn, s *subscription, why Reason) {
 	name := l.nameOf(s.ref)
 	if wt := c.waits(); wt != nil && s.how&follows != 0 {
@@ -324,7 +334,7 @@ func (l *loop) endSubscription(c *conn, s *subscription, why Reason) {
 			l.answerWait(c, wt, wt.Fail(nil, message.ErrToken), false)
 		}
 		if c.state != open || l.subscriptionTo(c, name) == nil {
-			return // that was all
+			return // Nothing is left to end.
 		}
 	}
 	notice, stays := l.protocolOf(c).Ended(Session{l, c}, nil, name.name, why)

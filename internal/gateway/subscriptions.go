@@ -7,59 +7,65 @@ import (
 	"gopush/internal/channel"
 )
 
-// A connection is in the group of each key or pattern that it subscribes to, once, for all of its reasons: a client of Redis may subscribe to a key in two
-// ways, and follow it too while it waits for what is stored. The first subscription is in the conn itself, since most connections have no other.
+// A connection is a member of the subscriber set of each key or pattern that it subscribes to. It
+// is a member only once, even if it has several reasons: a Redis client may subscribe to a key in
+// two ways, and also follow the key for a blocking read. The first subscription is stored in the
+// conn itself, since most connections have no other.
 
-// Way is a way to subscribe to a name. A client may use several at once, and still gets each message once.
+// Way is a kind of subscription to a name. A client may use several at once, and still gets each
+// message once.
 type Way uint8
 
 const (
-	Live    Way = 1 << iota // to a key
-	Shard                   // likewise; clients of Redis count these apart
-	Pattern                 // to all keys that match
+	Live    Way = 1 << iota // subscribes to a key
+	Shard                   // like Live, but Redis clients count these subscriptions separately
+	Pattern                 // subscribes to all keys that match a pattern
 )
 
-// subscription is why a connection is in a group.
+// subscription is a connection's membership in a subscriber set.
 type subscription struct {
-	seen     int64  // messages up to this mid have been queued for it, or are not for it; not of a pattern
-	tag      uint64 // of its token; 0: it has none
-	ref      uint32 // of the group; 0: it is none
-	nth      uint16 // Join.Ref; or which of the keys that the connection waits for, if it follows
+	// messages up to this ID have been queued or are not for this client; unused for patterns
+	seen     int64
+	tag      uint64 // tag of the token; 0 without a token
+	ref      uint32 // the subscriber set; 0 if the subscription is unused
+	nth      uint16 // Join.Ref, or the index in Wait.Keys if the connection follows the key
 	how      how
 	encoding uint8 // the number of its Encoding
 }
 
-// how is a set of reasons to be in a group: ways, and follows.
+// how is the set of reasons for a subscription: the Way bits and follows, plus some marks.
 type how uint8
 
 const (
-	lively   = how(Live | Shard) // what is pushed is delivered
+	lively   = how(Live | Shard) // pushed messages are delivered
 	pattern  = how(Pattern)
-	recorded = how(1 << 5) // package records has its beginning, and waits for its end
-	relayed  = how(1 << 6) // it stays where another node owns the key
-	follows  = how(1 << 7) // what is stored may end a wait
+	recorded = how(1 << 5) // its start was reported to package records, and its end must be too
+	relayed  = how(1 << 6) // it stays when another node owns the key
+	follows  = how(1 << 7) // a stored message may end a blocking read
 	always   = ^how(0)
-	marks    = recorded | relayed // no reasons by themselves
+	marks    = recorded | relayed // flags that do not keep a subscription alive
 )
 
-// subscriptionName is what a connection has at most one subscription to.
+// subscriptionName identifies a key or a pattern. A connection has at most one subscription per
+// name.
 type subscriptionName struct {
 	name    string
 	pattern bool
 }
 
-// subscriptions are those of a connection besides its first.
+// subscriptions holds all subscriptions of a connection except the first.
 type subscriptions struct {
-	list  []subscription           // never empty
-	rests [][hashRest]byte         // of each, what its tag lacks of the hash of its token; nil: none expires
-	index map[subscriptionName]int // where they are in list; nil while they are few
-	named int                      // bytes of their names
+	list []subscription // never empty
+	// for each entry of list, the part of its token's hash after the tag; nil if no token expires
+	rests [][hashRest]byte
+	index map[subscriptionName]int // positions in list; nil up to fewSubscriptions
+	named int                      // total length of the names in bytes
 }
 
-// fewSubscriptions is how many are looked through one by one.
+// fewSubscriptions is the number of subscriptions up to which a linear search is used.
 const fewSubscriptions = 16
 
-// holds returns how many bytes s holds, if it has more than a few.
+// holds returns the bytes of memory that s counts for. Up to fewSubscriptions count as 0.
 func (s *subscriptions) holds() int {
 	if len(s.list) <= fewSubscriptions {
 		return 0
@@ -75,7 +81,8 @@ func (c *conn) further() []subscription {
 	return c.aux.subscriptions.list
 }
 
-// subscriptions returns all subscriptions of c. None may be added or taken out meanwhile.
+// subscriptions iterates over all subscriptions of c. None may be added or removed during the
+// iteration.
 func (c *conn) subscriptions() iter.Seq[*subscription] {
 	return func(yield func(*subscription) bool) {
 		if c.first.ref != 0 && !yield(&c.first) {
@@ -97,10 +104,10 @@ func (c *conn) count() int {
 	return len(c.further())
 }
 
-// subscribes tells whether c is in any group.
+// subscribes reports whether c has any subscription.
 func (c *conn) subscribes() bool { return c.first.ref != 0 || len(c.further()) > 0 }
 
-// nameOf returns what a group is subscribed to.
+// nameOf returns the key or pattern of the subscriber set ref.
 func (l *loop) nameOf(ref uint32) subscriptionName {
 	ch := l.groups.at(ref).channel
 	return subscriptionName{ch.Key(), ch.Pattern()}
@@ -126,7 +133,7 @@ func (l *loop) subscriptionTo(c *conn, name subscriptionName) *subscription {
 	return nil
 }
 
-// subscriptionIn returns c's subscription by which it is in a group, or nil.
+// subscriptionIn returns c's subscription in the subscriber set ref, or nil.
 func (l *loop) subscriptionIn(c *conn, ref uint32) *subscription {
 	if c.first.ref == ref {
 		return &c.first
@@ -171,7 +178,8 @@ func (l *loop) put(c *conn, s subscription) *subscription {
 	return &all.list[len(all.list)-1]
 }
 
-// takeOut removes s, whose group c is about to leave. The last one takes its place.
+// takeOut removes s from c, which is about to leave the subscriber set. The last subscription in
+// the list moves to the position of s.
 func (l *loop) takeOut(c *conn, s *subscription) {
 	if s == &c.first {
 		l.tokens.forget(c)
@@ -198,7 +206,8 @@ func (l *loop) takeOut(c *conn, s *subscription) {
 	}
 }
 
-// join has c subscribe to name in one way more. last and known are what channel.Hub.Follow tells.
+// join adds the reason h to c's subscription to name, creating the subscription if necessary. last
+// and known are the results of channel.Hub.Follow.
 func (l *loop) join(c *conn, name subscriptionName, h how) (s *subscription, last int64, known bool, err error) {
 	s = l.subscriptionTo(c, name)
 	if s != nil && s.how&sameKind(h) != 0 {
@@ -220,7 +229,7 @@ func (l *loop) join(c *conn, name subscriptionName, h how) (s *subscription, las
 	return s, last, known, nil
 }
 
-// sameKind returns what the hub counts as one with h.
+// sameKind returns the reasons that share one hub subscription with h.
 func sameKind(h how) how {
 	if h&lively != 0 {
 		return lively
@@ -228,7 +237,7 @@ func sameKind(h how) how {
 	return h
 }
 
-// askHub makes the loop hear of what is pushed to name.
+// askHub subscribes the loop to name at the hub, in the manner that h requires.
 func (l *loop) askHub(name string, h how) (ch *channel.Channel, ref uint32, barrier, last int64, known bool, err error) {
 	keys := l.g.cfg.Keys
 	switch {
@@ -242,7 +251,7 @@ func (l *loop) askHub(name string, h how) (ch *channel.Channel, ref uint32, barr
 	return ch, ref, barrier, last, known, err
 }
 
-// part ends ways of one of c's subscriptions.
+// part removes the reasons h from the subscription s of c, and removes s if no reason is left.
 func (l *loop) part(c *conn, s *subscription, h how) {
 	ch := l.groups.at(s.ref).channel
 	keys, before := l.g.cfg.Keys, s.how
@@ -264,7 +273,7 @@ func (l *loop) part(c *conn, s *subscription, h how) {
 	}
 }
 
-// partAll ends ways of all of c's subscriptions.
+// partAll removes the reasons h from all subscriptions of c.
 func (l *loop) partAll(c *conn, h how) {
 	for i := len(c.further()) - 1; i >= 0; i-- {
 		if s := &c.further()[i]; s.how&h != 0 {
@@ -281,7 +290,7 @@ func indexOf(list []subscription, s *subscription) int {
 	return int((uintptr(unsafe.Pointer(s)) - uintptr(unsafe.Pointer(&list[0]))) / unsafe.Sizeof(*s))
 }
 
-// unsubscribe ends all of c's subscriptions, and what it waits for.
+// unsubscribe ends all subscriptions of c and its blocking read, if any.
 func (l *loop) unsubscribe(c *conn) {
 	l.endFollowing(c)
 	l.partAll(c, always)
@@ -289,7 +298,8 @@ func (l *loop) unsubscribe(c *conn) {
 	c.tidy()
 }
 
-// enter puts c into the group that the hub calls ref: the fresh one if it is the first there.
+// enter adds c to the subscriber set ref that the hub returned. If c is the loop's first subscriber
+// of the channel, ref is l.fresh, and another set is reserved in its place.
 func (l *loop) enter(c *conn, ch *channel.Channel, ref uint32) {
 	g := l.groups.at(ref)
 	if ref == l.fresh {
@@ -299,7 +309,7 @@ func (l *loop) enter(c *conn, ch *channel.Channel, ref uint32) {
 	g.join(c.index)
 }
 
-// leave takes c out of a group.
+// leave removes c from the subscriber set ref.
 func (l *loop) leave(c *conn, ref uint32) {
 	l.forgetLatest(c, ref, false)
 	if r := c.resumeOf(ref); r != nil {

@@ -8,14 +8,14 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Calls that never wait. The scheduler is not told of them: it would take the processor away from a loop
-// that is just about to come back.
+// The system calls in this file never block. They are raw calls, because the Go scheduler would
+// otherwise take the processor away from a loop that is about to return.
 
-// sendFlags: a send neither waits nor raises a signal.
+// sendFlags make a send non-blocking and suppress SIGPIPE.
 const sendFlags = unix.MSG_DONTWAIT | unix.MSG_NOSIGNAL
 
-// sendOne sends what the socket takes at once and returns how much that was, or below 0 the number of
-// an error.
+// sendOne sends as much of b as the socket accepts without blocking. It returns the number of bytes
+// sent, or a negated errno.
 func sendOne(fd int32, b []byte) int32 {
 	n, _, errno := unix.RawSyscall6(unix.SYS_SENDTO, uintptr(fd), uintptr(unsafe.Pointer(unsafe.SliceData(b))), uintptr(len(b)), sendFlags, 0, 0)
 	if errno != 0 {
@@ -24,7 +24,7 @@ func sendOne(fd int32, b []byte) int32 {
 	return int32(n)
 }
 
-// receive reads what a socket has, as much as b has room for. 0 bytes are the end.
+// receive reads into b without blocking. A result of 0 bytes without an error means end of file.
 func receive(fd int32, b []byte) (int, error) {
 	n, _, errno := unix.RawSyscall6(unix.SYS_RECVFROM, uintptr(fd), uintptr(unsafe.Pointer(unsafe.SliceData(b))), uintptr(len(b)), unix.MSG_DONTWAIT, 0, 0)
 	if errno != 0 {
@@ -33,7 +33,8 @@ func receive(fd int32, b []byte) (int, error) {
 	return int(n), nil
 }
 
-// happened returns how many of events an epoll set has now.
+// happened fills events from the epoll descriptor fd without blocking, and returns the number of
+// events.
 func happened(fd int, events []unix.EpollEvent) int {
 	n, _, errno := unix.RawSyscall6(unix.SYS_EPOLL_PWAIT, uintptr(fd), uintptr(unsafe.Pointer(unsafe.SliceData(events))), uintptr(len(events)), 0, 0, 0)
 	if errno != 0 {
@@ -42,7 +43,8 @@ func happened(fd int, events []unix.EpollEvent) int {
 	return int(n)
 }
 
-// unacknowledged returns how many bytes a socket has taken and the peer has not acknowledged, also when the connection has failed; -1: that is not known.
+// unacknowledged returns how many bytes written to the socket the peer has not acknowledged, or -1
+// if that is not known. It also works after the connection has failed.
 func unacknowledged(fd int32) int {
 	var n int32
 	_, _, errno := unix.RawSyscall(unix.SYS_IOCTL, uintptr(fd), unix.SIOCOUTQ, uintptr(unsafe.Pointer(&n)))
@@ -52,12 +54,13 @@ func unacknowledged(fd int32) int {
 	return int(n)
 }
 
-// peerAddress returns the address that a socket is connected to; not valid: it is not connected any more.
+// peerAddress returns the remote address of a socket. The result is invalid if the socket is no
+// longer connected.
 func peerAddress(fd int32) netip.AddrPort {
-	var at struct { // of both families: sockaddr_in and sockaddr_in6
+	var at struct { // covers both sockaddr_in and sockaddr_in6
 		family uint16
 		port   [2]byte
-		four   [4]byte // or what IPv6 has no use for
+		four   [4]byte // the IPv4 address; for IPv6, the unused flow information
 		six    [16]byte
 		scope  uint32
 	}

@@ -2,17 +2,17 @@ package gateway
 
 import "encoding/binary"
 
-// recordHead is the length of the head of a TLS record: type, version, length (RFC 8446 section 5.1).
+// recordHead is the length of a TLS record header: type, version and length (RFC 8446 section 5.1).
 const recordHead = 5
 
-// tlsRecords follows a stream of TLS records.
+// tlsRecords tracks the record boundaries in a TLS stream.
 type tlsRecords struct {
-	head [recordHead]byte // of the record that the stream is in
-	got  uint8            // bytes of it
-	left uint16           // of the record behind its head
+	head [recordHead]byte // header of the current record
+	got  uint8            // bytes received of an incomplete header
+	left uint16           // bytes remaining in the body of the current record
 }
 
-// size returns the length of the record that the stream is in, its head not included; 0 within the head.
+// size returns the length of the current record's body, or 0 while its header is incomplete.
 func (r *tlsRecords) size() uint16 {
 	if r.got > 0 {
 		return 0
@@ -20,7 +20,8 @@ func (r *tlsRecords) size() uint16 {
 	return binary.BigEndian.Uint16(r.head[3:])
 }
 
-// take copies from src to dst, at most up to where the head or the record ends that the stream is in.
+// take copies from src to dst, stopping at the end of the current header or record. It returns the
+// number of bytes copied.
 func (r *tlsRecords) take(dst, src []byte) int {
 	n := int(r.left)
 	if n == 0 {
@@ -31,7 +32,7 @@ func (r *tlsRecords) take(dst, src []byte) int {
 	return n
 }
 
-// pass is told that b went by.
+// pass advances the position in the stream past b.
 func (r *tlsRecords) pass(b []byte) {
 	for len(b) > 0 {
 		if r.left > 0 {

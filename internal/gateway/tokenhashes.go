@@ -2,19 +2,20 @@ package gateway
 
 import "encoding/binary"
 
-// tokenHashes has what the tags of first subscriptions lack of the hashes of their tokens, by the index of the connection. It is apart from conn because only nodes
-// that ask for tokens need it.
+// tokenHashes stores, by connection index, the token hash of each first subscription, except for
+// the part that is already in the subscription's tag. It is separate from conn because only nodes
+// that require tokens need it.
 type tokenHashes struct {
-	chunks []*[slabChunk][hashRest]byte // nil: none is in use
-	used   []uint16                     // how many of each chunk are in use
+	chunks []*[slabChunk][hashRest]byte // nil for a chunk without used entries
+	used   []uint16                     // number of used entries in each chunk
 }
 
 const (
-	hashTag  = 8 // bytes of a hash that are the tag
+	hashTag  = 8 // leading bytes of a hash that form the tag
 	hashRest = 32 - hashTag
 )
 
-// remember keeps the hash of the token of c's first subscription, which has the tag.
+// remember stores the token hash of c's first subscription, whose tag must match hash.
 func (t *tokenHashes) remember(c *conn, hash [32]byte) {
 	t.forget(c)
 	chunk := int(c.index / slabChunk)
@@ -29,7 +30,7 @@ func (t *tokenHashes) remember(c *conn, hash [32]byte) {
 	t.chunks[chunk][c.index%slabChunk] = [hashRest]byte(hash[hashTag:])
 }
 
-// of returns the hash of c's token, which remember keeps.
+// of returns the token hash that remember stored for c.
 func (t *tokenHashes) of(c *conn) [32]byte {
 	return hashWith(c.first.tag, &t.chunks[c.index/slabChunk][c.index%slabChunk])
 }
@@ -40,7 +41,7 @@ func hashWith(tag uint64, rest *[hashRest]byte) (hash [32]byte) {
 	return hash
 }
 
-// forget is told that c goes.
+// forget removes the token hash of c, if there is one.
 func (t *tokenHashes) forget(c *conn) {
 	if c.flags&expires == 0 {
 		return
@@ -52,7 +53,7 @@ func (t *tokenHashes) forget(c *conn) {
 	}
 }
 
-// keepHash has c remember the hash of the token of one of its subscriptions, which has the tag.
+// keepHash stores the token hash of the subscription s of c. The tag of s must match hash.
 func (l *loop) keepHash(c *conn, s *subscription, hash [32]byte) {
 	if s == &c.first {
 		l.tokens.remember(c, hash)
@@ -65,7 +66,7 @@ func (l *loop) keepHash(c *conn, s *subscription, hash [32]byte) {
 	all.rests[indexOf(all.list, s)] = [hashRest]byte(hash[hashTag:])
 }
 
-// forgetHash is told that one of c's subscriptions does not expire any more.
+// forgetHash removes the token hash of the subscription s of c, which no longer expires.
 func (l *loop) forgetHash(c *conn, s *subscription) {
 	if s == &c.first {
 		l.tokens.forget(c)

@@ -6,26 +6,32 @@ import (
 	"gopush/internal/fair"
 )
 
-// A connection is unproven until it has shown a credential, or subscribes where none is asked for. When max_connections are open, an unproven one makes
-// room for each that comes, on whatever listener: the oldest of the address that has most. A client that does its part is proven long before.
+// A connection is unproven until it sends a credential, or subscribes on a node that requires none.
+// When max_connections is reached, each new connection, on any listener, replaces an unproven one:
+// the oldest of the address that has most. A well-behaved client is proven long before that could
+// affect it.
 //
-//	accept ─> unproven ─┬─ subscribed, API key or token shown, push let in ─> proven: nobody takes its place
-//	                    └─ closed for a newer one
+//	accept ─> unproven ─┬─ subscribes, sends an API key or token, or may push ─> proven
+//	                    └─ closed in favor of a newer connection
 
-// fewUnproven is how many may always be there: where everybody else is proven, those that come at the same time do not push each other out.
+// fewUnproven is the number of unproven connections that are always tolerated. On a node full of
+// proven connections, it keeps clients that connect at the same time from replacing each other.
 const fewUnproven = 32
 
-// maxBetween is how many connections may be about to be closed for others, or accepted and not in a loop yet, where they could make room. Each has a
-// descriptor, and waits for a loop or a goroutine that may wait for a processor: without a bound a crowd that comes at once would take all descriptors.
+// maxBetween limits the connections in transition: those about to be closed in favor of others, and
+// those that are accepted but not in a loop yet, and so cannot be replaced. Each holds a descriptor
+// while it waits for a loop or goroutine to be scheduled. Without a limit, a burst of connections
+// would use up all descriptors.
 const maxBetween = 32
 
-// acceptPause is how long a listener is left alone then.
+// acceptPause is how long accepting pauses when maxBetween is reached.
 const acceptPause = 5 * time.Millisecond
 
 // mayAccept reports whether another connection may be accepted now.
 func (g *Gateway) mayAccept() bool { return g.leaving.Load()+g.placing.Load() < maxBetween }
 
-// hasRoom reports whether another connection may be open, which is counted already, and has an unproven one make room if need be.
+// hasRoom reports whether a new connection, which is already counted as open, fits within
+// max_connections. If necessary, it closes an unproven connection in its favor.
 func (g *Gateway) hasRoom() bool {
 	if g.open.Load()-g.leaving.Load() <= int64(g.limits.Load().MaxConnections) {
 		return true
@@ -37,7 +43,8 @@ func (g *Gateway) hasRoom() bool {
 	return true
 }
 
-// enterUnproven has c, which comes from o, make room for others until it is proven.
+// enterUnproven registers c, whose origin is o, as unproven. Until it is proven, it may be closed
+// in favor of a new connection.
 func (l *loop) enterUnproven(c *conn, o *origin) {
 	id := c.id
 	c.flags |= isUnproven
@@ -52,18 +59,20 @@ func (l *loop) enterUnproven(c *conn, o *origin) {
 	})
 }
 
-// enterUnproven has c make room for others until it is proven.
+// enterUnproven registers c as unproven. Until it is proven, it may be closed in favor of a new
+// connection.
 func (c *handed) enterUnproven() {
 	c.seat = c.g.unproven.enter(c.origin.client, func() {
 		go func() {
-			c.socket.Close() // first, so that TLS does not wait to say goodbye
+			// Close the socket first, so that sending the TLS close alert cannot block.
+			c.socket.Close()
 			c.Close()
 			c.g.leaving.Add(-1)
 		}()
 	})
 }
 
-// prove keeps c from having to make room for others.
+// prove removes c from the unproven connections.
 func (l *loop) prove(c *conn) {
 	if c.flags&isUnproven == 0 {
 		return
@@ -76,10 +85,10 @@ func (l *loop) prove(c *conn) {
 	l.weigh(c)
 }
 
-// Prove keeps a connection that net/http has from having to make room for others: its peer has shown a credential.
+// Prove removes c from the unproven connections, because its peer has sent a valid credential.
 func (c *handed) Prove() { c.g.unproven.leave(c.seat) }
 
-// address returns what c shares its part of what has a bound with.
+// address returns the client address whose share of limited resources c uses.
 func (l *loop) address(c *conn) fair.Address {
 	if o, ok := l.origins[c.index]; ok && o.client != (fair.Address{}) {
 		return o.client

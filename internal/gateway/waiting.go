@@ -10,70 +10,75 @@ import (
 	"gopush/internal/message"
 )
 
-// A read that waits for messages follows its keys as a subscriber does: it has neither a goroutine
-// nor a timer of its own.
+// A blocking read waits for stored messages. It follows its keys much like a subscriber, and has no
+// goroutine or timer of its own.
 //
-//	follow the keys ─> look into the store ─┬─ found: the reply
-//	                        ^               └─ nothing: blocked ─┬─ something is stored: the reply, from what was posted
-//	                        └── something came meanwhile         └─ time is up: none
+//	follow the keys ─> query the store ─┬─ found: reply
+//	                    ^               └─ nothing: blocked ─┬─ a message is stored: reply with it
+//	                    └── a message came meanwhile         └─ timeout: empty reply
 //
-// After the reply it goes on following for a while: a reader that asks again for what comes next, as most do, waits
-// without a look into the store.
+// After the reply, the connection keeps following the keys for a while. Most readers then ask for
+// the next messages, and such a read can block without querying the store.
 
-// Wait is a read that waits for stored messages of some keys.
+// Wait describes a blocking read, which waits for stored messages of some keys.
 type Wait struct {
-	Keys   []string       // none twice
-	Passes []message.Pass // of the keys' tokens; nil: none are needed
-	After  []int64        // for each key, what a message has to be above; message.LastMid until Try has resolved it; nil for a group
-	Group  string         // of consumers, each of whose messages only one of those who wait gets; "": none
-	Block  time.Duration  // 0: there is no end
+	Keys   []string       // without duplicates
+	Passes []message.Pass // the token pass for each key; nil if no tokens are needed
+	// After holds, for each key, the ID after which messages are wanted. An entry may be
+	// message.LastMid until Try has resolved it. After is nil for a consumer group.
+	After []int64
+	Group string        // consumer group, in which only one reader gets each message; "" for none
+	Block time.Duration // timeout; 0 means none
 
-	// Try looks for messages and appends the answer, if there is one already. It may block. after is a copy of After, in
-	// which it resolves message.LastMid.
+	// Try queries the store, and appends the answer if there already is one. It may block. after is
+	// a copy of After, in which Try must replace message.LastMid with the actual ID.
 	Try func(ctx context.Context, dst []byte, after []int64) (answer []byte, found bool)
 	// Short is tried before Try, as Step.Short is before Step.Work. If ok is false, it has changed
 	// nothing but after, and Try is called. Short may be nil.
 	Short func(ctx context.Context, dst []byte, after []int64) (answer []byte, found, ok bool)
-	// Append appends the answer that consists of these stored messages of Keys[key], all above After[key] and none in between
-	// missing, at least one. nil: Try has to look.
+	// Append appends an answer that consists of the given stored messages of Keys[key]. There is at
+	// least one message, all are above After[key], and none is missing in between. If Append is
+	// nil, Try is called instead.
 	Append func(dst []byte, key int, messages []*message.Message) []byte
-	Fail   func(dst []byte, err error) []byte // appends the answer when it ends with an error
-	None   []byte                             // the answer when time is up
-	Mute   bool                               // nobody is answered
+	Fail   func(dst []byte, err error) []byte // appends the answer for a read that fails
+	None   []byte                             // the answer on timeout
+	Mute   bool                               // no answer is sent
 
 	// RepeatsKey means that the request names a key twice. After has only the first position, and
 	// Try may find messages after the other one.
 	RepeatsKey bool
 
-	Size     int // bytes that it holds, about
-	MaxReply int // as in Step
+	Size     int // approximate memory use of the Wait in bytes
+	MaxReply int // see Step.MaxReply
 }
 
-// followOn is for how long keys are followed when nobody waits for them.
+// followOn is how long a connection keeps following keys after its blocking read has ended.
 const followOn = 10 * time.Second
 
-// waiting is a read that waits, or did.
+// waiting is the state of a connection's current or last blocking read.
 type waiting struct {
 	*Wait
 	conn  id
 	state waitState
 	positions
-	news bool // something was stored since the store was looked into last, or since the reply
-	late bool // time was up while the store was looked into: what it gives to a group's consumer must reach it
+	news bool // a message was stored since the last query of the store, or since the reply
+	// the timeout came during a query, which must finish because it may assign messages to the
+	// consumer
+	late bool
 
-	until time.Time // zero: there is no end
-	place int       // in the loop's deadlines; -1: not there
+	until time.Time // the deadline; zero if there is none
+	place int       // index in loop.deadlines; -1 if not in it
 }
 
 type waitState uint8
 
 const (
-	follower waitState = iota // nobody waits
-	looking                   // into the store
+	follower waitState = iota // no read is in progress, but the keys are still followed
+	looking                   // the store is being queried
 	blocked
 )
 
-// holds returns how many bytes wt holds, if they are more than a few.
+// holds returns the bytes of memory that wt counts for. A size up to fewWaiting counts as 0.
 func (wt *waiting) holds() int {
 	if wt.Size <= fewWaiting {
 		return 0
@@ -81,7 +86,7 @@ func (wt *waiting) holds() int {
 	return wt.Size
 }
 
-// become puts wt into another state. Those that wait are counted.
+// become sets the state of wt and updates Stats.Blocked.
 func (l *loop) become(wt *waiting, s waitState) {
 	switch waits := s != follower; {
 	case waits && wt.state == follower:
@@ -92,7 +97,7 @@ func (l *loop) become(wt *waiting, s waitState) {
 	wt.state = s
 }
 
-// beginWait carries out a read that waits for messages.
+// beginWait starts the blocking read w on c.
 func (l *loop) beginWait(c *conn, w *Wait) {
 	l.calls.effort += effortOfPush + len(w.Keys)*effortOfName
 	c.startProgress().busy = true
@@ -122,7 +127,8 @@ func (l *loop) beginWait(c *conn, w *Wait) {
 	}
 }
 
-// waitsAgain tells whether w asks for what comes after the last reply: its keys are followed, and nothing was stored since.
+// waitsAgain reports whether w continues directly after the previous reply: it has the same keys
+// and positions, and nothing was stored since. If so, w takes over the state of the previous read.
 func (l *loop) waitsAgain(c *conn, w *Wait) bool {
 	wt := c.waits()
 	if wt == nil || wt.news || w.Append == nil || wt.Append == nil || !slices.Equal(w.Keys, wt.Keys) {
@@ -130,7 +136,8 @@ func (l *loop) waitsAgain(c *conn, w *Wait) bool {
 	}
 	for i, after := range w.After {
 		switch {
-		case after == message.LastMid && l.hasUndelivered(): // which may be of that key, and was pushed before
+		// An undelivered message may belong to this key and have been pushed before the read.
+		case after == message.LastMid && l.hasUndelivered():
 			return false
 		case after != wt.after[i] && after != message.LastMid:
 			return false
@@ -143,8 +150,9 @@ func (l *loop) waitsAgain(c *conn, w *Wait) bool {
 // hasUndelivered reports whether messages that were posted to this loop are still on their way to its connections.
 func (l *loop) hasUndelivered() bool { return l.inbox.waiting.Load() > 0 || l.delivering() }
 
-// follow has wt told of what is stored for its keys. uptodate: nothing that it waits for is stored yet.
-// isBehind reports whether Wait.Try has to be called, whatever the last IDs of the keys are.
+// follow subscribes c to the stored messages of wt's keys. uptodate reports whether it is certain
+// that none of the wanted messages is stored yet. isBehind reports whether Wait.Try has to be
+// called, whatever the last IDs of the keys are.
 func (l *loop) follow(c *conn, wt *waiting) (uptodate, isBehind bool, err error) {
 	uptodate = wt.Append != nil && !wt.RepeatsKey
 	isBehind = !uptodate
@@ -169,7 +177,7 @@ func (l *loop) follow(c *conn, wt *waiting) (uptodate, isBehind bool, err error)
 	return uptodate, isBehind, nil
 }
 
-// endFollowing has c follow nothing any more, and wait for nothing.
+// endFollowing ends the blocking read of c, if any, and stops following its keys.
 func (l *loop) endFollowing(c *conn) {
 	wt := c.waits()
 	if wt == nil {
@@ -182,10 +190,11 @@ func (l *loop) endFollowing(c *conn) {
 	}
 	c.aux.wait = nil
 	l.partAll(c, follows)
-	wt.Wait = nil // a look into the store may have wt for long
+	wt.Wait = nil // Free the Wait, because a query of the store may keep wt alive for a long time.
 }
 
-// look has the store looked into. What comes meanwhile has it looked into again. It sends nothing: whoever calls may be in the middle of a batch.
+// look starts a query of the store for wt. If a message is stored meanwhile, the query is repeated.
+// look sends nothing, because the caller may be in the middle of a batch.
 func (l *loop) look(c *conn, wt *waiting) { l.lookWith(c, wt, wt.Short != nil) }
 
 // lookWith is look with Wait.Short if short is true, and otherwise with Wait.Try.
@@ -232,17 +241,17 @@ func (l *loop) lookAtEnd(c *conn, wt *waiting) {
 			case c == nil || c.waits() != wt || wt.state != looking:
 			case err == nil && (after == message.LastMid || info.Last <= after):
 				l.looked(wt, nil, false, []int64{info.Last})
-			default: // Wait.Try also words the errors.
+			default: // On an error too, because Wait.Try builds the error reply.
 				l.look(c, wt)
 			}
 		}}
 	}, func(l *loop) { l.looked(wt, fail(nil, errBusy), true, nil) })
 }
 
-// errBusy is what a request fails with that finds too many others waiting for the store.
+// errBusy is the error for a request when too many others are waiting for the store.
 var errBusy = errors.Join(message.ErrUnavailable, errors.New("too many commands wait: try again later"))
 
-// looked takes what the store had.
+// looked handles the result of a query of the store.
 func (l *loop) looked(wt *waiting, reply []byte, found bool, after []int64) {
 	c := l.find(wt.conn)
 	if c == nil || c.waits() != wt || wt.state != looking {
@@ -253,7 +262,7 @@ func (l *loop) looked(wt *waiting, reply []byte, found bool, after []int64) {
 	}
 	switch {
 	case found:
-		wt.news = true // what the reply has is not known here
+		wt.news = true // The gateway does not know which messages the reply contains.
 		l.answerWait(c, wt, reply, true)
 	case wt.news:
 		l.look(c, wt)
@@ -268,13 +277,14 @@ func (l *loop) looked(wt *waiting, reply []byte, found bool, after []int64) {
 	}
 }
 
-// block waits for something to be stored, or for the deadline.
+// block makes wt wait for a stored message or for its deadline.
 func (l *loop) block(wt *waiting) {
 	l.become(wt, blocked)
 	l.setDeadline(wt)
 }
 
-// stored tells c of messages that came to group ref, of the nth key that it follows.
+// stored notifies the blocking read of c of new messages. They were posted to the subscriber set
+// ref, which belongs to the nth key of the read.
 func (l *loop) stored(c *conn, ref uint32, nth int, messages []*message.Message) {
 	wt := c.aux.wait
 	after := int64(0)
@@ -296,7 +306,7 @@ func (l *loop) stored(c *conn, ref uint32, nth int, messages []*message.Message)
 	clear(l.found)
 }
 
-// storedAfter returns those of messages that are stored and above mid.
+// storedAfter appends to dst the messages that are stored and have an ID above mid.
 func storedAfter(dst, messages []*message.Message, mid int64) []*message.Message {
 	for _, m := range messages {
 		if m.Stored() && m.Mid > mid {
@@ -306,8 +316,9 @@ func storedAfter(dst, messages []*message.Message, mid int64) []*message.Message
 	return dst
 }
 
-// chained tells whether messages are all that was stored after mid, as each tells of the one before it. Else one came to light below a live-only
-// message that had been released, and was posted to nobody.
+// chained reports whether messages are all that was stored after the ID mid, judging by their Prev
+// fields. A message is missing if it turned out to be stored only after an unstored message with a
+// higher ID had been emitted. Such a message is never posted.
 func chained(messages []*message.Message, mid int64) bool {
 	for _, m := range messages {
 		if m.Prev > mid {
@@ -318,7 +329,7 @@ func chained(messages []*message.Message, mid int64) bool {
 	return true
 }
 
-// answerFound replies with l.found, which has come for the nth key.
+// answerFound replies with l.found, the new messages of the nth key.
 func (l *loop) answerFound(c *conn, wt *waiting, nth int) {
 	l.reply = wt.Wait.Append(l.reply[:0], nth, l.found)
 	wt.after[nth] = l.found[len(l.found)-1].Mid
@@ -328,7 +339,8 @@ func (l *loop) answerFound(c *conn, wt *waiting, nth int) {
 	}
 }
 
-// answerWait ends the wait of c with a reply, which is copied unless it is long; found tells that it was given something. The keys are followed on.
+// answerWait ends the blocking read of c with reply, which is copied unless it is long. found is
+// true if the reply contains messages. c keeps following the keys.
 func (l *loop) answerWait(c *conn, wt *waiting, reply []byte, found bool) {
 	l.noDeadline(wt)
 	wt.late = false
@@ -354,7 +366,7 @@ func (l *loop) answerWait(c *conn, wt *waiting, reply []byte, found bool) {
 	}
 }
 
-// setDeadline has the wait end in time.
+// setDeadline starts the timeout of wt, unless it has none or it has already been started.
 func (l *loop) setDeadline(wt *waiting) {
 	if wt.Block == 0 || wt.place >= 0 || wt.late {
 		return
@@ -370,7 +382,8 @@ func (l *loop) noDeadline(wt *waiting) {
 	}
 }
 
-// endWaits answers those whose time is up, at most so many, and tells whether any are left.
+// endWaits answers up to budget blocking reads that have timed out, and reports whether more are
+// due.
 func (l *loop) endWaits(budget int) (more bool) {
 	for ; len(l.deadlines) > 0; budget-- {
 		wt := l.deadlines[0]
@@ -391,7 +404,7 @@ func (l *loop) endWaits(budget int) (more bool) {
 	return false
 }
 
-// deadlines has waits by when they end; it is a heap.
+// deadlines is a heap of blocking reads, ordered by deadline.
 type deadlines []*waiting
 
 func (d deadlines) Len() int           { return len(d) }

@@ -6,27 +6,32 @@ import (
 	"gopush/internal/message"
 )
 
-// A read that waits for what is new in a stream (the ID $) begins where the stream ends at that moment. If the node does not
-// know where that is, it asks the store. Meanwhile messages may be stored, and these are new:
+// A blocking read with the ID $ starts at the current end of the stream. If the node does not know
+// the end, it asks the store. Messages that are stored meanwhile count as new:
 //
 //	follow ──> ask the store ──> answer: 7
 //	   ^            ^              │
-//	   │            └─ 7 is stored └─ 7 is posted: it is new, though the answer says that the stream ended there
+//	   │            └─ 7 is stored └─ 7 is posted: it is new, although the answer includes it
 //	   └─ the stream ends with 5
 //
-// Each message carries the ID of the one before it. So the first one that is posted says where the stream ended.
+// Each message carries the ID of the previous stored message. So the first posted message shows
+// where the stream ended.
 
-// positions are, for each key that a read waits for, what a message has to be above to be new. Owned by the loop.
+// positions holds, for each key of a blocking read, the ID above which messages are new. It is
+// owned by the loop.
 type positions struct {
-	after []int64 // message.LastMid: the store has not answered yet
-	since []int64 // the last message from before the read, as far as this node knows, where the store was asked; else settled. nil: it was asked for none
+	after []int64 // an entry is message.LastMid until the store has answered
+	// since holds, for each key whose end is requested from the store, the last ID that this node
+	// knew when the read began. The other entries are settled. since is nil if the store was not
+	// asked for any key.
+	since []int64
 }
 
-// settled stands in since for a key whose position is certain.
+// settled is the value in positions.since for a key whose position is certain.
 const settled = -1
 
-// begin notes that the ith key is waited for from its end on. That is last if known is true. Otherwise the store has to be asked,
-// and what is posted above last is new.
+// begin records that the read of the ith key starts at the end of the stream. If known is true,
+// that end is last. Otherwise the store has to be asked, and posted messages above last are new.
 func (p *positions) begin(i int, last int64, known bool) {
 	if known {
 		p.after[i] = last
@@ -38,7 +43,8 @@ func (p *positions) begin(i int, last int64, known bool) {
 	p.since[i] = last
 }
 
-// of returns the position of the ith key, to which messages are being posted.
+// of returns the position of the ith key. If it is not certain yet, the posted messages may settle
+// it.
 func (p *positions) of(i int, posted []*message.Message) int64 {
 	if p.since == nil || p.since[i] == settled {
 		return p.after[i]
@@ -55,7 +61,8 @@ func (p *positions) of(i int, posted []*message.Message) int64 {
 	return p.after[i]
 }
 
-// answered takes the answers of the store. What was posted meanwhile knows better.
+// answered applies the positions that the store returned. Positions derived from messages that were
+// posted meanwhile take precedence.
 func (p *positions) answered(after []int64) {
 	for i := range p.after {
 		if p.after[i] == message.LastMid {

@@ -8,7 +8,8 @@ import (
 	"gopush/internal/wire/ws"
 )
 
-// finishMessage goes on with a message whose first requests have begun, and reports whether all have.
+// finishMessage processes the remaining requests of a partly processed WebSocket message, and
+// reports whether none are left.
 func (l *loop) finishMessage(c *conn) bool {
 	p := c.inProgress()
 	if p == nil || p.rest == nil {
@@ -26,7 +27,8 @@ func (l *loop) finishMessage(c *conn) bool {
 	return false
 }
 
-// message carries out the requests of a whole message.
+// message processes the requests in a complete WebSocket message, and keeps those that cannot start
+// yet.
 func (l *loop) message(c *conn, payload []byte) {
 	if used := l.requests(c, payload); used < len(payload) && c.state == open && !c.hasEnded() {
 		c.startProgress().rest = newBuffer(payload[used:])
@@ -34,7 +36,7 @@ func (l *loop) message(c *conn, payload []byte) {
 	}
 }
 
-// keepPart has c remember the fragments that came, if any did.
+// keepPart stores the fragments of an incomplete message with c, or releases them if part is nil.
 func (l *loop) keepPart(c *conn, part *ws.Assembly) {
 	if part != nil {
 		c.more().part = part
@@ -89,7 +91,7 @@ func (l *loop) frameError(c *conn, err error) {
 	l.closeWS(c, code, reason, BadFrame)
 }
 
-// received takes a whole message, or a control frame.
+// received handles a complete message or a control frame.
 func (l *loop) received(c *conn, msg ws.Message) {
 	switch msg.Op {
 	case ws.Continuation: // consumed, but no message is whole yet
@@ -103,7 +105,8 @@ func (l *loop) received(c *conn, msg ws.Message) {
 	}
 }
 
-// echoCode is the code that answers a close frame: its own, if it had one.
+// echoCode returns the code for answering a close frame: the same code, or ws.CloseNormal if the
+// frame had none.
 func echoCode(code int) int {
 	if code == 0 || code == ws.CloseNoStatus {
 		return ws.CloseNormal
@@ -128,7 +131,8 @@ func closeCode(why Reason) int {
 		return ws.CloseNormal
 	case Shutdown, Draining:
 		return ws.CloseGoingAway
-	case ResumeFailed, AuthFailed, Busy: // a slow one gets none: its queue is full
+	// Slow is not listed, because a full queue has no space for a close frame.
+	case ResumeFailed, AuthFailed, Busy:
 		return ws.CloseTryLater
 	case TooLong:
 		return ws.CloseTooBig
@@ -137,7 +141,8 @@ func closeCode(why Reason) int {
 	}
 }
 
-// closeReason is what a close frame says, which is all that a browser shows.
+// closeReason returns the text of a close frame, which is the only explanation that a browser
+// shows.
 func closeReason(why Reason, retry time.Duration, detail string) string {
 	switch {
 	case retry > 0 || why == Draining:

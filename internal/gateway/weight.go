@@ -7,45 +7,54 @@ import (
 	"unsafe"
 )
 
-// What connections hold has a bound in all, max_memory_bytes: output that waits, input that is not a whole command yet,
-// requests under way, what is read for those that resume. Past it the heaviest connections are closed until all is below, and
-// never a light one while a heavier one is there. Connections without a credential (unproven.go) go before all others while they hold more than an eighth of
-// the bound: so they do not push out subscribers, and those that are on their way in are not closed for what slow subscribers hold.
+// The setting max_memory_bytes limits the total memory of all connections: pending output,
+// incomplete input, requests in progress, and pages read for catch-up. Above the limit, the largest
+// connections are closed until the total is below it. A small connection is never closed while a
+// larger one exists.
 //
-//	something waits ─> weigh: the total of the loop, the class of the connection ─> the turn ends ─> publish ─┬─ below the bound
-//	                                                                                                           └─ shed, from the highest class
+// Connections without a credential (unproven.go) are closed first while they use more than an
+// eighth of the limit. So they cannot displace subscribers, and connecting clients are not closed
+// because of memory that slow subscribers use.
 //
-// Only connections that hold something are on the scales; an idle one costs nothing there. A loop counts for itself, and tells the others
-// its total and its highest class once a turn: nothing that loops share is written while messages are delivered.
+//	memory use changes ─> weigh: update the loop's total and the connection's size class
+//	the turn ends ─> publish ─> if above the limit, shed, starting with the highest class
+//
+// Only connections that use memory are tracked, so an idle one costs nothing here. Each loop does
+// its own accounting, and publishes its total and its highest class once per turn. No state that
+// loops share is written while messages are delivered.
 
-// scales has the connections of a loop that hold something.
+// scales is the memory accounting of one loop.
 type scales struct {
-	total   int64 // bytes that they hold, those that several share once
-	without int64 // bytes that those without a credential hold
+	total   int64 // bytes that the connections use; shared buffers count once
+	without int64 // bytes that connections without a credential use
 	classes [2 * numClasses][]uint32
-	filled  [2 * numClasses / 64]uint64 // classes that have connections, a bit each
-	look    bool                        // the bound is to be looked at though the total is as it was: more are to go, or it was changed
+	filled  [2 * numClasses / 64]uint64 // bit set of the classes that have connections
+	// check the limit even if total is unchanged, because shedding is unfinished or the limit
+	// changed
+	look bool
 
-	// For other loops, as of the last turn.
+	// These fields are published for other loops, and are as of the last turn.
 	held        atomic.Int64
 	heldWithout atomic.Int64
-	heaviest    [2]atomic.Int32 // class of the heaviest with a credential, and without; 0: nobody holds anything
+	heaviest    [2]atomic.Int32 // highest class in use, indexed by with and without; 0 if none
 }
 
-// withoutShare is the part of the memory that connections without a credential may hold when it is short, one in so many.
+// withoutShare limits connections without a credential to 1/withoutShare of the memory budget when
+// memory is short.
 const withoutShare = 8
 
-// weight is what is remembered of a connection on the scales.
+// weight is a connection's entry in the memory accounting.
 type weight struct {
-	bytes uint32 // that it alone holds; part of the loop's total
-	place uint32 // in its class
-	class uint8  // 0: it is not on the scales; numClasses is added for a connection without a credential
+	bytes uint32 // memory that only this connection uses; part of the loop's total
+	place uint32 // index in the list of its class
+	class uint8  // 0 if not tracked; numClasses is added for a connection without a credential
 }
 
-// A class is a quarter of a power of two: connections of one class differ by a quarter at most, and count as equal.
+// numClasses is the number of size classes. There are four per power of two, so the connections in
+// one class differ by at most a quarter, and count as equal.
 const numClasses = 128
 
-// classOf returns the class of a connection that holds n bytes.
+// classOf returns the size class of a connection that uses n bytes.
 func classOf(n int) uint8 {
 	if n < 4 {
 		return uint8(min(n, 1))
@@ -54,7 +63,8 @@ func classOf(n int) uint8 {
 	return uint8(min(top*4+n>>(top-2)&3, numClasses-1))
 }
 
-// held is memory that connections of a loop share: it counts once, as long as any of them needs it.
+// held accounts for a buffer that connections of a loop share. The buffer counts once, for as long
+// as any of them refers to it.
 type held struct {
 	size int // bytes
 	refs int
@@ -72,17 +82,17 @@ func (s *scales) release(h *held) {
 	}
 }
 
-// What the allocator has for a few small things, about.
+// Approximate sizes of small allocations, in bytes.
 const (
 	sizeOfQueue = int(unsafe.Sizeof(queue{}))
 	sizeOfChunk = int(unsafe.Sizeof(chunk{}))
 	sizeOfInput = int(unsafe.Sizeof(buffer{}))
 
-	fewWaiting         = 1 << 10 // bytes of a read that waits; a shorter one is not weighed
-	sizeOfSubscription = 256     // with the channel, if nobody else subscribes to it, but for its name
+	fewWaiting         = 1 << 10 // size up to which a blocking read is not counted
+	sizeOfSubscription = 256     // includes a channel with no other subscriber, but not the name
 )
 
-// holds returns how many bytes c alone holds: what is allocated, not what is in use.
+// holds returns the bytes of memory that only c uses. It counts capacity, not length.
 func (c *conn) holds() (n int) {
 	n = c.in.size()
 	if c.out != nil {
@@ -115,7 +125,7 @@ func (c *conn) holds() (n int) {
 	return n
 }
 
-// weigh is told that c may hold more or less than before.
+// weigh updates the memory accounting of c. Call it whenever the memory use of c may have changed.
 func (l *loop) weigh(c *conn) {
 	n, shared := c.holds(), 0
 	if n > 0 && c.out != nil {
@@ -169,7 +179,7 @@ func (l *loop) takeOff(w *weight) {
 	w.class, w.place = 0, 0
 }
 
-// unweigh takes c, which is about to be forgotten, off the scales with all that it holds.
+// unweigh removes c and all its memory from the accounting, before c is removed from the loop.
 func (l *loop) unweigh(c *conn) {
 	if c.out != nil {
 		c.out.forget(&l.scales)
@@ -184,13 +194,14 @@ func (l *loop) unweigh(c *conn) {
 	}
 }
 
-// Connections with a credential, and without.
+// The values of the parameter whose: connections with a credential, and connections without.
 const (
 	with    = 0
 	without = 1
 )
 
-// top returns the highest class that has connections, of those with a credential or without; 0: none has.
+// top returns the highest size class in use among the connections that whose selects, or 0 if there
+// is none.
 func (s *scales) top(whose int) int32 {
 	const words = numClasses / 64
 	for i, word := range slices.Backward(s.filled[whose*words : (whose+1)*words]) {
@@ -201,7 +212,8 @@ func (s *scales) top(whose int) int32 {
 	return 0
 }
 
-// publish tells other loops what this one holds, and whether that has changed.
+// publish makes this loop's totals visible to other loops, and reports whether the total has
+// changed.
 func (s *scales) publish() (changed bool) {
 	if changed = s.held.Load() != s.total; changed {
 		s.held.Store(s.total)
@@ -217,7 +229,8 @@ func (s *scales) publish() (changed bool) {
 	return changed
 }
 
-// firstToGo returns whose connections are closed first when all together may hold no more than most.
+// firstToGo returns the kind of connections, with or without a credential, to close first in order
+// to get the total down to most bytes.
 func (g *Gateway) firstToGo(most int64) (whose int) {
 	var sum int64
 	for _, l := range g.loops {
@@ -229,7 +242,7 @@ func (g *Gateway) firstToGo(most int64) (whose int) {
 	return with
 }
 
-// Held returns how many bytes connections hold in all.
+// Held returns the bytes of memory that all connections use.
 func (g *Gateway) Held() (sum int64) {
 	for _, l := range g.loops {
 		sum += l.scales.held.Load()
@@ -237,7 +250,7 @@ func (g *Gateway) Held() (sum int64) {
 	return sum + g.largeHeadBytes.Load()
 }
 
-// maxMemory returns how much connections may hold in all.
+// maxMemory returns the memory budget of all connections in bytes.
 func (g *Gateway) maxMemory() int64 {
 	if most := g.limits.Load().MaxMemory; most > 0 {
 		return most
@@ -245,10 +258,11 @@ func (g *Gateway) maxMemory() int64 {
 	return 1 << 62
 }
 
-// keepWithin ends a turn: connections that have ended are forgotten, others are closed if all hold too much, and those that wait for room read if there
-// is some. It tells whether there is more to do. Nothing is in progress for any connection.
+// keepWithin finishes a turn. It removes ended connections, closes others if the memory budget is
+// exceeded, and continues catch-ups that were waiting for memory. It reports whether there is more
+// to do. No code up the call stack may be using any connection.
 func (l *loop) keepWithin(budget int) (more bool) {
-	l.forgetEnded() // what they held is free
+	l.forgetEnded() // This frees their memory.
 	changed := l.scales.publish() || l.scales.look
 	if l.scales.look = false; changed && l.g.Held() > l.g.maxMemory() {
 		more = l.shed(l.g.maxMemory(), budget)
@@ -260,19 +274,22 @@ func (l *loop) keepWithin(budget int) (more bool) {
 	return more
 }
 
-// growthStep is how much more a loop's connections may hold before the bound is looked at within a turn.
+// growthStep is how many bytes a loop's memory use may grow before the limit is checked in the
+// middle of a turn.
 const growthStep = 1 << 20
 
-// keepGrowing keeps the bound while what comes into the inbox makes connections hold more: readers of the net engine bring the next piece
-// as soon as one is taken, so that a turn has no end while they do.
+// keepGrowing enforces the memory limit in the middle of a turn, after growth by more than
+// growthStep. Readers of the net engine post more input as soon as the loop has taken the previous
+// piece, so a turn may not end while they keep reading.
 func (l *loop) keepGrowing() {
 	if l.scales.total-l.scales.held.Load() > growthStep {
 		l.keepWithin(slice)
 	}
 }
 
-// shed closes the heaviest connections, so many at most, until all hold no more than most. Where another loop has a heavier
-// one it is that loop's turn. It tells whether it is to go on in the next turn of this one.
+// shed closes up to budget of the largest connections, until the total is at most most bytes. If
+// another loop has a larger connection, shed continues on that loop. It reports whether this loop
+// must continue in its next turn.
 func (l *loop) shed(most int64, budget int) (more bool) {
 	for l.scales.publish(); l.g.Held() > most; l.scales.publish() {
 		whose := l.g.firstToGo(most)
@@ -298,14 +315,15 @@ func (l *loop) shed(most int64, budget int) (more bool) {
 	return false
 }
 
-// heaviest returns the loop that has the heaviest connection, of those with a credential or without.
+// heaviest returns the loop with the largest connection among those that whose selects.
 func (g *Gateway) heaviest(whose int) *loop {
 	return slices.MaxFunc(g.loops, func(a, b *loop) int {
 		return int(a.scales.heaviest[whose].Load() - b.scales.heaviest[whose].Load())
 	})
 }
 
-// tellShed logs that c is closed, and that others were, at most once a second.
+// tellShed logs that c is closed for lack of memory, with the number of such closes so far. It logs
+// at most once a second.
 func (g *Gateway) tellShed(l *loop, c *conn) {
 	if g.shedding.isDue() {
 		g.cfg.Log.Warn("connections hold more than max_memory_bytes: those that hold most are closed",

@@ -1,13 +1,14 @@
 package gateway
 
-// timer is a connection's place in its loop's wheel. Times are seconds since the loop began.
+// timer is a connection's entry in its loop's timing wheel. Times are seconds since the loop
+// started.
 type timer struct {
-	deadline   uint32 // when the connection has been silent for too long; may be moved on freely; 0: never
-	slotTime   uint32 // the second at which the wheel looks at it; 0: not in the wheel
-	next, prev uint32 // its neighbours in the slot, by index; 0: none
+	deadline   uint32 // when the connection times out; may be postponed freely; 0 means never
+	slotTime   uint32 // the second at which the wheel visits it; 0 if it is not in the wheel
+	next, prev uint32 // indexes of its neighbors in the slot; 0 if none
 }
 
-// due returns the second at which there is something to do for c: at its deadline, or when its tokens have to be looked at; 0: never.
+// due returns the earlier of c's deadline and its next token check, or 0 if it has neither.
 func (c *conn) due() uint32 {
 	if c.look != 0 && (c.deadline == 0 || c.look < c.deadline) {
 		return c.look
@@ -15,35 +16,36 @@ func (c *conn) due() uint32 {
 	return c.deadline
 }
 
-// wheel is a timing wheel of one second a slot. A deadline that moves on costs nothing: when
-// the wheel comes to the connection, it sees that there is time left and puts it further on.
+// wheel is a timing wheel with one slot per second. Postponing a deadline costs nothing: when the
+// wheel reaches the connection and finds time left, it moves the connection to a later slot.
 type wheel struct {
-	slots [wheelSlots]uint32 // the first connection of each; 0: none
-	now   uint32             // the second that is being looked at
+	slots [wheelSlots]uint32 // index of the first connection in each slot; 0 if empty
+	now   uint32             // the second that is being processed
 }
 
-// wheelSlots bounds how far ahead a slot can be; who has more time is looked at on the way.
+// wheelSlots limits how far ahead a slot can be. A connection with a later deadline is visited
+// early and inserted again.
 const wheelSlots = 512
 
-// set gives c until deadline.
+// set sets the deadline of c.
 func (w *wheel) set(conns *slab[conn], c *conn, deadline uint32) {
 	c.deadline = deadline
 	w.place(conns, c)
 }
 
-// remove has c be silent for as long as it likes.
+// remove clears the deadline of c.
 func (w *wheel) remove(conns *slab[conn], c *conn) { w.set(conns, c, 0) }
 
-// setLook has c's tokens looked at in the second at; 0: never.
+// setLook schedules the check of c's tokens for the second at. If at is 0, it cancels the check.
 func (w *wheel) setLook(conns *slab[conn], c *conn, at uint32) {
 	c.look = at
 	w.place(conns, c)
 }
 
-// takeDeadline reports whether c's deadline has come. Then c has none any more.
+// takeDeadline reports whether c's deadline has been reached, and clears it if so.
 func (w *wheel) takeDeadline(c *conn) bool { return w.take(&c.deadline) }
 
-// takeLook reports whether c's tokens have to be looked at. Then that is done once.
+// takeLook reports whether c's token check is due, and clears it if so.
 func (w *wheel) takeLook(c *conn) bool { return w.take(&c.look) }
 
 func (w *wheel) take(at *uint32) bool {
@@ -54,7 +56,7 @@ func (w *wheel) take(at *uint32) bool {
 	return true
 }
 
-// place puts c where the wheel looks at it in time, if it is not there.
+// place moves c to the slot of its due time, unless it is already in that slot or an earlier one.
 func (w *wheel) place(conns *slab[conn], c *conn) {
 	due := c.due()
 	if due != 0 && c.slotTime != 0 && c.slotTime <= due {
@@ -90,8 +92,8 @@ func (w *wheel) takeOut(conns *slab[conn], c *conn) {
 	c.slotTime = 0
 }
 
-// advance moves on to now and calls expired for each connection for which there is something to do. It
-// is out of the wheel then. It looks at no more than budget connections, and tells whether any are left.
+// advance moves the wheel to now. It takes each connection that is due out of the wheel and calls
+// expired for it. It visits at most budget connections, and reports whether any are left.
 func (w *wheel) advance(conns *slab[conn], now uint32, budget int, expired func(*conn)) (more bool) {
 	for {
 		for slot := &w.slots[w.now%wheelSlots]; *slot != 0; budget-- {
