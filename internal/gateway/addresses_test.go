@@ -11,7 +11,7 @@ import (
 	"gopush/internal/fair"
 )
 
-// Against a model: who is let in, and that nothing is left of addresses that have gone.
+// Admission decisions match a model, and an address without connections leaves no entry behind.
 func TestAddressesAgainstAModel(t *testing.T) {
 	t.Parallel()
 	rapid.Check(t, func(t *rapid.T) {
@@ -70,7 +70,7 @@ func TestAddressesAgainstAModel(t *testing.T) {
 	})
 }
 
-// Strangers from very many addresses do not make the table grow without bound.
+// Clients from very many addresses do not make the table grow without bound.
 func TestStrangersDoNotMakeTheTableGrow(t *testing.T) {
 	t.Parallel()
 	var a addresses

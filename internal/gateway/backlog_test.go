@@ -13,13 +13,14 @@ import (
 	"gopush/internal/store/memory"
 )
 
-// gated is a store whose calls the test lets through.
+// gated is a store whose calls block until the test releases them.
 type gated struct {
 	*memory.Store
-	beforeRange chan struct{} // nil: go on; else each read takes one first
-	afterAppend chan struct{} // nil: go on; else each append is durable, and waits until it is closed then
-	appended    chan struct{} // told that an append is durable, while it has room
-	ranged      chan struct{} // told of each read, while it has room
+	beforeRange chan struct{} // if not nil, each read first receives from it
+	// if not nil, each append stores its entries and then blocks until it is closed
+	afterAppend chan struct{}
+	appended    chan struct{} // signaled, without blocking, when an append has stored its entries
+	ranged      chan struct{} // signaled, without blocking, after each read
 }
 
 func (s *gated) Range(ctx context.Context, key string, from, to int64, reverse bool, limit, maxBytes int) ([]message.Message, error) {
@@ -65,13 +66,14 @@ func expect(t *testing.T, what string, got []string, want ...string) {
 	}
 }
 
-// A live-only message between two stored ones reaches a device that resumes when these are
-// durable already and not yet released.
+// An unstored message between two stored ones reaches a client that resumes after these are stored
+// but before they are emitted.
 func TestALiveMessageAmongStoredOnesReachesADeviceThatResumes(t *testing.T) {
 	engines(t, func(t *testing.T, engine gateway.Engine) {
 		s := &gated{Store: memory.New(memory.Config{}), appended: make(chan struct{}, 1), ranged: make(chan struct{}, 1)}
 		g := startOver(t, engine, s, nil)
-		g.push(t, "k", `"first"`, time.Hour) // without it nothing would be read
+		// Without this message, the resume would not read the store.
+		g.push(t, "k", `"first"`, time.Hour)
 		s.afterAppend = make(chan struct{})
 		pushed := make(chan []message.Receipt, 1)
 		go func() {
@@ -88,14 +90,15 @@ func TestALiveMessageAmongStoredOnesReachesADeviceThatResumes(t *testing.T) {
 		}
 		defer d.Close()
 		<-s.ranged
-		close(s.afterAppend) // of all three, unless the first was taken before the others came
+		// All three are in this append, unless the first was taken before the others arrived.
+		close(s.afterAppend)
 		<-pushed
 		expect(t, "the device", texts(t, d, 4), "first", "stored", "live", "stored too")
 	})
 }
 
-// Messages that had to be dropped while a page was read, and are gone from the store by the time
-// that it is read again, keep nobody from getting what comes next.
+// Messages overflow the catch-up buffer during a read, and are deleted from the store before the
+// next read. The client must still get later messages.
 func TestADeviceGoesOnAfterWhatItMissedWasDeleted(t *testing.T) {
 	engines(t, func(t *testing.T, engine gateway.Engine) {
 		s := &gated{Store: memory.New(memory.Config{}), beforeRange: make(chan struct{})}
@@ -105,7 +108,7 @@ func TestADeviceGoesOnAfterWhatItMissedWasDeleted(t *testing.T) {
 			t.Fatal(err)
 		}
 		defer d.Close()
-		for i := range 300 { // more than are held back
+		for i := range 300 { // more than the catch-up buffer holds
 			g.push(t, "k", fmt.Sprintf(`"%d"`, i), time.Hour)
 		}
 		if _, err := g.hub.Delete(t.Context(), "k"); err != nil {
@@ -125,8 +128,8 @@ func TestADeviceGoesOnAfterWhatItMissedWasDeleted(t *testing.T) {
 	})
 }
 
-// bigBacklog has a device resume a message that its socket cannot take at once, and then as many
-// small ones, with a bound that is far smaller.
+// bigBacklog makes a client resume with a backlog that far exceeds max_pending_bytes: one message
+// that its socket cannot take at once, followed by the given number of small ones.
 func bigBacklog(t *testing.T, engine gateway.Engine, small int) (*server, *device, string) {
 	t.Helper()
 	g := startOver(t, engine, memory.New(memory.Config{}), func(c *gateway.Config) {
@@ -144,7 +147,7 @@ func bigBacklog(t *testing.T, engine gateway.Engine, small int) (*server, *devic
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { d.Close() })
-	if _, err := d.r.Peek(1); err != nil { // the page is on its way
+	if _, err := d.r.Peek(1); err != nil { // Wait until the page is being sent.
 		t.Fatal(err)
 	}
 	return g, d, big
@@ -160,7 +163,7 @@ func TestABacklogIsNotSlow(t *testing.T) {
 	})
 }
 
-// A device that resumes, reads nothing and sends heartbeats all the same costs what any slow one does.
+// A client that resumes and sends heartbeats but never reads is closed like any other slow client.
 func TestADeviceThatResumesAndNeverReadsIsSlow(t *testing.T) {
 	engines(t, func(t *testing.T, engine gateway.Engine) {
 		g, d, _ := bigBacklog(t, engine, 1)

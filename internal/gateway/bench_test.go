@@ -8,22 +8,22 @@ import (
 	"time"
 )
 
-// payload128 is JSON of 128 bytes, as messages mostly are.
+// payload128 is a typical payload: 128 bytes of JSON.
 var payload128 = []byte(`{"text":"` + strings.Repeat("x", 117) + `"}`)
 
-// void is a poller without sockets: its connections take everything at once and say nothing.
+// void is a poller without sockets. Its connections accept all output at once and send nothing.
 type void struct {
 	poller
 	bell   chan struct{}
-	writes int64          // so far; owned by the loop
-	wanted atomic.Int64   // the write that is awaited
-	came   chan time.Time // when it was done
+	writes int64          // number of writes so far; owned by the loop
+	wanted atomic.Int64   // the value of writes to wait for
+	came   chan time.Time // receives the time at which writes reached wanted
 }
 
 func newVoid() *void { return &void{bell: make(chan struct{}, 1), came: make(chan time.Time, 1)} }
 
-// expect has the moment told at which so many more writes will have been done. All writes are
-// expected, by one goroutine, before what causes them.
+// expect returns a channel that receives the time at which n more writes have been done. A single
+// goroutine must call it for all writes, before it causes them.
 func (v *void) expect(n int) <-chan time.Time {
 	v.wanted.Add(int64(n))
 	return v.came
@@ -62,7 +62,8 @@ func (v *void) close(*loop, *conn)            {}
 func (v *void) unacknowledged(*conn) int      { return -1 }
 func (v *void) peerAddr(*conn) netip.AddrPort { return netip.MustParseAddrPort("127.0.0.1:5") }
 
-// newVoidGateway returns a gateway of one loop whose connections are in a void. It does not run.
+// newVoidGateway returns a gateway with one loop that uses a void poller. It does not start the
+// gateway.
 func newVoidGateway(tb testing.TB, keys Keys) (*Gateway, *void) {
 	tb.Helper()
 	g, err := New(Config{Keys: keys, Loops: 1, StoreTimeout: 2 * time.Second, Limits: testLimits()})

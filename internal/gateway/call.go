@@ -368,7 +368,7 @@ func (l *loop) refuseCall(p *progress, call *call) {
 }
 
 // sendAnswers sends l.calls.answers[from:] to c. Their size is bounded by the limits on requests in
-// progress, and c starts no further request until they have been written.
+// progress, and by mayBegin, which holds back further requests while answers are unsent.
 func (l *loop) sendAnswers(c *conn, from int) {
 	answers, leaving := l.calls.answers[from:], &l.calls.leaving
 	switch {

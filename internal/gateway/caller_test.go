@@ -9,7 +9,8 @@ import (
 	"gopush/internal/trust"
 )
 
-// Whatever gets a connection is given its caller, so that it has nothing to decide by itself: a protocol by its Session, everything else beside the socket.
+// Every receiver of a connection also gets its trust.Caller, so that it makes no trust decision of
+// its own. A protocol gets it from its Session, and a hijacker gets it with the socket.
 func TestEveryConnectionComesWithItsCaller(t *testing.T) {
 	t.Parallel()
 	caller := reflect.TypeFor[trust.Caller]()

@@ -13,7 +13,7 @@ import (
 	"gopush/internal/wire"
 )
 
-// Closing very many connections goes in slices, whatever asks for it, and reaches each of them.
+// A kick or a drain closes very many connections in portions, and reaches all of them.
 func TestManyAreClosedInSlices(t *testing.T) {
 	t.Parallel()
 	const connections = 5000
@@ -65,8 +65,8 @@ func TestManyAreClosedInSlices(t *testing.T) {
 	})
 }
 
-// Connections that join, leave and change their places while their key is kicked: those that were there
-// at the beginning are closed, and the kick ends.
+// Connections join, leave and reuse slots while their key is being kicked. All that were there at
+// the start are closed, and the kick ends.
 func TestAKickEndsWhileConnectionsComeAndGo(t *testing.T) {
 	t.Parallel()
 	const connections = 100
@@ -118,7 +118,8 @@ func TestADrainComesAfterWhatWasPosted(t *testing.T) {
 	}
 }
 
-// While very many connections are closed, another one is served: over real sockets, a turn at a time.
+// While very many connections are being closed, another one is still served. The test uses real
+// sockets and runs the loop turn by turn.
 func TestOthersAreServedWhileManyAreClosed(t *testing.T) {
 	t.Parallel()
 	for _, engine := range engineRows(t)[:3] {
@@ -144,7 +145,8 @@ func TestOthersAreServedWhileManyAreClosed(t *testing.T) {
 				l.turn()
 				answered := make(chan struct{})
 				var looking sync.WaitGroup
-				looking.Go(func() { // as the loop would look again, whenever what was read comes
+				// Process the inbox, as a running loop would when input arrives.
+				looking.Go(func() {
 					for ; !isClosed(answered); time.Sleep(time.Millisecond) {
 						l.Flush()
 					}
@@ -172,7 +174,8 @@ func gone() context.Context {
 	return ctx
 }
 
-// subscriber returns the peer's end of a connection of g that is subscribed to key, although no loop runs.
+// subscriber adds a connection to g that subscribes to key, and returns the client's end. It needs
+// no running loop.
 func subscriber(t *testing.T, pair func() (ours, peer net.Conn), g *Gateway, ln *Listener, key string) net.Conn {
 	t.Helper()
 	ours, peer := pair()
@@ -195,7 +198,7 @@ func subscriber(t *testing.T, pair func() (ours, peer net.Conn), g *Gateway, ln 
 			}
 			return peer
 		case <-time.After(time.Millisecond):
-			g.loops[0].Flush() // as the loop would look again
+			g.loops[0].Flush() // Process the inbox, as a running loop would.
 		}
 	}
 }

@@ -10,8 +10,8 @@ import (
 
 // Timeouts for closing a connection. The peer has flushTimeout to read more of the remaining
 // output, and then lingerTimeout to close its side. Many clients read no answer until they have
-// sent the whole request. So that they see why a request that is too long was refused, the wait is
-// extended while input arrives, up to lingerMost.
+// sent the whole request. The wait is therefore extended while input arrives, up to lingerMost, so
+// that a client can see why its oversized request was refused.
 const (
 	flushTimeout  = 5 * time.Second
 	lingerTimeout = 2 * time.Second

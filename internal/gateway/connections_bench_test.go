@@ -5,7 +5,8 @@ import (
 	"testing"
 )
 
-// What an operator waits for who looks for connections of a node with 20,000, and of one with 100,000, on one event loop without sockets.
+// BenchmarkFind measures a search among 20,000 and 100,000 connections, on one event loop without
+// sockets.
 func BenchmarkFind(b *testing.B) {
 	for _, n := range []int{20_000, 100_000} {
 		s := newCrowd(b, n, func(i int) string { return fmt.Sprintf("user%07d", i) })

@@ -13,7 +13,7 @@ import (
 	"gopush/internal/gateway"
 )
 
-// find returns the connections of s.
+// find returns the connections that match s.
 func (g *server) find(t *testing.T, s gateway.Search) []gateway.Connection {
 	t.Helper()
 	found, err := g.Find(t.Context(), s)
@@ -95,7 +95,7 @@ func TestConnectionsAreFound(t *testing.T) {
 			if want != slices.Equal(keys, c.Keys) || err != nil {
 				t.Errorf("Disconnect = %v, %v, want that it was there: %v", keys, err, want)
 			}
-			io.Copy(io.Discard, devices[c.Keys[0]]) // until it is closed
+			io.Copy(io.Discard, devices[c.Keys[0]]) // Wait until the connection is closed.
 		}
 		if got := g.find(t, gateway.Search{Key: c.Keys[0], Limit: 9}); len(got) != 0 {
 			t.Errorf("a closed connection is found: %+v", got)
@@ -103,7 +103,7 @@ func TestConnectionsAreFound(t *testing.T) {
 	})
 }
 
-// The client that reads least comes first, with the position up to which messages have left.
+// The slowest client is listed first, with the ID of the last message that was written to it.
 func TestSlowConnectionsComeFirst(t *testing.T) {
 	t.Parallel()
 	engines(t, func(t *testing.T, engine gateway.Engine) {
@@ -118,7 +118,7 @@ func TestSlowConnectionsComeFirst(t *testing.T) {
 		defer slow.Close()
 		var ids []int64
 		payload := strings.Repeat("x", gateway.NarrowTakes/4)
-		for range 4 + 4*(1<<20)/gateway.NarrowTakes { // a MiB more than the system's buffers take
+		for range 4 + 4*(1<<20)/gateway.NarrowTakes { // 1 MiB more than the socket buffers hold
 			ids = append(ids, g.push(t, "slow", payload, time.Minute).Mid)
 		}
 		awaitCount(t, "bytes that wait", 1<<20, func() int64 { return int64(g.find(t, gateway.Search{Key: "slow", Limit: 1})[0].Bytes) })
@@ -138,7 +138,8 @@ func TestSlowConnectionsComeFirst(t *testing.T) {
 			}
 		}
 		var now gateway.Connection
-		for end := time.Now().Add(patience); time.Now().Before(end); { // the gateway may learn it a moment later than the client
+		// The gateway may notice the end of the write a moment later than the client.
+		for end := time.Now().Add(patience); time.Now().Before(end); {
 			if now = g.find(t, gateway.Search{Key: "slow", Limit: 1})[0]; now.Bytes == 0 {
 				break
 			}
@@ -149,7 +150,7 @@ func TestSlowConnectionsComeFirst(t *testing.T) {
 	})
 }
 
-// Callers that ask at the same time share a look at all connections, and each gets its own answer.
+// Concurrent searches share a scan, and each gets its own result.
 func TestSearchesAtTheSameTime(t *testing.T) {
 	t.Parallel()
 	g := start(t, gateway.EngineAuto, nil)

@@ -9,7 +9,8 @@ import (
 	"gopush/internal/wire/ws"
 )
 
-// A WebSocket gets each message as one frame, compressed if that was agreed on and is shorter.
+// A WebSocket gets each message as one frame, which is compressed if compression was negotiated and
+// makes it shorter.
 func TestMessagesOfAWebSocketAreFrames(t *testing.T) {
 	t.Parallel()
 	l, _ := newBenchLoop(t)

@@ -2,7 +2,8 @@ package gateway
 
 import "testing"
 
-// A socket may fail in the middle of any request: what is in progress for its connection ends, nothing is left of it, and others are served.
+// A socket may fail in the middle of any request. The connection's calls in progress must then end
+// without leaking anything, and other connections must still be served.
 func TestASocketMayFailWithinAnyRequest(t *testing.T) {
 	t.Parallel()
 	for _, commands := range [][]string{
@@ -21,7 +22,7 @@ func TestASocketMayFailWithinAnyRequest(t *testing.T) {
 		f.engine.fails[failing.fd] = true
 		f.say(failing, commands...)
 		f.blocking()
-		f.push("a", "x") // and who waits is answered
+		f.push("a", "x") // This also answers blocking reads.
 		f.turn()
 		f.blocking()
 		f.mu.Lock()
@@ -33,7 +34,7 @@ func TestASocketMayFailWithinAnyRequest(t *testing.T) {
 	}
 }
 
-// Messages of many keys for one connection leave in one write, and in order.
+// Messages of many keys for one connection are sent in one write, in order.
 func TestMessagesOfManyKeysLeaveTogether(t *testing.T) {
 	t.Parallel()
 	f := newRedisLoop(t)

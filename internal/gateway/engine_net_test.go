@@ -13,8 +13,8 @@ import (
 	"gopush/internal/wire"
 )
 
-// With the net.Conn engine every write takes a while. What is being written does not count as
-// waiting, or every second message would find a fast reader slow.
+// With the net.Conn engine, every write takes a while. Bytes that are being written must not count
+// as pending, or every second message would get a fast reader closed as slow.
 func TestWhatIsBeingWrittenDoesNotWait(t *testing.T) {
 	t.Parallel()
 	g, hub, ln := newTestGateway(t, EngineNet)
@@ -28,7 +28,7 @@ func TestWhatIsBeingWrittenDoesNotWait(t *testing.T) {
 	defer running.Wait()
 	defer cancel()
 
-	ours, peer := net.Pipe() // takes nothing that is not read
+	ours, peer := net.Pipe() // A pipe has no buffer.
 	peer.SetDeadline(time.Now().Add(10 * time.Second))
 	g.open.Add(1)
 	g.adopt(ln, ours, origin{}, func(l *loop, c *conn) { l.subscribeTo(c, "k", -1) })
@@ -36,7 +36,8 @@ func TestWhatIsBeingWrittenDoesNotWait(t *testing.T) {
 		t.Fatal(err)
 	}
 	hub.Publish(ctx, []message.Push{{Key: "k", Payload: []byte(strings.Repeat("x", 5000))}})
-	if _, err := io.ReadFull(peer, make([]byte, 10)); err != nil { // so it is being written
+	// Now the message is being written.
+	if _, err := io.ReadFull(peer, make([]byte, 10)); err != nil {
 		t.Fatal(err)
 	}
 	hub.Publish(ctx, []message.Push{{Key: "k", Payload: []byte("small")}})
@@ -52,7 +53,8 @@ func TestWhatIsBeingWrittenDoesNotWait(t *testing.T) {
 	if _, err := peer.Read(make([]byte, 1)); err != nil {
 		t.Fatal(err)
 	}
-	// What comes first waits behind what is being written, perhaps joined; the rest has no room.
+	// The first messages are queued behind the write, possibly combined. Later ones exceed the
+	// limit.
 	eventually(t, "connections that are not slow", func() (int, bool) {
 		hub.Publish(ctx, []message.Push{{Key: "k", Payload: []byte("1")}})
 		n := 1 - g.Stats.Closed[Slow].Load()

@@ -13,7 +13,7 @@ import (
 	"gopush/internal/wire/http1"
 )
 
-// Whatever wake and silence do at the same time, a wake after them is seen.
+// However wake and silence interleave, a later call of wake is not lost.
 func TestABellThatWasSilencedRingsAgain(t *testing.T) {
 	t.Parallel()
 	p, err := newPoller(new(Config), new(atomic.Int64))
@@ -41,7 +41,8 @@ func TestABellThatWasSilencedRingsAgain(t *testing.T) {
 	}
 }
 
-// Much that one connection pushes at once is done in several turns: others are served in between.
+// A large burst of pushes from one connection is spread over several turns, so that others are
+// served in between.
 func TestOneTurnReadsALittleOfWhoPushes(t *testing.T) {
 	t.Parallel()
 	g, _, _ := newTestGateway(t, EngineEpoll)

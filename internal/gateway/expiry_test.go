@@ -13,12 +13,12 @@ import (
 	"gopush/internal/store/memory"
 )
 
-// tokenLoop is a loop whose public listener asks for tokens, and a clock that only the test moves.
+// tokenLoop is a loop whose public listener requires tokens, with a clock that the test controls.
 type tokenLoop struct {
 	*redisLoop
 	tokens *auth.Tokens
 	now    time.Time
-	fail   error // what a second look at a token fails with
+	fail   error // if not nil, the error that Config.Extend returns
 }
 
 func newTokenLoop(t *testing.T) *tokenLoop {
@@ -48,13 +48,14 @@ func (f *tokenLoop) register(key string, lifetime time.Duration) {
 	}
 }
 
-// tokenClient is a connection, and where to find what it got when it is gone.
+// tokenClient is a connection with a copy of its descriptor, by which its output can be found after
+// it is closed.
 type tokenClient struct {
 	*conn
 	fd int32
 }
 
-// connect has a client say something, and forgets what it was answered.
+// connect adds a client that sends lines, and discards the answers.
 func (f *tokenLoop) connect(lines ...string) tokenClient {
 	f.t.Helper()
 	c := f.dial()
@@ -105,7 +106,8 @@ const (
 	noAccess  = "-NOPERM this user has no permissions to access one of the keys used as arguments\r\n"
 )
 
-// Each kind of client is told in its own words, or gets none where its protocol has none.
+// When a token expires, each kind of client gets the notice of its protocol, if the protocol has
+// one.
 func TestASubscriptionEndsWithItsToken(t *testing.T) {
 	t.Parallel()
 	for _, row := range []struct {
@@ -186,7 +188,8 @@ func TestNobodyIsClosedWhileTheStoreDoesNotAnswer(t *testing.T) {
 	f.wantEnd(all[1], "")
 }
 
-// A connection that opened several keys goes on with the others, if it does not listen to the one whose token expired.
+// A connection with tokens for several keys stays open if it does not subscribe to the key whose
+// token expires.
 func TestOtherKeysStayOpen(t *testing.T) {
 	t.Parallel()
 	f := newTokenLoop(t)
@@ -199,7 +202,8 @@ func TestOtherKeysStayOpen(t *testing.T) {
 	f.wantEnd(c, "")
 }
 
-// Very many tokens that expire at once are looked at a few at a time: the pool has others to serve.
+// When very many tokens expire at once, only a few are checked at a time, so that the pool stays
+// available for other jobs.
 func TestFewTokensAreLookedAtAtOnce(t *testing.T) {
 	t.Parallel()
 	const connections = 300
@@ -223,7 +227,7 @@ func TestFewTokensAreLookedAtAtOnce(t *testing.T) {
 	}
 }
 
-// What connections keep of their tokens goes with them.
+// Token hashes are freed when their connections close.
 func TestHashesOfTokensGoWithTheirConnections(t *testing.T) {
 	t.Parallel()
 	f := newTokenLoop(t)

@@ -6,8 +6,8 @@ import (
 	"gopush/internal/message"
 )
 
-// One of 100 takes nothing: it is closed as slow at its bound, and the others get every message
-// at once all along.
+// One of 100 connections reads nothing. It is closed as slow when it reaches the limit, and the
+// others get every message without delay.
 func TestASlowConnectionDelaysNoOther(t *testing.T) {
 	t.Parallel()
 	const connections, messages = 100, 20
@@ -15,7 +15,7 @@ func TestASlowConnectionDelaysNoOther(t *testing.T) {
 	for range connections {
 		f.join("a", -1)
 	}
-	f.deliver() // the greetings
+	f.deliver() // sends the answers to the subscriptions
 	slow := f.living()[connections/2]
 	f.engine.full[slow.fd] = true
 	fd, most := slow.fd, f.loop.g.limits.Load().MaxPendingMessages
@@ -36,8 +36,8 @@ func TestASlowConnectionDelaysNoOther(t *testing.T) {
 	}
 }
 
-// A broadcast to very many goes out in slices: the loop looks at its sockets after each, a
-// publisher does a few writes only, and another key's message does not wait for the end.
+// A broadcast to very many subscribers is sent in portions. The loop polls its sockets after each,
+// the publisher does only a few writes, and a message of another key does not wait for the end.
 func TestABroadcastGoesOutInSlices(t *testing.T) {
 	t.Parallel()
 	const connections = 5000

@@ -15,12 +15,12 @@ import (
 	"gopush/internal/message"
 )
 
-// fakeEngine is a poller whose connections take what they are told to.
+// fakeEngine is a poller whose sockets accept, block or fail as the test specifies.
 type fakeEngine struct {
 	poller
-	full  map[int32]bool           // by descriptor: it takes nothing
-	fails map[int32]bool           // by descriptor: the next write fails
-	took  func(fd int32, b []byte) // told of all that is taken
+	full  map[int32]bool           // descriptors that accept no output
+	fails map[int32]bool           // descriptors whose writes fail
+	took  func(fd int32, b []byte) // called with all accepted output
 }
 
 func (e *fakeEngine) sendAll(sends []sending) {
@@ -47,13 +47,13 @@ func (e *fakeEngine) keepAlive(*conn)               {}
 func (e *fakeEngine) unacknowledged(*conn) int      { return -1 }
 func (e *fakeEngine) peerAddr(*conn) netip.AddrPort { return netip.MustParseAddrPort("127.0.0.1:5") }
 
-// hangUp closes c, and has the loop forget it.
+// hangUp closes c and removes it from the loop.
 func (l *loop) hangUp(c *conn, why Reason) {
 	l.close(c, why)
 	l.forgetEnded()
 }
 
-// room lets c's socket take what waits.
+// room makes c's socket writable and writes its pending output.
 func (e *fakeEngine) room(l *loop, c *conn) {
 	e.full[c.fd] = false
 	if c.out == nil {
@@ -68,21 +68,22 @@ func (e *fakeEngine) room(l *loop, c *conn) {
 	l.sendBatch()
 }
 
-// fakeKeys are keys without a hub: the test posts to them itself.
+// fakeKeys implements Keys without a hub. The test posts the messages itself.
 type fakeKeys struct {
-	Keys   // what else there is, nobody asks for
+	Keys   // nil; the other methods are never called
 	sink   channel.Sink
 	keys   map[string]*fakeKey
-	during func() // happens after a page was read and before it comes
+	during func() // called after a page has been read and before it is returned
 }
 
 type fakeKey struct {
 	channel *channel.Channel
 	ref     uint32
 	count   int
-	last    int64             // mid
-	needed  map[int64]bool    // by mid: whether it is stored, and not deleted
-	stored  []message.Message // that can be read
+	last    int64 // ID of the last message
+	// by message ID: true if stored, false if unstored; deleted messages have no entry
+	needed map[int64]bool
+	stored []message.Message // the messages that Resume can read
 }
 
 // pageMessages is how many messages a page of fakeKeys has at most.
@@ -121,7 +122,8 @@ func (k *fakeKeys) Crowded() bool         { return false }
 func (k *fakeKeys) Admit()                {}
 
 func (k *fakeKeys) Resume(_ context.Context, key string, mid int64, _ bool) (channel.Page, error) {
-	f := k.keys[cmp.Or(key, "o")] // a Channel that a test makes has no name: only subscribers of o resume
+	// A Channel made by a test has no key. Only subscribers of "o" resume.
+	f := k.keys[cmp.Or(key, "o")]
 	p := channel.Page{Upto: f.last, Last: true}
 	defer k.during()
 	for _, m := range f.stored {
@@ -150,7 +152,7 @@ func (k *fakeKeys) post(key string, stored bool) {
 	}
 }
 
-// delete removes what is stored: nobody needs to get it any more.
+// delete removes the stored messages, so that no connection is expected to get them.
 func (f *fakeKey) delete() {
 	for _, m := range f.stored {
 		delete(f.needed, m.Mid)
@@ -162,17 +164,17 @@ func (f *fakeKey) delete() {
 type reader struct {
 	id      id
 	key     string
-	barrier int64 // what was live only up to here is not for it
-	seen    int64 // the last mid that it got, or the one that it came with
+	barrier int64 // the start ID; unstored messages up to it are not expected
+	seen    int64 // ID of the last message received, or the ID that it resumed from
 }
 
-// fanout is a loop over fakes, and the readers in it.
+// fanout is a loop with a fake engine and fake keys, together with its readers.
 type fanout struct {
 	loop    *loop
 	keys    *fakeKeys
 	engine  *fakeEngine
 	readers map[int32]*reader // by descriptor
-	fds     int32             // descriptors given so far
+	fds     int32             // number of descriptors assigned so far
 	fatal   func(format string, args ...any)
 }
 
@@ -198,7 +200,7 @@ func newFanout(fatal func(format string, args ...any), keys ...string) *fanout {
 
 var midOf = regexp.MustCompile(`"mid":(\d+)`)
 
-// took checks what a connection got against what it needs.
+// took checks that the output b for a connection has no duplicated, reordered or skipped message.
 func (f *fanout) took(fd int32, b []byte) {
 	r := f.readers[fd]
 	for _, m := range midOf.FindAllSubmatch(b, -1) {
@@ -210,7 +212,8 @@ func (f *fanout) took(fd int32, b []byte) {
 	}
 }
 
-// missing returns the first mid below upto that r needs and has not got; 0: none.
+// missing returns the first ID below upto that r should have received but has not, or 0 if there is
+// none.
 func (f *fanout) missing(r *reader, upto int64) int64 {
 	dropped := f.loop.g.Stats.DroppedLive.Load()+f.loop.g.Stats.DroppedSlow.Load() > 0
 	for mid := r.seen + message.MidStep; mid < upto; mid += message.MidStep {
@@ -245,7 +248,8 @@ func (f *fanout) living() (all []*conn) {
 	return all
 }
 
-// read does one job of the pool, if there is any. What comes of it waits in the inbox.
+// read runs one job of the pool and reports whether there was one. The job's result stays in the
+// inbox.
 func (f *fanout) read() bool {
 	p := f.loop.g.pool
 	if len(p.jobs) == 0 {
@@ -259,7 +263,7 @@ func (f *fanout) read() bool {
 	return true
 }
 
-// deliver delivers all that is on its way, and lets nobody rest.
+// deliver delivers all pending messages, skipping the pauses between fan-out passes.
 func (f *fanout) deliver() {
 	for f.turn(); f.loop.delivering(); f.turn() {
 		for _, ref := range f.loop.resting {
@@ -270,7 +274,7 @@ func (f *fanout) deliver() {
 	}
 }
 
-// turn delivers what is on its way to groups that have rested.
+// turn delivers the pending messages of the subscriber sets that are not pausing.
 func (f *fanout) turn() {
 	f.loop.drain()
 	f.loop.letIn(math.MaxInt)
@@ -280,8 +284,8 @@ func (f *fanout) turn() {
 	f.loop.forgetEnded()
 }
 
-// settle lets all sockets take what waits and everything end, then checks that each connection
-// has got what it needs and that nothing is left over.
+// settle makes all sockets writable and runs all work to completion. It then checks that each
+// connection got its messages and that nothing has leaked.
 func (f *fanout) settle() {
 	for range 10000 {
 		f.deliver()
@@ -310,7 +314,7 @@ func (f *fanout) check() {
 	if n := f.loop.inbox.bytes.Load(); n != 0 {
 		f.fatal("%d bytes are said to wait when all is delivered", n)
 	}
-	used := 1 // one is fresh
+	used := 1 // loop.fresh is always allocated
 	for _, k := range f.keys.keys {
 		used += min(k.count, 1)
 	}

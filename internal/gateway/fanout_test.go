@@ -9,8 +9,9 @@ import (
 	"gopush/internal/message"
 )
 
-// Against a model: connections join and leave, fail and are full while messages are on their way to
-// them. Each gets all messages after it joined, in order and once, for as long as it is there.
+// In this model test, connections join, leave, fail and block while messages are being delivered.
+// Each must get all messages posted after it joined, once and in order, for as long as it is
+// connected.
 func TestEveryConnectionGetsWhatIsPostedAfterItJoined(t *testing.T) {
 	t.Parallel()
 	rapid.Check(t, func(t *rapid.T) {
@@ -20,7 +21,8 @@ func TestEveryConnectionGetsWhatIsPostedAfterItJoined(t *testing.T) {
 		post := func(t *rapid.T) { f.keys.post(key.Draw(t, "key"), false) }
 		t.Repeat(f.with(map[string]func(*rapid.T){
 			"join": join, "join too": join, "post": post, "post too": post,
-			"empty": func(t *rapid.T) { // all of a key leave; it may get another channel
+			// All subscribers of a key leave, and the key may get a new channel.
+			"empty": func(t *rapid.T) {
 				f.loop.forgetEnded()
 				k := key.Draw(t, "key")
 				for _, c := range f.living() {
@@ -37,9 +39,10 @@ func TestEveryConnectionGetsWhatIsPostedAfterItJoined(t *testing.T) {
 	})
 }
 
-// Against a model: connections that resume, among others, while messages of both kinds are posted
-// and deleted and pages are read. Each gets everything that is stored after the mid it came with,
-// and all that is posted, in order and once. The one key is that of a channel nobody has named.
+// In this model test, connections resume while stored and unstored messages are posted, messages
+// are deleted, and pages are read. Each must get all stored messages after its resume ID and all
+// new messages, once and in order. There is only one key, because a channel made by a test has no
+// name.
 func TestWhoResumesMissesNothing(t *testing.T) {
 	t.Parallel()
 	rapid.Check(t, func(t *rapid.T) {
@@ -47,7 +50,7 @@ func TestWhoResumesMissesNothing(t *testing.T) {
 		k := f.keys.keys["o"]
 		post := func(t *rapid.T) { f.keys.post("o", rapid.Bool().Draw(t, "stored")) }
 		read := func(*rapid.T) { f.read() }
-		burst := 10 // messages; more than may be held back lose live ones
+		burst := 10 // messages; a burst larger than the catch-up buffer loses unstored ones
 		if rapid.Bool().Draw(t, "bursts overflow") {
 			burst = heldMessages * 3 / 2
 		}
@@ -79,7 +82,7 @@ func (f *fanout) burst(t *rapid.T, most int) {
 	}
 }
 
-// with adds to actions what happens in every model: to connections, and in the loop.
+// with adds the actions on connections and on the loop that all model tests share.
 func (f *fanout) with(actions map[string]func(*rapid.T)) map[string]func(*rapid.T) {
 	to := func(what func(c *conn)) func(*rapid.T) {
 		return func(t *rapid.T) {
@@ -120,7 +123,7 @@ func TestDeliveringToManyAllocatesForTheMessageOnly(t *testing.T) {
 	}
 }
 
-// More is posted while a page is read than can be held back, and the page is the last one.
+// While the last page is being read, more messages are posted than the catch-up buffer holds.
 func TestWhatOverflowsWhileAPageIsReadIsReadAgain(t *testing.T) {
 	t.Parallel()
 	f := newFanout(t.Fatalf, "o")

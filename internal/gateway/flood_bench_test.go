@@ -15,7 +15,7 @@ import (
 	"gopush/internal/wire/http1"
 )
 
-// floodPush is what publishers flood with, and floodAnswer what each is answered.
+// floodPush is the request that publishers repeat, and floodAnswer is the response to each.
 const (
 	floodPush   = "POST /v1/push/k?expire=0 HTTP/1.1\r\nHost: localhost:6970\r\nContent-Length: 5\r\n\r\nhello"
 	floodAnswer = "HTTP/1.1 200 OK\r\nCache-Control: no-store\r\nContent-Length: 2\r\nContent-Type: application/json\r\n" +
@@ -44,8 +44,9 @@ func flood(addr string, n int) error {
 	return err
 }
 
-// Publishers push without waiting for answers, all they can. How fast is that, and how long does a device of the
-// same loop wait for the answer to a heartbeat meanwhile?
+// BenchmarkFlood lets publishers push as fast as they can, without waiting for answers. It measures
+// their throughput, and how long a subscriber on the same loop waits for the answer to a heartbeat
+// meanwhile.
 func BenchmarkFlood(b *testing.B) {
 	for _, publishers := range []int{1, 8} {
 		b.Run(fmt.Sprint(publishers, " publishers"), func(b *testing.B) {
@@ -82,7 +83,7 @@ func BenchmarkFlood(b *testing.B) {
 	}
 }
 
-// heartbeat returns how long d waits for the answer to one.
+// heartbeat sends a heartbeat on d and returns how long the answer takes.
 func heartbeat(b *testing.B, d *device) time.Duration {
 	began := time.Now()
 	io.WriteString(d, "h")

@@ -77,7 +77,7 @@ func (g *server) push(t *testing.T, key, payload string, expire time.Duration) m
 	return r
 }
 
-// device is a legacy RESP subscriber.
+// device is a client of the subscriber protocol over RESP.
 type device struct {
 	net.Conn
 	r *bufio.Reader
@@ -88,7 +88,8 @@ func subscribe(addr, key string, mid int64) (*device, error) {
 	return subscribeOver(net.Dialer{}, addr, key, mid)
 }
 
-// subscribeNarrow is subscribe, of a device to which little is on the way when it does not read: less than gateway.NarrowTakes.
+// subscribeNarrow is like subscribe, but with small socket buffers. They hold less than
+// gateway.NarrowTakes bytes if the client does not read.
 func subscribeNarrow(addr, key string, mid int64) (*device, error) {
 	return subscribeOver(net.Dialer{Control: gateway.Narrow}, addr, key, mid)
 }
@@ -118,7 +119,8 @@ func subscribeOver(dialer net.Dialer, addr, key string, mid int64) (*device, err
 
 var errNoMessage = errors.New("no error")
 
-// next returns the next message's mid, prev and text; gap tells of a notice before it.
+// next returns the ID, previous ID and text of the next message. gap reports whether a gap notice
+// preceded it.
 func (d *device) next() (mid, prev int64, text string, gap bool, err error) {
 	head, err := d.r.ReadString('\n')
 	if strings.HasPrefix(head, "+g ") {

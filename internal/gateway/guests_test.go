@@ -22,14 +22,15 @@ import (
 	"gopush/internal/trust"
 )
 
-// guest is a connection that was given away.
+// guest is a hijacked connection.
 type guest struct {
 	net.Conn
 	unread []byte
 	from   trust.Caller
 }
 
-// startHost starts a gateway that gives guests away, on an admin listener with secure, or without.
+// startHost starts a gateway whose admin listener hijacks links and RPC connections. The listener
+// uses TLS if secure is not nil.
 func startHost(t *testing.T, engine gateway.Engine, secure *tls.Config) (g *redisGateway, links, rpc chan guest) {
 	t.Helper()
 	g = startRedis(t, engine)
@@ -52,7 +53,7 @@ func startHost(t *testing.T, engine gateway.Engine, secure *tls.Config) (g *redi
 	return g, links, rpc
 }
 
-// isRPC knows connections that begin with "/rpc".
+// isRPC matches connections that begin with "/rpc".
 func isRPC(b []byte) gateway.Match {
 	const begin = "/rpc"
 	switch {
@@ -73,7 +74,7 @@ func hosts(t *testing.T, test func(t *testing.T, engine gateway.Engine, secure *
 	})
 }
 
-// selfSigned returns how TLS is spoken with a certificate that nobody trusts.
+// selfSigned returns a TLS server configuration with a self-signed certificate.
 func selfSigned(t testing.TB) *tls.Config {
 	t.Helper()
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
@@ -103,7 +104,8 @@ func dialHost(t *testing.T, addr string, secure bool) net.Conn {
 	return c
 }
 
-// wantGuest checks that a guest has, with what was read of it, all of text, and can be spoken with.
+// wantGuest checks that a connection is hijacked, that its receiver gets all of text, and that the
+// receiver can write to peer.
 func wantGuest(t *testing.T, guests chan guest, peer net.Conn, text string) {
 	t.Helper()
 	var g guest
@@ -158,7 +160,8 @@ func TestRPCIsGivenAway(t *testing.T) {
 	})
 }
 
-// TestGuestsAreToldWhereverTheirBytesAreCut sends what a guest begins with in two pieces.
+// TestGuestsAreToldWhereverTheirBytesAreCut checks that a connection is hijacked wherever its first
+// bytes are split into two writes.
 func TestGuestsAreToldWhereverTheirBytesAreCut(t *testing.T) {
 	t.Parallel()
 	engines(t, func(t *testing.T, engine gateway.Engine) {
@@ -209,13 +212,14 @@ func TestOnlyGuestsAreGivenAway(t *testing.T) {
 	})
 }
 
-// A peer that is gone before its connection is given away is given to nobody: without an address its host could not judge it.
+// A connection that its peer has reset is not handed to a hijacker, which could not apply trust
+// rules without an address.
 func TestNobodyGetsAPeerThatHasGone(t *testing.T) {
 	t.Parallel()
 	hosts(t, func(t *testing.T, engine gateway.Engine, secure *tls.Config) {
 		var given sync.WaitGroup
 		stop := make(chan struct{})
-		t.Cleanup(func() { // when the gateway has ended
+		t.Cleanup(func() { // runs after the gateway has stopped
 			close(stop)
 			given.Wait()
 		})
@@ -237,7 +241,7 @@ func TestNobodyGetsAPeerThatHasGone(t *testing.T) {
 			c := dialHost(t, g.addr, secure != nil)
 			io.WriteString(c, "/rpc")
 			if plain, ok := c.(*net.TCPConn); ok {
-				plain.SetLinger(0) // so that closing resets
+				plain.SetLinger(0) // Close then resets the connection.
 			}
 			c.Close()
 		}

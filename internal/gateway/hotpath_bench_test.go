@@ -11,10 +11,11 @@ import (
 	"gopush/internal/store/memory"
 )
 
-// What a loop does most, a benchmark each. No loop runs: the benchmark is the holder of its lock.
+// This file has a benchmark for each hot path of a loop. No loop goroutine runs. The benchmark acts
+// as the holder of the loop's lock.
 
-// newBenchLoop returns the loop of a gateway in a void, over a running hub, and no pool: what it
-// would do waits in g.pool.jobs.
+// newBenchLoop returns a loop with a void poller and a running hub. The pool has no workers, so its
+// jobs stay in g.pool.jobs.
 func newBenchLoop(tb testing.TB) (*loop, *channel.Hub) {
 	tb.Helper()
 	hub, err := channel.Open(tb.Context(), channel.Config{Store: memory.New(memory.Config{}), Node: "n"})
@@ -30,7 +31,7 @@ func newBenchLoop(tb testing.TB) (*loop, *channel.Hub) {
 	return g.loops[0], hub
 }
 
-// dial adds a connection that says hello.
+// dial adds a connection whose first input is hello.
 func (l *loop) dial(hello []byte) *conn {
 	l.newTurn()
 	c := l.add(&Listener{}, 7)
@@ -45,13 +46,13 @@ func upgradeRequest(key string) []byte {
 		"Sec-WebSocket-Version: 13\r\nSec-WebSocket-Key: dGhlIHNhbXBsZSBub25jZQ==\r\n\r\n", key)
 }
 
-// greetings are how clients of each dialect subscribe.
+// greetings build the subscription request of each protocol.
 var greetings = map[string]func(key string) []byte{"resp": subCommand, "ws": upgradeRequest}
 
-// beats are their heartbeats.
+// beats holds the heartbeat of each protocol.
 var beats = map[string]string{"resp": "h", "ws": "\x81\x81\x00\x00\x00\x00h"}
 
-// A connection comes, subscribes and goes.
+// A client connects, subscribes and disconnects.
 func BenchmarkSubscribe(b *testing.B) {
 	for name, greeting := range greetings {
 		b.Run(name, func(b *testing.B) {
@@ -79,7 +80,7 @@ func BenchmarkHeartbeat(b *testing.B) {
 	}
 }
 
-// beating returns what makes a new connection beat once.
+// beating adds a connection and returns a function that sends one heartbeat on it.
 func (l *loop) beating(greeting func(string) []byte, beat string) func() {
 	c, in := l.dial(greeting("user0000001")), []byte(beat)
 	return func() {
@@ -108,7 +109,7 @@ func (b *inbox) pass(m *message.Message) {
 	b.delivered(cost(m))
 }
 
-// A message is delivered to so many connections of a key.
+// A message is delivered to 1 or 1000 subscribers of a key.
 func BenchmarkDeliver(b *testing.B) {
 	for _, n := range []int{1, 1000} {
 		b.Run(fmt.Sprint(n), func(b *testing.B) {
@@ -123,14 +124,15 @@ func BenchmarkDeliver(b *testing.B) {
 	}
 }
 
-// delivery returns what delivers one message to n connections.
+// delivery adds n subscribers and returns a function that delivers one message to them.
 func (l *loop) delivery(n int) func() {
 	var c *conn
 	for range n {
 		c = l.dial(subCommand("everybody"))
 	}
 	ch, ref := l.groups.at(c.first.ref).channel, c.first.ref
-	m := &message.Message{Mid: 1 << 60, Payload: payload128} // above all that were released
+	// The ID is above all that the hub has emitted.
+	m := &message.Message{Mid: 1 << 60, Payload: payload128}
 	return func() {
 		m.Mid += message.MidStep
 		l.Post(ch, ref, m)
@@ -141,7 +143,7 @@ func (l *loop) delivery(n int) func() {
 	}
 }
 
-// A device comes back that has missed so many messages, and goes.
+// A client resumes with 0, 10 or 100 missed messages, and disconnects.
 func BenchmarkResume(b *testing.B) {
 	for _, n := range []int{0, 10, 100} {
 		b.Run(fmt.Sprint(n), func(b *testing.B) {
@@ -163,8 +165,9 @@ func BenchmarkResume(b *testing.B) {
 	}
 }
 
-// The wheel of a loop with 1,000,000 connections moves on by a second. Heartbeats are spread over
-// 300 s, and each connection has moved its deadline on since it was looked at.
+// The timing wheel of a loop with 1,000,000 connections advances by one second. Heartbeats are
+// spread over 300 s, and each connection has postponed its deadline since the wheel last visited
+// it.
 func BenchmarkWheel(b *testing.B) {
 	const connections, heartbeat = 1_000_000, 300
 	var w wheel
@@ -182,7 +185,7 @@ func BenchmarkWheel(b *testing.B) {
 	b.ReportMetric(float64(b.Elapsed().Nanoseconds())/float64(b.N)/(connections/heartbeat), "ns/conn")
 }
 
-// What a loop does most leaves no garbage.
+// The hot paths of a loop do not allocate.
 func TestHotPathsDoNotAllocate(t *testing.T) {
 	l, _ := newBenchLoop(t)
 	var in inbox

@@ -48,7 +48,7 @@ func TestPublishersWaitWhileTheInboxIsFull(t *testing.T) {
 	})
 }
 
-// Items leave once, in the order they came, also when slices are given back and filled again.
+// Items are taken exactly once and in order, also when the inbox reuses its slices.
 func TestItemsLeaveTheInboxInOrder(t *testing.T) {
 	t.Parallel()
 	var b inbox

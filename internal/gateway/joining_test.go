@@ -18,7 +18,8 @@ import (
 	"gopush/internal/message"
 )
 
-// comer comes to subscribe to "k" after mid 0, over RESP or WebSocket, and tells what it is answered: "in", or when to come back.
+// comer connects over RESP, or over WebSocket if web is true, and subscribes to "k". It returns
+// "in" on success, and otherwise the answer with the retry time.
 func comer(addr string, web bool) (answer string, err error) {
 	c, err := net.DialTimeout("tcp", addr, patience)
 	if err != nil {
@@ -46,10 +47,11 @@ func comer(addr string, web bool) (answer string, err error) {
 	return resp.Status + " " + resp.Header.Get("Retry-After"), nil
 }
 
-// checkSlowly has each token take a while to be checked, and counts how many are at worst.
+// checkSlowly makes each token check take a while, and records the highest number of concurrent
+// checks in worst.
 func checkSlowly(cfg *gateway.Config, worst *atomic.Int64) {
 	var checking atomic.Int64
-	cfg.Limits.FirstPacketTimeout = patience // on a machine that is slow itself nobody is to be closed for that
+	cfg.Limits.FirstPacketTimeout = patience // Avoid timeouts on a slow machine.
 	cfg.Revocations = func() uint64 { return 0 }
 	cfg.Authorize = func(context.Context, string, string) (message.Pass, error) {
 		now := checking.Add(1)
@@ -61,7 +63,8 @@ func checkSlowly(cfg *gateway.Config, worst *atomic.Int64) {
 	}
 }
 
-// storm has comers come until they are let in, and returns how many were told when to come back over WebSocket and over RESP.
+// storm starts comers clients that retry until they are admitted. It returns the number of
+// rejections with a retry time over WebSocket and over RESP.
 func storm(t *testing.T, addr string, comers int) (webs, resps int64) {
 	t.Helper()
 	var coming sync.WaitGroup
@@ -74,7 +77,8 @@ func storm(t *testing.T, addr string, comers int) (webs, resps int64) {
 		coming.Go(func() {
 			pause := 100 * time.Millisecond
 			for answer := ""; answer != "in"; time.Sleep(rand.N(pause)) {
-				pause = min(2*pause, 2*time.Second) // a machine that is busy with refusing lets nobody in
+				// Back off, because a machine that is busy rejecting clients admits none.
+				pause = min(2*pause, 2*time.Second)
 				var err error
 				switch answer, err = comer(addr, web); {
 				case answer == "in":
@@ -93,7 +97,8 @@ func storm(t *testing.T, addr string, comers int) (webs, resps int64) {
 	return told[0].Load(), told[1].Load()
 }
 
-// Where joining takes a while, no more do at a time than may: the others wait.
+// When connection setup is slow, no more clients than max_joining go through it at once. The others
+// wait.
 func TestAStormWaitsToJoin(t *testing.T) {
 	t.Parallel()
 	engines(t, func(t *testing.T, engine gateway.Engine) {
@@ -107,13 +112,15 @@ func TestAStormWaitsToJoin(t *testing.T) {
 		if g.Stats.JoinsWaited.Load() == 0 || webs+resps > 0 {
 			t.Errorf("%d waited, %d were told to come back, want some and none", g.Stats.JoinsWaited.Load(), webs+resps)
 		}
-		if worst.Load() > 8 { // loops that look at the same time may each let one in
+		// Loops that check the limit at the same time may each admit a client.
+		if worst.Load() > 8 {
 			t.Errorf("%d joined at a time, though max_joining is 4", worst.Load())
 		}
 	})
 }
 
-// Where it would take too long who comes is told when to come back, and does in the end come in.
+// If the wait would be too long, clients are rejected with a retry time, and are eventually
+// admitted.
 func TestAStormIsToldWhenToComeBack(t *testing.T) {
 	t.Parallel()
 	engines(t, func(t *testing.T, engine gateway.Engine) {
@@ -125,7 +132,7 @@ func TestAStormIsToldWhenToComeBack(t *testing.T) {
 		webs, resps := storm(t, g.addr, 100)
 		counted := func() int64 { return g.Stats.Closed[gateway.Busy].Load() }
 		for end := time.Now().Add(patience); counted() < webs+resps && time.Now().Before(end); time.Sleep(time.Millisecond) {
-			// counted when they have gone
+			// A rejection is counted only when its connection is closed.
 		}
 		t.Logf("100 were let in, at most %d at a time; %d were told to come back over WebSocket, %d over RESP", worst.Load(), webs, resps)
 		if webs == 0 || resps == 0 || counted() < webs+resps {
@@ -134,7 +141,7 @@ func TestAStormIsToldWhenToComeBack(t *testing.T) {
 	})
 }
 
-// Who says nothing, or is not asked about, keeps nobody out.
+// Connections that have not sent a complete request do not keep other clients out.
 func TestTheSilentDoNotCountAsJoining(t *testing.T) {
 	t.Parallel()
 	g := start(t, gateway.EngineAuto, func(cfg *gateway.Config) { cfg.Limits.MaxJoining, cfg.Limits.JoiningWait = 1, time.Hour })

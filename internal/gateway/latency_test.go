@@ -8,7 +8,7 @@ import (
 	"gopush/internal/gateway"
 )
 
-// The buckets are in order, and there is one more for what takes longer.
+// The bounds are sorted, and there is one extra bucket for longer latencies.
 func TestLatencyBounds(t *testing.T) {
 	t.Parallel()
 	bounds := gateway.LatencyBounds()

@@ -24,13 +24,13 @@ import (
 	"gopush/internal/message"
 )
 
-// visitor is the peer's end of a connection, with the socket under TLS.
+// visitor is the client's end of a connection, with access to the TCP socket underneath any TLS.
 type visitor struct {
 	net.Conn
 	socket *net.TCPConn
 }
 
-// visits are what peers do to a node, good and bad, each over a connection of its own.
+// visits returns good and bad client behaviors. Each runs on its own connection.
 func visits() map[string]func(c visitor, key string) {
 	return map[string]func(c visitor, key string){
 		"goes away":                  func(c visitor, key string) {},
@@ -89,11 +89,11 @@ func get(c net.Conn, path string) {
 	}
 }
 
-// wait reads what comes next, or the end.
+// wait blocks until some input arrives or the connection ends.
 func wait(c net.Conn) { c.Read(make([]byte, 512)) }
 
-// Whatever peers do, when they have gone nothing is left of them: no place in a loop, no goroutine,
-// no descriptor.
+// Whatever clients do, they leave nothing behind after they disconnect: no slot in a loop, no
+// goroutine and no descriptor.
 func TestNothingIsLeftOfConnections(t *testing.T) {
 	for _, tt := range engineRows(t) {
 		t.Run(tt.name, func(t *testing.T) {
@@ -169,7 +169,7 @@ func pushUntil(hub *channel.Hub, stop chan struct{}) {
 	}
 }
 
-// checkEmpty checks that a loop without connections remembers none.
+// checkEmpty checks that a loop without connections has no state left of them.
 func checkEmpty(t *testing.T, l *loop) {
 	t.Helper()
 	eventually(t, "messages to deliver", func() (int, bool) {
@@ -193,16 +193,16 @@ func checkEmpty(t *testing.T, l *loop) {
 type engineRow struct {
 	name   string
 	engine Engine
-	tls    *tls.Config // nil: none
+	tls    *tls.Config // nil without TLS
 }
 
-// engineRows are the ways in which a gateway moves bytes.
+// engineRows returns one test case for each engine and one for TLS.
 func engineRows(t *testing.T) []engineRow {
 	t.Helper()
 	return []engineRow{{"io_uring", EngineRing, nil}, {"epoll", EngineEpoll, nil}, {"net", EngineNet, nil}, {"tls", EngineAuto, testTLS(t)}}
 }
 
-// testTLS returns how TLS is spoken with a certificate that nobody trusts.
+// testTLS returns a TLS server configuration with a self-signed certificate.
 func testTLS(t *testing.T) *tls.Config {
 	t.Helper()
 	key, err := ecdsa.GenerateKey(elliptic.P256(), cryptorand.Reader)
@@ -226,7 +226,7 @@ func openFiles(t *testing.T) int {
 	return len(all)
 }
 
-// eventually waits for what has no event to wait for.
+// eventually polls done until it returns true, and fails the test after a timeout.
 func eventually(t *testing.T, what string, done func() (int, bool)) {
 	t.Helper()
 	deadline := time.Now().Add(15 * time.Second)

@@ -8,8 +8,9 @@ import (
 	"time"
 )
 
-// However many come while those that make room for them are not closed yet, since a loop or a goroutine waits for a processor, the node keeps some descriptors
-// for itself.
+// Connections that are replaced by new ones are closed late if their loop or goroutine is waiting
+// for a processor. However many clients connect meanwhile, the node must not use up its
+// descriptors.
 func TestConnectionsThatAreNotClosedYetAreFew(t *testing.T) {
 	t.Parallel()
 	for name, engine := range map[string]Engine{"auto": EngineAuto, "net": EngineNet} {
@@ -44,7 +45,7 @@ func TestConnectionsThatAreNotClosedYetAreFew(t *testing.T) {
 			}
 			come(most)
 			eventually(t, "connections that are missing", func() (int, bool) { n := most - g.Connections(); return n, n == 0 })
-			g.loops[1].mu.Lock() // it waits for a processor
+			g.loops[1].mu.Lock() // Simulate a loop that is waiting for a processor.
 			come(4 * most)
 			eventually(t, "connections between loops", func() (int, bool) { return int(g.leaving.Load() + g.placing.Load()), !g.mayAccept() })
 			if got, bound := g.Connections(), most+maxBetween+len(g.loops); got > bound {

@@ -24,7 +24,8 @@ func TestLoopCount(t *testing.T) {
 	}
 }
 
-// stalling is a poller that makes a connection in its first turn, which then takes an hour.
+// stalling is a poller that adds a connection in the first turn and makes that turn appear to take
+// an hour.
 type stalling struct {
 	poller
 	made *conn
@@ -37,7 +38,7 @@ func (s *stalling) dispatch(l *loop) {
 	}
 }
 
-// Whatever a turn takes, nobody is closed as silent before its socket was looked at.
+// However long a turn takes, no connection times out before its socket has been polled.
 func TestALongTurnClosesNobody(t *testing.T) {
 	t.Parallel()
 	f := newFanout(t.Fatalf)
@@ -54,7 +55,8 @@ func TestALongTurnClosesNobody(t *testing.T) {
 	}
 }
 
-// Who finds the loop's lock taken leaves the work to its holder, also when the loop is about to end.
+// A goroutine that finds the loop locked leaves its work in the inbox. That work must be done even
+// if the loop is about to end.
 func TestALoopEndsWhenAllThatWasPostedIsDone(t *testing.T) {
 	t.Parallel()
 	g, _, _ := newTestGateway(t, EngineAuto)
@@ -66,8 +68,8 @@ func TestALoopEndsWhenAllThatWasPostedIsDone(t *testing.T) {
 	}
 }
 
-// A bug that shows while a publisher does the loop's work ends the process: net/http must not be
-// able to go on with a loop that is locked for ever.
+// A panic while a publisher does the loop's work ends the process. If net/http recovered it, the
+// loop would stay locked forever.
 func TestAPanicInALoopEndsTheProcess(t *testing.T) {
 	const child = "GOPUSH_TEST_PANIC"
 	if os.Getenv(child) != "" {

@@ -8,7 +8,7 @@ import (
 	"gopush/internal/gateway"
 )
 
-// The reference names every reason why a connection ends: browsers and metrics show them.
+// The reference documents every close reason, because browsers and metrics show them.
 func TestEveryReasonIsInTheManual(t *testing.T) {
 	t.Parallel()
 	page, err := os.ReadFile("../../docs/reference/protocol.md")

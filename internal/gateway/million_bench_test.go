@@ -18,7 +18,8 @@ import (
 	"gopush/internal/store/memory"
 )
 
-// The cost of very many connections without the kernel's part: everything is real but the sockets.
+// BenchmarkMillion measures the cost of very many connections, excluding the kernel's part.
+// Everything is real except the sockets.
 //
 //	go test -run '^$' -bench Million ./internal/gateway                # 1,000,000 connections
 //	go test -run '^$' -bench Million -short ./internal/gateway         # 100,000
@@ -44,10 +45,10 @@ func BenchmarkMillion(b *testing.B) {
 	})
 }
 
-// An idle connection that is subscribed to a key of its own costs what the package comment
-// promises: its place in the loop, its channel, its key and the map together.
+// An idle connection with a key of its own uses no more heap than the package comment promises.
+// That includes its slot in the loop, its channel, its key and its map entry.
 func TestAnIdleConnectionCostsLittleHeap(t *testing.T) {
-	const n = 30_000 // maps grow by doubling: just after
+	const n = 30_000 // maps grow by doubling, and this is just after a growth step
 	s := newCrowd(t, n, func(i int) string { return fmt.Sprintf("user%07d", i) })
 	if got := s.heapPerConn(); got > 271 {
 		t.Errorf("each of %d connections takes %.0f bytes of heap, want at most 271", n, got)
@@ -69,12 +70,12 @@ type crowd struct {
 	void   *void
 	loop   *loop
 	n      int
-	key    func(i int) string // what connection i is subscribed to
+	key    func(i int) string // returns the key that connection i subscribes to
 	before uint64             // bytes of live heap without the connections
 }
 
-// newCrowd makes n connections, number i subscribed to key(i) in the words of a client. They go
-// with the test.
+// newCrowd adds n connections. Connection i subscribes to key(i) with a real client request. They
+// are closed when the test ends.
 func newCrowd(tb testing.TB, n int, key func(i int) string) *crowd {
 	tb.Helper()
 	hub, err := channel.Open(tb.Context(), channel.Config{Store: memory.New(memory.Config{}), Node: "n"})
@@ -96,7 +97,7 @@ func newCrowd(tb testing.TB, n int, key func(i int) string) *crowd {
 	return s
 }
 
-// subCommand is how a client of the legacy RESP dialect subscribes.
+// subCommand returns the RESP command of the subscriber protocol that subscribes to key.
 func subCommand(key string) []byte {
 	return fmt.Appendf(nil, "*5\r\n$3\r\nsub\r\n$%d\r\n%s\r\n$5\r\n86400\r\n$0\r\n\r\n$1\r\n1\r\n", len(key), key)
 }
@@ -130,10 +131,10 @@ func (s *crowd) benchCollect(b *testing.B) {
 	b.ReportMetric(after.longest(before)*1e6, "longest-pause-µs")
 }
 
-// benchPush measures pushes to one connection each, one after the other, from Publish to the
-// connection's write. In between others may have the processor.
+// benchPush measures the time from Publish to the write, for sequential pushes to one subscriber
+// each. It yields the processor between pushes.
 func (s *crowd) benchPush(b *testing.B) {
-	const hot = 10_000 // keys, spread over all, that are pushed to and have been before
+	const hot = 10_000 // number of keys that are pushed to, spread evenly and warmed up first
 	key := func(i int) string { return s.key(i * 7919 % s.n) }
 	for i := range hot {
 		s.push(key(i))
@@ -146,16 +147,17 @@ func (s *crowd) benchPush(b *testing.B) {
 			runtime.Gosched()
 		}
 	}
-	b.ReportMetric(0, "ns/op") // says nothing
+	b.ReportMetric(0, "ns/op") // ns/op is meaningless here
 	for name, percent := range map[string]float64{"p50-µs": 50, "p99-µs": 99, "max-µs": 100} {
 		b.ReportMetric(float64(took.ValueAtPercentile(percent))/1e3, name)
 	}
 }
 
-// pushPause is from one push to the next.
+// pushPause is the interval between two pushes.
 const pushPause = 100 * time.Microsecond
 
-// push pushes a live-only message to a key with one subscriber and returns how long it took until it was written.
+// push pushes an unstored message to a key with one subscriber, and returns the time until it was
+// written.
 func (s *crowd) push(key string) time.Duration {
 	written := s.void.expect(1)
 	began := time.Now()
@@ -163,7 +165,7 @@ func (s *crowd) push(key string) time.Duration {
 	return (<-written).Sub(began)
 }
 
-// benchBroadcast measures one message to all that comes after a pause.
+// benchBroadcast measures the delivery of one message to all connections after an idle period.
 func (s *crowd) benchBroadcast(b *testing.B) {
 	b.ReportAllocs()
 	push := []message.Push{{Key: s.key(0), Payload: payload128}}
@@ -181,13 +183,14 @@ func (s *crowd) benchBroadcast(b *testing.B) {
 // liveHeap returns the bytes that are reachable.
 func liveHeap() uint64 {
 	runtime.GC()
-	runtime.GC() // what lies in a sync.Pool is let go by the second one
+	runtime.GC() // The second collection frees the contents of sync.Pools.
 	var m runtime.MemStats
 	runtime.ReadMemStats(&m)
 	return m.HeapAlloc
 }
 
-// collectAlways has garbage collected again and again, and never for another reason, until stop.
+// collectAlways disables automatic garbage collection and instead collects continuously until stop
+// is called.
 func collectAlways() (stop func()) {
 	percent := debug.SetGCPercent(-1)
 	ctx, cancel := context.WithCancel(context.Background())
@@ -206,7 +209,7 @@ func collectAlways() (stop func()) {
 
 // gcCost is what garbage collections have cost so far.
 type gcCost struct {
-	cpu    float64 // seconds, on processors that had nothing else to do included
+	cpu    float64 // seconds, including time on otherwise idle processors
 	pauses *metrics.Float64Histogram
 }
 

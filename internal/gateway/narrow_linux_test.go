@@ -2,10 +2,13 @@ package gateway
 
 import "syscall"
 
-// NarrowTakes is how many bytes the sockets between a gateway and a narrow client take at most, also with a relay between.
+// NarrowTakes is the maximum number of bytes that the sockets between a gateway and a Narrow client
+// buffer, even with a TLS relay in between.
 const NarrowTakes = 512 << 10
 
-// Narrow has the system of a client take little, and the gateway's, too: that one reckons with segments.
+// Narrow is a net.Dialer.Control function that keeps socket buffers small. It limits the client's
+// receive buffer, and also the segment size, on which the size of the gateway's send buffer
+// depends.
 func Narrow(_, _ string, c syscall.RawConn) error {
 	return c.Control(func(fd uintptr) {
 		syscall.SetsockoptInt(int(fd), syscall.SOL_SOCKET, syscall.SO_RCVBUF, 8<<10)

@@ -17,7 +17,8 @@ import (
 	"gopush/internal/redis"
 )
 
-// far is a hub whose keys are far but for "near". Approaching tells asked, and waits for its answer.
+// far is a hub for which every key except "near" is remote. Approach sends the key to asked and
+// returns the next value from answer.
 type far struct {
 	*channel.Hub
 	asked      chan string
@@ -61,7 +62,7 @@ func send(t *testing.T, addr, text string) net.Conn {
 	return c
 }
 
-// wantText reads as much as want has.
+// wantText checks that the next bytes from c are want.
 func wantText(t *testing.T, c net.Conn, want string) {
 	t.Helper()
 	got := make([]byte, len(want))
@@ -153,7 +154,7 @@ func TestOnlyGoodTokensApproach(t *testing.T) {
 	}
 	c := send(t, g.addr, command("sub", "k", "60", "good"))
 	<-f.asked
-	revoked.Add(1) // nobody is found to be closed for it
+	revoked.Add(1) // The client has not subscribed yet, so a kick would not find it.
 	f.answer <- nil
 	wantText(t, c, "-a\r\n")
 }
@@ -182,7 +183,8 @@ func TestRedisApproachesWhatItListensTo(t *testing.T) {
 			cfg.Far = f
 		})
 		c := g.dial(t)
-		io.WriteString(c, command("SUBSCRIBE", "k", "near")+command("PING")) // what follows waits
+		// PING must wait for SUBSCRIBE.
+		io.WriteString(c, command("SUBSCRIBE", "k", "near")+command("PING"))
 		<-f.asked
 		if n := g.hub.Subscribers("near"); n != 0 {
 			t.Errorf("%d subscribe before all keys are near", n)

@@ -16,11 +16,11 @@ import (
 	"gopush/internal/message"
 )
 
-// What clients share, filled from one address, does not keep the others waiting. Clients are told apart by their addresses, so here one that fills it
-// comes from crowded, and the others from 127.0.0.1.
+// An address that exhausts a shared resource must not delay other addresses. In these tests, the
+// clients that exhaust it connect from crowded, and the others from 127.0.0.1.
 const (
 	crowded      = "127.0.0.2"
-	atMostLonger = time.Second // others may wait
+	atMostLonger = time.Second // the extra delay that other clients may see
 )
 
 // subscription is the command that subscribes to key with token, after the message mid.
@@ -43,7 +43,8 @@ func awaitCount(t *testing.T, what string, want int64, count func() int64) {
 	}
 }
 
-// Token checks of one address that do not end, more than max_joining, keep no other waiting.
+// More than max_joining token checks of one address hang. Clients from another address must not be
+// delayed.
 func TestOneAddressThatJoinsKeepsNoOtherWaiting(t *testing.T) {
 	t.Parallel()
 	engines(t, func(t *testing.T, engine gateway.Engine) {
@@ -75,18 +76,22 @@ func TestOneAddressThatJoinsKeepsNoOtherWaiting(t *testing.T) {
 	})
 }
 
-// Callers of one address that ask for a backlog and do not read take all memory there is for resumes. Others get theirs all the same.
-func TestOneAddressThatDoesNotReadKeepsNoOtherWaiting(t *testing.T) { // alone, so that the crowd is done reading in time
+// Clients of one address request a backlog and do not read it, which uses up the memory for
+// catch-ups. Other clients must still get their backlogs.
+// Not parallel, so that the crowd's reads finish in time.
+func TestOneAddressThatDoesNotReadKeepsNoOtherWaiting(t *testing.T) {
 	g := start(t, gateway.EngineAuto, func(cfg *gateway.Config) {
 		cfg.Limits.MaxMemory, cfg.Limits.MaxPendingBytes = 4<<20, 4<<20
 	})
 	g.hub.SetLimits(255, 64<<20, 0)
 	text := func(bytes int) string { return `"` + strings.Repeat("x", bytes) + `"` }
 	const keys, missed = 5, 4
-	for i := range keys { // what is left of a message when a socket takes no more is short for some of them, and long for others
+	// Vary the sizes, so that the unsent rest of a message is short for some clients and long for
+	// others.
+	for i := range keys {
 		key := fmt.Sprint("big", i)
 		g.push(t, key, text(i*(50<<10)), time.Hour)
-		for range 4 + 2*gateway.NarrowTakes/(256<<10) { // more than sockets take
+		for range 4 + 2*gateway.NarrowTakes/(256<<10) { // more than the sockets buffer
 			g.push(t, key, text(256<<10), time.Hour)
 		}
 	}
@@ -113,7 +118,8 @@ func TestOneAddressThatDoesNotReadKeepsNoOtherWaiting(t *testing.T) { // alone, 
 	}
 }
 
-// catchUp returns how long it takes to get so many messages that were missed, at best: a busy machine makes some tries slow, memory that one address keeps
+// catchUp returns the shortest time, of several tries, that a client needs to get its missed
+// messages. A busy machine slows down some tries, whereas an address that hoards memory slows down
 // all.
 func (g *server) catchUp(t *testing.T, missed int) time.Duration {
 	t.Helper()
@@ -133,7 +139,9 @@ func (g *server) catchUp(t *testing.T, missed int) time.Duration {
 		switch {
 		case errors.Is(err, os.ErrDeadlineExceeded):
 			t.Fatal(err)
-		case err == nil: // else closed: a page that has more than is reckoned with may be the heaviest for a moment
+		// Otherwise the client was closed, because a page that is larger than estimated can briefly
+		// make it the largest connection.
+		case err == nil:
 			best = min(best, time.Since(began))
 		}
 	}

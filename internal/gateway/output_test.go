@@ -8,8 +8,8 @@ import (
 	"pgregory.net/rapid"
 )
 
-// Against a model: what is written leaves in order, and what waits is counted, except for what
-// has no messages in it or is being written.
+// In this model test, a queue must return its bytes in order and count them correctly. Chunks
+// without messages and chunks that are being written do not count as pending.
 func TestAQueueCountsWhatWaits(t *testing.T) {
 	t.Parallel()
 	rapid.Check(t, func(t *rapid.T) {

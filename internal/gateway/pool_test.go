@@ -77,7 +77,8 @@ func TestAPoolThatIsFullOrStoppedTakesNothing(t *testing.T) {
 	}
 }
 
-// However many slow jobs one address has, another one's run at once. When they have ended all have run, and nothing is left of them.
+// However many slow jobs one address has, the jobs of another address run at once. In the end all
+// jobs have run and the pool has no state left of them.
 func TestSlowJobsOfOneAddressHoldUpNoOther(t *testing.T) {
 	t.Parallel()
 	p := newPool(poolWorkers)

@@ -12,7 +12,8 @@ import (
 	"gopush/internal/wire/http1"
 )
 
-// Protocols are those of other packages. These import this one, so tests of its inside find them here: main_test.go puts them there.
+// Protocols holds the protocol implementations for the tests inside this package. These tests
+// cannot import the protocol packages, which import this package, so main_test.go sets the fields.
 var Protocols struct {
 	Subscribers interface {
 		WebSocket
@@ -22,7 +23,7 @@ var Protocols struct {
 	Push  func(Pushers, *atomic.Int64) PushProtocol
 }
 
-// RedisProtocol is what package protocol/redis makes.
+// RedisProtocol is the protocol that package protocol/redis implements.
 type RedisProtocol interface {
 	Protocol
 	redis.Clients
@@ -30,19 +31,20 @@ type RedisProtocol interface {
 	MatchAny([]byte) Match
 }
 
-// PushProtocol is what package protocol/httppush has.
+// PushProtocol is the protocol that package protocol/httppush implements.
 type PushProtocol interface {
 	Protocol
 	Match([]byte) Match
 }
 
-// Pusher and Pushers are those of package protocol/httppush.
+// Pusher and Pushers mirror the types of package protocol/httppush.
 type (
 	Pusher  = func(r *http1.Request) (pushes []message.Push, answer func(dst []byte, receipts []message.Receipt, last bool) []byte)
 	Pushers = func(from trust.Caller, peer string) Pusher
 )
 
-// ListenAll is Listen with the subscriber protocol of gopush-cluster, which refuses what no other protocol takes.
+// ListenAll is like Listen, and also serves the subscriber protocol of gopush-cluster. That
+// protocol refuses all input that no other protocol matches.
 func (g *Gateway) ListenAll(ctx context.Context, kind Kind, addr string, secure *tls.Config) (*Listener, error) {
 	ln, err := g.Listen(ctx, kind, addr, secure)
 	if err == nil {
@@ -65,7 +67,7 @@ func (ln *Listener) ServeFirst(s Service) {
 	ln.services.Store(&all)
 }
 
-// ServeRedis has ln serve commands.
+// ServeRedis makes ln serve Redis commands.
 func (ln *Listener) ServeRedis(s *redis.Server) RedisProtocol {
 	p := Protocols.Redis(ln.g, s)
 	s.SetClients(p)
@@ -78,13 +80,14 @@ func (ln *Listener) ServeRedis(s *redis.Server) RedisProtocol {
 	return p
 }
 
-// ServePushes has ln serve pushes over HTTP.
+// ServePushes makes ln serve pushes over HTTP.
 func (ln *Listener) ServePushes(pushers Pushers) {
 	p := Protocols.Push(pushers, &ln.g.Stats.PushRequests)
 	ln.ServeFirst(Service{Protocol: p, Match: p.Match, Requests: true})
 }
 
-// subscribeTo has c, a client of the subscriber protocol, subscribe to key; with an ID of 0 or above it resumes.
+// subscribeTo subscribes c to key with the subscriber protocol. If after is not negative, c resumes
+// after that ID.
 func (l *loop) subscribeTo(c *conn, key string, after int64) {
 	words := []string{"sub", key, "60", "", "1"}
 	if after >= 0 {

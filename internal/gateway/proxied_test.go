@@ -15,7 +15,7 @@ import (
 	"gopush/internal/gateway"
 )
 
-// trusting is a gateway that trusts proxies of this machine.
+// trusting starts a gateway that trusts loopback addresses as proxies.
 func trusting(t *testing.T, engine gateway.Engine, set func(*gateway.Limits)) *server {
 	t.Helper()
 	return start(t, engine, func(cfg *gateway.Config) {
@@ -26,7 +26,8 @@ func trusting(t *testing.T, engine gateway.Engine, set func(*gateway.Limits)) *s
 	})
 }
 
-// bare runs test over all engines, without TLS: a header comes before it.
+// bare runs test with all engines but without the TLS relay, because a PROXY header must precede
+// TLS.
 func bare(t *testing.T, test func(*testing.T, gateway.Engine)) {
 	for name, engine := range map[string]gateway.Engine{"io_uring": gateway.EngineRing, "epoll": gateway.EngineEpoll, "net": gateway.EngineNet} {
 		t.Run(name, func(t *testing.T) {
@@ -36,7 +37,7 @@ func bare(t *testing.T, test func(*testing.T, gateway.Engine)) {
 	}
 }
 
-// headers are such as proxies send, and the addresses that they tell.
+// headers maps PROXY headers to the client addresses that they result in.
 var headers = map[string]string{
 	"PROXY TCP4 203.0.113.7 10.0.0.1 4711 80\r\n":                                                        "203.0.113.7:4711",
 	"PROXY TCP6 2001:db8::7 2001:db8::1 4711 80\r\n":                                                     "[2001:db8::7]:4711",
@@ -46,7 +47,8 @@ var headers = map[string]string{
 	"\r\n\r\n\x00\r\nQUIT\n\x20\x00\x00\x00": "127.0.0.1",
 }
 
-// Wherever the bytes are cut, and whatever is spoken behind it, a header tells where a connection comes from.
+// A PROXY header sets the client address, wherever its bytes are split and whether or not TLS
+// follows.
 func TestWhereAConnectionComesFrom(t *testing.T) {
 	both := func(t *testing.T, engine gateway.Engine) {
 		for _, secure := range []*tls.Config{nil, selfSigned(t)} {
@@ -101,7 +103,7 @@ func whereFrom(t *testing.T, engine gateway.Engine, secure *tls.Config) {
 	}
 }
 
-// What is no header, or a broken one, closes the connection where it must be one, and is counted.
+// If a PROXY header is required, a missing or malformed one closes the connection and is counted.
 func TestBadProxyHeaders(t *testing.T) {
 	bare(t, func(t *testing.T, engine gateway.Engine) {
 		g := trusting(t, engine, func(l *gateway.Limits) { l.RequireProxyHeader = true })
@@ -127,7 +129,8 @@ func TestBadProxyHeaders(t *testing.T) {
 	})
 }
 
-// Before TLS it is the same: also where nothing comes at all, as when a balancer looks whether somebody listens.
+// Bad PROXY headers also close connections to a TLS port. So does sending nothing at all, as a load
+// balancer's health check does.
 func TestBadProxyHeadersBeforeTLS(t *testing.T) {
 	bare(t, func(t *testing.T, engine gateway.Engine) {
 		g := trusting(t, engine, func(l *gateway.Limits) {
@@ -161,7 +164,7 @@ func TestBadProxyHeadersBeforeTLS(t *testing.T) {
 	})
 }
 
-// Nobody but trusted proxies says where a connection comes from.
+// A PROXY header is not accepted from a peer that is not a trusted proxy.
 func TestStrangersDoNotSayWhereTheyComeFrom(t *testing.T) {
 	bare(t, func(t *testing.T, engine gateway.Engine) {
 		g := trusting(t, engine, func(l *gateway.Limits) { l.TrustedProxies = []netip.Prefix{netip.MustParsePrefix("10.0.0.0/8")} })
@@ -178,7 +181,7 @@ func TestStrangersDoNotSayWhereTheyComeFrom(t *testing.T) {
 	})
 }
 
-// via connects a subscriber through a proxy that tells source.
+// via connects a subscriber with a PROXY header that names source as the client.
 func via(addr, source string) (*device, error) {
 	c, err := net.Dial("tcp", addr)
 	if err != nil {
@@ -198,7 +201,7 @@ func via(addr, source string) (*device, error) {
 	return d, nil
 }
 
-// An address has its limit, others have theirs, and who has gone does not count.
+// Each address has its own connection limit, and closed connections do not count.
 func TestConnectionsOfAnAddressHaveALimit(t *testing.T) {
 	bare(t, func(t *testing.T, engine gateway.Engine) {
 		g := trusting(t, engine, func(l *gateway.Limits) { l.MaxPerAddress = 2 })
@@ -247,7 +250,8 @@ func TestConnectionsOfAnAddressHaveALimit(t *testing.T) {
 	})
 }
 
-// Over WebSocket the proxy's X-Forwarded-For counts, on the loop's way and on net/http's, and is told so.
+// For WebSockets, the limit applies to the address in the proxy's forwarding headers, whether a
+// loop or net/http reads the handshake. Refused clients get an HTTP error.
 func TestWebSocketsOfAnAddressHaveALimit(t *testing.T) {
 	bare(t, func(t *testing.T, engine gateway.Engine) {
 		g := trusting(t, engine, func(l *gateway.Limits) { l.MaxPerAddress = 2 })
@@ -307,7 +311,8 @@ func TestWebSocketsOfAnAddressHaveALimit(t *testing.T) {
 	})
 }
 
-// A connection that net/http has counts until it is closed, and is known by the address that the proxy told.
+// A connection that net/http serves counts until it is closed, and has the address that the proxy
+// reported.
 func TestPlainHTTPCountsForItsAddress(t *testing.T) {
 	bare(t, func(t *testing.T, engine gateway.Engine) {
 		g := trusting(t, engine, func(l *gateway.Limits) { l.MaxPerAddress = 1 })

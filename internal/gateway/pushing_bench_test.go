@@ -15,12 +15,13 @@ import (
 // chinese128 is as long as payload128, and text that is not ASCII.
 var chinese128 = []byte(`{"from":"李雷","text":"` + strings.Repeat("今天天气很好", 5) + `","n":123456}`)
 
-// publishing returns what has a new connection of l push payload so many times in one read, live only, to a key
-// with one subscriber in the same loop, and has the loop do all that comes of it.
+// publishing adds a publisher and a subscriber of the same key to one loop. It returns a function
+// that feeds the publisher one read with pipelined unstored pushes of payload, and runs the loop
+// until they are delivered.
 func publishing(tb testing.TB, payload []byte, pipelined int) func() {
 	tb.Helper()
 	l, hub := newBenchLoop(tb)
-	l.mu.Lock() // from the hub, too, which stores
+	l.mu.Lock() // Keep the hub's goroutines out of the loop, too.
 	tb.Cleanup(l.mu.Unlock)
 	s := &web.Settings{MaxKeyBytes: 255, MaxMessageBytes: 1 << 20}
 	h := web.Admin(web.Config{Keys: hub, Settings: func() *web.Settings { return s }})
@@ -29,7 +30,8 @@ func publishing(tb testing.TB, payload []byte, pipelined int) func() {
 	ln.ServePushes(h.Pushes)
 	l.g.listeners = append(l.g.listeners, ln)
 	l.dial(subCommand("user0000001"))
-	hub.Publish(tb.Context(), []message.Push{{Key: "user0000001", Payload: payload128}}) // has the key loaded
+	// This loads the key.
+	hub.Publish(tb.Context(), []message.Push{{Key: "user0000001", Payload: payload128}})
 	c := l.add(ln, 8)
 	one := fmt.Appendf(nil, "POST /v1/push/user0000001?expire=0 HTTP/1.1\r\nHost: 127.0.0.1:6970\r\nUser-Agent: Go-http-client/1.1\r\n"+
 		"Content-Length: %d\r\nContent-Type: application/json\r\nAccept-Encoding: gzip\r\n\r\n%s", len(payload), payload)
@@ -60,8 +62,8 @@ func BenchmarkPush(b *testing.B) {
 	}
 }
 
-// The key, the payload, the pushes, the way to answer them, the call and the message; delivering and
-// answering allocate nothing.
+// A push may allocate six times: for the key, the payload, the slice of pushes, the answer
+// function, the call and the message. Delivering and answering allocate nothing.
 func TestAPushAllocatesLittle(t *testing.T) {
 	run := publishing(t, payload128, 1)
 	run()

@@ -17,13 +17,13 @@ import (
 	"gopush/internal/wire/http1"
 )
 
-// pushKeys are keys that take pushes, and answer them when the test wants.
+// pushKeys implements Keys. It accepts pushes and completes them when the test decides.
 type pushKeys struct {
 	fakeKeys
 	late    func() bool // whether the next call has to wait
 	waiting []lateCall
 	crowded bool
-	asked   func() // before each look at crowded; nil: nothing
+	asked   func() // called at the start of Crowded; may be nil
 }
 
 type lateCall struct {
@@ -46,7 +46,7 @@ func (k *pushKeys) Crowded() bool {
 	return k.crowded
 }
 
-// pushEngine is a fakeEngine that can let go of a connection.
+// pushEngine is a fakeEngine that can close and detach a connection.
 type pushEngine struct {
 	fakeEngine
 	closed bool
@@ -59,8 +59,9 @@ func (e *pushEngine) detach(*loop, *conn) (net.Conn, error) {
 	return nc, peers.Close()
 }
 
-// publisher is a connection that pushes, over fakes. /N pushes once and /manyN 100 times, each
-// is answered by its path; /other is for net/http.
+// publisher is a connection that pushes over HTTP, with a fake engine and fake keys. The path /N
+// makes one push and /manyN makes 100. The answer to each request is its path. The path /other is
+// handed over to net/http.
 type publisher struct {
 	loop   *loop
 	ln     *Listener
@@ -133,7 +134,8 @@ func (p *publisher) turn() {
 	p.loop.forgetEnded()
 }
 
-// feed brings some bytes, if they are read, and returns how many.
+// feed passes b to the connection unless it is paused or closed, and returns the number of bytes
+// passed.
 func (p *publisher) feed(b string) int {
 	c := p.conn()
 	if c == nil || c.flags&paused != 0 {
@@ -143,14 +145,14 @@ func (p *publisher) feed(b string) int {
 	return len(b)
 }
 
-// answer tells the receipts of a call that waits.
+// answer completes the ith waiting call.
 func (p *publisher) answer(i int) {
 	call := p.keys.waiting[i]
 	p.keys.waiting = append(p.keys.waiting[:i:i], p.keys.waiting[i+1:]...)
 	call.done(make([]message.Receipt, call.pushes))
 }
 
-// room lets the socket take what waits.
+// room makes the socket writable and writes its pending output.
 func (p *publisher) room() {
 	p.engine.full[publisherFD] = false
 	if c := p.conn(); c != nil {
@@ -158,7 +160,7 @@ func (p *publisher) room() {
 	}
 }
 
-// admit makes room for what is posted.
+// admit makes the inboxes accept pushes again.
 func (p *publisher) admit() {
 	p.keys.crowded = false
 	jobs := p.loop.g.pool.jobs
@@ -170,7 +172,7 @@ func (p *publisher) admit() {
 	}
 }
 
-// settle ends everything that can end.
+// settle runs all pending work to completion.
 func (p *publisher) settle() {
 	for again := true; again; again = len(p.keys.waiting) > 0 {
 		for len(p.keys.waiting) > 0 {
@@ -182,7 +184,8 @@ func (p *publisher) settle() {
 	}
 }
 
-// requests is what a publisher sends, and what is to become of it.
+// requests returns random requests and the expected answers. If other is true, it appends requests
+// for net/http.
 func requests(other bool) (sent, answers string) {
 	for i := range rand.IntN(200) {
 		path := fmt.Sprint("/", i)
@@ -198,8 +201,9 @@ func requests(other bool) (sent, answers string) {
 	return sent, answers
 }
 
-// Whatever is cut, held up or full: requests are answered once each and in order, what is under
-// way is bounded, and net/http gets the first request that is not for a loop when all before it is answered.
+// However the input is split, pushes are delayed, or buffers are full, each request is answered
+// once and in order, and the work in progress stays bounded. net/http gets the first request that a
+// loop cannot serve, after all earlier ones are answered.
 func TestPushesAgainstAModel(t *testing.T) {
 	t.Parallel()
 	for range 100 {
@@ -263,7 +267,7 @@ func (p *publisher) check(t *testing.T, want string) {
 	}
 }
 
-// checkEnd looks at what has become of the connection when all is answered.
+// checkEnd checks the state of the connection after all requests have been answered.
 func (p *publisher) checkEnd(t *testing.T, other bool, fed string) {
 	t.Helper()
 	if n := p.loop.calls.inProgress; n != 0 {
@@ -324,8 +328,8 @@ func TestAnswersOfOneReadLeaveInOneWrite(t *testing.T) {
 	}
 }
 
-// What was pushed is carried out and answered when the peer sends no more, or the node goes; a
-// peer is told only of the latter.
+// Received pushes are applied and answered when the client closes its side or the node stops. Only
+// in the second case is the final answer marked as the last.
 func TestTheLastAnswersOfAConnectionThatPushes(t *testing.T) {
 	t.Parallel()
 	for _, row := range []struct {
@@ -356,13 +360,13 @@ func TestTheLastAnswersOfAConnectionThatPushes(t *testing.T) {
 	}
 }
 
-// A push whose connection has gone is still answered, to nobody: it is counted.
+// A push still completes after its connection is closed, although the answer is discarded.
 func TestPushesOutliveTheirConnection(t *testing.T) {
 	t.Parallel()
 	p, idle := newPublisher(t), make(chan struct{}, 1)
 	p.keys.late = func() bool { return true }
 	p.feed(request("/1", 10) + request("/2", 10) + request("/3", 10))
-	p.answer(1) // and waits for its turn
+	p.answer(1) // Its answer waits for that of the first request.
 	p.turn()
 	p.loop.hangUp(p.conn(), Failed)
 	if p.loop.endPushes(idle); len(idle) != 0 {
@@ -380,7 +384,7 @@ func TestDeadlinesOfAConnectionThatPushes(t *testing.T) {
 	for _, row := range []struct {
 		name string
 		do   func(*publisher)
-		want Reason // 0: it stays open
+		want Reason // 0 if the connection stays open
 	}{
 		{"idle", func(*publisher) {}, HTTPTimeout},
 		{"half a request", func(p *publisher) { p.feed("POST /") }, HTTPTimeout},
@@ -419,7 +423,7 @@ func TestDeadlinesOfAConnectionThatPushes(t *testing.T) {
 	}
 }
 
-// Slow bytes do not move the deadline of a request on.
+// Bytes that trickle in do not extend the deadline of a request.
 func TestADripDoesNotKeepAConnection(t *testing.T) {
 	t.Parallel()
 	p := newPublisher(t)
@@ -456,8 +460,8 @@ func TestATurnBeginsOnlySomePushes(t *testing.T) {
 	}
 }
 
-// There is no room when the next request of a read is due, and there is when it is asked whether to read on: then
-// nothing is read, since what is there may be for net/http.
+// The inboxes are full when a buffered request is due, but have space again when the loop decides
+// whether to keep reading. It must not read, because the buffered request may be for net/http.
 func TestNothingIsReadBehindWhatWaits(t *testing.T) {
 	t.Parallel()
 	p := newPublisher(t)
@@ -473,7 +477,8 @@ func TestNothingIsReadBehindWhatWaits(t *testing.T) {
 	}
 }
 
-// greedyEngine has one connection ask for more than a turn has room for, in every turn, and in the first another one for one push.
+// greedyEngine makes one connection request more than a turn's effort in every turn. In the first
+// turn, a second connection requests one push.
 type greedyEngine struct {
 	*pushEngine
 	greedy, modest *conn
@@ -487,7 +492,7 @@ func (e *greedyEngine) dispatch(l *loop) {
 	}
 }
 
-// Who found no room in a turn comes first in the next, whoever else asks.
+// A connection that was postponed in one turn is served first in the next, ahead of new requests.
 func TestWhoWaitsForATurnIsNotOvertaken(t *testing.T) {
 	t.Parallel()
 	p := newPublisher(t)

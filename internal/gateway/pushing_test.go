@@ -41,7 +41,8 @@ type admin struct {
 	pushAddr string
 }
 
-// startAdmin starts a gateway; inLoops: its loops serve plain pushes, else net/http does.
+// startAdmin starts a gateway with an admin listener. If inLoops is true, the loops serve plain
+// pushes. Otherwise net/http does.
 func startAdmin(t *testing.T, engine gateway.Engine, inLoops bool, set func(*gateway.Config)) *admin {
 	t.Helper()
 	g := startOver(t, engine, failing{memory.New(memory.Config{})}, set)
@@ -68,7 +69,7 @@ func startAdmin(t *testing.T, engine gateway.Engine, inLoops bool, set func(*gat
 	return &admin{g, addr}
 }
 
-// exchange sends b in pieces, then no more, and returns all answers.
+// exchange sends the pieces, closes the writing side, and returns all answers.
 func (a *admin) exchange(t *testing.T, pieces ...string) string {
 	t.Helper()
 	c, err := net.Dial("tcp", a.pushAddr)
@@ -79,7 +80,7 @@ func (a *admin) exchange(t *testing.T, pieces ...string) string {
 	c.SetDeadline(time.Now().Add(patience))
 	for _, piece := range pieces {
 		if _, err := io.WriteString(c, piece); err != nil {
-			break // it was refused; the answer says why
+			break // The request was refused, and the answer says why.
 		}
 	}
 	c.(*net.TCPConn).CloseWrite()
@@ -90,12 +91,13 @@ func (a *admin) exchange(t *testing.T, pieces ...string) string {
 	return string(answers)
 }
 
-// What differs from one time to the next: moments and ids.
+// passing matches the parts of a response that vary between runs: dates, IDs and lengths.
 var passing = regexp.MustCompile(`Date: [^\r]*|"id":"\d{13}-\d{1,4}"|Content-Length: \d+`)
 
 func timeless(answers string) string { return passing.ReplaceAllString(answers, "-") }
 
-// post writes a request in the strictest form, with more header fields.
+// post returns a POST request in the strictest form of HTTP/1.1, with the given extra header
+// fields.
 func post(target, body string, fields ...string) string {
 	head := fmt.Sprintf("POST %s HTTP/1.1\r\nHost: localhost:6970\r\nContent-Length: %d\r\n", target, len(body))
 	return head + strings.Join(append(fields, ""), "\r\n") + "\r\n" + body
@@ -117,7 +119,7 @@ func plainPushes() []string {
 	}
 }
 
-// otherRequests are for net/http, which keeps the connection open.
+// otherRequests returns requests that go to net/http and leave the connection open.
 func otherRequests() []string {
 	return []string{
 		post("/v1/push/k?expire=0", "10", "X-Unknown: 1"),
@@ -134,7 +136,7 @@ func otherRequests() []string {
 	}
 }
 
-// lastRequests are for net/http, too, and it closes the connection.
+// lastRequests returns requests that go to net/http and make it close the connection.
 func lastRequests() []string {
 	return []string{
 		post("/v1/push/k?expire=0", "18", "Connection: close"),
@@ -147,8 +149,8 @@ func lastRequests() []string {
 	}
 }
 
-// A connection's requests, plain and not, whole and not, are answered in the same way whether or
-// not loops serve those that are plain, and the same messages come out.
+// Any mix of plain, other and incomplete requests gets the same answers and pushes the same
+// messages, whether the loops or net/http serve the plain ones.
 func TestLoopsAnswerAsNetHTTPDoes(t *testing.T) {
 	engines(t, func(t *testing.T, engine gateway.Engine) {
 		loops, plain := startAdmin(t, engine, true, nil), startAdmin(t, engine, false, nil)
@@ -198,7 +200,7 @@ func listen(t *testing.T, a *admin, key string) *device {
 	return d
 }
 
-// heard returns what has come to d until now.
+// heard returns the messages that d has received so far.
 func heard(t *testing.T, a *admin, d *device) string {
 	t.Helper()
 	a.push(t, "k", `"end"`, 0)
@@ -223,11 +225,11 @@ func heard(t *testing.T, a *admin, d *device) string {
 	}
 }
 
-// Pushes of one connection that are sent without waiting for answers reach a subscriber in their
-// order, stored and live only, also from several loops.
+// Pipelined pushes of one connection, stored and unstored, reach subscribers in order, even on
+// different loops.
 func TestPipelinedPushesKeepTheirOrder(t *testing.T) {
 	engines(t, func(t *testing.T, engine gateway.Engine) {
-		const pushes = 2000 // all may wait for the subscribers
+		const pushes = 2000 // The limit below lets all of them be pending for the subscribers.
 		a := startAdmin(t, engine, true, func(cfg *gateway.Config) { cfg.Limits.MaxPendingMessages = pushes })
 		ears := []*device{listen(t, a, "k"), listen(t, a, "k")}
 		var all strings.Builder
@@ -247,7 +249,8 @@ func TestPipelinedPushesKeepTheirOrder(t *testing.T) {
 	})
 }
 
-// A publisher that does not read its answers is bounded and then closed, and delays nobody.
+// A publisher that does not read its answers uses limited memory, is eventually closed, and delays
+// no other publisher.
 func TestAPublisherThatDoesNotRead(t *testing.T) {
 	engines(t, func(t *testing.T, engine gateway.Engine) {
 		a := startAdmin(t, engine, true, func(cfg *gateway.Config) { cfg.IdleTimeout = time.Second })
@@ -292,7 +295,7 @@ func TestAPublisherThatIsSilent(t *testing.T) {
 	})
 }
 
-// EndPushes answers what is under way, and Drain closes who is left.
+// After EndPushes, further pushes are not answered, and the publisher's connection is closed.
 func TestPublishersWhenTheNodeStops(t *testing.T) {
 	engines(t, func(t *testing.T, engine gateway.Engine) {
 		a := startAdmin(t, engine, true, nil)

@@ -16,17 +16,19 @@ import (
 	"gopush/internal/gateway"
 )
 
-// everything is a connection of RESP3 that does at random all that it can at once, and checks what comes. Message n of a
-// key is pushed behind n-1 by one connection, and is stored if n is even: so whoever subscribes sees one after the other.
+// everything is a RESP3 client that randomly combines all its features and checks what it receives.
+// One publisher pushes the numbered messages of a key in order, and the even ones are stored. So a
+// subscriber must see consecutive numbers.
 type everything struct {
 	net.Conn
 	r    *bufio.Reader
 	rand *rand.Rand
 
-	seen map[string]int    // by name and kind of what it subscribes to, and by key: the number of the last message; -1: none yet
+	// number of the last message, by kind of subscription and key; -1 if none yet
+	seen map[string]int
 	read map[string]int    // by key: the number of the last message that XREAD gave
-	last map[string]string // by key: its id
-	echo int               // what it has not sent to ECHO yet
+	last map[string]string // by key: the ID of that message
+	echo int               // the next number to send with ECHO
 }
 
 const (
@@ -88,7 +90,8 @@ func (e *everything) value() (v value, err error) {
 	return v, nil
 }
 
-// ask sends a command and returns its reply: of SUBSCRIBE and so on, one confirmation.
+// ask sends a command and returns its reply. For SUBSCRIBE and similar commands, that is one
+// confirmation.
 func (e *everything) ask(words ...string) (value, error) {
 	if _, err := io.WriteString(e, command(words...)); err != nil {
 		return value{}, err
@@ -96,7 +99,7 @@ func (e *everything) ask(words ...string) (value, error) {
 	return e.reply()
 }
 
-// reply takes deliveries until a reply comes.
+// reply checks incoming messages until a reply arrives, and returns that reply.
 func (e *everything) reply() (value, error) {
 	for {
 		v, err := e.value()
@@ -143,7 +146,8 @@ func (e *everything) step() error {
 	}
 }
 
-// change subscribes or unsubscribes. Who does both SUBSCRIBE and SSUBSCRIBE gets what the former gives.
+// change toggles a subscription. A client that uses both SUBSCRIBE and SSUBSCRIBE for a key gets
+// its messages in the form of SUBSCRIBE.
 func (e *everything) change(kind, star, key string) error {
 	verb, on := "subscribe", false
 	if _, on = e.seen[kind+key]; on {
@@ -161,7 +165,7 @@ func (e *everything) change(kind, star, key string) error {
 	return err
 }
 
-// readOn reads what follows what it has read of a key, and perhaps waits for it.
+// readOn reads the next messages of key with a blocking XREAD.
 func (e *everything) readOn(key string) error {
 	block := []string{"1", "3", "20"}[e.rand.IntN(3)]
 	count := fmt.Sprint(1 + e.rand.IntN(50))
@@ -244,8 +248,9 @@ func (e *everything) echoes() error {
 	return nil
 }
 
-// Connections that subscribe in every way, wait, and send pipelines, all at once, see everything once and in order, while others are killed or go in
-// the middle of something.
+// Connections that subscribe in every way, block and send pipelines, all at once, see every message
+// once and in order. Meanwhile other connections are killed or disconnect in the middle of a
+// command.
 func TestWhateverAConnectionDoesAtOnce(t *testing.T) {
 	engines(t, func(t *testing.T, engine gateway.Engine) {
 		g := startRedis(t, engine)
@@ -287,7 +292,8 @@ func pushNumbers(c *redisClient, key string) {
 	}
 }
 
-// doEverything has one connection after the other do what it can until done; those that do not stay go, or are killed, in between.
+// doEverything runs random commands until done is closed. Unless stays is true, it often
+// disconnects or kills its connection and opens a new one.
 func doEverything(t *testing.T, g *redisGateway, done <-chan struct{}, seed uint64, stays bool) {
 	for round := uint64(0); ; round++ {
 		e, err := dialEverything(g.addr, seed<<32|round)
@@ -316,7 +322,7 @@ func doEverything(t *testing.T, g *redisGateway, done <-chan struct{}, seed uint
 	}
 }
 
-// leave goes without waiting for what it asked for.
+// leave disconnects without waiting for the replies to its last commands.
 func (e *everything) leave(t *testing.T) {
 	defer e.Close()
 	id, err := e.ask("CLIENT", "ID")

@@ -27,10 +27,10 @@ import (
 type redisGateway struct {
 	*server
 	addr  string
-	reads atomic.Int64 // of groups
+	reads atomic.Int64 // number of ReadGroup calls
 }
 
-// counted counts how often groups are asked for messages.
+// counted counts the calls of ReadGroup.
 type counted struct {
 	redis.Groups
 	reads *atomic.Int64
@@ -157,8 +157,9 @@ func (c *redisClient) do(words ...string) string {
 	return c.reply()
 }
 
-// Commands of a pipeline that are answered at once, that push, that wait for the store and that the pool does are answered in
-// their order, however the bytes are cut.
+// The commands of a pipeline are answered in order, however the bytes are split. That holds for a
+// mix of commands that are answered at once, that push, that wait for the store, and that run in
+// the pool.
 func TestAPipelineIsAnsweredInOrder(t *testing.T) {
 	engines(t, func(t *testing.T, engine gateway.Engine) {
 		g := startRedis(t, engine)
@@ -236,7 +237,8 @@ func TestAConnectionSubscribesToManyKeys(t *testing.T) {
 	})
 }
 
-// Each key and pattern counts, the first like the others; what is subscribed to already takes no room.
+// Every key and pattern counts towards the limit, including the first. Repeating a subscription
+// does not count.
 func TestSubscriptionsOfAConnectionHaveALimit(t *testing.T) {
 	engines(t, func(t *testing.T, engine gateway.Engine) {
 		const refusal = "ERR max_subscriptions_per_connection reached: use another connection, or raise the setting"
@@ -264,8 +266,8 @@ func (c *redisClient) want1(reply string, words ...string) {
 	}
 }
 
-// A client of RESP3 uses the connection that it subscribes with for everything else, and follows the keys that it
-// subscribes to as well.
+// A RESP3 client can run other commands on a subscribed connection, including blocking reads of the
+// keys that it subscribes to.
 func TestAConnectionSubscribesInEveryWayAtOnce(t *testing.T) {
 	engines(t, func(t *testing.T, engine gateway.Engine) {
 		g := startRedis(t, engine)
@@ -294,8 +296,8 @@ func TestAConnectionSubscribesInEveryWayAtOnce(t *testing.T) {
 	})
 }
 
-// Reads that wait are answered by what is stored, by the clock, or end with their connection; one that asks for what
-// comes next misses nothing in between.
+// A blocking read ends with a stored message, a timeout, or the end of its connection. Consecutive
+// reads miss no message.
 func TestReadsThatWait(t *testing.T) {
 	engines(t, func(t *testing.T, engine gateway.Engine) {
 		g := startRedis(t, engine)
@@ -336,7 +338,7 @@ func TestReadsThatWait(t *testing.T) {
 	})
 }
 
-// Messages of a group go to who waits for them, each to one.
+// Each message goes to exactly one of the waiting consumers of a group.
 func TestConsumersOfAGroupShareWhatComes(t *testing.T) {
 	engines(t, func(t *testing.T, engine gateway.Engine) {
 		const consumers, messages = 5, 100
@@ -373,12 +375,13 @@ func TestConsumersOfAGroupShareWhatComes(t *testing.T) {
 	})
 }
 
-// Connections are seen and killed by others, and what they waited for goes with them.
+// CLIENT LIST and CLIENT KILL see other connections, and killing a connection ends its blocking
+// read.
 func TestClientsAreVisitedAndKilled(t *testing.T) {
 	engines(t, func(t *testing.T, engine gateway.Engine) {
 		g := startRedis(t, engine)
 		c, other := g.dial(t), g.dial(t)
-		c.do("HELLO", "3") // a close frame would be a WebSocket's
+		c.do("HELLO", "3") // Only a WebSocket gets a close frame, not a RESP3 client.
 		id := c.do("CLIENT", "ID")
 		c.want1("OK", "CLIENT", "SETNAME", "victim")
 		c.send("XREAD", "BLOCK", "0", "STREAMS", "k", "$")
@@ -403,7 +406,8 @@ func TestClientsAreVisitedAndKilled(t *testing.T) {
 	})
 }
 
-// What is posted while a reader is between two reads is in the next, also when it was read from the store before.
+// A message that is posted between two reads is part of the second, even if the first was answered
+// from the store.
 func TestAReaderMissesNothingBetweenReads(t *testing.T) {
 	engines(t, func(t *testing.T, engine gateway.Engine) {
 		const messages = 300
@@ -430,7 +434,8 @@ func TestAReaderMissesNothingBetweenReads(t *testing.T) {
 	})
 }
 
-// Who is made to send an HTTP request to a port that speaks Redis is cut off before what follows is a command.
+// If a client is tricked into sending an HTTP request to a Redis port, it is disconnected before
+// the rest of the request can run as commands.
 func TestAHeadIsNoCommand(t *testing.T) {
 	engines(t, func(t *testing.T, engine gateway.Engine) {
 		g := startRedis(t, engine)
@@ -444,7 +449,7 @@ func TestAHeadIsNoCommand(t *testing.T) {
 	})
 }
 
-// One message wakes one of those who wait for the messages of a group, not all.
+// One message wakes only one of the waiting consumers of a group.
 func TestAMessageOfAGroupWakesOne(t *testing.T) {
 	engines(t, func(t *testing.T, engine gateway.Engine) {
 		const consumers, messages = 40, 20
@@ -474,7 +479,8 @@ func TestAMessageOfAGroupWakesOne(t *testing.T) {
 	})
 }
 
-// Who wants no replies gets none, of what is answered at once as of what takes a while, but sees what it subscribes to.
+// After CLIENT REPLY OFF, a client gets no replies, whether immediate or delayed, but still gets
+// the messages of its subscriptions.
 func TestWhoWantsNoRepliesGetsDeliveries(t *testing.T) {
 	engines(t, func(t *testing.T, engine gateway.Engine) {
 		g := startRedis(t, engine)
@@ -501,7 +507,7 @@ func TestWhoWantsNoRepliesGetsDeliveries(t *testing.T) {
 	})
 }
 
-// A node that stops lets those go who wait and those who subscribe, and waits for neither.
+// A stopping node disconnects blocked readers and subscribers without waiting for them.
 func TestReadsThatWaitDoNotHoldTheEndUp(t *testing.T) {
 	engines(t, func(t *testing.T, engine gateway.Engine) {
 		g := startRedis(t, engine)

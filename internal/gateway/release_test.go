@@ -2,7 +2,7 @@ package gateway
 
 import "testing"
 
-// crypto/tls has the buffers that are let go, by the names and of the type that this relies on.
+// crypto/tls still has the buffer fields that release.go relies on, with the same names and type.
 func TestTheBuffersOfTLSAreFound(t *testing.T) {
 	t.Parallel()
 	if n := len(findTLSBuffers().offsets); n != 2 {

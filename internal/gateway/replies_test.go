@@ -7,7 +7,8 @@ import (
 	"gopush/internal/fair"
 )
 
-// What a group's consumer is given is gone for the others: nothing is read for one that has gone itself.
+// A message that is assigned to one consumer of a group is not available to the others. So no read
+// may run for a consumer that has disconnected.
 func TestNothingIsReadForWhoHasGone(t *testing.T) {
 	t.Parallel()
 	f := newRedisLoop(t)
@@ -31,7 +32,7 @@ func TestNothingIsReadForWhoHasGone(t *testing.T) {
 	}
 }
 
-// Replies are made while there is room for them, the first to come first, and one at least.
+// Replies start in order while the memory budget allows it, and one can always start.
 func TestRoomForReplies(t *testing.T) {
 	t.Parallel()
 	const most = 10
@@ -60,7 +61,8 @@ func TestRoomForReplies(t *testing.T) {
 	}
 }
 
-// A reply for another address waits for one of those before it, however many wait.
+// A reply for another address waits for only one queued reply of the first address, however many
+// are queued.
 func TestRepliesTakeTurns(t *testing.T) {
 	t.Parallel()
 	var r replies

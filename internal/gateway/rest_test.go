@@ -21,7 +21,7 @@ func TestAGroupRestsForAShareOfAWalk(t *testing.T) {
 	}
 }
 
-// resting returns a fanout with two connections of a key whose group has to rest until then.
+// resting returns a fanout in which the two subscribers of key "a" pause until the given time.
 func resting(t *testing.T, until time.Time) *fanout {
 	f := newFanout(t.Fatalf, "a", "b")
 	f.join("a", -1)
@@ -69,7 +69,7 @@ func TestALoopThatDrainsLetsNobodyRest(t *testing.T) {
 	}
 }
 
-// The alarm ends a rest: nothing else happens in the loop then.
+// The alarm wakes an otherwise idle loop at the end of a pause.
 func TestARestEnds(t *testing.T) {
 	t.Parallel()
 	f := resting(t, time.Now().Add(50*time.Millisecond))

@@ -11,15 +11,15 @@ import (
 	"gopush/internal/gateway"
 )
 
-// Devices come and go while stored and live-only messages are pushed: none misses a stored
-// message, none sees anything twice or out of order, and none is told of a gap that is not there.
+// Clients connect and disconnect while stored and unstored messages are pushed. None may miss a
+// stored message, see a message twice or out of order, or get a false gap notice.
 func TestResumeHasNoGapAndNoDouble(t *testing.T) {
 	engines(t, func(t *testing.T, engine gateway.Engine) {
 		const devices, pushers, each = 6, 4, 40
 		g := start(t, engine, nil)
 		first := g.push(t, "k", `"begin"`, time.Hour)
 
-		stored := make(map[string]bool) // what every device must see
+		stored := make(map[string]bool) // the messages that every client must see
 		for p := range pushers {
 			for i := range each {
 				stored[fmt.Sprint(p, " ", i)] = rand.IntN(3) > 0
@@ -53,7 +53,7 @@ func TestResumeHasNoGapAndNoDouble(t *testing.T) {
 	})
 }
 
-// follow receives until "end", over connections that it gives up now and then.
+// follow receives messages until "end". It reconnects and resumes at random points.
 func follow(addr string, mid int64) (seen []string, err error) {
 	stored := mid
 	patience := []int{3, 30, 300}[rand.IntN(3)] // messages that a connection lasts at most

@@ -174,7 +174,8 @@ func (r *ring) send(sends []sending) (n int, err error) {
 // unless it is out of memory.
 const maxTries = 100
 
-// enter passes submit entries to the kernel, and waits for complete completions.
+// enter calls io_uring_enter with the number of entries to submit and the number of completions to
+// wait for.
 func (r *ring) enter(submit, complete int) error {
 	_, _, errno := unix.RawSyscall6(unix.SYS_IO_URING_ENTER, uintptr(r.fd), uintptr(submit), uintptr(complete), enterGetEvents, 0, 0)
 	switch errno {

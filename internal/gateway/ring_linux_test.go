@@ -41,8 +41,8 @@ func sockets(t *testing.T, n int) (ours, peers []int) {
 	return ours, peers
 }
 
-// Both ways of sending a batch answer the same for each socket: one that takes all, one that takes a
-// part, one that takes nothing, one whose peer has gone, and one that is none.
+// io_uring and sendto give the same result for each kind of socket: one that accepts everything,
+// one that accepts a part, a full one, one whose peer has shut down, and an invalid descriptor.
 func TestABatchIsAnsweredSocketBySocket(t *testing.T) {
 	t.Parallel()
 	for name, engine := range map[string]Engine{"io_uring": EngineRing, "epoll": EngineEpoll} {
@@ -54,7 +54,8 @@ func TestABatchIsAnsweredSocketBySocket(t *testing.T) {
 			for sendOne(int32(ours[2]), big) > 0 {
 				continue
 			}
-			unix.Shutdown(peers[3], unix.SHUT_RDWR) // closing is for the cleanup: by then the number may be another's
+			// Do not close it here, or the cleanup could close a reused descriptor number.
+			unix.Shutdown(peers[3], unix.SHUT_RDWR)
 			small := []byte("small")
 			sends := []sending{
 				{fd: int32(ours[0]), bytes: small},
@@ -63,7 +64,8 @@ func TestABatchIsAnsweredSocketBySocket(t *testing.T) {
 				{fd: int32(ours[3]), bytes: small},
 				{fd: -1, bytes: small},
 			}
-			for round := range 3 { // the ring goes on where it ended
+			// Later rounds check that the ring continues at the right position.
+			for round := range 3 {
 				e.sendAll(sends)
 				part := round == 0 && sends[1].result > 0 && int(sends[1].result) < len(big)
 				full := round > 0 && sends[1].result == -int32(unix.EAGAIN)
@@ -84,7 +86,7 @@ func TestABatchIsAnsweredSocketBySocket(t *testing.T) {
 	}
 }
 
-// A ring that fails while the node runs costs nothing that was to be sent.
+// If the ring fails while the node is running, no output is lost.
 func TestSendsGoOnWithoutARingThatFailed(t *testing.T) {
 	t.Parallel()
 	e := newTestEpoll(t, EngineRing)
@@ -107,7 +109,8 @@ func TestSendsGoOnWithoutARingThatFailed(t *testing.T) {
 	}
 }
 
-// A stack may move after the kernel was told where the bytes are.
+// Send buffers must escape to the heap, because a stack may move after the kernel has got their
+// addresses.
 func TestNothingIsSentFromAStack(t *testing.T) {
 	e := newTestEpoll(t, EngineRing)
 	ours, _ := sockets(t, 2)

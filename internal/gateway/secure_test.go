@@ -18,7 +18,7 @@ import (
 	"gopush/internal/gateway"
 )
 
-// startTLS starts a gateway that speaks TLS and returns where.
+// startTLS starts a gateway with a TLS listener and returns its address.
 func startTLS(t *testing.T, set func(*gateway.Config)) (g *server, addr string) {
 	t.Helper()
 	g = start(t, gateway.EngineAuto, set)
@@ -29,7 +29,7 @@ func startTLS(t *testing.T, set func(*gateway.Config)) (g *server, addr string) 
 	return g, ln.Addr().String()
 }
 
-// versions runs test over all versions of TLS that are spoken.
+// versions runs test with each supported version of TLS.
 func versions(t *testing.T, test func(t *testing.T, client *tls.Config)) {
 	for name, version := range map[string]uint16{"1.2": tls.VersionTLS12, "1.3": tls.VersionTLS13} {
 		t.Run(name, func(t *testing.T) {
@@ -39,7 +39,7 @@ func versions(t *testing.T, test func(t *testing.T, client *tls.Config)) {
 	}
 }
 
-// pieces is a connection that sends so many bytes at a time.
+// pieces is a connection that writes size bytes at a time.
 type pieces struct {
 	net.Conn
 	size int
@@ -67,14 +67,15 @@ func dialTCP(t *testing.T, addr string) net.Conn {
 
 const subK = "*5\r\n$3\r\nsub\r\n$1\r\nk\r\n$2\r\n60\r\n$0\r\n\r\n$1\r\n1\r\n"
 
-// A handshake, and what follows, that comes byte by byte, or in any pieces, is understood.
+// The handshake and later records work when they arrive byte by byte or in pieces of any size.
 func TestTLSThatComesInPieces(t *testing.T) {
 	g, addr := startTLS(t, nil)
 	versions(t, func(t *testing.T, client *tls.Config) {
 		key := t.Name()[len(t.Name())-1:] // versions are tested at the same time
 		for _, size := range []int{1, 2, 5, 6, 37, 1 << 20} {
 			c := tls.Client(pieces{dialTCP(t, addr), size}, client)
-			for _, b := range []byte(strings.Replace(subK, "\nk", "\n"+key, 1)) { // a record each
+			// one record per byte
+			for _, b := range []byte(strings.Replace(subK, "\nk", "\n"+key, 1)) {
 				if _, err := c.Write([]byte{b}); err != nil {
 					t.Fatalf("in pieces of %d: %v", size, err)
 				}
@@ -96,8 +97,8 @@ func wantBytes(t *testing.T, r io.Reader, want string) {
 	}
 }
 
-// Records of any size, in any pieces, both ways at once, over connections that are also sent to from elsewhere: each
-// heartbeat is answered, and every message comes once, in order.
+// Clients send heartbeats in randomly split records while messages of random sizes are pushed to
+// them. Every message must arrive once and in order.
 func TestTLSAgainstAModel(t *testing.T) {
 	g, addr := startTLS(t, func(cfg *gateway.Config) { cfg.Limits.MaxPendingMessages, cfg.Limits.MaxPendingBytes = 1<<20, 1<<30 })
 	versions(t, func(t *testing.T, client *tls.Config) {
@@ -122,7 +123,7 @@ func TestTLSAgainstAModel(t *testing.T) {
 					for range 50 {
 						io.WriteString(c, strings.Repeat("h", 1+rand.IntN(20)))
 					}
-					io.WriteString(c, strings.Repeat("h", 1<<15)) // of several records
+					io.WriteString(c, strings.Repeat("h", 1<<15)) // spans several records
 				})
 				for next := 0; next < messages; {
 					line, err := r.ReadString('\n')
@@ -150,7 +151,8 @@ func TestTLSAgainstAModel(t *testing.T) {
 	})
 }
 
-// Who sends anything that is no TLS, before, inside or after the handshake, is closed, and nobody else notices.
+// A client that sends invalid TLS before, during or after the handshake is closed without affecting
+// other clients.
 func TestGarbageOverTLS(t *testing.T) {
 	g, addr := startTLS(t, func(cfg *gateway.Config) { cfg.Limits.FirstPacketTimeout = time.Second })
 	other, err := subscribe(relayTLS(t, addr, &tls.Config{InsecureSkipVerify: true}), "other", -1)
@@ -203,7 +205,7 @@ func randomBytes(n int) string {
 // damaging is a connection that changes a bit, or adds or drops a byte, in one of its writes.
 type damaging struct {
 	net.Conn
-	after   int // writes
+	after   int // number of writes before the damaged one
 	version uint16
 }
 
@@ -238,7 +240,8 @@ func eventuallyConnections(t *testing.T, g *server, want int) {
 	}
 }
 
-// Who says nothing, or stops in the middle of the handshake, is closed in time and leaves nothing.
+// A client that sends nothing or stalls in the handshake is closed after the timeout and leaves
+// nothing behind.
 func TestAHandshakeThatStops(t *testing.T) {
 	g, addr := startTLS(t, func(cfg *gateway.Config) { cfg.Limits.FirstPacketTimeout = time.Second })
 	hello := clientHello(t)
@@ -260,7 +263,7 @@ func TestAHandshakeThatStops(t *testing.T) {
 	}
 }
 
-// clientHello returns what a client says first.
+// clientHello returns the first bytes that a TLS client sends.
 func clientHello(t *testing.T) string {
 	ours, theirs := net.Pipe()
 	go tls.Client(theirs, &tls.Config{InsecureSkipVerify: true}).Handshake()
@@ -274,7 +277,7 @@ func clientHello(t *testing.T) string {
 	return string(b[:n])
 }
 
-// Whose connection ends politely is told so by TLS, too: close_notify comes last.
+// A graceful close ends with the TLS alert close_notify.
 func TestGoodbyeOverTLS(t *testing.T) {
 	g, addr := startTLS(t, nil)
 	for name, end := range map[string]func(c *tls.Conn){
@@ -291,7 +294,8 @@ func TestGoodbyeOverTLS(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			seen := &seeing{Conn: dialTCP(t, addr)}
-			c := tls.Client(seen, &tls.Config{InsecureSkipVerify: true, MaxVersion: tls.VersionTLS12}) // whose alerts can be told from the rest
+			// In TLS 1.2, alerts are recognizable on the wire.
+			c := tls.Client(seen, &tls.Config{InsecureSkipVerify: true, MaxVersion: tls.VersionTLS12})
 			end(c)
 			if _, err := io.Copy(io.Discard, c); err != nil {
 				t.Fatal(err)
@@ -338,7 +342,7 @@ func TestAnIdleTLSConnectionHasNoGoroutine(t *testing.T) {
 	}
 }
 
-// Who comes again resumes the session.
+// A client that reconnects resumes its TLS session.
 func TestSessionsAreResumed(t *testing.T) {
 	g, addr := startTLS(t, nil)
 	versions(t, func(t *testing.T, client *tls.Config) {
@@ -360,7 +364,8 @@ func TestSessionsAreResumed(t *testing.T) {
 	})
 }
 
-// Who says all, and that it was all, while its handshake is still being looked at is answered.
+// A client that sends its request and closes its side while the server is still finishing the
+// handshake gets its answer.
 func TestTheEndMayComeWithTheHandshake(t *testing.T) {
 	_, addr := startTLS(t, nil)
 	versions(t, func(t *testing.T, client *tls.Config) {

@@ -13,13 +13,13 @@ import (
 	"gopush/internal/gateway"
 )
 
-// slowly is a device's connection that takes little at a time, so that the gateway's sends are
-// taken in part.
+// slowly is a client connection that reads little at a time, so that the gateway's writes are
+// partial.
 type slowly struct{ net.Conn }
 
 func (c slowly) Read(p []byte) (int, error) { return c.Conn.Read(p[:min(len(p), 1+rand.IntN(16<<10))]) }
 
-// subscribeSlowly subscribes a device that takes little at a time, and whose system does.
+// subscribeSlowly subscribes a client with small reads and small socket buffers.
 func subscribeSlowly(addr string) (*device, error) {
 	d, err := subscribeNarrow(addr, "k", -1)
 	if err != nil {
@@ -30,11 +30,11 @@ func subscribeSlowly(addr string) (*device, error) {
 	return d, nil
 }
 
-// textOf returns message i, large and of a kind of its own.
+// textOf returns a large payload that is unique to i.
 func textOf(i int) string { return strings.Repeat(fmt.Sprintf("%03d;", i), 10<<10) }
 
-// Sockets that take a part, sockets that are reset meanwhile, sockets that never read: all others get
-// every message, whole and in order.
+// Some sockets accept only parts of writes, and some are reset during the broadcast. The remaining
+// clients get every message, complete and in order.
 func TestABroadcastGetsThroughWhateverSocketsDo(t *testing.T) {
 	const slow, leaving, messages = 6, 6, 15
 	engines(t, func(t *testing.T, engine gateway.Engine) {
@@ -50,7 +50,7 @@ func TestABroadcastGetsThroughWhateverSocketsDo(t *testing.T) {
 				n = rand.IntN(messages)
 			}
 			reading.Go(func() {
-				defer d.Close() // with input that was not read: a reset
+				defer d.Close() // Closing with unread input resets the connection.
 				for i := range n {
 					if _, _, text, _, err := d.next(); err != nil || text != textOf(i) {
 						t.Errorf("message %d is %.20q (%d bytes), %v", i, text, len(text), err)
@@ -67,7 +67,7 @@ func TestABroadcastGetsThroughWhateverSocketsDo(t *testing.T) {
 	})
 }
 
-// Who never reads is closed at the bound, and nobody else waits for it.
+// A client that never reads is closed at the limit and delays no other client.
 func TestWhoNeverReadsIsClosedAndDelaysNobody(t *testing.T) {
 	engines(t, func(t *testing.T, engine gateway.Engine) {
 		g := start(t, engine, func(c *gateway.Config) { c.Limits.MaxPendingBytes = 64 << 10 })

@@ -29,7 +29,7 @@ func dialWith(t *testing.T, dialer net.Dialer, from, to string) net.Conn {
 	return c
 }
 
-// stalling sends what begins a handshake, and nothing after it.
+// stalling is a connection that sends only its first write, so a TLS handshake on it stalls.
 type stalling struct {
 	net.Conn
 	began bool
@@ -43,7 +43,8 @@ func (s *stalling) Write(p []byte) (int, error) {
 	return s.Conn.Write(p)
 }
 
-// Handshakes that wait for their peers, as many as there may be, keep nobody out: neither others, nor who has the same address, nor backends.
+// The maximum number of stalled handshakes locks out no one: neither other addresses, nor the same
+// address, nor backends.
 func TestStalledHandshakesKeepNobodyOut(t *testing.T) {
 	t.Parallel()
 	for name, engine := range map[string]gateway.Engine{"auto": gateway.EngineAuto, "net": gateway.EngineNet} {
@@ -69,14 +70,15 @@ func TestStalledHandshakesKeepNobodyOut(t *testing.T) {
 					if err := c.Handshake(); err != nil {
 						t.Errorf("a handshake from %s with a listener for %v: %v", from, kind, err)
 					}
-					c.Write([]byte("GET / HTTP/1.1\r\n")) // the server has ended it, too
+					// The server has finished the handshake too.
+					c.Write([]byte("GET / HTTP/1.1\r\n"))
 				}
 			}
 		})
 	}
 }
 
-// Who shows no API key has first_packet_timeout for it, whatever else comes.
+// A backend must send its API key within first_packet_timeout, whatever else it sends.
 func TestBackendsShowTheirKeyInTime(t *testing.T) {
 	t.Parallel()
 	engines(t, func(t *testing.T, engine gateway.Engine) {
@@ -103,7 +105,7 @@ func TestBackendsShowTheirKeyInTime(t *testing.T) {
 		c.Close()
 		closed := func() int64 { return g.Stats.Closed[gateway.CommandTimeout].Load() }
 		for end := time.Now().Add(patience); closed() == 0 && time.Now().Before(end); time.Sleep(time.Millisecond) {
-			// counted when the peer has gone
+			// The close is counted only when the peer has disconnected.
 		}
 		if closed() != 1 {
 			t.Errorf("after %v %d connections were closed for being late, want 1", time.Since(began), closed())

@@ -66,7 +66,7 @@ func socketPairs(t *testing.T) (pair func() (ours, peers net.Conn)) {
 	}
 }
 
-// A handshake may end, and net/http may hand a connection back, when the loops have ended.
+// A handshake may finish, or net/http may hand a connection back, after the loops have ended.
 func TestAConnectionThatComesAfterTheEndIsClosed(t *testing.T) {
 	t.Parallel()
 	for name, engine := range map[string]Engine{"epoll": EngineEpoll, "net": EngineNet} {
@@ -93,7 +93,7 @@ func TestAConnectionThatComesAfterTheEndIsClosed(t *testing.T) {
 	}
 }
 
-// silent is a connection whose peer sends no more, and that takes a while to close.
+// silent is a connection that is at end of file and takes a while to close.
 type silent struct {
 	net.Conn
 	closing func()
@@ -106,7 +106,8 @@ func (c silent) Close() error {
 	return c.Conn.Close()
 }
 
-// When a gateway ends, nobody reads from a connection any more or writes to it, and its loop is too busy to close it at once.
+// Run must wait until a connection is closed, even if the connection has no reader or writer left
+// and its loop is too busy to close it at once.
 func TestRunEndsWhenEachConnectionIsClosed(t *testing.T) {
 	t.Parallel()
 	g, _, ln := newTestGateway(t, EngineNet)
@@ -133,7 +134,7 @@ func TestRunEndsWhenEachConnectionIsClosed(t *testing.T) {
 	go g.loops[0].do(func(*loop) {
 		close(busy)
 		<-ctx.Done()
-		time.Sleep(10 * time.Millisecond) // Run waits meanwhile for what there is
+		time.Sleep(10 * time.Millisecond) // Give Run time to start waiting.
 	})
 	<-busy
 	cancel()
@@ -143,7 +144,7 @@ func TestRunEndsWhenEachConnectionIsClosed(t *testing.T) {
 	}
 }
 
-// A gateway ends, and everything that it started, while connections come and subscribe.
+// A gateway and all its goroutines stop even while clients keep connecting and subscribing.
 func TestRunEndsWhileConnectionsCome(t *testing.T) {
 	t.Parallel()
 	for _, tt := range engineRows(t) {

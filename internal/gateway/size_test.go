@@ -5,8 +5,8 @@ import (
 	"unsafe"
 )
 
-// What an idle connection keeps in memory here; channel holds the rest to its size
-// (package comment: 271 bytes in all).
+// The test checks this package's part of the 271 bytes that the package comment promises for an
+// idle connection. Package channel checks the rest.
 func TestAnIdleConnectionIsSmall(t *testing.T) {
 	if got := unsafe.Sizeof(conn{}); got > 104 {
 		t.Errorf("a connection takes %d bytes, want at most 104", got)

@@ -7,12 +7,13 @@ import (
 	"pgregory.net/rapid"
 )
 
-// Against a model: each index is given out once, the lowest first, and what is there stays there.
+// In this model test, a slab must allocate each index once, lowest first, and keep the values of
+// used entries.
 func TestASlabGivesTheLowestFreeIndex(t *testing.T) {
 	t.Parallel()
 	rapid.Check(t, func(t *rapid.T) {
 		var s slab[uint32]
-		model := []bool{true} // by index: it is in use, or nobody's
+		model := []bool{true} // whether each index is in use; index 0 is reserved
 		give := func(i int) {
 			if model[i] && i > 0 {
 				if got := *s.at(uint32(i)); got != uint32(i) {

@@ -8,8 +8,9 @@ import (
 	"gopush/internal/message"
 )
 
-// Against a model: whatever connections read or not, none gets a message twice or out of order, none misses a stored one, none is closed
-// for being slow, and where only the newest waits everybody ends with it.
+// In this model test, connections read or stall at random. None may get a message twice or out of
+// order, miss a stored message, or be closed as slow. With the policy latest, each must end with
+// the newest message.
 func TestSlowConnectionsMissNothingThatIsStored(t *testing.T) {
 	t.Parallel()
 	for name, policy := range map[string]SlowPolicy{"drop": SlowDrop, "latest": SlowLatest} {

@@ -11,7 +11,8 @@ import (
 	"gopush/internal/gateway"
 )
 
-// sparing starts a gateway in which keys that begin with d drop, and those that begin with l keep the newest.
+// sparing starts a gateway with the policy drop for the key prefix "d", latest for "l", and close
+// for "lc".
 func sparing(t *testing.T, engine gateway.Engine) *server {
 	return start(t, engine, func(cfg *gateway.Config) {
 		cfg.Limits.MaxPendingBytes = slowPending
@@ -19,13 +20,15 @@ func sparing(t *testing.T, engine gateway.Engine) *server {
 	})
 }
 
-// slowMessages is how many messages of 32 KiB are more than sparing has wait, and all sockets on the way to a narrow client take.
+// slowMessages is a number of 32 KiB messages that exceeds slowPending plus the socket buffers of a
+// narrow client.
 const slowMessages = 2 * (gateway.NarrowTakes + slowPending) / (32 << 10) / 3 * 3
 
 const slowPending = 256 << 10
 
-// What a subscriber sees that does not read for a while, by the policy of its key: everything in order and once, all that is stored; with
-// latest the newest at the end; and it is not closed, unless that is the policy.
+// A subscriber stops reading for a while. Unless the policy of its key is close, it stays connected
+// and gets all stored messages, once and in order. With the policy latest, it also ends with the
+// newest message.
 func TestWhatASlowReaderSees(t *testing.T) {
 	engines(t, func(t *testing.T, engine gateway.Engine) {
 		for _, key := range []string{"d", "l", "lc", "x"} {
@@ -73,14 +76,14 @@ func seesSlowly(t *testing.T, g *server, key string) {
 			t.Fatalf("message %d came after %d", mid, seen)
 		}
 		if seen, got = mid, got+1; key[0] == 'd' && len(needed) == 1 && needed[mid] {
-			last = mid // what is live only may be left out to the end
+			last = mid // The unstored messages after the last stored one may all be dropped.
 		}
 		delete(needed, mid)
 	}
 	if got == messages {
 		t.Errorf("nothing was left out of %d KiB that nobody read", messages*len(filler)>>10)
 	}
-	// It is live again.
+	// The subscriber is live again.
 	for try := 0; ; try++ {
 		r := g.push(t, key, `"again"`, time.Hour)
 		for seen < r.Mid {
@@ -96,7 +99,9 @@ func seesSlowly(t *testing.T, g *server, key string) {
 	}
 }
 
-// Over Redis: of keys that keep the newest a client that did not read sees the newest of each, also of several; stored messages come from the store when it reads again.
+// A Redis client stops reading for a while. With the policy latest, it then gets the newest message
+// of each of its keys. With the policy drop, it gets stored messages from the store when it reads
+// again.
 func TestWhatASlowRedisClientSees(t *testing.T) {
 	engines(t, func(t *testing.T, engine gateway.Engine) {
 		g := startRedis(t, engine)
@@ -158,7 +163,9 @@ func TestWhatASlowRedisClientSees(t *testing.T) {
 				if _, text, err = published(r); text == `"end"` {
 					break
 				}
-				if expire == 0 { // there is room again, or soon
+				// The end marker may have been dropped. Push it again, now that the queue is
+				// emptying.
+				if expire == 0 {
 					g.push(t, key, `"end"`, 0)
 				}
 			}
@@ -186,7 +193,8 @@ func published(r *bufio.Reader) (key, text string, err error) {
 	return key, text, nil
 }
 
-// Who fell behind, and whose messages are gone from the store before it read them, is closed where it would not understand to be told.
+// A subscriber has switched to catch-up, and its messages are deleted before it reads them. It is
+// closed if it would not understand a gap notice.
 func TestWhoFellBehindWhatIsGoneIsClosed(t *testing.T) {
 	engines(t, func(t *testing.T, engine gateway.Engine) {
 		g := sparing(t, engine)
@@ -212,7 +220,8 @@ func TestWhoFellBehindWhatIsGoneIsClosed(t *testing.T) {
 			switch mid, _, _, _, err = d.next(); {
 			case err != nil || mid != last.Mid:
 			case got == pushed:
-				return // it had read on before, or the sockets between took it all
+				// The catch-up had already read everything, or the socket buffers held it all.
+				return
 			default:
 				t.Fatalf("it has what came after a gap that it was not told of: %d of %d messages", got, pushed)
 			}

@@ -9,8 +9,8 @@ import (
 	"gopush/internal/store/memory"
 )
 
-// More clients subscribe at once than a turn of the loop serves, and the processor is busy with something else for longer than first_packet_timeout. Their requests
-// came in time: all are served.
+// More clients subscribe at once than one turn serves, and the loop then gets no processor for
+// longer than first_packet_timeout. Their requests arrived in time, so all must be served.
 func TestSlowNodeBlamesNoClient(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {

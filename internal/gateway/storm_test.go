@@ -22,7 +22,7 @@ import (
 	"gopush/internal/store/memory"
 )
 
-// storm is a gateway in which all that keeps count of connections is in use, and close to its bounds.
+// storm is a gateway that uses all kinds of connection accounting at once, with tight limits.
 type storm struct {
 	*Gateway
 	t      *testing.T
@@ -31,7 +31,7 @@ type storm struct {
 	secure bool
 }
 
-// stormKeys are keys of each policy. Of those that end in 2 messages are taken away.
+// stormKeys has two keys for each slow-consumer policy. The keys that end in 2 get trimmed.
 var stormKeys = []string{"d1", "d2", "l1", "l2", "x1", "x2"}
 
 func startStorm(t *testing.T, row engineRow) *storm {
@@ -85,7 +85,7 @@ func startStorm(t *testing.T, row engineRow) *storm {
 	return &storm{g, t, hub, ln.Addr().String(), row.tls != nil}
 }
 
-// dial connects, mostly through a proxy that tells one of a few addresses.
+// dial connects, usually with a PROXY header that names one of a few client addresses.
 func (s *storm) dial(narrow bool) (visitor, bool) {
 	dialer := net.Dialer{Timeout: 10 * time.Second}
 	if narrow {
@@ -118,7 +118,7 @@ func (s *storm) dial(narrow bool) (visitor, bool) {
 
 const slowly = "reads slowly"
 
-// acts are what peers do besides those of visits.
+// acts returns the client behaviors of visits and some more.
 func (s *storm) acts() map[string]func(visitor, string) {
 	acts := visits()
 	acts["reads"] = func(c visitor, key string) { s.follow(c, key, 0) }
@@ -136,7 +136,8 @@ func (s *storm) acts() map[string]func(visitor, string) {
 	return acts
 }
 
-// follow resumes and reads for a while, with pauses: mids rise, and what is missing was announced.
+// follow resumes and reads for a while, with pauses. It checks that IDs increase and that gaps are
+// announced.
 func (s *storm) follow(c visitor, key string, pause time.Duration) {
 	after := int64(0)
 	if newest, err := s.hub.Range(context.Background(), key, 0, 1<<62, true, 1, 0); err == nil && len(newest) > 0 && rand.IntN(2) == 0 {
@@ -175,7 +176,8 @@ func (s *storm) follow(c visitor, key string, pause time.Duration) {
 			if m.Mid <= last {
 				s.t.Errorf("%s: %d came after %d", key, m.Mid, last)
 			}
-			if m.Prev > last && !told && key[1] != '2' { // else the device sees it by prev
+			// For trimmed keys, the client detects gaps by prev.
+			if m.Prev > last && !told && key[1] != '2' {
 				s.t.Errorf("%s after %d: %d came, before which was %d, after %d", key, after, m.Mid, m.Prev, last)
 			}
 			last, told = m.Mid, false
@@ -183,7 +185,8 @@ func (s *storm) follow(c visitor, key string, pause time.Duration) {
 	}
 }
 
-// drains has subscribers sent away and welcome again, and limits change, until stop.
+// drains repeatedly drains the gateway, reopens it and changes its memory limit, until stop is
+// closed.
 func (s *storm) drains(stop chan struct{}) {
 	for {
 		ctx, cancel := context.WithTimeout(context.Background(), rand.N(100*time.Millisecond))
@@ -202,7 +205,7 @@ func (s *storm) drains(stop chan struct{}) {
 	}
 }
 
-// pushes has messages of all sizes come, and go, until stop.
+// pushes pushes messages of all sizes and trims some, until stop is closed.
 func (s *storm) pushes(stop chan struct{}) {
 	for i := 0; ; i++ {
 		select {
@@ -227,7 +230,7 @@ func (s *storm) pushes(stop chan struct{}) {
 	}
 }
 
-// accounts checks, until stop, that what is said to be held is.
+// accounts checks the memory accounting repeatedly, until stop is closed.
 func (s *storm) accounts(stop chan struct{}) {
 	for wrong := false; !wrong; time.Sleep(5 * time.Millisecond) {
 		select {
@@ -246,8 +249,8 @@ func (s *storm) accounts(stop chan struct{}) {
 	}
 }
 
-// Whatever comes together, in whatever order, nothing that is counted drifts, no message comes twice or out of order, and none
-// is missing that nobody was told of.
+// Under any mix of events, no counter drifts, no message is duplicated or reordered, and no gap
+// goes unreported.
 func TestWhateverComesTogether(t *testing.T) {
 	for _, row := range engineRows(t) {
 		t.Run(row.name, func(t *testing.T) {

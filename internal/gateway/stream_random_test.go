@@ -21,7 +21,8 @@ type modelStream struct {
 	pos   bool
 }
 
-// Whatever streams of several keys do, and whenever: each gets every stored message of each key once, in order, until its subscription ends.
+// Whatever happens to connections that subscribe to several keys, each gets every stored message of
+// each key once and in order, until that subscription ends.
 func TestStreamsMissNothingThatIsStored(t *testing.T) {
 	t.Parallel()
 	for seed := range uint64(30) {

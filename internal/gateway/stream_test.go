@@ -28,14 +28,15 @@ func (plainProtocol) Ended(s Session, dst []byte, key string, why Reason) ([]byt
 func (plainProtocol) Due(Session, *Step)                                          {}
 func (plainProtocol) Bye(_ Session, dst []byte, _ Reason, _ time.Duration) []byte { return dst }
 
-// plain is its Encoding.
+// plain is the Encoding of plainProtocol.
 type plain struct{}
 
 func (plain) Append(dst []byte, key string, m *message.Message) []byte {
 	return fmt.Appendf(dst, "M %s %d %s\n", key, m.Mid, m.Payload)
 }
 
-// positioned tells positions, too: they are the state of the session.
+// positioned is like plain, but prefixes each message with the positions, which it keeps in the
+// session's state.
 type positioned struct{ plain }
 
 func (positioned) AppendPrefix(dst []byte, s Session) []byte {
@@ -44,7 +45,7 @@ func (positioned) AppendPrefix(dst []byte, s Session) []byte {
 	return fmt.Appendf(dst, "P %v\n", *at)
 }
 
-// subscribeAll has c subscribe to keys, after an ID each.
+// subscribeAll subscribes c to joins, each resuming after its Join.After.
 func (l *loop) subscribeAll(c *conn, e Encoding, joins ...Join) {
 	at := make([]int64, len(joins))
 	for i := range joins {
@@ -53,7 +54,8 @@ func (l *loop) subscribeAll(c *conn, e Encoding, joins ...Join) {
 	l.beginWith(c, plainProtocol{}, &at, joins)
 }
 
-// When the subscription to a key has ended, its last position is told still: a client that comes back sends one for each key of its request.
+// The last position of a key is still sent after its subscription has ended, because a reconnecting
+// client sends a position for each key of its request.
 func TestPositionsOfKeysThatHaveEnded(t *testing.T) {
 	t.Parallel()
 	f := newRedisLoop(t)
@@ -77,7 +79,8 @@ func TestPositionsOfKeysThatHaveEnded(t *testing.T) {
 	}
 }
 
-// What a connection held that has ended is free before another one has to go.
+// The memory of a connection that has ended is freed before another connection is closed for lack
+// of memory.
 func TestNobodyGoesForWhatAnEndedConnectionHeld(t *testing.T) {
 	t.Parallel()
 	f := newRedisLoop(t)
@@ -94,8 +97,8 @@ func TestNobodyGoesForWhatAnEndedConnectionHeld(t *testing.T) {
 	f.send(b, make([]byte, 170<<10), 1)
 	f.sendBatch()
 	f.keepWithin(slice)
-	f.send(b, make([]byte, 30<<10), 1) // 320 KiB, but
-	f.close(a, PeerClosed)             // 200 KiB when a is forgotten
+	f.send(b, make([]byte, 30<<10), 1) // The total is now 320 KiB.
+	f.close(a, PeerClosed)             // It drops to 200 KiB when a is removed.
 	f.keepWithin(slice)                // as turn does
 	f.forgetEnded()
 	f.mu.Unlock()
@@ -104,7 +107,8 @@ func TestNobodyGoesForWhatAnEndedConnectionHeld(t *testing.T) {
 	}
 }
 
-// A reply that does not fit behind another one in the batch stays its own, whatever is sent next.
+// A reply that is too long to merge with another one in the batch is not overwritten by later
+// output.
 func TestLongRepliesOfOneTurnAreNotMixed(t *testing.T) {
 	t.Parallel()
 	f := newRedisLoop(t)

@@ -13,8 +13,8 @@ import (
 	"gopush/internal/gateway"
 )
 
-// overTLS has a gateway speak TLS, as an engine of start and of engines: tests speak plain with a relay in front of it, that
-// cuts the records at random.
+// overTLS is a pseudo engine for start and engines that makes the gateway use TLS. Tests then
+// connect without TLS to a relay, which splits the TLS records at random.
 const overTLS gateway.Engine = 1 << 7
 
 // listenAs listens for peers of kind and returns where a test connects.
@@ -34,7 +34,8 @@ func listenAs(t testing.TB, g *gateway.Gateway, engine gateway.Engine, kind gate
 	return ln, relayTLS(t, ln.Addr().String(), &tls.Config{InsecureSkipVerify: true, ClientSessionCache: tls.NewLRUClientSessionCache(4)})
 }
 
-// relayTLS listens until the test has ended, and returns where: what connects there is connected to addr, over TLS.
+// relayTLS starts a relay that forwards plain connections to addr over TLS, and returns its
+// address. The relay runs until the test ends.
 func relayTLS(t testing.TB, addr string, secure *tls.Config) string {
 	t.Helper()
 	ln, err := net.Listen("tcp", "127.0.0.1:0")
@@ -61,9 +62,10 @@ func relayTLS(t testing.TB, addr string, secure *tls.Config) string {
 // relay moves bytes both ways until both have ended.
 func relay(c *net.TCPConn, addr string, secure *tls.Config) {
 	defer c.Close()
-	c.SetWriteBuffer(16 << 10) // what a client does not read stays with the gateway
+	c.SetWriteBuffer(16 << 10) // A small buffer keeps unread output pending in the gateway.
 	dialer := net.Dialer{Control: gateway.Narrow}
-	if from := c.RemoteAddr().(*net.TCPAddr).IP; from.String() == crowded { // clients are told apart by their addresses
+	// Keep the source address, which tests use to tell clients apart.
+	if from := c.RemoteAddr().(*net.TCPAddr).IP; from.String() == crowded {
 		dialer.LocalAddr = &net.TCPAddr{IP: from}
 	}
 	socket, err := dialer.Dial("tcp", addr)
@@ -84,7 +86,7 @@ func relay(c *net.TCPConn, addr string, secure *tls.Config) {
 		}
 		c.CloseWrite()
 	})
-	if _, err := io.Copy(far, c); err != nil { // c may not read what there is for it
+	if _, err := io.Copy(far, c); err != nil { // c may never read its remaining output.
 		socket.Close()
 		c.SetWriteDeadline(time.Now().Add(time.Second))
 	}

@@ -7,12 +7,13 @@ import (
 	"testing"
 )
 
-// However a stream of records comes, what is given away ends where a head or a record does, and nothing is lost.
+// However a stream of records is split, take never crosses the end of a header or record, and loses
+// nothing.
 func TestRecordsAreGivenAwayOneByOne(t *testing.T) {
 	t.Parallel()
 	for range 200 {
 		var stream []byte
-		ends := map[int]bool{0: true} // of heads and records
+		ends := map[int]bool{0: true} // offsets at which headers and records end
 		for range 1 + rand.IntN(20) {
 			body := bytes.Repeat([]byte{byte(rand.Int())}, rand.IntN(1<<rand.IntN(15)))
 			stream = binary.BigEndian.AppendUint16(append(stream, 23, 3, 3), uint16(len(body)))
@@ -41,7 +42,8 @@ func TestRecordsAreGivenAwayOneByOne(t *testing.T) {
 	}
 }
 
-// What is no TLS is told by its first bytes, whatever follows.
+// Once beginsTLS has rejected its input or found a complete record, more input does not change the
+// result.
 func FuzzBeginsTLS(f *testing.F) {
 	for _, b := range []string{"\x16\x03\x01\x00\x02ab", "\x16\x03\x01\x00", "GET / HTTP/1.1\r\n", "*1\r\n", "\x16\x03\x03\xff\xffa", "\x16"} {
 		f.Add([]byte(b))

@@ -10,7 +10,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// The kernel ends connections whose peer vanished while something was sent to it, as soon as it ends idle ones.
+// Every accepted socket has TCP_USER_TIMEOUT set. The kernel then detects a dead peer with
+// unacknowledged data as quickly as an idle one.
 func TestEveryAcceptedSocketHasAUserTimeout(t *testing.T) {
 	t.Parallel()
 	for _, engine := range []Engine{EngineEpoll, EngineNet} {
@@ -37,7 +38,8 @@ func TestEveryAcceptedSocketHasAUserTimeout(t *testing.T) {
 	}
 }
 
-// acceptedFrom returns this process's socket whose peer has a port, when turn has brought it.
+// acceptedFrom returns the descriptor of this process's socket whose peer has the given port. It
+// calls turn until that socket has been accepted.
 func acceptedFrom(t *testing.T, port int, turn func()) int {
 	t.Helper()
 	for deadline := time.Now().Add(20 * time.Second); time.Now().Before(deadline); turn() {

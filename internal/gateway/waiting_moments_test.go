@@ -15,8 +15,8 @@ import (
 	"gopush/internal/store/memory"
 )
 
-// momentStore is a store that calls at before and after each read, and after each append: between any two of its calls a
-// message may be pushed, or a read that waits may look.
+// momentStore is a store that calls the function at before and after each read, and after each
+// append. At these moments a test can push a message or let a blocking read query the store.
 type momentStore struct {
 	*memory.Store
 	at func()
@@ -35,22 +35,23 @@ func (s *momentStore) Range(ctx context.Context, key string, from, to int64, rev
 }
 
 func (s *momentStore) Append(ctx context.Context, entries []channel.Entry) []error {
-	defer s.at() // stored, and posted to nobody yet
+	defer s.at() // The message is stored but not posted yet.
 	return s.Store.Append(ctx, entries)
 }
 
-// moments is a client that begins to wait, and a message that is pushed at some moment after that.
+// moments tests a client that starts a blocking read, with a message that is pushed at a random
+// moment afterwards.
 type moments struct {
 	*redisLoop
 	rand *rand.Rand
 	keys []string
-	key  string // to be pushed to
-	left int    // moments until then; -1: none is waited for
+	key  string // the key to push to
+	left int    // moments left until the push; -1 if none is scheduled
 
 	deletes bool // sometimes the key is deleted first
 
 	pushing bool
-	id      string // of the message; "": it was not pushed yet
+	id      string // ID of the message; "" before the push
 }
 
 func newMoments(t *testing.T, seed uint64, keys int) *moments {
@@ -69,7 +70,8 @@ func newMoments(t *testing.T, seed uint64, keys int) *moments {
 	return m
 }
 
-// pass counts a moment. At the one that was drawn the message is pushed; while it is being pushed, the waiting read may look.
+// pass counts a moment, and pushes the message if it is the chosen one. During the push, it may let
+// the blocking read query the store.
 func (m *moments) pass() {
 	switch {
 	case m.left == 0:
@@ -92,7 +94,7 @@ func (m *moments) pushNow() {
 	m.pushing = false
 }
 
-// lookNow has the pool do what waits for it, in the middle of something else.
+// lookNow runs the queued pool jobs immediately, in the middle of another operation.
 func (m *moments) lookNow() {
 	p := m.g.pool
 	for jobs := p.jobs; len(jobs) > 0; jobs = jobs[1:] {
@@ -101,7 +103,8 @@ func (m *moments) lookNow() {
 	}
 }
 
-// fill has some keys hold messages, some of them ahead of the clock; the node knows where some of these end, and not where others do.
+// fill stores messages for some keys, some with IDs ahead of the clock. The node knows the last ID
+// of only some of these keys.
 func (m *moments) fill() {
 	for _, key := range m.keys {
 		switch m.rand.IntN(5) {
@@ -123,7 +126,7 @@ func (m *moments) putUnseen(key string, mid int64) {
 	}
 }
 
-// ask has c begin to wait for all keys, of which it may name one twice.
+// ask starts a blocking read of all keys on c, and sometimes names one key twice.
 func (m *moments) ask(c *conn, command, id string) {
 	m.t.Helper()
 	keys := m.keys
@@ -143,11 +146,11 @@ func (m *moments) pushAtSomeMoment(c *conn, what string) {
 	m.t.Helper()
 	m.id, m.key, m.left = "", m.keys[m.rand.IntN(len(m.keys))], m.rand.IntN(2*len(m.keys)+2)
 	m.turn()
-	if m.rand.IntN(4) == 0 { // before the store is looked into, or while it is
+	if m.rand.IntN(4) == 0 { // Push before or during the query of the store.
 		m.pushNow()
 	}
 	m.blocking()
-	if m.id == "" { // there were not so many moments: the client waits for good
+	if m.id == "" { // The chosen moment never came, and the client is now blocked.
 		m.pushNow()
 	}
 	m.turn()
@@ -159,8 +162,8 @@ func (m *moments) pushAtSomeMoment(c *conn, what string) {
 	m.got[c.fd].Reset()
 }
 
-// A message that is pushed once a client counts as blocked reaches it, and nothing older does: at whatever moment it is
-// pushed, whichever of the streams it is for, and whatever the node knows of them.
+// A message that is pushed after a client counts as blocked reaches it, and no older message does.
+// That holds for any moment and any of the streams, whatever the node knows about them.
 func TestABlockedReadGetsWhatIsPushedAtAnyMoment(t *testing.T) {
 	t.Parallel()
 	for seed := range uint64(400) {
@@ -175,7 +178,7 @@ func TestABlockedReadGetsWhatIsPushedAtAnyMoment(t *testing.T) {
 	}
 }
 
-// The same for the last message of streams that have none.
+// A blocking read with the ID + on empty streams gets a message that is pushed at any moment.
 func TestABlockedReadOfTheLastMessageMissesNothing(t *testing.T) {
 	t.Parallel()
 	for seed := range uint64(100) {
@@ -186,7 +189,7 @@ func TestABlockedReadOfTheLastMessageMissesNothing(t *testing.T) {
 	}
 }
 
-// The same for a consumer of a group.
+// A blocked consumer of a group gets a message that is pushed at any moment.
 func TestABlockedReadOfAGroupMissesNothing(t *testing.T) {
 	t.Parallel()
 	for seed := range uint64(100) {
@@ -205,7 +208,8 @@ func TestABlockedReadOfAGroupMissesNothing(t *testing.T) {
 	}
 }
 
-// The same with thousands of streams: looking into the store for them takes long.
+// A blocking read of thousands of streams, whose query takes long, gets a message that is pushed at
+// any moment.
 func TestABlockedReadOfThousandsOfStreamsMissesNothing(t *testing.T) {
 	t.Parallel()
 	for seed := range uint64(5) {
@@ -217,7 +221,8 @@ func TestABlockedReadOfThousandsOfStreamsMissesNothing(t *testing.T) {
 	}
 }
 
-// Who waits for what is new, in vain, and then does so again, gets nothing that was pushed between the two.
+// A blocking read for new messages times out, and the client starts another. The second read must
+// not get a message that was pushed between the two.
 func TestAnotherBlockedReadGetsOnlyWhatIsNew(t *testing.T) {
 	t.Parallel()
 	for seed := range uint64(100) {
@@ -232,7 +237,7 @@ func TestAnotherBlockedReadGetsOnlyWhatIsNew(t *testing.T) {
 		m.blocking()
 		m.want(c, "*-1\r\n")
 		between := m.keys[m.rand.IntN(len(m.keys))]
-		m.mu.Lock() // the loop is busy, and hears of it later
+		m.mu.Lock() // The loop is busy, and sees the message only later.
 		m.push(between, "between")
 		m.mu.Unlock()
 		if m.rand.IntN(2) == 0 {

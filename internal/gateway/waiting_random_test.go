@@ -6,7 +6,7 @@ import (
 	"testing"
 )
 
-// randomWaits is connections that read and wait, at random.
+// randomWaits is a set of connections that make random blocking reads.
 type randomWaits struct {
 	*redisLoop
 	rand   *rand.Rand
@@ -14,8 +14,9 @@ type randomWaits struct {
 	conns  []*conn
 }
 
-// Nobody waits for what is there: whatever readers, groups, pushes, deadlines and ends of connections come in which order, and
-// whenever the store is looked into. When all have gone nothing of them is left.
+// No read stays blocked while a message for it is stored, in whatever order reads, pushes,
+// timeouts, disconnects and store queries happen. No state is left after all clients have
+// disconnected.
 func TestNobodyWaitsForWhatIsThere(t *testing.T) {
 	t.Parallel()
 	for seed := range uint64(500) {
@@ -38,7 +39,7 @@ func TestNobodyWaitsForWhatIsThere(t *testing.T) {
 	}
 }
 
-// act does something. Only some of what follows from it is done at once.
+// act performs a random action. It may leave some of the resulting work pending.
 func (w *randomWaits) act() {
 	i := w.rand.IntN(len(w.conns))
 	c := w.conns[i]
@@ -73,7 +74,7 @@ func (w *randomWaits) act() {
 	}
 }
 
-// key is one to push to.
+// key returns a random key to push to.
 func (w *randomWaits) key() string {
 	if w.narrow || w.rand.IntN(2) == 0 {
 		return "a"
@@ -81,7 +82,7 @@ func (w *randomWaits) key() string {
 	return "b"
 }
 
-// command is something that the ith connection may ask.
+// command returns a random command for the ith connection.
 func (w *randomWaits) command(i int) string {
 	one := func(of ...string) string { return of[w.rand.IntN(len(of))] }
 	group := func(name, streams string) string {
@@ -104,7 +105,7 @@ func (w *randomWaits) command(i int) string {
 	}
 }
 
-// look has the pool do one of the things that wait for it. What comes of it comes later.
+// look runs a random queued pool job. Its result stays in the inbox.
 func (w *randomWaits) look() {
 	p := w.g.pool
 	if len(p.jobs) == 0 {
@@ -118,7 +119,7 @@ func (w *randomWaits) look() {
 	w.mu.Unlock()
 }
 
-// check has all that is under way end, and looks for those who wait in vain.
+// check runs all pending work, and fails if a read is blocked although there are messages for it.
 func (w *randomWaits) check(seed uint64) {
 	w.t.Helper()
 	w.turn()
@@ -145,7 +146,7 @@ func (w *randomWaits) check(seed uint64) {
 	}
 }
 
-// undelivered counts what there is of the ith key that wt waits for.
+// undelivered returns a positive number if the ith key of wt has messages that wt should get.
 func (w *randomWaits) undelivered(wt *waiting, i int) (n int64) {
 	if wt.Group == "" {
 		info, err := w.hub.Info(w.t.Context(), wt.Keys[i])
@@ -166,7 +167,7 @@ func (w *randomWaits) undelivered(wt *waiting, i int) (n int64) {
 	return n
 }
 
-// end has all go.
+// end closes all connections and checks that no state is left.
 func (w *randomWaits) end(seed uint64) {
 	w.t.Helper()
 	for _, c := range w.conns {

@@ -17,8 +17,8 @@ import (
 	"gopush/internal/trust"
 )
 
-// redisLoop is a loop that nobody runs but the test, with connections that speak Redis to a fake engine, over a hub that stores at once.
-// What the pool has to do waits for the test.
+// redisLoop is a loop that the test runs by hand. Its connections speak Redis over a fake engine,
+// and its hub stores messages synchronously. Pool jobs stay queued until the test runs them.
 type redisLoop struct {
 	*loop
 	t      *testing.T
@@ -99,7 +99,7 @@ func (f *redisLoop) turn() {
 	}
 }
 
-// say has c send commands.
+// say sends commands on c and runs a turn.
 func (f *redisLoop) say(c *conn, lines ...string) {
 	f.mu.Lock()
 	f.input(c, []byte(commands(lines...)))
@@ -120,7 +120,7 @@ func commands(lines ...string) string {
 	return b.String()
 }
 
-// blocking does what the pool has to do, until nothing is left.
+// blocking runs pool jobs until none is left.
 func (f *redisLoop) blocking() {
 	for p := f.g.pool; len(p.jobs) > 0; {
 		job := p.jobs[0]
@@ -130,7 +130,7 @@ func (f *redisLoop) blocking() {
 	}
 }
 
-// want compares all that c got since the last time.
+// want checks the output that c got since the last call.
 func (f *redisLoop) want(c *conn, want string) {
 	f.t.Helper()
 	got := f.got[c.fd]
@@ -149,7 +149,7 @@ func (f *redisLoop) push(key, payload string) string {
 	return message.FormatID(r.Mid)
 }
 
-// timeIsUp has all reads that wait end.
+// timeIsUp makes all blocking reads with a timeout expire.
 func (f *redisLoop) timeIsUp() {
 	for _, wt := range f.deadlines {
 		wt.until = time.Time{}
@@ -157,8 +157,8 @@ func (f *redisLoop) timeIsUp() {
 	f.turn()
 }
 
-// A read whose time is up while the store is looked into is answered after that; the next one waits for as long as it says,
-// and for what comes after what was found to be last.
+// A read that times out during its query of the store is answered after the query. The next read
+// gets its full timeout, and waits for messages after the last ID that the query found.
 func TestAReadAfterOneThatWasLateWaits(t *testing.T) {
 	t.Parallel()
 	f := newRedisLoop(t)
@@ -181,7 +181,8 @@ func TestAReadAfterOneThatWasLateWaits(t *testing.T) {
 	f.want(c, fmt.Sprintf("*1\r\n*2\r\n$1\r\nk\r\n*1\r\n*2\r\n$%d\r\n%s\r\n*2\r\n$3\r\nmsg\r\n$1\r\nx\r\n", len(id), id))
 }
 
-// A read that waits is given what another node stored below a live-only message, which is posted to nobody, as soon as the next message tells of it.
+// Another node stores a message whose ID is below that of an unstored one, so it is never posted. A
+// blocking read gets it as soon as the Prev field of the next message reveals it.
 func TestAWaitingReadGetsWhatWasStoredUnseen(t *testing.T) {
 	t.Parallel()
 	f := newRedisLoop(t)
@@ -213,8 +214,8 @@ func TestAWaitingReadGetsWhatWasStoredUnseen(t *testing.T) {
 	f.want(c, want)
 }
 
-// Where the pool takes nothing more, who stands in line for a group is told so; also when the one before it goes while a batch is
-// sent, and each once.
+// If the pool rejects jobs, each queued consumer of a group gets exactly one error. That also holds
+// if the consumer ahead of it fails while a batch is being sent.
 func TestWhoWaitsForAGroupIsToldThatThereAreTooMany(t *testing.T) {
 	t.Parallel()
 	f := newRedisLoop(t)
@@ -235,7 +236,7 @@ func TestWhoWaitsForAGroupIsToldThatThereAreTooMany(t *testing.T) {
 	f.say(subscriber, "SUBSCRIBE live")
 	f.got[subscriber.fd].Reset()
 	f.push("k", "x")
-	f.turn() // the first looks
+	f.turn() // The first consumer starts its query.
 	f.g.pool.stopped = true
 	f.mu.Lock()
 	f.engine.fails[all[0].fd] = true
@@ -252,7 +253,7 @@ func TestWhoWaitsForAGroupIsToldThatThereAreTooMany(t *testing.T) {
 	}
 }
 
-// A client that wants no replies gets none, errors of reads that would wait included.
+// After CLIENT REPLY OFF, a client does not get the error of a failed blocking read either.
 func TestAMutedReadThatCannotWaitRepliesNothing(t *testing.T) {
 	t.Parallel()
 	f := newRedisLoop(t)
@@ -263,7 +264,8 @@ func TestAMutedReadThatCannotWaitRepliesNothing(t *testing.T) {
 	f.want(c, "+OK\r\n")
 }
 
-// A peer that sends no more while its read waits has gone, whatever it sent behind that.
+// A client that closes its side during a blocking read is disconnected, even if it has sent further
+// commands.
 func TestAReadDoesNotWaitForAPeerThatSendsNoMore(t *testing.T) {
 	t.Parallel()
 	f := newRedisLoop(t)
@@ -279,7 +281,8 @@ func TestAReadDoesNotWaitForAPeerThatSendsNoMore(t *testing.T) {
 	}
 }
 
-// What waits for a push of its connection and was not begun goes with the connection: nobody waits for it when the node stops.
+// Work that is queued behind a push is dropped when its connection closes, so that a stopping node
+// does not wait for it.
 func TestNobodyWaitsForWorkOfAConnectionThatHasGone(t *testing.T) {
 	t.Parallel()
 	f := newRedisLoopWith(t, func(cfg *channel.Config, _ *redis.Config) { cfg.Instant = false })
@@ -296,7 +299,7 @@ func TestNobodyWaitsForWorkOfAConnectionThatHasGone(t *testing.T) {
 		f.hub.Run(ctx)
 		close(ended)
 	}()
-	stop() // what is under way is still answered
+	stop() // The push in progress is still completed.
 	<-ended
 	f.turn()
 	if len(idle) == 0 {
@@ -304,7 +307,7 @@ func TestNobodyWaitsForWorkOfAConnectionThatHasGone(t *testing.T) {
 	}
 }
 
-// A command whose token has to be looked at again, when there is no room for that, is answered once.
+// A command that needs another token check is answered exactly once if the pool rejects the check.
 func TestACommandThatCannotBeCheckedIsAnsweredOnce(t *testing.T) {
 	t.Parallel()
 	now := time.Now()
@@ -328,7 +331,8 @@ func TestACommandThatCannotBeCheckedIsAnsweredOnce(t *testing.T) {
 	}
 }
 
-// Whose token is found to be revoked before whoever revoked it comes to close the connection does not go on hearing of the key.
+// A check may find that a token is revoked before the revocation has kicked its connection. The
+// subscriber must then be closed, so that it gets no more messages of the key.
 func TestWhoseTokenIsNoGoodAnyMoreIsClosed(t *testing.T) {
 	t.Parallel()
 	now, good := time.Now(), true

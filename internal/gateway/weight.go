@@ -287,9 +287,9 @@ func (l *loop) keepGrowing() {
 	}
 }
 
-// shed closes up to budget of the largest connections, until the total is at most most bytes. If
-// another loop has a larger connection, shed continues on that loop. It reports whether this loop
-// must continue in its next turn.
+// shed closes up to budget of the largest connections, until the total no longer exceeds the
+// argument most. If another loop has a larger connection, shed continues on that loop. It reports
+// whether this loop must continue in its next turn.
 func (l *loop) shed(most int64, budget int) (more bool) {
 	for l.scales.publish(); l.g.Held() > most; l.scales.publish() {
 		whose := l.g.firstToGo(most)

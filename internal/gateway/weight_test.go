@@ -6,7 +6,7 @@ import (
 	"pgregory.net/rapid"
 )
 
-// checkScales holds the account of what connections hold against what they do hold.
+// checkScales compares the memory accounting of l with what its connections really use.
 func checkScales(l *loop, fatal func(format string, args ...any)) {
 	l.forgetEnded()
 	total, without, on, seen := int64(0), int64(0), 0, make(map[*held]int)
@@ -55,7 +55,8 @@ func checkScales(l *loop, fatal func(format string, args ...any)) {
 	}
 }
 
-// Whatever connections do, what they hold is known, and the bound is kept by closing those that hold most.
+// Whatever connections do, the accounting is correct, and the limit is enforced by closing the
+// largest connections.
 func TestTheHeaviestGoFirst(t *testing.T) {
 	t.Parallel()
 	rapid.Check(t, func(t *rapid.T) {
@@ -129,7 +130,7 @@ func TestTheHeaviestGoFirst(t *testing.T) {
 	})
 }
 
-// A loop that has none of the heaviest leaves it to the one that has.
+// If the largest connection is on another loop, that loop closes it.
 func TestTheHeaviestGoFirstInAnotherLoop(t *testing.T) {
 	t.Parallel()
 	a, b := newFanout(t.Fatalf, "k"), newFanout(t.Fatalf, "k")
@@ -164,7 +165,7 @@ func TestTheHeaviestGoFirstInAnotherLoop(t *testing.T) {
 	}
 }
 
-// Classes are in the order of what is held.
+// A larger size never has a lower class.
 func TestClassesAreInOrder(t *testing.T) {
 	t.Parallel()
 	last := uint8(0)
@@ -180,7 +181,7 @@ func TestClassesAreInOrder(t *testing.T) {
 	}
 }
 
-// Who resumes waits for room, and gets it when those go that do not read, or at last instead of them.
+// Catch-ups wait for memory, and continue when earlier ones release theirs.
 func TestResumesWaitForRoom(t *testing.T) {
 	t.Parallel()
 	f := newFanout(t.Fatalf, "o")
@@ -220,7 +221,8 @@ func TestResumesWaitForRoom(t *testing.T) {
 	}
 }
 
-// However many have to go, they go: some in each turn, though nothing else changes between two.
+// Shedding continues over several turns until the limit is met, even if nothing else changes
+// between turns.
 func TestTheBoundIsKeptOverTurns(t *testing.T) {
 	t.Parallel()
 	a, b := newFanout(t.Fatalf, "k"), newFanout(t.Fatalf, "k")
@@ -266,12 +268,14 @@ func TestTheBoundIsKeptOverTurns(t *testing.T) {
 	}
 }
 
-// Connections without a credential go first when they hold much, and stay when others do.
+// Connections without a credential are closed first if they use much memory, and stay open if other
+// connections use it.
 func TestMemoryOfConnectionsWithoutACredential(t *testing.T) {
 	t.Parallel()
 	for _, tt := range []struct {
-		name                string
-		subscriber, without int // bytes that the subscriber holds, and each of four others
+		name string
+		// bytes that the subscriber uses, and that each of four unproven connections uses
+		subscriber, without int
 		stays               bool
 	}{
 		{"they hold much", 6 << 10, 2 << 10, true},

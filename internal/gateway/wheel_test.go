@@ -7,8 +7,8 @@ import (
 	"pgregory.net/rapid"
 )
 
-// Against a model: a connection expires in the second of its last deadline, its tokens are looked at in the second that was set last, and nothing else
-// happens.
+// In this model test, a connection must expire exactly at its latest deadline, and its tokens must
+// be checked exactly at the time that was set last.
 func TestAConnectionExpiresInTheSecondOfItsLastDeadline(t *testing.T) {
 	t.Parallel()
 	rapid.Check(t, func(t *rapid.T) {
@@ -78,7 +78,7 @@ func TestAConnectionExpiresInTheSecondOfItsLastDeadline(t *testing.T) {
 	})
 }
 
-// A heartbeat moves the deadline on and nothing else.
+// Postponing a deadline, as a heartbeat does, does not change the slots of the wheel.
 func TestADeadlineThatMovesOnTouchesNoSlot(t *testing.T) {
 	t.Parallel()
 	var w wheel
@@ -100,7 +100,8 @@ func TestADeadlineThatMovesOnTouchesNoSlot(t *testing.T) {
 	}
 }
 
-// Whoever expires may be given more time, from inside expired, and is out of the wheel till then.
+// The callback expired may set a new deadline, and is not called for that connection again until
+// then.
 func TestExpiredMaySetAgain(t *testing.T) {
 	t.Parallel()
 	var w wheel
@@ -122,7 +123,7 @@ func TestExpiredMaySetAgain(t *testing.T) {
 	}
 }
 
-// Who expires may take another one with it, also the next to be looked at.
+// The callback expired may remove other connections, including the next one in the slot.
 func TestExpiredMayRemoveOthers(t *testing.T) {
 	t.Parallel()
 	var w wheel
@@ -144,7 +145,8 @@ func TestExpiredMayRemoveOthers(t *testing.T) {
 	}
 }
 
-// Of very many connections that expire in the same second only so many are looked at at a time.
+// If very many connections expire in the same second, one call of advance handles at most budget of
+// them.
 func TestManyExpireInSlices(t *testing.T) {
 	t.Parallel()
 	const connections, budget = 1000, 300
