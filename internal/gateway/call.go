@@ -11,11 +11,11 @@ import (
 
 // calls holds the request state that all connections of a loop share.
 type calls struct {
-	answers    []byte          // answers that are being built; sending the batch does not reset them
+	answers    []byte          // answers being built; sendBatch does not reset them
 	leaving    frames          // answers that are in the batch
 	posted     channel.SinkSet // sinks that pushes have posted to and that need a flush
 	ready      []id            // connections to continue before the turn ends
-	later      []id            // connections whose next request waits for a turn with effort left, in order
+	later      []id            // connections whose next request waits for a later turn, in order
 	effort     int             // effort spent in this turn
 	spare      []*call
 	inProgress int             // number of calls in progress on all connections

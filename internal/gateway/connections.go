@@ -43,8 +43,7 @@ type Place struct {
 	Number uint64
 }
 
-// Compare returns a negative number if p sorts before q, 0 if they are equal, and a positive number
-// otherwise.
+// Compare returns -1 if p sorts before q, 0 if they are equal, and +1 otherwise.
 func (p Place) Compare(q Place) int {
 	return cmp.Or(cmp.Compare(q.Rank, p.Rank), cmp.Compare(p.Number, q.Number))
 }

@@ -20,7 +20,7 @@ import (
 // store does not answer.
 
 const (
-	maxLooks  = 16              // concurrent checks per loop, which leaves pool workers for other jobs
+	maxLooks  = 16              // concurrent checks per loop; leaves workers for other jobs
 	lookAgain = 5 * time.Second // delay after a check that failed
 )
 

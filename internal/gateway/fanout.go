@@ -26,7 +26,7 @@ type walk struct {
 	now    []*message.Message // messages of the current pass
 	later  []*message.Message // messages for the next pass
 	began  time.Time          // start of the current pass; not set for a single subscriber
-	at     uint32             // connections from this index on still need the current messages; 0 if none do
+	at     uint32             // next connection index of the current pass; 0 if it is finished
 	frames []*frames          // the current messages, encoded for each variant that was needed
 }
 

@@ -37,7 +37,7 @@ type firstPage struct {
 	isLong   bool              // a short read was not enough
 	hasMore  bool              // more stored messages exist than the field messages holds
 	messages []message.Message // nil if they are too large for the answer
-	start    int64             // an ID above all lost messages that precede the page, and below the page
+	start    int64             // an ID below the page and above all lost messages before it
 	upto     int64             // Page.Upto
 	since    int64             // Page.Since
 }

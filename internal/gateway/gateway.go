@@ -217,7 +217,9 @@ type Gateway struct {
 	// These limit the logging of events that clients can cause repeatedly to once a second.
 	acceptFailures, shedding, failedChecks everySecond
 
-	refusalLogged [numReasons]atomic.Int64 // when logRefusal last logged each reason, in Unix nanoseconds
+	// refusalLogged holds the time at which logRefusal last logged each reason, in Unix
+	// nanoseconds.
+	refusalLogged [numReasons]atomic.Int64
 
 	largeHeads     replaceable  // connections of net/http whose current request has large headers
 	largeHeadBytes atomic.Int64 // the memory that those headers take

@@ -201,7 +201,8 @@ func TestHotPathsDoNotAllocate(t *testing.T) {
 	} {
 		run()
 		n := testing.AllocsPerRun(100, run)
-		for again := 0; n != 0 && again < 5; again++ { // the runtime has goroutines that allocate now and then
+		// Retry, because goroutines of the runtime allocate now and then.
+		for again := 0; n != 0 && again < 5; again++ {
 			n = testing.AllocsPerRun(100, run)
 		}
 		if n != 0 {

@@ -23,7 +23,7 @@ import (
 // joining counts the connection setup jobs in progress on all loops.
 type joining struct {
 	mu       sync.Mutex
-	most     int                  // max_joining, or 0 for no limit; guarded by mu, like all fields below
+	most     int                  // max_joining, or 0 for no limit; mu guards this and the rest
 	of       map[fair.Address]int // jobs in progress for each address
 	underWay int                  // total number of jobs in progress
 	taken    int                  // like underWay, but each address counts only up to most

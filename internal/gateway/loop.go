@@ -23,8 +23,8 @@ const (
 	// bytes read from a connection that pushes, whose requests cause much more work per byte
 	pushBuffer      = 16 << 10
 	slice           = 512 // fan-out writes before the loop polls its sockets again
-	publisherRounds = 2   // times that a publisher drains the inbox before it leaves the rest to the loop
-	publisherWrites = 16  // writes that a publisher does itself before it leaves the rest to the loop
+	publisherRounds = 2   // times that a publisher drains the inbox before it wakes the loop
+	publisherWrites = 16  // writes that a publisher does itself before it wakes the loop
 )
 
 // tick is the interval at which deadlines are checked.
@@ -48,7 +48,7 @@ type loop struct {
 	added      uint32
 	over       []uint32 // connections that have ended and are not removed yet
 	groups     slab[group]
-	fresh      uint32      // an unused subscriber set, reserved for the next subscription to a new key
+	fresh      uint32      // an unused subscriber set, reserved for the next new key
 	walks      []uint32    // subscriber sets with messages to deliver, in rotation
 	resting    []uint32    // subscriber sets that pause before their next pass; see rest.go
 	alarm      *time.Timer // wakes the loop at alarmAt; see wakeAt
@@ -62,7 +62,7 @@ type loop struct {
 	chores     []chore
 	joins      fair.Queue[joined] // results of pool jobs that wait for a turn
 	delivered  int64              // deliveries not yet added to Stats
-	before     int64              // the client's position before the messages now being sent, or 0; see reached
+	before     int64              // client's position before the current send, or 0; see reached
 	wheel      wheel
 	tokens     tokenHashes
 	expiring   expiring
@@ -86,7 +86,7 @@ type loop struct {
 	lines      map[lineName]*line // queues of blocking reads for consumer groups
 	deadlines  deadlines          // timeouts of blocking reads
 	drainAt    uint32             // index of the next connection that a drain visits
-	draining   bool               // all connections are being dismissed, and new messages are dropped
+	draining   bool               // connections are being dismissed, and new messages are dropped
 	leaving    chan<- struct{}    // notified when the last connection is closed; may be nil
 	closed     bool               // new connections are closed immediately
 }

@@ -14,7 +14,8 @@ import (
 // the page.
 //
 // That reservation allows few reads at once, which is slow if each waits for a network. So a shared
-// store is first asked for a short backlog, which has a strict size limit (channel.Hub.ResumeShort).
+// store is first asked for a short backlog, which has a strict size limit
+// (channel.Hub.ResumeShort).
 
 // maxShort is an upper bound for the bytes of a short backlog, and of the messages in an answer.
 const maxShort = maxAnswered / maxEscaped

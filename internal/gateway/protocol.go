@@ -27,8 +27,9 @@ type Protocol interface {
 	// Joined appends the answer to Step.Join to dst. The messages of the keys follow that answer.
 	// If stays is false, the connection is closed.
 	Joined(s Session, dst []byte, joins []Join) (answer []byte, stays bool)
-	// Gap notifies the client that messages are gone. It is called for every gap, except for those
-	// that the answer to a Join with Check has covered. If stays is false, the connection is closed.
+	// Gap notifies the client that messages have expired or been deleted. It is called for every
+	// gap, except for those that the answer to a Join with Check has covered. If stays is false,
+	// the connection is closed.
 	Gap(s Session, dst []byte, gap Gap) (notice []byte, stays bool)
 	// Ended notifies the client that the gateway has ended its subscription to key. The other
 	// subscriptions continue, unless stays is false.

@@ -35,8 +35,8 @@ func refusalAdvice(why Reason) string {
 }
 
 // logRefusal tells the operator why a client could not connect, because a web page sees only close
-// code 1006 or a network error. Any client can cause refusals, so each reason is logged at most once
-// in refusalLogInterval.
+// code 1006 or a network error. Any client can cause refusals, so each reason is logged at most
+// once in refusalLogInterval.
 func (g *Gateway) logRefusal(why Reason, peer string, attrs ...any) {
 	advice := refusalAdvice(why)
 	if advice == "" {

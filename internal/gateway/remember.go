@@ -22,7 +22,7 @@ type remembered uint8
 const (
 	// the connection has an entry of its own, which several keys share
 	isShared   remembered = 1 << iota
-	hasOthers             // it was reported to have subscriptions that are not recorded individually
+	hasOthers             // it has subscriptions that are not recorded individually
 	hasSkipped            // unstored messages were dropped, and that is not reported yet
 	isWatching            // the client is a watching administrator; see Join.Watch
 	// maximum number of a connection's keys that are recorded individually

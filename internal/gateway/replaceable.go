@@ -11,7 +11,7 @@ import (
 // closed in favor of new ones. The one that is closed is the oldest connection of the address that
 // has most.
 type replaceable struct {
-	most   int          // at this size, adding a connection closes another; 0 means no limit; set by New
+	most   int          // size at which adding a connection closes another, or 0; set by New
 	gaveUp atomic.Int64 // number of connections closed in favor of others
 
 	mu sync.Mutex

@@ -30,17 +30,17 @@ type resume struct {
 	// ID of the last stored message dropped from held; it must be read from the store
 	lost     int64
 	held     []*message.Message // buffered new messages, sorted by ID
-	newest   int64              // ID of the last message added to held, even if it has been removed since
+	newest   int64              // ID of the last message ever added to held
 	bytes    int                // payload size of held
 	reading  bool               // a page is being read
 	begun    bool               // the first page has been read
 	since    int64              // Page.Since of the last page
-	covered  int64              // the answer to the subscription reported the loss of messages up to this ID
+	covered  int64              // the subscription's answer reported a gap up to this ID
 	earliest time.Time          // no page is read before this time; see Session.Delay
 	beyond   bool               // the client sent an ID that no message can have had yet
 	hungry   bool               // waits for memory to read the next page
 	page     int                // encoded size of the last page, used as the estimate for the next
-	behind   bool               // the subscription was live and switched to catch-up because the client was slow
+	behind   bool               // a live subscription switched to catch-up for being slow
 
 	isLong     bool // a short read was not enough, and is not tried again
 	isAnswered bool // the answer to the subscription had all messages that were stored at its time

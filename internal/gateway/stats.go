@@ -72,8 +72,8 @@ type Reason uint8
 const (
 	PeerClosed         Reason = iota + 1 // the peer closed or half-closed
 	Failed                               // reading or writing failed: reset, unreachable
-	Slow                                 // pending output exceeded max_pending_bytes or max_pending_messages
-	Memory                               // max_memory_bytes was exceeded, and this connection used most
+	Slow                                 // max_pending_bytes or max_pending_messages exceeded
+	Memory                               // max_memory_bytes exceeded, and it used most
 	HeartbeatTimeout                     // silent for heartbeat + 5 s
 	FirstPacketTimeout                   // no whole first command within first_packet_timeout
 	BadCommand                           // malformed or unknown command, bad argument
@@ -86,20 +86,20 @@ const (
 	KeyUnknown                           // tokens are required and the key has none
 	SubscriberLimit                      // max_subscribers_per_key
 	WrongNode                            // another node owns the key, and relay = off
-	AuthFailed                           // the token could not be checked, or too many checks are queued
+	AuthFailed                           // the token check failed, or too many are queued
 	ResumeFailed                         // the missed messages could not be read
 	MaxConnections                       // max_connections
 	AddressLimit                         // max_connections_per_address
 	AddressRate                          // max_handshakes_per_address
-	BadProxyHeader                       // a trusted proxy sent a missing, malformed or contradictory client address
+	BadProxyHeader                       // missing or bad client address from a trusted proxy
 	HandshakeFailed                      // the TLS handshake failed
 	Kicked                               // closed on request, or its token or API key was revoked
 	Draining                             // disconnected or rejected because the node is draining
 	Busy                                 // max_joining is reached, and the wait would be too long
 	Shutdown                             // the node stops
-	HTTPTimeout                          // a connection that pushes over HTTP sent no complete request in time
-	CommandTimeout                       // a Redis client did not complete a command, or did not authenticate, in time
-	Lingered                             // the peer did not read the last output in time during closing
+	HTTPTimeout                          // an HTTP publisher sent no complete request in time
+	CommandTimeout                       // a Redis command or authentication came too late
+	Lingered                             // while closing, the peer did not read in time
 	numReasons
 )
 

@@ -9,7 +9,8 @@ import (
 	"gopush/internal/message"
 )
 
-// plainProtocol is a Protocol with several subscriptions on a connection, and messages that tests can tell apart.
+// plainProtocol is a Protocol with several subscriptions per connection and a message format that
+// tests can parse.
 type plainProtocol struct{}
 
 func (plainProtocol) Read(_ Session, in []byte, _ *Step) int { return len(in) }

@@ -32,7 +32,7 @@ type Join struct {
 	Relay  bool  // the subscription stays when another node owns the key, even with relay = off
 	Check  bool  // with Resume: Gone and Missed are known when Joined is called
 	Now    bool  // After is an ID for the present moment, so no earlier message can be missing
-	Watch  bool  // the client is a watching administrator, whom package records ignores
+	Watch  bool  // an administrator is watching; package records ignores it
 
 	// The following fields hold the result when Protocol.Joined is called.
 	Why   Reason        // why the subscription was refused; 0 if it succeeded

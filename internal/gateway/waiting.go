@@ -147,7 +147,8 @@ func (l *loop) waitsAgain(c *conn, w *Wait) bool {
 	return true
 }
 
-// hasUndelivered reports whether messages that were posted to this loop are still on their way to its connections.
+// hasUndelivered reports whether messages that were posted to this loop have not been delivered to
+// its connections yet.
 func (l *loop) hasUndelivered() bool { return l.inbox.waiting.Load() > 0 || l.delivering() }
 
 // follow subscribes c to the stored messages of wt's keys. uptodate reports whether it is certain

@@ -141,7 +141,8 @@ func (m *moments) ask(c *conn, command, id string) {
 	}
 }
 
-// pushAtSomeMoment pushes to one of the keys while c waits, and expects that c gets that message, and nothing else.
+// pushAtSomeMoment pushes to one of the keys while c waits, and checks that c gets exactly that
+// message.
 func (m *moments) pushAtSomeMoment(c *conn, what string) {
 	m.t.Helper()
 	m.id, m.key, m.left = "", m.keys[m.rand.IntN(len(m.keys))], m.rand.IntN(2*len(m.keys)+2)

@@ -58,7 +58,8 @@ type Batching interface {
 	IsOneRequest(s Session, start []byte) bool
 }
 
-// unsentAnswers counts the answers that were queued for a connection since its queue was last empty.
+// unsentAnswers counts the answers that were queued for a connection since its queue was last
+// empty.
 type unsentAnswers struct{ count, bytes int }
 
 // countUnsentAnswers counts an answer of n bytes if it had to be queued for c instead of being
