@@ -2,12 +2,14 @@ package channel
 
 import "context"
 
-// A hub is all keys of a node that is alone. Package cluster answers the same of several nodes, where it may block and fail.
+// The methods in this file answer for a single node. Package cluster has the same methods for
+// several nodes, where they may block and fail.
 
-// Near tells that what is pushed to key from now on is posted here: always.
+// Near reports whether this node receives every new message of the key. On a single node it always
+// does.
 func (h *Hub) Near(string) bool { return true }
 
-// Approach makes key near, which it is.
+// Approach makes this node receive the messages of the key. On a single node it does nothing.
 func (h *Hub) Approach(context.Context, string) error { return nil }
 
 // CountSubscribers returns how many connections subscribe to each of keys, as Subscribers does.
@@ -19,10 +21,10 @@ func (h *Hub) CountSubscribers(_ context.Context, keys []string) ([]int, error) 
 	return counts, nil
 }
 
-// FindSubscribed is Subscribed.
+// FindSubscribed returns the result of Subscribed. It never fails.
 func (h *Hub) FindSubscribed(_ context.Context, pattern string, limit int) ([]string, error) {
 	return h.Subscribed(pattern, limit), nil
 }
 
-// CountPatterns is Patterns.
+// CountPatterns returns the result of Patterns. It never fails.
 func (h *Hub) CountPatterns(context.Context) (int, error) { return h.Patterns(), nil }

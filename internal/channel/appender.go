@@ -13,53 +13,54 @@ import (
 // the messages that were stored. Under load its batches grow by themselves. A local store has one
 // appender, because two would halve the batches and double the work of the disk.
 //
-//	loaders ─> take ─> build ─> Store.Append ─> settle ─> release, receipts
+//	loaders ─> take ─> build ─> Store.Append ─> settle ─> emit, acknowledge
 //	             ^                                │
-//	             └──────────── pushes that came meanwhile; loaders, if the store is to be asked first
+//	             └────────────────────────────────┘ pushes that arrived in the meantime
 //
-// It waits for the disk itself, if that is how the store is: nothing can interrupt that. Where the store has not come back when
-// its time is up, another goroutine goes on as the appender: overdue.
+// Store.Append may block on a disk, and nothing can interrupt that. If the call has not returned by
+// its deadline, another goroutine takes over as the appender; see overdue.
 
 // sharedAppenders is how many appends to a shared store may be in progress. With more than one, a
 // push does not wait for the round trip of the previous batch, and the node and the store work at
 // the same time.
 const sharedAppenders = 8
 
-// Bounds of one append: the rest goes into the next one.
+// Limits of one append. Pushes beyond them go into the next append.
 const (
 	maxBatchChannels = 1024
-	maxBatchBytes    = 4 << 20 // and one push
-	maxFenced        = 64      // appends of one push that met ErrOrder before it fails
+	maxBatchBytes    = 4 << 20 // may be exceeded by one push
+	// how often a push is requeued, for example after ErrOrder, before it fails
+	maxFenced = 64
 )
 
-// appendShare is the part of store_timeout, one in so many, that every append has at least: a
-// push that has waited for the rest of it fails by itself, instead of having all others of its
-// batch time out with it.
+// appendShare guarantees every append at least store_timeout/appendShare. A push that has less time
+// left fails alone, so that it does not make the whole batch time out.
 const appendShare = 4
 
-// batch is one turn of the appender: the work of several channels and the entries of all of them.
-// The appender uses one again and again, for its slices.
+// A batch is the work of one turn of an appender: several channels and all their entries. The
+// appender reuses its batch to avoid allocations.
 type batch struct {
 	works   []work
 	entries []Entry
-	since   time.Time // when the oldest push that is to be stored came
+	since   time.Time // arrival time of the oldest push to be stored
 	bytes   int
 	timeout timeout
 
 	mu      sync.Mutex
-	storing context.Context // of the append under way; nil: there is none. Guarded by mu
+	storing context.Context // context of the append in progress, or nil; guarded by mu
 }
 
-// maxSpareEntries is how many entries a batch keeps room for between turns.
+// maxSpareEntries is the largest capacity of entries that a batch keeps between turns.
 const maxSpareEntries = 4096
 
-// begin makes b the batch of so many channels; nothing of it came after now.
+// begin prepares b for the given number of channels. now is the current time.
 func (b *batch) begin(channels int, now time.Time) {
 	b.works = slices.Grow(b.works, channels)[:channels]
 	b.since, b.bytes = now, 0
 }
 
-// end lets go of the messages. kept tells that the store has kept the entries.
+// end drops the references to the messages. If kept is true, the store may still use the entries,
+// so their slice is not reused.
 func (b *batch) end(kept bool) {
 	clear(b.works)
 	b.works = b.works[:0]
@@ -73,15 +74,18 @@ func (b *batch) end(kept bool) {
 // work is the part of a batch that belongs to one channel.
 type work struct {
 	place
-	pushes  []*pending // taken from the channel's queue; after the first stored one, live-only ones too
-	entries []Entry    // of the stored ones, in order; part of the batch's
-	results []error    // of the entries
+	// pushes are taken from the channel's queue. After build, they are the stored pushes and the
+	// unstored pushes that follow the first of them.
+	pushes  []*pending
+	entries []Entry // one for each stored push, in order; a part of batch.entries
+	results []error // one for each entry
 
 	unclaimed  bool // the key was not claimed for this append: see unclaimed.go
 	emitsLater bool // a loader will read the stored messages from the store and emit them
 }
 
-// runAppender is the appender until nothing waits and the hub is closed, or until it does not come back from the store.
+// runAppender stores batches until the hub is closed and no push waits, or until another goroutine
+// has taken over because an append was overdue.
 func (h *Hub) runAppender(b *batch) {
 	var channels []*Channel
 	for {
@@ -96,7 +100,8 @@ func (h *Hub) runAppender(b *batch) {
 	}
 }
 
-// turn stores and releases what waits in channels. It returns false if b is another appender's since.
+// turn stores and emits the pushes that wait in channels. It returns false if the append was
+// overdue and another appender has taken over b.
 func (h *Hub) turn(b *batch, channels []*Channel) bool {
 	b.begin(len(channels), h.clock.now())
 	for i, c := range channels {
@@ -105,7 +110,7 @@ func (h *Hub) turn(b *batch, channels []*Channel) bool {
 		h.Flush(h.build(b, w))
 	}
 	if entries := b.entries; len(entries) > 0 {
-		ctx := b.storeUntil(h) // from here on b may be another appender's
+		ctx := b.storeUntil(h) // from here on, another appender may take over b
 		results := h.cfg.Store.Append(ctx, entries)
 		if !b.stored(ctx) {
 			h.givenUp.Add(-1)
@@ -118,9 +123,10 @@ func (h *Hub) turn(b *batch, channels []*Channel) bool {
 	return true
 }
 
-// finish releases what was stored of b, of which these are the results, and answers.
+// finish applies the results of the append to the channels of b: it emits the stored messages and
+// completes the pushes.
 func (h *Hub) finish(b *batch, results []error) {
-	kept := slices.ContainsFunc(results, isUnknown) // the store may still look at the entries
+	kept := slices.ContainsFunc(results, isUnknown) // the store may still use the entries
 	var touched SinkSet
 	var conflicts []place
 	for i := range b.works {
@@ -147,7 +153,8 @@ func (h *Hub) resolveConflicts(conflicts []place) {
 	readers.Wait()
 }
 
-// storeUntil begins an append, which has until the oldest push of b times out.
+// storeUntil marks an append as in progress and returns its context, which ends shortly before the
+// oldest push of b times out.
 func (b *batch) storeUntil(h *Hub) context.Context {
 	deadline, slack := h.deadline(b.since)
 	ctx := b.timeout.until(deadline, slack, h.cfg.StoreTimeout/grace, func(ctx context.Context) { h.overdue(b, ctx) })
@@ -157,7 +164,8 @@ func (b *batch) storeUntil(h *Hub) context.Context {
 	return ctx
 }
 
-// stored ends the append that has ctx, and tells whether b is still the caller's.
+// stored marks the append with the context ctx as finished, and reports whether the caller still
+// owns b.
 func (b *batch) stored(ctx context.Context) bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -168,14 +176,15 @@ func (b *batch) stored(ctx context.Context) bool {
 	return true
 }
 
-// overdue goes on with b, as the appender, if the append that has ctx has not come back: nobody knows whether it stores anything.
+// overdue takes over b if the append with the context ctx has not returned. It fails the pushes
+// with ErrUnknown, and then continues as the appender.
 func (h *Hub) overdue(b *batch, ctx context.Context) {
 	b.mu.Lock()
 	mine := b.storing == ctx
 	if mine {
 		b.storing = nil
 		h.givenUp.Add(1)
-		h.appenders.Add(1) // while the one that has not come back still counts
+		h.appenders.Add(1) // safe, because the blocked appender is still counted
 	}
 	b.mu.Unlock()
 	if !mine {

@@ -19,7 +19,7 @@ const backlogMessages = 256
 // general way.
 var ErrNotShort = errors.New("the backlog cannot be read at once")
 
-// Backlog is what a store has of a key after some message ID, at one moment.
+// Backlog is a snapshot of a key's record and of its messages after some ID.
 type Backlog struct {
 	Last     int64             // Info.Last
 	Since    int64             // Info.Since
@@ -36,7 +36,7 @@ type BacklogQuery struct {
 	Limit, MaxBytes int
 }
 
-// Backlogs is a store that is reached over a network, and reads many backlogs in one round trip.
+// Backlogs is implemented by a remote store that reads many backlogs in one round trip.
 type Backlogs interface {
 	// BacklogBatch returns one result for each query, in order. A key may occur more than once, and
 	// a query that fails does not affect the others. The caller owns the messages.
@@ -92,12 +92,13 @@ func (h *Hub) ResumeShort(ctx context.Context, key string, mid int64, first bool
 	found := slices.DeleteFunc(b.Messages, func(m message.Message) bool { return m.Mid > upto })
 	p := newPage(found, mid, upto, last, b.Since)
 	if !p.Last {
-		return Page{}, ErrNotShort // The newest message is gone.
+		return Page{}, ErrNotShort // The newest message has expired or was deleted.
 	}
 	return h.finishPage(ctx, key, mid, last, first, p)
 }
 
-// snapshot is what a channel knew at one moment. The zero value stands for a key without a channel.
+// snapshot is the state of a channel at one moment. The zero value stands for a key without a
+// channel.
 type snapshot struct {
 	released, stored int64
 	state            state
@@ -141,7 +142,7 @@ func (h *Hub) IsCurrent(key string, mid int64) bool {
 	return s.knowsLast() && s.stored <= mid && h.elsewhere(key) == (s.state&relayed != 0)
 }
 
-// pin adds a listener to the channel of key that is posted nothing. The channel then sees all
+// pin adds a listener that receives no messages to the channel of key. The channel then sees all
 // pushes during a read of the store, so it can keep the last ID that the read returns. A client
 // that subscribes after the read finds that ID, and needs no second read.
 func (h *Hub) pin(key string) place {

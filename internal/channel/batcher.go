@@ -30,7 +30,7 @@ type batcher[Q, A any] struct {
 type request[Q, A any] struct {
 	ctx    context.Context
 	query  Q
-	result chan Result[A] // has room for the result
+	result chan Result[A] // buffered, so that sending never blocks
 }
 
 // do returns the answer to query. If ctx ends first, the error is ErrUnavailable, and the store may

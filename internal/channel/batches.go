@@ -15,9 +15,10 @@ type BatchReader interface {
 	// RangeBatch returns an excerpt for each query, in order. The caller owns the messages.
 	RangeBatch(ctx context.Context, queries []message.RangeQuery) ([]message.Excerpt, error)
 
-	// ReadGroupBatch does what Groups.ReadGroup does for each read, and returns the results in order.
-	// The reads name different keys. Each delivery is all or nothing: if the messages that a read
-	// asks for exceed its MaxBytes, including message.BatchOverhead, none of them is delivered.
+	// ReadGroupBatch does what Groups.ReadGroup does for each read, and returns the results in
+	// order. The reads name different keys. Each delivery is all or nothing: if the messages that a
+	// read asks for exceed its MaxBytes, including message.BatchOverhead, none of them is
+	// delivered.
 	ReadGroupBatch(ctx context.Context, reads []message.GroupRead) []message.GroupResult
 }
 

@@ -10,29 +10,32 @@ import (
 type bucket struct {
 	mu       sync.Mutex
 	channels map[uint64]*Channel // by hash of the key; guarded by mu
-	peak     int                 // most channels since channels was made; guarded by mu
-	kept     [keptChannels]kept  // unused channels that stay for a while; guarded by mu
-	oldest   int                 // the one of kept that goes next; guarded by mu
-	busy     busy                // pushes to the busiest keys; guarded by mu
-	fresh    state               // of a channel when it is made; set at Open, never changed
-	last     int64               // no key without a channel here has had a mid above it, but for stored ones; guarded by mu
+	// peak is the largest size of channels since the map was allocated. It is guarded by mu.
+	peak   int
+	kept   [keptChannels]kept // ring of recently used channels; guarded by mu
+	oldest int                // index of the entry of kept that is replaced next; guarded by mu
+	busy   busy               // push counts of the busiest keys; guarded by mu
+	fresh  state              // initial state of a new channel; set at Open, never changed
+	// last is an upper bound for the IDs of all unstored messages of keys that have no channel in
+	// this bucket. It is guarded by mu.
+	last int64
 }
 
-// kept is a channel that is unused or was.
+// kept refers to a channel that the bucket keeps even if it is unused.
 type kept struct {
-	channel *Channel // nil: none
+	channel *Channel // nil if the entry is free
 	hash    uint64
 }
 
-// shrinkFrom is the peak from which a bucket's map is made anew when it is mostly empty: maps
-// never give memory back by themselves.
+// shrinkFrom is the peak size above which a bucket reallocates its map once the map is mostly
+// empty. Go maps never shrink by themselves.
 const shrinkFrom = 256
 
-// hash returns the seeded hash of key: keys come from strangers, who must not be able to
-// choose what collides.
+// hash returns the seeded hash of key. The seed prevents untrusted clients from choosing keys that
+// collide.
 func (h *Hub) hash(key string) uint64 { return maphash.String(h.seed, key) }
 
-// bucketOf returns the bucket for a hash: by its high bits, the map uses the rest.
+// bucketOf returns the bucket for a hash, selected by its high bits.
 func (h *Hub) bucketOf(hash uint64) *bucket {
 	return &h.buckets[hash>>(64-bits.Len(uint(len(h.buckets)-1)))]
 }
@@ -47,7 +50,7 @@ func (b *bucket) find(hash uint64, key string) *Channel {
 	return nil
 }
 
-// open returns the channel of key, made if need be.
+// open returns the channel of key, and creates it if necessary.
 func (b *bucket) open(hash uint64, key string) *Channel {
 	if c := b.find(hash, key); c != nil {
 		return c
@@ -58,7 +61,8 @@ func (b *bucket) open(hash uint64, key string) *Channel {
 	return c
 }
 
-// forget drops c if it is unused, or keeps it for a while, as if it had just been made and loaded.
+// forget does nothing if c is in use. Otherwise it drops c or, if c knows its last stored ID, keeps
+// it for a while in the state of a freshly loaded channel.
 func (b *bucket) forget(hash uint64, c *Channel) {
 	if !c.unused() {
 		return
@@ -76,7 +80,7 @@ func (b *bucket) forget(hash uint64, c *Channel) {
 	}
 }
 
-// keep keeps c, and drops the one that was kept longest if nobody uses it.
+// keep adds c to the kept channels. The oldest one leaves them, and is dropped if it is unused.
 func (b *bucket) keep(hash uint64, c *Channel) {
 	c.state |= staying
 	gone := b.kept[b.oldest]
@@ -90,14 +94,14 @@ func (b *bucket) keep(hash uint64, c *Channel) {
 	}
 }
 
-// remember has what c knows of mids, and the store does not, stay in last.
+// remember raises b.last to the high-water mark of c if the store does not know that ID.
 func (b *bucket) remember(c *Channel) {
 	if c.released > c.stored {
 		b.last = max(b.last, c.released)
 	}
 }
 
-// drop drops c, which is unused.
+// drop removes c, which must be unused, and shrinks the map if it is mostly empty.
 func (b *bucket) drop(hash uint64, c *Channel) {
 	b.unlink(hash, c)
 	if b.peak > shrinkFrom && len(b.channels) < b.peak/4 {
@@ -105,7 +109,7 @@ func (b *bucket) drop(hash uint64, c *Channel) {
 	}
 }
 
-// appendSubscribed appends the keys that somebody subscribes to.
+// appendSubscribed appends the bucket's keys that have subscribers to keys.
 func (b *bucket) appendSubscribed(keys []string) []string {
 	b.mu.Lock()
 	defer b.mu.Unlock()

@@ -9,8 +9,8 @@ import (
 	"gopush/internal/message"
 )
 
-// build takes w's share of its channel's queue into b, gives mids in order, and releases what
-// waits for nothing else.
+// build moves pushes from the queue of w's channel into b and assigns their IDs in order. It emits
+// the unstored messages that follow no stored one.
 func (h *Hub) build(b *batch, w *work) (touched SinkSet) {
 	w.bucket.mu.Lock()
 	defer w.bucket.mu.Unlock()
@@ -24,7 +24,8 @@ func (h *Hub) build(b *batch, w *work) (touched SinkSet) {
 	return touched
 }
 
-// takePushes may take none, when the batch is full: they wait for the next one.
+// takePushes moves pushes from the channel's queue to w until the batch is full. It may take none;
+// the rest waits for the next batch.
 func (h *Hub) takePushes(b *batch, w *work) {
 	x := w.channel.extra
 	n := 0
@@ -38,11 +39,11 @@ func (h *Hub) takePushes(b *batch, w *work) {
 	}
 }
 
-// buildEntries gives the pushes of w mids and makes the stored ones entries of b. What leaves w
-// here: stored pushes that cannot be stored, which fail, and live-only ones before all entries. From a live-only one on for
-// which the mid limit has to be moved, or one for which the key has to be owned, all wait for another turn.
+// buildEntries assigns IDs to the pushes of w and adds the stored ones to b. It removes from w the
+// pushes that fail, and the unstored pushes before the first entry, which it emits. If a push needs
+// a claim, or an unstored push needs a higher ID limit, that push and all later ones are requeued.
 func (h *Hub) buildEntries(b *batch, w *work) (touched SinkSet) {
-	now := h.clock.now() // not before any of them came
+	now := h.clock.now() // not earlier than the arrival of any push in w
 	w.channel.trustStore()
 	first, prev, newest := len(b.entries), w.channel.stored, w.channel.newest()
 	kept, overtaken := w.pushes[:0], 0
@@ -90,7 +91,8 @@ func (h *Hub) buildEntries(b *batch, w *work) (touched SinkSet) {
 	return touched
 }
 
-// mintNext gives p its mid after newest, the newest one that the key has or will have by w.
+// mintNext assigns an ID to p. newest is the key's highest ID, including those already assigned in
+// w.
 func (h *Hub) mintNext(w *work, newest int64, p *pending, now time.Time) error {
 	if p.push.Expire == 0 {
 		return h.mintLive(w.bucket, w.channel, newest, p, now)
@@ -101,7 +103,7 @@ func (h *Hub) mintNext(w *work, newest int64, p *pending, now time.Time) error {
 	return h.mintOwned(w.bucket, w.channel, newest, p, now)
 }
 
-// add makes p, which has its mid, an entry.
+// add appends an entry for p, which must have its ID.
 func (b *batch) add(p *pending, prev int64, owner *Owner) {
 	b.entries = append(b.entries, Entry{
 		IdemKey: p.push.IdemKey, Trim: p.push.Trim, Owner: owner,
@@ -114,7 +116,7 @@ func (b *batch) add(p *pending, prev int64, owner *Owner) {
 	}
 }
 
-// storable tells whether p may be tried now, or fails it.
+// storable reports whether p may be appended now. If not, it fails p.
 func (h *Hub) storable(c *Channel, p *pending, now time.Time) bool {
 	switch {
 	case p.skipped():
@@ -129,7 +131,7 @@ func (h *Hub) storable(c *Channel, p *pending, now time.Time) bool {
 	return true
 }
 
-// expires returns until when p is kept, counted from when it came.
+// expires returns the expiry time of p's message, counted from the arrival of the push.
 func (p *pending) expires() time.Time {
 	if p.push.Expire == math.MaxInt64 {
 		return message.Never

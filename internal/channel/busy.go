@@ -6,15 +6,17 @@ import (
 	"time"
 )
 
-// Which keys are pushed to most is counted in each bucket, for a few keys, under the lock that a push holds anyway. So a push costs no more for it than
-// a look at one cache line, and the memory is the same for any number of keys.
+// Each bucket counts the pushes to a few of its busiest keys, under the lock that a push holds
+// anyway. Counting thus costs a push about one cache line, and the memory does not depend on the
+// number of keys.
 
 const (
-	// busySlots is how many keys a bucket counts. With 256 buckets nearly all of the 1,000 busiest keys are among them.
+	// busySlots is how many keys a bucket counts. With 256 buckets, nearly all of the 1,000 busiest
+	// keys have a slot.
 	busySlots = 8
-	// busyTime is how often the counts are halved: what was pushed before counts less and less.
+	// busyTime is the interval at which the counts are halved, so that old pushes lose weight.
 	busyTime = 10 * time.Second
-	// onePush is what a push adds: a key that was pushed to once is forgotten after 8 halvings.
+	// onePush is the amount that one push adds to a count. It decays to 1 in 8 halvings.
 	onePush = 1 << 8
 )
 
@@ -22,12 +24,13 @@ const (
 type busy struct {
 	ids    [busySlots]uint64 // hashes of the keys
 	pushes [busySlots]uint64
-	keys   [busySlots]string // "": the slot is free
-	begun  int64             // how many times busyTime had begun since 1970 when the counts were halved
+	keys   [busySlots]string // empty if the slot is free
+	begun  int64             // time of the last halving, in units of busyTime since 1970
 }
 
-// count counts a push. One to a key without a slot takes a push from the least busy key, and its slot if no push is left: so a key that is pushed to again
-// and again has one, whatever else is pushed.
+// count records a push. If the key has no slot, the push is subtracted from the least busy key
+// instead. If that key has less than one push left, the new key takes its slot. A key with frequent
+// pushes thus gets a slot regardless of the other traffic.
 func (b *busy) count(id uint64, key string, now time.Time) {
 	b.age(now)
 	least := 0
@@ -47,7 +50,7 @@ func (b *busy) count(id uint64, key string, now time.Time) {
 	b.ids[least], b.pushes[least], b.keys[least] = id, onePush, key
 }
 
-// age halves all counts for each busyTime that has begun since it did so last.
+// age halves all counts once for each busyTime interval that has begun since the last halving.
 func (b *busy) age(now time.Time) {
 	begun := now.UnixNano() / int64(busyTime)
 	if begun <= b.begun {
@@ -61,15 +64,17 @@ func (b *busy) age(now time.Time) {
 	b.begun = begun
 }
 
-// BusyKey is a key with the number of pushes a second that this node gives their order.
+// BusyKey is a key and the number of its pushes per second that this node orders.
 type BusyKey struct {
 	Key  string
 	Rate float64
 }
 
-// Busiest returns at most limit keys, those with the most pushes first. It knows about 2,000 keys.
+// Busiest returns at most limit keys, sorted by descending push rate. The hub tracks about 2,000
+// keys.
 func (h *Hub) Busiest(limit int) (all []BusyKey) {
-	// A key with r pushes a second has r*busyTime after a halving, in the long run, and r more each second.
+	// In the long run, a key with r pushes per second has a count of r*busyTime after a halving,
+	// and the count then grows by r each second.
 	now := h.clock.now()
 	since := time.Duration(now.UnixNano()) % busyTime
 	perPush := 1 / (onePush * (busyTime + since).Seconds())

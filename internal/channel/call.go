@@ -7,19 +7,20 @@ import (
 	"gopush/internal/message"
 )
 
-// call is the pushes of one Start or Publish.
+// A call tracks the pushes of one Start or Publish.
 type call struct {
 	hub      *Hub
-	from     SinkSet                 // to be flushed after receipts that come late
-	done     func([]message.Receipt) // told when they have; nil: late is
-	late     sync.WaitGroup          //
+	from     SinkSet                 // flushed after receipts that complete asynchronously
+	done     func([]message.Receipt) // called on asynchronous completion; may be nil
+	late     sync.WaitGroup          // done on asynchronous completion
 	receipts []message.Receipt       // one for each push; each written once, with a bucket locked
 	pending  []pending
-	storing  bool         // pushes wait for a loader or the appender; of who starts
-	left     atomic.Int32 // receipts to come, and one more while pushes are being started
+	storing  bool         // some pushes wait for a loader or appender; used only by the starting goroutine
+	left     atomic.Int32 // missing receipts, plus one while pushes are being started
 }
 
-// callOfOne is a call with room for one push, which most have: one allocation instead of three.
+// callOfOne is a call with inline storage for one push, the common case. It needs one allocation
+// instead of three.
 type callOfOne struct {
 	call
 	oneReceipt [1]message.Receipt
@@ -41,7 +42,8 @@ func (h *Hub) newCall(pushes int, from SinkSet, done func([]message.Receipt)) *c
 	return c
 }
 
-// started ends the starting. It tells whether all receipts have come; the others come late.
+// started records that all pushes have been started, and reports whether all receipts are already
+// complete. If not, the call completes asynchronously.
 func (c *call) started() bool {
 	all := c.left.Add(-1) == 0
 	if all {
@@ -50,7 +52,8 @@ func (c *call) started() bool {
 	return all
 }
 
-// answered has one receipt more. A bucket may be locked.
+// answered records one more receipt, and completes the call if it was the last. A bucket may be
+// locked.
 func (c *call) answered() {
 	if c.left.Add(-1) > 0 {
 		return

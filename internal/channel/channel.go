@@ -5,106 +5,112 @@ import "gopush/internal/message"
 // SinkID numbers the sinks of a hub, in the order they were attached.
 type SinkID uint16
 
-// MaxSinks is how many sinks a hub can have: they are remembered in a 64-bit set, beside one bit more.
+// MaxSinks is the most sinks that a hub can have. A SinkSet has 64 bits, and one is reserved.
 const MaxSinks = 63
 
-// Sink is where released messages go: an event loop with connections in it.
+// A Sink receives emitted messages for its subscribers. It is an event loop, or the links to other
+// nodes.
 type Sink interface {
-	// Post queues a released message for the subscribers of ch that the sink knows as ref. It is
-	// called with the channel locked, in mid order for each channel: it must not block and not
-	// call back. ch tells whether ref still means the same.
+	// Post queues an emitted message for the subscribers of ch, which the sink knows as ref. It is
+	// called with the bucket locked, in ID order for each channel, so it must neither block nor
+	// call the hub. The sink can use ch to check that ref has not been reused for another channel.
 	Post(ch *Channel, ref uint32, m *message.Message)
-	// Kick queues the closing of those subscribers of ch, all or only the ones opened with
-	// a token of tags, and later sends how many there were to closed, which has room. Called as Post is.
+	// Kick queues the closing of subscribers of ch: all of them if tags is empty, otherwise those
+	// whose token has one of the tags. The sink later sends their number to closed, which is
+	// buffered. Kick is called under the same rules as Post.
 	Kick(ch *Channel, ref uint32, tags []uint64, closed chan<- int)
-	// Tear queues the closing of the subscribers of ch, who miss a stored message: they resume, and get it or are told. Who only
-	// follows stays: with the next message it looks into the store by itself. Called as Post is.
+	// Tear queues the closing of the subscribers of ch, because they have missed a stored message.
+	// They resume, and get the message or a gap notice. Blocking reads stay, because they read the
+	// store themselves when the next message arrives. Tear is called under the same rules as Post.
 	Tear(ch *Channel, ref uint32)
-	// Flush lets go what was posted. It is called without locks after one or more Posts.
+	// Flush starts the delivery of the queued messages. It is called without locks, after one or
+	// more calls of Post.
 	Flush()
-	// Crowded tells whether the queue of posted messages has no room.
+	// Crowded reports whether the queue of posted messages is full.
 	Crowded() bool
-	// Admit returns when it has. It is how a publisher waits.
+	// Admit blocks until the queue has room. Publishers call it for back pressure.
 	Admit()
 }
 
-// Channel is the server's object for one key, while somebody subscribes to it or something
-// of it is under way; or for a pattern of keys, while somebody subscribes to that. Its fields are guarded by the lock of its bucket; a Sink holds on to
-// it only as a name.
+// Channel is the node's object for one key. It exists while the key has listeners or work in
+// progress, and may be cached for a while after that. A pattern with subscribers has a Channel,
+// too. The fields are guarded by the lock of the bucket. A Sink uses a Channel only as an identity.
 type Channel struct {
-	key  string   // set when made, never changed, like pattern
-	next *Channel // the next one in the bucket with the same hash
+	key  string   // never changes
+	next *Channel // next channel in the bucket with the same hash
 
-	released int64 // mid of the last released message, or a mid that was not below it
-	stored   int64 // mid of the last stored message; valid once loaded
+	released int64 // high-water mark: at least the ID of the last emitted message
+	stored   int64 // ID of the last stored message; valid if loaded is set
 	extra    *extra
 
-	slot        // the first sink's subscribers; count 0: none
-	state state // bits
+	slot  // subscribers of the first sink; unused if count is 0
+	state state
 
-	pattern bool // key is one; guarded by the lock of the patterns, in no bucket
+	// pattern means that key is a pattern. Such a channel is in no bucket, and is guarded by
+	// patterns.mu. The field never changes.
+	pattern bool
 }
 
 type state uint16
 
 const (
-	loaded    state = 1 << iota // stored is known
-	scheduled                   // a loader or the appender has it or will have it
-	used                        // something was released
-	staying                     // it is among those that its bucket keeps
-	doubtful                    // the store may hold what was not released: look before the next append
-	relayed                     // another node gives its messages their order: they come by Feed. It stays until Unrelay
-	placed                      // with relayed: released is a place in that order
-	behind                      // the store may hold what was not released, and nobody will say so: read on from released
-	fedAnew                     // with relayed: the feed has begun, and no stored message has come by it
-	unowned                     // others may give the key's messages their order: the store is to be asked first
+	loaded    state = 1 << iota // Channel.stored is valid
+	scheduled                   // a loader or an appender is working on the channel, or has it in its queue
+	used                        // a message has been emitted
+	staying                     // the channel is in bucket.kept
+	doubtful                    // an append has an unknown outcome; read the store before the next one
+	relayed                     // another node orders the key, and its messages arrive through Feed
+	placed                      // with relayed: Channel.released is a position in the owner's order
+	behind                      // the store may have messages that were not emitted here and must be read
+	fedAnew                     // with relayed: the feed has begun, but has not delivered a stored message yet
+	unowned                     // the key has not been claimed, so another node may be ordering it
 	unclaimed                   // an append is in progress that did not claim the key: see unclaimed.go
 )
 
-// certain tells whether what is known of the store holds.
+// certain reports whether the channel knows the key's last stored message and is not a relay.
 func (s state) certain() bool { return s&(loaded|doubtful|relayed|behind) == loaded }
 
-// minting tells whether messages can be given their order.
+// minting reports whether the channel can assign IDs without asking the store.
 func (s state) minting() bool { return s.certain() && s&unowned == 0 }
 
-// withoutPlace takes away what is known of what was released and stored.
+// withoutPlace is a mask that clears all knowledge about emitted and stored messages.
 const withoutPlace = ^(loaded | used | doubtful | placed | behind)
 
-// slot is what a channel knows of one sink's subscribers.
+// A slot describes a channel's subscribers in one sink.
 type slot struct {
-	count uint32 // how many
-	ref   uint32 // what the sink calls them
+	count uint32 // number of listeners
+	ref   uint32 // the sink's name for this set of subscribers
 	sink  SinkID
 }
 
-// extra is what few channels need at a time.
+// extra contains the fields that only few channels need at any time.
 type extra struct {
-	slots []slot     // of all sinks but the first
-	queue []*pending // pushes that wait for a loader or the appender, in order
+	slots []slot     // slots of all sinks but the first
+	queue []*pending // pushes that wait for a loader or an appender, in order
 
-	followers int // of those that the slots count, who only waits for stored messages
+	followers int // blocking reads; included in the counts of the slots
 	pins      int // reads of the store that count as listeners, and are in no slot
-	links     int // of those that the slots count, other nodes that follow
-	afar      int // likewise, connections of those nodes
+	links     int // other nodes that follow the key; included in the counts of the slots
+	afar      int // subscribers on those nodes; included in the counts of the slots
 
-	doubt message.Span // valid while doubtful: from the first to the last mid of those of which nobody knows whether they are stored
+	doubt message.Span // range of the IDs with an unknown outcome; valid while doubtful is set
 
 	ended chan struct{} // closed when the unclaimed append ends; nil if no resume waits for that
 
-	held  []*message.Message // by mid: what was fed while nothing could be released
-	bytes int                // of held
-	looks bool               // a timer will have the store read again
-	again bool               // the store is to be read to its end once more: who reads it now may have passed what is missing here
+	held  []*message.Message // messages of the feed that cannot be emitted yet, in ID order
+	bytes int                // payload size of held
+	looks bool               // a timer will start another read of the store
+	again bool               // the read in progress may have missed messages, and must be repeated
 }
 
 // Key returns the key of c, or the text of the pattern, which never changes.
 func (c *Channel) Key() string { return c.key }
 
-// Pattern tells whether c is of a pattern, which never changes: what it is posted are messages of
-// keys that match.
+// Pattern reports whether c belongs to a pattern, which never changes. The messages posted for such
+// a channel are those of the matching keys.
 func (c *Channel) Pattern() bool { return c.pattern }
 
-// more returns c's extra, made if need be.
+// more returns c.extra, and allocates it if necessary.
 func (c *Channel) more() *extra {
 	if c.extra == nil {
 		c.extra = new(extra)
@@ -112,20 +118,21 @@ func (c *Channel) more() *extra {
 	return c.extra
 }
 
-// waits tells whether pushes wait in c.
+// waits reports whether pushes are waiting in c.
 func (c *Channel) waits() bool { return c.extra != nil && len(c.extra.queue) > 0 }
 
-// idle tells whether nothing of c is under way, so that a live-only message may be released at once.
+// idle reports whether c has no work in progress, so that an unstored message may be emitted at
+// once.
 func (c *Channel) idle() bool { return c.state&scheduled == 0 && !c.waits() }
 
-// tidy drops c's extra if there is nothing in it.
+// tidy frees c.extra if it is empty.
 func (c *Channel) tidy() {
 	if x := c.extra; x != nil && len(x.slots) == 0 && len(x.queue) == 0 && x.followers == 0 && x.pins == 0 && x.links == 0 && len(x.held) == 0 && !x.again && !x.looks && c.state&(doubtful|unclaimed) == 0 {
 		c.extra = nil
 	}
 }
 
-// unused tells whether c can be forgotten.
+// unused reports whether c can be forgotten.
 func (c *Channel) unused() bool { return c.listeners() == 0 && c.idle() && c.state&relayed == 0 }
 
 // own counts the subscribers that are connections of this node.
@@ -144,7 +151,7 @@ func (c *Channel) receivers() int {
 	return c.subscribers() - c.extra.links
 }
 
-// subscribers counts the subscribers and the nodes that follow.
+// subscribers counts the subscribers and the other nodes that follow the key.
 func (c *Channel) subscribers() int {
 	if c.extra == nil {
 		return int(c.count)
@@ -152,7 +159,7 @@ func (c *Channel) subscribers() int {
 	return c.listeners() - c.extra.followers - c.extra.pins
 }
 
-// listeners counts subscribers, followers and pins.
+// listeners counts subscribers, other nodes, blocking reads and pins.
 func (c *Channel) listeners() int {
 	n := int(c.count)
 	if c.extra != nil {
@@ -179,8 +186,8 @@ func (c *Channel) find(sink SinkID) *slot {
 	return nil
 }
 
-// join counts one more subscriber, or follower, of sink and returns what the sink calls them: spare if they
-// are its first here.
+// join adds a listener in sink and returns the sink's ref for c. If the listener is the sink's
+// first, spare becomes the ref.
 func (c *Channel) join(sink SinkID, spare uint32) (ref uint32) {
 	s := c.find(sink)
 	switch {
@@ -197,7 +204,7 @@ func (c *Channel) join(sink SinkID, spare uint32) (ref uint32) {
 	return s.ref
 }
 
-// leave counts one less.
+// leave removes a listener of sink.
 func (c *Channel) leave(sink SinkID) {
 	s := c.find(sink)
 	if s == nil {
@@ -211,7 +218,7 @@ func (c *Channel) leave(sink SinkID) {
 	c.tidy()
 }
 
-// each calls f for every sink with subscribers or followers.
+// each calls f for every sink that has listeners of c.
 func (c *Channel) each(f func(slot)) {
 	if c.count > 0 {
 		f(c.slot)

@@ -11,48 +11,54 @@ import (
 	"gopush/internal/message"
 )
 
-// How far above a floor that is ahead of the clock mids begin; in which part of the time they go on; and how far.
+// While the floor is ahead of the clock, IDs begin creepFirst above the floor, advance at
+// 1/creepShare of the speed of the clock, and stop at creepMost above the floor. See crept.
 const (
 	creepFirst = int64(5 * time.Millisecond / message.MidTick)
 	creepShare = 64
 	creepMost  = int64(35 * time.Millisecond / message.MidTick)
 )
 
-// How far ahead of the clock the mid limit is written, and how close to it the clock may
-// come before it is renewed.
+// A new ID limit is limitAhead ahead of the clock. It is renewed when the clock comes within
+// limitRenew of it.
 const (
 	limitAhead   = 10 * time.Second
 	limitRenew   = 5 * time.Second
-	limitReserve = time.Second // for keys that are ahead of the clock
-	limitRetry   = time.Second // between renewals that fail
+	limitReserve = time.Second // range below the limit for keys that are ahead of the clock
+	limitRetry   = time.Second // pause after a failed renewal
 
-	// Where other nodes begin above this one's limit, now and then.
+	// A cluster uses shorter distances, because in each new epoch the other nodes begin above this
+	// node's limit.
 	sharedAhead   = 2 * time.Second
 	sharedRenew   = time.Second
 	sharedReserve = 250 * time.Millisecond
 )
 
-// clock mints mids. It mints none above a limit that the store has first been told, so that
-// after a crash, with whatever clock, no mid that a client holds is passed again.
+// A clock assigns message IDs. It assigns none above a limit that it has written to the store
+// beforehand. After a crash, new IDs are therefore above all that clients have seen, even if the
+// system clock is wrong.
 type clock struct {
 	now   func() time.Time
 	node  string
-	store Limits // nil: nothing outlives the process
-	epoch *epoch // nil: the store is this process's alone
+	store Limits // nil if the store keeps no limits
+	epoch *epoch // nil if the store is not shared
 
-	ahead, renewAt, reserve int64         // limitAhead, limitRenew, limitReserve in ticks of a mid; set at start, never changed
-	timeout                 time.Duration // of a renewal in the background: pushes may wait for it; set at start, never changed
+	// These are limitAhead, limitRenew and limitReserve, or their shared variants, in ID units.
+	// They never change.
+	ahead, renewAt, reserve int64
+	// timeout limits a background renewal, because pushes may be waiting for it. It never changes.
+	timeout time.Duration
 
-	floor atomic.Int64  // no mid is minted at or below
-	begun atomic.Int64  // mid: when floor came to be
-	mu    chan struct{} // one renewal at a time has the one place in it; who waits for it gives up in time
-	limit atomic.Int64  // no mid is minted above
+	floor atomic.Int64  // lower bound: all assigned IDs are above it
+	begun atomic.Int64  // when floor was last set, as an ID
+	mu    chan struct{} // lock for renewals; a channel, so that waiting can be canceled
+	limit atomic.Int64  // upper bound for assigned IDs
 	stuck atomic.Bool   // the last renewal failed
-	renew chan struct{} // room for one: the limit should move
+	renew chan struct{} // requests a renewal; capacity 1
 	log   *slog.Logger
 }
 
-// newClock reads the limits that were written and writes the first of its own.
+// newClock reads the stored ID limits and writes this node's first limit.
 func newClock(ctx context.Context, cfg Config) (*clock, error) {
 	k := &clock{
 		now: cfg.Now, node: cfg.Node, mu: make(chan struct{}, 1), renew: make(chan struct{}, 1), log: cfg.Log, timeout: cfg.StoreTimeout,
@@ -75,26 +81,28 @@ func newClock(ctx context.Context, cfg Config) (*clock, error) {
 	if epochs, ok := cfg.Store.(Epochs); ok && !cfg.Instant {
 		k.epoch = newEpoch(epochs, cfg.StoreTimeout)
 		if limit > 0 {
-			k.unquiet() // an earlier process may have given something up
+			k.unquiet() // an abandoned append of an earlier process may still arrive
 		}
 	}
 	switch {
 	case cfg.Owns == nil && k.epoch != nil:
-		return k, k.leave(ctx, 0) // what an earlier process of this node has not told the store yet is refused
+		// A new epoch lets this process lock out late appends of an earlier one.
+		return k, k.leave(ctx, 0)
 	case cfg.Owns == nil:
 		return k, k.advance(ctx, 0)
 	}
-	// No further than the clock: others begin above it. There are some mids below for who is pushed to first when the store is away; a node
-	// that cannot write now begins without.
+	// The first limit is not ahead of the clock, because other nodes begin above it. It still
+	// leaves some IDs for the first pushes if the store becomes unreachable. A node that cannot
+	// write now starts without a limit.
 	_ = k.move(ctx, max(limit, message.MidAt(k.now())), 0, 0)
 	return k, nil
 }
 
-// most returns a mid that no clock which is not far from this one has passed.
+// most returns an upper bound for the IDs of any node whose clock is close to this one.
 func (k *clock) most() int64 { return max(message.MidAt(k.now()), k.floor.Load()) + 2*k.ahead }
 
-// reach returns once mids up to mid may be given, or why they may not. The owner of a key needs
-// it after another node, whose limit was higher.
+// reach raises the limit if necessary, so that IDs up to mid may be assigned. A key's new owner
+// needs this if the previous owner had a higher limit.
 func (k *clock) reach(ctx context.Context, mid int64) error {
 	if k.reaches(k.now(), mid) {
 		return nil
@@ -102,29 +110,29 @@ func (k *clock) reach(ctx context.Context, mid int64) error {
 	return k.advance(ctx, mid)
 }
 
-// reaches tells whether mids up to mid may be given, and do not fall behind now.
+// reaches reports whether IDs up to mid may be assigned, and the limit need not be raised to keep
+// up with now.
 func (k *clock) reaches(now time.Time, mid int64) bool { return mid <= k.limit.Load() && !k.late(now) }
 
-// late tells that mids would fall behind now, and that moving the limit may help: nothing
-// was pushed for a while. Whoever may block calls reach first.
+// late reports whether the limit would keep IDs behind now, and the last renewal did not fail. This
+// happens after a period without pushes. A caller that may block should then call reach first.
 func (k *clock) late(now time.Time) bool {
 	return !k.stuck.Load() && message.MidAt(now) > k.limit.Load()-k.reserve
 }
 
-// advance makes a new limit durable, some time above the clock and above mid, then allows
-// mids up to it.
+// advance raises the limit well above both the clock and mid, unless it is high enough already.
 func (k *clock) advance(ctx context.Context, mid int64) error {
 	return k.move(ctx, max(message.MidAt(k.now()), k.floor.Load(), mid), k.renewAt, k.ahead)
 }
 
-// move makes a limit durable that is ahead of least, unless the one that there is is far enough ahead of it.
+// move sets the limit to least+ahead, unless it is already at least least+enough.
 func (k *clock) move(ctx context.Context, least, enough, ahead int64) error {
 	if err := k.lock(ctx); err != nil {
 		return err
 	}
 	defer k.unlock()
 	if least <= k.limit.Load()-enough {
-		return nil // somebody else did it meanwhile
+		return nil // another goroutine has raised it in the meantime
 	}
 	err := k.set(ctx, least+ahead)
 	k.stuck.Store(err != nil)
@@ -142,7 +150,7 @@ func (k *clock) lock(ctx context.Context) error {
 
 func (k *clock) unlock() { <-k.mu }
 
-// set makes limit durable, and allows mids up to it. mu is held.
+// set stores limit durably, and then allows IDs up to it. The caller holds mu.
 func (k *clock) set(ctx context.Context, limit int64) error {
 	if k.epoch != nil {
 		return k.setIn(ctx, Epoch{Number: k.epoch.owner.Load().Epoch}, limit)
@@ -154,12 +162,12 @@ func (k *clock) set(ctx context.Context, limit int64) error {
 	return nil
 }
 
-// midsOf returns how many ticks of a mid make d.
+// midsOf converts d to a difference of message IDs.
 func midsOf(d time.Duration) int64 { return int64(d / message.MidTick) }
 
-// time is now as mids tell it: below the limit by a reserve that the keys that are ahead
-// of it can use. When the limit cannot be moved because the store fails, mids fall behind the
-// clock instead of passing the limit: they are an order before they are a time.
+// time converts now to an ID. The result stays below the limit by a reserve for keys that are
+// ahead. If the limit cannot be raised because the store fails, IDs fall behind the clock instead
+// of passing the limit: their order matters more than their time.
 func (k *clock) time(now time.Time) int64 {
 	return max(k.crept(now), min(message.MidAt(now), k.limited()-k.reserve))
 }
@@ -167,14 +175,15 @@ func (k *clock) time(now time.Time) int64 {
 // lags reports whether the limit keeps new IDs behind the clock.
 func (k *clock) lags(now time.Time) bool { return k.time(now) < message.MidAt(now) }
 
-// rise has no mid be minted at or below floor.
+// rise ensures that all later IDs are above floor.
 func (k *clock) rise(floor int64) {
 	k.begun.Store(message.MidAt(k.now()))
 	k.floor.Store(max(k.floor.Load(), floor))
 }
 
-// crept returns from where mids are minted while the floor is ahead of the clock: some way above it, and slowly on. So there are mids between messages that
-// come after each other, for live-only ones while it is in doubt whether the last one is stored.
+// crept returns the lowest ID to assign while the floor is ahead of the clock. It starts somewhat
+// above the floor and advances slowly. This leaves free IDs between consecutive messages, which
+// unstored messages need while the later message is in doubt.
 func (k *clock) crept(now time.Time) int64 {
 	floor := k.floor.Load()
 	if floor == 0 {
@@ -183,13 +192,15 @@ func (k *clock) crept(now time.Time) int64 {
 	return floor + min(max(message.MidAt(now)-k.begun.Load(), 0)/creepShare+creepFirst, creepMost)
 }
 
-// limited returns the limit; where none was written yet the highest mid: before there is one, above the clock, there is no mid.
+// limited returns the limit, or the highest possible ID if no limit has been written yet. In that
+// case no ID is assigned until a limit above the clock exists.
 func (k *clock) limited() int64 {
 	return cmp.Or(k.limit.Load(), math.MaxInt64)
 }
 
-// furthest is now as mids tell it, and all that they may be ahead of that: where they begin above a floor that is ahead of the clock that may be
-// anything up to the limit.
+// furthest returns the highest ID that the clock may have reached. Normally that is the current
+// time, capped by the limit. While the floor is ahead of the clock, or barely behind it, it is the
+// limit.
 func (k *clock) furthest() int64 {
 	now := message.MidAt(k.now())
 	if now < k.floor.Load()+creepMost {
@@ -198,9 +209,9 @@ func (k *clock) furthest() int64 {
 	return min(now, k.limited())
 }
 
-// next mints the mid after last at now, or returns false: there is none left below the limit.
+// next returns the ID that follows last at the time now. ok is false if that ID exceeds the limit.
 func (k *clock) next(now time.Time, last int64) (mid int64, ok bool) {
-	mid = align(max(k.time(now), last+message.MidStep)) // time is above the floor
+	mid = align(max(k.time(now), last+message.MidStep)) // k.time is above the floor
 	limit := k.limit.Load()
 	if message.MidAt(now) > limit-k.renewAt {
 		k.requestRenewal()
@@ -216,10 +227,11 @@ func (k *clock) requestRenewal() {
 	}
 }
 
-// align returns the last mid that is not above mid.
+// align rounds mid down to a multiple of message.MidStep.
 func align(mid int64) int64 { return mid &^ (message.MidStep - 1) }
 
-// run renews the limit whenever a mint came close to it, and what this node owns now and then.
+// run renews the limit on request until ctx ends. Once a day it also invalidates all claims, so
+// that they are repeated before the store forgets them.
 func (k *clock) run(ctx context.Context) {
 	daily := time.NewTicker(ownAgain)
 	defer daily.Stop()
@@ -244,7 +256,7 @@ func (k *clock) run(ctx context.Context) {
 	}
 }
 
-// advanceInTime is advance to no mid in particular, given up in time for the pushes that wait for it.
+// advanceInTime renews the limit with a timeout, because pushes may be waiting for it.
 func (k *clock) advanceInTime(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, k.timeout)
 	defer cancel()

@@ -1,103 +1,205 @@
-// Package channel decides the order of messages: which clients subscribe to which key, which message of a key follows which, and when a push is
-// done.
+// Package channel orders the messages of each key. It assigns message IDs, stores messages, hands
+// them to the key's subscribers in ID order, and decides when a push is acknowledged.
 //
-//	Publish ─> bucket ─> channel ── unstored ───────────────────────┐
-//	                        │                                       ├─> release in the order of IDs ─> Sink.Post
-//	                        └─ stored: wait ─> appender ─> Store ───┘
-//	Subscribe ─> bucket ─> channel: from this ID on, everything is posted
+//	Publish ─> bucket ─> channel ── unstored ─────────────────────┐
+//	                        │                                     ├─> emit ─> Sink.Post
+//	                        └─ stored ─> appender ─> Store ───────┘
 //
-// It promises:
+// The package guarantees the following:
 //
-//   - The messages of a key are released in the order of their IDs.
-//   - A stored push is answered after its commit.
-//   - A subscriber is posted every message above the barrier that it got from Subscribe.
-//   - A channel without subscribers and pushes uses no memory, except for a few thousand that were stored to last.
+//   - The messages of a key are emitted in the order of their IDs.
+//   - A stored push is acknowledged only after the store has committed it.
+//   - A subscriber is posted every message above the start ID that Subscribe returned.
+//   - A key without subscribers and pushes uses no memory, except for a few thousand recently used
+//     keys.
 //
-// The package does not know sockets or the formats of messages: a subscriber is a number that a Sink understands.
+// The package knows neither sockets nor message formats: a subscriber is a number that a [Sink]
+// understands. To write a store, start at [Store].
 //
-// # Words
+// # Terms
 //
-//	channel    the node's object for one key
-//	hub        all channels of a node
-//	bucket     a part of the channels, by the seeded hash of the key, with one lock
-//	sink       gets released messages for its subscribers: an event loop, or the links to other nodes
-//	mid, prev  ID of a message, and of the key's previous stored message
-//	live only  unstored: a message with expire 0
-//	release    give a message to the sinks that have subscribers of its key
-//	barrier    where a subscription begins: messages above it will be posted, those up to it are in the store or were unstored
-//	relay      a channel whose key another node owns; its messages come from there
+// The names in the code are given in parentheses where they differ.
+//
+//   - A channel is the node's object for one key. The hub contains all channels of a node.
+//   - A bucket is a shard of the hub, selected by a seeded hash of the key. It has one lock.
+//   - A sink receives emitted messages for its subscribers. It is an event loop, or the links to
+//     other nodes.
+//   - A message has an ID (mid), and the ID of the key's previous stored message (prev).
+//   - An unstored message (live) has an expiry of 0. It is emitted, but never stored.
+//   - To emit (release) a message is to post it to the sinks that have subscribers of its key.
+//   - The high-water mark (Channel.released) is the ID up to which a key has been emitted.
+//   - The start ID (barrier) is where a subscription begins. Messages above it will be posted.
+//     Messages up to it are in the store, or were unstored.
+//   - A listener is a subscriber, a blocking read, another node that follows the key, or a pin that
+//     a resume holds while it reads the store.
+//   - A relay is a channel whose key another node owns. The feed is the sequence of messages that
+//     the owner sends to it over a link.
+//   - To claim a key is to register this node as its owner in a shared store. A claim is valid for
+//     one epoch at most (epoch.go).
+//   - An append is in doubt while the node does not know whether the store has applied it.
+//
+// # States of a key
+//
+// A channel is in one of five states. The code has no variable for them: they are combinations of
+// the bits in Channel.state.
+//
+//	           push, or another node follows         push to be stored
+//	┌──────┐             ┌─────────┐  end read  ┌─────────┐         ┌───────────┐
+//	│ cold │────────────>│ syncing │───────────>│ leading │────────>│ appending │
+//	└──────┘             │         │<───────────│         │<────────│           │
+//	                     └─────────┘  the store └─────────┘ stored, └───────────┘
+//	                      │   ^   ^   has more    │         or refused    │
+//	                      │   │   └───────────────│───────────────────────┘
+//	             end read │   │ gap in the feed,  │    conflict, or unknown outcome
+//	           (of relay) │   │ or this node      │
+//	                      v   │ becomes the owner │
+//	                    ┌───────────┐             │ another node becomes the owner
+//	                    │ following │<────────────┘
+//	                    └───────────┘
+//
+// The states and their bits are:
+//
+//   - cold (neither loaded nor relayed): The last stored ID is not known. A push goes to a loader
+//     first, unless it can be appended unclaimed.
+//   - syncing (scheduled for a loader, or behind or doubtful): A loader claims the key if
+//     necessary, reads the store, and emits the messages that listeners have not seen. Pushes wait,
+//     and messages of the feed are held back. If the read fails, a channel with listeners tries
+//     again after a second.
+//   - leading (loaded, and none of scheduled, behind, doubtful and relayed): This node orders the
+//     key, and has emitted every stored message that it knows of. An unstored message is emitted at
+//     once.
+//   - appending (scheduled for an appender): One append is waiting or in progress. Later pushes
+//     wait for it, including unstored ones.
+//   - following (relayed, and placed once its position is known): Another node orders the key.
+//     Messages arrive through [Hub.Feed] (relay.go).
+//
+// The bit unowned is independent of these states. It means that the key is not claimed in the
+// current epoch, so the next push goes through syncing or is appended unclaimed. A cold channel
+// becomes a relay directly if another node owns its key. A channel that nobody uses is forgotten,
+// unless it is a relay.
+//
+// # Rules that keep messages in order
+//
+//   - Emit before unlocking. Sink.Post is called with the bucket locked, and that lock keeps the
+//     key's order. Store calls and Sink.Flush are made without the lock.
+//   - One goroutine works on a key at a time. The bit scheduled gives the channel to one loader or
+//     one appender, so at most one append per key is in progress, apart from abandoned ones.
+//   - Keep the high-water mark through every failure while anybody listens. A channel that forgot
+//     it would skip the messages stored in the meantime, and no client would notice.
+//   - Claim, then read, then emit. Only after the claim is the store's answer complete, and only
+//     then may an unstored message get an ID above the last stored one.
+//   - A new epoch causes no store call for a key until its next push. It only sets unowned in every
+//     channel. The same happens once a day, so that the store does not forget the claims.
+//   - Unstored messages are still emitted while the store is unreachable. In a cluster, this holds
+//     for claimed keys. A single node also does it for other keys, unless an abandoned append may
+//     still reach a shared store. If an append is in doubt, unstored messages get IDs below it.
+//   - Never skip a stored message silently. If subscribers have missed one that cannot be posted in
+//     order, they are disconnected. They resume, and get the message or a gap notice.
 //
 // # Storing
 //
-// One append per key is in progress. It has all pushes that came during the previous one; mid and prev are assigned when it is built. An unstored
-// message gets them when it is released: at once, or after a stored push of the same key that is in progress, at most StoreTimeout later. The order
-// then is that of the pushes.
+// An append contains all pushes that arrived during the previous one. IDs and prev are assigned
+// when the append is built. An unstored message is emitted at once, unless a stored push to the
+// same key is in progress. Then it waits for that push, at most for StoreTimeout, so that messages
+// keep the order of their pushes.
 //
-// One appender stores for all keys (appender.go). It never reads from the store: loaders do that (load.go), so that no unstored message waits for
-// another key's commit. It is woken when an event loop has started all pushes that it read, so that pushes that came together are stored together.
-// If the store never waits (Config.Instant), the pushing goroutine does the appender's work.
+// An appender stores the pushes of many keys in one call (appender.go). A local store has one
+// appender, and a shared store has eight. Appenders are woken when an event loop has started all
+// the pushes that it has read, so that pushes that arrived together are stored together. If the
+// store never blocks (Config.Instant), the pushing goroutine does the work itself.
 //
-// After ErrUnknown, the message may be in the store, or get there later. The push fails, and the hub reads the key's last message and releases what
-// it finds, before anything else of the key. Otherwise a subscriber that has a higher ID would never get it, although the caller who repeats the
-// push is told that it is stored. If the store cannot answer within StoreTimeout, unstored messages get IDs below that of the unknown message, or
-// fail if there is no room, until no append that was given up can reach the store any more.
+// An appender reads the store only to resolve a conflict with another node. All other reads before
+// an append are made by loaders (load.go), so that no unstored message waits for another key's
+// commit. With a shared store, up to 512 loaders run at a time, and their claims and lookups are
+// combined into batch calls (batcher.go). A stored push to a key without listeners usually needs no
+// loader: it is appended without a claim, in one round trip (unclaimed.go).
 //
-// Idempotency keys are stored with their message, never in the memory of a node: a push can be repeated at any node, also after a crash. Nothing is
-// released for a duplicate. If its ID is higher than what the hub knows, another node has stored it, so the hub reads the store first. Entries
-// behind a duplicate in the same append refer to an ID that does not exist, and are built again.
+// After ErrUnknown, the message may be in the store, or may arrive there later. The push fails, and
+// the hub reads the key and emits what it finds before any other message of the key. Otherwise a
+// subscriber that had seen a higher ID would never get the message, although a retry of the push
+// would report it as stored. If the store does not answer within StoreTimeout, unstored messages
+// get IDs below that of the message in doubt, or fail if no such ID is left. This lasts until no
+// abandoned append can reach the store any more.
+//
+// Idempotency keys are stored with their message, never in the memory of a node. A push can
+// therefore be retried at any node, even after a crash. A duplicate emits nothing. If its original
+// ID is higher than any that the hub knows, another node has stored it, so the hub reads the store
+// first. Entries that follow a duplicate in the same append refer to an ID that does not exist, and
+// are built again.
 //
 // # IDs after a crash
 //
-// A node assigns no ID above a limit that it has written to the store before (clock.go). After a restart, IDs begin above every limit found there,
-// so an ID that a client has, also of an unstored message, is never assigned again. If the store fails, the limit stays: IDs fall behind the clock,
-// and unstored messages are still delivered. The limit moves only when IDs come close to it, so an idle node writes nothing, and the first push
-// after a pause waits for it. The clock is a parameter, so that tests can set it. Within a process it never goes back.
+// A node assigns IDs only up to the ID limit, which it has written to the store beforehand
+// (clock.go). After a restart, IDs begin above every limit found there. An ID that a client has
+// seen is thus never assigned again, even if its message was unstored. If the store fails, the
+// limit stays where it is: IDs fall behind the clock, and unstored messages are still delivered.
+// The limit is raised only when IDs come close to it, so an idle node writes nothing, and the first
+// push after a pause waits for that write. The clock is a parameter, so that tests can set it.
+// Within a process it never goes back.
 //
 // In a cluster, the IDs of stored messages never fall behind the clock, because a client that
 // subscribes while the store and the key's owner do not answer starts at a position that is taken
-// from the clock. Such an ID may pass the limit. Later unstored messages of that key then fail until
-// the limit has been moved.
+// from the clock. Such an ID may pass the limit. Later unstored messages of that key then fail
+// until the limit has been raised.
 //
 // # IDs that the caller chooses
 //
-// XADD can ask for an ID. It must be at most an hour ahead of the clock, above all stored messages, and above what was released to current
-// subscribers: below their barrier they would miss it. Without subscribers, only stored messages count, so that a stream of old IDs can be copied.
-// One case has no gap notice: an offline client that has a higher ID of an unstored message does not get the new one.
+// XADD can ask for an ID. The ID must be at most an hour ahead of the clock, and above all stored
+// messages. If the key has subscribers, it must also be above the high-water mark, or they would
+// miss the message. Without subscribers, only stored messages count, so that a stream with old IDs
+// can be copied. One case has no gap notice: an offline client that has seen an unstored message
+// with a higher ID does not get the new message.
 //
-// A key that is ahead of the clock continues with its last ID plus 4. Neither its bucket nor the limit changes: one such ID would otherwise move all
-// keys of the bucket ahead, also after a restart. This is safe because stored IDs are read from the store before a key gets new ones. For an
-// unstored message of such a key, the limit is moved first, and the bucket remembers its ID when the channel is forgotten.
+// A key that is ahead of the clock continues with its last ID plus 4. Neither its bucket nor the
+// limit changes, because one such ID would then move all keys of the bucket ahead, even after a
+// restart. This is safe because the store checks every new ID against the key's last one. For an
+// unstored message of such a key, the limit is raised first, and the bucket remembers the ID when
+// the channel is forgotten.
 //
 // # Resume
 //
-// The barrier of a subscriber is the last released ID. The subscriber first subscribes, then reads pages of 64 KiB (or one message) from the store,
-// up to the last released ID. A page never goes further: there may be stored messages before which unstored ones are still to be posted. What is
-// posted meanwhile waits, and both are merged by ID (package gateway). When the store was read up to the last released ID and nothing that waited was
-// dropped above it, the subscriber is live. So a backlog of any length ends, also while new messages keep coming.
+// The start ID of a subscriber is the high-water mark. A resuming client first subscribes, and then
+// reads pages of 64 KiB (or one larger message) from the store, up to the high-water mark. A page
+// never goes further, because unstored messages may still have to be posted before the stored ones
+// above the mark. Messages that are posted in the meantime wait, and package gateway merges both
+// sequences by ID. The subscriber has caught up when it has read the store up to the high-water
+// mark, and no waiting message above that mark was dropped. So a backlog of any length ends, even
+// while new messages keep arriving.
 //
-// If the store later has an older message than what was released (an append that was given up and arrived late), subscribers have missed it. They
-// are disconnected before anything else is posted. They resume and get it.
+// Most backlogs fit on one page. [Hub.ResumeShort] reads them in one round trip if the store
+// implements [Backlogs] (backlog.go). If the store is [Replicated], a resume waits for the replicas
+// before it returns a message that is less than a minute old and that the channel does not know
+// yet, because a failover could still lose it (replicated.go).
+//
+// An abandoned append may reach the store after messages with higher IDs were emitted. Subscribers
+// have then missed its message. They are disconnected before anything else is posted, and get the
+// message when they resume.
 //
 // # Loading and forgetting channels
 //
-// A channel reads its last stored ID from the store once: before its first stored push, its first resume, or its first push with subscribers.
-// Subscribing without a resume never waits for the store. A channel that is not used is forgotten, except for the 16 of each bucket that were used
-// last and know their last ID: without them, the store would be asked for each push to a busy key, which took 15 to 30 % of the CPU time of a push.
-// An unstored push to a key without a channel changes nothing.
+// A channel learns its last stored ID once: at its first stored push, its first resume, or its
+// first push with subscribers. Subscribe never waits for the store. An unused channel is forgotten,
+// except that each bucket keeps up to 16 recent ones that know their last ID. Without them, the
+// store would be read for each push to a busy key, which took 15 to 30 % of the CPU time of a push.
+// An unstored push to a key without a channel creates no channel.
 //
 // # Patterns and blocking reads
 //
-// A pattern (PSUBSCRIBE) is a channel outside the buckets. The list of patterns is replaced as a whole. Each released message is compared with all
-// patterns under the lock of its bucket: 128 patterns that do not match take 0.6 µs, hence MaxPatterns. A pattern has no barrier, cannot resume, and
-// prev means nothing to it. If others of its event loop have the same pattern, a new subscriber may also get what was released just before.
+// A pattern (PSUBSCRIBE) is a channel outside the buckets. The list of patterns is copied on every
+// change. Each emitted message is compared with all patterns under the lock of its bucket. This
+// takes 0.6 µs for 128 patterns that do not match, which is the reason for MaxPatterns. A pattern
+// subscription has no start ID, cannot resume, and ignores prev. If its event loop already has the
+// same pattern, a new subscriber may also get messages that were emitted just before it subscribed.
 //
-// A blocking read (XREAD BLOCK) follows its keys like a subscriber, but is not counted as one and gets stored messages only. It wakes up, compares
-// IDs, and reads the store if necessary. It also learns the key's last stored ID immediately, so that waiting at the end of a busy stream needs no
-// read.
+// A blocking read (XREAD BLOCK) follows its keys like a subscriber, but is not counted as one and
+// uses stored messages only. It wakes up, compares IDs, and reads the store if necessary. Follow
+// also returns the key's last stored ID, so that waiting at the end of a busy stream needs no read.
 //
 // # Keys of other nodes
 //
-// Before a client subscribes, messages of the key must arrive at this node, wherever they are pushed: its owner is followed, or, at a new owner, the
-// store is read. That may take up to StoreTimeout. Then the client subscribes anyway, and gets from the store what it misses until the owner can be
-// followed. relay.go has what a relay does, epoch.go how a node becomes the owner of a key.
+// Before a client subscribes, this node must receive the key's messages, whichever node they are
+// pushed on. So the node follows the key's owner or, if it has just become the owner, reads the
+// store. That may take up to StoreTimeout. After that time the client subscribes anyway, and the
+// messages that it misses until the owner can be followed are read from the store. relay.go
+// describes relays, and epoch.go describes how a node becomes the owner of a key.
 package channel

@@ -7,11 +7,13 @@ import (
 	"gopush/internal/message"
 )
 
-// A push with an idempotency key that was stored before is answered with the first mid, and nothing is released. Who stored it is asked:
-// the store, which knows keys of pushes whose outcome nobody was told, and of other owners. Pushes built after a duplicate
-// chain to a mid that is not there, so they are built again; duplicates among them keep their place and are not asked about again.
+// A push whose idempotency key was stored before is acknowledged with the original ID, and nothing
+// is emitted. Only the store detects duplicates, because it also knows the pushes with an unknown
+// outcome and those of other owners. The entries after a duplicate refer to an ID that does not
+// exist, so they are built again. Duplicates among them keep their place in the queue, and are not
+// sent to the store again.
 
-// checkIdemKey refuses what no store could keep.
+// checkIdemKey rejects an idempotency key that is too long or belongs to an unstored message.
 func checkIdemKey(p *message.Push) error {
 	switch {
 	case len(p.IdemKey) > message.MaxIdemKeyBytes:
@@ -22,7 +24,7 @@ func checkIdemKey(p *message.Push) error {
 	return nil
 }
 
-// duplicateOf returns the first mid, if err is a *Duplicate; else 0.
+// duplicateOf returns the original ID if err is a *Duplicate, and otherwise 0.
 func duplicateOf(err error) (first int64) {
 	var d *Duplicate
 	if err != nil && errors.As(err, &d) {
@@ -31,17 +33,18 @@ func duplicateOf(err error) (first int64) {
 	return 0
 }
 
-// repeatsAs notes that p's IdemKey was stored as mid.
+// repeatsAs marks p as a duplicate of the message mid.
 func (p *pending) repeatsAs(mid int64) { p.repeats, p.mid = true, mid }
 
-// answerDuplicate answers a push that repeats another one.
+// answerDuplicate acknowledges p as a duplicate.
 func (p *pending) answerDuplicate() {
 	*p.receipt = message.Receipt{Mid: p.mid, Stored: true, Duplicate: true}
 	p.call.answered()
 }
 
-// requeueFrom puts w's pushes from the ith on back into the queue, of which the first result was taken. Those that the store has are
-// known from now on; first is that of the ith, 0: it is none, or is to be asked for again.
+// requeueFrom requeues w.pushes[i:], and marks those that the store reported as duplicates. The
+// caller has already taken the result of push i. first is the original ID if that push is a
+// duplicate, or 0 if it must be appended again.
 func (w *work) requeueFrom(i int, first int64) {
 	pushes := w.pushes[i:]
 	if first > 0 {

@@ -12,39 +12,59 @@ import (
 	"gopush/internal/message"
 )
 
-// Of the nodes that share a store one at a time owns a key. Before a node gives the key's messages their order it has the store say so, once in an epoch:
+// Among the nodes that share a store, only one owns a key at a time. A node claims a key in the
+// store once per epoch, before it orders the key's messages:
 //
-//	unowned ─ Own ─> owned ─ an epoch begins ─> unowned
-//	           └ *Owned: another node is the owner. It is no more once an epoch has begun
+//	unowned ─ Own ─> owned ─ a new epoch begins ─> unowned
+//	           └─ *Owned: another node owns the key; begin a new epoch and try again
 //
-// A node that does not know what became of an append owns the key anew, in its next generation, before it believes that what the store has not it never
-// will have: the store refuses by then what it has not carried out.
+// After an append with an unknown outcome, the node claims the key again in its next generation.
+// From then on the store refuses that append if it has not applied it yet. Only then can the node
+// conclude that a message that is missing from the store will never appear.
 //
-// Within an epoch one process mints a key's mids. It mints above all of the epochs before, since no limit of theirs is moved any more. And it knows all that was
-// stored in them, since the store takes nothing from an owner who is none any more. So no live-only message passes a stored one that its
-// node has not seen. The store's check of prev alone does not achieve that, since no store sees live-only messages: while two nodes acted as
-// owner, one of them could give an unstored message a higher ID than a stored message of the other, which connected clients then missed without
-// a notice (in a minute of faults with a static list of nodes: 112 messages lost, 248 unreported gaps, of 50,000 deliveries). A lease in the
-// registry was the alternative: it needs synchronized clocks, a wait as long as the lease at each change, and a registry that all can reach.
+// Within an epoch, one process assigns the IDs of a key. They are above all IDs of earlier epochs,
+// because the limits of those epochs can no longer be raised. The process also knows every message
+// stored in earlier epochs, because the store refuses appends of former owners. So no unstored
+// message overtakes a stored message that its node has not seen.
+//
+// The store's check of prev is not enough, because the store does not see unstored messages. While
+// two nodes acted as owner, one could give an unstored message a higher ID than a stored message of
+// the other, and connected clients missed the stored message without notice. In one minute of
+// faults with a static list of nodes, 50,000 deliveries had 112 lost messages and 248 unreported
+// gaps. The alternative, a lease in the registry, needs synchronized clocks, a wait for the whole
+// lease at each change, and a registry that all nodes can reach.
 
 const (
-	beginShare = 8                     // a node begins no more epochs within store_timeout: nodes that disagree take turns, and no mids run ahead of the clock
-	ownAgain   = 24 * time.Hour        // an owner has the store say so again, so that it does not forget it
-	lateMost   = 20 * time.Minute      // after an append was given up, or its process has ended, it may still reach the store: TCP tries for a quarter of an hour
-	epochAhead = 50 * time.Millisecond // how far above the floor of an epoch the first limit in it is: epochs are not to drive mids ahead of the clock
+	// beginShare is the most epochs that a node begins per store_timeout. Nodes that disagree thus
+	// take turns, and IDs do not run ahead of the clock.
+	beginShare = 8
+	// ownAgain is the interval at which claims are repeated, so that the store does not forget
+	// them.
+	ownAgain = 24 * time.Hour
+	// lateMost is how long an append may still reach the store after it was abandoned or its
+	// process ended. TCP retransmits for about 15 minutes.
+	lateMost = 20 * time.Minute
+	// epochAhead is the minimum distance between the floor of an epoch and its first limit. It is
+	// small, so that new epochs do not drive IDs ahead of the clock.
+	epochAhead = 50 * time.Millisecond
 )
 
-// errUnread is what a push fails with when messages of its key cannot be read that another node stored.
+// errUnread is the error of a push if the messages that another node stored for its key cannot be
+// read.
 var errUnread = fmt.Errorf("%w: what another node stored for the key could not be read", ErrUnavailable)
 
-// epoch is which one a node is in.
+// epoch is a node's view of the current epoch.
 type epoch struct {
-	store  Epochs
-	owner  atomic.Pointer[Owner] // this process, in its epoch; 0: none yet, or none at the moment. Who appends has it in the entries
-	disown func()                // has no key be this node's
-	quiet  atomic.Int64          // mid: from then on the store carries out nothing any more that this process, or one before it, gave up until now
-	every  time.Duration         // this node begins no more than one in that time; set at start, never changed
-	begun  time.Time             // when it last began one; guarded by the clock's mu
+	store Epochs
+	// owner identifies this process in claims and entries. Its Epoch is 0 before the first epoch
+	// and while the node changes epochs.
+	owner  atomic.Pointer[Owner]
+	disown func() // invalidates the claims of all channels
+	// quiet is the time, as an ID, after which no abandoned append of this process or an earlier
+	// one can reach the store.
+	quiet atomic.Int64
+	every time.Duration // minimum time between two epochs that this node begins; never changes
+	begun time.Time     // when this node last began an epoch; guarded by clock.mu
 }
 
 func newEpoch(store Epochs, timeout time.Duration) *epoch {
@@ -53,7 +73,8 @@ func newEpoch(store Epochs, timeout time.Duration) *epoch {
 	return e
 }
 
-// setIn makes a limit durable in the epoch in, or in the one that is by now, and allows mids up to it. mu is held.
+// setIn stores limit durably and then allows IDs up to it. If the epoch in is over, the node enters
+// the current one. The caller holds mu.
 func (k *clock) setIn(ctx context.Context, in Epoch, limit int64) error {
 	for {
 		is, err := k.epoch.store.SetLimitIn(ctx, in.Number, k.node, limit)
@@ -73,22 +94,25 @@ func (k *clock) setIn(ctx context.Context, in Epoch, limit int64) error {
 	}
 }
 
-// firstLimit is what the limit is in an epoch at first.
+// firstLimit returns the limit with which this node enters the epoch in.
 func (k *clock) firstLimit(in Epoch) int64 {
 	floor := max(in.Floor, k.floor.Load()) // at the start, the node's floor can be the higher one
 	return max(k.limit.Load(), floor+midsOf(epochAhead), message.MidAt(k.now())+k.ahead)
 }
 
-// lost tells whether the store had lost the limit of this node when an epoch began: others may mint in it what is not above. mu is held.
+// lost reports whether the store had lost this node's limit when the epoch in began. Other nodes
+// could then assign IDs in that epoch that are not above this node's. The caller holds mu.
 func (k *clock) lost(in Epoch) bool {
 	return in.Number != k.epoch.owner.Load().Epoch && in.Floor < k.limit.Load()
 }
 
-// enter has the node be in an epoch, and mint up to limit. With the floor above the limit, as yet, nothing is minted until no key is owned from before. mu
-// is held.
+// enter moves the node into the epoch in and allows IDs up to limit. The floor rises first and the
+// limit last, so that no ID is assigned until all old claims are invalid. The caller holds mu.
 func (k *clock) enter(in Epoch, limit int64) {
 	if before := k.epoch.owner.Load(); in.Number != before.Epoch {
-		k.epoch.owner.Store(&Owner{Name: before.Name}) // no store takes anything from one in epoch 0: it may be of a key that is still to be disowned
+		// An append in epoch 0 is refused for any claimed key. That is needed until the old claims
+		// have been invalidated.
+		k.epoch.owner.Store(&Owner{Name: before.Name})
 		k.rise(in.Floor)
 		k.epoch.disown()
 		defer k.epoch.owner.Store(&Owner{Name: before.Name, Epoch: in.Number})
@@ -96,11 +120,12 @@ func (k *clock) enter(in Epoch, limit int64) {
 	k.limit.Store(limit)
 }
 
-// entering tells whether the node is between epochs: it mints nothing, not for want of a limit.
+// entering reports whether the node is between epochs. It then assigns no IDs, and raising the
+// limit does not help.
 func (k *clock) entering() bool { return k.epoch != nil && k.epoch.owner.Load().Epoch == 0 }
 
-// doubt has the keys that are owned from now on be so in a generation after that of owner: the store may still carry out what it appended. nil: there
-// are no epochs.
+// doubt records that an append of owner has an unknown outcome. Later claims use a higher
+// generation, which locks that append out. owner is nil if the store has no epochs.
 func (k *clock) doubt(owner *Owner) {
 	if owner == nil {
 		return
@@ -115,11 +140,12 @@ func (k *clock) doubt(owner *Owner) {
 	}
 }
 
-// unquiet notes that something may be on its way to the store that nobody waits for.
+// unquiet records that an abandoned append may still be on its way to the store.
 func (k *clock) unquiet() { k.epoch.quiet.Store(message.MidAt(k.now().Add(lateMost))) }
 
-// leave has the node be in an epoch in which a key can be its own that another one owns in epoch owned: in the one that is, or in one that it
-// begins. It may fail to be one by then.
+// leave is called when a claim was refused because of an owner in the epoch owned. If this node is
+// in an earlier epoch, leave catches up with the store. If it is in that same epoch, leave begins a
+// new one. The caller then repeats the claim, which may be refused again.
 func (k *clock) leave(ctx context.Context, owned int64) error {
 	if err := k.lock(ctx); err != nil {
 		return err
@@ -141,7 +167,8 @@ func (k *clock) leave(ctx context.Context, owned int64) error {
 	return k.begin(ctx, owned)
 }
 
-// begin begins an epoch after known. mu is held.
+// begin begins an epoch after known, and enters it. It first waits if this node has begun one
+// recently. The caller holds mu.
 func (k *clock) begin(ctx context.Context, known int64) error {
 	wait := time.NewTimer(k.epoch.every - time.Since(k.epoch.begun))
 	defer wait.Stop()
@@ -158,7 +185,8 @@ func (k *clock) begin(ctx context.Context, known int64) error {
 	return k.setIn(ctx, in, k.firstLimit(in))
 }
 
-// own has this node own key: the store takes nothing any more that was appended to it and given up. It returns as whom, and what the store knows of the key.
+// own claims key, beginning new epochs as necessary. After that, the store refuses abandoned
+// appends to the key. own returns the Owner of the claim and the key's record.
 func (h *Hub) own(ctx context.Context, key string) (*Owner, Info, error) {
 	for e := h.clock.epoch; ; {
 		owner := e.owner.Load()
@@ -174,13 +202,14 @@ func (h *Hub) own(ctx context.Context, key string) (*Owner, Info, error) {
 		case errors.As(err, &owned):
 			err = h.clock.leave(ctx, owned.Epoch)
 		}
-		if err != nil { // whose outcome is not the push's
+		// The error is not wrapped: an unknown outcome of the claim is not one of the push.
+		if err != nil {
 			return nil, Info{}, fmt.Errorf("%w: whether this node owns the key could not be settled: %v", ErrUnavailable, err)
 		}
 	}
 }
 
-// disown has no channel's key be this node's, until the store has said so again.
+// disown marks all channels as unowned, so that their keys are claimed again.
 func (h *Hub) disown() {
 	for i := range h.buckets {
 		b := &h.buckets[i]
@@ -194,8 +223,8 @@ func (h *Hub) disown() {
 	}
 }
 
-// ownFor has this node own the key of a channel for the pushes that wait in it, or returns why not. What others have stored, up to mid last, is to be
-// read then: now, or later if it cannot be.
+// ownFor claims the channel's key and returns its last stored ID. The caller must then read the
+// messages that other nodes have stored up to last. If that fails, they are read later.
 func (h *Hub) ownFor(ctx context.Context, at place) (owner *Owner, last int64, err error) {
 	owner, info, err := h.own(ctx, at.channel.key)
 	if err != nil {
@@ -211,8 +240,9 @@ func (h *Hub) ownFor(ctx context.Context, at place) (owner *Owner, last int64, e
 	return owner, info.Last, nil
 }
 
-// owned has c be a channel whose key this node owns as owner, unless that is over, what was stored up to last was not read, or somebody says
-// meanwhile that there is more to read. The bucket is locked.
+// owned completes the claim of owner by clearing the bit unowned. It returns errUnread if the
+// messages up to last have not been read. The bit stays set if the epoch has changed or the channel
+// is behind again. The bucket is locked.
 func (h *Hub) owned(c *Channel, owner *Owner, last int64) error {
 	if c.state&loaded == 0 || c.stored < last {
 		return errUnread
@@ -223,7 +253,7 @@ func (h *Hub) owned(c *Channel, owner *Owner, last int64) error {
 	return nil
 }
 
-// owner is this process as the owner of keys; nil: the store does not ask.
+// owner returns this process's identity for appends, or nil if the store has no epochs.
 func (h *Hub) owner() *Owner {
 	if h.clock.epoch == nil {
 		return nil
@@ -231,34 +261,37 @@ func (h *Hub) owner() *Owner {
 	return h.clock.epoch.owner.Load()
 }
 
-// unrivalled tells whether the key of a live-only message need not be owned, if the store is away: no other node gives it an order, and nothing is on its
-// way to the store.
+// unrivalled reports whether unstored messages may be emitted without a claim while the store is
+// unreachable. That is safe on a single node if no abandoned append can still reach the store.
 func (h *Hub) unrivalled() bool {
 	return h.cfg.Owns == nil && message.MidAt(h.clock.now()) >= h.clock.epoch.quiet.Load()
 }
 
-// wantsOwner tells whether the key of c has to be owned for the pushes that wait. The bucket is locked.
+// wantsOwner reports whether the pushes that wait in c need a claim. The bucket is locked.
 func (c *Channel) wantsOwner() bool {
 	return c.state&unowned != 0 && c.waits() && (c.subscribers() > 0 || slices.ContainsFunc(c.extra.queue, (*pending).stored))
 }
 
-// doubts tells whether the key of c has to be owned anew for the store to say what became of an append to it. The bucket is locked.
+// doubts reports whether the key of c must be claimed again to settle an append with an unknown
+// outcome. The bucket is locked.
 func (h *Hub) doubts(c *Channel) bool {
 	return h.clock.epoch != nil && c.state&(doubtful|relayed) == doubtful
 }
 
-// final tells whether the store will never have what of c it has not now, and this node tried to append. owner is who owns the key of c since, if it is
-// this node; of a relay it is its next owner, who sees to it. The bucket is locked.
+// final reports whether no abandoned append of this node to c can take effect any more, so that the
+// next read of the store is conclusive. owner is the new claim of the key, or nil. For a relay, the
+// claim of the key's next owner locks such appends out. The bucket is locked.
 func (h *Hub) final(c *Channel, owner *Owner) bool {
 	if h.clock.epoch == nil {
-		return h.givenUp.Load() == 0 // else it may when what was given up comes back
+		return h.givenUp.Load() == 0 // a blocked append may still succeed
 	}
 	return owner != nil || c.state&relayed != 0
 }
 
 func (p *pending) stored() bool { return p.push.Expire > 0 }
 
-// failUnowned fails the pushes that wait and for which the key would have to be owned, if err is why it is not. The bucket is locked.
+// failUnowned fails the waiting pushes that need a claim, if err means that the claim has failed.
+// The bucket is locked.
 func (h *Hub) failUnowned(c *Channel, err error) (touched SinkSet) {
 	if err == nil || errors.Is(err, errLimit) || !c.wantsOwner() {
 		return 0

@@ -2,11 +2,13 @@ package channel
 
 import "gopush/internal/message"
 
-// Follow has a connection of sink wait for what is stored for key: a read that blocks. It is posted all that is
-// released as Subscribe promises, perhaps also what is live only, and told apart by who waits; it is no
-// subscriber where those are counted. known reports whether last is certainly the key's last stored message ID. If not, ask the
-// store: last is then the newest that this node has heard of, or 0, and was posted before. What is stored above last is posted, or was
-// stored by another node. ref and spare are as in Subscribe.
+// Follow registers a blocking read of key by a connection of sink. The sink is posted all stored
+// messages that are emitted from now on, and perhaps unstored ones, which it must skip. The
+// connection is not counted as a subscriber. ref and spare are as in Subscribe.
+//
+// If known is true, last is the key's last stored ID. Otherwise last is the newest ID that this
+// node has seen, or 0, and the caller must ask the store. Messages above last will be posted,
+// unless another node has stored them.
 func (h *Hub) Follow(sink SinkID, key string, spare uint32) (c *Channel, ref uint32, last int64, known bool, err error) {
 	if err := message.CheckKey(key, int(h.maxKey.Load())); err != nil {
 		return nil, 0, 0, false, err
@@ -23,7 +25,8 @@ func (h *Hub) Follow(sink SinkID, key string, spare uint32) (c *Channel, ref uin
 	return c, c.join(sink, spare), c.stored, c.state.certain(), nil
 }
 
-// Unfollow takes back one Follow of sink. What was posted before may still be in the sink's queue.
+// Unfollow undoes one Follow of sink. Messages that were posted earlier may still be in the sink's
+// queue.
 func (h *Hub) Unfollow(sink SinkID, c *Channel) {
 	hash := h.hash(c.key)
 	b := h.bucketOf(hash)

@@ -1,7 +1,7 @@
 package channel
 
-// haveStored has the pushes stored that wait for it: by loaders and the appender, or, if the store never waits, here
-// and now.
+// haveStored starts storing the waiting pushes. It wakes the loaders and appenders or, if the store
+// never blocks, does their work in the calling goroutine.
 func (h *Hub) haveStored() {
 	if !h.cfg.Instant {
 		h.loading.wake()
@@ -17,7 +17,7 @@ func (h *Hub) haveStored() {
 	h.turns.Put(t)
 }
 
-// turnHere is what storing takes that is worth keeping.
+// turnHere holds the buffers that haveStored reuses.
 type turnHere struct {
 	batch    batch
 	channels []*Channel

@@ -12,30 +12,32 @@ import (
 	"gopush/internal/message"
 )
 
-// numBuckets is a power of two: enough that publishers seldom meet at a lock.
+// numBuckets is a power of two, large enough that publishers seldom contend for a lock.
 const numBuckets = 256
 
-// ErrSubscribers is what Subscribe answers past MaxSubscribersPerKey.
+// ErrSubscribers is returned by Subscribe if the key already has MaxSubscribersPerKey subscribers.
 var ErrSubscribers = errors.New("max_subscribers_per_key reached")
 
-// Config has what a hub needs; the limits' names are those of the settings.
+// Config configures a hub. The limits are named after the corresponding settings.
 type Config struct {
-	Store   Store // required; not closed by the hub
-	Instant bool  // Store never waits, as one in memory: who pushes also stores, instead of waking others for it
+	Store Store // required; not closed by the hub
+	// Instant means that Store never blocks, like the memory store. The pushing goroutine then
+	// appends the message itself instead of waking an appender.
+	Instant bool
 	Node    string
 
-	// Owns tells whether this node gives a key's messages their order. nil: it does for all keys. What it says may
-	// change: then Reown is called. It is called with locks held, often.
+	// Owns reports whether this node orders the messages of key. If Owns is nil, the node orders
+	// all keys. Call Hub.Reown whenever the answers change. Owns is called often, with locks held.
 	Owns func(key string) bool
 
-	MaxKeyBytes          int           // 0: message.MaxKeyBytes
-	MaxMessageBytes      int           // 0: 1 MiB
-	MaxSubscribersPerKey int           // 0: unlimited
-	MaxPatterns          int           // different ones that are subscribed to; 0: 128
-	StoreTimeout         time.Duration // 0: 2 s
+	MaxKeyBytes          int           // default: message.MaxKeyBytes
+	MaxMessageBytes      int           // default: 1 MiB
+	MaxSubscribersPerKey int           // default: unlimited
+	MaxPatterns          int           // distinct patterns with subscribers; default: 128
+	StoreTimeout         time.Duration // default: 2 s
 
-	Now func() time.Time // nil: time.Now
-	Log *slog.Logger     // nil: none
+	Now func() time.Time // default: time.Now
+	Log *slog.Logger     // default: no logging
 }
 
 func (cfg *Config) setDefaults() {
@@ -57,26 +59,26 @@ func setDefault[T int | time.Duration](v *T, to T) {
 	}
 }
 
-// Hub has all channels of a node.
+// Hub contains all channels of a node.
 type Hub struct {
 	Stats Stats
 
-	cfg       Config         // set at Open, never changed
-	clock     *clock         //
-	seed      maphash.Seed   //
-	buckets   []bucket       //
-	maxKey    atomic.Int64   // max_key_bytes, may be reloaded
-	maxBytes  atomic.Int64   // max_message_bytes, may be reloaded
-	maxSubs   atomic.Int64   // max_subscribers_per_key, may be reloaded
-	patterns  patterns       //
+	cfg       Config // cfg, clock, seed and buckets are set by Open and never change.
+	clock     *clock
+	seed      maphash.Seed
+	buckets   []bucket
+	maxKey    atomic.Int64 // max_key_bytes, may be reloaded
+	maxBytes  atomic.Int64 // max_message_bytes, may be reloaded
+	maxSubs   atomic.Int64 // max_subscribers_per_key, may be reloaded
+	patterns  patterns
 	sinks     []Sink         // set by Attach, before Run
-	loading   readyQueue     // channels of which the store has to be asked something first
+	loading   readyQueue     // channels that wait for a loader
 	appending readyQueue     // channels with pushes to store
-	appenders sync.WaitGroup // the appenders, and those that have not come back from the store
-	givenUp   atomic.Int32   // appends that were given up and have not come back: what they were to store may be stored yet
-	recent    recent         // keys that were appended to lately
-	strays    strays         // keys that were appended to though another node owns them
-	turns     sync.Pool      // of *turnHere: what who stores needs for it, with Config.Instant
+	appenders sync.WaitGroup // all appenders, including those blocked in an abandoned append
+	givenUp   atomic.Int32   // abandoned appends that have not returned and may still succeed
+	recent    recent         // keys that this node has recently appended to
+	strays    strays         // keys that this node appended to although another node owns them
+	turns     sync.Pool      // buffers (*turnHere) for Config.Instant
 
 	// These are Store.Info and Epochs.Own, in batches if the store allows it. Open sets them.
 	info  func(ctx context.Context, key string) (Info, error)
@@ -85,7 +87,7 @@ type Hub struct {
 	backlogs *batcher[BacklogQuery, Backlog] // nil if the store does not implement Backlogs
 }
 
-// Open makes a hub over cfg.Store. Run must be running for stored pushes to end.
+// Open returns a hub that uses cfg.Store. Stored pushes complete only while Run is running.
 func Open(ctx context.Context, cfg Config) (*Hub, error) {
 	cfg.setDefaults()
 	k, err := newClock(ctx, cfg)
@@ -113,15 +115,16 @@ func Open(ctx context.Context, cfg Config) (*Hub, error) {
 	return h, nil
 }
 
-// SetLimits changes the limits of keys, messages and subscribers (0: unlimited) while the hub runs.
+// SetLimits changes the limits for keys, messages and subscribers while the hub runs. A
+// maxSubscribersPerKey of 0 means no limit.
 func (h *Hub) SetLimits(maxKeyBytes, maxMessageBytes, maxSubscribersPerKey int) {
 	h.maxKey.Store(int64(maxKeyBytes))
 	h.maxBytes.Store(int64(maxMessageBytes))
 	h.maxSubs.Store(int64(maxSubscribersPerKey))
 }
 
-// Attach makes s known and returns its number. All sinks, at most MaxSinks, are attached before
-// Run and before anybody subscribes or publishes.
+// Attach registers s and returns its ID. All sinks, at most MaxSinks, must be attached before the
+// first call of Run, Subscribe or Publish.
 func (h *Hub) Attach(s Sink) SinkID {
 	if len(h.sinks) == MaxSinks {
 		panic("channel: too many sinks")
@@ -130,8 +133,8 @@ func (h *Hub) Attach(s Sink) SinkID {
 	return SinkID(len(h.sinks) - 1)
 }
 
-// Run stores what is pushed and renews the mid limit until ctx ends. Stored pushes that are
-// under way then are still answered.
+// Run stores pushes and renews the ID limit until ctx ends. It completes the stored pushes that are
+// in progress before it returns.
 func (h *Hub) Run(ctx context.Context) {
 	var loaders, wg sync.WaitGroup
 	loaders.Go(h.runLoaders)
@@ -151,10 +154,12 @@ func (h *Hub) Run(ctx context.Context) {
 	wg.Wait()
 }
 
-// Subscribe makes a connection of sink a subscriber of key. All messages above barrier will be
-// posted; all others of the key are in the store by now, or were live only. If it is the
-// sink's first subscriber of key, the sink will know them as spare, which ref then is.
-// It never waits for the store.
+// Subscribe subscribes a connection of sink to key. It never waits for the store. barrier is the
+// start ID: all messages above it will be posted, and all others are already in the store or were
+// unstored.
+//
+// ref is the number under which messages of key are posted to the sink. If this is the sink's first
+// subscriber of key, ref is spare; otherwise it is the number already in use.
 func (h *Hub) Subscribe(sink SinkID, key string, spare uint32) (c *Channel, ref uint32, barrier int64, err error) {
 	hash := h.hash(key)
 	b := h.bucketOf(hash)
@@ -172,7 +177,7 @@ func (h *Hub) Subscribe(sink SinkID, key string, spare uint32) (c *Channel, ref 
 	return c, c.join(sink, spare), c.released, nil
 }
 
-// Unsubscribe takes back one Subscribe of sink. What was posted before may still be in the
+// Unsubscribe undoes one Subscribe of sink. Messages that were posted earlier may still be in the
 // sink's queue.
 func (h *Hub) Unsubscribe(sink SinkID, c *Channel) {
 	hash := h.hash(c.key)
@@ -187,8 +192,8 @@ func (h *Hub) Unsubscribe(sink SinkID, c *Channel) {
 	b.forget(hash, c)
 }
 
-// Kick closes the connections subscribed to key, all or only those opened with a token of tags,
-// and returns how many there were.
+// Kick closes the connections that subscribe to key, and returns their number. If tags are given,
+// it closes only connections whose token has one of them.
 func (h *Hub) Kick(ctx context.Context, key string, tags ...uint64) (int, error) {
 	return h.closeSubscribed(ctx, key, func(sink Sink, c *Channel, ref uint32, closed chan<- int) bool {
 		sink.Kick(c, ref, tags, closed)
@@ -196,8 +201,9 @@ func (h *Hub) Kick(ctx context.Context, key string, tags ...uint64) (int, error)
 	})
 }
 
-// closeSubscribed has the sinks of key's subscribers close some of them, and returns how many there were. closes tells whether a sink will say how many it
-// closed. The bucket is locked then: it must not block.
+// closeSubscribed calls closes for each sink with subscribers of key, and returns the total number
+// of connections that the sinks have closed. closes reports whether the sink will send its number
+// to closed. It is called with the bucket locked, and must not block.
 func (h *Hub) closeSubscribed(ctx context.Context, key string, closes func(sink Sink, c *Channel, ref uint32, closed chan<- int) bool) (int, error) {
 	hash := h.hash(key)
 	b := h.bucketOf(hash)

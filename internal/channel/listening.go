@@ -1,7 +1,7 @@
 package channel
 
-// Listening returns how many connections subscribe to key, those of other nodes included as Weigh told, and how many
-// subscribe, follow it or stand for other nodes.
+// Listening returns the number of subscribers of key, including those on other nodes as reported by
+// Weigh. listeners also includes blocking reads, other nodes that follow the key, and pins.
 func (h *Hub) Listening(key string) (subscribers, listeners int) {
 	at := h.lock(key)
 	defer at.bucket.mu.Unlock()

@@ -11,10 +11,10 @@ import (
 	"gopush/internal/message"
 )
 
-// A loader takes channels of which the store has to be asked something before their pushes can have mids:
-// what it knows of the key, the first time and when that is in doubt, whether this node owns it, or to move the mid limit. It
-// releases the live-only pushes that no stored one stands before, so that they do not wait for what is stored of
-// other keys, and hands the rest to the appender.
+// A loader handles channels that need a store call before their pushes can get IDs. It reads the
+// key's last ID if that is unknown or in doubt, claims the key, and raises the ID limit. It then
+// emits the unstored pushes at the head of the queue, so that they do not wait for the commits of
+// other keys, and passes the rest to an appender.
 
 // maxSharedLoaders is how many channels are loaded from a shared store at the same time. Their
 // calls are batched, so a loader costs a goroutine and, if it has to read messages, one page.
@@ -58,7 +58,7 @@ func (h *Hub) load(at place) {
 	h.Flush(touched)
 }
 
-// place is a channel and where it is.
+// A place is a channel together with its hash and bucket.
 type place struct {
 	channel *Channel
 	hash    uint64
@@ -70,8 +70,9 @@ func (h *Hub) placeOf(c *Channel) place {
 	return place{c, hash, h.bucketOf(hash)}
 }
 
-// prepare does what may block before mids are given: it has this node own the key, if anything is pushed to it; learns what the store knows of the
-// channel, if that is not known yet or is in doubt; and moves the mid limit, if it is in the way. Or it fails: with errLimit, or since the key is not owned.
+// prepare makes the blocking calls that must precede the assignment of IDs. As far as necessary, it
+// claims the key, reads it from the store, and raises the ID limit. It returns errLimit if the
+// limit cannot be raised, and another error if a claim that is needed cannot be completed.
 func (h *Hub) prepare(at place) (err error) {
 	ctx, cancel := h.untilTimeout(at)
 	defer cancel()
@@ -94,12 +95,12 @@ func (h *Hub) prepare(at place) (err error) {
 	}
 	unread := error(nil)
 	if readsOn {
-		unread = h.readOn(ctx, at, final) // what it did not see is looked for again
+		unread = h.readOn(ctx, at, final) // a failed read is retried later
 	}
 	at.bucket.mu.Lock()
 	switch {
 	case owner == nil && !at.channel.wantsOwner():
-		err = nil // the key is in doubt, and owned all the same
+		err = nil // the claim was only needed to settle a doubt, so the pushes can go on
 	case owner == nil:
 	case unread != nil:
 		err = errUnread
@@ -128,9 +129,9 @@ func (h *Hub) reserveIDs(ctx context.Context, at place) error {
 	return nil
 }
 
-// untilTimeout returns a context that ends when the oldest push that waits in the channel has
-// waited for store_timeout; if none does, in store_timeout. However many channels wait for a loader while the store stalls,
-// none of their live-only messages is held up for longer.
+// untilTimeout returns a context that ends store_timeout after the arrival of the channel's oldest
+// waiting push, or after now if there is none. So no unstored message is delayed longer than that,
+// however many channels wait for a loader while the store stalls.
 func (h *Hub) untilTimeout(at place) (context.Context, context.CancelFunc) {
 	since := h.clock.now()
 	at.bucket.mu.Lock()
@@ -141,7 +142,8 @@ func (h *Hub) untilTimeout(at place) (context.Context, context.CancelFunc) {
 	return h.timeout(since)
 }
 
-// timeout returns a context that ends store_timeout after since. A store that never waits needs no timer.
+// timeout returns a context that ends store_timeout after since. A store that never blocks needs no
+// timer.
 func (h *Hub) timeout(since time.Time) (context.Context, context.CancelFunc) {
 	if h.cfg.Instant {
 		return context.Background(), func() {}
@@ -149,18 +151,19 @@ func (h *Hub) timeout(since time.Time) (context.Context, context.CancelFunc) {
 	return context.WithTimeout(context.Background(), h.cfg.StoreTimeout-h.clock.now().Sub(since))
 }
 
-// readsOn tells whether the store is to be read on from what was released: others may have stored what those who listen are
-// to see. The bucket is locked.
+// readsOn reports whether the store must be read from the high-water mark, because other nodes may
+// have stored messages that the listeners have not seen. The bucket is locked.
 func (h *Hub) readsOn(c *Channel) bool {
 	shared := h.cfg.Owns != nil && c.listeners() > 0
 	return c.state&behind != 0 || c.state&loaded == 0 && (shared || c.state&relayed != 0)
 }
 
-// learn asks the store where the channel stands. It tells whether the store is to be read on from there instead, since somebody
-// listens by now.
+// learn updates the channel from the store. It reports whether the caller must call readOn instead,
+// because the channel has gained a listener in the meantime.
 func (h *Hub) learn(ctx context.Context, at place, state state, from int64, final bool) (readsOn bool) {
 	if state&loaded != 0 {
-		_ = h.catchUp(ctx, at, from, final) // what stays in doubt meets ErrOrder
+		// if this fails, the next append detects any missed message by ErrOrder
+		_ = h.catchUp(ctx, at, from, final)
 		return false
 	}
 	info, err := h.confirmedInfo(ctx, at.channel.key)
@@ -172,8 +175,8 @@ func (h *Hub) learn(ctx context.Context, at place, state state, from int64, fina
 	return h.learned(at.channel, info.Last)
 }
 
-// learned has c know that last is the key's last stored mid. It tells whether the store is to be read on instead, since those who listen are to see what c did
-// not know of. The bucket is locked.
+// learned records that last is the key's last stored ID. If listeners may have missed messages, it
+// marks the channel as behind instead and returns true. The bucket is locked.
 func (h *Hub) learned(c *Channel, last int64) (readsOn bool) {
 	switch {
 	case c.state&loaded == 0 || last <= c.stored:
@@ -192,7 +195,8 @@ func (h *Hub) learned(c *Channel, last int64) (readsOn bool) {
 	return false
 }
 
-// know has c be loaded, where nobody listens who is to see what is stored up to last. The bucket is locked.
+// know marks c as loaded with the last stored ID last. No listener may still need the messages up
+// to last. The bucket is locked.
 func (c *Channel) know(last int64) {
 	c.stored = last
 	c.released = max(c.released, last)
@@ -200,20 +204,22 @@ func (c *Channel) know(last int64) {
 	c.trustStore()
 }
 
-// trustStore makes the last stored mid the last released one, if nothing has been released here and
-// nobody relies on the barrier that it was: what no mid of the bucket was above.
+// trustStore resets the high-water mark to the last stored ID if c has emitted nothing and has no
+// subscribers. Until then the mark is only the bucket's upper bound, and no start ID depends on it.
 func (c *Channel) trustStore() {
 	if c.state&(loaded|used) == loaded && c.subscribers() == 0 {
 		c.released = c.stored
 	}
 }
 
-// catchUp releases what the store has after mid from: another owner's messages, or ours whose
-// outcome we were not told. Where some of it is gone by now who listens is closed, and told when it resumes. final is what Hub.final told before.
+// catchUp emits the stored messages after the ID from. They were appended by another owner, or by
+// this node with an unknown outcome. If some of them no longer exist, the subscribers are
+// disconnected and get a gap notice when they resume. final is the result of Hub.final from before
+// the read.
 func (h *Hub) catchUp(ctx context.Context, at place, from int64, final bool) error {
 	c := at.channel
 	at.bucket.mu.Lock()
-	ours := c.state&doubtful != 0 // in part: nobody has posted that to patterns
+	ours := c.state&doubtful != 0 // Messages of this node have not been posted to patterns yet.
 	at.bucket.mu.Unlock()
 	for first, last := true, from; ; first = false {
 		found, err := h.stored(ctx, c.key, from)
@@ -233,11 +239,13 @@ func (h *Hub) catchUp(ctx context.Context, at place, from int64, final bool) err
 			h.Flush(h.takeLast(at, info, from, final))
 			return nil
 		}
-		last = info.Last // stored since, if it is not gone: look again
+		last = info.Last // it may have been stored after the read, so read again
 	}
 }
 
-// releaseAll releases what was found in the store. gone tells that others before it, or between, are gone.
+// releaseAll emits messages that were read from the store. If gone is true, subscribers have missed
+// other messages, and are disconnected first. If ours is true, the messages are also posted to
+// patterns.
 func (h *Hub) releaseAll(at place, found []message.Message, ours, gone bool) (touched SinkSet) {
 	c := at.channel
 	at.bucket.mu.Lock()
@@ -251,20 +259,21 @@ func (h *Hub) releaseAll(at place, found []message.Message, ours, gone bool) (to
 	return touched
 }
 
-// lacks tells whether who subscribes has missed something that was stored after mid from, which the channel knew of, up to the last of found. first: these are the
-// first that were found.
+// lacks reports whether subscribers miss a stored message between from, the last ID that the
+// channel knew, and the end of found. first is true for the first page of a read.
 func (at place) lacks(found []message.Message, from int64, first bool) bool {
 	return holed(found, from) || first && at.passed(found)
 }
 
-// passed tells whether any of found, which the channel did not know of, is not above what was released: it was stored late, and who subscribes has missed it.
+// passed reports whether found, which is new to the channel, begins at or below the high-water
+// mark. Such a message was stored late, and the subscribers have missed it.
 func (at place) passed(found []message.Message) bool {
 	at.bucket.mu.Lock()
 	defer at.bucket.mu.Unlock()
 	return len(found) > 0 && found[0].Mid <= at.channel.released
 }
 
-// holed tells whether any message is gone that was stored after mid from, before one of those that were found.
+// holed reports whether the chain of prev from the ID from through found has a gap.
 func holed(found []message.Message, from int64) bool {
 	for i := range found {
 		if found[i].Prev > from {
@@ -275,7 +284,7 @@ func holed(found []message.Message, from int64) bool {
 	return false
 }
 
-// stored returns some of what the store has of a key after a mid, for it to be released.
+// stored reads one page of the messages of key with an ID above after, for emitting.
 func (h *Hub) stored(ctx context.Context, key string, after int64) ([]message.Message, error) {
 	if s, ok := h.cfg.Store.(Firm); ok {
 		return s.RangeFirm(ctx, key, after+1, pageBytes)
@@ -283,7 +292,8 @@ func (h *Hub) stored(ctx context.Context, key string, after int64) ([]message.Me
 	return h.cfg.Store.Range(ctx, key, after+1, math.MaxInt64, false, 0, pageBytes)
 }
 
-// releaseAgain releases m, which was found in the store. The bucket is locked.
+// releaseAgain emits m, which was read from the store, and posts it to patterns if ours is true.
+// The bucket is locked.
 func (h *Hub) releaseAgain(c *Channel, m *message.Message, ours bool) (touched SinkSet) {
 	if ours {
 		touched, _ = h.release(c, m)
@@ -293,9 +303,11 @@ func (h *Hub) releaseAgain(c *Channel, m *message.Message, ours bool) (touched S
 	return touched
 }
 
-// takeLast takes over the key's last mid. It may be above all messages that are left, the last of which is found: who listens has
-// missed it then, and so has, by what Resume says, whoever comes next. And it may be below: a message whose outcome was not told is lost in the end if the
-// store fails, or forgotten after it was stored. final: it is all that there will be, too.
+// takeLast ends a catchUp by adopting info.Last as the last stored ID. found is the ID of the last
+// message that was read. If info.Last is higher, the newest messages no longer exist, and the
+// subscribers are disconnected so that Resume reports the gap. info.Last can also be lower, because
+// a failing store may lose an unacknowledged message or forget the key. If final is true, the
+// channel is no longer in doubt.
 func (h *Hub) takeLast(at place, info Info, found int64, final bool) (touched SinkSet) {
 	at.bucket.mu.Lock()
 	defer at.bucket.mu.Unlock()
@@ -311,10 +323,11 @@ func (h *Hub) takeLast(at place, info Info, found int64, final bool) (touched Si
 	return touched
 }
 
-// releaseFirst releases the live-only pushes of the channel that no stored one stands before. Those for which the
-// mid limit has to be moved, or the key to be owned, wait on, or fail with why it cannot be. The bucket is locked.
+// releaseFirst emits the unstored pushes at the head of the channel's queue. why is the error of
+// the preceding prepare, if any. A push that needs a claim or a higher ID limit keeps waiting if
+// why is nil, and otherwise fails. The bucket is locked.
 func (h *Hub) releaseFirst(at place, why error) (touched SinkSet) {
-	now := h.clock.now() // not before any of them came
+	now := h.clock.now() // not earlier than the arrival of any waiting push
 	for c := at.channel; c.waits() && c.extra.queue[0].push.Expire == 0; {
 		p := c.extra.queue[0]
 		err := h.mintLive(at.bucket, c, c.newest(), p, now)

@@ -6,7 +6,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 )
 
-// Register makes s metrics.
+// Register exports the counters of s as Prometheus metrics.
 func (s *Stats) Register(reg prometheus.Registerer) {
 	pushes := func(outcome string, v *atomic.Int64) {
 		counter(reg, "gopush_pushes_total", "Pushes, by outcome.", prometheus.Labels{"outcome": outcome}, v)

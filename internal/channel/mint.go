@@ -8,29 +8,33 @@ import (
 	"gopush/internal/message"
 )
 
-// Mids come from three places, and each key's only grow.
+// The IDs of a key always increase. They come from three sources:
 //
-//	the clock       above all of the bucket; below the mid limit
-//	the push        explicit: above the key's newest; it may be far behind the clock, or ahead of it
-//	the key itself  where its newest is ahead of clock and bucket: the next one; if live only, below the mid limit
-//	                where it is in doubt: the next one, live only, below all of which nobody knows whether they are stored
+//   - The clock. Such an ID is above all that the bucket has assigned, and not above the ID limit.
+//   - The push. An explicit ID is above the key's newest ID. It may be far behind the clock, or
+//     ahead of it.
+//   - The key. If its newest ID is ahead of the clock and the bucket, the next ID follows it. While
+//     an append is in doubt, an unstored message also gets the next ID, which must be below those
+//     in doubt. The IDs of unstored messages never exceed the limit.
 //
-// What comes from the clock is remembered in bucket.last, so that no key has it twice. What is ahead of it is not, or one
-// explicit mid would take all keys of the bucket with it; nor does it move the mid limit, or it would take all
-// keys of the node with it after a restart. It need not: it is stored, and the store is asked before
-// a key's pushes have mids. Only a live-only message that is ahead with its key is known to nobody but the
-// devices that hold it: the limit is moved above it first, and bucket.forget keeps it.
+// IDs from the clock are recorded in bucket.last, so that no key gets one twice. IDs ahead of the
+// clock are not, because one explicit ID would then move all keys of the bucket ahead. They do not
+// raise the limit either, because that would move all keys of the node ahead after a restart.
+// Neither is needed for a stored message, whose ID the store remembers. But the ID of an unstored
+// message is known only to the clients that received it. If it is ahead of the clock, the limit is
+// raised above it first, and bucket.forget records it.
 
 const (
-	maxAhead  = time.Hour // of the clock, for explicit mids
+	maxAhead  = time.Hour // how far an explicit ID may be ahead of the clock
 	exactMids = 1 << 53   // above it only multiples of message.MidStep are exact in a double
 )
 
-// newest returns a mid that no known one of the key is above.
+// newest returns an upper bound for all IDs of the key that c knows.
 func (c *Channel) newest() int64 { return max(c.released, c.stored) }
 
-// mint gives p a mid above newest, the newest one of its key. It fails with errLimit if the mid limit has to be
-// moved first, and with message.ErrMid or ErrMidAhead. The bucket is locked.
+// mint assigns p an ID above newest, the highest ID of its key. It fails with errLimit if the ID
+// limit must be raised first, and with message.ErrMid or message.ErrMidAhead if an explicit ID is
+// not acceptable. The bucket is locked.
 func (h *Hub) mint(b *bucket, newest int64, p *pending, now time.Time) error {
 	if p.push.Mids != (message.Span{}) {
 		return p.mintExplicit(newest, now)
@@ -53,8 +57,9 @@ func (h *Hub) mint(b *bucket, newest int64, p *pending, now time.Time) error {
 	return nil
 }
 
-// mintLive gives p, which is live only, a mid as mint does, or, if nobody subscribes to c, as mintUnseen does: so that it stands in the
-// way of no explicit mid, and needs no mid limit that is ahead of the clock. The bucket is locked.
+// mintLive assigns an ID to the unstored push p. If c has no subscribers, it uses mintUnseen, so
+// that the message neither blocks a later explicit ID nor needs a limit ahead of the clock. The
+// bucket is locked.
 func (h *Hub) mintLive(b *bucket, c *Channel, newest int64, p *pending, now time.Time) error {
 	if c.subscribers() > 0 {
 		p.unseen = false
@@ -70,7 +75,8 @@ func (h *Hub) mintLive(b *bucket, c *Channel, newest int64, p *pending, now time
 	return nil
 }
 
-// mintHeard gives p, which is live only and somebody is to see, a mid as mint does, or below all that is in doubt. The bucket is locked.
+// mintHeard assigns an ID to an unstored push that has subscribers. If an append is in doubt, the
+// ID is below that append's. The bucket is locked.
 func (h *Hub) mintHeard(b *bucket, c *Channel, newest int64, p *pending, now time.Time) error {
 	if doubt := c.doubt(); doubt > 0 && newest == c.newest() {
 		return h.mintBelow(doubt, max(newest, h.clock.floor.Load()), p)
@@ -78,18 +84,20 @@ func (h *Hub) mintHeard(b *bucket, c *Channel, newest int64, p *pending, now tim
 	return h.mintOwned(b, c, newest, p, now)
 }
 
-// mintOwned is mint for c, whose key is this node's, unless it leaves the epoch in which it is at the moment: then it fails with errUnowned.
+// mintOwned is like mint for a claimed key. It fails with errUnowned if the node is changing
+// epochs.
 func (h *Hub) mintOwned(b *bucket, c *Channel, newest int64, p *pending, now time.Time) error {
 	err := h.mint(b, newest, p, now)
 	if errors.Is(err, errLimit) && h.clock.entering() {
-		c.state |= unowned // in a moment all are
+		c.state |= unowned // disown is about to do this for all channels
 		return errUnowned
 	}
 	return err
 }
 
-// mintBelow gives p, which is live only, the mid after newest, or fails it where that is not below doubt: if that is stored it comes to light later, and
-// who had seen a mid above it would never be sent it.
+// mintBelow assigns the ID after newest to the unstored push p, or returns errDoubt if that ID is
+// not below doubt. The message in doubt may turn out to be stored, and a subscriber that had seen a
+// higher ID would never get it.
 func (h *Hub) mintBelow(doubt, newest int64, p *pending) error {
 	if align(newest+message.MidStep) >= doubt {
 		return errDoubt
@@ -97,8 +105,8 @@ func (h *Hub) mintBelow(doubt, newest int64, p *pending) error {
 	return h.mintAhead(newest, p)
 }
 
-// overtake has nobody see those live-only pushes that are to be released before mid is, and have mids that are
-// not below: nobody subscribed when they got them.
+// overtake hides from subscribers the waiting unstored pushes whose IDs are not below mid, the
+// explicit ID of a later push. The key had no subscribers when they got their IDs.
 func overtake(waiting []*pending, mid int64) {
 	for _, p := range waiting {
 		if p.push.Expire == 0 && p.mid >= mid {
@@ -107,7 +115,8 @@ func overtake(waiting []*pending, mid int64) {
 	}
 }
 
-// mintAhead gives p the mid after newest, which may be ahead of the clock.
+// mintAhead assigns p the ID after newest, which may be ahead of the clock. For an unstored push,
+// it fails with errLimit if that ID exceeds the limit.
 func (h *Hub) mintAhead(newest int64, p *pending) error {
 	mid := align(newest + message.MidStep)
 	if p.push.Expire == 0 && mid > h.clock.limit.Load() {
@@ -117,7 +126,7 @@ func (h *Hub) mintAhead(newest int64, p *pending) error {
 	return nil
 }
 
-// mintExplicit gives p the first mid of those it asks for that is above newest.
+// mintExplicit assigns p the lowest ID in its requested range that is above newest.
 func (p *pending) mintExplicit(newest int64, now time.Time) error {
 	mid := max(p.push.Mids.First, newest+1)
 	if mid > exactMids {
@@ -133,11 +142,11 @@ func (p *pending) mintExplicit(newest int64, now time.Time) error {
 	return nil
 }
 
-// mostAhead returns the last mid that may be asked for.
+// mostAhead returns the highest ID that a push may request.
 func mostAhead(now time.Time) int64 { return message.MidAt(now.Add(maxAhead)) }
 
-// mostMid returns a mid that the mid limit must not be below for the pushes that wait in the channel to have
-// mids, but for the clock. The bucket is locked.
+// mostMid returns the ID limit that the channel's waiting pushes need, disregarding the clock. The
+// bucket is locked.
 func (at place) mostMid(now time.Time) int64 {
 	need, own, most := at.bucket.last, at.channel.newest(), mostAhead(now)
 	heard := at.channel.subscribers() > 0
@@ -151,8 +160,9 @@ func (at place) mostMid(now time.Time) int64 {
 	return need
 }
 
-// mintUnseen gives a live-only message that nobody subscribes to by its key a mid. Where it is not seen by a
-// pattern either, any mid will do. The bucket is locked.
+// mintUnseen assigns an ID to an unstored message whose key has no subscribers, and reports whether
+// it succeeded. If no pattern matches either, nobody sees the message, so it succeeds even at the
+// limit by reusing an ID. The bucket is locked.
 func (h *Hub) mintUnseen(b *bucket, p *pending, now time.Time) bool {
 	mid, ok := h.clock.next(now, b.last)
 	if ok {

@@ -9,9 +9,12 @@ import (
 	"gopush/internal/message"
 )
 
-// Reown has every channel be what Config.Owns says now. Of keys that this node has come to own the store is read before
-// anything else; those that it owns no more become relays if somebody listens. relays are all keys that are relays now; left are those that this node may
-// have appended to and does not own: their owner is to look into the store.
+// Reown updates all channels after the answers of Config.Owns have changed. Keys that this node now
+// owns are read from the store before anything else is emitted. Keys that it no longer owns become
+// relays if they have listeners.
+//
+// relays lists all keys that are relays now. left lists the keys that this node may have appended
+// to and no longer owns. The caller must tell their owners to read the store (Look).
 func (h *Hub) Reown() (relays, left []string) {
 	for i := range h.buckets {
 		relays, left = h.reown(&h.buckets[i], relays, left)
@@ -36,7 +39,8 @@ func (h *Hub) reown(b *bucket, relays, left []string) (_, _ []string) {
 			case elsewhere && c.listeners() > 0:
 				c.relay()
 			case !elsewhere && c.state&relayed != 0:
-				c.state = c.state&^(relayed|placed) | b.fresh // it may have forgotten that it is in doubt
+				// as a relay, the channel may have cleared doubtful without a claim
+				c.state = c.state&^(relayed|placed) | b.fresh
 				h.fallBehind(c)
 			}
 			if c.state&relayed != 0 && elsewhere {
@@ -50,8 +54,8 @@ func (h *Hub) reown(b *bucket, relays, left []string) (_, _ []string) {
 	return relays, left
 }
 
-// unknow has a channel that nobody uses ask the store before its next push: another node may have been its
-// owner. The bucket is locked.
+// unknow resets an unused channel, so that it reads the store before its next push. Another node
+// may have owned the key in the meantime. The bucket is locked.
 func (at place) unknow() {
 	c := at.channel
 	if c.state&relayed != 0 {
@@ -64,8 +68,9 @@ func (at place) unknow() {
 	at.bucket.forget(at.hash, c)
 }
 
-// heard has whoever subscribes to c as the first see nothing that was released before. Where several nodes may append
-// to a key, a barrier above what is stored would hide what another one stores: what is not known begins at this moment.
+// heard sets the start ID for the first subscriber of c, so that it gets no message that was
+// emitted earlier. In a cluster, a start ID that is too high would hide messages that another node
+// stores. So a channel that has not been loaded starts no later than Moment.
 func (h *Hub) heard(b *bucket, c *Channel) {
 	switch {
 	case h.elsewhere(c.key):
@@ -79,14 +84,18 @@ func (h *Hub) heard(b *bucket, c *Channel) {
 	}
 }
 
-// FollowFor makes another node, whose last released message of key is mid, a subscriber of sink: it is posted all that is released
-// above released, and what this node releases is above mid. Each is taken back by one UnfollowFor. It counts as no subscriber: Weigh
-// tells how many it stands for. It may block while it reads the store, until ctx ends. ref and spare are as in Subscribe.
+// FollowFor subscribes another node to key through sink. mid is that node's high-water mark, and
+// later messages get IDs above it. All messages above released will be posted. The node itself is
+// not counted as a subscriber; Weigh reports how many subscribers it has. ref and spare are as in
+// Subscribe.
+//
+// FollowFor may block until ctx ends while it reads the store. Each call must be undone by one
+// UnfollowFor.
 func (h *Hub) FollowFor(ctx context.Context, sink SinkID, key string, mid int64, spare uint32) (c *Channel, ref uint32, released int64, err error) {
 	if err := message.CheckKey(key, int(h.maxKey.Load())); err != nil {
 		return nil, 0, 0, err
 	}
-	_ = h.Load(ctx, key) // what is pushed from now on is posted all the same
+	_ = h.Load(ctx, key) // new messages are posted even if this fails
 	at := h.lock(key)
 	c = at.bucket.open(at.hash, key)
 	h.heard(at.bucket, c)
@@ -103,7 +112,7 @@ func (h *Hub) FollowFor(ctx context.Context, sink SinkID, key string, mid int64,
 	return c, ref, released, nil
 }
 
-// UnfollowFor takes back one FollowFor of sink.
+// UnfollowFor undoes one FollowFor of sink.
 func (h *Hub) UnfollowFor(sink SinkID, c *Channel) {
 	at := h.lock(c.key)
 	defer at.bucket.mu.Unlock()
@@ -112,7 +121,8 @@ func (h *Hub) UnfollowFor(sink SinkID, c *Channel) {
 	at.bucket.forget(at.hash, c)
 }
 
-// Weigh tells how many connections of other nodes subscribe to c, a key's or a pattern's, through sink, in all.
+// Weigh sets the total number of connections on other nodes that subscribe to c through sink. c may
+// belong to a key or a pattern.
 func (h *Hub) Weigh(sink SinkID, c *Channel, n int) {
 	if c.pattern {
 		h.patterns.weigh(sink, c, n)
@@ -130,15 +140,15 @@ func (c *Channel) weigh(sink SinkID, n int) {
 	}
 }
 
-// Strays waits for keys to which this node appended though another one owns them, and returns them: their owner is to look
-// into the store. None: ctx has ended.
+// Strays waits until this node has appended to keys that another node owns, and returns those keys.
+// The caller must tell their owners to read the store (Look). Strays returns nil if ctx ends.
 func (h *Hub) Strays(ctx context.Context) []string { return h.strays.take(ctx) }
 
-// strays are keys, each once.
+// strays is a set of keys that this node has written to without owning them.
 type strays struct {
 	mu     sync.Mutex
 	keys   map[string]struct{}
-	filled chan struct{} // room for one
+	filled chan struct{} // signals new keys; capacity 1
 }
 
 func (s *strays) init() { s.keys, s.filled = map[string]struct{}{}, make(chan struct{}, 1) }
@@ -154,7 +164,7 @@ func (s *strays) add(key string) {
 }
 
 func (s *strays) take(ctx context.Context) (keys []string) {
-	for len(keys) == 0 { // what filled tells of may be taken already
+	for len(keys) == 0 { // an earlier call may have taken the signaled keys
 		select {
 		case <-ctx.Done():
 			return nil

@@ -10,26 +10,26 @@ import (
 	"gopush/internal/message"
 )
 
-// ErrPatterns is what SubscribePattern answers past Config.MaxPatterns.
+// ErrPatterns is returned by SubscribePattern if a new pattern would exceed Config.MaxPatterns.
 var ErrPatterns = errors.New("max_patterns reached")
 
-// patterns are all that somebody subscribes to. What is released is held against each of them, under
-// the lock of its bucket only: so the list never changes, and a changed one takes its place.
+// patterns is the set of patterns that have subscribers. Each emitted message is matched against
+// them with only its bucket locked. The list is therefore immutable, and every change replaces it.
 type patterns struct {
-	list atomic.Pointer[[]pattern] // nil: none
+	list atomic.Pointer[[]pattern] // nil if empty
 
-	mu   sync.Mutex // of who changes the list, and of the channels in it
-	most int        // set at Open, never changed
+	mu   sync.Mutex // serializes changes of list, and guards the channels in it
+	most int        // Config.MaxPatterns; never changes
 }
 
-// pattern is one that somebody subscribes to.
+// pattern is an immutable snapshot of a pattern's subscribers.
 type pattern struct {
 	channel *Channel
-	slots   []slot // of the channel, when the list was made
-	count   int    // subscribers, in all
+	slots   []slot // copy of the channel's slots
+	count   int    // total number of subscribers
 }
 
-// all returns the patterns that there are now. Nobody changes them.
+// all returns the current patterns. The caller must not modify them.
 func (p *patterns) all() []pattern {
 	if list := p.list.Load(); list != nil {
 		return *list
@@ -37,7 +37,7 @@ func (p *patterns) all() []pattern {
 	return nil
 }
 
-// swap makes list what is held against what is released from now on. p is locked.
+// swap replaces the current list. The caller holds p.mu.
 func (p *patterns) swap(list []pattern) {
 	if len(list) == 0 {
 		p.list.Store(nil)
@@ -46,17 +46,17 @@ func (p *patterns) swap(list []pattern) {
 	p.list.Store(&list)
 }
 
-// asPattern returns c, as its slots are now, for a list.
+// asPattern returns a snapshot of c for the list of patterns.
 func (c *Channel) asPattern() pattern {
 	p := pattern{channel: c, count: c.receivers()}
 	c.each(func(s slot) { p.slots = append(p.slots, s) })
 	return p
 }
 
-// SubscribePattern makes a connection of sink a subscriber of all keys that match (message.Match). It is posted what
-// is released after SubscribePattern has returned, with a channel of the pattern's own (Channel.Pattern), so that
-// a key's messages may come by several. ref and spare are as in Subscribe.
-// The messages of each key come in the order in which they are released.
+// SubscribePattern subscribes a connection of sink to all keys that match the pattern text (see
+// message.Match). Messages that are emitted after it returns are posted with the pattern's own
+// channel (see Channel.Pattern), in order for each key. A sink may therefore get one message
+// through several channels. ref and spare are as in Subscribe.
 func (h *Hub) SubscribePattern(sink SinkID, text string, spare uint32) (c *Channel, ref uint32, err error) {
 	if most := int(h.maxKey.Load()); len(text) > most {
 		return nil, 0, fmt.Errorf("%w: a pattern of %d bytes, max_key_bytes is %d", message.ErrKey, len(text), most)
@@ -79,8 +79,8 @@ func (h *Hub) SubscribePattern(sink SinkID, text string, spare uint32) (c *Chann
 	return c, ref, nil
 }
 
-// UnsubscribePattern takes back one SubscribePattern of sink. What is released at this moment may
-// still be posted.
+// UnsubscribePattern undoes one SubscribePattern of sink. A message that is being emitted
+// concurrently may still be posted.
 func (h *Hub) UnsubscribePattern(sink SinkID, c *Channel) {
 	p := &h.patterns
 	p.mu.Lock()
@@ -94,7 +94,8 @@ func (h *Hub) UnsubscribePattern(sink SinkID, c *Channel) {
 	p.swap(list)
 }
 
-// FollowPatternFor is SubscribePattern for another node, whose subscribers Weigh counts.
+// FollowPatternFor is like SubscribePattern for another node. Weigh reports how many subscribers
+// that node has.
 func (h *Hub) FollowPatternFor(sink SinkID, text string, spare uint32) (c *Channel, ref uint32, err error) {
 	c, ref, err = h.SubscribePattern(sink, text, spare)
 	if err != nil {
@@ -108,7 +109,7 @@ func (h *Hub) FollowPatternFor(sink SinkID, text string, spare uint32) (c *Chann
 	return c, ref, nil
 }
 
-// UnfollowPatternFor takes back one FollowPatternFor of sink.
+// UnfollowPatternFor undoes one FollowPatternFor of sink.
 func (h *Hub) UnfollowPatternFor(sink SinkID, c *Channel) {
 	p := &h.patterns
 	p.mu.Lock()
@@ -124,7 +125,7 @@ func (p *patterns) weigh(sink SinkID, c *Channel, n int) {
 	p.recount(c)
 }
 
-// recount has what is released held against c as it is now. p is locked.
+// recount updates the snapshot of c in the list. The caller holds p.mu.
 func (p *patterns) recount(c *Channel) {
 	list := slices.Clone(p.all())
 	if i := slices.IndexFunc(list, func(p pattern) bool { return p.channel == c }); i >= 0 {
@@ -133,8 +134,9 @@ func (p *patterns) recount(c *Channel) {
 	}
 }
 
-// FeedPattern posts m, which another node has released, to the subscribers of a pattern here, but not to sink but: that
-// of other nodes, which hear of it themselves.
+// FeedPattern posts m, which another node has emitted, to the local subscribers of the pattern
+// text. It skips the sink but, which stands for the other nodes, because they get the message
+// directly.
 func (h *Hub) FeedPattern(text string, m *message.Message, but SinkID) (touched SinkSet) {
 	all := h.patterns.all()
 	i := slices.IndexFunc(all, func(p pattern) bool { return p.channel.key == text })
@@ -150,16 +152,16 @@ func (h *Hub) FeedPattern(text string, m *message.Message, but SinkID) (touched 
 	return touched
 }
 
-// Patterns returns how many different patterns somebody subscribes to.
+// Patterns returns the number of distinct patterns that have subscribers.
 func (h *Hub) Patterns() int { return len(h.patterns.all()) }
 
-// matches tells whether key matches any pattern that somebody subscribes to.
+// matches reports whether key matches any pattern that has subscribers.
 func (h *Hub) matches(key string) bool {
 	return slices.ContainsFunc(h.patterns.all(), func(p pattern) bool { return message.Match(p.channel.key, key) })
 }
 
-// postPatterns posts m to the subscribers of all patterns that its key matches, and returns how many there
-// are. The key's bucket is locked.
+// postPatterns posts m to the subscribers of all patterns that match its key, and returns their
+// number. The key's bucket is locked.
 func (h *Hub) postPatterns(m *message.Message) (touched SinkSet, subscribers int) {
 	all := h.patterns.all()
 	for i := range all {

@@ -8,32 +8,35 @@ import (
 	"gopush/internal/message"
 )
 
-// errLimit is what a push fails with that would need a mid above the limit.
+// errLimit is the error of a push that needs an ID above the limit.
 var errLimit = fmt.Errorf("%w: the mid limit could not be renewed", ErrUnavailable)
 
-// errUnowned is what a push fails with whose key another node may own.
+// errUnowned is the error of a push whose key has not been claimed.
 var errUnowned = fmt.Errorf("%w: the node does not own the key", ErrUnavailable)
 
-// errDoubt is what a live-only push fails with that would hide a stored message.
+// errDoubt is the error of an unstored push whose ID could hide a message that is in doubt.
 var errDoubt = fmt.Errorf("%w: the store does not say whether a message before it is stored", ErrUnavailable)
 
-// pending is a push under way.
+// pending is a push in progress.
 type pending struct {
 	call    *call
-	push    *message.Push    // of the caller, which does not change it
-	receipt *message.Receipt // of the call
-	after   *pending         // the push before it of the same call to the same key; nil: none
-	since   time.Time        // when it came
-	mid     int64            // given when its append is built; 0 before
-	unseen  bool             // live only, and not to be seen by who subscribes meanwhile: its mid is not in order
-	repeats bool             // its IdemKey was stored before, as mid: nothing is left but to answer it in its turn
-	fenced  int32            // appends of it that met ErrOrder
+	push    *message.Push    // belongs to the caller, which must not modify it
+	receipt *message.Receipt // points into call.receipts
+	after   *pending         // previous push of the same call to the same key, or nil
+	since   time.Time        // arrival time
+	mid     int64            // message ID; 0 until it is assigned
+	unseen  bool             // unstored with an ID that is out of order, so only patterns get it
+	repeats bool             // a duplicate of the message mid; waits for its turn to be acknowledged
+	fenced  int32            // how often the push was requeued, for example after ErrOrder
 }
 
-// Publish pushes and returns a receipt for each, in order, when all are durable (those that
-// are to be stored) and posted. Pushes of one call to one key are released in their order,
-// and after one failed the later ones of that key are skipped. It waits for room first (Admit), then takes
-// at most about twice store_timeout; ctx does not shorten that: a push under way has an outcome, which is told.
+// Publish executes the pushes and returns one receipt for each, in order. It returns when every
+// push has failed or has been emitted, which for a stored push implies that it is durable. Pushes
+// to the same key are emitted in the given order. If one fails, the later pushes to that key are
+// skipped.
+//
+// Publish first waits until the sinks have room (Admit), and then takes at most about twice
+// store_timeout. It ignores ctx, so that the caller learns the outcome of every push.
 func (h *Hub) Publish(ctx context.Context, pushes []message.Push) []message.Receipt {
 	h.Admit()
 	c := h.newCall(len(pushes), 0, nil)
@@ -44,11 +47,15 @@ func (h *Hub) Publish(ctx context.Context, pushes []message.Push) []message.Rece
 	return c.receipts
 }
 
-// Start is Publish for who must not wait: an event loop, which is the sink from. If no push had to
-// wait it returns the receipts, and done is never told; else nil, and done is told of them once: by
-// anybody, perhaps before Start returns, perhaps with a lock held, so that it must neither block nor call
-// back. Sink from is flushed after it. Who calls Start asks Crowded before and flushes posted after
-// one or more calls: then only is stored what is to be. The pushes are the hub's until the receipts are there.
+// Start is like Publish for an event loop, which must not block. from is the loop's sink.
+//
+// If all pushes complete at once, Start returns the receipts and never calls done. Otherwise it
+// returns nil, and done is called once with the receipts, after which the sink from is flushed.
+// done may run on any goroutine, before Start returns, and with a lock held. It must neither block
+// nor call the hub.
+//
+// The caller must check Crowded before Start, and pass posted to Flush after one or more calls.
+// Storing begins only with that Flush. The pushes must not be modified until the receipts arrive.
 func (h *Hub) Start(from SinkID, pushes []message.Push, done func([]message.Receipt)) (receipts []message.Receipt, posted SinkSet) {
 	c := h.newCall(len(pushes), 1<<from, done)
 	posted = h.start(c, pushes)
@@ -58,7 +65,7 @@ func (h *Hub) Start(from SinkID, pushes []message.Push, done func([]message.Rece
 	return c.receipts, posted
 }
 
-// start releases all pushes or has them wait.
+// start emits or queues each of the pushes.
 func (h *Hub) start(c *call, pushes []message.Push) (posted SinkSet) {
 	var before map[string]*pending
 	if len(pushes) > 1 {
@@ -78,7 +85,7 @@ func (h *Hub) start(c *call, pushes []message.Push) (posted SinkSet) {
 	return posted
 }
 
-// startOne releases p or has it wait.
+// startOne emits p if that is possible at once, and otherwise queues it.
 func (h *Hub) startOne(p *pending) (touched SinkSet) {
 	if err := h.check(p.push); err != nil {
 		p.fail(err)
@@ -103,7 +110,7 @@ func (h *Hub) startOne(p *pending) (touched SinkSet) {
 	default:
 		c = b.open(hash, p.push.Key)
 		h.enqueue(place{c, hash, b}, p, now)
-		b.forget(hash, c) // if the node is stopping
+		b.forget(hash, c) // c is unused if enqueue failed because the node is stopping
 	}
 	return touched
 }
@@ -126,7 +133,8 @@ func (h *Hub) check(p *message.Push) error {
 	return nil
 }
 
-// enqueue has p, which came now, wait for the appender, or for a loader first. The bucket is locked.
+// enqueue adds p to the channel's queue, and schedules the channel for an appender or a loader. The
+// bucket is locked.
 func (h *Hub) enqueue(at place, p *pending, now time.Time) {
 	c := at.channel
 	p.since = now
@@ -139,7 +147,7 @@ func (h *Hub) enqueue(at place, p *pending, now time.Time) {
 		}
 		p.call.storing = true
 		if !next.put(c) {
-			x.queue = nil // p was all
+			x.queue = nil // p was the only push
 			c.tidy()
 			p.fail(fmt.Errorf("%w: the node is stopping", ErrUnavailable))
 			return
@@ -148,20 +156,20 @@ func (h *Hub) enqueue(at place, p *pending, now time.Time) {
 	}
 }
 
-// ready tells whether the store need not be asked before pushes of the channel have mids. The bucket is
+// ready reports whether the channel's pushes can get IDs without a store call. The bucket is
 // locked.
 func (h *Hub) ready(at place, now time.Time) bool {
 	c := at.channel
 	return (c.state.minting() || h.canAppendUnclaimed(c)) && h.clock.reaches(now, at.mostMid(now))
 }
 
-// unheard tells whether nobody subscribes to the key with channel c (nil: it has none) and nothing of
-// it is under way: what is live only touches no channel then.
+// unheard reports whether c is nil, or has neither subscribers nor work in progress. An unstored
+// push then needs no channel.
 func unheard(c *Channel) bool { return c == nil || c.idle() && c.subscribers() == 0 }
 
-// releaseUnseen releases a live-only message to those who subscribe to patterns; who subscribes to its key, if anybody,
-// came after it. What was stored before it is not
-// looked up for them: nobody resumes by a pattern. The bucket is locked.
+// releaseUnseen emits an unstored message to pattern subscribers only. Any subscribers of the key
+// itself arrived after the message. Prev is not set, because pattern subscribers do not resume. The
+// bucket is locked.
 func (h *Hub) releaseUnseen(p *pending) (touched SinkSet) {
 	subscribers := 0
 	if h.matches(p.push.Key) {
@@ -172,7 +180,8 @@ func (h *Hub) releaseUnseen(p *pending) (touched SinkSet) {
 	return touched
 }
 
-// releaseLive releases a live-only message that has its mid. The bucket is locked.
+// releaseLive emits an unstored message that has its ID, and acknowledges the push. The bucket is
+// locked.
 func (h *Hub) releaseLive(c *Channel, p *pending) (touched SinkSet) {
 	if p.skipped() {
 		return 0
@@ -181,7 +190,7 @@ func (h *Hub) releaseLive(c *Channel, p *pending) (touched SinkSet) {
 		return h.releaseUnseen(p)
 	}
 	if c.state&loaded == 0 {
-		h.Stats.Unresolved.Add(1) // the store cannot be read; live delivery goes on
+		h.Stats.Unresolved.Add(1) // the store cannot be read, but the message is still delivered
 	}
 	m := &message.Message{Key: p.push.Key, Mid: p.mid, Prev: c.stored, GID: p.push.GID, Form: p.push.Form, Text: p.push.Text, Payload: p.push.Payload}
 	touched, subscribers := h.release(c, m)
@@ -189,8 +198,8 @@ func (h *Hub) releaseLive(c *Channel, p *pending) (touched SinkSet) {
 	return touched
 }
 
-// release posts m, which was pushed here, to all sinks with subscribers of its key, or of a pattern that the key matches, and
-// returns how many there are. The bucket is locked.
+// release emits m, which was pushed on this node, to the subscribers of its key and of matching
+// patterns, and returns their number. The bucket is locked.
 func (h *Hub) release(c *Channel, m *message.Message) (touched SinkSet, subscribers int) {
 	touched, released := h.releaseFound(c, m)
 	if !released {
@@ -200,8 +209,9 @@ func (h *Hub) release(c *Channel, m *message.Message) (touched SinkSet, subscrib
 	return touched | posted, c.receivers() + more
 }
 
-// releaseFound posts m to all sinks with subscribers of its key, and tells whether it was to be: it comes from another node, or from
-// the store, and who stored it has posted it to patterns. The bucket is locked.
+// releaseFound emits m to the subscribers of its key, and reports whether it did. It skips a
+// message that is not above the high-water mark. It does not post to patterns, because for messages
+// from a feed or from the store, the node that took the push has done that. The bucket is locked.
 func (h *Hub) releaseFound(c *Channel, m *message.Message) (touched SinkSet, released bool) {
 	if m.Stored() {
 		c.stored = max(c.stored, m.Mid)
@@ -219,7 +229,8 @@ func (h *Hub) releaseFound(c *Channel, m *message.Message) (touched SinkSet, rel
 	return touched, true
 }
 
-// skipped tells whether an earlier push of the same call and key failed; p has then, too.
+// skipped reports whether the previous push of the same call and key has failed. If so, it fails p
+// with message.ErrSkipped.
 func (p *pending) skipped() bool {
 	if p.after == nil || p.after.receipt.Err == nil {
 		return false

@@ -13,20 +13,21 @@ const pageBytes = 64 << 10
 // pageMessages is the most messages on a Page. A small message needs more memory than its payload.
 const pageMessages = 1024
 
-// Page is a piece of what a resuming subscriber missed.
+// Page is a part of the messages that a resuming subscriber has missed.
 type Page struct {
 	Messages []message.Message // oldest first
-	Upto     int64             // all messages up to this mid had been released, and nothing above is on the page
-	Last     bool              // what is stored up to Upto is on this page or on one before
-	Gap      bool              // messages after the position asked for are gone
-	From     int64             // with Gap: the first mid that can still be had, else the key's last mid
+	Upto     int64             // all messages up to this ID have been emitted; the page has none above it
+	Last     bool              // the page reaches the last stored message up to Upto
+	Gap      bool              // some messages after the requested position no longer exist
+	From     int64             // with Gap: the first ID that is still available, or else the key's last ID
 	Since    int64             // the key's Info.Since; it grows when the store loses the key's record
 }
 
-// Resume reads the stored messages of key after mid, a page of them. Whoever subscribed
-// before and reads on from the last message of each page until one is Last has, with
-// what was posted meanwhile, seen everything: package comment, "Resume".
-// first tells that mid is what the device came with, so that it may be older than any record.
+// Resume returns one page of the stored messages of key with an ID above mid. The caller subscribes
+// first, and then calls Resume with the last ID of each page until a page is Last. Together with
+// the messages posted in the meantime, it then has all messages; see "Resume" in the package
+// comment. first must be true if mid is the position that the client sent, which may be older than
+// the store's records.
 func (h *Hub) Resume(ctx context.Context, key string, mid int64, first bool) (Page, error) {
 	if h.elsewhere(key) {
 		if err := h.Load(ctx, key); err != nil {
@@ -38,7 +39,7 @@ func (h *Hub) Resume(ctx context.Context, key string, mid int64, first bool) (Pa
 		return Page{}, err
 	}
 	if last <= mid {
-		upto = last // nothing was missed; what was stored since is not looked for
+		upto = last // nothing was missed, and newer messages will be posted
 	}
 	var found []message.Message
 	if upto > mid {
@@ -73,11 +74,13 @@ func (h *Hub) finishPage(ctx context.Context, key string, mid, last int64, first
 	return p, err
 }
 
-// released returns a mid up to which all messages of key have been posted to those who had
-// subscribed, and the last stored mid that is not above it. What an append under way has made
-// durable is above: live-only messages that belong before it are still to be posted.
-// stored is the key's last mid as the store knew it a moment ago. known tells whether last is that; else the store
-// has to be asked. The channel knows it from now on: what the store has beside it later those who resumed have missed.
+// released returns upto, an ID up to which all messages of key have been posted to subscribers, and
+// last, the last stored ID that is not above upto. Messages of an append in progress are above upto
+// even if they are already durable, because earlier unstored messages may still have to be posted.
+//
+// stored is the key's last ID as just read from the store. If known is false, last is not valid and
+// the caller must ask the store. A channel that is not loaded may adopt stored, so that it can
+// later detect messages that resumed subscribers have missed.
 func (h *Hub) released(key string, stored int64) (upto, last int64, known bool) {
 	hash := h.hash(key)
 	b := h.bucketOf(hash)
@@ -89,17 +92,19 @@ func (h *Hub) released(key string, stored int64) (upto, last int64, known bool) 
 		return max(stored, b.last), stored, true
 	case c.state&placed != 0 || c.state&(scheduled|loaded) == scheduled|loaded:
 		return c.released, min(c.stored, c.released), c.state&loaded != 0
-	case c.state&loaded != 0: // what it knows may be newer than the answer of the store
+	case c.state&loaded != 0: // the channel may know more than the store's answer
 		stored = max(stored, c.stored)
 	case c.state&unclaimed != 0 && stored > c.released: // it may be the append's own message
 		return c.released, 0, false
 	case c.state&behind == 0 && (h.cfg.Owns == nil || stored <= c.released):
 		c.know(stored)
 	}
-	return max(stored, c.released), stored, true // below b.last an explicit mid may still be given
+	// not b.last, because an explicit ID below it may still be assigned
+	return max(stored, c.released), stored, true
 }
 
-// standing returns what released does, with all that the store has to be asked for, and since when it knows the key.
+// standing is like released, but makes all the store calls that are needed. It also returns the
+// key's Info.Since.
 func (h *Hub) standing(ctx context.Context, key string) (upto, last, since int64, err error) {
 	for {
 		info, err := h.confirmedInfo(ctx, key)
@@ -121,8 +126,10 @@ func (h *Hub) standing(ctx context.Context, key string) (upto, last, since int64
 	}
 }
 
-// lastUpto returns the mid of the last stored message of key that is not above upto, also of one that is gone. known is false if the first one
-// above is gone, too: it alone could tell. The store is asked anew where the key stands: what it said before upto was known may be less.
+// lastUpto returns the ID of the last stored message of key that is not above upto, even if that
+// message no longer exists. known is false if the first message above upto no longer exists,
+// because only its prev has the answer. The key's record is read again, since an answer from before
+// upto was determined may be too old.
 func (h *Hub) lastUpto(ctx context.Context, key string, upto int64) (last int64, known bool, err error) {
 	info, err := h.info(ctx, key)
 	if err != nil || info.Last <= upto {
@@ -135,8 +142,8 @@ func (h *Hub) lastUpto(ctx context.Context, key string, upto int64) (last int64,
 	return above[0].Prev, true, nil
 }
 
-// noteLast has the channel know that last is the last stored mid that is not above upto, as released does where it was given that. It returns false if more
-// became known meanwhile.
+// noteLast records last as the channel's last stored ID that is not above upto. It returns false if
+// the channel has advanced or was loaded in the meantime.
 func (h *Hub) noteLast(key string, upto, last int64) bool {
 	at := h.lock(key)
 	defer at.bucket.mu.Unlock()
@@ -149,8 +156,10 @@ func (h *Hub) noteLast(key string, upto, last int64) bool {
 	return true
 }
 
-// tear has those who listen to key closed before anything is posted that was stored above upto, up to where all was released: the first such message is
-// gone. They resume when more is known. It returns false if more was released meanwhile.
+// tear is called for a relay if the first stored message above its high-water mark upto no longer
+// exists. It marks the channel as behind, so that a loader disconnects the subscribers before it
+// emits later messages. It returns false if the channel has advanced in the meantime or is no
+// relay.
 func (h *Hub) tear(key string, upto int64) bool {
 	at := h.lock(key)
 	c := at.bucket.find(at.hash, key)
@@ -163,8 +172,9 @@ func (h *Hub) tear(key string, upto int64) bool {
 	return torn
 }
 
-// findGap completes the first page: has anything after mid gone, at either end? (What is gone
-// in the middle shows in the messages' prev.) last and since are what is known of the key.
+// findGap checks on the first page whether messages after mid are missing at the start or the end
+// of the backlog. Gaps in the middle are visible in the prev of the messages. last is the key's
+// last stored ID, and since is its Info.Since.
 func (h *Hub) findGap(ctx context.Context, key string, mid, last, since int64, p *Page) error {
 	switch {
 	case mid > 0 && mid < since && mid != last:
@@ -182,9 +192,12 @@ func (h *Hub) findGap(ctx context.Context, key string, mid, last, since int64, p
 	return nil
 }
 
-// Position returns the mid of this moment, in no key: all that is pushed from now on is above it,
-// so that a device without a position of its own can begin there. A node of a cluster that was not pushed to for a while tells the time all
-// the same, as others are pushed to; but where the store is away their mids may have fallen behind the clock.
+// Position returns an ID for the present moment that belongs to no key. All later pushes get higher
+// IDs, so a client without a position can start there.
+//
+// In a cluster, an idle node returns the current time even if its own ID limit is older, because
+// other nodes may be taking pushes. It does not do so while the store is unreachable, because their
+// IDs may then be behind the clock.
 func (h *Hub) Position() int64 {
 	now := h.clock.now()
 	position := h.clock.time(now)
@@ -193,7 +206,8 @@ func (h *Hub) Position() int64 {
 	case h.clock.late(now) && h.storeHealthy():
 		position = message.MidAt(now)
 	default:
-		position = min(position, message.MidAt(now)) // others may not be in an epoch yet whose floor is ahead of the clock
+		// other nodes may not have entered the epoch whose floor is ahead of the clock
+		position = min(position, message.MidAt(now))
 	}
 	return align(position) - message.MidStep
 }
@@ -209,8 +223,9 @@ func (h *Hub) SharedPosition() int64 {
 	return min(h.Position(), moment)
 }
 
-// Furthest returns a mid that no message has passed which is not stored and was given its mid here. Where mids have fallen behind the clock
-// it is above Position by more than a step: some are in the reserve below the limit.
+// Furthest returns an upper bound for the IDs that this node has assigned to unstored messages. If
+// IDs have fallen behind the clock, it is more than one step above Position, because some IDs lie
+// in the reserve below the limit.
 func (h *Hub) Furthest() int64 { return h.clock.furthest() }
 
 func (h *Hub) storeHealthy() bool {
@@ -223,7 +238,8 @@ func (h *Hub) Range(ctx context.Context, key string, from, to int64, reverse boo
 	return h.cfg.Store.Range(ctx, key, from, to, reverse, limit, maxBytes)
 }
 
-// Delete removes stored messages of key, as Store.Delete does: all when no mid is given.
+// Delete removes stored messages of key, as Store.Delete does. Without mids, it deletes the whole
+// key.
 func (h *Hub) Delete(ctx context.Context, key string, mids ...int64) (int, error) {
 	return h.cfg.Store.Delete(ctx, key, mids...)
 }
@@ -233,7 +249,7 @@ func (h *Hub) Trim(ctx context.Context, key string, keep int, minMid int64) (int
 	return h.cfg.Store.Trim(ctx, key, keep, minMid)
 }
 
-// DeleteKeys removes all that is stored of each of keys, as Store.DeleteKeys does.
+// DeleteKeys deletes each of keys as a whole, as Store.DeleteKeys does.
 func (h *Hub) DeleteKeys(ctx context.Context, keys []string) (existed int, err error) {
 	return h.cfg.Store.DeleteKeys(ctx, keys)
 }
@@ -258,8 +274,9 @@ func (h *Hub) Subscribers(key string) int {
 	return 0
 }
 
-// Subscribed returns at most limit keys (0: any number) that match pattern and somebody subscribes to, in no order. It
-// looks at every channel of the node, a bucket at a time.
+// Subscribed returns the keys that match pattern and have subscribers, in no particular order. It
+// returns at most limit keys, where 0 means no limit. It scans all channels, locking one bucket at
+// a time.
 func (h *Hub) Subscribed(pattern string, limit int) (keys []string) {
 	var some []string
 	for i := range h.buckets {
@@ -276,7 +293,7 @@ func (h *Hub) Subscribed(pattern string, limit int) (keys []string) {
 	return keys
 }
 
-// Info returns what is known of key.
+// Info returns the store's record of key and its number of subscribers.
 func (h *Hub) Info(ctx context.Context, key string) (message.KeyInfo, error) {
 	info, err := h.info(ctx, key)
 	return message.KeyInfo{

@@ -2,8 +2,7 @@ package channel
 
 import "sync"
 
-// readyQueue has the channels that wait for a loader or the appender, each once: with pushes under way, or
-// since the store is to be read for those who subscribe.
+// A readyQueue contains the channels that wait for a loader or an appender, each at most once.
 type readyQueue struct {
 	mu     sync.Mutex
 	filled sync.Cond
@@ -13,8 +12,8 @@ type readyQueue struct {
 
 func (q *readyQueue) init() { q.filled.L = &q.mu }
 
-// put adds c, or returns false once the queue is closed. Who puts calls wake when it has put all: so that
-// the pushes of a call are taken together.
+// put adds c, or returns false if the queue is closed. The caller calls wake after its last put, so
+// that the pushes of one call are taken together.
 func (q *readyQueue) put(c *Channel) bool {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -24,10 +23,11 @@ func (q *readyQueue) put(c *Channel) bool {
 	return !q.closed
 }
 
-// wake has what was put taken.
+// wake wakes one goroutine that waits in take.
 func (q *readyQueue) wake() { q.filled.Signal() }
 
-// again adds c also when the queue is closed: by who has it to whom will take until the queue is empty.
+// again adds c even if the queue is closed, and wakes a goroutine. It is for loaders and appenders
+// that pass on a channel. The appenders drain their queue before they end.
 func (q *readyQueue) again(c *Channel) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -35,7 +35,8 @@ func (q *readyQueue) again(c *Channel) {
 	q.filled.Signal()
 }
 
-// take waits for channels and returns at most so many; none once the queue is closed and empty.
+// take waits for channels and returns up to most of them in dst. It returns none if the queue is
+// closed and empty.
 func (q *readyQueue) take(dst []*Channel, most int) []*Channel {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -49,7 +50,7 @@ func (q *readyQueue) take(dst []*Channel, most int) []*Channel {
 	return dst
 }
 
-// takeNow returns at most so many channels without waiting.
+// takeNow is like take, but does not wait.
 func (q *readyQueue) takeNow(dst []*Channel, most int) []*Channel {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -69,7 +70,7 @@ func (q *readyQueue) pop(dst []*Channel, most int) []*Channel {
 	return dst
 }
 
-// close ends the appenders when nothing waits any more.
+// close makes put fail, and lets take return once the queue is empty.
 func (q *readyQueue) close() {
 	q.mu.Lock()
 	q.closed = true

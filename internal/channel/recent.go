@@ -5,21 +5,24 @@ import (
 	"time"
 )
 
-// recent are keys that this node stored messages of as their owner in the last while: perhaps it was not their owner any more, and
-// had not heard. Their channels may be forgotten by then.
+// recent is the set of keys that this node has recently appended to as their owner. The node may
+// have lost such a key before it learned of the change, and the channel may have been forgotten by
+// then.
 type recent struct {
 	mu     sync.Mutex
-	keys   map[string]struct{} // of this period; guarded by mu
-	before map[string]struct{} // of the one before
+	keys   map[string]struct{} // keys of the current period; guarded by mu
+	before map[string]struct{} // keys of the previous period
 	since  time.Time           // when the period began
 }
 
 const (
 	recentPeriod = 15 * time.Second
-	recentKeys   = 1 << 16 // of a period, at most; of those beyond, what nobody saw is seen with the next push
+	// recentKeys is the most keys per period. For further keys, the new owner finds a missed
+	// message only at the next push.
+	recentKeys = 1 << 16
 )
 
-// add notes a key.
+// add records an append to key.
 func (r *recent) add(key string, now time.Time) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -31,7 +34,7 @@ func (r *recent) add(key string, now time.Time) {
 	}
 }
 
-// take returns those of the last period, and of the one before, that are elsewhere now, and forgets them.
+// take removes and returns the keys of both periods that another node owns now.
 func (r *recent) take(elsewhere func(key string) bool) (left []string) {
 	r.mu.Lock()
 	defer r.mu.Unlock()

@@ -8,31 +8,33 @@ import (
 	"gopush/internal/message"
 )
 
-// A channel whose key another node owns is a relay: what that node releases is fed to it, over a link.
+// A relay is a channel whose key another node owns. The owner sends the messages that it emits over
+// a link. This is the feed.
 //
-//	Relay ─> Followed ──────────────────────────────> Feed ─> release
-//	            └─ behind: readOn, from the store ──────┘ held meanwhile
+//	Relay ─> Followed ──────────────────────────────> Feed ─> emit
+//	            └─ behind: readOn, from the store ──────┘ (the feed is held back meanwhile)
 //
-// Whenever the feed begins anew, with this owner or with another, the owner says up to which mid it has released; what
-// of it was not released here is read from the store first. What is fed meanwhile is held back, so that all comes in mid
-// order. Where messages are gone that were not released here, the key's subscribers are closed: they resume, and are told.
+// Whenever the feed begins, with the same owner or a new one, the owner reports its high-water
+// mark. The relay first reads from the store the messages up to that mark that it has not emitted.
+// It holds back the feed during that time, so that all messages are emitted in ID order. If missed
+// messages no longer exist, the subscribers are disconnected. They resume and get a gap notice.
 
-// Bounds of what is held back for one channel. Past them the oldest go: stored ones are read from the store, live-only
-// ones are lost.
+// Limits for the messages that one channel holds back. Beyond them, the oldest are dropped. Stored
+// messages are then read from the store, and unstored ones are lost.
 const (
 	heldMessages = 256
 	heldBytes    = 256 << 10
 )
 
-const lookAgain = time.Second // until the store is read again that could not be read
+const lookAgain = time.Second // pause before a failed read of the store is retried
 
-const maxSkew = time.Second // how far the clocks of nodes may be apart
+const maxSkew = time.Second // how far the clocks of nodes may differ
 
-// elsewhere tells whether another node owns key.
+// elsewhere reports whether another node owns key.
 func (h *Hub) elsewhere(key string) bool { return h.cfg.Owns != nil && !h.cfg.Owns(key) }
 
-// becomeRelay makes c a relay, before Reown does: its owner is told to look for what this node may have stored while it was that. The bucket is
-// locked.
+// becomeRelay makes c a relay without waiting for Reown. If this node may have appended to the key,
+// it is added to the strays, so that the new owner reads the store. The bucket is locked.
 func (h *Hub) becomeRelay(c *Channel) {
 	if c.state&relayed == 0 && c.state&(loaded|used) != 0 {
 		h.strays.add(c.key)
@@ -40,7 +42,8 @@ func (h *Hub) becomeRelay(c *Channel) {
 	c.relay()
 }
 
-// relay makes c a relay. Who listens to it already has seen all up to c.released. The bucket is locked.
+// relay makes c a relay. If c is in use, it keeps its high-water mark, because its listeners have
+// seen all messages up to it. The bucket is locked.
 func (c *Channel) relay() {
 	if c.state&relayed != 0 {
 		return
@@ -54,11 +57,13 @@ func (c *Channel) relay() {
 	c.released, c.stored = 0, 0
 }
 
-// Moment returns a mid that all are above that are pushed from now on, at whatever node.
+// Moment returns an ID that is below those of all later pushes on any node. It allows for clock
+// differences of up to a second.
 func (h *Hub) Moment() int64 { return message.MidAt(h.clock.now().Add(-maxSkew)) }
 
-// heardAfar has c be a relay, to which somebody begins to listen. Without a place in the order of messages it begins at this moment: what is
-// stored from now on and is not fed is read when there is one. The bucket is locked.
+// heardAfar makes c a relay for a new listener. If the relay has no position yet, it starts at
+// Moment. Messages that are stored before the feed begins are read from the store once it has a
+// position. The bucket is locked.
 func (h *Hub) heardAfar(c *Channel) {
 	if h.becomeRelay(c); c.state&placed == 0 && c.listeners() == 0 {
 		// The channel may have emitted messages that this node stored itself. The high-water mark
@@ -68,21 +73,24 @@ func (h *Hub) heardAfar(c *Channel) {
 	}
 }
 
-// place gives c, a relay, its place in the order of messages, after mid. Who listens has perhaps before mid was stored. The bucket is
-// locked; loaders are to be woken.
+// place gives the relay c its position: the feed continues after mid. If listeners started before
+// mid, the messages in between are read from the store. The bucket is locked, and the caller must
+// wake the loaders.
 func (h *Hub) place(c *Channel, mid int64) {
 	c.state |= placed
 	switch {
 	case c.listeners() > 0 && mid > c.released:
 		h.fallBehind(c)
-	case c.listeners() > 0 && c.state&used != 0: // they have what this node stored itself: the place is after that
+	// listeners have seen this node's own messages, so the mark must not move back
+	case c.listeners() > 0 && c.state&used != 0:
 	default:
 		c.released = mid
 	}
 }
 
-// Relay has the channel of key, which another node owns, fed by Feed from now on, until Unrelay. It returns the mid of
-// the last message that was released here, or 0. A key that has come to be this node's meanwhile stays so.
+// Relay makes the channel of key a relay, which accepts messages from Feed until Unrelay is called.
+// It returns the channel's high-water mark, or 0 if it has no position. If this node has become the
+// key's owner in the meantime, the channel does not become a relay.
 func (h *Hub) Relay(key string) (released int64) {
 	at := h.lock(key)
 	defer at.bucket.mu.Unlock()
@@ -97,7 +105,8 @@ func (h *Hub) Relay(key string) (released int64) {
 	return released
 }
 
-// Unrelay takes back Relay, unless somebody listens to key. It tells whether it did.
+// Unrelay undoes Relay and returns true. If key has listeners or work in progress, it does nothing
+// and returns false.
 func (h *Hub) Unrelay(key string) bool {
 	at := h.lock(key)
 	defer at.bucket.mu.Unlock()
@@ -113,7 +122,7 @@ func (h *Hub) Unrelay(key string) bool {
 	return true
 }
 
-// unplace has a channel to which nobody listens begin anew. The bucket is locked.
+// unplace resets a relay without listeners to the state of a new channel. The bucket is locked.
 func (at place) unplace() {
 	c := at.channel
 	if c.extra != nil {
@@ -125,8 +134,9 @@ func (at place) unplace() {
 	at.bucket.forget(at.hash, c)
 }
 
-// Placed tells whether a subscriber of key would be posted all that is pushed from now on: a relay has its place in the
-// order of messages, a key of this node is loaded.
+// Placed reports whether a new subscriber of key would be posted all later messages. That is true
+// for a relay that has its position, and for a key of this node whose last stored ID is known for
+// certain.
 func (h *Hub) Placed(key string) bool {
 	at := h.lock(key)
 	defer at.bucket.mu.Unlock()
@@ -137,8 +147,8 @@ func (h *Hub) Placed(key string) bool {
 	return c != nil && c.state.certain()
 }
 
-// Load learns from the store where key stands, if that is not known: so that who subscribes next has a barrier that
-// is not above what another node has stored or will.
+// Load reads the last ID of key from the store, unless the key is Placed. The start ID of the next
+// subscriber then hides no message that another node has stored or will store.
 func (h *Hub) Load(ctx context.Context, key string) error {
 	if h.Placed(key) {
 		return nil
@@ -161,7 +171,8 @@ func (h *Hub) Load(ctx context.Context, key string) error {
 	return nil
 }
 
-// loadAs has c know that last is the key's last stored mid. The bucket is locked; loaders are to be woken.
+// loadAs records that last is the key's last stored ID, or schedules a read if listeners have
+// missed messages. The bucket is locked, and the caller must wake the loaders.
 func (h *Hub) loadAs(c *Channel, last int64) {
 	switch {
 	case c.state&relayed != 0:
@@ -178,8 +189,9 @@ func (h *Hub) loadAs(c *Channel, last int64) {
 	}
 }
 
-// Followed has the feed of key begin: what comes by Feed is above mid upto, all that the owner had released by then. What of that
-// was not released here is in the store, if it is to be had at all.
+// Followed tells the hub that the feed of key begins. upto is the owner's high-water mark, and Feed
+// will deliver the messages above it. Earlier messages that this node has not emitted are read from
+// the store.
 func (h *Hub) Followed(key string, upto int64) {
 	at := h.lock(key)
 	c := at.bucket.find(at.hash, key)
@@ -198,24 +210,27 @@ func (h *Hub) Followed(key string, upto int64) {
 	h.loading.wake()
 }
 
-// fallBehind has the store read for what was not released here. The bucket is locked; loaders are to be woken.
+// fallBehind schedules a read of the stored messages that c has not emitted. The bucket is locked,
+// and the caller must wake the loaders.
 func (h *Hub) fallBehind(c *Channel) {
 	c.state |= behind
 	if c.state&scheduled != 0 {
-		c.more().again = true // what reads the store may have read too early
+		c.more().again = true // a read in progress may have started too early
 	}
 	h.schedule(c)
 }
 
-// schedule has a loader take c. The bucket is locked; loaders are to be woken.
+// schedule queues c for a loader, unless it is scheduled already. The bucket is locked, and the
+// caller must wake the loaders.
 func (h *Hub) schedule(c *Channel) {
 	if c.state&scheduled == 0 && h.loading.put(c) {
 		c.state |= scheduled
 	}
 }
 
-// Feed releases messages of a key that another node owns, which has released them, in its order. What is fed for a key
-// that is no relay makes its owner look into the store. Who calls Feed flushes touched after one or more calls.
+// Feed emits m, which the owner of its key has emitted. Messages must be fed in the owner's order.
+// If the channel is not a relay, m is not emitted, but may trigger a read of the store. The caller
+// must pass touched to Flush after one or more calls.
 func (h *Hub) Feed(m *message.Message) (touched SinkSet) {
 	at := h.lock(m.Key)
 	defer at.bucket.mu.Unlock()
@@ -229,13 +244,15 @@ func (h *Hub) Feed(m *message.Message) (touched SinkSet) {
 		c.hold(m)
 		return 0
 	case m.Prev > c.released:
-		// Something was stored that its owner did not feed, or fed over a link that is gone: it is read before m is released.
+		// The owner did not feed an earlier stored message, or fed it over a link that broke. That
+		// message must be read before m is emitted.
 		c.hold(m)
 		h.fallBehind(c)
 		return toStore
 	case c.state&fedAnew != 0 && m.Stored() && m.Mid > c.released:
 		c.state &^= fedAnew
-		if c.state&loaded != 0 && m.Prev < c.stored { // the store may have forgotten the key before its new owner had read it
+		// The store may have lost the key before the new owner read it.
+		if c.state&loaded != 0 && m.Prev < c.stored {
 			c.hold(m)
 			h.fallBehind(c)
 			return toStore
@@ -244,7 +261,8 @@ func (h *Hub) Feed(m *message.Message) (touched SinkSet) {
 	return h.releaseFed(c, m)
 }
 
-// fedAsOwner is told of a message of a key that this node owns: another one believes that it does, too.
+// fedAsOwner handles a fed message for a key that this node owns, which means that another node
+// also considers itself the owner. If listeners need the message, it is read from the store.
 func (h *Hub) fedAsOwner(c *Channel, m *message.Message) SinkSet {
 	if m.Mid <= c.newest() || !m.Stored() || c.listeners() == 0 {
 		return 0
@@ -253,12 +271,14 @@ func (h *Hub) fedAsOwner(c *Channel, m *message.Message) SinkSet {
 	return toStore
 }
 
-// releaseFed releases m unless it was. The bucket is locked.
+// releaseFed emits m unless it is at or below the high-water mark. The bucket is locked.
 func (h *Hub) releaseFed(c *Channel, m *message.Message) (touched SinkSet) {
 	if m.Mid <= c.released {
 		return 0
 	}
-	if m.Prev > c.released || c.state&loaded != 0 && m.Prev > c.stored { // what is before it was not fed: it was stored late, or when the store had been asked
+	// The subscribers have missed the previous message. It was stored late, or after the store was
+	// read.
+	if m.Prev > c.released || c.state&loaded != 0 && m.Prev > c.stored {
 		touched = h.tearOff(c)
 	}
 	posted, _ := h.releaseFound(c, m)
@@ -267,7 +287,8 @@ func (h *Hub) releaseFed(c *Channel, m *message.Message) (touched SinkSet) {
 	return touched | posted
 }
 
-// hold holds m back. The bucket is locked.
+// hold holds back m, and drops the oldest held messages if they exceed the limits. The bucket is
+// locked.
 func (c *Channel) hold(m *message.Message) {
 	x := c.more()
 	x.held = append(x.held, m)
@@ -283,7 +304,7 @@ func (c *Channel) hold(m *message.Message) {
 	}
 }
 
-// releaseHeld releases what was held back and has a mid below. The bucket is locked.
+// releaseHeld emits the held messages with an ID less than below. The bucket is locked.
 func (h *Hub) releaseHeld(c *Channel, below int64) (touched SinkSet) {
 	x := c.extra
 	if x == nil {
@@ -301,8 +322,9 @@ func (h *Hub) releaseHeld(c *Channel, below int64) (touched SinkSet) {
 	return touched
 }
 
-// readOn releases what the store has above what was released here, and what was held back meanwhile. Until it has ended well the
-// channel stays behind. final is what Hub.final told before.
+// readOn emits the stored messages above the high-water mark, merged with the held messages. The
+// channel stays behind until readOn succeeds. final is the result of Hub.final from before the
+// read.
 func (h *Hub) readOn(ctx context.Context, at place, final bool) error {
 	h.Stats.CatchingUp.Add(1)
 	defer h.Stats.CatchingUp.Add(-1)
@@ -315,7 +337,7 @@ func (h *Hub) readOn(ctx context.Context, at place, final bool) error {
 	return nil
 }
 
-// readToEnd is readOn, once. It tells whether the store is to be read again.
+// readToEnd makes one pass of readOn, and reports whether another is needed.
 func (h *Hub) readToEnd(ctx context.Context, at place, final bool) (again bool, err error) {
 	c := at.channel
 	info, err := h.cfg.Store.Info(ctx, c.key)
@@ -341,7 +363,8 @@ func (h *Hub) readToEnd(ctx context.Context, at place, final bool) (again bool, 
 	}
 }
 
-// known returns a mid up to which the channel knows all that is stored, or who listens need not be posted it. The bucket is locked.
+// known returns the ID after which the store must be read. Stored messages up to it have been
+// emitted, or precede the start IDs of the listeners. The bucket is locked.
 func (c *Channel) known() int64 {
 	if c.state&loaded != 0 {
 		return min(c.stored, c.released)
@@ -349,8 +372,8 @@ func (c *Channel) known() int64 {
 	return c.released
 }
 
-// readPage releases a page that was read from the store. gone tells that messages that were not released
-// here are not there any more: who listens is closed before anything above is posted.
+// readPage emits a page that was read from the store. If gone is true, the subscribers have missed
+// messages, and are disconnected first.
 func (h *Hub) readPage(at place, found []message.Message, gone bool) (touched SinkSet) {
 	at.bucket.mu.Lock()
 	defer at.bucket.mu.Unlock()
@@ -366,8 +389,9 @@ func (h *Hub) readPage(at place, found []message.Message, gone bool) (touched Si
 	return touched
 }
 
-// readEnd ends the reading of the store: the channel is behind no more, unless
-// what was held back is in the store in part, and it is to be read again. last is the key's last mid when the reading began; gone is as for readPage.
+// readEnd finishes a pass over the store: it clears the bit behind and emits the held messages. If
+// another pass was requested in the meantime, it returns again instead. last is the key's last ID
+// at the start of the pass, and gone is as in readPage.
 func (h *Hub) readEnd(at place, last int64, gone, final bool) (touched SinkSet, again bool) {
 	at.bucket.mu.Lock()
 	defer at.bucket.mu.Unlock()
@@ -391,7 +415,7 @@ func (h *Hub) readEnd(at place, last int64, gone, final bool) (touched SinkSet, 
 	return touched | h.releaseHeld(c, math.MaxInt64), false
 }
 
-// tearOff closes the connections that subscribe to c, which then resume. The bucket is locked.
+// tearOff disconnects the subscribers of c, so that they resume. The bucket is locked.
 func (h *Hub) tearOff(c *Channel) (touched SinkSet) {
 	if c.subscribers() == 0 {
 		return 0
@@ -404,8 +428,8 @@ func (h *Hub) tearOff(c *Channel) (touched SinkSet) {
 	return touched
 }
 
-// Look has the store read for messages of key that another node has put there: now if anybody listens to it here, else
-// before it is used again.
+// Look tells the hub that another node may have stored messages for key. The hub reads the store
+// now if the channel is in use, and otherwise before its next use.
 func (h *Hub) Look(key string) {
 	at := h.lock(key)
 	at.channel = at.bucket.find(at.hash, key)
@@ -413,17 +437,18 @@ func (h *Hub) Look(key string) {
 	case c == nil:
 	case c.listeners() == 0 && c.idle() && c.state&relayed == 0:
 		at.unknow()
-	default: // what is under way may be past asking the store
+	default: // work in progress may already have read the store
 		h.fallBehind(c)
 	}
 	at.bucket.mu.Unlock()
 	h.loading.wake()
 }
 
-// lookLater has the store read again in a while for c, of which it could not be read, or did not say what became of an append. The bucket is locked.
+// lookLater schedules another read for c after a pause, because the last read failed or did not
+// settle an append in doubt. The bucket is locked.
 func (h *Hub) lookLater(c *Channel) {
 	switch {
-	case c.listeners() == 0 && c.state&behind == 0: // who pushes next looks
+	case c.listeners() == 0 && c.state&behind == 0: // the next push will read the store
 		return
 	case c.listeners() == 0 && c.state&relayed == 0:
 		c.state &^= behind | loaded
@@ -444,7 +469,7 @@ func (h *Hub) lookLater(c *Channel) {
 	})
 }
 
-// lock locks the bucket of key and returns where that is; the channel is to be found.
+// lock locks the bucket of key and returns its place. The caller has to look up the channel.
 func (h *Hub) lock(key string) place {
 	hash := h.hash(key)
 	at := place{hash: hash, bucket: h.bucketOf(hash)}

@@ -10,9 +10,9 @@ import (
 // Replicated is a store whose reads may return messages that its replicas do not have yet. A
 // failover would lose such a message, and a retry of its push would store it under a new ID.
 type Replicated interface {
-	// AwaitReplicas returns when all that earlier reads of key have returned is as safe as an
-	// acknowledged append. Its error wraps ErrUnavailable. If appends do not wait for replicas, it
-	// returns nil at once.
+	// AwaitReplicas waits until all messages that earlier reads of key have returned are as safe as
+	// an acknowledged append. Its error wraps ErrUnavailable. If appends do not wait for replicas,
+	// it returns nil at once.
 	AwaitReplicas(ctx context.Context, key string) error
 }
 

@@ -2,14 +2,17 @@ package channel
 
 import "context"
 
-// Away is a Sink that can send away clients of the subscriber protocol, whose key another node serves from now on.
+// Away is implemented by a Sink that can disconnect clients of the subscriber protocol when their
+// key moves to another node.
 type Away interface {
-	// SendAway closes such connections of ref, and sends closed how many there were. The bucket is locked: it must not block.
+	// SendAway closes those connections of ref that use the subscriber protocol, and sends their
+	// number to closed. It is called with the bucket locked, and must not block.
 	SendAway(ch *Channel, ref uint32, closed chan<- int)
 }
 
-// SendAway closes the connections that subscribe to key by the subscriber protocol, so that they look for their node again, and returns how many there
-// were. Connections that speak Redis stay. It fails with ctx's error.
+// SendAway closes the connections that subscribe to key with the subscriber protocol, so that they
+// look up their node again, and returns their number. Connections that use the Redis protocol stay.
+// The only error is that of ctx.
 func (h *Hub) SendAway(ctx context.Context, key string) (int, error) {
 	return h.closeSubscribed(ctx, key, func(sink Sink, c *Channel, ref uint32, closed chan<- int) bool {
 		away, ok := sink.(Away)

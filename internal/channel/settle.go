@@ -42,7 +42,8 @@ func (h *Hub) resolveConflict(at place) {
 	h.Flush(touched)
 }
 
-// reschedule has the pushes that wait in the channel go on, or sets it free. The bucket is locked.
+// reschedule passes the channel to a loader or an appender if it has more work, and otherwise frees
+// it. The bucket is locked.
 func (h *Hub) reschedule(at place) (touched SinkSet) {
 	c := at.channel
 	if c.state.certain() {
@@ -61,7 +62,8 @@ func (h *Hub) reschedule(at place) (touched SinkSet) {
 	return touched
 }
 
-// free ends the scheduling of the channel, in which no push waits. The bucket is locked.
+// free clears the bit scheduled of a channel without waiting pushes. It emits held messages, and
+// schedules a retry if the store still has to be read. The bucket is locked.
 func (h *Hub) free(at place) (touched SinkSet) {
 	c := at.channel
 	c.state &^= scheduled
@@ -76,18 +78,19 @@ func (h *Hub) free(at place) (touched SinkSet) {
 	return touched
 }
 
-// settlePushes goes through w's pushes in order. fenced: someone else appended, so
-// the pushes from there on are back in the channel's queue. So are those that chain to a duplicate, and live-only ones above one of
-// which nobody knows whether it is stored: if it is, it is to be released before them.
+// settlePushes applies the results of the append to the pushes of w, in order. fenced reports that
+// another node has appended to the key; the pushes from that point on are requeued. Pushes that
+// follow a duplicate are requeued, too. So are unstored pushes behind a message in doubt, because
+// that message must be emitted first if it turns out to be stored.
 func (h *Hub) settlePushes(w *work) (touched SinkSet, fenced bool) {
-	var broken error    // what the first stored push failed with: the later ones chain to it
-	repeated := false   // a push was a duplicate: so do they
-	var back []*pending // they go before all that is back in the queue
+	var broken error    // error of the first failed entry, on which the later entries depend
+	repeated := false   // an entry was a duplicate, so the later entries have a wrong prev
+	var back []*pending // unstored pushes to requeue ahead of all others
 	defer func() { w.requeue(back) }()
 	for i, p := range w.pushes {
 		touched |= p.call.from
 		if p.push.Expire == 0 {
-			if w.channel.doubt() > 0 { // which those before it have not ended, since they failed or repeat others
+			if w.channel.doubt() > 0 { // an earlier message is still in doubt
 				back = append(back, p)
 			} else {
 				touched |= h.releaseLive(w.channel, p)
@@ -104,7 +107,8 @@ func (h *Hub) settlePushes(w *work) (touched SinkSet, fenced bool) {
 		case err == nil:
 			touched |= h.settleStored(w, p, e)
 		case first > w.channel.stored && broken == nil && p.fenced < maxFenced:
-			w.requeueFrom(i, first) // somebody else stored it: it is to be released before it is answered
+			// the original is new to the channel, so emit it before acknowledging
+			w.requeueFrom(i, first)
 			return touched, true
 		case first > 0:
 			p.repeatsAs(first)
@@ -130,14 +134,14 @@ func (h *Hub) settlePushes(w *work) (touched SinkSet, fenced bool) {
 	return touched, false
 }
 
-// nextResult takes the next entry and what became of it out of w.
+// nextResult removes the next entry and its result from w.
 func (w *work) nextResult() (e *Entry, err error) {
 	e, err = &w.entries[0], w.results[0]
 	w.entries, w.results = w.entries[1:], w.results[1:]
 	return e, err
 }
 
-// settleStored releases a message that is in the store.
+// settleStored emits a message that was stored, and acknowledges its push.
 func (h *Hub) settleStored(w *work, p *pending, e *Entry) (touched SinkSet) {
 	c := w.channel
 	switch {
@@ -153,7 +157,7 @@ func (h *Hub) settleStored(w *work, p *pending, e *Entry) (touched SinkSet) {
 	}
 	m := &e.Message
 	if c.listeners() > 0 || h.matches(c.key) {
-		posted := e.Message // the batch uses its entries again
+		posted := e.Message // copy, because the batch reuses its entries
 		m = &posted
 	}
 	touched, subscribers := h.release(c, m)
@@ -161,8 +165,8 @@ func (h *Hub) settleStored(w *work, p *pending, e *Entry) (touched SinkSet) {
 	return touched
 }
 
-// settleFailed answers a push that was not stored now. broken is what the first of them failed
-// with, nil before; with p, it is what is returned.
+// settleFailed fails a push whose entry failed with err. broken is the error of the first failed
+// entry, or nil if this is the first. settleFailed returns the new value of broken.
 func (c *Channel) settleFailed(p *pending, err, broken error) error {
 	maybe := errors.Is(err, ErrUnknown)
 	err = firstError(err, broken)
@@ -170,8 +174,8 @@ func (c *Channel) settleFailed(p *pending, err, broken error) error {
 	return cmp.Or(broken, err)
 }
 
-// firstError returns what an entry failed with: its own error, or, where it only failed
-// because an earlier one had, that one's.
+// firstError returns the error to report for an entry. If the entry failed only because an earlier
+// one did, that is the earlier entry's error, broken.
 func firstError(err, broken error) error {
 	if errors.Is(err, ErrOrder) && broken != nil {
 		return broken
@@ -182,7 +186,7 @@ func firstError(err, broken error) error {
 	return err
 }
 
-// fallIntoDoubt notes that nobody knows whether the message mid is stored. The bucket is locked.
+// fallIntoDoubt records that the message mid may or may not be stored. The bucket is locked.
 func (c *Channel) fallIntoDoubt(mid int64) {
 	x := c.more()
 	if c.doubt() == 0 {
@@ -192,7 +196,8 @@ func (c *Channel) fallIntoDoubt(mid int64) {
 	c.state |= doubtful
 }
 
-// doubt returns a mid that none is below of those above all that is known of which nobody knows whether they are stored; 0: there are none.
+// doubt returns a lower bound for the IDs that are in doubt and above the key's newest known ID. It
+// returns 0 if there are none.
 func (c *Channel) doubt() int64 {
 	if c.state&doubtful == 0 || c.extra.doubt.Last <= c.newest() {
 		return 0
@@ -200,7 +205,8 @@ func (c *Channel) doubt() int64 {
 	return max(c.extra.doubt.First, c.newest()+1)
 }
 
-// failStored fails a push that was not stored, or maybe was: then it was not skipped, whatever became of those before it.
+// failStored fails a stored push with err. If maybe is true, the message may be in the store, so
+// the push is never reported as skipped, even if an earlier push failed.
 func (c *Channel) failStored(p *pending, err error, maybe bool) {
 	if errors.Is(err, ErrUnknown) {
 		c.fallIntoDoubt(p.mid)
@@ -213,7 +219,7 @@ func (c *Channel) failStored(p *pending, err error, maybe bool) {
 	}
 }
 
-// requeue puts pushes of w back in front of what came meanwhile, without their mids.
+// requeue puts pushes back at the front of the channel's queue and clears their IDs.
 func (w *work) requeue(pushes []*pending) {
 	if len(pushes) == 0 {
 		return

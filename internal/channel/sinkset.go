@@ -2,17 +2,18 @@ package channel
 
 import "math/bits"
 
-// SinkSet is a set of sinks that were posted to and are to be flushed, and whether pushes wait to be stored.
+// SinkSet is a set of sinks that have been posted to and must be flushed. It also records whether
+// pushes are waiting to be stored.
 type SinkSet uint64
 
-// toStore tells that pushes wait to be stored. No sink has its place.
+// toStore is the bit of a SinkSet that means that pushes are waiting to be stored.
 const toStore SinkSet = 1 << MaxSinks
 
 func (s *SinkSet) add(id SinkID) { *s |= 1 << id }
 func (s SinkSet) len() int       { return bits.OnesCount64(uint64(s)) }
 
-// Flush lets go what was posted to the sinks of set, and has stored what waits for that: so that what was started together is
-// stored together. The caller holds no lock of a bucket.
+// Flush flushes the sinks in set, and starts storing the waiting pushes. Pushes that were started
+// before one Flush are thus stored together. The caller must not hold the lock of a bucket.
 func (h *Hub) Flush(set SinkSet) {
 	if set&toStore != 0 {
 		h.haveStored()
@@ -23,8 +24,8 @@ func (h *Hub) Flush(set SinkSet) {
 	}
 }
 
-// Crowded tells whether more is posted to a sink than it has room for. Who publishes waits then:
-// in Admit, or by looking again later.
+// Crowded reports whether the queue of any sink is full. A publisher must then wait, either in
+// Admit or by checking again later.
 func (h *Hub) Crowded() bool {
 	for _, s := range h.sinks {
 		if s.Crowded() {
@@ -34,7 +35,7 @@ func (h *Hub) Crowded() bool {
 	return false
 }
 
-// Admit returns when every sink has had room.
+// Admit waits until each sink in turn has room in its queue.
 func (h *Hub) Admit() {
 	for _, s := range h.sinks {
 		s.Admit()

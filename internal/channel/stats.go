@@ -7,26 +7,27 @@ import (
 	"gopush/internal/message"
 )
 
-// Stats counts what a hub did. Written by whoever does it, read by anyone.
+// Stats contains the counters of a hub. Any goroutine may read them.
 type Stats struct {
-	Subscribed, Unsubscribed atomic.Int64 // subscriptions ever begun, ended
-	Created, Deleted         atomic.Int64 // keys that got their first subscriber, lost their last
+	Subscribed, Unsubscribed atomic.Int64 // subscriptions that began and ended
+	// keys that got their first subscriber, and lost their last
+	Created, Deleted atomic.Int64
 
-	Pushed     atomic.Int64 // pushes accepted: released to whoever subscribes
-	Stored     atomic.Int64 // of these, made durable first
+	Pushed     atomic.Int64 // pushes that were accepted and emitted
+	Stored     atomic.Int64 // accepted pushes that were stored
 	Duplicates atomic.Int64 // pushes whose idempotency key was stored before
-	Refused    atomic.Int64 // pushes that break a limit: key, size
-	Failed     atomic.Int64 // stored pushes that the store refused
-	Unknown    atomic.Int64 // stored pushes whose outcome the store did not tell in time
+	Refused    atomic.Int64 // invalid pushes, for example with a bad key or size
+	Failed     atomic.Int64 // pushes that failed with ErrUnavailable
+	Unknown    atomic.Int64 // stored pushes with an unknown outcome
 	Skipped    atomic.Int64 // pushes not tried because an earlier one of the call failed
-	Fenced     atomic.Int64 // appends that met another owner's message and were done again
-	Disowned   atomic.Int64 // times that another node owned a key, and an epoch had to begin
-	Late       atomic.Int64 // messages found in the store when later ones had been released: not posted
+	Fenced     atomic.Int64 // appends that conflicted with another node's and were retried
+	Disowned   atomic.Int64 // claims that the store refused because the key had another owner
+	Late       atomic.Int64 // messages that were not posted because later ones had been emitted
 	Resumes    atomic.Int64 // subscriptions that read the store from a position
-	Gaps       atomic.Int64 // of these, with messages gone
-	CatchingUp atomic.Int64 // keys that are being read now, since another node may have stored what was not released here
-	Torn       atomic.Int64 // keys whose subscribers were closed, since something that was stored was not posted to them
-	Unresolved atomic.Int64 // live-only messages whose prev could not be read
+	Gaps       atomic.Int64 // pages of a resume that reported a gap
+	CatchingUp atomic.Int64 // keys that are now being read for messages of another node
+	Torn       atomic.Int64 // times a key's subscribers were disconnected for a missed message
+	Unresolved atomic.Int64 // unstored messages whose prev could not be read
 }
 
 // count adds the outcome of one push.

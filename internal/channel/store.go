@@ -10,12 +10,17 @@ import (
 	"gopush/internal/message"
 )
 
-// Entry is one message on its way into a store.
+// Entry is a message to be appended to a store.
+//
+// The store must keep all fields of Message. Mid is the message ID, which the hub has assigned.
+// Prev is the ID that the key's last stored message must have, 0 for a new key, or [AnyPrev].
 type Entry struct {
 	message.Message
-	IdemKey []byte       // empty: none
-	Trim    message.Trim // of the key, in the same commit
-	Owner   *Owner       // who appends; nil: it is not asked. Of one call all of a key have the same
+	IdemKey []byte       // IdemKey is the idempotency key. It is empty if the push has none.
+	Trim    message.Trim // Trim is applied to the key after the entry, in the same commit.
+	// Owner is the process that appends; see [Epochs]. If it is nil, ownership is not checked. All
+	// entries of a key in one call have the same Owner.
+	Owner *Owner
 }
 
 // AnyPrev may be the Prev of a key's first entry in a call of Append, if the store implements
@@ -23,143 +28,222 @@ type Entry struct {
 // higher; otherwise the result is ErrOrder. If the entry is stored, Append sets its Prev.
 const AnyPrev = -1
 
-// Info is what a store knows of a key without reading its messages.
+// Info is the record that a store keeps for a key, apart from its messages.
+//
+// The record outlives the messages: a store keeps it for at least 30 days after the key's newest
+// message, its last append, and the last use of its groups. A store that runs out of space may drop
+// the record earlier, but must then raise Since.
 type Info struct {
-	First  int64 // mid of the oldest message that can still be read; 0: none. May lag behind expiry.
-	Last   int64 // mid of the newest message ever stored, kept 30 days after it; 0: no record
-	Length int   // messages that are there, expired ones that were not swept yet included
-	Added  int64 // messages ever stored
-	Since  int64 // the store has the record of all that was stored for the key after this mid
-	Exists bool  // something was stored for the key, or a group made, since it was last deleted whole
+	// First is the ID of the oldest message that can still be read, or 0 if there is none. It may
+	// be the ID of a message that has expired but has not been removed yet.
+	First int64
+	// Last is the ID of the newest message ever stored, even if that message has expired or was
+	// deleted. It is 0 if the store has no record of the key.
+	Last int64
+	// Length is the number of messages, including expired ones that have not been removed yet.
+	Length int
+	Added  int64 // Added is the number of messages ever stored for the key.
+	// Since is the message ID after which the record is complete: it accounts for every message
+	// stored for the key with a higher ID. A client that resumes from a lower ID may have missed
+	// messages that the store no longer knows of, and gets a gap notice.
+	Since int64
+	// Exists reports whether a message was stored, or a group was created, since the key was last
+	// deleted as a whole.
+	Exists bool
 }
 
-// What Append and the reads answer besides nil. They wrap what a push fails with, so that a
-// caller of the channel sees one set of errors.
+// Errors of a store. A store may wrap them. ErrUnavailable and ErrUnknown are the errors of package
+// message, so that callers of the hub see a single set of errors.
 var (
-	// ErrOrder: Prev is not the key's last stored mid; someone else appended.
+	// ErrOrder means that an entry was not stored because it does not follow the key's last stored
+	// message. Usually another node has appended to the key.
 	ErrOrder = errors.New("not the key's last mid")
-	// ErrUnavailable: nothing was stored.
+	// ErrUnavailable means that the operation failed and stored nothing.
 	ErrUnavailable = message.ErrUnavailable
-	// ErrUnknown: the entry may or may not be there.
+	// ErrUnknown means that the write may or may not have been applied.
 	ErrUnknown = message.ErrUnknown
 )
 
-// IdemName is what a store knows an idempotency key of a message key by: 16 bytes of its SHA-256, so that a long one costs
-// no more than a short one.
+// IdemName is the form in which a store keeps an idempotency key: the first 16 bytes of its SHA-256
+// hash. A long idempotency key thus costs no more than a short one.
 type IdemName [16]byte
 
-// IdemName returns the name of e's IdemKey, which is not empty.
+// IdemName returns the hash of e.IdemKey, which must not be empty.
 func (e *Entry) IdemName() IdemName {
 	sum := sha256.Sum256(e.IdemKey)
 	return IdemName(sum[:16])
 }
 
-// IdempotencyWindow is for how long a store knows an IdemKey, if it is told nothing else.
+// IdempotencyWindow is the default time for which a store remembers an idempotency key.
 const IdempotencyWindow = 24 * time.Hour
 
-// Duplicate is the answer for an entry whose IdemKey was stored before.
+// Duplicate is the result of Append for an entry whose idempotency key was stored before. Mid is
+// the ID of the original message.
 type Duplicate struct{ Mid int64 }
 
 func (d *Duplicate) Error() string { return fmt.Sprintf("already stored as %d", d.Mid) }
 
-// Store keeps messages for clients that are offline. All methods may be called concurrently. store/storetest is the contract as a test.
+// Store keeps the messages of each key, ordered by ID, for clients that are offline. It also keeps
+// a record for each key; see [Info]. All methods must be safe for concurrent use.
 //
-// A store may have more abilities, each a small interface that is found by type assertion: Groups (consumer groups), tokens, Limits, Epochs, Batches, Firm.
+// A change must be durable when its method returns without an error. A message must not be returned
+// after its Expires time, but the store may remove it later. A method fails with an error that
+// wraps [ErrUnavailable] if the store cannot be reached or is closed. A write whose outcome is not
+// known fails with [ErrUnknown].
+//
+// A store can implement further interfaces, which are found by type assertion:
+//
+//   - [Limits] keeps message IDs increasing across restarts.
+//   - [Groups] provides consumer groups, and [Tokens] keeps the tokens of subscribers.
+//   - [Epochs] lets several nodes share the store. [Dated] tells them the age of its data.
+//   - [Firm] and [Replicated] are for stores whose reads can see messages that may still be lost.
+//   - [Batches], [Backlogs] and [BatchReader] save round trips to a remote store.
+//   - [Health] reports why the store refuses pushes.
+//
+// Package store/storetest tests this contract, and also requires Limits, Groups and Tokens. Package
+// store/memory is the shortest implementation.
 type Store interface {
-	// Append makes entries durable and answers one result for each, in order: nil, a *Duplicate, ErrOrder
-	// (Prev is not the key's last stored mid), ErrUnavailable (not stored) or ErrUnknown (it may or may not be there). Entries of
-	// one key stand in order and chain their Prev: after one that was not stored no later one of its key is, even if somebody else's
-	// last mid happens to be their Prev.
+	// Append stores entries durably and returns one error for each, in order:
 	//
-	// An entry whose IdemKey was stored for its key within the idempotency window before is not stored, whatever its Prev and whatever became of those
-	// before it: that is a *Duplicate with the first mid. It is so when the first is of the same call, and when its message was trimmed,
-	// deleted or has expired since, also with all of its key. The IdemKey is stored in the commit of its message.
-	// What has not begun when ctx ends is given up; whoever calls may be the one who waits for a disk
-	// that hangs, so that it may come back later: a store that would not tell that what has begun is still to come must not come back before. The entries are the store's until it returns, and for good when one is ErrUnknown; payloads
-	// are never changed. An entry's Trim is
-	// carried out in the same commit, after it.
+	//   - nil: the entry is stored.
+	//   - *Duplicate: an entry with the same idempotency key was stored before.
+	//   - *Owned: the entry's Owner may not write to the key; see [Epochs].
+	//   - ErrOrder: Prev is not the ID of the key's last stored message (Info.Last), or Mid is not
+	//     above that ID.
+	//   - ErrUnavailable: the entry was not stored.
+	//   - ErrUnknown: the entry may or may not be stored.
+	//
+	// Checking Prev and storing the entry must be one atomic step. If the store has dropped the
+	// key's record, it accepts a Prev that the record may have had. The entry's IdemKey is stored
+	// in the same commit, and its Trim is applied in that commit, after the entry.
+	//
+	// One call may contain many keys, and a key that is refused does not affect the others. The
+	// entries of one key are in ID order, and each has the ID of the one before as its Prev. After
+	// an entry that was not stored, no later entry of its key in the call may be stored, even if
+	// its Prev happens to match a message of another writer.
+	//
+	// An entry is a duplicate if its IdemKey was stored for the same key within the idempotency
+	// window, or earlier in the same call. This check comes before the check of Prev, and does not
+	// depend on the results of earlier entries. It also applies if the original message has expired
+	// or was trimmed or deleted, even together with its whole key.
+	//
+	// If ctx ends, Append abandons writes that have not started. It may block beyond the deadline
+	// while a write is in progress, for example on a disk that hangs. A store that does not
+	// implement Epochs must not return while a write may still take effect unnoticed, because the
+	// hub trusts the reads that it makes after Append has returned.
+	//
+	// The store may use entries until Append returns, and indefinitely if any result is ErrUnknown.
+	// Neither the store nor the caller modifies the payloads.
 	Append(ctx context.Context, entries []Entry) []error
 
-	// Range returns unexpired messages of key with from <= mid <= to, oldest first (newest
-	// first if reverse), at most limit (0: no limit) and at most maxBytes of payload (0: no
-	// limit), but always one if there is one. The slice and the payloads are the caller's.
-	// An unknown key has no messages: that is not an error.
+	// Range returns the unexpired messages of key with from <= ID <= to, oldest first, or newest
+	// first if reverse is true. It returns at most limit messages and at most maxBytes of payload,
+	// where 0 means no limit. The first message is returned even if it exceeds maxBytes. The caller
+	// owns the slice and the payloads. An unknown key has no messages, which is not an error.
 	Range(ctx context.Context, key string, from, to int64, reverse bool, limit, maxBytes int) ([]message.Message, error)
 
-	// Info answers from the key's record alone. An unknown key has the zero Info but for Since.
+	// Info returns the record of key, without reading its messages. For an unknown key, only Since
+	// is set. It is then an ID that is not below the creation of the store, nor below the last ID
+	// of any record that the store has dropped.
 	Info(ctx context.Context, key string) (Info, error)
 
-	// Delete removes the messages mids of key, or all when none is given, and returns how many
-	// were there. The key's last mid stays known; without mids the key does not exist any more, and its groups go too.
+	// Delete removes the messages of key that have the IDs mids, and returns how many it removed.
+	// Without mids, it deletes the key as a whole: all messages and groups are removed, and
+	// Info.Exists becomes false. In both cases Info.Last stays unchanged.
 	Delete(ctx context.Context, key string, mids ...int64) (int, error)
 
-	// Trim removes the oldest messages of key until at most keep are left (keep < 0: any number)
-	// and none below minMid, and returns how many it removed.
+	// Trim removes the oldest messages of key until at most keep are left and none has an ID below
+	// minMid. A negative keep allows any number. Trim returns how many messages it removed.
 	Trim(ctx context.Context, key string, keep int, minMid int64) (int, error)
 
-	// DeleteKeys removes all of each of keys, which are different ones, as Delete does, and returns how many existed.
+	// DeleteKeys deletes each key as a whole, as Delete does, and returns how many of the keys
+	// existed. The keys must be distinct.
 	DeleteKeys(ctx context.Context, keys []string) (existed int, err error)
 
-	// Keys returns about limit keys that begin with prefix, in an order of the store's own, and the
-	// cursor for the next call; "" begins and ends. Keys that do not exist any more (Info.Exists) are left out, so a page may be short, or
-	// empty, before the end.
+	// Keys returns a page of about limit keys that begin with prefix, in an order that the store
+	// chooses, and the cursor for the next call. The first call passes an empty cursor, and an
+	// empty next marks the last page. Only keys that exist (Info.Exists) are returned, so any page
+	// may be short or empty.
 	Keys(ctx context.Context, prefix, cursor string, limit int) (keys []string, next string, err error)
-	// CountKeys returns how many keys exist. It may have to list them first, and ends with ctx.
+	// CountKeys returns how many keys exist. It may have to list them all, and stops if ctx ends.
 	CountKeys(ctx context.Context) (int, error)
 
 	Close() error
 }
 
-// Firm is a store of which what is read may change though nobody appends: one that loses what nobody was told of, since its servers copy what they
-// have to others, which then take their places; or one that has failed, and may have more when it is opened again.
+// Firm is implemented by a store whose contents can change without an append. A replicated store
+// can lose unacknowledged messages in a failover. A store on a failed disk may have additional
+// messages when it is opened again.
 type Firm interface {
-	// RangeFirm is Range, from a mid to the last message, for what is to be released: what it answers is as safe as what Append
-	// acknowledged. Where what is there is not, the error is ErrUnavailable.
+	// RangeFirm is like Range from the ID from to the last message, oldest first. The hub uses it
+	// for messages that it will emit, so they must be as durable as an acknowledged append. If the
+	// store cannot guarantee that, the error is ErrUnavailable.
 	RangeFirm(ctx context.Context, key string, from int64, maxBytes int) ([]message.Message, error)
 }
 
-// Limits keeps the mid limit of a node: it mints no mid above the limit that it wrote last.
-// A store that does not have it is not shared and does not outlive the process.
+// Limits is implemented by a store that keeps the ID limits of nodes. A node writes a limit before
+// it assigns IDs up to that limit, and begins above all limits after a restart. Every store that is
+// shared or outlives the process must implement Limits.
 type Limits interface {
-	// MidLimit returns the highest limit that any node wrote; 0: none.
+	// MidLimit returns the highest limit that any node has written, or 0 if there is none.
 	MidLimit(ctx context.Context) (int64, error)
-	// SetMidLimit makes node's limit durable; a lower one than before is ignored.
+	// SetMidLimit stores the limit of node durably. It ignores a limit that is lower than the
+	// node's previous one.
 	SetMidLimit(ctx context.Context, node string, limit int64) error
 }
 
-// Owner is a process that gives the messages of keys their order, in an epoch.
+// Owner identifies a process that orders the messages of keys during an epoch.
 type Owner struct {
-	Name       string // of the process: another one never has it. No space is in it
-	Epoch      int64  // > 0
-	Generation int64  // of the process in the epoch, from 0: a later one of a key shuts out those before
+	Name  string // Name is unique to the process, and contains no space.
+	Epoch int64  // Epoch is the number of the epoch, which is positive.
+	// Generation starts at 0 in each epoch, and grows after an append with an unknown outcome. A
+	// claim of a key locks out the earlier generations of the same process.
+	Generation int64
 }
 
-// Epoch is a time in which at most one process owns a key.
+// Epoch is a period in which each key has at most one owner. A store has one current epoch for all
+// keys.
 type Epoch struct {
-	Number int64 // > 0; it only grows
-	Floor  int64 // mid: no limit of an earlier epoch is above it, nor ever will be
+	Number int64 // Number is positive, and higher in each later epoch.
+	// Floor is a message ID. No limit of an earlier epoch is above it, or ever will be.
+	Floor int64
 }
 
-// Owned is why an owner may not have a key: another one has it in the same epoch, or it itself in a later generation, or anybody in a later epoch.
+// Owned is the error for an Owner that may not claim a key or append to it. That is the case if the
+// key's registered owner is another process in the same epoch, the same process in a later
+// generation, or any process in a later epoch. Epoch is the epoch of the registered owner.
 type Owned struct{ Epoch int64 }
 
 func (o *Owned) Error() string { return fmt.Sprintf("another node owns the key, in epoch %d", o.Epoch) }
 
-// Unwrap has it be a push that was not stored.
+// Unwrap returns ErrUnavailable, because nothing was stored.
 func (o *Owned) Unwrap() error { return ErrUnavailable }
 
-// Epochs is a store that several nodes share. It sees to it that a key has one owner at a time, for the sake of live-only messages, which it does not see:
-// what one owner minted is below what the next one mints, since a limit is only moved in the epoch that is, and
-// what one stored is known to the next one, since Append answers *Owned to all entries of a key (duplicates too) whose Owner may not have it any more.
+// Epochs is implemented by a store that several nodes share. It ensures that a key has one owner at
+// a time. The check of Prev is not enough for that, because the store does not see unstored
+// messages. Two rules keep the order when the owner changes:
+//
+//   - A limit can be raised only in the current epoch. So the IDs of the old owner are below those
+//     of the new owner, which begins above the epoch's Floor.
+//   - Append returns *Owned for all entries of a key, including duplicates, if their Owner is
+//     locked out as described at [Owned]. So the new owner knows all that the old one stored.
+//
+// A key without a registered owner accepts entries of any Owner. Append must also support
+// [AnyPrev].
 type Epochs interface {
 	Limits
-	// BeginEpoch begins an epoch after known, and after all that were begun, and returns it.
+	// BeginEpoch begins a new epoch and returns it. Its number is above known and above that of
+	// every earlier epoch. Its Floor is at least the previous Floor and every stored limit.
 	BeginEpoch(ctx context.Context, known int64) (Epoch, error)
-	// SetLimitIn is SetMidLimit in an epoch, and returns the epoch that is: where that is a later one the limit is not set. After an epoch that the
-	// store has lost another one begins, with a floor that is not below limit.
+	// SetLimitIn is like SetMidLimit for a node that is in the given epoch, and returns the current
+	// epoch. If the current epoch is later than the given one, the limit is not set. If it is
+	// earlier, the store has lost data. It then sets the limit and begins an epoch after the given
+	// one, with a Floor that is not below limit.
 	SetLimitIn(ctx context.Context, epoch int64, node string, limit int64) (Epoch, error)
-	// Own has owner own key from now on, unless the error is *Owned, and returns what Info does. It is durable when it returns. An owner is forgotten a week after
-	// it came, or came again in the second half of it.
+	// Own durably registers owner as the owner of key and, in the same atomic step, reads the key's
+	// Info. It fails with *Owned if the registered owner locks this one out. The store may forget a
+	// claim after a week. If the same claim is repeated in the second half of that week, the week
+	// must begin again.
 	Own(ctx context.Context, key string, owner Owner) (Info, error)
 }
 
@@ -186,65 +270,88 @@ type Batches interface {
 	OwnBatch(ctx context.Context, claims []Claim) []Result[Info]
 }
 
-// Groups keeps the cursors of devices: the consumer groups of keys, with the semantics of Redis
-// 7.0. Ack, and all but what is said otherwise below, is durable when it returns; what was acknowledged stays so
-// together with the delivery that it acknowledges. Deliveries (ReadGroup, Claim, AutoClaim) may be lost in a crash:
-// then they come again. A group that nobody uses costs no memory in a store that has a disk. What is pending in a group
-// beyond max_stored_per_key is forgotten where its messages are gone, oldest first. Where a group or a key must be there and is
-// not, the error is message.ErrNoKey, if it is the key, or message.ErrNoGroup. Who makes a group, or a consumer by naming it, beyond max_devices_per_key gets
-// message.ErrTooManyGroups. Methods may be called concurrently.
+// Groups is implemented by a store that keeps the consumer groups of keys, with the semantics of
+// Redis 7.0. A group has a position (the ID of its last delivered message), consumers, and pending
+// entries for the messages that were delivered but not acknowledged. All methods must be safe for
+// concurrent use.
+//
+// Deliveries (ReadGroup, Claim, AutoClaim) may be lost in a crash, and the messages are then
+// delivered again. All other changes are durable when the method returns. Ack also makes the
+// delivery durable that it acknowledges.
+//
+// In a store with a disk, an unused group must cost no memory. If a group has more than
+// max_stored_per_key pending entries, the store drops the excess among those whose messages no
+// longer exist, oldest first.
+//
+// Unless stated otherwise, a method fails with message.ErrNoKey if the key does not exist, and with
+// message.ErrNoGroup if the group does not. It fails with message.ErrTooManyGroups if a key would
+// get more than max_devices_per_key groups, or a group more consumers than that. This includes
+// consumers that a read or claim creates implicitly.
 type Groups interface {
-	// CreateGroup makes a group at mid last (message.LastMid: the key's last). Without create a key that does not exist
-	// is an error; with it the key exists from now on.
+	// CreateGroup creates a group at the position last. message.LastMid stands for the key's last
+	// ID. If the key does not exist, it is created if create is true; otherwise the error is
+	// message.ErrNoKey. If the group exists, the error is message.ErrGroupExists.
 	CreateGroup(ctx context.Context, key, group string, last int64, create bool) error
-	// SetGroup moves a group to mid last (message.LastMid: the key's last).
+	// SetGroup sets the position of a group to last. message.LastMid stands for the key's last ID.
 	SetGroup(ctx context.Context, key, group string, last int64) error
-	// DestroyGroup removes a group, and tells whether it was there. The key must exist.
+	// DestroyGroup removes a group and reports whether it existed. The key must exist.
 	DestroyGroup(ctx context.Context, key, group string) (bool, error)
-	// CreateConsumer makes a consumer, and tells whether it is new.
+	// CreateConsumer creates a consumer and reports whether it is new.
 	CreateConsumer(ctx context.Context, key, group, consumer string) (bool, error)
-	// DeleteConsumer removes a consumer and what is pending with it, and returns how much that was.
+	// DeleteConsumer removes a consumer and its pending entries, and returns their number.
 	DeleteConsumer(ctx context.Context, key, group, consumer string) (pending int, err error)
 
-	// ReadGroup delivers messages that the group has not seen, oldest first. Here, and in Claim and AutoClaim, a consumer that is
-	// given none is not made, nor seen.
+	// ReadGroup delivers the unexpired messages after the group's position, oldest first, and
+	// advances the position. They become pending for r.Consumer, unless r.NoAck is set. If
+	// ReadGroup, Claim or AutoClaim delivers nothing, it neither creates the consumer nor updates
+	// the time at which the consumer was last seen.
 	ReadGroup(ctx context.Context, r message.GroupRead) ([]message.Message, error)
-	// ReadPending delivers again what is pending with a consumer after a mid, oldest first: as in Redis, that
-	// counts as one more delivery of what is not gone. count and maxBytes are as in message.GroupRead.
+	// ReadPending delivers the consumer's pending messages with an ID above after again, oldest
+	// first. As in Redis, this increments their delivery counts. A message that no longer exists is
+	// returned with Gone set, and its count stays. count and maxBytes are limits as in
+	// message.GroupRead.
 	ReadPending(ctx context.Context, key, group, consumer string, after int64, count, maxBytes int) ([]message.Delivery, error)
-	// Ack takes mids off what is pending, and returns how many of them were. An unknown group is no error.
+	// Ack removes the pending entries with the IDs mids, and returns how many it removed. An
+	// unknown key or group is not an error.
 	Ack(ctx context.Context, key, group string, mids ...int64) (int, error)
 
-	// Pending sums up what is pending.
+	// Pending returns a summary of the group's pending entries.
 	Pending(ctx context.Context, key, group string) (message.PendingSummary, error)
-	// PendingRange lists what is pending, by mid.
+	// PendingRange returns the pending entries that match f, ordered by ID.
 	PendingRange(ctx context.Context, key, group string, f message.PendingFilter) ([]message.Pending, error)
-	// Claim gives those of mids that are pending to c.Consumer, and returns them. Those whose messages are gone are
-	// pending no more.
+	// Claim transfers the pending entries with the IDs mids to c.Consumer, under the conditions in
+	// c, and returns their messages. It removes the entries whose messages no longer exist.
 	Claim(ctx context.Context, c message.Claim, mids []int64) ([]message.Message, error)
-	// AutoClaim does so with at most count that are pending from a mid on, looking at no more than ten times as many; next is where to go on,
-	// 0: that was all. gone are those whose messages are gone: pending no more. c.Count, c.Force and c.Last mean nothing here.
+	// AutoClaim is like Claim for at most count pending entries, beginning at the ID from. It
+	// examines at most 10*count entries. gone lists the entries that it removed because their
+	// messages no longer exist; they count towards count. next is the from of the next call, or 0
+	// at the end. c.Count, c.Force and c.Last are ignored.
 	AutoClaim(ctx context.Context, c message.Claim, from int64, count int) (claimed []message.Message, gone []int64, next int64, err error)
 
-	// GroupsOf lists the groups of a key, by name.
+	// GroupsOf returns the groups of key, sorted by name.
 	GroupsOf(ctx context.Context, key string) ([]message.Group, error)
-	// Consumers lists the consumers of a group, by name.
+	// Consumers returns the consumers of a group, sorted by name.
 	Consumers(ctx context.Context, key, group string) ([]message.Consumer, error)
 }
 
-// Tokens keeps the tokens of keys, by hash, for package auth.
+// Tokens is implemented by a store that keeps the tokens of keys for package auth. The store sees
+// only the hash of a token. It keeps an expired token for a while, so that the token can be
+// renewed.
 type Tokens interface {
-	// PutToken registers a token, or replaces it. It is durable when it returns.
+	// PutToken durably stores a token, replacing any token of key with the same hash.
 	PutToken(ctx context.Context, key string, hash [32]byte, lifetime time.Duration, expires time.Time) error
-	// RenewToken sets the expiry of a stored token, expired or not, to now plus its lifetime; it never shortens it. found reports whether the token is
-	// stored: one that is deleted meanwhile, here or by another node, stays deleted. The change is durable when RenewToken returns.
+	// RenewToken durably sets the expiry of a stored token, expired or not, to now plus its
+	// lifetime. It never shortens the expiry. found reports whether the token is stored. A token
+	// that is deleted concurrently, on this node or another, must stay deleted.
 	RenewToken(ctx context.Context, key string, hash [32]byte, now time.Time) (found bool, err error)
-	// Token returns the token's lifetime and expiry, and whether it is there (expired or not).
+	// Token returns the lifetime and expiry of a token. found reports whether the token is stored,
+	// even if it has expired.
 	Token(ctx context.Context, key string, hash [32]byte) (lifetime time.Duration, expires time.Time, found bool, err error)
-	// HasTokens tells whether any token was registered for key and not deleted or swept.
+	// HasTokens reports whether key has any stored token, including expired ones that have not been
+	// removed yet.
 	HasTokens(ctx context.Context, key string) (bool, error)
-	// DeleteTokens removes the tokens of key with the given hashes, or all when none is given,
-	// durably, and returns how many were there.
+	// DeleteTokens durably removes the tokens of key that have the given hashes, or all its tokens
+	// if no hash is given. It returns how many it removed.
 	DeleteTokens(ctx context.Context, key string, hashes ...[32]byte) (int, error)
 }
 
@@ -256,8 +363,8 @@ type Dated interface {
 	Created() int64
 }
 
-// Health is a store that can tell why it refuses pushes.
+// Health is implemented by a store that can report why it refuses pushes.
 type Health interface {
-	// Healthy returns nil, or why stored pushes are refused now.
+	// Healthy returns nil if the store accepts appends, and otherwise the reason why it does not.
 	Healthy() error
 }

@@ -5,10 +5,11 @@ import (
 	"strings"
 )
 
-// SubscribedAfter returns the first limit keys, by name, that begin with prefix and come after a key, and that connections of this node subscribe to. It
-// looks at every channel of the node, a bucket at a time.
+// SubscribedAfter returns, in sorted order, the first limit keys that begin with prefix, sort after
+// the key after, and have subscribers on this node. It scans all channels, locking one bucket at a
+// time.
 func (h *Hub) SubscribedAfter(prefix, after string, limit int) (first []string) {
-	last := "" // no key behind it is among the first; "": not known yet
+	last := "" // upper bound for the keys of the result; empty until one is known
 	cut := func() {
 		if slices.Sort(first); len(first) > limit {
 			first = first[:limit]

@@ -5,21 +5,25 @@ import (
 	"time"
 )
 
-// timeoutShare is the part of store_timeout, one in so many, by which an append may be given less time than it has.
+// timeoutShare bounds the reuse of contexts: an append's context may end up to
+// store_timeout/timeoutShare too early.
 const timeoutShare = 8
 
-// grace is the part of store_timeout, one in so many, that is left to give up an append that has not come back when its context ended.
+// grace sets the time, store_timeout/grace, that an append has to return after its context has
+// ended. After that time it is abandoned.
 const grace = 32
 
-// timeout has a context for one append after the other: a timer for each would wake the scheduler each time.
+// timeout reuses one context for consecutive appends, because a new timer for each append would
+// wake the scheduler every time.
 type timeout struct {
 	ctx    context.Context
 	cancel context.CancelFunc
-	over   *time.Timer // runs when ctx has ended, and a grace has passed
+	over   *time.Timer // fires one grace period after ctx has ended
 }
 
-// deadline returns when the context of an append is to end, so that the grace is over when a push that came at since has waited for
-// store_timeout; zero: never, since the store never waits.
+// deadline returns the deadline for an append whose oldest push arrived at since, and how much
+// earlier its context may end. The grace period after the deadline ends when that push has waited
+// for store_timeout. The deadline is zero if the store never blocks.
 func (h *Hub) deadline(since time.Time) (deadline time.Time, slack time.Duration) {
 	if h.cfg.Instant {
 		return time.Time{}, 0
@@ -28,7 +32,8 @@ func (h *Hub) deadline(since time.Time) (deadline time.Time, slack time.Duration
 	return time.Now().Add(left), h.cfg.StoreTimeout / timeoutShare
 }
 
-// until returns a context that ends at deadline, or by slack before it. If it is used then, over is called with it a grace later.
+// until returns a context that ends at deadline, or up to slack earlier. Unless the context has
+// been replaced or released by then, over is called with it when grace has passed after its end.
 func (t *timeout) until(deadline time.Time, slack, grace time.Duration, over func(context.Context)) context.Context {
 	if deadline.IsZero() {
 		return context.Background()
@@ -45,7 +50,7 @@ func (t *timeout) until(deadline time.Time, slack, grace time.Duration, over fun
 	return ctx
 }
 
-// end lets the context go.
+// end releases the context and stops its timer.
 func (t *timeout) end() {
 	if t.ctx != nil {
 		t.over.Stop()
