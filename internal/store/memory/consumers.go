@@ -21,7 +21,7 @@ func (s *Store) CreateConsumer(ctx context.Context, key, name, consumer string) 
 	return created && err == nil, err
 }
 
-// see notes that a consumer asks for something; it is made if it is not there.
+// see records that the consumer was active, and creates it if necessary.
 func (s *Store) see(r *record, g *group, consumer string, now time.Time) error {
 	if err := s.room(g, consumer); err != nil {
 		return err
@@ -31,7 +31,7 @@ func (s *Store) see(r *record, g *group, consumer string, now time.Time) error {
 	return nil
 }
 
-// room is message.ErrTooManyGroups if consumer is not there and cannot be made.
+// room returns message.ErrTooManyGroups if consumer does not exist and the group is full.
 func (s *Store) room(g *group, consumer string) error {
 	if _, found := g.consumers[consumer]; !found && s.full(len(g.consumers)) {
 		return message.ErrTooManyGroups
@@ -39,7 +39,8 @@ func (s *Store) room(g *group, consumer string) error {
 	return nil
 }
 
-// given notes that consumer was given n messages: as in Redis 7.0, one that gets none is not seen.
+// given records that consumer received n messages. As in Redis 7.0, a consumer that received none
+// is neither created nor marked as active.
 func (s *Store) given(r *record, g *group, consumer string, n int, now time.Time) error {
 	r.used = now
 	if n == 0 {
@@ -73,7 +74,7 @@ func (s *Store) Consumers(ctx context.Context, key, name string) (consumers []me
 	return consumers, err
 }
 
-// pendingBy counts what is pending by consumer.
+// pendingBy returns the number of pending entries of each consumer.
 func (g *group) pendingBy() map[string]int {
 	n := map[string]int{}
 	for _, p := range g.pending {

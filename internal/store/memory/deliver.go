@@ -35,7 +35,7 @@ func (s *Store) ReadGroup(ctx context.Context, q message.GroupRead) (found []mes
 	return found, err
 }
 
-// countRead sets g.read after n messages were delivered, beginning after a mid.
+// countRead updates g.read after the delivery of n messages with IDs above after.
 func (r *record) countRead(g *group, after int64, n int) {
 	switch {
 	case n == 0:
@@ -48,7 +48,8 @@ func (r *record) countRead(g *group, after int64, n int) {
 	}
 }
 
-// forget ends what is pending beyond MaxStoredPerKey, where its messages are gone.
+// forget drops pending entries whose messages no longer exist, oldest first, while the group has
+// more than MaxStoredPerKey entries.
 func (s *Store) forget(r *record, g *group, now time.Time) {
 	excess := len(g.pending) - s.cfg.MaxStoredPerKey
 	if s.cfg.MaxStoredPerKey == 0 || excess <= 0 {
@@ -110,14 +111,14 @@ func (s *Store) Ack(ctx context.Context, key, name string, mids ...int64) (n int
 	return n, err
 }
 
-// claiming is a claim that is being carried out.
+// claiming is the state of one call of Claim or AutoClaim.
 type claiming struct {
 	message.Claim
 	r     *record
 	g     *group
 	now   time.Time
-	bytes int  // of payload claimed
-	full  bool // what came last does not fit any more
+	bytes int  // payload claimed so far
+	full  bool // the last message would have exceeded MaxBytes
 }
 
 // Claim implements channel.Groups.
@@ -142,7 +143,8 @@ func (s *Store) Claim(ctx context.Context, c message.Claim, mids []int64) (claim
 	return claimed, err
 }
 
-// claim gives mid to c.Consumer and returns its message, nil if it does not; gone: it was pending, but its message is not there.
+// claim transfers the pending entry mid to c.Consumer and returns its message, or nil if it is not
+// claimed. gone reports that the entry was removed because its message no longer exists.
 func (c *claiming) claim(mid int64) (m *message.Message, gone bool) {
 	m = c.r.message(mid, c.now)
 	if m == nil {
@@ -167,7 +169,7 @@ func (c *claiming) claim(mid int64) (m *message.Message, gone bool) {
 	return m, false
 }
 
-// claimed returns what p becomes when it is claimed.
+// claimed returns p as updated by the claim.
 func (c *claiming) claimed(p message.Pending) message.Pending {
 	p.Consumer, p.Delivered = c.Consumer, c.Delivered
 	if p.Delivered.IsZero() {
@@ -182,7 +184,7 @@ func (c *claiming) claimed(p message.Pending) message.Pending {
 	return p
 }
 
-// autoLook is how many pending messages AutoClaim looks at for each that it may claim.
+// autoLook is how many pending entries AutoClaim examines for each one that it may claim.
 const autoLook = 10
 
 // AutoClaim implements channel.Groups.

@@ -9,10 +9,10 @@ import (
 	"gopush/internal/channel"
 )
 
-// rememberOwner is for how long who owns a key is known.
+// rememberOwner is how long the store keeps the owner of a key.
 const rememberOwner = 7 * 24 * time.Hour
 
-// owned is who owns a key.
+// owned is the owner of a key and the time of its claim.
 type owned struct {
 	channel.Owner
 	came time.Time
@@ -28,7 +28,7 @@ func (s *Store) BeginEpoch(ctx context.Context, known int64) (channel.Epoch, err
 	return s.epoch, nil
 }
 
-// begin begins an epoch: no limit that there is now is above its floor.
+// begin begins an epoch whose floor is not below any current limit.
 func (s *Store) begin(number int64) {
 	s.epoch = channel.Epoch{Number: number, Floor: max(s.epoch.Floor, s.highestLimit())}
 }
@@ -64,7 +64,7 @@ func (s *Store) Own(ctx context.Context, key string, owner channel.Owner) (chann
 	return s.info(key), nil
 }
 
-// mayOwn returns a *channel.Owned where key is another one's.
+// mayOwn returns a *channel.Owned if the registered owner of key locks out owner.
 func (s *Store) mayOwn(key string, owner *channel.Owner) error {
 	has, found := s.owners[key]
 	if found && (has.Epoch > owner.Epoch || has.Epoch == owner.Epoch && (has.Name != owner.Name || has.Generation > owner.Generation)) {
@@ -73,7 +73,7 @@ func (s *Store) mayOwn(key string, owner *channel.Owner) error {
 	return nil
 }
 
-// sweepOwners forgets those that came long ago.
+// sweepOwners removes the claims that are older than rememberOwner.
 func (s *Store) sweepOwners(now time.Time) {
 	maps.DeleteFunc(s.owners, func(_ string, o owned) bool { return now.Sub(o.came) >= rememberOwner })
 }

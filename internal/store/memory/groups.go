@@ -9,12 +9,12 @@ import (
 	"gopush/internal/message"
 )
 
-// group is the cursor of a device.
+// group is a consumer group.
 type group struct {
-	last      int64                // mid that was delivered last
+	last      int64                // ID of the last delivered message
 	read      int64                // see message.Group
-	consumers map[string]time.Time // when each was seen, by name
-	pending   []message.Pending    // by mid
+	consumers map[string]time.Time // time of each consumer's last activity, by name
+	pending   []message.Pending    // sorted by ID
 }
 
 // CreateGroup implements channel.Groups.
@@ -48,10 +48,10 @@ func (s *Store) CreateGroup(ctx context.Context, key, name string, last int64, c
 	return nil
 }
 
-// full tells whether n is as many groups or consumers as there may be.
+// full reports whether n groups or consumers have reached MaxDevicesPerKey.
 func (s *Store) full(n int) bool { return s.cfg.MaxDevicesPerKey > 0 && n >= s.cfg.MaxDevicesPerKey }
 
-// position returns the mid that last stands for.
+// position returns last, or the key's last ID if last is message.LastMid.
 func (r *record) position(last int64) int64 {
 	if last == message.LastMid {
 		return r.last
@@ -78,7 +78,8 @@ func (s *Store) DestroyGroup(ctx context.Context, key, name string) (found bool,
 	return found, err
 }
 
-// withKey calls f with the record of a key that exists.
+// withKey calls f with the record of key and the store locked. It returns message.ErrNoKey if the
+// key does not exist.
 func (s *Store) withKey(ctx context.Context, key string, f func(*record, time.Time) error) error {
 	if err := s.lock(ctx); err != nil {
 		return err
@@ -91,7 +92,7 @@ func (s *Store) withKey(ctx context.Context, key string, f func(*record, time.Ti
 	return f(r, s.cfg.Now())
 }
 
-// with calls f with a group that is there.
+// with is like withKey for a group. It returns message.ErrNoGroup if the group does not exist.
 func (s *Store) with(ctx context.Context, key, name string, f func(*record, *group, time.Time) error) error {
 	return s.withKey(ctx, key, func(r *record, now time.Time) error {
 		g := r.groups[name]
@@ -116,7 +117,7 @@ func (s *Store) GroupsOf(ctx context.Context, key string) (groups []message.Grou
 	return groups, err
 }
 
-// lag counts the living messages that g has not delivered.
+// lag counts the unexpired messages that g has not delivered.
 func (r *record) lag(g *group, now time.Time) (n int64) {
 	for i := len(r.messages) - 1; i >= 0 && r.messages[i].Mid > g.last; i-- {
 		if r.messages[i].Expires.After(now) {
@@ -126,12 +127,12 @@ func (r *record) lag(g *group, now time.Time) (n int64) {
 	return n
 }
 
-// find returns where what is pending with mid is, or would be.
+// find returns the index of the pending entry mid, or the index at which to insert it.
 func (g *group) find(mid int64) (i int, found bool) {
 	return slices.BinarySearchFunc(g.pending, mid, func(p message.Pending, mid int64) int { return cmp.Compare(p.Mid, mid) })
 }
 
-// put makes p pending, instead of what was with its mid.
+// put adds the pending entry p, replacing any entry with the same ID.
 func (g *group) put(p message.Pending) {
 	i, found := g.find(p.Mid)
 	if !found {
@@ -140,7 +141,7 @@ func (g *group) put(p message.Pending) {
 	g.pending[i] = p
 }
 
-// drop ends what is pending with mid, and tells whether it was.
+// drop removes the pending entry mid and reports whether it existed.
 func (g *group) drop(mid int64) bool {
 	i, found := g.find(mid)
 	if found {
@@ -149,7 +150,7 @@ func (g *group) drop(mid int64) bool {
 	return found
 }
 
-// message returns the living message mid with a payload of its own, nil if there is none.
+// message returns a deep copy of the message mid, or nil if it is missing or has expired.
 func (r *record) message(mid int64, now time.Time) *message.Message {
 	i := r.from(mid)
 	if i == len(r.messages) || r.messages[i].Mid != mid || !r.messages[i].Expires.After(now) {

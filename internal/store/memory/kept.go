@@ -8,20 +8,21 @@ import (
 	"gopush/internal/message"
 )
 
-// kept is the messages of a key, oldest first. What comes and goes at its ends costs the same however many there are:
-// messages is the end of an array whose beginning is free, and moves back there when it has come to the end.
+// kept contains the messages of a key, oldest first. Appending a message and dropping the oldest
+// take amortized constant time. messages is a window that slides through an array, and is copied
+// back to the start when it reaches the end.
 //
 //	room     |               |          (len 0)
 //	messages |    |a b c d e |
 type kept struct {
-	messages []message.Message // by mid
-	room     []message.Message // the array that messages is in, from its beginning
-	mixed    bool              // some may expire before an older one
-	earliest time.Time         // none expires before; means nothing unless mixed
-	bytes    int               // see sizeOf: of all messages
+	messages []message.Message // sorted by ID
+	room     []message.Message // empty slice at the start of the array of messages
+	mixed    bool              // some message may expire before an older one
+	earliest time.Time         // no message expires before this time; valid only if mixed
+	bytes    int               // sum of sizeOf over all messages
 }
 
-// minShrink is how many messages an array must have room for to be given up for a smaller one.
+// minShrink is the capacity up to which an array is never replaced by a smaller one.
 const minShrink = 64
 
 // add appends m.
@@ -45,20 +46,20 @@ func (k *kept) add(m *message.Message) {
 	}
 }
 
-// dropAll drops all, and their array.
+// dropAll drops all messages and frees their array.
 func (k *kept) dropAll() { *k = kept{} }
 
-// dropOldest drops all but the newest keep.
+// dropOldest drops all messages but the newest keep.
 func (k *kept) dropOldest(keep int) { k.dropFirst(max(0, len(k.messages)-keep)) }
 
-// dropBelow drops those below mid.
+// dropBelow drops the messages with an ID below mid.
 func (k *kept) dropBelow(mid int64) {
 	if len(k.messages) > 0 && k.messages[0].Mid < mid {
 		k.dropFirst(k.from(mid))
 	}
 }
 
-// dropFirst drops the n oldest.
+// dropFirst drops the n oldest messages.
 func (k *kept) dropFirst(n int) {
 	for i := range n {
 		k.bytes -= sizeOf(&k.messages[i])
@@ -68,7 +69,7 @@ func (k *kept) dropFirst(n int) {
 	k.shrink()
 }
 
-// dropIf drops those that f says.
+// dropIf drops the messages for which f returns true.
 func (k *kept) dropIf(f func(*message.Message) bool) {
 	k.messages = slices.DeleteFunc(k.messages, func(m message.Message) bool {
 		drop := f(&m)
@@ -80,7 +81,7 @@ func (k *kept) dropIf(f func(*message.Message) bool) {
 	k.shrink()
 }
 
-// dropExpired drops what is expired.
+// dropExpired drops the expired messages.
 func (k *kept) dropExpired(now time.Time) {
 	if k.firstExpiry().After(now) {
 		return
@@ -98,7 +99,7 @@ func (k *kept) dropExpired(now time.Time) {
 	k.lookAtExpiry()
 }
 
-// firstExpiry returns when the first of all expires, or a moment before.
+// firstExpiry returns a time before which no message expires.
 func (k *kept) firstExpiry() time.Time {
 	switch {
 	case k.mixed:
@@ -109,7 +110,7 @@ func (k *kept) firstExpiry() time.Time {
 	return message.Never
 }
 
-// lookAtExpiry finds out when messages expire.
+// lookAtExpiry recomputes mixed and earliest.
 func (k *kept) lookAtExpiry() {
 	k.mixed, k.earliest = false, message.Never
 	for i := range k.messages {
@@ -121,8 +122,8 @@ func (k *kept) lookAtExpiry() {
 	}
 }
 
-// cap drops the oldest until at most n are left, and what is expired before any that is not. Where all live as long as each
-// other the oldest is the one that is expired, and nothing else is looked at.
+// cap drops messages until at most n are left: expired ones first, then the oldest. If all messages
+// have the same lifetime, the oldest expires first, so no scan is needed.
 func (k *kept) cap(n int, now time.Time) {
 	for len(k.messages) > n {
 		if k.messages[0].Expires.After(now) && !k.firstExpiry().After(now) {
@@ -133,13 +134,13 @@ func (k *kept) cap(n int, now time.Time) {
 	}
 }
 
-// from returns how many are below mid.
+// from returns the index of the first message with an ID of at least mid.
 func (k *kept) from(mid int64) int {
 	i, _ := slices.BinarySearchFunc(k.messages, mid, func(m message.Message, mid int64) int { return cmp.Compare(m.Mid, mid) })
 	return i
 }
 
-// shrink gives up an array that is much too large.
+// shrink reallocates the array if less than a quarter of it is in use.
 func (k *kept) shrink() {
 	if cap(k.room) > minShrink && 4*len(k.messages) < cap(k.room) {
 		k.messages = slices.Clone(k.messages)

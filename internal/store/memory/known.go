@@ -6,31 +6,31 @@ import (
 	"gopush/internal/channel"
 )
 
-// known is the idempotency keys that were stored lately, in two generations: the older one goes all at once when
-// the last of it is out of its window, so nothing is looked through.
+// known contains the recent idempotency keys in two generations. The older generation is dropped as
+// a whole when its last entry has expired, so no scan is needed.
 type known struct {
 	newer, older generation
 }
 
 type generation struct {
 	firsts map[idemID]first
-	full   time.Time // when it takes no more
-	over   time.Time // when the last of it is out of its window
+	full   time.Time // from this time on, a new generation may replace this one
+	over   time.Time // when its last entry expires
 }
 
-// idemID is an idempotency key of a key.
+// idemID identifies an idempotency key together with the key of its message.
 type idemID struct {
 	key  string
 	name channel.IdemName
 }
 
-// first is the message that was stored with an idempotency key.
+// first is the original message of an idempotency key.
 type first struct {
 	mid     int64
-	expires time.Time // when the idempotency key is as good as new
+	expires time.Time // end of the idempotency window
 }
 
-// find returns the mid of id, 0: it is new.
+// find returns the ID of the original message of id, or 0 if there is none.
 func (k *known) find(id idemID, now time.Time) int64 {
 	for _, g := range [...]*generation{&k.newer, &k.older} {
 		if f, found := g.firsts[id]; found && f.expires.After(now) {
@@ -40,7 +40,7 @@ func (k *known) find(id idemID, now time.Time) int64 {
 	return 0
 }
 
-// add has id, which is new, be known as mid for a window.
+// add records mid as the original message of id for the duration of window.
 func (k *known) add(id idemID, mid int64, now time.Time, window time.Duration) {
 	k.turn(now)
 	expires := now.Add(window)
@@ -56,7 +56,8 @@ func (k *known) add(id idemID, mid int64, now time.Time, window time.Duration) {
 // len returns how many idempotency keys are in memory.
 func (k *known) len() int { return len(k.newer.firsts) + len(k.older.firsts) }
 
-// turn lets go of what is over.
+// turn drops the older generation if it has expired, and then replaces it with the newer one if
+// that is due.
 func (k *known) turn(now time.Time) {
 	if !now.Before(k.older.over) {
 		k.older = generation{}

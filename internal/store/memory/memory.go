@@ -1,7 +1,7 @@
-// Package memory is a store without a disk: for tests, and for nodes whose messages need not
+// Package memory is a store without a disk. It is for tests, and for nodes whose messages need not
 // outlive the process.
 //
-// It promises all that store/storetest asks for but durability.
+// It meets the whole contract of store/storetest except for durability.
 package memory
 
 import (
@@ -19,61 +19,70 @@ import (
 	"gopush/internal/message"
 )
 
-const remember = 30 * 24 * time.Hour // what is known of a key outlives its newest message, when that came, and the last use of its groups by this
+// remember is how long a key's record is kept after the time of its last ID, its last append, and
+// the last use of its groups.
+const remember = 30 * 24 * time.Hour
 
-// rememberIfFull is remember while the store is full, for keys without groups: else those that had messages once would keep new ones out for a month.
+// rememberIfFull replaces remember for keys without groups while the store is full. Otherwise the
+// records of empty keys could block new messages for a month.
 const rememberIfFull = time.Hour
 
-// Each call that appends also looks at some records for what is expired: at a few, at some more for each message, and at many if the store is full. So no
-// call takes long, and what is expired goes as fast as new messages come.
+// Each append also sweeps some records: sweepSome plus sweepForEach for each message, or
+// sweepIfFull if the store is full. So no call takes long, and expired messages are removed as fast
+// as new ones arrive.
 const (
 	sweepSome    = 4
 	sweepForEach = 2
 	sweepIfFull  = 10_000
-	sweepEvery   = time.Minute // tokens, owners and idempotency keys
+	sweepEvery   = time.Minute // interval for sweeping tokens, owners and idempotency keys
 )
 
-// Config of a Store; the zero value works.
+// Config configures a Store. The zero value is valid.
 type Config struct {
-	MaxStoredPerKey  int // messages kept of a key; expired ones go first, then the oldest; 0: no limit
-	MaxDevicesPerKey int // groups of a key, and consumers of a group; 0: no limit
+	// MaxStoredPerKey limits the messages of a key; 0 means no limit. Expired messages are dropped
+	// first, then the oldest.
+	MaxStoredPerKey int
+	// MaxDevicesPerKey limits the groups of a key and the consumers of a group; 0 means no limit.
+	MaxDevicesPerKey int
 
-	MaxBytes int64 // of memory for messages; with more, nothing is stored; 0: 1 GiB
+	MaxBytes int64 // MaxBytes is the memory use at which appends are refused. The default is 1 GiB.
 
-	IdempotencyWindow time.Duration    // for how long a push that is repeated is known; 0: channel.IdempotencyWindow
-	Now               func() time.Time // nil: time.Now
+	// IdempotencyWindow is how long idempotency keys are remembered. The default is
+	// channel.IdempotencyWindow.
+	IdempotencyWindow time.Duration
+	Now               func() time.Time // default: time.Now
 }
 
 // Store implements channel.Store, channel.Groups, channel.Tokens and channel.Epochs.
 type Store struct {
 	cfg     Config
-	created int64 // mid
+	created int64 // creation time, as a message ID
 
 	mu     sync.Mutex // guards all below
 	closed bool
 	swept  time.Time
 	table  table
 	at     int64 // number of the record that was swept last
-	lost   int64 // the highest last mid of all records that were removed
-	bytes  int64 // see sizeOf: of all messages
+	lost   int64 // highest last ID of all removed records
+	bytes  int64 // sum of sizeOf over all messages
 	known  known
 	tokens map[string]map[[32]byte]token
 	limits map[string]int64 // by node
-	epoch  channel.Epoch    // Number 0: none was begun
+	epoch  channel.Epoch    // Number is 0 before the first epoch
 	owners map[string]owned // by key
 }
 
-// record is what is kept of a key.
+// record contains the messages, groups and counters of a key.
 type record struct {
 	kept
 	key    string
-	number int64 // its place in the table
+	number int64 // sequence number in the table; 0 until the record is added
 	last   int64
 	added  int64
 	since  int64
 	exists bool              // see channel.Info; table.setExists changes it
 	groups map[string]*group // by name
-	used   time.Time         // when something was appended, or one of groups was used, last
+	used   time.Time         // time of the last append or the last use of a group
 }
 
 var errClosed = fmt.Errorf("%w: memory store is closed", channel.ErrUnavailable)
@@ -97,22 +106,22 @@ func New(cfg Config) *Store {
 	}
 }
 
-// SetMaxStoredPerKey changes Config.MaxStoredPerKey. A key that has more than n loses them when
-// it is next appended to, or when something is appended to any key and the store is full.
+// SetMaxStoredPerKey changes Config.MaxStoredPerKey. A key with more than n messages loses the
+// excess at its next append, or when it is swept while the store is full.
 func (s *Store) SetMaxStoredPerKey(n int) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.cfg.MaxStoredPerKey = n
 }
 
-// SetMaxDevicesPerKey changes Config.MaxDevicesPerKey. What there is beyond n stays.
+// SetMaxDevicesPerKey changes Config.MaxDevicesPerKey. Existing groups and consumers stay.
 func (s *Store) SetMaxDevicesPerKey(n int) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.cfg.MaxDevicesPerKey = n
 }
 
-// SetIdempotencyWindow changes Config.IdempotencyWindow for what is stored from now on.
+// SetIdempotencyWindow changes Config.IdempotencyWindow for later appends.
 func (s *Store) SetIdempotencyWindow(d time.Duration) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -141,7 +150,8 @@ func (s *Store) Append(ctx context.Context, entries []channel.Entry) []error {
 	return results
 }
 
-// append appends e, unless another one owns its key, its idempotency key was stored before, or one before it was refused.
+// append checks the owner and the idempotency key of e, and then stores it. refused is not nil if
+// an earlier entry of the key in this call was not stored.
 func (s *Store) append(e *channel.Entry, refused error, now time.Time) error {
 	if e.Owner != nil {
 		if err := s.mayOwn(e.Key, e.Owner); err != nil {
@@ -162,7 +172,7 @@ func (s *Store) append(e *channel.Entry, refused error, now time.Time) error {
 	return err
 }
 
-// put appends e, whose idempotency key is new, unless one before it was refused.
+// put stores e, which is not a duplicate. If refused is not nil, put returns it instead.
 func (s *Store) put(e *channel.Entry, now time.Time, refused error) error {
 	if refused != nil {
 		return refused
@@ -173,7 +183,8 @@ func (s *Store) put(e *channel.Entry, now time.Time, refused error) error {
 	r := s.table.byKey[e.Key]
 	if r == nil {
 		r = &record{key: e.Key, since: s.since(now)}
-		if e.Prev != channel.AnyPrev && e.Prev <= s.lost { // the caller may know the key for longer than the store
+		// the caller may remember a record that the store has removed
+		if e.Prev != channel.AnyPrev && e.Prev <= s.lost {
 			r.last = e.Prev
 		}
 	}
@@ -191,11 +202,11 @@ func (s *Store) put(e *channel.Entry, now time.Time, refused error) error {
 	r.last = e.Mid
 	r.added++
 	s.table.setExists(r, true)
-	r.used = now // its mid may be one of long ago
+	r.used = now // the ID may be far in the past, so it cannot serve as the time
 	if s.cfg.MaxStoredPerKey > 0 {
 		r.cap(s.cfg.MaxStoredPerKey, now)
 	}
-	if e.Trim.Keep != 0 { // below 0: nothing is kept
+	if e.Trim.Keep != 0 { // a negative Keep keeps nothing
 		r.cap(max(e.Trim.Keep, 0), now)
 	}
 	r.dropBelow(e.Trim.MinMid)
@@ -222,7 +233,7 @@ func (s *Store) Range(ctx context.Context, key string, from, to int64, reverse b
 	return found, nil
 }
 
-// between yields the living messages of key from one mid to another.
+// between yields the unexpired messages of key with from <= ID <= to.
 func (s *Store) between(key string, from, to int64, reverse bool) iter.Seq[message.Message] {
 	return func(yield func(message.Message) bool) {
 		r := s.table.byKey[key]
@@ -255,7 +266,7 @@ func (s *Store) Info(ctx context.Context, key string) (channel.Info, error) {
 	return s.info(key), nil
 }
 
-// info is what Info answers.
+// info returns the result of Info. The caller holds s.mu.
 func (s *Store) info(key string) channel.Info {
 	r := s.table.byKey[key]
 	if r == nil {
@@ -328,7 +339,8 @@ func (s *Store) remove(ctx context.Context, key string, f func(*record)) (int, e
 // keysSeen is how many records one call of Keys looks at beyond its limit.
 const keysSeen = 1000
 
-// Keys implements channel.Store. The order is that in which the keys came. Where many keys were deleted, a page may be short, or empty.
+// Keys implements channel.Store. Keys are listed in the order in which their records were created.
+// If many keys were deleted, a page may be short or empty.
 func (s *Store) Keys(ctx context.Context, prefix, cursor string, limit int) (keys []string, next string, err error) {
 	if err := s.lock(ctx); err != nil {
 		return nil, "", err
@@ -356,7 +368,7 @@ func (s *Store) CountKeys(ctx context.Context) (int, error) {
 	return s.table.existed, nil
 }
 
-// Close implements channel.Store: everything is forgotten.
+// Close implements channel.Store. It discards all data.
 func (s *Store) Close() error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -365,7 +377,7 @@ func (s *Store) Close() error {
 	return nil
 }
 
-// lock locks s for a call, unless the call is too late.
+// lock locks s. It fails, leaving s unlocked, if ctx has ended or s is closed.
 func (s *Store) lock(ctx context.Context) error {
 	if err := ctx.Err(); err != nil {
 		return errors.Join(channel.ErrUnavailable, err)
@@ -378,12 +390,13 @@ func (s *Store) lock(ctx context.Context) error {
 	return nil
 }
 
-// since is what Info.Since is for a key without a record.
+// since returns Info.Since for a key without a record.
 func (s *Store) since(now time.Time) int64 {
 	return max(s.created, s.lost, message.MidAt(now.Add(-remember)))
 }
 
-// sweep forgets some of what is expired or has been remembered for long enough, before so many messages are appended.
+// sweep removes some expired data. appended is the number of messages about to be appended, and
+// scales the amount of work.
 func (s *Store) sweep(now time.Time, appended int) {
 	most := sweepSome + sweepForEach*appended
 	if s.size() >= s.cfg.MaxBytes {
@@ -399,7 +412,7 @@ func (s *Store) sweep(now time.Time, appended int) {
 	s.known.turn(now)
 }
 
-// sweepRecords looks at the next records, at most as many as there are.
+// sweepRecords sweeps up to most records, continuing where the last sweep ended.
 func (s *Store) sweepRecords(now time.Time, most int) {
 	horizon := message.MidAt(now.Add(-remember))
 	horizonIfFull := horizon
@@ -421,7 +434,7 @@ func (s *Store) sweepRecords(now time.Time, most int) {
 		}
 		before := r.bytes
 		r.dropExpired(now)
-		if isFull && s.cfg.MaxStoredPerKey > 0 { // it may have been lowered
+		if isFull && s.cfg.MaxStoredPerKey > 0 { // the limit may have been lowered
 			r.cap(s.cfg.MaxStoredPerKey, now)
 		}
 		s.bytes += int64(r.bytes - before)

@@ -7,7 +7,7 @@ import (
 	"gopush/internal/message"
 )
 
-// What the store needs in memory beside payloads and the names of keys, about.
+// Approximate memory overheads, excluding payloads and key names.
 const (
 	messageBytes = 160
 	recordBytes  = 320
@@ -16,15 +16,15 @@ const (
 
 const defaultMaxBytes = 1 << 30
 
-// sizeOf returns how many bytes m needs, about.
+// sizeOf returns the approximate memory use of m in bytes.
 func sizeOf(m *message.Message) int { return messageBytes + len(m.Key) + len(m.Payload) }
 
-// size returns how many bytes all messages, records and idempotency keys need, about.
+// size returns the approximate memory use of all messages, records and idempotency keys in bytes.
 func (s *Store) size() int64 {
 	return s.bytes + int64(len(s.table.byKey))*recordBytes + int64(s.known.len())*idemBytes
 }
 
-// fullError returns why nothing can be stored now, nil if something can.
+// fullError returns an error if the store has reached MaxBytes.
 func (s *Store) fullError() error {
 	if s.size() < s.cfg.MaxBytes {
 		return nil

@@ -5,19 +5,20 @@ import (
 	"slices"
 )
 
-// table has the records of all keys in the order in which they came, so that a listing, or a sweep, goes on where it was without looking at all keys.
+// table contains the records of all keys in the order of their creation, so that a listing or a
+// sweep can continue where it stopped without scanning all keys.
 type table struct {
 	byKey   map[string]*record
-	places  []place // by number; of records that are gone, too, but not more than half
-	last    int64   // number that was given last
+	places  []place // sorted by number; up to half may belong to removed records
+	last    int64   // last number assigned
 	gone    int     // places without a record
 	existed int     // keys that exist, see channel.Info
 }
 
-// place is that of a record in the order.
+// place is the position of a record in the table.
 type place struct {
 	number int64
-	record *record // nil: it is gone
+	record *record // nil if the record was removed
 }
 
 // add adds r, which is new.
@@ -51,7 +52,7 @@ func (t *table) setExists(r *record, exists bool) {
 	}
 }
 
-// after returns the index of the first place after a number.
+// after returns the index of the first place whose number is greater than number.
 func (t *table) after(number int64) int {
 	i, _ := slices.BinarySearchFunc(t.places, number+1, func(p place, number int64) int { return cmp.Compare(p.number, number) })
 	return i

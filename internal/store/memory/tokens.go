@@ -74,7 +74,7 @@ func (s *Store) DeleteTokens(ctx context.Context, key string, hashes ...[32]byte
 	return before - len(s.tokens[key]), nil
 }
 
-// sweepTokens forgets tokens that have been expired for so long that nobody asks for them.
+// sweepTokens removes the tokens that expired more than 30 days ago.
 func (s *Store) sweepTokens(now time.Time) {
 	maps.DeleteFunc(s.tokens, func(_ string, tokens map[[32]byte]token) bool {
 		maps.DeleteFunc(tokens, func(_ [32]byte, t token) bool { return t.expires.Before(now.Add(-remember)) })
@@ -108,7 +108,8 @@ func (s *Store) SetMidLimit(ctx context.Context, node string, limit int64) error
 	return nil
 }
 
-// setLimit sets the limit of a node, and forgets lower ones of others, which matter no more: else there would be one for every name that a node ever had.
+// setLimit raises the limit of node and drops lower limits of other nodes, which no longer matter.
+// Otherwise there would be an entry for every node name ever used.
 func (s *Store) setLimit(node string, limit int64) {
 	s.limits[node] = max(s.limits[node], limit)
 	maps.DeleteFunc(s.limits, func(_ string, other int64) bool { return other < limit })
