@@ -20,7 +20,7 @@ const (
 	callKeys     = 64
 )
 
-// A part is consecutive entries of one key that one call of append.lua stores.
+// A part is a run of consecutive entries of one key that one call of append.lua stores.
 type part struct {
 	key     string
 	entries []int // indexes of the entries that Append was called with
@@ -45,7 +45,7 @@ func (s *Store) Append(ctx context.Context, entries []channel.Entry) []error {
 	return results
 }
 
-// appendFirst stores the first part of each key, and returns the parts that are left: of a key whose first part was stored.
+// appendFirst stores the first part of each key, and returns the parts that still have to be sent.
 func (s *Store) appendFirst(ctx context.Context, parts []part, entries []channel.Entry, results []error) (rest []part) {
 	first := make([]part, 0, len(parts))
 	of := map[string]int{}
@@ -65,7 +65,9 @@ func (s *Store) appendFirst(ctx context.Context, parts []part, entries []channel
 	return slices.DeleteFunc(rest, func(p part) bool { return len(p.entries) == 0 })
 }
 
-// follow has p come after a part whose last result is err. What cannot be stored then has its result; p is empty if that is all.
+// follow updates p with err, the result of the last entry of the key's preceding part. If that
+// entry was not stored, all entries of p fail. Only those that still have to be checked for
+// duplicates remain in p.
 func (p *part) follow(err error, entries []channel.Entry, results []error) {
 	if err == nil {
 		return
@@ -83,7 +85,7 @@ func (p *part) follow(err error, entries []channel.Entry, results []error) {
 	})
 }
 
-// divide puts entries of the same key together, in order. Parts of one key are in order too.
+// divide groups the entries by key into parts. It keeps the order of each key's entries and parts.
 func divide(entries []channel.Entry) []part {
 	parts, last := make([]part, 0, len(entries)), map[string]int{}
 	for i := range entries {

@@ -70,10 +70,10 @@ func splitReply(r reply, n int) ([]rueidis.RedisMessage, error) {
 
 // appended is the outcome of a part.
 type appended struct {
-	err        error   // of all entries; the other fields are not valid then
+	err        error   // error of all entries; if set, the other fields are not valid
 	stored     int     // the number of entries that are stored, or allStored
 	last       int64   // the key's last ID before the call
-	duplicates []int64 // pairs of an entry's number, from 1, and the ID that was stored first
+	duplicates []int64 // pairs of an entry's number, from 1, and its original ID
 }
 
 const allStored = callMessages

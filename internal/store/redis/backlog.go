@@ -52,7 +52,7 @@ func (s *Store) backlogCall(queries []channel.BacklogQuery) scriptCall {
 	return scriptCall{backlogScript, names, args}
 }
 
-// appendBacklogs appends a result for each of queries, which r answers.
+// appendBacklogs parses r, the reply to queries, and appends one result for each query.
 func (s *Store) appendBacklogs(results []channel.Result[channel.Backlog], r reply, queries []channel.BacklogQuery) []channel.Result[channel.Backlog] {
 	replies, _ := r.Value.ToArray()
 	if r.Err == nil && len(replies) != len(queries) {

@@ -17,7 +17,7 @@ import (
 // scriptCall is one call of a script.
 type scriptCall struct {
 	script
-	names []string // all in one slot of a Redis Cluster
+	names []string // Redis keys; all in one slot of a Redis Cluster
 	args  []string
 }
 
@@ -25,18 +25,18 @@ func (s *Store) build(c *scriptCall) rueidis.Completed {
 	return s.client.B().Evalsha().Sha1(c.digest).Numkeys(int64(len(c.names))).Key(c.names...).Arg(c.args...).Build()
 }
 
-// buildWhole has the script in it, for a Redis that does not know it yet.
+// buildWhole returns an EVAL command with the script's text, for a server that has not cached it.
 func (s *Store) buildWhole(c *scriptCall) rueidis.Completed {
 	return s.client.B().Eval().Script(c.text).Numkeys(int64(len(c.names))).Key(c.names...).Arg(c.args...).Build()
 }
 
-// run calls a script for one key, whose names are given, as runBatch does.
+// run makes a single script call with the given names, as runBatch does.
 func (s *Store) run(ctx context.Context, sc script, names []string, args ...string) (rueidis.RedisMessage, error) {
 	r := s.runBatch(ctx, []scriptCall{{sc, names, args}})[0]
 	return r.Value, r.Err
 }
 
-// broken tells whether err is of a connection that was lost, so that the next one may do.
+// broken reports whether err means that the connection was lost, so that a retry may succeed.
 func broken(ctx context.Context, err error) bool {
 	_, answered := rueidis.IsRedisErr(err)
 	return err != nil && !answered && ctx.Err() == nil
@@ -47,8 +47,8 @@ func (s *Store) runKey(ctx context.Context, sc script, key string, args ...strin
 	return s.run(ctx, sc, s.names(key), append(s.times(), args...)...)
 }
 
-// read sends a command for one name that only reads; once more if the connection broke. The error is channel.ErrUnavailable, or
-// Redis has nothing.
+// read sends a read-only command for one name, and retries once if the connection broke. The error
+// is Redis's nil reply, or wraps channel.ErrUnavailable.
 func (s *Store) read(ctx context.Context, name string, build func(b rueidis.Builder, name string) rueidis.Completed) (rueidis.RedisMessage, error) {
 	if err := s.readyFor(ctx, name); err != nil {
 		return rueidis.RedisMessage{}, err
@@ -63,13 +63,14 @@ func (s *Store) read(ctx context.Context, name string, build func(b rueidis.Buil
 	return reply, err
 }
 
-// times are the first arguments of a script that begins with record.lua.
+// times returns the first two arguments of a script that begins with record.lua.
 func (s *Store) times() []string {
 	now, r := s.cfg.Now(), s.record.Load()
 	return []string{strconv.FormatInt(now.UnixMilli(), 10), r.format(s, now)}
 }
 
-// runAll calls scripts, all at once, and returns their results in order.
+// runAll sends the script calls in a pipeline and returns their results in order. It repeats the
+// calls that failed because the script was not cached or the slot is moving.
 func (s *Store) runAll(ctx context.Context, calls []scriptCall) []rueidis.RedisResult {
 	commands := make([]rueidis.Completed, len(calls))
 	for i := range calls {
@@ -96,8 +97,10 @@ func (s *Store) do(ctx context.Context, commands ...rueidis.Completed) []rueidis
 	return s.background(ctx, len(commands), func(ctx context.Context) []rueidis.RedisResult { return s.client.DoMulti(ctx, commands...) })
 }
 
-// background returns the n results of f, or errors when ctx ends before. f has some more time: rueidis waits for a connection
-// without looking at ctx, and a connection that many wait for fails when the time of the one is over that asked first.
+// background runs f in a goroutine and returns its n results, or n errors if ctx ends first. The
+// goroutine is needed because rueidis ignores ctx while it waits for a connection. f gets at least
+// askTimeout, because a connection attempt that many callers share fails at the deadline of the
+// first.
 func (s *Store) background(ctx context.Context, n int, f func(context.Context) []rueidis.RedisResult) []rueidis.RedisResult {
 	enough := time.Now().Add(askTimeout)
 	if deadline, ok := ctx.Deadline(); ok && deadline.After(enough) {
@@ -120,7 +123,7 @@ func (s *Store) background(ctx context.Context, n int, f func(context.Context) [
 	}
 }
 
-// start runs f in the background, unless the store is closed; Close waits for it.
+// start runs f in a goroutine that Close waits for. It returns false if the store is closed.
 func (s *Store) start(f func()) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -139,7 +142,8 @@ func failAll(n int, err error) []rueidis.RedisResult {
 	return results
 }
 
-// ready is why a call need not be tried.
+// ready returns an error if a call is certain to fail: ctx has ended, the store is closed, or Redis
+// is unreachable.
 func (s *Store) ready(ctx context.Context) error {
 	if err := ctx.Err(); err != nil {
 		return fmt.Errorf("%w: %w", channel.ErrUnavailable, err)
@@ -153,7 +157,7 @@ func (s *Store) ready(ctx context.Context) error {
 	return nil
 }
 
-// readyFor is why a call for what has a name need not be tried.
+// readyFor is like ready, and also checks the server that holds name.
 func (s *Store) readyFor(ctx context.Context, name string) error {
 	if err := s.ready(ctx); err != nil {
 		return err
@@ -164,14 +168,16 @@ func (s *Store) readyFor(ctx context.Context, name string) error {
 	return nil
 }
 
-// gone tells whether nothing need be tried after err. A server that answers does so without delay, and may be read from; of
-// a Redis Cluster others may be there.
+// gone reports whether err, the result of a health check, means that no call should be tried. That
+// is not so if the server replied, because it then fails calls quickly and may still serve reads.
+// Nor is it so in a Redis Cluster, whose other servers may work.
 func (s *Store) gone(err error) bool {
 	_, answered := rueidis.IsRedisErr(err)
 	return !answered && !errors.As(err, new(*lonely)) && s.client.Mode() != rueidis.ClientModeCluster
 }
 
-// failed says of an error of a call what it means: channel.ErrUnavailable where nothing was done, else channel.ErrUnknown.
+// failed classifies the error of a call. It returns channel.ErrUnavailable if the call certainly
+// had no effect, and otherwise channel.ErrUnknown.
 func (s *Store) failed(err error) error {
 	switch {
 	case err == nil:
@@ -189,20 +195,20 @@ func (s *Store) failed(err error) error {
 	return fmt.Errorf("%w: %w", channel.ErrUnknown, err)
 }
 
-// dropReplica has the next calls connect anew if err is of a server that is a replica now.
+// dropReplica closes all connections if err shows that the server has become a replica.
 func (s *Store) dropReplica(err error) {
 	if e, ok := rueidis.IsRedisErr(err); ok && strings.HasPrefix(e.Error(), "READONLY") {
 		s.conns.drop()
 	}
 }
 
-// refusals are how errors of Redis begin that come before anything was done.
+// refusals are the error codes with which Redis rejects a command before executing it.
 var refusals = []string{
 	"CLUSTERDOWN", "CROSSSLOT", "LOADING", "MASTERDOWN", "MISCONF", "MOVED", "ASK", "NOAUTH", "NOPERM", "NOREPLICAS", "NOSCRIPT",
 	"OOM", "READONLY", "TRYAGAIN", "WRONGPASS", "BUSY",
 }
 
-// refused tells whether err is certain to mean that nothing was done.
+// refused reports whether err proves that the command was not executed.
 func refused(err error) bool {
 	if e, ok := rueidis.IsRedisErr(err); ok {
 		code, _, _ := strings.Cut(e.Error(), " ")

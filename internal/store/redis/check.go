@@ -10,12 +10,15 @@ import (
 	"github.com/redis/rueidis"
 )
 
-// ErrIncompatible is what errors of Open are that no waiting mends: Redis is too old, no cluster where one is configured, or has under the prefix what
-// another program or a newer gopush wrote. After any other error Open may be tried again: Redis may be away, start, be full or elect a master, and
-// users, passwords and certificates are put right on its side, too.
+// ErrIncompatible matches the errors of Open that a retry cannot fix: Redis is too old, is not a
+// cluster although one is configured, or has data of another program or a newer gopush under the
+// prefix.
+//
+// After any other error, Open may be retried. Redis may be unreachable, starting, full, or electing
+// a master. Problems with users, passwords and certificates can also be fixed on the Redis side.
 var ErrIncompatible = errors.New("redis and this gopush do not fit together")
 
-// incompatible makes an error an ErrIncompatible, and leaves its text.
+// incompatible makes an error match ErrIncompatible without changing its text.
 type incompatible struct{ error }
 
 func (e incompatible) Unwrap() error { return e.error }
@@ -23,7 +26,8 @@ func (e incompatible) Unwrap() error { return e.error }
 // Is implements errors.Is.
 func (incompatible) Is(target error) bool { return target == ErrIncompatible }
 
-// CheckWrites returns why Redis takes no writes now, or nil. Where writes wait for replicas, these must be there, too.
+// CheckWrites returns nil if Redis accepts writes now, and otherwise the reason. With
+// Config.WaitReplicas, enough replicas must acknowledge a write, too.
 func (s *Store) CheckWrites(ctx context.Context) error {
 	err := s.readFormat(ctx)
 	if err == nil && s.cfg.WaitReplicas > 0 {
@@ -35,7 +39,8 @@ func (s *Store) CheckWrites(ctx context.Context) error {
 	return nil
 }
 
-// whyNot says of an error of Redis where it is from and what to do about it.
+// whyNot adds the Redis addresses and a hint to err, and marks it as incompatible if a retry cannot
+// help.
 func whyNot(cfg *Config, err error) error {
 	text := ""
 	if redisErr, ok := rueidis.IsRedisErr(err); ok {
@@ -51,7 +56,7 @@ func whyNot(cfg *Config, err error) error {
 	return whole
 }
 
-// hint says what to do about what Redis replied; "": it did not.
+// hint returns advice for the error reply text, which is empty if Redis did not reply.
 func hint(cfg *Config, text string) string {
 	code, _, _ := strings.Cut(text, " ")
 	switch {
@@ -61,7 +66,8 @@ func hint(cfg *Config, text string) string {
 		return " (see redis.username and redis.password; what cannot be seen in them counts, such as a space at the end)"
 	case code == "WRONGTYPE":
 		return " (another program uses this name: use another redis.prefix)"
-	case cfg.SentinelMaster != "" && (code == "" || code != strings.ToUpper(code)): // it has no code of Redis
+	// the text has no Redis error code
+	case cfg.SentinelMaster != "" && (code == "" || code != strings.ToUpper(code)):
 		return fmt.Sprintf(" (is the master called %q there, and are these the Sentinels?)", cfg.SentinelMaster)
 	case strings.HasPrefix(text, "unknown command 'EVAL"):
 		return " (if it is a Sentinel, set redis.sentinel_master)"
@@ -73,7 +79,7 @@ func isNoCluster(cfg *Config, text string) bool {
 	return len(cfg.Addresses) > 1 && strings.Contains(text, "cluster support disabled")
 }
 
-// check finds out whether this Redis can be used, and warns of settings of its that lose messages.
+// check verifies that this Redis can be used, and warns about settings that can lose messages.
 func (s *Store) check(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, 5*askTimeout)
 	defer cancel()
@@ -103,7 +109,8 @@ func (s *Store) checkVersion(ctx context.Context) error {
 	return nil
 }
 
-// version asks with HELLO, which every user may send, and with INFO where there is no HELLO.
+// version returns the version of Redis. It uses HELLO, which every user may send, and falls back to
+// INFO.
 func (s *Store) version(ctx context.Context) (string, error) {
 	if hello, err := s.client.Do(ctx, s.client.B().Arbitrary("HELLO").Build()).AsMap(); err == nil {
 		version := hello["version"]

@@ -7,13 +7,15 @@ import (
 )
 
 const (
-	leastMajor  = 7 // of Redis: groups count what was read since 7.0
-	refresh     = 2 * time.Second
-	connections = 1 // 2^1 to each server: a large answer does not hold up all else
+	leastMajor = 7 // oldest supported major version; groups count read entries since 7.0
+	refresh    = 2 * time.Second
+	// connections is the base-2 logarithm of the number of connections to each server. With two, a
+	// large reply does not delay all other calls.
+	connections = 1
 )
 
-// connect finds out what is at the addresses, and connects to it. Nothing is tried again by rueidis: whether it may is known
-// only here.
+// connect detects the kind of Redis deployment at the addresses and connects to it. Retries by
+// rueidis are disabled, because only this package knows which calls are safe to repeat.
 func connect(cfg *Config, conns *dialed) (rueidis.Client, error) {
 	o := rueidis.ClientOption{
 		InitAddress: cfg.Addresses, Username: cfg.Username, Password: cfg.Password, TLSConfig: cfg.TLS, ClientName: "gopush",
@@ -27,7 +29,8 @@ func connect(cfg *Config, conns *dialed) (rueidis.Client, error) {
 			MasterSet: cfg.SentinelMaster, TLSConfig: cfg.TLS, Dialer: o.Dialer, ClientName: "gopush", TopologyRefreshInterval: refresh,
 			Username: cfg.SentinelUsername, Password: cfg.SentinelPassword,
 		}
-		if cfg.Username == "" && cfg.SentinelPassword == "" { // a Sentinel without a password takes any
+		// A Sentinel without a password accepts any password.
+		if cfg.Username == "" && cfg.SentinelPassword == "" {
 			o.Sentinel.Password = cfg.Password
 		}
 	}

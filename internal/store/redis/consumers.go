@@ -39,7 +39,8 @@ func (s *Store) Consumers(ctx context.Context, key, group string) (consumers []m
 	return consumers, nil
 }
 
-// parseConsumer reads a name, how much is pending, and, where it stands there, when the consumer was seen.
+// parseConsumer parses a consumer's name, its number of pending entries and, if present, the time
+// of its last activity in Unix milliseconds.
 func parseConsumer(r *rueidis.RedisMessage) (c message.Consumer, seen int64, err error) {
 	parts, err := r.ToArray()
 	if err != nil || len(parts) < 2 {
@@ -69,7 +70,8 @@ func (s *Store) Pending(ctx context.Context, key, group string) (message.Pending
 	return sum, nil
 }
 
-// parseSummary reads what XPENDING replies: how much, the first and the last id, and how much with each consumer.
+// parseSummary parses the summary reply of XPENDING: the number of pending entries, the first and
+// last ID, and the number for each consumer.
 func parseSummary(r *rueidis.RedisMessage) (sum message.PendingSummary, err error) {
 	parts, err := r.ToArray()
 	if err != nil || len(parts) != 4 {
@@ -116,7 +118,7 @@ func (s *Store) PendingRange(ctx context.Context, key, group string, f message.P
 
 func formatMS(d time.Duration) string { return strconv.FormatInt(d.Milliseconds(), 10) }
 
-// parsePending reads an id, a consumer, when it was delivered, and how often.
+// parsePending parses a pending entry: ID, consumer, time of delivery and delivery count.
 func parsePending(r *rueidis.RedisMessage) (p message.Pending, err error) {
 	parts, err := r.ToArray()
 	if err != nil || len(parts) != 4 {

@@ -90,7 +90,7 @@ func (s *Store) Claim(ctx context.Context, c message.Claim, mids []int64) ([]mes
 	return parseEntries(c.Key, values)
 }
 
-// claimArgs are the arguments for claiming.lua.
+// claimArgs returns the arguments for claiming.lua.
 func (s *Store) claimArgs(c *message.Claim) []string {
 	delivered := strconv.FormatInt(s.nowMS(), 10)
 	if !c.Delivered.IsZero() {
@@ -113,7 +113,7 @@ func (s *Store) AutoClaim(ctx context.Context, c message.Claim, from int64, coun
 	return claimed, gone, next, err
 }
 
-// parseAutoClaim reads what autoclaim.lua replies.
+// parseAutoClaim parses the reply of autoclaim.lua.
 func parseAutoClaim(key string, values []rueidis.RedisMessage) (claimed []message.Message, gone []int64, next int64, err error) {
 	if len(values) != 3 {
 		return nil, nil, 0, fmt.Errorf("autoclaim.lua replied %d values", len(values))

@@ -8,18 +8,20 @@ import (
 	"time"
 )
 
-// dialed is the open connections to Redis. After a failover behind one DNS name or virtual address the old ones lead to a server that is a replica now:
-// it answers, so the client library keeps them. They have to be closed for new ones to lead to the new master.
+// dialed tracks the open connections to Redis. After a failover behind one DNS name or virtual
+// address, the old connections lead to a server that is now a replica. It still answers, so the
+// client library keeps them. They have to be closed so that new ones reach the new master.
 type dialed struct {
 	mu      sync.Mutex
 	open    map[*dialedConn]struct{}
-	dropped time.Time // when connections were closed last
+	dropped time.Time // when drop last closed the connections
 }
 
-// dropEvery is how long connections are left alone after others were closed: the name may lead to the replica for some time yet.
+// dropEvery is the minimum time between two drops, because the DNS name may point to the replica
+// for a while longer.
 const dropEvery = 250 * time.Millisecond
 
-// dialedConn is a connection that dialed forgets when it is closed.
+// dialedConn is a connection that removes itself from dialed when it is closed.
 type dialedConn struct {
 	net.Conn
 	of *dialed
@@ -33,7 +35,7 @@ func (c *dialedConn) Close() error {
 	return c.Conn.Close()
 }
 
-// dial is what the client library connects with.
+// dial opens and tracks a connection for the client library.
 func (d *dialed) dial(ctx context.Context, addr string, dialer *net.Dialer, cfg *tls.Config) (c net.Conn, err error) {
 	if cfg == nil {
 		c, err = dialer.DialContext(ctx, "tcp", addr)
@@ -53,7 +55,8 @@ func (d *dialed) dial(ctx context.Context, addr string, dialer *net.Dialer, cfg 
 	return tracked, nil
 }
 
-// drop closes all connections, so that the next calls connect anew.
+// drop closes all connections, so that the next calls reconnect. It does nothing if the last drop
+// was less than dropEvery ago.
 func (d *dialed) drop() {
 	d.mu.Lock()
 	now := time.Now()

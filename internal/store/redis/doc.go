@@ -1,42 +1,58 @@
-// Package redis is the store that the nodes of a cluster share: Redis 7.0 or later, as a single server, behind Sentinels, or as a Redis Cluster.
+// Package redis is the store that the nodes of a cluster share. It needs Redis 7.0 or later, as a
+// single server, behind Sentinels, or as a Redis Cluster.
 //
-//	Append ──> calls of append.lua, each for up to 64 keys ──> one pipeline for each server ──> WAIT, if asked for ──> results
+//	Append ─> calls of append.lua ─> one pipeline per server ─> WAIT, if configured ─> results
+//	          (up to 64 keys each)
 //
-// lua/record.lua describes what is stored for a key. All of it has one hash tag, so it is in one slot of a Redis Cluster: a stream of messages with
-// the entry IDs MS-SEQ, a record, consumer groups, and the owner of the key.
+// In this package, a key is a gopush key, and a name is a Redis key. lua/record.lua describes what
+// is stored for each key: a stream of messages with entry IDs of the form MS-SEQ, a record,
+// consumer groups, and the key's owner. All these names have the same hash tag, so they are in one
+// slot of a Redis Cluster.
 //
-// Each method is one call of a script, so it is atomic for each key, whichever nodes call. Redis keeps what it acknowledged as well as it is configured to: with
-// appendfsync always also through a power failure, with everysec all but the last second.
+// Each change of a key is one script call or command, so it is atomic even if several nodes write.
+// Durability depends on the configuration of Redis. With appendfsync always, acknowledged writes
+// survive a power failure. With everysec, the last second may be lost.
 //
 // # Errors
 //
-// Appends of several keys are a pipeline. The client library does not retry: a second try would get ErrOrder because of its own first one. If Redis
-// refused an append, or never got it, the error is ErrUnavailable. If the connection broke, or no answer came in time, it is ErrUnknown.
+// The client library does not retry appends, because a second attempt would conflict with the first
+// and get ErrOrder. If Redis refused an append or never received it, the error is ErrUnavailable.
+// If the connection broke or no reply came in time, the error is ErrUnknown.
 //
-// Twice a second, Redis is asked whether it accepts writes; of a Redis Cluster, each master. If it does not, messages are refused immediately,
-// without delaying those for other masters. A Redis that has lost its data is noticed: its records begin at that moment, so clients get gap notices.
+// Twice a second, the store checks whether Redis accepts writes. In a Redis Cluster, it checks each
+// master. Calls to an unreachable server fail immediately, and do not delay calls to other masters.
+// The check also detects that Redis has lost its data. The records then begin at that moment, so
+// clients get gap notices.
 //
 // # Replicas
 //
-// With redis.wait_replicas, WAIT follows on the same connection after everything that is reported as durable: messages, acknowledgements and changes
-// of groups, tokens, owners of keys, and new epochs. The limit of IDs is an exception, since without it all nodes would stop. What is read to be
-// released waits, too (channel.Firm): something is written first, which the replicas of a master that was replaced while it was halted no longer
-// acknowledge. So a failover loses nothing that was acknowledged or given to subscribers. Deliveries of groups, and reads of history (XRANGE,
-// XREAD), do not wait.
+// With redis.wait_replicas, every write that is reported as durable is followed by WAIT on the same
+// connection. This covers messages, acknowledgements, changes of groups, tokens, owners of keys,
+// and new epochs. ID limits are the exception, because one missing replica would otherwise stop all
+// nodes.
+//
+// Reads of messages that will be emitted also wait (channel.Firm). They include a dummy write,
+// which detects a master that was replaced while it was halted: its replicas no longer acknowledge
+// writes. So a failover loses nothing that was acknowledged or sent to subscribers. Deliveries to
+// groups and reads of history (XRANGE, XREAD) do not wait.
 //
 // # Expiry and memory
 //
-// No reader gets an expired message. The limit per key removes expired ones first: those that expire before an older one are in a sorted set. Redis
-// forgets a stream soon after its last message has expired, or, if it has groups, together with the record.
+// No reader gets an expired message. The limit per key removes expired messages first. To find
+// them, a sorted set lists the messages that expire before an older one. Redis removes a stream
+// soon after its last message has expired or, if it has groups, together with the record.
 //
-// Pending messages are in Redis's own consumer groups (XCLAIM with our time and count). The position and counts of a group are stored beside them,
-// because Redis returns them only for all groups at once.
+// Pending entries are kept in Redis's own consumer groups, through XCLAIM with an explicit time and
+// count. The position and counters of a group are stored separately, because Redis returns them
+// only for all groups at once.
 //
-// An idempotency key is a name that expires by itself, with 196 bytes of memory: a million pushes a day need 190 MiB. Shorten idempotency_window if
-// that is too much. The owner of a key is remembered for a week.
+// Each idempotency key is a name with a TTL, and takes 196 bytes of memory. A million pushes a day
+// need 190 MiB. Shorten idempotency_window if that is too much. The owner of a key is kept for a
+// week.
 //
 // # Epochs
 //
-// The epoch and all limits of IDs are in one slot, so that no limit moves while an epoch begins. If Redis has lost the epoch, the nodes that are in
-// it report it, and IDs then begin above the highest limit that is left.
+// The epoch and all ID limits are in one slot, so that no limit can change while an epoch begins.
+// If Redis has lost the epoch, it learns that from the nodes that are still in it. IDs then begin
+// above the highest remaining limit.
 package redis

@@ -10,7 +10,8 @@ import (
 	"gopush/internal/message"
 )
 
-// parseEntry reads a message from an entry of a stream: its id, and the fields that append.lua wrote. The payload is a copy.
+// parseEntry parses a stream entry, which consists of an ID and the fields that append.lua wrote.
+// The payload is copied.
 func parseEntry(key string, e *rueidis.RedisMessage) (m message.Message, err error) {
 	parts, err := e.ToArray()
 	if err != nil || len(parts) == 0 {

@@ -36,12 +36,16 @@ func (s *Store) SetMidLimit(ctx context.Context, node string, limit int64) error
 	return nil
 }
 
-// epochName is where the limits are in a Redis Cluster: an epoch begins, and limits stand still, at once.
+// epochName returns the name of the epoch. It is in the same slot as the limits, so that one script
+// can begin an epoch and freeze the limits atomically.
 func (s *Store) epochName() string { return s.cfg.Prefix + "epoch{" + s.limitsName() + "}" }
 
-// BeginEpoch implements channel.Epochs. Other than a limit, an epoch waits for replicas, here and where SetLimitIn tells of it: when a failover takes it,
-// limits are moved in the earlier one again, beyond the floor from which those who had entered it mint. Replicas are asked before, too, since all are shut out of the
-// earlier epoch by one that nobody may enter.
+// BeginEpoch implements channel.Epochs.
+//
+// Unlike a limit, a new epoch waits for the replicas, both here and when SetLimitIn reports it. If
+// a failover lost the epoch, limits could be raised in the previous one again, beyond the floor of
+// the nodes that had entered the new one. The replicas are also checked beforehand, because an
+// epoch that no node may enter would still lock all nodes out of the previous one.
 func (s *Store) BeginEpoch(ctx context.Context, known int64) (channel.Epoch, error) {
 	if s.cfg.WaitReplicas > 0 {
 		if _, err := s.firmEpoch(ctx); err != nil {
@@ -55,7 +59,7 @@ func (s *Store) BeginEpoch(ctx context.Context, known int64) (channel.Epoch, err
 	return parseEpoch(reply)
 }
 
-// SetLimitIn implements channel.Epochs. Only a later epoch waits for replicas, not the limit.
+// SetLimitIn implements channel.Epochs. It waits for the replicas only if it returns a later epoch.
 func (s *Store) SetLimitIn(ctx context.Context, epoch int64, node string, limit int64) (channel.Epoch, error) {
 	s.noteLimit(limit)
 	e, err := s.setLimitIn(ctx, epoch, node, limit)
@@ -80,7 +84,8 @@ func (s *Store) setLimitIn(ctx context.Context, epoch int64, node string, limit 
 	return parseEpoch(reply)
 }
 
-// firmEpoch returns the epoch that is, which no failover takes. Number 0: none.
+// firmEpoch returns the current epoch once the replicas have it, so that a failover cannot lose it.
+// Its Number is 0 if no epoch has begun.
 func (s *Store) firmEpoch(ctx context.Context) (channel.Epoch, error) {
 	reply, err := s.readKept(ctx, s.epochName(), s.client.B().Hmget().Key(s.epochName()).Field("number", "floor").Build())
 	if err != nil {
@@ -89,7 +94,7 @@ func (s *Store) firmEpoch(ctx context.Context) (channel.Epoch, error) {
 	return parseEpoch(reply)
 }
 
-// parseEpoch reads number and floor.
+// parseEpoch parses the number and floor of an epoch.
 func parseEpoch(reply rueidis.RedisMessage) (channel.Epoch, error) {
 	values, err := reply.AsIntSlice()
 	if err != nil {
@@ -107,7 +112,7 @@ func (s *Store) Own(ctx context.Context, key string, owner channel.Owner) (chann
 	return r.Value, r.Err
 }
 
-// parseOwned reads what own.lua replies.
+// parseOwned parses the reply of own.lua.
 func parseOwned(reply rueidis.RedisMessage) (channel.Info, error) {
 	values, err := reply.AsIntSlice()
 	if err != nil {
@@ -119,7 +124,8 @@ func parseOwned(reply rueidis.RedisMessage) (channel.Info, error) {
 	return parseInfo(reply)
 }
 
-// refusedOwner returns a *channel.Owned if that is what a script replied.
+// refusedOwner returns a *channel.Owned if values is a script's refusal of an owner, and otherwise
+// nil.
 func refusedOwner(values []int64) error {
 	if len(values) == 2 && values[0] == -1 {
 		return &channel.Owned{Epoch: values[1]}
@@ -127,7 +133,7 @@ func refusedOwner(values []int64) error {
 	return nil
 }
 
-// formatOwner writes an owner as scripts compare it. nil: none.
+// formatOwner formats o for the scripts. A nil owner is the empty string.
 func formatOwner(o *channel.Owner) string {
 	if o == nil {
 		return ""

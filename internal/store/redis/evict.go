@@ -9,22 +9,27 @@ import (
 	"gopush/internal/message"
 )
 
-// A Redis that is full evicts keys, unless its maxmemory-policy is noeviction. What it evicted looks like a key that never had messages. So
-// positions from before the last eviction count as older than the record, and clients that resume there get a gap notice:
+// A full Redis evicts keys unless its maxmemory-policy is noeviction. An evicted key looks like a
+// key that never had messages. So Info.Since of a key without a record is moved past the last
+// eviction, and clients that resume from an earlier position get a gap notice.
 //
-//	INFO of each master, twice a second ──> setformat.lua compares it with what any node saw before ──> since when the record is whole
+// Twice a second, the store reads INFO of each master. setformat.lua compares the eviction counters
+// with those that any node has seen before, and updates that position.
 //
-// An eviction that no node has noticed yet is found by the scripts, which ask their server when a key has no record: began in lua/record.lua.
+// The scripts detect an eviction that no node has noticed yet, because they ask their server when a
+// key has no record. See began in lua/record.lua.
 
 const (
-	limitJump   = 3 * time.Second  // how far others may have moved the mid limit since this store was told; clocks that differ are in it
-	evictRemind = 10 * time.Minute // between warnings of one kind
+	// limitJump is how far other nodes may have raised the ID limit since this store last saw it,
+	// including clock differences.
+	limitJump   = 3 * time.Second
+	evictRemind = 10 * time.Minute // pause between warnings of one kind
 )
 
-// masters is the state of each master that answers, by address. It never changes.
+// masters contains the state of each master that answers, by address. It is immutable.
 type masters map[string]*masterState
 
-// texts returns what scripts compare, of each master.
+// texts returns the state of each master in the form that the scripts compare.
 func (m masters) texts() []string {
 	texts := make([]string, 0, len(m))
 	for _, state := range m {
@@ -35,7 +40,7 @@ func (m masters) texts() []string {
 	return texts
 }
 
-// compared returns texts as record.masters has them.
+// compared formats texts for record.masters.
 func (m masters) compared(texts ...string) string {
 	if !m.any((*masterState).evicts) {
 		return ""
@@ -43,7 +48,7 @@ func (m masters) compared(texts ...string) string {
 	return " " + strings.Join(texts, " ")
 }
 
-// any reports whether is is true of a master.
+// any reports whether the predicate is holds for any master.
 func (m masters) any(is func(*masterState) bool) bool {
 	for _, state := range m {
 		if is(state) {
@@ -61,7 +66,7 @@ func (m masters) evicted() (n int64) {
 	return n
 }
 
-// seen returns what the masters said last.
+// seen returns the most recent state of the masters.
 func (s *Store) seen() masters {
 	if p := s.known.Load(); p != nil {
 		return *p
@@ -69,7 +74,7 @@ func (s *Store) seen() masters {
 	return nil
 }
 
-// setMasters takes over what the masters said, and warns of a policy that loses messages.
+// setMasters records the state of the masters, and logs evictions and policies that allow them.
 func (s *Store) setMasters(now masters) {
 	var before masters
 	if p := s.known.Swap(&now); p != nil {
@@ -90,7 +95,7 @@ func (s *Store) setMasters(now masters) {
 	}
 }
 
-// reminder has a warning be repeated now and then. One goroutine uses it.
+// A reminder limits how often a warning is logged. It is not safe for concurrent use.
 type reminder struct{ next time.Time }
 
 // due reports whether the warning is to be logged now.
@@ -103,19 +108,22 @@ func (r *reminder) due() bool {
 	return true
 }
 
-// record is since when Redis knows all that was stored. It never changes.
+// record describes since when the data in Redis is complete. It is immutable.
 type record struct {
-	created int64  // mid: what is in Redis began then
-	evicted int64  // mid: no key that was evicted had a later message; 0: none was
-	masters string // with a space before each, texts of the masters that evicted was compared with; "": none evicts keys when it is full
+	created int64 // when the data in Redis was created, as a message ID
+	evicted int64 // upper bound for the message IDs of evicted keys; 0 if there are none
+	// masters contains the states of the masters for which evicted is valid, each preceded by a
+	// space. It is empty if no master has a policy that evicts keys.
+	masters string
 }
 
-// since returns what Info.Since is for a key without a record.
+// since returns Info.Since for a key without a record.
 func (r *record) since(now time.Time) int64 {
 	return max(r.created, r.evicted, message.MidAt(now.Add(-remember)))
 }
 
-// format writes since, and where masters evict keys what began in lua/record.lua needs besides.
+// format returns since as a script argument. If masters may evict keys, it appends the data that
+// began in lua/record.lua needs to detect an eviction.
 func (r *record) format(s *Store, now time.Time) string {
 	since := formatMid(r.since(now))
 	if r.masters == "" {
@@ -124,14 +132,15 @@ func (r *record) format(s *Store, now time.Time) string {
 	return since + formatMid(s.unpassed(now)) + r.masters
 }
 
-// noteLimit notes that mids up to limit may be given.
+// noteLimit records that some node may assign IDs up to limit.
 func (s *Store) noteLimit(limit int64) {
 	for before := s.limit.Load(); before < limit && !s.limit.CompareAndSwap(before, limit); before = s.limit.Load() {
 	}
 }
 
-// unpassed returns a mid that no message of any node has passed. It may be far ahead of the clock: Redis may evict the mid limits, too, and each time
-// nodes go on above all that there were.
+// unpassed returns an upper bound for the message IDs of all nodes. It may be far ahead of the
+// clock, because Redis can also evict the ID limits, and each time the nodes continue above all
+// earlier limits.
 func (s *Store) unpassed(now time.Time) int64 {
 	return max(message.MidAt(now), s.limit.Load()) + int64(limitJump/message.MidTick)
 }
@@ -139,7 +148,7 @@ func (s *Store) unpassed(now time.Time) int64 {
 // MayEvict reports whether a Redis master deletes messages when it is full.
 func (s *Store) MayEvict() bool { return s.seen().any((*masterState).endangers) }
 
-// RegisterMetrics makes what is known of evictions metrics.
+// RegisterMetrics registers the metrics for evictions and foreign nodes.
 func (s *Store) RegisterMetrics(reg prometheus.Registerer) {
 	reg.MustRegister(
 		prometheus.NewGaugeFunc(prometheus.GaugeOpts{

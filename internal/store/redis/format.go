@@ -12,10 +12,10 @@ import (
 	"gopush/internal/message"
 )
 
-const format = 1 // of what is in Redis
+const format = 1 // version of the data layout in Redis
 
-// readFormat learns since when there is a record of what was stored, and writes it where there is none. It fails where Redis takes
-// no writes.
+// readFormat reads the format entry, which says since when the data is complete, and creates it if
+// it is missing. It fails if Redis accepts no writes.
 func (s *Store) readFormat(ctx context.Context) error {
 	known := s.seen()
 	now, texts := s.cfg.Now(), known.texts()
@@ -33,8 +33,9 @@ func (s *Store) readFormat(ctx context.Context) error {
 	return nil
 }
 
-// Identity returns the random ID of what is stored in this Redis with this prefix, or "" while it is not known. Stores with the same ID
-// share what they store. The ID changes when Redis is emptied or replaced, which is noticed within a second.
+// Identity returns the random ID of the data under this prefix in this Redis, or "" while it is not
+// known. Stores with the same ID share their data. The ID changes when Redis is emptied or
+// replaced, which the store notices within a second.
 func (s *Store) Identity() string {
 	if id := s.identity.Load(); id != nil {
 		return *id
@@ -52,7 +53,8 @@ func (s *Store) Created() int64 {
 
 func (s *Store) formatName() string { return s.cfg.Prefix + "format" }
 
-// readable tells whether Redis has gopush's format, though it takes no writes now, which is why. It may be read from then.
+// readable reports whether Redis contains data in gopush's format although it refuses writes with
+// the error why. If so, the store is marked as unhealthy, but can serve reads.
 func (s *Store) readable(ctx context.Context, why error) bool {
 	if _, answered := rueidis.IsRedisErr(why); !answered {
 		return false
@@ -66,8 +68,9 @@ func (s *Store) readable(ctx context.Context, why error) bool {
 	return true
 }
 
-// setFormat takes the version of the format, since when there is a record, and the ID of what is stored. That of the previous version has no ID
-// until a store that knows of IDs may write one. compared is record.masters.
+// setFormat applies the format entry in reply: the version, the time since which the data is
+// complete, and the identity. Data of the previous release has no identity until a newer store can
+// write one. compared is the value for record.masters.
 func (s *Store) setFormat(reply rueidis.RedisMessage, compared string) error {
 	values, err := reply.AsStrSlice()
 	if err != nil || len(values) != 5 {

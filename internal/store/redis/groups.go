@@ -14,7 +14,8 @@ import (
 	"gopush/internal/message"
 )
 
-// runGroup calls a script that begins with group.lua, and returns what it replies after OK.
+// runGroup calls a script that begins with group.lua, and returns the values that follow OK in its
+// reply. what names the action for error messages.
 func (s *Store) runGroup(ctx context.Context, sc script, what, key, group string, args ...string) ([]rueidis.RedisMessage, error) {
 	args = append([]string{group}, args...)
 	reply, err := s.runKey(ctx, sc, key, args...)
@@ -35,7 +36,8 @@ func (s *Store) runGroup(ctx context.Context, sc script, what, key, group string
 	return nil, fmt.Errorf("%s group %q of %q: %w", what, group, key, err)
 }
 
-// halfEvicted reports whether a script failed since Redis has evicted a part of what is kept of groups: the stream, or what is beside it.
+// halfEvicted reports whether a script failed because Redis has evicted only a part of a key's
+// group data: the stream, or the data stored beside it.
 func halfEvicted(err error) bool {
 	if err == nil {
 		return false
@@ -44,7 +46,7 @@ func halfEvicted(err error) bool {
 	return strings.Contains(text, "NOGROUP") || strings.Contains(text, "BUSYGROUP") || strings.Contains(text, "no such key")
 }
 
-// checked returns what comes after OK, or the error that stands in its place.
+// checked returns the values after OK, or converts any other status to an error.
 func checked(values []rueidis.RedisMessage) ([]rueidis.RedisMessage, error) {
 	if len(values) == 0 {
 		return nil, errors.New("an empty reply")
@@ -69,7 +71,7 @@ func checked(values []rueidis.RedisMessage) ([]rueidis.RedisMessage, error) {
 	return nil, fmt.Errorf("the reply %q", first)
 }
 
-// runCount is runGroup for a script that replies a number.
+// runCount is like runGroup for a script that returns a number.
 func (s *Store) runCount(ctx context.Context, sc script, what, key, group string, args ...string) (int, error) {
 	values, err := s.runGroup(ctx, sc, what, key, group, args...)
 	if err != nil {
@@ -79,7 +81,7 @@ func (s *Store) runCount(ctx context.Context, sc script, what, key, group string
 	return int(n), err
 }
 
-// formatPosition writes the mid of a group; "" is the key's last.
+// formatPosition formats the position of a group. message.LastMid becomes the empty string.
 func formatPosition(mid int64) string {
 	if mid == message.LastMid {
 		return ""
@@ -127,7 +129,7 @@ func (s *Store) GroupsOf(ctx context.Context, key string) ([]message.Group, erro
 	return groups, nil
 }
 
-// parseGroups reads what groupsof.lua replies.
+// parseGroups parses the reply of groupsof.lua.
 func parseGroups(values []rueidis.RedisMessage) ([]message.Group, error) {
 	if len(values) != 4 {
 		return nil, fmt.Errorf("groupsof.lua replied %d values", len(values))
@@ -162,7 +164,8 @@ func parseGroups(values []rueidis.RedisMessage) ([]message.Group, error) {
 	return groups, nil
 }
 
-// parseGroup reads what XINFO GROUPS says of a group, and where it is.
+// parseGroup parses one group of the reply of XINFO GROUPS. where contains the stored position and
+// counters of each group, by name.
 func parseGroup(info *rueidis.RedisMessage, where map[string]string) (g message.Group, err error) {
 	fields, err := info.ToArray()
 	if err != nil || len(fields) < 6 { // "name", …, "consumers", …, "pending", …
@@ -191,7 +194,7 @@ func parseGroup(info *rueidis.RedisMessage, where map[string]string) (g message.
 	return g, err
 }
 
-// parseIDs reads ids as mids.
+// parseIDs converts an array of stream IDs to message IDs.
 func parseIDs(r *rueidis.RedisMessage) (mids []int64, err error) {
 	values, err := r.ToArray()
 	if err != nil {

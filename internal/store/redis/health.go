@@ -8,7 +8,7 @@ import (
 	"github.com/redis/rueidis"
 )
 
-// watch asks Redis again and again whether it can be used, until ctx ends.
+// watch checks the health of Redis periodically until ctx ends.
 func (s *Store) watch(ctx context.Context) {
 	tick := time.NewTicker(askEvery)
 	defer tick.Stop()
@@ -22,7 +22,7 @@ func (s *Store) watch(ctx context.Context) {
 	}
 }
 
-// ask notes whether stored pushes can be taken.
+// ask runs one health check, records its result, and logs any change.
 func (s *Store) ask(ctx context.Context) {
 	asking, cancel := context.WithTimeout(ctx, askTimeout)
 	defer cancel()
@@ -42,8 +42,8 @@ func (s *Store) ask(ctx context.Context) {
 	}
 }
 
-// askAll asks for what this store needs to know, and of a Redis Cluster all servers. The error is why stored pushes, or some of
-// them, are not taken.
+// askAll refreshes the format entry and the state of the masters. It returns an error if some or
+// all stored pushes would be refused.
 func (s *Store) askAll(ctx context.Context) error {
 	if s.client.Mode() != rueidis.ClientModeCluster {
 		s.askMasters(ctx)

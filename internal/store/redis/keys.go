@@ -14,17 +14,17 @@ import (
 	"gopush/internal/channel"
 )
 
-// How many names a server looks at in one SCAN: as many as keys are asked for, within these.
+// The COUNT of a SCAN is the number of requested keys, clamped to this range.
 const (
 	leastScanned = 10
 	mostScanned  = 1000
 )
 
-// scanCalls is how many calls a page takes at most, while no key is found.
+// scanCalls is the most SCAN calls that Keys makes for one page while it finds no key.
 const scanCalls = 64
 
-// place is how far Keys has come: what a server's SCAN goes on with. A server
-// that is gone meanwhile, or came, is a page of keys that is missed or comes twice.
+// place is the cursor of Keys: a server and its SCAN cursor. If servers leave or join during a
+// listing, keys may be missed or repeated.
 type place struct {
 	server string
 	cursor uint64
@@ -49,9 +49,12 @@ func parsePlace(s string) (p place, err error) {
 	return p, nil
 }
 
-// Keys implements channel.Store: SCAN on one server after the other. As with SCAN a key that is there all the time comes, unless
-// servers change meanwhile, and may come twice. A page may be empty before the last one, or have some more keys than limit: it is all that a SCAN
-// returned. To return a part, and the rest of the same SCAN later, would miss keys, since Redis may return others then.
+// Keys implements channel.Store by running SCAN on one server after the other. As with SCAN, a key
+// that exists throughout is returned at least once, unless the servers change.
+//
+// A page may be empty before the end, or have somewhat more than limit keys, because it is the
+// whole result of one SCAN. Returning a part now and repeating the SCAN for the rest would miss
+// keys, since Redis may then return different ones.
 func (s *Store) Keys(ctx context.Context, prefix, cursor string, limit int) (keys []string, next string, err error) {
 	if err := s.ready(ctx); err != nil {
 		return nil, "", err
@@ -77,7 +80,8 @@ func (s *Store) Keys(ctx context.Context, prefix, cursor string, limit int) (key
 	return keys, p.String(), nil
 }
 
-// CountKeys implements channel.Store: it lists them. One that SCAN returns twice counts twice.
+// CountKeys implements channel.Store by listing all keys. A key that SCAN returns twice is counted
+// twice.
 func (s *Store) CountKeys(ctx context.Context) (n int, err error) {
 	for cursor := ""; ; {
 		page, next, err := s.Keys(ctx, "", cursor, mostScanned)
@@ -99,7 +103,8 @@ func (s *Store) masters(ctx context.Context) (map[string]rueidis.Client, error) 
 	nodes := s.client.Nodes()
 	if s.client.Mode() != rueidis.ClientModeCluster {
 		addrs := slices.Sorted(maps.Keys(nodes))
-		return map[string]rueidis.Client{"-": nodes[addrs[0]]}, nil // a Sentinel may name another one
+		// The address is not used, because it changes at a Sentinel failover.
+		return map[string]rueidis.Client{"-": nodes[addrs[0]]}, nil
 	}
 	for addr, node := range nodes {
 		role, err := node.Do(ctx, node.B().Role().Build()).ToArray()
@@ -113,7 +118,8 @@ func (s *Store) masters(ctx context.Context) (map[string]rueidis.Client, error) 
 	return nodes, nil
 }
 
-// scan returns the keys with a prefix of a SCAN of about count names from p on, and where to go on.
+// scan runs one SCAN of about count names at p. It returns the existing keys that begin with
+// prefix, and the next place.
 func (s *Store) scan(ctx context.Context, servers map[string]rueidis.Client, p place, prefix string, count int) ([]string, place, error) {
 	addrs := slices.Sorted(maps.Keys(servers))
 	at, found := slices.BinarySearch(addrs, p.server)
@@ -126,7 +132,7 @@ func (s *Store) scan(ctx context.Context, servers map[string]rueidis.Client, p p
 	p.server = addrs[at]
 	node := servers[p.server]
 	match := escapeGlob(s.cfg.Prefix+string(recordKind)+"{") + "*"
-	if prefix != "" { // a name may begin with more than the key does
+	if prefix != "" { // The pattern may match too much, so existing checks the prefix again.
 		match = escapeGlob(strings.TrimSuffix(strings.TrimSuffix(s.name(recordKind, prefix), "."), "}")) + "*"
 	}
 	page, err := node.Do(ctx, node.B().Scan().Cursor(p.cursor).Match(match).Count(int64(count)).Build()).AsScanEntry()
@@ -145,7 +151,8 @@ func (s *Store) scan(ctx context.Context, servers map[string]rueidis.Client, p p
 	return keys, p, err
 }
 
-// existing returns the keys with a prefix that exist of those whose records have the names.
+// existing reads the records with the given names, and returns their keys if they exist and begin
+// with prefix.
 func (s *Store) existing(ctx context.Context, prefix string, names []string) (keys []string, err error) {
 	if len(names) == 0 {
 		return nil, nil
@@ -167,7 +174,8 @@ func (s *Store) existing(ctx context.Context, prefix string, names []string) (ke
 	return keys, nil
 }
 
-// exists tells whether a record, as record.lua writes it, is of a key that exists, and that is not to be forgotten.
+// exists reports whether record, in the format of record.lua, belongs to a key that exists and has
+// not outlived its retention time.
 func exists(record string, now int64) bool {
 	fields := strings.Fields(record)
 	if len(fields) < 6 {

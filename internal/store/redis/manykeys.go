@@ -20,8 +20,8 @@ var excerptScript = newReader("excerpt")
 
 var _ channel.BatchReader = (*Store)(nil)
 
-// RangeBatch implements channel.BatchReader. Redis applies the limits, so large messages that do not
-// fit are not sent over the network.
+// RangeBatch implements channel.BatchReader. Redis applies the limits, so large messages that do
+// not fit are not sent over the network.
 func (s *Store) RangeBatch(ctx context.Context, queries []message.RangeQuery) ([]message.Excerpt, error) {
 	calls, now := make([]scriptCall, len(queries)), strconv.FormatInt(s.nowMS(), 10)
 	for i, q := range queries {

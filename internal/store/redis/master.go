@@ -11,34 +11,37 @@ import (
 )
 
 const (
-	runLength = 12 // letters of a run_id, which tell processes apart
-	mostLag   = 3  // seconds since a replica said something: it does so every second
+	runLength = 12 // characters of run_id that are used to tell processes apart
+	mostLag   = 3  // seconds that a replica may be silent; it normally reports every second
 )
 
-// masterState is what INFO says of a master.
+// masterState contains the fields of a master's INFO that the store uses.
 type masterState struct {
-	run     string // the process
-	evicted int64  // keys, since the process began
-	policy  string // maxmemory-policy; "": not known
-	used    int64  // bytes of memory
-	limit   int64  // maxmemory; 0: none
-	machine int64  // bytes of memory that its machine has; 0: not known
+	run     string // prefix of run_id, which identifies the process
+	evicted int64  // keys evicted since the process started
+	policy  string // maxmemory-policy; empty if unknown
+	used    int64  // used memory in bytes
+	limit   int64  // maxmemory; 0 means no limit
+	machine int64  // memory of the machine in bytes; 0 if unknown
 
-	replicas int // that follow it now
+	replicas int // replicas that are online and up to date
 }
 
-// evicts reports whether the server evicts keys when it is full. It may have no limit now and be given one at any time.
+// evicts reports whether the server's policy evicts keys when it is full. It ignores maxmemory,
+// which can be set at any time.
 func (m *masterState) evicts() bool { return m.policy != "noeviction" && m.policy != "" }
 
-// endangers reports whether that may happen as the server is configured now.
+// endangers reports whether the server may evict keys with its current configuration.
 func (m *masterState) endangers() bool { return m.evicts() && (m.limit > 0 || m.evicted > 0) }
 
-// isNearlyFull reports whether the server may evict keys before it is asked again. One that has done so does it again.
+// isNearlyFull reports whether the server may evict keys before the next check. A server that has
+// evicted keys is expected to do so again.
 func (m *masterState) isNearlyFull() bool {
 	return m.evicts() && (m.evicted > 0 || m.limit > 0 && m.used > m.limit/4*3)
 }
 
-// String is what scripts compare: "RUN=EVICTED!" if the server evicts keys now, or will soon, "RUN=EVICTED+" if it does when it is full, else "RUN=EVICTED-".
+// String formats the state for the scripts as "RUN=EVICTED" followed by a sign. The sign is "!" if
+// the server evicts keys now or soon, "+" if it will when it is full, and otherwise "-".
 func (m *masterState) String() string {
 	sign := "-"
 	switch {
@@ -50,7 +53,8 @@ func (m *masterState) String() string {
 	return m.run + "=" + strconv.FormatInt(m.evicted, 10) + sign
 }
 
-// readMaster asks a server for its state. The error is why the server takes no commands. Where the user may not ask, nothing is known.
+// readMaster reads the state of a server. It fails if the server accepts no commands. If the user
+// may not run INFO, the state is empty.
 func readMaster(ctx context.Context, server rueidis.Client) (*masterState, error) {
 	b := server.B()
 	results := server.DoMulti(ctx, b.Ping().Build(), b.Info().Section("server", "stats", "memory", "replication").Build())
@@ -61,18 +65,19 @@ func readMaster(ctx context.Context, server rueidis.Client) (*masterState, error
 	return parseMaster(info), cmp.Or(results[0].Error(), err)
 }
 
-// askMasters asks the masters for their state, before watch does.
+// askMasters refreshes the state of the masters.
 func (s *Store) askMasters(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, askTimeout)
 	defer cancel()
 	if s.client.Mode() == rueidis.ClientModeCluster {
 		s.askServers(ctx)
-	} else if state, err := readMaster(ctx, s.client); err == nil { // else readFormat says why
+		// On an error, readFormat reports the cause.
+	} else if state, err := readMaster(ctx, s.client); err == nil {
 		s.setMasters(masters{strings.Join(s.cfg.Addresses, ", "): state})
 	}
 }
 
-// parseMaster reads what INFO replies.
+// parseMaster parses the reply of INFO.
 func parseMaster(info string) *masterState {
 	m := &masterState{}
 	for line := range strings.Lines(info) {
@@ -99,7 +104,8 @@ func parseMaster(info string) *masterState {
 	return m
 }
 
-// follows reports whether a replica has what its master has, or will soon: "ip=10.0.0.7,port=6379,state=online,offset=1234,lag=0".
+// follows reports whether a replica is online and up to date. replica is its line of INFO, such as
+// "ip=10.0.0.7,port=6379,state=online,offset=1234,lag=0".
 func follows(replica string) bool {
 	online, lag := false, mostLag+1
 	for field := range strings.SplitSeq(replica, ",") {
@@ -113,7 +119,7 @@ func follows(replica string) bool {
 	return online && lag <= mostLag
 }
 
-// lonely is why stored pushes are refused while a master has fewer replicas than must have a message.
+// lonely is the error for a master that has fewer replicas than Config.WaitReplicas.
 type lonely struct {
 	address        string
 	replicas, want int
@@ -123,7 +129,7 @@ func (e *lonely) Error() string {
 	return fmt.Sprintf("redis at %s has %d replicas that answer, redis.wait_replicas asks for %d: stored pushes fail", e.address, e.replicas, e.want)
 }
 
-// findLonely returns a *lonely if any master is that.
+// findLonely returns a *lonely if any master has too few replicas.
 func (s *Store) findLonely() error {
 	for addr, m := range s.seen() {
 		if m.run != "" && m.replicas < s.cfg.WaitReplicas {

@@ -12,20 +12,26 @@ import (
 	"github.com/redis/rueidis"
 )
 
-// While a Redis Cluster moves a slot, some names of a key may be on the new server already, some still on the old one, and some do not exist. Each server
-// refuses a command for several names then, until all of the slot is moved. So what is there of the key is moved first, as the cluster does it, and the
-// script is called on the new server, for one name: the others are among its arguments.
+// While a Redis Cluster migrates a slot, some names of a key may be on the new server, some on the
+// old one, and some may not exist. Both servers then refuse commands with several names until the
+// whole slot has moved. So the store first migrates the key's existing names itself, as the cluster
+// would. It then calls the script on the new server, declaring only one name and passing the others
+// as arguments.
 //
-//	old server: TRYAGAIN ──> EXISTS of each name ──> MIGRATE those that are there ──> new server: ASKING, EVAL
+//	old server: TRYAGAIN ─> EXISTS for each name ─> MIGRATE ─> new server: ASKING, EVAL
 
 const (
-	moveTimeout  = time.Second            // of one MIGRATE
-	moveHops     = 4                      // servers that are asked for a slot, one after the other: each may know only where it was moved to from there
-	movePause    = 10 * time.Millisecond  // before they are asked again
-	movePatience = 250 * time.Millisecond // for the cluster to move a key, where the user may not: all stored pushes of a node wait for the slowest
+	moveTimeout = time.Second // timeout of one MIGRATE
+	// moveHops is the most redirections that are followed for a slot. Each server may know only the
+	// server to which it gave the slot.
+	moveHops  = 4
+	movePause = 10 * time.Millisecond // pause between attempts
+	// movePatience is how long to wait for the cluster to move a key if the user may not run
+	// MIGRATE. It is short, because all stored pushes of a batch wait for the slowest.
+	movePatience = 250 * time.Millisecond
 )
 
-// movingPrelude has a script take its names from its arguments, and delete one name at a time.
+// movingPrelude makes a script take its names from its arguments, and delete them one at a time.
 const movingPrelude = `
 local all, server = ARGV, redis
 local KEYS, ARGV = {}, {}
@@ -40,7 +46,7 @@ local redis = { call = function(command, ...)
 end }
 `
 
-// moved reports whether a server refused a command since it does not have the slot any more, or not all of it.
+// moved reports whether a server refused a command because its slot has moved, or is moving.
 func moved(err error) bool {
 	e, ok := rueidis.IsRedisErr(err)
 	if !ok {
@@ -51,7 +57,8 @@ func moved(err error) bool {
 	return ask || gone || e.IsTryAgain()
 }
 
-// followMoved calls those scripts again that were refused since their slot is moving. waits has it wait for replicas.
+// followMoved repeats the calls that were refused because their slot is moving, and updates their
+// results. If waits is true, it also waits for the replicas.
 func (s *Store) followMoved(ctx context.Context, calls []scriptCall, results []rueidis.RedisResult, waits bool) {
 	if s.client.Mode() != rueidis.ClientModeCluster {
 		return
@@ -71,7 +78,8 @@ func (s *Store) followMoved(ctx context.Context, calls []scriptCall, results []r
 	running.Wait()
 }
 
-// runMoved calls a script where its slot moves to. Where that cannot be found out in time the result stays as it was: refused.
+// runMoved calls a script on the server to which its slot is moving. If that server cannot be found
+// in time, it returns refused, the original result.
 func (s *Store) runMoved(ctx context.Context, call *scriptCall, refused rueidis.RedisResult, waits bool) rueidis.RedisResult {
 	names, most := call.names, waitTime(ctx)
 	if waits {
@@ -89,13 +97,13 @@ func (s *Store) runMoved(ctx context.Context, call *scriptCall, refused rueidis.
 	})[0]
 }
 
-// withTouch adds to names of one slot what doWaiting writes to.
+// withTouch returns names, which are in one slot, plus the name of the dummy write for that slot.
 func (s *Store) withTouch(names []string) []string {
 	return append(names[:len(names):len(names)], s.touchName(names[0]))
 }
 
-// doGathered gathers names, and returns what do does on a connection to the server that has them. If the slot has moved on by then, it tries again. It returns
-// refused if that takes too long.
+// doGathered moves names to one server, and calls do with a connection to that server. It retries
+// if the slot has moved again, and returns refused after movePatience.
 func (s *Store) doGathered(ctx context.Context, names []string, refused []rueidis.RedisResult, do func(rueidis.DedicatedClient) []rueidis.RedisResult) []rueidis.RedisResult {
 	for enough := time.Now().Add(movePatience); time.Now().Before(enough); {
 		if server := s.gather(ctx, names); server != nil {
@@ -115,7 +123,8 @@ func (s *Store) doGathered(ctx context.Context, names []string, refused []rueidi
 	return refused
 }
 
-// asking sends commands to a server that does not have their slot yet.
+// asking returns a sender that precedes each command with ASKING, as a server requires while it
+// imports a slot.
 func asking(client rueidis.DedicatedClient) sender {
 	return func(ctx context.Context, commands ...rueidis.Completed) []rueidis.RedisResult {
 		all := make([]rueidis.Completed, 0, 2*len(commands))
@@ -131,7 +140,8 @@ func asking(client rueidis.DedicatedClient) sender {
 	}
 }
 
-// gather sees to it that all that there is of names, which are in one slot, is on one server, and returns that; nil: try again.
+// gather ensures that all existing names, which must share a slot, are on one server, and returns
+// that server. If it returns nil, the caller should try again.
 func (s *Store) gather(ctx context.Context, names []string) rueidis.Client {
 	addr := s.masterOf(names[0])
 	for range moveHops {
@@ -151,7 +161,8 @@ func (s *Store) gather(ctx context.Context, names []string) rueidis.Client {
 	return nil
 }
 
-// masterOf returns the address of the server that had the slot of name when servers were asked last. It may be moving it, or know who has it.
+// masterOf returns the address of the master that had the slot of name at the last health check. If
+// the slot has moved since, that server redirects.
 func (s *Store) masterOf(name string) string {
 	slot := int64(s.slotOf(name))
 	for _, r := range *s.slots.Load() {
@@ -162,7 +173,8 @@ func (s *Store) masterOf(name string) string {
 	return ""
 }
 
-// serverAt returns the server with an address; nil: there is none. The client library connects to a new one when it is sent there, for name.
+// serverAt returns the client for the server at addr, or nil. If the server is new, a command for
+// name makes the client library follow the redirection and connect to it.
 func (s *Store) serverAt(ctx context.Context, addr, name string) rueidis.Client {
 	server := s.client.Nodes()[addr]
 	if server == nil && addr != "" {
@@ -172,8 +184,11 @@ func (s *Store) serverAt(ctx context.Context, addr, name string) rueidis.Client 
 	return server
 }
 
-// gatherFrom moves those names that server has to where their slot is moving, and returns that address; "": the slot stays. If there is false, ask the
-// server at that address instead: it has the slot now, and may be moving it on. "": this one did not answer, or could not move them.
+// gatherFrom migrates the names that server still has to the destination of their slot.
+//
+// If there is true, all names are now at the address to, or on server itself if to is empty. If
+// there is false, the slot has moved to the address to, and the caller must ask that server. An
+// empty to then means that server did not answer or the migration failed.
 func (s *Store) gatherFrom(ctx context.Context, server rueidis.Client, names []string) (to string, there bool) {
 	asks := make([]rueidis.Completed, len(names))
 	for i, name := range names {

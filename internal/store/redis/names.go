@@ -10,7 +10,8 @@ import (
 	"gopush/internal/message"
 )
 
-// The kinds of names: what is kept of a key, in the order of KEYS in lua/record.lua, who owns it last; and its tokens.
+// Each name contains a letter for its kind. kinds lists those of a key's data in the order of KEYS
+// in lua/record.lua, with the owner last.
 const (
 	kinds      = "rsxgco"
 	recordKind = 'r'
@@ -20,8 +21,9 @@ const (
 	touchKind  = 'w'
 )
 
-// name returns the name of a kind of what is kept of key: "gopush:r{user 7}". What stands in the first braces decides where in a
-// Redis Cluster it is, so a key that would end them at once stands behind others: "gopush:r{-}}seven.".
+// name returns the Redis key for one kind of data of key, such as "gopush:r{user 7}". The text in
+// the first braces is the hash tag, which selects the slot in a Redis Cluster. A key that begins
+// with "}" would leave the tag empty, so it follows a fixed tag: "gopush:r{-}}seven.".
 func (s *Store) name(kind byte, key string) string {
 	if strings.HasPrefix(key, "}") {
 		return s.cfg.Prefix + string(kind) + "{-}" + key + "."
@@ -29,7 +31,7 @@ func (s *Store) name(kind byte, key string) string {
 	return s.cfg.Prefix + string(kind) + "{" + key + "}"
 }
 
-// keyOf returns the key that name was made of, for a name of that kind.
+// keyOf is the inverse of name.
 func (s *Store) keyOf(kind byte, name string) (key string, ok bool) {
 	key, ok = strings.CutPrefix(name, s.cfg.Prefix+string(kind)+"{")
 	if !ok {
@@ -41,13 +43,14 @@ func (s *Store) keyOf(kind byte, name string) (key string, ok bool) {
 	return strings.CutSuffix(strings.TrimPrefix(key, "-}"), ".")
 }
 
-// idemName returns the name of e's idempotency key: "gopush:i{user 7}" and 22 letters. It expires by itself.
+// idemName returns the name for e's idempotency key: a prefix such as "gopush:i{user 7}", followed
+// by 22 characters of its hash. The name expires by itself.
 func (s *Store) idemName(e *channel.Entry) string {
 	id := e.IdemName()
 	return s.name(idemKind, e.Key) + base64.RawURLEncoding.EncodeToString(id[:])
 }
 
-// names returns the names of all that is kept of key, for record.lua.
+// names returns the names of all data of key, in the order that record.lua expects.
 func (s *Store) names(key string) []string {
 	return s.appendNames(make([]string, 0, len(kinds)), key)
 }
@@ -66,20 +69,21 @@ func (s *Store) appendNames(dst []string, key string) []string {
 	return dst
 }
 
-// escapeGlob makes a pattern for SCAN of a prefix.
+// escapeGlob escapes the characters that are special in a SCAN pattern.
 func escapeGlob(prefix string) string {
 	return strings.NewReplacer(`\`, `\\`, `*`, `\*`, `?`, `\?`, `[`, `\[`).Replace(prefix)
 }
 
-// formatMid writes a mid as scripts compare it: 19 digits. None is below 0.
+// formatMid formats a message ID with 19 digits, so that scripts can compare IDs as strings. A
+// negative ID becomes 0.
 func formatMid(mid int64) string {
 	digits := strconv.AppendInt(make([]byte, 0, 24), max(mid, 0), 10)
 	return zeros[len(digits):] + string(digits)
 }
 
-const zeros = "0000000000000000000" // as many as a mid has digits
+const zeros = "0000000000000000000" // padding for formatMid
 
-// parseMid reads a mid with 19 digits, or with as many as it has; "" is 0.
+// parseMid parses a message ID, with or without padding. The empty string is 0.
 func parseMid(s string) (int64, error) {
 	if s == "" {
 		return 0, nil
@@ -87,10 +91,10 @@ func parseMid(s string) (int64, error) {
 	return strconv.ParseInt(s, 10, 64)
 }
 
-// formatID writes a mid as the id of an entry of a stream.
+// formatID formats a message ID as the ID of a stream entry.
 func formatID(mid int64) string { return message.FormatID(max(mid, 0)) }
 
-// formatTime writes a moment in ms. What is later than message.Never is that.
+// formatTime formats t in Unix milliseconds, capped at message.Never.
 func formatTime(t time.Time) string {
 	return strconv.FormatInt(min(t.UnixMilli(), message.Never.UnixMilli()), 10)
 }

@@ -14,25 +14,29 @@ import (
 	"github.com/redis/rueidis"
 )
 
-// Nodes of a cluster forward pushes to each other. A node without cluster.registry does not, so subscribers of the others would get its messages late, or
-// never. So each node writes into Redis, every second, that it is there and whether it is in a cluster:
+// The nodes of a cluster forward pushes to each other. A node without cluster.registry does not, so
+// subscribers on other nodes would get its messages late or never. To detect this, each node
+// announces itself in Redis every second, and says whether it is in a cluster:
 //
-//	a node starts ──> Enter: does a node of the other kind serve? ── no ──> it serves, and looks for others every second
-//	                    ^                                     └ yes ──> it waits ──┐
-//	                    └──────────────────────────────────────────────────────────┘
+//	start ─> Enter: is a node of the other kind serving? ─ no ─> serve, check every second
+//	           ^                                       └─ yes ─> wait ─┐
+//	           └───────────────────────────────────────────────────────┘
 //
-// The first node stays, whichever is wrong. Two nodes without a registry both serve and warn, since one may be replacing the other. Nodes of the first release
-// write nothing. If a node cannot reach Redis for 10 s, others may begin to serve meanwhile. Then all of them serve and warn.
+// The first node keeps serving, whichever of them is misconfigured. Two nodes without a registry
+// both serve and log a warning, because one may be replacing the other. Nodes of the first release
+// announce nothing. If a node cannot reach Redis for 10 s, others may begin to serve. All of them
+// then serve and log warnings.
 
 const announceEvery = time.Second
 
-// ErrOccupied is why Enter fails while the prefix is used by nodes that do not belong with this one.
+// ErrOccupied is returned by Enter while nodes that cannot serve together with this one use the
+// prefix.
 var ErrOccupied = errors.New("this node does not serve")
 
 // Process is a node that uses the store.
 type Process struct {
 	Name      string
-	Address   string // where operators find it; no spaces
+	Address   string // shown to operators; must not contain spaces
 	InCluster bool   // cluster.registry is set
 
 	// Listed holds the names in the node's static list, if the node has such a list. Nodes that do
@@ -47,27 +51,29 @@ func (p Process) kind() string {
 	return "alone"
 }
 
-// presence is what this node tells others about itself, and what it knows of them.
+// presence contains this node's announcement and what it knows about other nodes.
 type presence struct {
 	id      string                    // random; set by Open
-	self    atomic.Pointer[Process]   // nil: Enter was not called, or the store is closed
+	self    atomic.Pointer[Process]   // nil before Enter and after Close
 	serves  atomic.Bool               // Enter has returned nil
-	foreign atomic.Pointer[[]foreign] // nil: none is known
+	foreign atomic.Pointer[[]foreign] // nil if none is known
 
-	announcing sync.Mutex // held while Redis is asked, so that nothing is announced after leave
+	announcing sync.Mutex // held during the call to Redis, so that no announcement follows leave
 }
 
-// foreign is another node that uses the prefix, and does not belong with this one.
+// foreign is a node that uses the same prefix but is not in this node's cluster.
 type foreign struct {
 	Process
-	waits bool // it does not serve
+	waits bool // the node is waiting and does not serve
 }
 
-// presenceName is in the slot of the mid limits: a node that can read those can start.
+// presenceName returns the name of the announcements. It is in the slot of the ID limits, so that
+// starting a node needs no additional server.
 func (s *Store) presenceName() string { return s.cfg.Prefix + "nodes{" + s.limitsName() + "}" }
 
-// Enter announces that p uses this store, until Close. While a node serves that is in a cluster, and p is not, or the reverse, it returns an ErrOccupied: call
-// it again later. If Redis refuses the question, the log has a warning, and p may serve.
+// Enter announces that p uses this store, until Close is called. It returns ErrOccupied if p is in
+// a cluster and a serving node is not, or the reverse. The caller should then try again later. If
+// Redis replies with an error, Enter logs a warning and lets p serve.
 func (s *Store) Enter(ctx context.Context, p Process) error {
 	if s.presence.serves.Load() {
 		return nil
@@ -86,7 +92,8 @@ func (s *Store) Enter(ctx context.Context, p Process) error {
 	return nil
 }
 
-// Conflict returns nil, or which nodes use the same Redis and prefix and do not belong with this one, and what to do.
+// Conflict returns an error if nodes outside this node's cluster use the same Redis and prefix. The
+// error says what to do about it.
 func (s *Store) Conflict() error {
 	self, others := s.presence.self.Load(), s.foreignNodes()
 	if self == nil || len(others) == 0 {
@@ -95,7 +102,7 @@ func (s *Store) Conflict() error {
 	return describeConflict(*self, others)
 }
 
-// ForeignNodes returns how many nodes use the same Redis and prefix and do not belong with this one.
+// ForeignNodes returns how many nodes outside this node's cluster use the same Redis and prefix.
 func (s *Store) ForeignNodes() int { return len(s.foreignNodes()) }
 
 func (s *Store) foreignNodes() []foreign {
@@ -105,7 +112,8 @@ func (s *Store) foreignNodes() []foreign {
 	return nil
 }
 
-// keepAnnouncing announces this node while it serves, until ctx ends, and logs which other nodes do not belong with it.
+// keepAnnouncing repeats the announcement while this node serves, until ctx ends. It logs when
+// foreign nodes appear or disappear.
 func (s *Store) keepAnnouncing(ctx context.Context) {
 	tick := time.NewTicker(announceEvery)
 	defer tick.Stop()
@@ -119,7 +127,7 @@ func (s *Store) keepAnnouncing(ctx context.Context) {
 			continue
 		}
 		found, err := s.announce(ctx, "serves")
-		if err != nil { // others find this node again when Redis answers
+		if err != nil { // the next announcement that succeeds makes up for it
 			continue
 		}
 		s.presence.foreign.Store(&found)
@@ -138,7 +146,7 @@ func (s *Store) keepAnnouncing(ctx context.Context) {
 	}
 }
 
-// announce writes the state of this node, and returns the nodes that announce.lua replies, by name.
+// announce writes the state of this node, and returns the foreign nodes sorted by name.
 func (s *Store) announce(ctx context.Context, state string) ([]foreign, error) {
 	s.presence.announcing.Lock()
 	defer s.presence.announcing.Unlock()
@@ -167,7 +175,7 @@ func (s *Store) announce(ctx context.Context, state string) ([]foreign, error) {
 	return found, nil
 }
 
-// leave tells others that this node has ended. If Redis does not answer, they notice 10 s later.
+// leave removes this node's announcement. If Redis does not answer, it expires after 10 s.
 func (s *Store) leave() {
 	s.presence.announcing.Lock()
 	defer s.presence.announcing.Unlock()

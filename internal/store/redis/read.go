@@ -12,27 +12,29 @@ import (
 	"gopush/internal/message"
 )
 
-// How many entries are asked for at once: at first, and at most.
+// Numbers of entries to request in one XRANGE: initially, and at most.
 const (
 	firstPage = 32
-	blindPage = 64 // with a limit of bytes, while the size of the messages is not known
+	blindPage = 64 // first page with a byte limit, while message sizes are unknown
 	mostPage  = 512
 )
 
-// Range implements channel.Store. It asks for some messages at a time, by how large those were that came, so that what does not
-// fit is not sent for long. What is removed meanwhile may be missing between two that are there.
+// Range implements channel.Store. It reads in pages, whose length it adapts to the size of the
+// messages so far, so that little is transferred beyond maxBytes. The read is not atomic: a message
+// that is removed during it may be missing between two others.
 func (s *Store) Range(ctx context.Context, key string, from, to int64, reverse bool, limit, maxBytes int) ([]message.Message, error) {
 	r := reading{s: s, key: key, from: max(from, 0), to: to, reverse: reverse, limit: limit, maxBytes: maxBytes}
 	return r.all(ctx)
 }
 
-// RangeFirm implements channel.Firm: with Config.WaitReplicas what is read is on so many replicas.
+// RangeFirm implements channel.Firm. It returns only messages that Config.WaitReplicas replicas
+// have.
 func (s *Store) RangeFirm(ctx context.Context, key string, from int64, maxBytes int) ([]message.Message, error) {
 	r := reading{s: s, key: key, from: max(from, 0), to: math.MaxInt64, maxBytes: maxBytes, firm: s.cfg.WaitReplicas > 0}
 	return r.all(ctx)
 }
 
-// all reads page after page.
+// all reads pages until the range ends or a limit is reached.
 func (r *reading) all(ctx context.Context) ([]message.Message, error) {
 	r.now, r.page = r.s.cfg.Now(), firstPage
 	if r.limit > 0 {
@@ -49,7 +51,7 @@ func (r *reading) all(ctx context.Context) ([]message.Message, error) {
 	return r.found, nil
 }
 
-// reading is what is left to read for a Range.
+// reading is the state of one call of Range.
 type reading struct {
 	s               *Store
 	key             string
@@ -59,9 +61,9 @@ type reading struct {
 	firm            bool
 	now             time.Time
 
-	page  int // how many entries are asked for next
+	page  int // number of entries to request next
 	found []message.Message
-	bytes int // of payload found
+	bytes int // payload size of found
 	done  bool
 }
 
@@ -97,7 +99,7 @@ func (r *reading) next(ctx context.Context) error {
 	return nil
 }
 
-// take adds m to what is found, and tells whether it fit.
+// take adds m to r.found if it fits within the limits, and reports whether it did.
 func (r *reading) take(m *message.Message) bool {
 	if r.limit > 0 && len(r.found) == r.limit || r.maxBytes > 0 && r.bytes+len(m.Payload) > r.maxBytes && len(r.found) > 0 {
 		return false
@@ -145,7 +147,7 @@ func (s *Store) Info(ctx context.Context, key string) (channel.Info, error) {
 	return info, nil
 }
 
-// parseInfo reads what info.lua replies.
+// parseInfo parses the reply of info.lua.
 func parseInfo(reply rueidis.RedisMessage) (info channel.Info, err error) {
 	values, err := reply.AsIntSlice()
 	switch {

@@ -18,67 +18,76 @@ import (
 )
 
 const (
-	remember    = 30 * 24 * time.Hour  // what is known of a key outlives its newest message and the last use of its groups by this
-	rememberUse = remember + time.Hour // as record.lua has it
-	askTimeout  = 2 * time.Second      // Redis is away when it takes longer to answer
+	// remember is how long a key's record is kept after its newest message and the last use of its
+	// groups.
+	remember    = 30 * 24 * time.Hour
+	rememberUse = remember + time.Hour // must match record.lua
+	askTimeout  = 2 * time.Second      // after this time, Redis counts as unreachable
 	askEvery    = 500 * time.Millisecond
 )
 
-// Config of a Store.
+// Config configures a Store.
 type Config struct {
-	Addresses      []string // of a server, of some of a Redis Cluster, or, with SentinelMaster, of Sentinels
-	SentinelMaster string   // what Sentinels call the master; "": there are none
-	Username       string   // "": Redis's default user
-	Password       string   // "": none is sent
+	// Addresses lists a single server, some servers of a Redis Cluster or, with SentinelMaster, the
+	// Sentinels.
+	Addresses      []string
+	SentinelMaster string // name of the master in the Sentinels; empty without Sentinels
+	Username       string // empty for Redis's default user
+	Password       string // empty to send no password
 	TLS            *tls.Config
 
-	SentinelUsername string // "": the default user of the Sentinels
-	SentinelPassword string // "": Password, if there is no Username
+	SentinelUsername string // empty for the default user of the Sentinels
+	SentinelPassword string // default: Password, unless Username is set
 
 	WaitReplicas int    // replicas that must have a message before it is acknowledged
-	Prefix       string // what all names in Redis begin with; no braces; "": gopush:
+	Prefix       string // prefix of all Redis keys, without braces; default: "gopush:"
 
-	MaxStoredPerKey  int // messages kept of a key; expired ones go first, then the oldest; 0: no limit
-	MaxDevicesPerKey int // groups of a key, and consumers of a group; 0: no limit
+	// MaxStoredPerKey limits the messages of a key; 0 means no limit. Expired messages are dropped
+	// first, then the oldest.
+	MaxStoredPerKey int
+	// MaxDevicesPerKey limits the groups of a key and the consumers of a group; 0 means no limit.
+	MaxDevicesPerKey int
 
-	IdempotencyWindow time.Duration // for how long a push that is repeated is known; 0: channel.IdempotencyWindow
+	// IdempotencyWindow is how long idempotency keys are remembered. The default is
+	// channel.IdempotencyWindow.
+	IdempotencyWindow time.Duration
 
-	Now func() time.Time // nil: time.Now
-	Log *slog.Logger     // nil: nothing is logged
+	Now func() time.Time // default: time.Now
+	Log *slog.Logger     // default: no logging
 }
 
-// Store implements channel.Store, channel.Groups, channel.Tokens, channel.Epochs and channel.Health.
+// Store implements channel.Store and all its optional interfaces.
 type Store struct {
 	cfg    Config
 	client rueidis.Client
 	conns  *dialed
-	stop   context.CancelFunc // ends what runs in the background
-	mu     sync.Mutex         // of starting something and of Close
-	ended  sync.WaitGroup     // what runs in the background, calls that are not waited for any more too
+	stop   context.CancelFunc // stops the background goroutines
+	mu     sync.Mutex         // orders start and Close
+	ended  sync.WaitGroup     // background goroutines, including abandoned calls
 
 	maxStored  atomic.Int64
 	maxDevices atomic.Int64
-	window     atomic.Int64 // in ms: for how long idempotency keys are known
+	window     atomic.Int64 // idempotency window in milliseconds
 	record     atomic.Pointer[record]
 	known      atomic.Pointer[masters]
-	limit      atomic.Int64                // the highest mid limit that is known here
-	identity   atomic.Pointer[string]      // nil: not known
-	ill        atomic.Pointer[error]       // why Redis takes no stored pushes; nil: it does
-	out        atomic.Pointer[outage]      // of a Redis Cluster; nil: none
-	slots      atomic.Pointer[[]slotRange] // of a Redis Cluster
+	limit      atomic.Int64                // highest known ID limit of any node
+	identity   atomic.Pointer[string]      // nil if unknown
+	ill        atomic.Pointer[error]       // error of the last health check, or nil
+	out        atomic.Pointer[outage]      // unreachable part of a Redis Cluster, or nil
+	slots      atomic.Pointer[[]slotRange] // slot map of a Redis Cluster
 	closed     atomic.Bool
-	isSharded  atomic.Bool // a call for several keys was refused: see isCrossSlot
+	isSharded  atomic.Bool // a multi-key call failed; see isCrossSlot
 
 	presence presence
 	waiting  waitQueues
 
-	evictions, policies reminder // of Open, then of watch
+	evictions, policies reminder // used by Open, and then only by watch
 }
 
 var errClosed = fmt.Errorf("%w: the store is closed", channel.ErrUnavailable)
 
-// Open connects to Redis. Where Redis takes no writes now, the store can be read; CheckWrites says why. Unless the error is an ErrIncompatible, the
-// caller may try again.
+// Open connects to Redis. If Redis refuses writes at the moment, the store can still be read, and
+// CheckWrites returns the reason. The caller may retry Open unless the error is ErrIncompatible.
 func Open(cfg Config) (*Store, error) {
 	cfg.Prefix = cmp.Or(cfg.Prefix, "gopush:")
 	if strings.ContainsAny(cfg.Prefix, "{}") {
@@ -110,16 +119,17 @@ func Open(cfg Config) (*Store, error) {
 	return s, nil
 }
 
-// SetMaxStoredPerKey changes Config.MaxStoredPerKey. A key that has more than n loses them when it is next appended to.
+// SetMaxStoredPerKey changes Config.MaxStoredPerKey. A key with more than n messages loses the
+// excess at its next append.
 func (s *Store) SetMaxStoredPerKey(n int) { s.maxStored.Store(int64(n)) }
 
-// SetMaxDevicesPerKey changes Config.MaxDevicesPerKey. What there is beyond n stays.
+// SetMaxDevicesPerKey changes Config.MaxDevicesPerKey. Existing groups and consumers stay.
 func (s *Store) SetMaxDevicesPerKey(n int) { s.maxDevices.Store(int64(n)) }
 
-// SetIdempotencyWindow changes Config.IdempotencyWindow for what is stored from now on.
+// SetIdempotencyWindow changes Config.IdempotencyWindow for later appends.
 func (s *Store) SetIdempotencyWindow(d time.Duration) { s.window.Store(d.Milliseconds()) }
 
-// Close implements channel.Store. What Redis has stays there.
+// Close implements channel.Store. The data stays in Redis.
 func (s *Store) Close() error {
 	s.stop()
 	s.leave()
@@ -134,5 +144,5 @@ func (s *Store) Close() error {
 	return nil
 }
 
-// nowMS is the time for scripts.
+// nowMS returns the current time in Unix milliseconds, as the scripts expect it.
 func (s *Store) nowMS() int64 { return s.cfg.Now().UnixMilli() }

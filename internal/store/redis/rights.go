@@ -10,13 +10,14 @@ import (
 	"github.com/redis/rueidis"
 )
 
-// directCommands are what gopush sends besides what its scripts call. packaging/redis-user.conf allows both.
+// directCommands are the commands that gopush sends outside of scripts. packaging/redis-user.conf
+// allows these and those of the scripts.
 var directCommands = []string{
 	"EVAL", "EVALSHA", "EXISTS", "HGET", "HMGET", "HVALS", "PING", "SCAN", "SET", "WAIT", "XRANGE", "XREVRANGE",
 }
 
-// scriptCommands returns the commands that scripts call, those of several words with the second one. INFO is none of them: where it is forbidden no script
-// calls it, and setMemory warns.
+// scriptCommands returns the commands that the scripts call, with their subcommands. It omits INFO:
+// if that is forbidden, no script calls it, and setMasters logs a warning.
 func scriptCommands() (commands []string) {
 	files, _ := luaFiles.ReadDir("lua")
 	for _, file := range files {
@@ -31,7 +32,8 @@ func scriptCommands() (commands []string) {
 
 var calledCommand = regexp.MustCompile(`call\('([A-Z]+)'(?:, '([A-Z]+)')?`)
 
-// leastWords is how many words commands have at least, themselves included, as COMMAND INFO says.
+// leastWords is the minimum number of words of each command, including its name, according to
+// COMMAND INFO.
 var leastWords = map[string]int{
 	"DEL": 2, "EVAL": 3, "EVALSHA": 3, "EXISTS": 2, "GET": 2, "HDEL": 3, "HEXISTS": 3, "HGET": 3, "HGETALL": 2, "HKEYS": 2, "HLEN": 2, "HMGET": 3, "HSET": 4,
 	"HSETNX": 4, "HVALS": 2, "PEXPIRE": 3, "PING": 1, "PTTL": 2, "SCAN": 2, "SET": 3, "TIME": 1, "WAIT": 3, "XACK": 4, "XADD": 5, "XCLAIM": 6, "XDEL": 3,
@@ -39,11 +41,12 @@ var leastWords = map[string]int{
 	"XLEN": 2, "XPENDING": 3, "XRANGE": 4, "XREVRANGE": 4, "XTRIM": 4, "ZADD": 4, "ZCARD": 2, "ZRANGE": 4, "ZRANGEBYSCORE": 4, "ZREM": 3, "ZREMRANGEBYSCORE": 4,
 }
 
-// missingRights returns the commands that the user of this store may not run, as far as Redis says.
+// missingRights returns the commands that the store's user may not run. It returns nil if Redis
+// cannot tell.
 func (s *Store) missingRights(ctx context.Context) []string {
 	var commands []string
 	for _, c := range append(scriptCommands(), directCommands...) {
-		if least, known := leastWords[c]; known { // else it is not checked
+		if least, known := leastWords[c]; known { // other commands are not checked
 			commands = append(commands, fmt.Sprint(c, " ", least))
 		}
 	}
@@ -55,7 +58,8 @@ func (s *Store) missingRights(ctx context.Context) []string {
 	return missing
 }
 
-// explain adds the rights that are missing to an error of Redis, which does not name those that a script needs.
+// explain adds the user's missing rights to an error reply, because Redis does not say which
+// command of a script was refused.
 func (s *Store) explain(ctx context.Context, err error) error {
 	if _, answered := rueidis.IsRedisErr(err); !answered {
 		return err
@@ -66,7 +70,7 @@ func (s *Store) explain(ctx context.Context, err error) error {
 	return err
 }
 
-// checkRights warns of rights without which some pushes, or groups, fail.
+// checkRights logs a warning if the user lacks rights that pushes or groups need.
 func (s *Store) checkRights(ctx context.Context) {
 	if missing := s.missingRights(ctx); len(missing) > 0 {
 		s.cfg.Log.Warn("redis refuses commands that gopush needs: give its user the rights in packaging/redis-user.conf", "user", s.cfg.Username, "commands", missing)

@@ -12,8 +12,12 @@ import (
 //go:embed lua/*.lua
 var luaFiles embed.FS
 
-// The scripts, each with what it needs before it. A writer is refused before it begins where Redis takes no writes or has no room;
-// one that gives room only where it takes no writes; a reader is not. Deliveries may be lost: then they come again.
+// Each script is concatenated from Lua files, with its dependencies first. There are these kinds:
+//
+//   - A writer is refused before it starts if Redis is read-only or out of memory.
+//   - A remover may free memory, so it is refused only if Redis is read-only.
+//   - A reader is refused in neither case.
+//   - A delivery is a writer that does not wait for replicas. A lost delivery is repeated.
 var (
 	appendScript     = newWriter("record", "owner", "remove", "append")
 	ownScript        = newWriter("record", "owner", "own", "info")
@@ -47,11 +51,11 @@ var (
 	consumersScript      = newReader("record", "group", "consumers")
 )
 
-// script is what Redis runs for a method. It knows scripts that it has seen by their digest.
+// script is a Lua script. Redis caches scripts by their SHA-1 digest.
 type script struct {
 	text, digest string
-	reads        bool // it changes nothing
-	kept         bool // what it has changed is as safe as a message that was acknowledged
+	reads        bool // the script only reads
+	kept         bool // its changes must be as durable as an acknowledged message
 }
 
 func newWriter(files ...string) script { return newScript("", false, files).keep() }
@@ -60,11 +64,13 @@ func newRemover(files ...string) script { return newScript("allow-oom", false, f
 
 func newDelivery(files ...string) script { return newScript("", false, files) }
 
-// newLimit makes a writer that waits for no replica: what nodes push would stand still while the replica of the one server that has the limits is away.
-// A limit that a failover takes is written again within seconds, by whoever lives.
+// newLimit returns a writer that does not wait for replicas. Otherwise all pushes would stop while
+// the server with the ID limits lacks a replica. If a failover loses a limit, a running node writes
+// it again within seconds.
 func newLimit(files ...string) script { return newScript("", false, files) }
 
-// newPresence makes a writer that needs no room and waits for no replica: what it writes is soon written again.
+// newPresence returns a writer that runs even if Redis is out of memory. It does not wait for
+// replicas, because its data is rewritten every second.
 func newPresence(files ...string) script { return newScript("allow-oom", false, files) }
 
 func newReader(files ...string) script { return newScript("no-writes", true, files) }
@@ -74,7 +80,7 @@ func newScript(flags string, reads bool, files []string) script {
 	for _, name := range files {
 		file, err := luaFiles.ReadFile("lua/" + name + ".lua")
 		if err != nil {
-			panic(err) // it is in this directory
+			panic(err) // the files are embedded, so this is a bug
 		}
 		text += string(file)
 	}

@@ -12,7 +12,7 @@ import (
 	"github.com/redis/rueidis"
 )
 
-// outage is the slots of a Redis Cluster whose masters do not answer. It never changes.
+// An outage lists the slots of a Redis Cluster whose masters do not answer. It is immutable.
 type outage struct {
 	slots   [1 << 14]bool
 	servers []string // addresses
@@ -22,15 +22,15 @@ func (o *outage) Error() string {
 	return fmt.Sprintf("servers of the Redis Cluster do not answer: %s", strings.Join(o.servers, ", "))
 }
 
-// slotRange is the slots from first to last, and the address of their master.
+// slotRange is a range of slots, including first and last, and the address of their master.
 type slotRange struct {
 	first, last int64
 	master      string
-	lost        bool // no server has them now: this one had them last
+	lost        bool // no server has the slots now, and master had them last
 }
 
-// askServers asks each master of a Redis Cluster whether it is there, and returns what is not; nil: nothing. A replica that takes
-// the place of one is seen when the others know.
+// askServers checks each master of a Redis Cluster, and returns the outage, or nil if all answer. A
+// promoted replica is noticed once the other servers report it.
 func (s *Store) askServers(ctx context.Context) *outage {
 	nodes := s.client.Nodes()
 	var mu sync.Mutex
@@ -45,7 +45,7 @@ func (s *Store) askServers(ctx context.Context) *outage {
 	for _, r := range ranges {
 		node, known := nodes[r.master]
 		if !known && !r.lost && !s.knew(r.master) {
-			continue // it is new: the client library connects to it when it is sent there
+			continue // a new server; the client library connects at the first redirection
 		}
 		asking.Go(func() {
 			var state *masterState
@@ -70,13 +70,15 @@ func (s *Store) askServers(ctx context.Context) *outage {
 	return out
 }
 
-// knew reports whether a master answered when servers were asked last, or was out. The client library forgets one of which others say that it has failed.
+// knew reports whether the last check included master, whether it answered or not. This is needed
+// because the client library forgets a server that the others report as failed.
 func (s *Store) knew(master string) bool {
 	out := s.out.Load()
 	return s.seen()[master] != nil || out != nil && slices.Contains(out.servers, master)
 }
 
-// keepLost adds to now what was known before of slots that no server has now: since Redis 7.2 servers leave out the slots of one that has failed.
+// keepLost adds to now the ranges of before that no server has any more. Since Redis 7.2, servers
+// omit the slots of a failed master.
 func keepLost(now, before []slotRange) []slotRange {
 	var covered [1 << 14]bool
 	for _, r := range now {
@@ -102,12 +104,14 @@ func (o *outage) add(r slotRange) {
 	}
 }
 
-// slotRanges returns what the first server that answers says of who has which slots.
+// slotRanges asks all servers for the slot map, and returns the first answer.
 func (s *Store) slotRanges(ctx context.Context, nodes map[string]rueidis.Client) []slotRange {
 	answers := make(chan []slotRange, len(nodes))
 	for _, node := range nodes {
 		s.start(func() {
-			ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), askTimeout) // others may wait for the connection that this one begins
+			// The timeout is independent of ctx, because other calls may wait for the connection
+			// that this one opens.
+			ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), askTimeout)
 			defer cancel()
 			reply, err := node.Do(ctx, node.B().ClusterSlots().Build()).ToArray()
 			if err != nil {
@@ -130,8 +134,8 @@ func (s *Store) slotRanges(ctx context.Context, nodes map[string]rueidis.Client)
 	return nil
 }
 
-// parseSlots reads what CLUSTER SLOTS replies: for each range the first and last slot, and who has it, the master first. What is
-// not understood is left out.
+// parseSlots parses the reply of CLUSTER SLOTS. Each range has its first and last slot, followed by
+// its servers with the master first. Malformed ranges are skipped.
 func parseSlots(reply []rueidis.RedisMessage) (ranges []slotRange) {
 	for i := range reply {
 		parts, err := reply[i].ToArray()
@@ -159,7 +163,7 @@ func (s *Store) slotOf(name string) uint16 {
 	return command.Slot()
 }
 
-// isOut tells whether the server that has a name is known not to answer.
+// isOut returns the outage as an error if the server that holds name is known to be unreachable.
 func (s *Store) isOut(name string) error {
 	if out := s.out.Load(); out != nil && out.slots[s.slotOf(name)] {
 		return out

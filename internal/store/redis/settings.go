@@ -6,7 +6,8 @@ import (
 	"github.com/redis/rueidis"
 )
 
-// checkSettings warns of what an operator should know. Where Redis does not show its settings nothing is known.
+// checkSettings logs the persistence settings of a server that can lose acknowledged messages. If
+// the server refuses CONFIG GET, it logs a general hint instead.
 func (s *Store) checkSettings(ctx context.Context, addr string, node rueidis.Client) {
 	get := node.B().ConfigGet().Parameter("appendonly", "appendfsync", "no-appendfsync-on-rewrite").Build()
 	settings, err := node.Do(ctx, get).AsStrMap()

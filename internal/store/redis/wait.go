@@ -14,12 +14,12 @@ import (
 )
 
 const (
-	waitSlots = 16 // connections to one server that wait for replicas at the same time
-	waitShare = 10 // of the time that is left one part is for the answer to come
+	waitSlots = 16 // most connections to one server that wait for replicas at a time
+	waitShare = 10 // 1/waitShare of the remaining time is reserved for the reply of WAIT
 )
 
-// runKept calls scripts whose changes are to stay. With Config.WaitReplicas it waits until as many replicas have them: else a result
-// is an error that leaves open whether they do.
+// runKept calls scripts whose changes must be durable, and waits until Config.WaitReplicas replicas
+// have them. If they do not in time, the result is an error with an unknown outcome.
 func (s *Store) runKept(ctx context.Context, calls []scriptCall) []rueidis.RedisResult {
 	if s.cfg.WaitReplicas == 0 {
 		return s.runAll(ctx, calls)
@@ -74,7 +74,7 @@ func (s *Store) await(ctx context.Context, r *waitRequest) []rueidis.RedisResult
 	return confirm(ctx)
 }
 
-// doKept sends commands for what is in the slot of name, and whose changes are to stay, as runKept does.
+// doKept is like runKept for plain commands in the slot of name.
 func (s *Store) doKept(ctx context.Context, name string, commands ...rueidis.Completed) []rueidis.RedisResult {
 	if s.cfg.WaitReplicas == 0 {
 		return s.do(ctx, commands...)
@@ -99,8 +99,8 @@ func (s *Store) doKept(ctx context.Context, name string, commands ...rueidis.Com
 // sender sends commands on one connection.
 type sender func(context.Context, ...rueidis.Completed) []rueidis.RedisResult
 
-// doWaiting sends commands for names, which are in one slot, on one connection. Where the replicas do not have all that its server had when
-// it had carried them out, a result that would be none is an error.
+// doWaiting sends commands for names, which are in one slot, followed by WAIT on the same
+// connection. If the replicas do not catch up with the server, successful results become errors.
 func (s *Store) doWaiting(ctx context.Context, client rueidis.DedicatedClient, send sender, names []string, commands []rueidis.Completed, most time.Duration) []rueidis.RedisResult {
 	r := &waitRequest{names: names, commands: commands}
 	s.sendWaiting(ctx, client, send, []*waitRequest{r}, most)
@@ -179,7 +179,8 @@ func (s *Store) waitCommand(client rueidis.DedicatedClient, most time.Duration) 
 	return client.B().Wait().Numreplicas(int64(s.cfg.WaitReplicas)).Timeout(most.Milliseconds()).Build()
 }
 
-// replicated returns nil if replicas have what was written before WAIT. The results are those of the write and of WAIT.
+// replicated returns nil if enough replicas have acknowledged the dummy write. results contains the
+// results of that write and of WAIT.
 func (s *Store) replicated(results []rueidis.RedisResult) error {
 	if err := results[0].Error(); err != nil {
 		return err
@@ -191,10 +192,10 @@ func (s *Store) replicated(results []rueidis.RedisResult) error {
 	return err
 }
 
-// touched is for how long there is what doWaiting writes: it is for nobody.
+// touched is the TTL of the dummy write, which nobody reads.
 const touched = time.Second
 
-// touchName returns the name that doWaiting writes to, in the slot of another name.
+// touchName returns the name for the dummy write in the slot of name.
 func (s *Store) touchName(name string) string {
 	if _, rest, found := strings.Cut(name, "{"); found {
 		if tag, _, found := strings.Cut(rest, "}"); found && tag != "" {
@@ -204,7 +205,8 @@ func (s *Store) touchName(name string) string {
 	return s.name(touchKind, name)
 }
 
-// readKept is read for what is to stay: replicas have all that the server had when it replied, whoever wrote it. name is what is read.
+// readKept executes read, a command for name, and waits until the replicas have everything that the
+// server had at that moment, whichever node wrote it.
 func (s *Store) readKept(ctx context.Context, name string, read rueidis.Completed) (rueidis.RedisMessage, error) {
 	if err := s.readyFor(ctx, name); err != nil {
 		return rueidis.RedisMessage{}, err
@@ -216,7 +218,7 @@ func (s *Store) readKept(ctx context.Context, name string, read rueidis.Complete
 	return reply, err
 }
 
-// waitTime is how long Redis may wait for replicas, at least a moment: 0 would be for ever.
+// waitTime returns the timeout for WAIT. It is at least 1 ms, because 0 means no timeout.
 func waitTime(ctx context.Context) time.Duration {
 	left := askTimeout
 	if deadline, ok := ctx.Deadline(); ok {
@@ -225,8 +227,8 @@ func waitTime(ctx context.Context) time.Duration {
 	return max(left-left/waitShare, time.Millisecond)
 }
 
-// notReplicated is why an append that a master carried out may yet be lost. It is never one of the refusals: those say that
-// nothing was done.
+// notReplicated is the error for a write that the master has applied but that may still be lost. It
+// does not unwrap, so that refused never mistakes it for a command that was not executed.
 type notReplicated struct{ reason error }
 
 func (e notReplicated) Error() string { return fmt.Sprintf("not replicated: %v", e.reason) }

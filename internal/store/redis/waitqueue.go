@@ -11,7 +11,7 @@ import (
 // WAIT blocks its connection and covers only the writes of that connection. Concurrent calls that
 // need replicas therefore share a dedicated connection and one WAIT, as in a group commit:
 //
-//	callers ─> queue of their master ─> up to waitSlots senders ─> commands of all callers, SET, WAIT
+//	callers ─> queue of their master ─> up to waitSlots senders ─> all commands, SET, WAIT
 
 // waitRequest is a group of commands whose effects must reach the replicas.
 type waitRequest struct {
