@@ -14,7 +14,8 @@ import (
 	"gopush/internal/message"
 )
 
-// RunAgreement does random things to keys and groups of two stores: whatever is asked, they answer the same.
+// RunAgreement applies the same random operations to the keys and groups of two stores, and checks
+// that both return the same results.
 func RunAgreement(t *testing.T, one, other Open) {
 	rapid.Check(t, func(rt *rapid.T) {
 		c := &clock{now: t0}
@@ -43,15 +44,16 @@ func RunAgreement(t *testing.T, one, other Open) {
 	})
 }
 
-// agreement has what was done to two stores.
+// agreement is the state of one run of RunAgreement.
 type agreement struct {
 	stores [2]Store
 	clock  func() time.Time
-	mid    int64 // last one
+	mid    int64 // last ID that was assigned
 	steps  int
 }
 
-// begin gives a key messages and a group that has read some: most random steps need one.
+// begin creates a key with messages, and a group that has read some of them. Most random steps need
+// such a key.
 func (x *agreement) begin(rt *rapid.T) {
 	ctx, last := context.Background(), int64(0)
 	var entries []channel.Entry
@@ -98,7 +100,7 @@ func drawEither(rt *rapid.T) string   { return draw(rt, "key", "k", "l") }
 func drawGroup(rt *rapid.T) string    { return draw(rt, "group", "g", "g\x00", "h", "i") }
 func drawConsumer(rt *rapid.T) string { return draw(rt, "consumer", "a", "b", "c", "d") }
 
-// drawMid returns one of the mids that were given lately, or one that was not.
+// drawMid returns a recently assigned ID, or one that has not been used.
 func (x *agreement) drawMid(rt *rapid.T) int64 {
 	return max(0, x.mid-int64(rapid.IntRange(-1, 20).Draw(rt, "back"))*message.MidStep)
 }
@@ -219,7 +221,8 @@ func (x *agreement) newConsumer(rt *rapid.T) {
 	})
 }
 
-// check compares all that can be seen, after each third step: that asks for much more than a step does, and differences stay.
+// check compares all visible state after every third step. That is enough, because differences
+// persist, and a check costs much more than a step.
 func (x *agreement) check(rt *rapid.T) {
 	if x.steps++; x.steps%3 != 0 {
 		return

@@ -77,7 +77,7 @@ func appendOneBadKey(t *testing.T, open Open) {
 	f.wantMids("Range of b", f.all("b"), 0)
 	f.wantMids("Range of c", f.all("c"), 1)
 
-	// Somebody else has stored a message with the very mid that the refused one has.
+	// Another writer has stored a message with the same ID as the refused entry.
 	got = f.s.Append(f.ctx, []channel.Entry{f.entry("b", 0, -1, time.Hour), f.entry("b", 1, 0, time.Hour)})
 	f.wantErrors(got, channel.ErrOrder, channel.ErrOrder)
 	f.wantMids("Range of b", f.all("b"), 0)
@@ -135,7 +135,7 @@ func appendConcurrently(t *testing.T, open Open) {
 	}
 }
 
-// appendRace has writers that all believe that they own one key: each mid is stored by one.
+// appendRace checks that each ID is stored exactly once if several writers append to one key.
 func appendRace(t *testing.T, open Open) {
 	f := start(t, open, 0)
 	const writers, length = 8, 100

@@ -24,7 +24,7 @@ func RunBatchReader(t *testing.T, open Open) {
 	}
 }
 
-// batchBytes returns what n of the first ten messages of the key "k" count for in a batch.
+// batchBytes returns the size that a batch charges for n of the first ten messages of the key "k".
 func batchBytes(n int) int { return n * (len("payload 0 of k") + message.BatchOverhead) }
 
 func rangeBatch(t *testing.T, open Open) {

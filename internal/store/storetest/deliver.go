@@ -9,7 +9,8 @@ import (
 	"gopush/internal/message"
 )
 
-// withGroup returns a fixture whose key k has messages 0 to 5 and a group g before them.
+// withGroup returns a fixture whose key k has the messages 0 to 5, and a group g that has read
+// none.
 func withGroup(t *testing.T, open Open) *fixture {
 	t.Helper()
 	f := start(t, open, 0)
@@ -86,7 +87,7 @@ func readGroup(t *testing.T, open Open) {
 	f.wantDelivered("g", "a", 0, 8)
 	f.wantError("SetGroup back", f.s.SetGroup(f.ctx, "k", "g", mid(0)), nil)
 	f.wantClaimed(message.Claim{Consumer: "a"}, []int{1}, 1)
-	f.wantDelivered("g", "b", 2, 1, 2) // it was a's
+	f.wantDelivered("g", "b", 2, 1, 2) // message 1 was pending for a
 	f.wantPending("g", pend(0, "a", 1), pend(1, "b", 1), pend(2, "b", 1), pend(3, "b", 1), pend(8, "a", 1))
 	f.mustGroup("k", "ahead", mid(8)+1, false)
 	f.wantDelivered("ahead", "a", 0)
@@ -147,7 +148,8 @@ func messagesOf(deliveries []message.Delivery) (messages []message.Message) {
 	return messages
 }
 
-// wantDeliveredAgain reads what is pending with a consumer of g after a mid, all of it there.
+// wantDeliveredAgain checks that ReadPending of group g returns the messages want for consumer, and
+// that none of them is marked as gone.
 func (f *fixture) wantDeliveredAgain(consumer string, after int64, want ...int) {
 	f.t.Helper()
 	got, err := f.s.ReadPending(f.ctx, "k", "g", consumer, after, 0, 0)
@@ -160,7 +162,8 @@ func (f *fixture) wantDeliveredAgain(consumer string, after int64, want ...int) 
 	}
 }
 
-// readPending: history counts as a delivery, but for what is gone.
+// readPending checks that reading a pending message again counts as a delivery, unless the message
+// no longer exists.
 func readPending(t *testing.T, open Open) {
 	f := withGroup(t, open)
 	f.wantDelivered("g", "a", 3, 0, 1, 2)
@@ -192,7 +195,7 @@ func readPending(t *testing.T, open Open) {
 	f.wantDelivered("g", "a", 0)
 }
 
-// wantIdle checks for how long what is pending with two mids in g has been.
+// wantIdle checks the idle times of the pending entries a and b in group g.
 func (f *fixture) wantIdle(a, b int, idleA, idleB time.Duration) {
 	f.t.Helper()
 	for n, idle := range map[int]time.Duration{a: idleA, b: idleB} {
@@ -275,7 +278,7 @@ func pendingRange(t *testing.T, open Open) {
 	}
 }
 
-// wantClaimed claims mids of g with c, which need only say what is special.
+// wantClaimed claims mids in group g and checks the result. It fills in defaults for c.
 func (f *fixture) wantClaimed(c message.Claim, mids []int, want ...int) {
 	f.t.Helper()
 	c.Key, c.Group = "k", "g"
@@ -317,7 +320,8 @@ func claim(t *testing.T, open Open) {
 	f.wantCount("Delete", n, err, 1)
 	f.wantClaimed(message.Claim{Consumer: "d", MinIdle: time.Hour}, []int{0, 2})
 	f.wantPending("g", pend(0, "c", 5), pend(3, "c", 2))
-	f.wantGroups("k", message.Group{Name: "g", Last: mid(3), Read: 4, Lag: 2, Consumers: 3, Pending: 2}) // d was given nothing
+	// d claimed nothing, so it was not created.
+	f.wantGroups("k", message.Group{Name: "g", Last: mid(3), Read: 4, Lag: 2, Consumers: 3, Pending: 2})
 }
 
 func claimOptions(t *testing.T, open Open) {
@@ -362,7 +366,7 @@ func autoClaim(t *testing.T, open Open) {
 		count   int
 		claimed []int
 		gone    []int
-		next    int // -1: that was all
+		next    int // -1 at the end
 	}{
 		{"gone count", message.Claim{}, 0, 2, []int{0}, []int{1}, 2},
 		{"from there", message.Claim{MinIdle: time.Second}, 2, 2, []int{2}, []int{4}, 5},
@@ -398,7 +402,7 @@ func autoClaim(t *testing.T, open Open) {
 	f.wantPending("g", want...)
 }
 
-// claimBytes: what does not fit into a reply is left where it is.
+// claimBytes checks that entries beyond MaxBytes are not claimed.
 func claimBytes(t *testing.T, open Open) {
 	f := start(t, open, 0)
 	entries := f.chain("k", 0, 4, time.Hour)
@@ -422,7 +426,7 @@ func claimBytes(t *testing.T, open Open) {
 	f.wantPending("g", pend(0, "e", 4), pend(1, "e", 3), pend(2, "d", 1), pend(3, "d", 1))
 }
 
-// seq returns the numbers from from to below to.
+// seq returns the numbers n with from <= n < to.
 func seq(from, to int) (s []int) {
 	for n := from; n < to; n++ {
 		s = append(s, n)
@@ -430,7 +434,7 @@ func seq(from, to int) (s []int) {
 	return s
 }
 
-// readGroupRace: each message is delivered to one consumer, however many read at once, in order to each.
+// readGroupRace checks that concurrent consumers get each message exactly once, and in order.
 func readGroupRace(t *testing.T, open Open) {
 	f := start(t, open, 0)
 	const readers, length = 8, 200

@@ -39,7 +39,8 @@ func (f *fixture) idem(idemKey, key string, n, prev int) channel.Entry {
 	return e
 }
 
-// wantResults checks what became of entries: "" stored, "order" refused, and the number of the first for a duplicate.
+// wantResults appends entries and checks each result: "" means stored, "order" means ErrOrder, and
+// a number means a duplicate of that message.
 func (f *fixture) wantResults(entries []channel.Entry, want ...string) {
 	f.t.Helper()
 	var got []string
@@ -80,10 +81,10 @@ func duplicateInOneCall(t *testing.T, open Open) {
 	f.wantResults([]channel.Entry{
 		f.idem("a", "k", 0, -1),
 		f.idem("a", "l", 0, -1),
-		f.idem("a", "k", 1, 0), // of the first of this call
-		f.idem("b", "k", 2, 1), // follows what is not there
+		f.idem("a", "k", 1, 0), // duplicate of the first entry of this call
+		f.idem("b", "k", 2, 1), // follows an entry that was not stored
 		f.idem("b", "l", 1, 0),
-		f.idem("b", "k", 3, 2), // so this is the first no more than that
+		f.idem("b", "k", 3, 2), // no duplicate, because the previous entry was not stored
 		f.idem("a", "k", 4, 3),
 	}, "", "", "0", "order", "", "order", "0")
 	f.wantResults([]channel.Entry{f.idem("b", "k", 5, 0), f.idem("b", "k", 6, 5)}, "", "5")
@@ -125,11 +126,11 @@ func duplicateAfterTheWindow(t *testing.T, open Open) {
 	f.clock.step(30 * time.Minute)
 	f.wantResults([]channel.Entry{f.idem("b", "k", 1, 0)}, "")
 	f.clock.step(30*time.Minute - time.Second)
-	f.wantResults([]channel.Entry{f.idem("a", "k", 2, 1)}, "0") // this does not renew it
+	f.wantResults([]channel.Entry{f.idem("a", "k", 2, 1)}, "0") // this does not extend the window
 	f.clock.step(time.Second)
 	f.wantResults([]channel.Entry{f.idem("a", "k", 2, 1)}, "")
 	f.wantResults([]channel.Entry{f.idem("b", "k", 3, 2)}, "1")
-	f.wantResults([]channel.Entry{f.idem("a", "k", 3, 2)}, "2") // it is the first now
+	f.wantResults([]channel.Entry{f.idem("a", "k", 3, 2)}, "2") // message 2 is the original now
 }
 
 func duplicateWindowChanged(t *testing.T, open Open) {
@@ -141,7 +142,8 @@ func duplicateWindowChanged(t *testing.T, open Open) {
 	f.wantResults([]channel.Entry{f.idem("day", "k", 2, 1)}, "0")
 	f.clock.step(time.Second)
 	f.wantResults([]channel.Entry{f.idem("two days", "k", 2, 1)}, "1")
-	f.wantResults([]channel.Entry{f.idem("day", "k", 2, 1)}, "") // as it was when it was stored
+	// Each idempotency key keeps the window with which it was stored.
+	f.wantResults([]channel.Entry{f.idem("day", "k", 2, 1)}, "")
 	f.s.SetIdempotencyWindow(time.Minute)
 	f.clock.step(24 * time.Hour)
 	f.wantResults([]channel.Entry{f.idem("day", "k", 3, 2)}, "2")
@@ -168,7 +170,7 @@ func duplicateOfWhatIsGone(t *testing.T, open Open) {
 	f.wantMids("Range", f.all("k"), 8, 9, 10)
 }
 
-// duplicateOfADeletedKey: who tries a push again, which was carried out, does not bring back what was deleted since.
+// duplicateOfADeletedKey checks that retrying a successful push does not restore a deleted key.
 func duplicateOfADeletedKey(t *testing.T, open Open) {
 	f := start(t, open, 0)
 	f.wantResults([]channel.Entry{f.idem("a", "k", 0, -1), f.idem("b", "k", 1, 0)}, "", "")
@@ -180,7 +182,7 @@ func duplicateOfADeletedKey(t *testing.T, open Open) {
 	f.wantResults([]channel.Entry{f.idem("b", "k", 3, 2)}, "1")
 }
 
-// duplicateOfWhatWasRefused: the key of a push that was not stored is as good as new.
+// duplicateOfWhatWasRefused checks that the idempotency key of a refused entry is not remembered.
 func duplicateOfWhatWasRefused(t *testing.T, open Open) {
 	f := start(t, open, 0)
 	f.mustAppend(f.entry("k", 0, -1, time.Hour))
@@ -226,7 +228,7 @@ func duplicateAnyBytes(t *testing.T, open Open) {
 	}
 }
 
-// duplicateConcurrently has writers that all push the same, and believe that they own the key.
+// duplicateConcurrently checks that a push is stored once if several writers append it to one key.
 func duplicateConcurrently(t *testing.T, open Open) {
 	f := start(t, open, 0)
 	const writers, rounds = 8, 30
@@ -261,13 +263,13 @@ func duplicateConcurrently(t *testing.T, open Open) {
 	}
 }
 
-// appended is where a push is: mid tells where it was stored first, stored whether that was now.
+// appended is the outcome of a push: the ID of its message, and whether this call stored it.
 type appended struct {
 	mid    int64
 	stored bool
 }
 
-// appendAnyhow appends to k as a channel does: as often as it meets others.
+// appendAnyhow appends to k and, like a channel, retries after every ErrOrder.
 func (f *fixture) appendAnyhow(idemKey string, writer int64) (appended, error) {
 	for {
 		info, err := f.s.Info(f.ctx, "k")
@@ -289,10 +291,11 @@ func (f *fixture) appendAnyhow(idemKey string, writer int64) (appended, error) {
 	}
 }
 
-// duplicateOverDays steps along a few windows: what is known at any moment is what was stored within the last one.
+// duplicateOverDays advances the clock over several windows, and checks that the store always knows
+// exactly the idempotency keys of the last window.
 func duplicateOverDays(t *testing.T, open Open) {
 	f := start(t, open, 0)
-	const steps, window = 40, 6 // of four hours
+	const steps, window = 40, 6 // one step is four hours
 	for i := range steps {
 		f.wantResults([]channel.Entry{f.idem(fmt.Sprint(i), "k", i, i-1)}, "")
 		for back := 1; back < window && back <= i; back++ {
@@ -305,7 +308,8 @@ func duplicateOverDays(t *testing.T, open Open) {
 	}
 }
 
-// duplicateOfMany: a call that is repeated whole, larger than what a store does at once, is a duplicate in all its parts.
+// duplicateOfMany repeats a call that is larger than a store's internal batches, and checks that
+// all its entries are duplicates.
 func duplicateOfMany(t *testing.T, open Open) {
 	f := start(t, open, 0)
 	const n = 1500

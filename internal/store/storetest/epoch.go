@@ -95,7 +95,8 @@ func epochLimits(t *testing.T, f *fixture, s channel.Epochs) {
 	}
 }
 
-// epochLost: a store that has lost an epoch hears of it from who is in it, and another one begins: owners may be lost, too. Its floor is not below their limit.
+// epochLost checks that a store begins a new epoch when a node reports one that the store has lost,
+// because the owners may be lost, too. The new floor is not below that node's limit.
 func epochLost(t *testing.T, f *fixture, s channel.Epochs) {
 	if _, err := s.BeginEpoch(f.ctx, 3); err != nil {
 		t.Fatalf("BeginEpoch: %v", err)
@@ -115,10 +116,10 @@ func epochLost(t *testing.T, f *fixture, s channel.Epochs) {
 	f.wantEpoch("BeginEpoch", e, err, 11, mid(300))
 }
 
-// epochRace: no limit that was moved in an epoch is above the floor of the next.
+// epochRace checks that no limit that was set in an epoch is above the floor of the next.
 func epochRace(t *testing.T, f *fixture, s channel.Epochs) {
 	const nodes, epochs = 8, 20
-	highest := make([][epochs + 2]int64, nodes) // that was moved, by epoch
+	highest := make([][epochs + 2]int64, nodes) // highest limit that was set, by node and epoch
 	var wg sync.WaitGroup
 	stop := make(chan struct{})
 	for n := range nodes {
@@ -146,7 +147,8 @@ func epochRace(t *testing.T, f *fixture, s channel.Epochs) {
 	floors := [epochs + 2]int64{}
 	for known := range int64(epochs) {
 		before, err := s.MidLimit(f.ctx)
-		for now := before; err == nil && now < before+nodes; { // they move in each
+		// wait until limits have moved in this epoch
+		for now := before; err == nil && now < before+nodes; {
 			now, err = s.MidLimit(f.ctx)
 		}
 		e, err2 := s.BeginEpoch(f.ctx, known)
@@ -174,7 +176,7 @@ func epochRace(t *testing.T, f *fixture, s channel.Epochs) {
 	}
 }
 
-// epochMany: two who begin an epoch at once begin two.
+// epochMany checks that concurrent calls of BeginEpoch begin different epochs.
 func epochMany(t *testing.T, f *fixture, s channel.Epochs) {
 	const nodes = 16
 	numbers := make([]int64, nodes)
@@ -211,7 +213,8 @@ func epochClosed(t *testing.T, f *fixture, s channel.Epochs) {
 	}
 }
 
-// own checks whether owner may own key; refused is the epoch of who does, 0: it may.
+// own claims key for owner and checks the result. refused is the epoch of the expected *Owned, or 0
+// if the claim must succeed.
 func (f *fixture) own(s channel.Epochs, key, owner string, epoch, refused int64) channel.Info {
 	f.t.Helper()
 	info, err := s.Own(f.ctx, key, channel.Owner{Name: owner, Epoch: epoch})
@@ -219,7 +222,7 @@ func (f *fixture) own(s channel.Epochs, key, owner string, epoch, refused int64)
 	return info
 }
 
-// wantOwned checks that err is nil, or a *channel.Owned by one in that epoch.
+// wantOwned checks that err is a *channel.Owned with the given epoch, or nil if epoch is 0.
 func (f *fixture) wantOwned(what string, err error, epoch int64) {
 	f.t.Helper()
 	var owned *channel.Owned
@@ -231,23 +234,24 @@ func (f *fixture) wantOwned(what string, err error, epoch int64) {
 func ownOne(_ *testing.T, f *fixture, s channel.Epochs) {
 	f.own(s, "k", "a", 1, 0)
 	f.own(s, "k", "a", 1, 0)
-	f.own(s, "k", "b", 1, 1) // another one in the same epoch
+	f.own(s, "k", "b", 1, 1) // another process in the same epoch
 	f.own(s, "l", "b", 1, 0)
 	f.own(s, "k", "b", 2, 0)
-	f.own(s, "k", "a", 1, 2) // an earlier one
-	f.own(s, "k", "b", 1, 2) // whoever it is
+	f.own(s, "k", "a", 1, 2) // an earlier epoch
+	f.own(s, "k", "b", 1, 2) // even of the same process
 	f.own(s, "k", "a", 2, 2)
 	f.own(s, "k", "b", 2, 0)
 	f.own(s, "k", "b", 9, 0)
 	f.own(s, "k", "bb", 9, 9)
-	f.own(s, "k", "a", 10, 0) // numbers, not digits
+	f.own(s, "k", "a", 10, 0) // epochs are compared as numbers, not as strings
 	f.own(s, "k", "b", 9, 10)
 	f.own(s, "k", "a", 1<<40, 0)
 	f.own(s, "k", "a", 1<<40-1, 1<<40)
 	f.own(s, "l", "a", 1, 1)
 }
 
-// ownAnew: who owns a key anew shuts out what it appended before, of that key only.
+// ownAnew checks that a claim in a later generation locks out the earlier appends of the same
+// process, for that key only.
 func ownAnew(_ *testing.T, f *fixture, s channel.Epochs) {
 	generation := func(n int64, entries ...channel.Entry) []channel.Entry {
 		for i := range entries {
@@ -262,23 +266,23 @@ func ownAnew(_ *testing.T, f *fixture, s channel.Epochs) {
 	}
 	own("k", 0, 0)
 	own("l", 0, 0)
-	f.wantAppend(generation(9, f.entry("k", 0, -1, time.Hour)), 0) // which it does not own by that
+	f.wantAppend(generation(9, f.entry("k", 0, -1, time.Hour)), 0) // an append is not a claim
 	f.wantAppend(generation(0, f.entry("k", 1, 0, time.Hour)), 0)
 	own("k", 10, 0)
 	f.wantAppend(generation(9, f.entry("k", 2, 1, time.Hour)), 3)
-	own("k", 9, 3) // numbers, not digits
+	own("k", 9, 3) // generations are compared as numbers, not as strings
 	own("k", 10, 0)
 	f.wantAppend(generation(10, f.entry("k", 2, 1, time.Hour)), 0)
 	f.wantAppend(generation(11, f.entry("k", 3, 2, time.Hour)), 0)
 	f.wantAppend(generation(0, f.entry("l", 0, -1, time.Hour)), 0)
 	f.own(s, "k", "b", 3, 3)
-	f.own(s, "k", "b", 4, 0) // a later epoch, in whatever generation
+	f.own(s, "k", "b", 4, 0) // a later epoch wins over any generation
 	f.wantAppend(generation(99, f.entry("k", 4, 3, time.Hour)), 4)
 	own("k", 99, 4)
 	f.wantMids("Range", f.all("k"), 0, 1, 2, 3)
 }
 
-// ownRace: of many who want a key in one epoch one has it.
+// ownRace checks that exactly one of many concurrent claims in an epoch succeeds.
 func ownRace(t *testing.T, f *fixture, s channel.Epochs) {
 	const nodes = 8
 	for epoch := int64(1); epoch <= 20; epoch++ {
@@ -324,7 +328,7 @@ func ownInfo(t *testing.T, f *fixture, s channel.Epochs) {
 	}
 }
 
-// ownDeleted: neither what is stored, nor that all of it is gone, nor that its record is forgotten changes who owns a key.
+// ownDeleted checks that appending to a key, trimming it and deleting it do not change its owner.
 func ownDeleted(t *testing.T, f *fixture, s channel.Epochs) {
 	f.own(s, "k", "a", 2, 0)
 	f.mustAppend(f.chain("k", 0, 2, time.Hour)...)
@@ -342,7 +346,7 @@ func ownDeleted(t *testing.T, f *fixture, s channel.Epochs) {
 	}
 }
 
-// as has entries be appended by an owner.
+// as sets the Owner of entries.
 func as(name string, epoch int64, entries ...channel.Entry) []channel.Entry {
 	for i := range entries {
 		entries[i].Owner = &channel.Owner{Name: name, Epoch: epoch}
@@ -350,7 +354,8 @@ func as(name string, epoch int64, entries ...channel.Entry) []channel.Entry {
 	return entries
 }
 
-// wantAppend appends entries, all of which are stored, or refused by the owner in an epoch.
+// wantAppend appends entries and checks that all are stored or, if refused is not 0, that all fail
+// with an *Owned of that epoch.
 func (f *fixture) wantAppend(entries []channel.Entry, refused int64) {
 	f.t.Helper()
 	for i, err := range f.s.Append(f.ctx, entries) {
@@ -360,22 +365,23 @@ func (f *fixture) wantAppend(entries []channel.Entry, refused int64) {
 }
 
 func ownerAppends(_ *testing.T, f *fixture, s channel.Epochs) {
-	f.wantAppend(as("a", 1, f.entry("k", 0, -1, time.Hour)), 0) // nobody has it
-	f.own(s, "k", "b", 1, 0)                                    // and by that a does not
+	f.wantAppend(as("a", 1, f.entry("k", 0, -1, time.Hour)), 0) // the key has no owner
+	f.own(s, "k", "b", 1, 0)                                    // the append did not make a the owner
 	f.wantAppend(as("a", 1, f.entry("k", 1, 0, time.Hour)), 1)
 	f.wantAppend(as("b", 1, f.entry("k", 1, 0, time.Hour)), 0)
-	f.wantAppend(as("a", 2, f.entry("k", 2, 1, time.Hour)), 0) // which it does not own by that
+	f.wantAppend(as("a", 2, f.entry("k", 2, 1, time.Hour)), 0) // an append is not a claim
 	f.wantAppend(as("b", 1, f.entry("k", 3, 2, time.Hour)), 0)
 	f.own(s, "k", "a", 10, 0)
 	f.wantAppend(as("b", 9, f.entry("k", 4, 3, time.Hour)), 10)
 	f.wantAppend(as("a", 9, f.entry("k", 4, 3, time.Hour)), 10)
 	f.wantAppend(as("b", 10, f.entry("k", 4, 3, time.Hour)), 10)
-	f.mustAppend(f.entry("k", 4, 3, time.Hour)) // it is not asked
+	f.mustAppend(f.entry("k", 4, 3, time.Hour)) // an entry without an Owner is not checked
 	f.wantAppend(as("a", 10, f.entry("k", 5, 4, time.Hour), f.entry("k", 6, 5, time.Hour)), 0)
 	f.wantMids("Range", f.all("k"), 0, 1, 2, 3, 4, 5, 6)
 }
 
-// ownerShutsOut: of a key nothing is stored, of others in the same call all.
+// ownerShutsOut checks that a key with another owner is refused entirely, and that the other keys
+// of the call are stored.
 func ownerShutsOut(t *testing.T, f *fixture, s channel.Epochs) {
 	f.own(s, "k", "b", 3, 0)
 	f.own(s, "m", "a", 2, 0)
@@ -398,18 +404,18 @@ func ownerShutsOut(t *testing.T, f *fixture, s channel.Epochs) {
 	}
 }
 
-// ownerDuplicates: who does not own a key is told that, and not what it would be told if it did.
+// ownerDuplicates checks that *Owned takes precedence over *Duplicate and ErrOrder.
 func ownerDuplicates(_ *testing.T, f *fixture, s channel.Epochs) {
 	f.wantAppend(as("a", 1, f.idem("first", "k", 0, -1)), 0)
 	f.own(s, "k", "b", 2, 0)
 	f.wantAppend(as("a", 1, f.idem("first", "k", 1, 0), f.entry("k", 1, 0, time.Hour), f.idem("new", "k", 2, 1)), 2)
-	f.wantAppend(as("a", 1, f.entry("k", 9, 8, time.Hour)), 2) // out of order, too
+	f.wantAppend(as("a", 1, f.entry("k", 9, 8, time.Hour)), 2) // also has a wrong Prev
 	f.wantResults(as("b", 2, f.idem("first", "k", 1, 0), f.idem("new", "k", 2, 1)), "0", "order")
 	f.wantResults(as("b", 2, f.idem("new", "k", 2, 0)), "")
 	f.wantMids("Range", f.all("k"), 0, 2)
 }
 
-// ownerLarge: it is so with more than a store does at once.
+// ownerLarge checks ownership for calls that are larger than a store's internal batches.
 func ownerLarge(t *testing.T, f *fixture, s channel.Epochs) {
 	const n = 700
 	entries := f.chain("k", 0, n-1, time.Hour)
@@ -439,7 +445,7 @@ func ownerLarge(t *testing.T, f *fixture, s channel.Epochs) {
 	f.wantResults(as("a", 6, entries...), results...)
 }
 
-// enter has a own e in epoch 3, where the store knows such things.
+// enter begins epoch 3 and makes "a" the owner of the key "e", if the store has epochs.
 func (f *fixture) enter() {
 	f.t.Helper()
 	if s, ok := f.s.(channel.Epochs); ok {
@@ -449,7 +455,7 @@ func (f *fixture) enter() {
 	}
 }
 
-// wantEntered checks that what enter did is so still.
+// wantEntered checks that the epoch and the claim of enter are still in effect.
 func (f *fixture) wantEntered() {
 	f.t.Helper()
 	if s, ok := f.s.(channel.Epochs); ok {

@@ -9,7 +9,7 @@ import (
 	"gopush/internal/message"
 )
 
-// exists: a key exists from its first message or group until it is deleted whole.
+// exists checks that a key exists from its first message until it is deleted as a whole.
 func exists(t *testing.T, open Open) {
 	f := start(t, open, 0)
 	f.wantExists("k", false)
@@ -17,7 +17,7 @@ func exists(t *testing.T, open Open) {
 	f.wantExists("k", true)
 	f.clock.step(time.Hour)
 	f.mustAppend(f.entry("other", 1, -1, time.Minute))
-	f.wantExists("k", true) // an empty stream is one
+	f.wantExists("k", true) // an empty stream still exists
 	f.mustAppend(f.entry("k", 2, 0, time.Hour))
 	n, err := f.s.Delete(f.ctx, "k", mid(2))
 	f.wantCount("Delete of the last message", n, err, 1)
@@ -54,7 +54,7 @@ func (f *fixture) wantExists(key string, want bool) {
 	}
 }
 
-// trimWithAppend: what an entry says of older ones is done in its commit.
+// trimWithAppend checks that the Trim of an entry is applied together with the entry.
 func trimWithAppend(t *testing.T, open Open) {
 	for _, c := range []struct {
 		name string
@@ -94,13 +94,14 @@ func trimWithAppend(t *testing.T, open Open) {
 	}
 }
 
-// trimWithAppends: of entries in one call each is trimmed as it says; a refused one trims nothing.
+// trimWithAppends checks that each entry of a call applies its own Trim, and that a refused entry
+// trims nothing.
 func trimWithAppends(t *testing.T, open Open) {
 	f := start(t, open, 4)
 	f.mustAppend(f.entry("k", 0, -1, time.Hour), f.entry("k", 1, 0, time.Minute))
 	f.clock.step(time.Minute)
 	entries := f.chain("k", 2, 9, time.Hour)
-	entries[0].Trim.Keep = 2 // 0 and 2 are: 1 is expired
+	entries[0].Trim.Keep = 2 // keeps 0 and 2, because 1 has expired
 	f.mustAppend(entries[0])
 	f.wantMids("an expired message goes before a living one: Range", f.all("k"), 0, 2)
 	for i := range entries {

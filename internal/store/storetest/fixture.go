@@ -25,7 +25,7 @@ type tester interface {
 	Fatalf(format string, args ...any)
 }
 
-// fixture is an open store, a clock, and the words that the tests are written in.
+// fixture contains an open store and its clock. Its methods are the helpers of the tests.
 type fixture struct {
 	t     tester
 	ctx   context.Context
@@ -46,11 +46,11 @@ func start(t *testing.T, open Open, maxStored int) *fixture {
 	return f
 }
 
-// mid returns the nth mid of the tests; the first is that of t0.
+// mid returns the ID of test message n. Message 0 has the ID of t0.
 func mid(n int) int64 { return message.MidAt(t0) + int64(n)*message.MidStep }
 
-// entry returns an entry for key that lives for ttl from now on. n and prev count mids as mid
-// does; a prev below 0 is none.
+// entry returns test message n for key, which expires after ttl. prev is the number of the previous
+// message, or negative if there is none.
 func (f *fixture) entry(key string, n, prev int, ttl time.Duration) channel.Entry {
 	m := message.Message{Key: key, Mid: mid(n), Expires: f.clock.Now().Add(ttl), GID: n % 2, Form: message.Form(n / 2 % 2)}
 	m.Payload = fmt.Appendf(nil, "payload %d of %s", n, key)
@@ -60,7 +60,7 @@ func (f *fixture) entry(key string, n, prev int, ttl time.Duration) channel.Entr
 	return channel.Entry{Message: m}
 }
 
-// chain returns the entries from to to of key, each following the one before it.
+// chain returns the entries of key with the numbers from through to, each following the one before.
 func (f *fixture) chain(key string, from, to int, ttl time.Duration) []channel.Entry {
 	var entries []channel.Entry
 	for n := from; n <= to; n++ {
@@ -82,7 +82,7 @@ func (f *fixture) mustAppend(entries ...channel.Entry) {
 	}
 }
 
-// wantErrors checks that got has the kinds of errors that want has.
+// wantErrors checks that each error in got matches the corresponding one in want.
 func (f *fixture) wantErrors(got []error, want ...error) {
 	f.t.Helper()
 	if !slices.EqualFunc(got, want, errors.Is) {
@@ -90,7 +90,7 @@ func (f *fixture) wantErrors(got []error, want ...error) {
 	}
 }
 
-// all returns all that can be read of key, oldest first.
+// all returns all unexpired messages of key, oldest first.
 func (f *fixture) all(key string) []message.Message {
 	f.t.Helper()
 	return f.read(key, 0, math.MaxInt64, false, 0, 0)
@@ -121,7 +121,7 @@ func numbers(messages []message.Message) string {
 	return "[" + strings.TrimSpace(b.String()) + "]"
 }
 
-// wantSame checks that got are the messages of entries, to the last byte.
+// wantSame checks that got equals the messages of entries, including their payloads.
 func (f *fixture) wantSame(what string, got []message.Message, entries []channel.Entry) {
 	f.t.Helper()
 	if !slices.EqualFunc(got, entries, func(m message.Message, e channel.Entry) bool { return same(m, e.Message) }) {
@@ -143,7 +143,7 @@ func (f *fixture) info(key string) channel.Info {
 	return info
 }
 
-// wantCount checks what Delete, Trim and DeleteTokens answered.
+// wantCount checks the results of a method that returns a count.
 func (f *fixture) wantCount(what string, got int, err error, want int) {
 	f.t.Helper()
 	if err != nil || got != want {
@@ -151,10 +151,10 @@ func (f *fixture) wantCount(what string, got int, err error, want int) {
 	}
 }
 
-// few is how many keys more than its limit a page may have.
+// few is the number of keys by which a page may exceed its limit.
 const few = 100
 
-// keys returns all keys, read in pages of limit, sorted. CountKeys agrees.
+// keys reads all keys in pages of limit and returns them sorted. It also checks CountKeys.
 func (f *fixture) keys(limit int) []string {
 	f.t.Helper()
 	all := f.keysWith("", limit)

@@ -11,7 +11,7 @@ import (
 	"gopush/internal/message"
 )
 
-// groupTests are the contract of channel.Groups.
+// groupTests returns the tests for the contract of channel.Groups.
 func groupTests() map[string]func(*testing.T, Open) {
 	return map[string]func(*testing.T, Open){
 		"groups/made, moved, destroyed": groupsMade,
@@ -149,7 +149,8 @@ func groupsBounds(t *testing.T, open Open) {
 	f.mustGroup("k", "g4", 0, false)
 }
 
-// groupsSimilar has names that are each other's beginnings, of any bytes.
+// groupsSimilar checks that names are kept apart if they are prefixes of each other or contain
+// arbitrary bytes.
 func groupsSimilar(t *testing.T, open Open) {
 	f := start(t, open, 0)
 	names := []string{"", "\x00", "\x00\x00", "a", "a\x00", "a\x00b", "aa", "b", "\xff", "\xff\xff"}
@@ -226,7 +227,8 @@ func groupsDeleted(t *testing.T, open Open) {
 	f.wantGroups("only", message.Group{Name: "g", Read: -1})
 }
 
-// groupsCounted: the lag is exact, and entries-read is known from the first delivery on where nothing between can have been missed.
+// groupsCounted checks that the lag is exact, and that entries-read becomes known with a delivery
+// that starts at the first message or reaches the last.
 func groupsCounted(t *testing.T, open Open) {
 	f := start(t, open, 0)
 	f.mustAppend(f.chain("k", 0, 5, time.Hour)...)
@@ -264,7 +266,8 @@ func groupsCounted(t *testing.T, open Open) {
 	want(message.Group{Read: -1, Lag: 5}, message.Group{Last: mid(5), Read: 6, Lag: 1}, message.Group{Last: mid(7), Read: 8})
 }
 
-// groupsUsed: a key whose groups are used is not forgotten 30 days after its last message.
+// groupsUsed checks that a key outlives its last message by more than 30 days while its groups are
+// in use.
 func groupsUsed(t *testing.T, open Open) {
 	f := start(t, open, 0)
 	f.mustAppend(f.entry("k", 0, -1, time.Minute))
@@ -285,7 +288,7 @@ func groupsUsed(t *testing.T, open Open) {
 	f.wantGroups("k", message.Group{Name: "h", Read: -1})
 }
 
-// sweep has the store forget what it may.
+// sweep makes the store remove expired data.
 func (f *fixture) sweep() {
 	f.t.Helper()
 	if s, ok := f.s.(interface{ Sweep(context.Context) error }); ok {
@@ -294,7 +297,8 @@ func (f *fixture) sweep() {
 	f.mustAppend(f.entry(f.clock.Now().String(), 0, -1, time.Minute))
 }
 
-// pendingBounded: what is pending and gone is forgotten, oldest first, when more is pending than is stored of a key.
+// pendingBounded checks that a group with more than MaxStoredPerKey pending entries drops those
+// whose messages no longer exist, oldest first.
 func pendingBounded(t *testing.T, open Open) {
 	f := start(t, open, 5)
 	f.mustAppend(f.chain("k", 0, 4, time.Hour)...)
@@ -306,7 +310,7 @@ func pendingBounded(t *testing.T, open Open) {
 	f.wantPending("g", pend(0, "c", 1), pend(1, "c", 1), pend(2, "c", 1), pend(3, "c", 1), pend(4, "c", 1))
 	f.wantDelivered("g", "c", 1, 5)
 	f.wantPending("g", pend(1, "c", 1), pend(2, "c", 1), pend(3, "c", 1), pend(4, "c", 1), pend(5, "c", 1))
-	f.mustAppend(f.entry("k", 7, 6, time.Hour)) // 2 and 4 to 7 are there
+	f.mustAppend(f.entry("k", 7, 6, time.Hour)) // the key now has 2 and 4 to 7
 	f.wantDelivered("g", "d", 0, 6, 7)
 	f.wantPending("g", pend(2, "c", 1), pend(4, "c", 1), pend(5, "c", 1), pend(6, "d", 1), pend(7, "d", 1))
 }
@@ -356,7 +360,7 @@ func (f *fixture) wantConsumers(group string, want ...message.Consumer) {
 	}
 }
 
-// wantDelivered reads for a consumer of a group of k.
+// wantDelivered reads up to count messages for a consumer of a group of k, and checks them.
 func (f *fixture) wantDelivered(group, consumer string, count int, want ...int) {
 	f.t.Helper()
 	got, err := f.s.ReadGroup(f.ctx, message.GroupRead{Key: "k", Group: group, Consumer: consumer, Count: count})
@@ -364,12 +368,12 @@ func (f *fixture) wantDelivered(group, consumer string, count int, want ...int) 
 	f.wantMids("ReadGroup of "+group, got, want...)
 }
 
-// pend is what is pending without the time.
+// pend returns a pending entry without a delivery time.
 func pend(n int, consumer string, count int64) message.Pending {
 	return message.Pending{Mid: mid(n), Consumer: consumer, Count: count}
 }
 
-// wantPending checks all that is pending in a group of k, but for the times.
+// wantPending checks all pending entries of a group of k, ignoring their delivery times.
 func (f *fixture) wantPending(group string, want ...message.Pending) {
 	f.t.Helper()
 	got, err := f.s.PendingRange(f.ctx, "k", group, message.PendingFilter{To: mid(1 << 20), Count: 1 << 20})

@@ -13,15 +13,15 @@ import (
 	"gopush/internal/message"
 )
 
-// model is what a store is, in a few lines: all that was ever appended, and what was taken out.
+// model is a minimal reference implementation of a store.
 type model map[string]*modelKey
 
 type modelKey struct {
 	last, added int64
-	messages    []message.Message // that were not removed, by mid
+	messages    []message.Message // messages that were not removed, sorted by ID
 }
 
-// living returns what can be read of key at now: the newest that are not expired, at most maxStored.
+// living returns the newest unexpired messages of key, at most maxStored.
 func (m model) living(key string, now time.Time, maxStored int) []message.Message {
 	living := slices.DeleteFunc(slices.Clone(m.key(key).messages), func(m message.Message) bool { return !m.Expires.After(now) })
 	if maxStored > 0 && len(living) > maxStored {
@@ -37,13 +37,13 @@ func (m model) key(key string) *modelKey {
 	return m[key]
 }
 
-// remove takes out the messages of key that are not in keep, and returns how many.
+// remove replaces the messages of key with keep, and returns how many of living that removes.
 func (m model) remove(key string, living, keep []message.Message) int {
 	m.key(key).messages = keep
 	return len(living) - len(keep)
 }
 
-// modelTest does random things to a store and to the model.
+// modelTest applies random operations to a store and to the model.
 type modelTest struct {
 	f     *fixture
 	m     model
@@ -51,7 +51,8 @@ type modelTest struct {
 	mid   int64
 }
 
-// RunModel does random things to the stores that open returns, with a cap and without: they answer as a model of a few lines does.
+// RunModel applies random operations to the stores that open returns, with and without
+// MaxStoredPerKey, and compares the results with those of a simple model.
 func RunModel(t *testing.T, open Open) {
 	t.Run("model/random operations", func(t *testing.T) {
 		t.Parallel()
@@ -86,7 +87,7 @@ func (x *modelTest) living(key string) []message.Message {
 	return x.m.living(key, x.f.clock.Now(), x.limit)
 }
 
-// append appends a few entries at once, some of which follow the wrong message.
+// append appends a few entries in one call, some of them with a wrong Prev.
 func (x *modelTest) append(rt *rapid.T) {
 	var entries []channel.Entry
 	var want []error
@@ -169,7 +170,7 @@ func (x *modelTest) read(rt *rapid.T) {
 	}
 }
 
-// check compares all that can be seen.
+// check compares all visible state of the store with the model.
 func (x *modelTest) check(rt *rapid.T) {
 	for _, key := range []string{"a", "b", "aa"} {
 		want := x.living(key)

@@ -95,7 +95,7 @@ func rangeOwned(t *testing.T, open Open) {
 	clear(f.all("k")[0].Payload)
 	f.wantSame("after the caller wrote into what it got, Range", f.all("k"), []channel.Entry{e})
 
-	many := f.chain("many", 0, 40, time.Hour) // more than a store may read into one piece of memory
+	many := f.chain("many", 0, 40, time.Hour) // enough to span several read buffers of a store
 	for i := range many {
 		many[i].Payload = bytes.Repeat([]byte{byte(i)}, i)
 	}
@@ -107,7 +107,8 @@ func rangeOwned(t *testing.T, open Open) {
 	f.wantSame("after the caller appended to each payload that it got, these", found, many)
 }
 
-// rangeSimilarKeys has keys that are each other's beginnings, or differ in unusual bytes.
+// rangeSimilarKeys checks that keys are kept apart if they are prefixes of each other or differ in
+// unusual bytes.
 func rangeSimilarKeys(t *testing.T, open Open) {
 	f := start(t, open, 3)
 	keys := []string{"a", "aa", "a ", "a/", "a\u00ff", "a\U0010ffff", "ab", "b", " ", "ä", "m", "r"}
@@ -139,7 +140,7 @@ func infoRecord(t *testing.T, open Open) {
 	}
 }
 
-// infoSince: a reader that resumes below Since cannot be told that it missed nothing.
+// infoSince checks Info.Since, below which a resuming client may have missed messages.
 func infoSince(t *testing.T, open Open) {
 	f := start(t, open, 0)
 	f.clock.step(time.Hour)
@@ -159,7 +160,8 @@ func infoSince(t *testing.T, open Open) {
 	}
 }
 
-// infoOfLongAgo: the 30 days begin when a message comes, also where its mid is one of long ago.
+// infoOfLongAgo checks that a record is kept for 30 days after an append, even if the message has a
+// much older ID.
 func infoOfLongAgo(t *testing.T, open Open) {
 	f := start(t, open, 0)
 	e := f.entry("k", 0, -1, time.Minute)
@@ -177,7 +179,7 @@ func infoOfLongAgo(t *testing.T, open Open) {
 	f.wantExists("k", false)
 }
 
-// infoForgotten: the last mid is known for 30 days, however few of them its messages lived.
+// infoForgotten checks that the last ID is kept for 30 days, even if the messages expire earlier.
 func infoForgotten(t *testing.T, open Open) {
 	f := start(t, open, 0)
 	f.mustAppend(f.chain("k", 0, 1, time.Minute)...)

@@ -128,7 +128,8 @@ func capAtOnce(t *testing.T, open Open) {
 	}
 }
 
-// capMixed: whatever the order of expiry, an expired message never pushes out a living one.
+// capMixed checks that an expired message never displaces an unexpired one, in whatever order the
+// messages expire.
 func capMixed(t *testing.T, open Open) {
 	f := start(t, open, 10)
 	for n := range 300 {
@@ -186,7 +187,7 @@ func keysPages(t *testing.T, open Open) {
 	}
 }
 
-// keysOfPrefix: only keys that begin with a prefix are listed, all of them, whatever characters it has.
+// keysOfPrefix checks that Keys lists exactly the keys with a prefix, whatever characters it has.
 func keysOfPrefix(t *testing.T, open Open) {
 	f := start(t, open, 0)
 	keys := []string{" ", "-", "-}a", "a", "a*b", "ab", "ab1", "ab2", "abc", "ac", "b", "}", "}a", "}a.", "\u00e4", "\u00e4b", "\U0010ffff"}
@@ -203,7 +204,8 @@ func keysOfPrefix(t *testing.T, open Open) {
 	}
 }
 
-// keysDeletedTogether: DeleteKeys deletes as Delete does, and counts the keys that existed.
+// keysDeletedTogether checks that DeleteKeys deletes as Delete does, and counts the keys that
+// existed.
 func keysDeletedTogether(t *testing.T, open Open) {
 	f := start(t, open, 0)
 	var names []string

@@ -9,7 +9,7 @@ import (
 	"gopush/internal/message"
 )
 
-// RunReopen tests that what a store had when it was closed is there when it is opened again.
+// RunReopen tests that a store keeps its data when it is closed and opened again.
 func RunReopen(t *testing.T, open Open) {
 	t.Run("reopen", func(t *testing.T) {
 		t.Parallel()

@@ -32,7 +32,8 @@ func appendAnyPrev(t *testing.T, f *fixture, s channel.Epochs) {
 	f.wantAppend(as("a", 1, anyPrev(f.entry("claimed", 5, -1, time.Hour))), 1)
 }
 
-// batchesAgree checks that the batch operations, if the store has them, answer as the single ones.
+// batchesAgree checks that the batch operations, if the store has them, return the same results as
+// the operations for one key.
 func batchesAgree(t *testing.T, f *fixture, s channel.Epochs) {
 	batches, ok := s.(channel.Batches)
 	if !ok {

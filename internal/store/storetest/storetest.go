@@ -1,11 +1,10 @@
-// Package storetest is what a store promises, as a test that every store runs against the
-// real thing:
+// Package storetest tests the contract of a store. Every store runs it against its real backend:
 //
 //	func TestStore(t *testing.T) {
 //		storetest.Run(t, func(t *testing.T, cfg storetest.Config) storetest.Store { … })
 //	}
 //
-// Each kind of store runs RunModel too, and RunReopen if it outlives its process.
+// Every store should also run RunModel, and RunReopen if its data outlives the process.
 package storetest
 
 import (
@@ -17,25 +16,34 @@ import (
 	"gopush/internal/channel"
 )
 
-// Store is what is tested.
+// Store is the interface that a store must implement to be tested.
 type Store interface {
 	channel.Store
 	channel.Groups
 	channel.Tokens
 	channel.Limits
-	SetMaxStoredPerKey(n int)             // as Config has it, from the next append on
-	SetMaxDevicesPerKey(n int)            // groups of a key and consumers of a group; 0: no limit
-	SetIdempotencyWindow(d time.Duration) // channel.IdempotencyWindow before; of what is stored from now on
+	// SetMaxStoredPerKey changes Config.MaxStoredPerKey, with effect from a key's next append.
+	SetMaxStoredPerKey(n int)
+	// SetMaxDevicesPerKey limits the groups of a key and the consumers of a group; 0 means no
+	// limit.
+	SetMaxDevicesPerKey(n int)
+	// SetIdempotencyWindow sets the window for later appends. It is initially
+	// channel.IdempotencyWindow.
+	SetIdempotencyWindow(d time.Duration)
 }
 
-// Config is what a test asks of the store that it opens.
+// Config contains the settings with which a test opens a store.
 type Config struct {
-	MaxStoredPerKey int              // 0: no limit
-	Now             func() time.Time // the clock of the store
-	Dir             string           // of this test; a store that is closed and opened there again has all that it had
+	// MaxStoredPerKey limits the messages of a key; 0 means no limit. An append drops expired
+	// messages first, then the oldest.
+	MaxStoredPerKey int
+	Now             func() time.Time // Now is the clock that the store must use.
+	// Dir is a directory of this test. A store that is reopened with the same Dir must have all its
+	// data.
+	Dir string
 }
 
-// Open opens an empty store, or the one that is in cfg.Dir. The tests close it.
+// Open opens the store in cfg.Dir, or an empty store if there is none. The tests close it.
 type Open func(t *testing.T, cfg Config) Store
 
 // Run tests that the stores that open returns keep the contract of channel.Store,
@@ -100,7 +108,7 @@ func Run(t *testing.T, open Open) {
 // t0 is when every test begins.
 var t0 = time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)
 
-// clock is a clock that stands still until it is stepped.
+// clock is a fake clock that advances only when step is called.
 type clock struct {
 	mu  sync.Mutex
 	now time.Time

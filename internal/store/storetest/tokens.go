@@ -50,7 +50,8 @@ func tokensSimilarKeys(t *testing.T, open Open) {
 	f.wantTokens("j", map[byte]time.Duration{3: time.Hour})
 }
 
-// tokensRenewed: a renewal keeps the lifetime, also of a token that has expired, touches no other, and makes none.
+// tokensRenewed checks that RenewToken extends a token by its lifetime even if it has expired,
+// changes no other token, and creates none.
 func tokensRenewed(t *testing.T, open Open) {
 	f := start(t, open, 0)
 	f.wantRenewed("k", 1, t0, false)
@@ -75,7 +76,7 @@ func tokensRenewed(t *testing.T, open Open) {
 	f.wantTokens("other", nil)
 }
 
-// tokensRenewedWhileDeleted: whichever comes first, a deleted token stays deleted.
+// tokensRenewedWhileDeleted checks that a token stays deleted if it is renewed concurrently.
 func tokensRenewedWhileDeleted(t *testing.T, open Open) {
 	f := start(t, open, 0)
 	for range 20 {
@@ -109,7 +110,7 @@ func (f *fixture) put(key string, n byte, lifetime time.Duration) {
 	}
 }
 
-// wantTokens checks which of the tokens 0 to 9 key has, by their lifetime.
+// wantTokens checks which of the tokens 0 to 9 are stored for key, and their lifetimes.
 func (f *fixture) wantTokens(key string, want map[byte]time.Duration) {
 	f.t.Helper()
 	has, err := f.s.HasTokens(f.ctx, key)
@@ -152,7 +153,8 @@ func (f *fixture) wantLimit(want int64) {
 	}
 }
 
-// closed: a closed store says so, and does not break.
+// closed checks that the methods of a closed store return ErrUnavailable, and that Close can be
+// called again.
 func closed(t *testing.T, open Open) {
 	f := start(t, open, 0)
 	f.mustAppend(f.entry("k", 0, -1, time.Hour))
