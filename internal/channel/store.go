@@ -87,9 +87,12 @@ func (d *Duplicate) Error() string { return fmt.Sprintf("already stored as %d", 
 // a record for each key; see [Info]. All methods must be safe for concurrent use.
 //
 // A change must be durable when its method returns without an error. A message must not be returned
-// after its Expires time, but the store may remove it later. A method fails with an error that
-// wraps [ErrUnavailable] if the store cannot be reached or is closed. A write whose outcome is not
-// known fails with [ErrUnknown].
+// after its Expires time, but the store may remove it later. If an append takes a key beyond
+// max_stored_per_key messages, the store removes expired messages first, and then the oldest.
+//
+// A method fails with an error that wraps [ErrUnavailable] if the store cannot be reached or is
+// closed. A write whose outcome is not known fails with [ErrUnknown]. Close may be called more than
+// once.
 //
 // A store can implement further interfaces, which are found by type assertion:
 //
