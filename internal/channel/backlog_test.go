@@ -113,8 +113,8 @@ func TestClientIsCurrentUntilAMessageIsStored(t *testing.T) {
 	}
 }
 
-// The hub must not take an old answer of the store for the key's last ID, even if so many other keys
-// were used during the read that it would have forgotten the key.
+// The hub must not take an old answer of the store for the key's last ID, even if so many other
+// keys were used during the read that it would have forgotten the key.
 func TestPushDuringShortResumeIsNotForgotten(t *testing.T) {
 	t.Parallel()
 	store := newBacklogStore()
@@ -132,7 +132,8 @@ func TestPushDuringShortResumeIsNotForgotten(t *testing.T) {
 	}
 }
 
-// A subscriber of a busy key needs one read: it is posted what is stored during the read.
+// A subscriber of a busy key needs only one read, because messages that are stored during the read
+// are posted to it.
 func TestResumeShortOfBusyKey(t *testing.T) {
 	t.Parallel()
 	store := newBacklogStore()

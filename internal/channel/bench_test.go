@@ -10,12 +10,12 @@ import (
 	"gopush/internal/store/memory"
 )
 
-// deaf is a sink that forgets what is posted.
+// deaf is a sink that discards all messages.
 type deaf struct{ sink }
 
 func (*deaf) Post(*channel.Channel, uint32, *message.Message) {}
 
-// One live-only message is pushed to a key with so many subscribers.
+// BenchmarkPublish pushes an unstored message to a key with 0, 1 or 10 subscribers.
 func BenchmarkPublish(b *testing.B) {
 	for _, n := range []int{0, 1, 10} {
 		b.Run(fmt.Sprint(n), func(b *testing.B) {
@@ -28,7 +28,8 @@ func BenchmarkPublish(b *testing.B) {
 	}
 }
 
-// live returns a running hub and what to push to a key of it with n subscribers, to which was pushed before.
+// live returns a running hub and an unstored push to a key with n subscribers. The key is already
+// loaded.
 func live(tb testing.TB, n int) (*channel.Hub, []message.Push) {
 	tb.Helper()
 	h, _ := open(tb, memory.New(memory.Config{}), 0, nil)
@@ -45,7 +46,7 @@ func live(tb testing.TB, n int) (*channel.Hub, []message.Push) {
 	return h, pushes
 }
 
-// A live push costs what is under way of it, and its message if anybody is to get it.
+// An unstored push allocates only its call and, if the key has subscribers, its message.
 func TestALivePushAllocatesLittle(t *testing.T) {
 	for n, most := range map[int]float64{0: 1, 1: 2, 10: 2} {
 		h, pushes := live(t, n)

@@ -5,7 +5,7 @@ import (
 	"testing"
 )
 
-// Only a few channels that nobody uses are kept: those that were used last, if they know what is stored.
+// A bucket keeps only its most recent unused channels, and only if they know their last stored ID.
 func TestFewUnusedChannelsAreKept(t *testing.T) {
 	t.Parallel()
 	b := &bucket{channels: make(map[uint64]*Channel)}

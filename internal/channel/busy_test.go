@@ -8,7 +8,7 @@ import (
 	"gopush/internal/store/memory"
 )
 
-// The busiest keys are found among many that are pushed to once, and their rates are in proportion.
+// The busiest keys are found among many keys with a single push, and their rates are in proportion.
 func TestBusiest(t *testing.T) {
 	t.Parallel()
 	h, _ := open(t, memory.New(memory.Config{}), 1, nil)

@@ -19,17 +19,17 @@ import (
 	"gopush/internal/store/memory"
 )
 
-// sink records what is posted, by channel.
+// sink records the posted messages of each channel.
 type sink struct {
 	id channel.SinkID
 
 	mu     sync.Mutex
 	posted map[*channel.Channel][]message.Message
 	kicked []string
-	after  []int // of kicked, how many messages had been posted
-	gone   bool  // nothing that is posted arrives
+	after  []int // for each entry of kicked, how many messages had been posted
+	gone   bool  // posted messages are discarded
 
-	flushed func() // what Flush does; nil: nothing
+	flushed func() // called by Flush, unless nil
 }
 
 func (s *sink) Post(c *channel.Channel, ref uint32, m *message.Message) {
@@ -150,7 +150,7 @@ func messagesArePostedInMidOrder(t *testing.T, instant bool) {
 	}
 }
 
-// checkChain checks that mids increase and that prev is always the last stored mid.
+// checkChain checks that IDs increase from mid, and that each prev is the last stored ID.
 func checkChain(t *testing.T, got []message.Message, mid int64) {
 	t.Helper()
 	checkChainFrom(t, got, mid, 0)
@@ -205,7 +205,7 @@ func TestAfterAFailureLaterPushesOfTheKeyAreSkipped(t *testing.T) {
 	}
 }
 
-// What a channel knew of mids outlives its subscribers.
+// The high-water mark of a key survives when its last subscriber leaves.
 func TestWhatAnUnusedChannelKnewIsNotForgotten(t *testing.T) {
 	t.Parallel()
 	h, sinks := open(t, memory.New(memory.Config{}), 1, nil)
@@ -234,7 +234,7 @@ func TestSubscribersAreLimited(t *testing.T) {
 	}
 }
 
-// failing is a store whose appends are decided by the test.
+// failing is a store whose Append the test provides.
 type failing struct {
 	*memory.Store
 	append func(ctx context.Context, entries []channel.Entry) []error
@@ -265,7 +265,8 @@ func TestAFailedPushIsNotDelivered(t *testing.T) {
 	}
 }
 
-// A message whose outcome the store did not tell is found later and posted before what comes next.
+// A message with an unknown outcome is later found in the store, and posted before the next
+// message.
 func TestAnUnknownOutcomeIsLookedUp(t *testing.T) {
 	t.Parallel()
 	s := &failing{Store: memory.New(memory.Config{})}
@@ -293,8 +294,9 @@ func TestAnUnknownOutcomeIsLookedUp(t *testing.T) {
 	checkChain(t, got, barrier)
 }
 
-// Skipped is what was not tried: a push that may be stored with the one before it has an unknown outcome, too, or it would be sent again without
-// care.
+// Only a push that was certainly not stored may be reported as skipped, because the caller would
+// repeat it without precautions. A push in the same append as one with an unknown outcome may be
+// stored, too.
 func TestWhatMayBeStoredIsNotSkipped(t *testing.T) {
 	t.Parallel()
 	s := &failing{Store: memory.New(memory.Config{})}
@@ -312,7 +314,8 @@ func TestWhatMayBeStoredIsNotSkipped(t *testing.T) {
 	}
 }
 
-// What the store answered for is used again; what it did not is left to it.
+// The hub does not reuse the entries of an append with an unknown outcome, because the store may
+// still read them.
 func TestEntriesOfAnUnknownOutcomeAreTheStores(t *testing.T) {
 	t.Parallel()
 	s := &failing{Store: memory.New(memory.Config{})}
@@ -325,7 +328,7 @@ func TestEntriesOfAnUnknownOutcomeAreTheStores(t *testing.T) {
 		return s.Store.Append(ctx, e)
 	}
 	h, _ := open(t, s, 1, nil)
-	for i := range 10 { // of which each appender gets some
+	for i := range 10 { // enough pushes to reach every appender
 		publish(t, h, push("k", fmt.Sprint(i), time.Minute))
 	}
 	if diff := cmp.Diff(was, kept); diff != "" {
@@ -333,8 +336,8 @@ func TestEntriesOfAnUnknownOutcomeAreTheStores(t *testing.T) {
 	}
 }
 
-// Two hubs on one store both believe that they own a key: every message of both is posted by
-// both, in one order.
+// Two hubs on one store both act as the owner of a key. Each posts the messages of both, in the
+// same order.
 func TestTwoOwnersAreFenced(t *testing.T) {
 	t.Parallel()
 	for name, exclusively := range map[string]bool{"by their owners": false, "by their last messages": true} {
@@ -374,7 +377,7 @@ func testTwoOwners(t *testing.T, exclusively bool) {
 		})
 	}
 	wg.Wait()
-	for i, h := range hubs { // what the other one wrote last is seen with the next push
+	for i, h := range hubs { // A hub finds the other hub's last messages at its next push.
 		if r := publish(t, h, push("k", "end", time.Minute))[0]; r.Err != nil {
 			t.Fatal(r.Err)
 		}
@@ -420,7 +423,7 @@ func TestAStalledStoreHoldsALivePushForStoreTimeoutAtMost(t *testing.T) {
 	})
 }
 
-// No mid is ever passed again: not after a crash, not with a clock that went back.
+// IDs keep increasing after a crash, even if the clock has gone back.
 func TestMidsGrowOverRestartsAndClockSteps(t *testing.T) {
 	t.Parallel()
 	s := memory.New(memory.Config{})
@@ -432,7 +435,7 @@ func TestMidsGrowOverRestartsAndClockSteps(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		// Live only, so that the store has no record of them.
+		// The messages are unstored, so that the store has no record of them.
 		for range 10 {
 			r := publish(t, h, push("k", "live", 0))[0]
 			if r.Err != nil || r.Mid <= last {
@@ -443,7 +446,7 @@ func TestMidsGrowOverRestartsAndClockSteps(t *testing.T) {
 	}
 }
 
-// However long nothing was pushed, a mid is not before the moment of its push.
+// An ID is not older than its push, however long the node has been idle.
 func TestMidsKeepUpWithTheClock(t *testing.T) {
 	t.Parallel()
 	var mu sync.Mutex
@@ -535,7 +538,7 @@ func TestResumeTellsGaps(t *testing.T) {
 	}
 }
 
-// counted counts the messages that are looked for.
+// counted counts the calls of Range.
 type counted struct {
 	*memory.Store
 	ranges int
@@ -546,7 +549,7 @@ func (s *counted) Range(ctx context.Context, key string, from, to int64, reverse
 	return s.Store.Range(ctx, key, from, to, reverse, limit, maxBytes)
 }
 
-// Most devices that come back have missed nothing: they cost one look at the key's record.
+// Most clients that resume have missed nothing. They cost only a read of the key's record.
 func TestWhoMissedNothingReadsNoMessages(t *testing.T) {
 	t.Parallel()
 	s := &counted{Store: memory.New(memory.Config{})}
@@ -579,8 +582,8 @@ func TestKickReachesEverySink(t *testing.T) {
 	}
 }
 
-// A message whose outcome the store did not tell can be seen for a while and be lost when
-// the store has recovered. Its key goes on from what there is.
+// A message with an unknown outcome can be visible for a while, and be lost when the store
+// recovers. The key then continues from the last message that is left.
 func TestAStoreMayLoseWhatItDidNotAcknowledge(t *testing.T) {
 	t.Parallel()
 	s := &losing{failing: failing{Store: memory.New(memory.Config{})}}
@@ -591,7 +594,7 @@ func TestAStoreMayLoseWhatItDidNotAcknowledge(t *testing.T) {
 	s.append = func(_ context.Context, e []channel.Entry) []error {
 		s.seen = []message.Message{e[0].Message}
 		s.append = func(_ context.Context, e []channel.Entry) []error {
-			s.seen = nil // what was seen is gone
+			s.seen = nil // the visible message is lost
 			s.append = s.Store.Append
 			return all(e, channel.ErrUnavailable)
 		}

@@ -15,7 +15,8 @@ import (
 	"gopush/internal/store/memory"
 )
 
-// leaving is a store that stores an append, does not say so, and is away from then on until it is back.
+// leaving is a store that stores the message "unknown", reports an unknown outcome, and is then
+// unreachable until away is cleared.
 type leaving struct {
 	*memory.Store
 	away atomic.Bool
@@ -54,8 +55,9 @@ func (s *leaving) Range(ctx context.Context, key string, from, to int64, reverse
 	return s.Store.Range(ctx, key, from, to, reverse, limit, maxBytes)
 }
 
-// While the store is away live-only messages go on, with mids below that of a message of which nobody knows whether it is stored: if it is,
-// it comes after them. Above it nobody would ever see it who has seen them, though who pushes it again is told that it is stored.
+// While the store is unreachable, unstored messages continue with IDs below that of the message in
+// doubt. If that message was stored, it is emitted after them. With higher IDs they would hide it
+// from subscribers, although a retry of its push would report it as stored.
 func TestLiveMessagesLeaveRoomForTheUnknownOne(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -94,7 +96,7 @@ func TestLiveMessagesLeaveRoomForTheUnknownOne(t *testing.T) {
 	})
 }
 
-// Where there is no room for a live-only message it fails: it may be absent, but hides nothing.
+// If no ID is left below the message in doubt, an unstored push fails instead of hiding it.
 func TestALiveMessageFailsRatherThanHideTheUnknownOne(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -102,7 +104,8 @@ func TestALiveMessageFailsRatherThanHideTheUnknownOne(t *testing.T) {
 		h, sinks := open(t, s, 1, nil)
 		c, _, _ := subscribe(t, h, sinks[0], "k", 1)
 		publish(t, h, push("k", "first", time.Minute))
-		publish(t, h, push("k", "unknown", time.Minute)) // at the same time: its mid is the next one
+		// the clock stands still, so this gets the very next ID
+		publish(t, h, push("k", "unknown", time.Minute))
 		if r := publish(t, h, push("k", "live", 0))[0]; !errors.Is(r.Err, channel.ErrUnavailable) {
 			t.Errorf("a live-only push for which there is no room: %+v, want ErrUnavailable", r)
 		}
@@ -119,7 +122,7 @@ func TestALiveMessageFailsRatherThanHideTheUnknownOne(t *testing.T) {
 	})
 }
 
-// A message of unknown outcome reaches who listens also when nothing is pushed after it.
+// A message with an unknown outcome reaches the subscribers even if no push follows it.
 func TestTheUnknownOneComesThoughNothingFollows(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -140,7 +143,7 @@ func TestTheUnknownOneComesThoughNothingFollows(t *testing.T) {
 	})
 }
 
-// stalling is a store that may be read while an append waits, whatever becomes of its context.
+// stalling is a store whose appends block regardless of their context, while reads still work.
 type stalling struct {
 	*memory.Store
 	goOn chan struct{}
@@ -151,14 +154,14 @@ func (s *stalling) Append(ctx context.Context, e []channel.Entry) []error {
 	return s.Store.Append(context.WithoutCancel(ctx), e)
 }
 
-// exclusive is a store that no other process has: nobody asks who owns a key.
+// exclusive is a store that is not shared: it hides the methods of channel.Epochs.
 type exclusive struct {
 	channel.Store
 	channel.Limits
 }
 
-// What an append was given up for may be stored as long as that has not come back: that it is not there yet tells nothing, and live-only messages go on
-// leaving room for it.
+// An abandoned append may still succeed until its call returns. Until then, the absence of its
+// message proves nothing, and unstored messages keep getting lower IDs.
 func TestLiveMessagesLeaveRoomForWhatIsStillBeingStored(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -178,7 +181,7 @@ func TestLiveMessagesLeaveRoomForWhatIsStillBeingStored(t *testing.T) {
 				t.Errorf("live-only push while an append is under way: %v", r.Err)
 			}
 		}
-		s.goOn <- struct{}{} // it is stored after all
+		s.goOn <- struct{}{} // the append succeeds after all
 		synctest.Wait()
 		if r := publish(t, h, push("k", "live again", 0))[0]; r.Err != nil {
 			t.Errorf("live-only push when it has come back: %v", r.Err)

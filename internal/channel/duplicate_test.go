@@ -17,12 +17,13 @@ import (
 	"gopush/internal/store/memory"
 )
 
-// idem is a stored push with an idempotency key.
+// idem returns a stored push with an idempotency key.
 func idem(idemKey, key, payload string) message.Push {
 	return message.Push{Key: key, Payload: []byte(payload), Expire: time.Minute, IdemKey: []byte(idemKey)}
 }
 
-// told says what receipts say: the number of a message among firsts, with "again" for a duplicate.
+// told formats receipts. Each becomes its error, or the index of its ID in firsts, followed by
+// "again" for a duplicate.
 func told(receipts []message.Receipt, firsts ...int64) string {
 	var all []string
 	for _, r := range receipts {
@@ -69,7 +70,8 @@ func TestARepeatedPushIsAnsweredWithTheFirstMid(t *testing.T) {
 	}
 }
 
-// What stands behind a duplicate in its call, or its append, follows what is stored: in order, live-only messages too.
+// The pushes that follow a duplicate in a call, including unstored ones, are emitted in order and
+// with the right prev.
 func TestPushesAfterADuplicateAreStored(t *testing.T) {
 	t.Parallel()
 	h, sinks := open(t, memory.New(memory.Config{}), 1, nil)
@@ -113,10 +115,10 @@ func TestIdempotencyKeysThatAreRefused(t *testing.T) {
 	}
 }
 
-// forgetful stores and, when it is told to, does not say so.
+// forgetful is a store that can report an unknown outcome for an append that succeeded.
 type forgetful struct {
 	*memory.Store
-	mute chan bool // has room; what is in it is one append
+	mute chan bool // buffered; each value makes one append report ErrUnknown
 }
 
 func (s *forgetful) Append(ctx context.Context, entries []channel.Entry) []error {
@@ -146,7 +148,8 @@ func TestAPushOfUnknownOutcomeIsRepeated(t *testing.T) {
 	checkChain(t, got, barrier)
 }
 
-// A push that another owner stored, of which this node has not heard, is released before it is answered here.
+// If a duplicate's original was stored by another owner and is new to this node, the node emits it
+// before it acknowledges the push.
 func TestAPushThatAnotherOwnerStoredIsReleased(t *testing.T) {
 	t.Parallel()
 	s := memory.New(memory.Config{})
@@ -201,7 +204,8 @@ func TestConcurrentPushesWithOneKeyAreStoredOnce(t *testing.T) {
 	}
 }
 
-// unsteady fails at random: before it stores, after it, or for those entries that it says.
+// unsteady is a store whose appends fail at random: before storing, after storing, or for some
+// keys.
 type unsteady struct{ *memory.Store }
 
 func (s unsteady) Append(ctx context.Context, entries []channel.Entry) []error {
@@ -213,7 +217,7 @@ func (s unsteady) Append(ctx context.Context, entries []channel.Entry) []error {
 	case 2:
 		s.Store.Append(ctx, entries)
 		return slices.Repeat([]error{channel.ErrUnknown}, len(entries))
-	case 3: // some keys
+	case 3: // unknown outcome for some keys
 		var lost [3]bool
 		for i := range lost {
 			lost[i] = rand.IntN(2) == 0
@@ -229,8 +233,9 @@ func (s unsteady) Append(ctx context.Context, entries []channel.Entry) []error {
 	return s.Store.Append(ctx, entries)
 }
 
-// TestEachPushIsStoredOnce: whoever pushes until it is acknowledged, through whatever owner, over a store that fails and forgets,
-// finds each message stored exactly once, in the order of its pushes; subscribers are posted what they should be.
+// Clients retry their pushes at random owners until they are acknowledged, while the store fails at
+// random. Each message is stored exactly once, in the order of its client's pushes. Subscribers get
+// no duplicated or reordered messages.
 func TestEachPushIsStoredOnce(t *testing.T) {
 	t.Parallel()
 	s := unsteady{memory.New(memory.Config{})}
@@ -249,7 +254,7 @@ func TestEachPushIsStoredOnce(t *testing.T) {
 			channels[i][key], barriers[i][key] = c, barrier
 		}
 	}
-	pushed := make([]map[string]int, pushers) // by pusher, messages by key
+	pushed := make([]map[string]int, pushers) // number of messages, by pusher and key
 	var wg sync.WaitGroup
 	for p := range pushed {
 		pushed[p] = map[string]int{}
@@ -282,7 +287,8 @@ func TestEachPushIsStoredOnce(t *testing.T) {
 	}
 }
 
-// pushUntilAcknowledged pushes a call of some messages to some keys.
+// pushUntilAcknowledged pushes a few messages to random keys, and retries until all are
+// acknowledged.
 func pushUntilAcknowledged(t *testing.T, hubs []*channel.Hub, pusher, call int, keys []string, pushed map[string]int) {
 	var pushes []message.Push
 	for i := range 1 + rand.IntN(4) {
@@ -302,7 +308,7 @@ func pushUntilAcknowledged(t *testing.T, hubs []*channel.Hub, pusher, call int, 
 				t.Errorf("receipt %+v", r)
 			}
 		}
-		if rand.IntN(3) > 0 { // the answer is lost, now and then
+		if rand.IntN(3) > 0 { // otherwise the receipts count as lost, and all pushes are repeated
 			pushes = left
 		}
 		if tries > 1000 {
@@ -333,7 +339,7 @@ func checkStoredOnce(t *testing.T, key string, found []message.Message, pushers 
 	}
 }
 
-// checkPosted checks that no message was posted twice, nor below one that was.
+// checkPosted checks that no message was duplicated or reordered.
 func checkPosted(t *testing.T, got []message.Message) {
 	t.Helper()
 	seen := map[string]bool{}

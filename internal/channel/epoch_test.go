@@ -16,15 +16,15 @@ import (
 	"gopush/internal/store/memory"
 )
 
-// picky is a store that several hubs have, and that fails at some of its methods. It counts calls.
+// picky is a shared store whose methods can be made to fail. It counts calls.
 type picky struct {
 	*memory.Store
 	unread  atomic.Bool // Range fails
-	blank   atomic.Bool // Info does
-	unknown atomic.Bool // Append stores nothing, and does not say so
-	refuse  atomic.Bool // Own does
+	blank   atomic.Bool // Info fails
+	unknown atomic.Bool // Append stores nothing and returns ErrUnknown
+	refuse  atomic.Bool // Own returns *Owned
 	stuck   atomic.Bool // SetLimitIn waits until its context ends
-	away    atomic.Bool // all but Append fails
+	away    atomic.Bool // all calls but Append fail
 
 	infos, owns, begun, appends, limits atomic.Int64
 }
@@ -85,7 +85,7 @@ func (s *picky) SetLimitIn(ctx context.Context, epoch int64, node string, limit 
 
 func newPicky() *picky { return &picky{Store: memory.New(memory.Config{})} }
 
-// owner opens a hub that believes that it owns all keys.
+// owner opens a hub that acts as the owner of all keys.
 func owner(t *testing.T, store channel.Store, name string) (*channel.Hub, *sink) {
 	t.Helper()
 	h, sinks := open(t, store, 1, func(c *channel.Config) {
@@ -94,15 +94,16 @@ func owner(t *testing.T, store channel.Store, name string) (*channel.Hub, *sink)
 	return h, sinks[0]
 }
 
-// ahead is a push that asks for a mid that is ahead of the clock.
+// ahead returns a push that asks for an ID ahead of the clock.
 func ahead(key, payload string, by time.Duration) message.Push {
 	p, mid := push(key, payload, time.Hour), message.MidAt(time.Now().Add(by))
 	p.Mids = message.Span{First: mid, Last: mid + 1000}
 	return p
 }
 
-// A node that has a key again, and of which nobody knows whether its last push was stored, leaves no room below that for live-only messages as long as what
-// another node stored meanwhile cannot be read.
+// A node regains a key for which its last append is in doubt. As long as it cannot read what
+// another node stored in the meantime, its unstored messages must not hide that message, even
+// though there are free IDs below the one in doubt.
 func TestALivePushPassesNothingThatCannotBeRead(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -137,7 +138,8 @@ func TestALivePushPassesNothingThatCannotBeRead(t *testing.T) {
 	})
 }
 
-// What another node stored, and could not be read when this one took the key over, comes though nothing is pushed any more.
+// If a new owner cannot read the previous owner's messages at first, it emits them later, even
+// without another push.
 func TestWhatANewOwnerCouldNotReadComesLater(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -159,7 +161,7 @@ func TestWhatANewOwnerCouldNotReadComesLater(t *testing.T) {
 	})
 }
 
-// What the store says of a key when it is owned is not asked for again.
+// The result of a claim also loads the key, so Info is not called.
 func TestAKeyIsOwnedAndLoadedInOneCall(t *testing.T) {
 	t.Parallel()
 	s := newPicky()
@@ -173,7 +175,7 @@ func TestAKeyIsOwnedAndLoadedInOneCall(t *testing.T) {
 	}
 }
 
-// A key that another node has again and again is refused in time, and the store is not asked without pause.
+// If every claim of a key is refused, the push fails in time, and the node pauses between attempts.
 func TestAKeyThatCannotBeOwned(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -191,7 +193,7 @@ func TestAKeyThatCannotBeOwned(t *testing.T) {
 	})
 }
 
-// Nothing fails since the node goes from one epoch to the next at that moment: for want of a limit, it would seem.
+// Pushes wait while the node changes epochs. They must not fail as if the ID limit were exhausted.
 func TestPushesWaitForTheNextEpoch(t *testing.T) {
 	t.Parallel()
 	s := newPicky()
@@ -205,7 +207,7 @@ func TestPushesWaitForTheNextEpoch(t *testing.T) {
 	}
 	publish(t, a, pushes...)
 	publish(t, a, push("x", "1", time.Hour))
-	publish(t, b, push("x", "2", time.Hour)) // in the next epoch
+	publish(t, b, push("x", "2", time.Hour)) // begins the next epoch
 
 	var running sync.WaitGroup
 	answered := make(chan message.Receipt, len(pushes)+2)
@@ -213,7 +215,7 @@ func TestPushesWaitForTheNextEpoch(t *testing.T) {
 		running.Go(func() { answered <- a.Publish(t.Context(), []message.Push{p})[0] })
 	}
 	sink.mu.Lock()
-	start(push("held", "live", 0)) // with the lock of its bucket
+	start(push("held", "live", 0)) // blocks in Post with its bucket locked
 	limits := s.limits.Load()
 	start(push("x", "3", time.Hour))
 	for s.limits.Load() == limits {
@@ -223,7 +225,7 @@ func TestPushesWaitForTheNextEpoch(t *testing.T) {
 		start(p)
 	}
 	for range 10 {
-		time.Sleep(10 * time.Millisecond) // pushes that fail have time to
+		time.Sleep(10 * time.Millisecond) // give the pushes time to fail
 		select {
 		case r := <-answered:
 			if r.Err != nil {
@@ -242,7 +244,7 @@ func TestPushesWaitForTheNextEpoch(t *testing.T) {
 	}
 }
 
-// A limit that the store does not answer for while it is renewed in the background holds up no push for longer than two timeouts.
+// A background renewal of the ID limit that hangs delays a push by at most twice the store timeout.
 func TestARenewalThatHangsHoldsUpNobody(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -251,7 +253,7 @@ func TestARenewalThatHangsHoldsUpNobody(t *testing.T) {
 		publish(t, a, push("k", "", time.Hour))
 		time.Sleep(1200 * time.Millisecond)
 		s.stuck.Store(true)
-		publish(t, a, push("k", "", time.Hour)) // has the limit renewed
+		publish(t, a, push("k", "", time.Hour)) // triggers a renewal
 		synctest.Wait()
 		time.Sleep(5 * time.Second)
 		answered := make(chan message.Receipt, 1)
@@ -271,7 +273,7 @@ func TestARenewalThatHangsHoldsUpNobody(t *testing.T) {
 	})
 }
 
-// However a push comes to be live only, its mid is not above the limit.
+// An unstored message stays within the ID limit even if its ID is chosen below an append in doubt.
 func TestALivePushBelowTheUnknownOneStaysBelowTheLimit(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -291,7 +293,7 @@ func TestALivePushBelowTheUnknownOneStaysBelowTheLimit(t *testing.T) {
 	})
 }
 
-// limitless is leaving, and away for mid limits, too.
+// limitless is like leaving, but also refuses to set ID limits while it is unreachable.
 type limitless struct{ *leaving }
 
 func (s limitless) SetLimitIn(ctx context.Context, epoch int64, node string, limit int64) (channel.Epoch, error) {

@@ -15,11 +15,11 @@ import (
 	"gopush/internal/store/memory"
 )
 
-// evicting is a store that forgets keys with all that it knows of them, as a Redis does that is full. It does so at once with a message "in doubt", which it has
-// stored, and does not say so.
+// evicting is a store that loses keys together with their records, as a full Redis does. It stores
+// the message "in doubt", evicts it at once, and reports an unknown outcome.
 type evicting struct {
 	*memory.Store
-	upto atomic.Int64 // mid: what was stored up to it is gone
+	upto atomic.Int64 // messages up to this ID are evicted
 }
 
 func (s *evicting) Append(ctx context.Context, entries []channel.Entry) []error {
@@ -30,7 +30,7 @@ func (s *evicting) Append(ctx context.Context, entries []channel.Entry) []error 
 		case last > 0 && e.Prev == 0:
 			e.Prev = last
 		case last > 0 && e.Prev == last:
-			e.Prev = 0 // which is not its last
+			e.Prev = 0 // provoke ErrOrder: the evicted ID is no longer the last
 		}
 	}
 	results := s.Store.Append(ctx, entries)
@@ -41,7 +41,7 @@ func (s *evicting) Append(ctx context.Context, entries []channel.Entry) []error 
 	return results
 }
 
-// hidden returns the last mid of a key that was evicted, else 0.
+// hidden returns the real last ID of key if the key was evicted, and otherwise 0.
 func (s *evicting) hidden(ctx context.Context, key string) int64 {
 	info, _ := s.Store.Info(ctx, key)
 	if info.Last > s.upto.Load() {
@@ -70,7 +70,7 @@ func (s *evicting) Own(ctx context.Context, key string, owner channel.Owner) (ch
 	return s.left(info), err
 }
 
-// left returns what is known of a key of which the store knew info.
+// left returns what remains of info after the eviction.
 func (s *evicting) left(info channel.Info) channel.Info {
 	if info.Last <= s.upto.Load() {
 		info = channel.Info{Since: info.Since}
@@ -79,8 +79,9 @@ func (s *evicting) left(info channel.Info) channel.Info {
 	return info
 }
 
-// The owner of a key dies, and the store forgets what that stored last before the next owner has read it. A subscriber there, or at a node that follows it, was
-// connected all the time.
+// The owner of a key crashes, and the store evicts its last message before the next owner has read
+// it. A subscriber at the next owner or at a relay must be disconnected, so that it learns of the
+// gap.
 func TestSubscribersAreToldOfWhatTheStoreForgotBeforeTheNextOwnerReadIt(t *testing.T) {
 	t.Parallel()
 	for _, at := range []string{"owner", "relay"} {
@@ -108,7 +109,7 @@ func TestSubscribersAreToldOfWhatTheStoreForgotBeforeTheNextOwnerReadIt(t *testi
 	}
 }
 
-// A message whose outcome the store did not tell was stored, and is forgotten before it is read.
+// A message with an unknown outcome was stored, but is evicted before the hub reads it.
 func TestSubscribersAreToldOfWhatWasInDoubtAndIsForgotten(t *testing.T) {
 	t.Parallel()
 	h, sinks := open(t, &evicting{Store: memory.New(memory.Config{})}, 1, nil)
@@ -128,7 +129,7 @@ func TestSubscribersAreToldOfWhatWasInDoubtAndIsForgotten(t *testing.T) {
 	sinks[0].wantClosedAfter(t, 1)
 }
 
-// wantOpen wants no subscribers to have been closed.
+// wantOpen checks that no subscriber was disconnected.
 func (s *sink) wantOpen(t *testing.T) {
 	t.Helper()
 	s.mu.Lock()
@@ -138,7 +139,7 @@ func (s *sink) wantOpen(t *testing.T) {
 	}
 }
 
-// fedMember returns nodes a and b on one store: b has a subscriber of key "k", whose messages it gets from a.
+// fedMember returns two nodes on one store. a owns the key "k", and b relays it to a subscriber.
 func fedMember(t *testing.T) (store *evicting, a, b *member, c *channel.Channel) {
 	t.Helper()
 	store = &evicting{Store: memory.New(memory.Config{})}
@@ -149,7 +150,8 @@ func fedMember(t *testing.T) (store *evicting, a, b *member, c *channel.Channel)
 	return store, a, b, b.subscribe(t, "k")
 }
 
-// While a node gives a key its messages, others that are fed them miss nothing, and neither do its own subscribers.
+// While one node keeps ordering a key, an eviction does not disconnect its subscribers or those of
+// its relays, because they have missed nothing.
 func TestSubscribersStayThoughTheStoreForgetsWhatTheyHave(t *testing.T) {
 	t.Parallel()
 	store, a, b, c := fedMember(t)
@@ -160,13 +162,13 @@ func TestSubscribersStayThoughTheStoreForgetsWhatTheyHave(t *testing.T) {
 			t.Fatal(r.Err)
 		}
 		b.sees(t, c, i+1)
-		store.upto.Store(r.Mid + 1) // this much later
+		store.upto.Store(r.Mid + 1) // the eviction happens just after the push
 	}
 	a.sink.wantOpen(t)
 	b.sink.wantOpen(t)
 }
 
-// A key that was never stored to looks like one that was forgotten.
+// A key that never had a stored message looks like an evicted one, but its subscribers stay.
 func TestSubscribersOfAKeyWithoutMessagesStay(t *testing.T) {
 	t.Parallel()
 	store, a, b, c := fedMember(t)
@@ -182,7 +184,7 @@ func TestSubscribersOfAKeyWithoutMessagesStay(t *testing.T) {
 	b.sink.wantOpen(t)
 }
 
-// A store forgets a key a month after its last message. That is no loss.
+// A store drops the record of a key a month after its last message. That does not count as a loss.
 func TestSubscribersStayWhenAKeyIsOldEnoughToBeForgotten(t *testing.T) {
 	t.Parallel()
 	for _, test := range []struct {

@@ -8,13 +8,15 @@ import (
 	"gopush/internal/store/memory"
 )
 
-// What a node has pushed is not taken for a mid that nobody can have, also while its mids are ahead of the clock after a restart.
+// Furthest is not below any ID that the node has assigned, even while its IDs are ahead of the
+// clock after a restart.
 func TestWhatIsPushedIsNotBeyond(t *testing.T) {
 	t.Parallel()
 	clock, store := newClock(), memory.New(memory.Config{})
 	before, _ := open(t, store, 1, clock.set)
 	publish(t, before, push("k", "before", 0))
-	h, sinks := open(t, store, 1, func(c *channel.Config) { clock.set(c) }) // its floor is the limit of the one before
+	// The floor of this hub is the limit of the first one.
+	h, sinks := open(t, store, 1, func(c *channel.Config) { clock.set(c) })
 	subscribe(t, h, sinks[0], "k", 1)
 	for i := range 100 {
 		r := publish(t, h, push("k", "x", 0))[0]

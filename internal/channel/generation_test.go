@@ -12,7 +12,8 @@ import (
 	"gopush/internal/message"
 )
 
-// tardy is a store that several hubs have, of which an append of "late" has no outcome, and is carried out when it is told to.
+// tardy is a shared store that returns ErrUnknown for an append of the message "late", and applies
+// that append only when land is called.
 type tardy struct {
 	*picky
 	kept atomic.Pointer[[]channel.Entry]
@@ -28,7 +29,7 @@ func (s *tardy) Append(ctx context.Context, entries []channel.Entry) []error {
 
 func (s *tardy) land(t *testing.T) error { return s.picky.Append(t.Context(), *s.kept.Load())[0] }
 
-// giveUp has hub a push a message to k of which nobody comes to know whether it is stored.
+// giveUp pushes a message to k whose outcome is unknown.
 func giveUp(t *testing.T, a *channel.Hub, expire time.Duration) {
 	t.Helper()
 	if r := publish(t, a, push("k", "late", expire))[0]; !errors.Is(r.Err, channel.ErrUnknown) {
@@ -36,7 +37,8 @@ func giveUp(t *testing.T, a *channel.Hub, expire time.Duration) {
 	}
 }
 
-// liveAboveLate checks that a live-only message goes out, and that the store does not carry out any more what was given up before.
+// liveAboveLate checks that an unstored push succeeds, and that the store then refuses the
+// abandoned append.
 func liveAboveLate(t *testing.T, a *channel.Hub, s *tardy) {
 	t.Helper()
 	if r := publish(t, a, push("k", "live", 0))[0]; r.Err != nil {
@@ -47,8 +49,9 @@ func liveAboveLate(t *testing.T, a *channel.Hub, s *tardy) {
 	}
 }
 
-// An append that was given up, and that the store carries out when its key was found without it, hides nothing: neither where somebody listens all the
-// time, nor where the key is forgotten meanwhile.
+// Once the hub has read a key and not found an abandoned append, that append can no longer be
+// stored below later messages. This holds with a constant subscriber, and also if the channel is
+// forgotten in between.
 func TestAnAppendThatIsCarriedOutLate(t *testing.T) {
 	t.Parallel()
 	for name, listens := range map[string]bool{"heard": true, "forgotten": false} {
@@ -81,7 +84,8 @@ func TestAnAppendThatIsCarriedOutLate(t *testing.T) {
 	}
 }
 
-// While the store is away a key that is in doubt stays the node's: live-only messages go on below the doubt.
+// While the store is unreachable, a key with an append in doubt stays claimed, and unstored
+// messages continue with lower IDs.
 func TestAKeyInDoubtStaysOwnedWhileTheStoreIsAway(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -109,7 +113,7 @@ func TestAKeyInDoubtStaysOwnedWhileTheStoreIsAway(t *testing.T) {
 	})
 }
 
-// A channel that stays for a while though nobody uses it, and is to ask the store again, has not forgotten what was given up.
+// An unused channel that is reset must still lock out its abandoned append.
 func TestDoubtOutlivesTheUseOfAKey(t *testing.T) {
 	t.Parallel()
 	for name, change := range map[string]func(*channel.Hub){
@@ -137,7 +141,8 @@ func TestDoubtOutlivesTheUseOfAKey(t *testing.T) {
 	}
 }
 
-// A node that comes to own a key again, of which it gave up an append before, owns it anew, though nobody pushed to it meanwhile.
+// A node that regains a key for which it abandoned an append claims the key again, even if nobody
+// pushed to it in the meantime.
 func TestDoubtOutlivesAnotherOwner(t *testing.T) {
 	t.Parallel()
 	for name, heard := range map[string]bool{"heard": true, "unheard": false} {
@@ -172,7 +177,7 @@ func TestDoubtOutlivesAnotherOwner(t *testing.T) {
 	}
 }
 
-// partly is tardy, and of key k nothing is to be had while it is gone, though of others all is.
+// partly is like tardy, but Own and Info fail for the key k while gone is set.
 type partly struct {
 	*tardy
 	gone atomic.Bool
@@ -192,7 +197,8 @@ func (s *partly) Info(ctx context.Context, key string) (channel.Info, error) {
 	return s.tardy.Info(ctx, key)
 }
 
-// While one of many servers of the store is away the live-only messages of its keys go on, though the other servers do all that is asked of them.
+// While one server of a sharded store is unreachable, the unstored messages of its keys continue,
+// and successful calls to the other servers do not disturb them.
 func TestAPartOfTheStoreIsAway(t *testing.T) {
 	t.Parallel()
 	for name, pushes := range map[string][]message.Push{
@@ -239,7 +245,7 @@ func alone(t *testing.T, store channel.Store) (*channel.Hub, *sink) {
 	return h, sinks[0]
 }
 
-// A node that shares its store with nobody is not to be overtaken by what it gave up either, nor by what an earlier process of it did.
+// A single node also locks out abandoned appends, both its own and those of its previous process.
 func TestANodeAloneIsNotOvertaken(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -271,7 +277,8 @@ func TestANodeAloneIsNotOvertaken(t *testing.T) {
 	})
 }
 
-// A node that shares its store with nobody delivers live-only messages of any key while that is away, unless it gave up something that may still be stored.
+// While its store is unreachable, a single node delivers unstored messages even for unclaimed keys,
+// unless an abandoned append may still arrive.
 func TestANodeAloneWithoutItsStore(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -307,7 +314,9 @@ func TestANodeAloneWithoutItsStore(t *testing.T) {
 	})
 }
 
-// What was given up, is stored after all, and has expired when the store is read: it counts as stored though the rest cannot be read at once.
+// An abandoned append is stored after all, but its message expires before the hub reads it, and
+// Info fails for a while. Later messages must still have it as their prev, and the subscribers are
+// disconnected.
 func TestAnExpiredMessageInDoubt(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -344,7 +353,8 @@ func TestAnExpiredMessageInDoubt(t *testing.T) {
 	})
 }
 
-// landsLate has the store carry out what was given up, and come back, and wants the subscriber of c to have been posted want in the end.
+// landsLate applies the abandoned append, makes the store reachable again, and checks that the
+// subscriber of c has then been posted want.
 func (s *tardy) landsLate(t *testing.T, sink *sink, c *channel.Channel, want string) {
 	t.Helper()
 	if err := s.land(t); err != nil {
@@ -357,7 +367,8 @@ func (s *tardy) landsLate(t *testing.T, sink *sink, c *channel.Channel, want str
 	}
 }
 
-// The doubt about an append is not that about an earlier one, which ended as a later message was stored.
+// A second append in doubt is tracked independently of an earlier one that a later stored message
+// has settled.
 func TestASecondDoubt(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -366,7 +377,7 @@ func TestASecondDoubt(t *testing.T) {
 		c, _, _ := subscribe(t, a, sink, "k", 1)
 		publish(t, a, push("k", "1", time.Hour))
 		giveUp(t, a, time.Hour)
-		s.away.Store(true) // but for Append
+		s.away.Store(true) // Append still works
 		time.Sleep(100 * time.Millisecond)
 		if r := publish(t, a, push("k", "2", time.Hour))[0]; r.Err != nil {
 			t.Fatal(r.Err)
@@ -381,7 +392,8 @@ func TestASecondDoubt(t *testing.T) {
 	})
 }
 
-// A live-only message behind a push that was stored before leaves room for what is in doubt: nothing was stored in the place of that.
+// A duplicate does not settle an append in doubt, because it stores nothing. An unstored message
+// that follows it must still get a lower ID.
 func TestADoubtOutlivesADuplicate(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -391,7 +403,7 @@ func TestADoubtOutlivesADuplicate(t *testing.T) {
 		publish(t, a, idem("once", "k", "1"))
 		time.Sleep(100 * time.Millisecond)
 		giveUp(t, a, time.Hour)
-		s.away.Store(true) // but for Append
+		s.away.Store(true) // Append still works
 		if r := publish(t, a, idem("once", "k", "1"), push("k", "live", 0)); !r[0].Duplicate || r[1].Err != nil {
 			t.Errorf("a push again and a live-only one: %+v", r)
 		}

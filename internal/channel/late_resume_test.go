@@ -13,7 +13,8 @@ import (
 	"gopush/internal/store/memory"
 )
 
-// halting is tardy, of which the next Own waits before it is carried out, and the next Info with its answer, for a gate that is set.
+// halting is like tardy, with gates. If a gate is set, the next Own blocks before it runs, or the
+// next Info blocks before it returns, until the gate is closed.
 type halting struct {
 	*tardy
 	own, info atomic.Pointer[chan struct{}]
@@ -35,7 +36,8 @@ func (s *halting) Info(ctx context.Context, key string) (channel.Info, error) {
 	return s.tardy.Info(ctx, key)
 }
 
-// startsAgain returns a node alone whose last process stored a message of k, whose mid is first, and then gave one up.
+// startsAgain returns a restarted single node. Its previous process stored a message of k with the
+// ID first, and then abandoned an append.
 func startsAgain(t *testing.T, store channel.Store) (a *channel.Hub, sink *sink, first int64) {
 	t.Helper()
 	before, _ := alone(t, store)
@@ -45,7 +47,7 @@ func startsAgain(t *testing.T, store channel.Store) (a *channel.Hub, sink *sink,
 	return a, sink, first
 }
 
-// resumesUpToDate has a device resume that misses nothing yet.
+// resumesUpToDate resumes a client at mid and checks that it has missed nothing so far.
 func resumesUpToDate(t *testing.T, h *channel.Hub, mid int64) {
 	t.Helper()
 	if p, err := h.Resume(t.Context(), "k", mid, true); err != nil || !p.Last || len(p.Messages) > 0 {
@@ -53,7 +55,8 @@ func resumesUpToDate(t *testing.T, h *channel.Hub, mid int64) {
 	}
 }
 
-// isTold wants c's subscriber to have been posted what was late, or closed before anything.
+// isTold checks that the subscriber of c got the late message, or was disconnected before any
+// message.
 func isTold(t *testing.T, s *sink, c *channel.Channel, next string) {
 	t.Helper()
 	if got := textOf(s.of(c)); got != "late"+next && (len(s.after) == 0 || s.after[0] > 0) {
@@ -61,8 +64,8 @@ func isTold(t *testing.T, s *sink, c *channel.Channel, next string) {
 	}
 }
 
-// Who has resumed at a node that knows nothing of the key, since it has forgotten it or has just started, is sent what the store carries out late, or closed
-// before anything above it comes.
+// A client resumes at a node that has forgotten the key or has just started, and then an abandoned
+// append is stored. The client gets that message, or is disconnected before any later one.
 func TestWhoResumedIsToldOfWhatIsCarriedOutLate(t *testing.T) {
 	t.Parallel()
 	for name, starts := range map[string]bool{"forgotten": false, "started": true} {
@@ -92,7 +95,8 @@ func TestWhoResumedIsToldOfWhatIsCarriedOutLate(t *testing.T) {
 	}
 }
 
-// Who resumed at a relay, whose place is above what is carried out late, is closed as well: also where the relay has become the owner by then.
+// A client that resumed at a relay is also disconnected if a message is stored late below the
+// relay's position, even if the relay has become the owner by then.
 func TestWhoResumedAtARelayIsTold(t *testing.T) {
 	t.Parallel()
 	for name, owns := range map[string]bool{"fed": false, "becomes owner": true} {
@@ -103,7 +107,7 @@ func TestWhoResumedAtARelayIsTold(t *testing.T) {
 				before, _ := owner(t, s, "a")
 				first := publish(t, before, push("k", "1", time.Hour))[0].Mid
 				giveUp(t, before, time.Hour)
-				time.Sleep(1500 * time.Millisecond) // then a starts again
+				time.Sleep(1500 * time.Millisecond) // a restarts after this pause
 				var bOwns atomic.Bool
 				a, atA := open(t, s, 2, func(c *channel.Config) {
 					c.Node, c.StoreTimeout, c.Owns = "a", time.Second, func(string) bool { return !bOwns.Load() }
@@ -141,7 +145,7 @@ func TestWhoResumedAtARelayIsTold(t *testing.T) {
 	}
 }
 
-// It is so when the store was being asked whose the key is as the device resumed.
+// A client that resumes while the key is being claimed also learns of a late message.
 func TestWhoResumedWhileTheKeyIsBeingOwnedIsTold(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -164,7 +168,8 @@ func TestWhoResumedWhileTheKeyIsBeingOwnedIsTold(t *testing.T) {
 	})
 }
 
-// A device is not up to date by an answer of the store that is older than what the channel knows.
+// A resume does not report a client as up to date based on an answer of the store that is older
+// than the channel's state.
 func TestAResumeWithAnOldAnswer(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -189,7 +194,8 @@ func TestAResumeWithAnOldAnswer(t *testing.T) {
 	})
 }
 
-// A node alone that has started again, and whose store is away, passes nothing with live-only messages that its last process gave up.
+// A restarted single node whose store is unreachable must not let unstored messages hide an append
+// that its previous process abandoned.
 func TestALiveMessageOfANodeThatHasStartedHidesNothing(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -203,10 +209,10 @@ func TestALiveMessageOfANodeThatHasStartedHidesNothing(t *testing.T) {
 		resumesUpToDate(t, a, first)
 		s.away.Store(true)
 		live := publish(t, a, push("k", "live", 0))[0]
-		a.Unsubscribe(sink.id, c) // the device has seen live, and goes away
+		a.Unsubscribe(sink.id, c) // the client has seen the unstored message and disconnects
 		s.away.Store(false)
 		if err := s.land(t); err != nil || live.Err != nil {
-			return // one of them is refused: that is well
+			return // refusing either one is correct
 		}
 		m.Payload = []byte("again")
 		if r := publish(t, a, m)[0]; !r.Duplicate {
@@ -219,8 +225,8 @@ func TestALiveMessageOfANodeThatHasStartedHidesNothing(t *testing.T) {
 	})
 }
 
-// A node that does not own a key may have stored messages of it all the same, and released them. It does not forget that when its owner says up to where it
-// has released messages.
+// A node may have stored and emitted messages of a key that it does not own. Its high-water mark
+// does not move back when the owner reports a lower one.
 func TestAPlaceIsNotBeforeWhatWasReleased(t *testing.T) {
 	store := &shared{Store: memory.New(memory.Config{})}
 	all := members(t, store, "a", "b")
@@ -234,7 +240,8 @@ func TestAPlaceIsNotBeforeWhatWasReleased(t *testing.T) {
 	}
 	c := b.subscribe(t, "k")
 	var once sync.Once
-	store.owning = func() { once.Do(func() { resume() }) } // the key is empty: nothing is read on, and there is no place yet
+	// The key is still empty, so this resume loads the relay without giving it a position.
+	store.owning = func() { once.Do(func() { resume() }) }
 	r := b.push(t, "k", "stored here", time.Minute)
 	b.sees(t, c, 1)
 	if _, err := b.Delete(t.Context(), "k", r.Mid); r.Err != nil || err != nil {

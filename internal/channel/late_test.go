@@ -21,15 +21,16 @@ import (
 
 var lateRuns = flag.Int("late", 96, "how many runs TestAStoreThatIsLate has for each number of nodes")
 
-// lossy is a store behind a network that, while it is bad, carries calls out late or never, and loses replies: whoever calls gives up when its context ends.
+// lossy is a store behind an unreliable network. While bad is set, calls are executed late or
+// never, and replies are lost. A caller gives up when its context ends.
 type lossy struct {
 	*kept
-	calm bool // limits move and epochs begin all the same: more is pushed
+	calm bool // calls for limits and epochs never fail, so that more pushes succeed
 
 	mu     sync.Mutex
 	random *rand.Rand
 	bad    bool
-	dead   bool // who calls has crashed: what it called for before may still be carried out
+	dead   bool // the caller has crashed; its earlier calls may still be executed
 }
 
 func (s *lossy) set(bad bool) {
@@ -38,14 +39,15 @@ func (s *lossy) set(bad bool) {
 	s.bad = bad
 }
 
-// upTo returns a time below most.
+// upTo returns a random duration below most.
 func (s *lossy) upTo(most time.Duration) time.Duration {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return time.Duration(s.random.Int64N(int64(most)))
 }
 
-// fate tells what becomes of a call: when it is carried out, 0 at once, below 0 never; and in what time who calls is told.
+// fate draws the outcome of a call. done is the delay until it is executed, or negative for never.
+// told is the delay until the caller gets the reply or an error.
 func (s *lossy) fate() (done, told time.Duration) {
 	s.mu.Lock()
 	bad, dead, dice := s.bad, s.dead, s.random.IntN(10)
@@ -65,7 +67,8 @@ func (s *lossy) fate() (done, told time.Duration) {
 	return -1, s.upTo(3 * time.Second)
 }
 
-// call has f be carried out as fate will have it, perhaps when it has returned. It fails if who calls is not told.
+// call runs f as fate decides, possibly after call has returned. It fails if the caller gets no
+// reply.
 func (s *lossy) call(ctx context.Context, f func()) error {
 	done, told := s.fate()
 	if told == 0 {
@@ -86,7 +89,7 @@ func (s *lossy) call(ctx context.Context, f func()) error {
 	}
 }
 
-// ask is call, of what answers something.
+// ask is like call for a function with a result.
 func ask[T any](ctx context.Context, s *lossy, f func(ctx context.Context) (T, error)) (T, error) {
 	type answer struct {
 		value T
@@ -139,8 +142,9 @@ func (s *lossy) SetLimitIn(ctx context.Context, epoch int64, node string, limit 
 	return ask(ctx, s, func(ctx context.Context) (channel.Epoch, error) { return s.Store.SetLimitIn(ctx, epoch, node, limit) })
 }
 
-// Whatever becomes of calls of the store, of a node alone, or of up to three of a cluster that all believe that they own the key: who listens is posted all
-// that stays stored, in order, and each message with the last stored one before it as prev.
+// Store calls are delayed or lost at random, for a single node or for up to three nodes that all
+// act as the key's owner. Subscribers still get every stored message that does not expire, in order
+// and with the right prev.
 func TestAStoreThatIsLate(t *testing.T) {
 	t.Parallel()
 	for nodes := 1; nodes <= 3; nodes++ {
@@ -156,12 +160,12 @@ func TestAStoreThatIsLate(t *testing.T) {
 	}
 }
 
-// kept is a store that knows all that was ever stored.
+// kept is a store that records every ID that was ever stored.
 type kept struct {
 	*memory.Store
 	mu   sync.Mutex
-	mids []int64 // of all
-	stay []int64 // of those that do not expire
+	mids []int64 // all stored IDs
+	stay []int64 // IDs of the messages that outlive the test
 }
 
 func (s *kept) Append(ctx context.Context, entries []channel.Entry) []error {
@@ -179,20 +183,20 @@ func (s *kept) Append(ctx context.Context, entries []channel.Entry) []error {
 	return results
 }
 
-// lateNode is a node, which may crash and start again.
+// lateNode is a node that may crash and restart.
 type lateNode struct {
 	name    string
 	isAlone bool
 	process atomic.Pointer[process]
 }
 
-// process is a node from its start to its end, with its way to the store.
+// process is one run of a node, with its own connection to the store.
 type process struct {
 	store *lossy
 	hub   *channel.Hub
 	sink  *sink
 
-	channel *channel.Channel // of k, of which somebody is a subscriber from the beginning; nil: nobody is
+	channel *channel.Channel // channel of k if it has a permanent subscriber, or nil
 	barrier int64
 }
 
@@ -243,7 +247,7 @@ func pushLate(t *testing.T, numNodes int, seed uint64) {
 	}
 }
 
-// start begins a process of the node. heard: it has a subscriber of k that stays.
+// start starts a process of the node. If heard is true, it gets a permanent subscriber of k.
 func (n *lateNode) start(t *testing.T, store *lossy, heard bool) {
 	p := &process{store: store}
 	if n.isAlone {
@@ -257,8 +261,8 @@ func (n *lateNode) start(t *testing.T, store *lossy, heard bool) {
 	n.process.Store(p)
 }
 
-// suffer has the way to the store be bad and good in turn for a minute, and the node look and own anew now and then, or crash and start again if nobody
-// is to stay.
+// suffer switches the node's network between good and bad for a minute. In between it calls Look or
+// Reown, or crashes and restarts a node that has no permanent subscriber.
 func (n *lateNode) suffer(t *testing.T) {
 	began := time.Now()
 	for bad := true; time.Since(began) < time.Minute; bad = !bad {
@@ -279,7 +283,8 @@ func (n *lateNode) suffer(t *testing.T) {
 	n.process.Load().store.set(false)
 }
 
-// crash has nothing more come from p, and returns the way to the store of the next process.
+// crash cuts p off from the store and its subscribers, and returns a store connection for the next
+// process.
 func (p *process) crash() *lossy {
 	s := p.store
 	s.mu.Lock()
@@ -292,8 +297,8 @@ func (p *process) crash() *lossy {
 	return next
 }
 
-// pushTo pushes to one node or another for 20 seconds or so, pausing for up to pause: live only or stored, for a second or an hour; what is to be stored some times if it
-// fails.
+// pushTo pushes to random nodes for about 20 seconds, with random pauses of up to pause. Each
+// message is unstored, or stored for a second or an hour. A stored push is tried up to four times.
 func pushTo(t *testing.T, nodes []lateNode, upTo func(time.Duration) time.Duration, pusher int, pause time.Duration) {
 	for i := range int(40 * time.Second / pause) {
 		time.Sleep(upTo(pause))
@@ -312,7 +317,7 @@ func pushTo(t *testing.T, nodes []lateNode, upTo func(time.Duration) time.Durati
 	}
 }
 
-// visitor comes and goes, and resumes after the last mid that it has, at one node or another.
+// A visitor is a client that repeatedly connects to a random node and resumes after its last ID.
 type visitor struct {
 	last int64
 	has  map[int64]bool
@@ -366,7 +371,8 @@ func (d *visitor) run(t *testing.T, nodes []lateNode, upTo func(time.Duration) t
 	}
 }
 
-// resume reads what d has not got, as a connection does, and tells whether it could be read.
+// resume reads the messages that d has missed, as a connection does, and reports whether it
+// succeeded.
 func (d *visitor) resume(t *testing.T, h *channel.Hub) bool {
 	ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 	defer cancel()
@@ -384,7 +390,8 @@ func (d *visitor) resume(t *testing.T, h *channel.Hub) bool {
 	}
 }
 
-// check holds what p's subscriber was posted against what was stored, and what of it is there.
+// check compares the messages posted to p's subscriber with all stored IDs, and with stay, the IDs
+// that have not expired.
 func (p *process) check(t *testing.T, stored, stay []int64) {
 	t.Helper()
 	slices.Sort(stored)

@@ -9,7 +9,7 @@ import (
 	"gopush/internal/store/memory"
 )
 
-// noLimits is a store whose mid limit cannot be renewed once fail is set.
+// noLimits is a store whose ID limit cannot be renewed while fail is set.
 type noLimits struct {
 	*memory.Store
 	fail  atomic.Bool

@@ -15,17 +15,17 @@ import (
 	"gopush/internal/store/memory"
 )
 
-// id returns the mid with this stream id.
+// id returns the message ID for the stream ID ms-seq.
 func id(ms, seq int64) int64 { return ms*10_000 + seq }
 
-// explicit returns a push that asks for a mid from first to last.
+// explicit returns a push that asks for an ID between first and last.
 func explicit(key, payload string, first, last int64) message.Push {
 	p := push(key, payload, time.Minute)
 	p.Mids = message.Span{First: first, Last: last}
 	return p
 }
 
-// clock is a time that the test moves.
+// clock is a fake clock that the test advances.
 type clock struct{ nanos atomic.Int64 }
 
 func newClock() *clock {
@@ -52,7 +52,7 @@ func TestAMidCanBeAskedFor(t *testing.T) {
 	for _, row := range []struct {
 		name        string
 		first, last int64
-		want        int64 // the mid
+		want        int64 // expected ID
 		err         error
 	}{
 		{"far behind the clock, the first of its key", id(1, 1), id(1, 1), id(1, 1), nil},
@@ -76,7 +76,8 @@ func TestAMidCanBeAskedFor(t *testing.T) {
 	checkStoredChain(t, h, "k", 8, sinks[0].of(c))
 }
 
-// checkStoredChain checks that what was posted of key is what is stored, so many, each with the one before it as its prev.
+// checkStoredChain checks that key has count stored messages, that exactly those were posted, and
+// that each has the one before it as its prev.
 func checkStoredChain(t *testing.T, h *channel.Hub, key string, count int, posted []message.Message) {
 	t.Helper()
 	stored, err := h.Range(t.Context(), key, 0, math.MaxInt64, false, 0, 0)
@@ -112,7 +113,7 @@ func TestAMidBelowWhatASubscriberMayHaveSeenIsRefused(t *testing.T) {
 	}
 }
 
-// A key that is an hour ahead takes neither the other keys with it nor the mids after a restart.
+// A key that is an hour ahead affects neither the IDs of other keys nor the IDs after a restart.
 func TestAMidAheadOfTheClockIsItsKeysOwn(t *testing.T) {
 	t.Parallel()
 	clock := newClock()
@@ -134,16 +135,17 @@ func TestAMidAheadOfTheClockIsItsKeysOwn(t *testing.T) {
 			}
 		}
 	}
-	others(h, clock.mid()+message.MidStep*60) // a bucket has eight of them, give or take
+	others(h, clock.mid()+message.MidStep*60) // each bucket has about eight of these keys
 
 	again, _ := open(t, s, 0, clock.set)
-	others(again, clock.mid()+11*10_000_000) // above the limit before
+	others(again, clock.mid()+11*10_000_000) // IDs begin above the previous limit
 	if r := publish(t, again, push("k", "after a restart", time.Minute))[0]; r.Err != nil || r.Mid <= next.Mid {
 		t.Errorf("after a restart: %+v after %d", r, next.Mid)
 	}
 }
 
-// What is live only is held by devices alone: a key that is ahead of the clock does not give its mid again.
+// A key that is ahead of the clock does not reuse the ID of an unstored message, although only
+// clients know that ID.
 func TestALiveMidAheadOfTheClockIsNotGivenAgain(t *testing.T) {
 	t.Parallel()
 	clock := newClock()
@@ -169,7 +171,8 @@ func TestALiveMidAheadOfTheClockIsNotGivenAgain(t *testing.T) {
 	}
 }
 
-// While the mid limit cannot be moved, a live-only push to a key that is ahead of it fails; it does not wait for ever.
+// While the ID limit cannot be raised, an unstored push to a key that is ahead of it fails instead
+// of waiting forever.
 func TestALiveMidAheadOfTheLimitFails(t *testing.T) {
 	t.Parallel()
 	clock := newClock()
@@ -189,7 +192,8 @@ func TestALiveMidAheadOfTheLimitFails(t *testing.T) {
 	}
 }
 
-// Pushes of all kinds at once: who subscribes sees all of them after its barrier, in order; a resume finds all that is stored.
+// With concurrent unstored, stored and explicit pushes, a subscriber gets all accepted messages in
+// order.
 func TestExplicitMidsAreReleasedInOrder(t *testing.T) {
 	t.Parallel()
 	h, sinks := open(t, memory.New(memory.Config{MaxStoredPerKey: 1 << 20}), 1, nil)
@@ -221,7 +225,8 @@ func TestExplicitMidsAreReleasedInOrder(t *testing.T) {
 	checkChain(t, got, barrier)
 }
 
-// Pushes of one call are built together: what follows a mid that is ahead is above it, too.
+// Pushes of one call are built together, and those that follow an ID ahead of the clock get higher
+// IDs.
 func TestWhatFollowsAMidAheadIsAboveIt(t *testing.T) {
 	t.Parallel()
 	clock := newClock()
@@ -241,7 +246,8 @@ func TestWhatFollowsAMidAheadIsAboveIt(t *testing.T) {
 	checkChain(t, got, barrier)
 }
 
-// What is live only and nobody subscribes to is in the way of no mid, whether it had to wait for its turn or not.
+// An unstored message without subscribers does not block a later explicit ID, even if it had to
+// wait in the queue.
 func TestWhatNobodyHeardIsInTheWayOfNoMid(t *testing.T) {
 	t.Parallel()
 	h, sinks := open(t, memory.New(memory.Config{}), 1, nil)
@@ -259,8 +265,8 @@ func TestWhatNobodyHeardIsInTheWayOfNoMid(t *testing.T) {
 	}
 }
 
-// Who subscribes while pushes are being stored sees those that are not yet released in order: not what is live only and
-// was overtaken by a mid that is below.
+// A client that subscribes during an append gets the remaining messages in ID order. It does not
+// get an unstored message that is followed by a lower explicit ID.
 func TestWhoSubscribesMeanwhileSeesNoOrderBroken(t *testing.T) {
 	t.Parallel()
 	for name, row := range map[string]struct {
@@ -275,7 +281,8 @@ func TestWhoSubscribesMeanwhileSeesNoOrderBroken(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				s := &gated{memory.New(memory.Config{}), make(chan func([]error) []error)}
 				h, sinks := open(t, s, 1, func(c *channel.Config) { c.StoreTimeout = time.Hour })
-				synctest.Wait() // for the appender to wait, so that it takes all of the call together
+				// let the appender become idle, so that it takes all pushes together
+				synctest.Wait()
 				var wg sync.WaitGroup
 				wg.Go(func() {
 					publish(t, h, explicit("k", "1", id(1, 1), id(1, 1)), push("k", "2", 0), row.second)
@@ -293,8 +300,8 @@ func TestWhoSubscribesMeanwhileSeesNoOrderBroken(t *testing.T) {
 	}
 }
 
-// Where a bucket has no mid left below the limit, a live-only message of a key that nobody subscribes to by itself has
-// the limit moved first, as any other.
+// If a bucket has no ID left below the limit, the limit is also raised for an unstored message that
+// only a pattern receives.
 func TestTheLimitIsMovedForWhatOnlyAPatternSees(t *testing.T) {
 	t.Parallel()
 	clock, store := newClock(), memory.New(memory.Config{})

@@ -17,7 +17,7 @@ import (
 	"gopush/internal/store/memory"
 )
 
-// model is what a node has promised so far, over restarts.
+// model tracks what a node has promised so far, across restarts.
 type model struct {
 	clock *clock
 	store *memory.Store
@@ -27,14 +27,14 @@ type model struct {
 
 	keys    map[string]*modelKey
 	readers []*modelReader
-	pattern *modelReader // nil: nobody subscribes to all
+	pattern *modelReader // subscriber of all keys, or nil
 }
 
-// modelKey is what is known of a key.
+// modelKey is the model's state of a key.
 type modelKey struct {
-	stored []int64 // mids
-	held   int64   // the newest that went to anybody who subscribed
-	heard  int64   // and since the channel that there is now was made; 0: none
+	stored []int64 // IDs of the stored messages
+	held   int64   // newest ID that any subscriber has received
+	heard  int64   // like held, but only since the current channel was created; 0 if none
 }
 
 func (k *modelKey) last() int64 {
@@ -44,14 +44,14 @@ func (k *modelKey) last() int64 {
 	return k.stored[len(k.stored)-1]
 }
 
-// modelReader is who subscribes to a key, follows it, or subscribes to all keys.
+// modelReader is a subscriber of a key, a follower of a key, or a subscriber of all keys.
 type modelReader struct {
-	key      string // "": all
+	key      string // empty for all keys
 	follower bool
 	channel  *channel.Channel
-	from     int   // how much had been posted to the channel before
-	barrier  int64 // nothing at or below it is looked at
-	upto     int64 // what a resume read: nothing new may be at or below it
+	from     int   // number of messages posted to the channel before the reader joined
+	barrier  int64 // start ID; messages up to it are ignored
+	upto     int64 // end of the last resume; new messages must be above it
 	want     []int64
 }
 
@@ -86,7 +86,7 @@ func (m *model) count(key string, follower bool) (n int) {
 	return n
 }
 
-// read has somebody subscribe to, or follow, a key.
+// read adds a subscriber or follower of key.
 func (m *model) read(t *rapid.T, key string, follower bool) *modelReader {
 	r := &modelReader{key: key, follower: follower}
 	var err error
@@ -121,7 +121,7 @@ func (m *model) leave(i int) {
 	}
 }
 
-// resume has r read all that is stored after mid.
+// resume reads the stored messages after mid for r, and checks them.
 func (m *model) resume(t *rapid.T, r *modelReader, mid int64) {
 	var got []int64
 	for at, first := mid, true; ; first = false {
@@ -149,7 +149,7 @@ func (m *model) resume(t *rapid.T, r *modelReader, mid int64) {
 	}
 }
 
-// push pushes and checks the receipt, then what came of it.
+// push publishes p, checks its receipt, and updates the model.
 func (m *model) push(t *rapid.T, p message.Push) {
 	k, now, subscribers := m.keys[p.Key], m.clock.mid(), m.count(p.Key, false)
 	r := m.hub.Publish(context.Background(), []message.Push{p})[0]
@@ -197,7 +197,7 @@ func (m *model) released(t *rapid.T, k *modelKey, key string, r message.Receipt,
 	}
 }
 
-// check compares what was posted with what should have been.
+// check compares the posted messages with the expected ones.
 func (m *model) check(t *rapid.T) {
 	readers := m.readers
 	if m.pattern != nil {
@@ -216,7 +216,8 @@ func (m *model) check(t *rapid.T) {
 	}
 }
 
-// span draws what mids a push asks for: near what the key has, near the clock, or anywhere.
+// span draws the range of IDs that a push asks for: near zero, the key's IDs, the clock, or an hour
+// ahead of it.
 func (m *model) span(t *rapid.T, k *modelKey) message.Span {
 	base := rapid.SampledFrom([]int64{0, k.last(), k.held, m.clock.mid(), m.clock.mid() + 35_999_990_000}).Draw(t, "base")
 	first := max(1, base+rapid.Int64Range(-20_000, 20_000).Draw(t, "offset"))

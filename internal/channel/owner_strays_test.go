@@ -11,7 +11,7 @@ import (
 	"gopush/internal/store/memory"
 )
 
-// Whoever waits for strays is told of each, however they come, until its ctx ends.
+// Strays reports every key, and does not return an empty result before its context ends.
 func TestStraysAreToldOfUntilTheEnd(t *testing.T) {
 	t.Parallel()
 	b, _ := open(t, &shared{Store: memory.New(memory.Config{})}, 0, func(cfg *channel.Config) {

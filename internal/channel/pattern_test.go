@@ -97,7 +97,8 @@ func TestPatternsAreLimited(t *testing.T) {
 	subscribePattern(t, h, sinks[0], "c", 3)
 }
 
-// While others come and go, a pattern's subscriber sees every message released after it came, each key's in order.
+// While other subscribers join and leave, a pattern's subscriber gets every message, in order for
+// each key.
 func TestAPatternMissesNothingWhileOthersComeAndGo(t *testing.T) {
 	t.Parallel()
 	const publishers, each = 4, 200
@@ -169,7 +170,8 @@ func TestSubscribedKeysAreListed(t *testing.T) {
 	}
 }
 
-// One live-only message is pushed to a key that so many patterns do not match, or do.
+// BenchmarkPublishPatterns pushes an unstored message while various numbers of patterns are
+// subscribed.
 func BenchmarkPublishPatterns(b *testing.B) {
 	for _, row := range []struct {
 		patterns int

@@ -10,7 +10,7 @@ import (
 	"gopush/internal/store/memory"
 )
 
-// unwell is a store that can be away.
+// unwell is a store that can report itself as unhealthy.
 type unwell struct {
 	*memory.Store
 	away atomic.Bool
@@ -23,7 +23,8 @@ func (s *unwell) Healthy() error {
 	return nil
 }
 
-// Whoever begins at the position of a node that is not pushed to does not get what others stored long ago.
+// The position of an idle node follows the clock, so that a client that starts there does not get
+// old messages of other nodes.
 func TestPositionOfAnIdleNode(t *testing.T) {
 	t.Parallel()
 	clock, store := newClock(), &unwell{Store: memory.New(memory.Config{})}
@@ -46,7 +47,8 @@ func TestPositionOfAnIdleNode(t *testing.T) {
 	}
 }
 
-// Before it has minted anything a node of a cluster tells the time, and what it pushes then is above.
+// Before a cluster node has assigned any ID, its position is the current time, and its first ID is
+// above that.
 func TestPositionBeforeTheFirstMid(t *testing.T) {
 	t.Parallel()
 	h, _ := open(t, memory.New(memory.Config{}), 1, func(c *channel.Config) { c.Owns = func(string) bool { return true } })

@@ -16,20 +16,20 @@ import (
 	"gopush/internal/store/memory"
 )
 
-// Store is one that several hubs can have.
+// Store is a store that several hubs can share.
 type Store interface {
 	channel.Store
 	channel.Epochs
 }
 
-// shared is a store that has several hubs: they wait for it, as for one over a network, and it may be away.
+// shared is a store for several hubs. It has hooks, and can be made unreachable.
 type shared struct {
 	Store
 	away   atomic.Bool
-	before func() // called before Info and Own read; nil: nothing
-	owning func() // called before Own; nil: nothing
-	ranged func() // called before Range reads; nil: nothing
-	stored func() // called when Append has stored; nil: nothing
+	before func() // if set, called before Info and Own
+	owning func() // if set, called before Own
+	ranged func() // if set, called before Range
+	stored func() // if set, called after Append has stored
 }
 
 func (s *shared) Append(ctx context.Context, entries []channel.Entry) []error {
@@ -94,30 +94,30 @@ func (s *shared) Own(ctx context.Context, key string, owner channel.Owner) (chan
 	return s.Store.Own(ctx, key, owner)
 }
 
-// member is a hub of a cluster of hubs, which feed each other without a network.
+// member is a hub in a test cluster, whose hubs feed each other without a network.
 type member struct {
 	*channel.Hub
 	name  string
-	owner atomic.Pointer[string] // of all keys, as this member believes
-	sink  *sink                  // of its subscribers
-	out   *feeder                // posts to the one that follows
+	owner atomic.Pointer[string] // owner of all keys, in this member's view
+	sink  *sink                  // sink of its subscribers
+	out   *feeder                // feeds the member that follows this one
 	store *shared
 }
 
-// feeder is the sink by which another member is fed, as over a link.
+// feeder is a sink that feeds another member, like a link.
 type feeder struct {
 	id     channel.SinkID
-	filled chan struct{} // room for one
+	filled chan struct{} // signals new entries in queue; capacity 1
 
 	mu    sync.Mutex
-	to    *member // nil: nobody
-	asked bool    // to has asked, and was not answered yet: what is posted waits
+	to    *member // receiver of the feed, or nil
+	asked bool    // the feed has not begun yet, so posted messages wait
 	queue []fed
 }
 
 type fed struct {
 	message *message.Message
-	upto    int64 // without message: the feed of key begins
+	upto    int64 // if message is nil, the feed of key begins after this ID
 	key     string
 }
 
@@ -167,14 +167,15 @@ func (f *feeder) run(ctx context.Context) {
 	}
 }
 
-// feed has f feed to from now on, once it is told from where, or nobody.
+// feed makes to the receiver of f, starting with the next call of begin. A nil receiver breaks the
+// link.
 func (f *feeder) feed(to *member) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.to, f.queue, f.asked = to, nil, true
 }
 
-// begin answers who has asked to be fed.
+// begin starts the feed of key after the ID upto.
 func (f *feeder) begin(key string, upto int64) {
 	f.mu.Lock()
 	f.queue = append([]fed{{key: key, upto: upto}}, f.queue...)
@@ -188,7 +189,7 @@ func members(t *testing.T, store *shared, names ...string) []*member {
 	return membersWith(t, store, func(*member) {}, names...)
 }
 
-// membersWith has attach attach more sinks to each member.
+// membersWith is like members, and calls attach for each member so that it can attach more sinks.
 func membersWith(t *testing.T, store *shared, attach func(*member), names ...string) []*member {
 	t.Helper()
 	all := make([]*member, len(names))
@@ -245,7 +246,7 @@ func (m *member) subscribe(t *testing.T, key string) *channel.Channel {
 	return c
 }
 
-// follow has m fed with key by owner.
+// follow makes m a relay of key that owner feeds.
 func (m *member) follow(t *testing.T, owner *member, key string) {
 	t.Helper()
 	released := m.Relay(key)
@@ -257,7 +258,8 @@ func (m *member) follow(t *testing.T, owner *member, key string) {
 	owner.out.begin(key, upto)
 }
 
-// sees waits until the subscriber of c at m was posted so many messages, and returns them.
+// sees waits until the subscriber of c at m has been posted n messages, and returns all posted
+// messages.
 func (m *member) sees(t *testing.T, c *channel.Channel, n int) []message.Message {
 	t.Helper()
 	for deadline := time.Now().Add(10 * time.Second); ; time.Sleep(time.Millisecond) {
@@ -300,7 +302,7 @@ func TestARelayPostsWhatTheOwnerReleases(t *testing.T) {
 	}
 }
 
-// placed waits until whoever subscribes to key at m is posted all that is pushed from now on.
+// placed waits until a new subscriber of key at m would be posted all later messages.
 func (m *member) placed(t *testing.T, key string) {
 	t.Helper()
 	for deadline := time.Now().Add(10 * time.Second); !m.Placed(key); time.Sleep(time.Millisecond) {
@@ -310,7 +312,8 @@ func (m *member) placed(t *testing.T, key string) {
 	}
 }
 
-// cutOff returns the owner of "k", and a relay of it that is fed no more since its subscriber c was posted "1".
+// cutOff returns the owner of "k" and a relay whose link broke after its subscriber of c had
+// received "1".
 func cutOff(t *testing.T, store *shared) (owner, relay *member, c *channel.Channel) {
 	t.Helper()
 	all := members(t, store, "a", "b")
@@ -351,7 +354,7 @@ func TestARelayThatCannotReadWhatItMissedTellsItsSubscribers(t *testing.T) {
 	b.sink.wantClosedAfter(t, 1)
 }
 
-// What is gone may be between messages that are left.
+// The relay also detects a missing message between two that still exist.
 func TestARelayThatFindsAHoleInWhatItMissedTellsItsSubscribers(t *testing.T) {
 	t.Parallel()
 	a, b, c := cutOff(t, &shared{Store: memory.New(memory.Config{})})
@@ -366,7 +369,8 @@ func TestARelayThatFindsAHoleInWhatItMissedTellsItsSubscribers(t *testing.T) {
 	b.sink.wantClosedAfter(t, 1)
 }
 
-// A relay asks the store where the key stands, and then a message is stored, gone, and not fed. The next one was fed by the time the store is read to its end.
+// After a relay has read the key's record, a message is stored and deleted without being fed. The
+// next message is fed before the relay has finished reading the store.
 func TestARelayThatHoldsWhatFollowsAHoleTellsItsSubscribers(t *testing.T) {
 	t.Parallel()
 	store := &shared{Store: memory.New(memory.Config{})}
@@ -388,7 +392,7 @@ func TestARelayThatHoldsWhatFollowsAHoleTellsItsSubscribers(t *testing.T) {
 	b.sink.wantClosedAfter(t, 1)
 }
 
-// isClosed waits until subscribers were closed.
+// isClosed waits until the subscribers have been disconnected.
 func (s *sink) isClosed(t *testing.T) {
 	t.Helper()
 	for deadline := time.Now().Add(10 * time.Second); ; time.Sleep(time.Millisecond) {
@@ -404,7 +408,8 @@ func (s *sink) isClosed(t *testing.T) {
 	}
 }
 
-// wantClosedAfter wants subscribers to have been closed once, when so many messages had been posted: none beyond what is gone.
+// wantClosedAfter checks that the subscribers were disconnected exactly once, after the given
+// number of messages.
 func (s *sink) wantClosedAfter(t *testing.T, messages int) {
 	t.Helper()
 	s.mu.Lock()
@@ -414,7 +419,8 @@ func (s *sink) wantClosedAfter(t *testing.T, messages int) {
 	}
 }
 
-// An owner that meets what another one stored has subscribers that missed it if it is gone by then.
+// An owner disconnects its subscribers if it finds that another node has stored a message that no
+// longer exists.
 func TestAnOwnerThatCannotReadWhatAnotherOneStoredTellsItsSubscribers(t *testing.T) {
 	t.Parallel()
 	for name, more := range map[string]int{"nothing is left": 0, "later ones are": 2} {
@@ -441,12 +447,13 @@ func TestAnOwnerThatCannotReadWhatAnotherOneStoredTellsItsSubscribers(t *testing
 
 func TestAResumeAtARelayEndsWhereTheFeedBegins(t *testing.T) {
 	t.Parallel()
-	long := func() time.Time { return time.Now().Add(-time.Hour) } // the store has been there
+	// The store was created an hour ago.
+	long := func() time.Time { return time.Now().Add(-time.Hour) }
 	all := members(t, &shared{Store: memory.New(memory.Config{Now: long})}, "a", "b")
 	a, b := all[0], all[1]
 	first := a.pushAgo(t, "k", "1", time.Minute)
 	a.pushAgo(t, "k", "2", 30*time.Second)
-	c := b.subscribe(t, "k") // the owner cannot be asked yet
+	c := b.subscribe(t, "k") // the owner is not followed yet
 	page, err := b.Resume(t.Context(), "k", first.Mid, true)
 	if err != nil || page.Gap || !page.Last {
 		t.Fatalf("page %+v, %v", page, err)
@@ -470,7 +477,7 @@ func TestAResumeAtARelayEndsWhereTheFeedBegins(t *testing.T) {
 	}
 }
 
-// tellsAllIsGone wants who resumes key after mid to be told that all it missed is gone, up to last.
+// tellsAllIsGone checks that a resume of key after mid reports a gap up to last.
 func (m *member) tellsAllIsGone(t *testing.T, key string, mid, last int64) {
 	t.Helper()
 	page, err := m.Resume(t.Context(), key, mid, true)
@@ -479,7 +486,7 @@ func (m *member) tellsAllIsGone(t *testing.T, key string, mid, last int64) {
 	}
 }
 
-// Whichever node a device resumes at, it is told that all it missed is gone.
+// A client gets the gap notice whether it resumes at the owner or at a relay.
 func TestAResumeAtARelayTellsThatAllIsGone(t *testing.T) {
 	t.Parallel()
 	all := members(t, &shared{Store: memory.New(memory.Config{})}, "a", "b")
@@ -496,8 +503,8 @@ func TestAResumeAtARelayTellsThatAllIsGone(t *testing.T) {
 	}
 }
 
-// A relay that was not fed anything yet is asked when the next message is stored, and not released: what is gone before that one is told of, as it will not be
-// when that one is fed.
+// A client resumes at a relay that has not been fed anything, while the next message is stored but
+// not yet emitted. The resume must report the gap before that message, because the feed will not.
 func TestAResumeAtARelayTellsWhatIsGoneBeforeTheNextMessage(t *testing.T) {
 	t.Parallel()
 	for name, left := range map[string]bool{"all": false, "the last": true} {
@@ -528,7 +535,8 @@ func TestAResumeAtARelayTellsWhatIsGoneBeforeTheNextMessage(t *testing.T) {
 	}
 }
 
-// As above, and the next message is gone as well when the relay is asked: who resumes is closed before that one is posted, which may have been released.
+// This is like the previous test, but the next message has been deleted, too. The relay cannot
+// determine the gap, so it disconnects the client before it posts that message.
 func TestAResumeAtARelayOfWhichNobodyCanTellWhatIsGone(t *testing.T) {
 	t.Parallel()
 	store := &shared{Store: memory.New(memory.Config{})}
@@ -558,8 +566,9 @@ func TestAResumeAtARelayOfWhichNobodyCanTellWhatIsGone(t *testing.T) {
 	}
 }
 
-// A relay stores what its owner cannot, and comes to know of another one's message that is gone. Whoever resumes before anything else is released is told, as
-// those were who listened.
+// A relay stores pushes in place of the owner, and finds that a message of the owner no longer
+// exists. Its subscribers are disconnected, and a client that resumes before the next message gets
+// a gap notice.
 func TestAResumeAtARelayThatTookOverAKeyTellsThatAllIsGone(t *testing.T) {
 	t.Parallel()
 	store := &shared{Store: memory.New(memory.Config{})}
@@ -575,7 +584,7 @@ func TestAResumeAtARelayThatTookOverAKeyTellsThatAllIsGone(t *testing.T) {
 		t.Fatal(err, seen.Err, gone.Err)
 	}
 	var resumed atomic.Bool
-	store.owning = func() { // what is gone is known by then, and nothing is released yet
+	store.owning = func() { // At this point the gap is known, and nothing has been emitted.
 		if resumed.Swap(true) {
 			return
 		}
@@ -590,7 +599,7 @@ func TestAResumeAtARelayThatTookOverAKeyTellsThatAllIsGone(t *testing.T) {
 	b.sink.wantClosedAfter(t, 1)
 }
 
-// Who subscribes to a key that is not loaded, since the store or the owner could not be asked, misses nothing that another node stores.
+// A subscriber of a key that could not be loaded misses no message that another node stores.
 func TestASubscriberOfAKeyThatIsNotLoadedMissesNothing(t *testing.T) {
 	t.Parallel()
 	for _, owner := range []int{0, 1} {
@@ -598,7 +607,7 @@ func TestASubscriberOfAKeyThatIsNotLoadedMissesNothing(t *testing.T) {
 		a, b := all[0], all[1]
 		a.owner.Store(&all[owner].name)
 		b.owner.Store(&all[owner].name)
-		for i := range 300 { // its clock goes ahead in all buckets
+		for i := range 300 { // advance the IDs of b's buckets
 			b.push(t, fmt.Sprint("other", i), "", time.Minute)
 		}
 		c := b.subscribe(t, "k")
@@ -613,7 +622,7 @@ func TestASubscriberOfAKeyThatIsNotLoadedMissesNothing(t *testing.T) {
 	}
 }
 
-// Neither the owner nor the store could tell where the key stands when somebody subscribed.
+// A client subscribes to a relay that has its position from neither the owner nor the store.
 func TestWhoSubscribesToARelayWithoutAPlaceMissesNothing(t *testing.T) {
 	t.Parallel()
 	for name, begin := range map[string]func(a, b *member){
@@ -638,7 +647,8 @@ func TestWhoSubscribesToARelayWithoutAPlaceMissesNothing(t *testing.T) {
 	}
 }
 
-// Somebody subscribes while the owner asks the store where the key stands, and then another node stores a message.
+// A client subscribes while the owner reads the key's last ID, and then another node stores a
+// message.
 func TestWhoSubscribesWhileTheStoreIsAskedMissesNothing(t *testing.T) {
 	t.Parallel()
 	asked, answer := make(chan struct{}), make(chan struct{})
@@ -669,7 +679,8 @@ func TestWhoSubscribesWhileTheStoreIsAskedMissesNothing(t *testing.T) {
 	}
 }
 
-// The ring has changed, and somebody subscribes before Reown has come to the key: what this node stored last may be unknown to the new owner.
+// The ring has changed, and a client subscribes before Reown reaches the key. The key must still be
+// reported, because the new owner may not know this node's last message.
 func TestAKeyThatIsSubscribedToAsItLeavesIsAStray(t *testing.T) {
 	t.Parallel()
 	all := members(t, &shared{Store: memory.New(memory.Config{})}, "a", "b")
@@ -688,7 +699,7 @@ func TestAKeyThatIsSubscribedToAsItLeavesIsAStray(t *testing.T) {
 	}
 }
 
-// The owner is told to look while its own append has not come back, and nobody listens yet.
+// Look is called while the owner's own append is in progress and the key has no listeners.
 func TestWhoFollowsAfterALookIsToldOfTheStray(t *testing.T) {
 	t.Parallel()
 	stored, back := make(chan struct{}), make(chan struct{})
@@ -701,7 +712,7 @@ func TestWhoFollowsAfterALookIsToldOfTheStray(t *testing.T) {
 	}}
 	all := members(t, store, "a", "b")
 	a, b := all[0], all[1]
-	a.push(t, "k", "0", time.Minute) // its channel is kept
+	a.push(t, "k", "0", time.Minute) // the bucket keeps this channel
 	pushed := make(chan message.Receipt, 1)
 	go func() {
 		pushed <- a.Publish(context.Background(), []message.Push{{Key: "k", Payload: []byte("1"), Expire: time.Minute}})[0]
@@ -718,7 +729,7 @@ func TestWhoFollowsAfterALookIsToldOfTheStray(t *testing.T) {
 	}
 }
 
-// limited is shared, and away for mid limits, too.
+// limited is like shared, and refuses to set ID limits while it is unreachable.
 type limited struct{ *shared }
 
 func (s limited) SetLimitIn(ctx context.Context, epoch int64, node string, limit int64) (channel.Epoch, error) {
@@ -728,7 +739,8 @@ func (s limited) SetLimitIn(ctx context.Context, epoch int64, node string, limit
 	return s.Store.SetLimitIn(ctx, epoch, node, limit)
 }
 
-// While the store is away mids fall behind the clock. A key's place must not be ahead of them.
+// While the store is unreachable, IDs fall behind the clock. A new subscriber's start ID must not
+// be ahead of them.
 func TestALivePushReachesWhoSubscribesWhileTheStoreIsAway(t *testing.T) {
 	t.Parallel()
 	for _, from := range []string{"here", "elsewhere"} {
@@ -761,7 +773,8 @@ func TestALivePushReachesWhoSubscribesWhileTheStoreIsAway(t *testing.T) {
 	}
 }
 
-// While the store is away nobody can say whose a key is that was not pushed to before: what is live only is refused if somebody would see it.
+// While the store is unreachable, a new key cannot be claimed. An unstored push to it fails if the
+// key has subscribers.
 func TestALivePushToAKeyThatIsNotOwned(t *testing.T) {
 	t.Parallel()
 	clock, s := newClock(), limited{&shared{Store: memory.New(memory.Config{})}}
@@ -791,13 +804,14 @@ func TestALivePushToAKeyThatIsNotOwned(t *testing.T) {
 	}
 }
 
-// Who owns a key now had pushes of other keys whose mids are ahead of the one that the owner before it stores.
+// The new owner of a key has already assigned IDs to other keys that are higher than the ID of a
+// message that the old owner stores.
 func TestWhoSubscribesToANewOwnerThatKnowsNothingSeesWhatTheOldOneStores(t *testing.T) {
 	t.Parallel()
 	all := members(t, &shared{Store: memory.New(memory.Config{})}, "a", "b")
 	a, b := all[0], all[1]
 	b.owner.Store(&b.name)
-	for i := range 2000 { // all buckets have had a mid
+	for i := range 2000 { // advance the IDs of all buckets
 		b.push(t, fmt.Sprint("other", i), "", time.Minute)
 	}
 	c := b.subscribe(t, "k")
@@ -809,8 +823,9 @@ func TestWhoSubscribesToANewOwnerThatKnowsNothingSeesWhatTheOldOneStores(t *test
 	}
 }
 
-// However links break and owners change, also while two believe that they own a key, subscribers are posted every stored
-// message that was acknowledged, in one order, each once, whatever is live only among them.
+// Links break and owners change at random, and at times two nodes act as the owner. Subscribers
+// still get every acknowledged stored message exactly once and in order, with unstored messages in
+// between.
 func TestSubscribersSeeAllThroughChangesOfOwner(t *testing.T) {
 	t.Parallel()
 	for seed := range uint64(30) {
@@ -821,14 +836,15 @@ func TestSubscribersSeeAllThroughChangesOfOwner(t *testing.T) {
 	}
 }
 
-// reign is who of two members owns k, and what may happen to them.
+// reign tracks which of two members owns k, and injects faults.
 type reign struct {
 	all   []*member
 	store *shared
 	owner int
 }
 
-// settle has everybody know the owner and be fed by it, and the owner look for what others have stored.
+// settle makes all members agree on the owner and follow it. The owner then reads what the others
+// have stored.
 func (r *reign) settle(t *testing.T) {
 	t.Helper()
 	for i, m := range r.all {
@@ -843,7 +859,8 @@ func (r *reign) settle(t *testing.T) {
 	}
 }
 
-// change has something happen; of the times that the store may go away it does one in so many.
+// change causes a random event. A store outage that is drawn happens only with the probability
+// 1/away.
 func (r *reign) change(t *testing.T, random *rand.Rand, away int) {
 	t.Helper()
 	switch random.IntN(5) {
@@ -851,7 +868,7 @@ func (r *reign) change(t *testing.T, random *rand.Rand, away int) {
 		r.all[r.owner].out.feed(nil) // the link breaks
 	case 1:
 		r.all[1-r.owner].follow(t, r.all[r.owner], "k")
-	case 2: // one learns first that the other is the owner now
+	case 2: // the owner changes, but only one member learns of it
 		r.owner = 1 - r.owner
 		m := r.all[random.IntN(2)]
 		m.owner.Store(&r.all[r.owner].name)
@@ -943,7 +960,8 @@ func throughChanges(t *testing.T, random *rand.Rand) {
 	t.Logf("%d messages", len(acknowledged))
 }
 
-// What its owner stored and a relay was not fed, whyever, shows in the prev of what it is fed next: it is read first.
+// If a stored message was not fed, the prev of the next fed message reveals that, and the relay
+// first reads the missing message from the store.
 func TestARelayReadsWhatItWasNotFed(t *testing.T) {
 	t.Parallel()
 	a, b, c := cutOff(t, &shared{Store: memory.New(memory.Config{})})
@@ -956,7 +974,8 @@ func TestARelayReadsWhatItWasNotFed(t *testing.T) {
 	}
 }
 
-// A node that has not heard of its successor stores messages of more keys than it keeps channels of: the successor is told of all of them.
+// A stale owner stores messages for more keys than it keeps channels for. All those keys are
+// reported for the new owner.
 func TestWhatAStaleOwnerStoredIsReportedThoughItsChannelIsGone(t *testing.T) {
 	t.Parallel()
 	const keys = 10_000
@@ -969,7 +988,8 @@ func TestWhatAStaleOwnerStoredIsReportedThoughItsChannelIsGone(t *testing.T) {
 	}
 	for some := range slices.Chunk(pushes, 100) {
 		for i, r := range a.Publish(t.Context(), some) {
-			for ; errors.Is(r.Err, channel.ErrUnavailable) && t.Context().Err() == nil; r = a.Publish(t.Context(), some[i:i+1])[0] { // not within store_timeout
+			// Retry pushes that exceeded store_timeout.
+			for ; errors.Is(r.Err, channel.ErrUnavailable) && t.Context().Err() == nil; r = a.Publish(t.Context(), some[i:i+1])[0] {
 			}
 			if r.Err != nil {
 				t.Fatal(r.Err)

@@ -5,7 +5,7 @@ import (
 	"unsafe"
 )
 
-// A key with one subscriber has a channel of its own: it stays in the allocator's class of 64 bytes.
+// Every subscribed key has a Channel, so it must stay in the allocator's 64-byte size class.
 func TestAChannelIsSmall(t *testing.T) {
 	if got := unsafe.Sizeof(Channel{}); got > 64 {
 		t.Errorf("a channel takes %d bytes, want at most 64", got)

@@ -15,7 +15,7 @@ import (
 	"gopush/internal/store/memory"
 )
 
-// stalled is a store that answers reads of keys' records only when their time is up.
+// stalled is a store whose Info blocks until its context ends.
 type stalled struct{ *memory.Store }
 
 func (s *stalled) Info(ctx context.Context, key string) (channel.Info, error) {
@@ -44,7 +44,8 @@ func TestAStalledStoreHoldsLivePushesToManyKeysForStoreTimeoutAtMost(t *testing.
 	})
 }
 
-// gated is a store whose appends are durable at once and are answered when the test says so.
+// gated is a store whose appends take effect at once, but return only when the test sends an
+// answer.
 type gated struct {
 	*memory.Store
 	answer chan func([]error) []error
@@ -64,8 +65,8 @@ func unknown(results []error) []error {
 	return results
 }
 
-// A live-only push waits for a stored one of its own key and for nothing else, however the store hangs:
-// not for other keys' in the same bucket, and not if the store has to be asked about its key first.
+// While appends hang, an unstored push waits only for stored pushes to its own key. It does not
+// wait for other keys of its bucket, even if its key has to be loaded first.
 func TestALivePushDoesNotWaitForOtherKeys(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -106,8 +107,8 @@ func TestALivePushDoesNotWaitForOtherKeys(t *testing.T) {
 	})
 }
 
-// A live-only message that comes after a stored one of which the store did not tell the outcome
-// is posted after it, and says that it was there: else nobody could see that he missed it.
+// An unstored message that follows a stored one with an unknown outcome is posted after it, and has
+// it as its prev. Otherwise a client could not detect that it missed the stored message.
 func TestALiveMessageComesAfterTheUnknownOneBeforeIt(t *testing.T) {
 	t.Parallel()
 	for name, between := range map[string]bool{"built together": true, "later": false} {
@@ -148,8 +149,8 @@ func TestALiveMessageComesAfterTheUnknownOneBeforeIt(t *testing.T) {
 	}
 }
 
-// A push that has waited so long that there is hardly time left to store it fails by itself: the
-// pushes of other keys that are stored with it have their time.
+// A push that has almost used up its time fails alone, so that the other pushes of its batch keep
+// their full timeout.
 func TestAPushThatWaitedTooLongFailsAlone(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -222,7 +223,8 @@ func TestABatchIsBounded(t *testing.T) {
 	})
 }
 
-// hanging is a store whose first append comes back when the test says so, whatever its context says.
+// hanging is a store whose first append ignores its context and returns only when the test releases
+// it.
 type hanging struct {
 	*memory.Store
 	calls   atomic.Int64
@@ -237,8 +239,8 @@ func (s *hanging) Append(ctx context.Context, entries []channel.Entry) []error {
 	return results
 }
 
-// An append that does not come back is given up when its pushes have waited for store_timeout: they are answered, once, and others
-// are stored meanwhile.
+// An append that does not return is abandoned after store_timeout. Its pushes get exactly one
+// receipt, and other pushes are stored in the meantime.
 func TestAnAppendThatDoesNotComeBackIsGivenUp(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {

@@ -13,10 +13,10 @@ import (
 	"gopush/internal/store/memory"
 )
 
-// late is what a Start told later.
+// late records the asynchronous result of a Start.
 type late struct {
 	receipts chan []message.Receipt
-	flushed  chan bool // the sink was flushed after it
+	flushed  chan bool // signals that the sink was flushed after done
 	told     atomic.Bool
 }
 
@@ -54,7 +54,7 @@ func TestStartAnswersAtOnceWhatNeedNotWait(t *testing.T) {
 	}
 }
 
-// held is a store that appends nothing before it may.
+// held is a store whose appends block until may is closed.
 type held struct {
 	*memory.Store
 	may chan struct{}
@@ -81,7 +81,7 @@ func TestStartTellsLaterWhatHasToWait(t *testing.T) {
 			h, sinks := open(t, store, 1, nil)
 			l := newLate(sinks[0])
 			got, posted := h.Start(sinks[0].id, row.pushes, l.done)
-			close(store.may) // else all could be stored before Start returns, and then it tells so
+			close(store.may) // only now, or Start might complete synchronously
 			if got != nil {
 				t.Fatalf("Start = %+v at once", got)
 			}
@@ -97,7 +97,7 @@ func TestStartTellsLaterWhatHasToWait(t *testing.T) {
 	}
 }
 
-// unreadable is a store that cannot tell what it has.
+// unreadable is a store whose Info and Own always fail.
 type unreadable struct{ *memory.Store }
 
 func (unreadable) Info(context.Context, string) (channel.Info, error) {
@@ -108,7 +108,7 @@ func (unreadable) Own(context.Context, string, channel.Owner) (channel.Info, err
 	return channel.Info{}, channel.ErrUnavailable
 }
 
-// A push that fails without having been tried is told of as well, and its sink flushed.
+// A push that fails before its append also gets a receipt, and its sink is flushed.
 func TestStartTellsWhatFailed(t *testing.T) {
 	t.Parallel()
 	h, sinks := open(t, unreadable{memory.New(memory.Config{})}, 1, nil)
@@ -116,7 +116,7 @@ func TestStartTellsWhatFailed(t *testing.T) {
 	l := newLate(sinks[0])
 	got, posted := h.Start(sinks[0].id, []message.Push{push("k", "a", time.Minute), push("k", "b", time.Minute)}, l.done)
 	h.Flush(posted)
-	if got == nil { // else they failed before Start returned
+	if got == nil { // otherwise the pushes failed before Start returned
 		got = <-l.receipts
 		<-l.flushed
 	}
@@ -125,7 +125,7 @@ func TestStartTellsWhatFailed(t *testing.T) {
 	}
 }
 
-// Calls that are started one after the other, without waiting, are released in that order.
+// Pushes that are started one after the other, without waiting, are emitted in that order.
 func TestStartedPushesOfAKeyKeepTheirOrder(t *testing.T) {
 	t.Parallel()
 	const calls = 300

@@ -7,7 +7,7 @@ import (
 	"time"
 )
 
-// Appends share a context: it never ends after the deadline of one, nor long before it.
+// Appends share a context, which ends neither after an append's deadline nor long before it.
 func TestATimeoutIsUsedAgain(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {

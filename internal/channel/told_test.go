@@ -15,23 +15,24 @@ import (
 	"gopush/internal/store/memory"
 )
 
-// device is a connection that resumes whenever it is closed, now at one member, now at another, and notes what it came to know.
+// device is a client that reconnects to a random member and resumes whenever it is disconnected. It
+// records its resumes and messages.
 type device struct {
 	all   []*member
 	sinks []*deviceSink // one at each member
 	key   string
 
-	position int64         // mid of the last message that came
+	position int64         // ID of the last received message
 	events   []deviceEvent // in order
 }
 
 type deviceEvent struct {
-	at    string    // of a resume: the member; "": a message came
-	mid   int64     // of the message, or what was resumed after
-	prev  int64     // of the message
-	gap   bool      // of a resume: it was told of one
-	upto  int64     // of a resume: that of its first page
-	since time.Time // of a resume: when it began
+	at    string    // member of a resume; empty for a message
+	mid   int64     // ID of the message, or position of the resume
+	prev  int64     // prev of the message
+	gap   bool      // the resume reported a gap
+	upto  int64     // Upto of the resume's first page
+	since time.Time // when the resume began
 }
 
 // deviceSink has one subscriber at a time.
@@ -137,7 +138,8 @@ func (d *device) got(m *message.Message) {
 	d.events = append(d.events, deviceEvent{mid: m.Mid, prev: m.Prev})
 }
 
-// check finds what d missed and was not told of: acknowledged are the messages that were stored, with when that was known.
+// check looks for messages that d missed without a gap notice. acknowledged maps each stored ID to
+// the time of its acknowledgement.
 func (d *device) check(t *testing.T, acknowledged map[int64]time.Time) {
 	mids := slices.Sorted(maps.Keys(acknowledged))
 	last, resumed := int64(0), (*deviceEvent)(nil)
@@ -162,8 +164,9 @@ func (d *device) check(t *testing.T, acknowledged map[int64]time.Time) {
 	}
 }
 
-// However links break and owners change, who resumes is told of a gap where what it missed is gone, unless that comes to light later: then it is closed before
-// it is posted anything above.
+// Links break and owners change at random. A client that resumes gets a gap notice if missed
+// messages no longer exist. If the gap is only discovered later, the client is disconnected before
+// it gets a later message.
 func TestWhoResumesIsToldThroughChangesOfOwner(t *testing.T) {
 	t.Parallel()
 	for seed := range uint64(8) {

@@ -9,8 +9,8 @@ import (
 	"gopush/internal/store/memory"
 )
 
-// A relay that cannot follow the owner stores pushes itself. Its next first subscriber must not make
-// it forget what it has emitted, or a client that resumes during a push gets no gap notice.
+// A relay that cannot follow the owner stores pushes itself. Its next first subscriber must not
+// make it forget what it has emitted, or a client that resumes during a push gets no gap notice.
 func TestARelayWithoutAnOwnerReportsAGapDuringAPush(t *testing.T) {
 	t.Parallel()
 	var relay *member

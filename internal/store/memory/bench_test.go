@@ -10,7 +10,8 @@ import (
 	"gopush/internal/store/memory"
 )
 
-// BenchmarkAppend appends to a key that has as many messages as it may have.
+// BenchmarkAppend appends to a key with 1,000 messages: without a limit, at its limit, and with
+// Trim.
 func BenchmarkAppend(b *testing.B) {
 	const full = 1000
 	for _, c := range []struct {

@@ -14,11 +14,12 @@ import (
 	"gopush/internal/store/memory"
 )
 
-// TestCap: a full key loses what is expired before what is not, and else its oldest, whatever comes, goes and expires.
+// TestCap checks with random operations that a full key drops expired messages first, and then its
+// oldest.
 func TestCap(t *testing.T) {
 	t.Parallel()
 	const full = 100
-	for _, spread := range []int{0, 10, 1000} { // in seconds: how much the lifetimes of messages differ
+	for _, spread := range []int{0, 10, 1000} { // spread of the message lifetimes, in seconds
 		rng := rand.New(rand.NewPCG(uint64(spread), 0))
 		ctx, now := context.Background(), time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)
 		s := memory.New(memory.Config{MaxStoredPerKey: full, Now: func() time.Time { return now }})
@@ -63,7 +64,7 @@ func mids(messages []message.Message) (mids []int64) {
 	return mids
 }
 
-// TestLetsGo: what a key has lost takes no memory, however much it was.
+// TestLetsGo checks that the memory of trimmed messages is released.
 func TestLetsGo(t *testing.T) {
 	ctx, last := context.Background(), int64(0)
 	s := memory.New(memory.Config{})

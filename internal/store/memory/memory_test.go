@@ -26,7 +26,7 @@ func TestStore(t *testing.T) {
 	storetest.RunModel(t, open)
 }
 
-// TestForgets: a store that goes on does not keep the record of every key that ever was.
+// TestForgets checks that old records, owners and tokens are eventually removed.
 func TestForgets(t *testing.T) {
 	t.Parallel()
 	ctx, now := context.Background(), time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)
@@ -75,8 +75,8 @@ func TestForgets(t *testing.T) {
 	}
 }
 
-// TestMemoryIsLimited: a store that is full refuses messages and says why, takes about as much memory as it says, and takes messages again when others
-// have expired.
+// TestMemoryIsLimited checks that a full store refuses messages with a clear error, uses about
+// MaxBytes of memory, and accepts messages again when others have expired.
 func TestMemoryIsLimited(t *testing.T) {
 	const most = 32 << 20
 	for name, size := range map[string]int{"small messages": 10, "large messages": 100_000} {
@@ -116,7 +116,8 @@ func TestMemoryIsLimited(t *testing.T) {
 	}
 }
 
-// TestLowerLimitMakesRoom: a full store refuses the messages that would displace older ones, so it applies a lower MaxStoredPerKey to all keys.
+// TestLowerLimitMakesRoom checks that a full store applies a lower MaxStoredPerKey to all keys. It
+// cannot wait for their next append, because it refuses appends.
 func TestLowerLimitMakesRoom(t *testing.T) {
 	t.Parallel()
 	s := memory.New(memory.Config{MaxBytes: 1 << 20, MaxStoredPerKey: 100})
@@ -143,8 +144,9 @@ func TestLowerLimitMakesRoom(t *testing.T) {
 	}
 }
 
-// TestAFullStoreForgetsKeys: keys whose messages have expired do not keep new messages out. Clients of such a key learn that they may have missed something, and
-// a channel that still knows its last message goes on.
+// TestAFullStoreForgetsKeys checks that the records of empty keys do not block new messages.
+// Clients of a dropped key get a gap notice, and a channel that still knows its last ID can go on
+// appending.
 func TestAFullStoreForgetsKeys(t *testing.T) {
 	t.Parallel()
 	now := time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)

@@ -40,7 +40,7 @@ func TestDamagedKeyDoesNotFailOtherBacklogs(t *testing.T) {
 }
 
 // The server refuses calls for names in different slots, like a proxy that presents several servers
-// as one. A store that has only read so far finds that out, too.
+// as one. A store that has only read so far detects that, too.
 func TestBacklogsWorkBehindAShardingProxy(t *testing.T) {
 	t.Parallel()
 	server := redisserver.Start(t, "--cluster-enabled", "yes", "--rename-command", "CLUSTER", "HIDDEN")

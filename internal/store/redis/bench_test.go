@@ -15,8 +15,9 @@ import (
 	"gopush/internal/store/redis"
 )
 
-// BenchmarkAppend stores messages of 200 bytes, a batch in a call, each to another key, on a Redis without a log; and for
-// comparison sends as many bare XADDs. redis-ns/message is CPU of Redis for each message.
+// BenchmarkAppend stores batches of 200-byte messages, each to a different key, in a Redis without
+// an append-only file. For comparison, it sends the same number of plain XADD commands. The metric
+// redis-ns/message is the CPU time of Redis per message.
 //
 //	go test -bench Append -run '^$' ./internal/store/redis
 func BenchmarkAppend(b *testing.B) {
@@ -29,7 +30,8 @@ func BenchmarkAppend(b *testing.B) {
 
 const benchKeys = 1024
 
-// benchAppend appends as owner, who owns all the keys; nil: nobody asks.
+// benchAppend claims all keys for owner and appends to them. If owner is nil, ownership is not
+// checked.
 func benchAppend(b *testing.B, batch, most int, owner *channel.Owner) {
 	server := redisserver.Start(b)
 	s, err := redis.Open(redis.Config{Addresses: []string{server.Addr}, MaxStoredPerKey: most})
@@ -93,10 +95,10 @@ func benchXADD(b *testing.B, batch, most int) {
 	cpu.report(b, at)
 }
 
-// cpu is what a Redis has used.
+// cpu measures the CPU time of a Redis server.
 type cpu struct {
 	client rueidis.Client
-	before float64 // s
+	before float64 // in seconds
 }
 
 func startCPU(b *testing.B, addr string) *cpu {

@@ -30,7 +30,8 @@ func TestStoreWithReplica(t *testing.T) {
 	storetest.Run(t, opener(redis.Config{Addresses: []string{master.Addr}, WaitReplicas: 1}))
 }
 
-// TestClusterFailover: nothing is lost that a replica had to have, and appends go on when it has taken its master's place.
+// TestClusterFailover checks that a failover with WaitReplicas loses no acknowledged message, and
+// that appends continue afterwards.
 func TestClusterFailover(t *testing.T) {
 	t.Parallel()
 	cluster := redisserver.StartCluster(t, true)
@@ -39,7 +40,7 @@ func TestClusterFailover(t *testing.T) {
 		goOn(t, owners)
 		cluster.Masters[0].Kill()
 		cluster.WaitFailover(0)
-		if err := cluster.Masters[0].Restart(); err != nil { // as a replica of the one that was its own
+		if err := cluster.Masters[0].Restart(); err != nil { // it rejoins as a replica
 			t.Fatal(err)
 		}
 		goOn(t, owners)
@@ -47,7 +48,8 @@ func TestClusterFailover(t *testing.T) {
 	})
 }
 
-// TestSlotMoves: while a Redis Cluster moves a slot, stored pushes to all of its keys go on, also when it stays half moved for long.
+// TestSlotMoves checks that appends to all keys of a slot continue while a Redis Cluster moves the
+// slot, even if it stays half moved for a long time.
 func TestSlotMoves(t *testing.T) {
 	t.Parallel()
 	for _, replicas := range []int{0, 1} {
@@ -55,7 +57,7 @@ func TestSlotMoves(t *testing.T) {
 			t.Parallel()
 			cluster := redisserver.StartCluster(t, replicas > 0)
 			s := mustOpen(t, redis.Config{Addresses: cluster.Addrs(), WaitReplicas: replicas})
-			const slot = 5000 // of the first master
+			const slot = 5000 // belongs to the first master
 			keys := keysOf(t, cluster.Addrs(), slot, 15)
 			for _, key := range keys {
 				mustRepeat(t, s, key)
@@ -83,7 +85,8 @@ func TestSlotMoves(t *testing.T) {
 	}
 }
 
-// TestSlotMovesOn: a slot that moves on at once, before this store has asked who has it, is followed to where it moves now.
+// TestSlotMovesOn checks that the store follows a slot that moves again before the store has
+// refreshed its slot map.
 func TestSlotMovesOn(t *testing.T) {
 	t.Parallel()
 	for _, replicas := range []int{0, 1} {
@@ -91,7 +94,7 @@ func TestSlotMovesOn(t *testing.T) {
 			t.Parallel()
 			cluster := redisserver.StartCluster(t, replicas > 0)
 			s := mustOpen(t, redis.Config{Addresses: cluster.Addrs(), WaitReplicas: replicas})
-			const slot = 5000 // of the first master
+			const slot = 5000 // belongs to the first master
 			keys := keysOf(t, cluster.Addrs(), slot, 8)
 			for _, key := range keys {
 				mustRepeat(t, s, key)
@@ -107,7 +110,7 @@ func TestSlotMovesOn(t *testing.T) {
 	}
 }
 
-// useAll calls what writes to a key and what reads it, each once. None of it may fail.
+// useAll calls several methods that read or write key, and checks that none fails.
 func useAll(t *testing.T, s *redis.Store, key string) {
 	t.Helper()
 	info, err := s.Info(t.Context(), key)
@@ -125,7 +128,8 @@ func useAll(t *testing.T, s *redis.Store, key string) {
 	}
 }
 
-// TestSlotMovesWithoutMigrate: where the user may not use MIGRATE stored pushes to a key go on as soon as the cluster has moved that key. Until then they are refused.
+// TestSlotMovesWithoutMigrate checks a user that may not run MIGRATE. Appends to a key are refused
+// until the cluster has moved that key, and then continue.
 func TestSlotMovesWithoutMigrate(t *testing.T) {
 	t.Parallel()
 	cluster := redisserver.StartCluster(t, false)
@@ -172,7 +176,7 @@ func keysOf(t *testing.T, addrs []string, slot uint16, n int) (keys []string) {
 	return keys
 }
 
-// TestSentinelFailover: the same where Sentinels have a replica take the master's place.
+// TestSentinelFailover is like TestClusterFailover for a failover by Sentinels.
 func TestSentinelFailover(t *testing.T) {
 	t.Parallel()
 	master := redisserver.Start(t)
@@ -192,7 +196,8 @@ func TestSentinelFailover(t *testing.T) {
 	})
 }
 
-// TestSentinelPassword: what Redis lets in, Sentinels do too, with a password and without.
+// TestSentinelPassword checks that Config.Password also works for Sentinels, whether or not they
+// require a password.
 func TestSentinelPassword(t *testing.T) {
 	t.Parallel()
 	master := redisserver.Start(t)

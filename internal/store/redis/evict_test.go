@@ -24,8 +24,9 @@ var policies = []string{
 	"allkeys-lrm", "volatile-lrm", // since Redis 8.4
 }
 
-// TestFullRedis: under each eviction policy a push to a full Redis is either refused, or its message reaches a client that resumes, or the client gets a gap
-// notice. Clients resume at any moment, also between an eviction and the moment at which a node notices it.
+// TestFullRedis checks each eviction policy. A push to a full Redis must be refused, or a resuming
+// client must get its message or a gap notice. Clients resume at random times, including between an
+// eviction and its detection.
 func TestFullRedis(t *testing.T) {
 	t.Parallel()
 	for _, policy := range policies {
@@ -41,7 +42,7 @@ func TestFullRedis(t *testing.T) {
 	}
 }
 
-// TestFullRedisCluster: the same where only one of several masters evicts keys.
+// TestFullRedisCluster is like TestFullRedis for a cluster in which one master evicts keys.
 func TestFullRedisCluster(t *testing.T) {
 	t.Parallel()
 	cluster := redisserver.StartCluster(t, false)
@@ -99,7 +100,8 @@ func fillAndResume(t *testing.T, addrs []string, servers []rueidis.Client, polic
 	}
 }
 
-// resumer is a client of one key that is connected now and then. It has all messages up to its position.
+// resumer is a client of one key that connects now and then. It has all messages up to its
+// position.
 type resumer struct {
 	key      string
 	hub      *channel.Hub
@@ -108,7 +110,7 @@ type resumer struct {
 	gaps     int
 }
 
-// resume reads what the client missed, and checks that it is all, or that there is a gap notice.
+// resume reads the missed messages, and checks that they are complete or that a gap is reported.
 func (r *resumer) resume(t *testing.T) {
 	t.Helper()
 	var got []int64
@@ -138,7 +140,8 @@ func (r *resumer) resume(t *testing.T) {
 	r.stored = nil
 }
 
-// wantTTLs checks that Redis forgets the streams of messages by itself, those too that were evicted and began anew.
+// wantTTLs checks that every stream has a TTL, including streams that were evicted and created
+// again.
 func wantTTLs(t *testing.T, c rueidis.Client) {
 	t.Helper()
 	names, err := c.Do(t.Context(), c.B().Keys().Pattern("gopush:s*").Build()).AsStrSlice()
@@ -152,11 +155,12 @@ func wantTTLs(t *testing.T, c rueidis.Client) {
 	}
 }
 
-// evictOne has a Redis evict some key of its own.
+// evictOne makes Redis evict a key that does not belong to gopush.
 func evictOne(t *testing.T, c rueidis.Client) {
 	t.Helper()
 	before := infoOf(t, c, "evicted_keys")
-	send(t, c, "SET", "victim", strings.Repeat("x", 1<<20), "EX", "1") // the first to go under volatile-ttl
+	// evicted first under volatile-ttl
+	send(t, c, "SET", "victim", strings.Repeat("x", 1<<20), "EX", "1")
 	used, err := strconv.Atoi(infoOf(t, c, "used_memory"))
 	if err != nil {
 		t.Fatal(err)
@@ -169,8 +173,9 @@ func evictOne(t *testing.T, c rueidis.Client) {
 	send(t, c, "CONFIG", "SET", "maxmemory", "0")
 }
 
-// TestEvictedBeforeTheNextOwner: the owner of a key ends, and Redis evicts what that stored last before the next owner has read it. A subscriber that is
-// connected to the next owner all the time is closed, so that it resumes and gets a gap notice.
+// TestEvictedBeforeTheNextOwner lets Redis evict an owner's last message before the next owner has
+// read it. A subscriber of the next owner must be disconnected, so that it resumes and gets a gap
+// notice.
 func TestEvictedBeforeTheNextOwner(t *testing.T) {
 	t.Parallel()
 	server := redisserver.Start(t, "--maxmemory-policy", "allkeys-random")
@@ -203,7 +208,8 @@ func TestEvictedBeforeTheNextOwner(t *testing.T) {
 	push(next)
 }
 
-// TestSinceAfterEvictions: what is known of keys without a record begins at the last eviction, for each node, whenever it came; and no later.
+// TestSinceAfterEvictions checks that Info.Since of keys without a record moves to the last
+// eviction and then stays there. All nodes agree on it, whenever they started.
 func TestSinceAfterEvictions(t *testing.T) {
 	t.Parallel()
 	server := redisserver.Start(t, "--maxmemory-policy", "volatile-ttl", "--appendonly", "yes")
@@ -254,7 +260,8 @@ func TestSinceAfterEvictions(t *testing.T) {
 	}
 }
 
-// TestRestartWithRoom: a Redis that may evict keys and has room has evicted none before it ends, so clients get no gap notice.
+// TestRestartWithRoom checks that restarting a Redis that may evict keys, but has enough free
+// memory, causes no gap notices.
 func TestRestartWithRoom(t *testing.T) {
 	t.Parallel()
 	server := redisserver.Start(t, "--maxmemory-policy", "volatile-lru", "--maxmemory", "1gb", "--appendonly", "yes")
@@ -274,7 +281,8 @@ func TestRestartWithRoom(t *testing.T) {
 	}
 }
 
-// TestGroupsAfterEvictions: whatever part of a consumer group Redis evicts, the group goes on with new messages, or can be made again.
+// TestGroupsAfterEvictions checks that a group delivers new messages, or can be created again,
+// whichever parts of its data Redis has evicted.
 func TestGroupsAfterEvictions(t *testing.T) {
 	t.Parallel()
 	server := redisserver.Start(t)

@@ -17,7 +17,7 @@ import (
 	"gopush/internal/store/redis"
 )
 
-// owner appends to a key of its own, one message after the other, as a node that owns it does, and remembers what it was told.
+// An owner appends messages to its own key one at a time, as a node does, and records the results.
 type owner struct {
 	s   *redis.Store
 	key string
@@ -25,8 +25,8 @@ type owner struct {
 	acknowledged atomic.Int64
 
 	last    int64
-	sure    map[int64]bool // mids whose append was acknowledged
-	never   map[int64]bool // mids whose append was refused, or undone
+	sure    map[int64]bool // IDs whose append was acknowledged
+	never   map[int64]bool // IDs whose append was refused
 	doubted int
 }
 
@@ -66,13 +66,14 @@ func (o *owner) append(t *testing.T) {
 		wait(time.Millisecond)
 	case errors.Is(err, channel.ErrOrder):
 		o.never[e.Mid] = true
-		o.ask(t) // what was in doubt was stored after it was asked for
+		o.ask(t) // an append in doubt was stored after the last ask
 	default:
 		t.Errorf("Append to %s: %v", o.key, err)
 	}
 }
 
-// ask learns the key's last mid, as an owner does after an append whose outcome is unknown; what it does not see meets the fence.
+// ask reads the key's last ID, as a node does after an unknown outcome. If the append is stored
+// even later, the next one fails with ErrOrder.
 func (o *owner) ask(t *testing.T) {
 	ctx, cancel := context.WithTimeout(context.Background(), 2*time.Second)
 	defer cancel()
@@ -83,7 +84,7 @@ func (o *owner) ask(t *testing.T) {
 	}
 }
 
-// check compares what is stored with what the owner was told.
+// check compares the stored messages with the recorded results.
 func (o *owner) check(t *testing.T, s *redis.Store) {
 	t.Helper()
 	found, err := s.Range(t.Context(), o.key, 0, math.MaxInt64, false, 0, 0)
@@ -108,13 +109,13 @@ func (o *owner) check(t *testing.T, s *redis.Store) {
 	t.Logf("%s: %d acknowledged, %d in doubt, %d refused", o.key, len(o.sure), o.doubted, len(o.never))
 }
 
-// under runs owners of a few keys while f does what it does, and checks all of it.
+// under appends to a few keys while f runs, and then checks the stored messages.
 func under(t *testing.T, s *redis.Store, f func(owners []*owner)) {
 	t.Helper()
 	underKeys(t, s, []string{"k0", "k1", "k2", "k3", "k4", "k5"}, f)
 }
 
-// underKeys is under for other keys.
+// underKeys is like under for the given keys.
 func underKeys(t *testing.T, s *redis.Store, keys []string, f func(owners []*owner)) {
 	t.Helper()
 	var owners []*owner
@@ -136,7 +137,7 @@ func underKeys(t *testing.T, s *redis.Store, keys []string, f func(owners []*own
 	}
 }
 
-// goOn waits until each owner had an append acknowledged that it began after now.
+// goOn waits until each owner has completed an append that began after the call.
 func goOn(t *testing.T, owners []*owner) {
 	t.Helper()
 	for _, o := range owners {
@@ -145,7 +146,7 @@ func goOn(t *testing.T, owners []*owner) {
 	}
 }
 
-// wait lets owners work.
+// wait sleeps for d, so that the owners make progress.
 func wait(d time.Duration) { <-time.After(d) }
 
 // eventually waits until f is true.
@@ -158,7 +159,8 @@ func eventually(t *testing.T, what string, f func() bool) {
 	}
 }
 
-// TestKilledUnderLoad: what was acknowledged is there when Redis comes back after it was killed, and what is said of the rest is true.
+// TestKilledUnderLoad checks that acknowledged messages survive when Redis is killed and restarted,
+// and that refused messages are not stored.
 func TestKilledUnderLoad(t *testing.T) {
 	t.Parallel()
 	server := redisserver.Start(t, "--appendonly", "yes", "--appendfsync", "always")
@@ -177,7 +179,7 @@ func TestKilledUnderLoad(t *testing.T) {
 	})
 }
 
-// TestGone: while nobody listens, calls fail at once; and the store says so.
+// TestGone checks that calls fail at once, and the store is unhealthy, while Redis is down.
 func TestGone(t *testing.T) {
 	t.Parallel()
 	server := redisserver.Start(t)
@@ -199,7 +201,7 @@ func TestGone(t *testing.T) {
 	}
 }
 
-// TestLost: a Redis that comes back empty has no record of what was before.
+// TestLost checks that Info.Since moves forward when Redis restarts without its data.
 func TestLost(t *testing.T) {
 	t.Parallel()
 	server := redisserver.Start(t)
@@ -219,7 +221,8 @@ func TestLost(t *testing.T) {
 	})
 }
 
-// TestRefused: what Redis refuses is not stored, and the error says why.
+// TestRefused checks that an append that Redis refuses fails with ErrUnavailable and the reason,
+// while reads still work.
 func TestRefused(t *testing.T) {
 	t.Parallel()
 	for _, test := range []struct {
@@ -252,7 +255,7 @@ func TestRefused(t *testing.T) {
 	}
 }
 
-// TestScriptsForgotten: a Redis that does not know the scripts any more is sent them again.
+// TestScriptsForgotten checks that the scripts are sent again after SCRIPT FLUSH.
 func TestScriptsForgotten(t *testing.T) {
 	t.Parallel()
 	server := redisserver.Start(t)

@@ -18,8 +18,9 @@ import (
 	"gopush/internal/store/redis"
 )
 
-// TestWhatMayBeLostIsNotReleased: a message that the replica does not have, whose push therefore failed, would be gone when the replica takes the
-// master's place, and would come again when it is pushed again. So nobody is given it, until the replica has it.
+// TestWhatMayBeLostIsNotReleased checks that a message is not emitted until the replica has it.
+// Otherwise a failover would lose the message, and a retry of its push would deliver it a second
+// time.
 func TestWhatMayBeLostIsNotReleased(t *testing.T) {
 	t.Parallel()
 	master := redisserver.Start(t)
@@ -55,8 +56,8 @@ func push(t *testing.T, n *node, payload string) message.Receipt {
 	return n.hub.Publish(t.Context(), []message.Push{{Key: "k", Payload: []byte(payload), Expire: time.Hour}})[0]
 }
 
-// TestWhatIsAcknowledgedIsReplicated: what a device has acknowledged, and what it is kept by, is not said to be done while the replica may
-// take the master's place without it.
+// TestWhatIsAcknowledgedIsReplicated checks that no durable write reports success while a failover
+// could still lose it.
 func TestWhatIsAcknowledgedIsReplicated(t *testing.T) {
 	t.Parallel()
 	master := redisserver.Start(t)
@@ -118,8 +119,9 @@ func TestWhatIsAcknowledgedIsReplicated(t *testing.T) {
 	replica.Resume()
 }
 
-// TestAReadForReleaseNeedsReplicasNow: it is not enough that replicas had all that the server has. They had that, too, of a master that was halted while one of
-// them took its place, and which does not know what was stored since.
+// TestAReadForReleaseNeedsReplicasNow checks that RangeFirm needs a fresh acknowledgement from the
+// replicas. It is not enough that they once had all data, because that is also true of a master
+// that was replaced while it was halted, and that lacks the newer messages.
 func TestAReadForReleaseNeedsReplicasNow(t *testing.T) {
 	t.Parallel()
 	master := redisserver.Start(t)
@@ -146,7 +148,8 @@ func TestAReadForReleaseNeedsReplicasNow(t *testing.T) {
 	}
 }
 
-// TestEpochsAreReplicated: nobody enters an epoch that a failover may take, by beginning it or by being told of it. Limits are moved in the one that is all the same.
+// TestEpochsAreReplicated checks that no node begins or enters an epoch that a failover could lose.
+// Limits can still be raised in the current epoch without the replica.
 func TestEpochsAreReplicated(t *testing.T) {
 	t.Parallel()
 	master := redisserver.Start(t)
@@ -167,7 +170,8 @@ func TestEpochsAreReplicated(t *testing.T) {
 	if e, err := s.SetLimitIn(t.Context(), 1, "n", 1000); err != nil || e.Number != 1 {
 		t.Errorf("SetLimitIn = %+v, %v, want it in 1: one that nobody could enter was not begun", e, err)
 	}
-	send(t, c, "HSET", "gopush:epoch{gopush:midlimits}", "number", "2", "floor", "0000000000000001000") // its replica went away in that moment
+	// Simulate an epoch that began just as the replica became unreachable.
+	send(t, c, "HSET", "gopush:epoch{gopush:midlimits}", "number", "2", "floor", "0000000000000001000")
 	if e, err := s.SetLimitIn(soon(), 1, "n", 2000); !errors.Is(err, channel.ErrUnavailable) {
 		t.Errorf("SetLimitIn = %+v, %v in an earlier epoch than one that no replica has, want ErrUnavailable", e, err)
 	}
@@ -183,7 +187,7 @@ func TestEpochsAreReplicated(t *testing.T) {
 	}
 }
 
-// acknowledged tells whether the only replica of a master has said that it has all that there is.
+// acknowledged reports whether the master's only replica has acknowledged all its writes.
 func acknowledged(t *testing.T, addr string) bool {
 	t.Helper()
 	c, err := rueidis.NewClient(rueidis.ClientOption{InitAddress: []string{addr}, DisableCache: true})
@@ -203,7 +207,8 @@ func acknowledged(t *testing.T, addr string) bool {
 	return field(",offset=", ",") == field("master_repl_offset:", "\r")
 }
 
-// TestNoReplicaLeft: the store says that stored pushes fail, and when they do not any more. What is stored can be read all the time.
+// TestNoReplicaLeft checks that the store is unhealthy while a replica is missing, and recovers
+// afterwards. Reads work throughout.
 func TestNoReplicaLeft(t *testing.T) {
 	t.Parallel()
 	cluster := redisserver.StartCluster(t, true)
@@ -242,7 +247,8 @@ func TestNoReplicaLeft(t *testing.T) {
 	}
 }
 
-// TestRemovesWhileFull: a Redis that has no room for anything new still removes messages and tokens, and replicas have that, too.
+// TestRemovesWhileFull checks that messages and tokens can be deleted, with WaitReplicas, while
+// Redis is out of memory.
 func TestRemovesWhileFull(t *testing.T) {
 	t.Parallel()
 	master := redisserver.Start(t)

@@ -10,7 +10,8 @@ import (
 	"gopush/internal/store/redis"
 )
 
-// TestLimitsOfFormerNodesGo: a container that is replaced has another name each time. Redis does not keep a limit for each.
+// TestLimitsOfFormerNodesGo checks that Redis does not keep an ID limit for every former node. A
+// container gets a new name each time it is replaced.
 func TestLimitsOfFormerNodesGo(t *testing.T) {
 	t.Parallel()
 	server := redisserver.Start(t)
@@ -41,7 +42,8 @@ func TestLimitsOfFormerNodesGo(t *testing.T) {
 	}
 }
 
-// TestKeysWhileOthersAreDeleted: a listing has every key that is there all the time, though Redis makes its table smaller meanwhile.
+// TestKeysWhileOthersAreDeleted checks that a listing includes every key that exists throughout,
+// even if Redis shrinks its hash table in the meantime.
 func TestKeysWhileOthersAreDeleted(t *testing.T) {
 	t.Parallel()
 	server := redisserver.Start(t)

@@ -7,7 +7,7 @@ import (
 	"gopush/internal/store/redis"
 )
 
-// TestIdentity: stores have the same ID exactly if they share what they store.
+// TestIdentity checks that stores have the same ID exactly if they share their data.
 func TestIdentity(t *testing.T) {
 	t.Parallel()
 	server, another := redisserver.Start(t), redisserver.Start(t)
@@ -30,7 +30,8 @@ func TestIdentity(t *testing.T) {
 	eventually(t, "an emptied Redis has another ID", func() bool { return s.Identity() != id && s.Identity() != "" })
 }
 
-// TestIdentityOfThePreviousVersion: what the previous version wrote has no ID. It gets one as soon as Redis takes writes.
+// TestIdentityOfThePreviousVersion checks that data of the previous release, which has no ID, gets
+// one as soon as Redis accepts writes.
 func TestIdentityOfThePreviousVersion(t *testing.T) {
 	t.Parallel()
 	server := redisserver.Start(t)

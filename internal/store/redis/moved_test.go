@@ -13,7 +13,8 @@ import (
 	"gopush/internal/store/redis"
 )
 
-// forwarder is an address that leads to a server, as a DNS name or a virtual address does. When it is moved, connections stay where they are.
+// A forwarder is a proxy that acts like a DNS name or a virtual address. When its target changes,
+// existing connections stay with the old server.
 type forwarder struct {
 	net.Listener
 	to      atomic.Pointer[redisserver.Server]
@@ -31,7 +32,7 @@ func startForwarder(t *testing.T, to *redisserver.Server) *forwarder {
 	f.running.Go(f.run)
 	t.Cleanup(func() {
 		l.Close()
-		f.running.Wait() // the store and the servers, which end connections, were closed before
+		f.running.Wait() // the connections end when the store or the servers close
 	})
 	return f
 }
@@ -58,7 +59,8 @@ func (f *forwarder) run() {
 	}
 }
 
-// TestNameMoves: after a failover behind one name the old master answers on as a replica. Stored pushes go on at the new one all the same, and nothing is lost.
+// TestNameMoves checks a failover behind one address, after which the old master still answers as a
+// replica. Appends continue at the new master, and nothing is lost.
 func TestNameMoves(t *testing.T) {
 	t.Parallel()
 	for _, replicas := range []int{0, 1} {

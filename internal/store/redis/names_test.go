@@ -12,7 +12,8 @@ import (
 	"gopush/internal/store/redis"
 )
 
-// TestKeysOfAnyBytes: in a Redis Cluster, too, all of a key is in one place, whatever braces it has, and no two keys share one.
+// TestKeysOfAnyBytes checks that all names of a key are in one slot, whatever braces the key
+// contains, and that different keys have different names.
 func TestKeysOfAnyBytes(t *testing.T) {
 	t.Parallel()
 	keys := []string{"}", "{", "{}", "}{", "}}", "a}b", "a{b}c", "{a}b", "{a}c", "}a", "}a}", "-}a", "-}}a", "-}}a.", "}a.", "a.", " ", "*", "[a]", "ä\U0010ffff"}
@@ -60,7 +61,8 @@ func TestKeysOfAnyBytes(t *testing.T) {
 	}
 }
 
-// mustRepeat appends something with idempotency keys that would be those of other keys if names were but put together, twice.
+// mustRepeat appends several messages twice, and checks that the second append is a duplicate.
+// Their idempotency keys would collide with those of other keys if names were simply concatenated.
 func mustRepeat(t *testing.T, s *redis.Store, key string) {
 	t.Helper()
 	for i, idemKey := range []string{"}", "b}", "."} {

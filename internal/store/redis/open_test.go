@@ -27,7 +27,7 @@ func mustOpen(t *testing.T, cfg redis.Config) *redis.Store {
 	return s
 }
 
-// raw returns a client of a server that knows nothing of gopush.
+// raw returns a plain Redis client for the server at addr.
 func raw(t *testing.T, addr string) rueidis.Client {
 	t.Helper()
 	c, err := rueidis.NewClient(rueidis.ClientOption{InitAddress: []string{addr}, DisableCache: true, ForceSingleClient: true})
@@ -38,7 +38,7 @@ func raw(t *testing.T, addr string) rueidis.Client {
 	return c
 }
 
-// send sends a command, and returns what it replies as a text.
+// send sends a command, and returns its reply if that is a string.
 func send(t *testing.T, c rueidis.Client, words ...string) string {
 	t.Helper()
 	reply, err := c.Do(t.Context(), c.B().Arbitrary(words...).Build()).ToAny()
@@ -62,7 +62,7 @@ func mustAppend(t *testing.T, s *redis.Store, key string) {
 	}
 }
 
-// appendTo appends e, within what a push may take.
+// appendTo appends e with the default timeout of a push.
 func appendTo(s *redis.Store, e channel.Entry) error {
 	ctx, cancel := context.WithTimeout(context.Background(), 2*time.Second)
 	defer cancel()
@@ -85,7 +85,7 @@ func TestOpenRefuses(t *testing.T) {
 		name  string
 		cfg   redis.Config
 		want  string
-		lasts bool // waiting does not help
+		lasts bool // a retry cannot help
 	}{
 		{"nobody there", redis.Config{Addresses: []string{gone.Addr}}, "connection refused", false},
 		{"no password", redis.Config{Addresses: []string{server.Addr}}, "see redis.username and redis.password", false},
@@ -113,7 +113,7 @@ func TestOpenRefuses(t *testing.T) {
 	mustOpen(t, redis.Config{Addresses: []string{server.Addr}, Password: "secret"})
 }
 
-// TestOpenWarns: an operator is told how acknowledged messages may be lost.
+// TestOpenWarns checks that Open logs the Redis settings that can lose acknowledged messages.
 func TestOpenWarns(t *testing.T) {
 	t.Parallel()
 	for _, test := range []struct {
@@ -139,7 +139,7 @@ func TestOpenWarns(t *testing.T) {
 	}
 }
 
-// TestForgets: Redis forgets by itself what need not be known any more, and not before.
+// TestForgets checks the TTL of each kind of name.
 func TestForgets(t *testing.T) {
 	t.Parallel()
 	server := redisserver.Start(t)
@@ -201,7 +201,8 @@ func TestForgets(t *testing.T) {
 	wantLeft("gopush:t{k}", 31*day-time.Minute, 31*day)
 }
 
-// TestForgetsOwners: a week after an owner came; who owns a key already writes nothing, unless half of it is over.
+// TestForgetsOwners checks that a claim expires after a week, and that repeating it renews the TTL
+// only in the second half of that week.
 func TestForgetsOwners(t *testing.T) {
 	t.Parallel()
 	server := redisserver.Start(t)
@@ -237,7 +238,7 @@ func TestForgetsOwners(t *testing.T) {
 	}
 }
 
-// TestNames: all names begin with the prefix, since a user may be allowed these alone.
+// TestNames checks that all names begin with the prefix, because a user may be restricted to it.
 func TestNames(t *testing.T) {
 	t.Parallel()
 	server := redisserver.Start(t)

@@ -15,11 +15,11 @@ import (
 	"gopush/internal/store/redis"
 )
 
-// subscriber is a sink that remembers what came for one key.
+// subscriber is a sink that records the IDs posted for one key.
 type subscriber struct {
 	mu     sync.Mutex
 	mids   []int64
-	closed atomic.Bool // it is to resume
+	closed atomic.Bool // the hub has disconnected it
 }
 
 func (s *subscriber) Post(_ *channel.Channel, _ uint32, m *message.Message) {
@@ -41,10 +41,10 @@ func (s *subscriber) seen() []int64 {
 	return append([]int64(nil), s.mids...)
 }
 
-// node is a hub with a store of its own, which is on the same Redis as the others', and a subscriber of k.
+// A node is a hub with its own store on a shared Redis, and a subscriber of k.
 type node struct {
 	hub        *channel.Hub
-	owns       atomic.Bool // all keys, as it believes
+	owns       atomic.Bool // whether the node acts as the owner of all keys
 	subscriber subscriber
 }
 
@@ -82,7 +82,8 @@ func startNodeThat(t *testing.T, owns bool, name string, store channel.Store) *n
 	return n
 }
 
-// TestTwoOwners: while two nodes believe that they own a key, all that either acknowledged reaches the subscribers of both, in one order.
+// TestTwoOwners lets two nodes act as the owner of one key. The subscribers of both get all
+// acknowledged messages, in the same order.
 func TestTwoOwners(t *testing.T) {
 	t.Parallel()
 	server := redisserver.Start(t)
@@ -98,7 +99,7 @@ func TestTwoOwners(t *testing.T) {
 					push := message.Push{Key: "k", Payload: fmt.Appendf(nil, "%d of %d", j, i), Expire: time.Hour}
 					r := n.hub.Publish(t.Context(), []message.Push{push})[0]
 					if r.Err != nil {
-						continue // it lost again and again
+						continue // the other node kept taking over the key
 					}
 					mu.Lock()
 					acknowledged[r.Mid] = true

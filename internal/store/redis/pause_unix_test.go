@@ -16,8 +16,8 @@ import (
 	"gopush/internal/store/redis"
 )
 
-// TestStandsStill: a Redis that takes connections and does not answer holds no call up beyond its deadline, and none at all once
-// that is known.
+// TestStandsStill checks a Redis that accepts connections but does not answer. No call blocks
+// beyond its deadline, and calls fail at once after the health check has noticed.
 func TestStandsStill(t *testing.T) {
 	t.Parallel()
 	server := redisserver.Start(t)
@@ -48,7 +48,8 @@ func TestStandsStill(t *testing.T) {
 	mustAppend(t, s, "new")
 }
 
-// TestStandsStillUnderLoad: what was in doubt may come late; the fence keeps order.
+// TestStandsStillUnderLoad checks that the check of Prev keeps messages in order when appends in
+// doubt are stored late.
 func TestStandsStillUnderLoad(t *testing.T) {
 	t.Parallel()
 	server := redisserver.Start(t)
@@ -65,7 +66,8 @@ func TestStandsStillUnderLoad(t *testing.T) {
 	})
 }
 
-// TestServerOfClusterStandsStill: pushes to what other servers have go on as fast as ever, also those of the same call.
+// TestServerOfClusterStandsStill checks that a halted master does not delay appends to other
+// masters, even within one call.
 func TestServerOfClusterStandsStill(t *testing.T) {
 	t.Parallel()
 	cluster := redisserver.StartCluster(t, false, "--cluster-require-full-coverage", "no")
@@ -107,7 +109,7 @@ func TestServerOfClusterStandsStill(t *testing.T) {
 	}
 	cluster.Masters[1].Resume()
 	eventually(t, "the store is healthy again", func() bool { return s.Healthy() == nil })
-	for i := range keys { // servers hear of it one after the other
+	for i := range keys { // the servers learn of the recovery one after the other
 		eventually(t, "new keys are stored", func() bool { return appendTo(s, entry(fmt.Sprint("new", i), message.MidAt(time.Now()), 0)) == nil })
 	}
 }

@@ -24,7 +24,7 @@ func mustEnter(t *testing.T, s *redis.Store, p redis.Process) {
 	}
 }
 
-// expectOccupied fails the test unless p must wait because of the node that is named.
+// expectOccupied fails the test unless p must wait because of the node named by.
 func expectOccupied(t *testing.T, s *redis.Store, p redis.Process, by string) {
 	t.Helper()
 	if err := s.Enter(t.Context(), p); !errors.Is(err, redis.ErrOccupied) || !strings.Contains(err.Error(), "node "+by+" at "+by+":6970") {
@@ -40,7 +40,8 @@ func expectConflict(t *testing.T, s *redis.Store, want string) {
 	})
 }
 
-// TestNodesOfAClusterKeepOthersOut: and the reverse. A node that is restarted finds its place free, though others wait for it.
+// TestNodesOfAClusterKeepOthersOut checks that cluster nodes and single nodes exclude each other. A
+// node that restarts can serve again even though nodes of the other kind are waiting.
 func TestNodesOfAClusterKeepOthersOut(t *testing.T) {
 	t.Parallel()
 	for _, test := range []struct {
@@ -64,7 +65,8 @@ func TestNodesOfAClusterKeepOthersOut(t *testing.T) {
 	}
 }
 
-// TestNodesOfOneClusterEnter: at once, and none complains. When they have ended, a node can serve alone at once.
+// TestNodesOfOneClusterEnter checks that nodes of one cluster enter without waiting, and that a
+// single node can serve as soon as they have closed.
 func TestNodesOfOneClusterEnter(t *testing.T) {
 	t.Parallel()
 	cfg := redis.Config{Addresses: []string{redisserver.Start(t).Addr}}
@@ -79,7 +81,8 @@ func TestNodesOfOneClusterEnter(t *testing.T) {
 	}
 }
 
-// TestLoneNodesWarn: one may be replacing the other, so both serve.
+// TestLoneNodesWarn checks that two single nodes both serve and report the conflict, because one
+// may be replacing the other.
 func TestLoneNodesWarn(t *testing.T) {
 	t.Parallel()
 	cfg := redis.Config{Addresses: []string{redisserver.Start(t).Addr}}
@@ -92,7 +95,8 @@ func TestLoneNodesWarn(t *testing.T) {
 	eventually(t, "b is the only one", func() bool { return b.Conflict() == nil })
 }
 
-// TestEnterWithoutRights: a user that was given fewer names than packaging/redis-user.conf has goes on working.
+// TestEnterWithoutRights checks that a node serves even if its Redis user may not access the
+// announcements, which packaging/redis-user.conf allows.
 func TestEnterWithoutRights(t *testing.T) {
 	t.Parallel()
 	server := redisserver.Start(t, userFile)

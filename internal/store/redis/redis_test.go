@@ -14,7 +14,8 @@ import (
 	"gopush/internal/store/storetest"
 )
 
-// TestStore: the contract holds for a user with few rights, and it needs each of them.
+// TestStore runs the contract tests as the restricted user, and checks that the user has neither
+// too few nor too many rights.
 func TestStore(t *testing.T) {
 	t.Parallel()
 	server := redisserver.Start(t, userFile)
@@ -33,7 +34,7 @@ func TestStore(t *testing.T) {
 		"zrange", "zrem") // when many messages of a key have expired before older ones
 }
 
-// TestAgreesWithMemory: whatever is asked of both stores, they answer the same.
+// TestAgreesWithMemory checks that the Redis store and the memory store return the same results.
 func TestAgreesWithMemory(t *testing.T) {
 	t.Parallel()
 	server := redisserver.Start(t)
@@ -58,7 +59,8 @@ func opener(cfg redis.Config) storetest.Open {
 	}
 }
 
-// TestAppendInParts: of more entries of a key than go into one call none is stored after one that was refused.
+// TestAppendInParts checks that no entry is stored after a refused one, even if the entries of the
+// key need several script calls.
 func TestAppendInParts(t *testing.T) {
 	t.Parallel()
 	server := redisserver.Start(t)
@@ -66,7 +68,7 @@ func TestAppendInParts(t *testing.T) {
 	const n = 600
 	for _, test := range []struct {
 		key    string
-		refuse int // this entry follows one that is not there
+		refuse int // index of the entry that has a wrong Prev
 	}{{"none", n}, {"in the first part", 100}, {"the last of a part", 255}, {"the first of a part", 256}, {"the last", n - 1}} {
 		var entries []channel.Entry
 		last := int64(0)

@@ -27,7 +27,7 @@ func asUser(cfg redis.Config) redis.Config {
 	return cfg
 }
 
-// userRules returns what follows the name of the user, as ACL SETUSER takes it.
+// userRules returns the ACL rules of the user, as arguments for ACL SETUSER.
 func userRules(t *testing.T) []string {
 	t.Helper()
 	text, err := os.ReadFile(userFile)
@@ -38,7 +38,7 @@ func userRules(t *testing.T) []string {
 	return strings.Fields(line)
 }
 
-// expectNoDenial fails the test if a server has refused something to a user for want of a right.
+// expectNoDenial fails the test if the server has denied a command because of a missing right.
 func expectNoDenial(t *testing.T, server *redisserver.Server) {
 	t.Helper()
 	c := raw(t, server.Addr)
@@ -49,14 +49,16 @@ func expectNoDenial(t *testing.T, server *redisserver.Server) {
 	for _, d := range denied {
 		entry, _ := d.AsMap()
 		object, context := entry["object"], entry["context"]
-		if name, _ := object.ToString(); name == "client|setinfo" { // Redis 7.0 has none, and the client library does without
+		// Redis 7.0 lacks this command, and the client library works without it.
+		if name, _ := object.ToString(); name == "client|setinfo" {
 			continue
 		}
 		t.Errorf("the user of packaging/redis-user.conf may not use %v (%v)", object.String(), context.String())
 	}
 }
 
-// expectUsed fails the test if a server was never sent a command that the user may run, and that is not one of others: the file would allow too much.
+// expectUsed fails the test if the user may run a command that the server never received, unless it
+// is listed in others. The file would then allow too much.
 func expectUsed(t *testing.T, server *redisserver.Server, others ...string) {
 	t.Helper()
 	used := map[string]bool{}
@@ -72,7 +74,7 @@ func expectUsed(t *testing.T, server *redisserver.Server, others ...string) {
 	}
 }
 
-// use does what needs other rights than the contract of stores: epochs, and the replicas of one server or of several.
+// use exercises the store with presence, epochs, claims, appends to several keys, and a token.
 func use(t *testing.T, s *redis.Store) {
 	t.Helper()
 	mustEnter(t, s, alone("n"))
@@ -93,7 +95,7 @@ func use(t *testing.T, s *redis.Store) {
 	eventually(t, "the store is healthy", func() bool { return s.Healthy() == nil })
 }
 
-// TestRightsForReplicas: the user may do what redis.wait_replicas needs.
+// TestRightsForReplicas checks that the user has the rights that redis.wait_replicas needs.
 func TestRightsForReplicas(t *testing.T) {
 	t.Parallel()
 	master := redisserver.Start(t, userFile)
@@ -102,7 +104,7 @@ func TestRightsForReplicas(t *testing.T) {
 	expectNoDenial(t, master)
 }
 
-// TestRightsForClusters: and what a Redis Cluster needs.
+// TestRightsForClusters checks that the user has the rights that a Redis Cluster needs.
 func TestRightsForClusters(t *testing.T) {
 	t.Parallel()
 	c := redisserver.StartCluster(t, false)
@@ -115,7 +117,8 @@ func TestRightsForClusters(t *testing.T) {
 	}
 }
 
-// TestWithoutInfo: services may forbid INFO and CONFIG GET. All works, also where keys may be evicted, and the log has notes.
+// TestWithoutInfo checks that the store works and logs hints if INFO and CONFIG GET are forbidden,
+// as in some managed services, even with an eviction policy.
 func TestWithoutInfo(t *testing.T) {
 	t.Parallel()
 	server := redisserver.Start(t, userFile, "--maxmemory", "100mb", "--maxmemory-policy", "allkeys-lru")
@@ -131,7 +134,8 @@ func TestWithoutInfo(t *testing.T) {
 	}
 }
 
-// TestMissingRightsAreNamed: in the log where the store works without them, else in the error.
+// TestMissingRightsAreNamed checks that a missing right is named in the log or, if Open fails, in
+// its error.
 func TestMissingRightsAreNamed(t *testing.T) {
 	t.Parallel()
 	for _, test := range []struct {
