@@ -27,8 +27,8 @@ type Backlog struct {
 	TooLong  bool              // the messages exceed a limit
 }
 
-// BacklogQuery asks for the messages of Key with an ID above After. If there are more than Limit, or
-// if they have more than MaxBytes of payload, the store transfers none of them and sets TooLong.
+// BacklogQuery asks for the messages of Key with an ID above After. If there are more than Limit,
+// or if they have more than MaxBytes of payload, the store transfers none of them and sets TooLong.
 // Expired messages may count towards both limits.
 type BacklogQuery struct {
 	Key             string
@@ -43,7 +43,8 @@ type Backlogs interface {
 	BacklogBatch(ctx context.Context, queries []BacklogQuery) []Result[Backlog]
 }
 
-// newBacklogReader returns a batcher for the store of cfg, or nil if it does not implement Backlogs.
+// newBacklogReader returns a batcher for the store of cfg, or nil if it does not implement
+// Backlogs.
 func newBacklogReader(cfg *Config) *batcher[BacklogQuery, Backlog] {
 	if s, ok := cfg.Store.(Backlogs); ok {
 		return &batcher[BacklogQuery, Backlog]{call: s.BacklogBatch, timeout: cfg.StoreTimeout}

@@ -15,7 +15,7 @@ type call struct {
 	late     sync.WaitGroup          // done on asynchronous completion
 	receipts []message.Receipt       // one for each push; each written once, with a bucket locked
 	pending  []pending
-	storing  bool         // some pushes wait for a loader or appender; used only by the starting goroutine
+	storing  bool         // some pushes were queued; used only by the starting goroutine
 	left     atomic.Int32 // missing receipts, plus one while pushes are being started
 }
 

@@ -55,16 +55,16 @@ type state uint16
 
 const (
 	loaded    state = 1 << iota // Channel.stored is valid
-	scheduled                   // a loader or an appender is working on the channel, or has it in its queue
+	scheduled                   // a loader or an appender has the channel, or has it in its queue
 	used                        // a message has been emitted
 	staying                     // the channel is in bucket.kept
-	doubtful                    // an append has an unknown outcome; read the store before the next one
+	doubtful                    // an append has an unknown outcome; read the store before the next
 	relayed                     // another node orders the key, and its messages arrive through Feed
 	placed                      // with relayed: Channel.released is a position in the owner's order
-	behind                      // the store may have messages that were not emitted here and must be read
-	fedAnew                     // with relayed: the feed has begun, but has not delivered a stored message yet
+	behind                      // the store may have messages that were not emitted here
+	fedAnew                     // with relayed: the new feed has had no stored message yet
 	unowned                     // the key has not been claimed, so another node may be ordering it
-	unclaimed                   // an append is in progress that did not claim the key: see unclaimed.go
+	unclaimed                   // an append without a claim is in progress; see unclaimed.go
 )
 
 // certain reports whether the channel knows the key's last stored message and is not a relay.

@@ -43,15 +43,15 @@
 // A channel is in one of five states. The code has no variable for them: they are combinations of
 // the bits in Channel.state.
 //
-//	           push, or another node follows         push to be stored
-//	┌──────┐             ┌─────────┐  end read  ┌─────────┐         ┌───────────┐
+//	        push, or another node follows              push to be stored
+//	┌──────┐             ┌─────────┐ caught up  ┌─────────┐         ┌───────────┐
 //	│ cold │────────────>│ syncing │───────────>│ leading │────────>│ appending │
 //	└──────┘             │         │<───────────│         │<────────│           │
 //	                     └─────────┘  the store └─────────┘ stored, └───────────┘
 //	                      │   ^   ^   has more    │         or refused    │
 //	                      │   │   └───────────────│───────────────────────┘
-//	             end read │   │ gap in the feed,  │    conflict, or unknown outcome
-//	           (of relay) │   │ or this node      │
+//	            caught up │   │ gap in the feed,  │    conflict, or unknown outcome
+//	            (a relay) │   │ or this node      │
 //	                      v   │ becomes the owner │
 //	                    ┌───────────┐             │ another node becomes the owner
 //	                    │ following │<────────────┘

@@ -26,7 +26,7 @@ type pending struct {
 	since   time.Time        // arrival time
 	mid     int64            // message ID; 0 until it is assigned
 	unseen  bool             // unstored with an ID that is out of order, so only patterns get it
-	repeats bool             // a duplicate of the message mid; waits for its turn to be acknowledged
+	repeats bool             // duplicate of the message mid; is acknowledged in its turn
 	fenced  int32            // how often the push was requeued, for example after ErrOrder
 }
 

@@ -16,11 +16,14 @@ const pageMessages = 1024
 // Page is a part of the messages that a resuming subscriber has missed.
 type Page struct {
 	Messages []message.Message // oldest first
-	Upto     int64             // all messages up to this ID have been emitted; the page has none above it
-	Last     bool              // the page reaches the last stored message up to Upto
-	Gap      bool              // some messages after the requested position no longer exist
-	From     int64             // with Gap: the first ID that is still available, or else the key's last ID
-	Since    int64             // the key's Info.Since; it grows when the store loses the key's record
+	// Upto is an ID up to which all messages have been emitted. The page has no message above it.
+	Upto int64
+	Last bool // the page reaches the last stored message up to Upto
+	Gap  bool // some messages after the requested position no longer exist
+	// From is set with Gap. It is the first ID that is still available or, if there is none, the
+	// key's last ID.
+	From  int64
+	Since int64 // Since is the key's Info.Since. It grows when the store loses the key's record.
 }
 
 // Resume returns one page of the stored messages of key with an ID above mid. The caller subscribes

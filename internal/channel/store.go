@@ -12,8 +12,9 @@ import (
 
 // Entry is a message to be appended to a store.
 //
-// The store must keep all fields of Message. Mid is the message ID, which the hub has assigned.
-// Prev is the ID that the key's last stored message must have, 0 for a new key, or [AnyPrev].
+// The store must keep the message's Key, Mid, Prev, GID, Form, Expires and Payload. Mid is the
+// message ID, which the hub has assigned. Prev is the ID that the key's last stored message must
+// have, 0 for a new key, or [AnyPrev].
 type Entry struct {
 	message.Message
 	IdemKey []byte       // IdemKey is the idempotency key. It is empty if the push has none.

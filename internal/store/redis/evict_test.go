@@ -51,7 +51,8 @@ func TestFullRedisCluster(t *testing.T) {
 	fillAndResume(t, cluster.Addrs(), []rueidis.Client{c}, "allkeys-random")
 }
 
-// fillAndResume pushes more than the servers have room for, while clients resume through another node.
+// fillAndResume pushes more than the servers have room for, while clients resume through another
+// node.
 func fillAndResume(t *testing.T, addrs []string, servers []rueidis.Client, policy string) {
 	t.Helper()
 	const room = 1 << 19

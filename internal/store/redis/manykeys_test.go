@@ -11,6 +11,7 @@ import (
 func TestBatchReader(t *testing.T) {
 	t.Parallel()
 	server := redisserver.Start(t, userFile)
-	send(t, raw(t, server.Addr), "ACL", "SETUSER", "gopush", "allkeys") // The stores have other prefixes.
+	// Allow all keys, because the stores of the tests have other prefixes.
+	send(t, raw(t, server.Addr), "ACL", "SETUSER", "gopush", "allkeys")
 	storetest.RunBatchReader(t, opener(asUser(redis.Config{Addresses: []string{server.Addr}})))
 }

@@ -19,7 +19,8 @@ import (
 func TestStore(t *testing.T) {
 	t.Parallel()
 	server := redisserver.Start(t, userFile)
-	send(t, raw(t, server.Addr), "ACL", "SETUSER", "gopush", "allkeys") // the stores have other prefixes
+	// Allow all keys, because the stores of the tests have other prefixes.
+	send(t, raw(t, server.Addr), "ACL", "SETUSER", "gopush", "allkeys")
 	cfg := asUser(redis.Config{Addresses: []string{server.Addr}})
 	t.Run("contract", func(t *testing.T) {
 		storetest.Run(t, opener(cfg))

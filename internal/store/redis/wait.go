@@ -48,7 +48,8 @@ func (s *Store) runWaiting(ctx context.Context, calls []scriptCall, build func(*
 	}
 	s.enqueue(ctx, requests)
 	results := make([]rueidis.RedisResult, len(calls))
-	parallel.Each(len(calls), waitSlots, func(i int) error { // Confirming blocks while a slot moves.
+	// The calls are awaited in parallel, because confirming blocks while a slot moves.
+	parallel.Each(len(calls), waitSlots, func(i int) error {
 		results[i] = s.await(ctx, requests[i])[0]
 		return nil
 	})
@@ -158,7 +159,8 @@ func (s *Store) touchCommand(client rueidis.DedicatedClient, name string) rueidi
 // successful results are replaced by errors.
 func (s *Store) confirm(ctx context.Context, r *waitRequest, most time.Duration) []rueidis.RedisResult {
 	results, waited := r.results, []rueidis.RedisResult{r.touch, r.waited}
-	if moved(r.touch.Error()) && !moved(results[0].Error()) { // The effects of the commands move, too.
+	// If the slot is moving, the effects of the commands move with it, so wait at the new server.
+	if moved(r.touch.Error()) && !moved(results[0].Error()) {
 		waited = s.doGathered(ctx, s.withTouch(r.names), waited, func(client rueidis.DedicatedClient) []rueidis.RedisResult {
 			return asking(client)(ctx, s.touchCommand(client, r.names[0]), s.waitCommand(client, most))
 		})

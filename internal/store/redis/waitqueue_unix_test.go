@@ -37,7 +37,8 @@ func infoNumber(t *testing.T, addr, prefix string) (n int) {
 
 func TestWritesToManySlotsShareOneWait(t *testing.T) {
 	t.Parallel()
-	cluster := redisserver.StartCluster(t, true, "--cluster-node-timeout", "60000") // No failover on a busy machine.
+	// The long timeout prevents a failover on a busy machine.
+	cluster := redisserver.StartCluster(t, true, "--cluster-node-timeout", "60000")
 	s := mustOpen(t, redis.Config{Addresses: cluster.Addrs(), WaitReplicas: 1})
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()

@@ -366,7 +366,7 @@ func (f *fixture) wantAppend(entries []channel.Entry, refused int64) {
 
 func ownerAppends(_ *testing.T, f *fixture, s channel.Epochs) {
 	f.wantAppend(as("a", 1, f.entry("k", 0, -1, time.Hour)), 0) // the key has no owner
-	f.own(s, "k", "b", 1, 0)                                    // the append did not make a the owner
+	f.own(s, "k", "b", 1, 0)                                    // so another process can claim it
 	f.wantAppend(as("a", 1, f.entry("k", 1, 0, time.Hour)), 1)
 	f.wantAppend(as("b", 1, f.entry("k", 1, 0, time.Hour)), 0)
 	f.wantAppend(as("a", 2, f.entry("k", 2, 1, time.Hour)), 0) // an append is not a claim
