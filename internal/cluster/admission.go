@@ -9,38 +9,53 @@ import (
 	"time"
 )
 
-// A node owns keys only when it is admitted: it and the other nodes are linked, they agree on what a cluster has in common, and they reach it.
+// A node owns keys only after it is admitted: it has links with the other nodes, they agree on the
+// common settings, and they can reach it.
 //
-//	asks others ─ those that own keys take it ─> registered ─ those that registered at the same time take it ─> owns keys
-//	     ^                                            │ they do not                                                 │ they refuse it now
-//	     └────────────────────────────────────────────┴─────────────────────────────────────────────────────────────┘
+//	asks the other nodes <─────────────────────────────────┐
+//	  │ the nodes that own keys accept it                  │
+//	  v                                                    │
+//	registered ── refused ─────────────────────────────────┤
+//	  │ nodes that registered at the same time accept it   │
+//	  v                                                    │
+//	owns keys ─── refused later ───────────────────────────┘
 //
-// Where nodes own keys already their word is enough: it owns keys as soon as it is registered. A static registry shows nodes that own nothing, too, so
-// there all are asked at once.
+// If some nodes already own keys, their acceptance is enough, and the node owns keys as soon as it
+// is registered. A static registry also lists nodes that own no keys, so with it all nodes are
+// asked in the first step.
 
-// How long the other nodes are waited for, in beats of the links.
+// Timeouts of admission, in beats (the heartbeat interval of the links).
 const (
-	companyBeats = 1  // nodes that start together find each other in it
-	silentBeats  = 3  // a node that has said nothing for so long is dead
-	listedBeats  = 30 // unless the registry says that it is alive: then it is this node that may be cut off
-	refusedBeats = 3  // a node that owns keys gives them up when it has been refused for so long
-	lastBeats    = 6  // the last one to do so: by then it knows which others still own keys
-	returnBeats  = 10 // a node that was kept out owns keys when those that did it have been gone for so long
+	companyBeats = 1 // time for nodes that start together to find each other
+	silentBeats  = 3 // a node that does not answer for this long counts as dead
+	// replaces silentBeats if the registry lists the silent nodes as alive, because this node may
+	// be the one that is cut off
+	listedBeats  = 30
+	refusedBeats = 3 // a node gives up its keys after being refused for this long
+	// replaces refusedBeats for the node that gives up its keys last; by then it knows which other
+	// nodes still own keys
+	lastBeats = 6
+	// a node that was kept out may own keys once the nodes that refused it have been gone for this
+	// long
+	returnBeats = 10
 )
 
-// admission is what is known of how this node comes to own keys.
+// admission is the state of this node's admission to the cluster.
 type admission struct {
-	showing sync.Mutex    // held while nodes are shown to see
-	told    chan struct{} // closed when the registry has told of nodes for the first time
+	showing sync.Mutex    // held while the list of nodes is passed to see
+	told    chan struct{} // closed when the registry first reports the nodes
 
-	mu        sync.Mutex        // guards all below
-	listed    []Node            // as the registry told last; nil: it has not
-	outside   error             // why this node may own no keys; nil: it may, or it is not known yet
-	unreached map[string]string // by name of a node: how this one did not reach it last
-	keptOut   time.Time         // when a node that owned keys refused this one last; zero: none has since it owned keys itself
+	mu        sync.Mutex        // guards the fields below
+	listed    []Node            // the registry's last report; nil before the first
+	outside   error             // why this node may not own keys; nil if it may, or if undecided
+	unreached map[string]string // the last error in reaching each node, by node name
+	// when a node that owns keys last refused this one; zero if that has not happened since this
+	// node owned keys
+	keptOut time.Time
 }
 
-// show has the nodes that the registry lists be those that are there, without this one while it is not admitted.
+// show updates the view with the nodes that the registry reports. It leaves out this node until it
+// is admitted.
 func (c *Cluster) show(ctx context.Context, nodes []Node) {
 	c.admission.showing.Lock()
 	defer c.admission.showing.Unlock()
@@ -54,16 +69,16 @@ func (c *Cluster) show(ctx context.Context, nodes []Node) {
 	c.showListed(ctx)
 }
 
-// showAgain shows the same nodes after this one was admitted, or is not any more.
+// showAgain rebuilds the view from the last reported nodes after this node's admission has changed.
 func (c *Cluster) showAgain(ctx context.Context) {
 	c.admission.showing.Lock()
 	defer c.admission.showing.Unlock()
-	if len(c.listed()) > 0 { // else the registry has not told of this node yet
+	if len(c.listed()) > 0 { // otherwise the registry has not reported this node yet
 		c.showListed(ctx)
 	}
 }
 
-// showListed is called with showing locked.
+// showListed passes the last reported nodes to see. The caller must hold admission.showing.
 func (c *Cluster) showListed(ctx context.Context) {
 	nodes := c.listed()
 	if !c.joined.Load() {
@@ -78,14 +93,16 @@ func (c *Cluster) listed() []Node {
 	return slices.Clone(c.admission.listed)
 }
 
-// Outside returns nil, or why other nodes keep this one out of the cluster: it owns no keys.
+// Outside returns the reason why other nodes keep this node out of the cluster, or nil if they do
+// not. A node that is kept out owns no keys.
 func (c *Cluster) Outside() error {
 	c.admission.mu.Lock()
 	defer c.admission.mu.Unlock()
 	return c.admission.outside
 }
 
-// setOutside notes why this node may own no keys, and says so where that is news.
+// setOutside records why this node may not own keys. It logs the reason if it has changed, and
+// calls Config.Outside if the kind of reason has changed.
 func (c *Cluster) setOutside(ctx context.Context, why error) {
 	c.admission.mu.Lock()
 	before := c.admission.outside
@@ -109,14 +126,15 @@ func (c *Cluster) setOutside(ctx context.Context, why error) {
 	}
 }
 
-// setInside forgets why this node may own no keys: it wants none any more.
+// setInside clears the reason why this node may not own keys. It is called when the node leaves.
 func (c *Cluster) setInside() {
 	c.admission.mu.Lock()
 	defer c.admission.mu.Unlock()
 	c.admission.outside = nil
 }
 
-// Join has this node own keys from now on, and returns when others can know. It waits, until ctx ends, for the others to admit it.
+// Join registers this node as an owner of keys, and returns when other nodes can see that. It waits
+// until the other nodes admit it or ctx ends.
 func (c *Cluster) Join(ctx context.Context) error {
 	c.lookForNamesake(ctx)
 	select {
@@ -130,7 +148,7 @@ func (c *Cluster) Join(ctx context.Context) error {
 			return err
 		}
 		admitted := listsAll || c.hasOwner()
-		if admitted { // others push to this node as soon as it is registered
+		if admitted { // other nodes forward pushes to this node as soon as it is registered
 			c.held.Store(false)
 			c.joined.Store(true)
 		}
@@ -145,7 +163,8 @@ func (c *Cluster) Join(ctx context.Context) error {
 		if err := c.cfg.Registry.Leave(ctx); err != nil {
 			return fmt.Errorf("join the cluster: %w", err)
 		}
-		if err := c.pause(ctx, time.Hour); err != nil { // by then those that won own keys
+		// wait a full beat, so that the nodes that won own keys by then
+		if err := c.pause(ctx, time.Hour); err != nil {
 			return fmt.Errorf("join the cluster: %w", err)
 		}
 	}
@@ -165,7 +184,9 @@ func orHealth(err, why error) error {
 	return err
 }
 
-// awaitVerdict returns nil when the other nodes admit this one, or ctx's error. Where only those are asked that own keys it need not wait for company.
+// awaitVerdict waits until the other nodes admit this one, and returns an error if ctx ends first.
+// If onlyJoined is set, it asks only nodes that own keys, and does not wait for nodes that are
+// starting at the same time.
 func (c *Cluster) awaitVerdict(ctx context.Context, onlyJoined bool) error {
 	for began := time.Now(); ; {
 		why, decided := c.consult(ctx, time.Since(began), onlyJoined)
@@ -181,12 +202,14 @@ func (c *Cluster) awaitVerdict(ctx context.Context, onlyJoined bool) error {
 	}
 }
 
-// hasOwner reports whether a node that owns keys is linked with this one. After its verdict those that register at the same time have no say.
+// hasOwner reports whether a node that owns keys is linked with this one. If so, its verdict is
+// final, and nodes that register at the same time are not asked.
 func (c *Cluster) hasOwner() bool {
 	return slices.ContainsFunc(c.refusals(), func(o opinion) bool { return o.joined && o.stance == accepts })
 }
 
-// passes reports whether this node, which is registered, may own keys beside those that registered at the same time.
+// passes reports whether the nodes that registered at the same time as this one admit it. This node
+// must be registered.
 func (c *Cluster) passes(ctx context.Context) bool {
 	for began := time.Now(); ctx.Err() == nil; {
 		if why, decided := c.consult(ctx, time.Since(began), false); decided {
@@ -202,7 +225,8 @@ func (c *Cluster) passes(ctx context.Context) bool {
 	return false
 }
 
-// pause waits before the others are asked again: the longer, the longer that has lasted, and a beat at most.
+// pause waits before the other nodes are asked again. The delay grows with lasted, the time already
+// spent waiting, up to one beat.
 func (c *Cluster) pause(ctx context.Context, lasted time.Duration) error {
 	timer := time.NewTimer(min(c.beat(), c.beat()/20+lasted/4))
 	defer timer.Stop()
@@ -220,7 +244,8 @@ func (c *Cluster) beat() time.Duration {
 	return c.cfg.Links.Beat
 }
 
-// consult returns the verdict of the other nodes, and whether enough of them have said something by now.
+// consult asks the other nodes and returns their verdict, which is nil if they admit this node.
+// decided reports whether the verdict is final.
 func (c *Cluster) consult(ctx context.Context, waited time.Duration, onlyJoined bool) (why error, decided bool) {
 	others := c.opinions(ctx, onlyJoined)
 	c.noteOwners()
@@ -235,7 +260,7 @@ func (c *Cluster) consult(ctx context.Context, waited time.Duration, onlyJoined 
 	return nil, c.heardEnough(others, beats, onlyJoined) && (isAccepted || !c.isKeptOut())
 }
 
-// heardEnough reports whether this node need not wait for the opinion of more nodes.
+// heardEnough reports whether this node can stop waiting for answers from more nodes.
 func (c *Cluster) heardEnough(others []opinion, beats int, onlyJoined bool) bool {
 	count, owners := map[stance]int{}, 0
 	for _, o := range others {
@@ -255,12 +280,13 @@ func (c *Cluster) heardEnough(others []opinion, beats int, onlyJoined bool) bool
 	case onlyJoined || owners > 0:
 		return true
 	case listsAll && len(others) > 0 && count[absent] == 0:
-		return true // nobody else can come
+		return true // every node in the list is running
 	}
 	return beats >= companyBeats
 }
 
-// opinions asks the other nodes. onlyJoined leaves out those of which it is known that they own no keys.
+// opinions asks all other nodes whether they accept this one. If onlyJoined is set, it omits nodes
+// that are known to own no keys.
 func (c *Cluster) opinions(ctx context.Context, onlyJoined bool) (all []opinion) {
 	ctx, cancel := context.WithTimeout(ctx, silentBeats*c.beat())
 	defer cancel()
@@ -277,7 +303,8 @@ func (c *Cluster) opinions(ctx context.Context, onlyJoined bool) (all []opinion)
 	return all
 }
 
-// others returns all nodes that are there, or may be, and have another name than this one.
+// others returns the registered or statically listed gopush nodes whose name differs from this
+// node's.
 func (c *Cluster) others() (others []Node) {
 	all := c.listed()
 	if p, ok := c.cfg.Registry.(Pulse); ok {
@@ -293,7 +320,8 @@ func (c *Cluster) others() (others []Node) {
 	return others
 }
 
-// opinionOf asks one node whether it takes this one. registered says that it owns keys unless it is known to own none.
+// opinionOf asks the named node whether it accepts this one. If registered is set, the named node
+// is assumed to own keys unless it is known to own none.
 func (c *Cluster) opinionOf(ctx context.Context, name string, registered bool) opinion {
 	o := opinion{name: name}
 	l := c.links.To(name)
@@ -312,13 +340,16 @@ func (c *Cluster) opinionOf(ctx context.Context, name string, registered bool) o
 		}
 		return o
 	}
-	if l.Expired() && !registered { // else it serves, and this node would only take keys from it
+	// a registered node is serving, and this node would only take keys from it
+	if l.Expired() && !registered {
 		o.stance = absent
 		return o
 	}
 	if why, joined := l.Refused(); why != nil {
 		if l.RefusedFromOutside() && !c.isKeptOut() {
-			o.stance = absent // it waits for the nodes that kept it out, and this may be one of them that was restarted
+			// That node is waiting for the nodes that kept it out to return, and this node may be
+			// one of them after a restart.
+			o.stance = absent
 			return o
 		}
 		o.stance, o.why = refuses, fmt.Errorf("node %s: %w", name, why)
@@ -334,8 +365,10 @@ func (c *Cluster) opinionOf(ctx context.Context, name string, registered bool) o
 	return o
 }
 
-// Stay returns nil when ctx ends. It returns an error when this node was refused, for longer than a moment, by most of those that own keys: then it owns
-// none any more. While the registry is away it keeps them: nobody could take them over.
+// Stay monitors this node's admission, and returns nil when ctx ends. If most nodes that own keys
+// refuse this one for several beats, Stay gives up this node's keys and returns the reason.
+// Refusals do not count while the registry is unreachable, because no other node could take over
+// the keys.
 func (c *Cluster) Stay(ctx context.Context) error {
 	tick := time.NewTicker(c.beat())
 	defer tick.Stop()
@@ -354,7 +387,7 @@ func (c *Cluster) Stay(ctx context.Context) error {
 		if unlisted++; conflict == nil {
 			unlisted = 0
 		}
-		if unlisted > lastBeats+silentBeats { // the other node would have yielded by now
+		if unlisted > lastBeats+silentBeats { // the other node would have given up its keys by now
 			why = conflict
 		} else if refused < refusedBeats || refused < lastBeats && givesUpLast(c.cfg.Self().Name, why, others) {
 			continue
@@ -362,7 +395,8 @@ func (c *Cluster) Stay(ctx context.Context) error {
 		c.held.Store(true)
 		c.joined.Store(false)
 		leaving, cancel := context.WithTimeout(ctx, silentBeats*c.beat())
-		if err := c.cfg.Registry.Leave(leaving); err != nil { // it is as soon as the registry can be reached
+		// the entry is removed once the registry is reachable again
+		if err := c.cfg.Registry.Leave(leaving); err != nil {
 			c.cfg.Log.Warn("not taken out of the registry", "err", err)
 		}
 		cancel()
@@ -373,7 +407,8 @@ func (c *Cluster) Stay(ctx context.Context) error {
 	}
 }
 
-// refusals returns what is known of the other nodes without asking them.
+// refusals returns the opinions of the other nodes as the state of the links shows them, without
+// sending requests.
 func (c *Cluster) refusals() (all []opinion) {
 	for _, n := range c.others() {
 		o := opinion{name: n.Name}
@@ -390,12 +425,13 @@ func (c *Cluster) refusals() (all []opinion) {
 	return all
 }
 
-// errHeld is why a node that is not admitted does nothing for others.
+// errHeld returns the error for requests that other nodes send while this node is not admitted.
 func (c *Cluster) errHeld() error {
 	return fmt.Errorf("%w: node %s is not admitted to the cluster", errAlone, c.cfg.Self().Name)
 }
 
-// logUnreached says that this node does not reach another one that asked, where that is news.
+// logUnreached logs that this node cannot reach a node that wants to join, unless the error is the
+// same as the last time.
 func (c *Cluster) logUnreached(name string, err error) {
 	text := ""
 	if err != nil {
@@ -410,7 +446,7 @@ func (c *Cluster) logUnreached(name string, err error) {
 	}
 }
 
-// disown has this node own no keys, also where it knows of no other that does.
+// disown removes this node from the ring, even if no other node is known to own keys.
 func (c *Cluster) disown() {
 	c.seeing.Lock()
 	defer c.seeing.Unlock()

@@ -10,8 +10,9 @@ import (
 	"gopush/internal/message"
 )
 
-// Kick closes the connections of all nodes that subscribe to key, all or only those opened with a token of tags, and returns how many there
-// were. Its error tells which nodes could not be asked.
+// Kick closes the connections on all nodes that subscribe to key, and returns their number. If tags
+// are given, it closes only connections opened with one of those tokens. The error names the nodes
+// that could not be asked.
 func (c *Cluster) Kick(ctx context.Context, key string, tags ...uint64) (int, error) {
 	n, err := c.hub.Kick(ctx, key, tags...)
 	err = errors.Join(err, c.unreached())
@@ -22,14 +23,16 @@ func (c *Cluster) Kick(ctx context.Context, key string, tags ...uint64) (int, er
 	return n, errors.Join(err, more)
 }
 
-// Revoked tells all nodes that tokens of key were deleted: those with the tags, or all if there are none.
+// Revoked notifies all other nodes that tokens of key were deleted: the tokens with the given tags,
+// or all tokens if tags is empty.
 func (c *Cluster) Revoked(key string, tags []uint64) {
 	for _, l := range c.view.Load().links {
 		l.Revoked(key, tags)
 	}
 }
 
-// FeedClient gives a node commands of its client, which came to this node, as link.Link's does.
+// FeedClient forwards a client's commands, which arrived at this node, to the named node that holds
+// the client's session. See link.Link.FeedClient.
 func (c *Cluster) FeedClient(ctx context.Context, node string, session, commands []byte) (found bool, err error) {
 	l := c.links.To(node)
 	if l == nil {
@@ -38,7 +41,8 @@ func (c *Cluster) FeedClient(ctx context.Context, node string, session, commands
 	return l.FeedClient(ctx, session, commands)
 }
 
-// unreached returns which nodes that own keys cannot be asked now, or nil.
+// unreached returns an error that names the nodes in the ring whose link is down, or nil if all
+// links are up.
 func (c *Cluster) unreached() error {
 	var errs []error
 	v := c.view.Load()
@@ -50,7 +54,8 @@ func (c *Cluster) unreached() error {
 	return errors.Join(errs...)
 }
 
-// askAll asks all other nodes that can be reached, at the same time, and returns what they answered.
+// askAll calls ask concurrently for each link that is up, and returns the answers and the joined
+// errors.
 func askAll[T any](c *Cluster, ask func(*link.Link) (T, error)) ([]T, error) {
 	var mu sync.Mutex
 	var answers []T
@@ -90,8 +95,8 @@ func (c *Cluster) CountSubscribers(ctx context.Context, keys []string) ([]int, e
 	return counts, err
 }
 
-// FindSubscribed returns at most limit keys (0: any number) that match pattern and that a connection of any node subscribes to, in no
-// order.
+// FindSubscribed returns up to limit keys that match pattern and have a subscriber on any node, in
+// no particular order. A limit of 0 means no limit.
 func (c *Cluster) FindSubscribed(ctx context.Context, pattern string, limit int) ([]string, error) {
 	keys := c.hub.Subscribed(pattern, limit)
 	others, err := askAll(c, func(l *link.Link) ([]string, error) { return l.Subscribed(ctx, pattern, limit) })
@@ -110,10 +115,11 @@ func (c *Cluster) FindSubscribed(ctx context.Context, pattern string, limit int)
 	return keys, err
 }
 
-// CountPatterns returns how many different patterns connections of all nodes subscribe to: each node follows its own at all others.
+// CountPatterns returns the number of distinct patterns with subscribers on any node. The local hub
+// knows them all, because each node follows its patterns at every other node.
 func (c *Cluster) CountPatterns(ctx context.Context) (int, error) { return c.hub.CountPatterns(ctx) }
 
-// Info is channel.Hub's, with the subscribers of all nodes.
+// Info is like channel.Hub.Info, but counts the subscribers of all nodes.
 func (c *Cluster) Info(ctx context.Context, key string) (message.KeyInfo, error) {
 	info, err := c.hub.Info(ctx, key)
 	if err != nil {
@@ -124,38 +130,39 @@ func (c *Cluster) Info(ctx context.Context, key string) (message.KeyInfo, error)
 	return info, err
 }
 
-// Infos is channel.Hub's. It asks no other node, and so counts only this node's subscribers.
+// Infos calls channel.Hub.Infos. It asks no other node, and so counts only this node's subscribers.
 func (c *Cluster) Infos(ctx context.Context, keys []string) ([]message.KeyInfo, error) {
 	return c.hub.Infos(ctx, keys)
 }
 
-// Range is channel.Hub's, as all that only concerns the shared store.
+// Range calls channel.Hub.Range. Like the methods below, it needs only the shared store.
 func (c *Cluster) Range(ctx context.Context, key string, from, to int64, reverse bool, limit, maxBytes int) ([]message.Message, error) {
 	return c.hub.Range(ctx, key, from, to, reverse, limit, maxBytes)
 }
 
-// Delete is channel.Hub's.
+// Delete calls channel.Hub.Delete.
 func (c *Cluster) Delete(ctx context.Context, key string, mids ...int64) (int, error) {
 	return c.hub.Delete(ctx, key, mids...)
 }
 
-// Trim is channel.Hub's.
+// Trim calls channel.Hub.Trim.
 func (c *Cluster) Trim(ctx context.Context, key string, keep int, minMid int64) (int, error) {
 	return c.hub.Trim(ctx, key, keep, minMid)
 }
 
-// DeleteKeys is channel.Hub's.
+// DeleteKeys calls channel.Hub.DeleteKeys.
 func (c *Cluster) DeleteKeys(ctx context.Context, keys []string) (existed int, err error) {
 	return c.hub.DeleteKeys(ctx, keys)
 }
 
-// Keys is channel.Hub's.
+// Keys calls channel.Hub.Keys.
 func (c *Cluster) Keys(ctx context.Context, prefix, cursor string, limit int) (keys []string, next string, err error) {
 	return c.hub.Keys(ctx, prefix, cursor, limit)
 }
 
-// CountKeys is channel.Hub's.
+// CountKeys calls channel.Hub.CountKeys.
 func (c *Cluster) CountKeys(ctx context.Context) (int, error) { return c.hub.CountKeys(ctx) }
 
-// Position returns a mid that all nodes' pushes from now on are above, if their clocks are not more than a second apart.
+// Position returns a message ID that is below the IDs of all future pushes on any node, provided
+// that the nodes' clocks differ by at most one second.
 func (c *Cluster) Position() int64 { return c.hub.SharedPosition() }

@@ -13,62 +13,80 @@ import (
 	"gopush/internal/message"
 )
 
-// Config has what a cluster needs of its node.
+// Config configures a Cluster.
 type Config struct {
 	Registry Registry
-	Self     func() link.Hello // what other nodes are told of this one, but for Joined. Name never changes
-	Links    link.Config       // all but Keys, Handler and Self
-	Refuse   bool              // relay = off: subscribers of other nodes' keys are sent there
+	// Self describes this node to other nodes. The cluster sets Joined itself. Name must never
+	// change.
+	Self   func() link.Hello
+	Links  link.Config // the cluster sets Keys, Handler and Self itself
+	Refuse bool        // Refuse (relay = off) redirects subscribers of another node's key to that node.
 
-	StoreTimeout time.Duration                                            // for raising mids, and for a relay to begin
-	Revoked      func(key string, tags []uint64)                          // told of tokens that were revoked at other nodes; nil: nobody cares
-	Outside      func(ctx context.Context, why error)                     // told that the others do not admit this node, again if they refuse it and did not reach it before, and with nil that they do; may block until ctx ends; nil: nobody cares
-	Stats        func() link.NodeStats                                    // what other nodes are told for their operators
-	FeedClient   func(ctx context.Context, session, commands []byte) bool // gives commands that came to another node to the client of this one that has a session, and reports whether there is one; nil: there is none
-	Now          func() time.Time                                         // what mids are minted by; nil: time.Now
-	Log          *slog.Logger                                             // nil: none
+	// StoreTimeout limits the wait for raising message IDs and for a relay to start.
+	StoreTimeout time.Duration
+	// Revoked, if not nil, is called when tokens were revoked on another node.
+	Revoked func(key string, tags []uint64)
+	// Outside, if not nil, is called with the reason when the other nodes do not admit this node,
+	// and with nil when they do. It is called again if the reason changes between ErrNotReached and
+	// a refusal. It may block until ctx ends.
+	Outside func(ctx context.Context, why error)
+	// Stats returns the statistics that other nodes show to their operators.
+	Stats func() link.NodeStats
+	// FeedClient delivers commands that arrived at another node to the local client with the given
+	// session, and reports whether that client exists. If FeedClient is nil, no client is found.
+	FeedClient func(ctx context.Context, session, commands []byte) bool
+	// Now is the clock from which message IDs are assigned. The default is time.Now.
+	Now func() time.Time
+	Log *slog.Logger // nil disables logging
 }
 
-// Pulse is a registry that learns from the links who is alive.
+// Pulse is a registry with a static list of nodes. It learns from the links which nodes are alive.
 type Pulse interface {
-	Heard(n Node)       // it is there, and has joined
-	Silent(name string) // it is not, or has left
-	Listed() []Node     // all others that may be there: links with them are kept, or they would never be heard again
+	Heard(n Node)       // Heard records that n is alive and has joined.
+	Silent(name string) // Silent records that the named node does not answer or has left.
+	// Listed returns all other nodes in the list. The cluster keeps dialling them, because it would
+	// otherwise never notice that one has returned.
+	Listed() []Node
 
 	// Weight returns the weight of this node in its own list.
 	Weight() int
 
-	Place() []string             // where this node is to be: nobody else keeps two processes from having one name
-	Taken(err error) (was error) // another process is there, under this node's name; nil: none is. While one is, this one stands by
+	// Place returns this node's addresses in the list. The cluster checks them, because nothing
+	// else prevents two processes from using the same name.
+	Place() []string
+	// Taken records with a non-nil err that another process serves under this node's name, and
+	// returns the previous value. This node stands by until Taken is called with nil.
+	Taken(err error) (was error)
 }
 
-// Cluster is the keys of all nodes, as connections of this node reach them.
+// Cluster gives this node's connections access to the keys of all nodes.
 type Cluster struct {
 	Stats Stats
 
 	cfg     Config
-	hub     *channel.Hub      // set by Serve, before anything else is called but Owns
-	links   *link.Links       // likewise
+	hub     *channel.Hub      // set by Serve; only Owns may be called before that
+	links   *link.Links       // set by Serve
 	answers map[string]Answer // by topic; see Inform
 	sink    channel.SinkID
 
 	view    atomic.Pointer[view]  // never nil
-	joined  atomic.Bool           // admitted, until Leave
-	held    atomic.Bool           // never admitted, or not any more: it does nothing for others
+	joined  atomic.Bool           // true from admission until Leave
+	held    atomic.Bool           // true while not admitted; forwarded pushes are rejected
 	refusal atomic.Pointer[error] // why other nodes refuse this one; nil if they do not
-	seeing  sync.Mutex            // held while the nodes change
-	linked  chan struct{}         // has room for one: a link has come up
+	seeing  sync.Mutex            // held while the view is updated
+	linked  chan struct{}         // signals that a link has come up; capacity 1
 	owning  chan struct{}         // closed when this node first owns keys
 	relays  relays
 	pattern patterns
 	strays  strays
 	homing  homing
-	touched atomic.Uint64 // sinks that were fed and are to be flushed
+	touched atomic.Uint64 // set of sinks that received messages and need a flush
 
 	admission admission
 }
 
-// New makes the cluster that a node is in. Its Owns is for the channels, which Serve is given then.
+// New returns a Cluster for this node. The caller creates the hub with the cluster's Owns method,
+// and then passes the hub to Serve.
 func New(cfg Config) *Cluster {
 	if cfg.Log == nil {
 		cfg.Log = slog.New(slog.DiscardHandler)
@@ -89,7 +107,8 @@ func New(cfg Config) *Cluster {
 	return c
 }
 
-// Serve makes the links of the node whose channels are hub, and returns them. It is called once, before the hub runs.
+// Serve connects the cluster to hub, and creates and returns the node's links. It must be called
+// once, before the hub runs.
 func (c *Cluster) Serve(hub *channel.Hub) *link.Links {
 	c.hub = hub
 	cfg := c.cfg.Links
@@ -106,7 +125,7 @@ func (c *Cluster) hello() link.Hello {
 	return h
 }
 
-// Run keeps the cluster until ctx ends.
+// Run runs the links, the registry and the cluster's background tasks until ctx ends.
 func (c *Cluster) Run(ctx context.Context) {
 	var running sync.WaitGroup
 	running.Go(func() { c.links.Run(ctx) })
@@ -120,8 +139,8 @@ func (c *Cluster) Run(ctx context.Context) {
 	running.Wait()
 }
 
-// Leave has this node own no keys any more, and returns when others know, as far as can be told: none of them has it carry out pushes
-// any more. It relays on.
+// Leave gives up this node's keys. It returns when the other nodes have stopped forwarding pushes
+// to it, which is the sign that they have noticed. The node continues to relay.
 func (c *Cluster) Leave(ctx context.Context) error {
 	c.joined.Store(false)
 	c.setInside()
@@ -131,13 +150,14 @@ func (c *Cluster) Leave(ctx context.Context) error {
 	return err
 }
 
-// Who has not heard that this node has left goes on to have it carry out pushes.
+// A node that has not yet noticed that this node has left keeps forwarding pushes to it.
 const (
-	quiet     = 200 * time.Millisecond // without any: all have heard, or have nothing to push
-	quietMost = 2 * time.Second        // by then all have
+	// if no push is forwarded for this long, all nodes have noticed or have nothing to push
+	quiet     = 200 * time.Millisecond
+	quietMost = 2 * time.Second // after this long, all nodes have noticed
 )
 
-// awaitQuiet waits until no other node has this one carry out pushes.
+// awaitQuiet waits until other nodes stop forwarding pushes to this one, for at most quietMost.
 func (c *Cluster) awaitQuiet(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, quietMost)
 	defer cancel()
@@ -156,14 +176,15 @@ func (c *Cluster) awaitQuiet(ctx context.Context) {
 	}
 }
 
-// Healthy returns nil, or why what this node knows of the others may be old.
+// Healthy returns an error if this node's list of nodes may be out of date.
 func (c *Cluster) Healthy() error { return c.cfg.Registry.Healthy() }
 
-// Trusted returns nil, or how this node and the others have different secrets.
+// Trusted returns an error if this node and the others do not accept each other's secrets or
+// certificates.
 func (c *Cluster) Trusted() error { return c.links.Trusted() }
 
-// Joined tells whether this node is among those that own keys.
+// Joined reports whether this node owns keys.
 func (c *Cluster) Joined() bool { return c.view.Load().self != "" }
 
-// errAlone is what a push fails with before this node knows of any.
+// errAlone is the error for pushes that arrive before this node knows any nodes.
 var errAlone = fmt.Errorf("%w: the nodes of the cluster are not known yet", message.ErrUnreachable)

@@ -12,19 +12,21 @@ import (
 	"gopush/internal/cluster/link"
 )
 
-// differsBeats is how many beats in a row two linked nodes have to differ for their link to end: what a setting or a store is becomes known to one of
-// them first.
+// differsBeats is the number of consecutive beats for which the common settings of two nodes must
+// differ before their link is closed. The delay is needed because one node learns of a changed
+// setting or store before the other.
 const differsBeats = 3
 
-// common watches what the nodes of a cluster have in common. One goroutine uses it.
+// common checks the settings that must be equal on all nodes. It is used by a single goroutine.
 type common struct {
 	*Cluster
-	said   link.Hello        // of this node, as others know it
-	differ map[string]int    // by name of a node: for how many beats it has differed
-	limits map[string]string // by name of a node: what was logged of its limits
+	said   link.Hello        // the last Hello that this node announced
+	differ map[string]int    // consecutive beats with different settings, by node name
+	limits map[string]string // the last logged difference in limits, by node name
 }
 
-// watchCommon compares this node with those that it is linked with until ctx ends, and tells them when it has changed.
+// watchCommon compares this node's settings with those of the linked nodes until ctx ends. It also
+// announces changes of this node's Hello.
 func (c *Cluster) watchCommon(ctx context.Context) {
 	w := common{Cluster: c, said: c.hello(), differ: map[string]int{}, limits: map[string]string{}}
 	tick := time.NewTicker(c.beat())
@@ -52,7 +54,8 @@ func (w *common) look() {
 	}
 }
 
-// compare ends the link to a node that belongs to another cluster, as has turned out since they were linked. The next one is refused.
+// compare closes the link to a node whose settings have turned out to differ since the handshake.
+// The next handshake with that node is refused.
 func (w *common) compare(l *link.Link, h link.Hello) {
 	why := link.Differ(w.said, h)
 	if w.differ[h.Name]++; why == nil {
@@ -63,7 +66,8 @@ func (w *common) compare(l *link.Link, h link.Hello) {
 	}
 }
 
-// compareLimits warns of a node whose limits are others than here. They are changed node by node, so that is no reason to refuse it.
+// compareLimits logs a warning if a node's limits differ from this node's. The node is not refused,
+// because operators change limits one node at a time.
 func (w *common) compareLimits(h link.Hello) {
 	var all []string
 	for _, name := range slices.Sorted(maps.Keys(h.Limits)) {

@@ -7,23 +7,26 @@ import (
 	"gopush/internal/message"
 )
 
-// Gateway is the cluster as connections of subscribers reach it.
+// Gateway is the Cluster with the behaviour that subscriber connections need.
 type Gateway struct{ *Cluster }
 
-// maxAhead is how far the message IDs of another node may be ahead of this one's clock.
+// maxAhead is how far the message IDs of another node may be ahead of this node's clock.
 const maxAhead = time.Minute
 
-// Furthest returns a message ID that no node has passed: subscribers come with those of other nodes, too.
+// Furthest returns a message ID that no node has exceeded. It covers all nodes, because subscribers
+// may resume with IDs that other nodes assigned.
 func (g Gateway) Furthest() int64 {
 	return max(g.hub.Furthest(), message.MidAt(g.cfg.Now().Add(maxAhead)))
 }
 
-// Near is Cluster.Near, and false for a key whose subscribers belong to a comet process of gopush-cluster.
+// Near is like Cluster.Near, but returns false if the subscribers of key belong to a comet process
+// of gopush-cluster.
 func (g Gateway) Near(key string) bool {
 	return !g.view.Load().atLegacy(key) && g.Cluster.Near(key)
 }
 
-// Approach is Cluster.Approach. It fails with a *message.WrongNode where the subscribers of key belong to a comet process of gopush-cluster.
+// Approach is like Cluster.Approach, but returns a *message.WrongNode if the subscribers of key
+// belong to a comet process of gopush-cluster.
 func (g Gateway) Approach(ctx context.Context, key string) error {
 	g.awaitPlace(ctx)
 	v := g.view.Load()

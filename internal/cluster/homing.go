@@ -7,17 +7,20 @@ import (
 	"gopush/internal/channel"
 )
 
-// A web process of gopush-cluster pushes to the node that has a key among all that are registered. Where that is a comet process of gopush-cluster,
-// subscribers here would miss what is pushed without being stored: that process passes nothing on. So they are closed, as such processes do themselves,
-// and find their way by /server/get.
+// A web process of gopush-cluster sends each push to the key's home: its node in the ring of all
+// registered nodes. If the home is a comet process of gopush-cluster, subscribers on this node
+// would miss unstored messages, because a comet process forwards nothing. This node therefore
+// closes those subscribers, as comet processes do, and the clients find the right node with
+// /server/get.
 
-// How fast subscribers are closed: their clients connect again at once, and most to one node.
+// Subscribers are closed at a limited rate, because their clients reconnect immediately, and most
+// of them to the same node.
 const (
-	homingMost  = 500 // at a time
+	homingMost  = 500 // subscribers closed between two pauses
 	homingPause = 100 * time.Millisecond
 )
 
-// homing has room for one: the nodes have changed.
+// homing signals that the nodes have changed. Its capacity is 1.
 type homing chan struct{}
 
 func (h homing) wake() {
@@ -42,7 +45,8 @@ func (c *Cluster) AtLegacy(ctx context.Context, key string) bool {
 	return c.view.Load().atLegacy(key)
 }
 
-// sendHome closes, whenever the nodes have changed, subscribers that belong to comet processes of gopush-cluster, until ctx ends.
+// sendHome closes the subscribers that belong to comet processes of gopush-cluster after each
+// change of the nodes. It runs until ctx ends.
 func (c *Cluster) sendHome(ctx context.Context) {
 	for {
 		select {
@@ -60,7 +64,7 @@ func (c *Cluster) sendHome(ctx context.Context) {
 			}
 			n, err := c.hub.SendAway(ctx, key)
 			if err != nil {
-				return // since ctx has ended
+				return // ctx has ended
 			}
 			if closed += n; closed-before >= homingMost {
 				before = closed
@@ -73,7 +77,8 @@ func (c *Cluster) sendHome(ctx context.Context) {
 	}
 }
 
-// Subscribe is Cluster.Subscribe. A key that has left for a comet process of gopush-cluster since it was approached has its subscribers closed.
+// Subscribe is like Cluster.Subscribe. If the key has moved to a comet process of gopush-cluster
+// since the call to Approach, its subscribers are closed in the background.
 func (g Gateway) Subscribe(sink channel.SinkID, key string, spare uint32) (ch *channel.Channel, ref uint32, barrier int64, err error) {
 	ch, ref, barrier, err = g.Cluster.Subscribe(sink, key, spare)
 	if err == nil && g.view.Load().atLegacy(key) {

@@ -7,14 +7,18 @@ import (
 	"sync"
 )
 
-// Answer answers a query of an operator for one node. The texts are for other nodes, and only they read them.
+// Answer answers an operator's query about this node. The returned texts are opaque to the cluster;
+// only the asking node interprets them.
 type Answer func(ctx context.Context, query string) ([]string, error)
 
-// Inform has this node answer what operators of other nodes ask about a topic. It is called before Run.
+// Inform registers the function that answers other nodes' queries about topic. It must be called
+// before Run.
 func (c *Cluster) Inform(topic string, answer Answer) { c.answers[topic] = answer }
 
-// Inquire asks the other nodes, or only the one with a name, about a topic, until ctx ends. It calls answered with what each of them returns,
-// one after the other, and returns the names of those that did not answer, or whose answer was refused.
+// Inquire sends a query about topic to all other nodes, or only to node if it is not empty, and
+// waits until they answer or ctx ends. It calls answered with each node's answer, one call at a
+// time. It returns the names of the nodes that did not answer or for which answered returned an
+// error.
 func (c *Cluster) Inquire(ctx context.Context, node, topic, query string, answered func([]string) error) (missing []string) {
 	var mu sync.Mutex
 	var asking sync.WaitGroup

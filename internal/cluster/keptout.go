@@ -2,10 +2,12 @@ package cluster
 
 import "time"
 
-// A node that was kept out must not take over when the nodes that own keys are restarted: they would be kept out themselves then, by a node that is known to
-// differ. So it waits until they have been gone for returnBeats, and what it says against others does not count meanwhile.
+// A node that was kept out must not take over while the nodes that own keys restart. Otherwise a
+// node whose settings are known to differ would keep them out. It therefore waits until they have
+// been gone for returnBeats, and meanwhile its refusals of other nodes do not count.
 
-// noteOwners notes that nodes are there that keep this one out: they own keys, or did and are stopping.
+// noteOwners updates admission.keptOut, depending on whether nodes still keep this one out. Such
+// nodes own keys, or owned keys and are now stopping.
 func (c *Cluster) noteOwners() {
 	owner, other := false, false
 	for _, l := range c.links.All() {
@@ -24,14 +26,15 @@ func (c *Cluster) noteOwners() {
 	}
 }
 
-// forgetOwners is called when this node owns keys.
+// forgetOwners clears admission.keptOut. It is called when this node starts to own keys.
 func (c *Cluster) forgetOwners() {
 	c.admission.mu.Lock()
 	defer c.admission.mu.Unlock()
 	c.admission.keptOut = time.Time{}
 }
 
-// isKeptOut reports whether nodes that own keys keep this one out, or did and may come back.
+// isKeptOut reports whether nodes that own keys keep this node out, or did so recently and may
+// return.
 func (c *Cluster) isKeptOut() bool {
 	c.admission.mu.Lock()
 	defer c.admission.mu.Unlock()

@@ -10,19 +10,19 @@ import (
 	"gopush/internal/message"
 )
 
-// Stats counts what a cluster did. Written by whoever does it, read by anyone.
+// Stats holds the cluster's counters. It is safe for concurrent use.
 type Stats struct {
 	RingChanges atomic.Int64 // how often the nodes changed
-	Strays      atomic.Int64 // keys that this node appended to though another one owned them
-	StraysLost  atomic.Int64 // of these, those whose owner was not told, since too many waited
+	Strays      atomic.Int64 // keys that this node appended to without owning them
+	StraysLost  atomic.Int64 // Strays whose owner was not notified, as the queue was full
 	Relays      atomic.Int64 // keys that are relayed now
-	Refollowed  atomic.Int64 // follows asked for again: another owner, another link
+	Refollowed  atomic.Int64 // follows repeated for a new owner or a new link
 	Refused     atomic.Int64 // follows that the owner refused
 
 	lag lags
 }
 
-// Register makes what c counts and sees metrics.
+// Register registers the cluster's metrics with reg.
 func (c *Cluster) Register(reg prometheus.Registerer) {
 	c.Stats.lag.seconds = prometheus.NewHistogram(prometheus.HistogramOpts{
 		Name:    "gopush_cluster_relay_lag_seconds",
@@ -56,7 +56,7 @@ func oneIf(is bool) float64 {
 	return 0
 }
 
-// share returns what part of all keys this node owns.
+// share returns the fraction of all keys that this node owns.
 func (c *Cluster) share() float64 {
 	v := c.view.Load()
 	if v.self == "" {
@@ -72,12 +72,12 @@ func (c *Cluster) linksUp() (up float64) {
 	return up
 }
 
-// lagFor is how long a worst lag is remembered.
+// lagFor is how long the largest lag of a node is remembered.
 const lagFor = 10 * time.Second
 
-// lags are how late messages came.
+// lags records the delays of relayed messages.
 type lags struct {
-	seconds prometheus.Histogram // nil: nobody looks
+	seconds prometheus.Histogram // nil until Register is called
 
 	mu    sync.Mutex
 	worst map[string]worstLag // by node; guarded by mu
@@ -88,7 +88,7 @@ type worstLag struct {
 	when time.Time
 }
 
-// came counts a message of mid that came from name now.
+// came records the lag of the message with ID mid, which arrived from the named node at now.
 func (s *lags) came(name string, mid int64, now time.Time) {
 	lag := max(0, now.Sub(message.MidTime(mid)))
 	if s.seconds != nil {
@@ -104,7 +104,7 @@ func (s *lags) came(name string, mid int64, now time.Time) {
 	}
 }
 
-// Lag returns how late a message of a node came at worst in the last ten seconds.
+// Lag returns the largest delay of a message from the named node in the last ten seconds.
 func (c *Cluster) Lag(name string) time.Duration {
 	s := &c.Stats.lag
 	s.mu.Lock()

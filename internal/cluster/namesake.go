@@ -7,11 +7,12 @@ import (
 )
 
 const (
-	lookEvery = 5 * time.Second // for another process under this node's name
-	lookTime  = time.Second     // for one look
+	lookEvery = 5 * time.Second // interval of checks for another process with this name
+	lookTime  = time.Second     // timeout for checking one address
 )
 
-// watchName looks now and then whether another process has this node's name, where no registry sees to that.
+// watchName periodically checks whether another process uses this node's name. It does so only for
+// a static list; other registries check names themselves.
 func (c *Cluster) watchName(ctx context.Context) {
 	if _, ok := c.cfg.Registry.(Pulse); !ok {
 		return
@@ -28,8 +29,8 @@ func (c *Cluster) watchName(ctx context.Context) {
 	}
 }
 
-// lookForNamesake asks who is where the list of nodes says that this node is. Nobody need be there as far as this node can tell:
-// addresses may lead nowhere from within.
+// lookForNamesake checks which process answers at this node's addresses in the static list. No
+// answer is not an error, because a node may be unable to reach its own advertised addresses.
 func (c *Cluster) lookForNamesake(ctx context.Context) {
 	p, ok := c.cfg.Registry.(Pulse)
 	if !ok {

@@ -9,7 +9,7 @@ import (
 	"gopush/internal/message"
 )
 
-// own is this node as others reach it: what they ask it to do it does itself.
+// own implements link.Keys. It handles the requests of other nodes locally and never forwards them.
 type own struct {
 	*channel.Hub
 	cluster *Cluster
@@ -21,7 +21,8 @@ func (o own) Attach(s channel.Sink) channel.SinkID {
 	return o.cluster.sink
 }
 
-// Start implements link.Keys. A node that is not admitted stores nothing for others: they might not find it.
+// Start implements link.Keys. A node that is not admitted rejects forwarded pushes, because the
+// other nodes might not find what it stores.
 func (o own) Start(from channel.SinkID, pushes []message.Push, done func([]message.Receipt)) ([]message.Receipt, channel.SinkSet) {
 	if o.cluster.held.Load() {
 		return failed(len(pushes), o.cluster.errHeld()), 0
@@ -29,10 +30,11 @@ func (o own) Start(from channel.SinkID, pushes []message.Push, done func([]messa
 	return o.Hub.Start(from, pushes, done)
 }
 
-// reachTime is how long a node may take to answer another one that looks whether it is there.
+// reachTime limits the check whether another node is reachable.
 const reachTime = 2 * time.Second
 
-// Reach implements link.Keys: a node of a list is looked for where the list has it, others where they say that they are.
+// Reach implements link.Keys. It dials a statically listed node at its addresses in the list, and
+// any other node at the addresses in its Hello.
 func (o own) Reach(ctx context.Context, h link.Hello) error {
 	ctx, cancel := context.WithTimeout(ctx, reachTime)
 	defer cancel()

@@ -7,7 +7,7 @@ import (
 	"gopush/internal/cluster/link"
 )
 
-// patterns are those that somebody subscribes to here: they are followed at all other nodes.
+// patterns holds the patterns with local subscribers. They are followed at all other nodes.
 type patterns struct {
 	mu       sync.Mutex
 	followed map[string]*followedPattern // guarded by mu
@@ -17,7 +17,7 @@ type followedPattern struct {
 	subscribers int
 }
 
-// SubscribePattern is channel.Hub's, at all nodes.
+// SubscribePattern calls channel.Hub.SubscribePattern and follows the pattern at all other nodes.
 func (c *Cluster) SubscribePattern(sink channel.SinkID, pattern string, spare uint32) (ch *channel.Channel, ref uint32, err error) {
 	if ch, ref, err = c.hub.SubscribePattern(sink, pattern, spare); err != nil {
 		return nil, 0, err
@@ -37,7 +37,8 @@ func (c *Cluster) SubscribePattern(sink channel.SinkID, pattern string, spare ui
 	return ch, ref, nil
 }
 
-// UnsubscribePattern is channel.Hub's.
+// UnsubscribePattern calls channel.Hub.UnsubscribePattern. After the last subscriber has left, it
+// unfollows the pattern at all other nodes.
 func (c *Cluster) UnsubscribePattern(sink channel.SinkID, ch *channel.Channel) {
 	pattern := ch.Key()
 	c.hub.UnsubscribePattern(sink, ch)
@@ -60,7 +61,7 @@ func (c *Cluster) countPattern(pattern string, p *followedPattern) {
 	}
 }
 
-// followPatterns asks a node for all patterns: its link is up anew.
+// followPatterns follows all patterns over a link that has just come up.
 func (c *Cluster) followPatterns(l *link.Link) {
 	c.pattern.mu.Lock()
 	defer c.pattern.mu.Unlock()
@@ -70,7 +71,7 @@ func (c *Cluster) followPatterns(l *link.Link) {
 	}
 }
 
-// followPattern asks a node again for one pattern.
+// followPattern follows pattern again at the named node.
 func (c *Cluster) followPattern(name, pattern string) {
 	c.pattern.mu.Lock()
 	defer c.pattern.mu.Unlock()

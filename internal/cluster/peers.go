@@ -11,13 +11,14 @@ import (
 	"gopush/internal/message"
 )
 
-// peers is told of what the links bring.
+// peers implements link.Handler. It handles the events of the links to other nodes.
 type peers struct{ *Cluster }
 
-// misses is how many pings in a row a node that is registered nowhere may leave unanswered.
+// misses is the number of consecutive beats that a node of a static list may miss before it counts
+// as dead.
 const misses = 3
 
-// Up has a node asked for all that it owns.
+// Up implements link.Handler. It follows all patterns, and the relayed keys that the peer owns.
 func (c peers) Up(l *link.Link, h link.Hello) {
 	c.cfg.Log.Info("link up", "node", l.Name())
 	c.heard(h)

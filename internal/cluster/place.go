@@ -6,13 +6,14 @@ import (
 	"time"
 )
 
-// A node is registered a moment before it owns keys: others of gopush that have come at the same time are to have a say. Web processes of gopush-cluster
-// know nothing of that: they send it pushes and clients as soon as it is registered. Those wait for it.
+// A node is registered shortly before it owns keys, so that gopush nodes that started at the same
+// time can refuse it. Web processes of gopush-cluster do not know this, and send it pushes and
+// clients as soon as it is registered. Those requests wait until the node is in the ring.
 
-// placePause is how often a push that waits looks whether it still must.
+// placePause is the polling interval of awaitPlace.
 const placePause = 10 * time.Millisecond
 
-// awaitPlace waits until this node knows which keys are whose, with its own place among them, for as long as a push may take to be stored.
+// awaitPlace waits until hasPlace is true, for at most StoreTimeout.
 func (c *Cluster) awaitPlace(ctx context.Context) {
 	if c.hasPlace() {
 		return
@@ -24,7 +25,7 @@ func (c *Cluster) awaitPlace(ctx context.Context) {
 	}
 }
 
-// hasPlace reports whether this node owns keys, or others do and it is not registered.
+// hasPlace reports whether this node owns keys, or other nodes do and this node is not registered.
 func (c *Cluster) hasPlace() bool {
 	v := c.view.Load()
 	return v.self != "" || v.ring != nil && !slices.ContainsFunc(c.listed(), func(n Node) bool { return n.Self })

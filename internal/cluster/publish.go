@@ -9,7 +9,8 @@ import (
 	"gopush/internal/message"
 )
 
-// Publish pushes, and returns a receipt for each when all are done, as channel.Hub's does.
+// Publish sends each push to the owner of its key, waits for all of them, and returns one receipt
+// for each. See channel.Hub.Publish.
 func (c *Cluster) Publish(ctx context.Context, pushes []message.Push) []message.Receipt {
 	c.awaitPlace(ctx)
 	if c.view.Load().ownsAll(pushes) {
@@ -25,7 +26,7 @@ func (c *Cluster) Publish(ctx context.Context, pushes []message.Push) []message.
 	return <-told
 }
 
-// Start is Publish for who must not wait, as channel.Hub's is.
+// Start is like Publish, for callers that must not block. See channel.Hub.Start.
 func (c *Cluster) Start(from channel.SinkID, pushes []message.Push, done func([]message.Receipt)) ([]message.Receipt, channel.SinkSet) {
 	if c.view.Load().ownsAll(pushes) {
 		return c.hub.Start(from, pushes, done)
@@ -42,7 +43,8 @@ func (v *view) ownsAll(pushes []message.Push) bool {
 	return true
 }
 
-// start has the owners of the keys carry out pushes. told tells whether there is a sink from, to be flushed after done.
+// start sends each push to the owner of its key. If told is set, from is a valid sink and is
+// flushed after done is called.
 func (c *Cluster) start(from channel.SinkID, told bool, pushes []message.Push, done func([]message.Receipt)) ([]message.Receipt, channel.SinkSet) {
 	if why := c.refusal.Load(); why != nil {
 		return failed(len(pushes), fmt.Errorf("%w: the cluster does not admit this node: %v", message.ErrUnreachable, *why)), 0
@@ -61,7 +63,7 @@ func (c *Cluster) start(from channel.SinkID, told bool, pushes []message.Push, d
 	return nil, posted
 }
 
-// unlinked is why nothing can be asked of a node that this one has no link with.
+// unlinked returns the error for a request to an owner to which this node has no link.
 func unlinked(owner string) error {
 	if owner == "" {
 		return errAlone
@@ -69,10 +71,11 @@ func unlinked(owner string) error {
 	return fmt.Errorf("%w: no link with node %s yet", message.ErrUnreachable, owner)
 }
 
-// startPart has one owner carry out its part.
+// startPart starts the pushes of one owner, either locally or over its link.
 func (c *Cluster) startPart(v *view, from channel.SinkID, told bool, p *part) (posted channel.SinkSet) {
 	if p.owner == v.self && v.self != "" {
-		receipts, posted := c.hub.Start(from, p.pushes, func(r []message.Receipt) { p.take(r) }) // which flushes from itself
+		// the hub flushes the sink from
+		receipts, posted := c.hub.Start(from, p.pushes, func(r []message.Receipt) { p.take(r) })
 		if receipts != nil {
 			p.takeNow(receipts)
 		}
@@ -85,10 +88,10 @@ func (c *Cluster) startPart(v *view, from channel.SinkID, told bool, p *part) (p
 	}
 	l.Start(p.pushes, func(r []message.Receipt) {
 		if p.take(r) && told {
-			c.touch(channel.SinkSet(1) << from) // peers.Flush follows
+			c.touch(channel.SinkSet(1) << from) // the link calls peers.Flush next
 		}
 	})
-	return channel.SinkSet(1) << c.sink // so that what is started together is sent together
+	return channel.SinkSet(1) << c.sink // the caller's flush sends all started pushes together
 }
 
 func failed(n int, err error) []message.Receipt {
@@ -99,22 +102,22 @@ func failed(n int, err error) []message.Receipt {
 	return receipts
 }
 
-// gathering has the receipts of pushes whose keys have several owners, in the order of the pushes.
+// gathering collects the receipts from several owners, in the order of the pushes.
 type gathering struct {
 	receipts []message.Receipt
 	done     func([]message.Receipt)
-	left     atomic.Int32 // parts without receipts, and one more while they are being started
+	left     atomic.Int32 // parts without receipts, plus one while parts are being started
 }
 
-// part is the pushes of one owner.
+// part holds the pushes whose keys have the same owner.
 type part struct {
 	*gathering
 	owner  string
 	pushes []message.Push
-	places []int // of the pushes, in the call; nil: all of them
+	places []int // index of each push in the call; nil if the part is the whole call
 }
 
-// split makes parts of pushes, by owner. Those to one key stay in their order.
+// split groups pushes by owner. Pushes to the same key keep their order.
 func (g *gathering) split(v *view, pushes []message.Push) []*part {
 	if len(pushes) == 1 {
 		return []*part{{gathering: g, owner: v.owner(pushes[0].Key), pushes: pushes}}
@@ -135,13 +138,14 @@ func (g *gathering) split(v *view, pushes []message.Push) []*part {
 	return parts
 }
 
-// takeNow takes the receipts of p, while parts are still being started.
+// takeNow records the receipts of p while parts are still being started. It never calls done.
 func (p *part) takeNow(receipts []message.Receipt) {
 	p.fill(receipts)
 	p.left.Add(-1)
 }
 
-// take takes the receipts of p, tells who waits if they were the last, and returns whether they were. A lock may be held.
+// take records the receipts of p. If they were the last ones missing, it calls done and returns
+// true. It may be called with a lock held.
 func (p *part) take(receipts []message.Receipt) (last bool) {
 	p.fill(receipts)
 	if p.left.Add(-1) > 0 {

@@ -2,32 +2,40 @@ package cluster
 
 import "context"
 
-// Node is a node of the cluster as others see it.
+// Node describes a node of the cluster as other nodes see it.
 type Node struct {
 	Name   string
-	Weight int      // of its share of the keys; 0: it owns none
+	Weight int      // relative share of the keys; 0 means none
 	Admin  []string // HOST:PORT where other nodes and backends reach it
 	TCP    []string // HOST:PORT where TCP clients connect
 	WS     []string // HOST:PORT where WebSocket clients connect
-	Legacy bool     // it is a comet process of gopush-cluster: there is no link to it, and it orders and stores nothing for gopush
-	Self   bool     // it is this process. Several may have one name: the first that came serves under it, the others stand by
+	// Legacy marks a comet process of gopush-cluster. It has no link, and it neither orders nor
+	// stores messages for gopush.
+	Legacy bool
+	// Self marks this process. If several processes have the same name, the first one serves under
+	// it and the others stand by.
+	Self bool
 }
 
-// Registry knows which nodes there are, and lets this one be one of them.
+// Registry tracks the nodes of the cluster and registers this node.
 //
-// It promises to converge: however often sessions are lost, watches fire late, twice or not at all, and servers come and
-// go, what it last told is, within bounded time of the registry being reachable, what is registered. While the
-// registry cannot be reached nothing changes: what was told last holds. A node whose process has ended leaves when its session
-// has; one that called Leave at once.
+// A Registry converges: within a bounded time after the registry becomes reachable, the last
+// reported nodes are the registered ones. This holds even if sessions are lost, servers restart, or
+// watches fire late, twice or not at all. While the registry is unreachable, the last report stays
+// valid. A node whose process has ended is removed when its session expires. A node that calls
+// Leave is removed immediately.
 type Registry interface {
-	// Run watches until ctx ends. It tells see of the nodes that serve, by name, none twice, as soon as they are known and
-	// whenever they have changed; never of the same nodes twice in a row. see does not block for long; it is called by one goroutine at a
-	// time. The slice is see's.
+	// Run watches the registry until ctx ends. It calls see with the serving nodes, sorted by name
+	// and without duplicates, as soon as they are known and after each change. It never reports the
+	// same nodes twice in a row. Calls of see do not overlap. see owns the slice and must not block
+	// for long.
 	Run(ctx context.Context, see func([]Node))
-	// Join has this node registered from now on, also after lost sessions, until Leave. It returns when it is. Run must run.
+	// Join registers this node, and returns when it is registered. The node is registered again
+	// after a lost session, until Leave is called. Run must be running.
 	Join(ctx context.Context) error
-	// Leave takes this node out, and returns when others can see that.
+	// Leave removes this node from the registry, and returns when other nodes can see that.
 	Leave(ctx context.Context) error
-	// Healthy returns nil, or since when and why the registry cannot be reached: what is known may be old.
+	// Healthy returns nil if the registry is reachable. Otherwise the error says since when and why
+	// it is not, and the reported nodes may be out of date.
 	Healthy() error
 }

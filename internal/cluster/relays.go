@@ -9,18 +9,18 @@ import (
 	"gopush/internal/cluster/link"
 )
 
-// A relay is a key that another node owns and that somebody listens to here, or did a moment ago: its channel is fed by the
-// owner.
+// A relay exists for each key that another node owns and that has local listeners, or recently had
+// some. The owner sends the key's messages to the local channel.
 //
-//	want ─> asked ─ Handler.Followed ─> live ─ link down, follow dropped, other owner ─> asked again
+//	want ─> asked ─ Handler.Followed ─> live ─ link down, dropped, new owner ─> asked again
 
 const (
 	relayShards = 64
-	linger      = 10 * time.Second // a relay to which nobody listens stays so long
-	followAgain = time.Second      // after a follow was refused
+	linger      = 10 * time.Second // how long a relay without listeners is kept
+	followAgain = time.Second      // delay before a refused follow is retried
 )
 
-// relays are all relays of a node, in shards by key.
+// relays holds all relays of a node, sharded by key.
 type relays struct {
 	seed   maphash.Seed
 	shards [relayShards]relayShard
@@ -31,12 +31,12 @@ type relayShard struct {
 	keys map[string]*relay // guarded by mu
 }
 
-// relay is guarded by the lock of its shard.
+// relay is the state of one relayed key. It is guarded by the lock of its shard.
 type relay struct {
-	owner string        // whom it is asked of; "": of nobody
-	live  bool          // it is fed
-	ready chan struct{} // closed when it is live, or cannot be now; nil: nobody waits
-	since time.Time     // when it was last wanted, with nobody listening; zero: somebody listens
+	owner string        // the node at which the key is followed; "" if none
+	live  bool          // the owner is sending the key's messages
+	ready chan struct{} // closed when the follow succeeds or fails; nil without waiters
+	since time.Time     // last use without listeners; zero while there are listeners
 }
 
 func (rs *relays) init() {
@@ -50,7 +50,7 @@ func (rs *relays) of(key string) *relayShard {
 	return &rs.shards[maphash.String(rs.seed, key)%relayShards]
 }
 
-// each calls f for all relays, a shard at a time, with its lock held.
+// each calls f for every relay, with the lock of the relay's shard held.
 func (rs *relays) each(f func(s *relayShard, key string, r *relay)) {
 	for i := range rs.shards {
 		s := &rs.shards[i]
@@ -62,7 +62,7 @@ func (rs *relays) each(f func(s *relayShard, key string, r *relay)) {
 	}
 }
 
-// settled tells those who wait for r that there is nothing to wait for any more.
+// settled wakes the goroutines that wait for r to become live.
 func (r *relay) settled() {
 	if r.ready != nil {
 		close(r.ready)
@@ -70,13 +70,14 @@ func (r *relay) settled() {
 	}
 }
 
-// want has key, which another node owns, relayed, and returns what is to be waited for until it is; nil: nothing.
+// want starts or updates the relay of key, which another node owns. It returns a channel that is
+// closed when the follow has succeeded or failed, or nil if there is nothing to wait for.
 func (c *Cluster) want(key string) <-chan struct{} {
 	s := c.relays.of(key)
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	r, v := s.keys[key], c.view.Load()
-	if v.owns(key) { // since whoever calls looked
+	if v.owns(key) { // the owner has changed since the caller checked
 		if r != nil {
 			c.end(v, s, key, r)
 		}
@@ -107,7 +108,8 @@ func (c *Cluster) want(key string) <-chan struct{} {
 	return r.ready
 }
 
-// ask has owner, over l, feed key from now on. l may be nil or down: then it is asked when it is up. The shard is locked.
+// ask follows key at owner over l. If l is nil or down, the key is followed when the link comes up.
+// The caller must hold the shard's lock.
 func (c *Cluster) ask(r *relay, key, owner string, l *link.Link) {
 	if r.owner != "" {
 		c.Stats.Refollowed.Add(1)
@@ -124,7 +126,7 @@ func (c *Cluster) ask(r *relay, key, owner string, l *link.Link) {
 	}
 }
 
-// follow has keys relayed by those who own them now.
+// follow relays keys from their current owners.
 func (c *Cluster) follow(keys []string) {
 	for _, key := range keys {
 		if !c.Owns(key) {
@@ -133,7 +135,7 @@ func (c *Cluster) follow(keys []string) {
 	}
 }
 
-// followAll asks a node again for all that it owns: its link is up anew.
+// followAll follows again all relayed keys of the peer of l, after the link has come up.
 func (c *Cluster) followAll(l *link.Link) {
 	name := l.Name()
 	c.relays.each(func(_ *relayShard, key string, r *relay) {
@@ -143,7 +145,7 @@ func (c *Cluster) followAll(l *link.Link) {
 	})
 }
 
-// unfed is told that a node feeds nothing any more.
+// unfed marks all relays from the named node as not live. It is called when the link goes down.
 func (c *Cluster) unfed(name string) {
 	c.relays.each(func(_ *relayShard, _ string, r *relay) {
 		if r.owner == name {
@@ -163,7 +165,7 @@ func (c *Cluster) forgetOwned() {
 	})
 }
 
-// end ends a relay. The shard is locked.
+// end removes a relay. The caller must hold the shard's lock.
 func (c *Cluster) end(v *view, s *relayShard, key string, r *relay) {
 	if l := v.links[r.owner]; l != nil {
 		l.Unfollow(key)
@@ -173,7 +175,8 @@ func (c *Cluster) end(v *view, s *relayShard, key string, r *relay) {
 	c.Stats.Relays.Add(-1)
 }
 
-// endRelays ends, until ctx does, relays to which nobody has listened for a while.
+// endRelays periodically removes relays that have had no listeners for longer than linger. It runs
+// until ctx ends.
 func (c *Cluster) endRelays(ctx context.Context) {
 	tick := time.NewTicker(linger / 4)
 	defer tick.Stop()
@@ -193,7 +196,8 @@ func (c *Cluster) endRelays(ctx context.Context) {
 	}
 }
 
-// followed is told that name feeds key from now on, with all above released.
+// followed handles the named node's confirmation that it will send all messages of key with an ID
+// above released.
 func (c *Cluster) followed(name, key string, released int64) {
 	s := c.relays.of(key)
 	s.mu.Lock()
@@ -212,7 +216,7 @@ func (c *Cluster) followed(name, key string, released int64) {
 	}
 }
 
-// dropped is told that name feeds key no more.
+// dropped follows key again after the named node has stopped sending its messages.
 func (c *Cluster) dropped(name, key string) {
 	s := c.relays.of(key)
 	s.mu.Lock()
@@ -222,7 +226,7 @@ func (c *Cluster) dropped(name, key string) {
 	}
 }
 
-// refused is told that name does not feed key.
+// refused handles the named node's refusal to send the messages of key, and schedules a retry.
 func (c *Cluster) refused(name, key string) {
 	c.Stats.Refused.Add(1)
 	s := c.relays.of(key)

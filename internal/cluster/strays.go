@@ -6,27 +6,32 @@ import (
 	"time"
 )
 
-// keepStrays is how long after it was reported a key is reported again when the link to its owner is up anew: the one it was
-// reported over may have broken before that was written.
+// keepStrays is how long a key is remembered after its owner was notified. If the link is
+// re-established within this time, the owner is notified again, because the old connection may have
+// broken before the notification was written.
 const keepStrays = 5 * time.Second
 
-// maxStrays is how many keys are kept while their owners cannot be told. Those beyond are seen with the next push to them, or when their
-// subscribers resume.
+// maxStrays limits the keys that are remembered while their owners cannot be notified. For further
+// keys, the owner finds the messages at the next push to the key, or subscribers get them when they
+// resume.
 const maxStrays = 1 << 16
 
-// strays are keys to which this node appended though another one owns them, until their owner has looked.
+// strays holds the keys that this node appended to without owning them, until their owners have
+// been notified.
 type strays struct {
 	mu   sync.Mutex
 	keys map[string]told
 }
 
-// told is who was told of a stray, and when; nobody: its owner could not be.
+// told records which owner was notified of a key, and when. It is zero if the owner could not be
+// notified yet.
 type told struct {
 	owner string
 	at    time.Time
 }
 
-// report has the owners of keys to which this node appended look into the store, now or when they can be reached.
+// report asks the owners of keys to read the messages that this node appended from the store.
+// Unreachable owners are asked when their link comes up.
 func (c *Cluster) report(keys []string) {
 	if len(keys) == 0 {
 		return
@@ -43,20 +48,22 @@ func (c *Cluster) report(keys []string) {
 	c.tellOwners("")
 }
 
-// reportAgain reports what was not reported, and all of the node name again: its link is up anew.
+// reportAgain sends the pending notifications. It also repeats those for the named node, whose link
+// has just come up.
 func (c *Cluster) reportAgain(name string) {
 	c.strays.mu.Lock()
 	defer c.strays.mu.Unlock()
 	c.tellOwners(name)
 }
 
-// tellOwners reports the strays that were not reported, and those of the node again. strays.mu is held.
+// tellOwners sends the pending notifications, and repeats those for the node named again. The
+// caller must hold strays.mu.
 func (c *Cluster) tellOwners(again string) {
 	v, now := c.view.Load(), time.Now()
 	of := map[string][]string{}
 	for key, t := range c.strays.keys {
 		switch owner := v.owner(key); {
-		case v.owns(key): // for now: it reads on by itself
+		case v.owns(key): // this node owns the key for now, and reads it from the store itself
 			c.strays.keys[key] = told{owner, now}
 		case t.owner != owner || owner == again:
 			of[owner] = append(of[owner], key)
@@ -74,7 +81,8 @@ func (c *Cluster) tellOwners(again string) {
 	}
 }
 
-// forgetStrays forgets what was reported a while ago over a link that has not broken since.
+// forgetStrays forgets keys whose owner was notified more than keepStrays ago over a link that is
+// still up.
 func (c *Cluster) forgetStrays(now time.Time) {
 	c.strays.mu.Lock()
 	defer c.strays.mu.Unlock()
@@ -91,7 +99,8 @@ func (c *Cluster) forgetStrays(now time.Time) {
 	}
 }
 
-// reportStrays reports keys that this node appends to and does not own, until ctx ends.
+// reportStrays notifies the owners of keys that this node appends to without owning them. It runs
+// until ctx ends.
 func (c *Cluster) reportStrays(ctx context.Context) {
 	for keys := c.hub.Strays(ctx); len(keys) > 0; keys = c.hub.Strays(ctx) {
 		c.Stats.Strays.Add(int64(len(keys)))

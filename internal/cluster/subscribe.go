@@ -9,8 +9,8 @@ import (
 	"gopush/internal/message"
 )
 
-// Near tells whether a connection may subscribe to key at once: then it is posted all that is pushed from now on, at
-// whatever node.
+// Near reports whether this node already receives every new message of key, whichever node it is
+// pushed on. If so, a connection may subscribe immediately. Otherwise, call Approach first.
 func (c *Cluster) Near(key string) bool {
 	v := c.view.Load()
 	if v.owns(key) {
@@ -27,13 +27,15 @@ func (c *Cluster) Near(key string) bool {
 		return false
 	}
 	if !r.since.IsZero() {
-		r.since = time.Now() // it stays until the connection has subscribed
+		r.since = time.Now() // keep the relay until the connection has subscribed
 	}
 	return true
 }
 
-// Approach sees to it that key is near, if that can be in time. It may block until ctx ends. It fails with a *message.WrongNode if relaying
-// is off; other errors stand in no subscriber's way: what is pushed until the key is near comes late, or, live only, not at all.
+// Approach makes this node receive the new messages of key, if that is possible before ctx ends. It
+// may block until then. It returns a *message.WrongNode if another node owns key and relaying is
+// off. After any other error the caller may still subscribe, but until Near is true, stored
+// messages arrive late and unstored ones are lost.
 func (c *Cluster) Approach(ctx context.Context, key string) error {
 	if c.Owns(key) {
 		return c.hub.Load(ctx, key)
@@ -45,7 +47,8 @@ func (c *Cluster) Approach(ctx context.Context, key string) error {
 		select {
 		case <-ready:
 		case <-ctx.Done():
-			// What is pushed from now on is above what the store has now, whenever the owner feeds it.
+			// Future messages will have IDs above the last one that is stored now, no matter when
+			// the owner starts to send them.
 			after, cancel := context.WithTimeout(context.WithoutCancel(ctx), c.cfg.StoreTimeout)
 			defer cancel()
 			return cmp.Or(c.hub.Load(after, key), ctx.Err())
@@ -54,7 +57,8 @@ func (c *Cluster) Approach(ctx context.Context, key string) error {
 	return c.hub.Load(ctx, key)
 }
 
-// wrongNode says which gopush node owns key: what is told of it speaks every protocol, which a comet process of gopush-cluster does not.
+// wrongNode returns an error that names the gopush node that owns key. It never names a comet
+// process of gopush-cluster, because those do not support all protocols.
 func (c *Cluster) wrongNode(key string) error {
 	v := c.view.Load()
 	owner, ok := find(v.peers, v.owner(key))
@@ -71,7 +75,7 @@ func first(addrs []string) string {
 	return addrs[0]
 }
 
-// Subscribe is channel.Hub's.
+// Subscribe calls channel.Hub.Subscribe, and relays key if another node owns it.
 func (c *Cluster) Subscribe(sink channel.SinkID, key string, spare uint32) (ch *channel.Channel, ref uint32, barrier int64, err error) {
 	ch, ref, barrier, err = c.hub.Subscribe(sink, key, spare)
 	if err == nil && !c.Owns(key) {
@@ -80,13 +84,13 @@ func (c *Cluster) Subscribe(sink channel.SinkID, key string, spare uint32) (ch *
 	return ch, ref, barrier, err
 }
 
-// Unsubscribe is channel.Hub's.
+// Unsubscribe calls channel.Hub.Unsubscribe and updates the key's relay.
 func (c *Cluster) Unsubscribe(sink channel.SinkID, ch *channel.Channel) {
 	c.hub.Unsubscribe(sink, ch)
 	c.unlistened(ch.Key())
 }
 
-// Follow is channel.Hub's.
+// Follow calls channel.Hub.Follow, and relays key if another node owns it.
 func (c *Cluster) Follow(sink channel.SinkID, key string, spare uint32) (ch *channel.Channel, ref uint32, last int64, known bool, err error) {
 	ch, ref, last, known, err = c.hub.Follow(sink, key, spare)
 	if err == nil && !c.Owns(key) {
@@ -95,32 +99,32 @@ func (c *Cluster) Follow(sink channel.SinkID, key string, spare uint32) (ch *cha
 	return ch, ref, last, known, err
 }
 
-// Unfollow is channel.Hub's.
+// Unfollow calls channel.Hub.Unfollow and updates the key's relay.
 func (c *Cluster) Unfollow(sink channel.SinkID, ch *channel.Channel) {
 	c.hub.Unfollow(sink, ch)
 	c.unlistened(ch.Key())
 }
 
-// unlistened is told that somebody listens to key no more.
+// unlistened updates the relay of key after a listener has left.
 func (c *Cluster) unlistened(key string) {
 	if !c.Owns(key) {
 		c.want(key)
 	}
 }
 
-// Resume is channel.Hub's.
+// Resume calls channel.Hub.Resume.
 func (c *Cluster) Resume(ctx context.Context, key string, mid int64, first bool) (channel.Page, error) {
 	return c.hub.Resume(ctx, key, mid, first)
 }
 
-// Attach, Flush, Crowded and Admit are channel.Hub's.
+// Attach calls channel.Hub.Attach.
 func (c *Cluster) Attach(s channel.Sink) channel.SinkID { return c.hub.Attach(s) }
 
-// Flush is channel.Hub's.
+// Flush calls channel.Hub.Flush.
 func (c *Cluster) Flush(posted channel.SinkSet) { c.hub.Flush(posted) }
 
-// Crowded is channel.Hub's.
+// Crowded calls channel.Hub.Crowded.
 func (c *Cluster) Crowded() bool { return c.hub.Crowded() }
 
-// Admit is channel.Hub's.
+// Admit calls channel.Hub.Admit.
 func (c *Cluster) Admit() { c.hub.Admit() }

@@ -8,43 +8,47 @@ import (
 	"gopush/internal/cluster/link"
 )
 
-// ErrNotReached is why a node is not admitted that the others take for one of the cluster, but do not reach, or it does not reach them.
+// ErrNotReached means that a node is not admitted because the other nodes cannot reach it or it
+// cannot reach them, although they do not refuse it.
 var ErrNotReached = errors.New("nodes do not reach each other")
 
-// stance is how another node stands to this one.
+// stance is the state of the relation between another node and this one.
 type stance uint8
 
 const (
-	silent      stance = iota // nothing is known yet: it is dead, hangs, or is cut off
-	absent                    // nobody listens where it is to be, or nobody can ask it since certificates have expired
-	accepts                   // the two are linked, and it reaches this node
-	unreached                 // the two are linked, and it does not reach this node
-	unreachable               // it is linked to this node, but this one does not reach it
-	refuses                   // the two cannot be in one cluster: secrets or settings differ
+	silent      stance = iota // no answer yet: the other node is dead, hangs, or is cut off
+	absent                    // nothing listens at its address, or expired certificates prevent a link
+	accepts                   // linked, and the other node can reach this one
+	unreached                 // linked, but the other node cannot reach this one
+	unreachable               // the other node has a link to this one, but not the reverse
+	refuses                   // secrets or settings differ
 )
 
-// opinion is what another node says of this one.
+// opinion is another node's answer to whether it accepts this node.
 type opinion struct {
 	name   string
-	joined bool // it owns keys
+	joined bool // the node owns keys
 	stance stance
-	old    bool  // of the previous version: it compares secrets and no settings
-	why    error // of all but accepts
+	old    bool  // the node runs the previous version, which compares secrets but not settings
+	why    error // the reason, unless the stance is accepts
 }
 
-// linked reports whether both take each other for a node of their cluster.
+// linked reports whether the two nodes accept each other as members of the same cluster.
 func (o opinion) linked() bool { return o.stance == accepts || o.stance == unreached }
 
-// verdict returns nil if the node self may own keys, or why not. joined says that it does already.
+// verdict returns nil if the node self may own keys, and otherwise the reason why not. joined means
+// that self already owns keys. The rules are:
 //
-//   - A cluster that serves decides alone: nodes that own no keys have no say where others do.
-//   - A node that owns keys keeps out one that owns none and that it refuses.
-//   - Otherwise the larger side wins: self and the nodes that take it, against those that refuse it. Of equal sides the one with the lowest name wins.
-//   - A node that others do not reach yields to as many as do, and one that does not reach others to more.
+//   - If any node owns keys, the opinions of nodes without keys are ignored.
+//   - A node without keys is kept out if any node that owns keys refuses it.
+//   - Otherwise the larger side wins: self and the nodes that accept it, against the nodes that
+//     refuse it. In a tie, the side with the lowest name wins.
+//   - A node without keys is also kept out if more nodes fail to reach it than reach it, or if the
+//     nodes that it cannot reach outnumber itself and its linked nodes.
 func verdict(self string, joined bool, others []opinion) error {
 	others = withASay(joined, others)
 	if why := refusal(self, joined, others); why != nil || joined {
-		return why // a network that is cut takes no keys away
+		return why // a network partition never takes keys away from a node
 	}
 	return reach(others)
 }
@@ -62,7 +66,7 @@ func withASay(joined bool, others []opinion) (all []opinion) {
 	return all
 }
 
-// refusal returns why nodes that refuse self win.
+// refusal returns the reason for refusing self if the nodes that refuse it win, and otherwise nil.
 func refusal(self string, joined bool, others []opinion) error {
 	var why error
 	against, lowestAgainst := 0, ""
@@ -93,20 +97,23 @@ func refusal(self string, joined bool, others []opinion) error {
 	return why
 }
 
-// givesUpLast reports whether the node self, which owns keys and is refused because of why, waits for those that refuse it to give up theirs. Where no two nodes
-// take each other any more, since each was given a secret of its own, one serves on in this way. A node with another store does not wait: the others would
-// not find what it stores meanwhile.
+// givesUpLast reports whether the node self, which owns keys and is refused because of why, should
+// wait for the refusing nodes to give up their keys first. This keeps one node serving when all
+// nodes refuse each other, for example because each was given a different secret. A node with a
+// different store does not wait, because the other nodes would not find what it stores meanwhile.
 func givesUpLast(self string, why error, others []opinion) bool {
 	isLower := func(o opinion) bool { return o.joined && o.stance == refuses && o.name < self }
 	return !errors.Is(why, link.ErrDiffers) && !slices.ContainsFunc(others, isLower)
 }
 
-// reach returns why self is not where others reach it, or does not reach them.
+// reach returns an error if too many nodes cannot reach this node, or it cannot reach too many of
+// them.
 func reach(others []opinion) error {
 	count := map[stance]int{}
 	why := map[stance]error{}
 	for _, o := range others {
-		if !o.old || o.stance != accepts { // the previous version does not say whether it reaches this node
+		// the previous version does not report whether it can reach this node
+		if !o.old || o.stance != accepts {
 			count[o.stance]++
 			why[o.stance] = o.why
 		}

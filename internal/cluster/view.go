@@ -9,24 +9,27 @@ import (
 	"gopush/internal/ring"
 )
 
-// view is which nodes there are, and which keys are whose. It never changes: another one takes its place.
+// view is an immutable snapshot of the nodes and of the assignment of keys to them.
 //
-// It has two rings. Beside comet processes of gopush-cluster a web process of it sends clients and pushes to the node that has a key among
-// all, homes. Those processes cannot order or store for gopush, so among gopush nodes a key has an owner of its own, ring. Without such
-// processes the two are the same.
+// It has two rings. The ring homes contains all registered nodes, including comet processes of
+// gopush-cluster; web processes of gopush-cluster route clients and pushes by it. Comet processes
+// cannot order or store messages for gopush, so the field ring holds a second ring with only the
+// gopush nodes, which determines the owner of a key. Without comet processes, the two rings are the
+// same.
 type view struct {
-	nodes []Node                // all that are registered, processes of gopush-cluster too
-	homes *ring.Ring            // of nodes; nil: none is known
+	nodes []Node                // all registered nodes, including comet processes
+	homes *ring.Ring            // ring of nodes; nil if none is known
 	peers []Node                // the gopush nodes
-	ring  *ring.Ring            // of peers; nil: none is known
+	ring  *ring.Ring            // ring of peers; nil if none is known
 	self  string                // this node's name, if it is one of peers
 	links map[string]*link.Link // to the other peers
 }
 
-// owner returns the name of the gopush node that orders and stores the messages of key; "": none is known.
+// owner returns the name of the gopush node that orders and stores the messages of key, or "" if no
+// node is known.
 func (v *view) owner(key string) string { return ownerIn(v.ring, key) }
 
-// home returns the name of the node that subscribers of key belong to; "": none is known.
+// home returns the name of the node that subscribers of key belong to, or "" if no node is known.
 func (v *view) home(key string) string { return ownerIn(v.homes, key) }
 
 func ownerIn(r *ring.Ring, key string) string {
@@ -36,20 +39,22 @@ func ownerIn(r *ring.Ring, key string) string {
 	return r.Owner(key)
 }
 
-// owns tells whether this node owns key.
+// owns reports whether this node owns key.
 func (v *view) owns(key string) bool { return v.self != "" && v.owner(key) == v.self }
 
-// Owns tells whether this node gives the messages of key their order.
+// Owns reports whether this node owns key, which means that it orders the key's messages.
 func (c *Cluster) Owns(key string) bool { return c.view.Load().owns(key) }
 
-// Nodes returns the nodes that are registered, by name, comet processes of gopush-cluster among them. The caller must not change them.
+// Nodes returns the registered nodes sorted by name, including comet processes of gopush-cluster.
+// The caller must not modify the slice.
 func (c *Cluster) Nodes() []Node { return c.view.Load().nodes }
 
-// Ring returns which node the subscribers of each key belong to; nil if no node is known.
+// Ring returns the ring that assigns the subscribers of each key to a node, or nil if no node is
+// known.
 func (c *Cluster) Ring() *ring.Ring { return c.view.Load().homes }
 
-// Owner returns the node that subscribers of key belong to, and false if no node is known. Among gopush nodes alone it is the one that orders and
-// stores the messages of key, too.
+// Owner returns the node that subscribers of key belong to, or false if no node is known. If the
+// cluster has only gopush nodes, that node also orders and stores the key's messages.
 func (c *Cluster) Owner(key string) (Node, bool) {
 	v := c.view.Load()
 	return find(v.nodes, v.home(key))
@@ -64,7 +69,7 @@ func find(nodes []Node, name string) (Node, bool) {
 	return nodes[i], true
 }
 
-// Owning returns what is closed when this node first owns keys.
+// Owning returns a channel that is closed when this node first owns keys.
 func (c *Cluster) Owning() <-chan struct{} { return c.owning }
 
 func (c *Cluster) tellOwning(v *view) {
@@ -77,12 +82,13 @@ func (c *Cluster) tellOwning(v *view) {
 	}
 }
 
-// see has nodes be who is there. That nobody is there is not believed of a registry: then what was known holds.
+// see updates the view to contain nodes. An empty list is ignored, and the previous view stays.
 func (c *Cluster) see(ctx context.Context, nodes []Node) {
 	c.seeing.Lock()
 	defer c.seeing.Unlock()
 	if len(nodes) == 0 {
-		if c.joined.Load() { // else this node was the last, or is the first
+		// otherwise an empty list is normal: this node was the last, or is the first
+		if c.joined.Load() {
 			c.cfg.Log.Warn("the registry knows no node: what was known of them holds", "nodes", names(c.Nodes()))
 		}
 		return
@@ -90,7 +96,7 @@ func (c *Cluster) see(ctx context.Context, nodes []Node) {
 	before := c.view.Load()
 	v := c.newView(before, nodes)
 	c.meet(ctx, before, v)
-	if v.sameRing(before) { // but for addresses
+	if v.sameRing(before) { // only addresses can have changed
 		c.view.Store(v)
 		c.links.SetPeers(c.peersOf(v.peers))
 		return
@@ -98,7 +104,8 @@ func (c *Cluster) see(ctx context.Context, nodes []Node) {
 	c.replace(before, v)
 }
 
-// replace has v be the view, where keys have other owners than before. seeing is locked.
+// replace installs v as the view when the owners of keys have changed. The caller must hold
+// c.seeing.
 func (c *Cluster) replace(before, v *view) {
 	c.Stats.RingChanges.Add(1)
 	c.logChange(before, v)
@@ -113,11 +120,14 @@ func (c *Cluster) replace(before, v *view) {
 	c.homing.wake()
 }
 
-// newView is the view with nodes, and begins to link with those that are new. Those before it are linked with, too, until it is the view.
+// newView builds the view for nodes and starts dialling the new ones. Links to the nodes of the
+// previous view are kept until the new view is installed.
 func (c *Cluster) newView(before *view, nodes []Node) *view {
 	v := &view{nodes: slices.Clone(nodes), links: map[string]*link.Link{}}
 	v.peers = slices.DeleteFunc(slices.Clone(nodes), func(n Node) bool { return n.Legacy })
-	if len(v.peers) == 0 { // this node was the last, and processes of gopush-cluster that have not noticed yet have it store
+	// This node was the last gopush node. Processes of gopush-cluster that have not noticed its
+	// departure still send it messages to store.
+	if len(v.peers) == 0 {
 		v.peers = before.peers
 	}
 	for _, n := range v.peers {
@@ -147,8 +157,8 @@ func (v *view) rings() (homes, owners *ring.Ring) {
 	return homes, ring.New(weighted(v.peers))
 }
 
-// peersOf returns those to be linked with: the others of all lists, as the first that has them does, and of a registry that learns from the links all that it
-// may hear of.
+// peersOf returns the nodes to link with: all nodes in lists and in a static registry's list,
+// except this one. If a name occurs twice, the first entry provides the addresses.
 func (c *Cluster) peersOf(lists ...[]Node) (peers []link.Peer) {
 	if p, ok := c.cfg.Registry.(Pulse); ok {
 		lists = append(lists, p.Listed())
@@ -162,15 +172,16 @@ func (c *Cluster) peersOf(lists ...[]Node) (peers []link.Peer) {
 	return peers
 }
 
-// meetTime is how long a node that is new has to be linked with: until then what was known of the others holds, and no push fails because its owner
-// cannot be asked yet.
+// meetTime is how long to wait for the link to a new node. The previous view stays in use
+// meanwhile, so that no push fails because its new owner is not linked yet.
 const meetTime = time.Second
 
-// refusedEvery is how often meet looks whether nodes refuse this one: those are not waited for. While it waits, this node cannot register, and nodes that start
-// together would not find each other in time.
+// refusedEvery is how often meet checks for nodes that refuse this one, so that it can stop waiting
+// for them. This node cannot register while meet waits, and nodes that start together would not
+// find each other in time.
 const refusedEvery = meetTime / 50
 
-// meet waits until those nodes are linked with that are in v and were not before.
+// meet waits up to meetTime for the links to the nodes that are in v but not in before.
 func (c *Cluster) meet(ctx context.Context, before, v *view) {
 	late, look := time.NewTimer(meetTime), time.NewTicker(refusedEvery)
 	defer late.Stop()
@@ -197,7 +208,8 @@ func (c *Cluster) meet(ctx context.Context, before, v *view) {
 	}
 }
 
-// logChange tells an operator what has changed. Where processes take over from each other under one name, the nodes are the same.
+// logChange logs the differences between two views. When a process takes over from another one with
+// the same name, the list of nodes does not change.
 func (c *Cluster) logChange(before, v *view) {
 	if !slices.Equal(weighted(v.nodes), weighted(before.nodes)) {
 		c.cfg.Log.Info("the nodes of the cluster changed", "now", names(v.nodes), "before", names(before.nodes))
@@ -210,12 +222,12 @@ func (c *Cluster) logChange(before, v *view) {
 	}
 }
 
-// sameRing reports whether each key has the owner and the home that it had.
+// sameRing reports whether every key has the same owner and home in v as in before.
 func (v *view) sameRing(before *view) bool {
 	return v.self == before.self && slices.Equal(weighted(v.nodes), weighted(before.nodes)) && slices.Equal(weighted(v.peers), weighted(before.peers))
 }
 
-// weighted returns what nodes are in a ring.
+// weighted converts nodes to ring nodes.
 func weighted(nodes []Node) []ring.Node {
 	list := make([]ring.Node, len(nodes))
 	for i, n := range nodes {

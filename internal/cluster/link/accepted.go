@@ -14,28 +14,29 @@ import (
 	"gopush/internal/wire/resp"
 )
 
-// accepted is the end of a link that answers: from when both ends have proved who they are until it breaks.
+// accepted is the accepting end of a link, which answers requests. It exists from the handshake
+// until the connection breaks.
 type accepted struct {
-	links *Links // set when made, never changed
+	links *Links // set at creation, never changes
 	sink  *sink
-	peer  Hello     // what the other end said last; written by the reader with links.mu locked
+	peer  Hello     // the peer's last Hello; written by the reader with links.mu held
 	most  int       // max_message_bytes of the peer
-	since time.Time // when it came up; set before the link is listed
+	since time.Time // when the link came up; set before it is added to Links.accepted
 
-	in     input           // owned by the reader, like what follows
-	call   []message.Push  // those of a call that is not whole
-	held   int             // bytes of them
-	calls  uint64          // so far
-	posted channel.SinkSet // to be flushed
-	asks   sync.WaitGroup  // that are being answered
-	slots  chan struct{}   // an element for each of them
+	in     input           // this group of fields is owned by the reader
+	call   []message.Push  // pushes of a call that is not complete yet
+	held   int             // size of call in bytes
+	calls  uint64          // number of calls received
+	posted channel.SinkSet // sinks that need a flush
+	asks   sync.WaitGroup  // requests in progress
+	slots  chan struct{}   // semaphore with one element per request in progress
 
 	queue queue
 	why   reason
-	lost  []followed // what was dropped and the peer does not know; guarded by queue.mu
+	lost  []followed // dropped follows not yet reported to the peer; guarded by queue.mu
 
-	number int  // among the sink's links; guarded by sink.mu, like what follows
-	gone   bool // the link has broken: nothing is followed any more
+	number int  // index in sink.to; guarded by sink.mu
+	gone   bool // the link has broken and follows nothing; guarded by sink.mu
 }
 
 // maxAsks bounds the questions of a link that are being answered: more fail. Each request of a
@@ -43,13 +44,14 @@ type accepted struct {
 // above the number of requests that backends have in flight.
 const maxAsks = 4096
 
-// followed names what a link follows.
+// followed identifies a key or pattern that a link follows.
 type followed struct {
 	name    string
 	pattern bool
 }
 
-// serve shakes hands on a connection, and serves it until it breaks or ctx ends.
+// serve performs the handshake on an accepted connection, and serves it until it breaks or ctx
+// ends.
 func (ls *Links) serve(ctx context.Context, h handed) {
 	defer h.conn.Close()
 	a := &accepted{links: ls, sink: ls.sink, slots: make(chan struct{}, maxAsks)}
@@ -76,7 +78,7 @@ func (ls *Links) serve(ctx context.Context, h handed) {
 	ls.cfg.Log.Debug("link from node ended", "node", peer.Name, "err", err)
 }
 
-// turnAway tells a peer why it is refused.
+// turnAway sends a refused peer the reason, and counts and logs the refusal.
 func (ls *Links) turnAway(ctx context.Context, in *input, err error) {
 	if ctx.Err() != nil {
 		return
@@ -100,13 +102,14 @@ func (ls *Links) turnAway(ctx context.Context, in *input, err error) {
 	ls.cfg.Log.Warn("link refused; the next ones from there are only counted", facts...)
 }
 
-// servesAlone reports whether this node owns keys and has no link: it keeps out nodes that it refuses, even if they are right.
+// servesAlone reports whether this node owns keys and has no working link. Such a node keeps out
+// the nodes that it refuses, even if their settings are the correct ones.
 func (ls *Links) servesAlone() bool {
 	return ls.cfg.Self().Joined && !slices.ContainsFunc(ls.All(), (*Link).Up)
 }
 
-// proves waits for a node that was refused for its secret to prove another one, and reports whether it did: while the secret of the cluster is changed
-// nodes know two.
+// proves waits one beat, and reports whether the named node has established a link since its secret
+// was refused. While the cluster's secret is being changed, nodes know two secrets and try both.
 func (ls *Links) proves(ctx context.Context, name string, refused time.Time) bool {
 	late := time.NewTimer(ls.cfg.Beat)
 	defer late.Stop()
@@ -132,7 +135,8 @@ func (ls *Links) add(a *accepted) {
 	ls.nudge(a.peer.Name)
 }
 
-// list adds a to accepted, in place of another one from the same process, which that has given up.
+// list adds a to ls.accepted. It closes any older link from the same process, because that process
+// has abandoned it.
 func (ls *Links) list(a *accepted) {
 	ls.mu.Lock()
 	defer ls.mu.Unlock()
@@ -156,10 +160,10 @@ func (a *accepted) setPeer(h hello) {
 	a.peer, a.most = h.Hello, h.MaxMessageBytes
 }
 
-// limit sets what frames may have.
+// limit updates the size limits for incoming frames.
 func (a *accepted) limit() { a.in.lim = limits(max(a.most, int(a.links.maxBytes.Load()))) }
 
-// read does what comes, until that fails.
+// read reads and handles commands until an error occurs.
 func (a *accepted) read() error {
 	for {
 		a.limit()
@@ -173,7 +177,7 @@ func (a *accepted) read() error {
 	}
 }
 
-// parse does what was read, and then flushes what that posted.
+// parse handles the buffered commands, and then flushes the sinks that they posted to.
 func (a *accepted) parse() error {
 	defer a.flush()
 	for {
@@ -192,7 +196,7 @@ func (a *accepted) parse() error {
 	}
 }
 
-// flush lets go what pushes have posted, and the receipts that are there.
+// flush flushes the messages that pushes have posted, and the queued receipts.
 func (a *accepted) flush() {
 	if a.posted != 0 {
 		a.links.cfg.Keys.Flush(a.posted)
@@ -201,7 +205,7 @@ func (a *accepted) flush() {
 	a.sink.Flush()
 }
 
-// do does what is no PUSH.
+// do handles any command other than PUSH.
 func (a *accepted) do(name string, args [][]byte) error {
 	a.flush()
 	words := make([]string, len(args))
@@ -214,7 +218,8 @@ func (a *accepted) do(name string, args [][]byte) error {
 	return nil
 }
 
-// tell does what has no answer of its own kind, and tells whether it was that.
+// tell handles the commands that have no request ID, and reports whether the command was a valid
+// one of these.
 func (a *accepted) tell(name string, words []string) bool {
 	keys := a.links.cfg.Keys
 	switch {
@@ -272,10 +277,11 @@ func (a *accepted) greeted(text string) bool {
 	return true
 }
 
-// errReplaced ends a link whose node has made another one.
+// errReplaced ends a link when the same process has established a newer one.
 var errReplaced = errors.New("the node has made another link")
 
-// answerFollow answers a follow, with an error or else the mid above which all will come.
+// answerFollow replies to a follow with err, or else with released, the ID above which all messages
+// will be sent.
 func (a *accepted) answerFollow(f followed, released int64, err error) {
 	switch {
 	case !f.pattern && err == nil:
@@ -289,14 +295,15 @@ func (a *accepted) answerFollow(f followed, released int64, err error) {
 	}
 }
 
-// loses has the peer told that what it follows was dropped.
+// loses schedules a notice to the peer that its follow of f was dropped.
 func (a *accepted) loses(f followed) {
 	a.queue.mu.Lock()
 	a.lost = append(a.lost, f)
 	a.queue.unlock()
 }
 
-// taking tells the peer of what was dropped, once there is room. queue.mu is locked.
+// taking queues the notices of dropped follows once the queue is less than half full. The caller
+// must hold queue.mu.
 func (a *accepted) taking() {
 	for len(a.lost) > 0 && a.queue.size < a.links.cfg.MaxQueueBytes/2 {
 		f := a.lost[0]

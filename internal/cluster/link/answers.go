@@ -11,7 +11,8 @@ import (
 
 func parseTag(word string) (uint64, error) { return strconv.ParseUint(word, 10, 64) }
 
-// ask answers a question, and tells whether it was one. Questions are answered at the same time, in any order.
+// ask starts to answer a request, and reports whether the command was a valid request. Requests are
+// answered concurrently, in any order.
 func (a *accepted) ask(name string, words []string) bool {
 	answer := a.question(name, words)
 	if answer == nil {
@@ -30,7 +31,8 @@ func (a *accepted) ask(name string, words []string) bool {
 	return true
 }
 
-// question returns what answers it; nil: it is none.
+// question returns the function that answers a request, or nil if the command is not a valid
+// request.
 func (a *accepted) question(name string, words []string) func(context.Context) ([]string, error) {
 	keys := a.links.cfg.Keys
 	switch {
@@ -77,7 +79,7 @@ func (a *accepted) question(name string, words []string) func(context.Context) (
 	return nil
 }
 
-// answer sends what f returns, in as many frames as it takes.
+// answer calls f and sends the result in as many frames as needed.
 func (a *accepted) answer(id string, f func(context.Context) ([]string, error)) {
 	ctx, cancel := context.WithTimeout(context.Background(), 2*a.links.cfg.StoreTimeout)
 	defer cancel()

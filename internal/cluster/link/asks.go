@@ -10,42 +10,47 @@ import (
 	"gopush/internal/wire/resp"
 )
 
-// Follow asks for all messages of key that are released from now on. mid is the last one that was released here. Handler.Followed
-// or Refused answers it. To follow again what is followed is no mistake: it is answered again.
+// Follow asks the peer for all messages of key that it emits from now on. mid is the last ID that
+// this node emitted. The reply arrives through Handler.Followed or Handler.Refused. Following a key
+// twice is allowed and gets a second reply.
 func (l *Link) Follow(key string, mid int64) { l.tell("FOLLOW", key, strconv.FormatInt(mid, 10)) }
 
-// Unfollow takes back Follow. Messages that are on their way still come.
+// Unfollow cancels Follow. Messages that were already sent still arrive.
 func (l *Link) Unfollow(key string) { l.tell("UNFOLLOW", key) }
 
-// Count tells how many connections here subscribe to a key that is followed: the peer counts them as subscribers of its own. It may be
-// told as often as that changes: what was not written yet is replaced. The peer forgets it with the follow, and a follow begins with 0:
-// so it is told after Followed, each time.
+// Count reports to the peer how many local connections subscribe to a followed key. The peer adds
+// them to its own subscriber count. Count may be called on every change, because it overwrites a
+// count that has not been written yet. Each follow starts with a count of 0, so the caller must
+// call Count again after each Handler.Followed.
 func (l *Link) Count(key string, n int) { l.count("COUNT", key, n) }
 
-// FollowPattern asks for all messages, of keys that the peer owns, that match. Handler.FollowedPattern answers it.
+// FollowPattern asks the peer for the messages of all keys that it owns and that match pattern. The
+// reply arrives through Handler.FollowedPattern.
 func (l *Link) FollowPattern(pattern string) { l.tell("PFOLLOW", pattern) }
 
-// UnfollowPattern takes back FollowPattern. Messages that are on their way still come.
+// UnfollowPattern cancels FollowPattern. Messages that were already sent still arrive.
 func (l *Link) UnfollowPattern(pattern string) { l.tell("PUNFOLLOW", pattern) }
 
-// CountPattern is Count of a pattern.
+// CountPattern is like Count, for a pattern.
 func (l *Link) CountPattern(pattern string, n int) { l.count("PCOUNT", pattern, n) }
 
-// Look has the peer look into the store for what another node stored for its keys.
+// Look asks the peer to read keys from the store, because another node has stored messages for
+// them.
 func (l *Link) Look(keys ...string) {
 	for some := range slices.Chunk(keys, maxBatch) {
 		l.tell("LOOK", some...)
 	}
 }
 
-// Revoked tells that tokens of key were deleted: those with the tags, or all if there are none.
+// Revoked notifies the peer that tokens of key were deleted: the tokens with the given tags, or all
+// tokens if tags is empty.
 func (l *Link) Revoked(key string, tags []uint64) {
 	for _, words := range withTags(key, tags) {
 		l.tell("REVOKED", words...)
 	}
 }
 
-// withTags returns the words KEY TAG… of as many commands as it takes.
+// withTags returns the arguments KEY TAG…, split over as many commands as needed.
 func withTags(key string, tags []uint64) (commands [][]string) {
 	if len(tags) == 0 {
 		return [][]string{{key}}
@@ -60,7 +65,7 @@ func withTags(key string, tags []uint64) (commands [][]string) {
 	return commands
 }
 
-// tell sends a command without an answer, if the link is up.
+// tell sends a command without waiting for a reply. It does nothing if the link is down.
 func (l *Link) tell(name string, words ...string) {
 	if d := l.current.Load(); d != nil {
 		d.tell(name, words)
@@ -72,14 +77,16 @@ func (d *dialled) tell(name string, words []string) {
 		return
 	}
 	if len(words) > 0 {
-		delete(d.counts, counted{name[0] == 'P', words[0]}) // a later count belongs to what this asks for
+		// a later count must be queued after this command
+		delete(d.counts, counted{name[0] == 'P', words[0]})
 	}
 	d.queue.addWords(command, append([]string{name}, words...)...)
 	d.queue.unlock()
 }
 
-// lock locks queue.mu for a command that is not refused. Where too much waits already, it ends the connection: then all is asked
-// again on another one.
+// lock locks queue.mu for a command that cannot be rejected, and reports whether it did. If the
+// queue is too large, it closes the connection instead; the commands are then repeated on the next
+// connection.
 func (d *dialled) lock() bool {
 	d.queue.mu.Lock()
 	if d.queue.size <= 3*d.link.links.cfg.MaxQueueBytes {
@@ -90,13 +97,14 @@ func (d *dialled) lock() bool {
 	return false
 }
 
-// counted is what a count is of.
+// counted identifies the key or pattern of a count.
 type counted struct {
 	pattern bool
 	key     string
 }
 
-// countDigits is how many digits a count has on the wire, so that it can be replaced where it stands.
+// countDigits is the width of a count on the wire. It is fixed so that a queued count can be
+// overwritten in place.
 const countDigits = 10
 
 func (l *Link) count(name, key string, n int) {
@@ -121,11 +129,11 @@ func (d *dialled) count(name, key string, n int) {
 	d.counts[of] = d.queue.tail.bytes[end-countDigits : end]
 }
 
-// ask is a question without an answer yet.
+// ask is a request that waits for its answer.
 type ask struct {
 	values []string
 	err    error
-	ended  chan struct{} // closed when it has one
+	ended  chan struct{} // closed when the request is answered or has failed
 }
 
 func (a *ask) end(err error) {
@@ -133,7 +141,7 @@ func (a *ask) end(err error) {
 	close(a.ended)
 }
 
-// ask asks the peer and waits for its answer.
+// ask sends a request to the peer and waits for the answer.
 func (l *Link) ask(ctx context.Context, name string, words ...string) ([]string, error) {
 	if err := ctx.Err(); err != nil {
 		return nil, err
@@ -172,7 +180,8 @@ func (d *dialled) ask(name string, words []string) (id string, a *ask, err error
 	return id, a, nil
 }
 
-// answered takes the words ID MORE VALUE…, and tells whether they are that.
+// answered handles an answer frame with the arguments ID MORE VALUE…, and reports whether it was
+// well-formed.
 func (d *dialled) answered(args [][]byte) bool {
 	if len(args) < 2 {
 		return false
@@ -181,7 +190,7 @@ func (d *dialled) answered(args [][]byte) bool {
 	defer d.queue.mu.Unlock()
 	a := d.asks[string(args[0])]
 	if a == nil {
-		return true // nobody waits any more
+		return true // the caller has stopped waiting
 	}
 	for _, value := range args[2:] {
 		a.values = append(a.values, string(value))
@@ -193,7 +202,8 @@ func (d *dialled) answered(args [][]byte) bool {
 	return true
 }
 
-// askFailed ends a question with the peer's error, and tells whether it is one.
+// askFailed ends a request with the peer's error. It returns false if err is nil, which means that
+// the frame was malformed.
 func (d *dialled) askFailed(id string, err error) bool {
 	d.queue.mu.Lock()
 	defer d.queue.mu.Unlock()
@@ -204,7 +214,7 @@ func (d *dialled) askFailed(id string, err error) bool {
 	return err != nil
 }
 
-// askNumbers asks for n numbers.
+// askNumbers sends a request whose answer must consist of n numbers.
 func (l *Link) askNumbers(ctx context.Context, n int, name string, words ...string) ([]int, error) {
 	values, err := l.ask(ctx, name, words...)
 	if err != nil {
@@ -222,7 +232,8 @@ func (l *Link) askNumbers(ctx context.Context, n int, name string, words ...stri
 	return out, nil
 }
 
-// Kick closes the peer's own connections that subscribe to key, as channel.Hub's does, and returns how many there were.
+// Kick closes the peer's own connections that subscribe to key, and returns their number. See
+// channel.Hub.Kick.
 func (l *Link) Kick(ctx context.Context, key string, tags ...uint64) (int, error) {
 	sum := 0
 	for _, words := range withTags(key, tags) {
@@ -247,12 +258,13 @@ func (l *Link) Subscribers(ctx context.Context, keys []string) (counts []int, er
 	return counts, nil
 }
 
-// Subscribed returns at most limit keys (0: any number) that match pattern and that the peer's own connections subscribe to, in no order.
+// Subscribed returns up to limit keys that match pattern and that the peer's own connections
+// subscribe to, in no particular order. A limit of 0 means no limit.
 func (l *Link) Subscribed(ctx context.Context, pattern string, limit int) ([]string, error) {
 	return l.ask(ctx, "SUBSCRIBED", pattern, strconv.Itoa(limit))
 }
 
-// Stats returns what the peer tells of itself.
+// Stats returns the peer's statistics.
 func (l *Link) Stats(ctx context.Context) (s NodeStats, err error) {
 	values, err := l.ask(ctx, "STATS")
 	if err != nil {
@@ -264,5 +276,5 @@ func (l *Link) Stats(ctx context.Context) (s NodeStats, err error) {
 	return s, err
 }
 
-// beatFrame returns what is sent when nothing else is.
+// beatFrame returns the heartbeat frame, which is sent when the link is idle.
 func beatFrame(kind byte, word string) []byte { return resp.AppendBulk(appendHead(nil, kind, 1), word) }

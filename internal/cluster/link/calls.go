@@ -6,30 +6,31 @@ import (
 	"gopush/internal/message"
 )
 
-// call is one Publish without an answer.
+// call is one call of Publish that waits for its receipts.
 type call struct {
-	done     func([]message.Receipt) // nil: it was told
-	receipts []message.Receipt       // made when the first of them comes
+	done     func([]message.Receipt) // nil once the call has ended
+	receipts []message.Receipt       // allocated when the first receipt arrives
 	pushes   int
-	got      int // receipts, so far
+	got      int // number of receipts received
 	bytes    int
 	since    time.Time
 }
 
-// calls are those that were sent, or wait for it, in the order of their numbers, which the peer counts too.
+// calls holds the queued and sent calls in the order of their numbers. Both ends number the calls
+// by counting them.
 type calls struct {
-	list  []call // from head on
+	list  []call // entries before head are unused
 	head  int
 	first uint64 // number of list[head]
-	next  uint64 // number of the next one
-	taken uint64 // those below were written, or are being
-	bytes int    // of all
+	next  uint64 // number of the next call
+	taken uint64 // calls with lower numbers were handed to the writer
+	bytes int    // total cost of the calls
 }
 
-// callBytes is about what a push without an answer takes beside its payload.
+// callBytes is the approximate memory overhead of a push that waits for its receipt.
 const callBytes = 128
 
-// cost returns what pushes count for while they have no answer.
+// cost returns the bytes that pushes count towards MaxQueueBytes while they wait for receipts.
 func cost(pushes []message.Push) (bytes int) {
 	for i := range pushes {
 		bytes += len(pushes[i].Payload) + len(pushes[i].Key) + callBytes
@@ -43,7 +44,7 @@ func (c *calls) add(one call) {
 	c.next++
 }
 
-// at returns a call by its number; nil if it was never made, or is forgotten.
+// at returns the call with the given number, or nil if it was never made or has been removed.
 func (c *calls) at(number uint64) *call {
 	if number < c.first || number >= c.next {
 		return nil
@@ -51,7 +52,7 @@ func (c *calls) at(number uint64) *call {
 	return &c.list[c.head+int(number-c.first)]
 }
 
-// take returns what to tell of a call that is over.
+// take removes a finished call and returns its callback.
 func (c *calls) take(one *call) (done func([]message.Receipt)) {
 	done = one.done
 	c.bytes -= one.bytes
@@ -71,13 +72,22 @@ func (c *calls) take(one *call) (done func([]message.Receipt)) {
 	return done
 }
 
-// Publish has the peer carry out pushes, marked as forwarded: it does not pass them on. Those of one link to one key keep the order
-// in which Publish was called; as with channel.Hub, after one failed the later ones to its key in the same call are skipped. done is told
-// of a receipt for each exactly once: by anybody, perhaps before Publish returns; it must not block. An Err of a receipt wraps one of
-// package message's: ErrUnavailable where the link is down, breaks before the call was written, or has MaxQueueBytes under way (any one call is taken where nothing is);
-// ErrUnknown where it breaks later or no answer comes for twice store_timeout; else what the peer said.
-// The slice may be used again when Publish has returned; payloads are never changed.
-// Handler.Flush follows done, or several of them, by the same goroutine.
+// Publish forwards pushes to the peer, which applies them and never forwards them again. Pushes to
+// the same key over the same link keep the order of the Publish calls. As with channel.Hub, after a
+// push fails, later pushes to its key in the same call are skipped.
+//
+// done is called exactly once, with one receipt for each push. It may be called from any goroutine,
+// even before Publish returns, and must not block. After one or more calls of done, the same
+// goroutine calls Handler.Flush.
+//
+// The Err of a receipt wraps an error of package message:
+//
+//   - ErrUnavailable: the link is down, broke before the call was written, or already has
+//     MaxQueueBytes of pushes in progress. An idle link accepts a call of any size.
+//   - ErrUnknown: the link broke later, or no answer arrived within twice store_timeout.
+//   - Otherwise, the error that the peer returned.
+//
+// The caller may reuse the slice after Publish returns, but the payloads must never change.
 func (l *Link) Publish(pushes []message.Push, done func([]message.Receipt)) {
 	if d := l.start(pushes, done); d != nil {
 		d.queue.mu.Lock()
@@ -85,15 +95,15 @@ func (l *Link) Publish(pushes []message.Push, done func([]message.Receipt)) {
 	}
 }
 
-// Start is Publish for who starts several, and then flushes the sink that Links have attached to Keys: what was started is
-// written together then.
+// Start is like Publish, but only queues the pushes. They are written together with other queued
+// pushes when the caller flushes the sink that Links attached to Keys.
 func (l *Link) Start(pushes []message.Push, done func([]message.Receipt)) {
 	if d := l.start(pushes, done); d != nil {
 		l.links.sink.soil(&d.queue)
 	}
 }
 
-// start queues pushes, and returns for what connection; nil: done was told.
+// start queues pushes and returns the connection. If that fails, it calls done and returns nil.
 func (l *Link) start(pushes []message.Push, done func([]message.Receipt)) *dialled {
 	err := error(nil)
 	d := l.current.Load()
@@ -110,12 +120,12 @@ func (l *Link) start(pushes []message.Push, done func([]message.Receipt)) *diall
 	return nil
 }
 
-// unreachable is what a push fails with that was not sent.
+// unreachable returns the error for a push that was not sent.
 func (l *Link) unreachable(why error) error {
 	return fails(message.ErrUnreachable, "node %s cannot be reached: %v", l.name, why)
 }
 
-// tellFailed tells of n receipts with an error.
+// tellFailed calls done with n receipts that all contain err.
 func (l *Link) tellFailed(done func([]message.Receipt), n int, err error) {
 	l.links.Stats.ForwardFailed.Add(int64(n))
 	receipts := make([]message.Receipt, n)
@@ -125,7 +135,7 @@ func (l *Link) tellFailed(done func([]message.Receipt), n int, err error) {
 	done(receipts)
 }
 
-// publish queues pushes, or returns why not.
+// publish queues pushes, or returns the reason why it cannot.
 func (d *dialled) publish(pushes []message.Push, done func([]message.Receipt)) error {
 	if len(pushes) == 0 {
 		done(nil)
@@ -152,7 +162,8 @@ func (d *dialled) publish(pushes []message.Push, done func([]message.Receipt)) e
 	return nil
 }
 
-// refuses tells why pushes of so many bytes are not taken. queue.mu is locked.
+// refuses returns an error if pushes of the given size cannot be queued. The caller must hold
+// queue.mu.
 func (d *dialled) refuses(bytes int) error {
 	most := d.link.links.cfg.MaxQueueBytes
 	switch {
@@ -164,7 +175,7 @@ func (d *dialled) refuses(bytes int) error {
 	return nil
 }
 
-// receipts takes the words CALL FROM (MID STORED SUBSCRIBERS)…
+// receipts handles a receipts frame with the arguments CALL FROM (MID STORED SUBSCRIBERS)…
 func (d *dialled) receipts(args [][]byte) error {
 	var number, from int64
 	if !numbers(args, &number, &from) || (len(args)-2)%3 != 0 {
@@ -177,7 +188,7 @@ func (d *dialled) receipts(args [][]byte) error {
 		d.queue.mu.Unlock()
 		return malformed("receipts of no call")
 	}
-	if c == nil || c.done == nil { // it was late
+	if c == nil || c.done == nil { // the call has already timed out
 		d.queue.mu.Unlock()
 		return nil
 	}
@@ -215,7 +226,8 @@ func parseReceipt(r *message.Receipt, args [][]byte) bool {
 	return ok
 }
 
-// failLate fails calls that have no answer for too long. It looks now and then.
+// failLate fails the calls that have had no answer for twice StoreTimeout. It checks at most
+// perBeat times per beat.
 func (d *dialled) failLate() {
 	now := time.Now()
 	if now.Sub(d.looked) < d.in.beat/perBeat {
@@ -238,7 +250,8 @@ func (d *dialled) failLate() {
 	}
 }
 
-// fail ends all calls and asks, since the connection has with err. Nothing is taken from now on.
+// fail fails all pending calls and requests after the connection has ended with err. Later ones are
+// rejected.
 func (d *dialled) fail(err error) {
 	d.queue.mu.Lock()
 	d.closed = err

@@ -7,7 +7,7 @@ import (
 	"gopush/internal/wire/resp"
 )
 
-// push takes the words KEY PAYLOAD and what may follow them.
+// push handles a PUSH command with the arguments KEY PAYLOAD and optional further ones.
 func (a *accepted) push(args [][]byte) error {
 	p, more, ok := parsePush(args)
 	if !ok {
@@ -33,15 +33,15 @@ func (a *accepted) push(args [][]byte) error {
 	return nil
 }
 
-// carried is a call of the peer that is being carried out.
+// carried is a call from the peer whose pushes are being applied.
 type carried struct {
 	to     *accepted
 	number uint64
 	pushes []message.Push
-	one    [1]message.Push // most calls have one
+	one    [1]message.Push // avoids an allocation for the usual call with one push
 }
 
-// start begins a call. It waits for room first.
+// start passes a call to the channels. If they are overloaded, it first waits for capacity.
 func (a *accepted) start(c *carried) {
 	keys := a.links.cfg.Keys
 	if keys.Crowded() {
@@ -56,7 +56,8 @@ func (a *accepted) start(c *carried) {
 	}
 }
 
-// done queues the receipts. Locks may be held; the sink is flushed later.
+// done queues the receipts, which are written at the sink's next flush. It may be called with locks
+// held.
 func (c *carried) done(receipts []message.Receipt) {
 	q := &c.to.queue
 	q.mu.Lock()
@@ -75,7 +76,7 @@ func (c *carried) done(receipts []message.Receipt) {
 	c.to.sink.soil(q)
 }
 
-// What a receipt says of its message.
+// Values of the STORED field of a receipt.
 const (
 	notStored    = 0
 	storedNow    = 1
@@ -98,7 +99,9 @@ func appendReceipt(b []byte, r *message.Receipt) []byte {
 	return appendInt(appendInt(b, stored), int64(r.Subscribers))
 }
 
-// parsePush takes the words KEY PAYLOAD [EXPIRE [FORM [GID [MORE [IDEM [FIRST [LAST [KEEP [MINMID]]]]]]]]].
+// parsePush parses the arguments of PUSH:
+//
+//	KEY PAYLOAD [EXPIRE [FORM [GID [MORE [IDEM [FIRST [LAST [KEEP [MINMID]]]]]]]]]
 func parsePush(args [][]byte) (p message.Push, more, ok bool) {
 	if len(args) < 2 || len(args) > 11 {
 		return p, false, false

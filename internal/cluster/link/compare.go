@@ -7,30 +7,36 @@ import (
 	"strings"
 )
 
-// What nodes know beyond the first version of links. Nothing of it is said to a node that does not announce it: an unknown command ends a link.
+// Features added after the first version of the protocol. A feature is used only with nodes that
+// announce it, because an unknown command ends a link.
 const (
-	canRenew  = "renew"  // it proves its secrets again when it is asked to
-	canReach  = "reach"  // it says whether it reaches the node that asks, and whether it owns keys when it refuses a link
-	canFeed   = "feed"   // it takes commands of its clients that came to another node
-	canInform = "inform" // it answers questions that operators ask at another node
+	canRenew = "renew" // the node proves its secrets again on request
+	// The node reports whether it can reach the asking node. When it refuses a link, it also
+	// reports whether it owns keys.
+	canReach  = "reach"
+	canFeed   = "feed"   // the node accepts its clients' commands through other nodes
+	canInform = "inform" // the node answers operators' queries from other nodes
 )
 
 func features() []string { return []string{canRenew, canReach, canFeed, canInform} }
 
 func (h Hello) knows(feature string) bool { return slices.Contains(h.Features, feature) }
 
-// ErrDiffers is why two nodes are no members of one cluster: what all members have in common differs.
+// ErrDiffers means that two nodes cannot be in the same cluster because a setting differs that must
+// be equal on all nodes.
 var ErrDiffers = errors.New("settings differ that must be the same on all nodes of a cluster")
 
-// Differ returns nil, or an error that wraps ErrDiffers and says how a and b cannot be nodes of one cluster: what one of them stores the other would not
-// find, or one lets in clients that the other does not. What a node does not say, since it does not know yet or is of the previous version, is not compared.
+// Differ returns an error that wraps ErrDiffers if a and b cannot be in the same cluster: one node
+// would not find what the other stores, or would accept clients that the other rejects. A value is
+// not compared if a node omits it, because the node does not know it yet or runs the previous
+// version.
 func Differ(a, b Hello) error {
 	var all []string
 	differs := func(setting, ofA, ofB string) {
 		all = append(all, fmt.Sprintf("%s: node %s has %s, node %s has %s", setting, printable(a.Name), ofA, printable(b.Name), ofB))
 	}
 	switch {
-	case a.Auth == "" || b.Auth == "": // the previous version says nothing
+	case a.Auth == "" || b.Auth == "": // the previous version does not send these fields
 		return nil
 	case a.Prefix != b.Prefix:
 		differs("redis.prefix differs", fmt.Sprintf("%q", a.Prefix), fmt.Sprintf("%q", b.Prefix))
@@ -46,23 +52,25 @@ func Differ(a, b Hello) error {
 	return fmt.Errorf("%w: %s", ErrDiffers, strings.Join(all, "; "))
 }
 
-// What ends the text of a refusal by a node that owns no keys. One of the previous version does not say so.
+// Suffixes of the refusal text from a node that owns no keys. The previous version does not send
+// them.
 const (
 	ownsNothing = " (the node that refuses owns no keys)"
 	isKeptOut   = " (the node that refuses is kept out of the cluster)"
 )
 
-// exclusion is that a peer and this node do not take each other.
+// exclusion is the error for a link that failed because the two nodes do not accept each other.
 type exclusion struct {
 	error
-	joined  bool // the peer owns keys, as far as it says
+	joined  bool // the peer claims to own keys
 	keptOut bool // Hello.KeptOut of the peer
 }
 
 func (e *exclusion) Unwrap() error { return e.error }
 
-// Refused returns why the link is down, if that is because the two nodes cannot be in one cluster, and whether the peer owns keys. nil: it is up,
-// or the peer cannot be reached.
+// Refused returns an error if the link is down because the two nodes cannot be in the same cluster,
+// and reports whether the peer owns keys. The error is nil if the link is up or the peer is merely
+// unreachable.
 func (l *Link) Refused() (why error, joined bool) {
 	err := l.Err()
 	if e, ok := errors.AsType[*exclusion](err); ok {
@@ -76,16 +84,18 @@ func (l *Link) Refused() (why error, joined bool) {
 	return nil, false
 }
 
-// RefusedFromOutside reports whether the link is down because a node refuses this one that is kept out of the cluster itself.
+// RefusedFromOutside reports whether the link was refused by a node that is itself kept out of the
+// cluster.
 func (l *Link) RefusedFromOutside() bool {
 	e, ok := errors.AsType[*exclusion](l.Err())
 	return ok && e.keptOut
 }
 
-// Untrusted reports whether the link is down because one end does not believe the other's certificate.
+// Untrusted reports whether the link is down because one end does not trust the other's
+// certificate.
 func (l *Link) Untrusted() bool { return errors.Is(l.Err(), errUntrusted) }
 
-// End ends the link because of err, if it is up. The peer is dialled again.
+// End closes the link with the reason err, if it is up. The peer is then dialled again.
 func (l *Link) End(err error) {
 	if d := l.current.Load(); d != nil {
 		d.close(err)

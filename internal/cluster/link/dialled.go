@@ -14,37 +14,37 @@ import (
 	"gopush/internal/wire/resp"
 )
 
-// dialled is one connection of a Link: from when both ends have proved who they are until it breaks.
+// dialled is one connection of a Link. It exists from the handshake until the connection breaks.
 type dialled struct {
-	link *Link // set when made, never changed
+	link *Link // set at creation, never changes
 	addr string
 	conn net.Conn
 	most atomic.Int64 // max_message_bytes of the peer
 
-	in      input // owned by the reader, like what follows
-	posted  bool  // messages were told of, or receipts, and no Flush
+	in      input // this group of fields is owned by the reader
+	posted  bool  // messages or receipts were delivered since the last Handler.Flush
 	lastKey string
-	looked  time.Time // when calls were looked at for those that are late
-	left    bool      // the peer said that it leaves
+	looked  time.Time // when failLate last checked the calls
+	left    bool      // the peer announced that it is leaving
 
 	queue queue
 	why   reason
 
-	calls  calls              // guarded by queue.mu, like what follows
+	calls  calls              // this group of fields is guarded by queue.mu
 	asks   map[string]*ask    // by the ID on the wire
-	asked  uint64             // asks so far
-	counts map[counted][]byte // where the number of a COUNT that was not taken yet stands in the queue
-	closed error              // nothing is taken any more
-	going  error              // it is closed with this when no push waits for its answer; nil: it stays
+	asked  uint64             // number of requests sent
+	counts map[counted][]byte // the digits of each queued COUNT, for overwriting
+	closed error              // once set, calls and requests are rejected
+	going  error              // if set, close with this error once no push is pending
 }
 
-// reason is why a connection ended: what was told first.
+// reason holds the first error that was reported for the end of a connection.
 type reason struct {
 	mu  sync.Mutex
 	err error
 }
 
-// set returns the reason, which is err if there was none.
+// set records err unless a reason is already set, and returns the reason.
 func (r *reason) set(err error) error {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -54,10 +54,10 @@ func (r *reason) set(err error) error {
 	return r.err
 }
 
-// ErrStopped is why a link ends when Run does.
+// ErrStopped means that a link ended because Run is stopping.
 var ErrStopped = errors.New("this node stops")
 
-// ErrLeft is why a link ends whose peer had said that it leaves.
+// ErrLeft means that a link ended after the peer announced that it is leaving.
 var ErrLeft = errors.New("the node has left")
 
 var errOverfull = errors.New("too much waits to be written")
@@ -69,29 +69,30 @@ func newDialled(l *Link, conn net.Conn, addr string) *dialled {
 	return d
 }
 
-// setPeer notes what the peer said of itself.
+// setPeer records the peer's Hello.
 func (d *dialled) setPeer(h hello) {
 	d.most.Store(int64(h.MaxMessageBytes))
 	d.link.setHello(h.Hello)
 	d.in.lim = limits(d.largest())
 }
 
-// largest returns how large payloads may be that pass the link.
+// largest returns the size of the largest payload allowed on the link.
 func (d *dialled) largest() int { return int(max(d.most.Load(), d.link.links.maxBytes.Load())) }
 
-// taking begins the writing of what waits. queue.mu is locked.
+// taking is called before the writer takes the queued data. The caller must hold queue.mu.
 func (d *dialled) taking() {
 	d.calls.taken = d.calls.next
 	clear(d.counts)
 }
 
-// close ends the connection. The error is told.
+// close closes the connection and records err as the reason.
 func (d *dialled) close(err error) {
 	d.why.set(err)
 	d.conn.Close()
 }
 
-// closeAnswered closes as soon as no push waits for its answer: at once if none does, and no later than they all have failed.
+// closeAnswered closes the connection as soon as no push waits for its receipt. That is immediately
+// if none is pending, and at the latest when all have timed out.
 func (d *dialled) closeAnswered(err error) {
 	d.queue.mu.Lock()
 	d.going = err
@@ -99,14 +100,14 @@ func (d *dialled) closeAnswered(err error) {
 	d.goAnswered()
 }
 
-// stay takes closeAnswered back.
+// stay cancels closeAnswered.
 func (d *dialled) stay() {
 	d.queue.mu.Lock()
 	defer d.queue.mu.Unlock()
 	d.going = nil
 }
 
-// goAnswered closes if that was asked for and no push waits.
+// goAnswered closes the connection if closeAnswered was called and no push is pending.
 func (d *dialled) goAnswered() {
 	d.queue.mu.Lock()
 	err, waits := d.going, d.calls.head < len(d.calls.list)
@@ -116,14 +117,14 @@ func (d *dialled) goAnswered() {
 	}
 }
 
-// run reads and writes until the connection breaks or ctx ends, and returns why.
+// run reads and writes until the connection breaks or ctx ends, and returns the reason.
 func (d *dialled) run(ctx context.Context) error {
 	ls := d.link.links
 	return converse(ctx, ls, &d.queue, &d.in, &d.why, beatFrame(command, "BEAT"), d.read)
 }
 
-// converse writes what is queued and has read read, until one of them fails or ctx ends: then what is queued is written,
-// for a second at most. It returns why.
+// converse runs the writer of q and calls read, until one of them fails or ctx ends. It then writes
+// the remaining data for at most one second, and returns the reason for the end.
 func converse(ctx context.Context, ls *Links, q *queue, in *input, why *reason, beat []byte, read func() error) error {
 	var wg sync.WaitGroup
 	wg.Go(func() {
@@ -147,10 +148,10 @@ func converse(ctx context.Context, ls *Links, q *queue, in *input, why *reason, 
 	return err
 }
 
-// lastWords is how long what waits may take to be written at the end.
+// lastWords limits the time for writing the remaining data when a connection ends.
 const lastWords = time.Second
 
-// breakOf tells how a link is counted that ended with err.
+// breakOf returns the metrics category of a link that ended with err.
 func breakOf(err error) Break {
 	switch {
 	case errors.Is(err, errSilent):
@@ -163,7 +164,7 @@ func breakOf(err error) Break {
 	return Closed
 }
 
-// read tells the handler of what comes, until that fails.
+// read passes incoming frames to the handler until an error occurs.
 func (d *dialled) read() error {
 	for {
 		d.in.lim = limits(d.largest())
@@ -182,7 +183,7 @@ func (d *dialled) read() error {
 	}
 }
 
-// parse tells of what was read.
+// parse handles the buffered frames.
 func (d *dialled) parse() error {
 	defer d.flush()
 	for {
@@ -196,7 +197,7 @@ func (d *dialled) parse() error {
 	}
 }
 
-// flush follows what was told.
+// flush calls Handler.Flush if messages or receipts were delivered since the last call.
 func (d *dialled) flush() {
 	if d.posted {
 		d.posted = false
@@ -204,7 +205,7 @@ func (d *dialled) flush() {
 	}
 }
 
-// told does what one push of the peer asks for.
+// told handles one frame from the peer.
 func (d *dialled) told(args [][]byte) error {
 	kind, args := args[0], args[1:]
 	if string(kind) == "message" && len(args) == 7 {
@@ -230,7 +231,7 @@ func (d *dialled) told(args [][]byte) error {
 	return nil
 }
 
-// toldMore does what a push asks for that comes seldom, and tells whether it was one.
+// toldMore handles the less frequent kinds of frames, and reports whether the frame was valid.
 func (d *dialled) toldMore(kind string, args [][]byte) bool {
 	h, name := d.link.links.cfg.Handler, d.link.name
 	switch {
@@ -297,7 +298,7 @@ func (d *dialled) greeted(text []byte) bool {
 	return true
 }
 
-// message makes one of the words KEY MID PREV GID EXPIRES FORM PAYLOAD.
+// message parses the arguments KEY MID PREV GID EXPIRES FORM PAYLOAD.
 func (d *dialled) message(args [][]byte) (*message.Message, error) {
 	var mid, prev, gid, expires, form int64
 	if !numbers(args[1:6], &mid, &prev, &gid, &expires, &form) {

@@ -9,27 +9,27 @@ import (
 	"gopush/internal/message"
 )
 
-// failure is an error of its own words that is another one for those who decide.
+// failure is an error that wraps another error for errors.Is, but has its own text.
 type failure struct {
 	text string
-	is   error // nil: none
+	is   error // the wrapped error; may be nil
 }
 
 func (f *failure) Error() string { return f.text }
 func (f *failure) Unwrap() error { return f.is }
 
-// fails makes a failure.
+// fails returns a failure with the formatted text that wraps is.
 func fails(is error, format string, args ...any) error {
 	return &failure{fmt.Sprintf(format, args...), is}
 }
 
-// code is the word for an error in the protocol of links.
+// code maps an error to its name in the link protocol.
 type code struct {
 	name string
 	is   error
 }
 
-// codes returns all of them.
+// codes returns all error codes of the protocol.
 func codes() [12]code {
 	return [...]code{
 		{"UNAVAILABLE", message.ErrUnavailable},
@@ -47,7 +47,7 @@ func codes() [12]code {
 	}
 }
 
-// errorWord returns err as it crosses a link: "-CODE text".
+// errorWord encodes err for the link as "-CODE text".
 func errorWord(err error) string {
 	for _, c := range codes() {
 		if c.is != nil && errors.Is(err, c.is) {
@@ -57,7 +57,7 @@ func errorWord(err error) string {
 	return "-ERR " + err.Error()
 }
 
-// wordError returns what errorWord wrote; nil if that was something else.
+// wordError decodes the result of errorWord. It returns nil if word is not an encoded error.
 func wordError(word string) error {
 	rest, found := strings.CutPrefix(word, "-")
 	if !found {

@@ -8,17 +8,22 @@ import (
 	"gopush/internal/message"
 )
 
-// MaxFeed is how many bytes of commands one FeedClient takes.
+// MaxFeed is the maximum size in bytes of the commands in one call of FeedClient.
 const MaxFeed = 64 << 10
 
 const (
-	maxFeeds = 16          // of a link at the same time; more wait. Older nodes answer only 32 questions at once
-	feedTime = time.Second // for each of three: to wait for a turn, to pass the link, and to reach the client. SDKs give up after 5 s
+	// maxFeeds limits concurrent calls of FeedClient per link; further calls wait. Older nodes
+	// answer only 32 requests at once.
+	maxFeeds = 16
+	// feedTime limits each of three steps: waiting for a slot, crossing the link, and reaching the
+	// client. SDKs give up after 5 s.
+	feedTime = time.Second
 )
 
-// FeedClient gives the peer commands of a client that is connected there, and came here with them. It reports whether the peer has the client's session. An
-// error: the peer cannot be asked, does not answer within three seconds, or is of a version that does not know this. No error has the session, which is a
-// secret of the client.
+// FeedClient forwards commands that arrived at this node from a client that is connected to the
+// peer. It reports whether the peer has the client's session. It returns an error if the peer is
+// unreachable, does not answer within three seconds, or does not support the feature. Errors never
+// contain the session, which is the client's secret.
 func (l *Link) FeedClient(ctx context.Context, session, commands []byte) (found bool, err error) {
 	if len(commands) > MaxFeed {
 		return false, fmt.Errorf("%w: commands of %d bytes, the limit is %d", message.ErrTooLarge, len(commands), MaxFeed)
@@ -34,13 +39,14 @@ func (l *Link) FeedClient(ctx context.Context, session, commands []byte) (found 
 	if h, _ := l.Hello(); !h.knows(canFeed) {
 		return false, fmt.Errorf("node %s takes no commands of clients from other nodes", l.name)
 	}
-	ctx, cancel = context.WithTimeout(context.WithoutCancel(ctx), 2*feedTime) // the peer is busy with it, even if the client has gone
+	// keep the slot while the peer works on the request, even if the client has left
+	ctx, cancel = context.WithTimeout(context.WithoutCancel(ctx), 2*feedTime)
 	defer cancel()
 	n, err := l.askNumbers(ctx, 1, "FEED", string(session), string(commands))
 	return err == nil && n[0] == 1, err
 }
 
-// feedClient answers FeedClient.
+// feedClient handles the peer's FeedClient request.
 func (a *accepted) feedClient(ctx context.Context, session, commands string) ([]string, error) {
 	ctx, cancel := context.WithTimeout(ctx, feedTime)
 	defer cancel()

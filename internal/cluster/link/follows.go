@@ -12,13 +12,13 @@ import (
 // store, and the channels combine concurrent reads into batches.
 const maxWorkers = 512
 
-// op is something to be done for a group.
+// op is an operation on a group.
 type op struct {
 	link   *accepted
 	what   opKind
-	number int64 // the mid of opFollow; the count of opCount, and the one that opRelease ends
+	number int64 // the message ID for opFollow; the subscriber count for opCount and opRelease
 
-	channel *channel.Channel // of opRelease
+	channel *channel.Channel // used by opRelease
 }
 
 type opKind uint8
@@ -27,10 +27,10 @@ const (
 	opFollow opKind = iota
 	opUnfollow
 	opCount
-	opRelease // a follow that is ended in the group already is taken back from the channels
+	opRelease // unsubscribes from the channel after a member was removed from the group
 )
 
-// opOf returns what a command asks for.
+// opOf returns the operation for a command.
 func opOf(command string) opKind {
 	switch command {
 	case "FOLLOW", "PFOLLOW":
@@ -41,7 +41,8 @@ func opOf(command string) opKind {
 	return opCount
 }
 
-// ask has o done: at once if it does not wait and nothing else is under way for what f names, else in its turn.
+// ask performs o for the key or pattern f. It does so immediately if o cannot block and the group
+// is idle. Otherwise it queues o for a worker.
 func (s *sink) ask(f followed, o op) {
 	s.mu.Lock()
 	ref, g := s.find(f)
@@ -71,7 +72,7 @@ func (s *sink) ask(f followed, o op) {
 	}
 }
 
-// refuseEmpty answers a follow of nothing.
+// refuseEmpty replies with an error if o is a follow that has no group, as for the empty key.
 func (s *sink) refuseEmpty(f followed, o op) {
 	if o.what == opFollow {
 		o.link.answerFollow(f, 0, fmt.Errorf("there is no empty key"))
@@ -97,7 +98,7 @@ func (s *sink) make(f followed) (uint32, *group) {
 	return ref, g
 }
 
-// submit has o done in its turn, by another goroutine. mu is locked.
+// submit queues o for a worker goroutine. The caller must hold s.mu.
 func (s *sink) submit(ref uint32, g *group, o op) {
 	idle := g.work == nil
 	if idle {
@@ -109,7 +110,7 @@ func (s *sink) submit(ref uint32, g *group, o op) {
 	}
 }
 
-// work does what is submitted, until the jobs have ended.
+// work starts a worker for each group with queued operations, until the job queue is closed.
 func (s *sink) work(ctx context.Context) {
 	var workers sync.WaitGroup
 	slots := make(chan struct{}, maxWorkers)
@@ -123,7 +124,7 @@ func (s *sink) work(ctx context.Context) {
 	workers.Wait()
 }
 
-// workOff does all that waits for a group.
+// workOff performs all queued operations of a group.
 func (s *sink) workOff(ctx context.Context, ref uint32) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -138,7 +139,7 @@ func (s *sink) workOff(ctx context.Context, ref uint32) {
 	s.rest(ref, g)
 }
 
-// rest ends the work of a group, and the group if nobody follows. mu is locked.
+// rest marks a group as idle, and frees it if it has no members. The caller must hold s.mu.
 func (s *sink) rest(ref uint32, g *group) {
 	g.work = nil
 	if len(g.members) == 0 {
@@ -147,7 +148,8 @@ func (s *sink) rest(ref uint32, g *group) {
 	}
 }
 
-// perform does o. It has the group's work: nobody else does anything for it meanwhile but to post and to drop.
+// perform performs o. The caller owns g.work, so other goroutines can only post to the group or
+// drop its members meanwhile.
 func (s *sink) perform(ctx context.Context, ref uint32, g *group, o op) {
 	switch o.what {
 	case opFollow:
@@ -167,7 +169,7 @@ func (s *sink) follow(ctx context.Context, ref uint32, g *group, o op) {
 	s.mu.Lock()
 	gone, again := o.link.gone, g.find(o.link.number) >= 0
 	if g.work.begin(o.link); len(g.members) == 0 {
-		g.channel = nil // it may be another one by now
+		g.channel = nil // the key may have a different channel by now
 	}
 	s.mu.Unlock()
 	if gone {
@@ -195,7 +197,7 @@ func (s *sink) endWork(g *group) {
 	g.work.end()
 }
 
-// subscribe asks the channels for what f names.
+// subscribe subscribes the sink to the key or pattern f.
 func (s *sink) subscribe(ctx context.Context, f followed, mid int64, ref uint32) (ch *channel.Channel, got uint32, released int64, err error) {
 	keys := s.links.cfg.Keys
 	if f.pattern {
@@ -207,7 +209,7 @@ func (s *sink) subscribe(ctx context.Context, f followed, mid int64, ref uint32)
 	return keys.FollowFor(ctx, s.id, f.name, mid, ref)
 }
 
-// unsubscribe takes back one subscribe.
+// unsubscribe undoes one call of subscribe.
 func (s *sink) unsubscribe(ch *channel.Channel) {
 	if ch.Pattern() {
 		s.links.cfg.Keys.UnsubscribePattern(s.id, ch)
@@ -216,8 +218,10 @@ func (s *sink) unsubscribe(ch *channel.Channel) {
 	}
 }
 
-// join makes a a member, or finds it one again, and tells it so, and then what was released meanwhile. It tells whether a
-// is one from now on: not if it is gone, or was dropped meanwhile and has to ask again.
+// join adds a to the group, unless again says that it is already a member. It confirms the follow,
+// and then sends the messages that were emitted meanwhile. It reports whether a is now a member.
+// That is not the case if the link has broken, or if the follow was dropped meanwhile and the peer
+// must repeat it.
 func (s *sink) join(g *group, a *accepted, ch *channel.Channel, released int64, again bool) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -233,7 +237,7 @@ func (s *sink) join(g *group, a *accepted, ch *channel.Channel, released int64, 
 	}
 	a.answerFollow(followed{g.name, g.pattern}, released, nil)
 	if again {
-		return true // it was posted what was held
+		return true // as a member, a has already received the held messages
 	}
 	g.members = append(g.members, member{link: uint32(a.number)})
 	at := &g.members[len(g.members)-1]
@@ -246,7 +250,7 @@ func (s *sink) join(g *group, a *accepted, ch *channel.Channel, released int64, 
 	return true
 }
 
-// unfollow ends a member.
+// unfollow removes a link from a group.
 func (s *sink) unfollow(g *group, o op) {
 	s.mu.Lock()
 	i := g.find(o.link.number)
@@ -260,7 +264,7 @@ func (s *sink) unfollow(g *group, o op) {
 	s.release(g, ch, int64(n))
 }
 
-// release takes back what a member that is gone held in the channels, and stood for there.
+// release removes the subscription and the subscriber count of a former member from the channel.
 func (s *sink) release(g *group, ch *channel.Channel, count int64) {
 	if count > 0 {
 		s.weigh(g, ch)
@@ -268,7 +272,7 @@ func (s *sink) release(g *group, ch *channel.Channel, count int64) {
 	s.unsubscribe(ch)
 }
 
-// count notes how many connections a member stands for.
+// count records the number of subscribers on a member's node.
 func (s *sink) count(g *group, o op) {
 	s.mu.Lock()
 	i := g.find(o.link.number)

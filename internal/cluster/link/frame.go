@@ -9,31 +9,31 @@ import (
 const crlf = "\r\n"
 
 const (
-	command = '*' // what the dialling end sends
-	push    = '>' // what the accepting end sends
+	command = '*' // first byte of frames from the dialling end
+	push    = '>' // first byte of frames from the accepting end
 
-	maxElements = 4096     // of a frame
-	minPayload  = 1 << 20  // that a frame has room for, however small messages must be
-	slackBytes  = 64 << 10 // that a frame may have beside a payload
-	handBytes   = 8 << 10  // of a frame before both ends have proved who they are
+	maxElements = 4096     // maximum number of elements in a frame
+	minPayload  = 1 << 20  // payload size that is allowed even if max_message_bytes is lower
+	slackBytes  = 64 << 10 // bytes allowed in a frame in addition to the payload
+	handBytes   = 8 << 10  // maximum size of a frame during the handshake
 
-	maxBatch   = 1024 // elements that go into one frame where there may be any number
-	frameBytes = 64   // about what a frame has beside its variable words
-	bulkBytes  = 16   // what a bulk string has beside its data, at most
+	maxBatch   = 1024 // longer lists are split into several frames
+	frameBytes = 64   // approximate size of a frame without its variable elements
+	bulkBytes  = 16   // maximum size of a bulk string without its data
 )
 
-// limits returns what frames may have, where no payload has more than payload bytes.
+// limits returns the frame limits for the given maximum payload size.
 func limits(payload int) resp.Limits {
 	most := max(payload, minPayload) + slackBytes
 	return resp.Limits{MaxArgs: maxElements, MaxArgBytes: most, MaxBytes: most}
 }
 
-// handLimits returns what frames may have before both ends have proved who they are.
+// handLimits returns the frame limits during the handshake.
 func handLimits() resp.Limits {
 	return resp.Limits{MaxArgs: 16, MaxArgBytes: handBytes, MaxBytes: handBytes}
 }
 
-// appendHead appends the head of a frame of n elements.
+// appendHead appends the header of a frame with n elements.
 func appendHead(dst []byte, kind byte, n int) []byte {
 	if kind == push {
 		return resp.AppendPush(dst, n)
@@ -41,7 +41,7 @@ func appendHead(dst []byte, kind byte, n int) []byte {
 	return resp.AppendArray(dst, n)
 }
 
-// appendBulkHead appends what is before the data of a bulk string of so many bytes.
+// appendBulkHead appends the header of a bulk string of the given length.
 func appendBulkHead(dst []byte, bytes int) []byte {
 	dst = append(dst, '$')
 	dst = strconv.AppendInt(dst, int64(bytes), 10)
@@ -57,7 +57,7 @@ func appendInt(dst []byte, v int64) []byte {
 	return resp.AppendBulk(dst, strconv.AppendInt(digits[:0], v, 10))
 }
 
-// number reads a decimal as appendInt writes it, or with zeros before it.
+// number parses a decimal number as appendInt writes it. Leading zeros are allowed.
 func number(b []byte) (v int64, ok bool) {
 	if len(b) == 0 || len(b) > 18 {
 		v, err := strconv.ParseInt(string(b), 10, 64)
@@ -79,7 +79,7 @@ func number(b []byte) (v int64, ok bool) {
 	return v, len(digits) > 0
 }
 
-// numbers reads words into values: false if one is no number.
+// numbers parses words into values, and reports whether all of them were numbers.
 func numbers(words [][]byte, values ...*int64) bool {
 	for i, v := range values {
 		n, ok := number(words[i])

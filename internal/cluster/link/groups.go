@@ -7,22 +7,22 @@ import (
 	"gopush/internal/message"
 )
 
-// group has the links that follow one key, or pattern.
+// group is the set of links that follow one key or pattern.
 type group struct {
 	name    string           // "": the group is not in use
 	channel *channel.Channel // nil: not known yet
 	members []member
-	work    *work // what is being done, or waits for it; nil: nothing
+	work    *work // running and queued operations; nil if the group is idle
 	pattern bool
 }
 
-// member is a link that follows.
+// member is a link in a group.
 type member struct {
-	link  uint32 // its number
-	count uint32 // connections that subscribe there
+	link  uint32 // index in sink.to
+	count uint32 // number of subscribers on the peer
 }
 
-// is tells whether ch is what the group follows.
+// is reports whether ch is the channel that the group follows.
 func (g *group) is(ch *channel.Channel) bool {
 	if g.channel != nil {
 		return g.channel == ch
@@ -47,7 +47,7 @@ func (g *group) remove(i int) {
 	}
 }
 
-// count returns how many connections subscribe through all members.
+// count returns the total number of subscribers of all members.
 func (g *group) count() (sum int) {
 	for _, m := range g.members {
 		sum += int(m.count)
@@ -55,20 +55,20 @@ func (g *group) count() (sum int) {
 	return sum
 }
 
-// slabGroups are allocated at once, and stay where they are.
+// slabGroups is the number of groups in one allocation. Groups never move in memory.
 const slabGroups = 1024
 
-// groups have a number each, from 1 on.
+// groups allocates groups and numbers them, starting at 1.
 type groups struct {
 	slabs [][]group
 	free  []uint32
-	next  uint32 // the lowest that was never used
+	next  uint32 // the lowest number that was never used
 }
 
-// end returns what is above all numbers.
+// end returns a number above those of all groups.
 func (s *groups) end() uint32 { return max(s.next, 1) }
 
-// at returns a group that is in use, or nil.
+// at returns the group with the number ref, or nil if it is not in use.
 func (s *groups) at(ref uint32) *group {
 	if ref == 0 || ref >= s.next {
 		return nil
@@ -79,7 +79,7 @@ func (s *groups) at(ref uint32) *group {
 	return nil
 }
 
-// take returns a group that was not in use.
+// take allocates a group and returns it with its number.
 func (s *groups) take() (uint32, *group) {
 	if n := len(s.free); n > 0 {
 		ref := s.free[n-1]
@@ -95,25 +95,26 @@ func (s *groups) take() (uint32, *group) {
 	return ref, &s.slabs[ref/slabGroups][ref%slabGroups]
 }
 
-// give gives a group back.
+// give frees a group.
 func (s *groups) give(ref uint32) {
 	s.slabs[ref/slabGroups][ref%slabGroups] = group{}
 	s.free = append(s.free, ref)
 }
 
-// work is what is being done for a group, one thing after the other.
+// work is the state of a group's operations, which run one at a time.
 type work struct {
 	queue  []op
-	joiner *accepted          // for which the channel is being asked; nil: none
-	held   []*message.Message // released meanwhile
-	bytes  int                // of them
-	lost   bool               // not all were kept, or the key was dropped: the link has to ask again
+	joiner *accepted          // the link whose follow is being set up; may be nil
+	held   []*message.Message // messages emitted during the setup
+	bytes  int                // payload bytes in held
+	lost   bool               // held overflowed or the key was dropped; the peer must follow again
 }
 
-// maxHeld bounds what is held for a link while its follow is begun. Past it, it has to ask again.
+// maxHeld limits the messages that are held while a follow is being set up. If it is exceeded, the
+// peer must follow again.
 const maxHeld = 4096
 
-// hold keeps m for the link whose follow is begun.
+// hold keeps m for the link whose follow is being set up.
 func (w *work) hold(m *message.Message, mostBytes int) {
 	if w.bytes += len(m.Payload); len(w.held) == maxHeld || w.bytes > mostBytes/4 {
 		w.lost, w.held = true, nil
@@ -123,10 +124,10 @@ func (w *work) hold(m *message.Message, mostBytes int) {
 	}
 }
 
-// begin has the group hold what is released from now on for a.
+// begin starts to hold emitted messages for a.
 func (w *work) begin(a *accepted) { w.joiner, w.held, w.bytes, w.lost = a, nil, 0, false }
 
-// end returns what was released since begin.
+// end stops holding messages. It returns those emitted since begin, and whether any were lost.
 func (w *work) end() (held []*message.Message, lost bool) {
 	held, lost = w.held, w.lost
 	w.joiner, w.held, w.bytes, w.lost = nil, nil, 0, false

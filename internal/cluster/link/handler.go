@@ -7,87 +7,105 @@ import (
 	"gopush/internal/message"
 )
 
-// Handler is told of what comes over the links to this node's peers. name is the peer's. Its methods are called by the goroutine that reads the
-// link, in the order in which things came, for different peers at the same time. They must not block for long: what the peer
-// sends waits meanwhile, also its answers, and whether it is silent is not seen.
+// Handler receives the events of the links to this node's peers. The name argument is the peer's
+// name. The goroutine that reads a link calls the methods in the order of arrival, so calls for
+// different peers are concurrent. The methods must not block for long: meanwhile nothing from the
+// peer is read, including its answers, and a silent peer is not detected.
 type Handler interface {
-	// Up tells that a link is up: nothing is followed on it yet. The next that is told of it is Down.
+	// Up is called when a link comes up. Nothing is followed on it yet. Down is called before the
+	// next Up.
 	Up(l *Link, h Hello)
-	// Down tells that a link that was up is not any more; all that was followed on it is not any more. Other peers are tried again by Links.
+	// Down is called when a link that was up goes down. All its follows have ended. Links dials the
+	// node again if it is still a peer.
 	Down(name string, err error)
-	// Missed tells that nothing came for n beats; after three the link is down. It is told for each beat of a peer that cannot be reached, too,
-	// with n growing on: who counts on pings need not ask Up.
+	// Missed is called when nothing has arrived for n beats. After three beats the link is down.
+	// Missed continues to be called, with a growing n, for each beat in which the peer is
+	// unreachable, so a handler that counts missed beats need not check Link.Up.
 	Missed(name string, n int)
-	// Greeted tells that what the peer says of itself has changed.
+	// Greeted is called when the peer's Hello has changed.
 	Greeted(name string, h Hello)
-	// Left tells that the peer leaves: it owns nothing from now on.
+	// Left is called when the peer is leaving. It owns no keys from now on.
 	Left(name string)
 
-	// Followed answers Link.Follow: released is the mid of the last message that the peer had released for key; all
-	// above it will come.
+	// Followed confirms Link.Follow. released is the last ID that the peer had emitted for key. All
+	// messages above it will be sent.
 	Followed(name, key string, released int64)
-	// Refused answers Link.Follow with an error that wraps one of package message's or channel's where the peer's did: the key is not followed.
+	// Refused is called when the peer rejects Link.Follow. If the peer's error wrapped an error of
+	// package message or channel, err wraps it too.
 	Refused(name, key string, err error)
-	// Message has a message of a key that is followed, above what Followed told; a key's come in mid order. The handler keeps it. Where several
-	// come together, one Flush follows them; before anything else is told of the link.
+	// Message delivers a message of a followed key. A key's messages arrive in ID order, starting
+	// above the ID given to Followed. The handler may keep m. Messages that arrive together are
+	// followed by one Flush, before any other event of the link.
 	Message(name string, m *message.Message)
-	// Dropped tells that the peer has ended the follow of key, because too much waited for the link or because it owns key no more: messages are
-	// missing from here on, until it is followed again.
+	// Dropped is called when the peer has ended the follow of key, because the link's queue was
+	// full or the peer no longer owns key. Messages are missing until the key is followed again.
 	Dropped(name, key string)
 
-	// FollowedPattern answers Link.FollowPattern: with an error it is not followed.
-	FollowedPattern(name, pattern string, err error)
-	// PatternMessage is Message for a pattern that is followed. A message that matches several comes once for each, and once more if its key is
+	// FollowedPattern is the reply to Link.FollowPattern. If err is not nil, the pattern is not
 	// followed.
+	FollowedPattern(name, pattern string, err error)
+	// PatternMessage is like Message, for a followed pattern. A message arrives once for each
+	// matching pattern, and once more if its key is followed.
 	PatternMessage(name, pattern string, m *message.Message)
-	// DroppedPattern is Dropped for a pattern.
+	// DroppedPattern is like Dropped, for a pattern.
 	DroppedPattern(name, pattern string)
 
-	// Flush follows one or more of Message, PatternMessage, and of what Link.Publish was given as done.
+	// Flush is called after one or more calls of Message, PatternMessage, or the done callback of
+	// Link.Publish.
 	Flush()
 }
 
-// Keys is this node as other nodes reach it: what it does itself, never what it asks others to. All who follow are
-// one sink of its channels.
+// Keys handles the requests of other nodes. It acts only on this node and never forwards a request.
+// All following nodes together are a single sink of this node's channels.
 type Keys interface {
 	Attach(s channel.Sink) channel.SinkID
 
-	// Start, Flush, Crowded and Admit are channel.Hub's. The pushes were forwarded to this node, which carries them out whether or not
-	// it owns their keys.
+	// Start, Flush, Crowded and Admit behave as in channel.Hub. The pushes were forwarded to this
+	// node, which applies them whether or not it owns their keys.
 	Start(from channel.SinkID, pushes []message.Push, done func([]message.Receipt)) ([]message.Receipt, channel.SinkSet)
 	Flush(posted channel.SinkSet)
 	Crowded() bool
 	Admit()
 
-	// FollowFor makes another node, whose last released message of key is mid, a subscriber of sink. All messages above released will be posted; all others
-	// of the key are in the store by now, or were live only. It may block while it reads the store, until ctx ends. ref and spare are as in
-	// channel.Hub's Subscribe. Each is taken back by one UnfollowFor. The error may wrap one of package message's or channel's.
-	// Posts may come before it returns. It counts as no subscriber: Weigh tells how many it stands for.
+	// FollowFor subscribes sink to key for another node, whose last emitted ID is mid. All messages
+	// above released will be posted, possibly before FollowFor returns. Earlier messages are
+	// already in the store, or were unstored. FollowFor may block to read the store, until ctx
+	// ends. ref and spare are as in channel.Hub.Subscribe. The error may wrap an error of package
+	// message or channel.
+	//
+	// Each call must be undone by one UnfollowFor. A follow does not count as a subscriber; Weigh
+	// sets the number of subscribers behind it.
 	FollowFor(ctx context.Context, sink channel.SinkID, key string, mid int64, spare uint32) (c *channel.Channel, ref uint32, released int64, err error)
-	// UnfollowFor takes back one FollowFor.
+	// UnfollowFor undoes one call of FollowFor.
 	UnfollowFor(sink channel.SinkID, c *channel.Channel)
-	// SubscribePattern and UnsubscribePattern are channel.Hub's: one for each node that follows the pattern.
+	// SubscribePattern and UnsubscribePattern behave as in channel.Hub. They are called once for
+	// each node that follows the pattern.
 	SubscribePattern(sink channel.SinkID, pattern string, spare uint32) (c *channel.Channel, ref uint32, err error)
 	UnsubscribePattern(sink channel.SinkID, c *channel.Channel)
-	// Weigh tells how many connections of other nodes subscribe to c, a key's or a pattern's, through sink, in all.
+	// Weigh sets the total number of connections on other nodes that subscribe to c through sink. c
+	// is the channel of a key or a pattern.
 	Weigh(sink channel.SinkID, c *channel.Channel, n int)
 
-	// Kick closes this node's own connections that subscribe to key, and returns how many there were. channel.Hub's does.
+	// Kick closes this node's own connections that subscribe to key, and returns their number. See
+	// channel.Hub.Kick.
 	Kick(ctx context.Context, key string, tags ...uint64) (int, error)
-	// Look has the store looked into for what another node stored for keys. It does not block.
+	// Look starts to read the messages that another node has stored for keys. It does not block.
 	Look(keys []string)
-	// Revoked tells that tokens of key were deleted: those with the tags, or all if there are none. It does not block.
+	// Revoked is called when tokens of key were deleted: the tokens with the given tags, or all
+	// tokens if tags is empty. It does not block.
 	Revoked(key string, tags []uint64)
 	// OwnSubscribers returns how many of this node's own connections subscribe to key.
 	OwnSubscribers(key string) int
-	// OwnSubscribed returns at most limit keys (0: any number) that match pattern and that this node's own connections subscribe to.
+	// OwnSubscribed returns up to limit keys that match pattern and that this node's own
+	// connections subscribe to. A limit of 0 means no limit.
 	OwnSubscribed(pattern string, limit int) []string
-	// Reach returns nil if this node reaches the process that says h of itself, or why it does not.
+	// Reach returns an error if this node cannot reach the process that h describes.
 	Reach(ctx context.Context, h Hello) error
-	// FeedClient gives commands to the client of this node that has a session, and reports whether there is one.
+	// FeedClient delivers commands to the local client with the given session, and reports whether
+	// that client exists.
 	FeedClient(ctx context.Context, session, commands []byte) bool
-	// Inquire answers an operator of another node.
+	// Inquire answers an operator's query from another node.
 	Inquire(ctx context.Context, topic, query string) ([]string, error)
-	// Stats returns what this node tells of itself.
+	// Stats returns this node's statistics.
 	Stats() NodeStats
 }

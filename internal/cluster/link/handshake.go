@@ -22,7 +22,7 @@ import (
 
 const (
 	handshakeTime  = 5 * time.Second
-	maxHandshakes  = 128 // at a time, of those who connect
+	maxHandshakes  = 128 // concurrent handshakes on accepted connections
 	nonceBytes     = 32
 	secretHint     = "set the same cluster.secret on all nodes"
 	versionHint    = "run the same version of gopush on all nodes"
@@ -38,7 +38,7 @@ var (
 	errHandshake = errors.New("no handshake")
 )
 
-// refusal tells why what failed with err became no link.
+// refusal returns the metrics category of a handshake that failed with err.
 func refusal(err error) Refusal {
 	switch {
 	case errors.Is(err, errSecret):
@@ -51,13 +51,13 @@ func refusal(err error) Refusal {
 	return BadHandshake
 }
 
-// party is one of the two who shake hands.
+// party is one side of a handshake.
 type party struct {
 	name  string
 	nonce []byte
 }
 
-// hello is what is said in a handshake, and later when it has changed.
+// hello is the wire form of Hello. It is sent in the handshake and after each change.
 type hello struct {
 	Hello
 	MaxMessageBytes int `json:"max_message_bytes"`
@@ -70,18 +70,19 @@ func (ls *Links) selfAs(visitor bool) []byte {
 	self.Features, self.Visit = features(), visitor
 	text, err := json.Marshal(hello{self, int(ls.maxBytes.Load())})
 	if err != nil {
-		panic(err) // strings and numbers
+		panic(err) // cannot happen: hello contains only plain values
 	}
 	return text
 }
 
-// news returns what is to be said of this node, if that has changed since the handshake.
+// news returns this node's encoded Hello, and reports whether it has changed since the handshake.
 func (ls *Links) news(in *input) (text string, changed bool) {
 	now := ls.self()
 	return string(now), !bytes.Equal(now, in.said)
 }
 
-// mac proves who says text in a role to know the secret, to the other one and for this handshake only.
+// mac returns the proof that the sender of text, in the given role, knows secret. The proof is
+// valid only for these two parties and their nonces.
 func mac(secret []byte, role string, dials, accepts party, text []byte) []byte {
 	h := hmac.New(sha256.New, secret)
 	for _, part := range [][]byte{
@@ -102,7 +103,7 @@ func newNonce() []byte {
 	return nonce
 }
 
-// greet shakes hands on a connection that was dialled to reach the node of a name, and proves secret to it.
+// greet performs the dialling side of the handshake with the named node, using secret.
 func (ls *Links) greet(ctx context.Context, in *input, name string, secret []byte) (hello, error) {
 	defer in.limitTime(ctx, handshakeTime)()
 	me := party{ls.cfg.Self().Name, newNonce()}
@@ -142,7 +143,8 @@ func (ls *Links) greet(ctx context.Context, in *input, name string, secret []byt
 	return h, nil
 }
 
-// receive shakes hands on a connection that was accepted. Who is refused was told.
+// receive performs the accepting side of the handshake. If it fails, the caller sends the error to
+// the peer.
 func (ls *Links) receive(ctx context.Context, in *input) (hello, error) {
 	defer in.limitTime(ctx, handshakeTime)()
 	args, err := in.due(Command, 0)
@@ -180,7 +182,8 @@ func (ls *Links) receive(ctx context.Context, in *input) (hello, error) {
 	return h, in.say(push, "welcome", string(mac(secret, "accepts", peer, me, text)), string(text))
 }
 
-// secretOf returns the secret by which the dialling end proves what it says; nil: none that is accepted.
+// secretOf returns the accepted secret with which the dialling end computed proof, or nil if there
+// is none.
 func (ls *Links) secretOf(proof []byte, dials, accepts party, text []byte) []byte {
 	for _, secret := range ls.secrets.all() {
 		if hmac.Equal(proof, mac(secret, "dials", dials, accepts, text)) {
@@ -190,7 +193,7 @@ func (ls *Links) secretOf(proof []byte, dials, accepts party, text []byte) []byt
 	return nil
 }
 
-// asked checks the first command, and returns who sent it.
+// asked validates the first command of a handshake and returns its sender.
 func (ls *Links) asked(self string, args [][]byte) (party, error) {
 	if len(args) < 3 {
 		return party{}, refused(errHandshake, "ERR", "%s has a version, a name and a nonce", Command)
@@ -207,18 +210,18 @@ func (ls *Links) asked(self string, args [][]byte) (party, error) {
 	return party{name, []byte(string(args[3]))}, nil
 }
 
-// printable is a word of a stranger's for a line of text.
+// printable truncates and escapes untrusted input for use in a line of text.
 func printable(word string) string {
 	quoted := strconv.Quote(word[:min(len(word), 64)])
 	return quoted[1 : len(quoted)-1]
 }
 
-// refusalError is one that the peer is told.
+// refusalError is a handshake error that is sent to the peer.
 type refusalError struct {
 	is   error
 	code string
 	text string
-	peer string // whom it is told; "": it does not matter
+	peer string // name of the refused node; "" if it is not needed
 }
 
 func (r *refusalError) Error() string { return r.text }
@@ -228,7 +231,7 @@ func refused(is error, code, format string, args ...any) *refusalError {
 	return &refusalError{is: is, code: code, text: fmt.Sprintf(format, args...)}
 }
 
-// refuse is refused for a peer that has to know whether this node owns keys.
+// refuse is like refused, but adds a suffix that tells the peer if this node owns no keys.
 func (ls *Links) refuse(is error, code, format string, args ...any) *refusalError {
 	r := refused(is, code, format, args...)
 	switch self := ls.cfg.Self(); {
@@ -256,7 +259,8 @@ func parseHello(text []byte, name string) (h hello, err error) {
 	return h, nil
 }
 
-// limitTime has reads and writes fail after d, or when ctx ends, until the function that it returns is called.
+// limitTime makes reads and writes fail after d or when ctx ends. The returned function removes the
+// limit.
 func (in *input) limitTime(ctx context.Context, d time.Duration) (end func()) {
 	in.conn.SetDeadline(time.Now().Add(d))
 	stop := context.AfterFunc(ctx, func() { in.conn.SetDeadline(time.Unix(1, 0)) })
@@ -276,7 +280,8 @@ func (in *input) say(kind byte, words ...string) error {
 	return err
 }
 
-// due reads a frame that has to be there whole before the deadline: word, and n elements in all (0: any number).
+// due reads one frame, which must arrive completely before the deadline. The frame must begin with
+// word and have n elements in total, or any number if n is 0.
 func (in *input) due(word string, n int) ([][]byte, error) {
 	for {
 		if err := in.refusedBy(); err != nil {
@@ -299,7 +304,8 @@ func (in *input) due(word string, n int) ([][]byte, error) {
 	}
 }
 
-// sameEachTime returns an error of reading without what is another each time that nobody answers there: it would be news each time.
+// sameEachTime removes the details of a read error that vary between attempts. Otherwise each
+// attempt would be logged as a new error.
 func sameEachTime(err error) error {
 	if errors.Is(err, syscall.ECONNRESET) {
 		return io.EOF
@@ -310,10 +316,11 @@ func sameEachTime(err error) error {
 	return err
 }
 
-// refuses tells whether an error comes in place of a frame.
+// refuses reports whether the buffer starts with an error instead of a frame.
 func (in *input) refuses() bool { return in.start < in.end && in.buf[in.start] == '-' }
 
-// refusedBy returns the error that the peer has sent in place of a frame, once it is whole.
+// refusedBy returns the error that the peer sent instead of a frame, once it has arrived
+// completely.
 func (in *input) refusedBy() error {
 	if !in.refuses() {
 		return nil
@@ -333,7 +340,8 @@ func (in *input) refusedBy() error {
 	case "DIFFERS":
 		return &exclusion{&failure{rest, ErrDiffers}, joined, keptOut}
 	}
-	if strings.HasPrefix(rest, "unknown command") { // the text repeats our nonce, which would be news each time
+	// the text contains our nonce, so each attempt would be logged as a new error
+	if strings.HasPrefix(rest, "unknown command") {
 		return fmt.Errorf("%w: this server is in no cluster: %s", errHandshake, noRegistryHint)
 	}
 	return fmt.Errorf("%w: %s", errHandshake, text)
@@ -343,10 +351,11 @@ func dialTCP(ctx context.Context, addr string) (net.Conn, error) {
 	return (&net.Dialer{KeepAlive: -1}).DialContext(ctx, "tcp", addr)
 }
 
-// unread has in begin with bytes that were read before.
+// unread initializes the buffer with bytes that were already read from the connection.
 func (in *input) unread(b []byte) { in.buf, in.end = b, len(b) }
 
-// turnAway tells the peer of err, and waits a moment for it to close: what it has sent meanwhile would destroy what it is told.
+// turnAway sends err to the peer and briefly waits for the peer to close. Closing with unread input
+// would reset the connection, and the peer could lose the error.
 func (in *input) turnAway(err error) {
 	text := "ERR no link: " + err.Error()
 	if r := (*refusalError)(nil); errors.As(err, &r) {
@@ -362,5 +371,5 @@ func (in *input) turnAway(err error) {
 	io.Copy(io.Discard, io.LimitReader(in.conn, maxDiscard))
 }
 
-// maxDiscard bounds what is read of who is refused.
+// maxDiscard limits the bytes that are read from a refused peer.
 const maxDiscard = 1 << 20

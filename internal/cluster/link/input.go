@@ -12,10 +12,10 @@ import (
 )
 
 const (
-	readBytes   = 64 << 10 // that are read at once
-	minRead     = 16 << 10 // a smaller buffer is another's
-	missedBeats = 3        // a link on which nothing comes for so many is down
-	perBeat     = 4        // how often a beat is looked whether something has to be done
+	readBytes   = 64 << 10 // normal size of the read buffer
+	minRead     = 16 << 10 // a smaller buffer came from the caller of Accept and is replaced
+	missedBeats = 3        // a link is down after this many beats without input
+	perBeat     = 4        // periodic checks per beat
 )
 
 var (
@@ -28,24 +28,24 @@ func malformed(format string, args ...any) error {
 	return fmt.Errorf("%w: %s", errMalformed, fmt.Sprintf(format, args...))
 }
 
-// input takes frames from a connection. It is owned by the goroutine that reads it.
+// input reads frames from a connection. It is owned by the reading goroutine.
 type input struct {
 	conn  net.Conn
 	parse func(args [][]byte, buf []byte, lim resp.Limits) ([][]byte, int, error)
 	lim   resp.Limits
 	beat  time.Duration
 
-	buf        []byte // what was read; from start to end it is not parsed yet
+	buf        []byte // buf[start:end] is not parsed yet
 	start, end int
 	args       [][]byte
-	deadline   time.Time // of the connection
-	said       []byte    // what was said of this node in the handshake
-	visits     bool      // this end only looks who is there
+	deadline   time.Time // current read deadline of conn
+	said       []byte    // the Hello that this node sent in the handshake
+	visits     bool      // this end only checks which process answers
 	bond       bond      // what the handshake proved
-	quiet      int       // reads that waited for perBeat-th of a beat in vain, one after the other
+	quiet      int       // consecutive reads that timed out, each after beat/perBeat
 }
 
-// next returns a frame that has come whole, or nil. It is valid until fill is called.
+// next returns the next complete frame, or nil. The frame is valid until fill is called.
 func (in *input) next() ([][]byte, error) {
 	args, n, err := in.parse(in.args, in.buf[in.start:in.end], in.lim)
 	if err != nil {
@@ -58,8 +58,9 @@ func (in *input) next() ([][]byte, error) {
 	return args, nil
 }
 
-// fill reads more, for a perBeat-th of a beat at most: whatever has come. The error is errEnded, an errSilent, or the connection's.
-// A beat is missed where the peer was listened to for so long, not where time passed: this process may have slept.
+// fill reads the available input, and waits at most beat/perBeat for it. The error is errEnded,
+// wraps errSilent, or comes from the connection. Missed beats are counted by reads that time out,
+// not by the clock, because this process may have been suspended.
 func (in *input) fill() error {
 	in.makeRoom()
 	now := time.Now()
@@ -87,12 +88,12 @@ func (in *input) fill() error {
 	return nil
 }
 
-// missed returns how many beats nothing has come for, and whether one more has just been missed.
+// missed returns the number of beats without input, and whether the last read increased it.
 func (in *input) missed() (n int, more bool) {
 	return in.quiet / perBeat, in.quiet > 0 && in.quiet%perBeat == 0
 }
 
-// makeRoom moves what is not parsed to the beginning, and has room behind it.
+// makeRoom moves the unparsed bytes to the start of the buffer, and resizes the buffer if needed.
 func (in *input) makeRoom() {
 	left, most := in.end-in.start, in.lim.MaxBytes+readBytes
 	switch {

@@ -2,8 +2,9 @@ package link
 
 import "sync"
 
-// jobs are groups that have something to do, in order. They are bounded by the follows of all links, and by what links ask for
-// beyond maxJobs: they are not read then.
+// jobs is a FIFO queue of the groups that have queued operations. Above maxJobs, a link that adds a
+// job is not read until the queue shrinks. Jobs from other sources are bounded by the number of
+// follows.
 type jobs struct {
 	mu     sync.Mutex
 	filled sync.Cond
@@ -23,7 +24,7 @@ func (j *jobs) put(ref uint32) {
 	j.filled.Signal()
 }
 
-// admit waits while there are too many.
+// admit blocks while the queue holds more than maxJobs.
 func (j *jobs) admit() {
 	j.mu.Lock()
 	defer j.mu.Unlock()
@@ -32,7 +33,8 @@ func (j *jobs) admit() {
 	}
 }
 
-// take waits for one; 0: there are none any more.
+// take waits for a job and returns its group number. It returns 0 when the queue is closed and
+// empty.
 func (j *jobs) take() uint32 {
 	j.mu.Lock()
 	defer j.mu.Unlock()
@@ -52,7 +54,7 @@ func (j *jobs) take() uint32 {
 	return ref
 }
 
-// close ends take when nothing waits any more.
+// close makes take return 0 once the queue is empty.
 func (j *jobs) close() {
 	j.mu.Lock()
 	defer j.mu.Unlock()

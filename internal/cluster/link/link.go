@@ -16,33 +16,47 @@ import (
 	"gopush/internal/fair"
 )
 
-// Version is of the protocol. Nodes of different versions refuse each other.
+// Version is the version of the link protocol. Nodes with different versions refuse each other.
 const Version = 1
 
-// Command is the first argument of the first command on a link, by which listeners tell it from other connections.
+// Command is the name of the first command on a link. Listeners use it to distinguish links from
+// other connections.
 const Command = "GOPUSH.LINK"
 
-// Config has what the links of a node need.
+// Config configures the links of a node.
 type Config struct {
-	Keys    Keys         // this node, as others reach it
-	Handler Handler      // told of what others send
-	Secret  []byte       // cluster.secret. Without it every link is refused. See SetSecrets
-	Old     []byte       // cluster.old_secret, accepted too; nil: none
-	Self    func() Hello // what others are told of this node. Name and Instance never change; see Announce
+	Keys    Keys    // handles the requests of other nodes
+	Handler Handler // receives the events of dialled links
+	Secret  []byte  // cluster.secret. Without it every link is refused. See SetSecrets
+	Old     []byte  // cluster.old_secret, which is also accepted; may be nil
+	// Self describes this node to other nodes. Name and Instance must never change. Call Announce
+	// after other changes.
+	Self func() Hello
 
 	// Lists reports whether the node with the given name is allowed to open a link to this node.
 	// The cluster uses it to refuse nodes that are not in its static list. If Lists is nil, all
 	// nodes are allowed.
 	Lists func(name string) bool
 
-	TLS             *tls.Config                                              // nil: dial without. ServerName is the address's host where it is empty
-	Roots           func() *x509.CertPool                                    // who may have signed peers' certificates, asked for each connection; nil: TLS says so
-	Dial            func(ctx context.Context, addr string) (net.Conn, error) // nil: TCP
-	MaxMessageBytes int                                                      // 0: 1 MiB; a peer's message that is longer by more than 64 KiB ends its link
-	StoreTimeout    time.Duration                                            // 0: 2 s. A push whose answer takes twice as long has failed
-	MaxQueueBytes   int                                                      // what may wait for one link in each direction; 0: 64 MiB
-	Beat            time.Duration                                            // 0: 1 s. A link on which nothing came for three is down
-	Log             *slog.Logger                                             // nil: none
+	// TLS, if not nil, is used for dialling. An empty ServerName defaults to the host of the
+	// address.
+	TLS *tls.Config
+	// Roots returns the trusted CAs for peers' certificates, and is called for each connection. If
+	// it is nil, TLS.RootCAs is used.
+	Roots func() *x509.CertPool
+	// the default is plain TCP
+	Dial func(ctx context.Context, addr string) (net.Conn, error)
+	// MaxMessageBytes defaults to 1 MiB. A message from a peer that exceeds it by more than 64 KiB
+	// ends the link.
+	MaxMessageBytes int
+	// StoreTimeout defaults to 2 s. A push fails if its answer takes twice as long.
+	StoreTimeout time.Duration
+	// MaxQueueBytes limits the queue of one link in each direction. The default is 64 MiB.
+	MaxQueueBytes int
+	// Beat is the heartbeat interval, 1 s by default. A link is down after three beats without
+	// input.
+	Beat time.Duration
+	Log  *slog.Logger // nil disables logging
 }
 
 // Peer is a node to be linked with.
@@ -51,70 +65,80 @@ type Peer struct {
 	Addrs []string // HOST:PORT of its admin listeners, tried in turn
 }
 
-// Hello is what a node says of itself to those it is linked with.
+// Hello is the description of a node that it sends to its peers.
 type Hello struct {
 	Name     string   `json:"name"`
-	Instance string   `json:"instance"` // of this process: another one after each start
+	Instance string   `json:"instance"` // identifies the process; changes at each start
 	Weight   int      `json:"weight"`
-	Admin    []string `json:"admin,omitempty"` // HOST:PORT where it is reached, as in cluster.Node
+	Admin    []string `json:"admin,omitempty"` // HOST:PORT addresses, as in cluster.Node
 	TCP      []string `json:"tcp,omitempty"`
 	WS       []string `json:"ws,omitempty"`
-	Joined   bool     `json:"joined"` // it is ready to own keys, and has not left
-	KeptOut  bool     `json:"-"`      // nodes that own keys refuse it; only said to those that it refuses
+	Joined   bool     `json:"joined"` // ready to own keys, and has not left
+	// KeptOut means that nodes that own keys refuse this node. It is sent only as part of a
+	// refusal.
+	KeptOut bool `json:"-"`
 
-	Auth   string            `json:"auth,omitempty"`   // the setting; empty: a node of the previous version, which says nothing of what follows
-	Store  string            `json:"store,omitempty"`  // ID of the store that all nodes share; empty: not known yet
-	Prefix string            `json:"prefix,omitempty"` // redis.prefix
-	Limits map[string]string `json:"limits,omitempty"` // settings that may differ while they are changed node by node
+	// Auth is the auth setting. It is empty for a node of the previous version, which also omits
+	// the fields below.
+	Auth string `json:"auth,omitempty"`
+	// ID of the shared store; empty if not known yet
+	Store  string `json:"store,omitempty"`
+	Prefix string `json:"prefix,omitempty"` // redis.prefix
+	// Limits holds settings that may differ while they are changed one node at a time.
+	Limits map[string]string `json:"limits,omitempty"`
 
 	// Only nodes with a static registry set the next two fields. Nodes of earlier versions never
 	// set them.
 	ListWeight int      `json:"list_weight,omitempty"` // its weight in its own list
 	Owners     []string `json:"owners,omitempty"`      // the nodes in its ring
 
-	Features []string `json:"features,omitempty"` // what it knows beyond the first version of links; set by Links
-	Visit    bool     `json:"visit,omitempty"`    // it only looks who is there: no link is wanted; set by Links
+	// Features lists the supported extensions of the protocol. Links sets it.
+	Features []string `json:"features,omitempty"`
+	// Visit means that the sender only checks which process answers, and wants no link. Links sets
+	// it.
+	Visit bool `json:"visit,omitempty"`
 }
 
-// NodeStats is what a node tells another one for an operator.
+// NodeStats holds the statistics that a node sends to another node for its operators.
 type NodeStats struct {
-	Connections   int64 `json:"connections"`   // of clients
-	Subscriptions int64 `json:"subscriptions"` // of them
-	Keys          int64 `json:"keys"`          // that they subscribe to
-	Relays        int64 `json:"relays"`        // of these, fed by other nodes
+	Connections   int64 `json:"connections"`   // client connections
+	Subscriptions int64 `json:"subscriptions"` // subscriptions of those connections
+	Keys          int64 `json:"keys"`          // keys with subscribers
+	Relays        int64 `json:"relays"`        // keys relayed from other nodes
 }
 
-// Links are the links of a node, both ends.
+// Links manages all links of a node, both dialled and accepted.
 type Links struct {
 	Stats Stats
 
 	cfg      Config // set by New, never changed
-	sink     *sink  //
+	sink     *sink  // set by New, never changed
 	chunks   chunks
 	maxBytes atomic.Int64  // max_message_bytes, may be reloaded
 	linked   atomic.Bool   // some link was up since the start
-	changed  chan struct{} // has room for one: Run is to look at the peers
+	changed  chan struct{} // signals Run to check peers and coming; capacity 1
 	refusals refusals
 	unlisted unlisted
 	secrets  secrets
 
 	mu       sync.Mutex
 	peers    map[string]*Link
-	leaving  map[string]*Link       // that are no peers any more, and run still
-	accepted map[*accepted]struct{} // those that shook hands
-	coming   []handed               // for Run
-	shaking  fair.Crowd[net.Conn]   // accepted connections whose handshake is not over
-	ended    bool                   // Run takes no more
+	leaving  map[string]*Link       // links to former peers that are still running
+	accepted map[*accepted]struct{} // accepted links with a completed handshake
+	coming   []handed               // accepted connections that Run has not started yet
+	shaking  fair.Crowd[net.Conn]   // accepted connections with a handshake in progress
+	ended    bool                   // Run is stopping and takes no more connections
 }
 
 // handed is a connection that was given to Accept.
 type handed struct {
 	conn   net.Conn
 	unread []byte
-	seat   *fair.Place[net.Conn] // among those that shake hands
+	seat   *fair.Place[net.Conn] // its entry in Links.shaking
 }
 
-// New makes the links of a node, and attaches them to cfg.Keys. Run must be running for them to do anything.
+// New creates the links of a node and attaches them to cfg.Keys. They do nothing until Run is
+// called.
 func New(cfg Config) *Links {
 	cfg.setDefaults()
 	ls := &Links{cfg: cfg, changed: make(chan struct{}, 1), peers: map[string]*Link{}, leaving: map[string]*Link{}, accepted: map[*accepted]struct{}{}}
@@ -146,8 +170,8 @@ func setDefault[T int | time.Duration](v *T, to T) {
 	}
 }
 
-// Run keeps the links until ctx ends. Then it writes what waits to be written, for a second at most, closes all of them,
-// takes back what others followed, and returns when nothing of it runs any more.
+// Run maintains the links until ctx ends. It then writes queued data for at most one second, closes
+// all links, removes the follows of other nodes, and waits for its goroutines.
 func (ls *Links) Run(ctx context.Context) error {
 	var wg, pool sync.WaitGroup
 	pool.Go(func() { ls.sink.work(ctx) })
@@ -172,7 +196,7 @@ func (ls *Links) Run(ctx context.Context) error {
 	return nil
 }
 
-// begin starts what is new: links to peers, and connections that were accepted.
+// begin starts goroutines for new peers and newly accepted connections.
 func (ls *Links) begin(ctx context.Context, wg *sync.WaitGroup) {
 	ls.mu.Lock()
 	defer ls.mu.Unlock()
@@ -188,7 +212,7 @@ func (ls *Links) begin(ctx context.Context, wg *sync.WaitGroup) {
 	ls.coming = nil
 }
 
-// look has Run look at what is new.
+// look wakes Run, so that it calls begin.
 func (ls *Links) look() {
 	select {
 	case ls.changed <- struct{}{}:
@@ -196,9 +220,10 @@ func (ls *Links) look() {
 	}
 }
 
-// SetPeers keeps links to these nodes from now on and to no others. A peer whose Addrs lack the address that its link was dialled at is
-// dialled again. A peer may have this node's name: that of the process that
-// serves under it while this one stands by. The slices are not kept.
+// SetPeers sets the nodes to which links are maintained. A peer is dialled again if its Addrs no
+// longer contain the address of its current connection. A peer may have this node's name, if
+// another process serves under that name while this one stands by. SetPeers does not retain the
+// slices.
 func (ls *Links) SetPeers(peers []Peer) {
 	ls.mu.Lock()
 	defer ls.mu.Unlock()
@@ -223,7 +248,8 @@ func (ls *Links) SetPeers(peers []Peer) {
 	ls.look()
 }
 
-// leave ends the running of a link that is none to a peer any more, and tells whether that is so still.
+// leave marks the link to a former peer as stopped, and reports whether it did. It returns false if
+// the node has become a peer again.
 func (ls *Links) leave(l *Link) bool {
 	ls.mu.Lock()
 	defer ls.mu.Unlock()
@@ -235,29 +261,31 @@ func (ls *Links) leave(l *Link) bool {
 	return true
 }
 
-// To returns the link to a peer, the same one as long as it is a peer, up or down; nil if there is no such peer.
+// To returns the link to the named peer, or nil if there is no such peer. The result stays the same
+// as long as the node is a peer, whether the link is up or down.
 func (ls *Links) To(name string) *Link {
 	ls.mu.Lock()
 	defer ls.mu.Unlock()
 	return ls.peers[name]
 }
 
-// All returns the links to all peers, by name.
+// All returns the links to all peers, sorted by name.
 func (ls *Links) All() []*Link {
 	ls.mu.Lock()
 	defer ls.mu.Unlock()
 	return slices.SortedFunc(maps.Values(ls.peers), func(a, b *Link) int { return cmp.Compare(a.name, b.name) })
 }
 
-// Accept serves a connection that begins with unread, the first bytes of a command GOPUSH.LINK or more. It returns at once; the
-// connection and the bytes are Links' from now on. Where too many shake hands, the address that has most of them gives up its oldest.
+// Accept serves conn in the background. unread holds the bytes already read from conn, which begin
+// a GOPUSH.LINK command. Links takes ownership of both. If too many handshakes are in progress,
+// Accept closes the oldest one of the address that has the most.
 func (ls *Links) Accept(conn net.Conn, unread []byte) {
 	ls.mu.Lock()
 	taken := !ls.ended
 	if taken {
 		if ls.shaking.Len() == maxHandshakes {
 			stalled, _ := ls.shaking.GiveUp()
-			go stalled.Close() // TLS may wait to say goodbye
+			go stalled.Close() // closing a TLS connection may block
 		}
 		ls.coming = append(ls.coming, handed{conn, unread, ls.shaking.Add(fair.AddressOfConn(conn), conn)})
 	}
@@ -270,13 +298,14 @@ func (ls *Links) Accept(conn net.Conn, unread []byte) {
 	ls.look()
 }
 
-// SetMaxMessageBytes changes Config.MaxMessageBytes while links are up. It is called before such messages are let in.
+// SetMaxMessageBytes changes Config.MaxMessageBytes while links are up. It must be called before
+// the node accepts messages of the new size.
 func (ls *Links) SetMaxMessageBytes(n int) {
 	ls.maxBytes.Store(int64(n))
 	ls.Announce()
 }
 
-// Announce tells all nodes that this one is linked with that what Self returns has changed (Handler.Greeted).
+// Announce sends the current result of Config.Self to all linked nodes. See Handler.Greeted.
 func (ls *Links) Announce() {
 	text := string(ls.self())
 	ls.eachAccepted(func(a *accepted) { a.queue.send(push, "hello", text) })
@@ -285,7 +314,7 @@ func (ls *Links) Announce() {
 	}
 }
 
-// Leave tells all who are linked to this node that it leaves (Handler.Left).
+// Leave notifies all nodes with a link to this node that it is leaving. See Handler.Left.
 func (ls *Links) Leave() {
 	ls.eachAccepted(func(a *accepted) { a.queue.send(push, "left") })
 }
@@ -298,6 +327,6 @@ func (ls *Links) eachAccepted(f func(*accepted)) {
 	}
 }
 
-// Drop tells every link that follows key that it has to ask again (Handler.Dropped), and takes the follows back: this node owns key no more.
-// It does not wait for anything.
+// Drop ends all follows of key because this node no longer owns it. The following nodes are
+// notified through Handler.Dropped. Drop does not block.
 func (ls *Links) Drop(key string) { ls.sink.drop(key) }

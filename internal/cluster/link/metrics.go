@@ -6,49 +6,49 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 )
 
-// Stats counts what links did. Written by whoever does it, read by anyone.
+// Stats holds the counters of the links. It is safe for concurrent use.
 type Stats struct {
 	Dialled    atomic.Int64 // links to peers that came up
-	DialFailed atomic.Int64 // tries that did not get there
+	DialFailed atomic.Int64 // failed attempts to establish a link
 	Lost       atomic.Int64 // links to peers that were up and broke
 	Accepted   atomic.Int64 // links from peers that came up
 
-	Refused [numRefusals]atomic.Int64 // connections that became no link, by why
-	Broken  [numBreaks]atomic.Int64   // links of both ends that ended, by why
+	Refused [numRefusals]atomic.Int64 // failed handshakes, by reason
+	Broken  [numBreaks]atomic.Int64   // dialled and accepted links that ended, by reason
 
 	Forwarded     atomic.Int64 // pushes sent to peers
-	ForwardFailed atomic.Int64 // of these, and of those that could not be sent: with an error of the link
-	Carried       atomic.Int64 // pushes of peers carried out
-	Relayed       atomic.Int64 // messages written for links that follow
-	Received      atomic.Int64 // messages of what is followed
-	Dropped       atomic.Int64 // follows ended because too much waited for their link
+	ForwardFailed atomic.Int64 // pushes that failed because of the link, sent or not
+	Carried       atomic.Int64 // pushes received from peers
+	Relayed       atomic.Int64 // messages queued for following nodes
+	Received      atomic.Int64 // messages received for followed keys and patterns
+	Dropped       atomic.Int64 // follows dropped because the link's queue was full
 }
 
-// Refusal is why a connection became no link.
+// Refusal is the reason why a handshake failed.
 type Refusal uint8
 
-// The refusals.
+// Values of Refusal.
 const (
 	BadSecret Refusal = iota
 	BadVersion
-	BadHandshake // malformed, late, or by another node than was dialled
+	BadHandshake // malformed, timed out, or answered by the wrong node
 	Different    // ErrDiffers
 	numRefusals
 )
 
-// Break is why a link ended.
+// Break is the reason why a link ended.
 type Break uint8
 
-// The breaks.
+// Values of Break.
 const (
 	Closed    Break = iota // by either end, or the network
-	Silent                 // nothing came for three beats
-	Malformed              // what came was no frame of a link
-	Overfull               // commands without an answer waited beyond the bound
+	Silent                 // no input for three beats
+	Malformed              // an invalid frame arrived
+	Overfull               // the queue of commands exceeded its limit
 	numBreaks
 )
 
-// Register makes s metrics.
+// Register registers the counters with reg.
 func (s *Stats) Register(reg prometheus.Registerer) {
 	counter(reg, "gopush_link_dials_total", "Attempts to connect to other nodes, by outcome.", prometheus.Labels{"outcome": "up"}, &s.Dialled)
 	counter(reg, "gopush_link_dials_total", "Attempts to connect to other nodes, by outcome.", prometheus.Labels{"outcome": "failed"}, &s.DialFailed)

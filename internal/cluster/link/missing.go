@@ -2,8 +2,8 @@ package link
 
 import "fmt"
 
-// Missing returns nil, or which of the nodes that this one needs links to cannot be reached, and why. What is pushed on such a node and is not stored
-// does not reach the subscribers here.
+// Missing returns an error if any peer is unreachable. The error names the first such peer and the
+// reason. Unstored messages pushed on such a node do not reach this node's subscribers.
 func (ls *Links) Missing() error {
 	self, count, first := ls.cfg.Self().Name, 0, error(nil)
 	for _, l := range ls.All() {

@@ -15,29 +15,30 @@ import (
 )
 
 const (
-	firstPause = 50 * time.Millisecond // before a peer is tried again; then twice as long each time
+	firstPause = 50 * time.Millisecond // first delay before redialling; doubles each time
 	maxPause   = time.Second
 	dialTime   = 3 * time.Second // for each address
 )
 
-// Link is the link to a peer: the end that asks. Its methods may be called by anybody at any time, with locks held too; those without a
-// context wait for nothing. What has no answer (Follow, Count, Look …) is lost when the link is down, or breaks before it has been
-// written: whoever asked is told by Handler.Down, and asks again after Handler.Up.
+// Link is the dialling end of the link to a peer, which sends requests. Its methods are safe for
+// concurrent use, even with locks held, and those without a context never block. Commands such as
+// Follow, Count and Look are lost if the link is down or breaks before they are written. The caller
+// learns of this through Handler.Down, and must repeat them after Handler.Up.
 type Link struct {
-	name    string // set when made, never changed
-	links   *Links //
+	name    string // set at creation, never changes
+	links   *Links // set at creation, never changes
 	running bool   // guarded by links.mu
 	left    bool   // the peer had left when the link went down; owned by run
 
 	current atomic.Pointer[dialled] // nil: the link is down
-	changed chan struct{}           // has room for one: addrs have, or the peer was removed
-	nudged  chan struct{}           // has room for one: the peer is there
+	changed chan struct{}           // signals that addrs or removed has changed; capacity 1
+	nudged  chan struct{}           // signals that the peer has dialled this node; capacity 1
 	feeds   chan struct{}           // an element for each FeedClient in progress
 
 	mu      sync.Mutex
 	addrs   []string
 	removed bool
-	hello   *Hello // nil: it never said any
+	hello   *Hello // nil until the peer has sent one
 	err     error  // why the link is down
 }
 
@@ -45,7 +46,8 @@ var (
 	errNever = errors.New("not linked yet")
 	errMoved = errors.New("its addresses have changed")
 
-	// ErrRemoved is why a link is down whose node is registered no more: it left, and the registry told so before it did.
+	// ErrRemoved means that a link is down because the node is no longer registered. The registry
+	// reported its departure before the node itself did.
 	ErrRemoved = errors.New("it is no peer any more")
 )
 
@@ -53,13 +55,13 @@ func newLink(ls *Links, name string) *Link {
 	return &Link{name: name, links: ls, changed: make(chan struct{}, 1), nudged: make(chan struct{}, 1), feeds: make(chan struct{}, maxFeeds), err: errNever}
 }
 
-// Name returns the peer's.
+// Name returns the peer's name.
 func (l *Link) Name() string { return l.name }
 
-// Up tells whether the link is: the peer can be asked, as far as is known.
+// Up reports whether the link is established.
 func (l *Link) Up() bool { return l.current.Load() != nil }
 
-// Hello returns what the peer said of itself last, and whether it ever did.
+// Hello returns the peer's last Hello, and reports whether it has ever sent one.
 func (l *Link) Hello() (Hello, bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -109,7 +111,8 @@ func (l *Link) look() {
 	}
 }
 
-// wanted returns the peer's addresses, and whether it is one still. What changes from now on is in changed.
+// wanted returns the peer's addresses and reports whether the node is still a peer. It drains
+// l.changed, so that the channel signals only later changes.
 func (l *Link) wanted() ([]string, bool) {
 	select {
 	case <-l.changed:
@@ -133,7 +136,7 @@ func (l *Link) setErr(err error) (before error) {
 	return before
 }
 
-// run keeps the link until ctx ends or the peer is removed.
+// run dials and serves the link repeatedly, until ctx ends or the peer is removed.
 func (l *Link) run(ctx context.Context) {
 	absence := absence{link: l, ticker: time.NewTicker(l.links.cfg.Beat)}
 	defer absence.ticker.Stop()
@@ -158,10 +161,11 @@ func (l *Link) run(ctx context.Context) {
 	}
 }
 
-// jittered returns d, by half more or less.
+// jittered returns a random duration between d/2 and 3d/2.
 func jittered(d time.Duration) time.Duration { return d/2 + rand.N(d) }
 
-// failed notes why the peer could not be reached, and logs it if that is news: nothing to worry about where it has left.
+// failed records why the peer could not be reached, and logs the error if it has changed. It uses a
+// lower log level if the peer has left.
 func (l *Link) failed(ctx context.Context, err error) {
 	if ctx.Err() != nil {
 		return
@@ -176,14 +180,15 @@ func (l *Link) failed(ctx context.Context, err error) {
 	}
 }
 
-// absence counts the beats of a peer that is not linked.
+// absence counts the missed beats while a link is down.
 type absence struct {
 	link   *Link
 	ticker *time.Ticker
 	misses int
 }
 
-// wait waits for d, or until ctx ends or the peer was changed, which it tells.
+// wait waits for d or until ctx ends. It returns true early if the peer was changed or has dialled
+// this node.
 func (a *absence) wait(ctx context.Context, d time.Duration) (changed bool) {
 	timer := time.NewTimer(d)
 	defer timer.Stop()
@@ -208,19 +213,20 @@ func (a *absence) miss() {
 	a.link.links.cfg.Handler.Missed(a.link.name, a.misses)
 }
 
-// reached is what an attempt to reach a peer ended with.
+// reached is the result of an attempt to reach a peer.
 type reached struct {
 	dialled *dialled
 	hello   hello
 	err     error
 }
 
-// reach dials the peer's addresses until a node there proves to be it. It counts beats meanwhile.
+// reach dials the peer's addresses in turn until a handshake succeeds. It counts missed beats
+// meanwhile.
 func (l *Link) reach(ctx context.Context, addrs []string, a *absence) (*dialled, hello, error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	end := make(chan reached, 1)
-	go func() { end <- l.dialAll(ctx, addrs) }() // ends when ctx does, and is waited for
+	go func() { end <- l.dialAll(ctx, addrs) }() // the loop below always waits for this goroutine
 	for {
 		select {
 		case <-a.ticker.C:
@@ -245,7 +251,8 @@ func (l *Link) dialAll(ctx context.Context, addrs []string) reached {
 	return reached{err: err}
 }
 
-// dial links with the node at addr. Where that accepts another secret than the first, it is dialled again.
+// dial establishes a link with the node at addr. If the node rejects the first secret, dial tries
+// the other one.
 func (l *Link) dial(ctx context.Context, addr string) (r reached) {
 	for _, secret := range l.links.secrets.toTry(l.name) {
 		if r = l.dialWith(ctx, addr, secret); !errors.Is(r.err, errSecret) {
@@ -275,8 +282,8 @@ func (l *Link) dialWith(ctx context.Context, addr string, secret []byte) reached
 	return reached{d, h, ofCertificate(err)}
 }
 
-// ofCertificate says so where err is that the peer does not accept our certificate, or the lack of one: with TLS 1.3 that comes
-// behind the handshake.
+// ofCertificate wraps err in errUntrusted if it means that the peer rejected this node's
+// certificate, or the lack of one. With TLS 1.3, that error arrives only after the TLS handshake.
 func ofCertificate(err error) error {
 	if op, ok := errors.AsType[*net.OpError](err); ok && op.Op == "remote error" {
 		return fmt.Errorf("%w: it does not accept this one's certificate (cluster.tls_cert): %w", errUntrusted, err)
@@ -284,7 +291,7 @@ func ofCertificate(err error) error {
 	return err
 }
 
-// dial connects to an address, with TLS if links have it.
+// dial connects to addr, with TLS if it is configured.
 func (ls *Links) dial(ctx context.Context, addr string) (net.Conn, error) {
 	conn, err := ls.cfg.Dial(ctx, addr)
 	if err != nil || ls.cfg.TLS == nil {
@@ -311,7 +318,7 @@ func (ls *Links) dial(ctx context.Context, addr string) (net.Conn, error) {
 	return secured, nil
 }
 
-// serve has the link up until it breaks, and returns how many beats were missed then.
+// serve runs the link until it breaks, and returns the number of beats missed at that time.
 func (l *Link) serve(ctx context.Context, d *dialled, h hello) (misses int) {
 	ls := l.links
 	d.setPeer(h)

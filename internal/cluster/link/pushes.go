@@ -5,7 +5,8 @@ import (
 	"gopush/internal/wire/resp"
 )
 
-// addPush queues one push; more: the next is of the same call. queue.mu is locked.
+// addPush queues one push. more means that the next push belongs to the same call. The caller must
+// hold queue.mu.
 func (d *dialled) addPush(p *message.Push, more bool) {
 	n := optional(p, more)
 	b := d.queue.room(len(p.Key) + frameBytes)
@@ -43,7 +44,8 @@ func optional(p *message.Push, more bool) int {
 	return 0
 }
 
-// appendOptions appends the first n words that may follow the payload: EXPIRE FORM GID MORE IDEM FIRST LAST KEEP MINMID.
+// appendOptions appends the first n optional arguments of PUSH: EXPIRE FORM GID MORE IDEM FIRST
+// LAST KEEP MINMID.
 func appendOptions(b []byte, p *message.Push, more bool, n int) []byte {
 	again := int64(0)
 	if more {

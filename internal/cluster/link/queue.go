@@ -9,18 +9,18 @@ import (
 )
 
 const (
-	chunkBytes = 64 << 10  // of what small frames are collected in
-	largeBytes = 16 << 10  // payloads from here on are not copied
-	writeBytes = 256 << 10 // that one write has at most
+	chunkBytes = 64 << 10  // size of the buffers that collect small frames
+	largeBytes = 16 << 10  // payloads of at least this size are not copied
+	writeBytes = 256 << 10 // limit for the chunks that are combined in one write
 )
 
-// chunk is a part of what waits to be written.
+// chunk is a piece of queued data.
 type chunk struct {
 	bytes []byte
-	own   bool // made by the queue, and of chunkBytes: else a payload that is shared
+	own   bool // a pooled buffer of chunkBytes, rather than a shared payload
 }
 
-// chunks keeps buffers of chunkBytes for all queues.
+// chunks is a pool of buffers of chunkBytes, shared by all queues.
 type chunks struct{ pool sync.Pool }
 
 func (c *chunks) get() []byte {
@@ -32,19 +32,19 @@ func (c *chunks) get() []byte {
 
 func (c *chunks) put(b []byte) { c.pool.Put((*[chunkBytes]byte)(b[:chunkBytes])) }
 
-// queue is what waits to be written on a connection. Its one writer writes what came while it wrote last. Its bound is
-// that of who fills it.
+// queue holds the data to be written to a connection. A single writer takes everything that was
+// added during its previous write. The queue has no limit of its own; callers enforce theirs.
 type queue struct {
-	chunks *chunks       // set when made, never changed, like wake and taking
-	wake   chan struct{} // has room for one
-	taking func()        // called with mu locked, before what waits is taken: may add to it
+	chunks *chunks       // set at creation and never changed, like wake and taking
+	wake   chan struct{} // capacity 1
+	taking func()        // called with mu held before the writer takes data; may add more
 
 	mu     sync.Mutex
 	tail   chunk   // being filled
-	full   []chunk // before it
+	full   []chunk // completed chunks, which precede tail
 	size   int     // bytes that wait or are being written
 	asleep bool    // the writer waits for wake
-	ending bool    // the writer ends when nothing waits
+	ending bool    // the writer returns once the queue is empty
 
 	dirty bool // it is in sink.dirty; guarded by sink.flushing
 }
@@ -53,7 +53,8 @@ func (q *queue) init(c *chunks, taking func()) {
 	q.chunks, q.taking, q.wake = c, taking, make(chan struct{}, 1)
 }
 
-// room returns what to append a frame to, of about n bytes; keep takes it back. mu is locked.
+// room returns a buffer to which a frame of about n bytes can be appended. The caller must hold mu,
+// and pass the result to keep.
 func (q *queue) room(n int) []byte {
 	if len(q.tail.bytes)+n > cap(q.tail.bytes) {
 		q.turn()
@@ -66,14 +67,15 @@ func (q *queue) room(n int) []byte {
 	return q.tail.bytes
 }
 
-// keep has what room returned, with more at its end, written. mu is locked.
+// keep queues the bytes that were appended to the buffer from room. The caller must hold mu.
 func (q *queue) keep(b []byte) {
 	q.size += len(b) - len(q.tail.bytes)
-	q.tail.own = q.tail.own && cap(b) == chunkBytes // else the frame was longer than foreseen: b is another buffer
+	// append reallocates b if the frame is longer than estimated
+	q.tail.own = q.tail.own && cap(b) == chunkBytes
 	q.tail.bytes = b
 }
 
-// turn ends the chunk that is being filled. mu is locked.
+// turn moves the tail chunk to full. The caller must hold mu.
 func (q *queue) turn() {
 	if len(q.tail.bytes) > 0 {
 		q.full = append(q.full, q.tail)
@@ -81,7 +83,7 @@ func (q *queue) turn() {
 	}
 }
 
-// addBulk adds data, which never changes, as a bulk string. mu is locked.
+// addBulk queues data as a bulk string. data must never change. The caller must hold mu.
 func (q *queue) addBulk(data []byte) {
 	if len(data) < largeBytes {
 		q.keep(resp.AppendBulk(q.room(len(data)+frameBytes), data))
@@ -92,14 +94,15 @@ func (q *queue) addBulk(data []byte) {
 	q.keep(append(q.room(len(crlf)), crlf...))
 }
 
-// addLarge adds data, which never changes, as it is. mu is locked.
+// addLarge queues data without copying it. data must never change. The caller must hold mu.
 func (q *queue) addLarge(data []byte) {
 	q.turn()
 	q.full = append(q.full, chunk{data, false})
 	q.size += len(data)
 }
 
-// add adds a frame that ends with a payload: what is before it, and the payload, which never changes. mu is locked.
+// add queues a frame that consists of head and a final payload. The payload must never change. The
+// caller must hold mu.
 func (q *queue) add(head, payload []byte) {
 	if len(payload) >= largeBytes {
 		q.keep(append(q.room(len(head)), head...))
@@ -112,7 +115,7 @@ func (q *queue) add(head, payload []byte) {
 	q.keep(append(b, crlf...))
 }
 
-// addWords adds a frame of words after kind. mu is locked.
+// addWords queues a frame of the given kind that consists of words. The caller must hold mu.
 func (q *queue) addWords(kind byte, words ...string) {
 	n := frameBytes
 	for _, w := range words {
@@ -125,14 +128,14 @@ func (q *queue) addWords(kind byte, words ...string) {
 	q.keep(b)
 }
 
-// send is addWords for who has not locked, and has it written.
+// send locks mu, calls addWords, and wakes the writer.
 func (q *queue) send(kind byte, words ...string) {
 	q.mu.Lock()
 	q.addWords(kind, words...)
 	q.unlock()
 }
 
-// unlock unlocks mu, and has what waits written.
+// unlock unlocks mu and wakes the writer.
 func (q *queue) unlock() {
 	wake := q.asleep
 	q.asleep = false
@@ -142,15 +145,15 @@ func (q *queue) unlock() {
 	}
 }
 
-// end has the writer end when it has written what waits.
+// end tells the writer to return once the queue is empty.
 func (q *queue) end() {
 	q.mu.Lock()
 	q.ending = true
 	q.unlock()
 }
 
-// take waits for something to be written and appends it to dst; nothing: the queue has ended. tick is when to look
-// whether the peer has to hear a beat, since nothing was written.
+// take waits for queued data and appends it to dst. It appends nothing if the queue has ended. If
+// the queue stays empty for two ticks, take queues the heartbeat frame beat.
 func (q *queue) take(dst []chunk, tick <-chan time.Time, beat []byte) []chunk {
 	quiet := false
 	q.mu.Lock()
@@ -170,7 +173,7 @@ func (q *queue) take(dst []chunk, tick <-chan time.Time, beat []byte) []chunk {
 			ticked = true
 		}
 		q.mu.Lock()
-		if ticked && !q.asleep { // somebody was faster, and the channel has or will have what says so
+		if ticked && !q.asleep { // another goroutine is waking the writer; consume its signal
 			q.mu.Unlock()
 			<-q.wake
 			q.mu.Lock()
@@ -192,17 +195,18 @@ func (q *queue) take(dst []chunk, tick <-chan time.Time, beat []byte) []chunk {
 	return dst
 }
 
-// maxSpareChunks bounds what a burst leaves behind.
+// maxSpareChunks limits the capacity of queue.full that is kept after a burst.
 const maxSpareChunks = 256
 
-// wrote takes bytes that were written off the account.
+// wrote subtracts written bytes from the queue's size.
 func (q *queue) wrote(bytes int) {
 	q.mu.Lock()
 	q.size -= bytes
 	q.mu.Unlock()
 }
 
-// write writes what is added to q to conn until q has ended, or that fails. perBeat times per beat it looks whether the peer hears anything.
+// write writes the queued data to conn until q has ended or a write fails. It checks perBeat times
+// per beat whether a heartbeat is due.
 func (q *queue) write(conn net.Conn, beat time.Duration, frame []byte) error {
 	ticker := time.NewTicker(beat / perBeat)
 	defer ticker.Stop()
@@ -239,8 +243,8 @@ func portion(batch []chunk) (n, bytes int) {
 	return n, bytes
 }
 
-// writeChunks writes a portion. It has no deadline: a peer that is heard is alive and may be slow, and on one that is not the reader closes the
-// connection.
+// writeChunks writes portion to conn. It sets no deadline: a peer that still sends data is alive
+// and may just be slow, and the reader closes the connection to a silent peer.
 func writeChunks(conn net.Conn, view *net.Buffers, portion []chunk) error {
 	if len(portion) == 1 {
 		_, err := conn.Write(portion[0].bytes)

@@ -8,7 +8,8 @@ import (
 	"syscall"
 )
 
-// Reached asks the peer whether it reaches this node, and returns how it does not, or "". A peer of the previous version cannot say: asked is false.
+// Reached asks the peer whether it can reach this node. how is the peer's error, or "" if it can.
+// asked is false if the peer runs the previous version, which does not support the request.
 func (l *Link) Reached(ctx context.Context) (how string, asked bool, err error) {
 	if h, _ := l.Hello(); !h.knows(canReach) {
 		return "", false, nil
@@ -20,7 +21,8 @@ func (l *Link) Reached(ctx context.Context) (how string, asked bool, err error) 
 	return values[0], true, nil
 }
 
-// Reach returns nil if the process that says h of itself is at one of addrs, or why it is not found there.
+// Reach returns nil if the process that h describes is already linked or answers at one of addrs.
+// Otherwise it returns the reason why the process was not found.
 func (ls *Links) Reach(ctx context.Context, h Hello, addrs []string) error {
 	if l := ls.To(h.Name); l != nil && l.Up() {
 		if linked, _ := l.Hello(); linked.Instance == h.Instance {
@@ -42,19 +44,19 @@ func (ls *Links) Reach(ctx context.Context, h Hello, addrs []string) error {
 	return err
 }
 
-// Absent reports whether nobody listens where the peer is to be.
+// Absent reports whether the link is down because no node listens at the peer's address.
 func (l *Link) Absent() bool {
 	err := l.Err()
 	return errors.Is(err, syscall.ECONNREFUSED) || errors.Is(err, syscall.ECONNRESET) || errors.Is(err, io.EOF)
 }
 
-// Hears reports whether the node of a name has a link to this one.
+// Hears reports whether the named node has a link to this one.
 func (ls *Links) Hears(name string) (hears bool) {
 	ls.eachAccepted(func(a *accepted) { hears = hears || a.peer.Name == name })
 	return hears
 }
 
-// nudge has a peer dialled at once that has just linked to this node.
+// nudge dials the named peer immediately, because it has just established a link to this node.
 func (ls *Links) nudge(name string) {
 	if l := ls.To(name); l != nil && !l.Up() {
 		select {

@@ -9,31 +9,33 @@ import (
 )
 
 const (
-	refusedAgain = 10 * time.Minute // until the same refusal of a peer that comes again and again is logged again
-	maxRefused   = 256              // peers that are remembered; past it no further ones are logged, only counted
+	refusedAgain = 10 * time.Minute // interval at which a repeated refusal is logged
+	// limit of remembered peers; refusals of further peers are counted but not logged
+	maxRefused = 256
 )
 
-// refusals are who was turned away lately: a node with a wrong secret tries again each second, and anybody who reaches the listener may.
+// refusals remembers recently refused peers in order to limit logging. A node with a wrong secret
+// retries every second, and any program that reaches the listener could do the same.
 type refusals struct {
 	mu     sync.Mutex
 	logged map[refusedPeer]time.Time
 }
 
-// refusedPeer is a host that was turned away for a reason.
+// refusedPeer identifies a host and the reason why it was refused.
 type refusedPeer struct {
 	host string
 	why  Refusal
-	text string // of a peer that has proved the secret: how it differs; else empty
+	text string // the differing settings, if the peer proved the secret
 }
 
-// forget has the next refusal of a peer logged again.
+// forget removes peer, so that its next refusal is logged.
 func (r *refusals) forget(peer refusedPeer) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	delete(r.logged, peer)
 }
 
-// refusalOf returns how the refusal of a peer with err is known.
+// refusalOf returns the identity under which a refusal is remembered.
 func refusalOf(from net.Addr, err error) refusedPeer {
 	host, _, _ := net.SplitHostPort(from.String())
 	peer := refusedPeer{host: host, why: refusal(err)}
@@ -43,7 +45,7 @@ func refusalOf(from net.Addr, err error) refusedPeer {
 	return peer
 }
 
-// news tells whether the refusal of a peer is to be logged.
+// news records a refusal of peer and reports whether it should be logged.
 func (r *refusals) news(peer refusedPeer, now time.Time) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()

@@ -9,16 +9,18 @@ import (
 	"time"
 )
 
-// A cluster's secret is changed node by node, while the links stay up:
+// A cluster's secret is changed one node at a time, in two steps, while the links stay up:
 //
-//	every node gets the new secret, and accepts the old one too   a link is made with the one that both ends know
-//	every node forgets the old one                                a link that was made with it has its peer prove the new one
+//   - Every node gets the new secret and still accepts the old one. New links use a secret that
+//     both ends know.
+//   - Every node drops the old secret. On a link that was established with it, the peer must prove
+//     that it knows the new one.
 
-// secrets are those that prove that a node belongs to the cluster.
+// secrets holds the secrets with which nodes prove that they belong to the cluster.
 type secrets struct {
 	mu       sync.Mutex
-	accepted [][]byte          // the current one first; none: every link is refused
-	worked   map[string][]byte // by name of a peer: the one that it and this node knew last
+	accepted [][]byte          // the current secret first; if empty, every link is refused
+	worked   map[string][]byte // the last secret that worked, by peer name
 }
 
 // set replaces the secrets. Empty ones are left out.
@@ -46,7 +48,8 @@ func (s *secrets) has(secret []byte) bool {
 	return slices.ContainsFunc(s.all(), func(known []byte) bool { return hmac.Equal(known, secret) })
 }
 
-// toTry returns the secrets to prove to a peer, one after the other, until it accepts one. The first is the one that it accepted last.
+// toTry returns the secrets to try with a peer, in order. The first is the one that the peer
+// accepted last.
 func (s *secrets) toTry(peer string) [][]byte {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -54,20 +57,21 @@ func (s *secrets) toTry(peer string) [][]byte {
 		return [][]byte{s.accepted[1], s.accepted[0]}
 	}
 	if len(s.accepted) == 0 {
-		return [][]byte{nil} // the peer says what is missing
+		return [][]byte{nil} // dial anyway, so that the peer's refusal explains the problem
 	}
 	return s.accepted
 }
 
-// remember notes that a peer knows secret; nil: that the current one is to be tried first.
+// remember records that peer knows secret. If secret is nil, the current secret is tried first.
 func (s *secrets) remember(peer string, secret []byte) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.worked[peer] = secret
 }
 
-// SetSecrets changes Config.Secret and OldSecret. Links stay up: the peer of one that was made with a secret that is accepted no more has to prove that
-// it knows another one, and the link ends if it does not. That of the previous version cannot: its link is made anew.
+// SetSecrets changes Config.Secret and Config.Old while links stay up. If a link was established
+// with a secret that is no longer accepted, the peer must prove that it knows an accepted one, or
+// the link ends. A peer of the previous version cannot do that, so its link is re-established.
 func (ls *Links) SetSecrets(secret, old []byte) {
 	ls.secrets.set(secret, old)
 	for _, l := range ls.All() {
@@ -78,13 +82,13 @@ func (ls *Links) SetSecrets(secret, old []byte) {
 	ls.eachAccepted(func(a *accepted) { a.renew() })
 }
 
-// bond is what the two ends of a connection have proved to each other.
+// bond is the authentication state of a connection.
 type bond struct {
 	dials, accepts party // set by the handshake, never changed
 
 	mu     sync.Mutex
-	secret []byte // that both ends know
-	due    []byte // nonce of a proof that the peer owes; nil: none
+	secret []byte // the secret that both ends know
+	due    []byte // nonce of the proof requested from the peer; nil if none is pending
 }
 
 func (b *bond) known() []byte {
@@ -93,7 +97,7 @@ func (b *bond) known() []byte {
 	return b.secret
 }
 
-// ask returns the nonce for a proof that is due from now on.
+// ask creates and returns the nonce for a new proof, which is pending from now on.
 func (b *bond) ask() []byte {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -101,20 +105,20 @@ func (b *bond) ask() []byte {
 	return b.due
 }
 
-// owes tells whether the proof for nonce is still due.
+// owes reports whether the proof for nonce is still pending.
 func (b *bond) owes(nonce []byte) bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	return b.due != nil && hmac.Equal(b.due, nonce)
 }
 
-// Roles in the MAC of a proof on a link that is up.
+// Roles in the MAC of a proof on an established link.
 const (
 	renewsDialling  = "dials, renewed"
 	renewsAccepting = "accepts, renewed"
 )
 
-// prove returns the words that prove, for the nonce of the peer, which secrets this end knows: a MAC for each.
+// prove returns one MAC over the peer's nonce for each of secrets.
 func (b *bond) prove(role string, secrets [][]byte, nonce []byte) (macs []string) {
 	for _, secret := range secrets {
 		macs = append(macs, string(mac(secret, role, b.dials, b.accepts, nonce)))
@@ -122,7 +126,8 @@ func (b *bond) prove(role string, secrets [][]byte, nonce []byte) (macs []string
 	return macs
 }
 
-// check reports whether macs, the proof that is due, prove one of secrets, which is that of the link then.
+// check reports whether macs proves one of secrets, which then becomes the secret of the link. It
+// also returns true if no proof is pending.
 func (b *bond) check(role string, secrets, macs [][]byte) bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -138,10 +143,10 @@ func (b *bond) check(role string, secrets, macs [][]byte) bool {
 
 var errNotRenewed = fmt.Errorf("%w: the old one is not accepted any more, and the other node has not proved the new one: %s", errSecret, secretHint)
 
-// errRenewing ends a link to a node that can prove another secret only on a new one.
+// errRenewing ends the link to a node that can prove another secret only in a new handshake.
 var errRenewing = errors.New("the secret of the cluster has changed")
 
-// renew has the peer prove a secret that is accepted, if that of the link is not any more.
+// renew asks the peer for a new proof if the link's secret is no longer accepted.
 func (d *dialled) renew() {
 	ls := d.link.links
 	if ls.secrets.has(d.in.bond.known()) {
@@ -160,7 +165,7 @@ func (d *dialled) renew() {
 	})
 }
 
-// renew is dialled.renew of the other end.
+// renew is like dialled.renew, for the accepting end.
 func (a *accepted) renew() {
 	if a.links.secrets.has(a.in.bond.known()) {
 		return
@@ -183,27 +188,27 @@ func (a *accepted) end(err error) {
 	a.in.conn.Close()
 }
 
-// asksProof answers a peer that accepts the secret of the link no more.
+// asksProof sends a new proof to a peer that no longer accepts the link's secret.
 func (d *dialled) asksProof(nonce []byte) {
 	ls := d.link.links
 	ls.secrets.remember(d.link.name, nil)
 	d.tell("RENEWED", d.in.bond.prove(renewsDialling, ls.secrets.all(), nonce))
 }
 
-// asksProof is dialled.asksProof of the other end.
+// asksProof is like dialled.asksProof, for the accepting end.
 func (a *accepted) asksProof(nonce string) {
 	a.links.secrets.remember(a.peer.Name, nil)
 	a.queue.send(push, append([]string{"renewed"}, a.in.bond.prove(renewsAccepting, a.links.secrets.all(), []byte(nonce))...)...)
 }
 
-// renewed takes the peer's proof. The link ends if it proves nothing.
+// renewed checks the peer's proof, and closes the link if it is invalid.
 func (d *dialled) renewed(macs [][]byte) {
 	if !d.in.bond.check(renewsAccepting, d.link.links.secrets.all(), macs) {
 		d.close(errNotRenewed)
 	}
 }
 
-// renewed is dialled.renewed of the other end.
+// renewed is like dialled.renewed, for the accepting end.
 func (a *accepted) renewed(macs []string) {
 	if !a.in.bond.check(renewsDialling, a.links.secrets.all(), wordBytes(macs)) {
 		a.end(errNotRenewed)

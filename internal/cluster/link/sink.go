@@ -9,22 +9,25 @@ import (
 	"gopush/internal/wire/resp"
 )
 
-// sink is all links that were accepted, as the channels of this node see them: what is released is
-// posted once, and written to each link that follows its key. To flush it also writes what was begun for other nodes (Link.Start). Lock order: a bucket of channels, sink.mu, a queue.
+// sink represents all accepted links to this node's channels. Each emitted message is posted to it
+// once, and it queues the message for every link that follows the key. Flushing the sink also
+// writes the pushes that Link.Start has queued for other nodes.
+//
+// The lock order is: a bucket of channels, sink.mu, queue.mu.
 type sink struct {
-	links *Links         // set when made, never changed
+	links *Links         // set at creation, never changes
 	id    channel.SinkID // set by New
-	jobs  jobs           // groups with something to do that may wait
+	jobs  jobs           // groups with queued operations, which may block
 
 	mu     sync.Mutex
-	to     []*accepted // by number; nil: the number is free
+	to     []*accepted // links by number; nil marks a free number
 	groups groups
-	names  [2]map[string]uint32 // group of a key, of a pattern
-	frame  []byte               // of the message that is being posted
+	names  [2]map[string]uint32 // group numbers by key ([0]) and by pattern ([1])
+	frame  []byte               // encoded header of the message being posted
 
 	flushing sync.Mutex
-	dirty    []*queue    // that something was added to, and the writer not woken for
-	soiled   atomic.Bool // there are some
+	dirty    []*queue    // queues with new data whose writer has not been woken
+	soiled   atomic.Bool // dirty is not empty
 }
 
 func newSink(ls *Links) *sink {
@@ -34,13 +37,13 @@ func newSink(ls *Links) *sink {
 	return s
 }
 
-// Post writes m to all links that follow by the name of ref. It is channel.Sink's.
+// Post implements channel.Sink. It queues m for all links in the group ref.
 func (s *sink) Post(ch *channel.Channel, ref uint32, m *message.Message) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	g := s.groups.at(ref)
 	if g == nil || !g.is(ch) {
-		return // all have left since
+		return // all members have left meanwhile
 	}
 	if g.work != nil && g.work.joiner != nil {
 		g.work.hold(m, s.links.cfg.MaxQueueBytes)
@@ -58,7 +61,7 @@ func (s *sink) Post(ch *channel.Channel, ref uint32, m *message.Message) {
 	}
 }
 
-// appendMessage appends a frame but for its payload and what ends it.
+// appendMessage appends the frame of m up to, but not including, the payload.
 func appendMessage(b []byte, g *group, m *message.Message) []byte {
 	if g.pattern {
 		b = append(b, ">9\r\n$8\r\npmessage\r\n"...)
@@ -79,7 +82,8 @@ func appendMessage(b []byte, g *group, m *message.Message) []byte {
 	return appendBulkHead(b, len(m.Payload))
 }
 
-// write queues s.frame with payload for a link, and tells whether there was room. mu is locked.
+// write queues s.frame and payload for a member, and reports whether its queue had space. The
+// caller must hold s.mu.
 func (s *sink) write(g *group, to *member, payload []byte) bool {
 	a := s.to[to.link]
 	a.queue.mu.Lock()
@@ -94,7 +98,7 @@ func (s *sink) write(g *group, to *member, payload []byte) bool {
 	return true
 }
 
-// writeTo queues s.frame with payload for a link. mu is locked.
+// writeTo queues s.frame and payload for a, without checking the limit. The caller must hold s.mu.
 func (s *sink) writeTo(a *accepted, payload []byte) {
 	a.queue.mu.Lock()
 	a.queue.add(s.frame, payload)
@@ -103,26 +107,29 @@ func (s *sink) writeTo(a *accepted, payload []byte) {
 	s.soil(&a.queue)
 }
 
-// dropMember ends a follow for which there was no room. What it held in the channels is taken back later. mu is locked.
+// dropMember removes a member whose queue is full. A worker removes its subscription from the
+// channel later. The caller must hold s.mu.
 func (s *sink) dropMember(ref uint32, g *group, i int) {
 	m := g.members[i]
 	g.remove(i)
 	s.submit(ref, g, op{link: s.to[m.link], what: opRelease, number: int64(m.count), channel: g.channel})
 }
 
-// Kick closes nobody: nodes kick their own subscribers. It is channel.Sink's.
+// Kick implements channel.Sink. It closes nothing, because each node kicks its own subscribers.
 func (s *sink) Kick(_ *channel.Channel, _ uint32, _ []uint64, closed chan<- int) { closed <- 0 }
 
-// Tear closes nobody: the prev of what is fed tells the others. It is channel.Sink's.
+// Tear implements channel.Sink. It closes nothing, because other nodes detect a gap from the Prev
+// field of the messages.
 func (s *sink) Tear(*channel.Channel, uint32) {}
 
-// Crowded tells that there is always room: what a link has none for is dropped. It is channel.Sink's.
+// Crowded implements channel.Sink. It always returns false, because a link with a full queue loses
+// its follows instead of slowing down pushes.
 func (s *sink) Crowded() bool { return false }
 
-// Admit lets everybody in. It is channel.Sink's.
+// Admit implements channel.Sink. It never blocks.
 func (s *sink) Admit() {}
 
-// soil notes that something was added to q.
+// soil marks q as needing a flush.
 func (s *sink) soil(q *queue) {
 	s.flushing.Lock()
 	defer s.flushing.Unlock()
@@ -133,7 +140,7 @@ func (s *sink) soil(q *queue) {
 	}
 }
 
-// Flush has what was queued written. It is channel.Sink's.
+// Flush implements channel.Sink. It wakes the writers of all queues with new data.
 func (s *sink) Flush() {
 	if !s.soiled.Load() {
 		return
@@ -164,7 +171,8 @@ func (s *sink) add(a *accepted) {
 	s.to = append(s.to, a)
 }
 
-// remove takes back all that a link follows, some groups at a time: others are posted to meanwhile.
+// remove removes all follows of a link. It releases the lock after each slab of groups, so that
+// messages can be posted meanwhile.
 func (s *sink) remove(a *accepted) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -181,7 +189,7 @@ func (s *sink) remove(a *accepted) {
 	s.to[a.number] = nil
 }
 
-// leave takes a out of a group, if it is in it. mu is locked.
+// leave removes a from a group if it is a member. The caller must hold s.mu.
 func (s *sink) leave(ref uint32, g *group, a *accepted) {
 	if i := g.find(a.number); i >= 0 {
 		n := g.members[i].count
@@ -190,7 +198,7 @@ func (s *sink) leave(ref uint32, g *group, a *accepted) {
 	}
 }
 
-// drop ends all follows of key, and has who followed told.
+// drop ends all follows of key and notifies the following nodes.
 func (s *sink) drop(key string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

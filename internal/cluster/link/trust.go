@@ -9,9 +9,10 @@ import (
 	"gopush/internal/wire/resp"
 )
 
-// Trusted returns nil, or how this node and the others do not believe each other, since secrets differ or certificates are not known: when
-// it has no link, and never had one, or it is so with more than one of them. A node that was linked does not take it from a
-// single one that came with another secret, and none takes it from nodes that own no keys: it is they that are outside.
+// Trusted returns an error if this node has no working link because secrets differ or certificates
+// are not trusted. A node that has had a link ignores a single such peer, which has probably just
+// started with a wrong secret. Refusals by nodes that own no keys are always ignored, because those
+// nodes are the ones outside the cluster.
 func (ls *Links) Trusted() error {
 	var differs error
 	refusing := 0
@@ -34,25 +35,27 @@ func (ls *Links) Trusted() error {
 	return differs
 }
 
-// Expired reports whether the link is down because a certificate is used after its last day, or before its first. That is so on all nodes at once, as a
-// rule, and says nothing about whether they belong together.
+// Expired reports whether the link is down because a certificate has expired or is not yet valid.
+// That usually affects all nodes at once, and says nothing about whether they belong to the same
+// cluster.
 func (l *Link) Expired() bool { return HasExpired(l.Err()) }
 
-// HasExpired reports whether err is that a certificate is used after its last day, or before its first.
+// HasExpired reports whether err means that a certificate has expired or is not yet valid.
 func HasExpired(err error) bool {
 	invalid, ok := errors.AsType[x509.CertificateInvalidError](err)
 	return ok && invalid.Reason == x509.Expired
 }
 
-// Namesake asks the node at addr, which has this node's name, whether it is this process, and returns false if it is another one. An
-// error: nobody answers there who proves to be a node of this name.
+// Namesake reports whether the node at addr, which should have this node's name, is this very
+// process. It returns an error if no node with this name completes a handshake there.
 func (ls *Links) Namesake(ctx context.Context, addr string) (itself bool, err error) {
 	self := ls.cfg.Self()
 	h, err := ls.visit(ctx, addr, self.Name)
 	return h.Instance == self.Instance, err
 }
 
-// visit asks the node at addr, which is to have a name, what it says of itself. No link is left behind.
+// visit returns the Hello of the node at addr, which must have the given name. It closes the
+// connection after the handshake.
 func (ls *Links) visit(ctx context.Context, addr, name string) (h hello, err error) {
 	for _, secret := range ls.secrets.toTry(name) {
 		if h, err = ls.visitWith(ctx, addr, name, secret); !errors.Is(err, errSecret) {
@@ -72,7 +75,7 @@ func (ls *Links) visitWith(ctx context.Context, addr, name string, secret []byte
 	return ls.greet(ctx, &in, name, secret)
 }
 
-// itself tells whether a link is one from this process to itself: it looks who answers under its name.
+// itself reports whether peer is this very process, which has dialled itself in Namesake.
 func (ls *Links) itself(peer Hello) bool {
 	self := ls.cfg.Self()
 	return peer.Name == self.Name && peer.Instance == self.Instance
