@@ -2,9 +2,11 @@ package fair
 
 import "container/heap"
 
-// Crowd has those that wait for their peers and hold something meanwhile of which there is not enough for any number. When it runs short the
-// address that has most gives up its oldest: a peer that does its part is soon out of the crowd. The zero value is an empty one. It is not safe for
-// concurrent use.
+// Crowd tracks items, such as connections, that hold a limited resource while they wait for their
+// peers. When the resource runs out, GiveUp evicts the oldest item of the address that has the
+// most. This rarely affects a well-behaved peer, whose item leaves the crowd quickly.
+//
+// The zero value is an empty Crowd. It is not safe for concurrent use.
 type Crowd[T any] struct {
 	members map[Address]*member[T]
 	order   byCount[T]
@@ -12,12 +14,12 @@ type Crowd[T any] struct {
 	size    int
 }
 
-// Place is where an item stands in a crowd.
+// Place is the entry of an item in a Crowd.
 type Place[T any] struct {
 	Item       T
-	of         *member[T] // nil: it has left
-	prev, next *Place[T]  // of the same address, older and newer
-	number     uint64     // how many had entered before
+	of         *member[T] // nil after the item was removed
+	prev, next *Place[T]  // older and newer item of the same address
+	number     uint64     // sequence number in the order of Add
 }
 
 // member is an address that has items in a crowd.
@@ -25,13 +27,13 @@ type member[T any] struct {
 	from           Address
 	count          int
 	oldest, newest *Place[T]
-	index          int // in the crowd's order
+	index          int // index in Crowd.order
 }
 
-// Len returns how many are in the crowd.
+// Len returns the number of items.
 func (c *Crowd[T]) Len() int { return c.size }
 
-// Add puts an item of an address into the crowd.
+// Add adds an item of an address, and returns its entry for Remove.
 func (c *Crowd[T]) Add(from Address, item T) *Place[T] {
 	if c.members == nil {
 		c.members = make(map[Address]*member[T])
@@ -82,7 +84,8 @@ func (c *Crowd[T]) Remove(p *Place[T]) bool {
 	return true
 }
 
-// GiveUp takes out the oldest item of the address that has most; false: the crowd is empty. Where several have as many it is the oldest of all theirs.
+// GiveUp removes and returns the oldest item of the address that has the most items. In a tie, it
+// takes the oldest item of those addresses. It returns false if the crowd is empty.
 func (c *Crowd[T]) GiveUp() (item T, ok bool) {
 	if c.size == 0 {
 		return item, false
@@ -92,7 +95,7 @@ func (c *Crowd[T]) GiveUp() (item T, ok bool) {
 	return p.Item, true
 }
 
-// From returns the address of an item that is in a crowd.
+// From returns the address of the item, or false if the item was removed.
 func (p *Place[T]) From() (from Address, ok bool) {
 	if p.of == nil {
 		return from, false
@@ -100,7 +103,7 @@ func (p *Place[T]) From() (from Address, ok bool) {
 	return p.of.from, true
 }
 
-// byCount is a heap of addresses: that with most items comes first.
+// byCount is a heap of addresses, with the one that has the most items first.
 type byCount[T any] []*member[T]
 
 func (b byCount[T]) Len() int { return len(b) }

@@ -1,10 +1,13 @@
-// Package fair shares what has a bound among the addresses that use it, so that none of them can take it from the others.
+// Package fair shares limited resources among client addresses, so that no address can starve the
+// others.
 //
-//	Queue  work that waits: the addresses take turns
-//	Room   bytes or slots for work that has to wait: the last part is for addresses that have little
-//	Crowd  connections that wait for their peers: when there are too many, the address that has most gives one up
+//   - Queue holds waiting work. The addresses take turns.
+//   - Room is a budget of bytes or slots, with a reserve for addresses that use little.
+//   - Crowd holds connections that wait for their peers. When there are too many, the address with
+//     the most loses one.
 //
-// Many clients may share an address, so an address alone may use all there is.
+// Many clients may share an address, so a single address may use a whole resource if no other needs
+// it.
 package fair
 
 import (
@@ -12,11 +15,11 @@ import (
 	"net/netip"
 )
 
-// Address is what clients are told apart by: an IPv4 address, or the first half of an IPv6 one, since the owner of one of those has
-// all others of the same half. The zero value stands for all whose address is not known.
+// Address identifies a client by its IPv4 address or by the first 64 bits of its IPv6 address,
+// since one owner usually has a whole /64 network. The zero value stands for all unknown addresses.
 type Address [8]byte
 
-// String returns an IPv4 address, or all IPv6 addresses that a stands for, as 2001:db8::/64.
+// String returns the IPv4 address, or the IPv6 network in the form 2001:db8::/64.
 func (a Address) String() string {
 	if [4]byte(a[:4]) == [4]byte{} {
 		return netip.AddrFrom4([4]byte(a[4:])).String()
@@ -32,7 +35,7 @@ func AddressOf(a netip.Addr) (k Address) {
 	case !a.IsValid():
 	case a.Is4() || a.Is4In6():
 		v4 := a.Unmap().As4()
-		copy(k[4:], v4[:]) // no IPv6 address that is in use begins with four zeros
+		copy(k[4:], v4[:]) // no IPv6 address in use begins with four zero bytes
 	default:
 		v6 := a.As16()
 		copy(k[:], v6[:8])
@@ -40,7 +43,8 @@ func AddressOf(a netip.Addr) (k Address) {
 	return k
 }
 
-// AddressOfPeer returns the address of a peer that is written IP:PORT, as by net.Addr and in http.Request.RemoteAddr.
+// AddressOfPeer returns the Address for a string of the form IP:PORT, as in net.Addr and
+// http.Request.RemoteAddr.
 func AddressOfPeer(peer string) Address {
 	if a, err := netip.ParseAddrPort(peer); err == nil {
 		return AddressOf(a.Addr())

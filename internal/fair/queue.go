@@ -2,21 +2,21 @@ package fair
 
 import "slices"
 
-// Queue has items that wait. The addresses that they come from take turns; of one address the oldest item comes first. The zero value is an
-// empty queue. It is not safe for concurrent use.
+// Queue is a round-robin queue. The addresses take turns, and the items of one address come out
+// oldest first. The zero value is an empty Queue. It is not safe for concurrent use.
 type Queue[T any] struct {
 	waiting map[Address][]T
-	turns   []Address // that have items, the next one first
+	turns   []Address // addresses that have items, in the order of their turns
 	size    int
 }
 
-// Len returns how many items wait.
+// Len returns the number of items.
 func (q *Queue[T]) Len() int { return q.size }
 
-// Has reports whether items of an address wait.
+// Has reports whether the queue contains items of an address.
 func (q *Queue[T]) Has(from Address) bool { return len(q.waiting[from]) > 0 }
 
-// Add puts an item of an address behind its others.
+// Add appends an item to the items of an address.
 func (q *Queue[T]) Add(from Address, item T) {
 	if q.waiting == nil {
 		q.waiting = make(map[Address][]T)
@@ -29,7 +29,7 @@ func (q *Queue[T]) Add(from Address, item T) {
 	q.size++
 }
 
-// First returns the next item, which stays; false: there is none.
+// First returns the next item without removing it, or false if the queue is empty.
 func (q *Queue[T]) First() (item T, ok bool) {
 	if q.size == 0 {
 		return item, false
@@ -37,12 +37,13 @@ func (q *Queue[T]) First() (item T, ok bool) {
 	return q.waiting[q.turns[0]][0], true
 }
 
-// Next takes out the next item; false: there is none.
+// Next removes and returns the next item, or false if the queue is empty.
 func (q *Queue[T]) Next() (item T, ok bool) {
 	return q.NextThat(func(Address, T) bool { return true })
 }
 
-// NextThat takes out the oldest item of the next address for which that is true; false: there is none.
+// NextThat calls is with the oldest item of each address in turn, and removes and returns the first
+// item that it accepts. It returns false if there is none.
 func (q *Queue[T]) NextThat(is func(from Address, item T) bool) (item T, ok bool) {
 	for i, from := range q.turns {
 		items := q.waiting[from]
@@ -56,7 +57,7 @@ func (q *Queue[T]) NextThat(is func(from Address, item T) bool) (item T, ok bool
 	return item, false
 }
 
-// NextOf takes out the oldest item of an address; false: there is none.
+// NextOf removes and returns the oldest item of an address, or false if it has none.
 func (q *Queue[T]) NextOf(from Address) (item T, ok bool) {
 	if !q.Has(from) {
 		return item, false
@@ -64,7 +65,7 @@ func (q *Queue[T]) NextOf(from Address) (item T, ok bool) {
 	return q.NextThat(func(a Address, _ T) bool { return a == from })
 }
 
-// Keep forgets the items for which that is false.
+// Keep removes all items for which the function returns false.
 func (q *Queue[T]) Keep(is func(item T) bool) {
 	q.size = 0
 	q.turns = slices.DeleteFunc(q.turns, func(from Address) bool {
@@ -80,10 +81,11 @@ func (q *Queue[T]) Keep(is func(item T) bool) {
 	}
 }
 
-// takeTurn forgets the first of items, those of from, which has turn i. from has its next turn after all others.
+// takeTurn removes the first of items, which belong to the address from at index i of q.turns. It
+// then moves that address to the end of the turns.
 func (q *Queue[T]) takeTurn(i int, from Address, items []T) {
 	var none T
-	items[0] = none // may be long in the array
+	items[0] = none // the backing array may live long, so drop the reference
 	copy(q.turns[1:i+1], q.turns[:i])
 	q.turns = q.turns[1:]
 	if q.size--; q.size == 0 {

@@ -5,34 +5,36 @@ import (
 	"sync"
 )
 
-// Room is a number of bytes, or of slots, for work that waits until there are some. An address alone may have all of it. Beside it there is a quarter
-// more, for addresses that have less than such a quarter: so one address that takes all, and keeps it, does not keep the others waiting.
+// Room is a budget of bytes or slots for which callers wait. A single address may use the whole
+// budget. An additional quarter is reserved for addresses that use less than a quarter, so an
+// address that takes and keeps everything does not block the others.
 type Room struct {
 	most int64 // set by NewRoom, never changed
 
 	mu    sync.Mutex
-	taken int64 // guarded by mu, as all below
+	taken int64 // this and the following fields are guarded by mu
 	of    map[Address]int64
 	line  Queue[*request]
 }
 
-// request is work that waits for room.
+// request is a waiting call of Take.
 type request struct {
 	size    int64
-	granted chan struct{} // closed when it has its room
-	gone    bool          // it does not wait any more
+	granted chan struct{} // closed when the request is granted
+	gone    bool          // the caller has stopped waiting
 }
 
-// spare is the part of the room that is there beside it, one in so many.
+// spare sets the size of the reserve, which is 1/spare of the budget.
 const spare = 4
 
-// NewRoom returns a room of so many.
+// NewRoom returns a Room with a budget of most.
 func NewRoom(most int64) *Room { return &Room{most: most, of: make(map[Address]int64)} }
 
-// Most returns how much an address may have.
+// Most returns the budget, which is the most that one address may hold.
 func (r *Room) Most() int64 { return r.most }
 
-// Take waits until there is room of a size, most at most, for an address, or returns the error of ctx. The caller gives it back by Give.
+// Take waits until it can take size from the budget for an address, or returns the error of ctx.
+// size must not exceed Most. The caller must return it with Give.
 func (r *Room) Take(ctx context.Context, from Address, size int64) error {
 	r.mu.Lock()
 	if !r.line.Has(from) && r.fits(from, size) {
@@ -55,12 +57,12 @@ func (r *Room) Take(ctx context.Context, from Address, size int64) error {
 		return nil
 	default:
 		w.gone = true
-		r.grant() // those behind it may fit
+		r.grant() // requests queued after this one may fit now
 		return ctx.Err()
 	}
 }
 
-// Give gives back what Take has taken.
+// Give returns size, which Take has granted to the address, to the budget.
 func (r *Room) Give(from Address, size int64) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -71,14 +73,14 @@ func (r *Room) Give(from Address, size int64) {
 	r.grant()
 }
 
-// fits reports whether an address may take so much now. mu is held.
+// fits reports whether an address may take size now. The caller must hold r.mu.
 func (r *Room) fits(from Address, size int64) bool {
 	has, extra := r.of[from], r.most/spare
 	switch {
 	case r.taken+size <= r.most:
 		return true
 	case has == 0:
-		return r.taken < r.most+extra // even if it is larger than what is left
+		return r.taken < r.most+extra // even if size exceeds the remaining reserve
 	}
 	return has+size <= extra && r.taken+size <= r.most+extra
 }
@@ -88,7 +90,7 @@ func (r *Room) take(from Address, size int64) {
 	r.of[from] += size
 }
 
-// grant gives room to those that wait, as far as there is some. mu is held.
+// grant grants all waiting requests that fit. The caller must hold r.mu.
 func (r *Room) grant() {
 	for {
 		var of Address

@@ -9,8 +9,10 @@ type RangeQuery struct {
 	Key      string
 	From, To int64
 	Reverse  bool // newest first
-	Limit    int  // the most messages; above 0
-	MaxBytes int  // the most bytes, including BatchOverhead; not even the first message exceeds it
+	Limit    int  // maximum number of messages; must be positive
+	// MaxBytes limits the total size, including BatchOverhead. It also applies to the first
+	// message.
+	MaxBytes int
 }
 
 // Excerpt is the result of a RangeQuery.

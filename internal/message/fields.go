@@ -5,11 +5,12 @@ import (
 	"strconv"
 )
 
-// ErrFields is what a payload that is no list of fields fails with.
+// ErrFields is returned for a payload that is not a valid list of fields.
 var ErrFields = errors.New("payload is no list of fields and values")
 
-// AppendFields appends fields, which are names and values in turn, as a payload of form Fields: an array of bulk strings
-// in RESP, "*2\r\n$1\r\na\r\n$1\r\n1\r\n", so that a Redis client gets it as it is stored.
+// AppendFields appends fields, which are alternating names and values, as a payload of form Fields.
+// The payload is a RESP array of bulk strings, such as "*2\r\n$1\r\na\r\n$1\r\n1\r\n", so that it
+// can be sent to Redis clients unchanged.
 func AppendFields(dst []byte, fields [][]byte) []byte {
 	dst = appendLength(dst, '*', len(fields))
 	for _, f := range fields {
@@ -26,8 +27,9 @@ func appendLength(dst []byte, kind byte, n int) []byte {
 	return append(dst, "\r\n"...)
 }
 
-// EachField calls yield for each field of a payload of form Fields, in order. name and value alias payload. The error is
-// ErrFields; fields before the place where the payload is bad were yielded.
+// EachField calls yield for each field of a payload of form Fields, in order. name and value alias
+// payload. If the payload is malformed, EachField yields the fields before the error and returns
+// ErrFields.
 func EachField(payload []byte, yield func(name, value []byte)) error {
 	count, rest, ok := takeLength(payload, '*')
 	if !ok || count%2 != 0 {
@@ -49,7 +51,7 @@ func EachField(payload []byte, yield func(name, value []byte)) error {
 	return nil
 }
 
-// takeBulk takes "$LEN\r\nDATA\r\n" from the start of b.
+// takeBulk parses "$LEN\r\nDATA\r\n" at the start of b.
 func takeBulk(b []byte) (data, rest []byte, ok bool) {
 	n, b, ok := takeLength(b, '$')
 	if !ok || len(b)-n < 2 || b[n] != '\r' || b[n+1] != '\n' {
@@ -58,7 +60,8 @@ func takeBulk(b []byte) (data, rest []byte, ok bool) {
 	return b[:n:n], b[n+2:], true
 }
 
-// takeLength takes a kind and a decimal of at most nine digits, as appendLength writes it, from the start of b.
+// takeLength parses the output of appendLength at the start of b: the byte kind and a decimal
+// number of at most nine digits.
 func takeLength(b []byte, kind byte) (n int, rest []byte, ok bool) {
 	if len(b) == 0 || b[0] != kind {
 		return 0, nil, false

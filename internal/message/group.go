@@ -5,27 +5,28 @@ import (
 	"time"
 )
 
-// LastMid stands for the mid of the key's last stored message where a position is asked for.
+// LastMid can be passed as a position, and means the ID of the key's last stored message.
 const LastMid = -1
 
 // Errors of commands about consumer groups.
 var (
-	// ErrNoKey: the key has no stream: nothing was ever stored for it, or it was deleted.
+	// ErrNoKey means that the key has no stream: nothing was ever stored for it, or it was deleted.
 	ErrNoKey = errors.New("no such key")
-	// ErrNoGroup: the key has no such group, or there is no such key.
+	// ErrNoGroup means that the key or the group does not exist.
 	ErrNoGroup = errors.New("no such group")
-	// ErrGroupExists: the key has a group of this name.
+	// ErrGroupExists means that the key already has a group with this name.
 	ErrGroupExists = errors.New("group exists")
-	// ErrTooManyGroups: the key has max_devices_per_key groups, or the group as many consumers.
+	// ErrTooManyGroups means that the key already has max_devices_per_key groups, or that the group
+	// has that many consumers.
 	ErrTooManyGroups = errors.New("max_devices_per_key reached: remove groups or consumers that nobody needs, or raise the setting")
 )
 
 // Group is a consumer group, as in Redis.
 type Group struct {
 	Name      string
-	Last      int64 // mid that was delivered last; 0: none
-	Read      int64 // messages that were delivered, as Redis counts "entries-read"; -1: not known
-	Lag       int64 // stored messages after Last, living ones; -1: not known
+	Last      int64 // ID of the last delivered message; 0 if none
+	Read      int64 // delivered messages, as Redis counts "entries-read"; -1 if unknown
+	Lag       int64 // unexpired stored messages after Last; -1 if unknown
 	Consumers int
 	Pending   int // delivered and not acknowledged
 }
@@ -34,54 +35,57 @@ type Group struct {
 type Consumer struct {
 	Name    string
 	Pending int
-	Seen    time.Time // when it last asked for something
+	Seen    time.Time // time of its last request
 }
 
 // Pending is a message of a group that was delivered and not acknowledged.
 type Pending struct {
 	Mid       int64
 	Consumer  string
-	Delivered time.Time // when it was last
-	Count     int64     // how often
+	Delivered time.Time // time of the last delivery
+	Count     int64     // number of deliveries
 }
 
-// PendingSummary is what is pending in a group, in all.
+// PendingSummary summarizes the pending messages of a group.
 type PendingSummary struct {
 	Count       int
-	First, Last int64      // mids; 0: nothing is pending
-	Consumers   []Consumer // those who have something pending, by name; Seen is not set
+	First, Last int64      // lowest and highest pending ID; 0 if nothing is pending
+	Consumers   []Consumer // consumers with pending messages, sorted by name; Seen is not set
 }
 
 // Delivery is a message that a group gives to a consumer.
 type Delivery struct {
-	Message      // with Gone: the mid alone
-	Gone    bool // it is pending, but no longer stored
+	Message      // only Mid is set if Gone is true
+	Gone    bool // the message is pending, but no longer stored
 }
 
-// GroupRead asks for what no consumer of a group was given yet.
+// GroupRead requests messages that were not yet delivered to any consumer of a group.
 type GroupRead struct {
 	Key, Group, Consumer string
-	Count                int  // at most so many; 0: no limit
-	MaxBytes             int  // at most so many bytes of payload, but one message; 0: no limit
-	NoAck                bool // what is delivered is not pending
+	Count                int  // maximum number of messages; 0 means no limit
+	MaxBytes             int  // payload limit, which the first message may exceed; 0 means no limit
+	NoAck                bool // do not mark the delivered messages as pending
 }
 
-// PendingFilter chooses pending messages.
+// PendingFilter selects pending messages.
 type PendingFilter struct {
-	From, To int64         // mids, both included
-	Count    int           // at most so many
-	Consumer string        // "": of all
-	MinIdle  time.Duration // delivered at least so long ago
+	From, To int64         // inclusive range of message IDs
+	Count    int           // maximum number of messages
+	Consumer string        // "" selects all consumers
+	MinIdle  time.Duration // minimum time since the last delivery
 }
 
-// Claim gives pending messages to another consumer.
+// Claim is a request to transfer pending messages to another consumer.
 type Claim struct {
 	Key, Group, Consumer string
-	MinIdle              time.Duration // delivered at least so long ago
-	Delivered            time.Time     // becomes the time of delivery; zero: now
-	Count                int64         // becomes the count of deliveries; -1: one more than before, or as before with JustID
-	JustID               bool          // messages are not read, and the count of deliveries stays
-	Force                bool          // mids that are stored and not pending become so
-	Last                 int64         // the group's last delivered mid becomes at least this; 0: stays
-	MaxBytes             int           // at most so many bytes of payload, but one message; what does not fit is not claimed; 0: no limit
+	MinIdle              time.Duration // minimum time since the last delivery
+	Delivered            time.Time     // the new delivery time; zero means now
+	// Count is the new delivery count. -1 increments the count, or leaves it unchanged with JustID.
+	Count  int64
+	JustID bool  // do not read the messages or increment the delivery count
+	Force  bool  // also claim stored messages that are not pending
+	Last   int64 // raises the group's last delivered ID to at least this value
+	// MaxBytes limits the payload, but the first message may exceed it. Messages that do not fit
+	// are not claimed. 0 means no limit.
+	MaxBytes int
 }

@@ -7,15 +7,18 @@ import (
 	"unicode/utf8"
 )
 
-// AppendJSON appends m as subscribers over TCP and WebSocket get it, without spaces and in this order:
+// AppendJSON appends m in the form that subscribers over TCP and WebSocket receive, without spaces
+// and in this order:
 //
 //	{"msg":PAYLOAD,"mid":MID,"gid":GID}
-//	{"msg":PAYLOAD,"mid":MID,"gid":GID,"prev":PREV}    with prev
+//	{"msg":PAYLOAD,"mid":MID,"gid":GID,"prev":PREV}    if prev is set
 //
-// PAYLOAD depends on the payload, its form and old alone: the payload compacted if it is exactly
-// one JSON value, else, and always with old, a JSON string of its text. Fields are the object
-// that AppendPayload makes of them, with old a JSON string of that. What is appended is valid
-// JSON in valid UTF-8 whatever the payload is: each byte that is not UTF-8 becomes U+FFFD.
+// PAYLOAD depends only on the payload, its form and old. A payload that is exactly one JSON value
+// is compacted, and any other payload becomes a JSON string. A payload of form Fields becomes the
+// object described at AppendPayload. If old is set, PAYLOAD is always a JSON string that contains
+// the payload or that object.
+//
+// The output is always valid JSON in valid UTF-8. Each byte that is not UTF-8 becomes U+FFFD.
 func (m *Message) AppendJSON(dst []byte, old, prev bool) []byte {
 	dst = append(dst, `{"msg":`...)
 	dst = m.appendPayload(dst, old)
@@ -30,9 +33,9 @@ func (m *Message) AppendJSON(dst []byte, old, prev bool) []byte {
 	return append(dst, '}')
 }
 
-// AppendPayload appends the payload as a client gets it that knows neither fields nor what is
-// around messages in JSON: as it was pushed; fields as an object whose names and values are
-// JSON strings, in order, repeated ones too: {"a":"1","b":"2"}.
+// AppendPayload appends the bare payload, without a JSON envelope. An opaque payload is appended
+// unchanged. Fields become a JSON object of strings, in their order and including repeated names:
+// {"a":"1","b":"2"}.
 func (m *Message) AppendPayload(dst []byte) []byte {
 	if m.Form == Fields {
 		if out, err := appendObject(dst, m.Payload); err == nil {
@@ -42,11 +45,12 @@ func (m *Message) AppendPayload(dst []byte) []byte {
 	return append(dst, m.Payload...)
 }
 
-// AppendMsg appends the PAYLOAD of AppendJSON without old: one JSON value, whatever the payload is.
+// AppendMsg appends the payload as a single JSON value, like PAYLOAD in AppendJSON when old is
+// false.
 func (m *Message) AppendMsg(dst []byte) []byte { return m.appendPayload(dst, false) }
 
-// appendPayload is the one place that knows how a Form looks within JSON. Fields that cannot be
-// read are opaque.
+// appendPayload appends the PAYLOAD of AppendJSON. It is the only function that knows how each Form
+// is represented there. Malformed fields are treated as an opaque payload.
 func (m *Message) appendPayload(dst []byte, old bool) []byte {
 	if m.Form == Fields {
 		start := len(dst)
@@ -60,7 +64,7 @@ func (m *Message) appendPayload(dst []byte, old bool) []byte {
 	return appendValue(dst, m.Payload, m.Text)
 }
 
-// asString puts a JSON string of dst[start:] into its place, with old.
+// asString replaces dst[start:] with a JSON string of those bytes if old is set.
 func asString(dst []byte, start int, old bool) []byte {
 	if !old {
 		return dst
@@ -86,9 +90,10 @@ func appendObject(dst, payload []byte) ([]byte, error) {
 	return append(dst, '}'), err
 }
 
-// appendValue appends payload compacted: white space between tokens goes, numbers, escapes
-// and repeated members stay as they are. What encoding/json does not take as one value,
-// because it is none or is nested deeper than 10,000 levels, is appended as a string. checked: it is UTF-8.
+// appendValue appends payload as compact JSON. It removes white space between tokens, and leaves
+// numbers, escapes and repeated members unchanged. If the payload is not a single JSON value, or is
+// nested deeper than 10,000 levels, it is appended as a string. checked means that payload is known
+// to be UTF-8.
 func appendValue(dst, payload []byte, checked bool) []byte {
 	if !mayBeJSON(payload) {
 		return appendString(dst, payload, checked)
@@ -104,8 +109,8 @@ func appendValue(dst, payload []byte, checked bool) []byte {
 	return out
 }
 
-// mayBeJSON tells from the first byte that counts, so that plain text is not compacted only
-// to be thrown away.
+// mayBeJSON reports whether the first byte after white space can begin a JSON value. This avoids
+// trying to compact plain text.
 func mayBeJSON(payload []byte) bool {
 	for _, c := range payload {
 		switch c {
@@ -132,8 +137,9 @@ func appendUTF8(dst, text []byte) []byte {
 // AppendKey appends a key as a JSON string.
 func AppendKey(dst []byte, key string) []byte { return appendString(dst, []byte(key), true) }
 
-// appendString appends text as a JSON string. It escapes what RFC 8259 section 7 demands and
-// nothing else: encoding/json would escape more, and has no way to append. checked: text is UTF-8.
+// appendString appends text as a JSON string. It escapes only what RFC 8259 section 7 requires,
+// whereas encoding/json escapes more and cannot append. checked means that text is known to be
+// UTF-8.
 func appendString(dst, text []byte, checked bool) []byte {
 	dst = append(dst, '"')
 	start := 0
@@ -156,13 +162,12 @@ func appendString(dst, text []byte, checked bool) []byte {
 	return append(dst, '"')
 }
 
-// plain reports whether c stands for itself in a JSON string.
+// plain reports whether c is an ASCII character that needs no escape in a JSON string.
 func plain(c byte) bool {
 	return ' ' <= c && c < utf8.RuneSelf && c != '"' && c != '\\'
 }
 
-// appendEscaped appends a character that may not stand for itself; U+FFFD stands for what is
-// no character.
+// appendEscaped appends the escape sequence for r. For utf8.RuneError, it appends U+FFFD itself.
 func appendEscaped(dst []byte, r rune) []byte {
 	switch r {
 	case '"', '\\':

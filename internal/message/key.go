@@ -7,14 +7,14 @@ import (
 	"unicode/utf8"
 )
 
-// MaxKeyBytes is the length of the longest key that any setting may allow.
+// MaxKeyBytes is the upper limit for the setting max_key_bytes.
 const MaxKeyBytes = 255
 
-// ErrKey is what a bad key fails with.
+// ErrKey is returned for an invalid key.
 var ErrKey = errors.New("bad key")
 
-// CheckKey returns nil for a key of 1 to maxBytes bytes of UTF-8 without control
-// characters, else an ErrKey that says what is wrong with it.
+// CheckKey returns nil if key consists of 1 to maxBytes bytes of UTF-8 without control characters.
+// Otherwise it returns an error that wraps ErrKey and describes the problem.
 func CheckKey(key string, maxBytes int) error {
 	switch {
 	case key == "":

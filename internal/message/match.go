@@ -1,15 +1,20 @@
 package message
 
-// Match reports whether pattern stands for key by the rules of Redis, byte by byte: * is any bytes, ? one, [abc] one of
-// these, [^abc] none of them, [a-z] one of a range, \x is x itself, also within brackets. Brackets that do not end do so
-// with the pattern.
+// Match reports whether key matches pattern by the glob rules of Redis, which work on bytes:
 //
-// It costs len(pattern) times len(key) at most, and nearly always their sum: only the last star is tried again.
+//   - * matches any sequence of bytes, and ? matches one byte.
+//   - [abc] matches one of the listed bytes, [^abc] any other byte, and [a-z] a byte in the range.
+//   - \x matches x itself, also within brackets.
+//
+// An unclosed bracket extends to the end of the pattern.
+//
+// Match backtracks only to the last star. It takes at most len(pattern) * len(key) steps, and
+// usually about their sum.
 func Match(pattern, key string) bool {
 	if key == "" {
-		return pattern == "" // as in Redis, where a star does not stand for nothing alone
+		return pattern == "" // as in Redis, a star does not match the empty key
 	}
-	p, retry := 0, -1 // retry: behind the last star
+	p, retry := 0, -1 // retry is the position after the last star
 	for k, from := 0, 0; k < len(key); {
 		if p < len(pattern) && pattern[p] == '*' {
 			p++
@@ -35,7 +40,8 @@ func Match(pattern, key string) bool {
 	return p == len(pattern)
 }
 
-// matchByte reports whether what pattern begins with, no star, stands for c, and how long that is.
+// matchByte reports whether the first element of pattern matches c, and returns the element's
+// length. The element must not be a star.
 func matchByte(pattern string, c byte) (size int, ok bool) {
 	switch {
 	case pattern == "":
@@ -50,7 +56,7 @@ func matchByte(pattern string, c byte) (size int, ok bool) {
 	return 1, pattern[0] == c
 }
 
-// matchClass is matchByte of a pattern that begins with a bracket.
+// matchClass is like matchByte, for a pattern that begins with a bracket.
 func matchClass(pattern string, c byte) (size int, ok bool) {
 	at := 1
 	not := len(pattern) > 1 && pattern[1] == '^'

@@ -1,8 +1,8 @@
-// Package message has the vocabulary that every other package shares: messages, their
-// ids, the keys that they are pushed to, and the request and the answer of a push.
+// Package message defines the types that all other packages share: messages, their IDs, keys,
+// pushes and receipts.
 //
-// It promises that ids of a key only ever grow, and that a key that passed CheckKey can
-// stand in a log line, a URL and a stored record. It knows no wire, no store and no clock.
+// The IDs of a key only ever increase. A key that passes CheckKey can be used in a log line, a URL
+// and a stored record. The package does not depend on any protocol, store or clock.
 package message
 
 import (
@@ -10,7 +10,7 @@ import (
 	"time"
 )
 
-// Form says how a payload is to be read.
+// Form is the format of a payload.
 type Form uint8
 
 const (
@@ -18,7 +18,7 @@ const (
 	Fields Form = 1 // a list of fields and values, kept as its RESP array
 )
 
-// Gid of a message, for clients of gopush-cluster.
+// Values of Message.GID, for clients of gopush-cluster.
 const (
 	Private = 0
 	Public  = 1
@@ -27,13 +27,13 @@ const (
 // Message is one message of one key. It is made once, when it is emitted or read from a
 // store, and then shared by everything that sends it. Do not change it or its payload.
 type Message struct {
-	Key     string    // it was pushed to
-	Mid     int64     // strictly increasing within a key, see NextMid
-	Prev    int64     // mid of the last stored message of the key before this one; 0: none
+	Key     string    // the key that it was pushed to
+	Mid     int64     // message ID; strictly increasing within a key, see NextMid
+	Prev    int64     // ID of the key's previous stored message; 0 if none
 	GID     int       // Private or Public
-	Expires time.Time // when the store forgets it; zero: never stored
+	Expires time.Time // when the stored message expires; zero if it is unstored
 	Form    Form
-	Text    bool   // Payload was checked to be UTF-8; false: nobody knows
+	Text    bool   // Payload is known to be UTF-8; false means unchecked
 	Payload []byte // shared, never changed
 }
 
@@ -43,85 +43,96 @@ func (m *Message) Stored() bool { return !m.Expires.IsZero() }
 // Never is the Expires of a stored message that is kept until it is trimmed.
 var Never = time.Unix(1<<40, 0)
 
-// Push asks to push Payload to Key.
+// Push is a request to send Payload to the subscribers of Key.
 type Push struct {
 	Key     string
-	Payload []byte // the receiver's from now on; never changed
+	Payload []byte // owned by the callee; must never be modified
 	Form    Form
-	Text    bool // Payload was checked to be UTF-8; false: nobody knows
+	Text    bool // Payload is known to be UTF-8; false means unchecked
 	GID     int
-	Expire  time.Duration // how long it is stored for clients that are offline; 0: not stored
-	IdemKey []byte        // a repeated push to Key with the same one is answered with the first mid; empty: none
-	Mids    Span          // what the mid is to be chosen from; zero: the next one
-	Trim    Trim          // what is removed in the commit that stores it; zero: nothing
+	Expire  time.Duration // how long to store it for offline clients; 0 means unstored
+	// IdemKey is the optional idempotency key. A repeated push with the same Key and IdemKey gets
+	// the ID of the first push.
+	IdemKey []byte
+	Mids    Span // range for the message ID; zero means the next ID
+	Trim    Trim // messages to remove in the same commit; zero means none
 }
 
-// MaxIdemKeyBytes is how long an idempotency key may be.
+// MaxIdemKeyBytes is the maximum length of an idempotency key.
 const MaxIdemKeyBytes = 255
 
-// Span is the mids from First to Last, both included. The zero value is all of them.
+// Span is the inclusive range of message IDs from First to Last. The zero value means all IDs.
 type Span struct{ First, Last int64 }
 
-// Trim says which of a key's stored messages, oldest first, are not to be kept.
+// Trim selects the oldest stored messages of a key for removal.
 type Trim struct {
-	Keep   int   // all but so many, when positive; -1: all, the new one too
-	MinMid int64 // those below
+	Keep   int   // if positive, keep this many; -1 removes all, even the new message
+	MinMid int64 // remove the messages with a lower ID
 }
 
-// Receipt answers a Push.
+// Receipt is the result of a Push.
 type Receipt struct {
-	Mid         int64 // of the message; meaningless with Err
-	Stored      bool  // durable: it survives kill -9
-	Duplicate   bool  // a push with the same idempotency key was stored before: Mid is its, nothing was done now
-	Subscribers int   // connections that it was posted to
+	Mid    int64 // the message ID; meaningless if Err is set
+	Stored bool  // durable: it survives kill -9
+	// Duplicate means that a push with the same idempotency key was stored before. Mid is the ID of
+	// that push, and this push had no effect.
+	Duplicate   bool
+	Subscribers int   // number of connections that the message was posted to
 	Err         error // nil, or one of the errors below, wrapped
 }
 
-// KeyInfo is what is known of a key at one moment.
+// KeyInfo is a snapshot of the state of a key.
 type KeyInfo struct {
-	Subscribers int   // connections of this node that are subscribed
-	Last        int64 // mid of the last stored message, also when it is gone by now; 0: none known
+	Subscribers int   // subscribed connections on this node
+	Last        int64 // ID of the last stored message, even if it has expired; 0 if unknown
 	Stored      int   // messages that can still be read
-	First       int64 // mid of the oldest message that can still be read; 0: none. May lag behind expiry.
+	First       int64 // ID of the oldest readable message, or 0; may lag behind expiry
 	Added       int64 // messages ever stored
-	Exists      bool  // something was stored, or a consumer group created, since the key was last deleted whole
+	// Exists means that a message was stored or a consumer group was created since the key was last
+	// deleted.
+	Exists bool
 }
 
-// What a push or a read can fail with, for the caller to decide on.
+// Errors of pushes and reads that callers may need to distinguish.
 var (
-	// ErrTooLarge: the payload is larger than max_message_bytes.
+	// ErrTooLarge means that the payload is larger than max_message_bytes.
 	ErrTooLarge = errors.New("message too large")
-	// ErrIdemKey: the idempotency key is too long, or the message is not stored, so that nothing remembers the key.
+	// ErrIdemKey means that the idempotency key is too long, or belongs to an unstored message and
+	// so cannot be remembered.
 	ErrIdemKey = errors.New("bad idempotency key")
-	// ErrMid: no mid of Push.Mids may be given any more: the key's last one is not below.
+	// ErrMid means that no ID in Push.Mids is above the key's last ID.
 	ErrMid = errors.New("mid not above the last one")
-	// ErrMidAhead: the mid asked for is too far ahead of the clock.
+	// ErrMidAhead means that the requested ID is too far ahead of the clock.
 	ErrMidAhead = errors.New("mid too far ahead of the clock")
-	// ErrUnavailable: the store cannot take or read it now; nothing was stored; try again later.
+	// ErrUnavailable means that the store cannot be written or read now. Nothing was stored, and
+	// the caller may try again later.
 	ErrUnavailable = errors.New("store unavailable")
-	// ErrUnreachable is an ErrUnavailable: the node that owns the key cannot be asked now.
+	// ErrUnreachable means that the node that owns the key cannot be reached. It wraps
+	// ErrUnavailable.
 	ErrUnreachable error = unreachable{}
-	// ErrUnknown: the store did not answer in time; the message may or may not be stored.
+	// ErrUnknown means that the store did not answer in time. The message may or may not be stored.
 	ErrUnknown = errors.New("outcome unknown")
-	// ErrSkipped: an earlier push of the same call to the same key failed, so this one was not tried.
+	// ErrSkipped means that the push was not attempted, because an earlier push to the same key in
+	// the same call failed.
 	ErrSkipped = errors.New("skipped")
 )
 
-// What a subscriber can be refused with.
+// Errors with which a subscriber can be rejected.
 var (
-	// ErrUnknownKey: tokens are required and none was ever registered for the key.
+	// ErrUnknownKey means that tokens are required and none was ever registered for the key.
 	ErrUnknownKey = errors.New("unknown key")
-	// ErrToken: the token is empty, wrong, expired or revoked.
+	// ErrToken means that the token is empty, wrong, expired or revoked.
 	ErrToken = errors.New("token refused")
-	// ErrWrongNode: another node owns the key, and this one is not to relay. A *WrongNode is one, and says where to go.
+	// ErrWrongNode means that another node owns the key and this node does not relay it. A
+	// *WrongNode wraps it and adds the owner's addresses.
 	ErrWrongNode = errors.New("the key belongs to another node")
 )
 
 // WrongNode is an ErrWrongNode with the addresses of the key's owner.
 type WrongNode struct {
 	Key   string
-	TCP   string // HOST:PORT of the owner for clients; "": not known
-	Admin string // HOST:PORT where backends do; "": not known
+	TCP   string // the owner's HOST:PORT for clients; "" if unknown
+	Admin string // the owner's HOST:PORT for backends; "" if unknown
 }
 
 func (e *WrongNode) Error() string { return ErrWrongNode.Error() + ": " + e.TCP }

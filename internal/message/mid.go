@@ -8,34 +8,35 @@ import (
 	"time"
 )
 
-// The ID of a message, its mid, is the time in ticks of 100 ns since the Unix epoch, rounded up to a multiple of 4. JavaScript has only
-// doubles for numbers: they hold every multiple of 4 exactly until 2084. IDs increase within a key; clients compare and store them, nothing else.
+// A message ID (mid) is the time in ticks of 100 ns since the Unix epoch, rounded up to a multiple
+// of 4. JavaScript numbers are doubles, which represent every such multiple exactly until 2084. IDs
+// increase within a key. Clients should only compare and store them.
 const (
 	MidStep   = 4
 	MidTick   = 100 * time.Nanosecond
 	midsPerMS = int64(time.Millisecond / MidTick)
 )
 
-// MidAt returns the first mid that is not before t.
+// MidAt returns the lowest message ID whose time is not before t.
 func MidAt(t time.Time) int64 {
 	ticks := t.Unix()*int64(time.Second/MidTick) + int64(t.Nanosecond())/int64(MidTick)
 	return (ticks + MidStep - 1) &^ (MidStep - 1)
 }
 
-// MidTime returns the moment that mid stands for.
+// MidTime returns the time that the message ID mid represents.
 func MidTime(mid int64) time.Time {
 	perSecond := int64(time.Second / MidTick)
 	return time.Unix(mid/perSecond, mid%perSecond*int64(MidTick))
 }
 
-// NextMid returns the mid of a message accepted at now in a key whose last mid is last:
-// the next multiple of MidStep that is at least now and above last.
+// NextMid returns the ID for a message that is accepted at now, if the key's last ID is last. It is
+// the lowest multiple of MidStep that is above last and not before now.
 func NextMid(now time.Time, last int64) int64 {
 	return max(MidAt(now), (last+MidStep)&^(MidStep-1))
 }
 
-// FormatID returns mid as the HTTP API and Redis clients get it: "MS-SEQ", with MS the milliseconds since
-// the epoch and SEQ the rest, 0 to 9999. It sorts and counts as a Redis stream id.
+// FormatID formats mid for the HTTP API and for Redis clients as "MS-SEQ". MS is the milliseconds
+// since the epoch, and SEQ is the remainder, from 0 to 9999. The result works as a Redis stream ID.
 func FormatID(mid int64) string { return string(AppendID(make([]byte, 0, 24), mid)) }
 
 // AppendID appends what FormatID returns to dst.
@@ -45,8 +46,9 @@ func AppendID(dst []byte, mid int64) []byte {
 	return strconv.AppendInt(dst, mid%midsPerMS, 10)
 }
 
-// ParseID reads an ID in either of its forms: "1797964219429-7236", as FormatID returns it, or the same as one
-// number, 17979642194297236. A number of up to 15 digits is milliseconds, with the sequence 0, as in Redis.
+// ParseID parses an ID in either of its forms: "1797964219429-7236", as FormatID returns it, or the
+// single number 17979642194297236. As in Redis, a number of up to 15 digits means milliseconds with
+// the sequence 0.
 func ParseID(s string) (int64, error) {
 	if len(s) >= 16 || strings.Contains(s, "-") {
 		return ParseMid(s)
@@ -54,8 +56,8 @@ func ParseID(s string) (int64, error) {
 	return parseParts(s, "0", s)
 }
 
-// ParseMid reads an ID in either of its forms, as ParseID does, where subscribers give it: there every number is
-// the whole ID, also a short one.
+// ParseMid parses an ID from a subscriber. It is like ParseID, but treats every number as a whole
+// ID, even a short one.
 func ParseMid(s string) (int64, error) {
 	if ms, seq, found := strings.Cut(s, "-"); found {
 		return parseParts(ms, seq, s)
@@ -64,7 +66,7 @@ func ParseMid(s string) (int64, error) {
 	return nearestDouble(mid), err
 }
 
-// parseParts reads the two parts of an ID. Errors name id.
+// parseParts parses the two parts of an ID. id is the whole input, for error messages.
 func parseParts(first, second, id string) (int64, error) {
 	ms, err := parseDigits(first, id)
 	if err != nil {
@@ -80,9 +82,10 @@ func parseParts(first, second, id string) (int64, error) {
 	return ms*midsPerMS + seq, nil
 }
 
-// nearestDouble returns the mid that JavaScript means by n. It writes the numbers of messages after 2027-01-31, which are above 2^54, with as few
-// digits as tell doubles apart, and a 0 behind them: 18014398509481992 as 18014398509481990. A client that resumed there would get its last
-// message again.
+// nearestDouble undoes JavaScript's formatting of a message ID. IDs after 2027-01-31 are above
+// 2^54. JavaScript prints them with only as many digits as are needed to identify the double, and
+// pads with a zero: 18014398509481992 becomes 18014398509481990. A client that resumed from that
+// number would get its last message again.
 func nearestDouble(n int64) int64 {
 	if 1<<54 < n && n < 1<<55 && n%10 == 0 && n%MidStep != 0 {
 		return int64(float64(n))
@@ -90,8 +93,9 @@ func nearestDouble(n int64) int64 {
 	return n
 }
 
-// MidOf returns the ID that a Redis client means by the number n, if that is a whole ID and not its milliseconds: these are
-// below 1e16 until the year 318857, and IDs have been above since 2001.
+// MidOf returns the message ID that a Redis client means by the number n, or false if n is not a
+// whole ID but milliseconds. Milliseconds stay below 1e16 until the year 318857, and IDs have been
+// above 1e16 since 2001.
 func MidOf(n uint64) (mid int64, ok bool) {
 	if n < 1e16 || n > math.MaxInt64 {
 		return 0, false
@@ -99,7 +103,8 @@ func MidOf(n uint64) (mid int64, ok bool) {
 	return nearestDouble(int64(n)), true
 }
 
-// parseDigits reads decimal digits only: no sign, no space. They are a part of id, which errors name.
+// parseDigits parses decimal digits without a sign or spaces. id is the whole input, for error
+// messages.
 func parseDigits(s, id string) (int64, error) {
 	if s == "" || strings.Trim(s, "0123456789") != "" {
 		return 0, fmt.Errorf("%.50q is no ID: want 1797964219429-7236 or 17979642194297236", id)

@@ -5,13 +5,15 @@ import (
 	"time"
 )
 
-// Pass is what a connection keeps of the good token that its client sent. It does not reveal the token. The zero value stands for no token.
+// Pass is what a connection retains of its client's valid token. It does not reveal the token. The
+// zero value means no token.
 type Pass struct {
-	Hash  [32]byte      // names the token in the store
-	Again time.Duration // how long from now the token needs no other look; 0: it needs none
+	Hash  [32]byte      // identifies the token in the store
+	Again time.Duration // time until the token must be checked again; 0 means never
 }
 
-// Tag returns 64 bits by which the connections of a token are found, never 0; 0 if there is no token.
+// Tag returns a 64-bit value that is used to find the connections of a token. It is 0 only if there
+// is no token.
 func (p Pass) Tag() uint64 {
 	if p == (Pass{}) {
 		return 0

@@ -2,8 +2,9 @@ package message
 
 import "math"
 
-// Seen returns the ID by which a message is stored that its receiver has seen with the ID mid. It is mid, but where a comet process of gopush-cluster has
-// delivered the message: the IDs of those are no multiples of MidStep, and such a message is stored with the next one that is.
+// Seen returns the ID under which a message is stored, given the ID mid with which a client
+// received it. The two differ only if a comet process of gopush-cluster delivered the message. Its
+// IDs need not be multiples of MidStep, and the message is stored under the next multiple.
 //
 // Use Seen only where comet processes can exist. Elsewhere, a program that asks for the messages
 // after an ID minus 1 expects to get the message with that ID, which the rounding would skip.

@@ -1,16 +1,17 @@
-// Package promise names guarantees that tests break, to show that a broken one is noticed. Only a binary with the build tag "proof" can break one: the
-// one that the variable PROOF_BREAKS names.
+// Package promise names guarantees that tests break on purpose, to show that the checks detect it.
+// Only a binary with the build tag "proof" can break a guarantee, namely the one in the environment
+// variable PROOF_BREAKS.
 package promise
 
 // Promise is a guarantee.
 type Promise string
 
 const (
-	Once        Promise = "once"        // a message that both the store and the event loop have is sent once
+	Once        Promise = "once"        // a message from both the store and the event loop is sent once
 	Gaps        Promise = "gaps"        // a client that resumes gets a notice of missing messages
-	Live        Promise = "live"        // a client that has read what it missed gets what is pushed
-	Order       Promise = "order"       // Redis appends only for the owner of a key, and behind its last message
+	Live        Promise = "live"        // a client that has caught up receives new messages
+	Order       Promise = "order"       // Redis appends only for a key's owner, after the last message
 	Idempotency Promise = "idempotency" // a push that is repeated is stored once
-	Memory      Promise = "memory"      // even after a restart
+	Memory      Promise = "memory"      // a repeated push is stored once, even after a restart
 	Sync        Promise = "sync"        // a message is on the disk when it is acknowledged
 )

@@ -1,12 +1,13 @@
-// Package ring assigns each key to a node: a ketama consistent hash, the one of gopush-cluster, so that its processes and
-// ours assign every key to the same node.
+// Package ring assigns each key to a node by consistent hashing. It uses the same ketama algorithm
+// as gopush-cluster, so that both assign every key to the same node.
 //
-//	0 ──•n2───•n1─────•n1──•n3───────•n2── 2^32, which is 0 again     255 points for each node and weight
+//	0 ──•n2───•n1─────•n1──•n3───────•n2── 2^32, which wraps to 0
 //	              ^ SHA-1 of the key: its owner is the node of the next point, n1
 //
-// A ring never changes: whoever knows of other nodes makes a new one and swaps it whole. When a node comes it takes
-// its share from all others, when it goes they share what it had, and no key moves between two that stay.
-// Package ring knows neither who is alive nor how to reach a node.
+// A node has 255 points per unit of weight. A ring is immutable; when the nodes change, the caller
+// builds a new one. A new node takes its share from all others, and the share of a removed node is
+// spread over them. No key moves between two nodes that stay. The package does not know which nodes
+// are alive or how to reach them.
 package ring
 
 import (
@@ -20,32 +21,33 @@ import (
 const (
 	// PointsPerWeight is how many points a node of weight 1 has.
 	PointsPerWeight = 255
-	// MaxWeight is the weight that no node exceeds: a ring of one such node is 255,000 points.
+	// MaxWeight is the largest weight of a node. Such a node has 255,000 points.
 	MaxWeight = 1000
 )
 
-// stackKeyBytes is the length of the longest key that is hashed without an allocation; longer ones are hashed all the same.
+// stackKeyBytes is the length of the longest key that is hashed without an allocation.
 const stackKeyBytes = 255
 
 // Node is a node on the ring.
 type Node struct {
 	Name   string
-	Weight int // of its share of the keys; 0 or less: none
+	Weight int // relative share of the keys; 0 or less means none
 }
 
-// Ring is the owner of every key. It is immutable, so any number of goroutines may ask it; the zero Ring has no nodes.
+// Ring maps every key to a node. It is immutable and safe for concurrent use. The zero Ring has no
+// nodes.
 type Ring struct {
-	nodes  []Node   // by name
+	nodes  []Node   // sorted by name
 	points []uint32 // ascending
 	owners []uint32 // owners[i] is the index in nodes of the owner of points[i]
 }
 
-// New returns the ring of nodes; their order does not matter. A weight above MaxWeight counts as MaxWeight; of nodes of one
-// name the one of the greatest weight counts.
+// New returns the ring of nodes, whose order does not matter. A weight above MaxWeight counts as
+// MaxWeight. If a name occurs several times, the largest weight is used.
 //
-// A point that several nodes have (with 1,000 nodes of weight 1: about eight of 255,000) is that of the name that is first
-// in byte order. gopush-cluster leaves it to an unstable sort of nodes in the order of a map, so that two of
-// its own processes may differ there.
+// If points of several nodes collide (about eight of 255,000 with 1,000 nodes of weight 1), the
+// name that is first in byte order gets the point. In gopush-cluster, the result depends on an
+// unstable sort and on map order, so even two of its own processes may disagree there.
 func New(nodes []Node) *Ring {
 	r := &Ring{nodes: distinct(nodes)}
 	all := r.hashPoints()
@@ -58,7 +60,7 @@ func New(nodes []Node) *Ring {
 	return r
 }
 
-// distinct returns nodes by name, each name once, with the weights that count.
+// distinct returns nodes sorted by name, without duplicates, and with their effective weights.
 func distinct(nodes []Node) []Node {
 	nodes = slices.Clone(nodes)
 	for i, n := range nodes {
@@ -88,7 +90,8 @@ func hash(b []byte) uint32 {
 	return binary.BigEndian.Uint32(sum[sha1.Size-4:])
 }
 
-// hashKey is hash of a key. It copies it, since the compiler allocates where it has to turn a long string into bytes.
+// hashKey returns the hash of key. It copies key to the stack, because converting a long string to
+// bytes allocates.
 func hashKey(key string) uint32 {
 	if len(key) > stackKeyBytes {
 		return hash([]byte(key))
@@ -97,8 +100,8 @@ func hashKey(key string) uint32 {
 	return hash(b[:copy(b[:], key)])
 }
 
-// Owner returns the name of the node that owns key: that of the first point at or after the key's, of the first of all
-// where there is none. It is "" where no node has a weight.
+// Owner returns the name of the node that owns key: the node of the first point at or after the
+// key's hash, wrapping around at the end. It returns "" if no node has a positive weight.
 func (r *Ring) Owner(key string) string {
 	if len(r.points) == 0 {
 		return ""
@@ -110,10 +113,11 @@ func (r *Ring) Owner(key string) string {
 	return r.nodes[r.owners[i]].Name
 }
 
-// Nodes returns the nodes by name, with the weights that count. The slice is the caller's.
+// Nodes returns the nodes sorted by name, with their effective weights. The caller owns the slice.
 func (r *Ring) Nodes() []Node { return slices.Clone(r.nodes) }
 
-// Shares returns what part of all keys each node owns; together they are 1 unless no node has a weight. The map is the caller's.
+// Shares returns the fraction of all keys that each node owns. The fractions add up to 1 unless no
+// node has a positive weight. The caller owns the map.
 func (r *Ring) Shares() map[string]float64 {
 	shares := make(map[string]float64, len(r.nodes))
 	for _, n := range r.nodes {
@@ -125,7 +129,8 @@ func (r *Ring) Shares() map[string]float64 {
 	return shares
 }
 
-// arc is how many hashes belong to the point with the index i: those above the point before it, up to its own.
+// arc returns the number of hashes that belong to point i: those above the previous point, up to
+// and including point i.
 func (r *Ring) arc(i int) uint64 {
 	if i > 0 {
 		return uint64(r.points[i] - r.points[i-1])

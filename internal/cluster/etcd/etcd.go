@@ -1,13 +1,15 @@
-// Package etcd is the registry of nodes in etcd: a key for each process, with a lease that ends when the process is not
-// heard of for the session timeout:
+// Package etcd implements the node registry in etcd. Each process has one etcd key, with a lease
+// that expires if the process does not renew it within the session timeout:
 //
-//	PREFIX/nodes/NODE/ID      {"rpc":[…],"tcp":[…],"ws":[…],"weight":n,"id":"ID"}      PREFIX: /gopush where none is set
+//	PREFIX/nodes/NODE/ID      {"rpc":[…],"tcp":[…],"ws":[…],"weight":n,"id":"ID"}
 //
-// Of several processes of one node the one whose key was created first serves.
+// PREFIX is /gopush by default. If several processes have the same node name, the one whose key was
+// created first serves.
 //
-// One goroutine reads all keys, holds them against what this process wants to be registered, and tells; the watch, the
-// lease and callers only wake it. It also reads thrice in each session timeout without a reason: so it knows whether
-// there is an etcd, and no watch that is late, lost or compacted matters.
+// One goroutine reads all keys, corrects the registration of this process, and reports the nodes.
+// The watch, the lease and callers only wake that goroutine. It also reads all keys three times per
+// session timeout. This detects an unreachable etcd, and makes late, lost or compacted watches
+// harmless.
 package etcd
 
 import (
@@ -26,31 +28,32 @@ import (
 	"gopush/internal/cluster/registry"
 )
 
-// Config is what a registry needs.
+// Config configures a Registry.
 type Config struct {
-	Servers []string      // HOST:PORT, at least one
-	Prefix  string        // what its keys are below: empty, or with a slash first and none last
-	Timeout time.Duration // how long a process that is not heard of counts as there, unless etcd grants another one; whole seconds
+	Servers []string // HOST:PORT, at least one
+	Prefix  string   // key prefix; empty, or with a leading and no trailing slash
+	// Timeout is the session timeout to request, in whole seconds. etcd may grant a different one.
+	Timeout time.Duration
 	Access  registry.Access
-	Node    cluster.Node // this node, as others shall see it
+	Node    cluster.Node // this node, as other nodes should see it
 	Log     *slog.Logger
 }
 
-// Registry is a cluster.Registry.
+// Registry implements cluster.Registry with etcd.
 type Registry struct {
 	c       Config
 	id      string
-	root    string // of the nodes, with a slash last
-	key     string // of this process
+	root    string // prefix of all nodes' keys, with a trailing slash
+	key     string // the key of this process
 	client  *clientv3.Client
 	token   *token
 	health  *registry.Health
 	timeout *registry.Timeout
-	wake    chan struct{} // holds at most one: look again
+	wake    chan struct{} // wakes the session goroutine; capacity 1
 	claim   registry.Claim
 }
 
-// New returns the registry of a node. It connects when it is run.
+// New returns the registry for a node. It connects when Run is called.
 func New(c Config) (*Registry, error) {
 	if err := registry.CheckName(c.Node.Name); err != nil {
 		return nil, err
@@ -77,7 +80,8 @@ func New(c Config) (*Registry, error) {
 	return r, nil
 }
 
-// connecting has servers tried again soon, however long they were away: gRPC would wait for two minutes in the end.
+// connecting limits the delay between connection attempts to one second. By default, gRPC backs off
+// to two minutes.
 func connecting(timeout time.Duration) grpc.ConnectParams {
 	return grpc.ConnectParams{
 		Backoff:           backoff.Config{BaseDelay: 100 * time.Millisecond, Multiplier: 1.6, Jitter: 0.2, MaxDelay: time.Second},
@@ -85,7 +89,8 @@ func connecting(timeout time.Duration) grpc.ConnectParams {
 	}
 }
 
-// Run watches until ctx ends. Then the lease is given back: what this process registered is gone. It is called once.
+// Run watches the registry until ctx ends. It then revokes the lease, which removes this process's
+// registration. Run must be called only once.
 func (r *Registry) Run(ctx context.Context, see func([]cluster.Node)) {
 	s := &session{r: r, view: &registry.View{See: see}}
 	s.run(ctx)
@@ -95,7 +100,7 @@ func (r *Registry) Run(ctx context.Context, see func([]cluster.Node)) {
 	}
 }
 
-// Join has this node registered. Where ctx ends before it is, it is not to be any more.
+// Join registers this node. If ctx ends first, the registration is cancelled.
 func (r *Registry) Join(ctx context.Context) error {
 	done := r.claim.Want(registry.Encode(r.c.Node, r.id))
 	r.look()
@@ -107,7 +112,8 @@ func (r *Registry) Join(ctx context.Context) error {
 	return nil
 }
 
-// Leave takes this process out. Where ctx ends before it is, that is done as soon as it can be.
+// Leave removes this process's registration. If ctx ends first, the removal continues in the
+// background.
 func (r *Registry) Leave(ctx context.Context) error {
 	done := r.claim.Want(nil)
 	r.look()
@@ -117,10 +123,10 @@ func (r *Registry) Leave(ctx context.Context) error {
 	return nil
 }
 
-// Healthy returns nil, or since when and why etcd does not answer.
+// Healthy returns nil if etcd answers. Otherwise the error says since when and why it does not.
 func (r *Registry) Healthy() error { return r.health.Err() }
 
-// look wakes the goroutine that reads.
+// look wakes the session goroutine.
 func (r *Registry) look() {
 	select {
 	case r.wake <- struct{}{}:

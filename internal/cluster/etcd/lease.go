@@ -8,10 +8,11 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 )
 
-// limit is how long etcd may take for an answer: so that other servers can be asked before the lease ends.
+// limit returns the timeout of one request. It leaves time to try other servers before the lease
+// expires.
 func (s *session) limit() time.Duration { return s.r.timeout.Get() / 4 }
 
-// grant begins a lease.
+// grant creates a lease.
 func (s *session) grant(ctx context.Context) error {
 	limited, cancel := context.WithTimeout(ctx, s.limit())
 	defer cancel()
@@ -25,9 +26,10 @@ func (s *session) grant(ctx context.Context) error {
 	return nil
 }
 
-// renew keeps the lease alive, if it is time to. A server that does not answer has another one asked at once. It is not left to
-// the client: that waits for one server for as long as the connection seems to be there, which is longer than
-// sessions last where a machine has gone.
+// renew renews the lease if that is due. If a server does not answer, it immediately tries another
+// one. It does not use the etcd client's keep-alive, which waits for one server as long as the
+// connection seems open. If the server's machine has died, that takes longer than the session
+// timeout.
 func (s *session) renew(ctx context.Context) (err error) {
 	if s.lease == 0 || time.Since(s.renewed) < s.r.timeout.Get()/5 {
 		return nil
@@ -46,7 +48,8 @@ func (s *session) renew(ctx context.Context) (err error) {
 	return err
 }
 
-// lost takes note that the lease has ended. If it need not have, others have most likely lost theirs, too.
+// lost records that the lease has ended. If it ended before its timeout, other nodes have probably
+// lost their leases too.
 func (s *session) lost() {
 	s.r.c.Log.Info("lease in etcd lost: a new one begins")
 	s.lease = clientv3.NoLease
@@ -55,7 +58,8 @@ func (s *session) lost() {
 	}
 }
 
-// renewOnce asks one server to keep the lease alive, and returns for how many seconds it is; none: it has ended.
+// renewOnce asks one server to renew the lease. It returns the remaining lifetime in seconds, which
+// is not positive if the lease has ended.
 func (s *session) renewOnce(ctx context.Context) (seconds int64, err error) {
 	ctx, cancel := context.WithTimeout(ctx, s.limit())
 	defer cancel()
@@ -73,7 +77,7 @@ func (s *session) renewOnce(ctx context.Context) (seconds int64, err error) {
 	return reply.GetTTL(), stream.CloseSend()
 }
 
-// giveBack ends the lease if etcd is there to do so.
+// giveBack revokes the lease if etcd is reachable.
 func (s *session) giveBack() {
 	if s.lease == 0 {
 		return

@@ -13,15 +13,15 @@ import (
 	"gopush/internal/cluster/registry"
 )
 
-// entry is a key below the root of the nodes.
+// entry is an etcd key under Registry.root.
 type entry struct {
 	key     string
 	value   []byte
-	created int64 // revision
-	lease   int64 // 0: none, so it is no process
+	created int64 // revision at which the key was created
+	lease   int64 // 0 if the key has no lease, and so belongs to no process
 }
 
-// read returns all keys, those that were created first first.
+// read returns all keys in the order of their creation.
 func (s *session) read(ctx context.Context) ([]entry, error) {
 	ctx, cancel := context.WithTimeout(ctx, s.limit())
 	defer cancel()
@@ -29,7 +29,8 @@ func (s *session) read(ctx context.Context) ([]entry, error) {
 	if err != nil {
 		return nil, err
 	}
-	if got.Header.Revision < s.revision { // etcd has lost what it had: what is watched for would come late
+	// etcd has lost its data, and the watch would wait for a revision far in the future
+	if got.Header.Revision < s.revision {
 		s.stopWatch()
 		s.view.Forgot(time.Now())
 	}
@@ -44,7 +45,7 @@ func (s *session) read(ctx context.Context) ([]entry, error) {
 	return keys, nil
 }
 
-// nodes returns the nodes that serve: of each name the first process.
+// nodes returns the serving nodes: for each name, the process that registered first.
 func (s *session) nodes(keys []entry) (nodes []cluster.Node) {
 	for _, e := range keys {
 		name, _, found := strings.Cut(strings.TrimPrefix(e.key, s.r.root), "/")

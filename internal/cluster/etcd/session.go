@@ -17,28 +17,28 @@ import (
 )
 
 const (
-	// settle is how long after a change is waited for more of them: what changes together is read once.
+	// settle is how long to wait for further changes, so that one read covers them all.
 	settle = 20 * time.Millisecond
-	// retry is how long after an error all is tried again.
+	// retry is the delay before another attempt after an error.
 	retry = 300 * time.Millisecond
-	// moment is how long etcd has for the end of the lease when this process ends.
+	// moment is the timeout for revoking the lease at shutdown.
 	moment = time.Second
 )
 
-// session is what the goroutine of a registry knows.
+// session is the state of the registry's goroutine.
 type session struct {
 	r    *Registry
 	view *registry.View
 
 	lease   clientv3.LeaseID // 0: none
-	renewed time.Time        // when it was, or was begun
+	renewed time.Time        // when the lease was granted or last renewed
 
-	revision int64 // of what was read last
+	revision int64 // revision of the last read
 	watch    clientv3.WatchChan
 	unwatch  context.CancelFunc
 }
 
-// run reads and tells until ctx ends.
+// run calls round whenever it is due, until ctx ends.
 func (s *session) run(ctx context.Context) {
 	next := time.NewTimer(0)
 	defer next.Stop()
@@ -59,7 +59,8 @@ func (s *session) run(ctx context.Context) {
 	}
 }
 
-// round reads, registers what is to be, and tells. It returns after what time there is to be another round at the latest.
+// round reads all keys, corrects this process's registration, and reports the nodes. It returns the
+// maximum delay until the next round.
 func (s *session) round(ctx context.Context) time.Duration {
 	err := s.logIn(ctx)
 	if err == nil {
@@ -89,7 +90,7 @@ func (s *session) round(ctx context.Context) time.Duration {
 	return ping
 }
 
-// why says of an error what an operator looks at first.
+// why adds the servers' addresses to err, and explains a timeout for operators.
 func (s *session) why(err error) error {
 	servers := strings.Join(s.r.c.Servers, ", ")
 	if status.Code(err) == codes.DeadlineExceeded || errors.Is(err, context.DeadlineExceeded) {
@@ -98,7 +99,7 @@ func (s *session) why(err error) error {
 	return fmt.Errorf("etcd at %s: %w", servers, err)
 }
 
-// settled returns all keys, when what this process wants to be registered is among them.
+// settled returns all keys, after it has brought this process's registration into the wanted state.
 func (s *session) settled(ctx context.Context) ([]entry, error) {
 	for {
 		keys, err := s.read(ctx)
@@ -113,8 +114,8 @@ func (s *session) settled(ctx context.Context) ([]entry, error) {
 	}
 }
 
-// fulfil makes what is registered what is wanted, given what was read. It returns whether that changed something, so that
-// it has to be read again.
+// fulfil takes one step towards the wanted registration, given the current keys. It reports whether
+// it changed anything, in which case the keys must be read again.
 func (s *session) fulfil(ctx context.Context, keys []entry) (changed bool, err error) {
 	data, done := s.r.claim.Wanted()
 	if done == nil {
@@ -131,8 +132,9 @@ func (s *session) fulfil(ctx context.Context, keys []entry) (changed bool, err e
 	return changed, err
 }
 
-// have writes the key, unless it is there with the lease of now. A key with a lost lease is given the new one: it keeps
-// its place, and others never see it gone where etcd has not seen the lease end.
+// have writes this process's key, unless it already exists with the current lease. A key with an
+// old lease is attached to the new one. It thus keeps its creation order, and other nodes never see
+// it disappear unless etcd has expired the old lease.
 func (s *session) have(ctx context.Context, keys []entry, data []byte) (changed bool, err error) {
 	if s.lease == 0 {
 		if err := s.grant(ctx); err != nil {
@@ -154,7 +156,8 @@ func (s *session) have(ctx context.Context, keys []entry, data []byte) (changed 
 	return true, err
 }
 
-// haveNot gives the lease back, and with it the key: so a write that is under way still can do nothing any more.
+// haveNot removes this process's key by revoking the lease. This also makes any write that is still
+// in progress fail.
 func (s *session) haveNot(ctx context.Context, keys []entry) (changed bool, err error) {
 	ctx, cancel := context.WithTimeout(ctx, s.limit())
 	defer cancel()
@@ -166,7 +169,7 @@ func (s *session) haveNot(ctx context.Context, keys []entry) (changed bool, err 
 		return true, nil
 	}
 	for _, e := range keys {
-		if e.key == s.r.key { // with a lease that was lost
+		if e.key == s.r.key { // the key belongs to an earlier lease
 			_, err := s.r.client.Delete(ctx, s.r.key)
 			return true, err
 		}
@@ -174,7 +177,7 @@ func (s *session) haveNot(ctx context.Context, keys []entry) (changed bool, err 
 	return false, nil
 }
 
-// startWatch has what happens after the last reading wake this goroutine, if nothing does.
+// startWatch starts to watch for changes after the last read, unless a watch is already running.
 func (s *session) startWatch() {
 	if s.watch != nil {
 		return
@@ -191,7 +194,7 @@ func (s *session) stopWatch() {
 	s.watch, s.unwatch = nil, nil
 }
 
-// close gives back what etcd keeps for this process.
+// close releases the watch and the lease.
 func (s *session) close() {
 	s.stopWatch()
 	s.giveBack()

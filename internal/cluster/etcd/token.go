@@ -10,8 +10,9 @@ import (
 	"google.golang.org/grpc/status"
 )
 
-// token is what etcd gives who logs in, and wants to see with every call. The client's own way asks for another one before each stream, so for each
-// renewal of a lease, which costs etcd a hash that is meant to be slow.
+// token holds the token that etcd issues at login and requires on every call. The etcd client's own
+// authentication logs in again for each stream, and so for each lease renewal, which costs the
+// server a deliberately slow password hash.
 type token struct{ text atomic.Value }
 
 // GetRequestMetadata implements credentials.PerRPCCredentials.
@@ -22,7 +23,8 @@ func (t *token) GetRequestMetadata(context.Context, ...string) (map[string]strin
 	return nil, nil
 }
 
-// RequireTransportSecurity implements credentials.PerRPCCredentials: who sets no TLS trusts the network.
+// RequireTransportSecurity implements credentials.PerRPCCredentials. It returns false, because an
+// operator who configures no TLS trusts the network.
 func (t *token) RequireTransportSecurity() bool { return false }
 
 func (t *token) set(text string) { t.text.Store(text) }
@@ -32,7 +34,8 @@ func (t *token) missing() bool {
 	return text == ""
 }
 
-// logIn gets a token, if there is a user and none yet. An etcd without users needs none.
+// logIn obtains a token if a user is configured and there is no token yet. If etcd has
+// authentication disabled, no token is needed.
 func (s *session) logIn(ctx context.Context) error {
 	access := s.r.c.Access
 	if access.Username == "" || !s.r.token.missing() {
@@ -50,7 +53,7 @@ func (s *session) logIn(ctx context.Context) error {
 	return err
 }
 
-// mayHaveEnded forgets the token if err is what etcd says to one that it does not know any more.
+// mayHaveEnded discards the token if err means that etcd no longer accepts it.
 func (s *session) mayHaveEnded(err error) {
 	if status.Code(err) == codes.Unauthenticated || errors.Is(err, rpctypes.ErrInvalidAuthToken) || errors.Is(err, rpctypes.ErrAuthOldRevision) {
 		s.r.token.set("")

@@ -11,22 +11,23 @@ import (
 	"gopush/internal/message"
 )
 
-// What calls fail with, as gopush-cluster words it.
+// Errors of calls, with the same texts as in gopush-cluster.
 var (
 	errParam = errors.New("parameter error")
 	errToken = errors.New("token exist")
 	errNode  = errors.New("key not belong this comet")
 )
 
-// What they fail with besides.
+// Errors that gopush-cluster does not have.
 var (
 	errHistory  = errors.New("too many messages for one answer, read them with /1/msg/get of a node")
 	errBusy     = errors.New("too many messages are being read now, try again later")
 	errInternal = errors.New("internal error, the log of the node has it")
-	errPartly   = errors.New("some keys failed") // is no error for the caller, who is told which
+	// not sent to the caller, whose reply lists the failed keys
+	errPartly = errors.New("some keys failed")
 )
 
-// do carries out a call and counts it, and returns what its caller is told.
+// do runs a call, counts it, and returns the error to send to the caller.
 func (s *Server) do(method string, work func(context.Context) error) error {
 	ctx, cancel := context.WithTimeout(context.Background(), workTimeout)
 	defer cancel()
@@ -38,7 +39,8 @@ func (s *Server) do(method string, work func(context.Context) error) error {
 	return err
 }
 
-// tell returns err as a caller is told of it: what is wrong with the store, and where it is, is no business of callers.
+// tell converts err to the error that the caller gets. It hides details of the store, such as its
+// address, and logs unexpected errors.
 func (s *Server) tell(method string, err error) error {
 	switch {
 	case err == nil, err == errHistory, err == errBusy, err == errPartly:
@@ -68,7 +70,7 @@ func outcomeOf(err error) string {
 	return outcomeFailed
 }
 
-// isMistake tells the caller's mistakes from failures.
+// isMistake reports whether err is the caller's fault rather than a failure of the node.
 func isMistake(err error) bool {
 	mistakes := []error{errParam, errToken, errNode, message.ErrTooLarge, message.ErrMid, message.ErrMidAhead}
 	return slices.ContainsFunc(mistakes, func(mistake error) bool { return errors.Is(err, mistake) })
@@ -78,8 +80,9 @@ func (s *Server) checkKey(key string) error {
 	return message.CheckKey(key, s.cfg.Settings().MaxKeyBytes)
 }
 
-// pushOf returns the push that msg and expire, seconds in 32 bits, ask for, without a key. The message may be any bytes, as backends of gopush-cluster
-// push plain text, too: clients that expect JSON get a JSON string of them.
+// pushOf returns a push of msg without a key. expire is in seconds and must fit in 32 bits. msg may
+// be any bytes, because backends of gopush-cluster also push plain text; clients that expect JSON
+// receive it as a JSON string.
 func pushOf(msg json.RawMessage, expire uint) (message.Push, error) {
 	if expire > math.MaxUint32 || len(msg) == 0 {
 		return message.Push{}, errParam
@@ -87,8 +90,8 @@ func pushOf(msg json.RawMessage, expire uint) (message.Push, error) {
 	return message.Push{Payload: msg, Expire: time.Duration(expire) * time.Second}, nil
 }
 
-// publish pushes p to each of keys once, and returns those that failed and why one of them did. Empty keys are passed over: backends of gopush-cluster
-// send a list with a comma too many.
+// publish pushes p once to each distinct key, and returns the keys that failed and one of their
+// errors. It skips empty keys, because backends of gopush-cluster send lists with an extra comma.
 func (s *Server) publish(ctx context.Context, keys []string, p message.Push) (failed []string, why error) {
 	good := make([]string, 0, len(keys))
 	seen := make(map[string]bool, len(keys))
@@ -128,7 +131,8 @@ func (s *Server) publish(ctx context.Context, keys []string, p message.Push) (fa
 	return s.publishLate(ctx, late, p, failed, why)
 }
 
-// publishLate is publish for keys that cannot have the mid that p asks for, since they have later ones or its clock is far ahead: they get their next ones.
+// publishLate repeats a push without a requested ID, for keys that rejected the ID in p. Such a key
+// already has a later message, or the ID is too far ahead of the clock.
 func (s *Server) publishLate(ctx context.Context, late []string, p message.Push, failed []string, why error) ([]string, error) {
 	p.Mids = message.Span{}
 	more, err := s.publish(ctx, late, p)
@@ -147,7 +151,7 @@ func pushesTo(keys []string, p message.Push) []message.Push {
 	return pushes
 }
 
-// pushOne is publish for one key.
+// pushOne is like publish, for a single key.
 func (s *Server) pushOne(ctx context.Context, key string, p message.Push) error {
 	if err := s.checkKey(key); err != nil {
 		return err
@@ -156,12 +160,12 @@ func (s *Server) pushOne(ctx context.Context, key string, p message.Push) error 
 	return err
 }
 
-// pushMany is publish for an answer that names the keys that failed.
+// pushMany is like publish, for calls whose reply lists the failed keys.
 func (s *Server) pushMany(ctx context.Context, method string, keys []string, p message.Push) (failed []string, err error) {
 	failed, why := s.publish(ctx, keys, p)
 	if why == nil {
 		return nil, nil
 	}
-	s.tell(method, why) // which logs what is ours
+	s.tell(method, why) // only to log an internal error
 	return failed, errPartly
 }

@@ -14,7 +14,7 @@ import (
 	"gopush/internal/trust"
 )
 
-// codec is what net/rpc reads calls from, and writes answers to. One goroutine reads; net/rpc has one write at a time.
+// codec implements rpc.ServerCodec. One goroutine reads, and net/rpc serializes the writes.
 type codec struct {
 	server  *Server
 	conn    net.Conn
@@ -22,9 +22,9 @@ type codec struct {
 	in      *frames
 	decoder *gob.Decoder
 	gate    *gate
-	sent    map[int64]bool // types that the peer was told of
+	sent    map[int64]bool // types whose definitions were sent to the peer
 
-	unwritten atomic.Pointer[error] // why an answer could not be written
+	unwritten atomic.Pointer[error] // the first error in writing a response
 }
 
 func newCodec(s *Server, conn net.Conn, from trust.Caller) *codec {
@@ -34,12 +34,14 @@ func newCodec(s *Server, conn net.Conn, from trust.Caller) *codec {
 	}
 }
 
-// ReadRequestHeader waits until another call may be under way, and reads its header. Each call that it returns ends in WriteResponse.
+// ReadRequestHeader waits until the connection may start another call, and reads the call's header.
+// Each successful call is matched by one WriteResponse.
 func (c *codec) ReadRequestHeader(r *rpc.Request) error {
 	c.gate.enter()
 	c.in.begins, c.in.most = true, maxHeaderBytes
 	err := c.decode(r)
-	if err == nil && !c.server.admits(c.conn, c.from) { // a reload has changed that
+	// a reload may have changed the trusted networks or the API keys
+	if err == nil && !c.server.admits(c.conn, c.from) {
 		err, c.in.why = errUntrusted, Untrusted
 	}
 	if err != nil {
@@ -48,13 +50,14 @@ func (c *codec) ReadRequestHeader(r *rpc.Request) error {
 	return err
 }
 
-// ReadRequestBody reads what the call is given; nil: which nobody wants.
+// ReadRequestBody reads the arguments of a call into body, or discards them if body is nil.
 func (c *codec) ReadRequestBody(body any) error {
 	c.in.most = c.server.cfg.Settings().MaxMessageBytes + slack
 	return c.decode(body)
 }
 
-// decode reads a value. A panic of gob is an error as any other: only this connection is closed for it.
+// decode reads a value. It converts a panic in gob to an error, so that only this connection is
+// closed.
 func (c *codec) decode(v any) (err error) {
 	before := c.in.taken
 	defer func() {
@@ -86,8 +89,9 @@ func (c *codec) WriteResponse(r *rpc.Response, body any) error {
 	return err
 }
 
-// encode returns an answer in gob. The encoder is new each time, as one would keep the memory of its longest answer; so what the peer
-// has been told already is taken out again.
+// encode returns a response in gob encoding. It uses a new encoder each time, because an encoder
+// retains the memory of its largest value. Type definitions that the peer already has are therefore
+// removed from the output.
 func (c *codec) encode(r *rpc.Response, body any) ([]byte, error) {
 	var b bytes.Buffer
 	e := gob.NewEncoder(&b)
@@ -100,7 +104,8 @@ func (c *codec) encode(r *rpc.Response, body any) ([]byte, error) {
 	return c.news(b.Bytes()), nil
 }
 
-// news returns the messages of all that are no definitions of types that were sent before. It overwrites all.
+// news removes the type definitions that were sent before from the gob messages in all. It modifies
+// all in place.
 func (c *codec) news(all []byte) []byte {
 	kept := all[:0]
 	for len(all) > 0 {
@@ -120,10 +125,10 @@ func (c *codec) news(all []byte) []byte {
 	return kept
 }
 
-// Close closes the connection, as net/rpc wants it when there are no more calls, and all have been answered.
+// Close closes the connection. net/rpc calls it after the last call has been answered.
 func (c *codec) Close() error { return c.conn.Close() }
 
-// why tells why the connection ended, when it has.
+// why returns the reason why the connection ended.
 func (c *codec) why() Reason {
 	unwritten := c.unwritten.Load()
 	switch {

@@ -8,10 +8,10 @@ import (
 	"gopush/internal/message"
 )
 
-// comet is the service CometRPC: docs/reference/gopush-cluster.md.
+// comet implements the service CometRPC. See docs/reference/gopush-cluster.md.
 type comet struct{ s *Server }
 
-// New lets a token in for a key.
+// New registers a token for a key.
 func (c *comet) New(args *CometNewArgs, _ *int) error {
 	return c.s.do("CometRPC.New", func(ctx context.Context) error {
 		if err := c.s.checkKey(args.Key); err != nil || c.s.cfg.Tokens == nil {
@@ -37,13 +37,13 @@ func register(ctx context.Context, tokens Tokens, args *CometNewArgs) error {
 }
 
 const (
-	// maxTokenBytes is the longest token, by the rules of keys besides.
+	// maxTokenBytes is the maximum length of a token. Otherwise tokens follow the rules for keys.
 	maxTokenBytes = 255
-	// maxLifetime is the longest that a token may be asked to live.
+	// maxLifetime is the maximum lifetime that a caller may request for a token.
 	maxLifetime = 100 * 365 * 24 * time.Hour
 )
 
-// lifetimeOf returns the lifetime of a token that is to live so many seconds.
+// lifetimeOf converts a token's lifetime from seconds, and reports whether it is in range.
 func lifetimeOf(seconds int64) (lifetime time.Duration, ok bool) {
 	if seconds < 0 || seconds > int64(maxLifetime/time.Second) {
 		return 0, false
@@ -51,7 +51,7 @@ func lifetimeOf(seconds int64) (lifetime time.Duration, ok bool) {
 	return time.Duration(seconds) * time.Second, true
 }
 
-// Close forgets the tokens of a key and closes its connections.
+// Close revokes the tokens of a key and closes its connections.
 func (c *comet) Close(key string, _ *int) error {
 	return c.s.do("CometRPC.Close", func(ctx context.Context) error {
 		if err := c.s.checkKey(key); err != nil {
@@ -91,12 +91,13 @@ func (c *comet) PushPrivates(args *CometPushPrivatesArgs, reply *CometPushPrivat
 	})
 }
 
-// Migrate does nothing: the registry tells of the nodes, and who is connected to another one than the owner stays.
+// Migrate does nothing. gopush learns the nodes from the registry, and subscribers may stay
+// connected to a node that does not own their key.
 func (c *comet) Migrate(_ *CometMigrateArgs, _ *int) error {
 	return c.s.do("CometRPC.Migrate", nothing)
 }
 
-// Ping answers.
+// Ping does nothing and succeeds.
 func (c *comet) Ping(_ int, _ *int) error {
 	return c.s.do("CometRPC.Ping", nothing)
 }

@@ -2,24 +2,27 @@ package legacyrpc
 
 import "bytes"
 
-// requestName is how gob goes on behind the id of a type's definition when it defines net/rpc's Request: field 3 of a wire type
-// (a struct), its field 1 (what all types have), whose field 1 is the name.
+// requestName is the bytes that follow the type ID in gob's definition of net/rpc's Request: field
+// 3 of the wire type (a struct), its field 1 (the common type), and that one's field 1 (the name).
 const requestName = "\x03\x01\x01\x07Request"
 
-// requestBytes is how long the definition of net/rpc's Request is without its id, which stands in it twice.
+// requestBytes is the length of the definition of net/rpc's Request, not counting the type ID,
+// which occurs twice.
 const requestBytes = 43
 
-// First tells whether b, the first bytes of a connection, are how a client of net/rpc begins; if they may be, and more of them are
-// needed (of at most 16 in all), it is undecided.
+// First reports whether b, the first bytes of a connection, come from a net/rpc client. If more
+// bytes are needed to decide, it sets undecided. It needs at most 16 bytes.
 //
-// Every client first sends the definition of the type Request, in one message of gob, with the id that its process has given the
-// type: 64 if it is the first one, 65 with the versions of Go that gopush-cluster was made with, more where gob was used before.
+// Every client first sends the definition of the type Request in one gob message, with the ID that
+// its process has assigned to the type. The ID is 64 for the first type, 65 with the Go versions
+// that gopush-cluster was built with, and higher if gob was used before.
 //
 //	2e 7f    03 01 01 07 R e q u e s t …    id 64: 46 bytes follow, '.'
 //	2f ff 81 03 01 01 07 R e q u e s t …    id 65: 47 bytes follow, '/'
 //
-// No other protocol of a listener begins so. The first byte is a full stop, a slash or a digit from 0 to 3, where RESP has an asterisk
-// and HTTP a capital letter; and a command of Redis in a line has no control characters in its name.
+// No other protocol on a listener begins like this. The first byte is a full stop, a slash or a
+// digit from 0 to 3, whereas RESP begins with an asterisk and HTTP with a capital letter. An inline
+// Redis command has no control characters in its name.
 func First(b []byte) (yes, undecided bool) {
 	if len(b) == 0 {
 		return false, true

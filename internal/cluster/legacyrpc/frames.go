@@ -10,7 +10,8 @@ import (
 	"time"
 )
 
-// What a connection is closed for. The text is for who reads a trace: net/rpc tells it nobody.
+// Reasons for closing a connection. The texts only appear in traces, because net/rpc does not send
+// them to the caller.
 var (
 	errTooLong = errors.New("message too long")
 	errTypes   = errors.New("definitions of types that no call has")
@@ -20,28 +21,30 @@ var (
 )
 
 const (
-	// maxHeaderBytes is the longest header of a call, in bytes.
+	// maxHeaderBytes is the maximum size of a call's header.
 	maxHeaderBytes = 4 << 10
 	// keptBytes is the largest buffer that a connection keeps between messages.
 	keptBytes = 16 << 10
 )
 
-// frames reads the messages of gob off a connection, and gives gob those that may be read: no longer than they may be, as their first bytes
-// say, and of a known grammar. One goroutine reads.
+// frames reads gob messages from a connection and validates them before gob decodes them. It checks
+// their declared length and their types. It is used by a single reading goroutine.
 type frames struct {
 	conn  net.Conn
-	idle  time.Duration // for a call to begin
-	stall time.Duration // for a message to be whole
+	idle  time.Duration // timeout for the next call to begin
+	stall time.Duration // timeout for a message to arrive completely
 	in    *bufio.Reader
 
-	most    int    // bytes of the next message
+	most    int    // maximum size of the next message
 	begins  bool   // the next message begins a call
-	message []byte // what gob has not taken of it; part of buf
+	message []byte // the part of buf that gob has not read yet
 	buf     []byte
-	taken   int // bytes of messages
+	taken   int // total bytes of the messages read
 	grammar grammar
-	err     error  // why there are no more
-	why     Reason // the same, for metrics; BadValue while there is no err, since gob may have one
+	err     error // the error that ended reading
+	// why is err as a metrics label. It is BadValue while err is nil, because the connection can
+	// then only end by an error in gob.
+	why Reason
 
 	stopped atomic.Bool
 }
@@ -50,7 +53,7 @@ func newFrames(conn net.Conn, idle, stall time.Duration) *frames {
 	return &frames{conn: conn, idle: idle, stall: stall, in: bufio.NewReaderSize(conn, 4<<10), grammar: newGrammar(), why: BadValue}
 }
 
-// Read gives gob what it asks for of a message, or of the next one.
+// Read returns bytes of the current message, and reads the next message if none are left.
 func (f *frames) Read(p []byte) (int, error) {
 	if len(f.message) == 0 && !f.next() {
 		return 0, f.err
@@ -60,14 +63,14 @@ func (f *frames) Read(p []byte) (int, error) {
 	return n, nil
 }
 
-// ReadByte is there because gob would read ahead of a reader without it.
+// ReadByte implements io.ByteReader. Without it, gob would buffer the input and read ahead.
 func (f *frames) ReadByte() (byte, error) {
 	var b [1]byte
 	_, err := io.ReadFull(f, b[:])
 	return b[0], err
 }
 
-// next reads a message into buf, its length first, as gob wants it.
+// next reads a message into buf, including its length prefix, and reports whether it succeeded.
 func (f *frames) next() bool {
 	if f.err != nil {
 		return false
@@ -99,7 +102,7 @@ func (f *frames) read() error {
 	return nil
 }
 
-// length reads how long the next message is, and keeps the bytes that say so.
+// length reads the length prefix of the next message into buf, and returns its value.
 func (f *frames) length() (int, error) {
 	first, err := f.firstByte()
 	if err != nil {
@@ -124,7 +127,7 @@ func (f *frames) length() (int, error) {
 	return 0, errTooLong
 }
 
-// firstByte waits for a message to begin, and gives the peer time for the rest.
+// firstByte waits for the first byte of a message, and then sets the deadline for the rest.
 func (f *frames) firstByte() (byte, error) {
 	wait := f.stall
 	if f.begins {
@@ -144,7 +147,8 @@ func (f *frames) firstByte() (byte, error) {
 	return 0, unexpected(err)
 }
 
-// body appends size bytes to buf, which grows with what comes and not with what is announced.
+// body appends size bytes from the connection to buf. The buffer grows with the bytes that arrive,
+// not with the declared size.
 func (f *frames) body(size int) error {
 	for size > 0 {
 		at := len(f.buf)
@@ -161,7 +165,7 @@ func (f *frames) body(size int) error {
 	return nil
 }
 
-// allow gives the peer time for what is read next.
+// allow sets the read deadline to wait from now. It returns ErrStopped if stop was called.
 func (f *frames) allow(wait time.Duration) error {
 	if err := f.conn.SetReadDeadline(time.Now().Add(wait)); err != nil {
 		return err
@@ -172,13 +176,13 @@ func (f *frames) allow(wait time.Duration) error {
 	return nil
 }
 
-// stop has nothing more read. Anybody may call it.
+// stop makes current and future reads fail. It may be called from any goroutine.
 func (f *frames) stop() {
 	f.stopped.Store(true)
 	f.conn.SetReadDeadline(time.Unix(1, 0))
 }
 
-// unexpected is err for who is in the middle of a message.
+// unexpected converts io.EOF to io.ErrUnexpectedEOF, for reads in the middle of a message.
 func unexpected(err error) error {
 	if err == io.EOF {
 		return io.ErrUnexpectedEOF
@@ -186,7 +190,7 @@ func unexpected(err error) error {
 	return err
 }
 
-// reason returns what metrics call err, which is new.
+// reason returns the metrics label for f.err, which has just been set.
 func (f *frames) reason() Reason {
 	switch {
 	case f.stopped.Load():

@@ -2,11 +2,11 @@ package legacyrpc
 
 import "sync"
 
-// gate bounds what is under way on a connection: calls, and bytes of their requests. These are counted since nothing was under way
-// last, so that nobody has to remember which call had how many.
+// gate limits the calls in progress on a connection, and the total size of their requests. The size
+// is reset only when no call is in progress, so that it need not be tracked per call.
 type gate struct {
 	mu    sync.Mutex
-	left  sync.Cond // a call has
+	left  sync.Cond // signalled when a call ends
 	calls int
 	bytes int
 }
@@ -30,7 +30,7 @@ func (g *gate) enter() {
 	g.calls++
 }
 
-// add counts bytes of a call that has entered.
+// add counts request bytes of a call in progress.
 func (g *gate) add(bytes int) {
 	g.mu.Lock()
 	g.bytes += bytes

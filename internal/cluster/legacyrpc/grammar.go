@@ -1,32 +1,34 @@
 package legacyrpc
 
-// Ids of types in gob. What a sender defines has ids from firstUserID on.
+// Type IDs in gob. Types that the sender defines start at firstUserID.
 const (
 	idString    = 6 // 1 to 6: bool, int, uint, float, bytes, string
 	firstUserID = 64
 	maxUserID   = 1 << 20
 )
 
-// What a connection may define. An original web process defines eleven types, each in fewer than 150 bytes.
+// Limits for the type definitions of a connection. A web process of gopush-cluster defines eleven
+// types, each in fewer than 150 bytes.
 const (
 	maxDefinitions     = 64
 	maxDefinitionBytes = 4 << 10
-	maxDepth           = 8 // of types within types
+	maxDepth           = 8 // maximum nesting of types
 )
 
-// grammar is the types that the peer of a connection has defined: enough of them to know that a value of one is read without
-// deep recursion, and has no definitions within, as interfaces have. What gob checks by itself is not checked here.
+// grammar tracks the types that the peer has defined. It ensures that values can be decoded without
+// deep recursion and contain no embedded type definitions, as interface values do. It does not
+// repeat gob's own checks.
 type grammar struct {
-	holds map[int64][]int64 // what a value of the type has within: ids, those of fields, elements and keys
-	depth map[int64]int     // of types within types, of those that were looked at
+	holds map[int64][]int64 // IDs of the field, element and key types of each type
+	depth map[int64]int     // cached nesting depth of each type
 }
 
 func newGrammar() grammar {
 	return grammar{holds: make(map[int64][]int64), depth: make(map[int64]int)}
 }
 
-// admit tells whether a message may be given to gob: the definition of a type of a kind that calls have, or a value of
-// a type that was defined and is not deep.
+// admit reports whether a message may be passed to gob. The message must either define a supported
+// kind of type, or be a value of a defined type that is not nested too deeply.
 func (g *grammar) admit(message []byte) bool {
 	s := scanner{rest: message}
 	id := s.int()
@@ -39,7 +41,7 @@ func (g *grammar) admit(message []byte) bool {
 	return g.depthOf(id) <= maxDepth
 }
 
-// define takes the definition of the type id.
+// define records the definition of the type id, and reports whether it is allowed.
 func (g *grammar) define(id int64, s scanner) bool {
 	_, twice := g.holds[id]
 	if id < firstUserID || id > maxUserID || twice || len(g.holds) == maxDefinitions || len(s.rest) > maxDefinitionBytes {
@@ -53,7 +55,8 @@ func (g *grammar) define(id int64, s scanner) bool {
 	return true
 }
 
-// depthOf returns how deep types are within the type id, or more than maxDepth for one that was not defined, or holds itself.
+// depthOf returns the nesting depth of the type id. The result exceeds maxDepth if the type is
+// undefined or recursive.
 func (g *grammar) depthOf(id int64) int {
 	if id > 0 && id <= idString {
 		return 0
@@ -65,7 +68,7 @@ func (g *grammar) depthOf(id int64) int {
 	if !defined {
 		return maxDepth + 1
 	}
-	g.depth[id] = maxDepth + 1 // for who comes here again from within
+	g.depth[id] = maxDepth + 1 // a recursive reference finds this value
 	depth := 0
 	for _, within := range holds {
 		depth = max(depth, g.depthOf(within))
@@ -74,8 +77,8 @@ func (g *grammar) depthOf(id int64) int {
 	return g.depth[id]
 }
 
-// wireType takes what defines a type, and returns the ids of what its values hold. Arrays, and types that write themselves, are bad:
-// no call has them.
+// wireType parses a type definition and returns the IDs of the types that it contains. It rejects
+// arrays and types with their own encoding, because no call uses them.
 func (s *scanner) wireType() (holds []int64) {
 	id := func() { holds = append(holds, s.int()) }
 	s.fields(4, func(kind int) {
@@ -97,10 +100,10 @@ func (s *scanner) wireType() (holds []int64) {
 	return holds
 }
 
-// common takes what all definitions have: the name of the type, and its id.
+// common parses the part that all definitions share: the type's name and ID.
 func (s *scanner) common() { s.each(s.skip, func() { s.int() }) }
 
-// each takes a struct whose fields take takes.
+// each parses a struct, using one function from take for each field.
 func (s *scanner) each(take ...func()) {
 	s.fields(len(take), func(field int) { take[field-1]() })
 }

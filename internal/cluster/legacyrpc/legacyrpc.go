@@ -1,13 +1,13 @@
-// Package legacyrpc speaks to backends of gopush-cluster: its net/rpc services CometRPC and
-// MessageRPC (docs/reference/gopush-cluster.md), so that an original web process that watches the same
-// ZooKeeper pushes through our nodes and reads what they stored.
+// Package legacyrpc serves gopush-cluster's net/rpc services CometRPC and MessageRPC
+// (docs/reference/gopush-cluster.md). A web process of gopush-cluster that watches the same
+// ZooKeeper can thus push through gopush nodes and read the messages that they stored.
 //
 //	conn ─> frames: lengths, types ─> gob ─> net/rpc ─> comet, messages ─> Keys, Tokens
 //	conn <─ codec: definitions once <─ gob <─ net/rpc <─┘
 //
-// It promises that a stranger's bytes cost no more than were sent, close at most the connection
-// that they came on, and are looked at from trusted networks only. It knows no store and no ring: it
-// reaches keys through Keys alone.
+// Input is read only from trusted callers. Malicious input costs no more than the bytes that were
+// sent, and closes at most its own connection. The package knows neither the store nor the ring; it
+// accesses keys only through Keys.
 package legacyrpc
 
 import (
@@ -19,17 +19,19 @@ import (
 	"gopush/internal/message"
 )
 
-// Keys is what the services do, as channels or a cluster of them do it.
+// Keys is the backend of the services. The hub of a single node and a cluster both implement it.
 type Keys interface {
-	// Publish answers a receipt for each push, in order.
+	// Publish applies pushes and returns one receipt for each, in order.
 	Publish(ctx context.Context, pushes []message.Push) []message.Receipt
-	// Range returns unexpired messages with from <= mid <= to, oldest first (newest first if
-	// reverse), at most limit (0: any number) and maxBytes of payload, but one if there is one.
+	// Range returns unexpired messages with from <= ID <= to, oldest first, or newest first if
+	// reverse is set. It returns at most limit messages (0 means no limit) and maxBytes of payload,
+	// but at least one message if any exists.
 	Range(ctx context.Context, key string, from, to int64, reverse bool, limit, maxBytes int) ([]message.Message, error)
-	// Delete removes stored messages, or all when no mid is given, and returns how many were there.
+	// Delete removes the stored messages with the given IDs, or all if none is given, and returns
+	// how many it removed.
 	Delete(ctx context.Context, key string, mids ...int64) (int, error)
-	// Kick closes the connections of key that were opened with the tokens of tags, or all when
-	// none is given, and returns how many there were.
+	// Kick closes the connections of key that were opened with the tokens of tags, or all if none
+	// is given, and returns their number.
 	Kick(ctx context.Context, key string, tags ...uint64) (int, error)
 }
 
@@ -39,69 +41,77 @@ type Excerpts interface {
 	RangeBatch(ctx context.Context, queries []message.RangeQuery) ([]message.Excerpt, error)
 }
 
-// Tokens is what subscribers show to be let in.
+// Tokens manages the tokens with which subscribers authenticate.
 type Tokens interface {
-	// Check fails with message.ErrUnknownKey or message.ErrToken for a token that is not good.
+	// Check returns message.ErrUnknownKey or message.ErrToken if the token is not valid.
 	Check(ctx context.Context, key, token string) (tag uint64, err error)
-	// Register lets token in until it was not used for lifetime (0: the default one).
+	// Register makes token valid until it has been unused for lifetime. A lifetime of 0 means the
+	// default.
 	Register(ctx context.Context, key, token string, lifetime time.Duration) (string, time.Time, error)
-	// Revoke forgets tokens of key, or all when none is given.
+	// Revoke deletes the given tokens of key, or all if none is given.
 	Revoke(ctx context.Context, key string, tokens ...string) (tags []uint64, n int, err error)
 }
 
-// Settings are what a reload may change: it swaps them whole.
+// Settings holds the settings that a reload may change. A reload replaces them as a whole.
 type Settings struct {
 	MaxKeyBytes     int
 	MaxMessageBytes int
-	TrustedNetworks []netip.Prefix // of peers, where the listener is not on loopback
+	TrustedNetworks []netip.Prefix // callers from these networks need no API key
 }
 
-// Config has what a server needs.
+// Config configures a Server.
 type Config struct {
-	Excerpts Excerpts        // nil: the store is in the process
+	Excerpts Excerpts        // nil if the store is embedded in the process
 	Keys     Keys            // required
-	Tokens   Tokens          // nil: subscribers need none
+	Tokens   Tokens          // nil if subscribers need no tokens
 	Settings func() Settings // required
 
-	// Elsewhere reports whether subscribers of key belong to a comet process of gopush-cluster; nil: none do. What is pushed to them without being stored
-	// is refused, as there: the web process does not know the nodes of now yet.
+	// Elsewhere reports whether the subscribers of key belong to a comet process of gopush-cluster.
+	// Unstored pushes to such a key are rejected, as in gopush-cluster, because the calling web
+	// process has an outdated list of nodes. If Elsewhere is nil, no key belongs to a comet
+	// process.
 	Elsewhere func(ctx context.Context, key string) bool
 
-	// MessageProcesses returns where message processes of gopush-cluster answer that run beside gopush (HOST:PORT); nil: there are none.
+	// MessageProcesses returns the addresses (HOST:PORT) of gopush-cluster's message processes that
+	// run alongside gopush. It may be nil if there are none.
 	MessageProcesses func() []string
 
 	// Comets means that comet processes of gopush-cluster can deliver stored messages; see message.Seen.
 	Comets bool
 
-	MaxConnections int           // at a time; 0: 256
-	IdleTimeout    time.Duration // of a connection that asks for nothing; 0: an hour
-	StallTimeout   time.Duration // for a message to be whole that has begun, and for an answer to be taken; 0: a minute
+	MaxConnections int           // limit of concurrent connections; 0 means 256
+	IdleTimeout    time.Duration // for connections without calls; 0 means one hour
+	// StallTimeout limits the time to receive a message that has begun, and to write a response.
+	// The default is one minute.
+	StallTimeout time.Duration
 
-	MaxHistory int64 // bytes of payload that GetPrivate answers, since gob has an answer in one piece, and a quarter of what all of them hold; 0: 32 MiB
+	// MaxHistory limits the payload bytes in one reply of GetPrivate, because gob holds a reply in
+	// memory as a whole. All replies together may hold four times as much. The default is 32 MiB.
+	MaxHistory int64
 
-	Metrics *Metrics     // nil: none
-	Log     *slog.Logger // nil: none
+	Metrics *Metrics     // may be nil
+	Log     *slog.Logger // may be nil
 }
 
-// What one connection may ask for at a time. More waits, unread.
+// Limits for one connection. When they are reached, further calls stay unread.
 const (
-	// maxCalls are under way.
+	// maxCalls limits the calls in progress.
 	maxCalls = 256
-	// maxUnderWay is how many bytes of requests are, and one request more.
+	// maxUnderWay limits the bytes of the requests in progress. It may be exceeded by one request.
 	maxUnderWay = 4 << 20
 )
 
-// What one call may hold.
+// Limits for one call.
 const (
-	// slack is what a request may have besides one message of max_message_bytes, in bytes: its keys.
+	// slack is the bytes that a request may have for its keys, in addition to max_message_bytes.
 	slack = 1 << 20
-	// pageBytes is how much payload is read from the store at a time (or one message).
+	// pageBytes limits the payload of one read from the store, unless a single message is larger.
 	pageBytes = 256 << 10
 	// excerptMessages is the most messages on the first page from a shared store.
 	excerptMessages = 128
-	// maxPushes is how many keys are pushed to at a time.
+	// maxPushes is the maximum number of keys in one call of Keys.Publish.
 	maxPushes = 1000
-	// workTimeout ends what a call began, whether or not its caller still waits.
+	// workTimeout limits the duration of a call, whether or not the caller still waits.
 	workTimeout = 30 * time.Second
 )
 

@@ -10,7 +10,7 @@ import (
 	"gopush/internal/message"
 )
 
-// messages is the service MessageRPC: docs/reference/gopush-cluster.md.
+// messages implements the service MessageRPC. See docs/reference/gopush-cluster.md.
 type messages struct{ s *Server }
 
 // SavePrivate stores a message.
@@ -45,8 +45,9 @@ func (m *messages) SavePrivates(args *MessageSavePrivatesArgs, reply *MessageSav
 	})
 }
 
-// spanOf returns the mids of a message that is to have mid: it, or the next multiple of message.MidStep, since the ids of
-// gopush-cluster are none; 0: any.
+// spanOf returns the range of IDs for a message whose caller requests mid. The range contains the
+// first multiple of message.MidStep from mid on, because the IDs of gopush-cluster need not be
+// multiples. If mid is 0, any ID is allowed.
 func (s *Server) spanOf(mid int64) message.Span {
 	if mid == 0 {
 		return message.Span{}
@@ -54,7 +55,8 @@ func (s *Server) spanOf(mid int64) message.Span {
 	if mid%message.MidStep != 0 {
 		s.roundedID.Store(true)
 	}
-	mid = min(mid, math.MaxInt64-2*message.MidStep) // far ahead of any clock, too
+	// avoids an overflow; the result is still far ahead of any clock
+	mid = min(mid, math.MaxInt64-2*message.MidStep)
 	return message.Span{First: mid, Last: mid + message.MidStep - 1}
 }
 
@@ -68,7 +70,7 @@ func (s *Server) Seen(mid int64) int64 {
 	return mid
 }
 
-// GetPrivate answers the stored messages of a key after a mid, oldest first.
+// GetPrivate returns the stored messages of a key after an ID, oldest first.
 func (m *messages) GetPrivate(args *MessageGetPrivateArgs, reply *MessageGetResp) error {
 	return m.s.do("MessageRPC.GetPrivate", func(ctx context.Context) error {
 		if args.MsgId < 0 {
@@ -79,13 +81,14 @@ func (m *messages) GetPrivate(args *MessageGetPrivateArgs, reply *MessageGetResp
 		}
 		err := m.s.readAll(ctx, args.Key, m.s.Seen(args.MsgId), reply)
 		if err != nil {
-			m.s.histories.Add(-reply.held) // an error is answered without it
+			m.s.histories.Add(-reply.held) // an error response does not contain the reply
 		}
 		return err
 	})
 }
 
-// readAll fills reply with the messages of a key after a mid that gopush has stored, and those that message processes of gopush-cluster have, oldest first.
+// readAll fills reply with the messages of key with an ID above after, oldest first. It merges
+// those stored by gopush with those stored by gopush-cluster's message processes.
 func (s *Server) readAll(ctx context.Context, key string, after int64, reply *MessageGetResp) error {
 	others, err := s.originals.read(ctx, key, after)
 	if err != nil {
@@ -107,7 +110,7 @@ func (s *Server) readAll(ctx context.Context, key string, after int64, reply *Me
 	return nil
 }
 
-// read fills reply page by page, within what all answers may hold.
+// read fills reply from the store page by page, within the memory limits for replies.
 func (s *Server) read(ctx context.Context, key string, after int64, reply *MessageGetResp) error {
 	if s.cfg.Excerpts != nil && after < math.MaxInt64 {
 		q := message.RangeQuery{Key: key, From: after + 1, To: math.MaxInt64, Limit: excerptMessages, MaxBytes: pageBytes}
@@ -135,7 +138,7 @@ func (s *Server) read(ctx context.Context, key string, after int64, reply *Messa
 	return nil
 }
 
-// hold adds page to reply.
+// hold adds page to reply, and returns an error if that exceeds a memory limit.
 func (s *Server) hold(page []message.Message, reply *MessageGetResp) error {
 	before := reply.held
 	for i := range page {
@@ -152,7 +155,7 @@ func (s *Server) hold(page []message.Message, reply *MessageGetResp) error {
 	return nil
 }
 
-// DelPrivate removes what is stored for a key; its connections stay.
+// DelPrivate deletes the stored messages of a key. Its connections stay open.
 func (m *messages) DelPrivate(key string, _ *int) error {
 	return m.s.do("MessageRPC.DelPrivate", func(ctx context.Context) error {
 		if err := m.s.checkKey(key); err != nil {
@@ -163,7 +166,7 @@ func (m *messages) DelPrivate(key string, _ *int) error {
 	})
 }
 
-// Ping answers.
+// Ping does nothing and succeeds.
 func (m *messages) Ping(_ int, _ *int) error {
 	return m.s.do("MessageRPC.Ping", nothing)
 }

@@ -5,40 +5,41 @@ import (
 	"github.com/prometheus/client_golang/prometheus/promauto"
 )
 
-// Metrics counts what backends of gopush-cluster do.
+// Metrics holds the metrics of net/rpc connections and calls.
 type Metrics struct {
 	connections prometheus.Gauge
 	calls       *prometheus.CounterVec // by method and outcome
 	ends        *prometheus.CounterVec // by reason
 }
 
-// Reason is why a connection was closed, as metrics have it.
+// Reason is the metrics label for why a connection was closed.
 type Reason string
 
-// Why a connection was closed.
+// Values of Reason.
 const (
 	PeerClosed Reason = "peer_closed"     // between two calls
-	Failed     Reason = "failed"          // reading or writing, or the peer closed in the middle of a call
+	Failed     Reason = "failed"          // an I/O error, or the peer closed in the middle of a call
 	Untrusted  Reason = "untrusted"       // the peer is in none of trusted_networks
-	TooMany    Reason = "max_connections" // there are as many as may be
-	TooLong    Reason = "too_long"        // a length above what may be sent
-	BadTypes   Reason = "bad_types"       // definitions of types that are too many, too long, too deep or of a kind that no call has
-	BadValue   Reason = "bad_value"       // gob cannot read it
-	Panicked   Reason = "panicked"        // gob panicked while reading it
-	Idle       Reason = "idle_timeout"    // asked for nothing
-	Stalled    Reason = "stalled"         // a message was not whole in time, or an answer not taken
-	Shutdown   Reason = "shutdown"        // the node stopped
+	TooMany    Reason = "max_connections" // the limit of connections was reached
+	TooLong    Reason = "too_long"        // a message exceeded its size limit
+	// Type definitions were too many, too long, too deep, or of an unsupported kind.
+	BadTypes Reason = "bad_types"
+	BadValue Reason = "bad_value"    // gob could not decode a value
+	Panicked Reason = "panicked"     // gob panicked while decoding
+	Idle     Reason = "idle_timeout" // no call arrived in time
+	Stalled  Reason = "stalled"      // reading a message or writing a response timed out
+	Shutdown Reason = "shutdown"     // the node stopped
 )
 
-// Outcomes of calls, as metrics have them.
+// Metrics labels for the outcomes of calls.
 const (
 	outcomeOK      = "ok"
 	outcomeRefused = "refused" // the caller's mistake
-	outcomePartly  = "partly"  // some keys of several failed
-	outcomeFailed  = "failed"  // the node's
+	outcomePartly  = "partly"  // some of the keys failed
+	outcomeFailed  = "failed"  // a failure of the node
 )
 
-// NewMetrics returns metrics registered with reg; nil: nowhere.
+// NewMetrics creates the metrics and registers them with reg, unless reg is nil.
 func NewMetrics(reg prometheus.Registerer) *Metrics {
 	f := promauto.With(reg)
 	return &Metrics{

@@ -16,35 +16,39 @@ import (
 	"gopush/internal/message"
 )
 
-// originals are the message processes of gopush-cluster that run beside gopush, and share a store that gopush cannot read. While there is one,
-// what it stored before gopush came is read from it, and what backends store through gopush goes there, too: so web processes of gopush-cluster find all
-// messages also when gopush has left again. An operator who wants to keep gopush stops it when what it stored has expired.
+// originals is a client for the message processes of gopush-cluster that run alongside gopush. They
+// share a store that gopush cannot read directly. While any of them runs, gopush reads older
+// messages through it, and also sends it the messages that backends store through gopush. Web
+// processes of gopush-cluster thus find all messages even if gopush is removed again. To complete a
+// migration, the operator stops these processes once their messages have expired.
 type originals struct {
-	addrs func() []string // where they answer (HOST:PORT); nil: there are none
+	addrs func() []string // returns their HOST:PORT addresses; may be nil
 	log   *slog.Logger
 
-	silent atomic.Int64 // until then (Unix time in nanoseconds) nothing is stored there: it has failed
+	silent atomic.Int64 // after a failure, save is skipped until this Unix time in nanoseconds
 
-	mu     sync.Mutex  // held while a process is dialled: one connection serves all calls
-	client *rpc.Client // nil: none; guarded by mu, as addr is
-	addr   string      // of client
+	mu     sync.Mutex  // also held while dialling, because all calls share one connection
+	client *rpc.Client // nil if not connected; guarded by mu
+	addr   string      // the address of client; guarded by mu
 }
 
 const (
-	// originalTime is how long such a process may take to answer.
+	// originalTime is the timeout of a call to a message process.
 	originalTime = 2 * time.Second
-	// originalPause is how long after a failure nothing is stored there, so that pushes do not wait for a process that hangs.
+	// originalPause is how long save is skipped after a failure, so that pushes do not wait for a
+	// process that hangs.
 	originalPause = 5 * time.Second
 )
 
 func (o *originals) exist() bool { return o.addrs != nil && len(o.addrs()) > 0 }
 
-// do has one of them carry out a call, the next one where it cannot be reached. The caller sees to it that there are some.
+// do calls method on the first message process that can be reached. The caller must check that at
+// least one exists.
 func (o *originals) do(ctx context.Context, method string, args, reply any) (err error) {
 	ctx, cancel := context.WithTimeout(ctx, originalTime)
 	defer cancel()
 	for _, addr := range o.addrs() {
-		for range 2 { // the process may have been restarted since the last call: that is found out by the first try
+		for range 2 { // the first attempt fails if the process has restarted since the last call
 			var client *rpc.Client
 			if client, err = o.connect(ctx, addr); err != nil {
 				break
@@ -78,7 +82,7 @@ func (o *originals) connect(ctx context.Context, addr string) (*rpc.Client, erro
 	return o.client, nil
 }
 
-// forget closes client, which does not answer.
+// forget closes and discards a client whose call has failed.
 func (o *originals) forget(client *rpc.Client) {
 	client.Close()
 	o.mu.Lock()
@@ -88,7 +92,7 @@ func (o *originals) forget(client *rpc.Client) {
 	}
 }
 
-// close ends the connection. Nothing is called any more.
+// close closes the connection. No calls may follow.
 func (o *originals) close() {
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -104,7 +108,7 @@ func call(ctx context.Context, client *rpc.Client, method string, args, reply an
 	case <-c.Done:
 		return c.Error
 	case <-ctx.Done():
-		return ctx.Err() // the reply may still be written to: its caller must not read it
+		return ctx.Err() // the client may still write to reply, so the caller must not read it
 	}
 }
 
@@ -124,7 +128,8 @@ func (o *originals) read(ctx context.Context, key string, after int64) ([]*Messa
 	return slices.DeleteFunc(reply.Msgs, func(m *Message) bool { return m == nil || m.MsgId <= after }), nil
 }
 
-// save stores there what was stored by gopush. That it cannot is no failure of the push.
+// save copies the messages that gopush has stored to a message process. A failure does not fail the
+// push.
 func (o *originals) save(ctx context.Context, pushes []message.Push, receipts []message.Receipt) {
 	if !o.exist() || time.Now().UnixNano() < o.silent.Load() {
 		return
@@ -152,7 +157,7 @@ func (o *originals) pause(why error) {
 		"processes", o.addrs(), "err", why)
 }
 
-// remove removes what is stored there for key.
+// remove deletes the messages of key from the store of the message processes.
 func (o *originals) remove(ctx context.Context, key string) error {
 	if !o.exist() {
 		return nil
@@ -160,8 +165,8 @@ func (o *originals) remove(ctx context.Context, key string) error {
 	return o.do(ctx, "MessageRPC.DelPrivate", key, new(int))
 }
 
-// StoredBeside returns the messages of key after a mid that message processes of gopush-cluster have stored, those that gopush stored there among them, oldest
-// first.
+// StoredBeside returns the messages of key with an ID above after that gopush-cluster's message
+// processes have stored, oldest first. They include the copies that gopush sent there.
 func (s *Server) StoredBeside(ctx context.Context, key string, after int64) ([]message.Message, error) {
 	stored, err := s.originals.read(ctx, key, after)
 	var found []message.Message
@@ -172,7 +177,7 @@ func (s *Server) StoredBeside(ctx context.Context, key string, after int64) ([]m
 	return found, err
 }
 
-// RemoveBeside removes what message processes of gopush-cluster have stored for key.
+// RemoveBeside deletes the messages of key that gopush-cluster's message processes have stored.
 func (s *Server) RemoveBeside(ctx context.Context, key string) error {
 	return s.originals.remove(ctx, key)
 }

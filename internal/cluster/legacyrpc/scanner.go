@@ -1,20 +1,21 @@
 package legacyrpc
 
-// maxUintBytes is the longest number that may be sent, without the byte that says how long it is: ids of types and
-// lengths are far below.
+// maxUintBytes is the maximum size of an encoded number, without its length byte. Valid type IDs
+// and lengths are far smaller.
 const maxUintBytes = 4
 
-// scanner takes what gob writes off the start of a piece of a message. After it met something that cannot be, bad or short
-// is set and all it takes is zero.
+// scanner parses gob's primitive encodings from the start of a byte slice. After an error, bad or
+// short is set and all further values are zero.
 type scanner struct {
 	rest  []byte
-	short bool // there is not enough; more may make it good
-	bad   bool // a number that is too long
+	short bool // the input is incomplete
+	bad   bool // the input is invalid, such as a number that is too long
 }
 
 func (s *scanner) failed() bool { return s.short || s.bad }
 
-// uint takes an unsigned number: one byte below 128, or a byte that says how many follow, negated, and these, the highest first.
+// uint parses an unsigned number. It is either one byte below 128, or a negated byte count followed
+// by that many bytes, big-endian.
 func (s *scanner) uint() (n uint64) {
 	if s.failed() {
 		return 0
@@ -49,7 +50,7 @@ func uintBytes(first byte) int {
 	return -int(int8(first))
 }
 
-// int takes a number whose lowest bit says that it is to be complemented.
+// int parses a signed number. If the lowest bit is set, the remaining bits are complemented.
 func (s *scanner) int() int64 {
 	n := s.uint()
 	if n&1 != 0 {
@@ -58,7 +59,7 @@ func (s *scanner) int() int64 {
 	return int64(n >> 1)
 }
 
-// skip takes a string.
+// skip skips a string.
 func (s *scanner) skip() {
 	n := s.uint()
 	if n > uint64(len(s.rest)) {
@@ -69,7 +70,8 @@ func (s *scanner) skip() {
 	}
 }
 
-// fields takes a struct of at most most fields, and has take take each value by the number of its field, which is from 1 to most.
+// fields parses a struct with up to most fields. For each field that is present, it calls take with
+// the field's number, counted from 1, and take must parse the value.
 func (s *scanner) fields(most int, take func(field int)) {
 	for at := 0; ; {
 		delta := s.uint()

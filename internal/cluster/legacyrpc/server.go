@@ -14,31 +14,33 @@ import (
 // Server serves connections that speak net/rpc.
 type Server struct {
 	cfg       Config       // set by New, never changed
-	rpc       *rpc.Server  //
-	histories atomic.Int64 // bytes of payload that answers hold
+	rpc       *rpc.Server  // set by New, never changed
+	histories atomic.Int64 // payload bytes held by all pending GetPrivate replies
 	originals originals
-	roundedID atomic.Bool // a caller has stored a message with an ID as comet processes make them
+	// a caller has requested an ID that needed rounding, as comet processes do
+	roundedID atomic.Bool
 
 	mu     sync.Mutex
 	open   map[*codec]struct{}
 	closed bool
-	serves sync.WaitGroup // a count for each of open; added to under mu, while not closed
+	serves sync.WaitGroup // counts the entries of open; incremented under mu, only while not closed
 }
 
-// New makes a server. Close ends it.
+// New returns a Server. The caller must call Close to stop it.
 func New(cfg Config) *Server {
 	cfg.setDefaults()
 	s := &Server{cfg: cfg, rpc: rpc.NewServer(), open: make(map[*codec]struct{}), originals: originals{addrs: cfg.MessageProcesses, log: cfg.Log}}
 	for name, service := range map[string]any{"CometRPC": &comet{s}, "MessageRPC": &messages{s}} {
 		if err := s.rpc.RegisterName(name, service); err != nil {
-			panic(err) // the services have methods
+			panic(err) // cannot happen, because both services have suitable methods
 		}
 	}
 	return s
 }
 
-// Serve answers the calls that come on conn until the peer has closed it, breaks a rule, or Close is called, and
-// closes it. net/rpc cannot show an API key: a caller who needs one must be in a trusted network.
+// Serve answers the calls on conn until the peer closes it or violates the protocol, or Close is
+// called. It then closes conn. net/rpc cannot send an API key, so a caller that would need one must
+// be in a trusted network.
 func (s *Server) Serve(conn net.Conn, from trust.Caller) {
 	if !s.admits(conn, from) {
 		s.refuse(conn, Untrusted)
@@ -54,8 +56,8 @@ func (s *Server) Serve(conn net.Conn, from trust.Caller) {
 	s.leave(c)
 }
 
-// Close reads no more calls, waits until those that are under way have been answered, and returns when every Serve has ended.
-// Serve refuses what comes later.
+// Close stops reading calls, waits until the calls in progress are answered, and returns when every
+// Serve has ended. Later calls of Serve refuse their connection.
 func (s *Server) Close() {
 	s.mu.Lock()
 	s.closed = true
@@ -67,12 +69,12 @@ func (s *Server) Close() {
 	s.originals.close()
 }
 
-// admits reports whether the caller from, at the other end of conn, may call, as the settings are now.
+// admits reports whether the current settings allow the caller on conn to make calls.
 func (s *Server) admits(conn net.Conn, from trust.Caller) bool {
 	return !from.NeedsKey() || s.trusts(conn.RemoteAddr())
 }
 
-// trusts tells whether the peer at addr is in a trusted network.
+// trusts reports whether addr is in a trusted network.
 func (s *Server) trusts(addr net.Addr) bool {
 	peer, err := netip.ParseAddrPort(addr.String())
 	if err != nil {

@@ -2,41 +2,41 @@ package legacyrpc
 
 import "encoding/json"
 
-// What calls are given and answer, by the names of the fields, which is how gob knows them. A field that a caller has and
-// these have not is passed over, and one that it has not is zero.
+// These are the arguments and replies of the calls. gob matches fields by name: it skips fields
+// that only the caller has, and leaves fields zero that the caller lacks.
 
-// CometNewArgs lets a token in for a key.
+// CometNewArgs is the argument of CometRPC.New, which registers a token for a key.
 type CometNewArgs struct {
-	Expire int64 // seconds after its last use; 0: the default
+	Expire int64 // seconds after the token's last use; 0 means the default
 	Token  string
 	Key    string
 }
 
-// CometPushPrivateArgs pushes a message to a key.
+// CometPushPrivateArgs is the argument of CometRPC.PushPrivate.
 type CometPushPrivateArgs struct {
 	Key    string
 	Msg    json.RawMessage
-	Expire uint // seconds; 0: live only
+	Expire uint // seconds; 0 for an unstored message
 }
 
-// CometPushPrivatesArgs pushes a message to several keys.
+// CometPushPrivatesArgs is the argument of CometRPC.PushPrivates.
 type CometPushPrivatesArgs struct {
 	Keys   []string
 	Msg    json.RawMessage
-	Expire uint // seconds; 0: live only
+	Expire uint // seconds; 0 for an unstored message
 }
 
-// CometPushPrivatesResp answers the keys that failed.
+// CometPushPrivatesResp is the reply of CometRPC.PushPrivates. It lists the keys that failed.
 type CometPushPrivatesResp struct {
 	FKeys []string
 }
 
-// CometMigrateArgs tells of the nodes.
+// CometMigrateArgs is the argument of CometRPC.Migrate.
 type CometMigrateArgs struct {
-	Nodes map[string]int // weights
+	Nodes map[string]int // weights by node name
 }
 
-// MessageSavePrivateArgs stores a message.
+// MessageSavePrivateArgs is the argument of MessageRPC.SavePrivate.
 type MessageSavePrivateArgs struct {
 	Key    string
 	Msg    json.RawMessage
@@ -44,7 +44,7 @@ type MessageSavePrivateArgs struct {
 	Expire uint // seconds
 }
 
-// MessageSavePrivatesArgs stores a message for several keys.
+// MessageSavePrivatesArgs is the argument of MessageRPC.SavePrivates.
 type MessageSavePrivatesArgs struct {
 	Keys   []string
 	Msg    json.RawMessage
@@ -52,26 +52,27 @@ type MessageSavePrivatesArgs struct {
 	Expire uint // seconds
 }
 
-// MessageSavePrivatesResp answers the keys that failed.
+// MessageSavePrivatesResp is the reply of MessageRPC.SavePrivates. It lists the keys that failed.
 type MessageSavePrivatesResp struct {
 	FKeys []string
 }
 
-// MessageGetPrivateArgs asks for the messages of a key after a mid.
+// MessageGetPrivateArgs is the argument of MessageRPC.GetPrivate. It selects the messages of Key
+// with an ID above MsgId.
 type MessageGetPrivateArgs struct {
 	MsgId int64
 	Key   string
 }
 
-// MessageGetResp answers them, oldest first.
+// MessageGetResp is the reply of MessageRPC.GetPrivate. Its messages are sorted oldest first.
 type MessageGetResp struct {
 	Msgs []*Message
-	held int64 // bytes of payload, as Server.histories counts them
+	held int64 // payload bytes that this reply adds to Server.histories
 }
 
-// Message is one of them.
+// Message is a stored message in a MessageGetResp.
 type Message struct {
-	Msg     json.RawMessage // one JSON value, always
+	Msg     json.RawMessage // always a single JSON value
 	MsgId   int64
 	GroupId uint
 }

@@ -2,9 +2,9 @@ package registry
 
 import "crypto/tls"
 
-// Access is how a process is let in by the servers of a registry. The zero value: without anything, and without TLS.
+// Access holds the credentials for a registry's servers. The zero value means no login and no TLS.
 type Access struct {
-	Username string // of etcd, or of ZooKeeper's digest scheme; empty: none
+	Username string // user in etcd or in ZooKeeper's digest scheme; may be empty
 	Password string
-	TLS      *tls.Config // nil: none. ServerName is that of the server where it is empty
+	TLS      *tls.Config // nil disables TLS; ServerName defaults to the server's host
 }

@@ -6,21 +6,23 @@ import (
 	"sync"
 )
 
-// Claim is what a process wants to be registered as. Any number of goroutines may want; one of the registry makes it so.
+// Claim is the wanted registration of a process. Any goroutine may set it with Want, and the
+// registry's goroutine applies it.
 type Claim struct {
 	mu    sync.Mutex
-	data  []byte        // what is to be written; nil: nothing
-	asked bool          // something was wanted since the start
-	done  chan struct{} // closed when it is so; nil before anything was wanted
+	data  []byte        // the record to register; nil for none
+	asked bool          // a registration was requested at least once
+	done  chan struct{} // closed when data is applied; nil before the first request
 }
 
-// Want says what is to be registered, nil for nothing. The channel is closed when it is so; never, when something
-// else is wanted before.
+// Want sets the record to register, or removes the registration if data is nil. The returned
+// channel is closed when the change is applied. It is never closed if another call of Want replaces
+// the request first.
 func (c *Claim) Want(data []byte) <-chan struct{} {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	done := make(chan struct{})
-	if data == nil && !c.asked { // nothing is there, and nobody has to look
+	if data == nil && !c.asked { // nothing was ever registered, so there is nothing to remove
 		close(done)
 		return done
 	}
@@ -28,7 +30,8 @@ func (c *Claim) Want(data []byte) <-chan struct{} {
 	return done
 }
 
-// Wanted returns what is to be registered, and whom to tell that it is: nil, nil where there is nothing to be done.
+// Wanted returns the record to register and the channel to pass to Fulfilled. It returns nil, nil
+// if there is nothing to do.
 func (c *Claim) Wanted() (data []byte, done chan struct{}) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -38,7 +41,7 @@ func (c *Claim) Wanted() (data []byte, done chan struct{}) {
 	return c.data, c.done
 }
 
-// Fulfilled tells who wanted, as Wanted returned it, that it is so.
+// Fulfilled notifies the caller of Want that its request is applied. done must come from Wanted.
 func (c *Claim) Fulfilled(done chan struct{}) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -56,7 +59,8 @@ func isClosed(done chan struct{}) bool {
 	}
 }
 
-// Await returns nil when done is closed. Where ctx ends first the error says so, and whether the registry is out of reach.
+// Await returns nil when done is closed. If ctx ends first, it returns the error of ctx, with the
+// reason if the registry is unreachable.
 func (h *Health) Await(ctx context.Context, done <-chan struct{}) error {
 	select {
 	case <-done:

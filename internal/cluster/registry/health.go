@@ -7,20 +7,20 @@ import (
 	"time"
 )
 
-// Health is whether a registry can be reached; its log has a line when that changes. It may be used by any number of
-// goroutines.
+// Health tracks whether a registry is reachable, and logs each change. It is safe for concurrent
+// use.
 type Health struct {
 	log *slog.Logger
 
 	mu    sync.Mutex
-	since time.Time // when it was reached last; zero: it can be reached
-	why   error     // what happened last; nil: nothing is known
+	since time.Time // start of the outage; zero while the registry is reachable
+	why   error     // the last error; may be nil
 }
 
-// NewHealth returns the health of a registry that was not reached yet.
+// NewHealth returns the Health of a registry that has not been reached yet.
 func NewHealth(log *slog.Logger) *Health { return &Health{log: log, since: time.Now()} }
 
-// Away says that the registry cannot be reached.
+// Away records that the registry is unreachable.
 func (h *Health) Away(why error) {
 	h.mu.Lock()
 	first := h.since.IsZero()
@@ -34,7 +34,7 @@ func (h *Health) Away(why error) {
 	}
 }
 
-// Back says that it can.
+// Back records that the registry is reachable.
 func (h *Health) Back() {
 	h.mu.Lock()
 	since := h.since
@@ -45,7 +45,8 @@ func (h *Health) Back() {
 	}
 }
 
-// Err returns nil, or since when and why the registry cannot be reached.
+// Err returns nil if the registry is reachable. Otherwise the error says since when and why it is
+// not.
 func (h *Health) Err() error {
 	h.mu.Lock()
 	defer h.mu.Unlock()

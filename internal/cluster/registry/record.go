@@ -10,7 +10,8 @@ import (
 	"gopush/internal/cluster"
 )
 
-// record is how a node is written down: as gopush-cluster's comets do, which have no id. Fields of others are let be.
+// record is the registry entry of a node. It has the format of gopush-cluster's comet processes,
+// plus an id. Unknown fields are ignored.
 type record struct {
 	RPC    []string `json:"rpc"`
 	TCP    []string `json:"tcp"`
@@ -19,42 +20,46 @@ type record struct {
 	ID     string   `json:"id,omitempty"`
 }
 
-// messageRecord is how a process that answers MessageRPC is written down, as gopush-cluster's message processes do.
+// messageRecord is the registry entry of a process that serves MessageRPC, in the format of
+// gopush-cluster's message processes.
 type messageRecord struct {
 	RPC    []string `json:"rpc"`
 	Weight int      `json:"weight"`
 	ID     string   `json:"id,omitempty"`
 }
 
-// Process is a process that registered.
+// Process describes a registered process.
 type Process struct {
-	Node cluster.Node // without Self
-	ID   string       // which one, among those of one name; empty: gopush-cluster's
+	Node cluster.Node // Self is not set
+	ID   string       // distinguishes processes with the same name; empty for gopush-cluster
 }
 
-// NewID returns the id of a process, unlike any other.
+// NewID returns a unique ID for a process.
 func NewID() string { return rand.Text() }
 
-// Encode returns what is written down of the process id of a node.
+// Encode returns the registry entry for the process with the given id, which serves as node n.
 func Encode(n cluster.Node, id string) []byte {
 	return marshal(record{RPC: present(n.Admin), TCP: present(n.TCP), WS: present(n.WS), Weight: max(n.Weight, 0), ID: id})
 }
 
-// preferred is what the weight of a message process is multiplied by, and mostWeight the greatest: processes of gopush-cluster choose one at random by
-// weight for each message that they store or read. Its own message processes, of weight 1 mostly, know nothing of what gopush has stored, so they
-// must not be chosen any more: once in 50 million times they are.
+// The weight with which gopush registers as a message process is multiplied by preferred, up to
+// mostWeight. Processes of gopush-cluster choose a message process at random, by weight, for each
+// message that they store or read. The original message processes, usually of weight 1, do not know
+// what gopush has stored, so they should no longer be chosen. With this factor, they are chosen
+// once in 50 million times.
 const (
 	preferred  = 50_000_000
-	mostWeight = 2_000_000_000 // an int of a program for 32 bits
+	mostWeight = 2_000_000_000 // fits the int of a 32-bit program
 )
 
-// EncodeMessage returns what is written down of a process that answers MessageRPC at the addresses rpc.
+// EncodeMessage returns the registry entry for a process that serves MessageRPC at the addresses
+// rpc.
 func EncodeMessage(rpc []string, weight int, id string) []byte {
 	weight = min(max(weight, 1), mostWeight/preferred) * preferred
 	return marshal(messageRecord{RPC: present(rpc), Weight: weight, ID: id})
 }
 
-// Decode returns the process that data, found below the name of a node, says there is.
+// Decode parses a registry entry that was found under the node name.
 func Decode(name string, data []byte) (Process, error) {
 	var r record
 	if err := json.Unmarshal(data, &r); err != nil {
@@ -70,7 +75,8 @@ func Decode(name string, data []byte) (Process, error) {
 	return Process{Node: n, ID: r.ID}, nil
 }
 
-// DecodeMessage returns the addresses, at least one, of a process that answers MessageRPC.
+// DecodeMessage parses the registry entry of a process that serves MessageRPC, and returns its
+// addresses. There is at least one.
 func DecodeMessage(data []byte) (rpc []string, err error) {
 	var r messageRecord
 	if err := json.Unmarshal(data, &r); err != nil {
@@ -82,7 +88,7 @@ func DecodeMessage(data []byte) (rpc []string, err error) {
 	return hostPorts(r.RPC), nil
 }
 
-// DecodeID returns the id in data, whatever else it says; empty where it says none.
+// DecodeID returns the id in a registry entry, or "" if it has none. It ignores all other fields.
 func DecodeID(data []byte) string {
 	var r struct {
 		ID string `json:"id"`
@@ -95,7 +101,8 @@ func DecodeID(data []byte) string {
 
 var errNobody = errors.New("nobody can be reached there")
 
-// hostPorts returns addresses without the network that some gopush-cluster processes put before them: tcp@HOST:PORT.
+// hostPorts removes the network prefix that some gopush-cluster processes add to addresses, as in
+// tcp@HOST:PORT.
 func hostPorts(addrs []string) (bare []string) {
 	for _, addr := range addrs {
 		bare = append(bare, addr[strings.LastIndexByte(addr, '@')+1:])
@@ -103,7 +110,7 @@ func hostPorts(addrs []string) (bare []string) {
 	return bare
 }
 
-// present makes JSON say [] where nothing is, for readers that take no null.
+// present replaces a nil list by an empty one, because some readers do not accept null in JSON.
 func present(list []string) []string {
 	if list == nil {
 		return []string{}

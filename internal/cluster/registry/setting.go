@@ -14,27 +14,29 @@ import (
 // Kind is the kind of a registry.
 type Kind string
 
-// The registries that there are.
+// The supported kinds of registry.
 const (
 	ZooKeeper Kind = "zookeeper"
 	Etcd      Kind = "etcd"
 	Static    Kind = "static"
 )
 
-// MaxWeight is the weight that no node exceeds: what has a greater one is not believed.
+// MaxWeight is the largest weight of a node. Entries with a larger weight are rejected.
 const MaxWeight = 1000
 
-// Setting is what cluster.registry says.
+// Setting is the parsed value of cluster.registry.
 type Setting struct {
 	Kind    Kind
-	Servers []string       // HOST:PORT of its servers, at least one; none where Kind is Static
-	Prefix  string         // what all it keeps is below: empty, or with a slash first and none last
-	Nodes   []cluster.Node // name, weight and admin address of all, where Kind is Static
+	Servers []string       // HOST:PORT of at least one server; empty for Static
+	Prefix  string         // path prefix; empty, or with a leading and no trailing slash
+	Nodes   []cluster.Node // name, weight and admin address of each node; only for Static
 }
 
-// Parse returns what a setting says, or what is wrong with it:
+// Parse parses the value of cluster.registry, which has one of these forms:
 //
-//	zookeeper://HOST:PORT,...[/PREFIX]    etcd://HOST:PORT,...[/PREFIX]    static:NAME=HOST:PORT[*WEIGHT],...
+//	zookeeper://HOST:PORT,...[/PREFIX]
+//	etcd://HOST:PORT,...[/PREFIX]
+//	static:NAME=HOST:PORT[*WEIGHT],...
 func Parse(setting string) (Setting, error) {
 	if list, ok := strings.CutPrefix(setting, "static:"); ok {
 		return parseStatic(list)
@@ -57,7 +59,7 @@ func Parse(setting string) (Setting, error) {
 	return s, checkPrefix(s.Prefix)
 }
 
-// checkPrefix finds what ZooKeeper would refuse as a path.
+// checkPrefix returns an error if ZooKeeper would reject prefix as a path.
 func checkPrefix(prefix string) error {
 	if prefix == "" {
 		return nil
@@ -73,7 +75,7 @@ func checkPrefix(prefix string) error {
 	return nil
 }
 
-// CheckName finds what keeps a node from being registered by its name.
+// CheckName returns an error if a node cannot be registered under name.
 func CheckName(name string) error {
 	if name == "" || !validSegment(name) || strings.ContainsAny(name, "/,=*") {
 		return fmt.Errorf("the name of a node, %q, must be one or more characters, neither blank nor one of / , = *, and neither . nor .. alone", name)
@@ -81,7 +83,7 @@ func CheckName(name string) error {
 	return nil
 }
 
-// validSegment tells what may be between two slashes.
+// validSegment reports whether s is allowed as an element of a path.
 func validSegment(s string) bool {
 	return s != "." && s != ".." && !strings.ContainsFunc(s, func(c rune) bool {
 		return c <= ' ' || c >= 0x7f && c <= 0x9f || c >= 0xd800 && c <= 0xf8ff || c >= 0xfff0

@@ -6,21 +6,22 @@ import (
 	"time"
 )
 
-// Timeout is the session timeout of a process: how long others take it to be there after it was last heard of. Servers have bounds of their own for it
-// (ZooKeeper grants 4 s to 40 s as it is shipped, etcd at least 2 s), so the one that counts is known when a session has begun. Any number
-// of goroutines may use it.
+// Timeout is the session timeout of a process: how long it stays registered after its last contact
+// with the registry. Servers have their own bounds (by default, ZooKeeper grants 4 s to 40 s, and
+// etcd at least 2 s), so the effective value is known only after a session has begun. Timeout is
+// safe for concurrent use.
 type Timeout struct {
 	log     *slog.Logger
 	asked   time.Duration
 	granted atomic.Int64 // 0: none yet
 }
 
-// NewTimeout returns the timeout that servers are asked for.
+// NewTimeout returns a Timeout with the value that is requested from the servers.
 func NewTimeout(asked time.Duration, log *slog.Logger) *Timeout {
 	return &Timeout{log: log, asked: asked}
 }
 
-// Get returns the timeout in force: the granted one, or the one that is asked for.
+// Get returns the granted timeout, or the requested one if none was granted yet.
 func (t *Timeout) Get() time.Duration {
 	if d := time.Duration(t.granted.Load()); d > 0 {
 		return d
@@ -28,7 +29,7 @@ func (t *Timeout) Get() time.Duration {
 	return t.asked
 }
 
-// Grant takes note of what a server has granted, and logs it when that is new.
+// Grant records the timeout that a server has granted, and logs it if it has changed.
 func (t *Timeout) Grant(d time.Duration) {
 	switch {
 	case d <= 0 || time.Duration(t.granted.Swap(int64(d))) == d:

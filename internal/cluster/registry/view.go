@@ -9,31 +9,32 @@ import (
 	"gopush/internal/cluster"
 )
 
-// View tells of the nodes that serve: whenever they have changed, and never of the same ones twice in a row.
+// View reports the serving nodes after each change. It never reports the same nodes twice in a row.
 //
-// A registry that was away for long may have forgotten everybody's session meanwhile, and sees everybody come again within
-// moments of being back. So whoever was there before it went away is still there for Hold after it came back: a node
-// that was not registered anew until then is gone.
+// During a long outage, a registry may have expired all sessions, and the nodes register again
+// shortly after it returns. View therefore keeps all previously known nodes for Hold after the
+// outage. A node that has not registered again by then is removed.
 //
-// A View belongs to one goroutine. The zero View with See and Hold set has told nothing.
+// A View must be used by a single goroutine. It is ready for use once See and Hold are set.
 type View struct {
-	See  func([]cluster.Node) // is told of nodes by name; the slice is its own
+	See  func([]cluster.Node) // receives the nodes, sorted by name, and owns the slice
 	Hold time.Duration        // the session timeout
 
 	spoken bool
 	told   []cluster.Node
-	away   time.Time // since when the registry is away; zero: it is not
-	until  time.Time // until then nobody is gone
+	away   time.Time // start of the outage; zero while the registry is reachable
+	until  time.Time // no node is removed before this time
 }
 
-// Away says that the registry cannot be reached at a time.
+// Away records that the registry is unreachable at now.
 func (v *View) Away(now time.Time) {
 	if v.away.IsZero() {
 		v.away = now
 	}
 }
 
-// Back says that it can again. An absence that no session can have ended in changes nothing.
+// Back records that the registry is reachable again. An outage that was too short for a session to
+// expire has no effect.
 func (v *View) Back(now time.Time) {
 	if !v.away.IsZero() && v.spoken && now.Sub(v.away) > v.Hold/5 {
 		v.until = now.Add(v.Hold)
@@ -41,15 +42,17 @@ func (v *View) Back(now time.Time) {
 	v.away = time.Time{}
 }
 
-// Forgot says that the registry has lost what it had, or ended sessions that had not run out, however short it was away.
+// Forgot records that the registry has lost its data or has ended sessions early. Known nodes are
+// then kept for Hold, however short the outage was.
 func (v *View) Forgot(now time.Time) {
 	if v.spoken {
 		v.until = now.Add(v.Hold)
 	}
 }
 
-// Show tells what was read, nodes in any order, none twice. It returns after what time the same must be shown again because
-// somebody is held; 0: never.
+// Show reports the nodes that were read, which may be in any order but must be distinct. If missing
+// nodes are being kept, it returns the delay after which Show must be called again. Otherwise it
+// returns 0.
 func (v *View) Show(now time.Time, nodes []cluster.Node) time.Duration {
 	nodes = slices.Clone(nodes)
 	held := 0
@@ -67,7 +70,8 @@ func (v *View) Show(now time.Time, nodes []cluster.Node) time.Duration {
 	return v.until.Sub(now)
 }
 
-// withHeld returns nodes with those that were told of and are missing, and how many are.
+// withHeld adds the previously reported nodes that are missing from nodes, and returns how many it
+// added.
 func (v *View) withHeld(nodes []cluster.Node) (_ []cluster.Node, held int) {
 	for _, old := range v.told {
 		if !slices.ContainsFunc(nodes, func(n cluster.Node) bool { return n.Name == old.Name }) {

@@ -5,7 +5,7 @@ import (
 	"time"
 )
 
-// awayFor is how long a server is away, so that every session would have ended.
+// awayFor returns an outage duration that is long enough for every session to expire.
 func (g *group) awayFor() time.Duration { return g.kind.Timeout * 2 }
 
 func serverAway(t *testing.T, g *group) {
@@ -59,7 +59,8 @@ func serverForgets(t *testing.T, g *group) {
 	g.wantConstant(all[:2], since, "n1", "n2")
 }
 
-// outlast lets the time pass in which the server is away, and wants who to be told nothing in it.
+// outlast waits for the duration of an outage, and checks that the members in who got no report
+// meanwhile.
 func (g *group) outlast(who []*member, since []int) {
 	g.t.Helper()
 	<-time.After(g.awayFor())

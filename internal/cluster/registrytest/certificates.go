@@ -16,14 +16,14 @@ import (
 	"time"
 )
 
-// Certificate is one for loopback that has signed itself, for servers and clients.
+// Certificate is a self-signed certificate for the loopback address, usable by servers and clients.
 type Certificate struct {
 	File, KeyFile string // PEM
 	Pool          *x509.CertPool
 	Pair          tls.Certificate
 }
 
-// NewCertificate makes a certificate that lasts as long as the test.
+// NewCertificate creates a certificate whose files exist until the test ends.
 func NewCertificate(t testing.TB) Certificate {
 	t.Helper()
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)

@@ -18,7 +18,8 @@ func StartEtcd(t testing.TB) *Server {
 	return launch(t, etcdServes, etcd)
 }
 
-// StartSecuredEtcd is StartEtcd with TLS: client certificates must be signed by c, which is that of the server, too.
+// StartSecuredEtcd is like StartEtcd, with TLS. The server uses c as its certificate, and requires
+// client certificates signed by c.
 func StartSecuredEtcd(t testing.TB, c Certificate) *Server {
 	t.Helper()
 	testenv.Program(t, "etcd")
@@ -49,14 +50,14 @@ func etcd(addr, dir string) *exec.Cmd {
 }
 
 func shippedEtcd(addr, dir string) *exec.Cmd {
-	const nobody = "http://127.0.0.1:0" // there are no others
+	const nobody = "http://127.0.0.1:0" // the server has no peers
 	url := "http://" + addr
 	return exec.Command("etcd", "--data-dir", dir, "--listen-client-urls", url, "--advertise-client-urls", url,
 		"--listen-peer-urls", nobody, "--initial-advertise-peer-urls", nobody, "--initial-cluster", "default="+nobody,
 		"--logger", "zap", "--log-outputs", "stderr", "--log-level", "error")
 }
 
-// etcdServes tells whether a server has a leader.
+// etcdServes reports whether the server at addr has a leader.
 func etcdServes(addr string) bool {
 	client := http.Client{Timeout: 5 * time.Second}
 	answer, err := client.Get("http://" + addr + "/health")

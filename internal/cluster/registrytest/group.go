@@ -15,17 +15,17 @@ import (
 	"gopush/internal/cluster"
 )
 
-// patience is how long a test waits for what must come.
+// patience is how long a test waits for an expected event.
 const patience = 60 * time.Second
 
-// group are processes that use one registry.
+// group is a set of simulated processes that share a registry.
 type group struct {
 	t       *testing.T
 	kind    Kind
-	server  *Server // nil where there is none
+	server  *Server // may be nil
 	prefix  string
 	opened  int
-	changed chan struct{} // holds at most one: somebody was told something
+	changed chan struct{} // signals that a member got a report; capacity 1
 	members []*member
 }
 
@@ -34,7 +34,7 @@ type member struct {
 	cluster.Registry
 	g     *group
 	node  cluster.Node
-	proxy *Proxy // to the server; the first of them
+	proxy *Proxy // the first proxy to the server
 	more  []*Proxy
 	end   func() // ends Run, and waits for it
 
@@ -47,7 +47,8 @@ func newGroup(t *testing.T, k Kind, s *Server, name string) *group {
 	return &group{t: t, kind: k, server: s, prefix: prefix, changed: make(chan struct{}, 1)}
 }
 
-// open starts a process of a node; it does not join. It reaches the server in one way or in several.
+// open starts a process of the named node, without joining. If ways is given, the process gets that
+// many addresses of the server, each with its own proxy.
 func (g *group) open(name string, ways ...int) *member {
 	g.t.Helper()
 	g.opened++
@@ -69,7 +70,7 @@ func (g *group) open(name string, ways ...int) *member {
 	return m
 }
 
-// see takes what the registry tells, and holds it to what is promised of every telling.
+// see records a report of the registry, and checks it against the contract of Registry.Run.
 func (m *member) see(nodes []cluster.Node) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -81,14 +82,14 @@ func (m *member) see(nodes []cluster.Node) {
 		m.g.t.Errorf("%s is told of %v twice in a row", m.node.Name, nodes)
 	}
 	m.told = append(m.told, slices.Clone(nodes))
-	clear(nodes) // they are ours
+	clear(nodes) // see owns the slice, so the registry must tolerate this
 	select {
 	case m.g.changed <- struct{}{}:
 	default:
 	}
 }
 
-// last returns what the process was told last, and how often it was told something.
+// last returns the member's last report and the number of reports.
 func (m *member) last() (nodes []cluster.Node, times int) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -98,7 +99,7 @@ func (m *member) last() (nodes []cluster.Node, times int) {
 	return m.told[len(m.told)-1], len(m.told)
 }
 
-// history returns all that the process was told, from the i-th time on.
+// history returns the member's reports from index i on.
 func (m *member) history(i int) [][]cluster.Node {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -124,16 +125,16 @@ func (m *member) do(what string, f func(context.Context) error) {
 	}
 }
 
-// kill ends a process as kill -9 does: the server hears no word of it.
+// kill simulates kill -9: the process ends without notifying the server.
 func (m *member) kill() {
 	m.proxy.Cut()
 	m.end()
 }
 
-// serving are processes, each of which is to be seen under its node's name.
+// serving lists the processes that are expected to serve under their node's name.
 type serving []*member
 
-// as returns what m is to be told of these processes.
+// as returns the report that m should get when the processes in s serve.
 func (s serving) as(m *member) []cluster.Node {
 	nodes := []cluster.Node{}
 	for _, other := range s {
@@ -145,7 +146,7 @@ func (s serving) as(m *member) []cluster.Node {
 	return nodes
 }
 
-// wantSeen waits until all of who see that these processes serve.
+// wantSeen waits until all members in who see exactly the processes in s.
 func (g *group) wantSeen(who []*member, s serving) {
 	g.t.Helper()
 	g.await(func() error {
@@ -159,7 +160,7 @@ func (g *group) wantSeen(who []*member, s serving) {
 	})
 }
 
-// wantHealth waits until who find the registry healthy, or not.
+// wantHealth waits until all members in who report the given health.
 func (g *group) wantHealth(who []*member, healthy bool) {
 	g.t.Helper()
 	g.await(func() error {
@@ -172,7 +173,7 @@ func (g *group) wantHealth(who []*member, healthy bool) {
 	})
 }
 
-// await returns when there is nothing wrong any more.
+// await polls wrong until it returns nil, and fails the test after patience.
 func (g *group) await(wrong func() error) {
 	g.t.Helper()
 	deadline := time.After(patience)
@@ -185,14 +186,14 @@ func (g *group) await(wrong func() error) {
 		}
 		select {
 		case <-g.changed:
-		case <-tick.C: // health is not told of
+		case <-tick.C: // changes of health do not signal g.changed
 		case <-deadline:
 			g.t.Fatal(err)
 		}
 	}
 }
 
-// marks returns how often each of who has been told something.
+// marks returns the number of reports that each member in who has got so far.
 func marks(who []*member) (marks []int) {
 	for _, m := range who {
 		_, times := m.last()
@@ -201,7 +202,7 @@ func marks(who []*member) (marks []int) {
 	return marks
 }
 
-// wantConstant wants who to have been told, since marks, of nothing but nodes among which all of names are.
+// wantConstant checks that every report to the members in who since marks contained all of names.
 func (g *group) wantConstant(who []*member, marks []int, names ...string) {
 	g.t.Helper()
 	for i, m := range who {
@@ -215,7 +216,7 @@ func (g *group) wantConstant(who []*member, marks []int, names ...string) {
 	}
 }
 
-// wantSilence wants who to have been told nothing since marks.
+// wantSilence checks that the members in who got no report since marks.
 func (g *group) wantSilence(who []*member, marks []int) {
 	g.t.Helper()
 	for i, m := range who {
@@ -225,7 +226,7 @@ func (g *group) wantSilence(who []*member, marks []int) {
 	}
 }
 
-// Logger returns a logger whose lines are the test's.
+// Logger returns a logger that writes to the test's output.
 func Logger(t testing.TB) *slog.Logger {
 	return slog.New(slog.NewTextHandler(t.Output(), &slog.HandlerOptions{Level: slog.LevelDebug}))
 }

@@ -14,10 +14,12 @@ import (
 	"gopush/internal/cluster"
 )
 
-// processVariable makes a run of the test binary a process of a node, and says which: address, prefix and name.
+// processVariable names the environment variable that makes the test binary act as a node's
+// process. Its value is the server's address, the prefix and the node's name.
 const processVariable = "GOPUSH_REGISTRYTEST_PROCESS"
 
-// beProcess is a process of a node until standard input ends, if this is to be one.
+// beProcess acts as a node's process until standard input ends, if processVariable is set. It
+// reports whether it did.
 func beProcess(t *testing.T, k Kind) bool {
 	what := strings.Fields(os.Getenv(processVariable))
 	if len(what) != 3 {
@@ -36,12 +38,13 @@ func beProcess(t *testing.T, k Kind) bool {
 	return err == nil
 }
 
-// processNode is what a process of its own registers as.
+// processNode returns the node as which a child process registers.
 func processNode(name string) cluster.Node {
 	return cluster.Node{Name: name, Weight: 1, Admin: []string{"10.1.1.1:6970"}}
 }
 
-// halted has a process stand still for longer than its session lasts, as in a virtual machine that is moved.
+// halted suspends a process for longer than its session timeout, as happens when a virtual machine
+// is migrated.
 func halted(t *testing.T, g *group) {
 	watcher := g.joined("n2")[0]
 	process := exec.Command(os.Args[0], "-test.run=^"+strings.SplitN(t.Name(), "/", 2)[0]+"$")

@@ -5,7 +5,7 @@ import (
 	"syscall"
 )
 
-// endWithTest has the server killed with the test, also when the test is killed.
+// endWithTest makes the kernel kill cmd when the test process ends, even if that is killed.
 func endWithTest(cmd *exec.Cmd) {
 	cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
 }

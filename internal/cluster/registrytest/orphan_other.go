@@ -4,5 +4,5 @@ package registrytest
 
 import "os/exec"
 
-// endWithTest does nothing: here a server outlives a test that is killed.
+// endWithTest does nothing on this system, so a server outlives a test that is killed.
 func endWithTest(*exec.Cmd) {}

@@ -8,9 +8,9 @@ import (
 	"time"
 )
 
-// Proxy stands between a process and a server, and is what may go wrong there.
+// Proxy is a TCP proxy that injects network faults between a process and a server.
 type Proxy struct {
-	Addr string // where the process finds the server
+	Addr string // the address for the process to dial
 
 	target   string
 	listener net.Listener
@@ -19,8 +19,8 @@ type Proxy struct {
 	mu     sync.Mutex
 	conns  map[net.Conn]bool
 	cut    bool
-	frozen chan struct{} // closed when bytes pass again; nil: they do
-	delay  time.Duration // of what the server says
+	frozen chan struct{} // non-nil while frozen; closed by Thaw
+	delay  time.Duration // delay of data from the server
 }
 
 // NewProxy returns a proxy for a server; it ends with the test.
@@ -41,7 +41,7 @@ func NewProxy(t testing.TB, target string) *Proxy {
 	return p
 }
 
-// Break closes all connections. New ones are welcome.
+// Break closes all current connections. New connections are still accepted.
 func (p *Proxy) Break() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -50,16 +50,16 @@ func (p *Proxy) Break() {
 	}
 }
 
-// Cut closes all connections, and those that come, until Mend.
+// Cut closes all current connections, and all new ones until Mend is called.
 func (p *Proxy) Cut() {
 	p.setCut(true)
 	p.Break()
 }
 
-// Mend ends what Cut began.
+// Mend undoes Cut.
 func (p *Proxy) Mend() { p.setCut(false) }
 
-// Freeze stops what is under way without closing anything, until Thaw.
+// Freeze stops forwarding data until Thaw is called, but keeps the connections open.
 func (p *Proxy) Freeze() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -68,7 +68,7 @@ func (p *Proxy) Freeze() {
 	}
 }
 
-// Thaw ends what Freeze began.
+// Thaw undoes Freeze.
 func (p *Proxy) Thaw() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -78,7 +78,7 @@ func (p *Proxy) Thaw() {
 	}
 }
 
-// Delay has all that the server says from now on arrive late.
+// Delay delays all further data from the server by d.
 func (p *Proxy) Delay(d time.Duration) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -122,13 +122,13 @@ func (p *Proxy) serve(process net.Conn) {
 	both.Wait()
 }
 
-// late are bytes and when they arrive.
+// late is data with the time at which to deliver it.
 type late struct {
 	bytes []byte
 	at    time.Time
 }
 
-// pass has what from says arrive at to, until either is closed; then both are.
+// pass forwards data in one direction until a connection is closed, and then closes both.
 func (p *Proxy) pass(to, from net.Conn, fromServer bool) {
 	queue := make(chan late, 1024)
 	var writer sync.WaitGroup
@@ -149,12 +149,12 @@ func (p *Proxy) pass(to, from net.Conn, fromServer bool) {
 	from.Close()
 }
 
-// deliver writes what has waited, in order, also when writing fails: then it waits for the end.
+// deliver writes the queued data in order. It drains the queue even if writes fail.
 func (p *Proxy) deliver(to io.Writer, queue <-chan late) {
 	for l := range queue {
 		time.Sleep(time.Until(l.at))
 		p.thawed()
-		_, _ = to.Write(l.bytes) // the reader of the other direction finds out
+		_, _ = to.Write(l.bytes) // the reader of the other direction detects the error
 	}
 }
 
@@ -167,7 +167,7 @@ func (p *Proxy) lateness(fromServer bool) time.Duration {
 	return p.delay
 }
 
-// thawed returns when bytes may pass.
+// thawed blocks while the proxy is frozen.
 func (p *Proxy) thawed() {
 	p.mu.Lock()
 	frozen := p.frozen

@@ -7,20 +7,21 @@ import (
 	"gopush/internal/cluster"
 )
 
-// Kind is a kind of registry that has servers.
+// Kind describes a server-based registry to test.
 type Kind struct {
-	// Start starts a server of its own for the test.
+	// Start starts a server that only this test uses.
 	Start func(t testing.TB) *Server
-	// Open returns the registry of a process that reaches servers at addrs. Its session timeout is Timeout, and it reads
-	// all again each second.
+	// Open returns the registry of a process that reaches the servers at addrs. The registry must
+	// use Timeout as its session timeout, and read everything again every second.
 	Open func(t testing.TB, addrs []string, prefix string, n cluster.Node) cluster.Registry
-	// Litter puts at the server, below prefix, what is no process: below the name of a node that has some, and elsewhere.
+	// Litter creates invalid entries under prefix on the server, both under the name of node and
+	// elsewhere.
 	Litter func(t testing.TB, addr, prefix, node string)
 	// Timeout is the session timeout.
 	Timeout time.Duration
 }
 
-// Run holds a kind of registry to what cluster.Registry promises.
+// Run checks that a kind of registry fulfils the contract of cluster.Registry.
 func Run(t *testing.T, k Kind) {
 	t.Helper()
 	if beProcess(t, k) {

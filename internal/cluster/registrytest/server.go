@@ -1,5 +1,6 @@
-// Package registrytest is what a registry of nodes promises, as tests that every registry runs against its real servers,
-// and these servers for other tests: on loopback, on free ports, in directories of the test, ended with it.
+// Package registrytest contains the conformance tests that every registry runs against its real
+// servers. It also starts these servers for other tests. They listen on free loopback ports, keep
+// their data in the test's directories, and stop when the test ends.
 package registrytest
 
 import (
@@ -17,25 +18,26 @@ import (
 // startLimit is how long a server may take to begin to answer.
 const startLimit = 60 * time.Second
 
-// Server is a process that keeps a registry.
+// Server is a ZooKeeper or etcd server that a test has started.
 type Server struct {
-	Addr string // HOST:PORT, the same for as long as the test lasts
+	Addr string // HOST:PORT; stays the same across restarts
 
 	t       testing.TB
 	command func(dir string) *exec.Cmd
 	ready   func(addr string) bool
 	dir     string
-	process *process // nil: it is stopped
+	process *process // nil while the server is stopped
 }
 
 // process is a run of a server.
 type process struct {
 	cmd    *exec.Cmd
-	log    *bytes.Buffer // to be read when exited is closed
+	log    *bytes.Buffer // may be read only after exited is closed
 	exited chan struct{}
 }
 
-// launch starts a server on a free port. make returns its command for an address and its directory.
+// launch starts a server on a free port. command returns the server's command for an address and a
+// data directory.
 func launch(t testing.TB, ready func(addr string) bool, command func(addr, dir string) *exec.Cmd) *Server {
 	t.Helper()
 	s := &Server{Addr: testenv.FreeAddress(t), t: t, ready: ready, dir: t.TempDir()}
@@ -45,7 +47,7 @@ func launch(t testing.TB, ready func(addr string) bool, command func(addr, dir s
 	return s
 }
 
-// Start starts a stopped server with what it kept.
+// Start restarts a stopped server with its existing data.
 func (s *Server) Start() {
 	s.t.Helper()
 	if err := s.start(); err != nil {
@@ -56,7 +58,7 @@ func (s *Server) Start() {
 // Stop kills the server (SIGKILL).
 func (s *Server) Stop() { s.kill() }
 
-// Wipe removes what a stopped server kept.
+// Wipe deletes the data of a stopped server.
 func (s *Server) Wipe() {
 	s.t.Helper()
 	entries, err := os.ReadDir(s.dir)
@@ -70,7 +72,7 @@ func (s *Server) Wipe() {
 	}
 }
 
-// Pause halts the server: it neither answers nor closes what is open.
+// Pause suspends the server. It stops answering, but its connections stay open.
 func (s *Server) Pause() {
 	s.t.Helper()
 	if err := halt(s.process.cmd.Process); err != nil {
@@ -78,7 +80,7 @@ func (s *Server) Pause() {
 	}
 }
 
-// Resume has a paused server go on.
+// Resume continues a paused server.
 func (s *Server) Resume() {
 	s.t.Helper()
 	if err := resume(s.process.cmd.Process); err != nil {
@@ -95,7 +97,7 @@ func (s *Server) start() error {
 	}
 	go func() {
 		defer close(p.exited)
-		_ = p.cmd.Wait() // it is killed
+		_ = p.cmd.Wait() // the error is expected, because the server is killed
 	}()
 	s.process = p
 	deadline := time.After(startLimit)

@@ -19,7 +19,7 @@ func joinAndLeave(t *testing.T, g *group) {
 	}
 	for i, m := range all {
 		m.leave()
-		late := g.open(fmt.Sprint("late", i)) // must not see who has left, whenever it looks
+		late := g.open(fmt.Sprint("late", i)) // a new process must never see the node that has left
 		g.wantSeen([]*member{late}, all[i+1:])
 		if _, times := late.last(); times != 1 {
 			t.Errorf("who came after Leave of %s was told of %+v, want the end alone", m.node.Name, late.history(0))
@@ -29,7 +29,7 @@ func joinAndLeave(t *testing.T, g *group) {
 	b.join()
 	g.wantSeen(all, serving{b})
 	b.leave()
-	b.leave() // once more does no harm
+	b.leave() // a second Leave is harmless
 	g.wantSeen(all, nil)
 }
 
@@ -86,7 +86,7 @@ func brokenConnection(t *testing.T, g *group) {
 		}
 		g.wantHealth(all, true)
 	}
-	last := g.joined("n4")[0] // whoever has seen it has seen what was before
+	last := g.joined("n4")[0] // a member that sees n4 has also seen all earlier changes
 	g.wantSeen(all, append(serving{last}, all...))
 	for i, m := range all {
 		if told := m.history(since[i]); len(told) != 1 {
@@ -95,7 +95,8 @@ func brokenConnection(t *testing.T, g *group) {
 	}
 }
 
-// anotherServer has a process reach the server in three ways, of which one after the other fails: by refusing, by saying nothing.
+// anotherServer gives a process three addresses of the server. Each fails in turn, first by closing
+// connections and then by staying silent.
 func anotherServer(t *testing.T, g *group) {
 	m := g.open("n1", 3)
 	m.join()
@@ -107,7 +108,8 @@ func anotherServer(t *testing.T, g *group) {
 	for _, fail := range []struct{ begin, end func(*Proxy) }{{(*Proxy).Cut, (*Proxy).Mend}, {(*Proxy).Freeze, (*Proxy).Thaw}} {
 		for _, way := range ways {
 			fail.begin(way)
-			<-time.After(g.kind.Timeout * 3 / 2) // longer than what was not renewed would last
+			// long enough for a session that is not renewed to expire
+			<-time.After(g.kind.Timeout * 3 / 2)
 			g.wantHealth(all, true)
 			fail.end(way)
 		}
@@ -180,8 +182,8 @@ func giveUpJoining(t *testing.T, g *group) {
 	g.wantSeen(all, all)
 }
 
-// comeAndGo has processes of 20 nodes join, leave, lose connections and die in any order, and wants everybody who lives to
-// see the truth in the end.
+// comeAndGo makes the processes of 20 nodes join, leave, lose connections and die in random order.
+// In the end, every surviving process must see the correct nodes.
 func comeAndGo(t *testing.T, g *group) {
 	const nodes, steps = 20, 120
 	seed := rand.Uint64()

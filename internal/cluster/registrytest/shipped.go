@@ -8,8 +8,9 @@ import (
 	"gopush/internal/testenv"
 )
 
-// Shipped holds a kind of registry, whose session timeout is below what its servers grant as they are shipped, to a session that lasts: nothing is
-// told of a node that is there, and one that is killed is gone after the timeout that was granted. Granted is that timeout.
+// Shipped tests a registry that requests a shorter session timeout than its servers grant by
+// default. granted is the timeout that they grant. The sessions must stay alive without new
+// reports, and a killed node must disappear only when its granted session can have expired.
 func Shipped(t *testing.T, k Kind, granted time.Duration) {
 	t.Helper()
 	g := newGroup(t, k, k.Start(t), "/shipped")
@@ -32,7 +33,8 @@ func Shipped(t *testing.T, k Kind, granted time.Duration) {
 	}
 }
 
-// StartShippedZooKeeper is StartZooKeeper with the times that ZooKeeper is shipped with: it grants session timeouts from 4 s to 40 s.
+// StartShippedZooKeeper is like StartZooKeeper, with ZooKeeper's default timing. The server grants
+// session timeouts from 4 s to 40 s.
 func StartShippedZooKeeper(t testing.TB) *Server {
 	t.Helper()
 	needZooKeeper(t)
@@ -41,7 +43,8 @@ func StartShippedZooKeeper(t testing.TB) *Server {
 	})
 }
 
-// StartShippedEtcd is StartEtcd with the times that etcd is shipped with: it grants leases from 2 s.
+// StartShippedEtcd is like StartEtcd, with etcd's default timing. The server grants leases of 2 s
+// or longer.
 func StartShippedEtcd(t testing.TB) *Server {
 	t.Helper()
 	testenv.Program(t, "etcd")

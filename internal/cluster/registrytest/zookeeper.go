@@ -14,25 +14,26 @@ import (
 	"gopush/internal/testenv"
 )
 
-// Where Debian has ZooKeeper; its classes name the others that they need.
+// Paths of Debian's ZooKeeper. These JAR files refer to their own dependencies.
 const (
 	zooKeeperClasses = "/usr/share/java/zookeeper.jar"
 	zooKeeperLogs    = "/usr/share/java/slf4j-simple.jar"
 )
 
-// StartZooKeeper starts a real ZooKeeper that answers. It grants session timeouts from 200 ms to a minute.
+// StartZooKeeper starts a real ZooKeeper server and waits until it answers. The server grants
+// session timeouts from 200 ms to one minute.
 func StartZooKeeper(t testing.TB) *Server {
 	t.Helper()
 	needZooKeeper(t)
 	return launch(t, zooKeeperServes, zooKeeper)
 }
 
-// zooKeeper is the command of a server that begins quickly, and does not wait for the disk.
+// zooKeeper returns the command for a server that starts quickly and does not sync to the disk.
 func zooKeeper(addr, dir string) *exec.Cmd {
 	return zooKeeperWith(addr, dir, "tickTime=100\nmaxSessionTimeout=60000\n")
 }
 
-// zooKeeperWith is zooKeeper with such times.
+// zooKeeperWith is like zooKeeper, with the given timing settings.
 func zooKeeperWith(addr, dir, times string) *exec.Cmd {
 	host, port, _ := net.SplitHostPort(addr)
 	file := filepath.Join(dir, "zoo.cfg")
@@ -46,14 +47,15 @@ func zooKeeperWith(addr, dir, times string) *exec.Cmd {
 		"-cp", zooKeeperClasses+":"+zooKeeperLogs, "org.apache.zookeeper.server.ZooKeeperServerMain", file)
 }
 
-// zooKeeperServes tells whether a server accepts sessions.
+// zooKeeperServes reports whether the server at addr accepts sessions.
 func zooKeeperServes(addr string) bool {
 	conn, err := net.DialTimeout("tcp", addr, time.Second)
 	if err != nil {
 		return false
 	}
 	defer conn.Close()
-	_ = conn.SetDeadline(time.Now().Add(5 * time.Second)) // what fails for it tells
+	// any error here leads to a missing answer
+	_ = conn.SetDeadline(time.Now().Add(5 * time.Second))
 	_, _ = conn.Write([]byte("srvr"))
 	answer, _ := io.ReadAll(conn)
 	return bytes.Contains(answer, []byte("Mode: standalone"))

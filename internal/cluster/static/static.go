@@ -1,10 +1,12 @@
-// Package static is the registry of a cluster whose nodes are listed by the setting, the same list on all: no server keeps
-// it, so who of them is alive is what the links between nodes say.
+// Package static implements the registry of a cluster whose nodes are listed in the setting
+// cluster.registry, with the same list on all nodes. There is no server, so the links between the
+// nodes determine which nodes are alive.
 //
-//	links ──Heard, Silent──> who of the list is there ──> see
+//	links ──Heard, Silent──> listed nodes that are alive ──> see
 //
-// Nodes ping each other over their links; this package does not know how. To begin with no other node is there: one of the list that does not
-// belong to the cluster, or is down, never owns a key.
+// Nodes send heartbeats over their links; this package does not know how. At the start, no other
+// node counts as alive, so a listed node that is down or belongs to another cluster never owns a
+// key.
 package static
 
 import (
@@ -20,17 +22,17 @@ import (
 	"gopush/internal/cluster/registry"
 )
 
-// Registry is a cluster.Registry.
+// Registry implements cluster.Registry and cluster.Pulse with a static list.
 type Registry struct {
 	self    cluster.Node
-	listed  map[string]cluster.Node // as the setting has them; never changed
-	changed chan struct{}           // holds at most one: look who is there
+	listed  map[string]cluster.Node // the list from the setting; never changed
+	changed chan struct{}           // wakes Run; capacity 1
 
 	mu     sync.Mutex
-	there  map[string]cluster.Node // who is there, as it says itself; without this node
-	joined bool                    // this node is there, unless its place is taken
-	taken  error                   // how another process has its place; nil: none has
-	holder cluster.Node            // that process, as it says itself
+	there  map[string]cluster.Node // the other nodes that are alive, as they describe themselves
+	joined bool                    // this node has joined; ignored while taken is set
+	taken  error                   // set while another process serves under this node's name
+	holder cluster.Node            // that process, as it describes itself
 }
 
 // New returns the registry for the node self. The list has the form that registry.Parse returns.
@@ -56,7 +58,7 @@ func New(self cluster.Node, list []cluster.Node) (*Registry, error) {
 	return r, nil
 }
 
-// Run tells see of who is there until ctx ends.
+// Run reports the nodes that are alive to see, until ctx ends.
 func (r *Registry) Run(ctx context.Context, see func([]cluster.Node)) {
 	view := &registry.View{See: see}
 	for {
@@ -69,19 +71,22 @@ func (r *Registry) Run(ctx context.Context, see func([]cluster.Node)) {
 	}
 }
 
-// Join counts this node from now on. Others do when its links say that it has joined.
+// Join adds this node to the reported nodes. Other nodes add it when it announces over the links
+// that it has joined.
 func (r *Registry) Join(context.Context) error {
 	r.change(func() { r.joined = true })
 	return nil
 }
 
-// Leave does not count this node any more. Others do not when its links have said so.
+// Leave removes this node from the reported nodes. Other nodes remove it when it announces over the
+// links that it has left.
 func (r *Registry) Leave(context.Context) error {
 	r.change(func() { r.joined = false })
 	return nil
 }
 
-// Healthy returns nil, or how another process has this node's name: there is nothing to be reached.
+// Healthy returns an error only if another process uses this node's name. There is no server that
+// could be unreachable.
 func (r *Registry) Healthy() error {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -91,11 +96,11 @@ func (r *Registry) Healthy() error {
 // Weight returns the weight of this node in the list.
 func (r *Registry) Weight() int { return r.self.Weight }
 
-// Place returns where the list says that this node is.
+// Place returns this node's addresses in the list.
 func (r *Registry) Place() []string { return r.listed[r.self.Name].Admin }
 
-// Taken says that another process is in this node's place, for which this one stands by meanwhile, or with nil that none is. It
-// returns what was said before.
+// Taken records with a non-nil err that another process serves under this node's name, and returns
+// the previous value. This node stands by until Taken is called with nil.
 func (r *Registry) Taken(err error) (was error) {
 	r.change(func() {
 		if was, r.taken = r.taken, err; was == nil {
@@ -126,16 +131,18 @@ func (r *Registry) Heard(n cluster.Node) {
 	r.set(n.Name, &n)
 }
 
-// Silent says that a node has not answered three times, or says that it leaves.
+// Silent records that the named node has missed three heartbeats or is leaving.
 func (r *Registry) Silent(name string) {
 	if name != r.self.Name {
 		r.set(name, nil)
 	}
 }
 
-// Listed returns all others of the list by name, whether they are there or not.
+// Listed returns all other nodes in the list, sorted by name, whether they are alive or not.
 func (r *Registry) Listed() (all []cluster.Node) {
-	for _, name := range slices.Sorted(maps.Keys(r.listed)) { // in one order, or what is said of the first that refuses this node is news each time
+	// With a varying order, the error about the first refusing node would change and be logged
+	// again each time.
+	for _, name := range slices.Sorted(maps.Keys(r.listed)) {
 		if name != r.self.Name {
 			all = append(all, r.listed[name])
 		}
@@ -143,7 +150,7 @@ func (r *Registry) Listed() (all []cluster.Node) {
 	return all
 }
 
-// set takes note of a node that is there, or is not where n is nil.
+// set records that the named node is alive, or that it is not if n is nil.
 func (r *Registry) set(name string, n *cluster.Node) {
 	r.change(func() {
 		if n != nil {
@@ -154,7 +161,7 @@ func (r *Registry) set(name string, n *cluster.Node) {
 	})
 }
 
-// change has Run look at what do changes.
+// change calls do with r.mu held, and then wakes Run.
 func (r *Registry) change(do func()) {
 	r.mu.Lock()
 	do()
@@ -165,7 +172,7 @@ func (r *Registry) change(do func()) {
 	}
 }
 
-// nodes returns who is there, in any order.
+// nodes returns the serving nodes in no particular order.
 func (r *Registry) nodes() []cluster.Node {
 	r.mu.Lock()
 	defer r.mu.Unlock()

@@ -6,7 +6,8 @@ import (
 	"github.com/go-zookeeper/zk"
 )
 
-// logIn says who this process is, if it is to be anybody. The client says it again to each server that it comes to.
+// logIn authenticates once if a user is configured. The ZooKeeper client repeats the login on every
+// reconnect.
 func (s *session) logIn() error {
 	access := s.r.c.Access
 	if access.Username == "" || s.known {
@@ -17,14 +18,18 @@ func (s *session) logIn() error {
 	return err
 }
 
-// kind is a kind of znode that this process creates, by what others may do with it where cluster.registry_username is set. Processes of
-// gopush-cluster cannot log in.
+// kind is a kind of znode that this process creates. Its value is the permissions of anonymous
+// clients when cluster.registry_username is set. Processes of gopush-cluster need them, because
+// they cannot log in.
 type kind int32
 
 const (
-	child kind = zk.PermRead                                 // a process, or a directory of nodes or of processes
-	node  kind = zk.PermRead | zk.PermWrite                  // web processes write there what they know of a node, and hold their lock until they have
-	above kind = zk.PermRead | zk.PermCreate | zk.PermDelete // of all that is kept below the prefix: they create and delete their lock there
+	child kind = zk.PermRead // a process, or the directory of nodes or of message processes
+	// Web processes write their data about a node to the node's znode, and hold their lock until
+	// that succeeds.
+	node kind = zk.PermRead | zk.PermWrite
+	// Web processes create and delete their lock in the parent of the directories.
+	above kind = zk.PermRead | zk.PermCreate | zk.PermDelete
 )
 
 // kindOf returns the kind of a directory.
@@ -38,7 +43,8 @@ func (s *session) kindOf(dir string) kind {
 	return above
 }
 
-// acl says whose is a znode that this process creates: anybody's, or its user's.
+// acl returns the ACL for a new znode of kind k. Without a configured user, everyone has full
+// access.
 func (s *session) acl(k kind) []zk.ACL {
 	if s.r.c.Access.Username == "" {
 		return zk.WorldACL(zk.PermAll)

@@ -9,7 +9,7 @@ import (
 	"gopush/internal/cluster/registry"
 )
 
-// claim is what this process wants to be registered as below a path, which is a persistent znode.
+// claim is the wanted registration of this process under dir, which is a persistent znode.
 type claim struct {
 	registry.Claim
 	dir string
@@ -21,7 +21,8 @@ func (c *claim) isWanted() bool {
 	return data != nil
 }
 
-// fulfil makes what is registered what is wanted, or nothing while it may not be.
+// fulfil brings the registration into the wanted state. If may is false, it removes the
+// registration instead.
 func (s *session) fulfil(c *claim, may bool) error {
 	for {
 		if changed, err := s.approximate(c, may); err != nil || !changed {
@@ -30,7 +31,8 @@ func (s *session) fulfil(c *claim, may bool) error {
 	}
 }
 
-// approximate does one step of that, given what was read. It returns whether that changed something, so that it has to be read again.
+// approximate performs one step of fulfil. It reports whether it changed anything, in which case
+// another step is needed.
 func (s *session) approximate(c *claim, may bool) (changed bool, err error) {
 	data, done := c.Wanted()
 	if done == nil {
@@ -55,9 +57,9 @@ func (s *session) approximate(c *claim, may bool) (changed bool, err error) {
 	return changed, err
 }
 
-// haveOne creates a child, unless this session has one. Whether the reply to an earlier attempt was lost does not matter:
-// what that created was read, and what is one too many goes. A lost session's child is left to end by itself:
-// it keeps the node in its place meanwhile.
+// haveOne ensures that this session has exactly one child in d. A lost reply to an earlier attempt
+// is harmless, because the children were read again and duplicates are removed. The child of a lost
+// session is left to expire, since it keeps the node registered meanwhile.
 func (s *session) haveOne(d *dir, mine []string, data []byte) (changed bool, err error) {
 	var live []string
 	for _, child := range mine {
@@ -74,8 +76,8 @@ func (s *session) haveOne(d *dir, mine []string, data []byte) (changed bool, err
 	return false, nil
 }
 
-// haveNone removes all children of this process, and the node when it has no others: gopush-cluster's web processes count
-// one without for ever.
+// haveNone removes all children of this process. It also removes the node's znode if that is then
+// empty, because gopush-cluster's web processes would count an empty node forever.
 func (s *session) haveNone(d *dir, mine []string) (changed bool, err error) {
 	if len(mine) > 0 {
 		return true, s.remove(d, mine)
@@ -86,8 +88,9 @@ func (s *session) haveNone(d *dir, mine []string) (changed bool, err error) {
 	return false, nil
 }
 
-// create creates a child of d, and d with it if it is not there. Both in one step: a web process of gopush-cluster that finds a node without a process
-// looks again after three seconds, and answers 1001 to pushes for its keys until then.
+// create creates a child of d. If d does not exist, it creates both in one transaction. Otherwise a
+// web process of gopush-cluster could find a node without a process, and would answer 1001 to
+// pushes for its keys until it checks again three seconds later.
 func (s *session) create(d *dir, data []byte) error {
 	const flags = zk.FlagEphemeral | zk.FlagSequence
 	d.stale = true
@@ -100,13 +103,13 @@ func (s *session) create(d *dir, data []byte) error {
 		return err
 	}
 	_, err = s.conn.Multi(&zk.CreateRequest{Path: d.path, Acl: s.acl(s.kindOf(d.path))}, child)
-	if errors.Is(err, zk.ErrNodeExists) { // since somebody else has come
+	if errors.Is(err, zk.ErrNodeExists) { // another process has created d meanwhile
 		_, err = s.conn.Create(child.Path, data, flags, child.Acl)
 	}
 	return err
 }
 
-// createPersistent creates a path and all that it is below.
+// createPersistent creates dir and any missing parents.
 func (s *session) createPersistent(dir string) error {
 	if dir == "/" {
 		return nil
@@ -125,8 +128,8 @@ func (s *session) createPersistent(dir string) error {
 	return err
 }
 
-// remove removes children of d, and d with them if it is this process's node and has no others: in one step, so that no web process of
-// gopush-cluster sees a node without a process.
+// remove removes children of d. If d is this process's node and has no other children, it removes d
+// in the same transaction, so that no web process of gopush-cluster sees a node without a process.
 func (s *session) remove(d *dir, children []string) error {
 	d.stale = true
 	if d.path == s.r.node.dir && len(children) == len(d.children) {
@@ -146,7 +149,8 @@ func (s *session) remove(d *dir, children []string) error {
 	return nil
 }
 
-// removeEmpty removes a node without processes. Where it cannot, or somebody came, it stays: it does not count here.
+// removeEmpty tries to remove the znode of a node without processes. A failure is harmless for
+// gopush, which ignores empty nodes.
 func (s *session) removeEmpty(d *dir) {
 	if err := s.conn.Delete(d.path, -1); err != nil && !errors.Is(err, zk.ErrNoNode) && !errors.Is(err, zk.ErrNotEmpty) {
 		s.r.c.Log.Debug("node without processes stays in ZooKeeper", "path", d.path, "error", err)

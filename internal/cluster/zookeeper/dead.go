@@ -5,18 +5,22 @@ import (
 	"time"
 )
 
-// A process that is killed leaves the znode of its node behind, without children. Web processes of gopush-cluster count such a node for ever, and
-// pushes to its keys fail. So it is removed by whoever sees it.
+// A killed process leaves the znode of its node behind, without children. Web processes of
+// gopush-cluster count such a node forever, and pushes to its keys fail. Any gopush node that sees
+// such a znode therefore removes it.
 
 const (
-	// deadAfter is how long a node has had no process when it is removed, if it had one before: one that starts again is in the middle of coming.
+	// deadAfter is how long a node that once had a process must be empty before it is removed. The
+	// delay allows a restarting process to register.
 	deadAfter = 3 * time.Second
-	// unusedRereads is the same for a node that never had one, in times of Config.Reread: a comet process of gopush-cluster that starts creates it first,
-	// and ends where it is gone.
+	// unusedRereads is the delay for a node that never had a process, in multiples of
+	// Config.Reread. A starting comet process of gopush-cluster creates the node's znode first, and
+	// exits if it disappears.
 	unusedRereads = 3
 )
 
-// removeDead removes nodes whose processes have gone for long enough, and returns after what time to look again; 0: there are no others.
+// removeDead removes nodes that have had no process for long enough. It returns the delay until the
+// next node is due, or 0 if none is waiting.
 func (s *session) removeDead(now time.Time) (again time.Duration) {
 	for p, d := range s.dirs {
 		if path.Dir(p) != s.r.root || !d.watched || len(d.children) > 0 || p == s.r.node.dir && s.r.node.isWanted() {
@@ -34,7 +38,7 @@ func (s *session) removeDead(now time.Time) (again time.Duration) {
 			again = soonest(again, left)
 			continue
 		}
-		d.empty = now // should it stay
+		d.empty = now // restart the delay in case the removal fails
 		s.removeEmpty(d)
 	}
 	return again

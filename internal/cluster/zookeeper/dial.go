@@ -13,8 +13,8 @@ import (
 	"gopush/internal/cluster/registry"
 )
 
-// dialer gives the client connections to its servers in turn. Names are resolved whenever one is dialled, not
-// once for all.
+// dialer connects the ZooKeeper client to the servers in turn. It resolves host names on every
+// dial, not just once.
 type dialer struct {
 	timeout *registry.Timeout
 	tls     *tls.Config // nil: none
@@ -23,12 +23,12 @@ type dialer struct {
 	mu      sync.Mutex
 	servers []string
 	next    int      // index of the server to try next
-	failed  int      // tried since there was a session
-	conn    net.Conn // the last one
-	over    bool     // nothing is dialled any more
+	failed  int      // attempts since the last established session
+	conn    net.Conn // the most recent connection
+	over    bool     // further dials fail
 }
 
-// Init takes the servers, in an order that is different for every process.
+// Init sets the servers, whose order differs from process to process.
 func (d *dialer) Init(servers []string) error {
 	d.servers = servers
 	return nil
@@ -37,7 +37,8 @@ func (d *dialer) Init(servers []string) error {
 // Len is the number of servers.
 func (d *dialer) Len() int { return len(d.servers) }
 
-// Next returns the server to try next, and whether all have been tried, so that the client pauses for a second.
+// Next returns the next server to try, and reports whether all servers have been tried. In that
+// case the client pauses for a second.
 func (d *dialer) Next() (server string, pause bool) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -48,7 +49,7 @@ func (d *dialer) Next() (server string, pause bool) {
 	return server, pause
 }
 
-// Connected says that a server gave a session.
+// Connected is called when a session is established.
 func (d *dialer) Connected() { d.connected() }
 
 func (d *dialer) connected() {
@@ -80,7 +81,7 @@ func (d *dialer) dial(network, addr string, timeout time.Duration) (net.Conn, er
 	return d.conn, nil
 }
 
-// closing says that no session is begun any more.
+// closing makes all further dials fail.
 func (d *dialer) closing() {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -93,7 +94,8 @@ func (d *dialer) isClosed() bool {
 	return d.over
 }
 
-// cut ends what the client waits for, and whatever it may begin.
+// cut closes the current connection and makes all further dials fail, which ends the client's
+// pending requests.
 func (d *dialer) cut() {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -103,20 +105,24 @@ func (d *dialer) cut() {
 	}
 }
 
-// impatient is a connection on which nobody waits for long for a session: the client would wait for several session timeouts for
-// a server that accepts and says nothing. It has noticed after two thirds of one that the last server is silent, so that
-// in the third that is left all others must be asked. It also reads which session timeout the server grants, which the client keeps to itself.
+// impatient is a connection that shortens the wait for a session. The ZooKeeper client would wait
+// several session timeouts for a server that accepts the connection but never answers. The client
+// needs two thirds of the timeout to notice a silent server, so all other servers must be tried in
+// the remaining third.
+//
+// impatient also extracts the granted session timeout, which the client does not expose.
 type impatient struct {
 	net.Conn
 	timeout *registry.Timeout
-	first   time.Duration // for the session
+	first   time.Duration // timeout for establishing the session
 	head    []byte        // the first bytes that the server has sent
 }
 
-// grantedAt is where a server's first answer has the granted session timeout, in milliseconds: behind its length and the version of the protocol.
+// grantedAt is the offset of the granted session timeout, in milliseconds, in the server's first
+// response. It follows the length and the protocol version.
 const grantedAt = 8
 
-// Read reads, and takes note of the granted timeout.
+// Read reads from the connection, and records the granted timeout from the first response.
 func (c *impatient) Read(b []byte) (int, error) {
 	n, err := c.Conn.Read(b)
 	if len(c.head) < grantedAt+4 {
@@ -128,7 +134,7 @@ func (c *impatient) Read(b []byte) (int, error) {
 	return n, err
 }
 
-// leastPatience is how long a server always has to give a session.
+// leastPatience is the minimum time that a server gets to establish a session.
 const leastPatience = 250 * time.Millisecond
 
 func (d *dialer) impatient(conn net.Conn) net.Conn {
@@ -136,9 +142,11 @@ func (d *dialer) impatient(conn net.Conn) net.Conn {
 	return &impatient{Conn: conn, timeout: d.timeout, first: max(third/time.Duration(len(d.servers)), leastPatience)}
 }
 
-// SetReadDeadline sets the deadline, or a nearer one.
+// SetReadDeadline sets the read deadline, but shortens it if it is zero or more than a session
+// timeout away.
 func (c *impatient) SetReadDeadline(t time.Time) error {
-	now, usual := time.Now(), c.timeout.Get() // the client's own deadlines are nearer, but for the session
+	// The client sets a deadline beyond the session timeout only while it establishes a session.
+	now, usual := time.Now(), c.timeout.Get()
 	switch {
 	case t.IsZero():
 		t = now.Add(usual)
@@ -148,7 +156,7 @@ func (c *impatient) SetReadDeadline(t time.Time) error {
 	return c.Conn.SetReadDeadline(t)
 }
 
-// quiet logs what the client says for those who look for it.
+// quiet logs the ZooKeeper client's output at debug level.
 type quiet struct{ log *slog.Logger }
 
 // Printf logs a line of the client.

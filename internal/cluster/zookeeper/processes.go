@@ -1,6 +1,6 @@
 package zookeeper
 
-// readMessageProcesses reads which message processes of gopush-cluster there are.
+// readMessageProcesses reads the registered message processes of gopush-cluster.
 func (s *session) readMessageProcesses() error {
 	d := s.dir(s.r.message.dir)
 	if err := s.list(d); err != nil {
@@ -20,7 +20,8 @@ func (s *session) readMessageProcesses() error {
 	return nil
 }
 
-// MessageProcesses returns where the message processes of gopush-cluster answer net/rpc (HOST:PORT), as far as is known.
+// MessageProcesses returns the net/rpc addresses (HOST:PORT) of the known message processes of
+// gopush-cluster.
 func (r *Registry) MessageProcesses() []string {
 	if found := r.processes.Load(); found != nil {
 		return *found

@@ -16,40 +16,43 @@ import (
 )
 
 const (
-	// settling is how long after a wake-up is waited for more of them: what changes together is read once. After a new
-	// connection the client also sets its watches again meanwhile.
+	// settling is how long to wait for further wake-ups, so that one read covers several changes.
+	// After a reconnect, the client also uses this time to set its watches again.
 	settling = 20 * time.Millisecond
-	// retry is how long after an error all is tried again.
+	// retry is the delay before another attempt after an error.
 	retry = 500 * time.Millisecond
-	// moment is how long a server has for what is under way when this process ends.
+	// moment is how long requests in progress may take at shutdown.
 	moment = time.Second
-	// refusals is how often in a row servers must have refused the session before another one is begun. They do so for ever
-	// when they have lost what this process has seen, and for a while when they start or have no quorum: then the
-	// session could have gone on, so that takes refusedFor session timeouts at least.
+	// A session is replaced after the servers have refused it this many times in a row, over at
+	// least refusedFor session timeouts. Servers refuse a session forever if they have lost data
+	// that this process has seen. The minimum duration is needed because they also refuse it
+	// temporarily while they start or have no quorum.
 	refusals   = 5
 	refusedFor = 5
 )
 
-// session is a connection to the servers, and what was read by it. Its session with them may be lost and begun anew.
+// session holds a ZooKeeper client and the data read through it. The client's ZooKeeper session may
+// expire and be replaced.
 type session struct {
 	r      *Registry
 	conn   *zk.Conn
 	events <-chan zk.Event
 	dialer *dialer
-	dirs   map[string]*dir // by path; of the goroutine that runs it, like what follows
-	known  bool            // it has logged in
-	serves bool            // this process is the one that serves under its node's name
-	denied bool            // and may not do what it has to
+	dirs   map[string]*dir // by path; this group of fields is owned by run
+	known  bool            // logIn has succeeded
+	serves bool            // this process serves under its node's name
+	denied bool            // ZooKeeper has denied a required operation
 
 	mu      sync.Mutex
-	fired   map[string]bool // paths whose watches have
-	renewed bool            // it has reached a server again
-	expired bool            // its session was lost, and all watches with it
-	refused int             // connections in a row that led to no session
-	first   time.Time       // the first of them
+	fired   map[string]bool // paths whose watches have fired
+	renewed bool            // the client has reconnected
+	expired bool            // the session has expired, and all watches with it
+	refused int             // consecutive connections that did not establish a session
+	first   time.Time       // time of the first of those connections
 }
 
-// connect begins a connection. It never fails: servers are tried for as long as it lasts.
+// connect creates a client. It never fails, because the client keeps trying the servers in the
+// background.
 func (r *Registry) connect() *session {
 	s := &session{r: r, dialer: &dialer{timeout: r.timeout, tls: r.c.Access.TLS, health: r.health}, dirs: map[string]*dir{}, fired: map[string]bool{}}
 	conn, events, err := zk.Connect(r.c.Servers, r.c.Timeout, zk.WithHostProvider(s.dialer), zk.WithDialer(s.dialer.dial),
@@ -61,14 +64,16 @@ func (r *Registry) connect() *session {
 	return s
 }
 
-// hurry has what is asked answered soon, if only by an error: the server has a moment.
+// hurry closes the connection after a short delay, so that pending requests end, if only with an
+// error.
 func (s *session) hurry() {
 	time.AfterFunc(moment, s.dialer.cut)
 }
 
-// close ends the session, and returns when all goroutines of the connection have ended. Nothing may be asked any more:
-// the client (1.0.4) gives a request that it could not send while it closes three answers, where two have room.
-// Should one of its own be such a request it hangs, and is left behind.
+// close ends the session and waits for the client's goroutines. No requests may be made during or
+// after the call: version 1.0.4 of the client sends three responses to a request that it cannot
+// send while closing, into a channel with capacity for two. If that happens to one of its own
+// requests, the client hangs and is abandoned.
 func (s *session) close() {
 	s.dialer.closing()
 	s.conn.Close()
@@ -87,7 +92,7 @@ func (s *session) close() {
 	}
 }
 
-// event takes note of what the connection says. It does not block.
+// event handles an event from the client. It does not block.
 func (s *session) event(e zk.Event) {
 	s.note(e)
 	switch {
@@ -120,14 +125,14 @@ func (s *session) note(e zk.Event) {
 	}
 }
 
-// hopeless tells whether servers refuse this session, which they would go on doing.
+// hopeless reports whether the servers seem to refuse this session permanently.
 func (s *session) hopeless() bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.refused >= refusals && time.Since(s.first) >= refusedFor*s.r.timeout.Get()
 }
 
-// run reads and tells until ctx ends, or the connection is hopeless.
+// run calls round whenever it is due, until ctx ends or the session is refused permanently.
 func (s *session) run(ctx context.Context, view *registry.View) {
 	all := time.NewTimer(s.r.nextReread())
 	defer all.Stop()
@@ -150,8 +155,8 @@ func (s *session) run(ctx context.Context, view *registry.View) {
 	}
 }
 
-// round reads what has changed, registers what is to be, and tells. It returns after what time there is to be another round;
-// 0: when something happens.
+// round reads the changes, corrects this process's registration, and reports the nodes. It returns
+// the delay until the next round, or 0 to wait for an event.
 func (s *session) round(view *registry.View) time.Duration {
 	if s.conn.State() != zk.StateHasSession {
 		view.Away(time.Now())
@@ -174,8 +179,10 @@ func (s *session) round(view *registry.View) time.Duration {
 	return wait
 }
 
-// settle registers what is to be and tells who is there. This process answers MessageRPC only while it serves under its node's name: before, and when
-// another one does, it owns no keys, and has nobody who could store. So that comes last, when the cluster knows, and goes first.
+// settle corrects this process's registrations and reports the nodes. The process is registered for
+// MessageRPC only while it serves under its node's name, because otherwise it owns no keys and
+// cannot store messages. That registration is therefore added last, after the cluster has seen the
+// nodes, and removed first.
 func (s *session) settle(view *registry.View) (wait time.Duration, err error) {
 	if !s.serves || !s.r.node.isWanted() {
 		if err := s.fulfil(s.r.message, false); err != nil {
@@ -200,7 +207,7 @@ func (s *session) settle(view *registry.View) (wait time.Duration, err error) {
 	return soonest(wait, s.removeDead(time.Now())), nil
 }
 
-// soonest returns the shorter of two times, of which 0 means never.
+// soonest returns the shorter of two delays, where 0 means never.
 func soonest(a, b time.Duration) time.Duration {
 	if a == 0 || b > 0 && b < a {
 		return b
@@ -217,7 +224,8 @@ func (s *session) failed(err error) time.Duration {
 	return retry
 }
 
-// takeFired marks what watches have fired for.
+// takeFired applies the recorded events to the cached directories, so that the affected ones are
+// read again.
 func (s *session) takeFired() {
 	s.mu.Lock()
 	defer s.mu.Unlock()

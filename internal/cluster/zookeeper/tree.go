@@ -12,28 +12,28 @@ import (
 	"gopush/internal/cluster/registry"
 )
 
-// dir is a znode whose children are kept known.
+// dir caches the children of a znode.
 type dir struct {
 	path     string
 	watched  bool             // a watch is set and has not fired
 	stale    bool             // children may have changed
-	czxid    int64            // of the znode itself: a later one of the same path is another one
+	czxid    int64            // distinguishes the znode from a later one with the same path
 	children []string         // ascending
-	data     map[string]entry // those that were read
-	changed  bool             // it has had children
-	empty    time.Time        // since when it is known to have none; zero: it has some
+	data     map[string]entry // the children that were read, by name
+	changed  bool             // the znode has had children at some time
+	empty    time.Time        // since when it is known to have no children; zero if it has some
 }
 
-// entry is what a child says.
+// entry is the parsed content of a child znode.
 type entry struct {
-	owner   int64 // its session; 0: it is not ephemeral
+	owner   int64 // ID of the owning session; 0 if the znode is not ephemeral
 	id      string
-	process registry.Process // below a node
-	rpc     []string         // where a process answers MessageRPC, below their directory
-	garbage bool             // it is no process of a node
+	process registry.Process // set for the children of a node
+	rpc     []string         // MessageRPC addresses; set for message processes
+	garbage bool             // not a valid entry of a process
 }
 
-// dir returns what is known of a path.
+// dir returns the cache for path, and creates it if needed.
 func (s *session) dir(path string) *dir {
 	d := s.dirs[path]
 	if d == nil {
@@ -43,7 +43,7 @@ func (s *session) dir(path string) *dir {
 	return d
 }
 
-// list reads the children of d if they may have changed. A znode that is not there has none.
+// list reads the children of d if they may have changed. A missing znode has no children.
 func (s *session) list(d *dir) error {
 	if d.watched && !d.stale {
 		return nil
@@ -58,7 +58,7 @@ func (s *session) list(d *dir) error {
 		if err != nil && !errors.Is(err, zk.ErrNoNode) {
 			return err
 		}
-		// The watch may have been lost: have another one. Should it fire all the same, nothing happens.
+		// The watch may have been lost, so set another one. It is harmless if both fire.
 	}
 	children, stat, _, err := s.conn.ChildrenW(d.path)
 	if errors.Is(err, zk.ErrNoNode) {
@@ -82,7 +82,7 @@ func (s *session) list(d *dir) error {
 	return nil
 }
 
-// read returns what a child says; false where it is gone.
+// read returns the content of a child, or false if the child no longer exists.
 func (s *session) read(d *dir, name string) (entry, bool, error) {
 	if c, known := d.data[name]; known {
 		return c, true, nil
@@ -122,7 +122,7 @@ func (s *session) mine(d *dir) (mine []string, err error) {
 	return mine, nil
 }
 
-// serving returns the node whose processes are the children of d: what the first that is one says. False where none is.
+// serving returns the node that the first valid child of d describes, or false if there is none.
 func (s *session) serving(d *dir) (cluster.Node, bool, error) {
 	for _, name := range d.children {
 		c, there, err := s.read(d, name)
@@ -138,13 +138,13 @@ func (s *session) serving(d *dir) (cluster.Node, bool, error) {
 	return cluster.Node{}, false, nil
 }
 
-// nodes reads which nodes serve.
+// nodes reads the serving nodes.
 func (s *session) nodes() (nodes []cluster.Node, err error) {
 	root := s.dir(s.r.root)
 	if err := s.list(root); err != nil {
 		return nil, err
 	}
-	if !root.watched { // a watch needs something to be watched
+	if !root.watched { // the znode must exist before its children can be watched
 		if err := s.createPersistent(root.path); err != nil {
 			return nil, err
 		}
@@ -169,7 +169,7 @@ func (s *session) nodes() (nodes []cluster.Node, err error) {
 	return nodes, nil
 }
 
-// forget drops what is known of nodes that are not there any more.
+// forget drops the caches of nodes that no longer exist.
 func (s *session) forget(root *dir) {
 	for p := range s.dirs {
 		_, found := slices.BinarySearch(root.children, path.Base(p))
@@ -179,7 +179,7 @@ func (s *session) forget(root *dir) {
 	}
 }
 
-// reread makes all be read again.
+// reread invalidates all caches.
 func (s *session) reread() {
 	for _, d := range s.dirs {
 		d.stale = true

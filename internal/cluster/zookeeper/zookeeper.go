@@ -1,15 +1,19 @@
-// Package zookeeper is the registry of nodes in ZooKeeper, in gopush-cluster's own layout, so that its web processes see
-// and drive our nodes, and its comets are nodes to ours:
+// Package zookeeper implements the node registry in ZooKeeper. It uses the layout of
+// gopush-cluster, so that web processes of gopush-cluster find and use gopush nodes, and gopush
+// sees comet processes as nodes:
 //
-//	[PREFIX]/gopush-cluster-comet/NODE/0000000007      persistent/persistent/ephemeral and sequential, a process:
-//	                                                   {"rpc":[…],"tcp":[…],"ws":[…],"weight":n,"id":"…"}
-//	[PREFIX]/gopush-cluster-message/0000000003         a process that answers MessageRPC: {"rpc":[…],"weight":n,"id":"…"}
+//	[PREFIX]/gopush-cluster-comet/NODE/0000000007
+//	    a process: {"rpc":[…],"tcp":[…],"ws":[…],"weight":n,"id":"…"}
+//	[PREFIX]/gopush-cluster-message/0000000003
+//	    a process that serves MessageRPC: {"rpc":[…],"weight":n,"id":"…"}
 //
-// Of several processes of one node the lowest serves, as there. What a comet writes has no id; its web processes do not
-// read ours, by which a process knows its own.
+// The znode of a process is ephemeral and sequential, and its parents are persistent. If a node has
+// several processes, the one with the lowest number serves, as in gopush-cluster. A gopush process
+// recognizes its own znode by the id. Comet processes write no id, and web processes ignore it.
 //
-// One goroutine reads what has changed, holds it against what this process wants to be registered, and tells; watches,
-// sessions and callers only wake it. All is read again now and then, so that no lost watch matters.
+// One goroutine reads the changes, corrects the registration of this process, and reports the
+// nodes. Watches, sessions and callers only wake that goroutine. It also reads everything
+// periodically, so that a lost watch is harmless.
 package zookeeper
 
 import (
@@ -25,25 +29,26 @@ import (
 	"gopush/internal/cluster/registry"
 )
 
-// Config is what a registry needs. Reread may be zero.
+// Config configures a Registry.
 type Config struct {
-	Servers []string      // HOST:PORT, at least one
-	Prefix  string        // what its paths are below: empty, or with a slash first and none last
-	Timeout time.Duration // of the session: how long a process that is not heard of counts as there, unless the servers grant another one
-	Reread  time.Duration // how often all is read without a reason; 10 s
+	Servers []string // HOST:PORT, at least one
+	Prefix  string   // path prefix; empty, or with a leading and no trailing slash
+	// Timeout is the session timeout to request. The servers may grant a different one.
+	Timeout time.Duration
+	Reread  time.Duration // interval for reading everything again; 0 means 10 s
 	Access  registry.Access
-	Node    cluster.Node // this node, as others shall see it
+	Node    cluster.Node // this node, as other nodes should see it
 	Log     *slog.Logger
 }
 
-// Registry is a cluster.Registry.
+// Registry implements cluster.Registry with ZooKeeper.
 type Registry struct {
 	c       Config
 	id      string
-	root    string // of the nodes
+	root    string // parent path of all nodes
 	health  *registry.Health
 	timeout *registry.Timeout
-	wake    chan struct{} // holds at most one: look again
+	wake    chan struct{} // wakes the session goroutine; capacity 1
 
 	node    *claim
 	message *claim
@@ -51,7 +56,7 @@ type Registry struct {
 	processes atomic.Pointer[[]string] // see MessageProcesses; nil: not read yet
 }
 
-// New returns the registry of a node. It connects when it is run.
+// New returns the registry for a node. It connects when Run is called.
 func New(c Config) (*Registry, error) {
 	if err := registry.CheckName(c.Node.Name); err != nil {
 		return nil, err
@@ -65,7 +70,8 @@ func New(c Config) (*Registry, error) {
 	return r, nil
 }
 
-// Run watches until ctx ends. Then the session is closed: what this process registered is gone.
+// Run watches the registry until ctx ends. It then closes the session, which removes this process's
+// registrations.
 func (r *Registry) Run(ctx context.Context, see func([]cluster.Node)) {
 	view := &registry.View{See: see}
 	for ctx.Err() == nil {
@@ -77,18 +83,20 @@ func (r *Registry) Run(ctx context.Context, see func([]cluster.Node)) {
 	}
 }
 
-// Join has this node registered. Where ctx ends before it is, it is not to be any more.
+// Join registers this node. If ctx ends first, the registration is cancelled.
 func (r *Registry) Join(ctx context.Context) error {
 	return r.want(ctx, r.node, registry.Encode(r.c.Node, r.id))
 }
 
-// RegisterMessage has this process registered as one that answers MessageRPC at the addresses rpc (HOST:PORT), until Leave, whenever it serves under
-// its node's name. It returns when it is. Where ctx ends before, it is not to be any more.
+// RegisterMessage registers this process as a server of MessageRPC at the addresses rpc
+// (HOST:PORT), and waits until that is done. Until Leave, the registration exists whenever the
+// process serves under its node's name. If ctx ends first, the registration is cancelled.
 func (r *Registry) RegisterMessage(ctx context.Context, rpc []string, weight int) error {
 	return r.want(ctx, r.message, registry.EncodeMessage(rpc, weight, r.id))
 }
 
-// Leave takes out what this process registered. Where ctx ends before it is, that is done as soon as it can be.
+// Leave removes this process's registrations. If ctx ends first, the removal continues in the
+// background.
 func (r *Registry) Leave(ctx context.Context) error {
 	message, node := r.message.Want(nil), r.node.Want(nil)
 	r.look()
@@ -100,7 +108,8 @@ func (r *Registry) Leave(ctx context.Context) error {
 	return nil
 }
 
-// Healthy returns nil, or since when and why there is no session.
+// Healthy returns nil if there is a session. Otherwise the error says since when and why there is
+// none.
 func (r *Registry) Healthy() error { return r.health.Err() }
 
 func (r *Registry) want(ctx context.Context, c *claim, data []byte) error {
@@ -115,7 +124,7 @@ func (r *Registry) want(ctx context.Context, c *claim, data []byte) error {
 	return nil
 }
 
-// look wakes the goroutine that reads.
+// look wakes the session goroutine.
 func (r *Registry) look() {
 	select {
 	case r.wake <- struct{}{}:
@@ -123,7 +132,8 @@ func (r *Registry) look() {
 	}
 }
 
-// nextReread spreads what all nodes do now and then.
+// nextReread returns the delay until the next full read, with jitter so that nodes do not all read
+// at once.
 func (r *Registry) nextReread() time.Duration {
 	return r.c.Reread + rand.N(r.c.Reread/4)
 }
