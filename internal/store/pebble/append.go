@@ -10,8 +10,8 @@ import (
 	"gopush/internal/promise"
 )
 
-// maxDropped is the most messages that one append drops: that is all but after
-// MaxStoredPerKey was made smaller, or where an entry's Trim wants more.
+// maxDropped is the maximum number of old messages that one append removes. The limit matters only
+// after MaxStoredPerKey was lowered, or if the Trim of an entry asks for more.
 const maxDropped = 1024
 
 // Append implements channel.Store.
@@ -26,7 +26,8 @@ func (s *Store) Append(ctx context.Context, entries []channel.Entry) []error {
 	return results
 }
 
-// appendSome appends as many of the first of entries as fit into one batch, one at least.
+// appendSome appends as many leading entries as fit into one batch, but at least one. It returns
+// one result for each entry that it has handled.
 func (s *Store) appendSome(ctx context.Context, entries []channel.Entry) []error {
 	n, size := 0, 0
 	for n < min(len(entries), batchEntries) && (n == 0 || size < batchBytes) {
@@ -56,8 +57,9 @@ func (s *Store) appendSome(ctx context.Context, entries []channel.Entry) []error
 	return results
 }
 
-// append puts e into c, unless its idempotency key was stored before, one before it was refused, or it does not follow the key's last
-// message: that is its result.
+// append adds e to the commit. The result is non-nil if e is not stored: its idempotency key was
+// stored before, an earlier entry of the key was refused, or e does not follow the key's last
+// message. A non-nil err fails the whole operation.
 func (s *Store) append(c *commit, e *channel.Entry, refused error) (result, err error) {
 	if len(e.IdemKey) == 0 || !promise.Idempotency.IsKept() {
 		return s.put(c, e, refused)
@@ -76,7 +78,7 @@ func (s *Store) append(c *commit, e *channel.Entry, refused error) (result, err 
 	return nil, c.know(e, id, s.window.Load())
 }
 
-// put puts e, whose idempotency key is new, into c, unless it is refused.
+// put adds e to the commit without checking its idempotency key. The results are those of append.
 func (s *Store) put(c *commit, e *channel.Entry, refused error) (result, err error) {
 	if refused != nil {
 		return refused, nil
@@ -98,7 +100,7 @@ func (s *Store) put(c *commit, e *channel.Entry, refused error) (result, err err
 	r.count++
 	r.added++
 	r.exists = 1
-	if e.Mid < message.MidAt(c.now.Add(-usedStep)) { // somebody named it
+	if e.Mid < message.MidAt(c.now.Add(-usedStep)) { // the ID is old, so a caller chose it
 		r.used = c.now.UnixMilli()
 	}
 	r.earliest = min(r.earliest, e.Expires.UnixMilli())
@@ -110,7 +112,8 @@ func (s *Store) put(c *commit, e *channel.Entry, refused error) (result, err err
 	return nil, c.dropBelow(r, e)
 }
 
-// room returns how many messages a key may have: the cap and what an entry asks to keep, each 0 for no limit.
+// room returns how many messages a key may hold, given the store's limit and the number that an
+// entry asks to keep. In the arguments and the result, 0 means no limit.
 func room(maxStored, keep int64) int64 {
 	if maxStored <= 0 || keep > 0 && keep < maxStored {
 		return max(keep, 0)
@@ -118,8 +121,8 @@ func room(maxStored, keep int64) int64 {
 	return maxStored
 }
 
-// dropBelow removes what e.Trim does not want kept, the entry too, as much as one append may; e.Trim.Keep has been seen
-// to if it is positive.
+// dropBelow removes up to maxDropped messages that e.Trim excludes, possibly including e itself. A
+// positive e.Trim.Keep has already been applied by makeRoom.
 func (c *commit) dropBelow(r *record, e *channel.Entry) error {
 	below := e.Trim.MinMid
 	if e.Trim.Keep < 0 {
@@ -133,7 +136,7 @@ func (c *commit) dropBelow(r *record, e *channel.Entry) error {
 	return nil
 }
 
-// putMessage writes m, encoded where the batch has it.
+// putMessage encodes m directly into the buffer of the batch.
 func (c *commit) putMessage(key string, m *message.Message) error {
 	var buf [maxMessageHeader]byte
 	header := appendHeader(buf[:0], m)

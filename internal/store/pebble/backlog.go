@@ -29,13 +29,13 @@ const (
 // The backlog has at most two chunks that are full. A commit that would start a third one waits.
 type backlog struct {
 	db     *pebbledb.DB
-	fail   func(error)  // called if pebble does not take a chunk
+	fail   func(error)  // called if the insertion of a chunk fails
 	limit  int          // the size of a full chunk
 	writer *chunkWriter // used by one attempt at a time
 
 	mu      sync.Mutex // guards all below
 	open    chunk      // collects writes
-	size    int        // of open: the bytes that it needs in a memtable
+	size    int        // bytes that open will need in a memtable
 	spare   chunk      // an empty buffer for the next chunk
 	started *attempt   // the last chunk that was closed; nil if there was none
 }

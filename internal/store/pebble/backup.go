@@ -14,22 +14,24 @@ import (
 )
 
 const (
-	backupPage = 256 << 10 // of entries, or one larger entry, are read at a time
+	backupPage = 256 << 10 // bytes read at a time; a single entry may exceed it
 
-	// backupRest is how long a backup rests after each page, in times that it took to read. So it leaves most of a processor, and of the
-	// disk, to pushes, and more where they need it: then a page takes longer.
+	// backupRest is the pause after each page of a backup, as a multiple of the time it took to
+	// read the page. The pauses leave most of the CPU and the disk to pushes. Under load a page
+	// takes longer to read, so the backup pauses longer.
 	backupRest = 3
-	longRest   = 100 * time.Millisecond // however long a page took
+	longRest   = 100 * time.Millisecond // upper limit of a pause
 )
 
-// All that is stored has a name between these.
+// The names of all database entries sort between firstName and lastName.
 var (
 	firstName = []byte{0}
 	lastName  = []byte{0xff}
 )
 
-// Backup writes all that was stored at one moment to w, for Restore. Others may use the store meanwhile. After an error, what was written is no backup, and the
-// last of it says why, if w still took that.
+// Backup writes a consistent snapshot of the store to w, in the format that Restore reads. The
+// store remains usable meanwhile. After an error, the output is not a valid backup. Its last block
+// then contains the error text, if w still accepted it.
 func (s *Store) Backup(ctx context.Context, w io.Writer) error {
 	m, err := s.freeze(ctx)
 	if err != nil {
@@ -45,17 +47,18 @@ func (s *Store) Backup(ctx context.Context, w io.Writer) error {
 		err = m.copyTo(ctx, out, isLow)
 	}
 	if err != nil {
-		_ = out.blocks.write(blockFailed, []byte(err.Error())) // w may be what failed
+		_ = out.blocks.write(blockFailed, []byte(err.Error())) // w itself may have failed
 	}
 	return err
 }
 
-// newlyLow returns a function that returns an error if there is too little free space, and was enough when newlyLow was called. Then the backup is probably
-// written to the disk of the store, which would refuse messages until that ends.
+// newlyLow returns a function that fails if free disk space is low now but was sufficient when
+// newlyLow was called. In that case the backup is probably being written to the store's own disk,
+// and the store would refuse messages until the backup ends.
 func (s *Store) newlyLow() func() error {
 	wasLow := s.low.Load() != nil
 	return func() error {
-		s.checkSpace() // a backup may be quicker than a tick
+		s.checkSpace() // a backup may finish before the next periodic check
 		if low := s.low.Load(); low != nil && !wasLow {
 			return fmt.Errorf("the disk of the node became too full for messages, so the backup was given up; write it to another disk: %w", *low)
 		}
@@ -63,22 +66,23 @@ func (s *Store) newlyLow() func() error {
 	}
 }
 
-// moment is what a store had at one.
+// moment is a snapshot of the store.
 type moment struct {
 	in   *instance
 	head backupHead
-	hot  []record // which the snapshot has not, or has as they were
-	size uint64   // of all tables, about
+	hot  []record // records that are missing or outdated in snapshot
+	size uint64   // estimated size of all tables
 
 	mu       sync.Mutex         // held while snapshot is used
-	snapshot *pebbledb.Snapshot // nil: the instance is being closed
+	snapshot *pebbledb.Snapshot // nil once the snapshot is closed
 	over     chan struct{}      // closed by release
 	keeper   sync.WaitGroup
 }
 
-// freeze keeps what there is now, until release.
+// freeze takes a snapshot of the store. The caller must release it.
 func (s *Store) freeze(ctx context.Context) (*moment, error) {
-	if err := s.trouble(); err != nil { // who recovers has the turn for as long as that takes
+	// do not wait for s.turn, which is held during the whole recovery
+	if err := s.trouble(); err != nil {
 		return nil, unavailable(err)
 	}
 	select {
@@ -100,7 +104,7 @@ func (s *Store) freeze(ctx context.Context) (*moment, error) {
 	}
 	m := &moment{in: in, snapshot: in.db.NewSnapshot(), hot: in.hot.after(""), over: make(chan struct{})}
 	<-s.turn
-	m.size, _ = in.db.EstimateDiskUsage(firstName, lastName) // for the progress alone
+	m.size, _ = in.db.EstimateDiskUsage(firstName, lastName) // only used to report progress
 	m.keeper.Go(m.keep)
 	if err := m.look(s.cfg.Now()); err != nil {
 		m.release()
@@ -109,7 +113,8 @@ func (s *Store) freeze(ctx context.Context) (*moment, error) {
 	return m, nil
 }
 
-// keep has the instance stay open, but not for longer than others want it: it closes the snapshot first.
+// keep holds the instance open for the snapshot. It closes the snapshot and unlocks the instance
+// when m is released or the instance is about to be closed.
 func (m *moment) keep() {
 	defer m.in.using.RUnlock()
 	select {
@@ -127,7 +132,7 @@ func (m *moment) release() {
 	m.keeper.Wait()
 }
 
-// look finds out what the backup begins with.
+// look fills in m.head, the header of the backup.
 func (m *moment) look(now time.Time) error {
 	m.head = backupHead{format: formatVersion, taken: message.MidAt(now)}
 	return m.read([]byte{limitPrefix}, func(name, value []byte) (more bool, err error) {
@@ -141,7 +146,8 @@ func (m *moment) look(now time.Time) error {
 	})
 }
 
-// read calls do for what the snapshot has from a name on, until it returns false. What do gets is valid until it returns.
+// read calls do for each entry of the snapshot, starting at from, until do returns false. The
+// arguments of do are valid only during the call.
 func (m *moment) read(from []byte, do func(name, value []byte) (more bool, err error)) (err error) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -165,7 +171,7 @@ func (m *moment) read(from []byte, do func(name, value []byte) (more bool, err e
 	return iter.Error()
 }
 
-// copyTo writes all entries, until isLow returns an error.
+// copyTo writes all entries to out. It stops early if isLow returns an error.
 func (m *moment) copyTo(ctx context.Context, out *entryWriter, isLow func() error) error {
 	for next := firstName; next != nil; {
 		began := time.Now()
@@ -181,7 +187,7 @@ func (m *moment) copyTo(ctx context.Context, out *entryWriter, isLow func() erro
 			return err
 		}
 	}
-	for i := range m.hot { // after what the snapshot has of the same keys: the last one counts
+	for i := range m.hot { // written last, so that they replace outdated records on restore
 		out.add(recordKey(m.hot[i].key), m.hot[i].encode(nil))
 	}
 	if err := out.flush(); err != nil {
@@ -190,8 +196,9 @@ func (m *moment) copyTo(ctx context.Context, out *entryWriter, isLow func() erro
 	return out.end()
 }
 
-// readPage puts a page of entries into out, and returns where the next one begins, or nil after the last. An iterator keeps files that were merged on
-// the disk, so each page has its own.
+// readPage adds one page of entries to out. It returns the name at which the next page starts, or
+// nil after the last page. Each page uses a new iterator, because an open iterator prevents the
+// deletion of compacted files.
 func (m *moment) readPage(from []byte, out *entryWriter) (next []byte, err error) {
 	err = m.read(from, func(name, value []byte) (more bool, err error) {
 		if len(out.page) >= backupPage {
@@ -199,7 +206,7 @@ func (m *moment) readPage(from []byte, out *entryWriter) (next []byte, err error
 			out.blocks.percent = m.percentBefore(next)
 			return false, nil
 		}
-		if name[0] != formatPrefix && name[0] != journalPrefix { // a restored store has its own
+		if name[0] != formatPrefix && name[0] != journalPrefix { // a restore creates these anew
 			out.add(name, value)
 		}
 		return true, nil
@@ -207,7 +214,8 @@ func (m *moment) readPage(from []byte, out *entryWriter) (next []byte, err error
 	return next, err
 }
 
-// percentBefore returns how much of the store lies before name, about. m.mu is held.
+// percentBefore estimates the percentage of the store's data that sorts before name. The caller
+// holds m.mu.
 func (m *moment) percentBefore(name []byte) byte {
 	before, err := m.in.db.EstimateDiskUsage(firstName, name)
 	if err != nil || m.size == 0 {
@@ -216,7 +224,7 @@ func (m *moment) percentBefore(name []byte) byte {
 	return byte(min(100*before/m.size, 99))
 }
 
-// rest waits, unless ctx ends.
+// rest sleeps for the given time, or until ctx ends.
 func rest(ctx context.Context, pause time.Duration) error {
 	timer := time.NewTimer(pause)
 	defer timer.Stop()

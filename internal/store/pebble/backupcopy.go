@@ -2,8 +2,8 @@ package pebble
 
 import "io"
 
-// CopyBackup copies a backup to w. It returns nil only if the backup is whole. progress is called after each block with the bytes that were copied, and the
-// percentage that is done.
+// CopyBackup copies a backup to w. It returns nil only if the backup is complete and undamaged. It
+// calls progress after each block with the number of bytes copied and the percentage done.
 func CopyBackup(w io.Writer, from io.Reader, progress func(size int64, percent int)) error {
 	r := &blockReader{in: from}
 	if _, err := r.begin(); err != nil {

@@ -7,11 +7,13 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 )
 
-// keepOld keeps the store as it is, before its format is changed, in a folder inside its own: the way back to the version that wrote it. Tables are not copied: the
-// folder has other names for the same files, which take no room until the store has replaced them.
+// keepOld saves a copy of the store in a subdirectory before the format is upgraded, so that the
+// operator can return to the previous version. Tables are hard-linked, so they need no extra space
+// until the store replaces them.
 //
-// Opening the database has raised pebble's own format already, if opts.FormatMajorVersion says so. A version that raises it and has to leave a way back does that
-// later, with RatchetFormatMajorVersion.
+// Opening the database has already raised pebble's own format to opts.FormatMajorVersion. A future
+// version that raises that format and must allow a rollback has to do so after the copy, with
+// RatchetFormatMajorVersion.
 func (in *instance) keepOld(cfg *Config, version int64) error {
 	dir := cfg.FS.PathJoin(cfg.Dir, fmt.Sprintf("format-%d-%s", version, cfg.Now().UTC().Format("20060102T150405.000")))
 	err := errors.Join(in.db.Checkpoint(dir), in.cause())
@@ -26,7 +28,8 @@ func (in *instance) keepOld(cfg *Config, version int64) error {
 	return nil
 }
 
-// copyJournals copies what is not in tables yet. It is no link, since files of journals are used again.
+// copyJournals copies the journals, which hold the writes that are not in tables yet. Hard links
+// would not work, because journal files are reused.
 func copyJournals(disk *fence, from, to string) error {
 	numbers, err := disk.journals(from)
 	if err != nil {

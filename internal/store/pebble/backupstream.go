@@ -10,16 +10,22 @@ import (
 	"math"
 )
 
-// A backup is a stream of blocks behind backupMagic, whose number is that of this layout:
+// backupMagic is the first line of a backup. Its number is the version of the layout. A sequence of
+// blocks follows:
 //
-//	begin     what the backup is of: see backupHead
-//	data …    the entries, one after the other, cut anywhere: length and bytes of the name, then of the value, as keys.go has them
-//	end       how many entries there are
-//	failed    instead of all that is missing: why there is no more, for people
+//	begin    the backupHead
+//	data …   the entries, split into blocks at any byte; an entry is a name and a value
+//	         (see keys.go), each preceded by its length
+//	end      the number of entries
+//	failed   an error text, in place of the remaining blocks
 //
-// A block is its kind, how much of the backup is done when it ends (in percent, about), the length and the checksum of its contents, and a checksum of these with
-// the number of the block; four bytes each but for the first two, little-endian. So what is damaged, missing, or in another place shows,
-// and a damaged length is not taken for the end of a file that was cut off. Nothing is compressed: a pipe does that, on another processor.
+// A block header contains the kind (1 byte), the approximate percentage done at the end of the
+// block (1 byte), the length of the contents, their checksum, and a checksum of these fields and
+// the block number (4 bytes each, little-endian). A reader therefore detects damaged, missing and
+// reordered blocks, and does not mistake a damaged length for a truncated file.
+//
+// Backups are not compressed. The user can pipe them through a compressor, which runs on another
+// CPU.
 const backupMagic = "gopush backup 1\n"
 
 const (
@@ -29,14 +35,14 @@ const (
 	blockFailed = 'f'
 
 	blockHeader = 1 + 1 + 4 + 4 + 4
-	maxBlock    = 256 << 10 // of contents
+	maxBlock    = 256 << 10 // maximum size of a block's contents
 )
 
-// backupHead is what a backup begins with.
+// backupHead is the content of the first block of a backup.
 type backupHead struct {
-	format int64 // of the store
-	taken  int64 // mid of when
-	limit  int64 // no mid was given above it until then
+	format int64 // format version of the store
+	taken  int64 // time of the backup, as a message ID
+	limit  int64 // no higher message ID had been assigned at that time
 }
 
 func (h *backupHead) encode() []byte {
@@ -48,15 +54,15 @@ func (h *backupHead) encode() []byte {
 // errCut means that a backup is incomplete.
 var errCut = errors.New("the backup was cut off")
 
-// blockWriter writes blocks.
+// blockWriter writes the blocks of a backup.
 type blockWriter struct {
 	out     io.Writer
-	number  uint64 // of the next block
+	number  uint64 // number of the next block
 	percent byte
 	buf     []byte
 }
 
-// write writes a block of contents, which are at most maxBlock.
+// write writes one block. The contents must not exceed maxBlock bytes.
 func (w *blockWriter) write(kind byte, contents []byte) error {
 	b := append(w.buf[:0], kind, w.percent)
 	b = binary.LittleEndian.AppendUint32(b, uint32(len(contents)))
@@ -68,16 +74,16 @@ func (w *blockWriter) write(kind byte, contents []byte) error {
 	return err
 }
 
-// blockReader reads blocks, and knows whether a backup is whole.
+// blockReader reads the blocks of a backup, and detects damage and truncation.
 type blockReader struct {
 	in      io.Reader
-	at      int64  // bytes that were read
-	number  uint64 // of the next block
+	at      int64  // bytes read so far
+	number  uint64 // number of the next block
 	percent byte
 	buf     []byte // the last block, with its header
 }
 
-// begin reads up to the first block, which it returns.
+// begin reads backupMagic and the first block, and returns the header of the backup.
 func (r *blockReader) begin() (head backupHead, err error) {
 	magic := make([]byte, len(backupMagic))
 	n, err := io.ReadFull(r.in, magic)
@@ -102,8 +108,8 @@ func (r *blockReader) begin() (head backupHead, err error) {
 	return head, nil
 }
 
-// next returns the next block. The contents are valid until the following call. After the one of kind blockEnd there is none. The error says
-// why the backup cannot be used.
+// next returns the next block. The contents are valid until the following call. A block of kind
+// blockEnd is the last one. An error explains why the backup cannot be used.
 func (r *blockReader) next() (kind byte, contents []byte, err error) {
 	if cap(r.buf) == 0 {
 		r.buf = make([]byte, blockHeader+maxBlock)
@@ -144,7 +150,7 @@ func isHeader(number uint64, b []byte) bool {
 	return len(b) >= blockHeader && binary.LittleEndian.Uint32(b[2:]) <= maxBlock && binary.LittleEndian.Uint32(b[10:]) == checksum(number, b[:10])
 }
 
-// end checks that nothing follows.
+// end checks that no data follows the last block.
 func (r *blockReader) end() error {
 	var more [1]byte
 	switch _, err := io.ReadFull(r.in, more[:]); err {
@@ -186,11 +192,11 @@ func (r *blockReader) failed(err error) error {
 // entryWriter writes entries into data blocks.
 type entryWriter struct {
 	blocks  blockWriter
-	page    []byte // that is not written yet
+	page    []byte // encoded entries that are not written yet
 	entries int64
 }
 
-// add puts an entry on the page.
+// add appends an entry to the current page.
 func (w *entryWriter) add(name, value []byte) {
 	w.page = binary.AppendUvarint(w.page, uint64(len(name)))
 	w.page = append(w.page, name...)
@@ -209,7 +215,7 @@ func (w *entryWriter) flush() error {
 		}
 		rest = rest[n:]
 	}
-	if w.page = w.page[:0]; cap(w.page) > 4*maxBlock { // one large message
+	if w.page = w.page[:0]; cap(w.page) > 4*maxBlock { // do not keep the buffer of a large message
 		w.page = nil
 	}
 	return nil
@@ -221,14 +227,14 @@ func (w *entryWriter) end() error {
 	return w.blocks.write(blockEnd, binary.AppendVarint(nil, w.entries))
 }
 
-// entryReader reads entries.
+// entryReader reads the entries from the data blocks of a backup.
 type entryReader struct {
 	blocks  *blockReader
-	in      *bufio.Reader // of itself
-	left    []byte        // of the last data block
+	in      *bufio.Reader // buffers this entryReader's own Read method
+	left    []byte        // unread rest of the current data block
 	ended   bool
-	entries int64 // that were read
-	want    int64 // that there are, by the last block
+	entries int64 // number of entries read so far
+	want    int64 // total number of entries, according to the end block
 }
 
 func newEntryReader(blocks *blockReader) *entryReader {
@@ -237,7 +243,8 @@ func newEntryReader(blocks *blockReader) *entryReader {
 	return r
 }
 
-// Read implements io.Reader: it returns what data blocks have, and io.EOF behind the last one of a backup that is whole.
+// Read implements io.Reader. It returns the contents of the data blocks, and io.EOF at the end of a
+// complete backup.
 func (r *entryReader) Read(p []byte) (int, error) {
 	for len(r.left) == 0 {
 		if r.ended {
@@ -283,7 +290,8 @@ func (r *entryReader) next(name, value []byte) (_, _ []byte, err error) {
 	return name, value, err
 }
 
-// appendPart appends bytes behind their length. It takes memory only for what is there.
+// appendPart reads a length-prefixed byte string and appends it to b. It grows b in steps, so that
+// a wrong length cannot cause a large allocation.
 func (r *entryReader) appendPart(b []byte) ([]byte, error) {
 	length, err := binary.ReadUvarint(r.in)
 	if err != nil {

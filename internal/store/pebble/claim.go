@@ -8,10 +8,11 @@ import (
 	"gopush/internal/message"
 )
 
-// candidate is a pending message that may be claimed, as it was before the committer is asked.
+// candidate is a pending message that looked claimable when it was read. The commit checks it
+// again.
 type candidate struct {
 	mid     int64
-	message *message.Message // nil: it is gone
+	message *message.Message // nil if the message has expired or was deleted
 }
 
 // Claim implements channel.Groups.
@@ -28,13 +29,14 @@ func (s *Store) Claim(ctx context.Context, cl message.Claim, mids []int64) ([]me
 	return found.claimed, err
 }
 
-// claims is what became of messages that were to be claimed.
+// claims is the result of a claim: the claimed messages, and the IDs of pending messages that no
+// longer exist.
 type claims struct {
 	claimed []message.Message
 	gone    []int64
 }
 
-// claimAll has the committer claim those of all that may be claimed still.
+// claimAll claims, in one commit, the candidates that are still claimable.
 func (s *Store) claimAll(ctx context.Context, cl *message.Claim, all []candidate) (claims, error) {
 	return fromGroup(ctx, s, cl.Key, cl.Group, &op{entries: len(all), lazy: true}, func(c *commit, g *group) (found claims, err error) {
 		if err := s.room(c, g, cl.Consumer); err != nil {
@@ -50,7 +52,7 @@ func (s *Store) claimAll(ctx context.Context, cl *message.Claim, all []candidate
 	})
 }
 
-// candidates returns those of mids that may be claimed, with their messages, as many as fit.
+// candidates reads the claimable messages among mids, up to cl.MaxBytes.
 func (in *instance) candidates(ctx context.Context, g *group, cl *message.Claim, mids []int64, now time.Time) ([]candidate, error) {
 	if err := in.warm(g.consumerKey(cl.Consumer)); err != nil {
 		return nil, err
@@ -83,7 +85,7 @@ func (in *instance) candidates(ctx context.Context, g *group, cl *message.Claim,
 	return found.all, nil
 }
 
-// candidates are collected for a claim.
+// candidates collects the candidates of one claim.
 type candidates struct {
 	in  *instance
 	g   *group
@@ -94,7 +96,8 @@ type candidates struct {
 	bytes int
 }
 
-// add adds mid, pending as p says, if it is gone or idle; it does not if its message does not fit any more.
+// add adds the message mid, whose pending entry is p, if it is idle long enough or no longer
+// exists. It returns false if the message would exceed the byte limit of the claim.
 func (f *candidates) add(ctx context.Context, mid int64, p *pending) (fits bool, err error) {
 	m, err := f.in.message(ctx, f.g.key, mid, f.now.UnixMilli())
 	if err != nil {
@@ -116,8 +119,8 @@ func (f *candidates) add(ctx context.Context, mid int64, p *pending) (fits bool,
 	return true, nil
 }
 
-// claim gives candidates to cl.Consumer, where they are still pending and idle, and returns their messages, and the mids of those
-// that are gone.
+// claim assigns the candidates that are still pending and idle to cl.Consumer, and returns their
+// messages. It also removes and returns the pending IDs whose messages no longer exist.
 func (c *commit) claim(g *group, cl *message.Claim, all []candidate) (claimed []message.Message, gone []int64, err error) {
 	for _, a := range all {
 		p, err := c.pendingAt(g, a.mid)
@@ -141,7 +144,8 @@ func (c *commit) claim(g *group, cl *message.Claim, all []candidate) (claimed []
 	return claimed, gone, nil
 }
 
-// claimedBy returns what p becomes when cl claims it; nil: nothing was pending.
+// claimedBy returns the pending entry that replaces p after the claim cl. p is nil if the message
+// was not pending.
 func (c *commit) claimedBy(cl *message.Claim, p *pending) *pending {
 	next := pending{delivered: cl.Delivered.UnixMilli(), count: 1, consumer: cl.Consumer}
 	if cl.Delivered.IsZero() {
@@ -159,7 +163,7 @@ func (c *commit) claimedBy(cl *message.Claim, p *pending) *pending {
 	return &next
 }
 
-// autoLook is how many pending messages AutoClaim looks at for each that it may claim.
+// autoLook is the number of pending entries that AutoClaim examines per requested message.
 const autoLook = 10
 
 // AutoClaim implements channel.Groups.
@@ -181,7 +185,8 @@ func (s *Store) AutoClaim(ctx context.Context, cl message.Claim, from int64, cou
 	return found.claimed, found.gone, next, nil
 }
 
-// autoCandidates returns at most count that may be claimed from a mid on, and where to go on.
+// autoCandidates returns up to count candidates, starting at the ID from. It also returns the ID at
+// which the next call should continue, or 0 at the end.
 func (in *instance) autoCandidates(ctx context.Context, g *group, cl *message.Claim, from int64, count int, now time.Time) (all []candidate, next int64, err error) {
 	if err := in.warm(g.consumerKey(cl.Consumer)); err != nil {
 		return nil, 0, err

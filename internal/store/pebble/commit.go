@@ -13,32 +13,37 @@ import (
 	"gopush/internal/channel"
 )
 
-// What goes into one batch: ops until either is reached, one at least.
+// A batch takes operations until it reaches one of these limits. It takes at least one.
 const (
 	batchEntries = 1024
 	batchBytes   = 1 << 20
 )
 
-const cachedRecords = 4096 // at most so many records are kept in memory
+const cachedRecords = 4096 // maximum size of Store.cache
 
-// op is something to write.
+// op is a write operation that waits to be committed.
 type op struct {
 	entries, bytes int
-	grows          bool // it makes the store larger: refused when there is little room left
-	lazy           bool // a crash may undo it, unless apply says commit.durable: it does not wait for the disk, but for who does
+	grows          bool // the op enlarges the store, so it is refused when disk space is low
+	// lazy means that the op needs no fsync of its own, unless apply sets commit.durable. A crash
+	// may undo it. It still waits for the fsync of other ops in the same or an earlier batch.
+	lazy bool
 
-	// apply puts the op's writes into a commit. It may be called again for another commit, when
-	// nothing of the first was written. Its error means that the records could not be read.
+	// apply adds the op's writes to a commit. If that commit is abandoned before anything is
+	// written, apply may be called again with another commit. An error means that stored data could
+	// not be read.
 	apply func(*commit) error
-	done  chan error  // buffered: nil if it is durable, or lazy and written
-	taken atomic.Bool // by who commits it, or by its caller, who does not want it committed any more
+	// done is buffered and receives the result. Nil means that the op is durable or, if it is lazy,
+	// written.
+	done  chan error
+	taken atomic.Bool // set by the committer, or by the caller to cancel the op
 }
 
-// take makes o the caller's to commit, or to leave, unless it was taken.
+// take reports whether the caller is the first to take o, and so may commit or cancel it.
 func (o *op) take() bool { return o.taken.CompareAndSwap(false, true) }
 
-// do has the committer write o, and returns nil when it is durable (or lazy, and written), channel.ErrUnavailable if
-// nothing was written, or channel.ErrUnknown.
+// do passes o to the committer and waits for the result. It returns nil when o is durable (or, if
+// lazy, written), channel.ErrUnavailable if nothing was written, and otherwise channel.ErrUnknown.
 func (s *Store) do(ctx context.Context, o *op) error {
 	if began, err := s.ask(ctx, o); !began {
 		return err
@@ -46,7 +51,8 @@ func (s *Store) do(ctx context.Context, o *op) error {
 	return fmt.Errorf("%w: %w", channel.ErrUnknown, ctx.Err())
 }
 
-// ask has the committer write o, and returns what became of it. If ctx ended and o had begun, the outcome is still to come, to o.done.
+// ask passes o to the committer and returns the result. If ctx ends after the commit has started,
+// ask returns began == true, and the result arrives later on o.done.
 func (s *Store) ask(ctx context.Context, o *op) (began bool, err error) {
 	if err := s.refusal(ctx, o.grows); err != nil {
 		return false, unavailable(err)
@@ -70,8 +76,10 @@ func (s *Store) ask(ctx context.Context, o *op) (began bool, err error) {
 	return true, nil
 }
 
-// doHere is do, but returns when the disk does once o has begun: who asks before what becomes of it is not told that it is not there. And where nobody
-// commits the caller does: to hand o to the committer, and it back, costs two changes of goroutines, and often of threads.
+// doHere is like do, with two differences. First, once the commit has started, it waits for the
+// result even if ctx ends. Otherwise the caller could read the key too early and conclude that the
+// write was lost. Second, if no commit is in progress, it commits on the calling goroutine. Handing
+// o to the committer and back costs two goroutine switches, and often thread switches.
 func (s *Store) doHere(ctx context.Context, o *op) error {
 	select {
 	case s.turn <- struct{}{}:
@@ -90,7 +98,7 @@ func (s *Store) doHere(ctx context.Context, o *op) error {
 	return <-o.done
 }
 
-// refusal returns why an op is not to be tried.
+// refusal returns the reason why an op must not be attempted now, or nil.
 func (s *Store) refusal(ctx context.Context, grows bool) error {
 	if low := s.low.Load(); low != nil && grows {
 		return *low
@@ -98,13 +106,13 @@ func (s *Store) refusal(ctx context.Context, grows bool) error {
 	return errors.Join(ctx.Err(), s.trouble())
 }
 
-// runCommitter writes what comes until the store is closed, when nobody else does.
+// runCommitter commits the ops sent to s.ops and recovers from failures, until the store is closed.
 func (s *Store) runCommitter() {
 	for {
 		in := s.db.Load()
 		select {
 		case <-s.stop:
-			s.turn <- struct{}{} // nobody has it after this
+			s.turn <- struct{}{} // never released, so no commit can follow
 			s.close()
 			return
 		case <-in.failed:
@@ -121,7 +129,7 @@ func (s *Store) runCommitter() {
 	}
 }
 
-// gather takes o and what else waits.
+// gather returns o and other waiting ops, up to the batch limits. It skips cancelled ops.
 func (s *Store) gather(o *op) (ops []*op) {
 	entries, bytes := 0, 0
 	add := func(o *op) {
@@ -143,12 +151,12 @@ func (s *Store) gather(o *op) (ops []*op) {
 	return ops
 }
 
-// commit writes ops and answers them. If the records of one cannot be read, the others are
+// commit writes ops and sends each its result. If one op fails to read its data, the others are
 // written without it.
 func (s *Store) commit(in *instance, ops []*op) {
 	err := s.write(in, ops)
 	if err != nil {
-		clear(s.cache) // it knows what was not written
+		clear(s.cache) // the cache may contain changes that were not written
 	}
 	if errors.Is(err, channel.ErrUnavailable) && len(ops) > 1 && in.cause() == nil {
 		for _, o := range ops {
@@ -185,7 +193,7 @@ func (s *Store) write(in *instance, ops []*op) error {
 	}
 	err := c.commit()
 	if cause := in.cause(); cause != nil {
-		err = cause // pebble was not told
+		err = cause // the fence hides write errors from pebble
 	}
 	if err != nil {
 		return fmt.Errorf("%w: %w", channel.ErrUnknown, err)
@@ -202,7 +210,7 @@ func (s *Store) write(in *instance, ops []*op) error {
 	return nil
 }
 
-// commit has the batch written: first where it survives.
+// commit writes the batch to the journal, and then applies it to the database.
 func (c *commit) commit() error {
 	switch {
 	case c.later != nil:
@@ -238,7 +246,7 @@ func (c *commit) turnJournal() {
 	}
 }
 
-// close lets the batches go.
+// close releases the batches.
 func (c *commit) close() {
 	c.batch.Close()
 	if c.later != nil {
@@ -246,7 +254,7 @@ func (c *commit) close() {
 	}
 }
 
-// trimCache forgets records, any ones, until few enough are left.
+// trimCache evicts arbitrary records until at most cachedRecords are left.
 func (s *Store) trimCache() {
 	for key := range s.cache {
 		if len(s.cache) <= cachedRecords {
@@ -256,28 +264,28 @@ func (s *Store) trimCache() {
 	}
 }
 
-// commit is a batch that is being put together.
+// commit is a batch of writes that is being built.
 type commit struct {
 	in      *instance
-	batch   *pebbledb.Batch    // indexed once it was read
-	cache   map[string]*record // the store's
-	changed []*record          // to be written, unless forgotten since
+	batch   *pebbledb.Batch    // replaced by an indexed batch on the first read
+	cache   map[string]*record // Store.cache
+	changed []*record          // records to write, unless forget removes them later
 	forgot  map[string]bool    // keys whose records the batch removes
-	later   *pebbledb.Batch    // records that are not put into pebble yet; nil: none
-	hot     []*record          // those in later
-	written map[string][]byte  // what put and delete wrote, by name; nil: nothing is there any more
-	ranged  bool               // the batch removes all of some prefix: written does not know of that
-	durable bool               // it is to be synced
-	counted *counted           // what it has counted; nil: nothing
-	ends    bool               // the journal ends with it, full or not
+	later   *pebbledb.Batch    // records for the journal only, not yet for pebble; may be nil
+	hot     []*record          // the records in later
+	written map[string][]byte  // values set by put and delete, by name; nil means deleted
+	ranged  bool               // the batch has a range deletion, which written does not reflect
+	durable bool               // the commit needs an fsync
+	counted *counted           // the page of the key count done by this commit, or nil
+	ends    bool               // start a new journal after this commit, even if it is not full
 
-	generations []generation // of idempotency keys, as they will be
-	turned      bool         // they are not as they were
+	generations []generation // generations of idempotency keys after this commit
+	turned      bool         // generations has changed
 	now         time.Time
 }
 
-// read returns what tells what will be there. Few commits read more than cached records: an index
-// of what is written is made for the first that does.
+// read returns a reader that sees the database together with the writes of this commit. Most
+// commits read only cached records, so the batch is indexed only when it is first read.
 func (c *commit) read() (pebbledb.Reader, error) {
 	if err := c.in.backlog.drain(context.Background()); err != nil {
 		return nil, err
@@ -296,7 +304,7 @@ func (c *commit) read() (pebbledb.Reader, error) {
 	return c.batch, nil
 }
 
-// get returns a copy of the value of name, or nil if there will be none.
+// get returns a copy of the value that name has after the writes so far, or nil.
 func (c *commit) get(name []byte) ([]byte, error) {
 	from, err := c.read()
 	if err != nil {
@@ -305,8 +313,8 @@ func (c *commit) get(name []byte) ([]byte, error) {
 	return get(from, name)
 }
 
-// lookup is get for a name that is written by put, delete and deleteAllOf only: it needs no index. The value is not
-// the caller's.
+// lookup is like get, but avoids indexing the batch. It works only for names that are written
+// solely by put, delete and deleteAllOf. The caller must not modify the value.
 func (c *commit) lookup(name []byte) ([]byte, error) {
 	if c.ranged {
 		return c.get(name)
@@ -317,7 +325,7 @@ func (c *commit) lookup(name []byte) ([]byte, error) {
 	return get(c.in.db, name)
 }
 
-// put sets the value of name; both are the commit's from now on.
+// put sets the value of name. The commit takes ownership of both slices.
 func (c *commit) put(name, value []byte) error {
 	c.note(name, value)
 	return c.batch.Set(name, value, nil)
@@ -336,13 +344,14 @@ func (c *commit) note(name, value []byte) {
 	c.written[string(name)] = value
 }
 
-// deleteAllOf removes all that begins with prefix.
+// deleteAllOf removes all entries whose names start with prefix.
 func (c *commit) deleteAllOf(prefix []byte) error {
 	c.ranged = true
 	return c.batch.DeleteRange(prefix, after(prefix), nil)
 }
 
-// record returns the record of key, a new one if there is none. Who changes it calls change.
+// record returns the record of key, or a new one if there is none. A caller that modifies the
+// record must call change.
 func (c *commit) record(key string) (*record, error) {
 	if r := c.cache[key]; r != nil {
 		return r, nil
@@ -358,8 +367,8 @@ func (c *commit) record(key string) (*record, error) {
 	return r, nil
 }
 
-// storedRecord returns the record of key, nil if there is none. Records are put into the batch at its end, so it
-// need not be read.
+// storedRecord returns the record of key, or nil if there is none. It need not read the batch,
+// because records are added to the batch only at the end of the commit.
 func (c *commit) storedRecord(key string) (*record, error) {
 	if c.forgot[key] {
 		return nil, nil
@@ -387,7 +396,7 @@ func (c *commit) storedRecord(key string) (*record, error) {
 	return r, err
 }
 
-// change has r written.
+// change marks r to be written at the end of the commit.
 func (c *commit) change(r *record) {
 	if !r.changed {
 		r.changed = true
@@ -396,7 +405,7 @@ func (c *commit) change(r *record) {
 	}
 }
 
-// putRecord writes r, if it was changed and not forgotten.
+// putRecord writes r if it was changed and has not been removed by forget.
 func (c *commit) putRecord(r *record) error {
 	if !r.changed {
 		return nil

@@ -21,7 +21,7 @@ func (s *Store) CreateConsumer(ctx context.Context, key, name, consumer string) 
 	})
 }
 
-// see notes that a consumer asks for something; it is made if it is not there.
+// see updates the time at which the consumer was last seen. It creates the consumer if necessary.
 func (s *Store) see(c *commit, g *group, consumer string) error {
 	name := g.consumerKey(consumer)
 	value, err := c.lookup(name)
@@ -41,7 +41,8 @@ func (s *Store) see(c *commit, g *group, consumer string) error {
 	return c.use(g)
 }
 
-// room is message.ErrTooManyGroups if consumer is not there and cannot be made.
+// room returns message.ErrTooManyGroups if the consumer does not exist and the group has reached
+// its limit of consumers.
 func (s *Store) room(c *commit, g *group, consumer string) error {
 	value, err := c.lookup(g.consumerKey(consumer))
 	if err == nil && value == nil && s.full(g.consumers) {
@@ -50,7 +51,8 @@ func (s *Store) room(c *commit, g *group, consumer string) error {
 	return err
 }
 
-// given notes that consumer was given n messages: as in Redis 7.0, one that gets none is not seen.
+// given records that n messages were delivered to the consumer. As in Redis 7.0, a consumer that
+// receives no messages is neither created nor marked as seen.
 func (s *Store) given(c *commit, g *group, consumer string, n int) error {
 	if n == 0 {
 		return c.use(g)
@@ -119,11 +121,11 @@ func (s *Store) Consumers(ctx context.Context, key, name string) (consumers []me
 	return consumers, err
 }
 
-// sum is what is pending in a group, in all.
+// sum summarizes the pending messages of a group.
 type sum struct {
 	n           int
 	first, last int64
-	by          map[string]int // consumer
+	by          map[string]int // number of pending messages by consumer
 }
 
 func (g *group) sum(in *instance) (sum, error) {

@@ -8,22 +8,24 @@ import (
 // countPage is how many records are counted in one commit.
 const countPage = 1000
 
-// keyCount is how many keys exist. After the store was opened, a pass along the records counts them, a page in each commit. Of keys that the pass has
-// seen, later commits add the changes.
+// keyCount tracks the number of existing keys. After the store is opened, a scan counts the
+// records, one page per commit. Commits adjust the count for the keys that the scan has already
+// passed.
 type keyCount struct {
 	n        atomic.Int64 // written by the goroutine that commits
-	complete atomic.Bool  // the pass has seen all keys
-	cursor   string       // the last key that it has seen; used by the goroutine that commits
+	complete atomic.Bool  // the scan has finished
+	cursor   string       // last key scanned; used by the goroutine that commits
 }
 
-// counted is a page of the pass.
+// counted is the result of scanning one page.
 type counted struct {
 	cursor string // the last key of the page
-	keys   int64  // that existed before the commit
-	end    bool   // there are no more
+	keys   int64  // number of its keys that existed before the commit
+	end    bool   // this is the last page
 }
 
-// CountKeys returns how many keys exist. Right after the store was opened it may have to count them first. If ctx ends before, the next call goes on.
+// CountKeys returns the number of existing keys. Shortly after Open it may have to count them
+// first. If ctx ends before the count is complete, the next call continues it.
 func (s *Store) CountKeys(ctx context.Context) (int, error) {
 	for {
 		in, err := s.reader(ctx)
@@ -31,7 +33,7 @@ func (s *Store) CountKeys(ctx context.Context) (int, error) {
 			return 0, err
 		}
 		complete := in.count.complete.Load()
-		n := in.count.n.Load() // after complete, which is stored after n
+		n := in.count.n.Load() // load after complete, because add stores n first
 		in.using.RUnlock()
 		if complete {
 			return int(n), nil
@@ -75,7 +77,7 @@ func (c *commit) countPage() error {
 	return iter.problem()
 }
 
-// add adds what a commit that succeeded has counted and changed.
+// add updates the count after the successful commit c.
 func (k *keyCount) add(c *commit) {
 	n := k.n.Load()
 	if page := c.counted; page != nil {

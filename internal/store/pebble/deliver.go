@@ -8,8 +8,9 @@ import (
 	"gopush/internal/message"
 )
 
-// ReadGroup implements channel.Groups. Messages are read before the committer is asked to deliver them: where others
-// have had them by then, it delivers the next ones that were read, and if there are none left, more are read.
+// ReadGroup implements channel.Groups. It reads the messages first and records their delivery in a
+// commit afterwards. If other consumers have taken some of them in between, it delivers the
+// following messages that it has read. If none are left, it retries and reads further ahead.
 func (s *Store) ReadGroup(ctx context.Context, q message.GroupRead) ([]message.Message, error) {
 	for ahead := 1; ; ahead = min(2*ahead, maxAhead) {
 		found, err := s.tryReadGroup(ctx, &q, ahead)
@@ -19,7 +20,8 @@ func (s *Store) ReadGroup(ctx context.Context, q message.GroupRead) ([]message.M
 	}
 }
 
-// maxAhead is how many times as much as is asked for is read where others read the same group.
+// maxAhead limits the read-ahead when consumers compete for a group, as a multiple of the requested
+// amount.
 const maxAhead = 64
 
 func (s *Store) tryReadGroup(ctx context.Context, q *message.GroupRead, ahead int) ([]message.Message, error) {
@@ -54,7 +56,7 @@ func (s *Store) tryReadGroup(ctx context.Context, q *message.GroupRead, ahead in
 	})
 }
 
-// choose returns those of messages after a mid, as many as fit.
+// choose returns the messages with an ID above after, limited by count and maxBytes.
 func choose(messages []message.Message, after int64, count, maxBytes int) []message.Message {
 	first, bytes := 0, 0
 	for i := range messages {
@@ -70,7 +72,7 @@ func choose(messages []message.Message, after int64, count, maxBytes int) []mess
 	return messages[first:]
 }
 
-// deliver gives messages of r's key to a consumer of g.
+// deliver records the delivery of messages to the consumer of q.
 func (s *Store) deliver(c *commit, r *record, g *group, q *message.GroupRead, messages []message.Message) error {
 	if len(messages) == 0 {
 		return nil
@@ -94,7 +96,7 @@ func (s *Store) deliver(c *commit, r *record, g *group, q *message.GroupRead, me
 	return c.forgetPending(r, g, s.maxStored.Load())
 }
 
-// countRead sets g.read after n messages were delivered, beginning after a mid.
+// countRead updates g.read after the n messages that follow the ID after were delivered.
 func (r *record) countRead(g *group, after, n int64) {
 	switch {
 	case g.last >= r.last:
@@ -106,7 +108,8 @@ func (r *record) countRead(g *group, after, n int64) {
 	}
 }
 
-// forgetPending ends what is pending beyond most, where its messages are gone.
+// forgetPending removes pending entries whose messages no longer exist, oldest first, until the
+// group has no more than most entries.
 func (c *commit) forgetPending(r *record, g *group, most int64) error {
 	excess := g.pending - most
 	if most <= 0 || excess <= 0 {
@@ -159,7 +162,7 @@ func (s *Store) ReadPending(ctx context.Context, key, name, consumer string, aft
 	})
 }
 
-// pendingWith returns what is pending with a consumer of g after a mid.
+// pendingWith returns the consumer's pending messages with an ID above after.
 func (in *instance) pendingWith(ctx context.Context, g *group, consumer string, after int64, count, maxBytes int, now int64) (found []message.Delivery, err error) {
 	if err := in.warm(g.consumerKey(consumer)); err != nil {
 		return nil, err
@@ -193,7 +196,8 @@ func (in *instance) pendingWith(ctx context.Context, g *group, consumer string, 
 	return found, nil
 }
 
-// deliverAgain counts deliveries to a consumer, and returns those of what is still pending with it.
+// deliverAgain returns the deliveries that are still pending for the consumer. It updates the
+// delivery time and count of those whose messages still exist.
 func (c *commit) deliverAgain(g *group, consumer string, deliveries []message.Delivery) (found []message.Delivery, err error) {
 	for _, d := range deliveries {
 		p, err := c.pendingAt(g, d.Mid)
@@ -216,9 +220,9 @@ func (c *commit) deliverAgain(g *group, consumer string, deliveries []message.De
 	return found, nil
 }
 
-// Ack implements channel.Groups. It waits for the disk if it took something off what is pending.
+// Ack implements channel.Groups. It waits for an fsync if it has removed a pending entry.
 func (s *Store) Ack(ctx context.Context, key, name string, mids ...int64) (int, error) {
-	mids = slices.Clone(mids) // the committer may still look at them when the caller has them back
+	mids = slices.Clone(mids) // the committer may still read the slice after Ack has returned
 	n := 0
 	err := s.readGroup(ctx, key, name, func(in *instance, g *group) error {
 		for _, mid := range mids {
@@ -240,7 +244,7 @@ func (s *Store) Ack(ctx context.Context, key, name string, mids ...int64) (int, 
 	return n, nil
 }
 
-// ack ends what is pending in g with mids, durably, and returns how many were.
+// ack durably removes the pending entries for mids from g, and returns how many it removed.
 func (c *commit) ack(g *group, mids []int64) (n int, err error) {
 	for _, mid := range mids {
 		p, err := c.pendingAt(g, mid)

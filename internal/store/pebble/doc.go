@@ -1,66 +1,90 @@
-// Package pebble is the embedded store: a pebble database in a directory, for nodes that need no other service.
+// Package pebble implements the embedded store. It keeps its data in a pebble database in a local
+// directory, so the node needs no other service.
 //
-//	Append ─────────────────────────> op ─> what waits, in one batch ─> journal, one fsync ─> memtable ─> answers: by who appends,
-//	Delete, Ack, PutToken … ────────> op ─>                                                              or by the committer
-//	ReadGroup, Claim …              ─> pebble, then a lazy op: written in its turn, synced with the next that is not lazy
-//	Range, Info, Token …            ─> pebble
-//	sweeper                         ─> reads along the records, has the committer remove what is due
-//	reclaimer                       ─> merges tables when much of them was removed
+//	Append, Delete, Ack … ─> op ─> batch of waiting ops ─> journal, fsync ─> memtable ─> results
+//	ReadGroup, Claim …    ─> read from pebble ─> lazy op, synced with the next op that is not lazy
+//	Range, Info, Token …  ─> read from pebble
+//	sweeper               ─> scans the records, and removes expired data with ops
+//	reclaimer             ─> compacts tables after much data was removed
 //
-// It promises what channel.Store asks for (store/storetest). What was acknowledged survives a crash of the process, a power failure, and a disk that
-// is full or fails: the store then refuses new messages and recovers by itself (fence.go). The time to open it, and its memory, do not depend on how
-// much is stored.
+// The store gives the guarantees of channel.Store, which store/storetest checks. Acknowledged
+// writes survive a process crash, a power failure, and a full or failing disk. After a disk error,
+// the store refuses new messages and recovers by itself (fence.go). Its startup time and memory use
+// do not depend on the amount of stored data.
+//
+// In this package, a key is what clients subscribe to, and the key of a pebble entry is called its
+// name. A record holds the metadata of one key. A mid is a message ID.
 //
 // # Commits
 //
-// Batches are committed one after the other with one fsync each, by the goroutine that appends, or by a committer if none does: handing work over
-// costs two switches of threads. A batch is written to a journal of ours first, then to pebble's memtables. Pebble's own log is off: it needs two
-// more goroutines for each commit. When a journal is full, all memtables become tables, and its file is used again. When the store is opened, the
-// journals are read into pebble. The changed record of a key is only in the journal and in memory until then, at most 2,048 of them: half of what a
-// memtable would have to sort. Journals are filled with zeros before they are written, since a sync is fastest if the file does not grow.
+// Batches are committed one at a time, with one fsync each. An appending goroutine commits its own
+// batch if it can, because a handover costs two thread switches. A committer goroutine commits all
+// other batches.
 //
-// An append is acknowledged when the journal has it. Its messages reach the memtable later, through a
-// backlog that another goroutine inserts in sorted chunks (backlog.go). A reader of messages first
-// waits until the backlog is inserted, so it sees every message that was acknowledged. While
+// A batch is written to the store's own journal first, and then to pebble's memtables. Pebble's
+// write-ahead log is disabled, because it involves two more goroutines in each commit. When a
+// journal is full, all memtables are flushed to tables, and the journal's file is reused. Open
+// replays the journals into pebble. Up to 2,048 changed records stay only in the journal and in
+// memory until the journal is full, which halves the insertions into the memtable. Journals are
+// filled with zeros ahead of the writes, because a sync is fastest if the file does not grow.
+//
+// An append is acknowledged when the journal has it. Its messages reach the memtable later, through
+// a backlog that another goroutine inserts in sorted chunks (backlog.go). A reader of messages
+// first waits until the backlog is inserted, so it sees every message that was acknowledged. While
 // pebble stalls writes because tables are written too slowly, such readers wait, too.
 //
 // # Growth
 //
-// No call takes longer because much is stored. The number of keys is counted once after the store was opened, then kept. Keys of which all was deleted
-// are remembered for 30 days, so a listing may return short pages where there are many. The sweeper rests after a walk that found little, the longer the
-// more keys there are; new messages that expire soon end the rest. It does not sync what it removes: after a crash it removes that again.
+// No call gets slower as the store grows. The keys are counted once after Open, and the count is
+// then kept up to date. The record of a deleted key remains for 30 days, so a listing may return
+// short pages after many deletions. The sweeper pauses after a scan that found little to remove,
+// and pauses longer if there are more keys. New messages that expire soon end the pause. The
+// sweeper does not sync its deletions; it repeats them after a crash.
 //
-// The space of what was removed comes back when pebble merges tables, which it does while more is written. If that stops, because the disk is full or
-// nobody pushes, the reclaimer ends the journals and merges all tables, a piece at a time, if a good part of them is garbage.
+// Deleted data frees disk space when pebble compacts tables, which pebble does only as new data is
+// written. Writes may stop because the disk is full or there are no pushes. If a large share of the
+// tables is garbage, the reclaimer then ends the journals and compacts all tables, one range at a
+// time.
 //
 // # Failures of the disk
 //
-// When a write fails, pebble calls Logger.Fatalf, and would otherwise report success for a message that is lost. Fatalf therefore marks the store as
-// failed: the batch gets an error, and the store closes and is opened again, with a back-off. Below min_free_bytes, messages are refused before the
-// disk is full. Pebble creates and removes the markers that name its files before it syncs the directory (mended upstream in
-// cockroachdb/pebble#5915), so the store syncs the directory before each of these steps. TestPowerLosses simulates power failures at random
-// operations, on a disk in memory.
+// When a write fails, pebble calls Logger.Fatalf. If that returns, pebble reports success for a
+// message that is lost. Fatalf therefore marks the store as failed: the batch gets an error, and
+// the store closes and reopens the database, with a backoff. Below min_free_bytes, messages are
+// refused before the disk is full.
+//
+// Pebble creates and removes the marker files that name its current files before it syncs the
+// directory (fixed upstream in cockroachdb/pebble#5915), so the store syncs the directory before
+// each of these steps. TestPowerLosses simulates power failures at random operations, on an
+// in-memory disk.
 //
 // # Idempotency keys
 //
-// They are stored in generations, one per window (idempotency_window), and removed as a range: about 36 bytes of disk and 10 µs of CPU time each,
-// with message keys of 10 bytes.
+// Idempotency keys are stored in generations, one per idempotency_window. An expired generation is
+// removed with one range deletion. With message keys of 10 bytes, each idempotency key costs about
+// 36 bytes of disk and 10 µs of CPU time.
 //
 // # Consumer groups
 //
-// Groups are on disk only: a record for each group, each consumer and each pending message. A million offline clients need no memory. Ack and
-// changes of groups wait for their commit, in one batch with the appends. Deliveries and claims are written without a sync of their own, but before
-// the acknowledgement in the journal: an acknowledged delivery is never lost, and others are delivered again after a crash. Messages are read before
-// the committer is asked; if another consumer was faster, the next messages are delivered. There is no index of pending messages by consumer:
-// listing those of one reads all pending messages of the group, about max_stored_per_key at most, since beyond that those whose message no longer
-// exists are forgotten, oldest first.
+// Groups exist only on disk, as one entry for each group, consumer and pending message. A million
+// offline clients therefore need no memory. Ack and changes to groups wait for their commit, which
+// they share with appends. Deliveries and claims have no fsync of their own, but they precede the
+// acknowledgement in the journal. So an acknowledged delivery is never lost, and other messages are
+// delivered again after a crash.
 //
-// Lag is always exact: one pass over the messages of a key counts it for all groups. EntriesRead is unknown until the first delivery of a new or
-// moved group, and then known only if the delivery began before all stored messages or ended at the last one. Then it counts deliveries, and is
+// Messages are read before their delivery is committed. If another consumer was faster, the
+// following messages are delivered instead. Pending messages are not indexed by consumer, so
+// listing those of one consumer reads all pending entries of the group. There are at most about
+// max_stored_per_key of them: above that number, entries whose message no longer exists are
+// removed, oldest first.
+//
+// Lag is always exact: one pass over the messages of a key computes it for all groups. EntriesRead
+// is unknown for a new or repositioned group. It becomes known with a delivery that starts at the
+// oldest stored message or ends at the newest. From then on it counts deliveries, and it is
 // corrected when the group has caught up.
 //
 // # Format
 //
-// The directory has a format number: 4 (idempotency keys), 3 (journal), 2 (consumer groups), 1. A store with an older number is converted when it is
-// opened; an unknown one is refused.
+// The store has a format version. Version 2 added consumer groups, 3 the journal, and 4 idempotency
+// keys. Open converts a store with an older version and refuses an unknown version.
 package pebble

@@ -10,35 +10,36 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 )
 
-// fence is the file system of one pebble instance, and takes it from the instance at the first
-// write that fails. From then on nothing that the instance writes reaches the disk, as if the
-// power had gone, and pebble is told that all is well: it answers a failed write with a panic, a
-// hang or a lost batch, but can be closed when nothing ever fails.
+// fence is the file system of one pebble instance. At the first failed write it fences the instance
+// off from the disk: no later write reaches the disk, as after a power failure. Pebble is told that
+// all writes succeed. It would react to an error with a panic, a hang or a lost batch, but it can
+// be closed cleanly if it never sees one.
 //
-//	opening   a failed write and all after it go nowhere; whoever opens looks at cause
-//	serving   a failed write and all after it wait, so that the instance keeps what it has in
-//	          memory and can still be read; only the log goes nowhere at once, since a commit
-//	          waits for it
-//	released  all that waits, and all that comes, goes nowhere; the instance can be closed
+// What happens to the failed write and all later writes depends on the phase:
 //
-// What is on disk is what was there when the write failed, and no later write of the same
-// instance can damage it, also not when another instance has been opened meanwhile.
+//   - Opening: the writes are discarded. The code that opens the instance must check cause.
+//   - Serving: the writes block, so that the instance keeps its data in memory and stays readable.
+//     Only writes to the journal are discarded at once, because a commit waits for them.
+//   - Released: blocked and future writes are discarded, and the instance can be closed.
+//
+// The disk keeps the state that it had when the write failed. The failed instance cannot damage
+// that state, even after a new instance has been opened.
 type fence struct {
 	vfs.FS
 
-	logBytes int64         // how much a log holds, about
-	zeros    []byte        // what logs are zeroed with
+	logBytes int64         // approximate size of a full journal
+	zeros    []byte        // source buffer for filling journals with zeros
 	failed   chan struct{} // closed by the first failure
 	released chan struct{} // closed by release
 
-	syncing sync.Mutex // held while the journal is synced by who does not commit, or changed
-	journal vfs.File   // what is to be synced before a table is made; nil: nothing. Guarded by syncing
+	syncing sync.Mutex // syncing is held to replace journal, and to sync it outside of a commit.
+	journal vfs.File   // synced before a table is created; may be nil; guarded by syncing
 
 	mu      sync.Mutex // guards all below
-	err     error      // of the first failure
+	err     error      // the first failure
 	serving bool
-	stalled bool                 // pebble lets a commit wait for the files that are being written
-	tables  map[*fencedFile]bool // that nothing on disk refers to yet; true: it is still being written
+	stalled bool                 // pebble is stalling commits until tables are written
+	tables  map[*fencedFile]bool // tables not yet in a manifest; true while still being written
 }
 
 func newFence(disk vfs.FS, logBytes int64) *fence {
@@ -52,7 +53,7 @@ func (f *fence) cause() error {
 	return f.err
 }
 
-// readable tells whether what the instance has can still be read.
+// readable reports whether the instance can still be read.
 func (f *fence) readable() bool {
 	select {
 	case <-f.released:
@@ -62,14 +63,15 @@ func (f *fence) readable() bool {
 	}
 }
 
-// serve ends opening.
+// serve switches from the opening phase to the serving phase.
 func (f *fence) serve() {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.serving = true
 }
 
-// fail takes the disk from the instance, because of err.
+// fail fences the instance off from the disk and records err as the cause. Only the first call has
+// an effect.
 func (f *fence) fail(err error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -81,15 +83,15 @@ func (f *fence) fail(err error) {
 	f.releaseIf(f.stalled)
 }
 
-// release lets go all that waits.
+// release unblocks all writes that wait after a failure.
 func (f *fence) release() {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.releaseIf(true)
 }
 
-// stall tells that a commit waits for files to be written, or does so no longer. A commit must
-// not wait for what itself waits: the instance is given up instead.
+// stall records whether pebble is stalling commits until tables are written. After a failure those
+// writes block, so a stalled commit would wait forever. In that case the fence is released.
 func (f *fence) stall(stalled bool) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -97,15 +99,15 @@ func (f *fence) stall(stalled bool) {
 	f.releaseIf(stalled && f.err != nil)
 }
 
-// releaseIf is called with f.mu held.
+// releaseIf releases the fence if yes is true. The caller holds f.mu.
 func (f *fence) releaseIf(yes bool) {
 	if yes && f.readable() {
 		close(f.released)
 	}
 }
 
-// write does what changes the file named name, unless the disk was taken; its failure takes it.
-// It always returns nil, as what it stands in for should.
+// write calls do, which modifies the named file, unless an earlier write has failed. If do fails,
+// write fences the instance off. It always returns nil, to hide errors from pebble.
 func (f *fence) write(name string, do func() error) error {
 	if f.cause() == nil {
 		err := do()
@@ -118,7 +120,8 @@ func (f *fence) write(name string, do func() error) error {
 	return nil
 }
 
-// hold waits for release, if a failed write to name is to wait.
+// hold blocks a failed write until the fence is released. It returns at once while the instance is
+// opening, and for journals and directories.
 func (f *fence) hold(name string) {
 	f.mu.Lock()
 	waits := f.serving && name != "" && path.Ext(name) != ".log"
@@ -128,7 +131,7 @@ func (f *fence) hold(name string) {
 	}
 }
 
-// open makes a file with do.
+// open opens a file for writing by calling do. After a failure it returns a void file.
 func (f *fence) open(name string, do func() (vfs.File, error)) (vfs.File, error) {
 	var file vfs.File
 	f.write(name, func() (err error) {
@@ -147,8 +150,8 @@ func (f *fence) open(name string, do func() (vfs.File, error)) (vfs.File, error)
 	return made, nil
 }
 
-// Create makes a file. What a table will have is in the journal, perhaps not synced: else a power failure might leave of a
-// commit what is in the table and is not written again from the journal.
+// Create creates a file. Before it creates a table, it syncs the journal. Otherwise a power failure
+// could leave part of a commit in the table, with no journal record to restore the rest.
 func (f *fence) Create(name string, c vfs.DiskWriteCategory) (vfs.File, error) {
 	if path.Ext(name) == ".sst" {
 		f.syncJournal()
@@ -158,9 +161,10 @@ func (f *fence) Create(name string, c vfs.DiskWriteCategory) (vfs.File, error) {
 	return zeroedAhead(file), err
 }
 
-// order makes durable what was done in the directory before a marker is made or removed. A marker names the file that counts, of
-// several: pebble syncs the directory only when the new one is made and the old one is removed. A disk that keeps the one and not the other, or not
-// the file that is named, has lost all (cockroachdb/pebble#5915).
+// order syncs the directory if name is a marker file that is about to be created or removed. A
+// marker says which of several files is current. Pebble syncs the directory only after it has
+// created the new marker and removed the old one. If a power failure preserves only the removal, or
+// loses the file that the marker names, the whole database is lost (cockroachdb/pebble#5915).
 func (f *fence) order(name string) {
 	if !strings.HasPrefix(f.PathBase(name), "marker.") {
 		return
@@ -168,7 +172,7 @@ func (f *fence) order(name string) {
 	_ = f.write(name, func() error { return syncDir(f.FS, f.PathDir(name)) })
 }
 
-// syncJournal makes durable what was written to the journal. Whether that failed is the fence's to tell.
+// syncJournal syncs the current journal. The cause method reports a failure.
 func (f *fence) syncJournal() {
 	f.syncing.Lock()
 	defer f.syncing.Unlock()
@@ -177,7 +181,7 @@ func (f *fence) syncJournal() {
 	}
 }
 
-// setJournal has file be the journal, before the one that was is closed.
+// setJournal sets the file that syncJournal syncs. Call it before closing the previous file.
 func (f *fence) setJournal(file vfs.File) {
 	f.syncing.Lock()
 	defer f.syncing.Unlock()
@@ -193,7 +197,8 @@ func (f *fence) ReuseForWrite(from, to string, c vfs.DiskWriteCategory) (vfs.Fil
 	return zeroedAhead(file), err
 }
 
-// OpenDir opens a directory; syncing it does not wait, since the log's files need that too.
+// OpenDir opens a directory. Syncing it does not block after a failure, because a commit that
+// creates a journal syncs the directory, too.
 func (f *fence) OpenDir(name string) (vfs.File, error) {
 	dir, err := f.FS.OpenDir(name)
 	if err != nil {
@@ -210,7 +215,8 @@ func (f *fence) Rename(from, to string) error {
 	return f.write(to, func() error { return f.FS.Rename(from, to) })
 }
 
-// Remove removes a file; that it is not there is no failure.
+// Remove removes a file. If the file does not exist, Remove returns that error without failing the
+// instance.
 func (f *fence) Remove(name string) error {
 	f.order(name)
 	var missing error

@@ -8,13 +8,13 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 )
 
-// fencedFile is a file that may be written.
+// fencedFile is a file whose writes go through a fence.
 type fencedFile struct {
 	vfs.File
 	f    *fence
 	name string // empty for a directory
 
-	using   sync.Mutex // held while a table is used, so that it is not dropped then
+	using   sync.Mutex // held during writes to a table, to exclude drop
 	dropped bool       // guarded by using
 }
 
@@ -51,7 +51,7 @@ func (w *fencedFile) SyncTo(length int64) (full bool, err error) {
 	return full, err
 }
 
-// Stat fails as a write does: pebble asks for the size of a log that it writes.
+// Stat treats an error like a failed write, because pebble calls it on a log that it is writing.
 func (w *fencedFile) Stat() (vfs.FileInfo, error) {
 	info, err := w.File.Stat()
 	if err != nil {
@@ -61,7 +61,7 @@ func (w *fencedFile) Stat() (vfs.FileInfo, error) {
 	return info, nil
 }
 
-// Preallocate only asks for room: that there is none is no failure yet.
+// Preallocate reserves space. An error does not fail the instance.
 func (w *fencedFile) Preallocate(offset, length int64) error {
 	if w.f.cause() != nil {
 		return nil
@@ -69,7 +69,7 @@ func (w *fencedFile) Preallocate(offset, length int64) error {
 	return w.File.Preallocate(offset, length)
 }
 
-// Close closes the file also when the disk was taken: it is the descriptor that goes.
+// Close closes the file even after a failure, so that the descriptor is released.
 func (w *fencedFile) Close() error {
 	if !w.f.finish(w) {
 		return nil
@@ -78,7 +78,7 @@ func (w *fencedFile) Close() error {
 	return w.write(func() error { return err })
 }
 
-// void is a file that was made when the disk was taken.
+// void replaces a file that is created after a failure. It discards all writes.
 type void struct{ vfs.File }
 
 func (void) Write(p []byte) (int, error)            { return len(p), nil }

@@ -5,12 +5,13 @@ import (
 	"path"
 )
 
-// A fence knows the tables that nothing on disk refers to yet. When the disk is taken from the instance, they are of no use, and perhaps what fills it.
+// A fence tracks the tables that no manifest refers to yet. After a failure these tables are
+// useless, and they may be what filled the disk.
 
 func (w *fencedFile) isTable() bool { return path.Ext(w.name) == ".sst" }
 
-// dropUnfinished removes these tables, if the disk was taken. A disk that they have filled would have no room for another instance, which removes what else
-// is left over.
+// dropUnfinished removes the tables that no manifest refers to, if the instance has failed. A new
+// instance would remove such leftovers itself, but it cannot be opened on a full disk.
 func (f *fence) dropUnfinished() {
 	if f.cause() == nil {
 		return
@@ -24,7 +25,7 @@ func (f *fence) dropUnfinished() {
 	}
 }
 
-// drop removes a table that is of no use.
+// drop closes and removes an unreferenced table.
 func (w *fencedFile) drop(isOpen bool) {
 	w.using.Lock()
 	defer w.using.Unlock()
@@ -35,7 +36,8 @@ func (w *fencedFile) drop(isOpen bool) {
 	_ = w.f.FS.Remove(w.name)
 }
 
-// finish notes that file is written in full. It reports whether the file is still to be closed: a table that was dropped is not.
+// finish records that file is completely written. It reports whether the caller must close the
+// file, which is not the case for a dropped table.
 func (f *fence) finish(file *fencedFile) bool {
 	if !file.isTable() {
 		return true
@@ -49,7 +51,8 @@ func (f *fence) finish(file *fencedFile) bool {
 	return isOpen
 }
 
-// keepFinished keeps all tables that are written in full. It is called before a manifest is written, which may refer to them.
+// keepFinished protects all completely written tables from dropUnfinished. It is called before each
+// write to a manifest, which may refer to them.
 func (f *fence) keepFinished() {
 	f.mu.Lock()
 	defer f.mu.Unlock()

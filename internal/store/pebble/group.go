@@ -12,22 +12,24 @@ import (
 	"gopush/internal/message"
 )
 
-// group is what is kept of a device's cursor beside its consumers and what is pending. Nothing of it is held in memory.
+// group is the stored state of a consumer group, without its consumers and pending entries. Groups
+// are not cached in memory.
 type group struct {
 	key, name string
 
-	last      int64 // mid that was delivered last
+	last      int64 // ID of the last delivered message
 	read      int64 // see message.Group
-	pending   int64 // messages that are
+	pending   int64 // number of pending entries
 	consumers int64
-	low       int64 // nothing pending is below; never if nothing is
-	top       int64 // nothing pending is above
-	used      int64 // in ms: when it was last used, or up to usedStep before
+	low       int64 // lower bound of the pending IDs; never in a new group
+	top       int64 // upper bound of the pending IDs
+	used      int64 // time of the last use in Unix ms, up to usedStep too early
 
-	changed bool // since it was read from disk, where this is not
+	changed bool // modified since it was read; not stored
 }
 
-// usedStep is how exactly it is known when a group was last used: its key lives that much longer.
+// usedStep is the precision with which the last use of a group is recorded. To compensate, the
+// record of its key is kept that much longer.
 const usedStep = time.Hour
 
 func (g *group) encode() []byte {
@@ -45,7 +47,7 @@ func (g *group) decode(b []byte) error {
 
 func groupKey(key, name string) []byte { return append(appendKeyed(nil, groupPrefix, key), name...) }
 
-// ofGroup returns what begins all with prefix that belongs to a group.
+// ofGroup returns the common beginning of the names of a group's entries of the kind prefix.
 func ofGroup(prefix byte, key, name string) []byte {
 	b := make([]byte, 0, keyedLen(key)+binary.MaxVarintLen16+len(name)+midLen)
 	b = binary.AppendUvarint(appendKeyed(b, prefix, key), uint64(len(name)))
@@ -60,9 +62,9 @@ func (g *group) pendingKey(mid int64) []byte {
 	return binary.BigEndian.AppendUint64(ofGroup(pendingPrefix, g.key, g.name), uint64(max(mid, 0)))
 }
 
-// pending is what is kept of a message that was delivered and not acknowledged.
+// pending is the entry for a message that was delivered but not acknowledged.
 type pending struct {
-	delivered int64 // in ms, last
+	delivered int64 // time of the last delivery, in Unix ms
 	count     int64
 	consumer  string
 }
@@ -72,12 +74,12 @@ func (p *pending) encode() []byte {
 	return append(binary.AppendVarint(b, p.count), p.consumer...)
 }
 
-// decode reads what encode wrote; the consumer is b's.
+// decode is the inverse of encode. The returned consumer aliases b.
 func (p *pending) decode(b []byte) (consumer []byte, err error) {
 	return readVarints(b, &p.delivered, &p.count)
 }
 
-// idle tells whether p was delivered at least d before now.
+// idle reports whether p was delivered at least d before now.
 func (p *pending) idle(now time.Time, d time.Duration) bool {
 	return d <= 0 || now.Sub(time.UnixMilli(p.delivered)) >= d
 }
@@ -98,7 +100,8 @@ func (in *instance) group(key, name string) (*group, error) {
 	return g, nil
 }
 
-// missing returns why key has not the group that was asked for.
+// missing returns the error for a group that was not found: message.ErrNoKey if the key does not
+// exist, and otherwise message.ErrNoGroup.
 func (in *instance) missing(key string) error {
 	r, _, err := in.record(key)
 	if err != nil {
@@ -110,7 +113,7 @@ func (in *instance) missing(key string) error {
 	return message.ErrNoGroup
 }
 
-// readGroup calls read with a group that is there.
+// readGroup loads a group and calls read with it. It returns an error if the group does not exist.
 func (s *Store) readGroup(ctx context.Context, key, name string, read func(*instance, *group) error) error {
 	in, err := s.reader(ctx)
 	if err != nil {
@@ -124,8 +127,8 @@ func (s *Store) readGroup(ctx context.Context, key, name string, read func(*inst
 	return read(in, g)
 }
 
-// scan calls f with what is pending in g from one mid to another, by mid, until it returns false. consumer is valid
-// until f returns.
+// scan calls f for each pending entry of g with from <= mid <= to, in ID order, until f returns
+// false. The consumer argument is valid only during the call.
 func (g *group) scan(r pebbledb.Reader, from, to int64, f func(mid int64, p pending, consumer []byte) bool) error {
 	if g.pending == 0 || max(from, g.low) > min(to, g.top) {
 		return nil
@@ -152,10 +155,11 @@ func (g *group) scan(r pebbledb.Reader, from, to int64, f func(mid int64, p pend
 	return iter.Error()
 }
 
-// errMoved says that a group is no longer as it was when what is to be delivered was read.
+// errMoved means that the position of a group changed between reading messages and committing their
+// delivery.
 var errMoved = errors.New("the group moved")
 
-// refuses tells whether err is what the caller of a command about groups is to know, and not a failure to read.
+// refuses reports whether err is a regular refusal of a group command, as opposed to a read error.
 func refuses(err error) bool {
 	for _, refusal := range []error{message.ErrNoKey, message.ErrNoGroup, message.ErrGroupExists, message.ErrTooManyGroups, errMoved} {
 		if errors.Is(err, refusal) {
@@ -165,8 +169,9 @@ func refuses(err error) bool {
 	return false
 }
 
-// doRefusable is do for an op that may turn out to be one that is not to be carried out: then o.apply returns why, and has
-// put nothing into the commit.
+// doRefusable is like do, but o.apply may refuse the operation without failing the batch. In that
+// case o.apply must return an error that refuses recognizes, and must not have added anything to
+// the commit.
 func (s *Store) doRefusable(ctx context.Context, o *op) error {
 	var refusal error
 	apply := o.apply
@@ -180,12 +185,13 @@ func (s *Store) doRefusable(ctx context.Context, o *op) error {
 		return err
 	}
 	if err := s.do(ctx, o); err != nil {
-		return err // whoever reads refusal now may do so while it is written
+		return err // the committer may still be writing refusal, so do not read it
 	}
 	return refusal
 }
 
-// doGroup has the committer call f with a group that is there, and write it if f changed it.
+// doGroup calls f with the group during a commit, and writes the group if f has changed it. It
+// returns an error if the group does not exist.
 func (s *Store) doGroup(ctx context.Context, key, name string, o *op, f func(*commit, *group) error) error {
 	o.entries++
 	o.apply = func(c *commit) error {
@@ -201,8 +207,8 @@ func (s *Store) doGroup(ctx context.Context, key, name string, o *op, f func(*co
 	return s.doRefusable(ctx, o)
 }
 
-// fromGroup is doGroup for an f that finds something, and returns that. When ctx has ended the committer may still write what f finds, so with an error
-// nobody looks at it.
+// fromGroup is like doGroup, but returns a result from f. After an error it does not read the
+// result, because f may still be running on the committer when ctx ends.
 func fromGroup[T any](ctx context.Context, s *Store, key, name string, o *op, f func(*commit, *group) (T, error)) (T, error) {
 	var found, none T
 	err := s.doGroup(ctx, key, name, o, func(c *commit, g *group) (err error) {
@@ -247,7 +253,7 @@ func (c *commit) putGroup(g *group) error {
 	return c.put(groupKey(g.key, g.name), g.encode())
 }
 
-// use notes that g is used.
+// use records the current time as the last use of g, at most once per usedStep.
 func (c *commit) use(g *group) error {
 	now := c.now.UnixMilli()
 	if now-g.used < usedStep.Milliseconds() {
@@ -263,7 +269,7 @@ func (c *commit) use(g *group) error {
 	return nil
 }
 
-// pendingAt returns what is pending in g with mid, nil if nothing is.
+// pendingAt returns the pending entry of g for mid, or nil.
 func (c *commit) pendingAt(g *group, mid int64) (*pending, error) {
 	if g.pending == 0 || mid < g.low || mid > g.top {
 		return nil, nil
@@ -278,7 +284,8 @@ func (c *commit) pendingAt(g *group, mid int64) (*pending, error) {
 	return &p, err
 }
 
-// putPending makes p pending in g with mid; was tells whether something is already.
+// putPending stores p as the pending entry of g for mid. The argument was says whether such an
+// entry exists already.
 func (c *commit) putPending(g *group, mid int64, p *pending, was bool) error {
 	if !was {
 		if g.pending == 0 {
@@ -291,7 +298,7 @@ func (c *commit) putPending(g *group, mid int64, p *pending, was bool) error {
 	return c.put(g.pendingKey(mid), p.encode())
 }
 
-// endPending ends what is pending in g with mid. Something is.
+// endPending removes the pending entry of g for mid, which must exist.
 func (c *commit) endPending(g *group, mid int64) error {
 	g.pending--
 	if mid == g.low {

@@ -35,13 +35,13 @@ func (s *Store) CreateGroup(ctx context.Context, key, name string, last int64, c
 	}})
 }
 
-// full tells whether n is as many groups or consumers as there may be.
+// full reports whether n has reached the limit of groups per key, or of consumers per group.
 func (s *Store) full(n int64) bool {
 	most := s.maxDevices.Load()
 	return most > 0 && n >= most
 }
 
-// position returns the mid that last stands for.
+// position returns last, or the ID of the key's last message if last is message.LastMid.
 func (r *record) position(last int64) int64 {
 	if last == message.LastMid {
 		return r.last
@@ -63,7 +63,7 @@ func (s *Store) SetGroup(ctx context.Context, key, name string, last int64) erro
 
 // DestroyGroup implements channel.Groups.
 func (s *Store) DestroyGroup(ctx context.Context, key, name string) (bool, error) {
-	found := false // read only without an error, as in fromGroup
+	found := false // the committer may still write this after an error; see fromGroup
 	err := s.doRefusable(ctx, &op{entries: 1, apply: func(c *commit) error {
 		found = false
 		g, err := c.group(key, name)
@@ -88,7 +88,7 @@ func (s *Store) DestroyGroup(ctx context.Context, key, name string) (bool, error
 	return found, nil
 }
 
-// destroy removes g with all that belongs to it.
+// destroy removes g with its consumers and pending entries.
 func (c *commit) destroy(g *group) error {
 	if err := c.delete(groupKey(g.key, g.name)); err != nil {
 		return err
@@ -144,7 +144,7 @@ func (s *Store) GroupsOf(ctx context.Context, key string) ([]message.Group, erro
 	return groups, nil
 }
 
-// groupsOf returns the groups of r's key by name, without their lag.
+// groupsOf returns the groups of r's key, sorted by name and without their lag.
 func (in *instance) groupsOf(r *record) ([]message.Group, error) {
 	if r.groups == 0 {
 		return nil, nil
@@ -168,9 +168,10 @@ func (in *instance) groupsOf(r *record) ([]message.Group, error) {
 	return groups, iter.Error()
 }
 
-// countLags counts for each of groups the living messages of r's key after its last one, in one walk from the newest.
+// countLags sets the Lag of each group to the number of unexpired messages after its position. It
+// needs one pass over the messages, from the newest to the oldest.
 func (in *instance) countLags(ctx context.Context, r *record, groups []message.Group, now int64) error {
-	order := make([]*message.Group, len(groups)) // who has delivered most first
+	order := make([]*message.Group, len(groups)) // highest position first
 	for i := range groups {
 		order[i] = &groups[i]
 	}

@@ -8,15 +8,16 @@ import (
 	pebbledb "github.com/cockroachdb/pebble/v2"
 )
 
-// maxHot is how many records are kept out of memtables at most.
+// maxHot is the maximum number of hot records.
 const maxHot = 2048
 
-// hotRecords are records that the journal has, and pebble has not, or has as they were: each append changes one, and what is put into a
-// memtable is sorted in there for about as much as the message itself. They are put there when the journal ends. Who reads a record
-// looks here first.
+// hotRecords holds records that are in the journal but are missing or outdated in pebble. Every
+// append changes a record, and inserting it into a memtable would cost about as much as inserting
+// the message. So these records are written to pebble only when the journal ends. Readers must look
+// for a record here first.
 type hotRecords struct {
 	mu sync.RWMutex
-	of map[string]record // by key; written by who commits
+	of map[string]record // by key; written by the goroutine that commits
 }
 
 // get returns the record of key, if it is here.
@@ -27,13 +28,15 @@ func (h *hotRecords) get(key string) (record, bool) {
 	return r, found
 }
 
-// take tells whether the record of key is to be here from now on, beside so many others that are new. For who commits.
+// take reports whether the record of key is hot already or there is room for it. The argument
+// others is the number of records that the commit has taken so far. Only the goroutine that commits
+// may call take.
 func (h *hotRecords) take(key string, others int) bool {
 	_, found := h.of[key]
 	return found || len(h.of)+others < maxHot
 }
 
-// put has what a commit changed, and forgot before.
+// put applies a commit: it removes the forgotten records and then stores the changed ones.
 func (h *hotRecords) put(changed []*record, forgotten map[string]bool) {
 	if len(changed) == 0 && len(forgotten) == 0 {
 		return
@@ -53,7 +56,8 @@ func (h *hotRecords) put(changed []*record, forgotten map[string]bool) {
 	}
 }
 
-// writeBack puts all into db, where the journal need not have them again, and forgets them. For who commits.
+// writeBack moves all hot records into db, without writing them to the journal again. Only the
+// goroutine that commits may call it.
 func (h *hotRecords) writeBack(db *pebbledb.DB) error {
 	batch := db.NewBatch()
 	defer func() { batch.Close() }()
@@ -71,7 +75,7 @@ func (h *hotRecords) writeBack(db *pebbledb.DB) error {
 	return nil
 }
 
-// after returns those of keys after cursor, by key.
+// after returns the hot records of the keys after cursor, sorted by key.
 func (h *hotRecords) after(cursor string) (all []record) {
 	h.mu.RLock()
 	for key, r := range h.of {
@@ -84,18 +88,19 @@ func (h *hotRecords) after(cursor string) (all []record) {
 	return all
 }
 
-// recordIterator goes along all records, hot ones and others, by key.
+// recordIterator iterates over the hot records and those in pebble, in key order.
 type recordIterator struct {
 	*pebbledb.Iterator
-	hot    []record // to come
-	inDB   bool     // the iterator is at a record
-	record          // the current one
+	hot    []record // remaining hot records
+	inDB   bool     // Iterator is positioned at a record
+	record          // the current record
 	err    error
 }
 
-// recordsAfter returns an iterator along the records of keys after cursor. It begins before the first.
+// recordsAfter returns an iterator over the records of the keys after cursor. Call next to get the
+// first record.
 func (in *instance) recordsAfter(cursor string) (*recordIterator, error) {
-	hot := in.hot.after(cursor) // before the others: what leaves here is there
+	hot := in.hot.after(cursor) // read first, so that a record that moves to pebble is not missed
 	iter, err := in.after(recordPrefix, cursor)
 	if err != nil {
 		return nil, err
@@ -103,7 +108,7 @@ func (in *instance) recordsAfter(cursor string) (*recordIterator, error) {
 	return &recordIterator{Iterator: iter, hot: hot, inDB: iter.First()}, nil
 }
 
-// next goes to the next record and tells whether there is one.
+// next advances to the next record and reports whether there is one.
 func (it *recordIterator) next() bool {
 	key := ""
 	if it.inDB {
@@ -125,7 +130,7 @@ func (it *recordIterator) next() bool {
 	return it.err == nil
 }
 
-// problem returns why there are no more, nil at the end.
+// problem returns the error that ended the iteration, if any.
 func (it *recordIterator) problem() error {
 	if it.err != nil {
 		return it.err

@@ -16,54 +16,61 @@ import (
 	"gopush/internal/promise"
 )
 
-// instance is a pebble database from one opening to its closing.
+// instance is an open pebble database. The store replaces its instance after a failure.
 type instance struct {
 	*fence
 	db       *pebbledb.DB
-	journal  *journal // of who commits
+	journal  *journal // used by the goroutine that commits
 	hot      hotRecords
 	backlog  *backlog
 	lookups  lookups
 	known    generations
 	count    keyCount
-	removed  atomic.Int64 // bytes of messages of which the reclaimer has not given back the space, about
-	unmerged int64        // of these, those that the reclaimer has seen and left; it owns this
-	created  int64        // mid of when the store was made
+	removed  atomic.Int64 // estimated bytes removed since the reclaimer last ran
+	unmerged int64        // removed bytes that the reclaimer left uncompacted; owned by it
+	created  int64        // creation time of the store, as a message ID
 
-	using  sync.RWMutex // held for reading by whoever reads; by shut for good
+	using  sync.RWMutex // read-locked by readers, write-locked by shut
 	closed bool         // guarded by using
 }
 
-// indexBlock is so large that a table has one block of index instead of two levels: a block less to read.
+// indexBlock is large enough that a table has a single index block instead of a two-level index,
+// which saves one block read.
 const indexBlock = 256 << 10
 
-// The newest tables lie over each other, mergeDepth deep before they are merged into the levels below, where most of what is
-// written is written again: with pebble's 2 more than twice as much as with 8, for nearly half more CPU per message. A reader
-// pays: a new key's record is not found in 13 µs instead of 8 (with 4); pages of messages take about as long. Writers wait where
-// merging has fallen behind to stopDepth.
+// mergeDepth is the number of overlapping level-0 tables at which pebble compacts them into the
+// lower levels. Such a compaction rewrites much data: with pebble's default of 2, more than twice
+// as much as with 8, which costs almost 50 % more CPU time per message. The price of a greater
+// depth is slower reads. Looking up the missing record of a new key takes 13 µs, compared with 8 µs
+// at depth 4. Reading a page of messages takes about the same time.
+//
+// Writers stall when compaction falls behind and the depth reaches stopDepth.
 const (
 	mergeDepth = 8
 	stopDepth  = 4 * mergeDepth
 )
 
-// maxCompactions is how many compactions run at a time when one does not keep up: pebble adds the second when the newest tables lie 10 deep. With one, large
-// messages that come without a pause stopped all writers for more than a second.
+// maxCompactions is the maximum number of concurrent compactions. Pebble starts the second one when
+// level 0 is 10 tables deep. With a limit of one, a continuous stream of large messages stalled all
+// writers for more than a second.
 const maxCompactions = 2
 
-// journalTables is how many memtables a journal has room for, about: when it ends, the one that is being filled is written before it
-// is full.
+// journalTables is the approximate size of a journal, in memtables. When a journal ends, the
+// current memtable is flushed even though it is not full.
 const journalTables = 4
 
-// openInstance opens the database in cfg.Dir, which lock holds, or makes it.
+// openInstance opens or creates the database in cfg.Dir. The caller has locked the directory with
+// lock.
 func openInstance(cfg *Config, lock *pebbledb.Lock) (*instance, error) {
 	if _, err := cfg.FS.Stat(cfg.FS.PathJoin(cfg.Dir, restoring)); err == nil {
 		return nil, fmt.Errorf("open the store in %s: a restore into it did not end: empty it, and restore again", cfg.Dir)
 	}
 	in := &instance{fence: newFence(cfg.FS, journalTables*int64(cfg.MemTableBytes))}
-	in.removed.Store(never / 2) // it looks once: an earlier process may have removed much
+	in.removed.Store(never / 2) // make the reclaimer check once for garbage of an earlier process
 	opts := in.options(cfg)
 	opts.Lock = lock
-	opts.Cache = pebbledb.NewCache(cfg.CacheBytes + 2*int64(cfg.MemTableBytes)) // what is in use of memtables is taken from it
+	// pebble charges its memtables to the cache
+	opts.Cache = pebbledb.NewCache(cfg.CacheBytes + 2*int64(cfg.MemTableBytes))
 	defer opts.Cache.Unref()
 	db, err := pebbledb.Open(cfg.Dir, opts)
 	if err == nil {
@@ -78,7 +85,7 @@ func openInstance(cfg *Config, lock *pebbledb.Lock) (*instance, error) {
 		err = in.findKnown()
 	}
 	if cause := in.cause(); cause != nil {
-		err = cause // what went wrong first
+		err = cause // report the root cause
 	}
 	if err != nil {
 		in.shut()
@@ -88,12 +95,13 @@ func openInstance(cfg *Config, lock *pebbledb.Lock) (*instance, error) {
 	return in, nil
 }
 
-// findKnown finds out what generations of idempotency keys there are.
+// findKnown loads the generations of idempotency keys.
 func (in *instance) findKnown() error {
 	all, err := findGenerations(in.db)
 	if len(all) > 0 && !promise.Memory.IsKept() {
 		last := all[len(all)-1]
-		all = []generation{{number: last.number + 1, window: last.window}} // no key is in it
+		// an empty generation, so that all idempotency keys are forgotten
+		all = []generation{{number: last.number + 1, window: last.window}}
 	}
 	in.known.set(all)
 	return err
@@ -107,7 +115,7 @@ func (in *instance) options(cfg *Config) *pebbledb.Options {
 		FormatMajorVersion:          pebbledb.FormatTableFormatV6,
 		MemTableSize:                uint64(cfg.MemTableBytes),
 		MemTableStopWritesThreshold: memTables,
-		L0CompactionThreshold:       2 * mergeDepth, // pebble merges at half of it
+		L0CompactionThreshold:       2 * mergeDepth, // pebble compacts at half this value
 		L0StopWritesThreshold:       stopDepth,
 		CompactionConcurrencyRange:  func() (lower, upper int) { return 1, maxCompactions },
 		MaxOpenFiles:                256,
@@ -119,18 +127,21 @@ func (in *instance) options(cfg *Config) *pebbledb.Options {
 			WriteStallEnd:   func() { in.stall(false) },
 		},
 	}
-	// Where much was deleted, pebble would merge all of the newest tables at once: more than is free on a disk that somebody has to empty. Our reclaimer does it
-	// in pieces.
+	// After many deletions, pebble would compact all of level 0 at once. That needs more space than
+	// is free on a disk that an operator is trying to empty. The reclaimer compacts in small ranges
+	// instead.
 	opts.Experimental.TombstoneDenseCompactionThreshold = -1
 	for i := range opts.Levels {
 		opts.Levels[i].IndexBlockSize = indexBlock
-		opts.Levels[i].FilterPolicy = bloom.FilterPolicy(10) // a new key's record is looked for in vain
+		// speeds up lookups of new keys, which have no record
+		opts.Levels[i].FilterPolicy = bloom.FilterPolicy(10)
 	}
 	return opts
 }
 
-// checkFormat refuses what a later version wrote, takes over what an earlier one did, and marks an empty database as
-// ours, made now. What is written from then on is in our format: an earlier version refuses it.
+// checkFormat checks the format version of the database. It refuses an unknown version and upgrades
+// an older one, after which older versions of gopush refuse the store. In an empty database it
+// writes the current version and the creation time.
 func (in *instance) checkFormat(cfg *Config) error {
 	value, err := get(in.db, formatKey())
 	if err == nil && value == nil {
@@ -160,7 +171,8 @@ func (in *instance) checkFormat(cfg *Config) error {
 	return in.setFormat(append(binary.AppendVarint(nil, formatVersion), rest...))
 }
 
-// setFormat writes the format where it is found before there is a journal.
+// setFormat writes the format entry and flushes it to a table, because it is read before the
+// journals are replayed.
 func (in *instance) setFormat(value []byte) error {
 	return errors.Join(in.db.Set(formatKey(), value, pebbledb.NoSync), in.db.Flush())
 }
@@ -177,7 +189,8 @@ func (in *instance) checkEmpty() error {
 	return iter.Error()
 }
 
-// use begins reading, if in can be read; the caller ends it with in.using.RUnlock.
+// use locks the instance for reading and reports whether it succeeded. If so, the caller must call
+// in.using.RUnlock.
 func (in *instance) use() bool {
 	if !in.readable() || !in.using.TryRLock() {
 		return false
@@ -219,7 +232,7 @@ func get(r pebbledb.Reader, key []byte) ([]byte, error) {
 	return append([]byte{}, value...), nil
 }
 
-// logger takes what pebble logs.
+// logger passes pebble's log output to slog.
 type logger struct {
 	log   *slog.Logger
 	fence *fence
@@ -233,13 +246,13 @@ func (l logger) Errorf(format string, args ...any) {
 	l.log.Warn("pebble", "message", lazy{format, args})
 }
 
-// Fatalf fails the instance. It returns, which pebble does not expect: whoever uses the instance
-// looks at its cause after every commit.
+// Fatalf marks the instance as failed. Pebble does not expect it to return, so the store must check
+// the instance's cause after every commit.
 func (l logger) Fatalf(format string, args ...any) {
 	l.fence.fail(fmt.Errorf("pebble: "+format, args...))
 }
 
-// lazy is formatted if it is logged.
+// lazy is a log message that is formatted only if it is actually logged.
 type lazy struct {
 	format string
 	args   []any

@@ -15,35 +15,37 @@ import (
 	"gopush/internal/promise"
 )
 
-// journal is what makes commits durable, in place of pebble's own log: whoever commits writes and syncs it, without the two goroutines and
-// the threads that pebble's takes for each. What it has is put into pebble again when the store is opened; that is no harm to what pebble
-// has in tables already, as long as everything that came after is put there again, too.
+// journal is the write-ahead log that makes commits durable. It replaces pebble's own log, which
+// involves two more goroutines and their threads in each commit. The goroutine that commits writes
+// and syncs the journal itself. Open replays the journals into pebble. Replaying a write that is
+// already in a table is harmless, provided that all later writes are replayed too.
 //
-//	commit ─> record in journal-N.log, synced ─> memtable
-//	journal-N.log is full ─> its end is marked ─> all memtables are to become tables ─> when they have: its file is used again
+//	commit ─> append a record to journal-N.log and sync ─> memtable
+//	journal-N.log is full ─> write the end mark ─> flush all memtables ─> reuse the file
 //
-// The last that is put into those memtables is that journals up to N are not needed: once it can be read, none of them is read again, also if
-// a crash has their files come back.
+// The last write to those memtables is an entry that says that journals up to N are no longer
+// needed. Once that entry is in a table, these journals are never replayed, even if their files
+// reappear after a crash.
 //
-// A record is its length and its checksum, four bytes each, little-endian, and what one commit puts into pebble: batches, each behind
-// its length. The checksum takes in N, so that what
-// a file had as another journal is no record of this one.
+// A journal record consists of its length and its checksum (four bytes each, little-endian),
+// followed by the batches of one commit, each preceded by its length. The checksum includes N, so
+// old records in a reused file are invalid.
 type journal struct {
 	disk  *fence
 	dir   string
-	limit int64 // a file is full then
+	limit int64 // size at which a journal is full
 
 	number uint64
 	file   vfs.File
 	size   int64
 	sealed []sealedJournal // oldest first
-	buf    []byte          // the last record
+	buf    []byte          // buffer of the last record, kept for reuse
 }
 
-// sealedJournal is a full one.
+// sealedJournal is a journal that has ended.
 type sealedJournal struct {
 	number  uint64
-	flushed <-chan struct{} // closed when all of it is in tables
+	flushed <-chan struct{} // closed when all its writes are in tables
 }
 
 const (
@@ -54,7 +56,7 @@ const (
 
 func journalName(number uint64) string { return fmt.Sprintf("journal-%08d.log", number) }
 
-// journals returns the numbers of those in dir, in order.
+// journals returns the numbers of the journals in dir, in ascending order.
 func (f *fence) journals(dir string) (numbers []uint64, err error) {
 	names, err := f.List(dir)
 	for _, name := range names {
@@ -67,7 +69,7 @@ func (f *fence) journals(dir string) (numbers []uint64, err error) {
 	return numbers, err
 }
 
-// openJournal puts what journals have into db, and begins a new one.
+// openJournal replays the existing journals into db and starts a new journal.
 func openJournal(disk *fence, dir string, limit int64, db *pebbledb.DB) (*journal, error) {
 	numbers, err := disk.journals(dir)
 	if err != nil {
@@ -97,7 +99,7 @@ func openJournal(disk *fence, dir string, limit int64, db *pebbledb.DB) (*journa
 	return j, j.create()
 }
 
-// neededJournals returns the number of the first journal of which not all is known to be in tables.
+// neededJournals returns the number of the first journal that must be replayed.
 func neededJournals(db *pebbledb.DB) (uint64, error) {
 	value, err := get(db, journalKey())
 	if value == nil || err != nil {
@@ -108,12 +110,13 @@ func neededJournals(db *pebbledb.DB) (uint64, error) {
 	return uint64(n), err
 }
 
-// need has the journals from j.number on read when the store is opened, once all that is in db now is in tables.
+// need records in db that replay starts at journal j.number. The entry takes effect when it is
+// flushed, together with all earlier writes.
 func (j *journal) need(db *pebbledb.DB) error {
 	return db.Set(journalKey(), binary.AppendVarint(nil, int64(j.number)), pebbledb.NoSync)
 }
 
-// retire has all that is in db become tables, and removes the journals with these numbers, which are below j.number.
+// retire flushes db and removes the journals with the given numbers, which are below j.number.
 func (j *journal) retire(db *pebbledb.DB, numbers []uint64) error {
 	if len(numbers) == 0 {
 		return nil
@@ -131,7 +134,7 @@ func (j *journal) retire(db *pebbledb.DB, numbers []uint64) error {
 
 func (j *journal) path(number uint64) string { return j.disk.PathJoin(j.dir, journalName(number)) }
 
-// replay puts the records of a journal into db, and tells whether its end is marked.
+// replay applies the records of a journal to db, and reports whether it found the end mark.
 func (j *journal) replay(number uint64, db *pebbledb.DB) (end bool, err error) {
 	file, err := j.disk.Open(j.path(number), vfs.SequentialReadsOption)
 	if err != nil {
@@ -155,7 +158,7 @@ func (j *journal) replay(number uint64, db *pebbledb.DB) (end bool, err error) {
 	}
 }
 
-// putRecorded puts the batches of a record into db.
+// putRecorded applies the batches of a journal record to db.
 func putRecorded(record []byte, db *pebbledb.DB) error {
 	for len(record) > 0 {
 		if len(record) < batchHeader {
@@ -181,10 +184,11 @@ func putRecorded(record []byte, db *pebbledb.DB) error {
 	return nil
 }
 
-// isBatch tells whether a batch has as many entries as it says, all whole, and none but those that are written here, which have names:
-// pebble takes its word, and panics, or waits for ever, for what is not there.
+// isBatch reports whether b is a well-formed batch: it has the declared number of entries, and each
+// entry is complete, has a name, and is of a kind that this package writes. Pebble does not check
+// this, and panics or hangs on a malformed batch.
 func isBatch(b []byte) bool {
-	const header, longest = 8 + 4, 5 // sequence number and count; of a length
+	const header, longest = 8 + 4, 5 // size of sequence number and count; maximum size of a length
 	if len(b) < header {
 		return false
 	}
@@ -211,7 +215,8 @@ func isBatch(b []byte) bool {
 	return len(b) == 0 && entries == 0
 }
 
-// readRecord reads a record from the last so many bytes of a journal; the empty one marks its end. ok: there is one.
+// readRecord reads the next record of a journal that has left bytes remaining, and reports whether
+// the record is valid. An empty record marks the end of the journal.
 func readRecord(in io.Reader, left int64, number uint64) (record []byte, ok bool, err error) {
 	var header [recordHeader]byte
 	if left < recordHeader {
@@ -235,10 +240,12 @@ var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
 func checksum(number uint64, record []byte) uint32 {
 	seed := binary.LittleEndian.AppendUint64(nil, number)
-	return ^crc32.Update(crc32.Checksum(seed, castagnoli), castagnoli, record) // zeros are no record
+	// inverted, so that zeros are not a valid record
+	return ^crc32.Update(crc32.Checksum(seed, castagnoli), castagnoli, record)
 }
 
-// create begins a journal, in the file of one that is not needed any more if there is one.
+// create starts a new journal. If possible, it reuses the file of a journal that is no longer
+// needed.
 func (j *journal) create() (err error) {
 	free := j.free()
 	if len(free) > 0 {
@@ -263,7 +270,7 @@ func (j *journal) create() (err error) {
 	return errors.Join(dir.Sync(), dir.Close())
 }
 
-// free takes out those that are in tables.
+// free removes the flushed journals from j.sealed and returns their numbers.
 func (j *journal) free() (numbers []uint64) {
 	for len(j.sealed) > 0 {
 		select {
@@ -277,7 +284,7 @@ func (j *journal) free() (numbers []uint64) {
 	return numbers
 }
 
-// removeFree removes those that are in tables, instead of keeping one to be used again.
+// removeFree deletes the files of all flushed journals, instead of keeping one for reuse.
 func (j *journal) removeFree() (err error) {
 	for _, n := range j.free() {
 		err = errors.Join(err, j.disk.Remove(j.path(n)))
@@ -285,7 +292,8 @@ func (j *journal) removeFree() (err error) {
 	return err
 }
 
-// write writes a record of batches, or with none the end. Whether that failed is the fence's to tell.
+// write appends one record with the given batches, or the end mark if there are none. The fence's
+// cause method reports a failure.
 func (j *journal) write(durable bool, batches ...[]byte) {
 	b := append(j.buf[:0], make([]byte, recordHeader)...)
 	for _, batch := range batches {
@@ -303,10 +311,12 @@ func (j *journal) write(durable bool, batches ...[]byte) {
 	}
 }
 
-// isDue reports whether the journal is full, or is to end and is not empty.
+// isDue reports whether a new journal should be started: the current one is full, or ends is set
+// and it is not empty.
 func (j *journal) isDue(ends bool) bool { return j.size >= j.limit || ends && j.size > 0 }
 
-// turn begins another journal. Everything that was written must be in db or in hot.
+// turn ends the journal and starts the next one. All writes in the journal must already be in db or
+// in hot.
 func (j *journal) turn(db *pebbledb.DB, hot *hotRecords, ends bool) error {
 	j.write(true)
 	if err := hot.writeBack(db); err != nil {
@@ -322,11 +332,11 @@ func (j *journal) turn(db *pebbledb.DB, hot *hotRecords, ends bool) error {
 		return err
 	}
 	j.sealed = append(j.sealed, full)
-	j.disk.setJournal(nil) // it is synced
+	j.disk.setJournal(nil) // already synced with the end mark
 	if err := j.file.Close(); err != nil {
 		return err
 	}
-	if ends { // the next one begins small
+	if ends { // do not reuse a file, so that the next journal starts small
 		if err := j.removeFree(); err != nil {
 			return err
 		}
@@ -334,7 +344,8 @@ func (j *journal) turn(db *pebbledb.DB, hot *hotRecords, ends bool) error {
 	return j.create()
 }
 
-// close ends the last journal. If all went well none is needed then.
+// close closes the current journal. Unless the instance has failed, it flushes db and removes all
+// journals.
 func (j *journal) close(db *pebbledb.DB, hot *hotRecords) error {
 	j.disk.syncJournal()
 	j.disk.setJournal(nil)

@@ -10,25 +10,30 @@ import (
 	"gopush/internal/message"
 )
 
-// What a store has on disk. A key has no control characters, so a zero byte ends it.
+// The database contains entries with the following names. A key has no control characters, so a
+// zero byte can terminate it.
 //
-//	c KEY 0 LEN GROUP NAME  a consumer of a group; LEN, a varint, is the length of GROUP, NAME is the rest
-//	f                       the format: version and when the store was made
-//	g KEY 0 GROUP           a group; GROUP, which is any bytes, is the rest
+//	c KEY 0 LEN GROUP NAME  a consumer of a group; LEN is the length of GROUP, as a varint
+//	f                       the format version and the creation time of the store
+//	g KEY 0 GROUP           a group; GROUP may contain any bytes
 //	i GEN                   a generation of idempotency keys; GEN is 4 bytes, big-endian
-//	i GEN KEY 0 NAME        an idempotency key of a key: the mid that was stored with it; NAME is 16 bytes
-//	j                       the number of the first journal that is needed
-//	k KEY 0                 a key's record
-//	l NODE                  a node's mid limit
+//	i GEN KEY 0 NAME        the message ID stored with an idempotency key; NAME is 16 bytes
+//	j                       the number of the first journal that must be replayed
+//	k KEY 0                 the record of a key
+//	l NODE                  a node's upper limit for message IDs
 //	m KEY 0 MID             a message; MID is 8 bytes, big-endian
-//	p KEY 0 LEN GROUP MID   a message that is pending in a group
+//	p KEY 0 LEN GROUP MID   a pending entry of a group
 //	t KEY 0 HASH            a token; HASH is 32 bytes
 //
-// Values are varints, one after the other; a message's payload is the rest, and so is the consumer that something is
-// pending with.
+// A value is a sequence of varints. They are followed by the payload in a message, and by the
+// consumer's name in a pending entry.
 const (
 	formatVersion = 4
-	oldestFormat  = 1 // up to 3 without idempotency keys, which it would leave there for ever; up to 2 pebble's own log, which is taken over; 1: without groups, and with records that say nothing of them; upgraded when it is opened
+	// oldestFormat is the oldest format that Open upgrades. Formats up to 3 have no idempotency
+	// keys, and a version that writes them would never remove such keys. Formats up to 2 use
+	// pebble's own log, which is replayed. Format 1 has no groups, and its records lack the fields
+	// for them.
+	oldestFormat = 1
 
 	consumerPrefix = 'c'
 	formatPrefix   = 'f'
@@ -44,7 +49,7 @@ const (
 
 var errCorrupt = errors.New("a record cannot be read: the data is damaged")
 
-// never is the expiry, in ms, of what has none.
+// never is the expiry time, in Unix ms, of data that does not expire.
 const never = math.MaxInt64
 
 func formatKey() []byte           { return []byte{formatPrefix} }
@@ -52,7 +57,7 @@ func journalKey() []byte          { return []byte{journalPrefix} }
 func limitKey(node string) []byte { return append([]byte{limitPrefix}, node...) }
 func recordKey(key string) []byte { return appendKeyed(nil, recordPrefix, key) }
 
-// appendKeyed appends prefix, key and the zero byte: keyedLen bytes.
+// appendKeyed appends prefix, key and a zero byte to b, keyedLen(key) bytes in total.
 func appendKeyed(b []byte, prefix byte, key string) []byte {
 	if b == nil {
 		b = make([]byte, 0, keyedLen(key)+midLen)
@@ -76,15 +81,15 @@ func tokenKey(key string, hash [32]byte) []byte {
 	return append(appendKeyed(nil, tokenPrefix, key), hash[:]...)
 }
 
-// after returns the first of all keys that do not begin with prefix and come after those that do.
+// after returns the smallest name that sorts after all names that start with prefix.
 func after(prefix []byte) []byte {
-	end := bytes.TrimRight(prefix, "\xff") // something is left: what a prefix begins with is a letter
+	end := bytes.TrimRight(prefix, "\xff") // never empty, because every prefix starts with a letter
 	end = bytes.Clone(end)
 	end[len(end)-1]++
 	return end
 }
 
-// keyOf returns the key in what appendKeyed made, and what follows it.
+// keyOf splits a name built with appendKeyed into the key and the bytes after it.
 func keyOf(b []byte) (key string, rest []byte) {
 	name, rest, _ := bytes.Cut(b[1:], []byte{0})
 	return string(name), rest
@@ -94,29 +99,31 @@ func midOf(messageKey []byte) int64 {
 	return int64(binary.BigEndian.Uint64(messageKey[len(messageKey)-8:]))
 }
 
-// record is what is kept of a key beside its messages.
+// record is the stored metadata of a key.
 type record struct {
 	key      string
-	first    int64 // mid of the oldest message that is there; 0: none is
-	last     int64 // mid of the newest message ever stored
-	count    int64 // messages that are there, expired or not
-	added    int64 // messages ever stored
+	first    int64 // ID of the oldest stored message; 0 if there is none
+	last     int64 // ID of the newest message ever stored
+	count    int64 // number of stored messages, including expired ones
+	added    int64 // number of messages ever stored
 	since    int64 // see channel.Info
-	earliest int64 // in ms: no message that is there expires before; never if none is there
-	exists   int64 // 1 if it does, see channel.Info
-	groups   int64 // groups that are there
-	used     int64 // in ms: when one of them was last used, or up to usedStep before, or when a message came whose mid is that old already
+	earliest int64 // Unix ms before which no stored message expires; never if count is 0
+	exists   int64 // 1 if the key exists; see channel.Info
+	groups   int64 // number of consumer groups
+	// used is the time, in Unix ms, when a group of the key was last used, up to usedStep too
+	// early. It is also set when a message is appended whose ID is more than usedStep old.
+	used int64
 
-	// Not on disk:
-	oldest  []slot // the oldest messages that are there, as far as they were looked up
-	changed bool   // it is to be written
-	existed int64  // exists before the current commit
+	// The remaining fields are not stored.
+	oldest  []slot // cache of the oldest stored messages
+	changed bool   // the current commit must write the record
+	existed int64  // value of exists before the current commit
 }
 
-// slot is a message without its contents.
+// slot describes a stored message without its payload.
 type slot struct{ mid, expires, size int64 }
 
-// maxRecord is the most that a record takes.
+// maxRecord is the maximum size of an encoded record.
 const maxRecord = 9 * binary.MaxVarintLen64
 
 func (r *record) encode(b []byte) []byte {
@@ -126,7 +133,7 @@ func (r *record) encode(b []byte) []byte {
 	return b
 }
 
-// decode reads what encode wrote, in any format; the key is not in it.
+// decode reads a record in any supported format. It does not set r.key.
 func (r *record) decode(b []byte) error {
 	b, err := readVarints(b, &r.first, &r.last, &r.count, &r.added, &r.since, &r.earliest)
 	if err == nil && len(b) == 0 {
@@ -151,10 +158,10 @@ func readVarints(b []byte, to ...*int64) ([]byte, error) {
 	return b, nil
 }
 
-// maxMessageHeader is the most that a message takes beside its payload.
+// maxMessageHeader is the maximum size of an encoded message without its payload.
 const maxMessageHeader = 4 * binary.MaxVarintLen64
 
-// appendHeader appends what stands before m's payload.
+// appendHeader appends the encoded header of m, which precedes the payload.
 func appendHeader(b []byte, m *message.Message) []byte {
 	b = binary.AppendVarint(b, m.Expires.UnixMilli())
 	b = binary.AppendVarint(b, m.Prev)
@@ -162,7 +169,7 @@ func appendHeader(b []byte, m *message.Message) []byte {
 	return binary.AppendVarint(b, int64(m.Form))
 }
 
-// decodeMessage reads a header and a payload, which is b's.
+// decodeMessage decodes a stored message. Its payload aliases b.
 func decodeMessage(mid int64, b []byte) (message.Message, error) {
 	var expires, prev, gid, form int64
 	payload, err := readVarints(b, &expires, &prev, &gid, &form)

@@ -12,34 +12,35 @@ import (
 	"gopush/internal/channel"
 )
 
-// The idempotency keys of the last window are in two or three generations. One takes what comes for as long as a window; when the last of it is
-// out of its window, all of it is removed by one range of keys, which costs the same however many there were. To find a
-// key each generation is asked; what is new is in none, which pebble's filters know without reading tables. In memory
-// are the generations alone.
+// Idempotency keys are stored in two or three generations. A generation receives the new
+// idempotency keys for the length of one window. When the last of them has expired, the generation
+// is removed with one range deletion, whose cost does not depend on their number. A lookup checks
+// every generation. For a new idempotency key, pebble's Bloom filters answer without reading the
+// tables. Only the list of generations is kept in memory.
 
-// generation is the idempotency keys that were stored within a window of time.
+// generation describes the idempotency keys that were stored during one window.
 type generation struct {
 	number uint32
-	began  int64 // in ms
-	window int64 // in ms: how long each of them is known
+	began  int64 // in Unix ms
+	window int64 // lifetime of each idempotency key, in ms
 }
 
-// maxKnown is about what an idempotency key takes beside its key.
+// maxKnown is the approximate size of the entry for an idempotency key, without the message key.
 const maxKnown = 64
 
-// takes tells whether what is stored at now is to be in g.
+// takes reports whether an idempotency key stored at now belongs in g.
 func (g *generation) takes(now, window int64) bool {
 	return g.window == window && g.began-window <= now && now < g.began+window
 }
 
-// over returns when nothing of g is known any more.
+// over returns the time, in Unix ms, at which all idempotency keys of g have expired.
 func (g *generation) over() int64 { return g.began + 2*g.window }
 
 func (g *generation) prefix() []byte {
 	return binary.BigEndian.AppendUint32([]byte{idemPrefix}, g.number)
 }
 
-// name returns the name of an idempotency key of key in g.
+// name returns the name of the entry in g for the idempotency key id of key.
 func (g *generation) name(key string, id channel.IdemName) []byte {
 	b := make([]byte, 0, 1+4+len(key)+1+len(id))
 	b = binary.BigEndian.AppendUint32(append(b, idemPrefix), g.number)
@@ -48,10 +49,12 @@ func (g *generation) name(key string, id channel.IdemName) []byte {
 	return append(b, id[:]...)
 }
 
-// generations is what an instance knows of them.
+// generations lists the generations of an instance.
 type generations struct {
-	all  []generation // the oldest first; of who commits; never changed, but replaced
-	next atomic.Int64 // in ms: when the first of them is over; never if there is none
+	// all is sorted oldest first and is used by the goroutine that commits. The slice is replaced,
+	// never modified.
+	all  []generation
+	next atomic.Int64 // Unix ms at which the first generation expires; never if there is none
 }
 
 func (g *generations) set(all []generation) {
@@ -63,7 +66,7 @@ func (g *generations) set(all []generation) {
 	g.next.Store(next)
 }
 
-// findGenerations finds those that db has.
+// findGenerations reads the list of generations from db.
 func findGenerations(db *pebbledb.DB) (all []generation, err error) {
 	iter, err := db.NewIter(&pebbledb.IterOptions{LowerBound: []byte{idemPrefix}, UpperBound: []byte{idemPrefix + 1}})
 	if err != nil {
@@ -88,10 +91,11 @@ func findGenerations(db *pebbledb.DB) (all []generation, err error) {
 	return all, iter.Error()
 }
 
-// SetIdempotencyWindow changes Config.IdempotencyWindow for what is stored from now on.
+// SetIdempotencyWindow changes Config.IdempotencyWindow for messages stored from now on.
 func (s *Store) SetIdempotencyWindow(d time.Duration) { s.window.Store(d.Milliseconds()) }
 
-// firstOf returns the mid that the idempotency key id of key was stored with, 0: it is new.
+// firstOf returns the message ID that was stored with the idempotency key id of key, or 0 if the
+// idempotency key is new or has expired.
 func (c *commit) firstOf(key string, id channel.IdemName) (mid int64, err error) {
 	now := c.now.UnixMilli()
 	for i := range slices.Backward(c.generations) {
@@ -113,7 +117,7 @@ func (c *commit) firstOf(key string, id channel.IdemName) (mid int64, err error)
 	return 0, nil
 }
 
-// know has e's idempotency key id, which is new, known for a window of so many ms.
+// know stores id, the new idempotency key of e, for window milliseconds.
 func (c *commit) know(e *channel.Entry, id channel.IdemName, window int64) error {
 	g, err := c.generation(window)
 	if err != nil {
@@ -123,7 +127,8 @@ func (c *commit) know(e *channel.Entry, id channel.IdemName, window int64) error
 	return c.put(g.name(e.Key, id), value)
 }
 
-// generation returns the one that takes what is stored now, which may begin with it.
+// generation returns the generation for idempotency keys stored now. It starts a new generation if
+// necessary.
 func (c *commit) generation(window int64) (*generation, error) {
 	now, n := c.now.UnixMilli(), len(c.generations)
 	if n > 0 && c.generations[n-1].takes(now, window) {
@@ -138,7 +143,7 @@ func (c *commit) generation(window int64) (*generation, error) {
 	return &c.generations[n], c.put(g.prefix(), binary.AppendVarint(binary.AppendVarint(nil, g.began), g.window))
 }
 
-// dropGenerations removes those that are over.
+// dropGenerations removes the expired generations.
 func (c *commit) dropGenerations() error {
 	var left []generation
 	for _, g := range c.generations {
@@ -150,7 +155,7 @@ func (c *commit) dropGenerations() error {
 		if err := c.deleteAllOf(g.prefix()); err != nil {
 			return err
 		}
-		c.in.removed.Add(reclaimLeast) // about
+		c.in.removed.Add(reclaimLeast) // a rough estimate
 	}
 	c.generations = left
 	return nil

@@ -6,20 +6,21 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 )
 
-// zeroAhead is how much of a log is zeroed at a time.
+// zeroAhead is the number of bytes of a journal that are zeroed at a time.
 const zeroAhead = 256 << 10
 
-// zeroedLog is a log that is longer than what was written to it, by zeros. Syncing what lies within a file, in blocks that were written
-// before, takes a fraction of what it takes where the file grows, or where room was only asked for: then what the file system knows
-// of the file is written too. Zeros are written a little at a time, since the next sync has them to write. A journal ends at
-// them, and its file is used again when its messages are in tables: then only what is new of it is zeroed.
+// zeroedLog is a journal file that is filled with zeros ahead of the write position. Syncing blocks
+// that were written before is several times faster than syncing a file that grows or was only
+// preallocated, because the file's metadata need not be written. Zeros are added in small steps,
+// since the next sync has to write them. Replay stops at the zeros. When a file is reused, only the
+// part beyond its old size is zeroed.
 type zeroedLog struct {
 	*fencedFile
 	written int64
-	zeroed  int64 // the file is so long at least
+	zeroed  int64 // the file has at least this size
 }
 
-// zeroedAhead returns file, or what zeroes it if it is a log.
+// zeroedAhead wraps file in a zeroedLog if it is a journal, and otherwise returns it unchanged.
 func zeroedAhead(file vfs.File) vfs.File {
 	w, ok := file.(*fencedFile)
 	if !ok || path.Ext(w.name) != ".log" {
@@ -40,7 +41,7 @@ func (l *zeroedLog) Write(p []byte) (int, error) {
 	return l.fencedFile.Write(p)
 }
 
-// zero writes zeros where the log will be. That this fails is no failure yet.
+// zero writes zeros ahead of the write position. An error does not fail the instance.
 func (l *zeroedLog) zero() {
 	if l.f.cause() != nil {
 		return
@@ -49,7 +50,7 @@ func (l *zeroedLog) zero() {
 	for l.zeroed < end {
 		n, err := l.File.WriteAt(l.f.zeros[:min(int64(len(l.f.zeros)), end-l.zeroed)], l.zeroed)
 		if err != nil {
-			l.zeroed = l.f.logBytes // no more
+			l.zeroed = l.f.logBytes // stop zeroing this file
 			return
 		}
 		l.zeroed += int64(n)

@@ -17,26 +17,35 @@ import (
 )
 
 const (
-	remember  = 30 * 24 * time.Hour // what is known of a key outlives its newest message, when that came, and the last use of its groups by this
-	memTables = 3                   // at most so many memtables are being filled or written
+	// remember is how long the record of a key is kept after its newest message was stored and
+	// after its groups were last used.
+	remember  = 30 * 24 * time.Hour
+	memTables = 3 // maximum number of memtables being filled or flushed
 )
 
-// Config of a Store; all but Dir may be zero.
+// Config configures a Store. Only Dir is required.
 type Config struct {
-	Dir              string // made if it is not there
-	MaxStoredPerKey  int    // messages kept of a key; expired ones go first, then the oldest; 0: no limit
-	MaxDevicesPerKey int    // groups of a key, and consumers of a group; 0: no limit
-	MinFreeBytes     int64  // with less than this free on the disk, nothing more is stored; 0: not looked at
+	Dir string // created if it does not exist
+	// MaxStoredPerKey limits the messages of a key. Expired messages are removed first, then the
+	// oldest. Zero means no limit.
+	MaxStoredPerKey int
+	// MaxDevicesPerKey limits the groups of a key and the consumers of a group. Zero means no
+	// limit.
+	MaxDevicesPerKey int
+	// MinFreeBytes is the free disk space below which new data is refused. Zero disables the check.
+	MinFreeBytes int64
 
-	IdempotencyWindow time.Duration // for how long a push that is repeated is known; 0: channel.IdempotencyWindow
+	// IdempotencyWindow is how long a repeated push is recognized. The default is
+	// channel.IdempotencyWindow.
+	IdempotencyWindow time.Duration
 
-	CacheBytes    int64         // for blocks read from disk; 0: 16 MiB
-	MemTableBytes int           // of writes held in memory before they become a file, at most three times; 0: 8 MiB
-	Tick          time.Duration // how often free space is looked at and the sweeper works; 0: a second
+	CacheBytes    int64         // size of the block cache; default 16 MiB
+	MemTableBytes int           // size of each of up to three memtables; default 8 MiB
+	Tick          time.Duration // interval of the sweeper and the free space check; default 1 s
 
-	FS  vfs.FS           // nil: the disk
-	Now func() time.Time // nil: time.Now
-	Log *slog.Logger     // nil: nothing is logged
+	FS  vfs.FS           // default: the local file system
+	Now func() time.Time // default: time.Now
+	Log *slog.Logger     // default: no logging
 }
 
 func (c *Config) setDefaults() {
@@ -63,37 +72,38 @@ func (c *Config) setDefaults() {
 	}
 }
 
-// Store implements channel.Store, channel.Groups, channel.Tokens, channel.Limits and channel.Health.
+// Store is the embedded store. It implements channel.Store, channel.Groups, channel.Tokens,
+// channel.Limits and channel.Health.
 type Store struct {
 	cfg  Config
 	lock *pebbledb.Lock
 
-	ops  chan *op      // unbuffered: of who has it committed, to who commits
-	turn chan struct{} // who has put something into it commits
+	ops  chan *op      // unbuffered; passes ops to the goroutine that commits
+	turn chan struct{} // the commit lock: send to acquire it, receive to release it
 	stop chan struct{}
 	done sync.WaitGroup // the committer, the sweeper and the reclaimer
 	end  sync.Once
-	err  error // of closing, set by the committer
+	err  error // result of Close; set by the committer
 
-	db    atomic.Pointer[instance] // nil: closed; set by the committer
+	db    atomic.Pointer[instance] // nil while the database is closed; set by the committer
 	why   atomic.Pointer[error]    // why db is nil
-	low   atomic.Pointer[error]    // why there is not enough free space, nil if there is; see checkSpace
-	short shortLived               // what may end the sweeper's rest
+	low   atomic.Pointer[error]    // non-nil while disk space is low; see checkSpace
+	short shortLived               // expiry times of new messages, for the sweeper
 
 	maxStored  atomic.Int64 // per key; 0: no limit
-	exceeds    atomic.Bool  // some keys may have more than maxStored, which was changed; see sweeper.mostStored
-	maxDevices atomic.Int64 // per key, and consumers per group; 0: no limit
-	window     atomic.Int64 // in ms: for how long idempotency keys are known
+	exceeds    atomic.Bool  // maxStored has changed, so keys may exceed it; see sweeper.mostStored
+	maxDevices atomic.Int64 // groups per key, and consumers per group; 0: no limit
+	window     atomic.Int64 // lifetime of idempotency keys, in ms
 
-	cache   map[string]*record // of keys written lately; of who has the turn
-	backoff time.Duration      // before the next attempt to open; of who has the turn
-	unseen  int                // bytes written since free space was looked at because of them; of who has the turn
+	cache   map[string]*record // records of recently written keys; guarded by turn
+	backoff time.Duration      // delay before the next attempt to reopen; guarded by turn
+	unseen  int                // bytes written since spend checked free space; guarded by turn
 }
 
 var errClosed = errors.New("the store is closed")
 
-// Open opens the store in cfg.Dir, or makes it. It fails if another process has it open, or if
-// another version of gopush wrote it in a format that this one does not know.
+// Open opens or creates the store in cfg.Dir. It fails if another process has the store open, or if
+// another version of gopush wrote it in an unknown format.
 func Open(cfg Config) (*Store, error) {
 	cfg.setDefaults()
 	if err := makeDir(cfg.FS, cfg.Dir); err != nil {
@@ -128,18 +138,19 @@ func Open(cfg Config) (*Store, error) {
 	return s, nil
 }
 
-// SetMaxStoredPerKey changes Config.MaxStoredPerKey. A key that has more than n loses them when
-// it is next appended to, and soon if there is too little free space to append anything.
+// SetMaxStoredPerKey changes Config.MaxStoredPerKey. A key with more than n messages is trimmed at
+// its next append. If disk space is too low for appends, the sweeper trims it soon.
 func (s *Store) SetMaxStoredPerKey(n int) {
 	s.maxStored.Store(int64(n))
 	s.exceeds.Store(true)
 }
 
-// SetMaxDevicesPerKey changes Config.MaxDevicesPerKey. What there is beyond n stays.
+// SetMaxDevicesPerKey changes Config.MaxDevicesPerKey. Existing groups and consumers are kept even
+// if they exceed n.
 func (s *Store) SetMaxDevicesPerKey(n int) { s.maxDevices.Store(int64(n)) }
 
-// Close refuses what comes, ends the commit under way, and returns when all that Open started
-// has ended.
+// Close rejects new operations, finishes the commit in progress, and waits for the store's
+// goroutines to exit.
 func (s *Store) Close() error {
 	s.end.Do(func() { close(s.stop) })
 	s.done.Wait()
@@ -157,7 +168,7 @@ func (s *Store) Healthy() error {
 	return nil
 }
 
-// trouble returns why nothing can be written, nil if something can.
+// trouble returns an error if the store has failed or is closed.
 func (s *Store) trouble() error {
 	in := s.db.Load()
 	if in == nil {
@@ -166,7 +177,7 @@ func (s *Store) trouble() error {
 	return in.cause()
 }
 
-// reader begins reading; the caller ends it with in.using.RUnlock.
+// reader returns the current instance, locked for reading. The caller must call in.using.RUnlock.
 func (s *Store) reader(ctx context.Context) (*instance, error) {
 	if err := ctx.Err(); err != nil {
 		return nil, unavailable(err)
@@ -181,17 +192,17 @@ func (s *Store) reader(ctx context.Context) (*instance, error) {
 	return nil, unavailable(errors.New("the store is being opened again"))
 }
 
-// since is what Info.Since is for a key without a record.
+// since returns the value of Info.Since for a key without a record.
 func (in *instance) since(now time.Time) int64 {
 	return max(in.created, message.MidAt(now.Add(-remember)))
 }
 
-// unavailable says that nothing was stored or read, because of err.
+// unavailable wraps err in channel.ErrUnavailable, which means that nothing was stored or read.
 func unavailable(err error) error {
 	return fmt.Errorf("%w: %w", channel.ErrUnavailable, err)
 }
 
-// makeDir makes dir and all above it, so that they survive a loss of power.
+// makeDir creates dir and its parents, and syncs them so that they survive a power failure.
 func makeDir(disk vfs.FS, dir string) error {
 	if info, err := disk.Stat(dir); err == nil {
 		if !info.IsDir() {
@@ -211,7 +222,7 @@ func makeDir(disk vfs.FS, dir string) error {
 	return syncDir(disk, above)
 }
 
-// syncDir makes durable which files dir has.
+// syncDir makes the directory entries of dir durable.
 func syncDir(disk vfs.FS, dir string) error {
 	d, err := disk.OpenDir(dir)
 	if err != nil {

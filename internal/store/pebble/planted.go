@@ -8,11 +8,12 @@ import (
 	"path/filepath"
 )
 
-// checkLinks returns an error if a file of the store in dir is a symbolic link. Nothing here makes one. To write through one that another user
-// planted, such as LOCK, would empty a file elsewhere. dir itself may be a link.
+// checkLinks returns an error if dir contains a symbolic link. The store never creates one. If
+// another user had planted a link, for example as LOCK, writing through it would truncate a file
+// elsewhere. The directory itself may be a link.
 func checkLinks(dir string) error {
 	entries, err := os.ReadDir(dir)
-	if errors.Is(err, fs.ErrNotExist) { // not on the disk of this machine
+	if errors.Is(err, fs.ErrNotExist) { // the store uses another vfs.FS than the local disk
 		return nil
 	}
 	for _, e := range entries {

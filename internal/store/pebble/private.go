@@ -10,8 +10,8 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 )
 
-// private is the disk of this machine. Only the user that runs gopush can read the files that are made on it, since they contain messages; pebble alone
-// would let all users read them.
+// private wraps the local file system so that only the user that runs gopush can read new files,
+// since they contain messages. By default, pebble makes its files readable by all users.
 type private struct{ vfs.FS }
 
 const (
@@ -37,8 +37,9 @@ func (p private) Lock(name string) (io.Closer, error) {
 	return lock, err
 }
 
-// hide takes the rights of other users from a file, if it was opened. A failure is ignored: the folder is restricted, too, and some file systems know no
-// rights.
+// hide removes the permissions of other users from a file, unless opening it failed with err.
+// Errors are ignored, because the directory is restricted too, and some file systems have no
+// permissions.
 func hide(name string, err error) {
 	if err == nil {
 		_ = os.Chmod(name, privateFile)
@@ -48,7 +49,8 @@ func hide(name string, err error) {
 // Unwrap implements vfs.FS.
 func (p private) Unwrap() vfs.FS { return p.FS }
 
-// restrict takes the rights of other users from dir and its files, which an earlier version of gopush may have made.
+// restrict removes the permissions of other users from dir and its files, which an earlier version
+// of gopush may have created.
 func (private) restrict(dir string) error {
 	err := restrictTo(privateDir, dir)
 	entries, readErr := os.ReadDir(dir)

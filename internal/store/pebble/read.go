@@ -26,7 +26,8 @@ func (s *Store) Range(ctx context.Context, key string, from, to int64, reverse b
 	if err := in.backlog.drain(ctx); err != nil {
 		return nil, unavailable(err)
 	}
-	iter, err := messages(in.db, key, max(from, r.first), to) // what was removed below first is slow to skip
+	// start at r.first, because skipping deleted messages is slow
+	iter, err := messages(in.db, key, max(from, r.first), to)
 	if err != nil {
 		return nil, unavailable(err)
 	}
@@ -41,8 +42,9 @@ func (s *Store) Range(ctx context.Context, key string, from, to int64, reverse b
 	return got, nil
 }
 
-// RangeFirm implements channel.Firm. A store that has failed can be read, but does not know what it is about to have: when it is opened
-// again the journal may hold what nobody was told of. (A failed write comes before the answer to its Append, and so before the question.)
+// RangeFirm implements channel.Firm. It refuses to read from a failed instance, because the journal
+// may hold unacknowledged messages that appear when the store is reopened. A write fails before its
+// Append returns, so a call made after that Append sees the failure.
 func (s *Store) RangeFirm(ctx context.Context, key string, from int64, maxBytes int) ([]message.Message, error) {
 	if in := s.db.Load(); in != nil && in.cause() != nil {
 		return nil, unavailable(in.cause())
@@ -50,7 +52,7 @@ func (s *Store) RangeFirm(ctx context.Context, key string, from int64, maxBytes 
 	return s.Range(ctx, key, from, math.MaxInt64, false, 0, maxBytes)
 }
 
-// firstRoom is for how many messages a Range has room before it grows.
+// firstRoom is the initial capacity of the result of Range.
 const firstRoom = 16
 
 // collect reads at most limit messages that are not expired.
@@ -88,14 +90,14 @@ func (s *Store) collect(ctx context.Context, iter *pebbledb.Iterator, key string
 	return found, iter.Error()
 }
 
-// arena has copies of payloads in few pieces, each twice as large as the one before.
+// arena copies payloads into a few shared buffers, each twice as large as the previous one.
 type arena []byte
 
-// maxPiece is how large a piece is at most, but for a larger payload: a message that is kept
-// keeps its piece.
+// maxPiece is the maximum size of an arena buffer, except for a single larger payload. It is small
+// because a retained message keeps its whole buffer alive.
 const maxPiece = 8 << 10
 
-// clone returns a copy of b, nil for nothing.
+// clone returns a copy of b, or nil if b is empty.
 func (a *arena) clone(b []byte) []byte {
 	if len(b) == 0 {
 		return nil
@@ -108,7 +110,8 @@ func (a *arena) clone(b []byte) []byte {
 	return (*a)[begin:len(*a):len(*a)]
 }
 
-// iterMessage returns the message under iter, if it is not expired at now. Its payload is iter's.
+// iterMessage returns the message at iter and reports whether it is unexpired at now. The payload
+// is valid only until iter moves.
 func iterMessage(iter *pebbledb.Iterator, now int64) (m message.Message, living bool, err error) {
 	value, err := iter.ValueAndErr()
 	if err != nil {
@@ -121,7 +124,7 @@ func iterMessage(iter *pebbledb.Iterator, now int64) (m message.Message, living 
 	return m, true, err
 }
 
-// message returns the living message mid of key, nil if there is none.
+// message returns the message mid of key, or nil if it does not exist or has expired.
 func (in *instance) message(ctx context.Context, key string, mid, now int64) (*message.Message, error) {
 	if err := in.backlog.drain(ctx); err != nil {
 		return nil, err
@@ -138,7 +141,8 @@ func (in *instance) message(ctx context.Context, key string, mid, now int64) (*m
 	return &m, err
 }
 
-// warm has what is under name, if anything is, where the committer finds it without waiting for the disk.
+// warm reads the entry name into the block cache, so that the committer finds it without waiting
+// for the disk.
 func (in *instance) warm(name []byte) error {
 	_, closer, err := in.db.Get(name)
 	if errors.Is(err, pebbledb.ErrNotFound) {
@@ -186,10 +190,12 @@ func (in *instance) record(key string) (r record, found bool, err error) {
 	return r, true, nil
 }
 
-// keysSeen is how many records one call of Keys looks at beyond its limit: those of deleted keys remain for 30 days.
+// keysSeen is how many records one call of Keys examines in addition to its limit. The bound is
+// needed because records of deleted keys remain for 30 days.
 const keysSeen = 1000
 
-// Keys implements channel.Store. The order is that of the bytes of the keys. Where many keys were deleted, a page may be short, or empty.
+// Keys implements channel.Store. Keys are sorted bytewise. A page may be short or empty if many
+// keys were deleted.
 func (s *Store) Keys(ctx context.Context, prefix, cursor string, limit int) (keys []string, next string, err error) {
 	in, err := s.reader(ctx)
 	if err != nil {
@@ -218,7 +224,8 @@ func (s *Store) Keys(ctx context.Context, prefix, cursor string, limit int) (key
 	return keys, "", nil
 }
 
-// before returns a text between all keys that come before those with prefix, and these. It is no key, since it is not UTF-8.
+// before returns a cursor that sorts just before the keys that start with prefix, and after all
+// smaller keys. It cannot be a key itself, because it is not valid UTF-8.
 func before(prefix string) string {
 	last := len(prefix) - 1
 	if last < 0 || prefix[last] == 0 {
@@ -227,8 +234,8 @@ func before(prefix string) string {
 	return prefix[:last] + string([]byte{prefix[last] - 1, 0xff})
 }
 
-// after returns an iterator over all with prefix that is about keys after cursor, which is empty
-// for all of them.
+// after returns an iterator over the entries of the kind prefix that belong to keys after cursor.
+// An empty cursor selects all keys.
 func (in *instance) after(prefix byte, cursor string) (*pebbledb.Iterator, error) {
 	lower := []byte{prefix}
 	if cursor != "" {
@@ -237,7 +244,7 @@ func (in *instance) after(prefix byte, cursor string) (*pebbledb.Iterator, error
 	return in.db.NewIter(&pebbledb.IterOptions{LowerBound: lower, UpperBound: after([]byte{prefix})})
 }
 
-// all returns an iterator over all that begins with prefix.
+// all returns an iterator over all entries whose names start with prefix.
 func all(r pebbledb.Reader, prefix []byte) (*pebbledb.Iterator, error) {
 	return r.NewIter(&pebbledb.IterOptions{LowerBound: prefix, UpperBound: after(prefix)})
 }

@@ -7,19 +7,19 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 )
 
-// How long the store waits between attempts to open again after a failure: none before the
-// first, then twice as long each time until a commit succeeds.
+// The backoff between attempts to reopen the store after a failure. The first attempt is immediate.
+// The delay then doubles each time, until a durable commit succeeds.
 const (
 	minBackoff = 10 * time.Millisecond
 	maxBackoff = 5 * time.Second
 )
 
-// probeBytes is how much must fit on the disk before a failed instance is given up for a new
-// one: opening writes about as much as a memtable holds.
+// probeBytes is how much must fit on the disk before a failed instance is replaced. Opening an
+// instance writes about as much as a memtable holds.
 const probeBytes = 1 << 20
 
-// recover replaces in, which failed, and returns false if the store was closed meanwhile. in is
-// read from until a probe says that a new instance has a chance.
+// recover replaces the failed instance in. It returns false if the store was closed meanwhile. The
+// failed instance keeps serving reads until a test write to the disk succeeds.
 func (s *Store) recover(in *instance) bool {
 	s.cfg.Log.Error("store failed", "dir", s.cfg.Dir, "error", in.cause())
 	for {
@@ -42,7 +42,8 @@ func (s *Store) recover(in *instance) bool {
 	}
 }
 
-// wait waits before the next attempt, refusing what comes; false: the store was closed.
+// wait sleeps for the current backoff and rejects the ops that arrive meanwhile. It returns false
+// if the store was closed.
 func (s *Store) wait() bool {
 	timer := time.NewTimer(s.backoff)
 	defer timer.Stop()
@@ -67,7 +68,7 @@ func (s *Store) reopen() error {
 			s.cfg.Log.Debug("failed store closed", "error", err)
 		}
 	}
-	clear(s.cache) // it may know what was written lazily, and is lost
+	clear(s.cache) // the cache may contain lazy writes that were lost
 	in, err := openInstance(&s.cfg, s.lock)
 	if err != nil {
 		s.why.Store(&err)
@@ -77,13 +78,13 @@ func (s *Store) reopen() error {
 	return nil
 }
 
-// retire takes the instance away from readers and writers, because of why.
+// retire hides the instance from readers and writers, which get the error why from now on.
 func (s *Store) retire(why error) {
 	s.why.Store(&why)
 	s.db.Store(nil)
 }
 
-// close closes the store for good.
+// close closes the instance and unlocks the directory.
 func (s *Store) close() {
 	in := s.db.Load()
 	s.retire(errClosed)
@@ -96,7 +97,7 @@ func (s *Store) close() {
 	s.err = errors.Join(s.err, s.lock.Close())
 }
 
-// probe tells whether the disk takes a little.
+// probe tests whether probeBytes can be written to the disk.
 func (s *Store) probe() error {
 	name := s.cfg.FS.PathJoin(s.cfg.Dir, "probe")
 	f, err := s.cfg.FS.Create(name, vfs.WriteCategoryUnspecified)

@@ -39,11 +39,12 @@ func (s *Store) Delete(ctx context.Context, key string, mids ...int64) (int, err
 	return n, nil
 }
 
-// DeleteKeys deletes each of keys whole, as Delete does, many in one commit, and returns how many existed.
+// DeleteKeys deletes the keys completely, like Delete without IDs, but many per commit. It returns
+// how many of them existed.
 func (s *Store) DeleteKeys(ctx context.Context, keys []string) (int, error) {
 	total := 0
 	for len(keys) > 0 {
-		done, existed := 0, 0 // read only without an error, as in fromGroup
+		done, existed := 0, 0 // the committer may still write these after an error; see fromGroup
 		err := s.do(ctx, &op{entries: maxRemoved, apply: func(c *commit) (err error) {
 			done, existed, err = c.deleteKeys(keys)
 			return err
@@ -57,7 +58,8 @@ func (s *Store) DeleteKeys(ctx context.Context, keys []string) (int, error) {
 	return total, nil
 }
 
-// deleteKeys deletes the first of keys, as many as one op may, and returns how many it has done, and how many of them existed.
+// deleteKeys deletes as many leading keys as one op may. It returns how many keys it has finished,
+// and how many of those existed.
 func (c *commit) deleteKeys(keys []string) (done, existed int, err error) {
 	for removed := int64(0); done < min(len(keys), maxDeleted) && removed < maxRemoved; done++ {
 		r, err := c.record(keys[done])
@@ -79,13 +81,14 @@ func (c *commit) deleteKeys(keys []string) (done, existed int, err error) {
 	return done, existed, nil
 }
 
-// Trim implements channel.Store. It takes several commits where much is to be removed; appends
-// may come between them.
+// Trim implements channel.Store. Removing many messages takes several commits, and appends may
+// happen between them.
 func (s *Store) Trim(ctx context.Context, key string, keep int, minMid int64) (int, error) {
 	return s.removeSome(ctx, func(c *commit) (int, bool, error) { return c.trim(key, keep, minMid) })
 }
 
-// removeSome has the committer call remove until it says that there is no more, and returns how many it removed.
+// removeSome calls remove in successive commits until it returns more == false. It returns the
+// total number of removed messages.
 func (s *Store) removeSome(ctx context.Context, remove func(*commit) (n int, more bool, err error)) (int, error) {
 	for total := 0; ; {
 		n, more := 0, false
@@ -102,7 +105,7 @@ func (s *Store) removeSome(ctx context.Context, remove func(*commit) (n int, mor
 	}
 }
 
-// endKey makes key one that does not exist, and has no groups.
+// endKey marks key as nonexistent and removes its groups.
 func (c *commit) endKey(key string) error {
 	r, err := c.record(key)
 	if err != nil || r.exists == 0 {
@@ -113,8 +116,9 @@ func (c *commit) endKey(key string) error {
 	return c.destroyGroups(r)
 }
 
-// trim removes the oldest messages of key while there are more than keep or they are below
-// minMid, and tells how many it removed that were not expired, and whether there may be more.
+// trim removes the oldest messages of key while there are more than keep or their IDs are below
+// minMid. It returns the number of unexpired messages that it removed, and whether it must be
+// called again.
 func (c *commit) trim(key string, keep int, minMid int64) (living int, more bool, err error) {
 	r, err := c.record(key)
 	if err != nil {
@@ -126,7 +130,7 @@ func (c *commit) trim(key string, keep int, minMid int64) (living int, more bool
 			return 0, false, err
 		}
 		if r.earliest <= now {
-			return 0, true, nil // more are expired than go into one op
+			return 0, true, nil // more messages have expired than one op may remove
 		}
 	}
 	for range maxRemoved {
@@ -144,7 +148,7 @@ func (c *commit) trim(key string, keep int, minMid int64) (living int, more bool
 	return living, true, nil
 }
 
-// oldest returns the oldest message of r's key. There is one.
+// oldest returns the oldest message of r's key, which must have a message.
 func (c *commit) oldest(r *record) (slot, error) {
 	if len(r.oldest) == 0 {
 		if err := c.look(r); err != nil {
@@ -154,7 +158,7 @@ func (c *commit) oldest(r *record) (slot, error) {
 	return r.oldest[0], nil
 }
 
-// drop removes the oldest message of r's key. There is one.
+// drop removes the oldest message of r's key, which must have a message.
 func (c *commit) drop(r *record) (slot, error) {
 	s, err := c.oldest(r)
 	if err != nil {
@@ -171,7 +175,7 @@ func (c *commit) drop(r *record) (slot, error) {
 	return s, c.settle(r)
 }
 
-// deleteMessage deletes a message that is there, and leaves the record to the caller.
+// deleteMessage deletes an existing message. The caller must update the record.
 func (c *commit) deleteMessage(key string, mid int64) error {
 	o := c.batch.DeleteDeferred(keyedLen(key) + midLen)
 	appendMessageKey(o.Key[:0], key, mid)
@@ -239,13 +243,14 @@ func (c *commit) settle(r *record) error {
 	return nil
 }
 
-// look reads the oldest messages of r's key, from r.first on. There is one.
+// look loads the oldest messages of r's key into r.oldest, starting at r.first. The key must have a
+// message.
 func (c *commit) look(r *record) error {
 	if err := c.in.backlog.drain(context.Background()); err != nil {
 		return err
 	}
 	from := pebbledb.Reader(c.in.db)
-	if r.changed { // else c has nothing of its messages, and needs no index for them
+	if r.changed { // otherwise the batch has no writes to this key and need not be indexed
 		var err error
 		if from, err = c.read(); err != nil {
 			return err
@@ -274,16 +279,17 @@ func (c *commit) look(r *record) error {
 	return nil
 }
 
-// expired is what findExpired found.
+// expired is the result of findExpired.
 type expired struct {
 	mids     []int64
-	bytes    int64 // that they have
-	next     int64 // the oldest message that is not in mids; 0: there was none
-	all      bool  // there are no more
-	earliest int64 // when the first of the others expires; never if there are no others
+	bytes    int64 // total size of the messages in mids
+	next     int64 // ID of the oldest message not in mids; 0 if there is none
+	all      bool  // mids contains all expired messages
+	earliest int64 // earliest expiry of the other messages; never if there are none
 }
 
-// findExpired looks for expired messages, for most of them, while iter is at one and its name begins with prefix. ok: it is at one now.
+// findExpired collects up to most expired messages. It advances iter from its current position
+// while the names start with prefix. The argument ok says whether iter is at a valid position.
 func findExpired(iter *pebbledb.Iterator, ok bool, prefix []byte, now int64, most int) (expired, error) {
 	found := expired{earliest: never}
 	for ; ok && bytes.HasPrefix(iter.Key(), prefix); ok = iter.Next() {
@@ -317,7 +323,8 @@ func messages(r pebbledb.Reader, key string, from, to int64) (*pebbledb.Iterator
 	return r.NewIter(&pebbledb.IterOptions{LowerBound: messageKey(key, from), UpperBound: upper})
 }
 
-// expiry returns when the message or token under name expires, in ms, how many bytes it has, and whether there is one.
+// expiry returns the expiry time in Unix ms and the size of the message or token stored under name,
+// and whether it exists.
 func (c *commit) expiry(name []byte) (expires, size int64, found bool, err error) {
 	from, err := c.read()
 	if err != nil {
@@ -335,7 +342,7 @@ func (c *commit) expiry(name []byte) (expires, size int64, found bool, err error
 	return expires, int64(len(value)), true, err
 }
 
-// iterSlot returns the message under iter without its contents.
+// iterSlot returns the slot of the message at iter.
 func iterSlot(iter *pebbledb.Iterator) (slot, error) {
 	value, err := iter.ValueAndErr()
 	if err != nil {

@@ -16,23 +16,28 @@ import (
 	"gopush/internal/message"
 )
 
-// restoring is a file in a folder whose restore has not ended: no node opens it.
+// restoring is the name of a file that marks an unfinished restore. Open refuses a directory that
+// contains it.
 const restoring = "RESTORING"
 
-// restoreMargin is how far the mids of the lost node may have been ahead of the clock here.
+// restoreMargin is how far the message IDs of the original node may have been ahead of this
+// machine's clock.
 const restoreMargin = 10 * time.Second
 
-// Restored is what a restored store has.
+// Restored describes a completed restore.
 type Restored struct {
-	Taken   time.Time // when the backup was
-	Entries int64     // messages, and what is known of keys
+	Taken   time.Time // when the backup was made
+	Entries int64     // number of restored entries: messages and metadata
 }
 
-// Restore makes a store of what Backup wrote, in cfg.Dir, which must be empty or missing, and is so again after an error. progress is called now and then with the
-// percentage that is done.
+// Restore creates a store in cfg.Dir from the output of Backup. The directory must be empty or
+// missing, and is left in that state after an error. Restore calls progress periodically with the
+// percentage done.
 //
-// What was stored after the backup is lost, and clients may have some of it. So each key seems to have had one more message at the moment of the
-// restore, which is gone: a client that resumes after an older ID gets a gap notice, once, and new messages have higher IDs than all that clients have.
+// Messages stored after the backup are lost, but clients may have received some of them. Restore
+// therefore makes each key look as if it had one more message, stored at the time of the restore
+// and since deleted. A client that resumes from an older ID gets one gap notice, and new messages
+// get higher IDs than any that clients hold.
 func Restore(cfg Config, from io.Reader, progress func(percent int)) (done Restored, err error) {
 	cfg.setDefaults()
 	blocks := &blockReader{in: from}
@@ -57,7 +62,8 @@ func Restore(cfg Config, from io.Reader, progress func(percent int)) (done Resto
 	return Restored{message.MidTime(head.taken), r.entries}, err
 }
 
-// horizon returns a mid above all that clients may hold when the backup is restored at now. Since the backup, the limit of mids moved with the clock.
+// horizon returns a message ID above all IDs that clients may hold if the backup is restored at
+// now. It assumes that the limit for IDs has advanced with the clock since the backup.
 func (h *backupHead) horizon(now time.Time) (int64, error) {
 	margin := int64(restoreMargin / message.MidTick)
 	at := message.MidAt(now)
@@ -65,12 +71,12 @@ func (h *backupHead) horizon(now time.Time) (int64, error) {
 		return 0, fmt.Errorf("the clock of this machine says %s, and the backup was made at %s: set the clock, or clients miss messages",
 			now.UTC().Format(time.DateTime), message.MidTime(h.taken).UTC().Format(time.DateTime))
 	}
-	at = max(at, h.taken) // clocks of machines differ a little
+	at = max(at, h.taken) // tolerate a small clock difference between machines
 	highest := max(at+margin, h.limit+at-h.taken)
 	return (highest + message.MidStep - 1) &^ (message.MidStep - 1), nil
 }
 
-// restore fills a store.
+// restore is the state of a restore in progress.
 type restore struct {
 	horizon  int64
 	blocks   *blockReader
@@ -78,12 +84,14 @@ type restore struct {
 	entries  int64
 }
 
-// fill makes the store. It has its format when all the rest is on the disk.
+// fill creates the database and copies the backup into it. It writes the format entry last, after
+// all other entries are on disk.
 func (r *restore) fill(cfg *Config, format int64, lock *pebbledb.Lock) error {
 	in := &instance{fence: newFence(cfg.FS, 0)}
 	opts := in.options(cfg)
 	opts.Lock = lock
-	opts.Cache = pebbledb.NewCache(cfg.CacheBytes + 2*int64(cfg.MemTableBytes)) // as openInstance has it
+	// as in openInstance
+	opts.Cache = pebbledb.NewCache(cfg.CacheBytes + 2*int64(cfg.MemTableBytes))
 	defer opts.Cache.Unref()
 	db, err := pebbledb.Open(cfg.Dir, opts)
 	if err == nil {
@@ -102,7 +110,7 @@ func (r *restore) fill(cfg *Config, format int64, lock *pebbledb.Lock) error {
 	}
 	err = errors.Join(err, in.shut())
 	if cause := in.cause(); cause != nil {
-		err = cause // what went wrong first
+		err = cause // report the root cause
 	}
 	return err
 }
@@ -166,7 +174,8 @@ func (r *restore) adapt(name, value []byte) ([]byte, error) {
 	return of.encode(value[:0]), nil
 }
 
-// isEntry reports whether name can be one of the store. Readers rely on its length.
+// isEntry reports whether name is a valid name for a restored entry. Readers rely on the lengths
+// that it checks.
 func isEntry(name []byte) bool {
 	if len(name) == 0 {
 		return false
@@ -185,23 +194,25 @@ func isEntry(name []byte) bool {
 	return false
 }
 
-// lose has r say that messages up to mid were stored, and are gone.
+// lose changes r to show that messages up to mid were stored and no longer exist.
 func (r *record) lose(mid int64) {
-	if 0 < r.last && r.last < r.since { // callers choose the IDs, and may go on with low ones
+	// callers choose the IDs of this key, and may continue with low ones
+	if 0 < r.last && r.last < r.since {
 		r.since = mid
 		return
 	}
 	r.last = max(r.last, mid)
 }
 
-// claimedDir is a folder for a new store.
+// claimedDir is a locked directory that is being restored into.
 type claimedDir struct {
 	cfg  *Config
 	lock *pebbledb.Lock
-	made bool // it was missing
+	made bool // claimDir created the directory
 }
 
-// ignored are names in a folder that is empty: of pebble's lock, and of what a new file system has.
+// ignored lists the names that may exist in a directory that counts as empty: pebble's lock file,
+// and the directory that a new file system has.
 var ignored = []string{"LOCK", "lost+found"}
 
 // claimDir locks cfg.Dir, which must be empty.
@@ -245,7 +256,8 @@ func errNotEmpty(dir string) error {
 	return fmt.Errorf("%s is not empty: name a new folder, or move the old data away", dir)
 }
 
-// leave unlocks the folder, and lets nodes open it. After an error, it removes what the restore has made.
+// leave ends the restore and unlocks the directory. If err is nil, it removes the restoring marker
+// so that nodes can open the store. Otherwise it removes everything that the restore created.
 func (d *claimedDir) leave(err error) error {
 	if err == nil {
 		err = errors.Join(d.cfg.FS.Remove(d.cfg.FS.PathJoin(d.cfg.Dir, restoring)), syncDir(d.cfg.FS, d.cfg.Dir))
@@ -257,7 +269,8 @@ func (d *claimedDir) leave(err error) error {
 	names, _ := d.cfg.FS.List(d.cfg.Dir)
 	for _, name := range names {
 		if name != "lost+found" {
-			_ = d.cfg.FS.RemoveAll(d.cfg.FS.PathJoin(d.cfg.Dir, name)) // what stays is refused, and says why
+			// if files remain, the next use fails with an explanation
+			_ = d.cfg.FS.RemoveAll(d.cfg.FS.PathJoin(d.cfg.Dir, name))
 		}
 	}
 	if d.made {

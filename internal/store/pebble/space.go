@@ -10,7 +10,7 @@ import (
 	pebbledb "github.com/cockroachdb/pebble/v2"
 )
 
-// checkSpace finds out whether there is room to store more.
+// checkSpace compares the free disk space with MinFreeBytes and updates s.low.
 func (s *Store) checkSpace() {
 	if s.cfg.MinFreeBytes == 0 {
 		return
@@ -35,11 +35,12 @@ func (s *Store) checkSpace() {
 	}
 }
 
-// looksPerReserve is how often free space is looked at while as much is written as is to stay free. Merges need what stays: a disk that is full to the last
-// byte would stay so.
+// looksPerReserve is how many times free space is checked while MinFreeBytes bytes are written.
+// Compactions need that reserve, so a completely full disk would stay full.
 const looksPerReserve = 32
 
-// spend counts bytes that were written, and looks at free space when they are many: within a tick, a backend can write more than is to stay free.
+// spend counts written bytes and checks the free space after enough of them. The periodic check
+// alone is not sufficient, because a backend can write more than MinFreeBytes within one tick.
 func (s *Store) spend(bytes int) {
 	if s.unseen += bytes; int64(s.unseen) >= s.cfg.MinFreeBytes/looksPerReserve {
 		s.unseen = 0
@@ -47,24 +48,28 @@ func (s *Store) spend(bytes int) {
 	}
 }
 
-// What was removed takes space until pebble merges the tables that have it with those that have its removal. Pebble does so when more is written. If nothing
-// is, because the disk is full or nobody pushes, the reclaimer does it:
+// Removed data occupies disk space until pebble compacts its tables with those that hold the
+// tombstones. Pebble does that only as new data is written. If writes stop, because the disk is
+// full or there are no pushes, the reclaimer does it:
 //
-//	enough was removed ─> memtables become tables, journals end ─> much is garbage? ─> merge the tables, some at a time
+//	enough was removed ─> flush memtables, end journals ─> much garbage? ─> compact range by range
 const (
-	// reclaimLeast is how many bytes must have been removed, unless there is too little free space.
+	// reclaimLeast is how many bytes must have been removed before the reclaimer acts, unless disk
+	// space is low.
 	reclaimLeast = 32 << 20
 
-	// garbageShare is how much of all tables must be garbage, one part in so many. To remove it, all others are written again. Pebble estimates how much
-	// there is, sometimes half of it.
+	// The reclaimer compacts if at least 1/garbageShare of the table data is garbage, since it has
+	// to rewrite all remaining data. It relies on pebble's estimate, which is sometimes only half
+	// of the true amount.
 	garbageShare    = 6
-	garbageShareLow = 32 // while there is too little free space
+	garbageShareLow = 32 // replaces garbageShare while disk space is low
 
-	// reclaimPiece is how much is merged at a time, about. The merged tables take space before the old ones go.
+	// reclaimPiece is the approximate number of bytes compacted at a time. The new tables need
+	// space before the old ones are deleted.
 	reclaimPiece = 32 << 20
 )
 
-// runReclaimer gives back the space of what was removed, until the store is closed.
+// runReclaimer frees the disk space of removed data, until the store is closed.
 func (s *Store) runReclaimer() {
 	ctx, cancel := context.WithCancel(context.Background())
 	defer cancel()
@@ -86,7 +91,8 @@ func (s *Store) runReclaimer() {
 	}
 }
 
-// reclaim gives back the space of what was removed since it did so last, if that is worth it. It waits for tick while pebble finds out how much that is.
+// reclaim frees the space of the data removed since its last run, if that is worthwhile. It polls
+// on tick until pebble has estimated the amount of garbage.
 func (s *Store) reclaim(ctx context.Context, tick <-chan time.Time) error {
 	removed, err := s.enoughRemoved(ctx)
 	if err != nil || removed == 0 {
@@ -119,7 +125,8 @@ func (s *Store) reclaim(ctx context.Context, tick <-chan time.Time) error {
 	})
 }
 
-// enoughRemoved returns how many bytes were removed; 0: too few to look further.
+// enoughRemoved returns the number of removed bytes, or 0 if they are too few to consider a
+// compaction.
 func (s *Store) enoughRemoved(ctx context.Context) (removed int64, err error) {
 	err = s.with(ctx, func(in *instance) error {
 		removed = in.removed.Load()
@@ -131,7 +138,8 @@ func (s *Store) enoughRemoved(ctx context.Context) (removed int64, err error) {
 	return removed, err
 }
 
-// with calls f with the instance. f must not wait for a commit, which may wait for f if the disk fails.
+// with calls f with the instance locked for reading. f must not wait for a commit, because after a
+// disk failure the committer waits for all readers.
 func (s *Store) with(ctx context.Context, f func(*instance) error) error {
 	in, err := s.reader(ctx)
 	if err != nil {
@@ -141,7 +149,8 @@ func (s *Store) with(ctx context.Context, f func(*instance) error) error {
 	return f(in)
 }
 
-// endJournals has all that was written become tables, and removes the files of journals but for a small one.
+// endJournals flushes all writes to tables and removes the journal files, except for a new, small
+// one.
 func (s *Store) endJournals(ctx context.Context) error {
 	do := func(apply func(*commit) error) error { return s.do(ctx, &op{entries: 1, apply: apply}) }
 	err := do(func(c *commit) error {
@@ -157,7 +166,9 @@ func (s *Store) endJournals(ctx context.Context) error {
 	return err
 }
 
-// compactIfWorthwhile merges all tables if enough of them is garbage. removed is how many bytes were removed since it did. known: pebble knows how much is garbage.
+// compactIfWorthwhile compacts all tables if they contain enough garbage. The argument removed is
+// the number of bytes removed since the last such compaction. The result known is false if pebble
+// has not finished estimating the garbage.
 func (s *Store) compactIfWorthwhile(ctx context.Context, in *instance, removed int64) (known, merged bool, err error) {
 	m := in.db.Metrics()
 	if !m.Table.InitialStatsCollectionComplete || m.Table.PendingStatsCollectionCount > 0 {
@@ -170,7 +181,7 @@ func (s *Store) compactIfWorthwhile(ctx context.Context, in *instance, removed i
 	}
 	newest := uint64(m.Levels[0].TablesSize)
 	if 2*newest > uint64(all) {
-		garbage += min(uint64(removed), newest) // pebble does not see what the newest tables have removed of each other
+		garbage += min(uint64(removed), newest) // pebble's estimate omits deletions within level 0
 	}
 	s.cfg.Log.Debug("store looked for removed messages", "removed", garbage, "of", all)
 	if garbage == 0 || garbage*share < uint64(all) || uint64(all) < least {
@@ -180,7 +191,7 @@ func (s *Store) compactIfWorthwhile(ctx context.Context, in *instance, removed i
 	return true, true, in.compact(ctx)
 }
 
-// compact merges all tables, a piece after the other.
+// compact compacts all tables, one range at a time.
 func (in *instance) compact(ctx context.Context) error {
 	ends, err := in.pieces()
 	if err != nil {
@@ -191,12 +202,13 @@ func (in *instance) compact(ctx context.Context) error {
 		if err := in.db.Compact(ctx, start, end, false); err != nil {
 			return err
 		}
-		start = append(end, 0) // the next name that there may be
+		start = append(end, 0) // the smallest name after end
 	}
 	return in.cause()
 }
 
-// pieces returns the last names of pieces that all tables are divided into.
+// pieces divides the tables into ranges of about reclaimPiece bytes, and returns the last name of
+// each range.
 func (in *instance) pieces() (ends [][]byte, err error) {
 	levels, err := in.db.SSTables()
 	if err != nil {

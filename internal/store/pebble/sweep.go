@@ -9,14 +9,15 @@ import (
 	"gopush/internal/message"
 )
 
-// How many records or tokens are looked at for one op, and how many messages it removes, about: enough that the sweeper keeps up though its op waits for those
-// that append, and so few that they wait for some milliseconds at most.
+// sweepPage is the number of records or tokens examined for one op, and sweepRemoved is roughly the
+// most messages that the op removes. The values are high enough for the sweeper to keep up although
+// its ops queue behind appends, and low enough to delay appends by a few milliseconds at most.
 const (
 	sweepPage    = 4000
 	sweepRemoved = 4096
 )
 
-// Sweep removes now all that the sweeper would remove in time.
+// Sweep removes all expired data immediately, without waiting for the background sweeper.
 func (s *Store) Sweep(ctx context.Context) error {
 	if err := s.sweepKnown(ctx); err != nil {
 		return err
@@ -29,33 +30,35 @@ func (s *Store) Sweep(ctx context.Context) error {
 	}
 }
 
-// sweep is how far a walk along the store has come.
+// sweep is the progress of one scan of the store. A scan covers the records first, and then the
+// tokens.
 type sweep struct {
-	tokens bool   // past the records
-	cursor string // the last key that was looked at; empty: none was
-	next   int64  // in ms: of the messages that it left, none expires before
-	most   int64  // messages that it leaves of each key; 0: all
+	tokens bool   // the records are done
+	cursor string // last key examined; empty at the start
+	next   int64  // Unix ms before which none of the remaining messages expires
+	most   int64  // messages to keep per key; 0: no limit
 	looked
 }
 
-// looked counts what a sweep has done: the records and tokens that it looked at, and what it removed.
+// looked counts the records and tokens that a scan has examined, and the items that it has removed.
 type looked struct{ seen, found int }
 
-// pays reports whether the sweep found so much that it should go on without a rest.
+// pays reports whether the scan has removed enough to be worth continuing without a pause.
 func (l looked) pays() bool { return worthwhile*l.found >= l.seen && l.found > 0 }
 
-// page is what was found of a sweep.
+// page is the result of one step of a scan. Its op removes the data that the step found.
 type page struct {
-	cursor string // the last key that was done
-	end    bool   // it was the last page
+	cursor string // last key that is finished
+	end    bool   // this is the last page
 	next   int64  // see sweep
-	seen   int    // records or tokens
-	size   int    // of op, in entries
+	seen   int    // number of records or tokens examined
+	size   int    // size of op, in entries
 	op     func(*commit) error
 }
 
-// sweepPage does the next page of w, and tells whether that was the last one: then w is at the
-// beginning again, with the counts of all of the walk. A crash may undo it: then it is done again.
+// sweepPage processes the next page of w and reports whether the scan is complete. If so, w is
+// positioned at the start again and holds the counts of the whole scan. The removals are not
+// synced; if a crash undoes them, a later scan repeats them.
 func (s *Store) sweepPage(ctx context.Context, w *sweep) (done bool, err error) {
 	p, err := s.readPage(ctx, *w)
 	if err == nil && p.size > 0 {
@@ -75,7 +78,7 @@ func (s *Store) sweepPage(ctx context.Context, w *sweep) (done bool, err error) 
 	return done, nil
 }
 
-// sweepKnown removes idempotency keys whose window is over, when all of a generation are.
+// sweepKnown removes the generations whose idempotency keys have all expired.
 func (s *Store) sweepKnown(ctx context.Context) error {
 	if in := s.db.Load(); in == nil || in.known.next.Load() > s.cfg.Now().UnixMilli() {
 		return nil
@@ -95,16 +98,17 @@ func (s *Store) readPage(ctx context.Context, w sweep) (page, error) {
 	return in.dueKeys(ctx, w.cursor, w.most, s.cfg.Now())
 }
 
-// due is what is to be removed of a key.
+// due describes the data to remove from one key.
 type due struct {
 	key     string
-	last    int64 // the key's last mid when it was looked at
-	removed int64 // messages that had been removed from it
-	keep    int64 // if not 0, the oldest go until so many are left, whether they are expired or not
+	last    int64 // the key's last ID at the time of the scan
+	removed int64 // messages removed from the key before the scan
+	keep    int64 // if not 0, trim the key to this many messages, expired or not
 	expired
 }
 
-// dueKeys looks at the keys after cursor for what is to be removed: what is expired, and all but the newest most messages, unless most is 0.
+// dueKeys scans one page of keys after cursor for data to remove: expired data and, unless most is
+// 0, all but the newest most messages of each key.
 func (in *instance) dueKeys(ctx context.Context, cursor string, most int64, now time.Time) (page, error) {
 	p := page{cursor: cursor, next: never}
 	iter, err := in.recordsAfter(cursor)
@@ -115,7 +119,8 @@ func (in *instance) dueKeys(ctx context.Context, cursor string, most int64, now 
 	if err := in.backlog.drain(ctx); err != nil {
 		return p, err
 	}
-	messages, err := all(in.db, []byte{messagePrefix}) // after the records: each message that a record knows of is there
+	// opened after the records, so it sees every message that they count
+	messages, err := all(in.db, []byte{messagePrefix})
 	if err != nil {
 		return p, err
 	}
@@ -137,7 +142,7 @@ func (in *instance) dueKeys(ctx context.Context, cursor string, most int64, now 
 				p.size += int(min(iter.count-d.keep, maxRemoved))
 			}
 			if !d.all {
-				return p, nil // the rest of this key is for the next page
+				return p, nil // the next page continues with this key
 			}
 			p.next = min(p.next, d.earliest)
 		}
@@ -148,7 +153,8 @@ func (in *instance) dueKeys(ctx context.Context, cursor string, most int64, now 
 	return p, iter.problem()
 }
 
-// due returns what is to be removed of r's key now, nil if nothing is. messages goes along those of all keys.
+// due returns the data to remove from r's key now, or nil. The iterator messages covers the
+// messages of all keys.
 func (r *record) due(messages *pebbledb.Iterator, most int64, now time.Time) (*due, error) {
 	d := &due{key: r.key, last: r.last, removed: r.added - r.count}
 	switch {
@@ -168,12 +174,12 @@ func (r *record) due(messages *pebbledb.Iterator, most int64, now time.Time) (*d
 	return nil, nil
 }
 
-// forgettable tells whether nothing of the key needs to be known any more.
+// forgettable reports whether the record is empty and old enough to be removed.
 func (r *record) forgettable(now time.Time) bool {
 	return r.count == 0 && r.last < message.MidAt(now.Add(-remember)) && r.used < now.Add(-remember-usedStep).UnixMilli()
 }
 
-// sweep removes what is due, as far as it still is.
+// sweep removes the data that a scan has found, allowing for changes since the scan.
 func (c *commit) sweep(all []due) error {
 	for _, d := range all {
 		if d.keep > 0 {
@@ -206,7 +212,8 @@ func (c *commit) sweep(all []due) error {
 	return nil
 }
 
-// removeExpired removes what is expired. If nothing was removed from r's key since it was looked at, all of that is still there.
+// removeExpired removes the expired messages in d. If no message of the key was removed since the
+// scan, they all still exist and need not be looked up again.
 func (c *commit) removeExpired(r *record, d *due) error {
 	if r.added-r.count != d.removed {
 		_, err := c.remove(r, d.mids)
@@ -231,8 +238,8 @@ func (c *commit) removeExpired(r *record, d *due) error {
 	return c.settle(r)
 }
 
-// oldTokens looks at the tokens of keys after cursor for those that expired long ago; all of a
-// key's are on one page.
+// oldTokens scans one page of tokens of the keys after cursor for tokens that expired more than
+// remember ago. The tokens of one key are never split across pages.
 func (in *instance) oldTokens(cursor string, now time.Time) (page, error) {
 	p := page{cursor: cursor, next: never}
 	iter, err := in.after(tokenPrefix, cursor)

@@ -6,28 +6,31 @@ import (
 	"time"
 )
 
-// The sweeper works for a tenth of each tick, and for up to half while that pays: while it removes at least one thing for every worthwhile records that it
-// looks at.
+// The sweeper normally works for 1/leastShare of each tick. While the scan is productive, it works
+// for up to 1/mostShare. A scan is productive ("pays") if it removes at least one item per
+// worthwhile examined records.
 const (
 	leastShare = 10
 	mostShare  = 2
 	worthwhile = 8
 )
 
-// After a walk, the sweeper rests until the next message expires, but maxRest at most. If the walk did not pay, it also rests so long for each record that it
-// looked at, which took about a microsecond: where a few messages expire now and then, it uses less than 0.5 % of a core, however many keys there are. While
-// there is too little free space, that rest is shorter by lowHurry.
+// After a scan, the sweeper pauses until the next message expires, but for at most maxRest. After
+// an unproductive scan, it also pauses for restPerRecord per examined record. Examining a record
+// takes about a microsecond, so if only a few messages expire, the sweeper uses less than 0.5 % of
+// a core regardless of the number of keys. While disk space is low, that pause is divided by
+// lowHurry.
 const (
 	maxRest       = time.Hour
 	restPerRecord = 300 * time.Microsecond
 	lowHurry      = 16
 )
 
-// soon: messages that are appended during a walk make the sweeper hurry if they expire within this time.
+// Messages that are appended during a scan speed up the sweeper if they expire within soon.
 const soon = time.Minute
 
-// runSweeper looks after free space, and removes what is expired or was remembered for long
-// enough, until the store is closed.
+// runSweeper checks the free space and removes expired data and old records, until the store is
+// closed.
 func (s *Store) runSweeper() {
 	ticker := time.NewTicker(s.cfg.Tick)
 	defer ticker.Stop()
@@ -45,19 +48,19 @@ func (s *Store) runSweeper() {
 	}
 }
 
-// sweeper walks along the store, again and again.
+// sweeper scans the store repeatedly. In its method names, a scan is called a walk.
 type sweeper struct {
 	store   *Store
-	sweep                 // the current walk, or the last one
-	walking bool          // it has not ended
-	hurries bool          // it will probably pay, though it may have to pass many keys first
-	budget  time.Duration // of the next tick
+	sweep                 // the current or last scan
+	walking bool          // a scan is in progress
+	hurries bool          // the scan is expected to be productive, perhaps only after many keys
+	budget  time.Duration // working time in the next tick
 
-	ended time.Time     // the last walk
-	rest  time.Duration // for how long nothing is looked at after it
+	ended time.Time     // when the last scan ended
+	rest  time.Duration // length of the pause after the last scan
 }
 
-// work works for a part of a tick, unless the sweeper rests.
+// work continues the scan for a part of one tick, unless the sweeper is pausing.
 func (w *sweeper) work(ctx context.Context) error {
 	if err := w.store.sweepKnown(ctx); err != nil || !w.walking && w.rests() {
 		return err
@@ -79,7 +82,8 @@ func (w *sweeper) work(ctx context.Context) error {
 	return err
 }
 
-// walk goes on until end, or until the walk is done. Before the first walk, the keys are counted.
+// walk continues the scan until it is done or the time end is reached. Before the first scan, it
+// counts the keys.
 func (w *sweeper) walk(ctx context.Context, end time.Time) (done bool, err error) {
 	for !done && err == nil && time.Now().Before(end) {
 		if w.store.hasCounted() {
@@ -91,7 +95,8 @@ func (w *sweeper) walk(ctx context.Context, end time.Time) (done bool, err error
 	return done, err
 }
 
-// beginWalk begins one if the last has ended. The walk sees all messages that were appended before, and short knows of those that come later.
+// beginWalk starts a scan unless one is in progress. It resets Store.short in a commit, so that
+// every message is either seen by the scan or tracked by Store.short.
 func (w *sweeper) beginWalk(ctx context.Context) error {
 	if w.walking {
 		return nil
@@ -107,8 +112,9 @@ func (w *sweeper) beginWalk(ctx context.Context) error {
 	return err
 }
 
-// mostStored returns how many messages the next walk leaves of each key; 0: all. Without it, a full disk would stay full after MaxStoredPerKey was made
-// smaller, since nothing can be appended.
+// mostStored returns how many messages per key the next scan keeps, or 0 for no limit. Normally
+// appends enforce a lowered MaxStoredPerKey. A full disk allows no appends, so it would stay full
+// unless the scan enforced the limit.
 func (w *sweeper) mostStored() int64 {
 	if w.store.low.Load() == nil || !w.store.exceeds.Swap(false) {
 		return 0
@@ -124,7 +130,8 @@ func (w *sweeper) endWalk() {
 	w.store.short.until.Store(w.store.cfg.Now().Add(w.rest).UnixMilli())
 }
 
-// rests reports whether the sweeper rests. If so much was appended that expires soon that a walk may pay, it does not.
+// rests reports whether the sweeper should keep pausing. The pause ends early if enough short-lived
+// messages were appended to make a scan productive.
 func (w *sweeper) rests() bool {
 	rest, rested := w.rest, time.Since(w.ended)
 	if w.store.low.Load() != nil {
@@ -139,16 +146,18 @@ func (w *sweeper) rests() bool {
 	return rested < maxRest && w.store.cfg.Now().UnixMilli() < min(w.next, w.store.short.first.Load())
 }
 
-// mayPay reports whether so many messages that expire soon were appended that the next walk may pay.
+// mayPay reports whether enough short-lived messages were appended to make the next scan
+// productive.
 func (w *sweeper) mayPay() bool {
 	return looked{seen: w.seen, found: int(w.store.short.n.Load())}.pays()
 }
 
-// shortLived is what the sweeper has to know of messages that were appended since its last walk began. The goroutine that commits changes first and n.
+// shortLived summarizes the expiry times of the messages appended since the last scan began. The
+// goroutine that commits writes first and n.
 type shortLived struct {
-	first atomic.Int64 // in ms: none expires before
-	until atomic.Int64 // in ms
-	n     atomic.Int64 // messages that expire before until
+	first atomic.Int64 // earliest expiry, in Unix ms
+	until atomic.Int64 // in Unix ms
+	n     atomic.Int64 // number of messages that expire before until
 }
 
 func (s *shortLived) reset(until time.Time) {

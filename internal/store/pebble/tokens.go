@@ -114,7 +114,7 @@ func (s *Store) DeleteTokens(ctx context.Context, key string, hashes ...[32]byte
 	return n, nil
 }
 
-// deleteAll deletes what has one of names, and returns how many there were.
+// deleteAll deletes the entries with the given names, and returns how many existed.
 func (c *commit) deleteAll(names [][]byte) (int, error) {
 	n := 0
 	for _, name := range names {
@@ -137,7 +137,7 @@ func tokens(r pebbledb.Reader, key string) (*pebbledb.Iterator, error) {
 	return all(r, appendKeyed(nil, tokenPrefix, key))
 }
 
-// tokenNames returns under what the tokens of key are stored.
+// tokenNames returns the names of the entries for the tokens of key.
 func (c *commit) tokenNames(key string) ([][]byte, error) {
 	from, err := c.read()
 	if err != nil {
@@ -181,13 +181,14 @@ func (s *Store) MidLimit(ctx context.Context) (int64, error) {
 	return highest, nil
 }
 
-// SetMidLimit implements channel.Limits. It goes through however little room is left.
+// SetMidLimit implements channel.Limits. It is allowed even when disk space is low.
 func (s *Store) SetMidLimit(ctx context.Context, node string, limit int64) error {
 	return s.do(ctx, &op{entries: 1, apply: func(c *commit) error { return c.setLimit(node, limit) }})
 }
 
-// setLimit sets the limit of a node, unless it was higher. It deletes lower ones of other nodes, which matter no more: else there would be one for every
-// name that a node ever had, and containers get new names.
+// setLimit raises the ID limit of a node. It deletes lower limits of other nodes, because only the
+// highest one matters. Otherwise entries would accumulate for every name that the node ever had,
+// and containers get new names.
 func (c *commit) setLimit(node string, limit int64) error {
 	from, err := c.read()
 	if err != nil {

@@ -6,7 +6,8 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 )
 
-// RegisterMetrics registers what operators need to plan the disk. Each value is read from the disk when it is asked for; one that cannot be read is NaN.
+// RegisterMetrics registers gauges for disk capacity planning. The values are read from the disk at
+// each scrape. A value that cannot be read is NaN.
 func (s *Store) RegisterMetrics(reg prometheus.Registerer) {
 	gauge := func(name, help string, value func() float64) {
 		reg.MustRegister(prometheus.NewGaugeFunc(prometheus.GaugeOpts{Name: name, Help: help}, value))
@@ -17,7 +18,7 @@ func (s *Store) RegisterMetrics(reg prometheus.Registerer) {
 		func() float64 { return float64(s.cfg.MinFreeBytes) })
 }
 
-// diskSize returns how many bytes the files of the store have.
+// diskSize returns the total size of the store's files in bytes, or NaN if it cannot be read.
 func (s *Store) diskSize() (sum float64) {
 	names, err := s.cfg.FS.List(s.cfg.Dir)
 	if err != nil {
@@ -32,7 +33,8 @@ func (s *Store) diskSize() (sum float64) {
 	return sum
 }
 
-// FreeBytes returns how many bytes can still be written to the disk, by all programs together; NaN if that cannot be read. It is cheap, unlike diskSize.
+// FreeBytes returns the free space on the store's disk, or NaN if it cannot be read. Unlike
+// diskSize, it is cheap.
 func (s *Store) FreeBytes() float64 {
 	usage, err := s.cfg.FS.GetDiskUsage(s.cfg.Dir)
 	if err != nil {
