@@ -27,12 +27,12 @@ func secretsOf(keys []config.APIKey) map[string]string {
 	return secrets
 }
 
-// apiKey returns what the API key may do whose secret has this SHA-256; nil: there is none.
+// apiKey returns the API key whose secret has the given SHA-256 hash, or nil if there is none.
 func (n *Node) apiKey(hash [sha256.Size]byte) redis.APIKey {
 	if key := n.settings.Load().APIKeys.FindHash(hash); key != nil {
 		return key
 	}
-	return nil // not a nil *auth.APIKey
+	return nil // a nil *auth.APIKey would be a non-nil interface value
 }
 
 // admitRedis checks the token of a Redis client. The gateway does not see these checks, so
@@ -59,7 +59,7 @@ func (n *Node) admitRedis(ctx context.Context, key, token string) (message.Pass,
 	return pass, err
 }
 
-// rules returns what clients of the Centrifuge protocol may do now.
+// rules returns the current access rules for clients of the Centrifuge protocol.
 func (n *Node) rules() auth.Rules { return *n.rights.Load() }
 
 // rulesOf returns the rules of cfg, and the defaults for all other keys.

@@ -9,26 +9,27 @@ import (
 	"gopush/internal/web"
 )
 
-// audit is what administrators did, at all nodes. Each node keeps its own part in n.journal.
+// audit queries the audit logs of all nodes. Each node keeps its own log in Node.journal.
 type audit struct {
 	list question[auditQuery, auditlog.Entry]
 }
 
-// auditQuery asks a node for entries, as auditlog.Journal.Find does.
+// auditQuery holds the arguments of auditlog.Journal.Find for a request to a node.
 type auditQuery struct {
 	Key   string `json:"key,omitempty"`
 	After string `json:"after,omitempty"`
 	Limit int    `json:"limit"`
 }
 
-// audit returns what web asks. It is called before the cluster runs.
+// audit returns the node's implementation of web.Audit. Call it before the cluster runs.
 func (n *Node) audit() *audit {
 	return &audit{newQuestion(n, "audit", func(_ context.Context, q auditQuery) ([]auditlog.Entry, error) {
 		return n.journal.Find(q.Key, q.After, q.Limit)
 	})}
 }
 
-// openJournal has what administrators do kept in the data folder. A node that keeps its messages in memory keeps this there, too.
+// openJournal opens the audit log in the data directory. With the memory store, the audit log is
+// kept in memory, too.
 func (n *Node) openJournal() {
 	cfg := n.cfg.Load()
 	dir := cfg.Data
@@ -40,7 +41,7 @@ func (n *Node) openJournal() {
 	}
 }
 
-// record keeps what an administrator did.
+// record adds an administrator's action to the audit log.
 func (n *Node) record(a auditlog.Action) {
 	if err := n.journal.Add(a); err != nil {
 		n.log.Warn("the audit log could not be written: it is kept in memory until the node stops", "err", err)
@@ -60,18 +61,21 @@ func (a *audit) Find(ctx context.Context, key, after string, limit int) (page we
 	return page, err
 }
 
-// deletionsKept is how many deletions of a key are looked at.
+// deletionsKept is the number of audit log entries of a key that are searched for deletions and
+// disconnects.
 const deletionsKept = 1000
 
-// deletions returns the actions by which administrators deleted messages of key, the newest first, and the nodes that did not answer. Those that name messages
-// deleted only these.
+// deletions returns the audit log entries about deleted messages of key, newest first, and the
+// names of the nodes that did not answer. An entry that lists message IDs deleted only those
+// messages.
 func (a *audit) deletions(ctx context.Context, key string) (found []auditlog.Entry, missing []string, err error) {
 	found, missing, err = a.find(ctx, auditQuery{Key: key, Limit: deletionsKept})
 	deleting := []string{"delete messages", "del", "unlink", "xdel", "xtrim"}
 	return slices.DeleteFunc(found, func(e auditlog.Entry) bool { return !slices.Contains(deleting, e.Action) }), missing, err
 }
 
-// find returns the entries of all nodes, the newest first, each once: nodes may share a data folder.
+// find returns the entries of all nodes, newest first. It removes duplicates, which occur when
+// nodes share a data directory.
 func (a *audit) find(ctx context.Context, q auditQuery) (found []auditlog.Entry, missing []string, err error) {
 	found, missing, err = a.list.ask(ctx, "", q)
 	slices.SortFunc(found, func(a, b auditlog.Entry) int { return a.Compare(&b) })

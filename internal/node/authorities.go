@@ -10,10 +10,12 @@ import (
 	"gopush/internal/gateway"
 )
 
-// A connection to an address with tls_client_ca ends when its certificate is no longer signed by one of these authorities. Loops close theirs; net/http
-// closes its own at the next request.
+// On a listener with tls_client_ca, a connection is closed when its client certificate is no longer
+// signed by one of the configured CAs. The event loops close their connections at once. A
+// connection served by net/http is closed at its next request.
 
-// trusts reports whether the authorities of id have signed the first certificate of chain. Every chain will do if id asks for none.
+// trusts reports whether the first certificate of chain is signed by one of id's client CAs. If id
+// has no client CAs, it accepts any chain.
 func (id *identity) trusts(chain []*x509.Certificate) bool {
 	if id.config.ClientCAs == nil {
 		return true
@@ -27,7 +29,7 @@ func (id *identity) trusts(chain []*x509.Certificate) bool {
 	}
 	at := time.Now()
 	if expires := chain[0].NotAfter; expires.Before(at) {
-		at = expires // that alone ends no connection
+		at = expires // expiry alone does not close a connection
 	}
 	_, err := chain[0].Verify(x509.VerifyOptions{
 		Roots: id.config.ClientCAs, Intermediates: between, KeyUsages: []x509.ExtKeyUsage{x509.ExtKeyUsageClientAuth},
@@ -48,10 +50,10 @@ func (n *Node) endUntrusted(ctx context.Context) {
 	}
 }
 
-// chainKey finds the certificates of a request's client in its context.
+// chainKey is the context key for the client's certificate chain.
 type chainKey struct{}
 
-// remember has the requests of server know the certificates of their clients.
+// remember makes server store each client's certificate chain in the request context.
 func (c *certificate) remember(server *http.Server) {
 	if c == nil || c.current.Load().config.ClientCAs == nil {
 		return
@@ -62,7 +64,8 @@ func (c *certificate) remember(server *http.Server) {
 	}
 }
 
-// requireTrusted refuses requests of connections whose certificate is not trusted any more, and closes them.
+// requireTrusted wraps next in a handler that rejects the request and closes the connection if the
+// client's certificate is no longer trusted.
 func (c *certificate) requireTrusted(next http.Handler) http.Handler {
 	if c == nil || c.current.Load().config.ClientCAs == nil {
 		return next

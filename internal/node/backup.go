@@ -9,7 +9,7 @@ import (
 	"gopush/internal/web"
 )
 
-// Why some stores have no backup.
+// Errors for stores that do not support backups.
 const (
 	noMemoryBackup = web.NoBackup("this node keeps messages in memory only (store = memory), so there is nothing to back up; to keep them on disk, set store = pebble")
 	noRedisBackup  = web.NoBackup("this node keeps messages in Redis (store = redis); back up Redis instead, for example with: redis-cli --rdb FILE")
@@ -17,7 +17,8 @@ const (
 
 var errStopping = errors.New("the node is stopping; make a backup when it runs again")
 
-// serveBackups has admin listeners with cfg make backups. stop ends those in progress: a node that stops does not wait for them.
+// serveBackups sets the backup handler in cfg. The returned function cancels the backups in
+// progress, so that shutdown does not wait for them.
 func (n *Node) serveBackups(cfg *web.Config) (stop func()) {
 	serving, stop := context.WithCancel(context.Background())
 	cfg.Backup = web.Backup(*cfg, func(ctx context.Context, w io.Writer) error {
@@ -40,12 +41,14 @@ func (n *Node) backUp(ctx context.Context, w io.Writer) error {
 	return noMemoryBackup
 }
 
-// CopyBackup copies a backup to w, and returns nil only if it is whole. progress is called often.
+// CopyBackup copies a backup to w. It returns nil only if the backup is complete and undamaged. It
+// calls progress after each block.
 func CopyBackup(w io.Writer, from io.Reader, progress func(size int64, percent int)) error {
 	return pebble.CopyBackup(w, from, progress)
 }
 
-// Restore makes a folder for the setting data from a backup. It must be empty or missing, and is so again after an error. progress is called often.
+// Restore creates a data directory from a backup. The directory must be empty or missing, and is
+// left in that state after an error. Restore calls progress periodically with the percentage done.
 func Restore(dir string, from io.Reader, progress func(percent int)) (pebble.Restored, error) {
 	return pebble.Restore(pebble.Config{Dir: dir}, from, progress)
 }

@@ -11,14 +11,15 @@ import (
 	"gopush/internal/gateway"
 )
 
-// socket is an address that is listened on. What connects waits until it is served.
+// socket is a bound listening socket. Connections queue up until the node starts serving it.
 type socket struct {
 	net.Listener
 	kind gateway.Kind
 	addr config.Address
 }
 
-// bind binds all addresses, so that a port that is taken stops the start, and where others reach the node is known.
+// bind listens on all configured addresses. It runs first, so that a port in use aborts the start
+// early and the node knows its actual addresses.
 func (n *Node) bind(ctx context.Context, cfg *config.Config) error {
 	for _, part := range []struct {
 		kind  gateway.Kind
@@ -45,7 +46,7 @@ func (s *socket) listen(ctx context.Context) error {
 	return nil
 }
 
-// advice says what to do if the address cannot be listened on because of err.
+// advice returns a hint to append to the listen error err, or "".
 func (s *socket) advice(err error) string {
 	switch {
 	case errors.Is(err, syscall.EADDRINUSE):
@@ -58,7 +59,7 @@ func (s *socket) advice(err error) string {
 	return ""
 }
 
-// closeClientSockets closes all sockets but those for operators: connections are refused.
+// closeClientSockets closes the public and admin sockets, so that connections to them are refused.
 func (n *Node) closeClientSockets() {
 	for _, s := range n.sockets {
 		if s.kind != gateway.Ops {
@@ -67,7 +68,7 @@ func (n *Node) closeClientSockets() {
 	}
 }
 
-// bindClientSockets binds again what closeClientSockets has closed.
+// bindClientSockets reopens the sockets that closeClientSockets has closed.
 func (n *Node) bindClientSockets(ctx context.Context) error {
 	for i := range n.sockets {
 		if s := &n.sockets[i]; s.kind != gateway.Ops {

@@ -6,18 +6,18 @@ import (
 	"gopush/internal/config"
 )
 
-// memoryShare is the part of the memory there is that connections may hold by default, one in so many. The collector of
-// garbage lets what was let go lie for about as much again.
+// By default, connections may use 1/memoryShare of the available memory. Garbage that is not yet
+// collected takes about as much again.
 const memoryShare = 4
 
-// bodiesShare is the part of what connections may hold, one in so many, that the bodies of requests may hold beside it.
+// HTTP request bodies have an additional budget of 1/bodiesShare of the memory for connections.
 const bodiesShare = 4
 
-// unknownMemory is taken for the memory of a machine that does not tell.
+// unknownMemory is the memory size that is assumed if the actual size cannot be determined.
 const unknownMemory = 4 << 30
 
-// maxMemory returns how many bytes all connections may hold: what cfg says, or else a share of what the machine, the control
-// group of the process, or GOMEMLIMIT allows.
+// maxMemory returns the memory budget for all connections, in bytes. Unless cfg sets it, the budget
+// is a share of the lowest of the machine's memory, the cgroup limit and GOMEMLIMIT.
 func maxMemory(cfg *config.Config) int64 {
 	if cfg.MaxMemoryBytes > 0 {
 		return int64(cfg.MaxMemoryBytes)
@@ -29,5 +29,5 @@ func maxMemory(cfg *config.Config) int64 {
 	return max(min(there, debug.SetMemoryLimit(-1))/memoryShare, leastMemory)
 }
 
-// leastMemory is what connections may hold on the smallest machine.
+// leastMemory is the lower bound of the default memory budget.
 const leastMemory = 16 << 20

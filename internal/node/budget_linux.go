@@ -10,8 +10,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// machineMemory returns how much memory there is for the process, in bytes: the machine's, or less if a control group
-// that it is in has less.
+// machineMemory returns the memory available to the process, in bytes: the machine's RAM, or the
+// cgroup limit if that is lower.
 func machineMemory() int64 {
 	there := int64(math.MaxInt64)
 	var info unix.Sysinfo_t
@@ -22,8 +22,9 @@ func machineMemory() int64 {
 	return min(there, groupMemory("/sys/fs/cgroup", string(groups)))
 }
 
-// groupMemory returns the least limit of the control groups that text, of the form of /proc/self/cgroup, names, and of those around
-// them, under root: of version 2, or of version 1.
+// groupMemory returns the lowest memory limit of the cgroups listed in text and of their ancestors.
+// The text has the format of /proc/self/cgroup, and root is the cgroup mount point. Both cgroup v1
+// and v2 are supported.
 func groupMemory(root, text string) int64 {
 	least := int64(math.MaxInt64)
 	for line := range strings.SplitSeq(text, "\n") {
@@ -40,8 +41,9 @@ func groupMemory(root, text string) int64 {
 	return least
 }
 
-// leastLimit returns the least number in the files of name in group and the groups around it. Within a container the path of the group
-// may be that outside of it: then the root's counts.
+// leastLimit returns the lowest number in the file called name in the directories of group and its
+// ancestors. Inside a container, group may be a host path that does not exist there; the limit at
+// the root then applies.
 func leastLimit(root, group, name string) int64 {
 	least := int64(math.MaxInt64)
 	for group = path.Clean("/" + group); ; group = path.Dir(group) {

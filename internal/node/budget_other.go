@@ -2,5 +2,5 @@
 
 package node
 
-// machineMemory returns how much memory there is for the process, in bytes; 0: not known.
+// machineMemory returns 0, because the size of the memory is not known on this system.
 func machineMemory() int64 { return 0 }

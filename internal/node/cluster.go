@@ -16,10 +16,11 @@ import (
 	"gopush/internal/web"
 )
 
-// maxPeerMessage is the largest message that any node may be set to take: that of a peer may be larger than those of this node.
+// maxPeerMessage is the highest message size limit that any node can be configured with. Links use
+// it because a peer may allow larger messages than this node.
 const maxPeerMessage = 64 << 20
 
-// newCluster returns the cluster that cfg says the node is in.
+// newCluster creates the cluster that cfg describes.
 func (n *Node) newCluster(cfg *config.Config) (*cluster.Cluster, error) {
 	self := n.self(cfg)
 	reg, err := n.newRegistry(cfg, self)
@@ -43,7 +44,7 @@ func (n *Node) newCluster(cfg *config.Config) (*cluster.Cluster, error) {
 	}), nil
 }
 
-// self is this node as others see it.
+// self returns the description of this node for other nodes.
 func (n *Node) self(cfg *config.Config) cluster.Node {
 	self := cluster.Node{Name: nodeName(cfg), Weight: cfg.ClusterWeight, Admin: cfg.AdvertiseAdmin, Self: true}
 	if len(self.Admin) == 0 {
@@ -55,7 +56,7 @@ func (n *Node) self(cfg *config.Config) cluster.Node {
 	return self
 }
 
-// reachable returns addrs with host in place of every address of the machine.
+// reachable returns addrs with each wildcard address, such as 0.0.0.0, replaced by host.
 func reachable(addrs []string, host string) []string {
 	all := make([]string, len(addrs))
 	for i, addr := range addrs {
@@ -68,7 +69,7 @@ func reachable(addrs []string, host string) []string {
 	return all
 }
 
-// linkTLS returns how other nodes are dialled; nil: without TLS.
+// linkTLS returns the TLS configuration for dialing other nodes, or nil if links use no TLS.
 func (n *Node) linkTLS(cfg *config.Config) (*tls.Config, error) {
 	if !cfg.ClusterTLS {
 		return nil, nil
@@ -84,8 +85,9 @@ func (n *Node) linkTLS(cfg *config.Config) (*tls.Config, error) {
 	return t, nil
 }
 
-// linkRoots returns a function that returns the CAs for certificates of other nodes; nil: those that the system trusts. It reads the file for each
-// connection, so that you can replace it. While the file cannot be used, the previous CAs stay.
+// linkRoots returns a function that returns the CAs for verifying other nodes, or nil to use the
+// system's CAs. The function rereads the file for each connection, so the file can be replaced at
+// run time. While the file is invalid, the previous CAs stay in use.
 func (n *Node) linkRoots(cfg *config.Config) (func() *x509.CertPool, error) {
 	if !cfg.ClusterTLS || cfg.ClusterTLSCA == "" {
 		return nil, nil
@@ -111,7 +113,7 @@ func (n *Node) revokedElsewhere(key string, tags []uint64) {
 	}
 }
 
-// nodeStats returns the counts of this node for the others.
+// nodeStats returns this node's counters for other nodes.
 func (n *Node) nodeStats() link.NodeStats {
 	h := &n.hub.Stats
 	return link.NodeStats{
@@ -120,7 +122,8 @@ func (n *Node) nodeStats() link.NodeStats {
 	}
 }
 
-// ownersAddresses returns where clients of a protocol connect to the owner of key; none: nobody owns it.
+// ownersAddresses returns the addresses at which clients of protocol p reach the owner of key. The
+// result is empty if the key has no owner.
 func (n *Node) ownersAddresses(key string, p web.Protocol) []string {
 	owner, _ := n.cluster.Owner(key)
 	if p == web.WebSocket {

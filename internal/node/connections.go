@@ -17,15 +17,17 @@ import (
 	"gopush/internal/web"
 )
 
-// connections are those of clients, as operators see them.
+// connections implements web.Connections. It lists and closes client connections on all nodes.
 type connections struct {
 	self    string // name of this node
 	gateway *gateway.Gateway
 	list    question[web.ConnectionQuery, listed]
-	close   question[uint64, []string] // by gateway.Place.Number; the answer is that of Disconnect
+	// takes a gateway.Place.Number; returns the result of Disconnect
+	close question[uint64, []string]
 }
 
-// connections returns what web asks. It is called before the gateway runs.
+// connections returns the node's implementation of web.Connections. Call it before the gateway
+// runs.
 func (n *Node) connections() web.Connections {
 	n.gateway.NameProtocols(speech)
 	c := &connections{self: nodeName(n.cfg.Load()), gateway: n.gateway}
@@ -34,7 +36,7 @@ func (n *Node) connections() web.Connections {
 	return c
 }
 
-// speech returns which of web.Speech a protocol is.
+// speech returns the name of a protocol, which is one of web.Speech.
 func speech(p gateway.Protocol, webSocket bool) string {
 	switch p.(type) {
 	case gopushcluster.Protocol:
@@ -49,16 +51,17 @@ func speech(p gateway.Protocol, webSocket bool) string {
 	case *httppush.Protocol:
 		return "http"
 	}
-	return "stream" // those of package sse
+	return "stream" // the protocols of package sse
 }
 
-// place is where a connection is in the order of a list, over all nodes: by rank, then by node, then by number.
+// place is the position of a connection in a cluster-wide listing. Connections are ordered by
+// descending rank, then by node, then by number.
 type place struct {
 	gateway.Place
 	node string
 }
 
-// String returns p for clients: RANK:NODE-NUMBER.
+// String formats p as a pagination cursor: RANK:NODE-NUMBER.
 func (p place) String() string { return strconv.FormatInt(p.Rank, 10) + ":" + p.id() }
 
 // id returns the connection's ID: NODE-NUMBER.
@@ -84,17 +87,17 @@ func parsePlace(s string) (p place, ok bool) {
 	return p, err == nil
 }
 
-// compare returns below 0 if p comes before q.
+// compare returns a negative number if p comes before q.
 func (p place) compare(q place) int {
 	return cmp.Or(cmp.Compare(q.Rank, p.Rank), cmp.Compare(p.node, q.node), cmp.Compare(p.Number, q.Number))
 }
 
-// on returns the place from which node goes on when a list has come to p.
+// on returns the position after which the given node continues a listing that has reached p.
 func (p place) on(node string) gateway.Place {
 	switch cmp.Compare(node, p.node) {
 	case 0:
 		return p.Place
-	case -1: // its connections of this rank came before
+	case -1: // the node's connections of this rank are already listed
 		return gateway.Place{Rank: p.Rank, Number: 1<<64 - 1}
 	}
 	return gateway.Place{Rank: p.Rank, Number: 1}
@@ -142,7 +145,8 @@ type listed struct {
 
 func (l *listed) place() place { return place{l.Place, l.Node} }
 
-// own returns connections of this node, one more than wanted if there are more.
+// own returns the matching connections of this node. It returns up to q.Limit+1, so that the caller
+// can tell whether there are more.
 func (c *connections) own(ctx context.Context, q web.ConnectionQuery) (all []listed, err error) {
 	s := gateway.Search{Key: q.Key, Network: q.Network, Port: q.Port, Speaks: q.Speaks, Slow: q.Slow, Newest: q.Newest, Limit: q.Limit + 1}
 	if q.After != "" {
@@ -174,7 +178,7 @@ func (c *connections) describe(f *gateway.Connection) listed {
 	return listed{f.Place, row}
 }
 
-// pageOf returns the first connections of all, which are sorted.
+// pageOf returns a page with the first limit connections of the sorted slice all.
 func pageOf(all []listed, limit int) (page web.ConnectionPage) {
 	if len(all) > limit {
 		all = all[:limit]

@@ -2,5 +2,6 @@
 
 package node
 
-// descriptorLimit returns how many descriptors the process may have: the system sets no limit.
+// descriptorLimit returns a very large number, because this system does not limit the file
+// descriptors of a process.
 func descriptorLimit() int { return 1 << 30 }

@@ -12,22 +12,25 @@ import (
 	"gopush/internal/web"
 )
 
-// directory is what operators see of keys. The store, which the nodes of a cluster share, has the keys for which something is stored. Each node tells which
-// keys its own clients subscribe to, and which of the keys that it owns are pushed to most.
+// directory implements web.Directory, the operators' view of keys. The store, which all nodes of a
+// cluster share, lists the keys with stored data. Each node adds the keys that its clients
+// subscribe to, and the push rates of the busiest keys that it owns.
 type directory struct {
 	store store
 	hub   *channel.Hub
 	list  question[keyQuery, seenKey]
 }
 
-// directory returns what web asks. It is called before the cluster runs.
+// directory returns the node's implementation of web.Directory. Call it before the cluster runs.
 func (n *Node) directory() web.Directory {
 	d := &directory{store: n.store, hub: n.hub}
 	d.list = newQuestion(n, "keys", d.own)
 	return d
 }
 
-// keyQuery asks a node for what it knows of Keys; if there are none, for the busiest keys, or for those that clients subscribe to, by name.
+// keyQuery asks a node about keys. If Keys is not empty, it asks for the subscribers and push rates
+// of those keys. Otherwise it asks for the busiest keys if Busiest is set, or else for the
+// subscribed keys in name order.
 type keyQuery struct {
 	Keys    []string `json:"keys,omitempty"`
 	Busiest bool     `json:"busiest,omitempty"`
@@ -39,11 +42,11 @@ type keyQuery struct {
 // seenKey is what a node knows of a key.
 type seenKey struct {
 	Key         string  `json:"key"`
-	Subscribers int     `json:"subscribers,omitempty"` // its own clients
-	Pushes      float64 `json:"pushes,omitempty"`      // a second
+	Subscribers int     `json:"subscribers,omitempty"` // subscribers connected to that node
+	Pushes      float64 `json:"pushes,omitempty"`      // per second
 }
 
-// own answers for this node.
+// own answers a keyQuery for this node.
 func (d *directory) own(_ context.Context, q keyQuery) (seen []seenKey, err error) {
 	busiest := d.hub.Busiest(math.MaxInt)
 	switch {
@@ -69,7 +72,7 @@ func (d *directory) own(_ context.Context, q keyQuery) (seen []seenKey, err erro
 	return seen, nil
 }
 
-// sumKeys returns each key once, by name, with what all nodes know of it.
+// sumKeys adds up the answers of all nodes for each key, and sorts the result by key.
 func sumKeys(seen []seenKey) (all []seenKey) {
 	slices.SortFunc(seen, func(a, b seenKey) int { return cmp.Compare(a.Key, b.Key) })
 	for _, k := range seen {
@@ -83,10 +86,11 @@ func sumKeys(seen []seenKey) (all []seenKey) {
 	return all
 }
 
-// askedAtOnce is how many questions a store is asked at the same time.
+// askedAtOnce is the maximum number of concurrent calls in askStore.
 const askedAtOnce = 64
 
-// askStore asks a store about each of all, some at a time, and returns the answers in order. After an error it asks no more.
+// askStore calls ask concurrently for the elements of all, and returns the results in order. After
+// an error it starts no further calls.
 func askStore[Q, A any](all []Q, ask func(Q) (A, error)) ([]A, error) {
 	answers := make([]A, len(all))
 	err := parallel.Each(len(all), askedAtOnce, func(i int) (err error) {

@@ -29,18 +29,20 @@ func (d *directory) Find(ctx context.Context, q web.KeyQuery) (page web.KeyPage,
 	return web.KeyPage{Keys: rows, Next: f.next, Missing: slices.Compact(f.missing)}, err
 }
 
-// findTime is how long a page of keys is looked for. Then it has what was found, perhaps nothing, and the next one goes on there. Only a Redis with
-// hundreds of thousands of keys takes so long: it has no order, so all names are looked at for a few with a prefix.
+// findTime limits the search for one page of keys. After that time, the page contains the keys
+// found so far, possibly none, and the next page continues from there. Only a Redis with hundreds
+// of thousands of keys takes that long: its keys are unordered, so a prefix search must scan all of
+// them.
 const findTime = 5 * time.Second
 
-// finding is a page of keys that is looked for.
+// finding is the state of the search for one page of keys.
 type finding struct {
 	*directory
 	web.KeyQuery
 	until time.Time
 
 	found   []string
-	next    string // the After of the next page
+	next    string // cursor for the next page
 	missing []string
 }
 
@@ -50,7 +52,8 @@ func (f *finding) ask(ctx context.Context, q keyQuery) ([]seenKey, error) {
 	return seen, err
 }
 
-// busiest finds the busiest keys. The After of a page is how many came before, since rates change all the time.
+// busiest finds the keys with the highest push rates. Its cursor is an offset, because the rates
+// change constantly.
 func (f *finding) busiest(ctx context.Context) (err error) {
 	before := 0
 	idleAfter, isIdle := strings.CutPrefix(f.After, idlePart)
@@ -108,8 +111,9 @@ func (f *finding) idle(ctx context.Context, after string, busy map[string]bool) 
 	return nil
 }
 
-// Lists by name have two parts: the keys of the store, in its own order, then those that clients subscribe to and for which nothing is stored. The After of
-// a page begins with its part.
+// A listing by name has two parts. The first contains the stored keys, in the store's order. The
+// second contains the keys that have subscribers but no stored data. A cursor starts with the
+// prefix of its part.
 const (
 	storedPart     = "stored:"
 	subscribedPart = "subscribed:"
@@ -133,7 +137,7 @@ func (f *finding) byName(ctx context.Context) error {
 	return err
 }
 
-// stored adds keys of the store, and reports whether it has more.
+// stored adds keys from the store to the page, and reports whether the store has more.
 func (f *finding) stored(ctx context.Context, after string) (more bool, err error) {
 	for {
 		keys, next, err := f.hub.Keys(ctx, f.Prefix, after, f.Limit-len(f.found))

@@ -12,31 +12,33 @@ import (
 	"gopush/internal/web"
 )
 
-// A drain empties the node of subscribers: before it stops, or for an operator who wants it empty. In this order:
+// A drain disconnects all subscribers of a node, before a shutdown or at an operator's request. It
+// has these phases:
 //
-//	waiting   /readyz fails and nothing else changes, for drain_delay, so that load balancers notice
-//	leaving   new subscribers are rejected with a retry time; in a cluster, other nodes take over the keys
-//	telling   subscribers get a disconnect notice, drain_rate of them per second, all within drain_timeout
+//	waiting   /readyz fails for drain_delay, so that load balancers notice; nothing else changes
+//	leaving   new subscribers are rejected with a retry time; other nodes take over the keys
+//	telling   drain_rate subscribers per second get a disconnect notice, all within drain_timeout
 //	drained   pushes, reads and links continue until the process stops or the drain is cancelled
 //
-// A single node accepts pushes all the time: clients get the stored messages when they reconnect.
+// A single node accepts pushes in all phases. Clients get the stored messages when they reconnect.
 
-// drain is the one of a node. It never ends by itself: stop or undo ends it.
+// drain is the drain state of a node. A drained node stays drained until it stops or undo is
+// called.
 type drain struct {
 	n   *Node
-	ask question[drainOrder, drainAnswer] // of operators; set before the node serves
+	ask question[drainOrder, drainAnswer] // operators' requests; set before the node serves
 
 	one sync.Mutex // held while a drain begins or ends
 
 	mu     sync.Mutex // guards all below
 	phase  drainPhase
 	began  time.Time
-	told   int64 // by the gateway before it began
+	told   int64 // the gateway's count of disconnect notices when the drain began
 	left   int
 	rate   int
 	final  bool               // the process is stopping
-	cancel context.CancelFunc // ends the goroutine; nil: there is none
-	ended  chan struct{}      // closed when the goroutine has
+	cancel context.CancelFunc // stops the drain goroutine; nil if there is none
+	ended  chan struct{}      // closed when the drain goroutine has exited
 }
 
 type drainPhase uint8
@@ -53,16 +55,18 @@ func (p drainPhase) String() string {
 	return [...]string{"serving", "waiting", "leaving", "telling", "drained"}[p]
 }
 
-// How long clients of a single node are asked to wait after its drain, so that it has restarted.
+// After a single node has drained, its clients are asked to wait restartTime so that it can
+// restart. The retries of rejected clients are spread over restartSpread.
 const (
 	restartTime   = 2 * time.Second
 	restartSpread = time.Second
 )
 
-// elsewhere is the longest retry time for new subscribers of a node that drains in a cluster: other nodes accept them.
+// elsewhere is the longest retry time for subscribers that a draining cluster node rejects. It is
+// short because other nodes accept them.
 const elsewhere = 500 * time.Millisecond
 
-// start drains the node for an operator, unless it is stopping.
+// start starts a drain at an operator's request, unless the node is stopping.
 func (d *drain) start() {
 	if d.isFinal() {
 		return
@@ -72,7 +76,7 @@ func (d *drain) start() {
 	d.begin()
 }
 
-// begin begins to drain unless that has begun. The caller holds one.
+// begin starts the drain unless it has already started. The caller holds d.one.
 func (d *drain) begin() {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -84,13 +88,14 @@ func (d *drain) begin() {
 	d.cancel, d.ended = cancel, ended
 	d.phase, d.began, d.told = waiting, time.Now(), d.n.gateway.Stats.Told.Load()
 	d.left, d.rate = 0, d.n.cfg.Load().DrainRate
-	go func() { // until it is through or cancel is called; stop and undo wait for it
+	go func() { // runs until it is done or cancelled; stop and undo wait for it
 		defer close(ended)
 		d.run(ctx)
 	}()
 }
 
-// undo has the node take subscribers again, and own keys; false: it is stopping.
+// undo cancels the drain, so that the node accepts subscribers and owns keys again. It returns
+// false if the node is stopping.
 func (d *drain) undo() bool {
 	if d.isFinal() {
 		return false
@@ -107,7 +112,7 @@ func (d *drain) undo() bool {
 	return true
 }
 
-// join has the node own keys for the first time, unless it is drained already.
+// join joins the cluster at startup, unless a drain has already begun.
 func (d *drain) join() {
 	d.one.Lock()
 	defer d.one.Unlock()
@@ -116,14 +121,15 @@ func (d *drain) join() {
 	}
 }
 
-// rejoin has the node own keys, as soon as that can be. The caller holds one.
+// rejoin starts joining the cluster in the background, so that the node owns keys. The caller holds
+// d.one.
 func (d *drain) rejoin() {
 	if d.n.cluster != nil {
 		d.n.joining.begin(d.n.join)
 	}
 }
 
-// end ends the goroutine, if there is one.
+// end stops the drain goroutine and reports whether there was one.
 func (d *drain) end() bool {
 	d.mu.Lock()
 	cancel, ended := d.cancel, d.ended
@@ -139,7 +145,7 @@ func (d *drain) end() bool {
 	return true
 }
 
-// stop drains for the last time, and returns when all have been told.
+// stop drains the node for shutdown, which cannot be undone. It returns when the drain is complete.
 func (d *drain) stop() {
 	d.mu.Lock()
 	d.final = true
@@ -188,8 +194,10 @@ func (d *drain) run(ctx context.Context) {
 	n.log.Info("drained", "told", v.Told, "seconds", v.Seconds)
 }
 
-// comeBack returns how long a subscriber waits after its disconnect notice. In a cluster it does not wait: the notices are sent at a rate that the other
-// nodes can take. A single node first has to end its drain and restart. All wait equally long, so they come back at the rate at which they left.
+// comeBack returns how long a subscriber should wait after its disconnect notice. In a cluster it
+// need not wait, because the notices are sent at a rate that the other nodes can handle. A single
+// node must first finish its drain and restart. All subscribers wait equally long, so they return
+// at the rate at which they left.
 func (d *drain) comeBack(rate int, timeout time.Duration) time.Duration {
 	if d.n.hasOthers() {
 		return 0
@@ -206,10 +214,10 @@ func (d *drain) away(comeBack time.Duration) *gateway.Away {
 	return &gateway.Away{Until: time.Now().Add(comeBack), Spread: restartSpread}
 }
 
-// progressEvery is how often the log says how far a drain is.
+// progressEvery is how often the progress of a drain is logged.
 const progressEvery = 5 * time.Second
 
-// tell has the gateway tell all subscribers to go.
+// tell sends a disconnect notice to all subscribers, and logs the progress.
 func (d *drain) tell(ctx context.Context, plan gateway.DrainPlan) {
 	logged, raised := time.Now(), plan.Rate
 	plan.Progress = func(left, now int) {
@@ -252,7 +260,7 @@ func (d *drain) View() web.DrainView {
 	return v
 }
 
-// check is why a node that is drained is not ready.
+// check is a readiness check that fails while the node is draining or drained.
 func (d *drain) check() error {
 	v := d.View()
 	d.mu.Lock()
@@ -271,7 +279,7 @@ func (d *drain) check() error {
 	return fmt.Errorf("%s: %v", what, phase)
 }
 
-// register makes what is known of it metrics.
+// register registers the metrics of the drain.
 func (d *drain) register(reg prometheus.Registerer) {
 	gauge := func(name, help string, value func() float64) {
 		reg.MustRegister(prometheus.NewGaugeFunc(prometheus.GaugeOpts{Name: name, Help: help}, value))
@@ -281,7 +289,7 @@ func (d *drain) register(reg prometheus.Registerer) {
 	gauge("gopush_drain_rate", "Subscribers that the draining node disconnects per second.", func() float64 { return float64(d.View().Rate) })
 }
 
-// active is 1 while the node is drained, for metrics.
+// active returns 1 while the node is draining or drained, and otherwise 0.
 func (d *drain) active() int64 {
 	d.mu.Lock()
 	defer d.mu.Unlock()

@@ -6,9 +6,9 @@ import (
 	"gopush/internal/web"
 )
 
-// An operator drains any node by asking any other one.
+// An operator can control the drain of any node through any other node.
 
-// drainOrder is what an operator wants of a node's drain.
+// drainOrder is an operator's command for the drain of a node.
 type drainOrder string
 
 const (
@@ -17,13 +17,14 @@ const (
 	undoDrain   drainOrder = "undo"
 )
 
-// drainAnswer is the drain after that.
+// drainAnswer is the state of the drain after a drainOrder.
 type drainAnswer struct {
 	web.DrainView
-	Stopping bool `json:"stopping,omitempty"` // the drain was to be undone, and goes on
+	Stopping bool `json:"stopping,omitempty"` // undo was refused because the node is stopping
 }
 
-// answerOperators has other nodes be asked about their drains, and this one answer them. It is called before the cluster runs.
+// answerOperators registers the question with which nodes pass drain commands to each other. Call
+// it before the cluster runs.
 func (d *drain) answerOperators() {
 	d.ask = newQuestion(d.n, "drain", func(_ context.Context, order drainOrder) ([]drainAnswer, error) {
 		stopping := false

@@ -10,19 +10,21 @@ import (
 	"gopush/internal/why"
 )
 
-// explainer finds the facts for package why: messages and what they need on a connection in the store, connections in the records of all nodes, and deletions in the audit log.
+// explainer implements web.Explainer. It collects the facts for package why: messages and their
+// sizes from the store, connections from the records of all nodes, and deletions from the audit
+// log.
 type explainer struct {
 	*Node
 	deleted *audit
 }
 
-// explainer returns what web asks.
+// explainer returns the node's implementation of web.Explainer.
 func (n *Node) explainer(deleted *audit) web.Explainer { return &explainer{n, deleted} }
 
 const (
-	maxRecords  = 10_000  // connections of a key that an answer is made of, the newest
-	maxSized    = 1000    // messages of a key that are read for an answer,
-	maxReadSize = 4 << 20 // and about how many bytes of payload
+	maxRecords  = 10_000  // newest connection records of a key used for one answer
+	maxSized    = 1000    // messages of a key read for one answer
+	maxReadSize = 4 << 20 // approximate limit, in bytes, for the payloads of one read
 )
 
 // Why implements web.Explainer.
@@ -100,7 +102,7 @@ func (e *explainer) Outcomes(ctx context.Context, key string, limit int) (list w
 	return list, err
 }
 
-// facts returns what is known of a key, but for its messages.
+// facts collects the facts about a key, except for its messages.
 func (e *explainer) facts(ctx context.Context, key string) (*why.Facts, error) {
 	f := &why.Facts{Key: key, Now: e.faults.now()()}
 	info, err := e.hub.Info(ctx, key)
@@ -135,7 +137,7 @@ func (e *explainer) Connections(ctx context.Context, key string, limit int) (lis
 	list = web.PastConnections{Connections: []web.PastConnection{}, More: more, Since: since.UTC(), Missing: append([]string{}, missing...)}
 	for i := range found {
 		if found[i].Refused > 0 && found[i].Perhaps {
-			continue // most are clients of other keys
+			continue // most of these clients wanted other keys
 		}
 		list.Connections = append(list.Connections, describeRecord(&found[i], f.AcknowledgedUpTo(&found[i])))
 	}
@@ -152,14 +154,14 @@ func describeRecord(r *records.Record, acknowledged int64) web.PastConnection {
 	}
 	if !r.Open {
 		ended := r.Ended.UTC()
-		if c.Ended = &ended; r.Ended.IsZero() { // its node was killed, and was there again then
+		if c.Ended = &ended; r.Ended.IsZero() { // the node was killed, at the latest at GoneBy
 			ended, c.Reason = r.GoneBy.UTC(), "killed"
 		}
 	}
 	return c
 }
 
-// orNoID returns an ID for clients; "" if it is none.
+// orNoID formats a message ID, or returns "" if id is not positive.
 func orNoID(id int64) string {
 	if id <= 0 {
 		return ""

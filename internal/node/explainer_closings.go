@@ -8,10 +8,13 @@ import (
 	"gopush/internal/records"
 )
 
-// closingTime is how far the end of a connection and its entry in the audit log may be apart: nodes close connections one after the other, and clocks differ.
+// closingTime is the maximum time between the end of a connection and the matching entry in the
+// audit log. The times differ because nodes close connections one by one, and their clocks are not
+// exactly in sync.
 const closingTime = 5 * time.Second
 
-// addClosings adds to records of key who had the connection closed. If a node does not answer, it is missing in the records, too.
+// addClosings sets Closing in the records of kicked connections, from the audit log. It ignores
+// nodes that do not answer, because the query for records already reports them.
 func (e *explainer) addClosings(ctx context.Context, key string, all []records.Record) error {
 	if !slices.ContainsFunc(all, isKicked) {
 		return nil

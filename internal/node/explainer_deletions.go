@@ -7,7 +7,8 @@ import (
 	"gopush/internal/why"
 )
 
-// deletionsOf returns the deletions of a key's messages, the newest first. If a node does not answer, it is missing in the records, too.
+// deletionsOf returns the deletions of a key's messages, newest first. It ignores nodes that do not
+// answer, because the query for records already reports them.
 func (e *explainer) deletionsOf(ctx context.Context, key string) (all []why.Deletion, err error) {
 	found, _, err := e.deleted.deletions(ctx, key)
 	for i := range found {

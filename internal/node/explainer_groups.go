@@ -9,11 +9,12 @@ import (
 )
 
 const (
-	maxGroups  = 1000   // consumer groups of a key that an answer tells of
-	maxPending = 10_000 // pending messages of each that are looked at
+	maxGroups  = 1000   // consumer groups of a key included in an answer
+	maxPending = 10_000 // pending messages read per group
 )
 
-// groups returns the consumer groups of a key, with what is pending of the messages from one ID to another.
+// groups returns the consumer groups of a key, each with its pending messages in the given range of
+// IDs.
 func (e *explainer) groups(ctx context.Context, key string, from, to int64) ([]why.Group, error) {
 	found, err := e.store.GroupsOf(ctx, key)
 	if errors.Is(err, message.ErrNoKey) {
@@ -29,7 +30,7 @@ func (e *explainer) groups(ctx context.Context, key string, from, to int64) ([]w
 		}
 		pending, err := e.store.PendingRange(ctx, key, g.Name, message.PendingFilter{From: from, To: to, Count: maxPending})
 		if errors.Is(err, message.ErrNoGroup) {
-			err = nil // it was deleted meanwhile
+			err = nil // the group was deleted meanwhile
 		}
 		group.Pending = pending
 		return group, err

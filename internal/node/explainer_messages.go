@@ -11,7 +11,8 @@ import (
 	"gopush/internal/wire/ws"
 )
 
-// around returns the stored message with an ID, or where it would be, with a few messages before it and those after it.
+// around returns the stored messages around id, oldest first: up to three before it, the message
+// itself if it is stored, and up to maxSized after it.
 func (e *explainer) around(ctx context.Context, key string, id int64, found []records.Record) ([]why.Message, error) {
 	before, err := e.hub.Range(ctx, key, 0, id-1, true, 3, maxReadSize)
 	if err != nil {
@@ -33,7 +34,8 @@ func (e *explainer) newest(ctx context.Context, key string, limit int, found []r
 	return sizesOf(all, found), err
 }
 
-// sizesOf returns messages with the bytes that each needs on a connection at least, if a connection has bytes that are not acknowledged.
+// sizesOf converts messages for package why. It computes their minimum sizes on the wire only if
+// one of the connections has unacknowledged bytes.
 func sizesOf(found []message.Message, connections []records.Record) []why.Message {
 	all := make([]why.Message, len(found))
 	isNeeded := slices.ContainsFunc(connections, func(r records.Record) bool { return r.Unacknowledged > 0 })
@@ -48,13 +50,13 @@ func sizesOf(found []message.Message, connections []records.Record) []why.Messag
 	return all
 }
 
-// maxPacked is how much of a payload is compressed to learn how small it can get.
+// maxPacked is how many bytes of a payload are compressed to estimate its minimum compressed size.
 const maxPacked = 4 << 10
 
-// minEnvelope is less than any protocol has around a payload.
+// minEnvelope is a lower bound for the bytes that any protocol adds to a payload.
 const minEnvelope = 8
 
-// sizeOf returns the bytes that m needs at least on a connection, plain and compressed.
+// sizeOf returns lower bounds for the size of m on the wire, without and with compression.
 func sizeOf(m *message.Message, packer *ws.Deflater) (plain, packed int) {
 	raw, value := m.AppendPayload(nil), m.AppendMsg(nil)
 	if len(value) < len(raw) {

@@ -9,7 +9,8 @@ import (
 // maxSimilar is how many similar keys an answer names.
 const maxSimilar = 5
 
-// similar returns keys that the caller may have meant, and whether the first of them has the message with an ID.
+// similar returns existing keys that the caller may have meant instead of key. It also reports
+// whether the first of them has the message id.
 func (e *explainer) similar(ctx context.Context, key string, id int64) (found []string, hasMessage bool, err error) {
 	variants := why.Variants(key)
 	infos, err := e.hub.Infos(ctx, variants)

@@ -9,15 +9,16 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 )
 
-// faults is what tests can break from inside: nothing, but in a binary with the build tag "proof" (package fault).
+// faults injects disk and clock faults for tests. This version injects none; the real one needs the
+// build tag "proof" (see package fault).
 type faults struct{}
 
 func openFaults(*slog.Logger) (faults, error) { return faults{}, nil }
 
-// disk is the one below the embedded store; nil: the machine's.
+// disk returns the file system for the embedded store. Nil selects the local disk.
 func (faults) disk() vfs.FS { return nil }
 
-// now is the clock that all goes by that decides on mids and on what is expired.
+// now returns the clock for message IDs and expiry times.
 func (faults) now() func() time.Time { return time.Now }
 
 func (faults) close() error { return nil }

@@ -12,10 +12,10 @@ import (
 	"gopush/internal/fault"
 )
 
-// faults is what tests can break from inside.
+// faults injects disk and clock faults for tests.
 type faults struct{ *fault.Faults }
 
-// openFaults takes orders where the environment says.
+// openFaults sets up fault injection according to the environment variables of package fault.
 func openFaults(log *slog.Logger) (faults, error) {
 	f, err := fault.Open(os.Getenv(fault.SocketVariable), os.Getenv(fault.PowerVariable) != "", log)
 	return faults{f}, err

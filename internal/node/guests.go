@@ -11,7 +11,7 @@ import (
 	"gopush/internal/web"
 )
 
-// openRPC makes what speaks to processes of gopush-cluster, if they are welcome.
+// openRPC creates the net/rpc server for processes of gopush-cluster, if legacy_rpc is on.
 func (n *Node) openRPC(cfg *config.Config) {
 	if cfg.LegacyRPC != "on" {
 		return
@@ -38,7 +38,8 @@ func (n *Node) allowsComets() bool {
 	return n.registry == registry.ZooKeeper && n.cfg.Load().LegacyRPC == "on"
 }
 
-// recordedKeys has the log say what processes of gopush-cluster delete. They name neither an API key nor a user.
+// recordedKeys writes deletions by processes of gopush-cluster to the log and the audit log. These
+// callers have neither an API key nor a user name.
 type recordedKeys struct {
 	keys
 	record func(auditlog.Action)
@@ -57,7 +58,8 @@ func (k recordedKeys) Delete(ctx context.Context, key string, mids ...int64) (in
 	return deleted, err
 }
 
-// beside returns how message processes of gopush-cluster are reached; nil: they are not welcome.
+// beside returns the interface to the message processes of gopush-cluster, or nil if legacy_rpc is
+// off.
 func (n *Node) beside() web.Beside {
 	if n.rpc == nil {
 		return nil

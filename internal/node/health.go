@@ -10,15 +10,17 @@ import (
 	"gopush/internal/web"
 )
 
-// A node looks at itself every second, and the other nodes ask for what it found:
+// Each node checks its own health every second, and other nodes fetch its report:
 //
 //	metrics ─> observer ─┬─> report ──┐
 //	                     └─> History ─┤          ┌─> GET /v1/status
 //	other nodes ─> their reports ─────┴─> merge ─┴─> GET /v1/stats, /v1/stats/live
 //
-// Requests within a second get the same answer, so that the nodes are asked once a second however many pages are open.
+// Requests within one second share the same answer, so the other nodes are queried once per second
+// however many console pages are open.
 
-// lookEvery is how often a node looks at itself, and how long an answer of all nodes is used.
+// lookEvery is the interval of a node's health check. The reports of all nodes are cached for about
+// as long.
 const lookEvery = time.Second
 
 // checkup implements web.Health.
@@ -29,15 +31,15 @@ type checkup struct {
 	charts  question[chartQuery, web.Charts]
 	history *health.History
 
-	serving context.Context // of Watch; ends when the node stops to answer
+	serving context.Context // cancelled at shutdown, to end calls of Watch
 	stop    context.CancelFunc
 
 	mu     sync.Mutex // guards all below
-	last   report     // of this node
+	last   report     // this node's latest report
 	absent absent
 	list   listWatch
 
-	asking chan struct{} // has one while the nodes are asked, which owns asked
+	asking chan struct{} // a lock that guards asked; held while the nodes are queried
 	asked  answers
 }
 
@@ -46,10 +48,10 @@ type answers struct {
 	when    time.Time
 	reports []report
 	missing []string         // nodes that did not answer
-	clocks  map[string]clock // that are wrong, by node
+	clocks  map[string]clock // wrong clocks, by node name
 }
 
-// health returns what web asks. It is called before the node runs.
+// health returns the node's implementation of web.Health. Call it before the node runs.
 func (n *Node) health() web.Health {
 	c := &checkup{n: n, self: nodeName(n.cfg.Load()), history: health.NewHistory(gateway.LatencyBounds()), asking: make(chan struct{}, 1)}
 	c.absent.since = map[string]time.Time{}
@@ -63,10 +65,10 @@ func (n *Node) health() web.Health {
 	return c
 }
 
-// run looks at the node every second until ctx ends.
+// run checks the node's health every second until ctx ends.
 func (c *checkup) run(ctx context.Context) {
 	for _, s := range c.n.http {
-		s.RegisterOnShutdown(c.stop) // a server does not end before its answers do
+		s.RegisterOnShutdown(c.stop) // Shutdown waits for streaming responses, so end them
 	}
 	defer c.stop()
 	o := newObserver(ctx, c.n)
@@ -82,7 +84,7 @@ func (c *checkup) run(ctx context.Context) {
 	}
 }
 
-// look makes the report of this moment.
+// look updates the history and this node's report.
 func (c *checkup) look(o *observer, now time.Time) {
 	totals := o.totals()
 	c.history.Add(now, totals)
@@ -103,7 +105,7 @@ func (c *checkup) own(context.Context, struct{}) ([]report, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.last.Node.Name == "" {
-		return nil, nil // it has just started
+		return nil, nil // the node has just started and has no report yet
 	}
 	own := c.last
 	own.Clock = c.n.faults.now()()
@@ -123,7 +125,8 @@ func (c *checkup) ask(ctx context.Context) answers {
 	}
 	clock := c.n.faults.now()
 	began := clock()
-	reports, missing, _ := c.reports.ask(context.WithoutCancel(ctx), "", struct{}{}) // others wait for the answer, too; its time is limited
+	// other callers share the result; askTime limits the wait
+	reports, missing, _ := c.reports.ask(context.WithoutCancel(ctx), "", struct{}{})
 	c.asked = answers{time.Now(), reports, missing, wrongClocks(reports, c.self, began, clock(), c.asked.clocks)}
 	return c.asked
 }

@@ -8,12 +8,13 @@ import (
 	"gopush/internal/health"
 )
 
-// absentFor is how long a node is missed that is not in the registry any more. One that has shut down is not missed: its link was up when it left.
+// absentFor is how long an unreachable node is still reported as down if it is no longer in the
+// registry. A node that shut down cleanly is not reported, because its link was up when it left.
 const absentFor = time.Hour
 
 // absent remembers which nodes cannot be reached.
 type absent struct {
-	since map[string]time.Time // by name
+	since map[string]time.Time // when each node became unreachable, by name
 }
 
 // look notes which of the links to other nodes are down.
@@ -23,7 +24,7 @@ func (a *absent) look(now time.Time, links []*link.Link, self string) {
 		switch {
 		case l.Name() == self || l.Up():
 			delete(a.since, l.Name())
-		case !known && l.Err() != nil: // without an error, nobody has tried yet
+		case !known && l.Err() != nil: // no error means that no connection was attempted yet
 			a.since[l.Name()] = now.UTC().Truncate(time.Second)
 		}
 	}
@@ -40,7 +41,8 @@ func (a *absent) look(now time.Time, links []*link.Link, self string) {
 
 func (a *absent) copy() map[string]time.Time { return maps.Clone(a.since) }
 
-// refusals returns the nodes that answer, but cannot be in one cluster with this one, and why.
+// refusals returns, by node name, the reasons why reachable nodes cannot form a cluster with this
+// node.
 func refusals(links []*link.Link) map[string]string {
 	all := map[string]string{}
 	for _, l := range links {
@@ -51,7 +53,7 @@ func refusals(links []*link.Link) map[string]string {
 	return all
 }
 
-// downProblem is the problem that no node of reports can reach the one with a name.
+// downProblem returns the problem for the named node, which none of the reporting nodes can reach.
 func downProblem(name string, since time.Time, reports []report) health.Problem {
 	problem := health.Down(since)
 	if haveAllKeys(reports) {

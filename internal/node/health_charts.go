@@ -10,14 +10,16 @@ import (
 	"gopush/internal/web"
 )
 
-// chartQuery asks for some steps. All nodes return the same ones, by the time since 1970.
+// chartQuery asks for Count intervals of chart data. Intervals are aligned to Unix time, so all
+// nodes return the same ones.
 type chartQuery struct {
 	From  time.Time `json:"from"`
-	Step  int       `json:"step"` // seconds
+	Step  int       `json:"step"` // length of an interval, in seconds
 	Count int       `json:"count"`
 }
 
-// chartsOf returns the query for the last minutes. A step ends before all nodes have noticed that, so the newest one is left out for two seconds.
+// chartsOf returns the query for the given number of minutes before now. It omits an interval that
+// ended less than two seconds ago, because some nodes may not have recorded it yet.
 func chartsOf(now time.Time, minutes int) chartQuery {
 	q := chartQuery{Step: health.StepFor(minutes)}
 	step := time.Duration(q.Step) * time.Second
@@ -51,7 +53,7 @@ func (c *checkup) Charts(ctx context.Context, minutes int) web.Charts {
 	return sum
 }
 
-// plus returns the sum of what is known.
+// plus returns the sum of a and b, ignoring a nil operand. It returns nil if both are nil.
 func plus(a, b *float64) *float64 {
 	if a == nil || b == nil {
 		return slower(a, b)
@@ -68,7 +70,7 @@ func emptyCharts(q chartQuery) web.Charts {
 	}
 }
 
-// ownCharts returns those of this node.
+// ownCharts returns the chart data of this node.
 func (c *checkup) ownCharts(_ context.Context, q chartQuery) ([]web.Charts, error) {
 	q.Count = min(q.Count, 24*60)
 	charts := emptyCharts(q)
@@ -85,7 +87,7 @@ func (c *checkup) ownCharts(_ context.Context, q chartQuery) ([]web.Charts, erro
 	return []web.Charts{charts}, nil
 }
 
-// known returns a rate for JSON; nil: it is not known.
+// known returns v rounded for JSON, or nil if v is NaN.
 func known(v float64) *float64 {
 	if math.IsNaN(v) {
 		return nil

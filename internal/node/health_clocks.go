@@ -7,15 +7,16 @@ import (
 	"gopush/internal/health"
 )
 
-// No node can tell that its own clock is wrong. So the node that asks the others compares theirs with its own, also once a minute when no operator asks: a
-// problem says since when it has lasted.
+// A node cannot tell by itself that its clock is wrong. So a node that fetches the reports of other
+// nodes compares their clocks with its own. It also does so once a minute without an operator's
+// request, so that it knows when a problem began.
 
 const (
 	clocksEvery = time.Minute
-	clocksMay   = time.Second // differ
+	clocksMay   = time.Second // tolerated difference between clocks
 )
 
-// compareClocks asks all nodes now and then until ctx ends.
+// compareClocks fetches the reports of all nodes periodically until ctx ends.
 func (c *checkup) compareClocks(ctx context.Context) {
 	ticker := time.NewTicker(clocksEvery)
 	defer ticker.Stop()
@@ -28,22 +29,25 @@ func (c *checkup) compareClocks(ctx context.Context) {
 	}
 }
 
-// clock is one that is wrong.
+// clock describes a wrong clock: since when it is wrong, and by how much.
 type clock struct {
 	since time.Time
 	by    time.Duration
 }
 
-// wrongClocks returns the nodes whose clocks are wrong. They answered between began and ended, by the clock of self; before has what was wrong then.
+// wrongClocks returns the nodes whose clocks are wrong. The reports were fetched between began and
+// ended, measured on the clock of the node self. The previous result, before, supplies the time at
+// which a known problem began.
 func wrongClocks(reports []report, self string, began, ended time.Time, before map[string]clock) map[string]clock {
 	wrong := map[string]clock{}
 	for i := range reports {
 		by := max(began.Sub(reports[i].Clock), reports[i].Clock.Sub(ended))
-		if by > clocksMay && !reports[i].Clock.IsZero() { // else its version does not say
+		// older versions do not report their clock
+		if by > clocksMay && !reports[i].Clock.IsZero() {
 			wrong[reports[i].Node.Name] = clock{ended, by}
 		}
 	}
-	if 2*len(wrong) > len(reports) { // then it is this one
+	if 2*len(wrong) > len(reports) { // if the majority differs, this node's own clock is wrong
 		for _, other := range wrong {
 			wrong = map[string]clock{self: other}
 			break

@@ -5,7 +5,7 @@ import (
 	"os"
 )
 
-// processMemory returns how many bytes of memory the process has; 0: it is not known.
+// processMemory returns the resident memory of the process in bytes, or 0 if it is unknown.
 func processMemory() int64 {
 	text, err := os.ReadFile("/proc/self/statm")
 	if err != nil {

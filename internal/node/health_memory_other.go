@@ -4,7 +4,7 @@ package node
 
 import "runtime/metrics"
 
-// processMemory returns how many bytes of memory the Go part of the process has.
+// processMemory returns the memory that the Go runtime holds, in bytes.
 func processMemory() int64 {
 	read := []metrics.Sample{{Name: "/memory/classes/total:bytes"}, {Name: "/memory/classes/heap/released:bytes"}}
 	metrics.Read(read)

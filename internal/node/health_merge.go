@@ -11,10 +11,10 @@ import (
 	"gopush/internal/web"
 )
 
-// registryNames are the names of the registries that are servers.
+// registryNames holds the display names of the registries that are external servers.
 var registryNames = map[registry.Kind]string{registry.ZooKeeper: "ZooKeeper", registry.Etcd: "etcd"}
 
-// merge returns how all nodes are.
+// merge combines the reports of all nodes into the status of the cluster.
 func merge(a answers) web.Status {
 	s := web.Status{Time: a.when.UTC(), State: "working", Nodes: []web.NodeStatus{}, Missing: append([]string{}, a.missing...)}
 	for i := range a.reports {
@@ -32,7 +32,8 @@ func merge(a answers) web.Status {
 	return s
 }
 
-// haveAllKeys reports whether the nodes that answer own all keys: then a node that is down is missed by nobody.
+// haveAllKeys reports whether the reporting nodes together own all keys. If so, a node that is down
+// does not affect the service.
 func haveAllKeys(reports []report) bool {
 	sum := 0.0
 	for i := range reports {
@@ -41,7 +42,7 @@ func haveAllKeys(reports []report) bool {
 	return sum > 0.99 // shares are rounded
 }
 
-// located is a problem and the node that has it; "": all have.
+// located is a problem together with the affected node. An empty node means all nodes.
 type located struct {
 	health.Problem
 	node string
@@ -62,7 +63,8 @@ func problemsOf(a answers) []web.Problem {
 	for i := range a.reports {
 		r := &a.reports[i]
 		for _, p := range r.Problems {
-			if p.Code != "link_down" || !within(r.Absent, down) { // else the node that is down is the problem
+			// otherwise the problem of the node that is down covers it
+			if p.Code != "link_down" || !within(r.Absent, down) {
 				found = append(found, located{p, r.Node.Name})
 			}
 		}
@@ -78,12 +80,13 @@ func problemsOf(a answers) []web.Problem {
 	return all
 }
 
-// sharedBy returns, by code, what the texts of problems call all nodes that have one with what they share: Redis and the registry.
+// sharedBy returns the codes of the problems with shared services, Redis and the registry. Each
+// code maps to the words that replace the node name in its text if all nodes have the problem.
 func sharedBy() map[string]string {
 	return map[string]string{"store_unhealthy": "any node", "registry_unreachable": "any node", "redis_evicts": "all nodes", "redis_shared": "all nodes"}
 }
 
-// mergeShared makes one problem of those that all nodes have with what they share.
+// mergeShared combines a problem with a shared service into one entry if all nodes report it.
 func mergeShared(all []located, nodes int) []located {
 	for code := range sharedBy() {
 		var same []located
@@ -102,7 +105,8 @@ func mergeShared(all []located, nodes int) []located {
 	return all
 }
 
-// downNodes returns the nodes that none of those with a report can reach, and since when. Where some can, only a link is down.
+// downNodes returns the nodes that no reporting node can reach, and since when. If some nodes can
+// reach a node, only a link is down.
 func downNodes(reports []report) map[string]time.Time {
 	down := map[string]time.Time{}
 	for i := range reports {
@@ -121,7 +125,7 @@ func downNodes(reports []report) map[string]time.Time {
 	return down
 }
 
-// isAbsent reports whether a node cannot reach the one with a name.
+// isAbsent reports whether at least one reporting node cannot reach the named node.
 func isAbsent(name string, reports []report) bool {
 	return slices.ContainsFunc(reports, func(r report) bool {
 		_, misses := r.Absent[name]
@@ -129,7 +133,7 @@ func isAbsent(name string, reports []report) bool {
 	})
 }
 
-// within reports whether all names of part are in all.
+// within reports whether part is not empty and all its names are in all.
 func within(part, all map[string]time.Time) bool {
 	for name := range part {
 		if _, has := all[name]; !has {
@@ -139,14 +143,16 @@ func within(part, all map[string]time.Time) bool {
 	return len(part) > 0
 }
 
-// mergeNeeds returns each need once. It fails if it does for any node.
+// mergeNeeds returns one entry per dependency. A dependency counts as failing if it fails for any
+// node.
 func mergeNeeds(all []web.Need) []web.Need {
 	all = append([]web.Need{}, all...)
-	slices.SortStableFunc(all, func(a, b web.Need) int { return cmp.Or(cmp.Compare(a.Name, b.Name), cmp.Compare(a.State, b.State)) }) // failing first
+	// "failing" sorts before "working"
+	slices.SortStableFunc(all, func(a, b web.Need) int { return cmp.Or(cmp.Compare(a.Name, b.Name), cmp.Compare(a.State, b.State)) })
 	return slices.CompactFunc(all, func(a, b web.Need) bool { return a.Name == b.Name })
 }
 
-// latest returns the sums of what all nodes do.
+// latest returns the cluster-wide totals of s.
 func latest(s web.Status) web.Latest {
 	l := web.Latest{Time: s.Time, Problems: len(s.Problems)}
 	for i := range s.Nodes {
@@ -159,7 +165,8 @@ func latest(s web.Status) web.Latest {
 	return l
 }
 
-// slower returns the greater one; nil: neither is known. What holds for the slowest node holds for all.
+// slower returns the greater of a and b, or nil if both are nil. The latency of the slowest node is
+// an upper bound for all nodes.
 func slower(a, b *float64) *float64 {
 	if a == nil || b != nil && *b > *a {
 		return b

@@ -7,7 +7,7 @@ import (
 	"time"
 )
 
-// processTime returns how long the process has used processors.
+// processTime returns the CPU time that the process has used.
 func processTime() time.Duration {
 	var used syscall.Rusage
 	if err := syscall.Getrusage(syscall.RUSAGE_SELF, &used); err != nil {

@@ -5,7 +5,7 @@ import (
 	"time"
 )
 
-// processTime returns how long the process has used processors.
+// processTime returns the CPU time that the process has used.
 func processTime() time.Duration {
 	process, err := syscall.GetCurrentProcess()
 	if err != nil {
@@ -18,7 +18,7 @@ func processTime() time.Duration {
 	return hundreds(kernel) + hundreds(user)
 }
 
-// hundreds returns a duration that Windows counts in steps of 100 ns.
+// hundreds converts a Windows duration, in units of 100 ns, to a time.Duration.
 func hundreds(t syscall.Filetime) time.Duration {
 	return time.Duration(int64(t.HighDateTime)<<32|int64(t.LowDateTime)) * 100
 }

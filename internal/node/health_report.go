@@ -13,44 +13,45 @@ import (
 	"gopush/internal/web"
 )
 
-// report is what a node says of itself to other nodes.
+// report is the health report that a node sends to other nodes.
 type report struct {
 	Node     web.NodeStatus       `json:"node"`
 	Problems []health.Problem     `json:"problems"`
 	Needs    []web.Need           `json:"needs"`
-	Absent   map[string]time.Time `json:"absent"`  // nodes that it cannot reach, and since when
-	Refused  map[string]string    `json:"refused"` // those of them that run, but cannot be in one cluster with it, and why
-	Clock    time.Time            `json:"clock"`   // when it answered, by its own clock
-	List     listReport           `json:"list,omitzero"`
+	Absent   map[string]time.Time `json:"absent"` // nodes that it cannot reach, and since when
+	// absent nodes that run but are incompatible, with the reason
+	Refused map[string]string `json:"refused"`
+	Clock   time.Time         `json:"clock"` // the node's clock when it answered
+	List    listReport        `json:"list,omitzero"`
 }
 
-// observer makes the reports of a node. One goroutine uses it.
+// observer creates the reports of a node. It is not safe for concurrent use.
 type observer struct {
 	n      *Node
 	watch  *health.Watch
 	bounds []time.Duration
 
-	when   time.Time     // of the last report
-	before health.Totals // then
-	cpu    time.Duration // then
+	when   time.Time     // time of the last report
+	before health.Totals // totals at the last report
+	cpu    time.Duration // CPU time at the last report
 
-	window [2]moment // since when latencies are counted: the last of these that is old enough
+	window [2]moment // the last two snapshots; percentiles count from the older one
 }
 
-// moment is what latencies were at a time.
+// moment is a snapshot of the latency histogram.
 type moment struct {
 	when      time.Time
 	latencies []int64
 }
 
-// latencyWindow is how long the latencies of a report are counted, at least.
+// latencyWindow is the minimum period that the latencies of a report cover.
 const latencyWindow = 5 * time.Second
 
 func newObserver(ctx context.Context, n *Node) *observer {
 	return &observer{n: n, watch: health.NewWatch(n.watched(ctx)), bounds: gateway.LatencyBounds()}
 }
 
-// totals returns what the node has counted.
+// totals returns the node's cumulative counters.
 func (o *observer) totals() *health.Totals {
 	h, g := &o.n.hub.Stats, &o.n.gateway.Stats
 	t := &health.Totals{
@@ -63,7 +64,7 @@ func (o *observer) totals() *health.Totals {
 	return t
 }
 
-// report returns how the node is.
+// report returns the node's current health report.
 func (o *observer) report(now time.Time, t *health.Totals) report {
 	cpu := processTime()
 	seconds := now.Sub(o.when).Seconds()
@@ -79,10 +80,11 @@ func (o *observer) report(now time.Time, t *health.Totals) report {
 	return report{Node: s, Needs: o.n.needs(), Problems: append(o.watch.Look(now), o.n.accessRisks()...)}
 }
 
-// rounded returns a rate to a tenth, so that no answer has 15 digits.
+// rounded rounds v to one decimal place, to keep JSON responses short.
 func rounded(v float64) float64 { return math.Round(10*v) / 10 }
 
-// percentiles returns within how many milliseconds half of the deliveries, and 99 % of them, were done during the last 5 to 10 seconds; nil: there were none.
+// percentiles returns the median and the 99th percentile of the delivery latency during the last 5
+// to 10 seconds, in milliseconds. Both are nil if there were no deliveries.
 func (o *observer) percentiles(now time.Time, latencies []int64) (p50, p99 *float64) {
 	if now.Sub(o.window[1].when) >= latencyWindow {
 		o.window = [2]moment{o.window[1], {now, slices.Clone(latencies)}}
@@ -91,7 +93,7 @@ func (o *observer) percentiles(now time.Time, latencies []int64) (p50, p99 *floa
 	return milliseconds(health.Percentile(o.bounds, recent, 0.5)), milliseconds(health.Percentile(o.bounds, recent, 0.99))
 }
 
-// milliseconds returns seconds for JSON, to a hundredth; nil: it is not known.
+// milliseconds converts seconds to milliseconds with two decimal places. It returns nil for NaN.
 func milliseconds(seconds float64) *float64 {
 	if math.IsNaN(seconds) {
 		return nil
@@ -100,7 +102,8 @@ func milliseconds(seconds float64) *float64 {
 	return &ms
 }
 
-// status returns what does not depend on time. The names of its states are those of web.NodeStatus.
+// status returns the node's status without the rates and latencies. The state names are those of
+// web.NodeStatus.
 func (n *Node) status() web.NodeStatus {
 	cfg := n.cfg.Load()
 	s := web.NodeStatus{
@@ -127,7 +130,7 @@ func (n *Node) status() web.NodeStatus {
 	return s
 }
 
-// needs returns what this node cannot do without.
+// needs returns the state of the node's dependencies: the disk or Redis, and the registry.
 func (n *Node) needs() (all []web.Need) {
 	need := func(name, well string, err error) {
 		state := "working"

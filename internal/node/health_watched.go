@@ -11,7 +11,7 @@ import (
 	"gopush/internal/store/redis"
 )
 
-// watched returns the metrics that tell problems.
+// watched returns the metrics from which package health detects problems.
 func (n *Node) watched(ctx context.Context) *health.Metrics {
 	m := new(health.Metrics)
 	integer := func(name string, value func() int64) { m.Add(name, func() float64 { return float64(value()) }) }
@@ -27,7 +27,8 @@ func (n *Node) watched(ctx context.Context) *health.Metrics {
 	m.AddCheck("gopush_store_healthy", func() error {
 		err := n.storeHealthy()
 		if _, isRedis := n.store.(*redis.Store); isRedis && err != nil {
-			err = fmt.Errorf("a failure of Redis: %w", err) // the operator may not know whose address follows
+			// err may contain only an address, so name the service
+			err = fmt.Errorf("a failure of Redis: %w", err)
 		}
 		return err
 	})
@@ -80,7 +81,8 @@ func (n *Node) watchStore(m *health.Metrics) {
 			}
 			return 0
 		})
-		m.AddFailure("gopush_redis_foreign_nodes", n.storeConflict) // for the reason
+		// supplies the error text; the next line replaces the value
+		m.AddFailure("gopush_redis_foreign_nodes", n.storeConflict)
 		m.Add("gopush_redis_foreign_nodes", func() float64 { return float64(s.ForeignNodes()) })
 	}
 }

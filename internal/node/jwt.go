@@ -30,7 +30,7 @@ type jwtFiles struct {
 type jwtState struct {
 	since    time.Time       // when the keys were last replaced
 	warnings config.Mistakes // about the keys in use
-	failure  error           // why the files that are there now cannot be used
+	failure  error           // why the current files cannot be used
 }
 
 // openJWT creates n.jwt, and the tasks that keep its keys up to date.

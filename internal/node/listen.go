@@ -15,15 +15,16 @@ import (
 	"gopush/internal/web"
 )
 
-// How long a peer may take over HTTP, besides first_packet_timeout for its first head.
+// Timeouts for HTTP peers. The headers of the first request are also subject to
+// first_packet_timeout.
 const (
 	httpHeadTimeout  = 10 * time.Second
-	httpReadTimeout  = 60 * time.Second  // head and body
-	httpWriteTimeout = 5 * time.Minute   // from the end of the head to the end of the answer
-	httpIdleTimeout  = 120 * time.Second // for somebody to read what an event loop answers
+	httpReadTimeout  = 60 * time.Second  // for reading the headers and the body
+	httpWriteTimeout = 5 * time.Minute   // from the end of the headers to the end of the response
+	httpIdleTimeout  = 120 * time.Second // for the peer to read a response sent by an event loop
 )
 
-// listen serves what connects to all addresses.
+// listen sets up the protocols and the HTTP server for each bound socket.
 func (n *Node) listen() error {
 	shared := n.webConfig()
 	stopBackups := n.serveBackups(&shared)
@@ -70,8 +71,9 @@ func (n *Node) newHTTPServer(h http.Handler) *http.Server {
 		ReadTimeout:       httpReadTimeout,
 		WriteTimeout:      httpWriteTimeout,
 		IdleTimeout:       time.Duration(n.cfg.Load().HTTPIdleTimeout),
-		MaxHeaderBytes:    math.MaxInt32, // the connections apply max_head_bytes, which a reload may change
-		ErrorLog:          slog.NewLogLogger(log(n.log, "http").Handler(), slog.LevelDebug),
+		// the gateway enforces max_head_bytes, which a reload may change
+		MaxHeaderBytes: math.MaxInt32,
+		ErrorLog:       slog.NewLogLogger(log(n.log, "http").Handler(), slog.LevelDebug),
 	}
 }
 
@@ -99,7 +101,7 @@ func (n *Node) webConfig() web.Config {
 	}
 }
 
-// addresses returns where clients of a protocol connect for key, as /1/server/get tells them.
+// addresses returns the addresses that /1/server/get gives to clients of protocol p for key.
 func (n *Node) addresses(key string, p web.Protocol) []string {
 	if n.cluster != nil {
 		return n.ownersAddresses(key, p)
@@ -119,7 +121,7 @@ func (n *Node) clientAddresses(advertised []string) []string {
 	return texts(n.addrs.Public)
 }
 
-// clientsURL returns where clients connect, for the console.
+// clientsURL returns the base URL for clients, which the console needs.
 func (n *Node) clientsURL() string {
 	cfg := n.cfg.Load()
 	addrs := n.clientAddresses(cfg.AdvertiseWS)
@@ -140,7 +142,7 @@ func texts(addrs []net.Addr) []string {
 	return all
 }
 
-// allowsOrigin judges the pages that subscribe.
+// allowsOrigin reports whether a web page from origin may subscribe.
 func (n *Node) allowsOrigin(origin string, from trust.Caller) bool {
 	pages := n.settings.Load().Pages
 	if pages.Allow(origin, from) {

@@ -19,8 +19,8 @@ const ringSettles = 5 * time.Second
 // listReport is what a node with a static registry tells other nodes about its list.
 type listReport struct {
 	Entries  string    `json:"entries"`            // as cluster.Cluster.List returns them
-	Unlisted []string  `json:"unlisted,omitempty"` // running nodes that it refuses
-	Changed  time.Time `json:"changed"`            // when its ring or Unlisted last changed
+	Unlisted []string  `json:"unlisted,omitempty"` // running nodes that the node refuses
+	Changed  time.Time `json:"changed"`            // when the node's ring or Unlisted last changed
 	Settled  bool      `json:"settled"`            // Changed is at least ringSettles ago
 }
 

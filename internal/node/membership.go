@@ -9,10 +9,11 @@ import (
 	"gopush/internal/web"
 )
 
-// membership is the cluster as operators see it.
+// membership implements web.Cluster, the operators' view of the cluster.
 type membership struct{ n *Node }
 
-// membership returns what web asks, or nil for a node that is alone.
+// membership returns the node's implementation of web.Cluster, or nil if the node is not in a
+// cluster.
 func (n *Node) membership() web.Cluster {
 	if n.cluster == nil {
 		return nil
@@ -54,7 +55,7 @@ func (m membership) View(ctx context.Context) web.ClusterView {
 	return v
 }
 
-// node asks a node for its counts.
+// node describes a member of the cluster. It fetches the counters of a remote node over the link.
 func (m membership) node(ctx context.Context, node cluster.Node, share float64, follows int64) web.ClusterNode {
 	v := web.ClusterNode{Name: node.Name, Weight: node.Weight, Share: share, ClusterMember: member(node)}
 	if node.Self {

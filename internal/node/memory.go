@@ -7,15 +7,16 @@ import (
 	"time"
 )
 
-// What a burst of connections leaves behind, when they come and when they go, is given back to
-// the system within 10 s of its end. The runtime would keep it for minutes, in case of another.
+// After a burst of new or closed connections, the node returns unused memory to the operating
+// system within 10 s. The Go runtime would keep that memory for minutes.
 const (
 	memoryLook  = 2 * time.Second
-	memoryBurst = 500 // connections that came or went since memory was last given back that make it worth it
-	memoryCalm  = 100 // connections that come or go in memoryLook and are no burst
+	memoryBurst = 500 // opens and closes since the last release that justify another
+	memoryCalm  = 100 // a burst is over at this many opens and closes per memoryLook
 )
 
-// keepMemory gives memory back after bursts until ctx ends. It also reports when there are too many connections.
+// keepMemory returns memory to the operating system after bursts, until ctx ends. It also logs when
+// the connection limit is reached.
 func (n *Node) keepMemory(ctx context.Context) {
 	ticker := time.NewTicker(memoryLook)
 	defer ticker.Stop()
@@ -31,7 +32,7 @@ func (n *Node) keepMemory(ctx context.Context) {
 		connections.look()
 		now := n.moved()
 		if now-given >= memoryBurst && now-last <= memoryCalm {
-			runtime.GC() // what lies in a sync.Pool is let go by the second collection
+			runtime.GC() // a sync.Pool is emptied only by the second collection
 			debug.FreeOSMemory()
 			given = now
 		}
@@ -39,7 +40,7 @@ func (n *Node) keepMemory(ctx context.Context) {
 	}
 }
 
-// moved returns how many connections have ever come, and how many have gone, together.
+// moved returns the total number of opened connections plus the total number of closed ones.
 func (n *Node) moved() int64 {
 	return 2*n.gateway.Stats.Accepted.Load() - int64(n.gateway.Connections())
 }

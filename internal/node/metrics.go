@@ -6,7 +6,8 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 )
 
-// registerFacts registers what no single part knows: the version, the clock, and limits that follow from settings and the system.
+// registerFacts registers the metrics that belong to no single component: the version, the clock,
+// and limits derived from the settings and the system.
 func (n *Node) registerFacts() {
 	gauge := func(name, help string, value func() float64) {
 		n.metrics.MustRegister(prometheus.NewGaugeFunc(prometheus.GaugeOpts{Name: name, Help: help}, value))

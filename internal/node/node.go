@@ -1,7 +1,10 @@
-// Package node builds a node from all parts and runs it. It is the only package that knows all others, and it mainly calls their
-// constructors: docs/design.md shows the path of a message through them.
+// Package node assembles a node from its components and runs it. It is the only package that knows
+// all the others, and it mostly calls their constructors. The page docs/design.md shows the path of
+// a message through them.
 //
-//	config ─> store ─> channel.Hub [─> cluster.Cluster] ─> gateway.Gateway ─> web handlers, an http.Server for each address
+//	config ─> store ─> channel.Hub [─> cluster.Cluster] ─> gateway.Gateway ─> web handlers
+//
+// Each listening address has its own http.Server.
 package node
 
 import (
@@ -38,27 +41,28 @@ import (
 
 // Node is one gopush process.
 type Node struct {
-	log     *slog.Logger // set by Open, never changed, as all below but for cfg and settings
+	// Open sets log and the following fields. Only the atomic fields are replaced later.
+	log     *slog.Logger
 	level   *slog.LevelVar
 	started time.Time
 
 	faults   faults
 	store    store
 	hub      *channel.Hub
-	cluster  *cluster.Cluster  // nil: the node is alone
-	links    *link.Links       // likewise
-	rpc      *legacyrpc.Server // nil: legacy_rpc = off
-	keys     keys              // hub, or cluster
-	registry registry.Kind     // "": the node is alone
-	messages messages          // nil: the registry has no place for them
+	cluster  *cluster.Cluster  // nil without a cluster
+	links    *link.Links       // nil without a cluster
+	rpc      *legacyrpc.Server // nil if legacy_rpc = off
+	keys     keys              // cluster if there is one, otherwise hub
+	registry registry.Kind     // empty without a cluster
+	messages messages          // nil unless the registry is ZooKeeper
 	gateway  *gateway.Gateway
 	records  *connectionRecords
-	recorded *records.Store // nil: records_keep = 0
+	recorded *records.Store // nil if records_keep = 0
 	redis    *redis.Server
-	commands *commands.Protocol // has redis served
+	commands *commands.Protocol // connects redis to the gateway
 
 	centrifuge *centrifuge.Protocol
-	tokens     *auth.Tokens // nil: auth = none
+	tokens     *auth.Tokens // nil if auth = none
 	jwt        *auth.JWT
 	jwtFiles   jwtFiles
 	quota      *quota.Limiter // limits what clients write to the store
@@ -70,39 +74,40 @@ type Node struct {
 	certificates []*certificate // set by Open, never changed
 
 	trust       trust.Rule       // which callers need an API key
-	journal     auditlog.Journal // what administrators of this node did
-	pageRefused sync.Once        // a web page was, and the log says so
+	journal     auditlog.Journal // this node's audit log
+	pageRefused sync.Once        // logs only the first refused origin
 
 	cfg         atomic.Pointer[config.Config] // swapped by Reload
-	settings    atomic.Pointer[web.Settings]  // made of cfg, as rights
-	rights      atomic.Pointer[auth.Rules]    //
-	notReloaded atomic.Pointer[error]         // why a newer configuration is not in use; nil: there is none
-	loaded      atomic.Int64                  // when a reload last succeeded, in ms since 1970; 0: never
-	drain       *drain                        // set by Open, never changed, as joining
-	joining     *joining                      //
-	tasks       []task                        //
+	settings    atomic.Pointer[web.Settings]  // derived from cfg
+	rights      atomic.Pointer[auth.Rules]    // derived from cfg
+	notReloaded atomic.Pointer[error]         // why the last reload failed; nil if it did not
+	loaded      atomic.Int64                  // Unix ms of the last successful reload, or 0
+	drain       *drain                        // set by Open, never changed
+	joining     *joining                      // set by Open, never changed
+	tasks       []task                        // set by Open, never changed
 	ready       chan struct{}                 // closed by Run
-	reloaded    chan struct{}                 // of one: cfg was swapped
+	reloaded    chan struct{}                 // capacity 1; signals endRevoked to check the connections
 }
 
-// keys is how backends reach keys: those of this node, or of all.
+// keys is the interface through which backends access keys. The hub implements it for one node, and
+// the cluster for all nodes.
 type keys interface {
 	redis.Keys
 	web.Keys
 }
 
-// Addrs is where a node listens.
+// Addrs lists the addresses on which a node listens.
 type Addrs struct{ Public, Admin, Ops []net.Addr }
 
-// httpServer serves the plain HTTP of one address.
+// httpServer serves the HTTP requests on one address that the event loops do not handle.
 type httpServer struct {
 	*http.Server
 	listener *gateway.Listener
-	tls      *certificate // nil: plain
+	tls      *certificate // nil without TLS
 }
 
-// Open makes a node that listens already; Run serves. A configuration that Validate refuses
-// is the caller's mistake.
+// Open creates a node and binds its addresses. Call Run to start serving. The caller must have
+// checked cfg with Validate.
 func Open(ctx context.Context, cfg config.Config, log *slog.Logger, level *slog.LevelVar) (*Node, error) {
 	n := &Node{log: log, level: level, started: time.Now(), metrics: prometheus.NewRegistry(), reloaded: make(chan struct{}, 1), ready: make(chan struct{})}
 	n.use(&cfg)
@@ -144,7 +149,7 @@ func (n *Node) open(ctx context.Context, cfg *config.Config) (err error) {
 	return n.listen()
 }
 
-// openKeys opens the channels of this node, and joins them to those of others if there are any.
+// openKeys opens the store and the hub, and creates the cluster if one is configured.
 func (n *Node) openKeys(ctx context.Context, cfg *config.Config) (err error) {
 	o := &opening{cfg: cfg, faults: n.faults, log: n.log, process: n.process(cfg)}
 	if cfg.ClusterRegistry != "" {
@@ -182,7 +187,7 @@ func (n *Node) openTokens(cfg *config.Config) {
 
 func log(log *slog.Logger, part string) *slog.Logger { return log.With("part", part) }
 
-// abandon closes what a failed Open had opened.
+// abandon releases the resources of a failed Open.
 func (n *Node) abandon() {
 	if n.gateway != nil {
 		ctx, cancel := context.WithCancel(context.Background())
@@ -197,7 +202,7 @@ func (n *Node) abandon() {
 	}
 	n.faults.close()
 	for _, s := range n.sockets {
-		s.Close() // again, where the gateway had it
+		s.Close() // the gateway may have closed it already
 	}
 }
 
@@ -238,7 +243,7 @@ func (n *Node) gatewayConfig(cfg *config.Config) gateway.Config {
 	return gc
 }
 
-// deviceKeys is how connections reach keys.
+// deviceKeys returns the interface through which client connections access keys.
 func (n *Node) deviceKeys() gateway.Keys {
 	if n.cluster != nil {
 		return cluster.Gateway{Cluster: n.cluster}
@@ -258,7 +263,8 @@ func engineOf(name string) gateway.Engine {
 	return gateway.EngineAuto
 }
 
-// Ready returns what is closed when Run serves, and in a cluster the node owns keys, or has waited long enough for that.
+// Ready returns a channel that is closed when Run has started serving. In a cluster, that also
+// requires that the node owns keys or has given up waiting for them.
 func (n *Node) Ready() <-chan struct{} { return n.ready }
 
 // Addrs returns where the node listens.

@@ -14,35 +14,39 @@ import (
 	"gopush/internal/store/redis"
 )
 
-// Pauses between two tries to open the store: the first, then twice as long each time, up to the longest.
+// The backoff between attempts to open the store starts at firstPause and doubles up to
+// longestPause.
 const (
 	firstPause   = 100 * time.Millisecond
 	longestPause = 2 * time.Second
-	newsEvery    = 10 * time.Second // how often the log says that a try fails for another reason
+	newsEvery    = 10 * time.Second // minimum interval between log lines about a changed error
 )
 
-// ErrIncompatible is why Open fails where neither waiting nor another start helps: gopush cannot use this Redis.
+// ErrIncompatible is returned by Open if gopush cannot use the Redis server at all, so that neither
+// waiting nor a restart would help.
 var ErrIncompatible = redis.ErrIncompatible
 
-// opening opens the store and the hub in front of it. Where the store is a Redis it tries again and again: Redis may be unreachable, load its data, be full,
-// elect a master, or learn of gopush's user later.
+// opening opens the store and the hub. With a Redis store it keeps retrying, because many failures
+// are temporary: Redis may be unreachable, loading its data, full or electing a master, or gopush's
+// user may not exist yet.
 type opening struct {
 	cfg    *config.Config
 	faults faults
-	owns   func(key string) bool // nil: the node is alone; called when the hub runs
+	owns   func(key string) bool // nil without a cluster; called only after the hub has started
 	log    *slog.Logger
 
-	process redis.Process // this node, for others that use its Redis
+	process redis.Process // describes this node to other nodes that use the same Redis
 
-	store store        // valid when run has returned nil, as hub is
-	hub   *channel.Hub //
+	store store        // valid after run has returned nil
+	hub   *channel.Hub // valid after run has returned nil
 
-	failure atomic.Pointer[error] // of the last try; nil: none has failed yet
-	logged  string                // failure that the log has; owned by run, as at is
+	failure atomic.Pointer[error] // error of the last failed attempt, or nil
+	logged  string                // last logged error; this field and at are owned by run
 	at      time.Time
 }
 
-// run returns nil when store and hub are open. After an error, which is that of ctx or one that would come again, nothing is.
+// run opens the store and the hub. It fails if ctx ends or an error is permanent, and then leaves
+// nothing open.
 func (o *opening) run(ctx context.Context) error {
 	for wait := firstPause; ; wait = min(2*wait, longestPause) {
 		err := o.try(ctx)
@@ -65,14 +69,14 @@ func (o *opening) run(ctx context.Context) error {
 	}
 }
 
-// try opens what is not open yet.
+// try makes one attempt. It reuses the store if an earlier attempt has opened it.
 func (o *opening) try(ctx context.Context) (err error) {
 	if o.store == nil {
 		if o.store, err = openStore(o.cfg, o.faults, log(o.log, "store")); err != nil {
 			return err
 		}
 	}
-	if s, ok := o.store.(*redis.Store); ok { // without writes a node cannot own keys
+	if s, ok := o.store.(*redis.Store); ok { // a node that cannot write to Redis cannot own keys
 		if err := s.CheckWrites(ctx); err != nil {
 			return err
 		}
@@ -88,7 +92,7 @@ func (o *opening) try(ctx context.Context) (err error) {
 	return nil
 }
 
-// note keeps why a try failed, and logs it if that is news.
+// note records the error of a failed attempt, and logs it if it has changed.
 func (o *opening) note(err error) {
 	o.failure.Store(&err)
 	text, isOccupied := err.Error(), errors.Is(err, redis.ErrOccupied)
@@ -103,7 +107,7 @@ func (o *opening) note(err error) {
 	o.logged, o.at = text, time.Now()
 }
 
-// reason returns what the node waits for.
+// reason returns an error that says what the node is waiting for.
 func (o *opening) reason() error {
 	if err := o.failure.Load(); err != nil {
 		return *err

@@ -6,7 +6,7 @@ import (
 	"gopush/internal/web"
 )
 
-// serveOperators has admin listeners with cfg answer operators, for all nodes.
+// serveOperators adds the operators' APIs to cfg. They cover all nodes of the cluster.
 func (n *Node) serveOperators(cfg *web.Config) {
 	n.openJournal()
 	cfg.Record = n.record
@@ -18,5 +18,5 @@ func (n *Node) serveOperators(cfg *web.Config) {
 	cfg.Audit, cfg.Explainer = done, n.explainer(done)
 }
 
-// task is what a part of a node does while the node runs, until ctx ends.
+// task is a background job that runs as long as the node does. It must return when ctx ends.
 type task func(ctx context.Context)

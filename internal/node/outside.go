@@ -12,9 +12,11 @@ import (
 	"gopush/internal/gateway"
 )
 
-// What a node says of itself, so that nodes that do not belong together notice, and what becomes of its subscribers when the others refuse it.
+// Nodes exchange their settings to detect that they do not belong in one cluster. This file builds
+// that description, and handles subscribers while the other nodes refuse this one.
 
-// hello returns what this node sends to others first: itself, and the settings that all nodes of a cluster share.
+// hello returns the first message that this node sends on a link. It adds the settings that all
+// nodes of a cluster must share to self.
 func (n *Node) hello(self link.Hello) link.Hello {
 	cfg := n.cfg.Load()
 	self.Auth, self.Limits = cfg.Auth, limitsToCompare(cfg)
@@ -24,7 +26,8 @@ func (n *Node) hello(self link.Hello) link.Hello {
 	return self
 }
 
-// limitsToCompare are settings that are to be the same on all nodes, and may differ while they are changed node by node.
+// limitsToCompare returns the settings that should be equal on all nodes, but may differ during a
+// rolling change.
 func limitsToCompare(cfg *config.Config) map[string]string {
 	return map[string]string{
 		"max_message_bytes":       fmt.Sprint(cfg.MaxMessageBytes),
@@ -40,11 +43,13 @@ func limitsToCompare(cfg *config.Config) map[string]string {
 	}
 }
 
-// outside is told that the other nodes refuse this one, and with nil that they do not any more. Subscribers are sent to other nodes meanwhile: here they
-// would get nothing that is pushed there, and might read another store. One that others only do not reach relays to them.
+// outside is called with the reason when the other nodes refuse this node, and with nil when they
+// accept it again. While it is refused, the node sends its subscribers to other nodes. They would
+// otherwise miss the messages pushed there, and might read from a different store. A node that the
+// others merely cannot reach keeps its subscribers and relays messages to them.
 func (n *Node) outside(ctx context.Context, why error) {
 	switch {
-	case n.drain.active() != 0: // it sends them away already
+	case n.drain.active() != 0: // the drain is already sending subscribers away
 	case why == nil || errors.Is(why, cluster.ErrNotReached):
 		n.gateway.TurnAway(nil)
 	default:

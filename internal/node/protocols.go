@@ -13,13 +13,14 @@ import (
 	"gopush/internal/web"
 )
 
-// Where clients connect by WebSocket.
+// The URL paths for WebSocket clients.
 const (
 	subscriberPath = "/sub"
 	centrifugePath = "/connection/websocket"
 )
 
-// serveProtocols has clients of ln served, in the order in which their first bytes are compared. net/http has what is HTTP.
+// serveProtocols registers the protocols of ln. The first bytes of a connection are matched against
+// them in this order. Other HTTP requests go to net/http.
 func (n *Node) serveProtocols(ln *gateway.Listener, kind gateway.Kind) {
 	subscribers := gopushcluster.Protocol{Heartbeats: &n.gateway.Stats.Heartbeats}
 	ln.ServeWebSocket(subscriberPath, subscribers)
@@ -34,7 +35,8 @@ func (n *Node) serveProtocols(ln *gateway.Listener, kind gateway.Kind) {
 	ln.Serve(gateway.Service{Protocol: subscribers, Match: subscribers.Match})
 }
 
-// servePushes has plain pushes of backends served, which admin judges.
+// servePushes lets the event loops handle plain HTTP pushes from backends. The admin handler
+// authorizes them.
 func (n *Node) servePushes(ln *gateway.Listener, admin *web.AdminHandler) {
 	pushes := &httppush.Protocol{
 		Pushers: admin.Pushes, Requests: &n.gateway.Stats.PushRequests,
@@ -43,13 +45,15 @@ func (n *Node) servePushes(ln *gateway.Listener, admin *web.AdminHandler) {
 	ln.Serve(gateway.Service{Protocol: pushes, Match: pushes.Match, Requests: true})
 }
 
-// serveNodes has other nodes served, and processes of gopush-cluster. They get their connections for good.
+// serveNodes registers the protocols for other nodes and for processes of gopush-cluster. Both
+// hijack the connection from the event loop.
 func (n *Node) serveNodes(ln *gateway.Listener) {
 	if n.links != nil {
 		ln.Serve(gateway.Service{
 			Match: gateway.MatchCommand(link.Command), Count: &n.gateway.Stats.HandedToLinks,
 			Hijack: func(conn net.Conn, unread []byte, _ trust.Caller) {
-				n.links.Accept(conn, unread) // who proves the secret of the cluster, wherever it is
+				// the peer authenticates with the cluster secret, from any address
+				n.links.Accept(conn, unread)
 			},
 		})
 	}
@@ -57,7 +61,7 @@ func (n *Node) serveNodes(ln *gateway.Listener) {
 		ln.Serve(gateway.Service{
 			Match: matchRPC, Count: &n.gateway.Stats.HandedToRPC,
 			Hijack: func(conn net.Conn, unread []byte, from trust.Caller) {
-				go n.rpc.Serve(gateway.Begun(conn, unread), from) // until n.rpc is closed
+				go n.rpc.Serve(gateway.Begun(conn, unread), from) // runs until n.rpc is closed
 			},
 		})
 	}

@@ -9,15 +9,17 @@ import (
 	"gopush/internal/cluster"
 )
 
-// question is what operators ask any node, and each node answers for itself. Queries (Q) and answers (A) travel between nodes as JSON.
+// question is a query that one node sends to all nodes on behalf of an operator. Each node answers
+// for itself. Queries (Q) and answers (A) travel between nodes as JSON.
 type question[Q, A any] struct {
 	topic   string
 	self    string           // name of this node
-	cluster *cluster.Cluster // nil: the node is alone
+	cluster *cluster.Cluster // nil without a cluster
 	own     func(context.Context, Q) ([]A, error)
 }
 
-// newQuestion has this node answer own to all nodes that ask about a topic. It is called before the cluster runs.
+// newQuestion registers own as this node's handler for queries about topic. Call it before the
+// cluster runs.
 func newQuestion[Q, A any](n *Node, topic string, own func(context.Context, Q) ([]A, error)) question[Q, A] {
 	q := question[Q, A]{topic, nodeName(n.cfg.Load()), n.cluster, own}
 	if n.cluster != nil {
@@ -29,7 +31,9 @@ func newQuestion[Q, A any](n *Node, topic string, own func(context.Context, Q) (
 // askTime is how long the other nodes have to answer.
 const askTime = time.Second
 
-// ask returns the answers of all nodes, or only of the one with a name, in no order, and the names of those that did not answer in time. The error is that of this node.
+// ask sends query to the named node, or to all nodes if node is empty. It returns their answers in
+// no particular order, and the names of the nodes that did not answer in time. Only a failure on
+// this node is returned as an error.
 func (q question[Q, A]) ask(ctx context.Context, node string, query Q) (all []A, missing []string, err error) {
 	var others []A
 	var asking sync.WaitGroup
@@ -65,7 +69,7 @@ func (q question[Q, A]) answer(ctx context.Context, query string) ([]string, err
 	return texts, err
 }
 
-// encode returns v, of which only JSON can be made.
+// encode returns v as JSON. It panics if v cannot be encoded.
 func encode(v any) []byte {
 	text, err := json.Marshal(v)
 	if err != nil {

@@ -8,13 +8,15 @@ import (
 	"gopush/internal/web"
 )
 
-// A load balancer sends no clients to a node that is not ready. So readiness is about this node only. What all nodes share (Redis, the
-// registry) makes none of them unready: they would all be dropped at once, with the subscribers that they still serve.
+// A load balancer sends no clients to a node that is not ready. Readiness therefore depends only on
+// the node itself. A failure of a shared service (Redis or the registry) makes no node unready.
+// Otherwise all nodes would be dropped at once, together with the subscribers that they still
+// serve.
 //
-// A node that is alone with its Redis stays ready for the same reason: no other node could take its subscribers, and messages that are not
-// stored still reach them.
+// A single node with a Redis store stays ready for the same reason: no other node could take its
+// subscribers, and unstored messages still reach them.
 
-// conditions are what has to hold for this node to be ready.
+// conditions returns the checks that must pass for this node to be ready.
 func (n *Node) conditions() []web.Check {
 	checks := []web.Check{{Name: "node", Err: n.drain.check}}
 	if n.cluster != nil {
@@ -26,7 +28,8 @@ func (n *Node) conditions() []web.Check {
 	return checks
 }
 
-// sharedConditions are what operators have to know of, though it makes no node unready: what all nodes share, and a configuration that was not reloaded.
+// sharedConditions returns the checks that are reported to operators but do not affect readiness:
+// those of shared services, and a failed reload.
 func (n *Node) sharedConditions() (checks []web.Check) {
 	checks = append(checks, web.Check{Name: "configuration", Err: n.upToDate})
 	if n.sharesStore() {
@@ -38,7 +41,8 @@ func (n *Node) sharedConditions() (checks []web.Check) {
 	return checks
 }
 
-// accepted returns nil, or why this node and the others refuse each other, which is for this one to change.
+// accepted returns an error if this node and the other nodes refuse each other, and the fix must be
+// made on this node.
 func (n *Node) accepted() error {
 	if err := n.cluster.Trusted(); !link.HasExpired(err) {
 		return err
@@ -46,8 +50,8 @@ func (n *Node) accepted() error {
 	return nil
 }
 
-// linked returns nil, or which nodes this one needs a link to and cannot reach. It reports expired certificates, too, which
-// usually expire on all nodes at once.
+// linked returns an error if this node lacks a required link to another node. It also reports
+// expired certificates, which usually expire on all nodes at once.
 func (n *Node) linked() error {
 	if err := n.cluster.Trusted(); link.HasExpired(err) {
 		return err
@@ -58,7 +62,7 @@ func (n *Node) linked() error {
 // sharesStore reports whether the store is a server that other nodes use, too, and not this node's own disk or memory.
 func (n *Node) sharesStore() bool { return n.cfg.Load().Store == "redis" }
 
-// storeHealthy returns nil, or why stored pushes are refused now.
+// storeHealthy returns an error if the store currently refuses messages.
 func (n *Node) storeHealthy() error {
 	if s, ok := n.store.(channel.Health); ok {
 		return s.Healthy()
@@ -66,7 +70,7 @@ func (n *Node) storeHealthy() error {
 	return nil
 }
 
-// storeConflict returns nil, or which nodes use the same Redis and do not belong to its cluster.
+// storeConflict returns an error if nodes outside this node's cluster use the same Redis.
 func (n *Node) storeConflict() error {
 	if s, ok := n.store.(interface{ Conflict() error }); ok {
 		return s.Conflict()
@@ -74,7 +78,7 @@ func (n *Node) storeConflict() error {
 	return nil
 }
 
-// registerReadiness makes metrics of what /readyz says.
+// registerReadiness registers the metrics that mirror /readyz.
 func registerReadiness(reg prometheus.Registerer, isReady, isOutdated, isStoreHealthy func() bool) {
 	gauge := func(name, help string, holds func() bool) {
 		value := func() float64 {

@@ -19,27 +19,29 @@ import (
 	"gopush/internal/records"
 )
 
-// connectionRecords tells what became of the connections of a key, over all nodes.
+// connectionRecords collects the connection records of a key from all nodes.
 type connectionRecords struct {
 	self    string // name of this node
 	gateway *gateway.Gateway
-	store   *records.Store // nil: records_keep = 0
+	store   *records.Store // nil if records_keep = 0
 	ofKey   question[recordQuery, keyRecords]
 }
 
-// recordQuery is what one node asks another one.
+// recordQuery asks a node for its newest records of a key.
 type recordQuery struct {
 	Key   string `json:"key"`
 	Limit int    `json:"limit"`
 }
 
-// keyRecords is what a node knows of a key. Each answer has one.
+// keyRecords is one node's answer to a recordQuery.
 type keyRecords struct {
 	Records []records.Record `json:"records"`
-	Since   time.Time        `json:"since"` // the node does not remember connections that ended before
+	// the node has no records of connections that ended earlier
+	Since time.Time `json:"since"`
 }
 
-// openRecords opens the records of this node, which run and are closed as a task does. It is called before there is a gateway.
+// openRecords opens this node's record store, and adds a task that runs and finally closes it. Call
+// it before the gateway is created.
 func (n *Node) openRecords(cfg *config.Config) {
 	if cfg.RecordsKeep == 0 {
 		return
@@ -62,7 +64,7 @@ func (n *Node) openRecords(cfg *config.Config) {
 		n.recorded.Stats.Dropped.Load)
 }
 
-// refusalDetail returns the reason of a refusal that err tells; "": it tells none.
+// refusalDetail returns the specific reason for a refusal caused by err, or "" if there is none.
 func refusalDetail(err error) string {
 	for _, detail := range []struct {
 		cause  error
@@ -89,15 +91,18 @@ func refusalDetail(err error) string {
 	return ""
 }
 
-// serveRecords has this node answer others. It is called before the cluster and the gateway run.
+// serveRecords registers the handler for other nodes' queries for records. Call it before the
+// cluster and the gateway run.
 func (n *Node) serveRecords() {
 	r := &connectionRecords{self: nodeName(n.cfg.Load()), gateway: n.gateway, store: n.recorded}
 	r.ofKey = newQuestion(n, "records", r.own)
 	n.records = r
 }
 
-// recordsOf returns what became of the connections that subscribed to key on any node, the newest first, at most limit of them. Connections that ended before since are
-// not remembered, and those of the nodes in missing are not known, as these did not answer in time. The error is that of this node.
+// recordsOf returns up to limit records of the connections that subscribed to key on any node,
+// newest first. Connections that ended before since are no longer recorded. The nodes in missing
+// did not answer in time, so their records are absent. Only a failure on this node is returned as
+// an error.
 func (n *Node) recordsOf(ctx context.Context, key string, limit int) (found []records.Record, since time.Time, missing []string, err error) {
 	answers, missing, err := n.records.ofKey.ask(ctx, "", recordQuery{key, limit})
 	for _, a := range answers {
@@ -114,7 +119,7 @@ func newestRecords(all []records.Record, limit int) []records.Record {
 	return all[:min(len(all), limit)]
 }
 
-// own returns what this node knows.
+// own returns this node's records of a key, completed with the state of its open connections.
 func (r *connectionRecords) own(ctx context.Context, q recordQuery) ([]keyRecords, error) {
 	open := openOnes{key: q.Key, of: make(map[uint64]*records.Record)}
 	err := open.findMore(ctx, r.gateway)
@@ -139,11 +144,12 @@ func (r *connectionRecords) own(ctx context.Context, q recordQuery) ([]keyRecord
 		switch {
 		case now != nil && one.Continue(now):
 			delete(open.of, now.Connection)
-		case open.isLarge && open.lacks(one): // nobody looked so far
+		// the search stopped before it reached this connection
+		case open.isLarge && open.lacks(one):
 			one.Open, one.After = true, records.AfterUnknown
 		}
 	}
-	for _, now := range open.of { // older than all that is remembered
+	for _, now := range open.of { // open connections that have no record any more
 		known.Records = append(known.Records, *now)
 	}
 	for i := range known.Records {

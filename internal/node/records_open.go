@@ -9,17 +9,18 @@ import (
 	"gopush/internal/records"
 )
 
-// openOnes are the open connections that subscribe to a key. They are found in parts, the newest first: a room may have very many.
+// openOnes collects the open connections that subscribe to a key. It fetches them in pages, newest
+// first, because a key may have very many subscribers.
 type openOnes struct {
 	key        string
 	of         map[uint64]*records.Record // by Record.Connection
 	after      gateway.Place
 	parts      int
-	isComplete bool // there are no more, or too many
-	isLarge    bool // there are too many
+	isComplete bool // all connections were found, or the search hit mostParts
+	isLarge    bool // the search hit mostParts
 }
 
-// mostParts is how many parts are looked at, of gateway.MaxFound connections.
+// mostParts is the maximum number of pages, each of gateway.MaxFound connections.
 const mostParts = 20
 
 func (o *openOnes) findMore(ctx context.Context, g *gateway.Gateway) error {
@@ -42,7 +43,7 @@ func (o *openOnes) findMore(ctx context.Context, g *gateway.Gateway) error {
 	return nil
 }
 
-// lacks reports whether r is of a connection that may be open, and has not been found.
+// lacks reports whether r belongs to a connection that may be open but has not been found.
 func (o *openOnes) lacks(r *records.Record) bool {
 	return o.of[r.Connection] == nil && r.Connection != 0 && r.Refused == 0 && !r.Perhaps && r.Ended.IsZero() && r.GoneBy.IsZero()
 }

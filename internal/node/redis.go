@@ -8,13 +8,14 @@ import (
 	"gopush/internal/redis"
 )
 
-// The hub is what commands of Redis reach keys by, and the gateway is what they reach connections by.
+// Redis commands access keys through the hub, and connections through the gateway's Redis protocol.
 var (
 	_ redis.Keys    = (*channel.Hub)(nil)
 	_ redis.Clients = (*commands.Protocol)(nil)
 )
 
-// adminReplies is how many times more payload an admin connection of Redis may ask for at once than a public one.
+// adminReplies is the size limit for Redis replies on an admin connection, as a multiple of the
+// limit on a public one.
 const adminReplies = 16
 
 func (n *Node) redisConfig() redis.Config {
@@ -38,7 +39,8 @@ func (n *Node) batches() channel.BatchReader {
 	return b
 }
 
-// isAPIKey reports whether secret is that of the API key with name, or of any where a client names none.
+// isAPIKey reports whether secret belongs to the API key with the given name. If name is empty or
+// "default", any API key matches.
 func (n *Node) isAPIKey(name, secret string) bool {
 	return n.isAPIKeyHash(name, sha256.Sum256([]byte(secret)))
 }
@@ -58,7 +60,7 @@ func (n *Node) redisLimits() redis.Limits {
 	}
 }
 
-// facts are what INFO tells of the node.
+// facts returns the node's data for the INFO command.
 func (n *Node) facts() redis.Facts {
 	cfg := n.cfg.Load()
 	g, h := &n.gateway.Stats, &n.hub.Stats

@@ -15,10 +15,11 @@ import (
 // refusalTimeout is how long a Redis may take to say why it refuses connections.
 const refusalTimeout = time.Second
 
-// explain adds to err, with which the Redis at addresses could not be used, what an administrator needs to know.
+// explain adds a hint for the administrator to err, an error from the Redis servers at addresses.
 //
-// A Redis in protected mode, or with too many clients, says so and closes the connection at once. The client library has sent something by then, and
-// reports only a broken connection. So explain connects again and reads what Redis says.
+// A Redis in protected mode, or with too many clients, sends an error and closes the connection at
+// once. The client library has already sent a command by then, and reports only a broken
+// connection. So explain connects again and reads the error.
 func explain(ctx context.Context, err error, addresses []string) error {
 	if strings.Contains(err.Error(), "NOPERM ") {
 		return fmt.Errorf("%w; the rights that gopush needs are in packaging/redis-user.conf", err)
@@ -36,7 +37,7 @@ func explain(ctx context.Context, err error, addresses []string) error {
 	return err
 }
 
-// refusalOf returns the error that the Redis at address sends by itself, "" for none.
+// refusalOf returns the error that the Redis at address sends right after connecting, or "".
 func refusalOf(ctx context.Context, address string) string {
 	c, err := new(net.Dialer).DialContext(ctx, "tcp", address)
 	if err != nil {
@@ -49,6 +50,7 @@ func refusalOf(ctx context.Context, address string) string {
 	if !isError {
 		return ""
 	}
-	why, _, _ = strings.Cut(why, " If you want") // a page of instructions for the administrator of Redis
+	// cut off a page of instructions for Redis administrators
+	why, _, _ = strings.Cut(why, " If you want")
 	return why
 }

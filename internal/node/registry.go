@@ -45,7 +45,7 @@ func (n *Node) newRegistry(cfg *config.Config, self cluster.Node) (cluster.Regis
 	return nil, fmt.Errorf("no registry %q is known", setting.Kind)
 }
 
-// registryAccess returns how the servers of the registry let this node in.
+// registryAccess returns the credentials and TLS settings for the registry's servers.
 func registryAccess(cfg *config.Config) (registry.Access, error) {
 	a := registry.Access{Username: cfg.RegistryUsername, Password: string(cfg.RegistryPassword)}
 	if !cfg.RegistryTLS {
@@ -58,12 +58,13 @@ func registryAccess(cfg *config.Config) (registry.Access, error) {
 	return a, nil
 }
 
-// messages is a registry in which processes of gopush-cluster look for who answers MessageRPC.
+// messages is implemented by a registry in which processes of gopush-cluster look up the servers
+// for MessageRPC.
 type messages interface {
 	RegisterMessage(ctx context.Context, rpc []string, weight int) error
 }
 
-// errNotJoined is why a node is not ready that owns no keys.
+// errNotJoined is the readiness error of a node that owns no keys.
 var errNotJoined = errors.New("this node owns no keys: it has not joined the cluster, or another process serves under its name")
 
 func (n *Node) joined() error {
@@ -76,14 +77,14 @@ func (n *Node) joined() error {
 	return nil
 }
 
-// joining is the goroutine that has the node own keys.
+// joining manages the goroutine that joins the cluster.
 type joining struct {
 	mu     sync.Mutex
-	cancel context.CancelFunc // nil: there is none; guarded by mu, as ended is
+	cancel context.CancelFunc // nil if there is no goroutine; mu guards cancel and ended
 	ended  chan struct{}
 }
 
-// begin runs join until it returns or end is called.
+// begin runs join in a new goroutine. Calling end cancels its context.
 func (j *joining) begin(join func(ctx context.Context)) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
@@ -96,7 +97,7 @@ func (j *joining) begin(join func(ctx context.Context)) {
 	}()
 }
 
-// end ends it, if it was begun.
+// end stops the goroutine, if there is one, and waits for it.
 func (j *joining) end() {
 	j.mu.Lock()
 	defer j.mu.Unlock()
@@ -112,7 +113,8 @@ func (n *Node) hasOthers() bool {
 	return n.cluster != nil && slices.ContainsFunc(n.cluster.Nodes(), func(o cluster.Node) bool { return !o.Self })
 }
 
-// join has the node own keys whenever the registry can be reached and the other nodes admit it, until ctx ends.
+// join keeps the node in the cluster until ctx ends. The node owns keys whenever the registry is
+// reachable and the other nodes admit it.
 func (n *Node) join(ctx context.Context) {
 	for ctx.Err() == nil {
 		if err := n.cluster.Join(ctx); err != nil {
@@ -137,10 +139,12 @@ func (n *Node) hasJoined(ctx context.Context) {
 	}
 }
 
-// readyWithin is how long a node that starts waits to own keys. After that, the registry is unreachable, or another process serves under its name.
+// readyWithin is how long a starting node waits to own keys. A longer wait means that the registry
+// is unreachable, or that another process uses the node's name.
 const readyWithin = 5 * time.Second
 
-// awaitOwning waits until the node owns keys: before, pushes fail since it is not known who does.
+// awaitOwning waits up to readyWithin until the node owns keys. Until then pushes fail, because the
+// owners of keys are unknown.
 func (n *Node) awaitOwning(ctx context.Context) {
 	select {
 	case <-n.cluster.Owning():
@@ -150,14 +154,15 @@ func (n *Node) awaitOwning(ctx context.Context) {
 	}
 }
 
-// notJoined says what failed, unless the node is stopping.
+// notJoined logs an error, unless the node is stopping.
 func (n *Node) notJoined(ctx context.Context, what string, err error) {
 	if ctx.Err() == nil {
 		n.log.Error(what, "err", err)
 	}
 }
 
-// leave has the node own no keys any more: others do from now on, and it relays to its subscribers.
+// leave removes the node from the registry. Other nodes take over its keys, and it relays their
+// messages to its remaining subscribers.
 func (n *Node) leave(ctx context.Context, timeout time.Duration) {
 	if n.cluster == nil {
 		return

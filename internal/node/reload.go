@@ -45,7 +45,7 @@ func (n *Node) Reload(ctx context.Context, cfg config.Config) error {
 	return nil
 }
 
-// use has all that is asked from now on answered by cfg.
+// use makes cfg the configuration for all future requests.
 func (n *Node) use(cfg *config.Config) {
 	settings := settingsOf(cfg)
 	if before := n.settings.Load(); before != nil {
@@ -58,17 +58,20 @@ func (n *Node) use(cfg *config.Config) {
 	n.endRevokedSoon()
 }
 
-// KeepOld records why a new configuration cannot be used. The old one stays in use. /readyz and a metric report it until a reload succeeds.
+// KeepOld records why a new configuration cannot be used, so that the old one stays in use. /readyz
+// and a metric report the error until a reload succeeds.
 func (n *Node) KeepOld(why error) { n.notReloaded.Store(&why) }
 
-// SetAPIKeys applies only the API keys of a new configuration, so that a removed key stops working whatever else is wrong there. With an empty list,
-// callers that need a key are refused.
+// SetAPIKeys applies only the API keys of a new configuration, so that a removed API key stops
+// working even if other settings are invalid. If the list is empty, callers that need an API key
+// are refused.
 func (n *Node) SetAPIKeys(from config.Config) {
 	cfg, _ := n.cfg.Load().WithAPIKeys(from)
 	n.use(&cfg)
 }
 
-// upToDate returns nil, or why the node does not run with the configuration that it was last asked to load, or with the certificates that are there.
+// upToDate returns an error if the last reload failed, or if changed certificate files cannot be
+// used.
 func (n *Node) upToDate() error {
 	why := n.notReloaded.Load()
 	for _, c := range n.certificates {
@@ -80,13 +83,14 @@ func (n *Node) upToDate() error {
 	return errors.New("not reloaded; the old one stays: " + inOneLine.Replace((*why).Error()))
 }
 
-// inOneLine joins the lines of a list of mistakes: operators see a line for each problem.
+// inOneLine joins a multi-line list of configuration errors, because operators see one line per
+// problem.
 var inOneLine = strings.NewReplacer(":\n  ", ": ", "\n  ", "; ")
 
 // readCertificates reads the certificates of all addresses again, in the order of n.http.
 func (n *Node) readCertificates(cfg *config.Config) (all []*identity, err error) {
 	for i, addr := range slices.Concat(cfg.Public, cfg.Admin, cfg.Ops) {
-		var id *identity // nil: plain
+		var id *identity // nil without TLS
 		if c := n.http[i].tls; c != nil {
 			if id, err = c.identityOf(filesOf(addr)); err != nil {
 				return nil, err
@@ -97,7 +101,7 @@ func (n *Node) readCertificates(cfg *config.Config) (all []*identity, err error)
 	return all, nil
 }
 
-// settingsOf returns what the handlers of HTTP need of cfg.
+// settingsOf returns the parts of cfg that the HTTP handlers need.
 func settingsOf(cfg *config.Config) *web.Settings {
 	return &web.Settings{
 		MaxKeyBytes: int(cfg.MaxKeyBytes), MaxMessageBytes: int(cfg.MaxMessageBytes),

@@ -8,9 +8,10 @@ import (
 	"time"
 )
 
-// Run serves until ctx ends, then goes: it is drained, and pushes are taken all along, as a drain says; then, within
-// shutdown_timeout, it stops accepting, lets HTTP requests end and queues leave, disconnects the remaining clients, ends the links, ends
-// what stores, and closes the store. It returns nil after that, or why it could not go on.
+// Run serves until ctx ends, and then shuts the node down. It first drains the node, which keeps
+// accepting pushes meanwhile. Then, within shutdown_timeout, it stops accepting connections, waits
+// for HTTP requests and send queues, and disconnects the remaining clients. Finally it stops the
+// links and the hub, and closes the store. It returns nil after a clean shutdown.
 func (n *Node) Run(ctx context.Context) error {
 	hubCtx, stopHub := context.WithCancel(context.WithoutCancel(ctx))
 	clusterCtx, stopCluster := context.WithCancel(context.WithoutCancel(ctx))
@@ -29,19 +30,20 @@ func (n *Node) Run(ctx context.Context) error {
 	revoked.Go(func() { n.endRevoked(ctx) })
 	if n.cluster != nil {
 		cluster.Go(func() { n.cluster.Run(clusterCtx) })
-		n.drain.join() // it serves already
+		n.drain.join() // the node is already serving when it joins
 		n.awaitOwning(ctx)
 	}
 	close(n.ready)
 
-	revoked.Wait() // until ctx ends
+	revoked.Wait() // returns when ctx ends
 	n.drain.stop()
 	n.log.Info("stopping", "connections", n.gateway.Connections())
 	timeout := time.Duration(n.cfg.Load().ShutdownTimeout)
 	deadline, cancel := context.WithTimeout(context.WithoutCancel(ctx), timeout)
 	defer cancel()
 	n.gateway.StopAccepting()
-	n.endRequests(deadline, timeout/2) // a request that hangs leaves time for the remaining clients
+	// leave time for the remaining clients even if a request hangs
+	n.endRequests(deadline, timeout/2)
 	n.gateway.Dismiss(deadline)
 	stopGateway()
 	gateway.Wait()
@@ -53,11 +55,11 @@ func (n *Node) Run(ctx context.Context) error {
 	return errors.Join(n.store.Close(), n.faults.close())
 }
 
-// endRevokedSoon has endRevoked look at all connections.
+// endRevokedSoon signals endRevoked to check all connections.
 func (n *Node) endRevokedSoon() {
 	select {
 	case n.reloaded <- struct{}{}:
-	default: // it will be seen
+	default: // a signal is already pending
 	}
 }
 
@@ -89,8 +91,8 @@ func (n *Node) serve(s httpServer) {
 	}
 }
 
-// endRequests waits for the requests in progress, those of event loops and those of net/http. It closes the
-// connections of those that have not ended after timeout.
+// endRequests waits for the requests in progress, both in the event loops and in net/http. After
+// timeout, it closes the connections of unfinished requests.
 func (n *Node) endRequests(ctx context.Context, timeout time.Duration) {
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
@@ -109,7 +111,8 @@ func (n *Node) endRequests(ctx context.Context, timeout time.Duration) {
 	closing.Wait()
 }
 
-// endRPC ends the connections of net/rpc. Calls that take longer than ctx are left to themselves: they end by themselves.
+// endRPC closes the net/rpc connections. It stops waiting when ctx ends; the remaining calls finish
+// on their own.
 func (n *Node) endRPC(ctx context.Context) {
 	ended := make(chan struct{})
 	go func() {

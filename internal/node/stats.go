@@ -7,7 +7,7 @@ import (
 	"gopush/internal/web"
 )
 
-// stats tells the counts of gopush-cluster's /stat.
+// stats provides the counters for the gopush-cluster-compatible /stat route.
 type stats struct{ n *Node }
 
 func (s stats) Channels() web.ChannelStats {
@@ -29,7 +29,7 @@ func (s stats) Connections() web.ConnectionStats {
 
 func (s stats) Config() map[string]any { return s.n.cfg.Load().Map() }
 
-// register makes all that is counted metrics.
+// register registers the metrics of all components.
 func (n *Node) register() {
 	n.metrics.MustRegister(collectors.NewGoCollector(),
 		collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))

@@ -14,7 +14,7 @@ import (
 	"gopush/internal/store/redis"
 )
 
-// store is what a node asks of a store.
+// store is the interface that a node needs from a store.
 type store interface {
 	channel.Store
 	channel.Groups
@@ -42,12 +42,12 @@ func openStore(cfg *config.Config, f faults, log *slog.Logger) (store, error) {
 		FS: f.disk(), Now: f.now(), Log: log,
 	})
 	if err != nil {
-		return nil, err // a nil *pebble.Store is not a nil store
+		return nil, err // a nil *pebble.Store would be a non-nil interface value
 	}
 	return s, nil
 }
 
-// process describes this node to others that use its Redis.
+// process describes this node to other nodes that use the same Redis.
 func (n *Node) process(cfg *config.Config) redis.Process {
 	addrs := slices.Concat(cfg.AdvertiseAdmin, texts(n.addrs.Admin), texts(n.addrs.Public), texts(n.addrs.Ops), []string{"?"})
 	p := redis.Process{Name: nodeName(cfg), Address: addrs[0], InCluster: cfg.ClusterRegistry != ""}

@@ -15,38 +15,41 @@ import (
 	"gopush/internal/config"
 )
 
-// Certificates are read again when their files change, looked at every few seconds: what renews them need not tell. What cannot be
-// used leaves what was used before. Sessions that began go on as they are.
+// The node polls the certificate files and rereads them when they change, so a renewal tool need
+// not notify it. If the new files are invalid, the previous certificate stays in use. Established
+// TLS sessions continue.
 
 const (
-	certificateLooks = 2 * time.Second    // how often their files are looked at
-	certificateSoon  = 7 * 24 * time.Hour // what expires before is warned of when it is read
+	certificateLooks = 2 * time.Second // polling interval for the files
+	// reading a certificate that expires sooner logs a warning
+	certificateSoon = 7 * 24 * time.Hour
 )
 
-// certificate is the certificate of one address, or of this node towards others, and what it asks of peers.
+// certificate is a reloadable TLS certificate, with the CAs for verifying peers. It belongs to one
+// listener, or to the node's outgoing links.
 type certificate struct {
-	name    string // of the address or setting, for the log
-	minimum uint16 // version of TLS
+	name    string // the address or setting, for log messages
+	minimum uint16 // minimum TLS version
 	current atomic.Pointer[identity]
-	refused atomic.Pointer[error] // why newer files cannot be used; nil: there are none
+	refused atomic.Pointer[error] // why the changed files cannot be used, or nil
 
 	mu   sync.Mutex
-	seen [3]stamp // its files, at the last look; guarded by mu, which Reload and the watch share
-	read [3]stamp // when they were read last, with or without success; guarded by mu
+	seen [3]stamp // the files at the last check; guarded by mu
+	read [3]stamp // the files when last read, with or without success; guarded by mu
 }
 
-// identity is what was read of the files of a certificate. It never changes.
+// identity is the parsed content of a certificate's files. It is immutable.
 type identity struct {
-	files   [3]string // certificate, key, CAs for certificates of peers
-	stamps  [3]stamp  // of the files, before they were read
+	files   [3]string // certificate, private key, CAs for verifying peers
+	stamps  [3]stamp  // taken before the files were read
 	pair    tls.Certificate
 	expires time.Time
-	config  *tls.Config // how TLS is spoken with it
+	config  *tls.Config // server configuration that uses pair
 }
 
-// stamp reports whether a file was changed.
+// stamp is the metadata of a file, used to detect changes.
 type stamp struct {
-	info os.FileInfo // nil: it is not there
+	info os.FileInfo // nil if the file does not exist
 }
 
 func (s stamp) same(o stamp) bool {
@@ -69,7 +72,8 @@ func sameStamps(a, b [3]stamp) bool {
 	return a[0].same(b[0]) && a[1].same(b[1]) && a[2].same(b[2])
 }
 
-// loadCertificate reads the files that addr names; nil if it names none. name is told where it is logged.
+// loadCertificate reads the certificate files of addr. It returns nil if addr does not use TLS. The
+// name identifies the certificate in log messages.
 func loadCertificate(name string, addr config.Address, minVersion string) (*certificate, error) {
 	if !addr.TLS() {
 		return nil, nil
@@ -90,7 +94,7 @@ func filesOf(addr config.Address) [3]string {
 	return [3]string{addr.TLSCert, addr.TLSKey, addr.ClientCA}
 }
 
-// use has id used from now on.
+// use makes id the current identity.
 func (c *certificate) use(id *identity) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -99,7 +103,7 @@ func (c *certificate) use(id *identity) {
 	c.seen, c.read = id.stamps, id.stamps
 }
 
-// identityOf reads files.
+// identityOf reads and parses the certificate files.
 func (c *certificate) identityOf(files [3]string) (*identity, error) {
 	stamps := stampsOf(files)
 	pair, err := config.LoadPair(files[0], files[1])
@@ -109,7 +113,7 @@ func (c *certificate) identityOf(files [3]string) (*identity, error) {
 	id := &identity{files: files, stamps: stamps, pair: pair, expires: pair.Leaf.NotAfter}
 	id.config = &tls.Config{
 		MinVersion: c.minimum, NextProtos: []string{"http/1.1"}, Certificates: []tls.Certificate{pair},
-		DynamicRecordSizingDisabled: true, // a message is of use when it is whole
+		DynamicRecordSizingDisabled: true, // small records do not help: clients need whole messages
 	}
 	if files[2] == "" {
 		return id, nil
@@ -118,15 +122,16 @@ func (c *certificate) identityOf(files [3]string) (*identity, error) {
 		return nil, fmt.Errorf("tls_client_ca of %s: %w", c.name, err)
 	}
 	id.config.ClientAuth = tls.RequireAndVerifyClientCert
-	id.config.SessionTicketsDisabled = true // a certificate is looked at each time, by who is trusted then
+	id.config.SessionTicketsDisabled = true // verify every connection against the current CAs
 	return id, nil
 }
 
-// clientFiles are files (PEM) for connections to a server that is not gopush's: the CAs for its certificate, and the certificate that this node sends. "" is
-// none.
+// clientFiles names the PEM files for TLS connections to Redis or the registry: the CAs for
+// verifying the server, and this node's client certificate and private key. Each name may be empty.
 type clientFiles struct{ ca, certificate, key string }
 
-// config returns how TLS is spoken with the server. The certificate is read again for each connection: it may have been renewed.
+// config returns the TLS configuration for connecting to the server. The client certificate is
+// reread for each connection, because it may have been renewed.
 func (f clientFiles) config() (*tls.Config, error) {
 	t := &tls.Config{MinVersion: tls.VersionTLS12}
 	if f.ca != "" {
@@ -144,8 +149,9 @@ func (f clientFiles) config() (*tls.Config, error) {
 	return t, nil
 }
 
-// config returns how TLS is spoken with c, whatever is read later; nil for none. Keys of session tickets are those of what is returned, which
-// crypto/tls makes and changes by itself.
+// config returns a server configuration that always uses the current identity of c, or nil if c is
+// nil. The session ticket keys belong to the returned configuration, and crypto/tls creates and
+// rotates them.
 func (c *certificate) config() *tls.Config {
 	if c == nil {
 		return nil
@@ -156,8 +162,9 @@ func (c *certificate) config() *tls.Config {
 	}
 }
 
-// look reads the files of c again if they have changed, and not since the last look: a renewal writes one after the other. It reports whether
-// c has changed.
+// look rereads the files of c if they have changed, and reports whether the certificate was
+// replaced. It waits until the files are the same at two checks in a row, because a renewal writes
+// them one after the other.
 func (c *certificate) look(log *slog.Logger) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -181,14 +188,15 @@ func (c *certificate) look(log *slog.Logger) bool {
 	return true
 }
 
-// warn logs that a certificate expires soon.
+// warn logs a warning if the certificate expires soon.
 func (id *identity) warn(name string, log *slog.Logger) {
 	if left := time.Until(id.expires); left < certificateSoon {
 		log.Warn("a certificate expires soon or has expired", "of", name, "expires", id.expires)
 	}
 }
 
-// addCertificate has c watched, and its expiry measured; nil is none.
+// addCertificate adds c to the watched certificates and registers a metric for its expiry. It does
+// nothing if c is nil.
 func (n *Node) addCertificate(c *certificate) {
 	if c == nil {
 		return
@@ -201,7 +209,7 @@ func (n *Node) addCertificate(c *certificate) {
 	}, func() float64 { return time.Until(c.current.Load().expires).Seconds() }))
 }
 
-// watchCertificates looks at the files of all certificates until ctx ends.
+// watchCertificates polls the files of all certificates until ctx ends.
 func (n *Node) watchCertificates(ctx context.Context) {
 	if len(n.certificates) == 0 {
 		return

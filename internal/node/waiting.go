@@ -18,25 +18,29 @@ import (
 	"gopush/internal/web"
 )
 
-// A node whose Redis cannot be used yet when it starts waits for it:
+// If Redis is not usable at startup, the node waits for it. It goes through these states:
 //
-//	bound    every address is listened on, so that one that is taken ends the start at once
-//	waiting  public and admin addresses are closed again; ops ones answer: /livez is ok, /readyz says what the node waits for
-//	open     every address is listened on and served
+//	bound    all addresses are bound, so that an address in use aborts the start at once
+//	waiting  public and admin addresses are closed again; on ops addresses, /livez succeeds
+//	         and /readyz says what the node is waiting for
+//	open     all addresses are bound and served
 //
-// While it waits, connections are refused, and not accepted to be answered with an error. Every client, backend and balancer understands that,
-// whatever its protocol: it tries another node at once, and a backend knows for certain that nothing was pushed.
+// The waiting node refuses connections instead of accepting them and sending an error. Every
+// client, backend and load balancer understands a refused connection, whatever its protocol. It
+// tries another node at once, and a backend knows for certain that nothing was pushed.
 
-// usualStart is enough for a Redis that is there. What connects within it waits until it is served.
+// usualStart is enough time to connect to a working Redis. Clients that connect during this time
+// are queued instead of refused.
 const usualStart = time.Second
 
-// openHub opens the store and the hub in front of it, and waits as long as it takes.
+// openHub opens the store and the hub. It waits for Redis until ctx ends.
 func (n *Node) openHub(ctx context.Context, o *opening) error {
 	if o.cfg.Store != "redis" {
 		return o.run(ctx)
 	}
 	opened := make(chan error, 1)
-	go func() { opened <- o.run(ctx) }() // not waited for when ctx ends: a Redis that hangs would hold up the end of the process
+	// not awaited if ctx ends, so a hanging Redis cannot delay the exit
+	go func() { opened <- o.run(ctx) }()
 	usual := time.NewTimer(usualStart)
 	defer usual.Stop()
 	select {
@@ -63,7 +67,8 @@ func (n *Node) openHub(ctx context.Context, o *opening) error {
 	return n.bindClientSockets(ctx)
 }
 
-// serveWaiting serves the ops addresses until stop is called, which is never nil. Their sockets stay open.
+// serveWaiting serves the ops addresses until stop is called. Their sockets stay open afterwards.
+// The returned stop is non-nil even with an error.
 func (n *Node) serveWaiting(o *opening) (stop func(), err error) {
 	var servers []*http.Server
 	var serving sync.WaitGroup
@@ -99,19 +104,20 @@ func (n *Node) serveWaiting(o *opening) (stop func(), err error) {
 		if s.addr.Loopback() {
 			server.ConnContext = n.trust.ConnContext
 		}
-		server.SetKeepAlivesEnabled(false) // the next request is for the node
+		server.SetKeepAlivesEnabled(false) // the next request should reach the fully started node
 		servers = append(servers, server)
-		serving.Go(func() { _ = server.Serve(ln) }) // until stop
+		serving.Go(func() { _ = server.Serve(ln) }) // runs until stop is called
 	}
 	return stop, nil
 }
 
-// lent is a listener whose Close ends Accept and leaves the socket open, until its deadline is changed.
+// lent is a listener whose Close interrupts Accept without closing the socket. Resetting the
+// deadline makes the socket usable again.
 type lent struct{ *net.TCPListener }
 
 func (l lent) Close() error { return l.SetDeadline(time.Unix(1, 0)) }
 
-// waitingConfig is what ops handlers need while there are no keys yet.
+// waitingConfig returns the configuration for the ops handlers while the store is not open.
 func (n *Node) waitingConfig(o *opening) web.Config {
 	metrics := prometheus.NewRegistry()
 	metrics.MustRegister(collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
@@ -123,7 +129,7 @@ func (n *Node) waitingConfig(o *opening) web.Config {
 	}
 }
 
-// noKeys answers for keys while the store is not open. An ops listener asks for Info alone.
+// noKeys stands in for web.Keys while the store is not open. Ops listeners call only Info.
 type noKeys struct {
 	web.Keys
 	o *opening

@@ -2,11 +2,12 @@ package node
 
 import "gopush/internal/gateway"
 
-// maxConnections returns how many connections may be open: max_connections, or fewer if the process may have too few descriptors for them.
+// maxConnections returns the effective connection limit: max_connections, or less if the file
+// descriptor limit is too low.
 func (n *Node) maxConnections() int {
 	cfg := *n.cfg.Load()
 	wanted := cfg.MaxConnections
-	cfg.MaxConnections = 0 // as many as there are descriptors for
+	cfg.MaxConnections = 0 // makes limitsOf derive the limit from the file descriptors
 	possible := limitsOf(&cfg).MaxConnections
 	if wanted == 0 {
 		return possible
@@ -14,14 +15,16 @@ func (n *Node) maxConnections() int {
 	return min(wanted, possible)
 }
 
-// connectionWatch logs when clients are refused because max_connections are open: once, and again only after a tenth of them had gone.
+// connectionWatch logs a warning when clients are refused because of the connection limit. It logs
+// again only after the number of connections has dropped by a tenth.
 type connectionWatch struct {
 	n       *Node
-	refused int64 // by the gateway, until the last look
+	refused int64 // the gateway's count of refused clients at the last check
 	isFull  bool
 }
 
-// watchConnections logs how many connections the node can have. An operator who expects more than that should not learn it from clients.
+// watchConnections logs the connection limit and returns a connectionWatch. An operator who expects
+// a higher limit should learn that at startup, not from refused clients.
 func (n *Node) watchConnections() *connectionWatch {
 	n.log.Info("connections are limited", "max_connections", n.maxConnections(), "descriptors", descriptorLimit())
 	return &connectionWatch{n: n}
