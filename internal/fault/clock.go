@@ -8,16 +8,18 @@ import (
 	"unsafe"
 )
 
-// clock is the machine's, set forward or back as a machine's is: what is measured with it goes on as it was, since that is
-// measured with another clock, which only goes forward (package time, "Monotonic Clocks").
-type clock struct{ ahead atomic.Int64 } // whole seconds
+// clock is the system clock with an adjustable offset. As when a real clock is set, only the wall
+// time changes. Measured durations are unaffected, because they use the monotonic clock (see
+// "Monotonic Clocks" in package time).
+type clock struct{ ahead atomic.Int64 } // the offset, in whole seconds
 
 func (c *clock) set(ahead time.Duration) { c.ahead.Store(int64(ahead / time.Second)) }
 
 func (c *clock) now() time.Time { return moved(time.Now(), c.ahead.Load()) }
 
-// moved moves what t says of the time by so many seconds, and not what it says of the other clock, which no method of Time does. A Time that has
-// both begins with 64 bits of which the seconds are those above the lowest 30, but for the highest bit; a test tells when that changes.
+// moved shifts the wall time of t without changing its monotonic reading, which no method of
+// time.Time can do. In a Time with a monotonic reading, bits 30 to 62 of the first word hold the
+// seconds. A test detects a change of that layout.
 func moved(t time.Time, seconds int64) time.Time {
 	wall := (*uint64)(unsafe.Pointer(&t))
 	*wall += uint64(seconds << 30)

@@ -18,7 +18,7 @@ const (
 	syncs
 )
 
-// kindOf tells what an operation is; 0: none that fails.
+// kindOf returns the kind of an operation, or 0 for an operation that never fails.
 func kindOf(op errorfs.OpKind) kind {
 	switch op {
 	case errorfs.OpFileRead, errorfs.OpFileReadAt, errorfs.OpOpen:
@@ -31,13 +31,13 @@ func kindOf(op errorfs.OpKind) kind {
 	return 0
 }
 
-// disk tells what becomes of operations on files. It is an errorfs.Injector.
+// disk is an errorfs.Injector that delays file operations or makes them fail.
 type disk struct {
 	mu      sync.Mutex // guards all below
 	failing kind
 	err     error
-	slower  time.Duration // of syncs
-	stalled chan struct{} // closed when writes and syncs go on; nil: they do
+	slower  time.Duration // extra delay for each sync
+	stalled chan struct{} // non-nil while writes and syncs are blocked; closed to resume them
 }
 
 func (d *disk) String() string { return "faults" }
@@ -70,7 +70,7 @@ func (d *disk) failure(k kind) error {
 	return d.err
 }
 
-// fail has operations fail from now on.
+// fail makes operations of the given kinds fail with err from now on.
 func (d *disk) fail(which kind, err error) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -83,7 +83,7 @@ func (d *disk) slow(by time.Duration) {
 	d.slower = by
 }
 
-// stall has operations wait, or go on.
+// stall blocks or unblocks writes and syncs.
 func (d *disk) stall(on bool) {
 	d.mu.Lock()
 	defer d.mu.Unlock()

@@ -1,23 +1,26 @@
 //go:build proof
 
-// Package fault is what a binary with the build tag "proof" lets tests break from inside: the disk below its embedded store,
-// and its clock. Nothing of it is in any other binary.
+// Package fault lets tests inject faults into the disk of the embedded store and into the clock of
+// a running node. It is compiled only with the build tag "proof".
 //
-//	pebble ─> fence ─> disk (errors, slow syncs, stalls) ─> power (what is not synced stays in memory) ─> the real disk
+//	pebble ─> fence ─> disk (errors, slow syncs, stalls) ─> power (unsynced data) ─> real disk
 //	hub, tokens, Redis, HTTP ─> clock (set forward and back)
 //
-// Tests drive it over a unix socket: a line is an order, and each is answered with a line, "ok" or what is wrong with it.
+// Tests send commands over a Unix socket, one per line. The reply is a line with "ok" or an error.
 //
-//	fail KINDS ERROR   operations on files fail: KINDS are of read, write and sync, with commas; ERROR is EIO or ENOSPC
-//	fail none          they work again
-//	slow DURATION      each sync takes so much longer; 0s: no longer than it does
-//	stall on           writes and syncs wait
-//	stall off          until here
-//	clock DURATION     the clock is so far ahead of the machine's, or with a minus behind it, in whole seconds
-//	power PERCENT      the power goes, and so the process; so much of what is not synced survives, at random
+//	fail KINDS ERROR   make file operations fail; KINDS is a comma-separated list of read, write
+//	                   and sync; ERROR is EIO or ENOSPC
+//	fail none          make file operations work again
+//	slow DURATION      add a delay to each sync; 0s removes it
+//	stall on           block writes and syncs
+//	stall off          unblock them
+//	clock DURATION     set the clock's offset, in whole seconds; it may be negative
+//	power PERCENT      simulate a power failure, which kills the process; a random PERCENT of the
+//	                   unsynced data survives
 //
-// With power losses a kill -9 is one, too, that nothing survives that is not synced. The data directory then has a hidden directory .synced, which the
-// next start makes anew.
+// If PROOF_POWER_LOSS is set, kill -9 also acts as a power failure, in which all unsynced data is
+// lost. The data directory then contains a hidden directory .synced, which the next start
+// recreates.
 //
 //	go build -tags proof -o bin/gopush-proof ./cmd/gopush
 //	PROOF_FAULTS=/path/of/socket bin/gopush-proof serve &
@@ -36,26 +39,27 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs/errorfs"
 )
 
-// The variables of the environment that tell what a process lets tests break.
+// The environment variables that enable fault injection.
 const (
-	SocketVariable = "PROOF_FAULTS"     // where it listens for orders; not set: nowhere
-	PowerVariable  = "PROOF_POWER_LOSS" // not empty: what is not synced does not survive a kill -9
+	SocketVariable = "PROOF_FAULTS"     // path of the command socket; if unset, there is none
+	PowerVariable  = "PROOF_POWER_LOSS" // if not empty, unsynced data is lost on kill -9
 )
 
-// Faults is what is broken of a process.
+// Faults holds the injected faults of a process.
 type Faults struct {
 	log    *slog.Logger
 	disk   disk
-	power  *power // nil: kill -9 takes nothing that was written
+	power  *power // nil unless power failures are simulated
 	clock  clock
-	listen net.Listener // nil: nobody gives orders
+	listen net.Listener // nil if there is no command socket
 
 	done  sync.WaitGroup
 	mu    sync.Mutex
-	conns map[net.Conn]bool // nil: closed
+	conns map[net.Conn]bool // nil after Close
 }
 
-// Open listens for orders at socket, if there is one. Close ends that.
+// Open listens for commands on socket, unless socket is empty. If losesPower is set, unsynced data
+// is lost when the process ends. The caller must call Close.
 func Open(socket string, losesPower bool, log *slog.Logger) (*Faults, error) {
 	f := &Faults{log: log, conns: map[net.Conn]bool{}}
 	if losesPower {
@@ -73,7 +77,7 @@ func Open(socket string, losesPower bool, log *slog.Logger) (*Faults, error) {
 	return f, nil
 }
 
-// Disk is the disk that can be broken.
+// Disk returns the file system with the injected faults.
 func (f *Faults) Disk() vfs.FS {
 	below := vfs.Default
 	if f.power != nil {
@@ -82,10 +86,10 @@ func (f *Faults) Disk() vfs.FS {
 	return errorfs.Wrap(below, &f.disk)
 }
 
-// Now is the time, as far as anybody is to know.
+// Now returns the current time with the injected offset.
 func (f *Faults) Now() time.Time { return f.clock.now() }
 
-// Close takes no more orders, and lets what is stalled go on.
+// Close stops accepting commands and unblocks stalled operations.
 func (f *Faults) Close() error {
 	f.disk.stall(false)
 	if f.listen == nil {

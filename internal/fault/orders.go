@@ -14,7 +14,7 @@ import (
 	"time"
 )
 
-// listen listens at socket, also where one is left of a process that was killed.
+// listen listens on socket. It first removes a socket file that a killed process may have left.
 func listen(socket string) (net.Listener, error) {
 	if err := os.Remove(socket); err != nil && !errors.Is(err, os.ErrNotExist) {
 		return nil, err
@@ -26,7 +26,7 @@ func (f *Faults) serve() {
 	for {
 		c, err := f.listen.Accept()
 		if err != nil {
-			return // closed
+			return // the listener was closed
 		}
 		if !f.add(c) {
 			c.Close()
@@ -56,7 +56,7 @@ func (f *Faults) remove(c net.Conn) {
 	c.Close()
 }
 
-// obey does what is ordered on c, until its end.
+// obey executes the commands received on c until the connection ends.
 func (f *Faults) obey(c net.Conn) {
 	lines := bufio.NewScanner(c)
 	for lines.Scan() {
@@ -117,7 +117,8 @@ func (f *Faults) orderFail(kinds, name string) error {
 	return nil
 }
 
-// orderPower ends the process, if it is one that loses its power.
+// orderPower simulates a power failure and kills the process. It fails if the simulation is not
+// enabled.
 func (f *Faults) orderPower(percent string) error {
 	n, err := strconv.Atoi(percent)
 	if err != nil {

@@ -15,17 +15,19 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 )
 
-// power is a file system on a disk which has only what was synced: of files what they had when they were, and of names, made, changed and removed,
-// those that were there when their directory was. All else is in memory, so that the end of the process, however it comes, is a
-// loss of power. Directories themselves are on the disk at once.
+// power is a file system that writes only synced data to the underlying disk. File contents reach
+// the disk when the file is synced. Created, renamed and removed names reach it when their
+// directory is synced. Everything else stays in memory, so any exit of the process acts as a power
+// failure. Directories themselves are created on the disk immediately.
 //
-// A file's contents are on the disk under a hidden name, from which it is linked to the names that it has. The disk itself is not synced: it does not lose its power.
+// The contents of a file are stored under a hidden name, and its visible names are hard links to
+// it. The underlying disk is never synced, because it does not really lose power.
 type power struct {
-	vfs.FS // the disk
+	vfs.FS // the underlying disk
 
 	mu   sync.Mutex      // guards all below, and all files and directories
-	dirs map[string]*dir // that were used
-	made int             // hidden names
+	dirs map[string]*dir // the directories used so far, by path
+	made int             // number of hidden names created
 }
 
 // dir is a directory with files.
@@ -35,12 +37,13 @@ type dir struct {
 	synced map[string]*file // as they are on the disk
 }
 
-// hidden is the directory within a directory that has the contents of its files.
+// hidden is the name of the subdirectory that holds the contents of a directory's files.
 const hidden = ".synced"
 
 func newPower(disk vfs.FS) *power { return &power{FS: disk, dirs: map[string]*dir{}} }
 
-// at returns the directory of name, and the name in it. Its hidden files are made anew when it is first used.
+// at returns the directory and the base name of name. The directory's hidden files are recreated on
+// first use.
 func (p *power) at(name string) (*dir, string, error) {
 	name = filepath.Clean(name)
 	path, base := filepath.Dir(name), filepath.Base(name)
@@ -84,7 +87,7 @@ func (p *power) newFile(d *dir) *file {
 	return &file{p: p, contents: filepath.Join(d.path, hidden, fmt.Sprint(p.made)), pages: map[int64][]byte{}}
 }
 
-// name has f be called so; nil: nothing is.
+// name gives f the name base, in memory only. If f is nil, it removes the name.
 func (d *dir) name(base string, f *file) {
 	was := d.live[base]
 	if f == nil {
@@ -98,7 +101,8 @@ func (d *dir) name(base string, f *file) {
 	}
 }
 
-// sync has the disk know the names of which will says so.
+// sync writes changed names to the disk. It calls will for each change, and skips the change if
+// will returns false.
 func (d *dir) sync(will func() bool) error {
 	for base, f := range d.live {
 		if d.synced[base] == f || !will() {
@@ -121,7 +125,7 @@ func (d *dir) sync(will func() bool) error {
 	return nil
 }
 
-// link has f be called so on the disk.
+// link gives f the name base on the disk.
 func (d *dir) link(base string, f *file) error {
 	next := filepath.Join(d.path, hidden, "next")
 	if err := os.Link(f.contents, next); err != nil {
@@ -138,9 +142,10 @@ func (d *dir) link(base string, f *file) error {
 	return nil
 }
 
-// lose has so much of what is not synced be on the disk, at random. Nothing comes after it: the process is to end.
+// lose writes a random share of the unsynced data to the disk. It blocks all later operations, so
+// the process must exit afterwards.
 func (p *power) lose(percent int) {
-	p.mu.Lock() // for good
+	p.mu.Lock() // never unlocked
 	will := func() bool { return rand.IntN(100) < percent }
 	for _, d := range p.dirs {
 		for _, f := range d.live {
@@ -317,7 +322,9 @@ func (p *power) Stat(name string) (vfs.FileInfo, error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.dirs[filepath.Dir(filepath.Clean(name))] == nil {
-		return below, err // a directory that is looked at is not used: pebble asks for files of its own without theirs
+		// Stat must not adopt a directory: pebble also stats files in directories that it does not
+		// use.
+		return below, err
 	}
 	_, f, err := p.find("stat", name)
 	if err != nil {
@@ -329,7 +336,7 @@ func (p *power) Stat(name string) (vfs.FileInfo, error) {
 // Unwrap implements vfs.FS.
 func (p *power) Unwrap() vfs.FS { return p.FS }
 
-// openDir is a directory that is open. Syncing it has the disk know the names in it.
+// openDir is an open directory. Syncing it writes its names to the disk.
 type openDir struct {
 	vfs.File
 	p    *power
@@ -341,7 +348,7 @@ func (o *openDir) Sync() error {
 	defer o.p.mu.Unlock()
 	d := o.p.dirs[o.path]
 	if d == nil {
-		return nil // nothing in it was used
+		return nil // no file in the directory was used
 	}
 	return d.sync(always)
 }

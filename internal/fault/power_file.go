@@ -12,22 +12,22 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 )
 
-// pageBytes is what reaches the disk as a whole or not at all.
+// pageBytes is the size of an atomic write to the disk.
 const pageBytes = 4096
 
-// file is what names stand for. Guarded by power.mu.
+// file is the equivalent of an inode: the contents that names refer to. It is guarded by power.mu.
 type file struct {
 	p        *power
-	contents string // name of what is synced of it
+	contents string // path of the hidden file with the synced contents
 	disk     *os.File
-	opened   int // how often it is open; disk is nil where it is not
-	uses     int // names, of both kinds, and openings
+	opened   int // number of open handles; disk is nil if there are none
+	uses     int // reference count: live names, synced names and open handles
 
 	size  int64
-	pages map[int64][]byte // that are not synced, by number; whole, but for what is beyond size
+	pages map[int64][]byte // unsynced pages, by number; each has pageBytes bytes
 }
 
-// open opens f, which may be open.
+// open returns a new handle for f.
 func (f *file) open(name string) (vfs.File, error) {
 	if f.disk == nil {
 		disk, err := os.OpenFile(f.contents, os.O_RDWR, 0)
@@ -50,7 +50,7 @@ func (f *file) close() error {
 	return err
 }
 
-// unuse lets go of the contents when nothing leads there any more.
+// unuse drops a reference, and removes the contents after the last one.
 func (f *file) unuse() {
 	if f.uses--; f.uses == 0 {
 		_ = os.Remove(f.contents)
@@ -76,7 +76,7 @@ func (f *file) readAt(b []byte, at int64) (n int, err error) {
 	return n, nil
 }
 
-// readSynced reads what is synced; beyond its end are zeros.
+// readSynced reads the synced contents. Bytes beyond their end read as zeros.
 func (f *file) readSynced(b []byte, at int64) error {
 	n, err := f.disk.ReadAt(b, at)
 	if errors.Is(err, io.EOF) {
@@ -104,7 +104,8 @@ func (f *file) writeAt(b []byte, at int64) error {
 	return nil
 }
 
-// sync has the disk know the pages of which will says so.
+// sync writes unsynced pages to the disk. It calls will for each page, and skips the page if will
+// returns false.
 func (f *file) sync(will func() bool) error {
 	disk := f.disk
 	if disk == nil && len(f.pages) > 0 {
@@ -128,7 +129,7 @@ func (f *file) sync(will func() bool) error {
 	return nil
 }
 
-// openFile is a file that is open.
+// openFile is a handle of an open file.
 type openFile struct {
 	*file
 	name   string
@@ -188,8 +189,10 @@ func (o *openFile) Sync() error {
 	return o.sync(always)
 }
 
-func (o *openFile) SyncData() error              { return o.Sync() }
-func (o *openFile) SyncTo(int64) (bool, error)   { return false, nil } // promises nothing
+func (o *openFile) SyncData() error { return o.Sync() }
+
+// SyncTo does nothing, because it does not guarantee durability.
+func (o *openFile) SyncTo(int64) (bool, error)   { return false, nil }
 func (o *openFile) Preallocate(_, _ int64) error { return nil }
 func (o *openFile) Prefetch(_, _ int64) error    { return nil }
 func (o *openFile) Fd() uintptr                  { return vfs.InvalidFd }

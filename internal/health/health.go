@@ -1,6 +1,7 @@
-// Package health finds out from the metrics of a node what is wrong with it, and remembers what it did during the last day.
+// Package health detects problems in the metrics of a node, and keeps a history of the node's
+// activity during the last day.
 //
-//	metrics, read every second ─┬─> Watch ─> problems: as the alerts of packaging/alerts.yml
+//	metrics, read every second ─┬─> Watch ─> problems, like the alerts in packaging/alerts.yml
 //	                            └─> History ─> charts
 package health
 
@@ -14,35 +15,37 @@ import (
 
 // Problem is something that an operator should look at.
 type Problem struct {
-	Code  string    // name of its alert without Gopush: disk_nearly_full for GopushDiskNearlyFull
+	Code  string    // from the alert's name: disk_nearly_full for GopushDiskNearlyFull
 	Level string    // Critical, Warning or Note
 	Since time.Time // when it began
-	Text  string    // what it is, and what follows from it; see For
+	Text  string    // the problem and its consequences; see For
 	Do    string    // what to do
 }
 
-// For returns the text of a problem for people: Text has {node} where the node stands, since several may have the same problem.
+// For returns Text with the placeholder {node} replaced by node. Text has a placeholder because
+// several nodes may have the same problem.
 func (p *Problem) For(node string) string { return strings.Replace(p.Text, "{node}", node, 1) }
 
-// Watch finds the problems of a node. One goroutine uses it.
+// Watch detects the problems of a node. It is not safe for concurrent use.
 type Watch struct {
 	metrics *Metrics
 	rules   []rule
 	seen    map[string]*lasting // by code
 }
 
-// lasting is a condition that holds, or did a moment ago.
+// lasting records when a condition was first and last seen.
 type lasting struct{ since, last time.Time }
 
-// relapse is how soon a problem that has ended must be back to be still the same one: memory near a limit is now above it and now below.
+// A problem that returns within relapse counts as the same problem. For example, memory use near a
+// limit may cross it repeatedly.
 const relapse = time.Minute
 
-// NewWatch returns what finds problems in metrics.
+// NewWatch returns a Watch that detects problems in metrics.
 func NewWatch(metrics *Metrics) *Watch {
 	return &Watch{metrics: metrics, rules: rules(), seen: map[string]*lasting{}}
 }
 
-// Look returns the problems that there are now, the most important first. It is called every second or so.
+// Look returns the current problems, the most important first. Call it about once per second.
 func (w *Watch) Look(now time.Time) (all []Problem) {
 	w.metrics.read(now)
 	for i := range w.rules {
@@ -71,7 +74,7 @@ func Codes() (all []string) {
 	return all
 }
 
-// Down is the problem that a node does not answer. Only other nodes find it.
+// Down returns the problem for an unreachable node. Only other nodes can detect it.
 func Down(since time.Time) Problem {
 	return Problem{
 		"down", Critical, since, "{node} does not answer. Its clients reconnect to other nodes. Pushes to its keys fail for a few seconds, until the other nodes have taken over the keys.",
@@ -82,7 +85,8 @@ func Down(since time.Time) Problem {
 // DownAndReplaced is the text of Down when the other nodes own all keys.
 const DownAndReplaced = "{node} does not answer. The other nodes have taken over its keys, and its clients reconnect to them."
 
-// ClockWrong is the problem that the clock of a node differs from those of others. Only other nodes find it.
+// ClockWrong returns the problem for a node whose clock differs from those of the other nodes. It
+// can be detected only by comparing nodes.
 func ClockWrong(since time.Time, by time.Duration) Problem {
 	return Problem{
 		"clock_wrong", Warning, since,
@@ -98,7 +102,7 @@ func RiskySetting(since time.Time, setting, risk, do string) Problem {
 	return Problem{"risky_setting", Warning, since, fmt.Sprintf("Check the setting %s of {node}: %s.", setting, risk), do}
 }
 
-// Silent is the problem that a node is there and does not say how it is.
+// Silent returns the problem for a node that is connected but does not report its status.
 func Silent(since time.Time) Problem {
 	return Problem{
 		"down", Note, since, "{node} is connected, but does not report its status.",
@@ -106,9 +110,10 @@ func Silent(since time.Time) Problem {
 	}
 }
 
-// Compare returns below 0 if a is more important than b.
+// Compare returns a negative number if a is more important than b.
 func Compare(a, b Problem) int {
-	levels, codes := []string{Critical, Warning, Note}, append(slices.Insert(Codes(), 1, "down"), "clock_wrong", "risky_setting") // without a store, no push is stored
+	// "down" ranks second: a failed store stops all stored pushes
+	levels, codes := []string{Critical, Warning, Note}, append(slices.Insert(Codes(), 1, "down"), "clock_wrong", "risky_setting")
 	return cmp.Or(
 		cmp.Compare(slices.Index(levels, a.Level), slices.Index(levels, b.Level)),
 		cmp.Compare(slices.Index(codes, a.Code), slices.Index(codes, b.Code)),

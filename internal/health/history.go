@@ -7,30 +7,32 @@ import (
 	"time"
 )
 
-// Totals are what a node has counted since it started, and its connections now.
+// Totals holds a node's counters since its start, and its current number of connections.
 type Totals struct {
 	Pushes, Deliveries, Connections int64
-	Latencies                       []int64 // deliveries that were measured, by bucket
-	Closed                          []int64 // connections, by reason
+	Latencies                       []int64 // histogram of the measured delivery latencies
+	Closed                          []int64 // closed connections, by reason
 }
 
-// Step is what a node did during some seconds. NaN: it is not known.
+// Step is a node's activity during one interval. Unknown values are NaN.
 type Step struct {
-	Pushes, Deliveries float64 // a second
-	Connections        float64 // at the end
-	P50, P99           float64 // seconds; NaN also if nothing was delivered
+	Pushes, Deliveries float64 // per second
+	Connections        float64 // at the end of the interval
+	P50, P99           float64 // latency in seconds; NaN if nothing was delivered
 }
 
-// History remembers the last hour in steps of 5 seconds, and the last day in steps of a minute, in less than 40 KiB. Anyone may use it.
+// History keeps the last hour in steps of 5 seconds, and the last day in steps of a minute, in less
+// than 40 KiB. It is safe for concurrent use.
 type History struct {
-	bounds []time.Duration // of the buckets of Totals.Latencies
+	bounds []time.Duration // upper bounds of the buckets of Totals.Latencies
 
 	mu           sync.Mutex // guards all below
 	hour, day    steps
 	hourly, ends closings
 }
 
-// NewHistory returns an empty history. bounds are the upper bounds of the buckets of Totals.Latencies, but for the last one, which has none.
+// NewHistory returns an empty history. The bounds are the upper bounds of the buckets of
+// Totals.Latencies, except for the last bucket, which is unbounded.
 func NewHistory(bounds []time.Duration) *History {
 	return &History{
 		bounds: bounds,
@@ -39,7 +41,7 @@ func NewHistory(bounds []time.Duration) *History {
 	}
 }
 
-// StepFor returns how many seconds the steps of a chart of some minutes have.
+// StepFor returns the step length, in seconds, for a chart that covers the given number of minutes.
 func StepFor(minutes int) int {
 	if minutes <= 60 {
 		return 5
@@ -47,7 +49,7 @@ func StepFor(minutes int) int {
 	return 60
 }
 
-// Add adds the totals of this moment. Call it every second or so.
+// Add records the current totals. Call it about once per second.
 func (h *History) Add(now time.Time, t *Totals) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -57,7 +59,7 @@ func (h *History) Add(now time.Time, t *Totals) {
 	h.hourly.add(now, t.Closed)
 }
 
-// Steps returns count steps from a moment on, as long as StepFor says.
+// Steps returns count steps, starting at from. The step length must be a result of StepFor.
 func (h *History) Steps(from time.Time, step, count int) []Step {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -72,7 +74,8 @@ func (h *History) Steps(from time.Time, step, count int) []Step {
 	return all
 }
 
-// Closed returns how many connections were closed since a moment, by reason. It may begin up to 5 minutes before, and more than an hour ago up to an hour.
+// Closed returns how many connections were closed since the given time, by reason. The count may
+// start up to 5 minutes earlier, or up to an hour earlier if since is more than an hour ago.
 func (h *History) Closed(now, since time.Time) []int64 {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -82,7 +85,8 @@ func (h *History) Closed(now, since time.Time) []int64 {
 	return h.hourly.since(since)
 }
 
-// Percentile returns the time within which the part q of what was counted by bucket was done, in seconds; NaN: nothing was counted.
+// Percentile returns the q-quantile of a latency histogram, in seconds. It returns NaN if the
+// histogram is empty.
 func Percentile(bounds []time.Duration, counts []int64, q float64) float64 {
 	all := int64(0)
 	for _, n := range counts {
@@ -102,7 +106,8 @@ func Percentile(bounds []time.Duration, counts []int64, q float64) float64 {
 	return low.Seconds()
 }
 
-// Growth returns by how much each counter has grown. Where before has none, it was 0.
+// Growth returns the increase of each counter from before to now. Counters missing in before count
+// as 0.
 func Growth(now, before []int64) []int64 {
 	all := slices.Clone(now)
 	for i := range min(len(all), len(before)) {

@@ -6,8 +6,9 @@ import (
 	"time"
 )
 
-// Metrics reads metrics of a node by the names that they have in Prometheus, with their labels: gopush_pushes_total{outcome="failed"}. The conditions of
-// problems can so be compared with those of alerts. One goroutine uses it.
+// Metrics reads the metrics of a node by their Prometheus names and labels, such as
+// gopush_pushes_total{outcome="failed"}. This makes the conditions of problems comparable with
+// those of alerts. Metrics is not safe for concurrent use.
 type Metrics struct {
 	values  map[string]func() float64
 	reasons map[string]func() error
@@ -15,7 +16,8 @@ type Metrics struct {
 	now     time.Time
 }
 
-// Add has a metric read by value. It returns NaN while the value is not known.
+// Add adds a metric whose value is returned by the given function. The function returns NaN while
+// the value is unknown.
 func (m *Metrics) Add(name string, value func() float64) {
 	if m.values == nil {
 		m.values, m.reasons, m.past = map[string]func() float64{}, map[string]func() error{}, map[string]*past{}
@@ -23,7 +25,8 @@ func (m *Metrics) Add(name string, value func() float64) {
 	m.values[name] = value
 }
 
-// AddCheck adds a metric that is 1 while check returns nil, else 0, and then the error is the reason.
+// AddCheck adds a metric that is 1 while check returns nil, and otherwise 0. The error is shown as
+// the cause of the problem.
 func (m *Metrics) AddCheck(name string, check func() error) {
 	m.Add(name, func() float64 {
 		if check() != nil {
@@ -34,7 +37,7 @@ func (m *Metrics) AddCheck(name string, check func() error) {
 	m.reasons[name] = check
 }
 
-// AddFailure adds a metric that is 1 while check returns an error, which is the reason, else 0.
+// AddFailure is like AddCheck, but the metric is 1 while check returns an error, and otherwise 0.
 func (m *Metrics) AddFailure(name string, check func() error) {
 	m.Add(name, func() float64 {
 		if check() != nil {
@@ -45,7 +48,8 @@ func (m *Metrics) AddFailure(name string, check func() error) {
 	m.reasons[name] = check
 }
 
-// Value returns a metric; NaN: there is none. A comparison with NaN is false, as one with a missing metric in Prometheus.
+// Value returns the value of a metric, or NaN if it does not exist. Comparisons with NaN are false,
+// like those with a missing metric in Prometheus.
 func (m *Metrics) Value(name string) float64 {
 	if value := m.values[name]; value != nil {
 		return value()
@@ -53,7 +57,7 @@ func (m *Metrics) Value(name string) float64 {
 	return math.NaN()
 }
 
-// reason returns what the check of a metric says; "": all is well, or it has none.
+// reason returns the error text of a metric's check, or "" if the check passes or there is none.
 func (m *Metrics) reason(name string) string {
 	if check := m.reasons[name]; check != nil {
 		if err := check(); err != nil {
@@ -63,7 +67,7 @@ func (m *Metrics) reason(name string) string {
 	return ""
 }
 
-// read has m remember what it needs to at this moment.
+// read samples the metrics whose history is kept.
 func (m *Metrics) read(now time.Time) {
 	m.now = now
 	for name, p := range m.past {
@@ -71,7 +75,8 @@ func (m *Metrics) read(now time.Time) {
 	}
 }
 
-// rate returns by how much counters grew a second, together, within window. Those that are missing do not count.
+// rate returns the combined increase per second of the named counters during window. It ignores
+// missing counters.
 func (m *Metrics) rate(window time.Duration, names ...string) (sum float64) {
 	for _, name := range names {
 		now, before := m.Value(name), m.pastOf(name, window/30, window).since(m.now.Add(-window))[0].value
@@ -82,7 +87,8 @@ func (m *Metrics) rate(window time.Duration, names ...string) (sum float64) {
 	return sum
 }
 
-// predict returns what a metric will be after ahead, if it goes on as within window: predict_linear in Prometheus.
+// predict extrapolates a metric to the time ahead from now, by linear regression over window. It
+// corresponds to predict_linear in Prometheus.
 func (m *Metrics) predict(name string, window, ahead time.Duration) float64 {
 	points := m.pastOf(name, time.Minute, 6*time.Hour).since(m.now.Add(-window))
 	if len(points) < 2 {
@@ -98,7 +104,7 @@ func (m *Metrics) predict(name string, window, ahead time.Duration) float64 {
 	return (y-slope*x)/n + slope*ahead.Seconds()
 }
 
-// pastOf returns what a metric was. It is remembered since the first call.
+// pastOf returns the history of a metric. Recording starts with the first call.
 func (m *Metrics) pastOf(name string, every, keep time.Duration) *past {
 	p := m.past[name]
 	if p == nil {
@@ -109,7 +115,8 @@ func (m *Metrics) pastOf(name string, every, keep time.Duration) *past {
 	return p
 }
 
-// past is what a metric was: a point at most every so often, the oldest first. There is always one.
+// past is the history of a metric, oldest point first. Points are at least the interval every
+// apart, and there is always at least one.
 type past struct {
 	every, keep time.Duration
 	points      []point
@@ -131,7 +138,7 @@ func (p *past) add(now time.Time, value float64) {
 	p.points = append(slices.Delete(p.points, 0, old), point{now, value})
 }
 
-// since returns the points from a moment on, at least the last one.
+// since returns the points from the given time on, but at least the last point.
 func (p *past) since(when time.Time) []point {
 	first, _ := slices.BinarySearchFunc(p.points, when, func(a point, when time.Time) int { return a.when.Compare(when) })
 	return p.points[min(first, len(p.points)-1):]

@@ -7,23 +7,25 @@ import (
 	"time"
 )
 
-// Levels of a problem, as the severities of alerts, the most important first.
+// The levels of a problem, the most important first. They match the severities of alerts.
 const (
 	Critical = "critical" // clients or backends are affected now
-	Warning  = "warning"  // they will be, or a few are
-	Note     = "note"     // no alert has it
+	Warning  = "warning"  // clients will be affected, or a few already are
+	Note     = "note"     // has no corresponding alert
 )
 
-// rule is a condition that makes a problem. packaging/alerts.yml has an alert with the same condition, severity and advice: disk_nearly_full is
-// GopushDiskNearlyFull. Tests hold both together.
+// rule is a condition that indicates a problem. For each rule, packaging/alerts.yml has an alert
+// with the same condition, severity and advice; for example, disk_nearly_full is
+// GopushDiskNearlyFull. Tests keep the two in sync.
 //
-// An alert waits until its condition has lasted, since it wakes somebody. A problem does not wait: the operator who reads it is awake, and it says since when
-// it has lasted. Only a trend has to last, or each file that is copied would make one.
+// An alert fires only after its condition has held for a while, because it wakes someone up. A
+// problem is shown at once, with its start time, because the operator is already looking. Only a
+// trend must persist, since otherwise copying a large file would raise a problem.
 type rule struct {
 	code, level string
 	lasts       time.Duration
-	find        func(m *Metrics) string // Problem.Text; "": there is none
-	do          string                  // the end of the alert's description
+	find        func(m *Metrics) string // returns Problem.Text, or "" if there is no problem
+	do          string                  // advice; equals the end of the alert's description
 }
 
 // rules returns all rules, the most important first.
@@ -78,7 +80,7 @@ func rules() []rule {
 	}
 }
 
-// because returns a sentence with a reason behind it, if one is known.
+// because appends the reason to the sentence, if the reason is not empty.
 func because(sentence, reason string) string {
 	if reason == "" {
 		return sentence + "."
@@ -119,7 +121,8 @@ func findFailedPushes(m *Metrics) string {
 	const window = 5 * time.Minute
 	failures := []string{`gopush_pushes_total{outcome="failed"}`, `gopush_pushes_total{outcome="unknown"}`}
 	failed := m.rate(window, failures...)
-	if m.rate(time.Minute, failures...) == 0 { // it is over, and only the alert still remembers it
+	// the failures have stopped, although the alert may still fire
+	if m.rate(time.Minute, failures...) == 0 {
 		return ""
 	}
 	all := failed + m.rate(window, `gopush_pushes_total{outcome="accepted"}`, `gopush_pushes_total{outcome="duplicate"}`,
@@ -172,7 +175,8 @@ func findMemory(m *Metrics) string {
 	return fmt.Sprintf("%s use %.0f %% of the memory for connections. At 100 %%, the clients that use the most memory are disconnected, and resume later.", who, 100*used/most)
 }
 
-// SlowClients is the name of what Metrics tells besides metrics: how many clients do not read fast enough. It is read only while they hold much memory.
+// SlowClients is the name of a value in Metrics that is not a Prometheus metric: the number of
+// clients that do not read fast enough. It is read only while connections use much memory.
 const SlowClients = "slow clients"
 
 func findSlowClients(m *Metrics) string {
@@ -229,7 +233,7 @@ func findCertificate(m *Metrics) string {
 	}
 }
 
-// Bytes returns a size for people.
+// Bytes formats a size for people, such as "1.5 MiB".
 func Bytes(n float64) string {
 	for _, unit := range []string{"bytes", "KiB", "MiB", "GiB"} {
 		if n < 1024 {

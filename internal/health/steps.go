@@ -6,14 +6,14 @@ import (
 	"time"
 )
 
-// steps is a ring of steps of the same length, by the time since 1970.
+// steps is a ring buffer of intervals of equal length, aligned to Unix time.
 type steps struct {
-	every int64 // seconds
+	every int64 // length of a step, in seconds
 	all   []packed
 
-	number int64     // of the step in progress; 0: there is none
-	began  time.Time // when it did, or the node
-	totals Totals    // then
+	number int64     // number of the current step; 0 before the first
+	began  time.Time // when the current step began, or when the node started
+	totals Totals    // the totals at that time
 }
 
 // packed is a Step in 16 bytes.
@@ -22,16 +22,17 @@ type packed struct {
 	p50, p99                        uint16 // see pack
 }
 
-// unknown is a step of which nothing is known.
+// unknown returns a step without data.
 func unknown() packed { return packed{pushes: float32(math.NaN())} }
 
-// add ends the step in progress if its time is over. Steps that were left out, since the process stood still, get the same average.
+// add finishes the current step if its time is over. If steps were skipped because the process was
+// suspended, they all get the same average.
 func (s *steps) add(now time.Time, t *Totals, bounds []time.Duration) {
 	number := now.Unix() / s.every
 	if number == s.number {
 		return
 	}
-	if number < s.number { // the clock was set back: what is in the ring belongs to another time
+	if number < s.number { // the clock was set back, so discard the contents of the ring
 		s.number = 0
 	}
 	if s.number == 0 {
@@ -49,7 +50,7 @@ func (s *steps) add(now time.Time, t *Totals, bounds []time.Duration) {
 	s.totals.Latencies, s.totals.Closed = slices.Clone(t.Latencies), nil
 }
 
-// average returns what was done since the step in progress began.
+// average returns the activity since the start of the current step.
 func (s *steps) average(now time.Time, t *Totals, bounds []time.Duration) packed {
 	seconds := now.Sub(s.began).Seconds()
 	latencies := Growth(t.Latencies, s.totals.Latencies)
@@ -72,10 +73,11 @@ func (s *steps) at(number int64) Step {
 	return Step{float64(p.pushes), float64(p.deliveries), float64(p.connections), unpack(p.p50), unpack(p.p99)}
 }
 
-// scale makes a logarithm of microseconds fill 16 bits: up to 10 seconds, exact to a thousandth.
+// scale stretches the logarithm of a latency in microseconds to 16 bits. That covers up to 10
+// seconds with a precision of 0.1 %.
 const scale = 4000
 
-// pack returns seconds as a logarithm; 0: NaN.
+// pack encodes seconds on a logarithmic scale. It encodes NaN as 0.
 func pack(seconds float64) uint16 {
 	if math.IsNaN(seconds) {
 		return 0
@@ -90,14 +92,14 @@ func unpack(p uint16) float64 {
 	return math.Expm1(float64(p-1)/scale) / 1e6
 }
 
-// closings is a ring of how many connections were closed, by reason.
+// closings is a ring buffer of the number of closed connections per step and reason.
 type closings struct {
-	every int64 // seconds
+	every int64 // length of a step, in seconds
 	all   [][]uint32
 
-	number int64   // of the step in progress; 0: there is none
-	before []int64 // closed when it began
-	now    []int64 // closed by now
+	number int64   // number of the current step; 0 before the first
+	before []int64 // the totals at the start of the current step
+	now    []int64 // the latest totals
 }
 
 func (c *closings) add(now time.Time, closed []int64) {
@@ -120,7 +122,7 @@ func (c *closings) add(now time.Time, closed []int64) {
 	c.number, c.before = number, slices.Clone(closed)
 }
 
-// since returns the sum of the steps that end after a moment.
+// since returns the sum of the steps that end after when.
 func (c *closings) since(when time.Time) []int64 {
 	sum, size := Growth(c.now, c.before), int64(len(c.all))
 	for n := max(when.Unix()/c.every, c.number-size); n < c.number; n++ {

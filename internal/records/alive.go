@@ -5,22 +5,24 @@ import (
 	"time"
 )
 
-// A node that is killed writes nothing about its connections. So it notes now and then that it is alive: then it is known about when they ended, and not only when
-// the node was started again.
+// A node that is killed cannot record the end of its connections. So it periodically writes the
+// current time to a file. After a restart, that time shows approximately when the connections
+// ended.
 const (
-	aliveName  = "ALIVE" // file with the time of the last note, ms since 1970
+	aliveName  = "ALIVE" // the file, which holds a time in Unix ms
 	aliveEvery = 10 * time.Second
-	aliveFor   = 15 * time.Second // after a note: the next one may be late on a busy machine
+	aliveFor   = 15 * time.Second // how long a node may outlive a note; allows for a late write
 )
 
-// noteAlive notes the time. Without a note, an older one would be wrong.
+// noteAlive writes the current time to the file. If that fails, it removes the file, because the
+// old time would be misleading.
 func (f *files) noteAlive() {
 	if err := f.create(f.path(aliveName), binary.BigEndian.AppendUint64(nil, uint64(f.cfg.Now().UnixMilli()))); err != nil {
 		f.remove(aliveName)
 	}
 }
 
-// lastAlive returns the time of the last note; 0: there is none.
+// lastAlive returns the time that noteAlive last wrote, or 0.
 func (f *files) lastAlive() int64 {
 	if b, err := readAll(f.in, f.path(aliveName)); err == nil && len(b) == 8 {
 		return int64(binary.BigEndian.Uint64(b))
@@ -28,7 +30,8 @@ func (f *files) lastAlive() int64 {
 	return 0
 }
 
-// setGone notes that the node of h was killed, and started again with e.
+// setGone estimates when the connection h ended, assuming that its node was killed. The entry e
+// records the node's next start.
 func (h *history) setGone(e *entry) {
 	h.restarted = time.UnixMilli(e.at).UTC()
 	h.GoneBy = h.restarted

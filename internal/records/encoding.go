@@ -9,21 +9,22 @@ import (
 	"gopush/internal/message"
 )
 
-// The bytes of an entry:
+// An entry is encoded as follows, with sizes in bytes:
 //
-//	size | name 8 | kind and marks 1 | connection 5 | time 6 | what the kind has
+//	size | name 8 | kind and marks 1 | connection 5 | time 6 | fields that depend on the kind
 //
-// Message IDs are written as their distance to the time of the entry: they are mostly younger than some hours, which needs 5 bytes.
+// Message IDs are encoded as their distance from the time of the entry. Most IDs are less than a
+// few hours old, so they need 5 bytes.
 
 const (
 	nameSize       = 8
 	connectionSize = 5
 	timeSize       = 6
 	headSize       = nameSize + 1 + connectionSize + timeSize
-	positionName   = 4 // bytes of a key's name in positions
+	positionName   = 4 // bytes of a key's name that are stored in positions
 )
 
-// append appends e to dst.
+// append appends the encoding of e to dst.
 func (e *entry) append(dst []byte) []byte {
 	var b [maxEntry]byte
 	binary.BigEndian.PutUint64(b[:], e.name)
@@ -67,7 +68,7 @@ func (e *entry) append(dst []byte) []byte {
 	return append(append(dst, rest...), e.positions...)
 }
 
-// maxEntry is above the size of all entries without positions.
+// maxEntry is an upper bound for the size of an entry without positions.
 const maxEntry = 96
 
 func (e *entry) appendFrom(dst []byte) []byte {
@@ -84,7 +85,7 @@ func (e *entry) appendID(dst []byte, id int64) []byte {
 	}
 	distance := id - midAt(e.at)
 	if distance >= 0 {
-		distance++ // 0 is for none
+		distance++ // 0 is reserved for "no ID"
 	}
 	return binary.AppendVarint(dst, distance)
 }
@@ -101,13 +102,14 @@ func (e *entry) id(distance int64) int64 {
 
 func midAt(ms int64) int64 { return ms * int64(time.Millisecond/message.MidTick) }
 
-// appendPosition adds the position of a key at the connection's end.
+// appendPosition adds the ID of the last message of a key that was sent before the connection
+// ended.
 func (e *entry) appendPosition(name uint64, sent int64) {
 	e.positions = binary.BigEndian.AppendUint32(e.positions, uint32(name>>32))
 	e.positions = e.appendID(e.positions, sent)
 }
 
-// positionOf returns the position of the key with a name; ok is false if it has none.
+// positionOf returns the position that e holds for the key with the given name, if there is one.
 func (e *entry) positionOf(name uint64) (sent int64, ok bool) {
 	for b := e.positions; len(b) > positionName; {
 		distance, n := binary.Varint(b[positionName:])
@@ -138,10 +140,10 @@ func appendAddress(dst []byte, a netip.AddrPort) []byte {
 	return binary.BigEndian.AppendUint16(dst, a.Port())
 }
 
-// errDamaged is what is wrong with a file that was not written in full, or was changed.
+// errDamaged means that a file is incomplete or corrupted.
 var errDamaged = errors.New("the file is damaged")
 
-// split returns the first entry of b without its size, and what follows.
+// split returns the first entry of b without its size prefix, and the remaining bytes.
 func split(b []byte) (first, rest []byte, err error) {
 	size, n := binary.Uvarint(b)
 	if n <= 0 || size < headSize || size > uint64(len(b)-n) {
@@ -152,7 +154,7 @@ func split(b []byte) (first, rest []byte, err error) {
 
 func nameIn(b []byte) uint64 { return binary.BigEndian.Uint64(b) }
 
-// parse reads what split returned. e has a part of b.
+// parse decodes an entry returned by split. The positions of e alias b.
 func parse(b []byte) (e entry, err error) {
 	r := reader{b: b}
 	head := r.take(headSize)
@@ -182,7 +184,7 @@ func parse(b []byte) (e entry, err error) {
 	case refused:
 		e.reason, e.speaks, e.count = r.byte(), r.byte(), uint32(r.uvarint())
 		e.token, e.address = r.uint32(), r.address()
-		if len(r.b) > 0 { // the first version did not write it
+		if len(r.b) > 0 { // the first version did not write this field
 			e.spread = uint32(r.uvarint())
 		}
 	case started:
@@ -205,7 +207,7 @@ func (e *entry) readFrom(r *reader) int64 {
 	return r.varint() + midAt(e.at)
 }
 
-// reader takes values from b. After a failure all are zero.
+// reader decodes values from b. It sets failed if b is too short or malformed.
 type reader struct {
 	b      []byte
 	failed bool

@@ -6,74 +6,78 @@ import (
 	"net/netip"
 )
 
-// entry is what files consist of: something that happened to a connection.
+// entry is one event of a connection, as it is stored in the files.
 type entry struct {
-	name       uint64 // what it is found by: nameOf a key, or of a connection
+	name       uint64 // lookup key: a result of nameOf or nameOfConnection
 	kind       kind
 	marks      marks
-	connection uint64 // 40 bits
-	at         int64  // ms since 1970
+	connection uint64 // only 40 bits are stored
+	at         int64  // in Unix ms
 
-	speaks  uint8 // place in speeches
+	speaks  uint8 // the protocol, as an index into speeches
 	address netip.AddrPort
 	token   uint32
-	from    int64 // position when it had subscribed: nothing up to this ID was sent for the subscription
+	from    int64 // start ID: the subscription was sent only messages above it
 
-	reason         uint8  // place in reasons
-	count          uint32 // attempts that were refused
-	spread         uint32 // ms from the first of these to the last
+	reason         uint8  // index into reasons
+	count          uint32 // number of refused attempts
+	spread         uint32 // ms between the first and the last refused attempt
 	lasted         uint32 // seconds since the connection was accepted
-	alive          int64  // ms since 1970, with started: when the node noted last that it was alive; 0: not known
-	silence        uint32 // seconds since its client's last request, with silent
-	sent           int64  // position at the end; 0: not known
+	alive          int64  // for started: Unix ms of the node's last sign of life, or 0
+	silence        uint32 // with the mark silent: seconds since the client's last request
+	sent           int64  // ID of the last message sent; 0 if unknown
 	confirmed      int64
 	unsent         uint32
-	unacknowledged int64 // -1: not known
+	unacknowledged int64 // in bytes; -1 if unknown
 	positions      []byte
 }
 
 type kind uint8
 
 const (
-	begun   kind = iota // a connection subscribed to a key that is its only one; or, named by a connection, what belongs to all its keys
-	further             // a connection subscribed to a key, and has others
-	ended               // the subscription to a key ended, or, named by a connection, that to all its keys
-	refused             // a connection was not allowed to subscribe
-	started             // the node did
+	// begun records the first subscription of a connection. Under the connection's own name, it
+	// holds the data that all its subscriptions share.
+	begun   kind = iota
+	further      // a connection subscribed to an additional key
+	ended        // a subscription ended or, under the connection's name, all of them
+	refused      // a connection was not allowed to subscribe
+	started      // the node started
 	numKinds
 )
 
-// marks are in the byte of the kind.
+// marks are flags that share a byte with the kind.
 type marks uint8
 
 const (
-	resumed marks = 1 << (3 + iota) // it asked for messages after from, which are stored
+	resumed marks = 1 << (3 + iota) // the client asked for the stored messages after from
 	proxied
 	skipped
-	fromZero // from is 0: it is not written
-	silent   // silence is written
+	fromZero // the field from is 0 and is omitted
+	silent   // the field silence is present
 
 	kindBits = marks(1<<3 - 1)
 )
 
 // Names of entries that belong to no single key.
 const (
-	ofNode   = 0 // starts
-	ofOthers = 1 // subscriptions to patterns, and to keys that have no entry
+	ofNode   = 0 // starts of the node
+	ofOthers = 1 // subscriptions to patterns, and to keys without their own entry
 )
 
-// unnamed is the name of refusals for which nobody knows the key. No key is empty.
+// unnamed is the name for refusals whose key is unknown. It cannot collide with a real key, because
+// keys are never empty.
 var unnamed = nameOf("")
 
-// nameOf returns what entries about key are found by. Nobody can make a key with the name of another one.
+// nameOf returns the name under which the entries about key are stored. It uses a cryptographic
+// hash, so that a client cannot construct a key that collides with another.
 func nameOf(key string) uint64 {
 	sum := sha256.Sum256([]byte(key))
 	return max(binary.BigEndian.Uint64(sum[:]), ofOthers+1)
 }
 
-// nameOfConnection returns what entries about a connection with several keys are found by.
+// nameOfConnection returns the name for the entries about a connection with several keys.
 func nameOfConnection(connection uint64) uint64 {
-	var b [1 + connectionSize]byte // no key has a byte 0
+	var b [1 + connectionSize]byte // starts with a zero byte, which no key contains
 	putConnection(b[1:], connection)
 	return nameOf(string(b[:]))
 }

@@ -15,10 +15,11 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 )
 
-// A log has entries as they came, in blocks of any size. A table has the entries of a full log, sorted by name, in blocks of blockSize, so that those of a name are found
-// by looking at a few blocks. Both are named after the time of their beginning.
+// There are two kinds of files. A log holds entries in arrival order, in blocks of any size. A
+// table holds the entries of a full log, sorted by name, in blocks of blockSize, so a lookup reads
+// only a few blocks. The file name of both contains the time at which the log was started.
 //
-//	block: size 4 | checksum 4 | entries
+//	block: size (4 bytes) | checksum (4 bytes) | entries
 const (
 	blockHead = 8
 	blockSize = 4 << 10
@@ -26,12 +27,12 @@ const (
 	logSuffix   = ".log"
 	tableSuffix = ".table"
 	halfSuffix  = ".half" // a table that is being written
-	version     = "1"     // of the format, in all names: files of other versions are left alone until they are old
+	version     = "1"     // format version, part of each file name; other versions are ignored
 )
 
 // file is a log or a table.
 type file struct {
-	began int64 // ms since 1970; no two files have the same
+	began int64 // in Unix ms; unique among the files
 	table bool
 	size  int64
 }
@@ -44,7 +45,7 @@ func (f *file) name() string {
 	return version + "-" + strconv.FormatInt(f.began, 10) + suffix
 }
 
-// parseName returns the file that has a name; ok is false if that is none of ours.
+// parseName parses a file name, and reports whether it names a log or table of this format version.
 func parseName(name string) (f file, ok bool) {
 	base, isOurs := strings.CutPrefix(name, version+"-")
 	if base, f.table = strings.CutSuffix(base, tableSuffix); !f.table {
@@ -81,7 +82,7 @@ func block(b []byte) (entries []byte, size int, err error) {
 	return entries, blockHead + int(n), nil
 }
 
-// whole returns how many bytes of a log are whole blocks.
+// whole returns the length of the leading part of log that consists of intact blocks.
 func whole(log []byte) (size int) {
 	for {
 		_, n, err := block(log[size:])
@@ -92,7 +93,7 @@ func whole(log []byte) (size int) {
 	}
 }
 
-// each calls do for all entries of a log, without their sizes, in their order.
+// each calls do for each entry of a log, in order and without the size prefix.
 func each(log []byte, do func(entry []byte)) error {
 	for len(log) > 0 {
 		entries, n, err := block(log)
@@ -111,7 +112,7 @@ func each(log []byte, do func(entry []byte)) error {
 	return nil
 }
 
-// sorted returns the table of a log.
+// sorted converts the contents of a log into a table.
 func sorted(log []byte) ([]byte, error) {
 	var all [][]byte
 	if err := each(log, func(e []byte) { all = append(all, e) }); err != nil {
@@ -137,7 +138,9 @@ func sorted(log []byte) ([]byte, error) {
 	return table, nil
 }
 
-// find calls do for the entries of f that have one of names, those of one name in their order. names are sorted. What do gets is valid until it returns.
+// find calls do for each entry of f whose name is in names, which must be sorted. Entries with the
+// same name are passed in the order they were written. The argument of do is valid only during the
+// call.
 func (f *file) find(in vfs.FS, dir string, names []uint64, do func(entry []byte)) error {
 	r, err := in.Open(in.PathJoin(dir, f.name()))
 	if err != nil {
@@ -168,7 +171,7 @@ func findInLog(r io.ReaderAt, size int64, names []uint64, do func(entry []byte))
 	})
 }
 
-// table is an open one.
+// table is an open table file.
 type table struct {
 	io.ReaderAt
 	blocks int64
@@ -184,7 +187,8 @@ func (t *table) read(number int64) ([]byte, error) {
 	return entries, err
 }
 
-// begin returns the block in which the first entry with a name is, if there is one: the last that begins below it.
+// begin returns the block at which a search for name must start: the last block whose first entry
+// has a smaller name, or block 0.
 func (t *table) begin(name uint64) (number int64, err error) {
 	low, high := int64(0), t.blocks
 	for low+1 < high {
@@ -232,7 +236,7 @@ func (t *table) find(name uint64, do func(entry []byte)) error {
 	return nil
 }
 
-// readAll returns what a file has.
+// readAll returns the contents of a file.
 func readAll(in vfs.FS, name string) ([]byte, error) {
 	r, err := in.Open(name)
 	if err != nil {

@@ -13,14 +13,14 @@ import (
 )
 
 const (
-	maxLog       = 4 << 20  // bytes after which a log becomes a table
-	inMemory     = 16 << 20 // bytes of records where they are not on a disk
-	filesAtLeast = 16       // that all records are in, so that removing the oldest leaves most
+	maxLog       = 4 << 20  // size at which a log is converted into a table
+	inMemory     = 16 << 20 // size limit for records that are kept in memory
+	filesAtLeast = 16       // spread records over this many files, so removing one loses few
 	lockName     = "LOCK"
 	folderMode   = 0o700
 )
 
-// files are those of a folder, on a disk or in memory.
+// files manages the logs and tables of one directory, on disk or in memory.
 type files struct {
 	cfg      *Config
 	in       vfs.FS
@@ -29,8 +29,8 @@ type files struct {
 	maxBytes int64
 
 	all    []file   // the oldest first
-	log    vfs.File // the last of all, if entries can be added to it; nil: there is none
-	isFull bool     // nothing can be written, and the log says so
+	log    vfs.File // the open log, which is the last element of all; may be nil
+	isFull bool     // writing fails, and a warning was logged
 }
 
 func openFiles(cfg *Config) files {
@@ -47,13 +47,13 @@ func openFiles(cfg *Config) files {
 		cfg.Log.Warn("records of connections are in memory only: gopush why does not know what was before the last start", "dir", cfg.Dir, "err", err)
 	}
 	f = files{cfg: cfg, in: vfs.NewMem(), dir: "records", maxBytes: min(cfg.MaxBytes, inMemory)}
-	if err := f.open(); err != nil { // it never does
+	if err := f.open(); err != nil { // cannot happen with an in-memory file system
 		cfg.Log.Error("records of connections are not kept", "err", err)
 	}
 	return f
 }
 
-// open locks the folder, and finds the files in it.
+// open locks the directory and loads the list of its files.
 func (f *files) open() (err error) {
 	if err = f.in.MkdirAll(f.dir, folderMode); err != nil {
 		return err
@@ -86,11 +86,13 @@ func (f *files) open() (err error) {
 
 func (f *files) path(name string) string { return f.in.PathJoin(f.dir, name) }
 
-// take finds out what a file has that an earlier process has left, and reports whether it can be used. Logs become tables: they are not large.
+// take checks the file f.all[i], left by an earlier process, and reports whether it is usable. It
+// converts a log into a table, which is quick because logs are small.
 func (f *files) take(i int) bool {
 	found := &f.all[i]
 	if !found.table {
-		if i+1 < len(f.all) && f.all[i+1].began == found.began { // the process ended before it had removed the log
+		// the table exists, but the process ended before removing the log
+		if i+1 < len(f.all) && f.all[i+1].began == found.began {
 			f.remove(found.name())
 			return false
 		}
@@ -108,7 +110,7 @@ func (f *files) take(i int) bool {
 	return true
 }
 
-// takeLog makes a table of what is whole of a log.
+// takeLog converts the intact part of a log into a table, and reports whether that succeeded.
 func (f *files) takeLog(found *file) bool {
 	log, err := readAll(f.in, f.path(found.name()))
 	if err == nil && len(log) > 0 && whole(log) == 0 {
@@ -151,7 +153,7 @@ func (f *files) create(name string, content []byte) error {
 	return errors.Join(err, w.Close())
 }
 
-// write adds entries to the log, and reports whether it could.
+// write appends entries to the log, and reports whether it succeeded.
 func (f *files) write(entries []byte) bool {
 	f.prune()
 	if !f.hasRoom() {
@@ -162,7 +164,8 @@ func (f *files) write(entries []byte) bool {
 	}
 	last := &f.all[len(f.all)-1]
 	b := appendBlock(nil, entries)
-	if _, err := f.log.WriteAt(b, last.size); err != nil { // what was written of it is written over
+	// the next write overwrites a partial block
+	if _, err := f.log.WriteAt(b, last.size); err != nil {
 		f.complain(err)
 		return false
 	}
@@ -173,7 +176,7 @@ func (f *files) write(entries []byte) bool {
 	return true
 }
 
-// hasRoom reports whether the disk has more free space than messages may need.
+// hasRoom reports whether at least MinFreeBytes are free. That space is reserved for messages.
 func (f *files) hasRoom() bool {
 	if f.cfg.MinFreeBytes == 0 {
 		return true
@@ -186,7 +189,7 @@ func (f *files) hasRoom() bool {
 	return false
 }
 
-// complain logs that nothing is written, once until there is room again.
+// complain logs that records cannot be written. It logs only once until a write succeeds.
 func (f *files) complain(err error) {
 	if !f.isFull {
 		f.cfg.Log.Warn("connections are not recorded", "dir", f.dir, "err", err)
@@ -209,7 +212,7 @@ func (f *files) beginLog() bool {
 	return true
 }
 
-// endLog makes a table of the log. If that fails, it stays as it is.
+// endLog closes the log and converts it into a table. If that fails, the log file is kept.
 func (f *files) endLog() {
 	last := &f.all[len(f.all)-1]
 	log := make([]byte, last.size)
@@ -227,7 +230,7 @@ func (f *files) endLog() {
 	}
 }
 
-// prune removes the oldest files, if there are too many or their time is over.
+// prune removes the oldest files while they are expired or the total size exceeds the limit.
 func (f *files) prune() {
 	total := int64(0)
 	for i := range f.all {
@@ -241,7 +244,7 @@ func (f *files) prune() {
 	}
 }
 
-// remove removes a file. One that cannot be removed is found again at the next start.
+// remove removes a file. If that fails, the file is found again at the next start.
 func (f *files) remove(name string) {
 	if err := f.in.Remove(f.path(name)); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		f.cfg.Log.Warn("file not removed", "dir", f.dir, "name", name, "err", err)

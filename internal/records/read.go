@@ -10,13 +10,15 @@ import (
 )
 
 const (
-	maxRead    = 1 << 14 // entries of a key that an answer is made of, about: the newest
-	maxPerhaps = 16      // records of an answer with Perhaps
-	tries      = 5       // files may be replaced while they are read
+	maxRead    = 1 << 14 // approximate limit of entries read per query, newest first
+	maxPerhaps = 16      // limit of records with Perhaps from each of two sources
+	tries      = 5       // attempts to read, since files may be replaced meanwhile
 )
 
-// Of returns what became of connections that subscribed to key, the newest first, at most limit of them. Those that ended before since are not
-// remembered. isOpen says of which connections the caller knows more: their records are to be continued. It fails if ctx ends or the store is closed.
+// Of returns up to limit records of the connections that subscribed to key, newest first.
+// Connections that ended before since are not included. The function isOpen reports whether a
+// connection is still open; the caller completes the records of such connections with
+// Record.Continue. Of fails if ctx ends or the store is closed.
 func (s *Store) Of(ctx context.Context, key string, limit int, isOpen func(connection uint64) bool) (found []Record, since time.Time, err error) {
 	name := nameOf(key)
 	all, since, err := s.read(ctx, []uint64{ofNode, ofOthers, min(name, unnamed), max(name, unnamed)})
@@ -52,12 +54,13 @@ func (s *Store) Of(ctx context.Context, key string, limit int, isOpen func(conne
 	return found, since, nil
 }
 
-// entries are those with some names, the oldest first.
+// entries holds entries by name, oldest first.
 type entries struct {
 	of map[uint64][]entry
 }
 
-// read returns all entries with names, which are sorted; of very many only the newest, and since says so.
+// read returns the entries with the given names, which must be sorted. If there are very many, it
+// returns only the newest. The result is complete from the time since onward.
 func (s *Store) read(ctx context.Context, names []uint64) (all entries, since time.Time, err error) {
 	var damaged *file
 	for range tries {
@@ -71,13 +74,14 @@ func (s *Store) read(ctx context.Context, names []uint64) (all entries, since ti
 		case err == nil:
 			return all, time.UnixMilli(at).UTC(), nil
 		case errors.Is(err, fs.ErrNotExist):
-			damaged = nil // a table has taken its place
+			damaged = nil // the log was converted into a table meanwhile
 		}
 	}
 	return all, since, errors.New("records of connections change too fast, or cannot be read: try again")
 }
 
-// ask returns the files that there are, with all that was reported until now.
+// ask tells Run to write the pending entries, and returns the current list of files. If damaged is
+// not nil, Run removes that file first.
 func (s *Store) ask(ctx context.Context, damaged *file) ([]file, error) {
 	answer := make(chan []file, 1)
 	select {
@@ -90,7 +94,9 @@ func (s *Store) ask(ctx context.Context, damaged *file) ([]file, error) {
 	}
 }
 
-// readFiles reads from the newest file to the oldest. All that happened after since is there. If a file cannot be read, it is returned with the error.
+// readFiles reads the files from the newest to the oldest, until it has maxRead entries. The result
+// is complete from the time since onward. If a file cannot be read, readFiles returns it with the
+// error.
 func (s *Store) readFiles(files []file, names []uint64) (all entries, since int64, unreadable *file, err error) {
 	all.of = make(map[uint64][]entry)
 	since = s.cfg.Now().UnixMilli()
@@ -98,7 +104,7 @@ func (s *Store) readFiles(files []file, names []uint64) (all entries, since int6
 	for i := len(files) - 1; i >= 0 && total < maxRead; i-- {
 		part := make(map[uint64][]entry)
 		err := files[i].find(s.files.in, s.files.dir, names, func(b []byte) {
-			if e, err := parse(b); err == nil { // else a later version wrote it
+			if e, err := parse(b); err == nil { // skip entries that only a later version can parse
 				e.positions = slices.Clone(e.positions)
 				part[e.name] = append(part[e.name], e)
 			}
@@ -115,16 +121,16 @@ func (s *Store) readFiles(files []file, names []uint64) (all entries, since int6
 	return all, since, nil, nil
 }
 
-// history is a record that is being put together.
+// history is a record that is being assembled from entries.
 type history struct {
 	Record
-	at       int64 // when it began
-	isShared bool  // the connection has an entry of its own
+	at       int64 // time of its first entry, in Unix ms
+	isShared bool  // the connection's details are in a separate entry
 
-	restarted time.Time // when its node started next; zero: it has not
+	restarted time.Time // the next start of the node; zero if there was none
 }
 
-// join makes records of the entries of a key.
+// join combines the entries of a key into records.
 func join(all []entry) (found []*history) {
 	open := make(map[uint64]*history)
 	for i := range all {
@@ -145,7 +151,8 @@ func join(all []entry) (found []*history) {
 	return found
 }
 
-// begin returns the record that e begins. If e is about an end, its beginning is not remembered any more.
+// begin starts a record with the entry e. If e is of kind ended, the entry for the start of the
+// subscription no longer exists.
 func begin(e *entry) *history {
 	h := &history{at: e.at, isShared: e.kind == further}
 	h.Connection, h.From = e.connection, e.from
@@ -169,7 +176,7 @@ func begin(e *entry) *history {
 	return h
 }
 
-// describe sets what belongs to the connection.
+// describe copies the details of the connection from e.
 func (h *history) describe(e *entry) {
 	h.Address, h.Proxied, h.Speaks, h.Token = e.address, e.marks&proxied != 0, wordAt(speeches, e.speaks), e.token
 }
@@ -187,13 +194,14 @@ func (h *history) end(e *entry, sent int64) {
 	}
 }
 
-// newest returns the newest of all, the newest first.
+// newest returns the newest limit records of all, newest first.
 func newest(all []*history, limit int) []*history {
 	slices.SortStableFunc(all, func(a, b *history) int { return b.Began.Compare(a.Began) })
 	return all[:min(len(all), limit)]
 }
 
-// without returns those of others whose connections did not subscribe to the key for as long as they were open.
+// without removes from others the connections that, according to known, subscribed to the key and
+// never unsubscribed.
 func without(others, known []*history) []*history {
 	subscribes := make(map[uint64]bool)
 	for _, h := range known {
@@ -202,7 +210,8 @@ func without(others, known []*history) []*history {
 	return slices.DeleteFunc(others, func(h *history) bool { return subscribes[h.Connection] })
 }
 
-// complete adds what is known of connections with several keys to their records for the key with a name.
+// complete fills in the records of connections with several keys from the connections' own entries.
+// The name identifies the key.
 func (s *Store) complete(ctx context.Context, all []*history, name uint64, isOpen func(uint64) bool) error {
 	var names []uint64
 	for _, h := range all {
@@ -224,7 +233,8 @@ func (s *Store) complete(ctx context.Context, all []*history, name uint64, isOpe
 	return nil
 }
 
-// complete takes what h lacks from the entries of its connection. After a restart of the node, another connection may have the same number.
+// complete fills in h from the entries of its connection. It ignores entries after a restart of the
+// node, because the connection number may have been reused.
 func (h *history) complete(all []entry, name uint64) {
 	if h.Perhaps {
 		name = ofOthers
@@ -243,7 +253,7 @@ func (h *history) complete(all []entry, name uint64) {
 	}
 }
 
-// nextStart returns the next start of the node after a time in ms; nil: there was none.
+// nextStart returns the first start of the node after the given time in Unix ms, or nil.
 func nextStart(starts []entry, after int64) *entry {
 	for i := range starts {
 		if starts[i].at > after {

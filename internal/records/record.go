@@ -1,16 +1,22 @@
-// Package records remembers what became of connections, so that operators can find out later why a client did not get a message.
+// Package records keeps a history of connections, so that operators can find out later why a client
+// did not get a message.
 //
-// A connection receives the messages of a key in the order of their IDs and without gaps. So its position is enough: one record for each connection
-// and key, in two halves. The first is written when the client subscribes or is refused, the second when the connection ends.
+// A connection receives the messages of a key in ID order and without gaps. Its position, the ID of
+// the last message sent, therefore shows which messages it got. There is one record per connection
+// and key, written in two halves. The first half is written when the client subscribes or is
+// refused, and the second when the connection ends.
 //
-//	event loops ─> entries in memory, at most for 0.2 s ─> log ─ it is full ─> table, sorted by key ─ it is old ─> removed
+//	event loops ─> buffer (0.2 s at most) ─> log ─ full ─> table, sorted by key ─ old ─> removed
 //
-// Messages come first: nothing here waits for a disk or syncs a file, and above a rate, or when the disk is nearly full, records are dropped and counted.
-// The files are not a pebble database because pebble's log panics when a disk is full, and a node must not end for its records. These files are only ever appended
-// to or removed, and what a crash has left half-written is found by its checksum.
+// Messages have priority over records. Recording never waits for the disk, and files are not
+// synced. Above a rate limit, or when the disk is nearly full, records are dropped and counted. The
+// files are not a pebble database, because pebble's log panics on a full disk, and records must
+// never crash a node. Files are only appended to or removed, and checksums detect writes that a
+// crash has interrupted.
 //
-// A connection with one key has an entry for each half. For one with several keys, what belongs to the connection is an entry of its own, found by the connection's ID:
-// each key has a short entry that names the connection, and a position in the entry about the connection's end.
+// A connection with one key has one entry for each half. A connection with several keys has
+// separate entries under its connection ID. Each of its keys then has a short entry that refers to
+// the connection, and a position in the entry for the connection's end.
 package records
 
 import (
@@ -18,54 +24,82 @@ import (
 	"time"
 )
 
-// Record is what is known of a connection's subscription to a key, or of attempts that were refused.
+// Record describes one subscription of a connection to a key, or a series of refused attempts to
+// subscribe.
 type Record struct {
 	Node    string         `json:"node"`
-	Address netip.AddrPort `json:"address"` // of the client; not valid: it is not known
-	Proxied bool           `json:"proxied"` // a trusted proxy is between the client and the node: what is acknowledged, the proxy has acknowledged
-	Speaks  string         `json:"speaks"`  // as in GET /v1/connections
-	Began   time.Time      `json:"began"`   // when it had subscribed, or was first refused
-	After   int64          `json:"after"`   // message ID after which it resumed; or AfterNothing, AfterAll, AfterUnknown
-	From    int64          `json:"from"`    // no message up to this ID was sent to it; 0: that is not known
-	Token   uint32         `json:"token"`   // first 4 bytes of the token's hash; 0: it sent none
+	Address netip.AddrPort `json:"address"` // the client's address; zero if unknown
+	// Proxied means that the client connected through a trusted proxy. TCP acknowledgements then
+	// come from the proxy, not from the client.
+	Proxied bool   `json:"proxied"`
+	Speaks  string `json:"speaks"` // the protocol, as in GET /v1/connections
+	// Began is the time of the subscription, or of the first refused attempt.
+	Began time.Time `json:"began"`
+	// After is the message ID after which the client resumed, or one of AfterNothing, AfterAll and
+	// AfterUnknown.
+	After int64 `json:"after"`
+	// From is the start ID: only messages above it were sent. It is 0 if unknown.
+	From int64 `json:"from"`
+	// Token is the first 4 bytes of the token's hash, or 0 if the client sent no token.
+	Token uint32 `json:"token"`
 
-	// Perhaps: the connection subscribed to patterns, or to more keys than are remembered for each, or it was refused before it named its keys.
-	// So nobody knows whether this key was among them.
+	// Perhaps means that it is unknown whether the record concerns this key. The connection
+	// subscribed to patterns, or to more keys than are recorded individually, or it was refused
+	// before it named its keys.
 	Perhaps bool `json:"perhaps"`
 
-	Refused int `json:"refused"` // attempts within a minute, for Reason; 0: it has subscribed
+	// Refused is the number of attempts refused for Reason within a minute. It is 0 if the client
+	// subscribed.
+	Refused int `json:"refused"`
 
-	Open   bool      `json:"open"`    // the connection is open: what follows is as of now
-	Ended  time.Time `json:"ended"`   // zero, if it is not open either: the node was killed, and nothing of what follows is known. With Refused, the last attempt
-	GoneBy time.Time `json:"gone_by"` // neither open nor ended: the node was killed, and did not live longer
+	// Open means that the connection is still open. The following fields then show its current
+	// state.
+	Open bool `json:"open"`
+	// Ended is when the subscription ended, or the time of the last refused attempt. If Ended is
+	// zero and Open is false, the node was killed, and the fields from Reason on are unknown.
+	Ended time.Time `json:"ended"`
+	// GoneBy is set if the node was killed. It is the latest time at which that can have happened.
+	GoneBy time.Time `json:"gone_by"`
 
-	// AliveAt is when the node was certainly still alive that was killed; zero: that is not known, or it was not killed.
+	// AliveAt is the last time at which a killed node is known to have been running. It is zero if
+	// that is unknown or the node was not killed.
 	AliveAt time.Time `json:"alive_at"`
 
-	Reason string `json:"reason"` // label of gopush_connections_closed_total; or Unsubscribed
+	// Reason is a label value of gopush_connections_closed_total, or Unsubscribed.
+	Reason string `json:"reason"`
 
-	// Silent is for how long the client had sent nothing, to the second, if it was closed for that: Reason is heartbeat_timeout.
+	// Silent is how long the client had sent nothing, in whole seconds. It is set only if Reason is
+	// heartbeat_timeout.
 	Silent time.Duration `json:"silent"`
 
-	Sent           int64 `json:"sent"`           // last message ID that was queued for the client; 0: none was
-	Unsent         int   `json:"unsent"`         // bytes at the end of those that have not left the node
-	Unacknowledged int   `json:"unacknowledged"` // bytes at the end of those that the client's machine has not acknowledged, Unsent included; -1: not known
-	Confirmed      int64 `json:"confirmed"`      // last message ID that the app itself has confirmed; 0: none
-	Skipped        bool  `json:"skipped"`        // unstored messages were left out, since the client was slow
+	// Sent is the ID of the last message queued for the client, or 0.
+	Sent int64 `json:"sent"`
+	// Unsent is the number of queued bytes that have not left the node.
+	Unsent int `json:"unsent"`
+	// Unacknowledged is the number of bytes at the end of the stream that the client's machine has
+	// not acknowledged, including Unsent. It is -1 if unknown.
+	Unacknowledged int `json:"unacknowledged"`
+	// Confirmed is the ID of the last message that the client application has confirmed, or 0.
+	Confirmed int64 `json:"confirmed"`
+	// Skipped means that unstored messages were dropped because the client was slow.
+	Skipped bool `json:"skipped"`
 
-	Closing *Closing `json:"-"` // who had the connection closed; nil: that is not known. Only the audit log knows it
+	// Closing says who closed the connection, or is nil if that is unknown. It comes from the audit
+	// log and is not stored here.
+	Closing *Closing `json:"-"`
 
-	// Connection is the same for all records of a connection, and different from those of others of the node since it has started.
+	// Connection identifies the connection. It is unique on the node until the node restarts.
 	Connection uint64 `json:"connection"`
 }
 
-// Closing is what an administrator did to a connection.
+// Closing describes how an administrator closed a connection.
 type Closing struct {
 	By, Reason string
-	IsRevoked  bool // its token was
+	IsRevoked  bool // the connection's token was revoked
 }
 
-// Continue completes r, the record of a connection's beginning, with what is known now of the open connection. It reports whether r was such a record.
+// Continue completes r with now, the current state of its open connection, and reports whether it
+// did. It does nothing unless r records the start of a subscription that has not ended.
 func (r *Record) Continue(now *Record) bool {
 	if !r.Ended.IsZero() || !r.GoneBy.IsZero() || r.Refused > 0 || r.Perhaps {
 		return false
@@ -82,21 +116,21 @@ func (r *Record) Continue(now *Record) bool {
 	return true
 }
 
-// Values of Record.After that are no message IDs.
+// Special values of Record.After.
 const (
-	AfterUnknown = -2 // the record of its beginning does not exist any more
-	AfterNothing = -1 // it asked for new messages only
-	AfterAll     = 0  // it asked for everything that was stored
+	AfterUnknown = -2 // the entry for the start of the subscription no longer exists
+	AfterNothing = -1 // the client asked for new messages only
+	AfterAll     = 0  // the client asked for all stored messages
 )
 
-// Unsubscribed is the Reason of a subscription that ended while its connection went on.
+// Unsubscribed is the Reason of a subscription that ended while its connection stayed open.
 const Unsubscribed = "unsubscribed"
 
-// Reasons of refusals that say more than that of gopush_connections_closed_total, which is token_refused.
+// Detailed reasons for refusals, which gopush_connections_closed_total counts as token_refused.
 const (
 	TokenMissing = "token_missing"
 	TokenExpired = "token_expired"
-	NotAllowed   = "not_allowed" // by the setting rules, with any token
+	NotAllowed   = "not_allowed" // the rules setting forbids the subscription, whatever the token
 
 	// Causes that are specific to JWTs.
 	TokenMalformed    = "token_malformed"
@@ -108,6 +142,6 @@ const (
 	TokenWrongKind    = "token_wrong_kind" // a connection token to subscribe, or the reverse
 	TokenOtherKey     = "token_other_key"
 	TokenOtherUser    = "token_other_user"
-	TokenWithdrawn    = "token_withdrawn" // the key that signed it
+	TokenWithdrawn    = "token_withdrawn" // the signing key was withdrawn
 	KeySetUnavailable = "key_set_unavailable"
 )

@@ -7,26 +7,26 @@ import (
 	"time"
 )
 
-// Connection is what belongs to a connection, whatever it subscribes to.
+// Connection holds the details of a connection that all its subscriptions share.
 type Connection struct {
-	ID      uint64 // Record.Connection: 40 bits
+	ID      uint64 // see Record.Connection; at most 40 bits
 	Address netip.AddrPort
 	Proxied bool
 	Speaks  string
 }
 
-// Subscription is one of a connection.
+// Subscription describes the start of a subscription.
 type Subscription struct {
-	Key     string // "": a pattern, or a key of a connection that has too many
+	Key     string // empty for a pattern, or if the connection has too many keys
 	Token   uint32 // see Record
-	Resumed bool   // the client gets what is stored after From
-	From    int64  // nothing up to this ID is sent for the subscription
+	Resumed bool   // the client gets the stored messages after From
+	From    int64  // start ID: only messages above it are sent
 }
 
-// End is how subscriptions end.
+// End describes how a subscription or a connection ended.
 type End struct {
-	Reason         string        // see Record, as all below
-	Lasted         time.Duration // since the client connected
+	Reason         string        // see Record for this field and those after Lasted
+	Lasted         time.Duration // time since the client connected
 	Silent         time.Duration
 	Unsent         int
 	Unacknowledged int
@@ -35,8 +35,8 @@ type End struct {
 
 // Position is how far a client got with a key.
 type Position struct {
-	Key       string // "": as in Subscription
-	Sent      int64  // it was sent all up to this ID, above Subscription.From
+	Key       string // may be empty, as in Subscription
+	Sent      int64  // all messages above Subscription.From and up to this ID were sent
 	Confirmed int64  // see Record
 }
 
@@ -56,10 +56,12 @@ func (s *Subscription) marks() (m marks) {
 	return m
 }
 
-// Begin records that a connection has subscribed to its only key.
+// Begin records the first subscription of a connection.
 func (s *Store) Begin(c *Connection, to *Subscription) { s.begin(c, to, to.name()) }
 
-// Share records a connection before it subscribes to a second key. The caller calls BeginFurther for that key and all further ones.
+// Share writes the separate entry that a connection with several keys needs. Call it before the
+// connection subscribes to its second key, and then call BeginFurther for that key and all further
+// ones.
 func (s *Store) Share(c *Connection, token uint32) {
 	s.begin(c, &Subscription{Token: token}, nameOfConnection(c.ID))
 }
@@ -77,24 +79,25 @@ func (s *Store) BeginFurther(connection uint64, to *Subscription) {
 	s.add(&entry{name: to.name(), kind: further, marks: to.marks(), connection: connection, from: to.From})
 }
 
-// End records that a subscription has ended, or with its only subscription a connection.
+// End records the end of one subscription, or of a connection that has only one.
 func (s *Store) End(connection uint64, how *End, at Position) {
 	e := how.entry(connection, nameOrOthers(at.Key))
 	e.sent, e.confirmed = at.Sent, at.Confirmed
 	s.add(&e)
 }
 
-// EndAll records that a connection has ended, for which Share was called. It has these subscriptions: MaxPositions at most.
+// EndAll records the end of a connection for which Share was called. The slice at holds the
+// positions of up to MaxPositions subscriptions.
 func (s *Store) EndAll(connection uint64, how *End, at []Position) {
 	e := how.entry(connection, nameOfConnection(connection))
-	e.at = s.cfg.Now().UnixMilli() // positions are written as their distance to it
+	e.at = s.cfg.Now().UnixMilli() // set first, because positions are encoded relative to it
 	for i := range at {
 		e.appendPosition(nameOrOthers(at[i].Key), at[i].Sent)
 	}
 	s.add(&e)
 }
 
-// MaxPositions is how many keys of a connection are remembered each.
+// MaxPositions is the maximum number of keys that are recorded individually for one connection.
 const MaxPositions = 64
 
 func (h *End) entry(connection, name uint64) entry {
@@ -113,12 +116,12 @@ func (h *End) entry(connection, name uint64) entry {
 
 // Refusal is an attempt to subscribe that failed.
 type Refusal struct {
-	Key     string // "": the client had not named any
+	Key     string // empty if the client had not named a key
 	Address netip.AddrPort
 	Speaks  string
-	Token   string // "": none
+	Token   string // empty if the client sent none
 	Reason  string
-	Err     error // says more of Reason, see Config.Detail; nil: there is no more
+	Err     error // optional cause, passed to Config.Detail to refine Reason
 }
 
 // reasonOf returns the most exact reason that is known.
@@ -134,14 +137,15 @@ func (s *Store) reasonOf(r *Refusal) string {
 	return r.Reason
 }
 
-// refusal is what attempts have in common that are counted together.
+// refusal identifies refused attempts that are counted in one entry.
 type refusal struct {
 	name    uint64
 	address netip.Addr
 	reason  uint8
 }
 
-// maxRefusals is how many entries about refusals are written in a minute, at most. Further ones are counted as dropped: untrusted clients may send any key.
+// maxRefusals is the maximum number of refusal entries per minute. The limit is needed because
+// untrusted clients can send arbitrary keys. Further refusals are counted as dropped.
 const maxRefusals = 512
 
 // Refuse records a failed attempt to subscribe. Attempts with the same address, key and reason are
@@ -168,7 +172,7 @@ func (s *Store) Refuse(r *Refusal) {
 	e.reason, e.token = name.reason, TokenOf(r.Token)
 }
 
-// TokenOf returns Record.Token of a token.
+// TokenOf returns the value of Record.Token for a token.
 func TokenOf(token string) uint32 {
 	if token == "" {
 		return 0
@@ -183,7 +187,7 @@ func (s *Store) hasRefusals() bool {
 	return s.refusals != nil
 }
 
-// endRefusals has those counted so far written.
+// endRefusals queues the refusals counted so far for writing.
 func (s *Store) endRefusals() {
 	s.mu.Lock()
 	all := s.refusals
@@ -194,7 +198,7 @@ func (s *Store) endRefusals() {
 	}
 }
 
-// refusalsOf returns what is counted now for a key.
+// refusalsOf returns the refusals for a name that are still being counted.
 func (s *Store) refusalsOf(name uint64) (all []entry) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

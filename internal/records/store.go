@@ -10,62 +10,66 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 )
 
-// Config of a Store.
+// Config configures a Store.
 type Config struct {
-	Dir          string        // made if it is not there; "": records are in memory only
-	Keep         time.Duration // for how long
-	MaxBytes     int64         // of files; the oldest are removed first
-	MinFreeBytes int64         // with less than this free on the disk, nothing is written; 0: not looked at
+	Dir          string        // created if missing; if empty, records are kept in memory only
+	Keep         time.Duration // how long records are kept
+	MaxBytes     int64         // limit for the total file size; the oldest files are removed first
+	MinFreeBytes int64         // nothing is written below this much free space; 0: no check
 
-	Detail func(err error) string // returns the reason of a refusal if err tells it, such as TokenExpired; else "". nil: no error does
+	// Detail returns the specific reason for a refusal caused by err, such as TokenExpired, or ""
+	// if there is none. Detail may be nil.
+	Detail func(err error) string
 
-	FS  vfs.FS           // nil: the disk
-	Now func() time.Time // nil: time.Now
-	Log *slog.Logger     // nil: nothing is logged
+	FS  vfs.FS           // default: the local file system
+	Now func() time.Time // default: time.Now
+	Log *slog.Logger     // default: no logging
 }
 
-// Stats counts what a Store did. Anyone may read it.
+// Stats holds the counters of a Store. They are safe for concurrent use.
 type Stats struct {
-	Written atomic.Int64 // entries: two for most connections
-	Dropped atomic.Int64 // entries that are missing, so that messages are not delayed, or the disk does not get full
+	Written atomic.Int64 // entries written; most connections have two
+	Dropped atomic.Int64 // entries dropped because of a rate limit or a full or failing disk
 }
 
 const (
-	writeDelay  = 200 * time.Millisecond // for which entries wait for others, at most
-	refusalTime = time.Minute            // for which refusals are counted together
+	writeDelay  = 200 * time.Millisecond // maximum time that entries are buffered
+	refusalTime = time.Minute            // period during which refusals are combined into one entry
 
-	// Entries that come faster are dropped. A burst may have those of so many seconds: all clients of a node may come back together.
+	// Entries beyond rate per second are dropped. A burst of up to burst seconds' worth of entries
+	// is allowed, because all clients of a node may reconnect at once.
 	rate  = 5000
 	burst = 10
 )
 
-// Store keeps records. Those who report something never wait for a disk.
+// Store keeps connection records. The methods that add records never wait for the disk.
 type Store struct {
 	Stats Stats
 
-	cfg       Config // set by Open, never changed, as the channels
+	cfg       Config // cfg and the channels are set by Open and never changed
 	wake      chan struct{}
 	questions chan question
-	ended     chan struct{} // closed when nobody answers questions any more
+	ended     chan struct{} // closed by Close
 	end       sync.Once
 
-	files files // owned by who runs Run
+	files files // owned by the goroutine that calls Run
 
 	mu       sync.Mutex         // guards all below
-	pending  []byte             // entries to be written
-	count    int64              // of pending
-	credit   int64              // entries that may come now, in thousandths
-	credited int64              // when credit was counted, ms since 1970
-	refusals map[refusal]*entry // of this minute; nil: none
+	pending  []byte             // encoded entries that wait to be written
+	count    int64              // number of entries in pending
+	credit   int64              // token bucket of the rate limit, in thousandths of an entry
+	credited int64              // when credit was last refilled, in Unix ms
+	refusals map[refusal]*entry // refusals of the current minute; nil if there are none
 }
 
-// question is what a reader asks who runs Run.
+// question is a reader's request to Run for the list of files.
 type question struct {
-	damaged *file // the reader has found a file that is; nil: none
+	damaged *file // a file that the reader has found damaged, or nil
 	files   chan<- []file
 }
 
-// Open opens the records in cfg.Dir. If that is impossible, records are in memory only, and the log says so. Run has to run for anything to be kept.
+// Open opens the records in cfg.Dir. If that fails, it logs a warning and keeps records in memory
+// only. The caller must call Run, which writes the records.
 func Open(cfg Config) *Store {
 	if cfg.Now == nil {
 		cfg.Now = time.Now
@@ -117,7 +121,7 @@ func (s *Store) Run(ctx context.Context) {
 	}
 }
 
-// Close gives back what Open took, if Run does not run.
+// Close releases the store's files. Call it only if Run is not used.
 func (s *Store) Close() {
 	s.end.Do(func() {
 		close(s.ended)
@@ -125,7 +129,7 @@ func (s *Store) Close() {
 	})
 }
 
-// write writes what waits.
+// write writes the pending entries.
 func (s *Store) write() {
 	s.mu.Lock()
 	entries, count := s.pending, s.count
@@ -142,7 +146,8 @@ func (s *Store) write() {
 	}
 }
 
-// add has e written soon, or drops it. It sets the time of e.
+// add queues e for writing, or drops it if the rate limit is exceeded. It sets e.at if that is
+// zero.
 func (s *Store) add(e *entry) {
 	if e.at == 0 {
 		e.at = s.cfg.Now().UnixMilli()
@@ -159,15 +164,16 @@ func (s *Store) add(e *entry) {
 	}
 }
 
-// notify has Run look at what there is to do. s.mu is held.
+// notify wakes Run. The caller holds s.mu.
 func (s *Store) notify() {
 	select {
 	case s.wake <- struct{}{}:
-	default: // it will
+	default: // a wake-up is already pending
 	}
 }
 
-// mayAdd reports whether another entry may be added at now, and counts it. s.mu is held.
+// mayAdd reports whether the rate limit allows another entry at now, and if so counts it. The
+// caller holds s.mu.
 func (s *Store) mayAdd(now int64) bool {
 	s.credit = min(s.credit+max(now-s.credited, 0)*rate, burst*rate*1000)
 	if s.credited = now; s.credit < 1000 {

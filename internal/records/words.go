@@ -2,7 +2,8 @@ package records
 
 import "slices"
 
-// Files have the place of a word in these lists. New words come last, and none is removed: older files have them.
+// Files store protocols and reasons as indexes into these lists. Add new words only at the end and
+// never remove one, because existing files depend on the indexes.
 var (
 	speeches = []string{"", "tcp", "websocket", "centrifuge", "redis", "http", "stream"}
 
@@ -16,10 +17,10 @@ var (
 	}
 )
 
-// place returns where word is in words; 0: it is not there.
+// place returns the index of word in words, or 0 if it is not found.
 func place(words []string, word string) uint8 { return uint8(max(slices.Index(words, word), 0)) }
 
-// wordAt returns "" for places that a later version has added.
+// wordAt returns the word at an index, or "" for an index that a later version has added.
 func wordAt(words []string, place uint8) string {
 	if int(place) < len(words) {
 		return words[place]

@@ -8,7 +8,8 @@ import (
 	"gopush/internal/records"
 )
 
-// rank orders outcomes: that of a message is the worst of its clients.
+// rank orders the outcomes from best to worst. The outcome of a message is the worst outcome among
+// its clients.
 var rank = []Outcome{Delivered, Late, Unconfirmed, Waiting, Gone, NotStored, Unknown}
 
 func (t *fate) isWorse(than *fate) bool {
@@ -18,7 +19,7 @@ func (t *fate) isWorse(than *fate) bool {
 // hasArrived reports whether the client has the message.
 func (t *fate) hasArrived() bool { return t.received != nil }
 
-// sumUp returns the outcome for all clients together, without events.
+// sumUp combines the results of all clients into one answer, without events.
 func (f *Facts) sumUp(m *subject, found *fates) (a Answer) {
 	if len(found.all) == 0 {
 		return f.doubt(m, f.withGroups(m, found, f.explainNobody(m, found)))
@@ -48,7 +49,8 @@ func (f *Facts) sumUp(m *subject, found *fates) (a Answer) {
 	return f.doubt(m, f.withGroups(m, found, a))
 }
 
-// doubt returns a, or what is left of it if nodes did not answer, or records do not go back that far.
+// doubt qualifies the answer a if nodes did not respond, or if the records do not reach back to the
+// push. It may change the outcome to Unknown.
 func (f *Facts) doubt(m *subject, a Answer) Answer {
 	silent := listing(f.Missing)
 	switch hasArrived := a.Outcome == Delivered || a.Outcome == Late; {
@@ -65,10 +67,11 @@ func (f *Facts) doubt(m *subject, a Answer) Answer {
 	return a
 }
 
-// writingTime is how long a node may take to begin a file of records after the first connection that is in it.
+// writingTime is the maximum delay between a connection and the creation of the record file that
+// contains it.
 const writingTime = 5 * time.Second
 
-// explainNobody is for a message of a key that no client has ever subscribed to.
+// explainNobody returns the answer for a message whose key has no recorded subscribers.
 func (f *Facts) explainNobody(m *subject, found *fates) Answer {
 	a := f.explainAlone(m, found)
 	if r := found.perhaps; r != nil {
@@ -100,7 +103,7 @@ func (f *Facts) explainAlone(m *subject, found *fates) (a Answer) {
 	return a
 }
 
-// tell explains what became of the message for the only client.
+// tell explains the outcome for a single client.
 func (f *Facts) tell(m *subject, found *fates, t *fate) (text, do string) {
 	switch t.outcome {
 	case Delivered:
@@ -194,7 +197,7 @@ func (f *Facts) whyUnconfirmed(m *subject, found *fates, t *fate) (text, do stri
 	return text, do
 }
 
-// whyWaiting explains why the client has not received a message that is still there.
+// whyWaiting explains why the client has not received a message that is still stored.
 func (f *Facts) whyWaiting(m *subject, found *fates, t *fate) (text, do string) {
 	last := t.client.last()
 	refused, why, advice := found.refusals(m, t)
@@ -226,13 +229,14 @@ func whyRefrained(m *subject, t *fate) (text, do string) {
 	return fmt.Sprintf("The client connected %s after the push without the ID of its last message, so it did not ask for older messages.", after), doSendID
 }
 
-// hadUnsubscribed reports whether the client had left the key, and perhaps not the node, before it received the message.
+// hadUnsubscribed reports whether the client had unsubscribed from the key before it received the
+// message.
 func (t *fate) hadUnsubscribed() bool {
 	at := slices.Index(t.client.connections, t.received)
 	return at > 0 && t.client.connections[at-1].Reason == records.Unsubscribed
 }
 
-// keptUntil says how long the message waits.
+// keptUntil returns a sentence that says how much longer the message is stored.
 func (f *Facts) keptUntil(m *subject) string {
 	if left := m.kept.Expires.Sub(f.Now); left < forever {
 		return "The message is kept for " + lasting(left.Round(time.Minute)) + " more."
@@ -240,7 +244,7 @@ func (f *Facts) keptUntil(m *subject) string {
 	return "The message is kept."
 }
 
-// whyGone explains why a message that was stored is not there.
+// whyGone explains why a message is no longer stored.
 func (f *Facts) whyGone(m *subject) (text, do string) {
 	switch d := f.deletionOf(m.id); {
 	case d != nil:
@@ -251,7 +255,8 @@ func (f *Facts) whyGone(m *subject) (text, do string) {
 	return "It has expired.", "To keep messages longer, push them with a higher expire, or raise default_expire."
 }
 
-// tellAll explains what became of the message for several clients. It names few of those that did not receive it.
+// tellAll explains the outcome for several clients. It names a few of the clients that did not
+// receive the message.
 func (f *Facts) tellAll(m *subject, found *fates, worst *fate, arrived int) (text, do string) {
 	if arrived == len(found.all) {
 		text = fmt.Sprintf("Delivered to all %s.", clientsOf(arrived))
@@ -277,7 +282,8 @@ func (f *Facts) tellAll(m *subject, found *fates, worst *fate, arrived int) (tex
 	return fmt.Sprintf("Received by %s of %s. Not received by %s.", number(arrived), clientsOf(len(found.all)), listing(named)), do
 }
 
-// isGuess reports whether the client may be another one than before: it had no position, and no token of its own.
+// isGuess reports whether the receiving connection may belong to a different client than the first
+// connection, because it neither resumed from an ID nor sent the same token.
 func (t *fate) isGuess() bool {
 	first := t.client.connections[0]
 	return t.received != first && t.received.After <= 0 && !hasSameToken(first, t.received)
@@ -310,10 +316,10 @@ func plural(n int, one, many string) string {
 	return number(n) + " " + many
 }
 
-// explainUnseen is for a message that nothing proves to have been pushed to the key.
+// explainUnseen returns the answer if there is no evidence that the message was pushed to the key.
 func (f *Facts) explainUnseen(m *subject, found *fates) (a Answer) {
 	a.Events = f.around(m)
-	var connected []string // when it was pushed, if it was
+	var connected []string // addresses of the clients that would have been sent the message
 	for i := range found.all {
 		if t := &found.all[i]; t.sent != nil {
 			connected = append(connected, address(t.sent))

@@ -12,23 +12,31 @@ import (
 	"gopush/internal/records"
 )
 
-// Records know connections, readers ask for clients. Two connections are taken for the same client if the second one began after the first had ended, and
+// Records describe connections, but operators ask about clients. Two connections count as the same
+// client if the second began after the first had ended, and one of these holds:
 //
-//	came from the same address, or with the same token, or
-//	resumed where the first one was: phones change their address, and tokens are renewed
+//   - They came from the same IP address, or sent the same token.
+//   - The second resumed at the position of the first. This covers phones that change their
+//     address, and renewed tokens.
 //
-// A client that has lost its network returns before the node notices. Then its old connection is still open, and both the position and the address or token have to
-// fit. Clients of a room have the same position, too. And Go clients begin at the server's time, which is above the last message, but no message.
-// In doubt they are two clients. Then one of them does not seem to return, and nothing is called delivered that was not.
+// A client that has lost its network may reconnect before the node notices. Its old connection is
+// then still open, so the position must match as well as the address or token. The position alone
+// is not enough, because all subscribers of a key have the same one. Also, Go clients start at the
+// server's time, which is above the last message ID but is not the ID of a message.
+//
+// In case of doubt, the connections count as two clients. One of them then appears not to return,
+// so no message is wrongly reported as delivered.
 
-// client is a program that subscribes.
+// client is a subscribing program, identified across its connections.
 type client struct {
-	connections []*records.Record // in their order
-	follows     []bool            // for each: its client had the position with which it came from the connection before, and from no other one
-	position    int64             // highest ID that was sent to it, or that it resumed after
-	reach       int64             // highest ID that it may have
-	isHere      bool              // a connection is open, or it is not known when it ended
-	until       time.Time         // when the last one of the others had ended
+	connections []*records.Record // oldest first
+	// follows says, for each connection, whether its resume position can only have come from the
+	// client's previous connection.
+	follows  []bool
+	position int64     // highest ID that the client was sent or resumed after
+	reach    int64     // highest ID that the client may have received
+	isHere   bool      // a connection is open, or its end is unknown
+	until    time.Time // the latest known end of a connection
 }
 
 // connect adds the next connection of the client.
@@ -49,22 +57,22 @@ func (c *client) connect(r *records.Record, follows bool) {
 
 func (c *client) last() *records.Record { return c.connections[len(c.connections)-1] }
 
-// clients are those of a key.
+// clients groups the records of a key by client.
 type clients struct {
-	all     []client          // by their first connection
-	refused []*records.Record // attempts to subscribe, the oldest first
-	perhaps []*records.Record // connections of which nobody knows whether they subscribed to this key
-	unnamed []*records.Record // attempts to connect that were refused before the client named its keys, the oldest first
+	all     []client          // ordered by their first connection
+	refused []*records.Record // refused attempts to subscribe, oldest first
+	perhaps []*records.Record // connections that may or may not have subscribed to this key
+	unnamed []*records.Record // attempts refused before the client named its keys, oldest first
 }
 
-// moment is when a connection begins, or ends.
+// moment is the start or the end of a connection.
 type moment struct {
 	time.Time
-	nth  int // in the records
+	nth  int // index in Facts.Records
 	ends bool
 }
 
-// clients tells from the records which connections belong together.
+// clients works out from the records which connections belong to the same client.
 func (f *Facts) clients() *clients {
 	known := new(clients)
 	moments := make([]moment, 0, 2*len(f.Records))
@@ -98,7 +106,7 @@ func (f *Facts) clients() *clients {
 	return known
 }
 
-// join adds the connections, in the order of moments, to their clients.
+// join assigns the connections to clients, in the order of moments.
 func (k *clients) join(f *Facts, moments []moment) {
 	found, away := f.Records, newAbsent(k)
 	away.facts = f
@@ -122,17 +130,19 @@ func (k *clients) join(f *Facts, moments []moment) {
 	}
 }
 
-// absent are clients that have no connection, or perhaps a dead one.
+// absent indexes the clients that a new connection may belong to: those without a connection, and
+// those whose connection may be dead.
 type absent struct {
 	clients   *clients
 	facts     *Facts
 	host      map[netip.Addr][]absence
 	token     map[uint32][]absence
 	all       []absence
-	connected []absence // they may have lost their network
+	connected []absence // connected clients, which may have lost their network
 }
 
-// absence is that of a client since a connection. It is over if the client has a later one.
+// absence is a client together with its most recent connection. The absence is over when the client
+// has a newer connection.
 type absence struct {
 	client int
 	since  *records.Record
@@ -154,7 +164,8 @@ func (a *absent) add(client int, last *records.Record) {
 	}
 }
 
-// find returns the client that r is a connection of, if it is not a new one. follows: see client.
+// find returns the known client that the connection r belongs to, if there is one. For follows, see
+// the field of that name in client.
 func (a *absent) find(r *records.Record) (client int, found, follows bool) {
 	s := search{absent: a, r: r}
 	if r.Address.IsValid() {
@@ -168,20 +179,21 @@ func (a *absent) find(r *records.Record) (client int, found, follows bool) {
 	return s.best.client, s.likeness >= sameHost || s.likeness > 0 && !s.isAmbiguous && s.best.client == s.fitting, !s.isAmbiguous
 }
 
-// search is one for the client of a connection.
+// search is the state of the search for the client of the connection r.
 type search struct {
 	*absent
 	r        *records.Record
 	best     absence
-	likeness int // of best; 0: there is none
+	likeness int // score of best; 0 if there is no candidate
 
-	// Of the clients that had the position with which r resumed, those that resemble it most.
-	fitting     int  // one of them
-	resemblance int  // above 0
-	isAmbiguous bool // there are several
+	// These fields describe the best matches among the clients whose position fits the ID after
+	// which r resumed.
+	fitting     int  // one of these clients
+	resemblance int  // their resemblance score plus 1
+	isAmbiguous bool // several clients have that score
 }
 
-// note counts a client that had the position with which r resumed.
+// note registers a client whose position fits the ID after which r resumed.
 func (s *search) note(client, resemblance int) {
 	if resemblance++; resemblance > s.resemblance {
 		s.fitting, s.resemblance, s.isAmbiguous = client, resemblance, false
@@ -190,8 +202,9 @@ func (s *search) note(client, resemblance int) {
 	}
 }
 
-// look compares the newest absences of a list, and returns the list without those that are over at its end. onlyFit: another client may have the same address and token,
-// as the old connection may still be there. Then only the position counts.
+// look scores the newest absences in list as candidates. It returns list without the trailing
+// absences that are over. If onlyFit is set, a candidate's position must fit as well: its old
+// connection may still be alive, and r may be another client with the same address or token.
 func (s *search) look(list []absence, onlyFit bool) []absence {
 	list = s.dropReturned(list)
 	for i := len(list) - 1; i >= max(0, len(list)-maxCompared); i-- {
@@ -233,13 +246,14 @@ func (a *absent) dropReturned(list []absence) []absence {
 	return list
 }
 
-// What two connections of a client have in common, besides up to 2 for the position.
+// The scores for what two connections have in common. A fitting position adds up to 2.
 const (
 	sameHost  = 4
 	sameToken = 8
 )
 
-// resemblance says how much two connections look like those of one client, whatever their positions are.
+// resemblance scores how likely it is that two connections belong to one client, ignoring their
+// positions.
 func resemblance(a, b *records.Record) (points int) {
 	if a.Address.IsValid() && a.Address.Addr() == b.Address.Addr() {
 		points += sameHost
@@ -258,7 +272,8 @@ func hasOtherToken(a, b *records.Record) bool {
 	return a.Token != 0 && b.Token != 0 && !hasSameToken(a, b)
 }
 
-// fit says how well the connection goes on where an absent client was; 0: not at all.
+// fit scores how well the resume position of the connection matches the absent client: 2 for an
+// exact match, 1 for a possible one, and otherwise 0.
 func (s *search) fit(one *absence) (points int) {
 	switch c := &s.clients.all[one.client]; {
 	case s.r.After <= 0 || s.r.After < one.since.After || s.r.After > c.reach:
@@ -269,7 +284,8 @@ func (s *search) fit(one *absence) (points int) {
 	return 1
 }
 
-// isReceived reports whether the connection began at a message that the absent client may have received, as far as is known. The time of a server is none.
+// isReceived reports whether the connection resumed after an ID that the absent client may really
+// have received. An ID derived from the server's time does not qualify.
 func (s *search) isReceived(one *absence) bool {
 	return s.r.After == one.since.After || s.r.After == s.clients.all[one.client].position || s.facts.keeps(s.r.After)
 }
@@ -285,7 +301,7 @@ func mayBeDead(r *records.Record) bool {
 	return !wasKilled(r) && (r.Unacknowledged != 0 || r.Reason == "heartbeat_timeout")
 }
 
-// mayHave reports whether a client may have received the message with an ID on a connection.
+// mayHave reports whether the client may have received the message id on the connection r.
 func mayHave(r *records.Record, id int64) bool {
 	if wasKilled(r) {
 		return r.GoneBy.IsZero() || !message.MidTime(id).After(r.GoneBy)
@@ -293,10 +309,12 @@ func mayHave(r *records.Record, id int64) bool {
 	return id <= r.Sent
 }
 
-// wasKilled reports whether the node of a connection ended without a word, so that nothing is known of the connection's end.
+// wasKilled reports whether the connection's node was killed, so that the end of the connection was
+// not recorded.
 func wasKilled(r *records.Record) bool { return r.Refused == 0 && !r.Open && r.Ended.IsZero() }
 
-// endOf returns when a connection had ended at the latest; zero: it is open, or that is not known.
+// endOf returns the latest time at which the connection can have ended. It returns the zero time if
+// the connection is open or its end is unknown.
 func endOf(r *records.Record) time.Time {
 	switch {
 	case r.Open:

@@ -9,13 +9,13 @@ import (
 	"gopush/internal/records"
 )
 
-// mostTold is for how many clients an answer has the steps.
+// mostTold is the maximum number of clients whose events an answer lists.
 const mostTold = 8
 
-// mostRefused is how many refusals an answer has.
+// mostRefused is the maximum number of refusals that an answer lists.
 const mostRefused = 20
 
-// forever is longer than any message is kept that expires.
+// A message that is kept for longer than forever counts as having no expiry.
 const forever = 100 * 365 * 24 * time.Hour
 
 // Refusals returns the newest attempts to subscribe to the key that were refused, and those of
@@ -42,7 +42,7 @@ func refusalEvents(refused []*records.Record) (all []Event) {
 	return all
 }
 
-// events returns the steps of the message, the oldest first.
+// events returns the timeline of the message, oldest event first.
 func (f *Facts) events(m *subject, found *fates) (all []Event) {
 	all = append(all, Event{m.pushed, "", f.pushedText(m)})
 	told := 0
@@ -74,12 +74,12 @@ func (f *Facts) pushedText(m *subject) string {
 	return "pushed and stored for " + lasting(m.kept.Expires.Sub(m.pushed).Round(time.Second))
 }
 
-// appendClient appends what the connections of a client did since the last one before the push.
+// appendClient appends the events of a client, starting with its last connection before the push.
 func (f *Facts) appendClient(all []Event, m *subject, t *fate) []Event {
 	for i, r := range t.client.connections {
 		isOld := endedBefore(r, m.pushed) && r.Sent < m.id
 		if isOld && i+1 < len(t.client.connections) && !t.client.connections[i+1].Began.After(m.pushed) {
-			continue // it was back before the push
+			continue // the client had reconnected before the push
 		}
 		if !isOld {
 			all = append(all, f.connected(m, t, r))
@@ -94,7 +94,7 @@ func (f *Facts) appendClient(all []Event, m *subject, t *fate) []Event {
 	return all
 }
 
-// connected says what a connection had to do with the message.
+// connected returns the event that describes the role of the connection r for the message.
 func (f *Facts) connected(m *subject, t *fate, r *records.Record) Event {
 	name, how := address(r), fmt.Sprintf("(%s, %s)", speech(r.Speaks), r.Node)
 	at, is := m.pushed, "sent to "+name+" "+how
@@ -104,7 +104,7 @@ func (f *Facts) connected(m *subject, t *fate, r *records.Record) Event {
 	return Event{at, r.Node, is + f.reached(m, t, r)}
 }
 
-// reached says how far the message came on a connection.
+// reached returns a phrase that says how far the message got on the connection r.
 func (f *Facts) reached(m *subject, t *fate, r *records.Record) string {
 	isLater := m.isBefore(r)
 	switch {
@@ -136,7 +136,7 @@ func (f *Facts) reached(m *subject, t *fate, r *records.Record) string {
 	return fmt.Sprintf(", not acknowledged: the last %s B", number(r.Unacknowledged))
 }
 
-// around returns the messages that were pushed shortly before and after one.
+// around returns events for up to three stored messages on each side of m.
 func (f *Facts) around(m *subject) (all []Event) {
 	at := f.from(m.id)
 	for _, other := range f.Kept[max(0, at-3):min(len(f.Kept), at+3)] {

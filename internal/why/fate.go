@@ -7,19 +7,20 @@ import (
 	"gopush/internal/records"
 )
 
-// fate is what became of the message for one client.
+// fate is the result of tracing the message for one client. A record field is nil if there is no
+// such connection.
 type fate struct {
 	client    *client
 	outcome   Outcome
-	sent      *records.Record // first connection that it was sent on, or may have been; nil: none
+	sent      *records.Record // first connection on which the message was or may have been sent
 	last      *records.Record // the last such connection
-	received  *records.Record // connection on which the client received it; nil: none
-	at        time.Time       // when it was received
-	refrained *records.Record // the client returned with this connection, and did not ask for the message; nil: it always did
-	returned  *records.Record // the client returned with this one, and asked for the message, which may have been gone already
-	behind    *records.Record // it was connected, but the message was not sent before the connection ended, or until now
-	skipped   *records.Record // it was connected, but did not read, and unstored messages were left out
-	unsure    *records.Record // it was connected, but perhaps had not subscribed yet
+	received  *records.Record // connection on which the client received the message
+	at        time.Time       // when the client received the message
+	refrained *records.Record // first connection that did not ask for the message
+	returned  *records.Record // asked for the message, which may no longer have been stored
+	behind    *records.Record // was connected, but the message was not sent on it
+	skipped   *records.Record // was too slow, so unstored messages were dropped
+	unsure    *records.Record // was connected, but perhaps had not subscribed yet
 }
 
 // fateOf follows the message through the connections of a client.
@@ -34,20 +35,22 @@ func (f *Facts) fateOf(c *client, m *subject) fate {
 	return t
 }
 
-// passes notes what the nth connection of the client says, and reports whether the client has received the message.
+// passes updates t with the nth connection of the client, and reports whether the client has
+// received the message.
 func (f *Facts) passes(t *fate, nth int, m *subject) (received bool) {
 	r := t.client.connections[nth]
 	isLater := m.isBefore(r)
 	switch {
 	case r.After >= m.id:
-		if t.last != nil && t.client.follows[nth] && t.last == t.client.connections[nth-1] && mayHave(t.last, r.After) { // the app tells that it had come
+		// the resume position proves that the message had arrived
+		if t.last != nil && t.client.follows[nth] && t.last == t.client.connections[nth-1] && mayHave(t.last, r.After) {
 			t.received, t.at = t.last, latest(t.last.Began, m.pushed)
 			return true
 		}
 		t.refrain(r)
 	case isLater && r.After == records.AfterNothing && r.Sent != m.id:
 		t.refrain(r)
-	case isLater && !m.isStored(): // only those that were connected got it
+	case isLater && !m.isStored(): // only connected clients get an unstored message
 	case isLater && r.Sent != m.id && !f.existed(m, r.Began):
 		t.returned = r
 	case wasKilled(r) && !endedBefore(r, m.pushed):
@@ -68,7 +71,7 @@ func (f *Facts) passes(t *fate, nth int, m *subject) (received bool) {
 	return false
 }
 
-// existed reports whether the message is known to have been stored at a time.
+// existed reports whether the message is known to have been in the store at the given time.
 func (f *Facts) existed(m *subject, at time.Time) bool {
 	if m.kept != nil {
 		return true
@@ -84,7 +87,8 @@ func (t *fate) refrain(r *records.Record) {
 	}
 }
 
-// perhapsHas reports whether the first that is known of the client is that it had come as far as the message: it has received it, or began there.
+// perhapsHas reports whether the client's first recorded connection resumed right after the
+// message. The client then either received the message or started its subscription at that ID.
 func (t *fate) perhapsHas(m *subject) bool {
 	return t.refrained != nil && t.refrained.After == m.id && t.refrained == t.client.connections[0]
 }
@@ -114,7 +118,7 @@ func (t *fate) judge(m *subject) Outcome {
 	return Waiting
 }
 
-// tolerance is how much later than at once is not late.
+// tolerance is the delay from which a delivery counts as late.
 const tolerance = time.Second
 
 func latest(a, b time.Time) time.Time {
@@ -130,7 +134,8 @@ func endedBefore(r *records.Record, t time.Time) bool {
 	return !end.IsZero() && end.Before(t)
 }
 
-// isAcknowledged reports whether the client has the message, which was sent on r: its app says so, or its machine.
+// isAcknowledged reports whether the message, which was sent on r, is known to have arrived. Either
+// the application has confirmed it, or the client's machine has acknowledged its bytes.
 func (f *Facts) isAcknowledged(r *records.Record, m *subject) bool {
 	switch {
 	case r.Confirmed >= m.id:
@@ -141,8 +146,10 @@ func (f *Facts) isAcknowledged(r *records.Record, m *subject) bool {
 	return r.Unacknowledged == 0 || bytesUpTo(r, m.later) >= r.Unacknowledged
 }
 
-// livedOn reports whether the client was there for long enough after the message was sent on a connection. A proxy acknowledges what its client has not
-// received, and a machine what its program has not read. But a client that does not receive sends no heartbeats either, and then its connection ends.
+// livedOn reports whether the client stayed alive long enough after the message was sent for a TCP
+// acknowledgement to be trusted. A proxy acknowledges data before its client receives it, and a
+// machine acknowledges data before its program reads it. But a client that does not receive data
+// sends no heartbeats either, so its connection ends soon.
 func (f *Facts) livedOn(r *records.Record, m *subject) bool {
 	end, enough := f.Now, livesOn
 	if !r.Open {
@@ -153,19 +160,21 @@ func (f *Facts) livedOn(r *records.Record, m *subject) bool {
 		if end = end.Add(-r.Silent); !r.Proxied {
 			enough = crossing
 		}
-	case !r.Proxied && r.Reason != "failed": // so it fails, too, if a program ends before it has read everything
+	// "failed" also occurs if a program exits with unread data
+	case !r.Proxied && r.Reason != "failed":
 		return true
 	}
 	return end.Sub(latest(r.Began, m.pushed)) > enough
 }
 
 const (
-	livesOn  = 2 * time.Minute // longer than most heartbeats
-	crossing = 2 * time.Second // a message and a heartbeat may cross each other
+	livesOn  = 2 * time.Minute // longer than most heartbeat intervals
+	crossing = 2 * time.Second // a message and a heartbeat may be in flight at the same time
 )
 
-// bytesUpTo returns how many bytes those of messages need at least that were sent on r. What is not acknowledged is at the end of the stream: so what
-// comes before as many bytes is.
+// bytesUpTo returns a lower bound for the total size of the given messages that were sent on r.
+// Unacknowledged bytes are at the end of the stream. So a message is acknowledged if the messages
+// after it add up to at least r.Unacknowledged, and bytesUpTo stops counting there.
 func bytesUpTo(r *records.Record, messages []Message) (sum int) {
 	for i := range messages {
 		if messages[i].ID > r.Sent || sum >= r.Unacknowledged {
@@ -176,15 +185,16 @@ func bytesUpTo(r *records.Record, messages []Message) (sum int) {
 	return sum
 }
 
-// on returns the bytes that m needs on a connection at least.
+// on returns a lower bound for the size of m on the connection r.
 func (m *Message) on(r *records.Record) int {
-	if r.Speaks == "websocket" || r.Speaks == "centrifuge" { // browsers have messages compressed
+	if r.Speaks == "websocket" || r.Speaks == "centrifuge" { // browsers negotiate compression
 		return m.Packed
 	}
 	return m.Bytes
 }
 
-// AcknowledgedUpTo returns the last message that the client of a connection has certainly received, as far as f.Kept tells; 0: none is known.
+// AcknowledgedUpTo returns the ID of the last message that the client of r has certainly received,
+// judging by f.Kept. It returns 0 if no such message is known.
 func (f *Facts) AcknowledgedUpTo(r *records.Record) int64 {
 	if r.Unacknowledged == 0 {
 		return r.Sent
@@ -199,21 +209,30 @@ func (f *Facts) AcknowledgedUpTo(r *records.Record) int64 {
 	return max(0, r.Confirmed)
 }
 
-// fates are those of the clients that the answer is about.
+// fates holds the results for the clients that an answer covers.
 type fates struct {
 	all  []fate
-	left int // other clients, which had gone before the push and have not returned
+	left int // number of other clients, which left before the push and stayed away
 
-	refused []*records.Record // attempts to subscribe since the clients went offline; all, if none ever succeeded. The oldest first
-	unnamed []*records.Record // attempts to connect for which nobody knows the key: those from the addresses of the clients; if there are none, all since shortly before the push
-	perhaps *records.Record   // a connection since then that may have subscribed; nil: there was none
+	// refused lists the refused attempts since the clients went offline, oldest first. If no client
+	// ever subscribed, it lists all of them.
+	refused []*records.Record
+	// unnamed lists refused attempts whose key is unknown, if their address or token matches one of
+	// the clients. If there are no clients, it lists all such attempts since shortly before the
+	// push.
+	unnamed []*records.Record
+	// perhaps is a connection that may have subscribed to the key and had not ended before the
+	// push, or nil.
+	perhaps *records.Record
 }
 
-// recently is how long before the push a client may have gone and still be missed.
+// A client that left less than recently before the push is still expected to get the message.
 const recently = 2 * time.Minute
 
-// follow returns what became of the message for each client that should have it: those that were connected when it was pushed, or shortly before, and
-// those that returned since. Without any, it is new clients that could have asked for it; and else those that have left.
+// follow traces the message for each client that should have it. These are the clients that were
+// connected at the time of the push or shortly before, and those that have returned since. If there
+// are none, follow uses the clients that first connected after the push, or else those that have
+// left.
 func (f *Facts) follow(known *clients, m *subject) (found fates) {
 	for _, r := range known.perhaps {
 		if !endedBefore(r, m.pushed) {
@@ -247,7 +266,7 @@ func (f *Facts) follow(known *clients, m *subject) (found fates) {
 	return found
 }
 
-// addRefusals adds those that may explain why clients were offline.
+// addRefusals adds the refused attempts that may explain why clients were offline.
 func (found *fates) addRefusals(known *clients, m *subject) {
 	if len(found.all) == 0 {
 		found.refused = known.refused
@@ -276,7 +295,8 @@ func (found *fates) addRefusals(known *clients, m *subject) {
 	}
 }
 
-// offlineSince returns when the client's last connection before the push had ended; if it was connected then, the time of the push. Both in ms, as records have it.
+// offlineSince returns when the client's last connection before the push ended, or the time of the
+// push if the client was connected then. The result has millisecond precision, like the records.
 func (t *fate) offlineSince(m *subject) (since time.Time) {
 	for _, r := range t.client.connections {
 		switch end := endOf(r); {
@@ -291,7 +311,8 @@ func (t *fate) offlineSince(m *subject) (since time.Time) {
 	return since
 }
 
-// isNew reports whether a client came for the first time after the push. One that resumed after an older message must have been there before, under another address.
+// isNew reports whether the client first connected after the push. A client that resumed after an
+// older message is not new: it must have been connected before, from another address.
 func (c *client) isNew(m *subject) bool {
 	first := c.connections[0]
 	return m.isBefore(first) && (first.After <= 0 || first.After >= m.id)
@@ -302,7 +323,8 @@ func (c *client) wasHere(t time.Time) bool {
 	return c.isHere || c.until.After(t)
 }
 
-// refusals says how often and why the client was refused since it went offline, until it received the message; "": never.
+// refusals describes how often and why the client was refused between going offline and receiving
+// the message. The results are empty if it was never refused.
 func (found *fates) refusals(m *subject, t *fate) (how, why, do string) {
 	since := t.offlineSince(m)
 	n, last := t.refusedBy(found.refused, since, len(found.all) > 1)
@@ -320,7 +342,9 @@ func (found *fates) refusals(m *subject, t *fate) (how, why, do string) {
 	return how, c.sentence, c.do
 }
 
-// refusedBy returns how many of the attempts of all are those of the client since a time, and the last one; nil: there is none. onlySimilar: others may have made them.
+// refusedBy counts the client's refused attempts in all from the time since on, and returns the
+// last such record, or nil. If onlySimilar is set, it counts only attempts with the client's
+// address or token, because other clients may have made the rest.
 func (t *fate) refusedBy(all []*records.Record, since time.Time, onlySimilar bool) (n int, last *records.Record) {
 	for _, r := range all {
 		if r.Ended.Before(since) || t.received != nil && r.Began.After(t.at) || onlySimilar && !t.client.resembles(r) {
@@ -331,7 +355,8 @@ func (t *fate) refusedBy(all []*records.Record, since time.Time, onlySimilar boo
 	return n, last
 }
 
-// resembles reports whether an attempt seems to be that of the client.
+// resembles reports whether the attempt r has the address or token of one of the client's
+// connections.
 func (c *client) resembles(r *records.Record) bool {
 	for _, own := range c.connections {
 		if resemblance(own, r) > 0 {
@@ -341,7 +366,7 @@ func (c *client) resembles(r *records.Record) bool {
 	return false
 }
 
-// attempts returns how many there were.
+// attempts returns the total number of refused attempts in the records.
 func attempts(refused []*records.Record) (n int) {
 	for _, r := range refused {
 		n += r.Refused

@@ -7,15 +7,17 @@ import (
 	"gopush/internal/message"
 )
 
-// Group is a consumer group of the key: readers that share its messages, as Redis clients do with XREADGROUP. They do not subscribe, so no connection tells of them.
+// Group is a consumer group of the key: readers that share its messages, as Redis clients do with
+// XREADGROUP. They do not subscribe, so they do not appear in the connection records.
 type Group struct {
 	Name    string
-	Last    int64 // last message that it has read, or after which it began
-	HasRead bool  // it has read something
+	Last    int64 // ID of the last message read, or the group's start position
+	HasRead bool  // the group has read at least one message
 	Pending []message.Pending
 }
 
-// pendingOf returns which consumer of g has the message, and has not acknowledged it; nil: none.
+// pendingOf returns the entry for the message id if a consumer of g has read it without
+// acknowledging it, and otherwise nil.
 func (g *Group) pendingOf(id int64) *message.Pending {
 	at := slices.IndexFunc(g.Pending, func(p message.Pending) bool { return p.Mid == id })
 	if at < 0 {
@@ -24,7 +26,8 @@ func (g *Group) pendingOf(id int64) *message.Pending {
 	return &g.Pending[at]
 }
 
-// groupFates is what became of the message for consumer groups. Of one that has read further, nobody knows whether it began after the push.
+// groupFates lists the consumer groups by the state of the message. A group that has read past the
+// message counts as done, although it may have been created after the push.
 type groupFates struct{ done, pending, unread []string }
 
 func (f *Facts) followGroups(m *subject) (found groupFates) {
@@ -42,7 +45,8 @@ func (f *Facts) followGroups(m *subject) (found groupFates) {
 	return found
 }
 
-// tell returns the outcome for the groups, and a sentence for each thing that became of the message; "": there is nothing to say.
+// tell returns the outcome for the groups, and one sentence for each state that occurs. The text is
+// empty if there are no groups to report.
 func (g *groupFates) tell(m *subject) (is Outcome, text string) {
 	if len(g.done) > 0 {
 		is, text = Unknown, " Acknowledged by consumer group "+few(g.done)+", unless the group was created after the push."
@@ -60,7 +64,7 @@ func (g *groupFates) tell(m *subject) (is Outcome, text string) {
 	return is, text
 }
 
-// few joins texts, and leaves out what is too much for a sentence.
+// few joins up to mostNamed texts into a list, and gives the number of the remaining ones.
 func few(texts []string) string {
 	if more := len(texts) - mostNamed; more > 0 {
 		texts = append(slices.Clone(texts[:mostNamed]), number(more)+" more")
@@ -68,7 +72,7 @@ func few(texts []string) string {
 	return listing(texts)
 }
 
-// withGroups adds to a, which is about clients that subscribe, what became of the message for consumer groups.
+// withGroups extends a, the answer about subscribers, with the results for consumer groups.
 func (f *Facts) withGroups(m *subject, found *fates, a Answer) Answer {
 	if !m.isStored() {
 		return a

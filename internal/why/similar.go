@@ -10,8 +10,10 @@ import (
 // maxVariants bounds what has to be looked up for a long key.
 const maxVariants = 2000
 
-// Variants returns keys for which key may be a typing error, the likeliest first: other letter case and separators, spaces at the ends, exchanged neighbours, a
-// missing, additional or wrong character (a wrong or missing one: digits, and letters from a to z beside others).
+// Variants returns the keys for which key may be a typing error, the most likely first. They differ
+// in letter case, separators, surrounding spaces, two swapped neighbors, or one missing, extra or
+// wrong character. A digit is tried as a missing or wrong character only at digits and at the end
+// of the key, and a letter from a to z only at or after letters.
 func Variants(key string) (all []string) {
 	add := func(variant string) {
 		if variant != "" && variant != key && utf8.ValidString(variant) {

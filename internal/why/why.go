@@ -1,11 +1,13 @@
-// Package why explains what became of a message: which clients received it, when, and if not, why not.
+// Package why explains what happened to a message: which clients received it and when, and why
+// others did not.
 //
-//	kept messages ─┐
-//	records ───────┼─> Facts ─> Explain(ID) ─> Answer: an outcome, a sentence, the steps
-//	deletions ─────┘
+//	stored messages ─┐
+//	records ─────────┼─> Facts ─> Explain(ID) ─> Answer: an outcome, a sentence, the events
+//	deletions ───────┘
 //
-// A connection receives the messages of a key in the order of their IDs, so its position says which ones it got. The package does no I/O, and never
-// says more than the facts prove: a message is Delivered only if each client that should have it has acknowledged or confirmed it.
+// A connection receives the messages of a key in ID order, so its position shows which messages it
+// got. The package does no I/O, and never claims more than the facts prove: a message is Delivered
+// only if every client that should have it has acknowledged or confirmed it.
 package why
 
 import (
@@ -17,71 +19,73 @@ import (
 	"gopush/internal/records"
 )
 
-// Outcome is what became of a message.
+// Outcome classifies what happened to a message.
 type Outcome string
 
 // All outcomes, the best first.
 const (
-	Delivered   Outcome = "delivered"    // at once
+	Delivered   Outcome = "delivered"    // delivered at once
 	Late        Outcome = "late"         // delivered later
 	Unconfirmed Outcome = "unconfirmed"  // sent, and never acknowledged
 	Waiting     Outcome = "waiting"      // no client has asked for it yet
-	Gone        Outcome = "gone"         // expired, deleted or displaced before a client asked for it
-	NotStored   Outcome = "not_stored"   // pushed without storing while no client was connected, or skipped for a slow one
+	Gone        Outcome = "gone"         // expired or removed before a client asked for it
+	NotStored   Outcome = "not_stored"   // unstored, and the client was offline or too slow
 	NeverPushed Outcome = "never_pushed" // there is no such message
-	Unknown     Outcome = "unknown"      // the facts do not tell
+	Unknown     Outcome = "unknown"      // the facts are insufficient
 )
 
-// Facts is what is known of a key. Nothing in it is changed.
+// Facts is the available information about a key. Its methods do not modify it.
 type Facts struct {
-	Key       string
-	Now       time.Time
-	Kept      []Message // stored messages, the oldest first: at least the first one that is not below the ID in question, if there is one, and what follows it
-	Last      int64     // ID of the last message that was ever stored; 0: none
-	Full      bool      // the key has as many messages as max_stored_per_key allows
+	Key string
+	Now time.Time
+	// Kept holds stored messages, oldest first. It must include the first stored message at or
+	// above the ID in question, if there is one, and the messages that follow.
+	Kept      []Message
+	Last      int64 // ID of the last message ever stored, or 0
+	Full      bool  // the key has as many messages as max_stored_per_key allows
 	Records   []records.Record
-	Since     time.Time // connections that ended before are not remembered; zero: that is not known
+	Since     time.Time // there are no records of connections that ended earlier; may be zero
 	Missing   []string  // nodes that did not answer
 	Groups    []Group
 	Deletions []Deletion
-	Others    []string // similar keys, those that have the message first
-	Elsewhere bool     // the first of them has it
+	Others    []string // similar keys; a key that has the message comes first
+	Elsewhere bool     // Others[0] has the message
 }
 
 // Message is a stored message.
 type Message struct {
-	ID, Prev int64 // Prev: ID of the stored message before it
-	Bytes    int   // that it needs on a connection at least; 0: that is not known
-	Packed   int   // the same if the connection compresses
+	ID, Prev int64 // Prev is the ID of the previous stored message
+	Bytes    int   // lower bound for the size on the wire; 0 if unknown
+	Packed   int   // like Bytes, for a connection with compression
 	Expires  time.Time
 }
 
-// Deletion is that of messages, by an administrator or a backend.
+// Deletion is a deletion of messages by an administrator or a backend.
 type Deletion struct {
 	Time time.Time
 	By   string
-	IDs  []int64 // none: all that were stored then, or the oldest
+	IDs  []int64 // if empty, all messages or the oldest ones were deleted
 }
 
-// Answer is what became of a message.
+// Answer explains what happened to a message.
 type Answer struct {
 	Outcome Outcome
 	Text    string // a sentence or two
-	Do      string // what the reader can do; "": nothing
+	Do      string // advice for the operator; may be empty
 	Events  []Event
 }
 
 // Event is something that happened to the message, or to a connection of its key.
 type Event struct {
 	Time time.Time
-	Node string // "": not of one node
+	Node string // empty if the event belongs to no particular node
 	Text string
 }
 
-// Explain returns what became of the message with an ID.
+// Explain explains what happened to the message id.
 func (f *Facts) Explain(id int64) Answer { return f.explain(f.clients(), id) }
 
-// ExplainAll returns what became of each message that is kept, in their order.
+// ExplainAll returns an answer for each message in f.Kept, in the same order.
 func (f *Facts) ExplainAll() []Answer {
 	known, all := f.clients(), make([]Answer, len(f.Kept))
 	for i := range f.Kept {
@@ -106,25 +110,27 @@ type subject struct {
 	id     int64
 	pushed time.Time
 	trace  trace
-	kept   *Message  // nil: it is not stored now
-	later  []Message // what is kept of the messages after it
+	kept   *Message  // nil if the message is not in the store
+	later  []Message // the stored messages that follow it
 }
 
-// trace says what proves that a message was pushed to the key.
+// trace is the kind of evidence that a message was pushed to the key.
 type trace uint8
 
 const (
-	isKept    trace = iota // it is still there
-	wasStored              // the message after it, or the key's record, names it
-	wasSent                // it was the last one of a connection, and was never stored
-	noMessage              // it was never stored: it was pushed without storing, or not to this key
-	noTrace                // messages of that time are gone: it may have been among them
+	isKept    trace = iota // the message is still stored
+	wasStored              // it was stored: the next message, the key or a deletion refers to it
+	wasSent                // it was never stored, but was the last one sent on a connection
+	noMessage              // it was never stored: it was unstored, or not pushed to this key
+	noTrace                // unknown: the messages of that time are no longer stored
 )
 
-// isStored reports whether clients that were not connected could receive it later.
+// isStored reports whether the message was or may have been stored, so that offline clients could
+// receive it later.
 func (m *subject) isStored() bool { return m.trace != wasSent && m.trace != noMessage }
 
-// isBefore reports whether the message was pushed before the client subscribed with r. Clocks of nodes differ, so positions tell, if they can.
+// isBefore reports whether the message was pushed before the subscription r began. It compares IDs
+// where possible, because the clocks of nodes differ.
 func (m *subject) isBefore(r *records.Record) bool {
 	if r.After == records.AfterNothing && r.From != 0 {
 		return m.id <= r.From
@@ -132,7 +138,7 @@ func (m *subject) isBefore(r *records.Record) bool {
 	return r.Began.After(m.pushed)
 }
 
-// find returns what is known of the message with an ID.
+// find returns what is known about the message id.
 func (f *Facts) find(id int64) *subject {
 	m := &subject{id: id, pushed: message.MidTime(id)}
 	at := f.from(id)
@@ -144,9 +150,9 @@ func (f *Facts) find(id int64) *subject {
 	return m
 }
 
-// traceOf looks for traces of a message that is not kept.
+// traceOf looks for evidence of a message that is not in the store.
 func (f *Facts) traceOf(id int64, later []Message) trace {
-	before := f.Last // the stored message that came last before those that are kept
+	before := f.Last // ID of the last message that was stored before those in later
 	if len(later) > 0 {
 		before = later[0].Prev
 	}
@@ -164,13 +170,13 @@ func (f *Facts) traceOf(id int64, later []Message) trace {
 	return noTrace
 }
 
-// from returns where in f.Kept the messages begin that are not below id.
+// from returns the index of the first message in f.Kept with an ID of at least id.
 func (f *Facts) from(id int64) int {
 	at, _ := slices.BinarySearchFunc(f.Kept, id, func(m Message, id int64) int { return cmp.Compare(m.ID, id) })
 	return at
 }
 
-// wasLastSent reports whether a connection ended with the message, or is at it now.
+// wasLastSent reports whether id is the last message that was sent on some connection.
 func (f *Facts) wasLastSent(id int64) bool {
 	for i := range f.Records {
 		if f.Records[i].Sent == id && f.Records[i].After != id {
@@ -180,7 +186,7 @@ func (f *Facts) wasLastSent(id int64) bool {
 	return false
 }
 
-// deletionOf returns the deletion that the message may have gone with; nil: none is known.
+// deletionOf returns a deletion that may have removed the message id, or nil.
 func (f *Facts) deletionOf(id int64) *Deletion {
 	pushed := message.MidTime(id)
 	for i := range f.Deletions {

@@ -8,11 +8,11 @@ import (
 	"gopush/internal/records"
 )
 
-// cause is what a reader is told of a reason for which a connection ended, or was refused.
+// cause holds the texts that explain why a connection ended or was refused.
 type cause struct {
-	step     string // as a step: "closed: no heartbeat came"
-	sentence string // as the reason why a message did not arrive: "the client had lost its network"
-	do       string // "": nothing
+	step     string // for an event: "closed: no heartbeat came"
+	sentence string // for the explanation: "the client had lost its network"
+	do       string // advice; may be empty
 }
 
 const (
@@ -91,12 +91,13 @@ func causeOfClosing(c *records.Closing) cause {
 	return cause{"disconnected" + by, "it was disconnected" + by, ""}
 }
 
-// hasStopped reports whether the client's machine was there when a connection ended, and its program was not: it hung, or had ended before it had read everything.
+// hasStopped reports whether the client's machine was reachable when the connection ended, but its
+// program was not responding. The program either hung, or exited with unread data.
 func hasStopped(r *records.Record) bool {
 	return r.Unacknowledged == 0 && !r.Proxied && (r.Reason == "heartbeat_timeout" || r.Reason == "failed")
 }
 
-// speech returns how a connection is named: "WebSocket".
+// speech returns the display name of a protocol, such as "WebSocket".
 func speech(speaks string) string {
 	switch speaks {
 	case "websocket":
@@ -122,7 +123,7 @@ func address(r *records.Record) string {
 	return r.Address.String()
 }
 
-// lasting returns a duration for people: "4 min 11 s".
+// lasting formats a duration for people, such as "4 min 11 s".
 func lasting(d time.Duration) string {
 	d = max(d, 0) // clocks differ
 	seconds, minutes, hours := int(d.Seconds()), int(d.Minutes()), int(d.Hours())
