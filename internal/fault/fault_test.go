@@ -23,7 +23,7 @@ import (
 	"gopush/internal/fault"
 )
 
-// open returns what can be broken, and who orders it to be.
+// open returns a Faults and a function that sends it a command and returns the reply.
 func open(t *testing.T, losesPower bool) (*fault.Faults, func(order string) string) {
 	t.Helper()
 	socket := filepath.Join(t.TempDir(), "faults")
@@ -87,7 +87,7 @@ func syncDir(t *testing.T, disk vfs.FS, dir string) {
 	}
 }
 
-// What is not synced is seen by the process, and not by the one that comes after it.
+// Unsynced writes are visible to the process that made them, but not to its successor.
 func TestWhatIsNotSyncedIsLost(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
@@ -154,7 +154,8 @@ func see(t *testing.T, who string, disk vfs.FS, dir string, want map[string]stri
 	}
 }
 
-// A file reads as what was written, in whatever pieces, synced or not.
+// Reads return the written data, whatever the sizes of the writes and whether or not they were
+// synced.
 func TestPages(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
@@ -190,7 +191,7 @@ func TestPages(t *testing.T) {
 	}
 }
 
-// Nothing is left on the disk of files that nobody can reach.
+// The contents of a file are removed from the disk when its last reference is gone.
 func TestFilesAreLetGo(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
@@ -273,7 +274,7 @@ func TestADiskThatStalls(t *testing.T) {
 	}
 }
 
-// The clock is set as a machine's is: what is measured does not change.
+// Setting the clock changes the wall time, but not measured durations.
 func TestTheClockIsSet(t *testing.T) {
 	t.Parallel()
 	f, order := open(t, false)

@@ -12,7 +12,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 )
 
-// Who asks after a file changes nothing in its directory.
+// Stat does not modify the directory of the file.
 func TestLookingIsNotUsing(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()

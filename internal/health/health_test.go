@@ -7,7 +7,7 @@ import (
 	"gopush/internal/health"
 )
 
-// When Redis is back, failed pushes are a problem for a minute more, not for five.
+// After pushes stop failing, the problem is shown for one more minute, not for five.
 func TestFailedPushesAreOverSoon(t *testing.T) {
 	t.Parallel()
 	accepted, failed, m := 0.0, 0.0, new(health.Metrics)

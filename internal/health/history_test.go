@@ -12,7 +12,8 @@ func bounds() []time.Duration {
 	return []time.Duration{time.Millisecond, 10 * time.Millisecond, 100 * time.Millisecond}
 }
 
-// Each step has what was done in it, also when the node looks a little late, and what is too old or not there yet is not known.
+// Each step reflects the activity during its interval, even if samples are slightly late. Steps
+// that are too old or in the future are unknown.
 func TestHistory(t *testing.T) {
 	t.Parallel()
 	h, start := health.NewHistory(bounds()), time.Unix(1_000_000_020, 0)
@@ -55,7 +56,8 @@ func TestHistory(t *testing.T) {
 	}
 }
 
-// A process that stood still has one average for the time, and a clock that is set back begins a new history.
+// Steps during which the process was suspended share one average. Setting the clock back starts a
+// new history.
 func TestHistoryWithJumps(t *testing.T) {
 	t.Parallel()
 	h, start := health.NewHistory(bounds()), time.Unix(1_000_000_000, 0)

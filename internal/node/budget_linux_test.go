@@ -7,7 +7,7 @@ import (
 	"testing"
 )
 
-// The least limit of a group and of those around it counts, whatever the version of control groups.
+// The lowest limit of a cgroup and its ancestors applies, with both cgroup v1 and v2.
 func TestTheMemoryOfAControlGroup(t *testing.T) {
 	t.Parallel()
 	root := t.TempDir()

@@ -10,7 +10,8 @@ import (
 	"gopush/internal/web"
 )
 
-// The first problem is the cause, wherever the status is asked for: a node that is down, and not the links that miss it.
+// The merged status lists the root cause first, whichever node is asked. For example, it reports a
+// node that is down instead of the broken links to that node.
 func TestMergedProblems(t *testing.T) {
 	t.Parallel()
 	now := time.Unix(1e9, 0)
@@ -97,7 +98,7 @@ func TestMergedProblems(t *testing.T) {
 	}
 }
 
-// The text of a problem that all nodes have is a good sentence.
+// The text of a problem that all nodes share is a grammatical sentence.
 func TestTextOfSharedProblems(t *testing.T) {
 	t.Parallel()
 	for code, tt := range map[string]struct{ text, want string }{
@@ -114,7 +115,8 @@ func TestTextOfSharedProblems(t *testing.T) {
 	}
 }
 
-// A clock that is away from most others is wrong, also that of the node that compares them, and its problem keeps its beginning.
+// A clock that differs from most others is reported as wrong, even on the node that compares them.
+// A known problem keeps its start time.
 func TestWrongClocks(t *testing.T) {
 	t.Parallel()
 	now := time.Unix(1e9, 0)
@@ -133,7 +135,8 @@ func TestWrongClocks(t *testing.T) {
 		{of(0, 3, 0), "n2 3s"},
 		{of(0, -3), "n2 3s"},
 		{of(0, -4, -4), "n1 4s"},
-		{append(of(0, 0), report{Node: web.NodeStatus{Name: "n3"}}), ""}, // of another version
+		// an older version that reports no clock
+		{append(of(0, 0), report{Node: web.NodeStatus{Name: "n3"}}), ""},
 	} {
 		got := ""
 		for name, c := range wrongClocks(tt.clocks, "n1", now, now, map[string]clock{"n2": {since: now.Add(-time.Hour)}}) {

@@ -9,7 +9,8 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 )
 
-// What a node judges itself by has the names and values that Prometheus sees. All that alerts read is there, but for what needs yesterday or another clock.
+// The health checks use the same metric names and values as Prometheus. They read every metric that
+// an alert reads, except those that need yesterday's data or another clock.
 func TestProblemsAreFoundInTheMetricsOfAlerts(t *testing.T) {
 	t.Parallel()
 	read := map[string]bool{"gopush_time_seconds": true, "gopush_resume_gaps_total": true}
@@ -22,13 +23,15 @@ func TestProblemsAreFoundInTheMetricsOfAlerts(t *testing.T) {
 			}
 			name, _, _ := strings.Cut(series, "{")
 			read[name] = true
-			if math.Abs(got-value) > math.Abs(value)/100 { // the disk is in use, and time goes on
+			// free space and time change between the two reads
+			if math.Abs(got-value) > math.Abs(value)/100 {
 				t.Errorf("%s is %v, and for Prometheus %v", series, got, value)
 			}
 		}
 	}
 	for _, selected := range selector.FindAllStringSubmatch(readText(t, alertsFile), -1) {
-		if name := selected[1]; !read[name] && name != "gopush_redis_evicted_keys" && name != "gopush_store_bytes" { // these are in texts
+		// these appear only in the descriptions of alerts
+		if name := selected[1]; !read[name] && name != "gopush_redis_evicted_keys" && name != "gopush_store_bytes" {
 			t.Errorf("an alert reads %s, and no problem does", name)
 		}
 	}
@@ -45,7 +48,7 @@ func valuesOf(t *testing.T, reg *prometheus.Registry) map[string]float64 {
 	for _, family := range families {
 		for _, m := range family.GetMetric() {
 			name := family.GetName()
-			for _, l := range m.GetLabel() { // no watched metric has two
+			for _, l := range m.GetLabel() { // no watched metric has more than one label
 				name = fmt.Sprintf("%s{%s=%q}", name, l.GetName(), l.GetValue())
 			}
 			if m.GetHistogram() == nil {

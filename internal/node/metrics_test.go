@@ -39,7 +39,8 @@ func TestThePageOfMetricsIsUpToDate(t *testing.T) {
 	}
 }
 
-// nodesOfAllKinds returns nodes that together have every part that registers metrics. They do not run.
+// nodesOfAllKinds returns nodes that together contain every component that registers metrics. The
+// nodes are not running.
 func nodesOfAllKinds(t *testing.T) []*Node {
 	t.Helper()
 	member := openNode(t, "--data="+t.TempDir(), "--auth=token", "--legacy-rpc=on", "--node=n1", "--store=redis", "--redis.address="+redisserver.Start(t).Addr,
@@ -64,10 +65,10 @@ func openNode(t *testing.T, flags ...string) *Node {
 	return n
 }
 
-// metric is a row of the page.
+// metric is a row of the reference page for metrics.
 type metric struct {
 	name, kind, help string
-	labels           map[string][]string // by name, the values that are known when the node starts
+	labels           map[string][]string // for each label, the values known when the node starts
 }
 
 func metricsReference(t *testing.T, nodes []*Node) string {
@@ -89,7 +90,7 @@ Some exist only on nodes that use the feature: a cluster, Redis, the embedded st
 	return page.String()
 }
 
-// printedLabels names the labels, each with its values if these are few.
+// printedLabels lists the labels, with their values if there are only a few.
 func (m *metric) printedLabels() string {
 	const most = 12
 	var labels []string
@@ -104,7 +105,8 @@ func (m *metric) printedLabels() string {
 	return strings.Join(labels, "; ")
 }
 
-// description is how a prometheus.Desc prints: it has no other way to tell its name, help and labels.
+// description parses the string form of a prometheus.Desc, which has no accessors for its name,
+// help and labels.
 var description = regexp.MustCompile(`^Desc\{fqName: "(gopush_\w+)", help: "(.*?)", (?:unit: ".*", )?constLabels: \{(.*)\}, variableLabels: \{(.*)\}\}$`)
 
 // metricsOfAll returns the metrics of all nodes, by name, each once.
@@ -118,7 +120,8 @@ func metricsOfAll(t *testing.T, nodes []*Node) (all []*metric) {
 	return slices.CompactFunc(all, func(a, b *metric) bool { return a.name == b.name })
 }
 
-// metricsOf returns gopush's own metrics. A metric with labels may have no value yet, and so no type that Gather knows.
+// metricsOf returns gopush's own metrics. A metric with labels may have no series yet, in which
+// case Gather does not report its type.
 func metricsOf(t *testing.T, reg *prometheus.Registry) []*metric {
 	t.Helper()
 	kinds := kindsOf(t, reg)

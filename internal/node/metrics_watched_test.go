@@ -14,8 +14,9 @@ const (
 	dashboardFile = "../../packaging/dashboard.json"
 )
 
-// An expression about a metric that does not exist yet is empty, and nobody notices. So all that alerts and the dashboard read must be there when a node of
-// some kind starts, counters that are still 0 included.
+// A query for a metric that does not exist yet silently returns nothing. So every series that the
+// alerts and the dashboard read must exist at startup on some kind of node, including counters that
+// are still 0.
 func TestAlertsAndTheDashboardReadWhatExists(t *testing.T) {
 	t.Parallel()
 	there := seriesOf(t, nodesOfAllKinds(t))
@@ -48,10 +49,10 @@ var (
 	labelsNamed = regexp.MustCompile(`\b(?:by|on|without|ignoring|group_left) ?\(([^)]*)\)|\$labels\.(\w+)|{{(\w+)}}`)
 )
 
-// given are labels that Prometheus adds: to what it scrapes, to buckets, and to alerts.
+// given lists the labels that Prometheus adds to scraped series, buckets and alerts.
 var given = []string{"job", "instance", "le", "alertname", "alertstate"}
 
-// series are the labels of all series of each metric.
+// series maps each metric name to the label sets of its series.
 type series map[string][]map[string]string
 
 func seriesOf(t *testing.T, nodes []*Node) series {
@@ -75,7 +76,8 @@ func seriesOf(t *testing.T, nodes []*Node) series {
 	return all
 }
 
-// alternatives returns a selector for each value in {label=~"one|two"}: both have to exist.
+// alternatives splits a selector such as {label=~"one|two"} into one selector per value, because
+// every value must exist.
 func alternatives(selector string) (all []string) {
 	values := oneOf.FindStringSubmatch(selector)
 	if values == nil {
@@ -90,7 +92,7 @@ func alternatives(selector string) (all []string) {
 // has reports whether there is a series that the selector selects.
 func (s series) has(name, selector string) bool {
 	found := s[name]
-	for _, suffix := range []string{"_bucket", "_sum", "_count"} { // of a histogram
+	for _, suffix := range []string{"_bucket", "_sum", "_count"} { // suffixes of a histogram
 		found = append(found, s[strings.TrimSuffix(name, suffix)]...)
 	}
 	return slices.ContainsFunc(found, func(labels map[string]string) bool {
@@ -135,7 +137,7 @@ func readText(t *testing.T, file string) string {
 	return string(text)
 }
 
-// textsOf returns all strings of a JSON file, one a line.
+// textsOf returns all strings in a JSON file, one per line.
 func textsOf(t *testing.T, file string) string {
 	t.Helper()
 	var root any

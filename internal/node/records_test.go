@@ -56,7 +56,7 @@ type device struct {
 	*bufio.Reader
 }
 
-// subscribe has a device subscribe to key after a message ID.
+// subscribe connects a client that subscribes to key and resumes after the given message ID.
 func (n *Node) subscribe(t *testing.T, key, after string) *device {
 	t.Helper()
 	conn, err := net.Dial("tcp", n.Addrs().Public[0].String())
@@ -106,7 +106,7 @@ func (n *Node) push(t *testing.T, key, payload string) int64 {
 	return receipt.Mid
 }
 
-// eventually returns the records of key as soon as ok likes them.
+// eventually polls the records of key until ok returns true, and returns them.
 func (n *Node) eventually(t *testing.T, key, what string, ok func([]records.Record) bool) []records.Record {
 	t.Helper()
 	for deadline := time.Now().Add(time.Minute); ; time.Sleep(10 * time.Millisecond) {
@@ -123,7 +123,8 @@ func (n *Node) eventually(t *testing.T, key, what string, ok func([]records.Reco
 	}
 }
 
-// What a node remembers of a client is right while it is connected, after it has left, and after the node was killed.
+// The record of a client is correct while it is connected, after it has left, and after the node
+// was killed.
 func TestAConnectionIsRemembered(t *testing.T) {
 	t.Parallel()
 	data := t.TempDir()
@@ -141,7 +142,7 @@ func TestAConnectionIsRemembered(t *testing.T) {
 		t.Errorf("an open connection from %s that resumed after %d is %+v", address, first-1, now)
 	}
 
-	killed := t.TempDir() // as the disk was
+	killed := t.TempDir() // a copy of the files, as a kill at this point would leave them
 	if err := os.CopyFS(filepath.Join(killed, "records"), os.DirFS(filepath.Join(data, "records"))); err != nil {
 		t.Fatal(err)
 	}
@@ -162,7 +163,7 @@ func TestAConnectionIsRemembered(t *testing.T) {
 	}
 }
 
-// Clients of every protocol are remembered, each with all of its keys.
+// Clients of every protocol are recorded, each with all of its keys.
 func TestEveryProtocolIsRemembered(t *testing.T) {
 	t.Parallel()
 	n, _ := runNode(t, "--data="+t.TempDir())
@@ -177,7 +178,8 @@ func TestEveryProtocolIsRemembered(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer response.Body.Close()
-	conn, err := net.Dial("tcp", n.Addrs().Admin[0].String()) // patterns are not for the public
+	// public listeners do not allow patterns
+	conn, err := net.Dial("tcp", n.Addrs().Admin[0].String())
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -190,7 +192,8 @@ func TestEveryProtocolIsRemembered(t *testing.T) {
 	redis.send("UNSUBSCRIBE", "b")
 	redis.expect(":2")
 
-	speaks := func(all []records.Record) string { // sorted: they began in the same millisecond
+	// sorted, because the records may begin in the same millisecond
+	speaks := func(all []records.Record) string {
 		var each []string
 		for _, r := range all {
 			each = append(each, fmt.Sprint(r.Speaks, " ", r.Open, " ", r.Reason, " ", r.Perhaps, ", "))
@@ -210,7 +213,7 @@ func TestEveryProtocolIsRemembered(t *testing.T) {
 	})
 }
 
-// A client that is refused again and again is one record.
+// Repeated refusals of one client produce a single record.
 func TestARefusalIsRemembered(t *testing.T) {
 	t.Parallel()
 	n, _ := runNode(t, "--data="+t.TempDir(), "--auth=token")

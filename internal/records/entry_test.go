@@ -14,7 +14,8 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 )
 
-// Whatever is in a file: reading it ends, and an entry that can be read is written in the same way again.
+// FuzzParse checks that parsing arbitrary bytes terminates, and that a parsed entry survives being
+// encoded and parsed again.
 func FuzzParse(f *testing.F) {
 	at := time.Date(2026, 12, 24, 3, 0, 0, 0, time.UTC).UnixMilli()
 	for _, e := range []entry{
@@ -63,7 +64,7 @@ func FuzzFiles(f *testing.F) {
 	f.Add(table, true)
 	f.Add(entries, false)
 	f.Fuzz(func(t *testing.T, content []byte, isWhole bool) {
-		if !isWhole { // with the right checksum
+		if !isWhole { // wrap the content in a block with a valid checksum
 			content = appendBlock(nil, content)
 		}
 		disk := vfs.NewMem()
@@ -84,7 +85,7 @@ func FuzzFiles(f *testing.F) {
 	})
 }
 
-// A table has the entries of its log, those of a name in their order.
+// A table contains all entries of its log, and keeps the order of entries with the same name.
 func TestATableHasWhatItsLogHas(t *testing.T) {
 	t.Parallel()
 	disk := vfs.NewMem()
@@ -117,7 +118,8 @@ func TestATableHasWhatItsLogHas(t *testing.T) {
 	}
 }
 
-// A million connections are at most 100 MB, and a million further keys 40 MB.
+// The records of a million connections need at most 100 MB, and those of a million additional keys
+// 40 MB.
 func TestRecordsAreSmall(t *testing.T) {
 	t.Parallel()
 	const connections, keys = 20_000, 50
@@ -173,7 +175,8 @@ func storeOf(t *testing.T) *Store {
 
 func (s *Store) unlimited() { s.credit = 1 << 40 }
 
-// BenchmarkConnection is what a connection costs that subscribes and ends, in the goroutine that reports it and all others.
+// BenchmarkConnection measures the cost of recording one subscription and its end, including the
+// background writes.
 func BenchmarkConnection(b *testing.B) {
 	s := Open(Config{Dir: b.TempDir(), Keep: time.Hour, MaxBytes: 1 << 30})
 	ctx, stop := context.WithCancel(b.Context())

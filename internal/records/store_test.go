@@ -22,7 +22,7 @@ import (
 	"gopush/internal/records"
 )
 
-// clock is set by tests.
+// clock is a fake clock.
 type clock struct {
 	mu  sync.Mutex
 	now time.Time
@@ -44,7 +44,7 @@ func (c *clock) pass(d time.Duration) time.Time {
 	return c.now
 }
 
-// running is a store that runs, and what it has logged.
+// running is a running store and its log output.
 type running struct {
 	*records.Store
 	t     *testing.T
@@ -118,7 +118,7 @@ var (
 	six  = netip.MustParseAddrPort("[2001:db8::17]:443")
 )
 
-// What was reported is there at once, also after a restart, on a disk and in memory.
+// A record is readable immediately, on disk and in memory. On disk it also survives a restart.
 func TestBothHalvesAreRemembered(t *testing.T) {
 	t.Parallel()
 	for name, dir := range map[string]string{"disk": t.TempDir(), "memory": ""} {
@@ -160,7 +160,7 @@ func TestBothHalvesAreRemembered(t *testing.T) {
 	}
 }
 
-// A connection with many keys has its address once, and a position for each key.
+// A connection with several keys stores its address once, and a position for each key.
 func TestKeysOfAConnection(t *testing.T) {
 	t.Parallel()
 	c := newClock()
@@ -198,8 +198,9 @@ func TestKeysOfAConnection(t *testing.T) {
 	expect(t, "any other key has", s.of("e"), perhaps)
 }
 
-// After a restart, connections have the same numbers again. One that its node's kill has ended does not get the position of a later one: it would seem to have received
-// what it has not.
+// Connection numbers are reused after a restart. A connection that ended when its node was killed
+// must not get the position of a later connection with the same number. Otherwise it would appear
+// to have received messages that it never got.
 func TestNumbersOfConnectionsComeAgain(t *testing.T) {
 	t.Parallel()
 	c, dir := newClock(), t.TempDir()
@@ -224,7 +225,8 @@ func TestNumbersOfConnectionsComeAgain(t *testing.T) {
 
 	killed := records.Record{
 		Connection: 5, Address: four, Speaks: "centrifuge", Began: began, After: records.AfterNothing, Unacknowledged: -1,
-		AliveAt: began.Add(time.Millisecond), GoneBy: began.Add(15 * time.Second), // the node noted when it was alive
+		// derived from the node's last sign of life
+		AliveAt: began.Add(time.Millisecond), GoneBy: began.Add(15 * time.Second),
 	}
 	later := records.Record{Connection: 5, Address: six, Speaks: "centrifuge", Began: again, After: records.AfterNothing, Ended: ended, Reason: "peer_closed", Sent: id + 8}
 	expect(t, "the two connections are", s.of("a"), later, killed)
@@ -274,7 +276,7 @@ func TestTheOldestAreRemoved(t *testing.T) {
 			s.Begin(&records.Connection{ID: i*5000 + j, Address: six, Speaks: "tcp"}, &records.Subscription{Key: fmt.Sprint("k", j%100), From: message.MidAt(c.Now())})
 		}
 		c.pass(time.Second)
-		s.of("") // has all written
+		s.of("") // flushes the pending entries
 	}
 	if size := sizeOf(t, dir); size > most+most/8 || size < most/2 {
 		t.Errorf("records have %d bytes on the disk, want about records_max_bytes, %d", size, most)
@@ -309,7 +311,8 @@ func sizeOf(t *testing.T, dir string) (size int64) {
 	return size
 }
 
-// Messages come first: what comes too fast, or has no room, is dropped and counted.
+// Messages have priority: records are dropped and counted if they arrive too fast or the disk is
+// full.
 func TestRecordsAreDropped(t *testing.T) {
 	t.Parallel()
 	c := newClock()
@@ -345,7 +348,7 @@ func TestRecordsAreDropped(t *testing.T) {
 	}
 }
 
-// Whatever is in the folder, the store opens, and remembers what comes.
+// The store opens and records new connections even if its files are damaged.
 func TestDamagedFilesKeepNobodyFromStarting(t *testing.T) {
 	t.Parallel()
 	c := newClock()
@@ -397,7 +400,7 @@ func TestDamagedFilesKeepNobodyFromStarting(t *testing.T) {
 	}
 }
 
-// Where the folder cannot be used, records are in memory, and the log says so.
+// If the directory cannot be used, the store keeps records in memory and logs a warning.
 func TestTheFolderMayBeOfNoUse(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()

@@ -12,8 +12,9 @@ import (
 	"gopush/internal/why"
 )
 
-// world is a simple model of a key: clients come, go and lose their network, nodes are killed, and messages are pushed, expire and are deleted. It
-// knows which client has which message, and the records that nodes would have.
+// world is a simple model of a key. Clients connect, leave and lose their network, nodes are
+// killed, and messages are pushed, expire and are deleted. The model tracks which client has which
+// message, and the records that the nodes would have.
 type world struct {
 	*rand.Rand
 	now     time.Time
@@ -27,10 +28,10 @@ type modelClient struct {
 	nth      int
 	host     byte
 	token    uint32
-	last     int64 // highest ID that it has
+	last     int64 // highest ID that the client has received
 	has      map[int64]bool
-	line     *modelLine // nil: it is offline
-	attached []span     // when nodes took it for connected
+	line     *modelLine // nil while the client is offline
+	attached []span     // periods during which a node considered the client connected
 }
 
 type span struct{ from, to time.Time }
@@ -40,7 +41,7 @@ type modelLine struct {
 	records.Record
 	client *modelClient
 	isDead bool // the network is lost, and the node has not noticed
-	hangs  bool // with isDead: no, its program has stopped, and its machine acknowledges what comes
+	hangs  bool // with isDead: the program hangs, but its machine still acknowledges
 	since  time.Time
 }
 
@@ -106,7 +107,8 @@ func (w *world) push(isStored bool) {
 		if l.isDead && !l.hangs {
 			l.Unacknowledged += messageSize
 		}
-		if !l.isDead || !l.hangs && w.IntN(4) == 0 && l.Unacknowledged == messageSize && l.client.line == l { // it may come, and only its acknowledgement get lost
+		// the message may arrive although its acknowledgement is lost
+		if !l.isDead || !l.hangs && w.IntN(4) == 0 && l.Unacknowledged == messageSize && l.client.line == l {
 			l.client.receive(id)
 		}
 	}
@@ -156,7 +158,7 @@ func (w *world) end(l *modelLine, reason string) {
 	}
 }
 
-// leave notes that a node knows that the client has left.
+// leave records that the node has noticed the end of the connection l.
 func (c *modelClient) leave(l *modelLine, now time.Time) {
 	for i := range c.attached {
 		if c.attached[i].from.Equal(l.Began) {
@@ -170,7 +172,8 @@ func (w *world) kill(node string) {
 		if l.Open && l.Node == node {
 			w.end(l, "")
 			l.Ended, l.GoneBy = time.Time{}, w.now.Add(time.Second)
-			if w.IntN(2) == 0 { // it is known about when the node was killed, and clients return before it is there again
+			// the time of the kill is roughly known; clients may return before the restart
+			if w.IntN(2) == 0 {
 				l.AliveAt = w.now.Add(-time.Duration(w.IntN(10_000)) * time.Millisecond)
 				if !l.AliveAt.After(l.Began) {
 					l.AliveAt = l.Began.Add(time.Millisecond)
@@ -195,7 +198,7 @@ func (w *world) remove() {
 	w.facts.Kept = append(w.facts.Kept[:at:at], w.facts.Kept[at+1:]...)
 }
 
-// lacking returns a client that should have the message and does not; nil: there is none.
+// lacking returns a client that should have the message but does not, or nil.
 func (w *world) lacking(id int64) *modelClient {
 	pushed, concerned, has := message.MidTime(id), 0, 0
 	var lacks *modelClient
@@ -230,7 +233,7 @@ func (c *modelClient) isConcerned(at time.Time) bool {
 	return false
 }
 
-// A message is only called delivered if each client that should have it has it.
+// A message is reported as delivered only if every client that should have it has received it.
 func TestNeverSaysDeliveredForWhatDidNotArrive(t *testing.T) {
 	t.Parallel()
 	said, delivered, wrong := map[why.Outcome]int{}, 0, 0
@@ -239,7 +242,7 @@ func TestNeverSaysDeliveredForWhatDidNotArrive(t *testing.T) {
 		for range 10 + w.IntN(40) {
 			w.step()
 		}
-		w.endDead() // until then, nobody knows of a program that hangs
+		w.endDead() // a hanging program is undetectable until its connection ends
 		w.facts.Now = w.now
 		for _, l := range w.lines {
 			w.facts.Records = append([]records.Record{l.Record}, w.facts.Records...)

@@ -29,7 +29,7 @@ func kept(ids ...int64) (all []why.Message) {
 	return all
 }
 
-// line returns a connection: how changes what is usual.
+// line returns the record of a typical open connection, modified by how.
 func line(began time.Duration, how func(*records.Record)) records.Record {
 	r := records.Record{Node: "n1", Address: netip.MustParseAddrPort("198.51.100.23:51922"), Speaks: "websocket", Began: at(began), After: records.AfterNothing, Open: true}
 	how(&r)
@@ -40,14 +40,14 @@ func ended(r *records.Record, when time.Duration, reason string) {
 	r.Open, r.Ended, r.Reason = false, at(when), reason
 }
 
-// Each outcome has its facts, a sentence with the cause, and steps.
+// TestExplain checks the outcome, the explanation and the events for many combinations of facts.
 func TestExplain(t *testing.T) {
 	t.Parallel()
 	usual := why.Facts{Now: at(time.Hour), Kept: kept(m0, m1), Last: m1, Since: at(-24 * time.Hour)}
 	for name, test := range map[string]struct {
 		change  func(f *why.Facts)
 		outcome why.Outcome
-		want    []string // in the text, what to do and the steps
+		want    []string // substrings of the text, the advice or the events
 	}{
 		"connected and acknowledged": {func(f *why.Facts) {
 			f.Records = []records.Record{line(-time.Minute, func(r *records.Record) { r.Sent = m1 })}

@@ -23,7 +23,7 @@ import (
 // rounds appends one message to each of many keys at a time, as a node does under load.
 type rounds struct {
 	keys []string
-	mids []int64 // of the rounds so far; all keys have the same IDs
+	mids []int64 // one ID per round so far; all keys use the same IDs
 }
 
 func newRounds(prefix string, keys int) *rounds {
@@ -95,7 +95,8 @@ func TestAcknowledgedMessagesAreReadable(t *testing.T) {
 	}
 }
 
-// TestLastMessageIsReadableDuringAppends checks that a message can be read as soon as Info names it.
+// TestLastMessageIsReadableDuringAppends checks that a message can be read as soon as Info reports
+// its ID.
 func TestLastMessageIsReadableDuringAppends(t *testing.T) {
 	t.Parallel()
 	s := mustOpen(t, pebble.Config{Dir: "data", FS: vfs.NewMem(), MemTableBytes: 128 << 10})

@@ -34,7 +34,8 @@ func mustBackUp(t testing.TB, s *pebble.Store) *bytes.Buffer {
 	return &b
 }
 
-// A store that is closed, or opened again after a failure, waits for no backup. The backup says why it is not whole.
+// Closing the store does not wait for a backup in progress. The incomplete backup contains the
+// reason for its failure.
 func TestAStoreClosesDuringABackup(t *testing.T) {
 	t.Parallel()
 	s, err := pebble.Open(pebble.Config{Dir: "data", FS: vfs.NewMem()})
@@ -57,7 +58,8 @@ func TestAStoreClosesDuringABackup(t *testing.T) {
 	}
 }
 
-// A backup that fills the disk of the store is given up before pushes are refused for long. One of a disk that is full already is made.
+// A backup that fills the store's own disk is aborted, so that pushes are not refused for long. A
+// backup succeeds if the disk was already full when it started.
 func TestABackupDoesNotFillTheDisk(t *testing.T) {
 	t.Parallel()
 	disk := &crowded{FS: vfs.NewMem()}
@@ -80,7 +82,8 @@ type writerFunc func([]byte) (int, error)
 
 func (f writerFunc) Write(b []byte) (int, error) { return f(b) }
 
-// Whenever a restore is killed, nobody takes what it has made for a store: the node would begin without the messages.
+// Open must refuse the result of a restore that was killed at any point. Otherwise a node would
+// start with messages missing.
 func TestARestoreIsKilled(t *testing.T) {
 	t.Parallel()
 	s := mustOpen(t, pebble.Config{Dir: "data", FS: vfs.NewMem()})
@@ -103,7 +106,8 @@ func TestARestoreIsKilled(t *testing.T) {
 	}
 }
 
-// killedDisk keeps what a process that is killed leaves when it has made its next file, but for the lock.
+// killedDisk takes a snapshot after each file except the lock is created. A snapshot is what a
+// process killed at that point would leave.
 type killedDisk struct {
 	*vfs.MemFS
 	left []vfs.FS
@@ -117,7 +121,7 @@ func (d *killedDisk) Create(name string, category vfs.DiskWriteCategory) (vfs.Fi
 	return file, err
 }
 
-// closingWriter closes the store when the first page comes.
+// closingWriter closes the store when it receives the first page of a backup.
 type closingWriter struct {
 	bytes.Buffer
 	close func() error
@@ -131,7 +135,8 @@ func (w *closingWriter) Write(p []byte) (int, error) {
 	return w.Buffer.Write(p)
 }
 
-// New messages of a restored store are above all that clients may hold, whoever gave them their IDs; but a key whose IDs are low, since its callers name them, goes on with low ones.
+// After a restore, new message IDs are above all IDs that clients may hold. The exception is a key
+// whose callers choose low IDs: it can continue with low IDs.
 func TestIDsAfterARestore(t *testing.T) {
 	t.Parallel()
 	now := time.Now()
@@ -168,7 +173,8 @@ func TestIDsAfterARestore(t *testing.T) {
 	}
 }
 
-// framed is a backup with these entries, in blocks as internal/store/pebble/backupstream.go describes them.
+// framed returns a backup with the given entries, in the block format that
+// internal/store/pebble/backupstream.go describes.
 func framed(entries []byte, count int64) []byte {
 	table := crc32.MakeTable(crc32.Castagnoli)
 	b := []byte("gopush backup 1\n")
@@ -186,7 +192,8 @@ func framed(entries []byte, count int64) []byte {
 	return b
 }
 
-// FuzzRestore: whatever a backup has, in blocks that are whole or as bytes of them, it is restored and the store answers, or it is refused and nothing is left.
+// FuzzRestore restores arbitrary bytes, either raw or wrapped in valid blocks. A failed restore
+// must leave no files, and a restored store must not panic.
 func FuzzRestore(f *testing.F) {
 	s, err := pebble.Open(pebble.Config{Dir: "data", FS: vfs.NewMem()})
 	if err != nil {
@@ -202,7 +209,7 @@ func FuzzRestore(f *testing.F) {
 	}
 	f.Add([]byte("\x03mk\x00\x01x"), int64(1), true) // a message without an ID
 	f.Add([]byte("\x03kk\x00\x09\x00\x00\x00\x00\x00\x00\x00\x00\x00"), int64(1), true)
-	f.Add([]byte("\xff\xff\xff\xff\x07m"), int64(1), true) // longer than there is
+	f.Add([]byte("\xff\xff\xff\xff\x07m"), int64(1), true) // a length that exceeds the input
 	f.Add([]byte{}, int64(0), true)
 	f.Fuzz(func(t *testing.T, b []byte, count int64, whole bool) {
 		if whole {
@@ -223,11 +230,12 @@ func FuzzRestore(f *testing.F) {
 		_, _ = s.Range(t.Context(), "k", 0, math.MaxInt64, false, 10, 1<<20)
 		_, _, _ = s.Keys(t.Context(), "", "", 10)
 		_, _ = s.GroupsOf(t.Context(), "k")
-		_ = s.Close() // it may have failed: nothing panics
+		_ = s.Close() // the store may have failed; only a panic is an error here
 	})
 }
 
-// Before a store changes its format, it is kept as it was, with what is in its journal alone.
+// Before the format of a store is upgraded, a copy is kept. The copy includes writes that are only
+// in the journal.
 func TestAnUpgradeLeavesAWayBack(t *testing.T) {
 	t.Parallel()
 	disk := vfs.NewCrashableMem()
@@ -256,7 +264,7 @@ func TestAnUpgradeLeavesAWayBack(t *testing.T) {
 	}
 }
 
-// setFormat changes the number of a store's format, and returns what it was.
+// setFormat changes the format version of a store, and returns the previous version.
 func setFormat(t *testing.T, disk vfs.FS, dir string, version int64) (before int64) {
 	t.Helper()
 	db, err := pebbledb.Open(dir, &pebbledb.Options{FS: disk, Logger: quiet{}, FormatMajorVersion: pebbledb.FormatTableFormatV6})

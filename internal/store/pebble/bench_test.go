@@ -14,11 +14,11 @@ import (
 	"gopush/internal/store/pebble"
 )
 
-// BenchmarkAppend appends 128-byte messages, durably: each of 64 publishers has keys of its own.
+// BenchmarkAppend appends 128-byte messages durably from 64 publishers, each with its own keys.
 func BenchmarkAppend(b *testing.B) {
 	for _, c := range []struct {
 		name           string
-		keys, messages int // of one Append
+		keys, messages int // per call of Append
 		maxStored      int
 	}{
 		{"1 at a time", 1, 1, 0},
@@ -46,7 +46,7 @@ func BenchmarkAppend(b *testing.B) {
 	}
 }
 
-// publish appends messages until none of left are left.
+// publish appends messages until the shared counter left is used up.
 func publish(b *testing.B, s *pebble.Store, left *atomic.Int64, p, keys, messages int) {
 	entries, last, payload := make([]channel.Entry, keys*messages), make([]int64, keys), make([]byte, 128)
 	for left.Add(-int64(len(entries))) > -int64(len(entries)) {
@@ -79,8 +79,8 @@ func BenchmarkRange(b *testing.B) {
 	}
 }
 
-// BenchmarkCursor has 64 devices, each with a key of its own, read messages of 128 bytes with their cursors: some at a time, and
-// acknowledge them, or not.
+// BenchmarkCursor runs 64 clients, each with its own key and consumer group. They read 128-byte
+// messages singly or in batches, with or without acknowledging them.
 func BenchmarkCursor(b *testing.B) {
 	const devices = 64
 	for _, c := range []struct {
@@ -111,7 +111,7 @@ func BenchmarkCursor(b *testing.B) {
 	}
 }
 
-// consume reads all that a group of key has not delivered.
+// consume reads all undelivered messages of the key's consumer group.
 func consume(b *testing.B, s *pebble.Store, key string, count int, ack bool) {
 	q := message.GroupRead{Key: key, Group: "g", Consumer: "c", Count: count}
 	for {
@@ -136,8 +136,7 @@ func consume(b *testing.B, s *pebble.Store, key string, count int, ack bool) {
 	}
 }
 
-// BenchmarkOpen opens stores with different numbers of messages, 10 to a key. Part of them is in
-// the log, as much as a memtable holds, since closing does not write it to a table.
+// BenchmarkOpen opens stores with different numbers of messages, 10 per key.
 func BenchmarkOpen(b *testing.B) {
 	for _, messages := range []int{10, 1_000_000} {
 		b.Run(fmt.Sprint(messages, " messages"), func(b *testing.B) {
@@ -171,7 +170,7 @@ func heap() uint64 {
 	return m.HeapAlloc
 }
 
-// filled returns a store that has keys of messages each.
+// filled returns a store with the given number of keys, and of messages per key.
 func filled(b *testing.B, dir string, messages, keys int) *pebble.Store {
 	b.Helper()
 	s, err := pebble.Open(pebble.Config{Dir: dir})

@@ -32,7 +32,7 @@ type run struct {
 
 // link is an element of a run.
 type link struct {
-	offset int32 // of the write in the chunk
+	offset int32 // position of the write in the chunk
 	next   int32 // the index of the next element; 0 at the end
 }
 

@@ -17,7 +17,7 @@ func TestClaimCountsRepeatedIDOnce(t *testing.T) {
 	s, r := mustOpen(t, pebble.Config{Dir: "data", FS: vfs.NewMem()}), newRounds("key", 1)
 	r.append(t, s)
 	r.append(t, s)
-	key := r.keys[0] // it is also the payload
+	key := r.keys[0] // the key is also the payload
 	if err := s.CreateGroup(t.Context(), key, "g", 0, false); err != nil {
 		t.Fatalf("CreateGroup: %v", err)
 	}

@@ -20,15 +20,16 @@ import (
 	"gopush/internal/testenv"
 )
 
-// device pushes to a key, reads it with a cursor, and acknowledges some of what it gets.
+// device is a simulated client. It pushes to a key, reads the key through a consumer group, and
+// acknowledges some of the messages.
 type device struct {
 	key  string
 	rng  *rand.Rand
-	last int64 // that the pusher knows
+	last int64 // last stored ID, as far as the client knows
 
 	mu     sync.Mutex     // guards all below
-	stored []int64        // mids whose Append was acknowledged
-	tried  map[int64]bool // mids whose Ack was begun; true: and answered
+	stored []int64        // IDs whose Append succeeded
+	tried  map[int64]bool // IDs for which Ack was called; true if it succeeded
 }
 
 func newDevices(n int) []*device {
@@ -39,7 +40,7 @@ func newDevices(n int) []*device {
 	return devices
 }
 
-// begin makes the device's cursor.
+// begin creates the client's consumer group.
 func (d *device) begin(t *testing.T, s channel.Groups) {
 	t.Helper()
 	if err := s.CreateGroup(t.Context(), d.key, "g", 0, true); err != nil {
@@ -47,7 +48,7 @@ func (d *device) begin(t *testing.T, s channel.Groups) {
 	}
 }
 
-// step pushes, reads and acknowledges a little. Its error is one that must not be.
+// step pushes one message, and reads and acknowledges a few. It returns only unexpected errors.
 func (d *device) step(s *pebble.Store) error {
 	ctx, cancel := context.WithTimeout(context.Background(), 20*time.Second)
 	defer cancel()
@@ -80,7 +81,7 @@ func (d *device) step(s *pebble.Store) error {
 	return d.ack(ctx, s, found)
 }
 
-// ack acknowledges some of what was found, in one go.
+// ack acknowledges a random subset of found in one call.
 func (d *device) ack(ctx context.Context, s channel.Groups, found []message.Message) error {
 	var mids []int64
 	d.mu.Lock()
@@ -96,7 +97,7 @@ func (d *device) ack(ctx context.Context, s channel.Groups, found []message.Mess
 		return fmt.Errorf("Ack: %w", err)
 	}
 	if err != nil || n < len(mids) {
-		return nil // a delivery may be lost with a failure, and then there is nothing to acknowledge: it comes again
+		return nil // a failure may have undone the delivery; it will be repeated
 	}
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -106,12 +107,12 @@ func (d *device) ack(ctx context.Context, s channel.Groups, found []message.Mess
 	return nil
 }
 
-// unexpected tells whether err is neither nil nor what a failing disk may cause.
+// unexpected reports whether err is an error that a failing disk does not explain.
 func unexpected(err error) bool {
 	return err != nil && (!errors.Is(err, channel.ErrUnavailable) && !errors.Is(err, channel.ErrUnknown) || errors.Is(err, context.DeadlineExceeded))
 }
 
-// known is what a device knew at some moment.
+// known is a snapshot of what a client has stored and acknowledged.
 type known struct {
 	stored []int64
 	tried  map[int64]bool
@@ -123,7 +124,8 @@ func (d *device) known() known {
 	return known{slices.Clone(d.stored), maps.Clone(d.tried)}
 }
 
-// check holds what s delivers against what d knew: before had happened when the store was as it is, after may have.
+// check compares the messages that s delivers with two snapshots of d. The operations in before
+// were certainly complete when the state of s was captured, and those in after may have been.
 func (d *device) check(t *testing.T, when string, s *pebble.Store, before, after known) {
 	t.Helper()
 	delivered := d.drain(t, when, s)
@@ -139,7 +141,7 @@ func (d *device) check(t *testing.T, when string, s *pebble.Store, before, after
 	}
 }
 
-// drain reads all that s has for d.
+// drain reads all pending and new messages of d's group, and returns their IDs.
 func (d *device) drain(t *testing.T, when string, s *pebble.Store) map[int64]bool {
 	t.Helper()
 	ctx, delivered := context.Background(), map[int64]bool{}
@@ -173,7 +175,8 @@ func (d *device) drain(t *testing.T, when string, s *pebble.Store) map[int64]boo
 	return delivered
 }
 
-// TestCursorsAfterCrash takes the power away at random moments: what was acknowledged stays so, and all else comes again.
+// TestCursorsAfterCrash simulates power failures at random moments. Acknowledged messages must not
+// be delivered again, and all others must be.
 func TestCursorsAfterCrash(t *testing.T) {
 	t.Parallel()
 	disk := crashable{vfs.NewCrashableMem()}
@@ -230,8 +233,8 @@ func checkCursors(t *testing.T, disk vfs.FS, devices []*device, before, after []
 	}
 }
 
-// TestCursorFaults lets the nth operation on files fail, and the next few: nothing acknowledged is lost, and nothing
-// that was not is missed.
+// TestCursorFaults makes the nth file operation and the next few fail. No acknowledgement may be
+// lost, and every unacknowledged message must be delivered.
 func TestCursorFaults(t *testing.T) {
 	t.Parallel()
 	for _, c := range []struct {
@@ -258,7 +261,8 @@ func TestCursorFaults(t *testing.T) {
 	}
 }
 
-// testCursorFault lets many operations fail from the nth on, once cursors are there, and tells whether that was reached.
+// testCursorFault creates the groups, and then makes many operations fail, starting with the nth.
+// It reports whether the workload reached that operation.
 func testCursorFault(t *testing.T, f *faults, n, many int64) bool {
 	disk := vfs.NewMem()
 	s, err := pebble.Open(pebble.Config{Dir: "data", FS: errorfs.Wrap(disk, f), MemTableBytes: 64 << 10})
@@ -304,12 +308,13 @@ func testCursorFault(t *testing.T, f *faults, n, many int64) bool {
 	return reached
 }
 
-// TestManyCursors: the cursors of devices that are away cost no memory: the heap may grow by less for each than the name and the
-// numbers of one would take. It measures the heap, so it runs alone.
+// TestManyCursors checks that the consumer groups of offline clients use no memory. The heap must
+// grow by less per group than a group's name and counters would need. The test measures the heap,
+// so it does not run in parallel.
 func TestManyCursors(t *testing.T) {
 	testenv.Program(t, "cc") // Without cgo, the caches of Pebble are part of the heap.
 	skipWithRaceDetector(t)
-	const keys, few, many = 500, 2, 12 // groups of each key
+	const keys, few, many = 500, 2, 12 // few and many are groups per key
 	s := mustOpen(t, pebble.Config{Dir: t.TempDir(), CacheBytes: 1 << 20, MemTableBytes: 256 << 10})
 	e := channel.Entry{Message: message.Message{Mid: 4, Expires: message.Never}}
 	for k := range keys {
@@ -334,7 +339,8 @@ func TestManyCursors(t *testing.T) {
 	}
 }
 
-// makeCursors has devices from from to below to read a message of each key.
+// makeCursors creates the groups with numbers in [from, to) for each key, and reads one message
+// with each.
 func makeCursors(t *testing.T, s *pebble.Store, keys, from, to int) {
 	t.Helper()
 	var running sync.WaitGroup

@@ -29,7 +29,7 @@ func (deaf) Flush()                                              {}
 func (deaf) Crowded() bool                                       { return false }
 func (deaf) Admit()                                              {}
 
-// listener has the mids that it was posted.
+// listener is a sink that records the IDs of the messages posted to it.
 type listener struct {
 	deaf
 	mu   sync.Mutex
@@ -42,7 +42,8 @@ func (l *listener) Post(_ *channel.Channel, _ uint32, m *message.Message) {
 	l.mids = append(l.mids, m.Mid)
 }
 
-// listenTo runs a hub over s, which it closes in the end, and what listens to k there. timeout is as in channel.Config.
+// listenTo runs a hub on s and subscribes a listener to the key "k". It closes s when the test
+// ends. The timeout is channel.Config.StoreTimeout.
 func listenTo(t *testing.T, s channel.Store, timeout time.Duration) (*channel.Hub, *listener) {
 	t.Helper()
 	hub, err := channel.Open(t.Context(), channel.Config{Store: s, Node: "n", StoreTimeout: timeout})
@@ -65,11 +66,11 @@ func listenTo(t *testing.T, s channel.Store, timeout time.Duration) (*channel.Hu
 	return hub, heard
 }
 
-// gated has each sync wait until it is let go, while it is shut.
+// gated blocks each sync until it is released, while shut is set.
 type gated struct {
 	shut   atomic.Bool
-	syncs  chan struct{} // one for each that waits
-	letsGo chan struct{} // one for each that may go on; closed: all may
+	syncs  chan struct{} // gets a value for each blocked sync
+	letsGo chan struct{} // send to release one sync; close to release all
 }
 
 func (g *gated) MaybeError(op errorfs.Op) error {
@@ -82,7 +83,7 @@ func (g *gated) MaybeError(op errorfs.Op) error {
 
 func (*gated) String() string { return "gated" }
 
-// calls is a store that tells of each append that begins.
+// calls is a store that signals the start of each Append.
 type calls struct {
 	*pebble.Store
 	began chan struct{}
@@ -93,8 +94,9 @@ func (s *calls) Append(ctx context.Context, e []channel.Entry) []error {
 	return s.Store.Append(ctx, e)
 }
 
-// Behind an append that was given up another one waits for its turn. When that has come, and its time is over before the disk is done, nothing is released
-// above it either: that it is not there yet tells nothing.
+// An append is queued behind one that has timed out. It then starts, and also times out before its
+// sync completes. The hub must not emit later messages meanwhile, because the message may still be
+// stored although it cannot be read yet.
 func TestWhatTheCommitterStillStoresIsNotPassed(t *testing.T) {
 	t.Parallel()
 	g := &gated{syncs: make(chan struct{}, 100), letsGo: make(chan struct{})}
@@ -130,14 +132,15 @@ func TestWhatTheCommitterStillStoresIsNotPassed(t *testing.T) {
 	var pushing sync.WaitGroup
 	pushing.Go(func() { second = push(doubted) })
 	<-s.began
-	time.Sleep(100 * time.Millisecond) // it gets in line; were it late, it would have the disk itself, which is no different to who listens
+	// let the append queue up; if it is late, it commits directly, with the same result
+	time.Sleep(100 * time.Millisecond)
 	g.letsGo <- struct{}{}
 	<-g.syncs
 	pushing.Wait()
 	if !errors.Is(second.Err, message.ErrUnknown) {
 		t.Fatalf("the push behind it: %v, want %v", second.Err, message.ErrUnknown)
 	}
-	for range 3 { // while it is written
+	for range 3 { // while the commit is still in progress
 		push(message.Push{Key: "k"})
 	}
 	goOn()
@@ -152,8 +155,9 @@ func TestWhatTheCommitterStillStoresIsNotPassed(t *testing.T) {
 	}
 }
 
-// A push whose sync failed may be in the store when that has been opened again. Until then nothing is released above it, though the store can be
-// read meanwhile and does not have it: who listens gets it after all.
+// A push whose sync failed may appear in the store after it is reopened. Until then the hub must
+// not emit later messages, although the failed store is readable and lacks the message. The
+// subscriber must get the message in the end.
 func TestWhatAFailedSyncMayHaveStoredIsNotPassed(t *testing.T) {
 	t.Parallel()
 	f := &faults{kind: isSync, err: syscall.EIO}
@@ -177,7 +181,7 @@ func TestWhatAFailedSyncMayHaveStoredIsNotPassed(t *testing.T) {
 	if r := push(time.Hour, "once"); !errors.Is(r.Err, message.ErrUnknown) {
 		t.Fatalf("a push whose sync fails: %v, want %v", r.Err, message.ErrUnknown)
 	}
-	for range 20 { // while the store has failed
+	for range 20 { // while the store is in the failed state
 		push(0, "")
 	}
 	f.heal()

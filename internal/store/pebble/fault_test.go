@@ -19,13 +19,13 @@ import (
 	"gopush/internal/testenv"
 )
 
-// faults fails operations on files.
+// faults makes a range of file operations fail.
 type faults struct {
 	kind  func(errorfs.Op) bool // which operations may fail
 	err   error
-	count atomic.Int64 // of the operations that may fail
-	from  atomic.Int64 // the first one that fails
-	to    atomic.Int64 // the first one after it that does not
+	count atomic.Int64 // operations of that kind so far
+	from  atomic.Int64 // number of the first failing operation
+	to    atomic.Int64 // number of the first operation that succeeds again
 }
 
 func (f *faults) MaybeError(op errorfs.Op) error {
@@ -40,7 +40,7 @@ func (f *faults) MaybeError(op errorfs.Op) error {
 
 func (f *faults) String() string { return "faults" }
 
-// heal lets nothing fail from now on.
+// heal stops all failures.
 func (f *faults) heal() { f.to.Store(0) }
 
 func isWrite(op errorfs.Op) bool {
@@ -79,9 +79,9 @@ func isRead(op errorfs.Op) bool {
 	return false
 }
 
-// TestFaults lets the nth operation on files fail, and the next few, for all n until the work
-// below gets by without: whatever fails, and whenever, nothing that was acknowledged is lost,
-// nothing that was refused appears, and the store recovers by itself.
+// TestFaults makes the nth file operation and the next few fail, for increasing n until the
+// workload ends before operation n. In every case, no acknowledged message may be lost, no refused
+// message may appear, and the store must recover by itself.
 func TestFaults(t *testing.T) {
 	testenv.Slow(t)
 	t.Parallel()
@@ -118,7 +118,8 @@ func TestFaults(t *testing.T) {
 	}
 }
 
-// step looks at the first operations one by one, and at fewer of the others.
+// step returns the increment for n. Early operations are tested one by one, and later ones more
+// sparsely.
 func step(n int64) int64 {
 	return 1 + n*faultGrowth/100
 }
@@ -150,8 +151,8 @@ func testFault(t *testing.T, f *faults) {
 	h.check(t, "after opening again", s)
 }
 
-// TestFullDisk: while nothing can be written, what is stored can be read, pushes are refused at
-// once and with the reason, and all is well as soon as there is room.
+// While the disk is full, stored messages stay readable, and pushes are refused at once with the
+// reason. The store recovers as soon as there is space.
 func TestFullDisk(t *testing.T) {
 	t.Parallel()
 	f := &faults{kind: isChange, err: syscall.ENOSPC}
@@ -168,7 +169,8 @@ func TestFullDisk(t *testing.T) {
 	if err := s.Healthy(); !errors.Is(err, syscall.ENOSPC) {
 		t.Errorf("Healthy on a full disk = %v, want ENOSPC", err)
 	}
-	if _, err := s.Info(t.Context(), h.keys[0].name); err == nil { // else a commit waited for a full memtable just then
+	// reads fail if a commit was stalled on a full memtable
+	if _, err := s.Info(t.Context(), h.keys[0].name); err == nil {
 		h.check(t, "on a full disk", s)
 	}
 	f.heal()
@@ -177,7 +179,8 @@ func TestFullDisk(t *testing.T) {
 	h.work(t, s, 10)
 }
 
-// TestHangingDisk: who appends waits for the disk, who comes then no longer than he wants to; what he gives up is not stored.
+// While the disk hangs, the Append in progress waits for it. Later calls wait only until their
+// deadline, and their messages are not stored.
 func TestHangingDisk(t *testing.T) {
 	t.Parallel()
 	hang, hangs, hanging := make(chan struct{}), make(chan struct{}, 100), atomic.Bool{}

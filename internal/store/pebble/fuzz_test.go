@@ -16,7 +16,8 @@ import (
 	"gopush/internal/store/pebble"
 )
 
-// record is a record of the first journal, as internal/store/pebble/journal.go describes it, whatever is in it.
+// record wraps arbitrary contents in a valid record of the first journal, as
+// internal/store/pebble/journal.go describes it.
 func record(contents []byte) []byte {
 	const first = 1
 	table := crc32.MakeTable(crc32.Castagnoli)
@@ -25,7 +26,8 @@ func record(contents []byte) []byte {
 	return append(binary.LittleEndian.AppendUint32(b, sum), contents...)
 }
 
-// FuzzJournal: whatever a journal has, in a record that is whole or as bytes of it, the store opens and answers, or says that it is damaged.
+// FuzzJournal opens a store whose journal contains arbitrary bytes, either raw or wrapped in a
+// valid record. The store may return errors, but must not panic.
 func FuzzJournal(f *testing.F) {
 	disk := vfs.NewCrashableMem()
 	s, err := pebble.Open(pebble.Config{Dir: "data", FS: disk})
@@ -54,7 +56,8 @@ func FuzzJournal(f *testing.F) {
 	size := binary.LittleEndian.Uint32(written)
 	f.Add(written[8:8+size], true)
 	f.Add([]byte{}, true)
-	f.Add([]byte{14, 0, 0, 0, 0, 0, 0xb3, 0xb3, 0xb3, 0xb3, 0xb3, 0xb3, 0xb3, 0, 0, 0, 0, 0}, true) // more entries than there are
+	// declares more entries than it contains
+	f.Add([]byte{14, 0, 0, 0, 0, 0, 0xb3, 0xb3, 0xb3, 0xb3, 0xb3, 0xb3, 0xb3, 0, 0, 0, 0, 0}, true)
 	f.Add([]byte{14, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 1, 0, 0, 0, 0, 0}, true)
 	f.Fuzz(func(t *testing.T, b []byte, whole bool) {
 		if whole {
@@ -72,6 +75,6 @@ func FuzzJournal(f *testing.F) {
 		_, _ = s.Info(t.Context(), "k")
 		_, _ = s.Range(t.Context(), "k", 0, math.MaxInt64, false, 10, 1<<20)
 		_, _, _ = s.Keys(t.Context(), "", "", 10)
-		_ = s.Close() // it may have failed: nothing panics
+		_ = s.Close() // the store may have failed; only a panic is an error here
 	})
 }

@@ -14,7 +14,7 @@ import (
 	"gopush/internal/store/pebble"
 )
 
-// ticks is a disk that counts how often the store asks for free space: once in each tick of the sweeper.
+// ticks is a disk that counts the queries for free space. The sweeper makes one per tick.
 type ticks struct {
 	vfs.FS
 	n atomic.Int64
@@ -25,7 +25,7 @@ func (d *ticks) GetDiskUsage(string) (vfs.DiskUsage, error) {
 	return vfs.DiskUsage{AvailBytes: 1 << 40}, nil
 }
 
-// mustFill appends a message to each of so many keys.
+// mustFill appends one message to each of the given number of keys.
 func mustFill(t *testing.T, s channel.Store, name string, keys int, expires time.Time) {
 	t.Helper()
 	const page = 1000
@@ -42,7 +42,8 @@ func mustFill(t *testing.T, s channel.Store, name string, keys int, expires time
 	}
 }
 
-// TestIdleStoreRests: a store with many keys of which nothing expires looks at nothing most of the time. Each look asks for the time.
+// The sweeper is idle most of the time in a store with many keys and no expiring messages. The test
+// counts calls of the clock, because each step of a scan reads the time.
 func TestIdleStoreRests(t *testing.T) {
 	t.Parallel()
 	disk, asked := &ticks{FS: vfs.NewMem()}, &atomic.Int64{}
@@ -59,7 +60,8 @@ func TestIdleStoreRests(t *testing.T) {
 	})
 }
 
-// TestShortLivedMessagesGo: messages that expire soon go while others come as fast as the store takes them, though it has many keys of which nothing expires.
+// The sweeper removes short-lived messages while new ones are appended at full speed, even if the
+// store has many keys without expiring messages.
 func TestShortLivedMessagesGo(t *testing.T) {
 	skipWithRaceDetector(t)
 	s := mustOpen(t, pebble.Config{Dir: "data", FS: vfs.NewMem(), Tick: 20 * time.Millisecond})
@@ -93,12 +95,12 @@ func TestShortLivedMessagesGo(t *testing.T) {
 		left += info.Length
 	}
 	t.Logf("%d of %d messages that have expired are left", left, pushed)
-	if left > pushed*2/3 { // this is faster than any backend can push
+	if left > pushed*2/3 { // the test appends faster than any backend can push
 		t.Errorf("%d of %d messages that have expired are left, want at most two thirds", left, pushed)
 	}
 }
 
-// TestKeysAfterDeletions: a page of a listing does not look at all keys that were deleted, and none is missed.
+// One page of a listing does not scan all deleted keys, and the complete listing misses no key.
 func TestKeysAfterDeletions(t *testing.T) {
 	t.Parallel()
 	s := mustOpen(t, pebble.Config{Dir: "data", FS: vfs.NewMem(), Tick: time.Hour})
@@ -121,7 +123,8 @@ func TestKeysAfterDeletions(t *testing.T) {
 	}
 }
 
-// TestCountKeys: the number of keys is right from the first moment, and costs no pass over all keys each time.
+// The number of keys is correct right after Open, and stays correct while keys are added and
+// deleted.
 func TestCountKeys(t *testing.T) {
 	t.Parallel()
 	disk := vfs.NewMem()
@@ -143,7 +146,7 @@ func TestCountKeys(t *testing.T) {
 			t.Fatalf("CountKeys = %d, %v, want %d", n, err, want)
 		}
 	}
-	for i := range 100 { // while the pass is still on its way
+	for i := range 100 { // while the initial count is still in progress
 		if _, err := s.Delete(t.Context(), fmt.Sprintf("k%07d", 40*i)); err != nil {
 			t.Fatal(err)
 		}
@@ -155,10 +158,10 @@ func TestCountKeys(t *testing.T) {
 	}
 }
 
-// oneSlow is a disk on which the first merge of tables takes until the test ends.
+// oneSlow is a disk on which the first compaction blocks until the test ends.
 type oneSlow struct {
 	vfs.FS
-	merges atomic.Int64 // tables that merges have begun to write
+	merges atomic.Int64 // number of tables that compactions have created
 	end    chan struct{}
 }
 
@@ -169,7 +172,8 @@ func (d *oneSlow) Create(name string, c vfs.DiskWriteCategory) (vfs.File, error)
 	return d.FS.Create(name, c)
 }
 
-// TestMergesDoNotWaitForEachOther: while one merge of tables takes long, another one begins. Otherwise all appends wait for the first sooner or later.
+// A second compaction starts while the first is slow. Otherwise all appends would eventually wait
+// for the first.
 func TestMergesDoNotWaitForEachOther(t *testing.T) {
 	t.Parallel()
 	disk := &oneSlow{FS: vfs.NewMem(), end: make(chan struct{})}
@@ -187,7 +191,8 @@ func TestMergesDoNotWaitForEachOther(t *testing.T) {
 	waitUntil(t, "a second merge has begun", func() bool { return disk.merges.Load() > 1 })
 }
 
-// TestDeleteKeys: keys are deleted together, whatever they have, and those that do not exist do not count.
+// DeleteKeys deletes keys with all their messages and groups, and does not count keys that do not
+// exist.
 func TestDeleteKeys(t *testing.T) {
 	t.Parallel()
 	s := mustOpen(t, pebble.Config{Dir: "data", FS: vfs.NewMem()})

@@ -16,20 +16,20 @@ import (
 	"gopush/internal/store/pebble"
 )
 
-// history is what was done to a store, by key.
+// history records the results of the appends to a store, by key.
 type history struct {
 	maxStored int
 	mid       atomic.Int64
 
-	mu   sync.Mutex // guards what the keys' writers note
+	mu   sync.Mutex // guards keys
 	keys [4]keyHistory
 }
 
 type keyHistory struct {
 	name    string
-	last    int64           // that the writer knows
-	acked   []int64         // mids, in order
-	refused map[int64]error // mids that must not be there
+	last    int64           // last stored ID, as far as the writer knows
+	acked   []int64         // acknowledged IDs, in order
+	refused map[int64]error // IDs that must not be stored
 }
 
 func newHistory(maxStored int) *history {
@@ -41,10 +41,10 @@ func newHistory(maxStored int) *history {
 	return h
 }
 
-// payload is large enough that a few make a file.
+// payload is large enough that a few messages fill a memtable.
 var payload = []byte(strings.Repeat("payload ", 256))
 
-// work has a writer for each key append rounds messages, as a channel does.
+// work runs one writer per key. Each appends rounds messages, as a channel would.
 func (h *history) work(t *testing.T, s channel.Store, rounds int) {
 	var wg sync.WaitGroup
 	for i := range h.keys {
@@ -59,7 +59,7 @@ func (h *history) work(t *testing.T, s channel.Store, rounds int) {
 	wg.Wait()
 }
 
-// append appends one message, and notes how that went. Its error is one that must not be.
+// append appends one message and records the result. It returns only unexpected errors.
 func (h *history) append(k *keyHistory, s channel.Store) error {
 	ctx, cancel := context.WithTimeout(context.Background(), 20*time.Second)
 	defer cancel()

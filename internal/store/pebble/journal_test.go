@@ -18,7 +18,7 @@ import (
 	"gopush/internal/store/pebble"
 )
 
-// journals returns the names of what is written before it is in tables.
+// journals returns the sorted names of the journal files.
 func journals(t *testing.T, disk vfs.FS) (names []string) {
 	t.Helper()
 	all, err := disk.List("data")
@@ -60,7 +60,8 @@ func writeFile(t *testing.T, disk vfs.FS, name string, contents []byte) {
 	}
 }
 
-// A journal of which all is in tables says nothing any more, also if its file comes back: what was done since would be undone.
+// A journal that was flushed to tables is not replayed, even if its file reappears. Replaying it
+// would undo later writes.
 func TestAJournalThatComesBackIsNotRead(t *testing.T) {
 	t.Parallel()
 	disk := vfs.NewMem()
@@ -92,13 +93,14 @@ func TestAJournalThatComesBackIsNotRead(t *testing.T) {
 	}
 }
 
-// What a crash cut off at the end of the last journal is no record; that of another one has an end, or it is damaged.
+// Invalid data at the end of the last journal is ignored, because a crash may have left it. Any
+// other journal without an end mark is reported as damaged.
 func TestADamagedJournal(t *testing.T) {
 	t.Parallel()
 	for _, c := range []struct {
 		name  string
-		at    func(size int) int // what is changed; negative: nothing
-		after bool               // another journal comes after it
+		at    func(size int) int // offset of the byte to change; negative for none
+		after bool               // another journal follows
 		want  string
 	}{
 		{"as it is", func(int) int { return -1 }, false, ""},
@@ -133,7 +135,7 @@ func TestADamagedJournal(t *testing.T) {
 	}
 }
 
-// Records are what was done last, wherever they are kept: of more keys than are kept out of memtables, before and after a crash.
+// Records are up to date before and after a crash, with more keys than fit into the hot records.
 func TestRecordsOfManyKeys(t *testing.T) {
 	skipWithRaceDetector(t)
 	t.Parallel()
@@ -191,7 +193,8 @@ func wantRecords(t *testing.T, when string, s *pebble.Store, want map[string]cha
 	}
 }
 
-// What is delivered is not synced, and may be in a table all the same. Then a power failure takes the whole of a delivery or nothing of it.
+// Deliveries are not synced, but may still be flushed to a table. A power failure must then keep
+// either all of a delivery or none of it.
 func TestATableHasNothingThatTheJournalHasNot(t *testing.T) {
 	skipWithRaceDetector(t)
 	t.Parallel()

@@ -12,7 +12,8 @@ import (
 	"gopush/internal/store/pebble"
 )
 
-// TestLogsGrowAhead: a log seldom grows by what is appended, since a sync takes much longer then; also one that is used again.
+// Appends rarely change the size of a journal file, whether it is new or reused, because that makes
+// the sync much slower.
 func TestLogsGrowAhead(t *testing.T) {
 	skipWithRaceDetector(t)
 	t.Parallel()
@@ -32,7 +33,7 @@ func TestLogsGrowAhead(t *testing.T) {
 	}
 }
 
-// logBytes returns how long all logs are.
+// logBytes returns the total size of the journal files.
 func logBytes(t *testing.T, disk vfs.FS) (bytes int64) {
 	t.Helper()
 	names, err := disk.List("data")
@@ -50,7 +51,7 @@ func logBytes(t *testing.T, disk vfs.FS) (bytes int64) {
 	return bytes
 }
 
-// TestNoRoomAhead: while there is room for messages, it does not matter that there is none for what logs grow ahead by.
+// The store keeps working if there is space for messages but none for zeroing the journal ahead.
 func TestNoRoomAhead(t *testing.T) {
 	t.Parallel()
 	tried := false

@@ -8,7 +8,7 @@ const (
 	defaultLosses = 200
 	lossesInARow  = 20
 	cursorCrashes = 30
-	faultGrowth   = 10 // percent: after operation n, operation n + 1 + this part of n is the next to fail
+	faultGrowth   = 10 // after operation n, fail operation n + 1 + this percentage of n
 )
 
 func skipWithRaceDetector(*testing.T) {}

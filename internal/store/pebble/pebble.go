@@ -29,8 +29,7 @@ type Config struct {
 	// MaxStoredPerKey limits the messages of a key. Expired messages are removed first, then the
 	// oldest. Zero means no limit.
 	MaxStoredPerKey int
-	// MaxDevicesPerKey limits the groups of a key and the consumers of a group. Zero means no
-	// limit.
+	// MaxDevicesPerKey limits the groups per key and the consumers per group; 0 means no limit.
 	MaxDevicesPerKey int
 	// MinFreeBytes is the free disk space below which new data is refused. Zero disables the check.
 	MinFreeBytes int64

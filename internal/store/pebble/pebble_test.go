@@ -30,7 +30,7 @@ func TestStoreOnDisk(t *testing.T) {
 	storetest.RunReopen(t, func(t *testing.T, cfg storetest.Config) storetest.Store { return open(t, cfg, nil) })
 }
 
-// TestAgreesWithMemory: whatever is asked of both stores, they answer the same.
+// The pebble store and the memory store return the same results for the same operations.
 func TestAgreesWithMemory(t *testing.T) {
 	t.Parallel()
 	storetest.RunAgreement(t, openMemory, openInMemory)
@@ -82,7 +82,7 @@ func TestOpenRefuses(t *testing.T) {
 	}
 }
 
-// write puts a value into a database of pebble's.
+// write sets a value in a plain pebble database.
 func write(t *testing.T, dir, key string, value []byte) {
 	t.Helper()
 	db, err := pebbledb.Open(dir, &pebbledb.Options{Logger: quiet{}})
@@ -100,7 +100,7 @@ func (quiet) Infof(string, ...any)              {}
 func (quiet) Errorf(string, ...any)             {}
 func (quiet) Fatalf(format string, args ...any) { panic(fmt.Sprintf(format, args...)) }
 
-// TestUpgrade: a store of format 1, which knew no groups, is one of ours once it was opened.
+// Open upgrades a store of format 1, which has no groups, to the current format.
 func TestUpgrade(t *testing.T) {
 	t.Parallel()
 	dir := filepath.Join(t.TempDir(), "data")
@@ -136,7 +136,7 @@ func TestUpgrade(t *testing.T) {
 	}
 }
 
-// downgrade makes the store in dir one of format 1, and returns which it had.
+// downgrade converts the store in dir to format 1, and returns its previous format.
 func downgrade(t *testing.T, dir string) (version int64) {
 	t.Helper()
 	db, err := pebbledb.Open(dir, &pebbledb.Options{Logger: quiet{}, FormatMajorVersion: pebbledb.FormatTableFormatV6})

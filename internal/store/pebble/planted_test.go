@@ -9,7 +9,7 @@ import (
 	"gopush/internal/store/pebble"
 )
 
-// A link that another user planted in the data folder does not lead the node to a file elsewhere.
+// The store does not follow a symbolic link that another user has planted in the data directory.
 func TestPlantedLinksAreNotFollowed(t *testing.T) {
 	t.Parallel()
 	for _, name := range []string{"LOCK", "000002.log"} {
@@ -33,7 +33,7 @@ func TestPlantedLinksAreNotFollowed(t *testing.T) {
 	}
 }
 
-// The data folder itself may be a link, to another disk.
+// The data directory itself may be a symbolic link, for example to another disk.
 func TestTheDataFolderMayBeALink(t *testing.T) {
 	t.Parallel()
 	link := filepath.Join(t.TempDir(), "data")

@@ -9,8 +9,8 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs/errorfs"
 )
 
-// crashable is a disk that can be cloned while it is written: the MemFS itself may hang then, since its ReuseForWrite
-// locks twice.
+// crashable is a MemFS that can be cloned during writes. A plain MemFS may deadlock then, because
+// its ReuseForWrite takes a lock twice.
 type crashable struct{ *vfs.MemFS }
 
 func (c crashable) ReuseForWrite(from, to string, category vfs.DiskWriteCategory) (vfs.File, error) {
@@ -20,21 +20,22 @@ func (c crashable) ReuseForWrite(from, to string, category vfs.DiskWriteCategory
 	return c.OpenReadWrite(to, category)
 }
 
-// power is taken from a disk at one of the operations on it: what that leaves is another disk. The operations after it go on, so
-// that all ends well; nobody looks at what they do.
+// power simulates a power failure at a chosen disk operation, by cloning the disk as the failure
+// would leave it. Later operations continue on the original disk so that the store can shut down
+// normally, but their effects are ignored.
 type power struct {
 	disk    crashable
-	at      int64        // which operation
-	percent int          // of what is not synced survives
-	rng     *rand.Rand   // of who takes it
-	freeze  func(func()) // has nobody note anything while the power is taken
+	at      int64        // number of the operation at which the power fails
+	percent int          // percentage of the unsynced data that survives
+	rng     *rand.Rand   // used only by take
+	freeze  func(func()) // runs its argument while no results are being recorded
 
-	failFrom, failTo atomic.Int64 // operations that fail
-	fails            error        // with this
+	failFrom, failTo atomic.Int64 // range of the operations that fail
+	fails            error        // the error of those operations
 
 	ops  atomic.Int64
-	lost chan struct{} // closed when it is taken
-	left *vfs.MemFS    // what is on the disk then; valid once lost is closed
+	lost chan struct{} // closed at the power failure
+	left *vfs.MemFS    // the disk after the failure; valid once lost is closed
 }
 
 // cut returns the disk that loses its power.
@@ -46,7 +47,7 @@ func (p *power) operation(op errorfs.Op) error {
 	case n == at:
 		p.take()
 	case n > at:
-		<-p.lost // else what is removed after it would be taken for removed before it, as if the disk had foreseen that
+		<-p.lost // wait for the clone, or later removals would end up in it
 	}
 	if n >= p.failFrom.Load() && n < p.failTo.Load() && (isChange(op) || isRead(op)) && !p.gone() {
 		return p.fails
@@ -54,14 +55,14 @@ func (p *power) operation(op errorfs.Op) error {
 	return nil
 }
 
-// failSoon has some operations fail in a while.
+// failSoon schedules a few failing operations in the near future.
 func (p *power) failSoon(rng *rand.Rand) {
 	from := p.ops.Load() + 1 + rng.Int64N(500)
 	p.failTo.Store(from + 1 + rng.Int64N(6))
 	p.failFrom.Store(from)
 }
 
-// take takes the power.
+// take simulates the power failure.
 func (p *power) take() {
 	p.freeze(func() {
 		p.left = p.disk.CrashClone(vfs.CrashCloneCfg{UnsyncedDataPercent: p.percent, RNG: p.rng})
@@ -70,7 +71,7 @@ func (p *power) take() {
 	})
 }
 
-// takeNow takes it unless it is taken.
+// takeNow simulates the power failure unless it has already happened.
 func (p *power) takeNow() {
 	if p.at = 0; !p.gone() {
 		p.take()
@@ -86,9 +87,9 @@ func (p *power) gone() bool {
 	}
 }
 
-// removeSome has some of the removals survive that were not synced. A clone of a MemFS has undone them all.
+// removeSome makes some unsynced removals survive. Cloning a MemFS undoes all of them.
 func (p *power) removeSome() {
-	there, _ := p.disk.List(dataDir) // none: it was not made yet
+	there, _ := p.disk.List(dataDir) // empty if the directory does not exist yet
 	left, _ := p.left.List(dataDir)
 	slices.Sort(left)
 	for _, name := range left {
@@ -98,7 +99,7 @@ func (p *power) removeSome() {
 			}
 		}
 	}
-	// What is left is on the disk.
+	// Make the resulting state durable.
 	if dir, err := p.left.OpenDir(dataDir); err == nil {
 		_ = dir.Sync()
 		_ = dir.Close()

@@ -19,61 +19,62 @@ import (
 	"gopush/internal/store/pebble"
 )
 
-// witness is what a machine has acknowledged and shown so far, over all losses of its power. It is the sink of its hub.
+// witness is a model of everything that a machine has acknowledged or emitted, across all its power
+// failures. It is also the sink of the machine's hub.
 type witness struct {
 	t            *testing.T
 	keys         []*knownKey
-	acknowledged atomic.Int64 // operations
-	highest      atomic.Int64 // mid that the clock gave
-	floor        int64        // the highest of those before the last loss
+	acknowledged atomic.Int64 // number of acknowledged operations
+	highest      atomic.Int64 // highest ID assigned from the clock
+	floor        int64        // value of highest at the last power failure
 	sink         channel.SinkID
 
-	gate sync.RWMutex // held for writing while the power is taken
-	lost bool         // nothing is noted any more; guarded by gate
+	gate sync.RWMutex // write-locked during a power failure
+	lost bool         // results are no longer recorded; guarded by gate
 }
 
-// knownKey is what is known of a key. Its worker does one thing at a time with it.
+// knownKey is the model of one key. Its worker performs one operation on it at a time.
 type knownKey struct {
 	name     string
 	number   uint32
 	expiring bool // its messages expire
-	ahead    bool // its pushes may ask for their mids
+	ahead    bool // its pushes may request specific IDs
 	state    keyState
-	doing    *act // what is not acknowledged yet
-	pushes   int  // ever begun
+	doing    *act // the operation in progress
+	pushes   int  // number of pushes started
 	idem     []string
-	heard    bool // somebody subscribes
+	heard    bool // the key has a subscriber
 
 	mu    sync.Mutex // guards shown
 	shown []message.Message
 }
 
-// keyState is what is stored for a key.
+// keyState is the expected stored state of a key.
 type keyState struct {
 	k        *witness
 	key      *knownKey
 	messages []knownMessage // oldest first
-	last     int64          // mid; -1: it is not known
-	least    int64          // where last is not known: what it is at least
-	seen     int64          // the highest mid of a live-only message that a subscriber has
+	last     int64          // last stored ID; -1 if unknown
+	least    int64          // lower bound for last, if that is unknown
+	seen     int64          // highest ID of an unstored message that a subscriber has received
 	groups   map[string]*knownGroup
-	tokens   map[[32]byte]time.Duration // their lifetimes
-	idem     map[string]int64           // idempotency keys that were stored, with their mids; 0: which is not known
+	tokens   map[[32]byte]time.Duration // lifetime by token hash
+	idem     map[string]int64           // message ID by stored idempotency key; 0 if the ID is unknown
 }
 
 type knownMessage struct {
 	payload string
 	mid     int64 // 0: not known
-	prev    int64 // or one of these
-	until   int64 // when it expires at the earliest, ns; math.MaxInt64: never
+	prev    int64 // ID of the previous message, or prevBefore or anyPrev
+	until   int64 // earliest expiry in Unix ns; math.MaxInt64 for never
 }
 
 const (
-	prevBefore = -1 // the mid of the message before it
+	prevBefore = -1 // the ID of the preceding message in the list
 	anyPrev    = -2 // not known
 )
 
-// pushed is a message that is pushed.
+// pushed describes one push.
 type pushed struct {
 	payload string
 	expire  time.Duration
@@ -109,13 +110,14 @@ func newWitness(t *testing.T) *witness {
 	return k
 }
 
-// payload is one that no other message has; some are long, so that a few fill a memtable.
+// payload returns a unique payload. Some are long, so that a few fill a memtable.
 func (k *knownKey) payload(rng *rand.Rand) string {
 	k.pushes++
 	return fmt.Sprint(k.name, " ", k.pushes, " ", strings.Repeat("x", rng.IntN(1<<rng.IntN(13))))
 }
 
-// repeats returns an idempotency key: often one of the last, so that what was under way when the power was lost is tried again.
+// repeats returns an idempotency key. It often reuses a recent one, so that pushes interrupted by a
+// power failure are retried.
 func (k *knownKey) repeats(rng *rand.Rand) string {
 	if len(k.idem) > 0 && rng.IntN(3) == 0 {
 		return k.idem[len(k.idem)-1-rng.IntN(min(len(k.idem), 20))]
@@ -124,7 +126,7 @@ func (k *knownKey) repeats(rng *rand.Rand) string {
 	return k.idem[len(k.idem)-1]
 }
 
-// begin begins with what is left of a disk.
+// begin prepares the model for a run on the disk that the last power failure has left.
 func (k *witness) begin() {
 	k.lost = false
 	k.floor = k.highest.Load()
@@ -133,7 +135,7 @@ func (k *witness) begin() {
 	}
 }
 
-// freeze has nothing be noted from now on, what do does included.
+// freeze calls do while no results are being recorded, and then stops recording.
 func (k *witness) freeze(do func()) {
 	k.gate.Lock()
 	defer k.gate.Unlock()
@@ -141,7 +143,8 @@ func (k *witness) freeze(do func()) {
 	k.lost = true
 }
 
-// starts notes that a is being done with key, unless the power is gone.
+// starts records that the operation a is in progress on key. After the power failure it only
+// returns false.
 func (k *witness) starts(key *knownKey, a *act) bool {
 	k.gate.RLock()
 	defer k.gate.RUnlock()
@@ -151,7 +154,8 @@ func (k *witness) starts(key *knownKey, a *act) bool {
 	return !k.lost
 }
 
-// ended notes that it was done, unless the power is gone.
+// ended applies the result of an operation to the model. After the power failure it only returns
+// false.
 func (k *witness) ended(key *knownKey, done func(*keyState)) bool {
 	k.gate.RLock()
 	defer k.gate.RUnlock()
@@ -164,7 +168,7 @@ func (k *witness) ended(key *knownKey, done func(*keyState)) bool {
 	return true
 }
 
-// resolve has key be what was found, unless the power is gone.
+// resolve checks the stored state f and adopts it as the model of key, unless the power has failed.
 func (k *witness) resolve(t *testing.T, clock *steppedClock, key *knownKey, f found) {
 	k.gate.RLock()
 	defer k.gate.RUnlock()
@@ -175,7 +179,7 @@ func (k *witness) resolve(t *testing.T, clock *steppedClock, key *knownKey, f fo
 
 func (k *witness) attach(hub *channel.Hub) { k.sink = hub.Attach(k) }
 
-// listen has somebody subscribe to key.
+// listen subscribes to key.
 func (k *witness) listen(hub *channel.Hub, key *knownKey) {
 	if key.heard {
 		return
@@ -186,10 +190,10 @@ func (k *witness) listen(hub *channel.Hub, key *knownKey) {
 	}
 }
 
-// Post notes what is shown.
+// Post records an emitted message.
 func (k *witness) Post(_ *channel.Channel, ref uint32, m *message.Message) {
 	if !m.Stored() {
-		return // its push notes that
+		return // pushLive records unstored messages
 	}
 	k.gate.RLock()
 	defer k.gate.RUnlock()
@@ -208,7 +212,7 @@ func (k *witness) Flush()                                              {}
 func (k *witness) Admit()                                              {}
 func (k *witness) Crowded() bool                                       { return false }
 
-// gave notes that the clock gave mid to a message.
+// gave checks and records an ID that was assigned from the clock.
 func (s *keyState) gave(mid int64, what string) {
 	if least := max(s.seen, s.last); mid <= least {
 		s.k.t.Errorf("%s of %s has mid %d, and %d was given before", what, s.key.name, mid, least)
@@ -223,7 +227,7 @@ func (s *keyState) gave(mid int64, what string) {
 	}
 }
 
-// push puts p at the end, unless it repeats another; mid 0: it is not known.
+// push appends p to the model, unless it is a duplicate. A mid of 0 means that the ID is unknown.
 func (s *keyState) push(p pushed, mid int64) {
 	if p.idem != "" {
 		if _, repeats := s.idem[p.idem]; repeats {
@@ -250,7 +254,7 @@ func (s *keyState) push(p pushed, mid int64) {
 	s.trim(-1, p.trim.MinMid)
 }
 
-// repeated tells whether p repeats another push, as r should say.
+// repeated reports whether p is a duplicate, and checks that the receipt r agrees.
 func (s *keyState) repeated(p pushed, r message.Receipt) bool {
 	first, repeats := s.idem[p.idem]
 	if repeats != r.Duplicate || repeats && first != 0 && first != r.Mid {
@@ -259,7 +263,7 @@ func (s *keyState) repeated(p pushed, r message.Receipt) bool {
 	return repeats
 }
 
-// trim removes the oldest while there are more than keep, and those below minMid.
+// trim removes the oldest messages while there are more than keep or their IDs are below minMid.
 func (s *keyState) trim(keep int, minMid int64) {
 	for len(s.messages) > 0 && (keep >= 0 && len(s.messages) > keep || s.messages[0].mid != 0 && s.messages[0].mid < minMid) {
 		s.messages = s.messages[1:]
@@ -287,7 +291,8 @@ func (s *keyState) clone() keyState {
 	return c
 }
 
-// candidates are what may be stored for the key: what was acknowledged, and what was under way, as much of it as may be.
+// candidates returns the possible stored states of the key: the acknowledged state, and that state
+// with some or all of the operation in progress applied.
 func (key *knownKey) candidates() []keyState {
 	all := []keyState{key.state.clone()}
 	if key.doing == nil {
@@ -306,7 +311,7 @@ func (key *knownKey) candidates() []keyState {
 	return all
 }
 
-// found is what the store says of a key.
+// found is the state of a key as read from the store.
 type found struct {
 	messages []message.Message
 	info     message.KeyInfo
@@ -315,7 +320,7 @@ type found struct {
 	tokens   map[[32]byte]time.Duration
 }
 
-// check compares what is stored with what is known, which it is from then on.
+// check compares the stored state with the model, and then updates the model to match.
 func (k *witness) check(t *testing.T, clock *steppedClock, s *pebble.Store, hub *channel.Hub) {
 	t.Helper()
 	for _, key := range k.keys {
@@ -366,7 +371,8 @@ func (key *knownKey) check(t *testing.T, clock *steppedClock, f found) {
 	all := key.candidates()
 	for i := range all {
 		if key.doing != nil && key.doing.push != nil {
-			i = len(all) - 1 - i // the most first: of what expired it is not known whether it is there
+			// try the most pushes first, since expired messages match any state
+			i = len(all) - 1 - i
 		}
 		c := all[i]
 		err := errors.Join(c.accept(&f, clock.highest.Load()), key.wasShown(i))
@@ -383,7 +389,7 @@ func (key *knownKey) check(t *testing.T, clock *steppedClock, f found) {
 	t.Errorf("%s, with %s under way when the power was lost, has what was not done, or has not what was acknowledged:\n%s", key.name, name, strings.Join(why, "\n"))
 }
 
-// wasShown fails if more was shown of the pushes under way than the first n.
+// wasShown returns an error if a push in progress other than the first n was emitted.
 func (key *knownKey) wasShown(n int) error {
 	for _, m := range key.shown {
 		if key.doing == nil {
@@ -398,7 +404,8 @@ func (key *knownKey) wasShown(n int) error {
 	return nil
 }
 
-// accept fails if f is not s; else s is what f is. highest is the latest that the clock ever was.
+// accept returns an error if f does not match s. Otherwise it fills in the unknown parts of s from
+// f. The argument highest is the latest time that the clock has ever shown.
 func (s *keyState) accept(f *found, highest int64) error {
 	if err := s.acceptMessages(f.messages, highest); err != nil {
 		return err
@@ -421,7 +428,7 @@ func (s *keyState) accept(f *found, highest int64) error {
 
 func (s *keyState) acceptMessages(got []message.Message, highest int64) error {
 	var there []knownMessage
-	before := int64(-1) // the mid of the one that was known before; -1: it is not there
+	before := int64(-1) // ID of the preceding message of the model; -1 if it was not found
 	for _, m := range s.messages {
 		if len(got) == 0 || string(got[0].Payload) != m.payload {
 			if m.until > highest {
@@ -430,7 +437,7 @@ func (s *keyState) acceptMessages(got []message.Message, highest int64) error {
 			if before = -1; m.mid == 0 {
 				m.prev = anyPrev
 			}
-			there = append(there, m) // it may be seen again when the clock is set back
+			there = append(there, m) // the message may reappear if the clock is set back
 			continue
 		}
 		if m.mid != 0 && m.mid != got[0].Mid {

@@ -23,8 +23,9 @@ const (
 	repeatKeys = 3
 )
 
-// TestPowerLossesAndRepeatedPushes takes the power, a tenth as often as TestPowerLosses, from those who repeat each push until it is
-// acknowledged, and some that are: each is stored once, with the mid that was told, and those of one after the other in their order.
+// TestPowerLossesAndRepeatedPushes simulates a tenth as many power failures as TestPowerLosses. Its
+// publishers retry each push until it is acknowledged, and repeat some acknowledged ones, too.
+// Every message must be stored once, with the ID in its receipt, and in its publisher's order.
 func TestPowerLossesAndRepeatedPushes(t *testing.T) {
 	t.Parallel()
 	var pushes, duplicates atomic.Int64
@@ -47,7 +48,7 @@ func TestPowerLossesAndRepeatedPushes(t *testing.T) {
 	t.Logf("%d losses of power; %d pushes were stored, %d repetitions were known", machines*lossesInARow, pushes.Load(), duplicates.Load())
 }
 
-// repeating is a machine with those who push to it.
+// repeating is a simulated machine with its publishers.
 type repeating struct {
 	t       *testing.T
 	rng     *rand.Rand
@@ -57,19 +58,19 @@ type repeating struct {
 
 	pushes, duplicates atomic.Int64
 
-	gate sync.RWMutex // held for writing while the power is taken
-	lost bool         // nothing is noted any more; guarded by gate
+	gate sync.RWMutex // write-locked during a power failure
+	lost bool         // results are no longer recorded; guarded by gate
 }
 
-// repeater pushes calls of a few messages.
+// repeater is a publisher that pushes a few messages per call, with retries.
 type repeater struct {
 	of     *repeating
 	rng    *rand.Rand
 	name   int
-	number int              // of the last message that was begun
-	calls  []message.Push   // that are not acknowledged
-	told   map[string]int64 // mids of those that are, by payload
-	keys   [repeatKeys]int  // how many of each
+	number int              // number of the last message created
+	calls  []message.Push   // pushes that are not acknowledged yet
+	told   map[string]int64 // IDs of the acknowledged pushes, by idempotency key
+	keys   [repeatKeys]int  // number of messages per key
 }
 
 func newRepeating(t *testing.T, seed uint64) *repeating {
@@ -87,7 +88,8 @@ func (r *repeating) freeze(do func()) {
 	r.lost = true
 }
 
-// run works until the power is lost, or, at last, until all is acknowledged.
+// run runs the publishers until the power fails. In the last run, it continues until all pushes are
+// acknowledged.
 func (r *repeating) run(last bool) {
 	r.lost = false
 	r.clock.move(time.Duration(r.rng.Int64N(int64(time.Second))))
@@ -100,7 +102,8 @@ func (r *repeating) run(last bool) {
 	}
 	s, err := pebble.Open(pebble.Config{
 		Dir: dataDir, FS: p.cut(), MemTableBytes: 64 << 10, Tick: 5 * time.Millisecond, Now: r.clock.now,
-		IdempotencyWindow: time.Minute, // of a clock that moves at most that much in a row: generations come and go
+		// longer than a series of runs, so retries stay within the window
+		IdempotencyWindow: time.Minute,
 	})
 	if err != nil {
 		r.t.Fatalf("Open: %v", err)
@@ -128,7 +131,7 @@ func (r *repeating) run(last bool) {
 	r.disk = p.left
 }
 
-// run pushes until the power is lost, or, at last, what is left.
+// run pushes until the power fails. In the last run, it only finishes the outstanding pushes.
 func (w *repeater) run(lost <-chan struct{}, hub *channel.Hub, last bool) {
 	for {
 		select {
@@ -146,7 +149,7 @@ func (w *repeater) run(lost <-chan struct{}, hub *channel.Hub, last bool) {
 	}
 }
 
-// begin makes a new call.
+// begin creates the pushes for the next call.
 func (w *repeater) begin() {
 	for range 1 + w.rng.IntN(4) {
 		w.number++
@@ -181,12 +184,12 @@ func (w *repeater) push(hub *channel.Hub) {
 			w.of.duplicates.Add(1)
 		}
 	}
-	if w.rng.IntN(8) > 0 { // the answer is lost, now and then
+	if w.rng.IntN(8) > 0 { // occasionally act as if the reply was lost
 		w.calls = left
 	}
 }
 
-// check looks at what is stored in the end.
+// check verifies the stored messages at the end.
 func (r *repeating) check(s *pebble.Store) {
 	found := map[string]bool{}
 	for key := range repeatKeys {

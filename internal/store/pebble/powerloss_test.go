@@ -27,12 +27,13 @@ const (
 	dataDir      = "a/b"
 	powerWorkers = 4
 	keysOfWorker = 3
-	powerCap     = 24 // messages that are kept of a key
+	powerCap     = 24 // limit of stored messages per key
 )
 
-// TestPowerLosses takes the power from a hub and its store at random operations on the disk: while all kinds of things are done, while
-// the store is opened, and while it is closed; now and then operations on the disk fail before. Each time another part of what is not synced survives. What comes up on the disk
-// that is left has all that was acknowledged or shown, and nothing that was not asked for.
+// TestPowerLosses simulates power failures of a hub and its store at random disk operations: during
+// a mixed workload, during Open and during Close. Sometimes disk operations fail first. Each time,
+// a different part of the unsynced data survives. The reopened store must contain everything that
+// was acknowledged or emitted, and nothing that was not requested.
 func TestPowerLosses(t *testing.T) {
 	testenv.Slow(t)
 	t.Parallel()
@@ -63,16 +64,16 @@ func TestPowerLosses(t *testing.T) {
 		total.Load(), opening.Load(), failing.Load(), ops.Load())
 }
 
-// machine is a computer that loses its power again and again.
+// machine is a simulated computer with repeated power failures.
 type machine struct {
 	t       *testing.T
 	rng     *rand.Rand
-	disk    *vfs.MemFS // as the last loss left it
+	disk    *vfs.MemFS // as the last power failure left it
 	clock   *steppedClock
 	k       *witness
-	number  int // of the loss
-	opening int // losses while the store was opened
-	failing int // losses of a disk that failed before, for a while
+	number  int // number of the current power failure
+	opening int // power failures that happened during Open
+	failing int // power failures in runs with disk errors
 }
 
 func newMachine(t *testing.T, seed uint64) *machine {
@@ -82,7 +83,7 @@ func newMachine(t *testing.T, seed uint64) *machine {
 	}
 }
 
-// run opens the store, has it worked on, and takes the power.
+// run opens and checks the store, and runs the workload until the power fails.
 func (m *machine) run() {
 	p := m.power()
 	m.clock.step(m.rng)
@@ -108,7 +109,7 @@ func (m *machine) run() {
 	m.work(p, s, hub)
 }
 
-// power decides when it is lost: often while the store is being opened, and else some time later.
+// power schedules the next power failure: often during Open, and otherwise later.
 func (m *machine) power() *power {
 	at := int64(m.rng.IntN(100))
 	if m.rng.IntN(4) > 0 {
@@ -149,7 +150,7 @@ func (m *machine) openHub(s *pebble.Store) (*channel.Hub, func()) {
 	}
 }
 
-// work has all workers work until the power is lost, or now and then end before.
+// work runs all workers until the power fails. Occasionally they stop earlier.
 func (m *machine) work(p *power, s *pebble.Store, hub *channel.Hub) {
 	rounds := 1 << 30
 	if m.rng.IntN(5) == 0 {
@@ -171,7 +172,7 @@ func (m *machine) work(p *power, s *pebble.Store, hub *channel.Hub) {
 	workers.Wait()
 }
 
-// close closes the store, and keeps what is left of the disk.
+// close closes the store, and keeps the disk as the power failure has left it.
 func (m *machine) close(p *power, s *pebble.Store) {
 	if err := s.Close(); err != nil && p.failTo.Load() == 0 {
 		m.t.Errorf("Close: %v", err)
@@ -180,7 +181,7 @@ func (m *machine) close(p *power, s *pebble.Store) {
 	m.disk = p.left
 }
 
-// last looks at what is left in the end, after a loss and after a stop that is none.
+// last checks the final state twice: after the last power failure, and after a clean shutdown.
 func (m *machine) last() {
 	for range 2 {
 		m.k.begin()
@@ -198,10 +199,10 @@ func (m *machine) last() {
 	}
 }
 
-// steppedClock is a clock that is set, forward and back.
+// steppedClock is a fake clock that jumps forward and back.
 type steppedClock struct {
-	at      atomic.Int64 // ns
-	highest atomic.Int64 // it ever was
+	at      atomic.Int64 // in Unix ns
+	highest atomic.Int64 // highest value of at so far
 }
 
 func newSteppedClock() *steppedClock {
@@ -219,7 +220,7 @@ func (c *steppedClock) move(d time.Duration) int64 {
 	return at
 }
 
-// step sets it.
+// step moves the clock by a random amount.
 func (c *steppedClock) step(rng *rand.Rand) {
 	switch rng.IntN(6) {
 	case 0:

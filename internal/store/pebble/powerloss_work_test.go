@@ -14,7 +14,7 @@ import (
 	"gopush/internal/store/pebble"
 )
 
-// worker does one thing after the other with its keys, which are nobody else's.
+// worker performs operations on its own keys, one at a time.
 type worker struct {
 	t     *testing.T
 	rng   *rand.Rand
@@ -24,16 +24,17 @@ type worker struct {
 	store *pebble.Store
 	hub   *channel.Hub
 
-	failing bool // operations on the disk fail for a while
+	failing bool // disk operations fail for a while during this run
 }
 
-// act is something that is done to a key: do does it, and returns what the key is by that, once it was acknowledged.
+// act is an operation on a key. Its do function performs the operation, and returns a function that
+// applies the acknowledged result to the model.
 type act struct {
 	name string
-	push []pushed        // what is pushed, in order
-	may  func(*keyState) // what the key may be by it, if it is not known to be done; with push: nil
+	push []pushed        // the pushes, in order
+	may  func(*keyState) // the possible effect if the outcome is unknown; nil for pushes
 
-	unknown []pushed // those of push of which nobody knows whether they were stored; set by do
+	unknown []pushed // the pushes with an unknown outcome; set by do
 	do      func() (func(*keyState), error)
 }
 
@@ -51,7 +52,7 @@ func (w *worker) run(lost <-chan struct{}, rounds int) {
 		}
 		done, err := a.do()
 		if !w.k.ended(k, done) {
-			return // by then the power was gone
+			return // the power failed during the operation
 		}
 		switch {
 		case err == nil:
@@ -64,7 +65,7 @@ func (w *worker) run(lost <-chan struct{}, rounds int) {
 	}
 }
 
-// settle waits until the store works, and finds out what became of a, which failed.
+// settle waits until the store has recovered, and determines the outcome of the failed operation a.
 func (w *worker) settle(k *knownKey, a *act, why error, lost <-chan struct{}) {
 	if a.push != nil && len(a.unknown) > 0 || a.push == nil && errors.Is(why, message.ErrUnknown) {
 		w.k.starts(k, &act{name: a.name, push: a.unknown, may: a.may})
@@ -89,7 +90,7 @@ func (w *worker) settle(k *knownKey, a *act, why error, lost <-chan struct{}) {
 // choose decides what is done next.
 func (w *worker) choose(k *knownKey) *act {
 	if k.expiring && len(k.state.messages) > powerCap-maxBurst {
-		return w.deleteAll(k) // what was dropped because there were too many is not known of what expires
+		return w.deleteAll(k) // the model cannot predict which expiring messages the limit drops
 	}
 	switch n := w.rng.IntN(100); {
 	case n < 55:
@@ -105,7 +106,7 @@ func (w *worker) choose(k *knownKey) *act {
 	case n < 78:
 		return w.group(k)
 	case n < 94 && w.failing:
-		return w.push(k) // deliveries are not known after a failure
+		return w.push(k) // the model cannot track deliveries after a disk error
 	case n < 86:
 		return w.read(k)
 	case n < 94:
@@ -121,9 +122,10 @@ func (w *worker) choose(k *knownKey) *act {
 }
 
 const (
-	maxBurst = 5                      // messages that are pushed at once
-	maxStep  = 100 * time.Millisecond // that the clock is set while the store is open; a tenth of it back
-	maxBack  = time.Second            // that it goes back in all while something is pushed
+	maxBurst = 5 // messages that are pushed at once
+	// range of a clock jump while the store is open; a tenth is backward
+	maxStep = 100 * time.Millisecond
+	maxBack = time.Second // limit for the total backward jump during one push
 )
 
 // push pushes some messages at once.
@@ -170,7 +172,7 @@ func (w *worker) push(k *knownKey) *act {
 	return a
 }
 
-// refusals returns why a push was refused, but for what is to be refused.
+// refusals returns the first unexpected error in receipts.
 func refusals(receipts []message.Receipt) error {
 	for _, r := range receipts {
 		if r.Err != nil && !errors.Is(r.Err, message.ErrMidAhead) && !errors.Is(r.Err, message.ErrSkipped) {
@@ -194,7 +196,7 @@ func (w *worker) pushLive(k *knownKey) *act {
 	return a
 }
 
-// simple is an act that has done what it does when it is acknowledged, or had no need to.
+// simple returns an act that applies what to the model if do succeeds.
 func simple(name string, what func(*keyState), do func() error) *act {
 	return &act{name: name, may: what, do: func() (func(*keyState), error) {
 		err := do()
@@ -244,7 +246,7 @@ func (w *worker) trim(k *knownKey) *act {
 	})
 }
 
-// group makes or removes a device's cursor.
+// group creates or destroys a consumer group.
 func (w *worker) group(k *knownKey) *act {
 	name := fmt.Sprint("g", w.rng.IntN(2))
 	if k.state.groups[name] != nil && w.rng.IntN(3) == 0 {
@@ -265,7 +267,7 @@ func (w *worker) group(k *knownKey) *act {
 	})
 }
 
-// read has a device get what it was not given. A crash may undo that.
+// read reads new messages through a consumer group. A crash may undo the delivery.
 func (w *worker) read(k *knownKey) *act {
 	name := w.someGroup(k)
 	if name == "" {
@@ -286,7 +288,7 @@ func (w *worker) read(k *knownKey) *act {
 	}}
 }
 
-// ack has a device acknowledge some of what it was given.
+// ack acknowledges some of the messages delivered to a consumer group.
 func (w *worker) ack(k *knownKey) *act {
 	name := w.someGroup(k)
 	if name == "" {

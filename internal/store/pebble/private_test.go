@@ -12,13 +12,14 @@ import (
 	"gopush/internal/store/pebble"
 )
 
-// TestOthersCannotRead: no other user of the machine can read what is stored, also where an earlier version let them.
+// Other users of the machine cannot read the store's files, even if an earlier version made them
+// readable.
 func TestOthersCannotRead(t *testing.T) {
 	t.Parallel()
 	dir := filepath.Join(t.TempDir(), "data")
 	cfg := pebble.Config{Dir: dir, MemTableBytes: 64 << 10}
 	s := mustOpen(t, cfg)
-	mustChain(t, s, time.Now(), "k", 5000, time.Hour) // more than a journal has room for
+	mustChain(t, s, time.Now(), "k", 5000, time.Hour) // more than fits into one journal
 	checkModes(t, "a new store", dir)
 	if err := s.Close(); err != nil {
 		t.Fatal(err)
@@ -53,7 +54,8 @@ func checkModes(t *testing.T, what, dir string) {
 		} else {
 			files++
 		}
-		if info, err := e.Info(); err == nil && info.Mode().Perm() != want { // an error: pebble has removed it meanwhile
+		// an error means that pebble has removed the file meanwhile
+		if info, err := e.Info(); err == nil && info.Mode().Perm() != want {
 			t.Errorf("%s: %s has mode %o, want %o", what, name, info.Mode().Perm(), want)
 		}
 		return nil

@@ -20,10 +20,10 @@ import (
 	"gopush/internal/store/pebble"
 )
 
-// BenchmarkPublish pushes 128-byte messages, each publisher the next one when the last was answered.
-// What a part of a stored push costs is the difference of two ways: live only; stored by a store
-// that answers at once; by pebble on a disk that does not sync; by pebble. cpu-µs/op is of the
-// whole process, publishers included.
+// BenchmarkPublish pushes 128-byte messages. Each publisher waits for the acknowledgement before
+// its next push. The differences between the variants show the cost of each part of a stored push.
+// The variants are: unstored, a store that does nothing, pebble without syncs, and pebble. The
+// metric cpu-µs/op covers the whole process, including the publishers.
 func BenchmarkPublish(b *testing.B) {
 	for _, way := range []struct {
 		name   string
@@ -55,8 +55,8 @@ func BenchmarkPublish(b *testing.B) {
 	}
 }
 
-// BenchmarkPublishMany pushes 1000 messages in a call, one to each of 1000 keys: always the same ones, or
-// those of 20,000 devices in turn, more than the store remembers records of.
+// BenchmarkPublishMany pushes 1000 messages per call, each to a different key. It uses either the
+// same 1000 keys, or cycles through 20,000 keys, which is more than the store caches.
 func BenchmarkPublishMany(b *testing.B) {
 	for _, c := range []struct {
 		name   string
@@ -86,7 +86,8 @@ func BenchmarkPublishMany(b *testing.B) {
 	}
 }
 
-// pushFrom pushes b.N messages: what next returns for a publisher and the number that is left.
+// pushFrom pushes b.N messages. The function next returns the next pushes of publisher p, given the
+// number of messages left.
 func pushFrom(b *testing.B, h *channel.Hub, d *disk, publishers int, next func(p, left int) []message.Push) {
 	b.ReportAllocs()
 	b.ResetTimer()
@@ -121,7 +122,7 @@ func pushFrom(b *testing.B, h *channel.Hub, d *disk, publishers int, next func(p
 	}
 }
 
-// runHub runs a hub over store until b ends. Whoever subscribes with the sink gets nothing.
+// runHub runs a hub on store until b ends. The returned sink discards all messages.
 func runHub(b *testing.B, store channel.Store) (*channel.Hub, channel.SinkID) {
 	h, err := channel.Open(context.Background(), channel.Config{Store: store, Node: "n"})
 	if err != nil {
@@ -156,12 +157,12 @@ func (nowhere) Append(_ context.Context, entries []channel.Entry) []error {
 	return make([]error, len(entries))
 }
 
-// disk counts the syncs of the log.
+// disk counts the syncs of the journal.
 type disk struct {
 	vfs.FS
-	lies  bool // it does not sync
+	lies  bool // skip the syncs
 	syncs atomic.Int64
-	busy  atomic.Int64 // ns within syncs
+	busy  atomic.Int64 // time spent in syncs, in ns
 }
 
 func (d *disk) Create(name string, c vfs.DiskWriteCategory) (vfs.File, error) {

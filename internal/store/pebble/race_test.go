@@ -4,7 +4,8 @@ package pebble_test
 
 import "testing"
 
-// The race detector makes these tests take ten times as long, and finds a race in a few rounds. make test has all rounds without it.
+// With the race detector, these tests take ten times as long, and a few rounds are enough to find a
+// race. The full number of rounds runs in make test, without the race detector.
 const (
 	defaultLosses = 4
 	lossesInARow  = 4

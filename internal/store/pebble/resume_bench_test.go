@@ -7,7 +7,7 @@ import (
 	"gopush/internal/channel"
 )
 
-// BenchmarkResume has 15,000 devices come back, each with a key that has 10 messages.
+// BenchmarkResume resumes 15,000 clients, each with its own key of 10 messages.
 func BenchmarkResume(b *testing.B) {
 	const devices, messages = 15_000, 10
 	s := filled(b, b.TempDir(), messages, devices)
@@ -27,7 +27,7 @@ func BenchmarkResume(b *testing.B) {
 	for _, c := range []struct {
 		name   string
 		key    func(i int) int
-		behind int64 // the device's mid, before the last one of its key
+		behind int64 // distance of the client's last ID from the key's last ID
 		want   int
 	}{
 		{"10 missed", func(i int) int { return i % devices }, messages * 4, messages},

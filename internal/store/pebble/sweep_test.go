@@ -18,7 +18,7 @@ import (
 	"gopush/internal/store/pebble"
 )
 
-// crowded is a disk with as much room as a test says.
+// crowded is a disk whose free space the test controls.
 type crowded struct {
 	vfs.FS
 	free atomic.Uint64
@@ -28,7 +28,7 @@ func (c *crowded) GetDiskUsage(string) (vfs.DiskUsage, error) {
 	return vfs.DiskUsage{AvailBytes: c.free.Load()}, nil
 }
 
-// TestMinFree: with too little room, what would fill the disk is refused, and nothing else.
+// When disk space is low, only operations that enlarge the store are refused.
 func TestMinFree(t *testing.T) {
 	t.Parallel()
 	disk := &crowded{FS: vfs.NewMem()}
@@ -69,7 +69,8 @@ func TestMinFree(t *testing.T) {
 	h.work(t, s, 3)
 }
 
-// TestLowerLimitFreesAFullDisk: a full disk takes no messages, which would displace older ones. So a lower MaxStoredPerKey removes them at once.
+// A full disk accepts no new messages that would displace old ones. So the sweeper must enforce a
+// lowered MaxStoredPerKey by itself.
 func TestLowerLimitFreesAFullDisk(t *testing.T) {
 	t.Parallel()
 	disk := &crowded{FS: vfs.NewMem()}
@@ -97,7 +98,8 @@ func TestLowerLimitFreesAFullDisk(t *testing.T) {
 	waitUntil(t, "each key has 4 messages at most", func() bool { _, n := countAll(t, s); return n == 3+4+4 })
 }
 
-// TestSweep: what nobody asks for goes too, whole keys and tokens 30 days later.
+// Sweep removes expired messages even if they are never read. It removes the records of keys and
+// expired tokens 30 days later.
 func TestSweep(t *testing.T) {
 	t.Parallel()
 	now := &atomic.Int64{}
@@ -160,7 +162,7 @@ func TestSweep(t *testing.T) {
 	}
 }
 
-// TestSweepIdempotencyKeys: however many there are, in the end the store has none, and what is left of them while they are known has a bound.
+// The number of stored idempotency keys stays bounded, and all are removed after they expire.
 func TestSweepIdempotencyKeys(t *testing.T) {
 	skipWithRaceDetector(t)
 	t.Parallel()
@@ -219,7 +221,7 @@ func TestSweepIdempotencyKeys(t *testing.T) {
 	}
 }
 
-// countPrefix returns how many names of a store that is closed begin with a letter.
+// countPrefix counts the entries of a closed store whose names start with prefix.
 func countPrefix(t *testing.T, fs vfs.FS, dir string, prefix byte) (n int) {
 	t.Helper()
 	db, err := pebbledb.Open(dir, &pebbledb.Options{FS: fs, Logger: quiet{}, FormatMajorVersion: pebbledb.FormatTableFormatV6, ReadOnly: true})
@@ -238,8 +240,8 @@ func countPrefix(t *testing.T, fs vfs.FS, dir string, prefix byte) (n int) {
 	return n
 }
 
-// TestSweepWhileAppending: what is appended between a look at a key and the removal of what is due
-// there is swept in its time.
+// A message that is appended between the scan of its key and the removal is still swept when it
+// expires.
 func TestSweepWhileAppending(t *testing.T) {
 	t.Parallel()
 	now := &atomic.Int64{}
@@ -283,7 +285,7 @@ func appendExpiring(t *testing.T, s channel.Store, key string, mid int64, expire
 	}
 }
 
-// TestSweeper: it works by itself.
+// The background sweeper removes expired messages without a call of Sweep.
 func TestSweeper(t *testing.T) {
 	t.Parallel()
 	s := mustOpen(t, pebble.Config{Dir: "data", FS: vfs.NewMem(), Tick: 10 * time.Millisecond})
@@ -308,7 +310,7 @@ func mustChain(t *testing.T, s channel.Store, now time.Time, key string, n int, 
 	}
 }
 
-// countAll counts the keys, and the messages that they have by their records.
+// countAll counts the keys, and their messages according to Info.
 func countAll(t *testing.T, s channel.Store) (keys, messages int) {
 	t.Helper()
 	ctx := context.Background()

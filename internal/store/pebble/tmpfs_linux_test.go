@@ -40,7 +40,8 @@ func TestFullTmpfs(t *testing.T) {
 	if err := s.Healthy(); !errors.Is(err, syscall.ENOSPC) {
 		t.Errorf("Healthy on a full disk = %v, want ENOSPC", err)
 	}
-	if _, err := s.Info(t.Context(), h.keys[0].name); err == nil { // else a commit waited for a full memtable just then
+	// reads fail if a commit was stalled on a full memtable
+	if _, err := s.Info(t.Context(), h.keys[0].name); err == nil {
 		h.check(t, "on a full disk", s)
 	}
 
