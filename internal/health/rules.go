@@ -121,7 +121,7 @@ func findFailedPushes(m *Metrics) string {
 	const window = 5 * time.Minute
 	failures := []string{`gopush_pushes_total{outcome="failed"}`, `gopush_pushes_total{outcome="unknown"}`}
 	failed := m.rate(window, failures...)
-	// the failures have stopped, although the alert may still fire
+	// Report nothing once the failures have stopped, even if the alert still fires.
 	if m.rate(time.Minute, failures...) == 0 {
 		return ""
 	}

@@ -22,7 +22,7 @@ type connections struct {
 	self    string // name of this node
 	gateway *gateway.Gateway
 	list    question[web.ConnectionQuery, listed]
-	// takes a gateway.Place.Number; returns the result of Disconnect
+	// close takes a gateway.Place.Number and returns the result of Disconnect.
 	close question[uint64, []string]
 }
 

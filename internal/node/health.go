@@ -125,7 +125,7 @@ func (c *checkup) ask(ctx context.Context) answers {
 	}
 	clock := c.n.faults.now()
 	began := clock()
-	// other callers share the result; askTime limits the wait
+	// Other callers share the result, so ignore cancellation. askTime limits the wait.
 	reports, missing, _ := c.reports.ask(context.WithoutCancel(ctx), "", struct{}{})
 	c.asked = answers{time.Now(), reports, missing, wrongClocks(reports, c.self, began, clock(), c.asked.clocks)}
 	return c.asked

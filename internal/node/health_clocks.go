@@ -42,7 +42,7 @@ func wrongClocks(reports []report, self string, began, ended time.Time, before m
 	wrong := map[string]clock{}
 	for i := range reports {
 		by := max(began.Sub(reports[i].Clock), reports[i].Clock.Sub(ended))
-		// older versions do not report their clock
+		// Older versions do not report their clock.
 		if by > clocksMay && !reports[i].Clock.IsZero() {
 			wrong[reports[i].Node.Name] = clock{ended, by}
 		}

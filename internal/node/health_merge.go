@@ -63,7 +63,7 @@ func problemsOf(a answers) []web.Problem {
 	for i := range a.reports {
 		r := &a.reports[i]
 		for _, p := range r.Problems {
-			// otherwise the problem of the node that is down covers it
+			// Omit link_down if all missing links lead to nodes that are reported as down.
 			if p.Code != "link_down" || !within(r.Absent, down) {
 				found = append(found, located{p, r.Node.Name})
 			}

@@ -19,7 +19,7 @@ type report struct {
 	Problems []health.Problem     `json:"problems"`
 	Needs    []web.Need           `json:"needs"`
 	Absent   map[string]time.Time `json:"absent"` // nodes that it cannot reach, and since when
-	// absent nodes that run but are incompatible, with the reason
+	// Refused gives the reason for each absent node that is running but incompatible.
 	Refused map[string]string `json:"refused"`
 	Clock   time.Time         `json:"clock"` // the node's clock when it answered
 	List    listReport        `json:"list,omitzero"`

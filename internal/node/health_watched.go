@@ -27,7 +27,7 @@ func (n *Node) watched(ctx context.Context) *health.Metrics {
 	m.AddCheck("gopush_store_healthy", func() error {
 		err := n.storeHealthy()
 		if _, isRedis := n.store.(*redis.Store); isRedis && err != nil {
-			// err may contain only an address, so name the service
+			// The error may contain only an address, so name the service.
 			err = fmt.Errorf("a failure of Redis: %w", err)
 		}
 		return err
@@ -81,7 +81,7 @@ func (n *Node) watchStore(m *health.Metrics) {
 			}
 			return 0
 		})
-		// supplies the error text; the next line replaces the value
+		// AddFailure supplies the error text. The Add below replaces the value.
 		m.AddFailure("gopush_redis_foreign_nodes", n.storeConflict)
 		m.Add("gopush_redis_foreign_nodes", func() float64 { return float64(s.ForeignNodes()) })
 	}

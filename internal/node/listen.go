@@ -71,7 +71,7 @@ func (n *Node) newHTTPServer(h http.Handler) *http.Server {
 		ReadTimeout:       httpReadTimeout,
 		WriteTimeout:      httpWriteTimeout,
 		IdleTimeout:       time.Duration(n.cfg.Load().HTTPIdleTimeout),
-		// the gateway enforces max_head_bytes, which a reload may change
+		// The gateway enforces max_head_bytes, which a reload may change.
 		MaxHeaderBytes: math.MaxInt32,
 		ErrorLog:       slog.NewLogLogger(log(n.log, "http").Handler(), slog.LevelDebug),
 	}
@@ -113,7 +113,8 @@ func (n *Node) addresses(key string, p web.Protocol) []string {
 	return n.clientAddresses(cfg.AdvertiseTCP)
 }
 
-// clientAddresses returns the addresses for clients: the advertised ones, or else the public listeners.
+// clientAddresses returns the advertised addresses or, if there are none, those of the public
+// listeners.
 func (n *Node) clientAddresses(advertised []string) []string {
 	if len(advertised) > 0 {
 		return advertised

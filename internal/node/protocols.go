@@ -52,7 +52,7 @@ func (n *Node) serveNodes(ln *gateway.Listener) {
 		ln.Serve(gateway.Service{
 			Match: gateway.MatchCommand(link.Command), Count: &n.gateway.Stats.HandedToLinks,
 			Hijack: func(conn net.Conn, unread []byte, _ trust.Caller) {
-				// the peer authenticates with the cluster secret, from any address
+				// The peer authenticates with the cluster secret, so its address does not matter.
 				n.links.Accept(conn, unread)
 			},
 		})

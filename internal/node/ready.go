@@ -59,7 +59,8 @@ func (n *Node) linked() error {
 	return n.links.Missing()
 }
 
-// sharesStore reports whether the store is a server that other nodes use, too, and not this node's own disk or memory.
+// sharesStore reports whether the store is a server that other nodes can use, as opposed to this
+// node's own disk or memory.
 func (n *Node) sharesStore() bool { return n.cfg.Load().Store == "redis" }
 
 // storeHealthy returns an error if the store currently refuses messages.

@@ -36,7 +36,7 @@ type recordQuery struct {
 // keyRecords is one node's answer to a recordQuery.
 type keyRecords struct {
 	Records []records.Record `json:"records"`
-	// the node has no records of connections that ended earlier
+	// Since is the start of the node's records. Connections that ended earlier are unknown.
 	Since time.Time `json:"since"`
 }
 
@@ -144,7 +144,7 @@ func (r *connectionRecords) own(ctx context.Context, q recordQuery) ([]keyRecord
 		switch {
 		case now != nil && one.Continue(now):
 			delete(open.of, now.Connection)
-		// the search stopped before it reached this connection
+		// The search stopped before it reached this connection.
 		case open.isLarge && open.lacks(one):
 			one.Open, one.After = true, records.AfterUnknown
 		}

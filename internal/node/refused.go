@@ -50,7 +50,7 @@ func refusalOf(ctx context.Context, address string) string {
 	if !isError {
 		return ""
 	}
-	// cut off a page of instructions for Redis administrators
+	// Cut off the page of instructions that Redis appends to the error.
 	why, _, _ = strings.Cut(why, " If you want")
 	return why
 }

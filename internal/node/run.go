@@ -42,7 +42,7 @@ func (n *Node) Run(ctx context.Context) error {
 	deadline, cancel := context.WithTimeout(context.WithoutCancel(ctx), timeout)
 	defer cancel()
 	n.gateway.StopAccepting()
-	// leave time for the remaining clients even if a request hangs
+	// Leave time for the remaining clients even if a request hangs.
 	n.endRequests(deadline, timeout/2)
 	n.gateway.Dismiss(deadline)
 	stopGateway()

@@ -21,7 +21,7 @@ import (
 
 const (
 	certificateLooks = 2 * time.Second // polling interval for the files
-	// reading a certificate that expires sooner logs a warning
+	// A warning is logged when a certificate that expires within certificateSoon is read.
 	certificateSoon = 7 * 24 * time.Hour
 )
 

@@ -39,7 +39,7 @@ func (n *Node) openHub(ctx context.Context, o *opening) error {
 		return o.run(ctx)
 	}
 	opened := make(chan error, 1)
-	// not awaited if ctx ends, so a hanging Redis cannot delay the exit
+	// If ctx ends, this goroutine is not awaited, so a hanging Redis cannot delay the exit.
 	go func() { opened <- o.run(ctx) }()
 	usual := time.NewTimer(usualStart)
 	defer usual.Stop()

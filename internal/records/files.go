@@ -91,7 +91,7 @@ func (f *files) path(name string) string { return f.in.PathJoin(f.dir, name) }
 func (f *files) take(i int) bool {
 	found := &f.all[i]
 	if !found.table {
-		// the table exists, but the process ended before removing the log
+		// The table exists, but the process ended before it removed the log.
 		if i+1 < len(f.all) && f.all[i+1].began == found.began {
 			f.remove(found.name())
 			return false
@@ -164,7 +164,7 @@ func (f *files) write(entries []byte) bool {
 	}
 	last := &f.all[len(f.all)-1]
 	b := appendBlock(nil, entries)
-	// the next write overwrites a partial block
+	// After an error, the next write overwrites the partial block.
 	if _, err := f.log.WriteAt(b, last.size); err != nil {
 		f.complain(err)
 		return false

@@ -296,7 +296,7 @@ func (f *Facts) keeps(id int64) bool {
 	return at < len(f.Kept) && f.Kept[at].ID == id
 }
 
-// mayBeDead reports whether the client of a connection may have lost its network before the connection ended.
+// mayBeDead reports whether the client may have lost its network before the connection r ended.
 func mayBeDead(r *records.Record) bool {
 	return !wasKilled(r) && (r.Unacknowledged != 0 || r.Reason == "heartbeat_timeout")
 }

@@ -42,7 +42,7 @@ func (f *Facts) passes(t *fate, nth int, m *subject) (received bool) {
 	isLater := m.isBefore(r)
 	switch {
 	case r.After >= m.id:
-		// the resume position proves that the message had arrived
+		// The resume position proves that the message had arrived.
 		if t.last != nil && t.client.follows[nth] && t.last == t.client.connections[nth-1] && mayHave(t.last, r.After) {
 			t.received, t.at = t.last, latest(t.last.Began, m.pushed)
 			return true

@@ -219,7 +219,8 @@ func (w *world) lacking(id int64) *modelClient {
 	return lacks
 }
 
-// isConcerned reports whether a client was connected at a time, or shortly before, or both earlier and later.
+// isConcerned reports whether the client was connected at the given time, shortly before it, or
+// both before and after it.
 func (c *modelClient) isConcerned(at time.Time) bool {
 	wasThere := false
 	for _, s := range c.attached {

@@ -81,7 +81,7 @@ type moment struct {
 
 // freeze takes a snapshot of the store. The caller must release it.
 func (s *Store) freeze(ctx context.Context) (*moment, error) {
-	// do not wait for s.turn, which is held during the whole recovery
+	// Fail early, because s.turn is held during the whole recovery from a failure.
 	if err := s.trouble(); err != nil {
 		return nil, unavailable(err)
 	}

@@ -69,7 +69,7 @@ func openInstance(cfg *Config, lock *pebbledb.Lock) (*instance, error) {
 	in.removed.Store(never / 2) // make the reclaimer check once for garbage of an earlier process
 	opts := in.options(cfg)
 	opts.Lock = lock
-	// pebble charges its memtables to the cache
+	// Pebble charges its memtables to the cache, so add room for them.
 	opts.Cache = pebbledb.NewCache(cfg.CacheBytes + 2*int64(cfg.MemTableBytes))
 	defer opts.Cache.Unref()
 	db, err := pebbledb.Open(cfg.Dir, opts)
@@ -100,7 +100,7 @@ func (in *instance) findKnown() error {
 	all, err := findGenerations(in.db)
 	if len(all) > 0 && !promise.Memory.IsKept() {
 		last := all[len(all)-1]
-		// an empty generation, so that all idempotency keys are forgotten
+		// Use an empty generation, so that all idempotency keys are forgotten.
 		all = []generation{{number: last.number + 1, window: last.window}}
 	}
 	in.known.set(all)
@@ -133,7 +133,7 @@ func (in *instance) options(cfg *Config) *pebbledb.Options {
 	opts.Experimental.TombstoneDenseCompactionThreshold = -1
 	for i := range opts.Levels {
 		opts.Levels[i].IndexBlockSize = indexBlock
-		// speeds up lookups of new keys, which have no record
+		// The filter speeds up lookups of new keys, which have no record.
 		opts.Levels[i].FilterPolicy = bloom.FilterPolicy(10)
 	}
 	return opts

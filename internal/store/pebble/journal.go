@@ -240,7 +240,7 @@ var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
 func checksum(number uint64, record []byte) uint32 {
 	seed := binary.LittleEndian.AppendUint64(nil, number)
-	// inverted, so that zeros are not a valid record
+	// The checksum is inverted so that zeros are not a valid record.
 	return ^crc32.Update(crc32.Checksum(seed, castagnoli), castagnoli, record)
 }
 

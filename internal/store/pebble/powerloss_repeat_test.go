@@ -102,7 +102,7 @@ func (r *repeating) run(last bool) {
 	}
 	s, err := pebble.Open(pebble.Config{
 		Dir: dataDir, FS: p.cut(), MemTableBytes: 64 << 10, Tick: 5 * time.Millisecond, Now: r.clock.now,
-		// longer than a series of runs, so retries stay within the window
+		// The clock moves less than this over all runs, so retries stay within the window.
 		IdempotencyWindow: time.Minute,
 	})
 	if err != nil {

@@ -123,7 +123,7 @@ func (w *worker) choose(k *knownKey) *act {
 
 const (
 	maxBurst = 5 // messages that are pushed at once
-	// range of a clock jump while the store is open; a tenth is backward
+	// maxStep is the range of a clock jump while the store is open. A tenth of it is backward.
 	maxStep = 100 * time.Millisecond
 	maxBack = time.Second // limit for the total backward jump during one push
 )

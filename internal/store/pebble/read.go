@@ -26,7 +26,7 @@ func (s *Store) Range(ctx context.Context, key string, from, to int64, reverse b
 	if err := in.backlog.drain(ctx); err != nil {
 		return nil, unavailable(err)
 	}
-	// start at r.first, because skipping deleted messages is slow
+	// Start at r.first, because skipping deleted messages is slow.
 	iter, err := messages(in.db, key, max(from, r.first), to)
 	if err != nil {
 		return nil, unavailable(err)

@@ -90,7 +90,7 @@ func (r *restore) fill(cfg *Config, format int64, lock *pebbledb.Lock) error {
 	in := &instance{fence: newFence(cfg.FS, 0)}
 	opts := in.options(cfg)
 	opts.Lock = lock
-	// as in openInstance
+	// The cache has the same size as in openInstance.
 	opts.Cache = pebbledb.NewCache(cfg.CacheBytes + 2*int64(cfg.MemTableBytes))
 	defer opts.Cache.Unref()
 	db, err := pebbledb.Open(cfg.Dir, opts)
@@ -196,7 +196,7 @@ func isEntry(name []byte) bool {
 
 // lose changes r to show that messages up to mid were stored and no longer exist.
 func (r *record) lose(mid int64) {
-	// callers choose the IDs of this key, and may continue with low ones
+	// Callers choose the IDs of this key, and may continue with low ones.
 	if 0 < r.last && r.last < r.since {
 		r.since = mid
 		return
@@ -269,7 +269,7 @@ func (d *claimedDir) leave(err error) error {
 	names, _ := d.cfg.FS.List(d.cfg.Dir)
 	for _, name := range names {
 		if name != "lost+found" {
-			// if files remain, the next use fails with an explanation
+			// If files remain, the next use of the directory fails with an explanation.
 			_ = d.cfg.FS.RemoveAll(d.cfg.FS.PathJoin(d.cfg.Dir, name))
 		}
 	}

@@ -119,7 +119,7 @@ func (in *instance) dueKeys(ctx context.Context, cursor string, most int64, now 
 	if err := in.backlog.drain(ctx); err != nil {
 		return p, err
 	}
-	// opened after the records, so it sees every message that they count
+	// This iterator is opened after the one for records, so it sees every message that they count.
 	messages, err := all(in.db, []byte{messagePrefix})
 	if err != nil {
 		return p, err
