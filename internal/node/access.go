@@ -54,7 +54,8 @@ func (n *Node) admitRedis(ctx context.Context, key, token string) (message.Pass,
 		n.recorded.Refuse(&records.Refusal{Key: key, Speaks: "redis", Token: token, Reason: why.String(), Err: err})
 	}
 	if errors.Is(err, auth.ErrKeySet) {
-		err = fmt.Errorf("%w, try again later", auth.ErrKeySet) // the client must not see the provider's address
+		// The client must not see the provider's address.
+		err = fmt.Errorf("%w, try again later", auth.ErrKeySet)
 	}
 	return pass, err
 }

@@ -86,7 +86,7 @@ type Node struct {
 	joining     *joining                      // set by Open, never changed
 	tasks       []task                        // set by Open, never changed
 	ready       chan struct{}                 // closed by Run
-	reloaded    chan struct{}                 // capacity 1; signals endRevoked to check the connections
+	reloaded    chan struct{}                 // capacity 1; wakes endRevoked
 }
 
 // keys is the interface through which backends access keys. The hub implements it for one node, and

@@ -103,7 +103,8 @@ func withoutEncoding(start []byte) (text []byte, how string) {
 	default:
 		how = "converted it to UTF-16, as Windows PowerShell does"
 	}
-	return bytes.TrimLeft(bytes.ReplaceAll(start, []byte{0}, nil), "\ufffd"), how // invalid bytes, such as a byte-order mark, count as U+FFFD
+	// Invalid bytes, such as a byte-order mark, count as U+FFFD.
+	return bytes.TrimLeft(bytes.ReplaceAll(start, []byte{0}, nil), "\ufffd"), how
 }
 
 // explainOther returns the error for input that does not begin as a backup in any encoding.
@@ -143,7 +144,8 @@ func isText(b []byte) bool {
 // withSample returns a copy of read, which holds the bytes that were read last, followed by up to
 // sampleBytes of further input.
 func (r *blockReader) withSample(read []byte) []byte {
-	more, _ := io.ReadAll(io.LimitReader(r.in, sampleBytes)) // an error only makes the sample shorter
+	// An error only makes the sample shorter, so it is ignored.
+	more, _ := io.ReadAll(io.LimitReader(r.in, sampleBytes))
 	return append(bytes.Clone(read), more...)
 }
 

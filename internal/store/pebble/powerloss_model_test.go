@@ -59,7 +59,7 @@ type keyState struct {
 	seen     int64          // highest ID of an unstored message that a subscriber has received
 	groups   map[string]*knownGroup
 	tokens   map[[32]byte]time.Duration // lifetime by token hash
-	idem     map[string]int64           // message ID by stored idempotency key; 0 if the ID is unknown
+	idem     map[string]int64           // message ID by stored idempotency key; 0 if unknown
 }
 
 type knownMessage struct {
