@@ -14,7 +14,8 @@ const (
 	textNoChannel = "NOPERM this user has no permissions to access one of the channels used as arguments"
 )
 
-// allowed tells whether c.session may have c carried out now. Otherwise it has replied, or c is to be checked first.
+// allowed reports whether the session may run the command now. If not, allowed has either written
+// an error reply or scheduled a token check that must run first.
 func (c *call) allowed() bool {
 	rights := c.command.rights
 	switch {
@@ -44,15 +45,17 @@ func (c *call) mayGrowGroups() bool {
 	return false
 }
 
-// onlySubscribed tells that replies could not be told from deliveries.
+// onlySubscribed reports whether the session is in RESP2 subscriber mode, in which ordinary replies
+// could not be distinguished from delivered messages.
 func (c *call) onlySubscribed() bool { return !c.three && c.session.Subscriptions != Subscriptions{} }
 
-// authenticated tells whether s showed what lets it do anything at all.
+// authenticated reports whether c has sent a credential that is still valid, or needs none.
 func (s *Server) authenticated(c *Session) bool {
 	return !c.Anonymous() && (!c.is(apiKey) || s.keepsAPIKey(c))
 }
 
-// keepsAPIKey reports whether c showed an API key that is still one, with the same rights or more.
+// keepsAPIKey reports whether the API key that c sent is still valid and has not lost any rights.
+// If not, it marks the session as revoked.
 func (s *Server) keepsAPIKey(c *Session) bool {
 	shown := &c.more.shown
 	if s.cfg.APIKeys == nil {
@@ -63,7 +66,8 @@ func (s *Server) keepsAPIKey(c *Session) bool {
 		return true
 	}
 	key := s.rightsOf(shown.hash)
-	if s.cfg.APIKeyHash == nil || !s.cfg.APIKeyHash(shown.name, shown.hash) || lost(shown.key, key) { // which ends its subscriptions, too
+	// Losing a right also ends the session's subscriptions.
+	if s.cfg.APIKeyHash == nil || !s.cfg.APIKeyHash(shown.name, shown.hash) || lost(shown.key, key) {
 		c.set(apiKey, false)
 		c.set(revoked, true)
 		*shown = shownKey{}
@@ -73,8 +77,9 @@ func (s *Server) keepsAPIKey(c *Session) bool {
 	return true
 }
 
-// EndRevoked closes the connections of admins who showed an API key that is none any more, and of local programs that showed none and need one
-// now. It returns how many there were: a subscription asks for nothing again.
+// EndRevoked closes the admin connections whose API key is no longer valid, and those of local
+// programs that sent no API key but now need one. It returns the number of closed connections.
+// Without this call, a subscriber would never be checked again, because it sends no commands.
 func (s *Server) EndRevoked(ctx context.Context) int {
 	return s.cfg.Clients.KillClients(ctx, func(client *Client) bool {
 		c := client.Session
@@ -85,7 +90,8 @@ func (s *Server) EndRevoked(ctx context.Context) int {
 	})
 }
 
-// mayUseKeys tells whether the keys of c may be keys and are open to it. Otherwise it has replied, or c is to be checked first.
+// mayUseKeys reports whether all keys of the command are valid and accessible to the session. If
+// not, it has either written an error reply or scheduled a token check that must run first.
 func (c *call) mayUseKeys() bool {
 	var stale []opened
 	most := c.limits().MaxKeyBytes
@@ -100,7 +106,8 @@ func (c *call) mayUseKeys() bool {
 	return len(stale) == 0
 }
 
-// goodKey tells whether key may be one. Otherwise it has replied.
+// goodKey reports whether key is valid and has at most most bytes. If not, it writes an error
+// reply.
 func (c *call) goodKey(key []byte, most int) bool {
 	if plain(key, most) {
 		return true
@@ -112,7 +119,8 @@ func (c *call) goodKey(key []byte, most int) bool {
 	return err == nil
 }
 
-// plain tells that key is good without an allocation, as it does of most.
+// plain reports whether key consists of 1 to most printable ASCII characters. It is a fast path
+// that accepts most valid keys without an allocation.
 func plain(key []byte, most int) bool {
 	for _, b := range key {
 		if b < ' ' || b >= utf8.RuneSelf-1 {

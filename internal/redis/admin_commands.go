@@ -1,6 +1,6 @@
 package redis
 
-// adminCommands are those about the node.
+// adminCommands returns the commands that concern the node itself.
 func adminCommands() []command {
 	group := func(summary, since string) about { return about{summary, since, "server"} }
 	const admins, aclAdmin = "admin noscript loading stale", "admin slow dangerous"
@@ -45,7 +45,8 @@ func adminCommands() []command {
 	}
 }
 
-// role is that of a master without replicas: libraries for Sentinel ask for it, and every node takes every command.
+// role implements ROLE, which Sentinel clients send. It replies as a master without replicas,
+// because every node accepts every command.
 func role(c *call) {
 	c.array(3)
 	c.text("master")

@@ -7,29 +7,31 @@ import (
 	"gopush/internal/message"
 )
 
-// call is a command that is being carried out. What it appends to reply is sent when nothing is to be done. It belongs to who
-// called Server.Command until that returns: what works later captures what it needs, never the call.
+// call is a command that is being executed. The embedded reply is sent if the command needs no
+// further step. A call is valid only until Server.Command returns, so work that runs later must
+// copy what it needs and must not capture the call.
 type call struct {
 	reply
 	server  *Server
 	session *Session
-	command *command // that args name, or its subcommand
-	args    [][]byte // the caller's; the name, and that of the subcommand, included
+	command *command // the command or subcommand that args name
+	args    [][]byte // includes the command and subcommand names; owned by the caller
 	step    *Step
 }
 
-// arity replies what Redis says of a command that has too many or too few arguments.
+// arity writes Redis's error for a wrong number of arguments.
 func (c *call) arity() {
 	c.errorf("ERR wrong number of arguments for '%s' command", c.command.full)
 }
 
-// syntax replies what Redis says of options that it does not understand.
+// syntax writes Redis's error for invalid options.
 func (c *call) syntax() { c.error("ERR syntax error") }
 
-// limits returns those of the node as they are now.
+// limits returns the node's current limits.
 func (c *call) limits() Limits { return c.server.cfg.Limits() }
 
-// maxReplyBytes is how much payload one reply to c may hold. Who asks makes one that may have so much.
+// maxReplyBytes returns the maximum payload of one reply to this session. It also declares, through
+// reads, that the command may need that much memory.
 func (c *call) maxReplyBytes() int {
 	most := c.limits().MaxReplyBytes
 	if c.session.is(admin) {
@@ -38,16 +40,18 @@ func (c *call) maxReplyBytes() int {
 	return c.reads(most[0])
 }
 
-// reads tells that c reads keys, for which it has up to most bytes in memory: it waits for room, and for those that read before it.
+// reads declares that the command reads keys and holds up to most bytes in memory, and returns
+// most. Such a command waits for the memory budget and for earlier reads.
 func (c *call) reads(most int) int {
 	c.step.Most = most
 	return most
 }
 
-// entryBytes is what a message takes in a reply beside its payload, about.
+// entryBytes is the approximate overhead of one message in a reply, in bytes.
 const entryBytes = 128
 
-// expects tells that the reply has at most count messages; 0: any number.
+// expects lowers the command's declared memory use for a reply of at most count messages. A count
+// of 0 means no limit.
 func (c *call) expects(count int) {
 	one := c.limits().MaxMessageBytes + entryBytes
 	if count > 0 && count < c.step.Most/one {
@@ -55,10 +59,11 @@ func (c *call) expects(count int) {
 	}
 }
 
-// mostEntries is how many messages a reply of maxBytes has at most, though they are empty.
+// mostEntries returns the maximum number of messages in a reply of maxBytes. The limit applies even
+// if the payloads are empty.
 func mostEntries(maxBytes int) int { return max(maxBytes/entryBytes, 1) }
 
-// atMost bounds a count, of which 0 is any number.
+// atMost returns count, limited to most. A count of 0 means unlimited and yields most.
 func atMost(count, most int) int {
 	if count == 0 {
 		return most
@@ -66,7 +71,8 @@ func atMost(count, most int) int {
 	return min(count, most)
 }
 
-// work has f make the reply somewhere where it may block. f must not use c, nor c.args, which are the caller's.
+// work schedules f to build the reply on a goroutine that may block. f must not use c or c.args,
+// which belong to the caller.
 func (c *call) work(f func(ctx context.Context, r *reply)) {
 	c.workThen(func(ctx context.Context, r *reply) func(*Session) {
 		f(ctx, r)
@@ -74,7 +80,7 @@ func (c *call) work(f func(ctx context.Context, r *reply)) {
 	})
 }
 
-// workThen is work whose f returns what is to be told to the session afterwards, or nil.
+// workThen is like work, but f may return a function that updates the session afterwards.
 func (c *call) workThen(f func(ctx context.Context, r *reply) func(*Session)) {
 	three, stats := c.three, &c.server.Stats
 	c.step.Kind = Work
@@ -86,12 +92,14 @@ func (c *call) workThen(f func(ctx context.Context, r *reply) func(*Session)) {
 	}
 }
 
-// push has p pushed; answer, a function without a closure, makes the reply of its receipt.
+// push schedules the push p. The function answer builds the reply from the receipt, and should not
+// be a closure.
 func (c *call) push(p message.Push, answer func(dst []byte, receipts []message.Receipt, last bool) []byte) {
 	c.step.Kind, c.step.Push, c.step.Answer = Push, p, answer
 }
 
-// wait has w waited for. It keeps something of each argument.
+// wait schedules the blocking read w. It adds the arguments to w.Size, because the read retains
+// data for each of them.
 func (c *call) wait(w *Waiting) {
 	for _, arg := range c.args {
 		w.Size += len(arg) + sizeOfArgument
@@ -100,9 +108,9 @@ func (c *call) wait(w *Waiting) {
 	c.step.Kind, c.step.Wait = Wait, w
 }
 
-const sizeOfArgument = 64 // beside its bytes: a string, a position
+const sizeOfArgument = 64 // overhead per argument in bytes: a string header and a position
 
-// is tells whether arg is word, in any case.
+// is reports whether arg equals word, ignoring case.
 func is(arg []byte, word string) bool {
 	return len(arg) == len(word) && strings.EqualFold(string(arg), word)
 }

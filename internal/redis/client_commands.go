@@ -8,7 +8,7 @@ import (
 	"strings"
 )
 
-// clientCommands is CLIENT.
+// clientCommands returns the CLIENT command with its subcommands.
 func clientCommands() []command {
 	const flags, admins = "noscript loading stale", "admin noscript loading stale"
 	const aclAdmin = "admin slow dangerous connection"
@@ -147,7 +147,7 @@ func clientReply(c *call) {
 	}
 }
 
-// clientFlag is a subcommand that takes ON or OFF.
+// clientFlag returns the handler for a subcommand that switches a session flag ON or OFF.
 func clientFlag(what state) func(*call) {
 	return func(c *call) {
 		on := is(c.args[2], "ON")
@@ -160,7 +160,7 @@ func clientFlag(what state) func(*call) {
 	}
 }
 
-// clientCapa takes what the client can do; what is not known is left alone, as in Valkey.
+// clientCapa implements CLIENT CAPA. It ignores unknown capabilities, as Valkey does.
 func clientCapa(c *call) {
 	for _, capability := range c.args[2:] {
 		if is(capability, "attributes") {
@@ -170,11 +170,12 @@ func clientCapa(c *call) {
 	c.ok()
 }
 
-// maxClients is how many lines CLIENT LIST has at most.
+// maxClients is the maximum number of lines in a reply to CLIENT LIST.
 const maxClients = 10_000
 
-// clientInfo shows the connection itself: on an admin listener as CLIENT LIST does, else by what it said alone, for there may be
-// a million of them to look through.
+// clientInfo implements CLIENT INFO. On an admin listener, it finds the connection as CLIENT LIST
+// does. On a public listener, it reports only the session's own state, because the search could
+// have to visit a million connections.
 func clientInfo(c *call) {
 	server, id := c.server, c.session.id
 	if !c.session.is(admin) || server.cfg.Clients == nil {
@@ -204,7 +205,7 @@ func clientList(c *call) {
 	})
 }
 
-// listFilter reads the options of CLIENT LIST. If they are wrong, it has replied.
+// listFilter parses the options of CLIENT LIST. If they are invalid, it writes an error reply.
 func (c *call) listFilter() (match func(*Client) bool, ok bool) {
 	args := c.args[2:]
 	switch {
@@ -228,7 +229,8 @@ func (c *call) listFilter() (match func(*Client) bool, ok bool) {
 	return nil, false
 }
 
-// typeFilter returns what is of a type: normal and pubsub, others there are none of. If the type is unknown, it has replied.
+// typeFilter returns a filter for a client type. Only the types normal and pubsub ever match. If
+// the type is unknown, typeFilter writes an error reply.
 func (c *call) typeFilter(name []byte) (match func(*Client) bool, ok bool) {
 	switch {
 	case is(name, "normal"):
@@ -242,7 +244,7 @@ func (c *call) typeFilter(name []byte) (match func(*Client) bool, ok bool) {
 	return nil, false
 }
 
-// list returns at most limit lines of those that match, by id.
+// list returns the CLIENT LIST lines of at most limit matching clients, sorted by ID.
 func (s *Server) list(ctx context.Context, limit int, match func(*Client) bool) (text string, clients int) {
 	type entry struct {
 		id   int64
@@ -265,7 +267,8 @@ func (s *Server) list(ctx context.Context, limit int, match func(*Client) bool) 
 	return lines.String(), len(entries)
 }
 
-// appendClient appends the line of client. What Redis has and there is nothing of here, is 0.
+// appendClient appends the CLIENT LIST line for client. Fields that have no meaning in gopush get
+// constant values, mostly 0.
 func (s *Server) appendClient(dst []byte, client *Client) []byte {
 	field := func(name, value string) { dst = append(append(append(dst, name...), '='), value...) }
 	number := func(name string, v int64) {
@@ -303,7 +306,7 @@ func (s *Server) appendClient(dst []byte, client *Client) []byte {
 	return append(dst, '\n')
 }
 
-// flags returns what Redis shows so.
+// flags returns the flags field of CLIENT LIST.
 func (c *Client) flags() string {
 	var flags []byte
 	if c.Subscriptions != (Subscriptions{}) {
@@ -332,7 +335,7 @@ func (s *Server) lastCommand(c *Session) string {
 	return s.numbered[c.last-1].full
 }
 
-// user returns the name of the API key that c showed, as it named it.
+// user returns the name that the client sent with its API key, or "default".
 func (c *Session) user() string {
 	if c.is(apiKey) && c.more.shown.name != "" && printable([]byte(c.more.shown.name)) {
 		return c.more.shown.name

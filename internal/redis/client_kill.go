@@ -5,7 +5,7 @@ import (
 	"strconv"
 )
 
-// killing is what CLIENT KILL asks for: a client has to match all.
+// killing holds the filters of CLIENT KILL. A client must match all of them.
 type killing struct {
 	match  []func(*Client) bool
 	skipMe bool
@@ -33,7 +33,7 @@ func clientKill(c *call) {
 	c.kill(k.matches, func(r *reply, n int) { r.int(int64(n)) })
 }
 
-// killAddr is the old form.
+// killAddr implements the old form, CLIENT KILL ip:port.
 func (c *call) killAddr(addr string) {
 	c.kill(func(client *Client) bool { return client.Addr == addr }, func(r *reply, n int) {
 		if n == 0 {
@@ -44,7 +44,7 @@ func (c *call) killAddr(addr string) {
 	})
 }
 
-// kill closes those that match; answer is told how many.
+// kill closes the matching connections and passes their number to answer.
 func (c *call) kill(match func(*Client) bool, answer func(r *reply, n int)) {
 	clients := c.server.cfg.Clients
 	c.work(func(ctx context.Context, r *reply) {
@@ -65,7 +65,8 @@ func (k *killing) matches(client *Client) bool {
 	return true
 }
 
-// killOption takes one option of the new form into k. If it is wrong, it has replied.
+// killOption adds one filter option of CLIENT KILL to k. If the option is invalid, it writes an
+// error reply.
 func (c *call) killOption(k *killing, option, value []byte) (ok bool) {
 	text := string(value)
 	var match func(*Client) bool

@@ -2,66 +2,71 @@ package redis
 
 // command is an entry of the table of commands.
 type command struct {
-	name       string // lower case; of a subcommand without that of its command
-	arity      int    // arguments with the name, or both names; negative: at least so many
-	flags      string // as COMMAND INFO shows them, with spaces between
-	categories string // those of ACLs, likewise, without their @
+	name       string // in lower case; for a subcommand, without the parent's name
+	arity      int    // argument count including the names; -n means at least n
+	flags      string // space-separated flags for COMMAND INFO
+	categories string // space-separated ACL categories, without the @
 	keys       keys
 	rights     rights
 
 	do          func(*call)
-	subcommands []command // then do is nil
+	subcommands []command // if set, do is usually nil
 	about       about
 
-	full   string // client|list; made with the table
-	number uint16 // from 1 on; likewise
-	right  string // that an API key needs for it; "": none; likewise
-	byName table  // of the subcommands; likewise
+	// The remaining fields are set by table.add. full is the qualified name, such as "client|list".
+	full   string
+	number uint16 // position in Server.numbered, counted from 1
+	right  string // the right that an API key needs, or ""
+	byName table  // the subcommands by name
 
-	destroys  bool // it leaves a line in the log; likewise
-	pipelined bool // it can be part of a Pipeline; likewise
+	destroys  bool // the command is destructive, and is logged
+	pipelined bool // the command can be part of a Pipeline
 }
 
-// about is what COMMAND DOCS tells.
+// about holds the fields that COMMAND DOCS returns.
 type about struct{ summary, since, group string }
 
-// keys says which arguments of a command are keys. Each was found to be a good key, and open to the client, before the
-// command begins.
+// keys describes which arguments of a command are keys. Before the command runs, each key is
+// checked for validity and for the client's access to it.
 type keys struct {
-	first, last, step int // the name is argument 0; a last below 0 counts from the end; first 0: none are
-	// find tells it of commands where it depends on the arguments; first 0: there are none, or a syntax error.
+	// The command name is argument 0. A negative last counts from the end. If first is 0, the
+	// command has no keys.
+	first, last, step int
+	// find is set for commands whose key positions depend on the arguments. It returns 0 for first
+	// if there are no keys or the syntax is invalid.
 	find func(args [][]byte) (first, last, step int)
 }
 
-// rights is what a connection must be, and may be, to use a command.
+// rights is a set of flags that control which connections may use a command, and how it is checked.
 type rights uint8
 
 const (
-	adminOnly   rights = 1 << iota // on admin listeners only
-	anybody                        // also who did not authenticate
-	subscribed                     // also RESP2 clients that subscribe
-	asChannels                     // its keys are spoken of as channels, and COMMAND GETKEYS does not see them
-	unchecked                      // keys are neither checked nor need to be open
-	unlisted                       // it is there to be refused
-	growsGroups                    // it may add a consumer group, a consumer or pending entries to the store
+	adminOnly   rights = 1 << iota // allowed only on admin listeners
+	anybody                        // allowed before authentication
+	subscribed                     // allowed in RESP2 subscriber mode
+	asChannels                     // errors call the keys channels; COMMAND GETKEYS omits them
+	unchecked                      // the keys are not checked for validity or access
+	unlisted                       // exists only to return an error; COMMAND omits it
+	growsGroups                    // may store a consumer group, a consumer or pending entries
 )
 
-// has tells whether r has all of what.
+// has reports whether r includes all flags in what.
 func (r rights) has(what rights) bool { return r&what == what }
 
-// oneKey is the keys of most commands that have one.
+// oneKey describes a command whose first argument is its only key.
 func oneKey() keys { return keys{first: 1, last: 1, step: 1} }
 
-// subKey is the keys of most subcommands that have one.
+// subKey describes a subcommand whose first argument is its only key.
 func subKey() keys { return keys{first: 2, last: 2, step: 1} }
 
-// table finds commands by their names in lower case.
+// table maps lower-case names to commands.
 type table map[string]*command
 
 // maxName is the length of the longest name of a command or subcommand.
 const maxName = 32
 
-// newTable returns all commands, and with their subcommands by their numbers.
+// newTable returns the table of all commands, and a list of all commands and subcommands in the
+// order of their numbers.
 func newTable() (table, []*command) {
 	t, numbered := table{}, []*command(nil)
 	for _, commands := range [][]command{
@@ -73,7 +78,8 @@ func newTable() (table, []*command) {
 	return t, numbered
 }
 
-// add puts commands into t, and fills in what is made with it.
+// add inserts commands into t and sets their derived fields. It appends them and their subcommands
+// to numbered, and returns the result.
 func (t table) add(numbered []*command, commands []command, parent string) []*command {
 	for i := range commands {
 		c := &commands[i]
@@ -90,7 +96,7 @@ func (t table) add(numbered []*command, commands []command, parent string) []*co
 	return numbered
 }
 
-// find returns the command of a name in any case, or nil.
+// find returns the command with the given name, ignoring case, or nil.
 func (t table) find(name []byte) *command {
 	if len(name) > maxName {
 		return nil
@@ -105,10 +111,11 @@ func (t table) find(name []byte) *command {
 	return t[string(lower[:len(name)])]
 }
 
-// fits tells whether a command may have n arguments.
+// fits reports whether the command accepts n arguments.
 func (c *command) fits(n int) bool { return n == c.arity || c.arity < 0 && n >= -c.arity }
 
-// keysOf returns where the keys stand in args: from first on, to before end, each step.
+// keysOf returns the indexes of the keys in args: first, first+step and so on, up to but not
+// including end.
 func (c *command) keysOf(args [][]byte) (first, end, step int) {
 	k := c.keys
 	if k.find != nil {

@@ -7,7 +7,7 @@ import (
 	"gopush/internal/message"
 )
 
-// commandCommands is COMMAND.
+// commandCommands returns the COMMAND command with its subcommands.
 func commandCommands() []command {
 	const flags = "loading stale"
 	group := func(summary, since string) about { return about{summary, since, "server"} }
@@ -43,10 +43,10 @@ func commandCommands() []command {
 	return []command{whole}
 }
 
-// listed returns the commands that are there not only to be refused, in the order of their numbers.
+// listed returns the supported commands in the order of their numbers.
 func (s *Server) listed() []*command { return s.commands.listed(s.numbered) }
 
-// listed returns those of numbered that are in t.
+// listed returns the commands in numbered that belong to t and are not marked unlisted.
 func (t table) listed(numbered []*command) (in []*command) {
 	for _, c := range numbered {
 		if t[c.name] == c && !c.rights.has(unlisted) {
@@ -56,7 +56,8 @@ func (t table) listed(numbered []*command) (in []*command) {
 	return in
 }
 
-// named returns the command, or subcommand as in "client|list", of a name in any case; nil: there is none.
+// named returns the supported command with the given name, ignoring case, or nil. A subcommand is
+// named as in "client|list".
 func (s *Server) named(name []byte) *command {
 	parent, sub, isSub := strings.Cut(string(name), "|")
 	c := s.commands.find([]byte(parent))
@@ -95,7 +96,7 @@ func commandInfo(c *call) {
 	}
 }
 
-// describe is an entry of COMMAND. Tips and key specifications are empty.
+// describe writes the entry for k in a reply to COMMAND. Tips and key specifications are empty.
 func (c *call) describe(k *command) {
 	c.array(10)
 	c.text(k.full)
@@ -118,7 +119,8 @@ func (c *call) describe(k *command) {
 	}
 }
 
-// setOrArray is the head of the subcommands in COMMAND: Redis has no set of aggregates, but of none.
+// setOrArray writes the header of the list of subcommands. Like Redis, it uses a set if the list is
+// empty and an array otherwise.
 func (c *call) setOrArray(n int) {
 	if n == 0 {
 		c.set(0)
@@ -127,7 +129,7 @@ func (c *call) setOrArray(n int) {
 	c.array(n)
 }
 
-// words is a set of the words of text, each behind prefix.
+// words writes the words of text as a set, with prefix before each word.
 func (r *reply) words(text, prefix string) {
 	words := strings.Fields(text)
 	r.set(len(words))
@@ -136,7 +138,9 @@ func (r *reply) words(text, prefix string) {
 	}
 }
 
-// namesTooMany refuses more names than there are commands: some are there again and again, and each costs much more than it is long.
+// namesTooMany writes an error reply and returns true if the request has more than mostNames names.
+// Such a request exceeds the number of commands, so it must repeat names, and each name costs far
+// more in the reply than in the request.
 func (c *call) namesTooMany() bool {
 	few := len(c.args)-2 <= mostNames
 	if !few {
@@ -163,7 +167,7 @@ func commandDocs(c *call) {
 	c.docs(found)
 }
 
-// docs is a map of what COMMAND DOCS tells of commands.
+// docs writes the reply to COMMAND DOCS for commands.
 func (c *call) docs(commands []*command) {
 	c.mapping(len(commands))
 	for _, k := range commands {

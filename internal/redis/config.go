@@ -11,35 +11,40 @@ import (
 	"gopush/internal/trust"
 )
 
-// Trust says what a connection may do.
+// Trust describes the origin of a connection, which determines what the connection may do.
 type Trust struct {
-	Admin bool         // it came to an admin listener: push, delete, see others
-	From  trust.Caller // who may need no API key for that
+	Admin bool         // admin listener: may push, delete and list other clients
+	From  trust.Caller // determines whether admin access needs an API key
 }
 
-// Config has what a Server needs.
+// Config holds the dependencies of a Server.
 type Config struct {
 	Keys    Keys
-	Far     Far     // nil: every key is near
-	Groups  Groups  // nil: this node's store keeps none
-	Batches Batches // nil: the store is in the process, so nothing is gained by overlapping calls
+	Far     Far     // nil if every key is local
+	Groups  Groups  // nil if the store has no consumer groups
+	Batches Batches // nil for an in-process store, which gains nothing from overlapping calls
 	Clients Clients // may be set later, before the first command
 
-	// Authorize checks the token that somebody shows for key. It may block. Errors wrap message.ErrUnknownKey or
-	// message.ErrToken; others mean that it could not be checked. nil: every key is open to all.
+	// Authorize checks a client's token for key. It may block. An error that wraps
+	// message.ErrUnknownKey or message.ErrToken means that the token is refused. Any other error
+	// means that the check failed. If Authorize is nil, all clients may access every key.
 	Authorize   func(ctx context.Context, key, token string) (message.Pass, error)
-	Revocations func() uint64 // moves whenever a token was revoked; needed with Authorize
+	Revocations func() uint64 // changes with every revocation; required with Authorize
 
-	// APIKey tells whether secret is that of the API key with name, or of any if name is "" or "default". It does not block.
+	// APIKey reports whether secret belongs to the API key with the given name, or to any API key
+	// if name is "" or "default". It does not block.
 	APIKey func(name, secret string) bool
-	// APIKeyHash is APIKey for the SHA-256 of the secret: an admin who showed a key is checked again when APIKeys moved.
-	// nil: then it has to show one again.
+	// APIKeyHash is like APIKey, but takes the SHA-256 of the secret. It is used to check
+	// authenticated admins again when the result of APIKeys changes. If it is nil, they must
+	// authenticate again.
 	APIKeyHash func(name string, hash [sha256.Size]byte) bool
-	APIKeys    func() (generation any) // another one, comparable, when the API keys may have changed
-	// Rights returns the API key whose secret has this SHA-256, or nil. It does not block. Rights nil: API keys may do everything.
+	// APIKeys returns a comparable value that changes whenever the API keys may have changed.
+	APIKeys func() (generation any)
+	// Rights returns the API key whose secret has the given SHA-256, or nil. It does not block. If
+	// the field is nil, API keys have all rights.
 	Rights func(hash [sha256.Size]byte) APIKey
-	Log    *slog.Logger            // of what admins destroy; nil: there is none
-	Record func(a auditlog.Action) // keeps what admins destroy; nil: nobody does
+	Log    *slog.Logger            // logs destructive admin commands; may be nil
+	Record func(a auditlog.Action) // adds destructive admin commands to the audit log; may be nil
 
 	// AdmitGroupWrite returns an error while clients of public listeners may not add consumer
 	// groups, consumers or pending entries to the store. It does not block. If the field is nil,
@@ -51,22 +56,22 @@ type Config struct {
 	Now    func() time.Time
 }
 
-// Limits are those of the settings of the same name.
+// Limits holds the values of the settings with the same names.
 type Limits struct {
 	MaxKeyBytes     int
 	MaxMessageBytes int
-	MaxReplyBytes   [2]int // payload in one reply: to public connections, to admin ones
+	MaxReplyBytes   [2]int // payload limit per reply: [0] for public, [1] for admin connections
 }
 
-// Facts are what INFO shows beside what Keys and Clients know.
+// Facts holds the values for INFO that do not come from Keys or Clients.
 type Facts struct {
-	Version     string // gopush's
+	Version     string // the version of gopush
 	Node        string
 	Started     time.Time
-	Addr        string // of the listener, first one
-	Connections int    // open ones, all protocols
-	Blocked     int64  // of these, those that wait for what is stored
-	Subscribers int64  // subscriptions
+	Addr        string // address of the first listener
+	Connections int    // open connections of all protocols
+	Blocked     int64  // connections that wait in a blocking read
+	Subscribers int64  // number of subscriptions
 	Commands    int64
 	Accepted    int64
 	Pushed      int64

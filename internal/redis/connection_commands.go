@@ -13,10 +13,10 @@ const (
 	aclSlow     = "slow connection"
 )
 
-// compatible is the version of Redis whose replies these are.
+// compatible is the version of Redis whose replies this package reproduces.
 const compatible = "7.0.15"
 
-// connectionCommands are those about the connection itself.
+// connectionCommands returns the commands that concern the connection itself.
 func connectionCommands() []command {
 	group := func(summary, since string) about { return about{summary, since, "connection"} }
 	return []command{
@@ -79,7 +79,7 @@ func quit(c *call) {
 	c.step.Kind = Close
 }
 
-// reset has the session be what it was when it began.
+// reset implements RESET, which restores the initial state of the session.
 func reset(c *call) {
 	s := c.session
 	from := s.from()
@@ -107,7 +107,7 @@ const (
 	textName   = "ERR Client names cannot contain spaces, newlines or special characters."
 )
 
-// auth is AUTH KEY TOKEN on public listeners, AUTH [NAME] APIKEY on admin ones.
+// auth implements AUTH KEY TOKEN on public listeners, and AUTH [NAME] APIKEY on admin listeners.
 func auth(c *call) {
 	name, secret := "", string(c.args[len(c.args)-1])
 	switch {
@@ -123,7 +123,8 @@ func auth(c *call) {
 	c.authenticate(name, secret, func(r *reply) { r.ok() }, nil)
 }
 
-// authenticate has secret looked at. If it is good, welcome makes the reply, and then, if not nil, changes the session.
+// authenticate checks secret. If it is valid, authenticate calls welcome to write the reply. It
+// then calls then, unless that is nil, to update the session.
 func (c *call) authenticate(name, secret string, welcome func(*reply), then func(*Session)) {
 	if c.session.is(tokens) {
 		c.open(name, secret, welcome, then)
@@ -139,7 +140,7 @@ func (c *call) authenticate(name, secret string, welcome func(*reply), then func
 	}
 }
 
-// showAPIKey has c be an admin by an API key, and tells whether it is one.
+// showAPIKey authenticates c with an API key, and reports whether the API key is valid.
 func (s *Server) showAPIKey(c *Session, name, secret string) bool {
 	var generation any
 	if s.cfg.APIKeys != nil {
@@ -155,7 +156,7 @@ func (s *Server) showAPIKey(c *Session, name, secret string) bool {
 	return true
 }
 
-// open opens key if token is good for it.
+// open grants the session access to key if token is valid for it.
 func (c *call) open(key, token string, welcome func(*reply), then func(*Session)) {
 	if !c.goodKey([]byte(key), c.limits().MaxKeyBytes) {
 		return

@@ -7,14 +7,14 @@ import (
 	"gopush/internal/message"
 )
 
-// claiming is what an XCLAIM or XAUTOCLAIM is about to do.
+// claiming holds the parameters of XCLAIM or XAUTOCLAIM.
 type claiming struct {
 	cursor
 	claim message.Claim
 }
 
-// claiming returns that of group and consumer, arguments 2 and 3. The caller fills in the rest of the claim. What a reply has no
-// room for is not claimed.
+// claiming starts a claim for the group and the consumer in arguments 2 and 3. The caller fills in
+// the rest of the claim. Messages that do not fit into the reply are not claimed.
 func (c *call) claiming() (claiming, bool) {
 	g, ok := c.cursor(1, c.args[3])
 	return claiming{cursor: g, claim: message.Claim{
@@ -23,7 +23,7 @@ func (c *call) claiming() (claiming, bool) {
 	}}, ok
 }
 
-// claimed is what was claimed: messages, or with JUSTID their ids.
+// claimed writes the claimed messages, or only their IDs if justID is set.
 func (r *reply) claimed(messages []message.Message, justID bool) {
 	if !justID {
 		r.entries(messages)
@@ -35,7 +35,10 @@ func (r *reply) claimed(messages []message.Message, justID bool) {
 	}
 }
 
-// xclaim is XCLAIM key group consumer min-idle-time id [id ...] [IDLE ms] [TIME unix-time-ms] [RETRYCOUNT count] [FORCE] [JUSTID] [LASTID id].
+// xclaim implements
+//
+//	XCLAIM key group consumer min-idle-time id [id ...] [IDLE ms] [TIME unix-time-ms]
+//	       [RETRYCOUNT count] [FORCE] [JUSTID] [LASTID id]
 func xclaim(c *call) {
 	g, ok := c.claiming()
 	if !ok {
@@ -57,7 +60,8 @@ func xclaim(c *call) {
 	})
 }
 
-// refuse replies problem, or nothing claimed if there is none. Without a group it says that.
+// refuse answers an XCLAIM that claims nothing. It writes the error problem, or an empty array if
+// problem is empty. The error for a missing group takes precedence.
 func (g *claiming) refuse(ctx context.Context, r *reply, problem string) {
 	err := g.look(ctx)
 	if err == nil && problem == "" && g.claim.Last > 0 {
@@ -101,7 +105,7 @@ func parseClaim(args [][]byte, claim *message.Claim) (mids []int64, problem stri
 	return mids, ""
 }
 
-// claimOption takes the option that args begin with, and returns how many arguments that was.
+// claimOption parses the first option in args and returns the number of arguments consumed.
 func claimOption(args [][]byte, claim *message.Claim, now time.Time) (took int, problem string) {
 	switch more := len(args) > 1; {
 	case is(args[0], "force"):
@@ -123,7 +127,8 @@ func claimOption(args [][]byte, claim *message.Claim, now time.Time) (took int, 
 	return 1, "ERR Unrecognized XCLAIM option '" + show(args[0], maxShown) + "'"
 }
 
-// claimNumber takes IDLE, TIME or RETRYCOUNT. A time that is not in the past is now.
+// claimNumber parses the value of IDLE, TIME or RETRYCOUNT. A delivery time that is not in the past
+// is replaced by now.
 func claimNumber(option, arg []byte, claim *message.Claim, now time.Time) (problem string) {
 	v, ok := parseInt(arg)
 	switch {
@@ -187,7 +192,7 @@ func parseAutoClaim(args [][]byte, claim *message.Claim) (from int64, count int,
 	for rest := args[2:]; len(rest) > 0; {
 		switch {
 		case is(rest[0], "count") && len(rest) > 1:
-			const most = 1<<63/16 - 1 // as Redis has it
+			const most = 1<<63/16 - 1 // the same limit as in Redis
 			v, ok := parseInt(rest[1])
 			if !ok || v < 1 || v > most {
 				return 0, 0, "ERR COUNT must be > 0"

@@ -1,6 +1,6 @@
 package redis
 
-// cursorCommands are those of cursors, which Redis calls consumer groups.
+// cursorCommands returns the commands for consumer groups.
 func cursorCommands() []command {
 	const fast = "write stream fast"
 	return []command{
@@ -31,7 +31,8 @@ func cursorCommands() []command {
 	}
 }
 
-// groupCommands are the subcommands of XGROUP. Public clients keep cursors of their own, and cannot harm those of others.
+// groupCommands returns the subcommands of XGROUP. Public clients may create groups and consumers.
+// The subcommands that could damage another client's group are limited to admins.
 func groupCommands() []command {
 	const write = "write stream slow"
 	return []command{

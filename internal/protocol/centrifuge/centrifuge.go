@@ -1,13 +1,15 @@
-// Package centrifuge speaks the protocol of the Centrifuge SDKs, which exist for browsers, phones and backends. They work as they are. docs/reference/centrifuge.md
-// has what is supported.
+// Package centrifuge implements the protocol of the Centrifuge SDKs, which exist for browsers,
+// phones and backends. The SDKs work without changes. docs/reference/centrifuge.md lists the
+// supported features.
 //
 //	{"connect":…}    ─> token ─> client ID, time between pings
-//	{"subscribe":…}  ─> gateway.Join ─> position ─> {"push":{"channel":KEY,"pub":{"data":…,"offset":ID}}} …
+//	{"subscribe":…}  ─> gateway.Join ─> position
+//	                 ─> {"push":{"channel":KEY,"pub":{"data":…,"offset":ID}}} …
 //
-// A channel is a key, and an offset is the ID of a message. A client that reconnects sends the last
-// offset that it has seen. The first missed messages are part of the answer, and the others follow
-// as ordinary pushes, however many there are. Connections speak JSON or protobuf, over WebSocket,
-// or over HTTP where that is impossible.
+// A Centrifuge channel is a key, and an offset is a message ID. A client that reconnects sends the
+// last offset that it has seen. The first missed messages are part of the answer, and the others
+// follow as ordinary pushes, however many there are. Connections use JSON or protobuf, over
+// WebSocket, or over HTTP where WebSocket is unavailable.
 package centrifuge
 
 import (
@@ -28,42 +30,43 @@ import (
 	"gopush/internal/wire/ws"
 )
 
-// Keys is what commands read; *channel.Hub is one.
+// Keys gives commands read access to stored messages. *channel.Hub implements it.
 type Keys interface {
 	Range(ctx context.Context, key string, from, to int64, reverse bool, limit, maxBytes int) ([]message.Message, error)
 	Info(ctx context.Context, key string) (message.KeyInfo, error)
-	Position() int64 // an ID below those of all future messages
+	Position() int64 // Position returns an ID that is lower than the IDs of all future messages.
 }
 
 // Backlog returns all stored messages of key after an ID, and the key's last ID, with one small read
 // of the store. If the messages are too many or too large for that, isShort is false.
 type Backlog func(ctx context.Context, key string, after int64) (messages []message.Message, last int64, isShort bool, err error)
 
-// Config has what the protocol needs of a node.
+// Config holds the settings and the parts of the node that the protocol needs.
 type Config struct {
 	Keys    Keys
 	Backlog Backlog              // nil unless the store is reached over a network
 	JWT     *auth.JWT            // connection tokens are only read while it is enabled
-	Rules   func() auth.Rules    // who may do what
-	Expire  func() time.Duration // for how long a published message is stored
-	Ping    time.Duration        // between pings; 0: 25 s
-	Node    string               // its name in the cluster
+	Rules   func() auth.Rules    // returns the current access rules
+	Expire  func() time.Duration // returns how long published messages are stored
+	Ping    time.Duration        // time between pings; 0 means 25 s
+	Node    string               // this node's name in the cluster
 	Quota   *quota.Limiter       // limits what clients publish; nil: no limits
 	Log     *slog.Logger         // nil: nothing is logged
 
-	// Forward gives commands to the client of another node that has a session, and reports whether there is one. It gets 64 KiB at most. nil: the
-	// node is alone.
+	// Forward sends commands to the connection with the given session on another node, and reports
+	// whether that connection exists. It is called with at most 64 KiB of commands. Forward is nil
+	// if the node is not in a cluster.
 	Forward func(ctx context.Context, node string, session, commands []byte) (found bool, err error)
 }
 
-// Protocol is a gateway.WebSocket. It is used by reference.
+// Protocol implements gateway.WebSocket for Centrifuge clients. It must not be copied.
 type Protocol struct {
 	cfg       Config
 	started   int64     // Keys.Position when the protocol was created
-	warnJoins sync.Once // logs that clients ask for joins and leaves
+	warnJoins sync.Once // warns once that join and leave events are not supported
 }
 
-// New returns a protocol.
+// New returns a Protocol that uses cfg, with defaults for Ping and Log.
 func New(cfg Config) *Protocol {
 	if cfg.Ping == 0 {
 		cfg.Ping = pingEvery
@@ -76,33 +79,34 @@ func New(cfg Config) *Protocol {
 
 const (
 	pingEvery     = 25 * time.Second
-	grace         = 25 * time.Second // clients refresh a token when it has expired, not before
-	mostUnread    = 5 * time.Minute  // after that a client has gone that answers no pings
-	epoch         = "g"              // of all positions
+	grace         = 25 * time.Second // extra time to refresh a token that has expired
+	mostUnread    = 5 * time.Minute  // how long a client may leave its output unread
+	epoch         = "g"              // the epoch of every position
 	subprotocol   = "centrifuge-protobuf"
 	serverVersion = "gopush"
 )
 
-// client is the state of a connection. It is small: most connections are idle.
+// client is the state of a connection. It is kept small because most connections are idle.
 type client struct {
 	form    form
-	pinged  bool        // it has not answered the last ping
-	expired bool        // its token has
-	expires uint32      // when it needs a new token, Unix seconds; 0: never
-	id      uint64      // 0: it has not connected
-	user    string      // that its token names
-	signer  auth.Signer // verified its token; 0: it has none
+	pinged  bool        // the client has not answered the last ping
+	expired bool        // the client's token has expired
+	expires uint32      // token expiry in Unix seconds; 0 means never
+	id      uint64      // 0 until the connect command succeeds
+	user    string      // the user named in the token
+	signer  auth.Signer // the signer of the token; 0 without a token
 
-	verified *verified   // what came of a token; nil: it was not looked at
-	asking   *asking     // subscriptions in progress; nil: there are none
-	stream   *httpStream // over HTTP; nil: it is a WebSocket
+	verified *verified   // result of a token check that has not been used yet, or nil
+	asking   *asking     // subscriptions in progress, or nil
+	stream   *httpStream // state of the HTTP transport; nil for a WebSocket
 
-	// Of a client with one subscription, else 0. A client answers a ping when it has read all messages before that.
-	pingedAt  int64 // position when it was sent the last ping
-	confirmed int64 // and the last ping that it has answered
+	// These positions are tracked only for a client with exactly one subscription, and are 0
+	// otherwise. A client answers a ping after it has read all earlier messages.
+	pingedAt  int64 // the position when the last ping was sent
+	confirmed int64 // the position when the last answered ping was sent
 }
 
-// name returns the ID as clients get it.
+// name returns the client ID in the form that is sent to the client.
 func (c *client) name() string { return strconv.FormatUint(c.id, 36) }
 
 // Subprotocol implements gateway.WebSocket.
@@ -113,7 +117,8 @@ func (*Protocol) Subprotocol(r *http.Request) string {
 	return ""
 }
 
-// MaxMessage implements gateway.WebSocket. Some SDKs send all their subscriptions together, with a token each.
+// MaxMessage implements gateway.WebSocket. The limit is large because some SDKs send all their
+// subscriptions in one message, each with its own token.
 func (*Protocol) MaxMessage(limits *gateway.Limits) int {
 	return max(limits.MaxPendingBytes, limits.MaxCommandBytes[gateway.Public], limits.MaxPublishFrame)
 }
@@ -128,7 +133,7 @@ func (*Protocol) Opened(s gateway.Session, r *http.Request, _ *gateway.Step) {
 	s.SetState(c)
 }
 
-// next takes the first command of in, which has n bytes.
+// next parses the first command in the input and returns it with its length in bytes.
 func (c *client) next(in []byte) (cmd command, n int, err error) {
 	if c.form.isProtobuf() {
 		size, head := binary.Uvarint(in)
@@ -147,7 +152,8 @@ func (c *client) next(in []byte) (cmd command, n int, err error) {
 	return cmd, n, err
 }
 
-// Read takes one command, or several that subscribe: they are checked together.
+// Read handles one command. Consecutive subscribe commands are handled in one call, so that they
+// are checked together.
 func (p *Protocol) Read(s gateway.Session, in []byte, do *gateway.Step) int {
 	c := s.State().(*client)
 	cmd, n, err := c.next(in)
@@ -159,7 +165,7 @@ func (p *Protocol) Read(s gateway.Session, in []byte, do *gateway.Step) int {
 		return p.subscribe(s, c, &cmd, in, n, do)
 	}
 	if answer, ok := p.carryOut(s, c, &cmd, do); !ok {
-		return 0 // it comes again
+		return 0 // The gateway passes the same command again later.
 	} else if answer != nil {
 		answer.ID = cmd.ID
 		do.Reply = c.form.append(do.Reply, answer)
@@ -167,7 +173,8 @@ func (p *Protocol) Read(s gateway.Session, in []byte, do *gateway.Step) int {
 	return n
 }
 
-// carryOut returns the answer to a command; nil: there is none, or it comes later. If ok is false, the command has to come again.
+// carryOut executes a command and returns its answer. The answer is nil if the command has none, or
+// if it is sent later. If ok is false, the gateway must pass the same command again.
 func (p *Protocol) carryOut(s gateway.Session, c *client, cmd *command, do *gateway.Step) (answer *reply, ok bool) {
 	switch {
 	case cmd.Connect != nil:
@@ -200,7 +207,8 @@ func (p *Protocol) carryOut(s gateway.Session, c *client, cmd *command, do *gate
 // Confirmed implements gateway.Confirming.
 func (*Protocol) Confirmed(s gateway.Session) int64 { return s.State().(*client).confirmed }
 
-// Due sends a ping. The client is gone if it has not answered the one before.
+// Due sends a ping. It closes the connection instead if the client has not sent connect, has not
+// answered the previous ping, or has not replaced an expired token in time.
 func (p *Protocol) Due(s gateway.Session, do *gateway.Step) {
 	c := s.State().(*client)
 	switch {
@@ -224,7 +232,7 @@ func (p *Protocol) Due(s gateway.Session, do *gateway.Step) {
 	s.SetDue(p.cfg.Ping)
 }
 
-// Closing implements gateway.WebSocket. Clients connect again after codes from 3000 to 3499, and after those below.
+// Closing implements gateway.WebSocket. Clients reconnect after any close code below 3500.
 func (*Protocol) Closing(s gateway.Session, why gateway.Reason) (code int, text string) {
 	c := s.State().(*client)
 	switch why {
@@ -242,7 +250,7 @@ func (*Protocol) Closing(s gateway.Session, why gateway.Reason) (code int, text 
 	case gateway.HeartbeatTimeout:
 		return 3012, "no pong"
 	case gateway.BadCommand:
-		if c.id == 0 { // centrifuge-go may begin with another command after a cut
+		if c.id == 0 { // After a reconnect, centrifuge-go may send another command first.
 			return 3011, "connect has to come first"
 		}
 		return 3501, "bad request"
@@ -252,7 +260,8 @@ func (*Protocol) Closing(s gateway.Session, why gateway.Reason) (code int, text 
 	return 3000, why.Public()
 }
 
-// Bye says the same to clients without a close frame.
+// Bye sends the code and text of Closing as a disconnect push to clients on HTTP transports, which
+// have no close frame.
 func (p *Protocol) Bye(s gateway.Session, dst []byte, why gateway.Reason, _ time.Duration) []byte {
 	c := s.State().(*client)
 	if c.form.isFrame() {

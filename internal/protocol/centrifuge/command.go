@@ -7,8 +7,8 @@ import (
 	"strconv"
 )
 
-// command is what a client asks for: one of the pointers is set, or none in the answer to a ping. The names are those of the protocol, in JSON; protobuf.go has
-// their numbers.
+// command is a request from a client. One of the pointers is set, or none if the command answers a
+// ping. The tags are the protocol's JSON field names; protobuf.go has the field numbers.
 type command struct {
 	ID            uint32             `json:"id"`
 	Connect       *connectRequest    `json:"connect"`
@@ -26,7 +26,7 @@ type command struct {
 
 type connectRequest struct {
 	Token string                       `json:"token"`
-	Subs  map[string]*subscribeRequest `json:"subs"` // positions in keys that the server subscribed it to
+	Subs  map[string]*subscribeRequest `json:"subs"` // positions in server-side subscriptions
 }
 
 type subscribeRequest struct {
@@ -75,7 +75,8 @@ type subRefreshRequest struct {
 	Token   string `json:"token"`
 }
 
-// offset is the ID of a message. In JavaScript it was a float64, with up to 17 digits: read digit by digit it would be another one.
+// offset is a message ID. JavaScript clients hold it in a float64 and print at most 17 significant
+// digits. It must therefore be parsed as a float: parsing it as an integer would give another ID.
 type offset int64
 
 // UnmarshalJSON implements json.Unmarshaler.
@@ -91,7 +92,8 @@ func (o *offset) UnmarshalJSON(text []byte) error {
 	return nil
 }
 
-// reply is what a client gets: the answer to the command with the ID, or with ID 0 a push. What is nil is left out.
+// reply is a message to a client. It answers the command with the same ID, or is a push if ID is 0.
+// Nil fields are omitted.
 type reply struct {
 	ID          uint32           `json:"id,omitempty"`
 	Error       *failure         `json:"error,omitempty"`
@@ -107,7 +109,8 @@ type reply struct {
 
 type empty struct{}
 
-// failure is why a command failed. Clients try again after temporary ones, and after code 109 with a new token.
+// failure is the error of a command. Clients retry after a temporary error. After code 109, they
+// retry with a new token.
 type failure struct {
 	Code      uint32 `json:"code"`
 	Message   string `json:"message"`
@@ -126,7 +129,8 @@ var (
 	errGone         = &failure{112, "unrecoverable position", false}
 )
 
-// push is what the server says by itself, besides messages.
+// push is a notification that the server sends unprompted. Published messages do not use this type;
+// form.Append encodes them.
 type push struct {
 	Channel     string           `json:"channel,omitempty"`
 	Subscribe   *subscribeResult `json:"subscribe,omitempty"`
@@ -134,7 +138,7 @@ type push struct {
 	Disconnect  *ending          `json:"disconnect,omitempty"`
 }
 
-// ending is why a subscription or a connection ends.
+// ending is the reason why a subscription or a connection ends.
 type ending struct {
 	Code   uint32 `json:"code"`
 	Reason string `json:"reason"`

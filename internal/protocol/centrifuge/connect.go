@@ -38,7 +38,7 @@ func (p *Protocol) connect(s gateway.Session, c *client, cmd *command, do *gatew
 	if s.Listen(); v.Signer != 0 {
 		s.Prove()
 	}
-	s.SetDue(rand.N(p.cfg.Ping) + time.Second) // not all at once
+	s.SetDue(rand.N(p.cfg.Ping) + time.Second) // The random delay spreads pings over time.
 	r := &connectResult{Client: c.name(), Version: serverVersion, Ping: uint32(p.cfg.Ping / time.Second), Pong: c.form.isFrame()}
 	r.Expires, r.TTL = ttl(v.Expires)
 	if c.stream != nil {

@@ -15,16 +15,16 @@ import (
 	"gopush/internal/gateway"
 )
 
-// emulation is a request with further commands of a client that is connected over HTTP.
+// emulation is an HTTP request that carries further commands for a connection over HTTP.
 type emulation struct {
 	Session string `json:"session"`
 	Node    string `json:"node"`
 	Data    string `json:"data"`
 
-	form form // of Data
+	form form // the encoding of Data
 }
 
-// refusal is why such a request is refused.
+// refusal is the error for a rejected HTTP request.
 type refusal struct {
 	status     int
 	code, text string
@@ -44,7 +44,8 @@ var (
 	errTooMany   = &refusal{http.StatusRequestEntityTooLarge, "too_large", "the request is larger than a WebSocket message may be: send fewer or smaller commands at once"}
 )
 
-// Emulate gives the commands of a request to the connection that they are for, on this node or another one.
+// Emulate returns a handler that passes the commands in a request to their connection, which may be
+// on this node or on another one.
 func (p *Protocol) Emulate(g *gateway.Gateway) func(http.ResponseWriter, *http.Request) error {
 	return func(w http.ResponseWriter, r *http.Request) error {
 		if err := g.CheckOrigin(r); err != nil {
@@ -66,7 +67,8 @@ func (p *Protocol) Emulate(g *gateway.Gateway) func(http.ResponseWriter, *http.R
 	}
 }
 
-// pass gives the commands of e to the connection that has the session: some at a time, since centrifuge-js sends all its subscriptions together.
+// pass delivers the commands in e to the connection with the given session. It splits them into
+// chunks of at most maxCommands bytes, because centrifuge-js sends all its subscriptions at once.
 func (p *Protocol) pass(ctx context.Context, g *gateway.Gateway, e *emulation, session []byte) (err error) {
 	isElsewhere := p.cfg.Forward != nil && e.Node != "" && e.Node != p.cfg.Node
 	for rest := e.commands(); len(rest) > 0; {
@@ -78,7 +80,8 @@ func (p *Protocol) pass(ctx context.Context, g *gateway.Gateway, e *emulation, s
 		}
 		found := false
 		if isElsewhere {
-			found, _ = p.cfg.Forward(ctx, e.Node, session, commands) // after an error the client connects again, to a node that can be reached
+			// The error is ignored: the client then reconnects to a node that is reachable.
+			found, _ = p.cfg.Forward(ctx, e.Node, session, commands)
 		} else {
 			found = Feed(ctx, g, session, commands)
 		}
@@ -90,7 +93,8 @@ func (p *Protocol) pass(ctx context.Context, g *gateway.Gateway, e *emulation, s
 	return err
 }
 
-// Feed gives commands to the connection of this node that has a session, and reports whether there is one.
+// Feed passes commands to the local connection with the given session, and reports whether that
+// connection exists.
 func Feed(ctx context.Context, g *gateway.Gateway, session, commands []byte) bool {
 	if len(session) != 8+len(httpStream{}.secret) {
 		return false
@@ -102,7 +106,8 @@ func Feed(ctx context.Context, g *gateway.Gateway, session, commands []byte) boo
 	return g.Feed(ctx, binary.BigEndian.Uint64(session), isClient, commands)
 }
 
-// fit returns how many bytes the first commands have that have most bytes together; 0: the first one has more.
+// fit returns the length of the longest run of leading commands that fits into most bytes. It
+// returns 0 if the first command alone is too large.
 func (f form) fit(commands []byte, most int) (n int) {
 	if len(commands) <= most {
 		return len(commands)
@@ -117,7 +122,8 @@ func (f form) fit(commands []byte, most int) (n int) {
 	return n
 }
 
-// commands returns Data as it can stand before other commands, if the connection has not read it when they come: the last line has an end.
+// commands returns Data, with a final newline if it is JSON. The newline separates it from later
+// commands that arrive before the connection has read these.
 func (e *emulation) commands() []byte {
 	data := []byte(e.Data)
 	if !e.form.isProtobuf() && !bytes.HasSuffix(data, []byte("\n")) {

@@ -9,21 +9,23 @@ import (
 	"gopush/internal/message"
 )
 
-// form is how a client gets what it is told. It is a gateway.Encoding.
+// form is the encoding and framing of the data sent to a client. It implements gateway.Encoding.
 type form uint8
 
 const (
-	frameJSON     form = iota // a message of a WebSocket each
-	frameProtobuf             // likewise, behind its length
-	lineJSON                  // a line each
-	eventJSON                 // a Server-Sent Event each
-	lineProtobuf              // one after the other, behind their lengths
+	frameJSON     form = iota // JSON in WebSocket messages
+	frameProtobuf             // length-prefixed protobuf in WebSocket messages
+	lineJSON                  // one JSON object per line
+	eventJSON                 // one JSON object per Server-Sent Event
+	lineProtobuf              // a stream of length-prefixed protobuf messages
 )
 
 func (f form) isFrame() bool    { return f == frameJSON || f == frameProtobuf }
 func (f form) isProtobuf() bool { return f == frameProtobuf || f == lineProtobuf }
 
-// Append appends a message: {"push":{"channel":"k","pub":{"data":…,"offset":17976529800000404}}}
+// Append appends a published message. In JSON, it looks like this:
+//
+//	{"push":{"channel":"k","pub":{"data":…,"offset":17976529800000404}}}
 func (f form) Append(dst []byte, key string, m *message.Message) []byte {
 	if f.isProtobuf() {
 		var push encoder
@@ -43,7 +45,7 @@ func (f form) Append(dst []byte, key string, m *message.Message) []byte {
 	return f.end(message.EscapeLineBreaks(append(dst, "}}}"...), from))
 }
 
-// append appends what a client is told; nil is a ping.
+// append appends the encoded reply r, or a ping if r is nil.
 func (f form) append(dst []byte, r *reply) []byte {
 	if f.isProtobuf() {
 		if r == nil {
@@ -57,7 +59,7 @@ func (f form) append(dst []byte, r *reply) []byte {
 	from := len(dst)
 	dst = message.EscapeLineBreaks(appendJSON(dst, r), from)
 	if f == frameJSON {
-		return append(dst, '\n') // another one may follow in the same frame
+		return append(dst, '\n') // Another reply may follow in the same frame.
 	}
 	return f.end(dst)
 }
@@ -75,7 +77,7 @@ func appendJSON(dst []byte, r *reply) []byte {
 	return bytes.TrimSuffix(text.Bytes(), []byte("\n"))
 }
 
-// publication returns m as a part of an answer.
+// publication converts m for use in a subscribe or history answer.
 func (f form) publication(m *message.Message) publication {
 	if f.isProtobuf() {
 		return publication{m.AppendPayload(nil), m.Mid}

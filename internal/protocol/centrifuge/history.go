@@ -18,9 +18,9 @@ var errLongHistory = &failure{Code: errLimit.Code, Message: "limit exceeded: the
 var errNotShort = errors.New("the history needs more than one small read")
 
 const (
-	historyPage     = 1024 // messages that are read at once
-	historyEnvelope = 128  // bytes of an answer besides its messages, at most
-	messageEnvelope = 40   // bytes of a message in an answer besides its data, at most
+	historyPage     = 1024 // number of messages per read of the store
+	historyEnvelope = 128  // maximum size of an answer without its messages, in bytes
+	messageEnvelope = 40   // maximum overhead per message in an answer, in bytes
 )
 
 // history answers a history command with the stored messages after the requested position. If the

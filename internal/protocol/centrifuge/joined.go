@@ -16,7 +16,7 @@ const (
 	delayWithoutPong = 2 * time.Second
 )
 
-// Joined answers the commands that asked for joins.
+// Joined answers the commands that requested the subscriptions in joins.
 func (p *Protocol) Joined(s gateway.Session, dst []byte, joins []gateway.Join) (answer []byte, stays bool) {
 	c := s.State().(*client)
 	asking, delayed := c.asking, false

@@ -8,12 +8,14 @@ import (
 	"slices"
 )
 
-// The protocol in protobuf: each message stands behind its length. There are few messages and fewer kinds of fields, so they are read and written by hand. The
-// numbers are those of client.proto in github.com/centrifugal/protocol.
+// This file implements the protobuf encoding, in which each message is preceded by its length. The
+// protocol has few messages and field types, so the code is not generated. The field numbers come
+// from client.proto in github.com/centrifugal/protocol.
 
 var errProtobuf = errors.New("malformed protobuf")
 
-// fields calls f for each field of a message: number has its value, or data its bytes.
+// fields calls f for each field of the protobuf message b. It passes the value of a varint field in
+// number, and the content of a length-delimited field in data.
 func fields(b []byte, f func(field int, number uint64, data []byte) error) error {
 	for len(b) > 0 {
 		tag, n := binary.Uvarint(b)
@@ -202,7 +204,7 @@ func (r *historyRequest) parse(b []byte) error {
 	})
 }
 
-// encoder writes fields. Those without a value are left out.
+// encoder builds a protobuf message. Its methods number, flag and text omit zero values.
 type encoder []byte
 
 func (e *encoder) number(field int, v uint64) {
@@ -223,7 +225,7 @@ func (e *encoder) text(field int, v string) {
 	}
 }
 
-// message writes bytes, or a message that may be empty.
+// message writes a length-delimited field, even if v is empty.
 func (e *encoder) message(field int, v []byte) {
 	*e = binary.AppendUvarint(binary.AppendUvarint(*e, uint64(field)<<3|2), uint64(len(v)))
 	*e = append(*e, v...)

@@ -50,8 +50,8 @@ func (p *Protocol) checkPublish(s gateway.Session, c *client, r *publishRequest,
 	return nil
 }
 
-// failureOfPush returns how a client is told that its push failed. The node that owns the key may
-// have lower limits than this one, so a push that passed checkPublish can still fail for good.
+// failureOfPush converts the error of a push to a protocol error. The node that owns the key may
+// have lower limits than this one, so a push that passed checkPublish can still fail permanently.
 func failureOfPush(err error) *failure {
 	switch {
 	case errors.Is(err, message.ErrTooLarge):

@@ -11,33 +11,36 @@ import (
 	"gopush/internal/gateway"
 )
 
-// Where a WebSocket is impossible, the answers and messages are the body of one response, and further commands come as requests of their own:
+// Where WebSocket is unavailable, the server streams answers and messages in the body of one HTTP
+// response. The client sends further commands in separate requests:
 //
-//	POST /connection/http_stream, or GET /connection/sse ─> response, which does not end
-//	POST /emulation ─> [Config.Forward ─> the node that has it] ─> Feed ─> the same connection
+//	POST /connection/http_stream, or GET /connection/sse ─> endless response
+//	POST /emulation ─> [Config.Forward ─> the connection's node] ─> Feed ─> the same connection
 
-// httpStream is the state of such a connection.
+// httpStream is the state of a connection over HTTP.
 type httpStream struct {
-	secret [16]byte // without it nobody speaks for the client
+	secret [16]byte // authenticates the client's emulation requests
 }
 
-// maxCommands is how many bytes of commands a connection is given at once.
+// maxCommands is the maximum number of bytes of commands that are passed to a connection at once.
 const maxCommands = 64 << 10
 
-// session returns the text that names s in requests with further commands.
+// session returns the string that identifies s in emulation requests.
 func (h *httpStream) session(s gateway.Session) string {
 	b := binary.BigEndian.AppendUint64(nil, s.Number())
 	return base64.RawURLEncoding.EncodeToString(append(b, h.secret[:]...))
 }
 
-// Stream serves a connection over HTTP: its first command is the body of a POST, or the parameter cf_connect. The error is a refusal that nobody was told of.
+// Stream returns a handler that opens a connection over HTTP. The first command is the body of a
+// POST request, or the cf_connect parameter of a GET request. If the handler returns an error, the
+// caller must send it to the client.
 func (p *Protocol) Stream(ln *gateway.Listener) func(http.ResponseWriter, *http.Request) error {
 	return func(w http.ResponseWriter, r *http.Request) error {
 		c, contentType := &client{form: lineJSON, stream: new(httpStream)}, "application/json"
 		first, err := io.ReadAll(io.LimitReader(r.Body, maxCommands+1))
 		switch {
 		case err != nil:
-			return nil // the client has gone
+			return nil // The client has disconnected.
 		case len(first) > maxCommands:
 			return errTooLarge
 		case r.Method == http.MethodGet:

@@ -14,20 +14,20 @@ import (
 
 // asked is a subscription that a client has asked for.
 type asked struct {
-	id         uint32 // of the command; 0: the token of the connection has it
-	refreshes  bool   // it subscribes already, and has sent a new token
+	id         uint32 // the command's ID; 0 for a server-side subscription
+	refreshes  bool   // the request only replaces the token of an existing subscription
 	recovers   bool
-	known      bool // the epoch is ours
-	wantsState bool // the client gets its state elsewhere if messages are gone
+	known      bool // the client's position has this server's epoch
+	wantsState bool // the client reloads its state elsewhere if messages are lost
 	offset     int64
-	expires    time.Time       // of the token
-	data       json.RawMessage // for the answer, from the claim subs of the connection token
+	expires    time.Time       // when the token expires
+	data       json.RawMessage // data for the answer, from the connection token's subs claim
 }
 
-// asking is what a client has asked for together.
+// asking is a batch of subscriptions that are checked together.
 type asking struct {
 	all    []asked // in the order of the joins
-	answer *reply  // to connect or refresh, which waits for the subscriptions; nil: there is none
+	answer *reply  // the connect or refresh answer that waits for this batch, or nil
 }
 
 // The values of gateway.Join.Ref say who made a subscription.
@@ -36,10 +36,12 @@ const (
 	byServer        // because the connection token names the key
 )
 
-// hasState is the bit of subscribeRequest.Flag of clients that can fetch the state of a channel.
+// hasState is the bit in subscribeRequest.Flag that a client sets if it can fetch the state of a
+// channel by itself.
 const hasState = 1 << 1
 
-// subscribe takes the command cmd, of n bytes, and those behind it in in that subscribe, too. It returns their length.
+// subscribe handles the subscribe command cmd, which occupies the first n bytes of in, and the
+// subscribe commands that directly follow it. It returns the number of bytes consumed.
 func (p *Protocol) subscribe(s gateway.Session, c *client, cmd *command, in []byte, n int, do *gateway.Step) int {
 	c.asking = nil
 	for used, commands := n, 1; ; commands++ {
@@ -58,10 +60,11 @@ func (p *Protocol) subscribe(s gateway.Session, c *client, cmd *command, in []by
 	}
 }
 
-// maxTogether is how many subscriptions are checked together: a message may ask for very many.
+// maxTogether limits the number of subscriptions that are checked together, because one WebSocket
+// message may request very many.
 const maxTogether = 128
 
-// ask adds a subscription to those of do, or returns why the client cannot have it.
+// ask adds the requested subscription to do.Join, or returns the reason why the request is invalid.
 func (p *Protocol) ask(s gateway.Session, c *client, id uint32, r *subscribeRequest, do *gateway.Step) *failure {
 	key := r.Channel
 	switch {
@@ -103,7 +106,8 @@ func (p *Protocol) ask(s gateway.Session, c *client, id uint32, r *subscribeRequ
 	return nil
 }
 
-// ErrRules is what a subscription fails with that is not allowed with any token. It wraps message.ErrToken.
+// ErrRules is the error for a subscription that the rules forbid, whatever token the client sends.
+// It wraps message.ErrToken.
 var ErrRules = fmt.Errorf("%w: the setting rules does not allow it", message.ErrToken)
 
 // isFull reports whether the connection's current subscriptions, together with those requested in
@@ -113,7 +117,7 @@ func isFull(s gateway.Session, do *gateway.Step) bool {
 	return most > 0 && s.Subscriptions()+len(do.Join) >= most
 }
 
-// deny has the gateway refuse a subscription, and remember why.
+// deny tells the gateway to refuse a subscription and to record the reason.
 func (p *Protocol) deny(c *client, j *gateway.Join, why error, id uint32, r *subscribeRequest, do *gateway.Step) {
 	j.Why, j.Err = gateway.TokenRefused, why
 	p.add(c, j, asked{id: id}, r, do)
@@ -128,7 +132,7 @@ func asksFor(joins []gateway.Join, key string) bool {
 	return false
 }
 
-// may reports whether c is one of who, for a key.
+// may reports whether c belongs to the clients that who allows for key.
 func (c *client) may(s gateway.Session, who auth.Who, key string) bool {
 	return who.Has(c.user, s.HasToken(key))
 }
@@ -137,7 +141,7 @@ func (c *client) may(s gateway.Session, who auth.Who, key string) bool {
 // another server have another epoch.
 func isOurEpoch(e string) bool { return e == "" || e == epoch }
 
-// add has the gateway subscribe c.
+// add asks the gateway to subscribe c, and remembers the request for the answer.
 func (p *Protocol) add(c *client, j *gateway.Join, a asked, r *subscribeRequest, do *gateway.Step) {
 	a.recovers, a.offset, a.wantsState = r.Recover, int64(r.Offset), r.Flag&hasState != 0
 	a.known = isOurEpoch(r.Epoch)
@@ -152,7 +156,7 @@ func (p *Protocol) add(c *client, j *gateway.Join, a asked, r *subscribeRequest,
 	do.Join = append(do.Join, *j)
 }
 
-// claimsOf returns what a JWT says. Its signature is not checked.
+// claimsOf returns the claims of a JWT without checking its signature.
 func (p *Protocol) claimsOf(token string) (claims auth.Subscription, isJWT bool) {
 	if !p.cfg.JWT.Enabled() {
 		return claims, false
@@ -169,12 +173,12 @@ func failureOfJoin(j *gateway.Join) *failure {
 	case gateway.Busy:
 		return errBusy
 	case gateway.WrongNode:
-		return errNotAvailable // relay = off, and these clients cannot be sent elsewhere
+		return errNotAvailable // Relaying is off, and these clients cannot be redirected.
 	}
 	return errInternal
 }
 
-// failureOf returns how a client is told of an error.
+// failureOf converts the error of a token check to a protocol error.
 func failureOf(err error) *failure {
 	switch {
 	case errors.Is(err, auth.ErrExpired):
@@ -185,7 +189,8 @@ func failureOf(err error) *failure {
 	return errInternal
 }
 
-// refreshSubscription takes a new token for a subscription. Some SDKs leave out the channel.
+// refreshSubscription handles a new token for a subscription. Some SDKs omit the channel, which is
+// then taken from the token.
 func (p *Protocol) refreshSubscription(s gateway.Session, c *client, cmd *command, do *gateway.Step) *reply {
 	r := cmd.SubRefresh
 	claims, isJWT := p.claimsOf(r.Token)
@@ -214,7 +219,8 @@ func refreshed(j *gateway.Join, a *asked) *reply {
 	return &reply{ID: a.id, SubRefresh: r}
 }
 
-// Ended has the client subscribe again: with a new token, if the one that it had was no good any more.
+// Ended tells the client to subscribe again. If the old token is no longer valid or the client was
+// kicked, the code makes the client fetch a new token first.
 func (*Protocol) Ended(s gateway.Session, dst []byte, key string, why gateway.Reason) (notice []byte, stays bool) {
 	end := &ending{2500, "insufficient state"}
 	if why == gateway.TokenRefused || why == gateway.KeyUnknown || why == gateway.Kicked {

@@ -1,8 +1,9 @@
-// Package gopushcluster speaks the subscriber protocol that began with gopush-cluster: over TCP, with commands in the form of RESP, and over WebSocket. Each
-// connection has one key. docs/reference/protocol.md has the format.
+// Package gopushcluster implements the subscriber protocol, which originated in gopush-cluster. It
+// runs over TCP, with commands in RESP syntax, and over WebSocket. Each connection subscribes to
+// one key. docs/reference/protocol.md describes the format.
 //
 //	["sub" "k" "30" …]  ─┐
-//	GET /sub?key=k&… ────┴─> subscribe ─> "+h", then messages; "h" is answered "+h"
+//	GET /sub?key=k&… ────┴─> subscribe ─> "+h", then messages; "h" is answered with "+h"
 package gopushcluster
 
 import (
@@ -19,21 +20,22 @@ import (
 	"gopush/internal/wire/resp"
 )
 
-// Protocol is a gateway.WebSocket, and for connections without HTTP, too.
+// Protocol implements gateway.WebSocket. It also serves plain TCP connections.
 type Protocol struct {
-	Heartbeats *atomic.Int64 // counts those that were answered
+	Heartbeats *atomic.Int64 // counts the answered heartbeats
 }
 
 const (
-	grace       = 5 * time.Second // how much longer than its heartbeat a subscriber may be silent
-	maxArgument = 4096            // bytes of each argument of sub, except for a JWT
-	knowsPrev   = 1 << 31         // Session.Period has it beside the seconds of the heartbeat, if the client came with an ID
+	grace       = 5 * time.Second // allowed silence beyond the heartbeat interval
+	maxArgument = 4096            // size limit in bytes for arguments of sub other than a JWT
+	knowsPrev   = 1 << 31         // flag in Session.Period: the client sent a message ID
 )
 
-// Match takes whatever no other protocol does: it is refused in the words of this one.
+// Match accepts every connection that no other protocol has claimed, so that invalid input gets an
+// error reply in this protocol.
 func (Protocol) Match([]byte) gateway.Match { return gateway.Yes }
 
-// Read takes the command to subscribe, then heartbeats.
+// Read handles the subscribe command, and after that the heartbeats.
 func (p Protocol) Read(s gateway.Session, in []byte, do *gateway.Step) int {
 	switch {
 	case s.IsWebSocket():
@@ -66,7 +68,7 @@ func (p Protocol) readCommand(s gateway.Session, in []byte, do *gateway.Step) in
 	if err != nil || s.Kind() != gateway.Public || slices.ContainsFunc(args, long) {
 		why := gateway.BadCommand
 		if len(in) > limits.MaxHeadBytes {
-			why = gateway.TooLong // it began as HTTP may begin
+			why = gateway.TooLong // The input began like an HTTP request.
 		}
 		refuse(do, why, "")
 		return len(in)
@@ -89,7 +91,7 @@ func refuse(do *gateway.Step, why gateway.Reason, detail string) {
 	do.Close, do.Detail = why, detail
 }
 
-// Opened takes the parameters of a WebSocket handshake.
+// Opened subscribes the client according to the parameters of its WebSocket handshake.
 func (p Protocol) Opened(s gateway.Session, r *http.Request, do *gateway.Step) {
 	sub, err := wire.ParseSubQuery(parametersOf(r), subLimits(s))
 	if err != nil {
@@ -99,17 +101,18 @@ func (p Protocol) Opened(s gateway.Session, r *http.Request, do *gateway.Step) {
 	subscribe(s, &sub, sub.Variant()|wire.Bare, do)
 }
 
-// Subprotocol implements gateway.WebSocket: there is none.
+// Subprotocol implements gateway.WebSocket. This protocol uses no WebSocket subprotocol.
 func (Protocol) Subprotocol(*http.Request) string { return "" }
 
-// Closing implements gateway.WebSocket: the gateway's codes are those of this protocol.
+// Closing implements gateway.WebSocket. This protocol uses the gateway's default close codes.
 func (Protocol) Closing(gateway.Session, gateway.Reason) (code int, text string) { return 0, "" }
 
 // MaxMessage implements gateway.WebSocket.
 func (Protocol) MaxMessage(limits *gateway.Limits) int { return limits.MaxCommandBytes[gateway.Public] }
 
-// parametersOf returns the parameters of a handshake. A client that can set headers sends its token as Authorization: Bearer, which proxies
-// do not log. The parameter token comes first: the header may be for a proxy on the way.
+// parametersOf returns the parameters of a handshake. A client that can set headers may send its
+// token in Authorization: Bearer, which proxies do not log. The token parameter takes precedence,
+// because the header may be meant for a proxy.
 func parametersOf(r *http.Request) url.Values {
 	q := r.URL.Query()
 	if token := http1.Bearer(r.Header.Get("Authorization")); token != "" && q.Get("token") == "" {
@@ -127,7 +130,7 @@ func subscribe(s gateway.Session, sub *wire.Sub, v wire.Variant, do *gateway.Ste
 	do.Join = []gateway.Join{{Key: sub.Key, Token: sub.Token, Encoding: v, Resume: sub.Resume, After: sub.Mid}}
 }
 
-// Joined greets a subscriber, or says why the client is none.
+// Joined confirms a subscription with a heartbeat, or rejects it and closes the connection.
 func (Protocol) Joined(s gateway.Session, dst []byte, joins []gateway.Join) (answer []byte, stays bool) {
 	switch joins[0].Why {
 	case 0:
@@ -144,12 +147,13 @@ func (Protocol) Joined(s gateway.Session, dst []byte, joins []gateway.Join) (ans
 	return dst, false
 }
 
-// isAlive gives the client until its next heartbeat.
+// isAlive extends the connection's deadline by the heartbeat interval plus grace.
 func isAlive(s gateway.Session) {
 	s.SetDue(time.Duration(s.Period()&^knowsPrev)*time.Second + grace)
 }
 
-// readHeartbeats takes what a subscriber over RESP may send: h, each answered, and line ends.
+// readHeartbeats handles the input of a TCP subscriber. It answers each "h", ignores line endings,
+// and closes the connection on any other byte.
 func (p Protocol) readHeartbeats(s gateway.Session, in []byte, do *gateway.Step) {
 	beats := 0
 	for _, b := range in {
@@ -183,7 +187,9 @@ func (p Protocol) readMessage(s gateway.Session, in []byte, do *gateway.Step) {
 	do.Reply = append(do.Reply, wire.TextHeartbeat...)
 }
 
-// Gap tells a client that came with an ID. It sees by prev what is gone between two messages. Others would not understand.
+// Gap sends a gap notice to a client that subscribed with a message ID. A gap between two messages
+// needs no notice, because the client detects it from prev. Other clients would not understand the
+// notice, so they are disconnected.
 func (Protocol) Gap(s gateway.Session, dst []byte, gap gateway.Gap) (notice []byte, stays bool) {
 	switch {
 	case s.Period()&knowsPrev == 0:
@@ -194,7 +200,7 @@ func (Protocol) Gap(s gateway.Session, dst []byte, gap gateway.Gap) (notice []by
 	return wire.AppendGap(dst, gap.First), true
 }
 
-// Ended closes the connection, which had no other subscription.
+// Ended closes the connection, because its only subscription has ended.
 func (Protocol) Ended(_ gateway.Session, dst []byte, _ string, why gateway.Reason) (notice []byte, stays bool) {
 	if why == gateway.TokenRefused || why == gateway.KeyUnknown {
 		dst = append(dst, wire.TextToken...)
@@ -210,7 +216,8 @@ func (Protocol) Due(s gateway.Session, do *gateway.Step) {
 	}
 }
 
-// Bye says when the client may connect again, if it came with an ID. A WebSocket's close frame says it by itself.
+// Bye tells a TCP client that subscribed with a message ID when it may reconnect. WebSocket clients
+// get that time in the close frame.
 func (Protocol) Bye(s gateway.Session, dst []byte, why gateway.Reason, retry time.Duration) []byte {
 	if retry == 0 && why != gateway.Draining || s.IsWebSocket() || s.Period()&knowsPrev == 0 {
 		return dst

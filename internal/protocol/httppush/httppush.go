@@ -1,7 +1,11 @@
-// Package httppush has event loops serve plain pushes over HTTP, without net/http, which alone needs more time than push and delivery together.
+// Package httppush serves plain HTTP pushes directly in the event loops. It bypasses net/http,
+// whose overhead alone exceeds the cost of the push and its delivery.
 //
 //	request ─> http1.Parse ─> Pusher ─> gateway.Step.Push ─> receipts ─> answer
-//	                └─ not plainly a push ─> when all before it is answered: net/http, for good
+//	                └─ not a plain push ─> net/http
+//
+// When a request is not a plain push, the earlier requests are answered first. The connection is
+// then handed over to net/http permanently.
 package httppush
 
 import (
@@ -15,34 +19,40 @@ import (
 	"gopush/internal/wire/http1"
 )
 
-// Pusher judges a request of one connection: what does it push, and how are the receipts answered? answer
-// appends to dst; last: nothing follows on the connection. No pushes: net/http is to have the request. A Pusher
-// keeps nothing of r and does not block.
+// A Pusher examines a request on one connection. It returns the pushes that the request asks for,
+// and a function that appends the response for their receipts to dst. The argument last is true for
+// the final response on the connection. If a Pusher returns no pushes, net/http handles the
+// request. A Pusher must not retain r or block.
 type Pusher = func(r *http1.Request) (pushes []message.Push, answer func(dst []byte, receipts []message.Receipt, last bool) []byte)
 
-// Pushers returns the Pusher of a connection of from, whose address is peer, "IP:PORT".
+// Pushers returns the Pusher for a connection from the given caller. The address peer has the form
+// "IP:PORT".
 type Pushers func(from trust.Caller, peer string) Pusher
 
-// Protocol is for admin listeners. It is used by reference.
+// Protocol serves plain HTTP pushes on admin listeners. It must not be copied.
 type Protocol struct {
 	gateway.PushOnly
 
 	Pushers  Pushers
-	Requests *atomic.Int64 // counts those that were served
+	Requests *atomic.Int64 // counts the served requests
 
-	// Idle is how long a connection without requests stays open; 0: as long as the gateway's Config.IdleTimeout, which also limits how long a client may
-	// not read its answers. If a load balancer reuses a connection just when the server closes it, somebody gets a 502, so this one is longer.
+	// Idle is how long a connection without requests stays open. If it is 0, the gateway's
+	// Config.IdleTimeout applies, which also limits how long a client may leave responses unread.
+	// Idle should be longer than that timeout: if a load balancer reuses a connection just as the
+	// server closes it, the caller gets a 502.
 	Idle time.Duration
 }
 
 // maxBody is the largest body that a loop serves, in bytes.
 const maxBody = 32 << 10
 
-// maxHead is the largest head that a loop serves, in bytes. It is parsed again for each piece of a
-// request that arrives, so longer ones are left to net/http.
+// maxHead is the maximum size in bytes of the request line and headers that an event loop handles.
+// They are parsed again whenever a part of the request arrives, so longer ones are left to
+// net/http.
 const maxHead = 8 << 10
 
-// Match takes a connection that begins with a strict request, whose headers are whole.
+// Match accepts a connection that begins with the complete headers of a request that the strict
+// parser http1.Parse accepts.
 func (*Protocol) Match(first []byte) gateway.Match {
 	if _, strict := http1.Parse(new(http1.Request), first, http1.Limits{MaxHead: maxHead, MaxBody: maxBody}); strict {
 		return gateway.Yes
@@ -50,10 +60,10 @@ func (*Protocol) Match(first []byte) gateway.Match {
 	return gateway.No
 }
 
-// connection is what is remembered of one.
+// connection is the state of a connection.
 type connection struct{ pusher Pusher }
 
-// Read takes a request.
+// Read handles one request.
 func (p *Protocol) Read(s gateway.Session, in []byte, do *gateway.Step) int {
 	if !s.HasRoom() {
 		do.Later = true
@@ -89,7 +99,8 @@ func (p *Protocol) Read(s gateway.Session, in []byte, do *gateway.Step) int {
 	return n
 }
 
-// Due closes a connection on which nothing happens.
+// Due closes a connection that is idle, has stalled within a request, or does not read its
+// responses.
 func (p *Protocol) Due(s gateway.Session, do *gateway.Step) {
 	switch left := p.idleTimeout(s) - s.Idle(); {
 	case s.Unread() >= s.IdleTimeout():
@@ -107,7 +118,7 @@ func (p *Protocol) idleTimeout(s gateway.Session) time.Duration {
 	return cmp.Or(p.Idle, s.IdleTimeout())
 }
 
-// Bye says nothing: the last answer has Connection: close.
+// Bye sends nothing, because the last response already has the header Connection: close.
 func (*Protocol) Bye(_ gateway.Session, dst []byte, _ gateway.Reason, _ time.Duration) []byte {
 	return dst
 }

@@ -10,7 +10,8 @@ import (
 	"gopush/internal/redis"
 )
 
-// VisitClients implements redis.Clients: event loop by event loop, some connections a turn.
+// VisitClients implements redis.Clients. It visits one event loop after another, a few connections
+// per iteration of the loop.
 func (p *Protocol) VisitClients(_ context.Context, visit func(*redis.Client) (more bool)) {
 	p.gateway.Visit(p, func(s gateway.Session) bool {
 		client, ok := clientOf(s)
@@ -30,7 +31,7 @@ func (p *Protocol) KillClients(_ context.Context, match func(*redis.Client) bool
 	return killed
 }
 
-// clientOf returns what is told of a connection; false: its first command has not come.
+// clientOf describes a connection. It returns false if the connection has not sent a command yet.
 func clientOf(s gateway.Session) (redis.Client, bool) {
 	c, _ := s.State().(*client)
 	if c == nil {
@@ -42,7 +43,7 @@ func clientOf(s gateway.Session) (redis.Client, bool) {
 	}, true
 }
 
-// Register makes a metric of how many connections speak Redis.
+// Register registers a gauge for the number of open connections of Redis clients.
 func (p *Protocol) Register(reg prometheus.Registerer) {
 	reg.MustRegister(prometheus.NewGaugeFunc(prometheus.GaugeOpts{Name: "gopush_redis_connections", Help: "Open connections of Redis clients."},
 		func() float64 { return float64(p.gateway.Speaking(p)) }))

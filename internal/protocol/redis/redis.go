@@ -1,7 +1,10 @@
-// Package redis has the gateway serve clients of Redis. Package gopush/internal/redis says what a command means, and this one has the gateway do it.
+// Package redis connects Redis clients to the gateway. Package gopush/internal/redis interprets
+// each command, and this package translates the result into a step for the gateway.
 //
 //	bytes ─> resp.ParseRequest ─> redis.Server.Command ─┬─ a reply
-//	                                                    └─ redis.Step ─> gateway.Step: push, subscribe, wait, or work that may block
+//	                                                    └─ redis.Step ─> gateway.Step
+//
+// A step is a push, a subscription, a wait for messages, or work that may block.
 package redis
 
 import (
@@ -21,8 +24,8 @@ import (
 type Protocol struct {
 	gateway *gateway.Gateway
 	server  *redis.Server
-	busy    []byte       // the reply when too many others wait
-	ids     atomic.Int64 // of connections so far
+	busy    []byte       // the reply when too many commands are waiting
+	ids     atomic.Int64 // the last assigned connection ID
 }
 
 // New returns the protocol for connections of g.
@@ -31,10 +34,12 @@ func New(g *gateway.Gateway, s *redis.Server) *Protocol {
 	return &Protocol{gateway: g, server: s, busy: s.AppendError(nil, busy)}
 }
 
-// MatchAny takes every connection: for admin listeners, where commands may be lines of text.
+// MatchAny accepts every connection. It is meant for admin listeners, which also allow inline
+// commands.
 func (*Protocol) MatchAny([]byte) gateway.Match { return gateway.Yes }
 
-// Match takes a connection whose first command Redis has, for public listeners. Its name is enough: the rest may be long, and come in many pieces.
+// Match accepts a connection on a public listener if its first command is a Redis command. It looks
+// only at the name, because the arguments may be long and arrive in many pieces.
 func (p *Protocol) Match(first []byte) gateway.Match {
 	limits := p.gateway.Limits()
 	most := limits.MaxCommandBytes[gateway.Public]
@@ -53,22 +58,22 @@ func (p *Protocol) Match(first []byte) gateway.Match {
 // client is the state of a connection.
 type client struct {
 	*redis.Session
-	began uint32 // as gateway.Session.Now has it
+	began uint32 // the value of gateway.Session.Now at the first command
 	looks redis.Delivery
-	mute  bool // nobody is told that a subscription failed
+	mute  bool // suppresses the error replies of failed subscriptions
 }
 
-// scratch is what the commands of an event loop use, one after the other.
+// scratch holds buffers that all commands of an event loop reuse.
 type scratch struct {
 	args [][]byte
 	step redis.Step
 	push [1]message.Push
 }
 
-// maxSpareArgs is room for how many arguments is kept for the next command.
+// maxSpareArgs is the largest capacity of the argument slice that is kept for the next command.
 const maxSpareArgs = 4096
 
-// Read carries out a command.
+// Read executes one command, or starts a pipeline of commands.
 func (p *Protocol) Read(s gateway.Session, in []byte, do *gateway.Step) int {
 	c, _ := s.State().(*client)
 	if c == nil {
@@ -135,7 +140,8 @@ func (p *Protocol) Read(s gateway.Session, in []byte, do *gateway.Step) int {
 	return n
 }
 
-// begin greets nobody, but a client of a public listener that cannot be served now is told so.
+// begin creates the state of a new connection. If a public listener cannot serve the client now,
+// begin rejects the client with a retry time and returns nil.
 func (p *Protocol) begin(s gateway.Session, do *gateway.Step) *client {
 	if s.Kind() == gateway.Public {
 		if retry, why := s.Refused(); why != 0 {
@@ -150,17 +156,19 @@ func (p *Protocol) begin(s gateway.Session, do *gateway.Step) *client {
 	return c
 }
 
-// isHead tells whether a command is a line of an HTTP head: somebody is tricked into sending commands for somebody else.
-// Redis closes such connections without a word, too. Or it is a PROXY header of a proxy that is not trusted: who is behind it is not the peer.
+// isHead reports whether a command name shows that the input is an HTTP request or a PROXY header.
+// An HTTP request suggests a cross-protocol attack, and Redis also closes such connections without
+// a reply. A PROXY header at this point comes from an untrusted proxy, so the peer is not the real
+// client.
 func isHead(name []byte) bool {
 	return bytes.EqualFold(name, []byte("post")) || bytes.EqualFold(name, []byte("host:")) || bytes.Equal(name, []byte("PROXY"))
 }
 
-// rest decides how long c may be silent, after a command.
+// rest sets the connection's deadline after a command.
 func (p *Protocol) rest(s gateway.Session, c *client) {
 	if !s.IsProven() {
 		if c.Anonymous() {
-			return // first_packet_timeout is for its credential, too
+			return // The client must also authenticate within first_packet_timeout.
 		}
 		s.Prove()
 	}
@@ -171,7 +179,8 @@ func (p *Protocol) rest(s gateway.Session, c *client) {
 	}
 }
 
-// Due closes a connection that reads nothing, or says too little.
+// Due closes a connection that does not read its replies, has stalled within a command, or is idle
+// without having authenticated.
 func (p *Protocol) Due(s gateway.Session, do *gateway.Step) {
 	c, _ := s.State().(*client)
 	switch {
@@ -182,7 +191,7 @@ func (p *Protocol) Due(s gateway.Session, do *gateway.Step) {
 	case s.IsPartial() || c == nil:
 		do.Close = gateway.CommandTimeout
 	case s.IsBusy():
-		if !s.IsProven() { // its credential may be looked at
+		if !s.IsProven() { // Its credential may be being checked.
 			s.SetDue(s.Limits().FirstPacketTimeout)
 		}
 	case c.Anonymous():
@@ -190,15 +199,16 @@ func (p *Protocol) Due(s gateway.Session, do *gateway.Step) {
 	}
 }
 
-// Gap closes the connection: clients of Redis know no such thing.
+// Gap closes the connection, because the Redis protocol has no gap notice.
 func (*Protocol) Gap(_ gateway.Session, dst []byte, _ gateway.Gap) ([]byte, bool) { return dst, false }
 
-// Ended closes the connection without a word, as Redis itself: libraries take an error that answers no command for a bug.
+// Ended closes the connection without a message, as Redis does. Client libraries treat an error
+// that answers no command as a bug.
 func (*Protocol) Ended(_ gateway.Session, dst []byte, _ string, _ gateway.Reason) ([]byte, bool) {
 	return dst, false
 }
 
-// Bye says nothing, for the same reason.
+// Bye sends nothing, because client libraries do not expect an error that answers no command.
 func (*Protocol) Bye(_ gateway.Session, dst []byte, _ gateway.Reason, _ time.Duration) []byte {
 	return dst
 }

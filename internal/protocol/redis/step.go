@@ -14,7 +14,7 @@ import (
 	"gopush/internal/wire/resp"
 )
 
-// carryOut has the gateway do what a command asks for.
+// carryOut translates the step of a command into a step for the gateway.
 func (p *Protocol) carryOut(s gateway.Session, c *client, sc *scratch, do *gateway.Step) {
 	switch step := &sc.step; step.Kind {
 	case redis.Done:
@@ -41,7 +41,7 @@ func (p *Protocol) carryOut(s gateway.Session, c *client, sc *scratch, do *gatew
 	}
 }
 
-// work has a command carried out where it may block.
+// work tells the gateway to run a command on a goroutine that may block.
 func (p *Protocol) work(c *client, step *redis.Step, do *gateway.Step) {
 	work, mute, checks := step.Work, step.Mute, step.Kind == redis.Check
 	do.MaxReply, do.Busy = step.Most, p.busy
@@ -58,7 +58,7 @@ func (p *Protocol) work(c *client, step *redis.Step, do *gateway.Step) {
 				then(c.Session)
 				p.renew(s, c)
 			}
-			c.encode(s) // HELLO 3 AUTH
+			c.encode(s) // HELLO 3 AUTH changes the protocol version.
 			p.rest(s, c)
 			if checks && c.hearsClosed(s) {
 				s.Disconnect()
@@ -67,7 +67,8 @@ func (p *Protocol) work(c *client, step *redis.Step, do *gateway.Step) {
 	}
 }
 
-// renew has the subscriptions of c end with the tokens that it has sent last.
+// renew binds the subscriptions of c to its latest tokens, so that they last as long as those
+// tokens are valid.
 func (p *Protocol) renew(s gateway.Session, c *client) {
 	if !c.OpensKeys() {
 		return
@@ -79,12 +80,13 @@ func (p *Protocol) renew(s gateway.Session, c *client) {
 	}
 }
 
-// hearsClosed reports whether c subscribes to a key that is not open to it any more: a token was found to be revoked.
+// hearsClosed reports whether c subscribes to a key that it may no longer access, because the key's
+// token was revoked.
 func (c *client) hearsClosed(s gateway.Session) bool {
 	return slices.ContainsFunc(s.Names(gateway.Live|gateway.Shard), func(key string) bool { return !c.Opened(key) })
 }
 
-// encode has deliveries look as the session wants them.
+// encode updates the encoding of the subscriptions if the session's delivery format has changed.
 func (c *client) encode(s gateway.Session) {
 	if looks := c.Delivery(redis.Channel); looks != c.looks {
 		c.looks = looks
@@ -92,7 +94,7 @@ func (c *client) encode(s gateway.Session) {
 	}
 }
 
-// encoding returns how messages look that come because of ways.
+// encoding returns the encoding for messages of a subscription of the given kinds.
 func (c *client) encoding(ways gateway.Way) gateway.Encoding {
 	switch ways {
 	case gateway.Pattern:
@@ -100,10 +102,10 @@ func (c *client) encoding(ways gateway.Way) gateway.Encoding {
 	case gateway.Shard:
 		return c.Delivery(redis.Shard)
 	}
-	return c.Delivery(redis.Channel) // and those who subscribe in two ways
+	return c.Delivery(redis.Channel) // also for a key with two kinds of subscription
 }
 
-// wayOf returns what the gateway calls how.
+// wayOf converts a kind of subscription to the gateway's type for it.
 func wayOf(how redis.How) gateway.Way {
 	switch how {
 	case redis.Shard:
@@ -124,7 +126,7 @@ func howOf(way gateway.Way) redis.How {
 	return redis.Channel
 }
 
-// subscribe carries SUBSCRIBE, SSUBSCRIBE and PSUBSCRIBE out.
+// subscribe executes SUBSCRIBE, SSUBSCRIBE and PSUBSCRIBE.
 func (p *Protocol) subscribe(s gateway.Session, c *client, step *redis.Step, do *gateway.Step) {
 	way, most := wayOf(step.How), s.Limits().MaxSubscriptions
 	count := int(c.Subscriptions.Channels + c.Subscriptions.Shards + c.Subscriptions.Patterns)
@@ -133,7 +135,7 @@ func (p *Protocol) subscribe(s gateway.Session, c *client, step *redis.Step, do 
 	for i, name := range step.Names {
 		j := &do.Join[i]
 		*j = gateway.Join{Key: string(name), Way: way, Encoding: c.Delivery(step.How), Relay: true}
-		j.Admit(p.server.Pass(c.Session, j.Key)) // which the command has checked
+		j.Admit(p.server.Pass(c.Session, j.Key)) // The command has already checked the token.
 		j.Received()
 		switch {
 		case s.Subscribes(j.Key, way):
@@ -145,16 +147,16 @@ func (p *Protocol) subscribe(s gateway.Session, c *client, step *redis.Step, do 
 	}
 }
 
-// errSubscriptions is what a subscription fails with that is one too many.
+// errSubscriptions is the error for a subscription that exceeds the limit per connection.
 var errSubscriptions = errors.New("max_subscriptions_per_connection reached: use another connection, or raise the setting")
 
-// Joined replies for each name.
+// Joined appends a reply for each requested channel or pattern.
 func (p *Protocol) Joined(s gateway.Session, dst []byte, joins []gateway.Join) (answer []byte, stays bool) {
 	c := s.State().(*client)
 	for i := range joins {
 		j := &joins[i]
 		switch {
-		case j.Why == 0: // told also to who wants no replies, as Redis does
+		case j.Why == 0: // As in Redis, this is confirmed even if replies are switched off.
 			if !j.Again {
 				*c.count(howOf(j.Way))++
 			}
@@ -174,12 +176,13 @@ func (p *Protocol) Joined(s gateway.Session, dst []byte, joins []gateway.Join) (
 	return dst, true
 }
 
-// appendAway appends what a client is told that cannot subscribe now. Its libraries try again after an error of this kind.
+// appendAway appends the error for a client that cannot subscribe now. Client libraries retry after
+// a TRYAGAIN error.
 func appendAway(dst []byte, retry time.Duration, why gateway.Reason) []byte {
 	return resp.AppendError(dst, fmt.Sprintf("TRYAGAIN the node is %v, connect again in %d ms", why, retry.Milliseconds()))
 }
 
-// count returns the count of what is subscribed to in one way.
+// count returns a pointer to the counter for subscriptions of the given kind.
 func (c *client) count(how redis.How) *int32 {
 	n := &c.Subscriptions
 	switch how {
@@ -191,7 +194,7 @@ func (c *client) count(how redis.How) *int32 {
 	return &n.Channels
 }
 
-// unsubscribe carries UNSUBSCRIBE, SUNSUBSCRIBE and PUNSUBSCRIBE out.
+// unsubscribe executes UNSUBSCRIBE, SUNSUBSCRIBE and PUNSUBSCRIBE.
 func unsubscribe(s gateway.Session, c *client, step *redis.Step, do *gateway.Step) {
 	names, way := step.Names, wayOf(step.How)
 	inTwoWays := c.Subscriptions.Shards > 0 && c.Subscriptions.Channels > 0
@@ -214,7 +217,7 @@ func unsubscribe(s gateway.Session, c *client, step *redis.Step, do *gateway.Ste
 	}
 }
 
-// wait carries out a read that waits for messages.
+// wait executes a blocking read.
 func (p *Protocol) wait(s gateway.Session, c *client, step *redis.Step, do *gateway.Step) {
 	if retry, yes := s.Draining(); yes {
 		if !step.Mute {

@@ -9,10 +9,12 @@ import (
 	"gopush/internal/message"
 )
 
-// events writes Server-Sent Events. The ID of an event is what a browser sends when it connects again, as Last-Event-ID: the position in the only key.
+// events encodes Server-Sent Events for a single key. The ID of an event is the position in that
+// key. A browser sends it back as Last-Event-ID when it reconnects.
 type events struct{}
 
-// A browser that was cut off connects again after this time, and up to twice that, by chance.
+// A browser that loses its connection reconnects after a random delay between reconnectAfter and
+// twice that time.
 const reconnectAfter = 500 * time.Millisecond
 
 // begin tells a client its position before the first message, and when to reconnect. The event has
@@ -46,7 +48,8 @@ func (events) gap(dst []byte, key string, first int64, moved []int64) []byte {
 	return append(dst, '\n')
 }
 
-// end has a browser wait for retry before it connects again, as it does by itself.
+// end appends an end event. Browsers reconnect automatically; if retry is positive, end tells them
+// to wait that long first.
 func (events) end(dst []byte, key, why string, retry time.Duration) []byte {
 	if retry > 0 {
 		dst = appendRetry(dst, retry)
@@ -56,7 +59,8 @@ func (events) end(dst []byte, key, why string, retry time.Duration) []byte {
 
 func (events) ping() []byte { return []byte(":\n\n") }
 
-// manyEvents is events for several keys. Their messages do not arrive in the order of their IDs, so the ID of an event has the position in each key.
+// manyEvents is like events, but for several keys. Messages of different keys do not arrive in ID
+// order, so the ID of an event lists the position in every key.
 type manyEvents struct{ events }
 
 // Append implements gateway.Encoding.

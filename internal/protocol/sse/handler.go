@@ -10,19 +10,21 @@ import (
 	"gopush/internal/message"
 )
 
-// Config has what the handler needs of the node.
+// Config holds the parts of the node that the handler needs.
 type Config struct {
 	Listener    *gateway.Listener
-	Now         func() int64 // the ID of this moment: all that is pushed from now on is above it
+	Now         func() int64 // returns an ID below those of all future messages
 	MaxKeyBytes func() int
 	// MaxSubscriptions returns how many keys a connection may subscribe to. 0 means no limit.
 	MaxSubscriptions func() int
-	// Admission returns what reports whether the sender of a request may still listen. An admin listener has let it in, so it needs no token, and the page that
-	// caused the request was judged. nil: clients come from anywhere.
+	// Admission is set on admin listeners and is nil on public ones. It returns a function that
+	// reports whether the sender of r is still allowed to listen. The admin listener has already
+	// authenticated the request and checked its origin, so the sender needs no token.
 	Admission func(r *http.Request) func() bool
 }
 
-// Subscribe serves GET /v1/sub/{key} and GET /v1/sub. Its error is a refusal that has not been sent to the client.
+// Subscribe serves GET /v1/sub/{key} and GET /v1/sub. If it returns an error, the caller must send
+// that error to the client.
 func (cfg Config) Subscribe(w http.ResponseWriter, r *http.Request) error {
 	state := new(stream)
 	if cfg.Admission != nil {
@@ -53,7 +55,7 @@ func (cfg Config) Subscribe(w http.ResponseWriter, r *http.Request) error {
 	refusal := (*gateway.Refusal)(nil)
 	switch {
 	case !errors.As(err, &refusal):
-		return nil // the client subscribes, or has gone
+		return nil // The client has subscribed or disconnected.
 	case refusal.RetryAfter > 0 && wantsEvents(r):
 		sendEnd(w, joins, refusal)
 		return nil
@@ -65,7 +67,7 @@ func wantsEvents(r *http.Request) bool {
 	return strings.Contains(r.Header.Get("Accept"), "text/event-stream")
 }
 
-// formOf returns what a client that asks for so many keys understands.
+// formOf returns the response format for the Accept header of r and the number of keys.
 func formOf(r *http.Request, keys int) (f form, contentType string) {
 	switch {
 	case !wantsEvents(r):
@@ -76,14 +78,16 @@ func formOf(r *http.Request, keys int) (f form, contentType string) {
 	return events{}, "text/event-stream"
 }
 
-// sendEnd answers a browser that may try again with a stream that says when: EventSource gives up after any status but 200.
+// sendEnd rejects a browser temporarily with a short event stream that contains the retry time. It
+// cannot use an error status, because EventSource stops reconnecting after any status but 200.
 func sendEnd(w http.ResponseWriter, joins []gateway.Join, refusal *gateway.Refusal) {
 	h := w.Header()
 	h.Set("Cache-Control", "no-store")
 	h.Set("Connection", "close")
 	h.Set("Content-Type", "text/event-stream")
 	at := requestedPositions(joins)
-	w.Write(events{}.end(appendID(nil, at), "", refusal.Code, max(refusal.RetryAfter, time.Second))) // with its position, or it would forget that
+	// The event includes the position, because the browser would otherwise forget it.
+	w.Write(events{}.end(appendID(nil, at), "", refusal.Code, max(refusal.RetryAfter, time.Second)))
 }
 
 // requestedPositions returns the positions after which a client has asked for messages.

@@ -6,7 +6,7 @@ import (
 	"gopush/internal/message"
 )
 
-// lines writes a JSON object a line. A client keeps the ID of the last message of each key.
+// lines encodes one JSON object per line. The client must track the last message ID of each key.
 type lines struct{}
 
 // begin appends nothing, because existing clients would mistake an additional line for a message.
@@ -26,5 +26,5 @@ func (lines) end(dst []byte, key, why string, retry time.Duration) []byte {
 	return append(appendEnd(dst, key, why, retry), '\n')
 }
 
-// ping returns an empty line, which parsers pass over.
+// ping returns an empty line, which parsers skip.
 func (lines) ping() []byte { return []byte("\n") }

@@ -16,7 +16,7 @@ import (
 // maxKeys is how many keys one request may subscribe to.
 const maxKeys = 50
 
-// mistake is what is wrong with a request.
+// mistake is the error for an invalid request.
 type mistake struct{ code, text string }
 
 func (m *mistake) Error() string { return m.text }
@@ -30,7 +30,7 @@ func badParameter(format string, args ...any) error {
 	return &mistake{"bad_parameter", fmt.Sprintf(format, args...)}
 }
 
-// parse returns what r asks for. Without a position it is now.
+// parse returns the subscriptions that r requests. A key without a position starts at the ID now.
 func parse(r *http.Request, maxKeyBytes int, now int64) ([]gateway.Join, error) {
 	q, err := url.ParseQuery(r.URL.RawQuery)
 	if err != nil {
@@ -69,7 +69,7 @@ func parse(r *http.Request, maxKeyBytes int, now int64) ([]gateway.Join, error) 
 	return joins, nil
 }
 
-// keysOf returns the keys that r asks for, which differ.
+// keysOf returns the keys that r requests. Duplicate keys are an error.
 func keysOf(r *http.Request, q url.Values) ([]string, error) {
 	keys := q["key"]
 	if key := r.PathValue("key"); key != "" {
@@ -89,7 +89,8 @@ func keysOf(r *http.Request, q url.Values) ([]string, error) {
 	return keys, nil
 }
 
-// forEach returns a value for each key: there may be one for all of them, or none.
+// forEach returns one value per key. The request may give a value for each key, a single value for
+// all keys, or no value, in which case every key gets the default none.
 func forEach(keys []string, name string, values []string, none string) ([]string, error) {
 	switch len(values) {
 	case len(keys):
@@ -102,7 +103,8 @@ func forEach(keys []string, name string, values []string, none string) ([]string
 	return nil, badParameter("there are %d keys and %d values of %s; give one for each key, in the same order, or one for all", len(keys), len(values), name)
 }
 
-// positionsOf returns where r goes on: a browser that connects again sends the URL that it had, and tells the ID of the last event.
+// positionsOf returns the positions from which r resumes. The ID of the last event takes precedence
+// over the after parameter, because a browser reconnects with its original URL.
 func positionsOf(r *http.Request, q url.Values) []string {
 	if last := r.Header.Get("Last-Event-ID"); last != "" {
 		return strings.Split(last, ",")

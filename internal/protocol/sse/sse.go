@@ -1,7 +1,8 @@
-// Package sse sends the messages of up to 50 keys as the body of one HTTP response: as Server-Sent Events, which browsers read with EventSource, or as one
-// JSON object a line, for everything else. docs/reference/http.md, "Subscribe", has the format.
+// Package sse streams the messages of up to 50 keys in the body of one HTTP response. The format is
+// either Server-Sent Events, which browsers read with EventSource, or one JSON object per line for
+// other clients. docs/reference/http.md, "Subscribe", describes both.
 //
-//	GET /v1/sub/KEY ─> parse ─> gateway.Listener.Subscribe ─> events or lines writes each message
+//	GET /v1/sub/KEY ─> parse ─> gateway.Listener.Subscribe ─> events or lines encodes messages
 package sse
 
 import (
@@ -11,7 +12,9 @@ import (
 	"gopush/internal/message"
 )
 
-// appendMessage appends a message as an object, without a line end: {"id":"1797964219429-7236","key":"hello","msg":…}
+// appendMessage appends a message as a JSON object, without a newline:
+//
+//	{"id":"1797964219429-7236","key":"hello","msg":…}
 func appendMessage(dst []byte, key string, m *message.Message) []byte {
 	from := len(dst)
 	dst = append(dst, `{"id":"`...)
@@ -23,7 +26,9 @@ func appendMessage(dst []byte, key string, m *message.Message) []byte {
 	return message.EscapeLineBreaks(append(dst, '}'), from)
 }
 
-// appendGap appends a notice that messages are gone: {"gap":true,"key":"hello","first":"1797964219429-7236"}
+// appendGap appends a notice that messages are no longer available:
+//
+//	{"gap":true,"key":"hello","first":"1797964219429-7236"}
 func appendGap(dst []byte, key string, first int64) []byte {
 	from := len(dst)
 	dst = append(dst, `{"gap":true,"key":`...)
@@ -33,7 +38,10 @@ func appendGap(dst []byte, key string, first int64) []byte {
 	return message.EscapeLineBreaks(append(dst, `"}`...), from)
 }
 
-// appendEnd appends why a subscription, or with an empty key the response, ends: {"end":"draining","retry_after":1.5}
+// appendEnd appends the reason why the subscription to key ends. If key is empty, the whole
+// response ends:
+//
+//	{"end":"draining","retry_after":1.5}
 func appendEnd(dst []byte, key, why string, retry time.Duration) []byte {
 	from := len(dst)
 	dst = append(dst, `{"end":`...)

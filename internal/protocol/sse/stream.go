@@ -8,27 +8,28 @@ import (
 	"gopush/internal/gateway"
 )
 
-// form is how a response looks.
+// form is the format of a response body.
 type form interface {
 	gateway.Encoding
-	// begin begins the body.
+	// begin appends the start of the body.
 	begin(dst []byte, positions []int64) []byte
 	// gap appends a gap notice. If moved is not nil, it holds the client's new positions.
 	gap(dst []byte, key string, first int64, moved []int64) []byte
-	// end says that the subscription to key ends, or with an empty key that the response does. retry is how long to wait before another request; 0: it is not known.
+	// end appends a notice that the subscription to key ends, or that the response ends if key is
+	// empty. The client should wait for retry before its next request; 0 means unknown.
 	end(dst []byte, key, why string, retry time.Duration) []byte
-	// ping returns what keeps proxies from closing a connection on which nothing else is sent.
+	// ping returns filler that keeps proxies from closing an idle connection.
 	ping() []byte
 }
 
-// protocol is a response that goes on as long as its client listens.
+// protocol serves a streaming response, which lasts as long as the client listens.
 type protocol struct{ form }
 
-// stream is the state of such a connection.
+// stream is the state of a connection with a streaming response.
 type stream struct {
-	head      []byte      // of the response; nil: it has been sent
-	positions []int64     // in the order of the request's keys, also of those whose subscription has ended
-	admitted  func() bool // of an administrator, who may lose the right to listen; nil: of a client
+	head      []byte      // the response headers; nil once they are sent
+	positions []int64     // one per requested key, in order, even if its subscription ended
+	admitted  func() bool // reports whether an admin may still listen; nil for public clients
 
 	// unreported holds, by key, the subscriptions whose position the gateway has replaced, for
 	// example after a restore. The client keeps its old position until it has the gap notice.
@@ -54,7 +55,7 @@ func (st *stream) start(dst []byte, f form, positions []int64) []byte {
 	return f.begin(append(dst, "\r\n\r\n"...), positions)
 }
 
-// pause returns how long the connection may be left alone.
+// pause returns the time until the next call of Due.
 func (st *stream) pause() time.Duration {
 	if st.admitted != nil {
 		return checkEvery
@@ -62,7 +63,8 @@ func (st *stream) pause() time.Duration {
 	return pingEvery
 }
 
-// at returns the positions: all messages of a key up to its position have been sent, or are not for the client.
+// at updates and returns the client's positions. Every message up to a key's position has either
+// been sent or is not meant for the client.
 func (st *stream) at(s gateway.Session) []int64 {
 	s.Positions(st.positions)
 	if st.unreported != nil {
@@ -74,10 +76,16 @@ func (st *stream) at(s gateway.Session) []int64 {
 }
 
 const (
-	pingEvery  = 25 * time.Second // many proxies close a connection on which nothing came for 30 s
-	checkEvery = 5 * time.Second  // whether an administrator may still listen
-	mostUnread = 5 * time.Minute  // after that the client has gone: until then a slow one may be reading what is in the system's buffers
-	retryAfter = 5 * time.Second  // when a client may ask again that was refused for others: after a response that looks good a browser does so
+	// pingEvery is below 30 s because many proxies close a connection that is idle for that long.
+	pingEvery = 25 * time.Second
+	// checkEvery is how often an administrator's right to listen is checked.
+	checkEvery = 5 * time.Second
+	// mostUnread is how long output may stay unread before the client is disconnected. Until then,
+	// a slow client may still be reading from the kernel's buffers.
+	mostUnread = 5 * time.Minute
+	// retryAfter is the default retry time for a refused subscription. A browser retries because
+	// the response has a success status.
+	retryAfter = 5 * time.Second
 )
 
 // Joined sends the headers, and begins the body.
@@ -102,10 +110,10 @@ func (p protocol) Joined(s gateway.Session, dst []byte, joins []gateway.Join) (a
 	return st.start(dst, p.form, st.at(s)), true
 }
 
-// Read ignores what comes: a request behind this one is never answered, since the response has no end.
+// Read discards all input. The response never ends, so a further request could not be answered.
 func (protocol) Read(_ gateway.Session, in []byte, _ *gateway.Step) int { return len(in) }
 
-// Gap tells of every gap, also between two messages.
+// Gap reports every gap to the client, including a gap between two messages.
 func (p protocol) Gap(s gateway.Session, dst []byte, gap gateway.Gap) (notice []byte, stays bool) {
 	st := s.State().(*stream)
 	var moved []int64
@@ -118,7 +126,8 @@ func (p protocol) Gap(s gateway.Session, dst []byte, gap gateway.Gap) (notice []
 	return p.gap(dst, gap.Key, gap.First, moved), true
 }
 
-// Ended ends the response with its last subscription.
+// Ended notifies the client that a subscription has ended. If it was the last one, the response
+// ends.
 func (p protocol) Ended(s gateway.Session, dst []byte, key string, why gateway.Reason) (notice []byte, stays bool) {
 	if s.Subscriptions() == 1 {
 		return dst, false
@@ -127,7 +136,8 @@ func (p protocol) Ended(s gateway.Session, dst []byte, key string, why gateway.R
 	return p.end(dst, key, why.Public(), 0), true
 }
 
-// Due has proxies see that the connection is in use, and ends it if its client may not listen any more.
+// Due sends a ping so that proxies keep the connection open. It closes the connection if the client
+// may no longer listen or has stopped reading.
 func (p protocol) Due(s gateway.Session, do *gateway.Step) {
 	st := s.State().(*stream)
 	switch unread := s.Unread(); {
@@ -138,7 +148,7 @@ func (p protocol) Due(s gateway.Session, do *gateway.Step) {
 		do.Close = gateway.Kicked
 		return
 	case unread == 0:
-		s.Heard() // it takes what is sent to it
+		s.Heard() // The client has read everything, so it counts as alive.
 		do.Reply = append(do.Reply, p.ping()...)
 	case unread > mostUnread:
 		do.Close = gateway.Slow
