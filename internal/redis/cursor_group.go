@@ -11,7 +11,8 @@ import (
 const textNeedsKey = "ERR The XGROUP subcommand requires the key to exist. " +
 	"Note that for CREATE you may want to use the MKSTREAM option to create an empty stream automatically."
 
-// cursors returns what keeps cursors, if they may be called names. Otherwise it has replied.
+// cursors returns the store of consumer groups after validating the group and consumer names. If
+// the node has no such store or a name is invalid, it writes an error reply.
 func (c *call) cursors(names ...[]byte) (Groups, bool) {
 	if c.server.cfg.Groups == nil {
 		c.error("ERR no cursors: the store of this node keeps none")
@@ -30,14 +31,15 @@ func (c *call) cursors(names ...[]byte) (Groups, bool) {
 	return c.server.cfg.Groups, true
 }
 
-// cursor is a group of a key, or of none.
+// cursor identifies a consumer group of a key. Neither the group nor the key has to exist.
 type cursor struct {
 	keys       Keys
 	groups     Groups
 	key, group string
 }
 
-// cursor returns the group that the arguments from key on name; names are the other ones in it.
+// cursor returns the consumer group that the arguments at key and key+1 name. It also validates the
+// consumer names in names. On failure, it writes an error reply.
 func (c *call) cursor(key int, names ...[]byte) (cursor, bool) {
 	groups, ok := c.cursors(append(names, c.args[key+1])...)
 	if !ok {
@@ -46,18 +48,18 @@ func (c *call) cursor(key int, names ...[]byte) (cursor, bool) {
 	return cursor{keys: c.server.cfg.Keys, groups: groups, key: string(c.args[key]), group: string(c.args[key+1])}, true
 }
 
-// missing tells whether err says that the group is not there, or its key.
+// missing reports whether err means that the group or its key does not exist.
 func missing(err error) bool {
 	return errors.Is(err, message.ErrNoGroup) || errors.Is(err, message.ErrNoKey)
 }
 
-// look returns nil if the group is there.
+// look returns nil if the group exists.
 func (g *cursor) look(ctx context.Context) error {
 	_, err := g.groups.PendingRange(ctx, g.key, g.group, message.PendingFilter{From: math.MaxInt64, To: math.MaxInt64, Count: 1})
 	return err
 }
 
-// failed says what a command met that needs a group of a key.
+// failed writes the error reply for err. A missing key or group is reported as NOGROUP.
 func (g *cursor) failed(r *reply, err error) {
 	if missing(err) {
 		r.errorf("NOGROUP No such key '%s' or consumer group '%s'", g.key, g.group)
@@ -66,7 +68,8 @@ func (g *cursor) failed(r *reply, err error) {
 	r.failed(err)
 }
 
-// failedOf is failed for the commands of a stream that look for its key first: noKey is what they say without it.
+// failedOf is like failed, for commands that check the key before the group. If the key is missing,
+// it writes the error noKey.
 func (g *cursor) failedOf(r *reply, err error, noKey string) {
 	switch {
 	case errors.Is(err, message.ErrNoKey):
@@ -78,15 +81,16 @@ func (g *cursor) failedOf(r *reply, err error, noKey string) {
 	}
 }
 
-// placing is what XGROUP CREATE and XGROUP SETID have beside a key and a group.
+// placing holds the ID and the options of XGROUP CREATE or XGROUP SETID.
 type placing struct {
-	last    int64 // mid
+	last    int64 // the group's last delivered message ID
 	create  bool  // MKSTREAM
 	problem string
 }
 
-// parsePlacing reads the id and options of XGROUP CREATE or, with set, of XGROUP SETID. early is "" or an error that comes before any other;
-// p.problem is one that comes after those about the key and the group.
+// parsePlacing parses the ID and options of XGROUP CREATE, or of XGROUP SETID if set is true. If
+// early is not empty, it is an error that takes precedence over all others. The error in p.problem
+// is reported only after errors about the key and the group.
 func (c *call) parsePlacing(set bool) (p placing, early string) {
 	most, usage := 8, "ERR unknown subcommand or wrong number of arguments for '"+show(c.args[1], maxShown)+"'. Try XGROUP HELP."
 	if set {
@@ -118,7 +122,7 @@ func (c *call) parsePlacing(set bool) (p placing, early string) {
 	return p, ""
 }
 
-// place takes the id. With set it may be - or +, too.
+// place parses the ID argument. If set is true, it also accepts - and +.
 func (p *placing) place(arg []byte, set bool) {
 	switch text := string(arg); {
 	case text == "$":
@@ -165,7 +169,7 @@ func xgroupCreate(c *call) {
 	})
 }
 
-// refuse replies p's problem, but first that there is no key where there must be one.
+// refuse writes the error p.problem. The error for a required key that is missing takes precedence.
 func (g *cursor) refuse(ctx context.Context, r *reply, p placing) {
 	info, err := infoOf(ctx, g.keys, g.key)
 	switch {
@@ -223,7 +227,7 @@ func xgroupDestroy(c *call) {
 	})
 }
 
-// whether is 1 or 0, unless finding out failed.
+// whether writes v as 1 or 0, or an error reply if err is not nil.
 func (r *reply) whether(v bool, err error) {
 	n := 0
 	if v {
@@ -254,7 +258,8 @@ func xgroupDelConsumer(c *call) {
 	})
 }
 
-// onConsumer has do done with the consumer that XGROUP names, and replies what it fails with.
+// onConsumer schedules do for the consumer that an XGROUP subcommand names. If do fails, its error
+// becomes the reply.
 func (c *call) onConsumer(do func(ctx context.Context, g cursor, consumer string, r *reply) error) {
 	g, ok := c.cursor(2, c.args[4])
 	if !ok {

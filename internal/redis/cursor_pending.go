@@ -31,7 +31,8 @@ func xack(c *call) {
 	})
 }
 
-// refuseAck replies that an id is bad; where there is no group no id is looked at.
+// refuseAck answers an XACK with an invalid ID. If the group does not exist, the IDs are ignored
+// and the reply is 0.
 func (g *cursor) refuseAck(ctx context.Context, r *reply) {
 	err := g.look(ctx)
 	switch {
@@ -79,7 +80,8 @@ func xpending(c *call) {
 	})
 }
 
-// parsePending reads [IDLE min-idle-time] start end count [consumer]. consumer is that, or none. What follows it changes nothing, as in Redis.
+// parsePending parses [IDLE min-idle-time] start end count [consumer]. The result consumer has one
+// element if a consumer was named. Further arguments are ignored, as in Redis.
 func parsePending(args [][]byte) (f message.PendingFilter, consumer [][]byte, problem string) {
 	if is(args[0], "idle") {
 		idle, ok := parseInt(args[1])
@@ -107,10 +109,10 @@ func parsePending(args [][]byte) (f message.PendingFilter, consumer [][]byte, pr
 	return f, consumer, ""
 }
 
-// pendingBytes is what an entry of XPENDING has at least, roughly.
+// pendingBytes is the approximate minimum size of an entry in a reply to XPENDING.
 const pendingBytes = 32
 
-// pending replies what f chooses, or that it is too much.
+// pending writes the pending entries that match f, or an error if they exceed maxBytes.
 func (g *cursor) pending(ctx context.Context, r *reply, f message.PendingFilter, maxBytes int, now func() time.Time) {
 	f.Count = min(f.Count, maxBytes/pendingBytes+1)
 	pending, err := g.groups.PendingRange(ctx, g.key, g.group, f)
@@ -153,7 +155,8 @@ func (c *call) pendingSummary() {
 	})
 }
 
-// summary is how many are pending, the first and the last id, and how many of each consumer.
+// summary writes the number of pending entries, their first and last ID, and the number for each
+// consumer.
 func (r *reply) summary(s message.PendingSummary) {
 	r.array(4)
 	r.int(int64(s.Count))

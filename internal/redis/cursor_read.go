@@ -10,7 +10,10 @@ import (
 	"gopush/internal/parallel"
 )
 
-// xreadgroup is XREADGROUP GROUP group consumer [COUNT count] [BLOCK milliseconds] [NOACK] STREAMS key [key ...] id [id ...].
+// xreadgroup implements
+//
+//	XREADGROUP GROUP group consumer [COUNT count] [BLOCK milliseconds] [NOACK]
+//	           STREAMS key [key ...] id [id ...]
 func xreadgroup(c *call) {
 	o, problem := parseReading(c.args, true)
 	if problem != "" {
@@ -47,25 +50,26 @@ func xreadgroup(c *call) {
 	})
 }
 
-// delivery is what an XREADGROUP looks for.
+// delivery is a parsed XREADGROUP command.
 type delivery struct {
 	groups      Groups
 	batches     Batches // may be nil
 	callsAtOnce int
-	read        message.GroupRead // but for its Key and MaxBytes
+	read        message.GroupRead // template; Key and MaxBytes are set for each stream
 	streams     []cursorPosition
-	maxBytes    int    // in all
-	problem     string // "", or the error that stands where streams end
+	maxBytes    int    // payload limit for all streams together
+	problem     string // the error for the ID of the last element of streams, or ""
 }
 
-// cursorPosition is what is wanted of a stream: what was not delivered yet, or what is pending above a mid.
+// cursorPosition selects what to read from one stream: undelivered messages if fresh is set, and
+// otherwise the pending messages with an ID above after.
 type cursorPosition struct {
 	key   string
 	fresh bool
 	after int64
 }
 
-// positions takes the keys and ids, up to the first id that is bad.
+// positions parses the keys and IDs, and stops after the first invalid ID.
 func (l *delivery) positions(o reading) {
 	for i, key := range o.keys {
 		p := cursorPosition{key: string(key)}
@@ -80,7 +84,7 @@ func (l *delivery) positions(o reading) {
 			if !ok {
 				l.problem = textBadID
 			}
-			p.fresh = id == lastID() // which is how Redis writes > to itself
+			p.fresh = id == lastID() // Redis represents > internally as the highest ID.
 			p.after = id.position()
 		}
 		l.streams = append(l.streams, p)
@@ -90,7 +94,7 @@ func (l *delivery) positions(o reading) {
 	}
 }
 
-// fresh tells whether only what was not delivered yet is wanted.
+// fresh reports whether the command is valid and asks only for undelivered messages.
 func (l *delivery) fresh() bool {
 	for _, p := range l.streams {
 		if !p.fresh {
@@ -100,7 +104,7 @@ func (l *delivery) fresh() bool {
 	return l.problem == ""
 }
 
-// waiting returns how it is waited for.
+// waiting returns the blocking read for the command.
 func (l *delivery) waiting(o reading, c *call) *Waiting {
 	w := &Waiting{Group: l.read.Group, Block: o.block, None: nothing(c.three), Keys: make([]string, 0, len(l.streams))}
 	seen := seenKeys(len(l.streams))
@@ -127,8 +131,8 @@ func (l *delivery) waiting(o reading, c *call) *Waiting {
 	return w
 }
 
-// reply replies what there is, and tells whether there was anything, errors included. What is pending of a stream is there
-// even if it is nothing.
+// reply reads the streams and reports whether it wrote a reply, which may be an error. A request
+// for pending messages always gets a reply, even if there are none.
 func (l *delivery) reply(ctx context.Context, r *reply) bool {
 	if len(l.streams) > 1 || l.problem != "" {
 		if !l.check(ctx, r) {
@@ -152,10 +156,10 @@ func (l *delivery) tryOne(ctx context.Context, r *reply, maxBytes int) (found, o
 	return r.delivered(all, l.explain(l.streams[0].key, result.Err)), true
 }
 
-// delivered replies with the result of delivery.deliver, and reports whether there was anything.
+// delivered writes the result of delivery.deliver, and reports whether it wrote a reply.
 func (r *reply) delivered(all []delivered, err error) bool {
 	switch {
-	case len(all) > 0: // delivered is delivered, whatever came then
+	case len(all) > 0: // Delivered messages must be returned even if a later read failed.
 	case errors.As(err, new(*noGroup)):
 		r.error(err.Error())
 		return true
@@ -180,7 +184,8 @@ func (e *noGroup) Error() string {
 	return "NOGROUP No such key '" + e.key + "' or consumer group '" + e.group + "' in XREADGROUP with GROUP option"
 }
 
-// check tells whether all groups are there and all ids are good, before anything is delivered. Otherwise it has replied.
+// check reports whether all groups exist and all IDs are valid. It runs before anything is
+// delivered, and writes an error reply on failure.
 func (l *delivery) check(ctx context.Context, r *reply) bool {
 	errs := make([]error, len(l.streams))
 	parallel.Each(len(l.streams), l.callsAtOnce, func(i int) error {
@@ -199,14 +204,15 @@ func (l *delivery) check(ctx context.Context, r *reply) bool {
 	return true
 }
 
-// delivered is what a stream delivers.
+// delivered holds the messages that were read from one stream.
 type delivered struct {
 	key     string
 	fresh   []message.Message
 	pending []message.Delivery // if fresh is nil
 }
 
-// entries is an array of them. A message that is gone has no fields.
+// entries writes the messages as an array. A pending message that no longer exists has null in
+// place of its fields.
 func (d *delivered) entries(r *reply) {
 	if d.fresh != nil {
 		r.entries(d.fresh)

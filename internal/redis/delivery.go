@@ -5,17 +5,18 @@ import (
 	"gopush/internal/wire/resp"
 )
 
-// Delivery is how messages look to a subscriber, as bits; 0 is RESP2, for SUBSCRIBE.
+// Delivery is a set of flags that selects the wire format of messages for a subscriber. The zero
+// value is the RESP2 format for SUBSCRIBE.
 type Delivery uint8
 
 const (
-	Pushed    Delivery = 1 << iota // of RESP3's push type
-	WithID                         // with Pushed: the ID is an attribute
+	Pushed    Delivery = 1 << iota // use the RESP3 push type
+	WithID                         // with Pushed, send the message ID as an attribute
 	ToShard                        // for SSUBSCRIBE
 	ToPattern                      // for PSUBSCRIBE
 )
 
-// Delivery returns how messages look to c that it gets because of how.
+// Delivery returns the format of the messages that c receives through a subscription of kind how.
 func (c *Session) Delivery(how How) (d Delivery) {
 	if c.RESP3() {
 		d |= Pushed
@@ -32,12 +33,16 @@ func (c *Session) Delivery(how How) (d Delivery) {
 	return d
 }
 
-// Append appends a message that came for name, a key or a pattern:
+// Append appends a message for the subscription to name, which is a key or a pattern:
 //
-//	*3\r\n$7\r\nmessage\r\n KEY PAYLOAD
-//	*4\r\n$8\r\npmessage\r\n PATTERN KEY PAYLOAD                                   with ToPattern
-//	>3\r\n$8\r\nsmessage\r\n KEY PAYLOAD                                           with Pushed and ToShard
-//	|1\r\n+id\r\n$15\r\n1700000000000-4\r\n>3\r\n$7\r\nmessage\r\n KEY PAYLOAD     with Pushed and WithID
+//	by default:
+//	    *3\r\n$7\r\nmessage\r\n KEY PAYLOAD
+//	with ToPattern:
+//	    *4\r\n$8\r\npmessage\r\n PATTERN KEY PAYLOAD
+//	with Pushed and ToShard:
+//	    >3\r\n$8\r\nsmessage\r\n KEY PAYLOAD
+//	with Pushed and WithID:
+//	    |1\r\n+id\r\n$15\r\n1700000000000-4\r\n>3\r\n$7\r\nmessage\r\n KEY PAYLOAD
 func (d Delivery) Append(dst []byte, name string, m *message.Message) []byte {
 	elements := 3
 	if d&ToPattern != 0 {

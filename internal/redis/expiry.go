@@ -2,7 +2,7 @@ package redis
 
 import "time"
 
-// setLook notes when o.pass has to be looked at again.
+// setLook records when o.pass must be checked again.
 func (s *Server) setLook(o *opened) {
 	o.look = time.Time{}
 	if o.pass.Again > 0 {

@@ -10,17 +10,19 @@ import (
 	"gopush/internal/message"
 )
 
-// Who subscribes to a key that another node owns, or waits for its messages, has it near first: a Check, then the same
-// command again, which is carried out however near the keys are then.
+// Before a client subscribes to or blocks on a key that another node owns, this node must start
+// receiving the key's messages. The command first returns a Check step that does this. The command
+// is then repeated, and runs whether or not the node is receiving the keys by then.
 
-// maxApproaches is how many keys of a command are approached at once.
+// maxApproaches is the maximum number of concurrent Far.Approach calls for one command.
 const maxApproaches = 32
 
-// nearFirst has the keys checked that c is about to be told of, if some are far. It does so once for a command.
+// nearFirst replaces a subscription or a blocking read with a Check step if this node is not yet
+// receiving some of its keys. It does so at most once per command.
 func (c *call) nearFirst() {
 	tried, moved := c.session.approached()
 	if c.step.Kind == Check && tried {
-		c.session.set(approached, true) // its tokens, this time
+		c.session.set(approached, true) // This check is for tokens; remember the earlier one.
 	}
 	listens := c.step.Kind == Subscribe && c.step.How != Pattern || c.step.Kind == Wait
 	switch {
@@ -33,7 +35,7 @@ func (c *call) nearFirst() {
 	}
 }
 
-// approach has those keys approached that are far.
+// approach schedules a Check step that starts receiving the command's remote keys, if it has any.
 func (c *call) approach() {
 	far := c.server.cfg.Far
 	keys := c.farKeys(far)
@@ -52,7 +54,7 @@ func (c *call) approach() {
 	}
 }
 
-// farKeys returns the keys of c that are far.
+// farKeys returns the keys of c that this node is not receiving yet.
 func (c *call) farKeys(far Far) (keys []string) {
 	for _, name := range c.step.Names {
 		if key := string(name); !far.Near(key) {
@@ -70,7 +72,8 @@ func (c *call) farKeys(far Far) (keys []string) {
 	return keys
 }
 
-// approachAll approaches all of keys, and returns why one of them must not be waited for here, or nil.
+// approachAll starts receiving all keys. It returns a redirect if clients must use another node for
+// one of the keys, and nil otherwise.
 func approachAll(ctx context.Context, far Far, keys []string) *message.WrongNode {
 	var (
 		next  atomic.Int64
@@ -90,7 +93,8 @@ func approachAll(ctx context.Context, far Far, keys []string) *message.WrongNode
 	return moved.Load()
 }
 
-// approached tells whether the keys of this command were approached already, and why it is refused, if it is; and forgets.
+// approached reports whether approach has already run for the current command, and returns the
+// resulting redirect, if any. It clears both from the session.
 func (s *Session) approached() (tried bool, moved *message.WrongNode) {
 	if !s.is(approached) {
 		return false, nil
@@ -102,7 +106,8 @@ func (s *Session) approached() (tried bool, moved *message.WrongNode) {
 	return true, moved
 }
 
-// textMoved tells a client where to go, as a node of a Redis Cluster does.
+// textMoved returns the MOVED error that redirects a client, as in Redis Cluster. If the other
+// node's address is unknown, it returns a plain error.
 func (s *Session) textMoved(wrong *message.WrongNode) string {
 	addr := wrong.TCP
 	if s.is(admin) {

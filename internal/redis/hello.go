@@ -2,7 +2,7 @@ package redis
 
 import "strconv"
 
-// greeting is what HELLO asks for.
+// greeting holds the arguments of HELLO.
 type greeting struct {
 	three        bool
 	auth         bool
@@ -34,7 +34,7 @@ func hello(c *call) {
 	}
 }
 
-// greeting reads the arguments of HELLO. If they are wrong, it has replied.
+// greeting parses the arguments of HELLO. If they are invalid, it writes an error reply.
 func (c *call) greeting() (g greeting, ok bool) {
 	g.three = c.three
 	args := c.args[1:]
@@ -72,7 +72,7 @@ func (c *call) greeting() (g greeting, ok bool) {
 	return g, true
 }
 
-// keepName has the client be called as it asked for before it made a mistake, as Redis does.
+// keepName applies a SETNAME option that came before an invalid option, as Redis does.
 func (c *call) keepName(g *greeting) {
 	if g.named {
 		c.session.rename(g.name)
@@ -101,7 +101,7 @@ func (r *reply) welcome(id int64) {
 	r.array(0)
 }
 
-// greeted has c be as it asked for.
+// greeted applies the protocol version and the client name from HELLO to c.
 func (c *Session) greeted(g *greeting) {
 	c.set(resp3, g.three)
 	if g.named {
@@ -109,17 +109,19 @@ func (c *Session) greeted(g *greeting) {
 	}
 }
 
-// rename has c be called name; "": nothing.
+// rename sets the client's name. An empty name removes it.
 func (c *Session) rename(name string) {
 	if name != "" || c.more != nil {
 		c.also().name = name
 	}
 }
 
-// maxCalled is how long a name is that a client gives itself: it is kept.
+// maxCalled is the maximum length of a client or library name. Names are limited because the
+// session retains them.
 const maxCalled = 255
 
-// goodName tells whether a client or library may be called name. Otherwise it has replied, with strange if there is anything strange in it.
+// goodName reports whether name is a valid client or library name. If not, it writes an error
+// reply, which is strange if the name has invalid characters.
 func (c *call) goodName(name []byte, strange string) bool {
 	switch {
 	case len(name) > maxCalled:
@@ -132,7 +134,8 @@ func (c *call) goodName(name []byte, strange string) bool {
 	return false
 }
 
-// printable tells whether text may stand in a line of CLIENT LIST.
+// printable reports whether text has only printable ASCII characters and no spaces, as the fields
+// of CLIENT LIST require.
 func printable(text []byte) bool {
 	for _, b := range text {
 		if b < '!' || b > '~' {

@@ -11,14 +11,14 @@ import (
 	"time"
 )
 
-// section is a part of what INFO shows.
+// section is a section of the reply to INFO.
 type section struct {
 	name  string
-	admin bool // to admins only
+	admin bool // shown only to admins
 	lines func(s *Server, f *Facts) []string
 }
 
-// sections returns all, in the order of Redis.
+// sections returns all sections, in the same order as Redis.
 func sections() []section {
 	return []section{
 		{"Server", false, infoServer},
@@ -54,7 +54,7 @@ func info(c *call) {
 	c.verbatim(text.String())
 }
 
-// asked tells whether names have the section of this name; none asks for all.
+// asked reports whether the arguments of INFO select section. No arguments select all sections.
 func asked(names [][]byte, section string) bool {
 	if len(names) == 0 {
 		return true
@@ -107,7 +107,7 @@ func infoMemory(*Server, *Facts) []string {
 	}
 }
 
-// human is a number of bytes as Redis shows it to people.
+// human formats a number of bytes like the *_human fields of Redis.
 func human(n uint64) string {
 	if n < 1024 {
 		return fmt.Sprintf("%dB", n)

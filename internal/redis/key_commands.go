@@ -11,7 +11,7 @@ import (
 	"gopush/internal/message"
 )
 
-// keyCommands are those about keys, whatever they hold.
+// keyCommands returns the generic commands for keys.
 func keyCommands() []command {
 	const read, aclRead = "readonly fast", "keyspace read fast"
 	group := func(summary, since string) about { return about{summary, since, "generic"} }
@@ -68,7 +68,7 @@ func keyCommands() []command {
 	}
 }
 
-// texts copies args.
+// texts copies args into strings.
 func texts(args [][]byte) []string {
 	out := make([]string, len(args))
 	for i, arg := range args {
@@ -109,7 +109,8 @@ func exists(c *call) {
 	})
 }
 
-// ask has answer reply with what is known of the key that is the nth argument.
+// ask schedules a lookup of the key in argument n, and passes the result to answer, which writes
+// the reply.
 func (c *call) ask(n int, answer func(ctx context.Context, r *reply, key string, info message.KeyInfo)) {
 	keys, key := c.server.cfg.Keys, string(c.args[n])
 	c.work(func(ctx context.Context, r *reply) {
@@ -132,7 +133,9 @@ func typeOf(c *call) {
 	})
 }
 
-// ttl replies how long that of the newest messages of a key is kept that is kept longest: -1 if without an end, or if there is none; -2 if there is no key.
+// ttl returns the handler for TTL or PTTL; count converts the time to the command's unit. The reply
+// is the longest remaining lifetime among the key's newest messages. It is -1 if one of them never
+// expires or the key has no messages, and -2 if the key does not exist.
 func ttl(count func(left time.Duration) int64) func(*call) {
 	return func(c *call) {
 		server := c.server
@@ -155,7 +158,8 @@ func ttl(count func(left time.Duration) int64) func(*call) {
 	}
 }
 
-// Of what is looked at of a key's messages to tell something of all: whoever asks, of however much, it costs a page.
+// TTL and MEMORY USAGE estimate their result from one page of a key's messages, so that their cost
+// does not depend on the size of the key. These are the limits of that page.
 const (
 	pageMessages = 256
 	pageBytes    = 1 << 20
@@ -166,7 +170,8 @@ func (s *Server) newest(ctx context.Context, key string) ([]message.Message, err
 	return s.cfg.Keys.Range(ctx, key, 0, math.MaxInt64, true, pageMessages, pageBytes)
 }
 
-// lastExpiry returns when the last of key's newest messages is forgotten; zero: it has none.
+// lastExpiry returns the latest expiry time among the newest messages of key, or the zero time if
+// the key has no messages.
 func (s *Server) lastExpiry(ctx context.Context, key string) (last time.Time, err error) {
 	page, err := s.newest(ctx, key)
 	for i := range page {
@@ -199,7 +204,7 @@ func dbSize(c *call) {
 	})
 }
 
-// bytesOfMessage is about what a stored message takes beside its payload.
+// bytesOfMessage is the approximate storage overhead of a message, in bytes.
 const bytesOfMessage = 64
 
 // memoryUsage is MEMORY USAGE key [SAMPLES n].

@@ -11,39 +11,40 @@ import (
 	"gopush/internal/parallel"
 )
 
-// keyring is the keys that a session opened with tokens, by name.
+// keyring holds the keys that a session has opened with tokens, sorted by key.
 type keyring []opened
 
 // opened is a key that a session may read.
 type opened struct {
 	key, token string
 	pass       message.Pass
-	look       time.Time // when pass has to be looked at again; zero: never
+	look       time.Time // when pass must be checked again; zero means never
 	proof      proof
-	failed     error // why it could not be checked again; told to the next command, once
+	failed     error // error of the last check; reported once, to the next command
 }
 
-// proof says when a token was found good.
+// proof records when a token was last found valid.
 type proof struct {
 	at          time.Time
-	revocations uint64 // at that time
+	revocations uint64 // the value of Config.Revocations at that time
 }
 
 const (
 	// maxOpened is how many keys a session may open.
 	maxOpened = 1024
-	// proofLasts is how long a token that was found good stays so, if none is revoked.
+	// proofLasts is how long a successful token check is trusted, provided that no token is
+	// revoked.
 	proofLasts = 60 * time.Second
 )
 
 var errTooManyOpened = errors.New("too many keys opened on this connection: use another one")
 
-// find returns where key is, or would be.
+// find returns the index of key, or the index at which it would be inserted.
 func (k keyring) find(key string) (at int, found bool) {
 	return slices.BinarySearchFunc(k, key, func(o opened, key string) int { return cmp.Compare(o.key, key) })
 }
 
-// findBytes is find without a string.
+// findBytes is like find, but does not allocate a string for key.
 func (k keyring) findBytes(key []byte) (at int, found bool) {
 	return slices.BinarySearchFunc(k, key, func(o opened, key []byte) int {
 		switch {
@@ -56,7 +57,7 @@ func (k keyring) findBytes(key []byte) (at int, found bool) {
 	})
 }
 
-// put adds o, or puts it where its key already is.
+// put adds o, or replaces the entry with the same key.
 func (k *keyring) put(o opened) {
 	at, found := k.find(o.key)
 	if found {
@@ -66,14 +67,15 @@ func (k *keyring) put(o opened) {
 	*k = slices.Insert(*k, at, o)
 }
 
-// remove closes key.
+// remove withdraws the session's access to key.
 func (k *keyring) remove(key string) {
 	if at, found := k.find(key); found {
 		*k = slices.Delete(*k, at, at+1)
 	}
 }
 
-// isOpen tells whether key is open to c.session. Otherwise it has replied, or has put it among those to be checked.
+// isOpen reports whether the session has opened key. If not, it writes an error reply. If the key
+// is open but its token must be checked again, isOpen adds the entry to stale.
 func (c *call) isOpen(key []byte, stale *[]opened) bool {
 	ring := c.session.keyring()
 	at, found := ring.findBytes(key)
@@ -93,7 +95,7 @@ func (c *call) isOpen(key []byte, stale *[]opened) bool {
 	return true
 }
 
-// refusal is what is said of a key that is not open.
+// refusal returns the error text for a key that the session has not opened.
 func (c *call) refusal() string {
 	if c.command.rights.has(asChannels) {
 		return textNoChannel
@@ -101,12 +103,12 @@ func (c *call) refusal() string {
 	return textNoKey
 }
 
-// outdated reports whether the token of o has to be looked at again before a command uses the key.
+// outdated reports whether the token of o must be checked again before a command uses the key.
 func (s *Server) outdated(o *opened) bool {
 	return s.cfg.Now().Sub(o.proof.at) >= proofLasts || s.cfg.Revocations() != o.proof.revocations || s.isDue(o)
 }
 
-// check has the tokens of stale looked at again.
+// check schedules a Check step that verifies the tokens in stale again.
 func (c *call) check(stale []opened) {
 	server := c.server
 	c.step.Kind = Check
@@ -119,14 +121,14 @@ func (c *call) check(stale []opened) {
 	}
 }
 
-// authorize has o's token looked at. What came of it is in o.
+// authorize checks the token of o and stores the result in o.
 func (s *Server) authorize(ctx context.Context, o *opened) {
 	o.proof = proof{at: s.cfg.Now(), revocations: s.cfg.Revocations()}
 	o.pass, o.failed = s.cfg.Authorize(ctx, o.key, o.token)
 	s.setLook(o)
 }
 
-// checked takes what came of check.
+// checked applies the results of call.check to the session's keyring.
 func (s *Session) checked(looked []opened) {
 	ring := &s.also().opened
 	for _, o := range looked {
@@ -142,12 +144,12 @@ func (s *Session) checked(looked []opened) {
 	}
 }
 
-// refused tells an error that says that a token is no good from one that says that it could not be checked.
+// refused reports whether err means that a token is invalid, as opposed to a failure to check it.
 func refused(err error) bool {
 	return errors.Is(err, message.ErrToken) || errors.Is(err, message.ErrUnknownKey)
 }
 
-// Tag returns the tag of the token by which c may read key; 0: it showed none.
+// Tag returns the tag of the token with which s opened key, or 0 if s sent no token for it.
 func (s *Session) Tag(key string) uint64 {
 	ring := s.keyring()
 	if at, found := ring.find(key); found {
@@ -156,10 +158,11 @@ func (s *Session) Tag(key string) uint64 {
 	return 0
 }
 
-// OpensKeys tells whether s has to open a key with a token before it may read it.
+// OpensKeys reports whether s must open a key with a token before reading it.
 func (s *Session) OpensKeys() bool { return s.is(tokens) }
 
-// Opened tells whether s may read key, as far as is known: keys are closed again when a token is found to be no good any more.
+// Opened reports whether s may read key, according to the last check. A key is closed again when a
+// check finds that its token is no longer valid.
 func (s *Session) Opened(key string) bool {
 	_, found := s.keyring().find(key)
 	return found || !s.is(tokens)
@@ -172,7 +175,7 @@ func (s *Session) keyring() keyring {
 	return s.more.opened
 }
 
-// Pass returns the pass by which c may read key; zero: it needs none.
+// Pass returns the pass with which c may read key. It is the zero Pass if c needs no token.
 func (s *Server) Pass(c *Session, key string) message.Pass {
 	ring := c.keyring()
 	at, found := ring.find(key)

@@ -5,8 +5,8 @@ import (
 	"strings"
 )
 
-// others are the commands of Redis 7.0 that gopush does not have. A connection whose first command is one of them
-// speaks Redis, and is told so in the words of Redis.
+// others lists the commands of Redis 7.0 that gopush does not implement. A connection that begins
+// with one of them is still recognized as a Redis client, and gets a Redis error reply.
 const others = `
 acl append asking bgrewriteaof bgsave bitcount bitfield bitfield_ro bitop bitpos blmove blmpop blpop brpop brpoplpush bzmpop
 bzpopmax bzpopmin cluster copy debug decr decrby discard dump eval eval_ro evalsha evalsha_ro exec expire expireat expiretime
@@ -22,13 +22,13 @@ wait watch zadd zcard zcount zdiff zdiffstore zincrby zinter zintercard zinterst
 zrandmember zrange zrangebylex zrangebyscore zrangestore zrank zrem zremrangebylex zremrangebyrank zremrangebyscore zrevrange
 zrevrangebylex zrevrangebyscore zrevrank zscan zscore zunion zunionstore`
 
-// Known tells whether Redis has a command of this name, in any case: so that a connection whose first command it is
-// speaks Redis.
+// Known reports whether name is a Redis command, ignoring case. It is used to detect the protocol
+// from a connection's first command.
 func (s *Server) Known(name []byte) bool {
 	return s.commands.find(name) != nil || len(name) <= maxName && s.others[string(bytes.ToLower(name))]
 }
 
-// otherCommands returns the set of others.
+// otherCommands returns the names in others as a set.
 func otherCommands() map[string]bool {
 	set := make(map[string]bool)
 	for _, name := range strings.Fields(others) {

@@ -45,7 +45,7 @@ type Pipeline struct {
 	steps   []pipelineStep
 	bytes   int // sum of the reply budgets
 
-	users    map[string]*command // by key, the last command that names it
+	users    map[string]*command // for each key, the last command that names it
 	messages map[keyedID]bool    // the messages that XACK and XDEL commands name
 	madeMore bool                // Session.more exists only to hold the pipeline
 }
@@ -57,12 +57,12 @@ type keyedID struct {
 
 // pipelineStep is a command of a Pipeline.
 type pipelineStep struct {
-	size   int // of the request, in bytes
-	budget int // for the reply, in bytes
+	size   int // size of the request, in bytes
+	budget int // memory for the reply, in bytes
 	run    func(ctx context.Context) (reply []byte, finished bool)
 	reply  []byte // nil once it has been sent
 	done   bool
-	tries  bool // it may not finish
+	tries  bool // runs with a small budget and may have to be repeated
 }
 
 // NewPipeline returns a pipeline whose first command is args, a request of size bytes. It returns
@@ -243,8 +243,8 @@ func (c *Session) pipeline() *Pipeline {
 	return c.more.pipeline
 }
 
-// try offers a way to run the command c with a small memory budget, which is shared by so many
-// keys. f reports whether it has replied. If it has not, it must have changed nothing.
+// try registers a way to run the command c with a small memory budget, which is scaled by the
+// number of keys. f reports whether it has replied. If it has not, it must have changed nothing.
 func (c *call) try(keys int, f func(ctx context.Context, r *reply, maxBytes int) bool) {
 	if c.server.cfg.Batches == nil {
 		return

@@ -12,7 +12,7 @@ import (
 // maxNames is how many keys PUBSUB CHANNELS returns at most.
 const maxNames = 10_000
 
-// pubsubCommands are those of live delivery.
+// pubsubCommands returns the pub/sub commands.
 func pubsubCommands() []command {
 	const flags, acl = "pubsub noscript loading stale", "pubsub slow"
 	group := func(summary, since string) about { return about{summary, since, "pubsub"} }
@@ -91,7 +91,8 @@ func pubsubSubcommands() []command {
 	}
 }
 
-// word is the command that subscribes this way or, with off, ends it.
+// word returns the name of the subscribe command for h, or of the unsubscribe command if off is
+// set.
 func (h How) word(off bool) string {
 	switch {
 	case h == Shard && off:
@@ -127,12 +128,13 @@ func psubscribe(c *call) {
 	subscribe(Pattern)(c)
 }
 
-// publish pushes live-only: PUBLISH KEY PAYLOAD.
+// publish implements PUBLISH KEY PAYLOAD, which pushes an unstored message.
 func publish(c *call) {
 	c.push(message.Push{Key: string(c.args[1]), Payload: bytes.Clone(c.args[2])}, answerReceivers)
 }
 
-// answerReceivers replies to how many a message was posted.
+// answerReceivers appends the reply to PUBLISH: the number of subscribers that the message was sent
+// to.
 func answerReceivers(dst []byte, receipts []message.Receipt, _ bool) []byte {
 	r := reply{dst: dst}
 	if err := receipts[0].Err; err != nil {
@@ -198,7 +200,7 @@ func pubsubNumPat(c *call) {
 	})
 }
 
-// strings is an array of texts.
+// strings writes an array of bulk strings.
 func (r *reply) strings(texts []string) {
 	r.array(len(texts))
 	for _, text := range texts {
@@ -206,13 +208,13 @@ func (r *reply) strings(texts []string) {
 	}
 }
 
-// subcommandSyntax replies what Redis says of a subcommand whose arguments it does not understand.
+// subcommandSyntax writes Redis's error for invalid arguments of a subcommand.
 func (c *call) subcommandSyntax() {
 	c.errorf("ERR unknown subcommand or wrong number of arguments for '%s'. Try %s HELP.",
 		show(c.args[1], maxShown), strings.ToUpper(string(c.args[0])))
 }
 
-// helpCommand is a subcommand HELP of command, which shows lines.
+// helpCommand returns the HELP subcommand of parent, which replies with lines.
 func helpCommand(parent, categories string, lines []string) command {
 	lines = append([]string{strings.ToUpper(parent) + " <subcommand> [<arg> [value] [opt] ...]. Subcommands are:"}, lines...)
 	lines = append(lines, "HELP", "    Prints this help.")

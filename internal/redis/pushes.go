@@ -2,7 +2,8 @@ package redis
 
 import "bytes"
 
-// Pushes tells whether a command of this name, in any case, pushes: it may be begun while others of its connection are under way.
+// Pushes reports whether the named command pushes a message, ignoring case. Such a command may
+// start while earlier commands of its connection are still in progress.
 func Pushes(name []byte) bool {
 	switch len(name) {
 	case len("xadd"):

@@ -9,10 +9,11 @@ import (
 	"gopush/internal/trust"
 )
 
-// destroying are the commands that leave a line in the log.
+// destroying lists the destructive commands, which are logged.
 const destroying = "del unlink xdel xtrim xgroup|destroy xgroup|delconsumer client|kill"
 
-// record has the log say what c destroys, when that is done.
+// record arranges for a destructive command to be logged and added to the audit log when it has
+// finished.
 func (c *call) record() {
 	log, record, work := c.server.cfg.Log, c.server.cfg.Record, c.step.Work
 	if log == nil || c.step.Kind != Work || !c.command.destroys {
@@ -42,7 +43,7 @@ func (c *call) record() {
 	}
 }
 
-// administrator returns what the log calls an admin.
+// administrator returns the name under which an admin appears in the log.
 func (s *Session) administrator() string {
 	name := ""
 	if s.is(apiKey) && s.more.shown.key != nil {

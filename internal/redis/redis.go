@@ -1,11 +1,15 @@
-// Package redis implements the Redis commands: pub/sub is live delivery, a stream has the stored messages of a key, and a stream ID is
-// the ID of a message.
+// Package redis implements the Redis commands. Pub/sub maps to live delivery, a stream holds the
+// stored messages of a key, and a stream ID is a message ID.
 //
-//	["XADD" "k" "*" "msg" "hi"] ── Server.Command ──> Step: push this ── receipt ──> Step.Answer ──> "$20\r\n1700000000000-0…"
-//	["PING"]                    ── Server.Command ──> "+PONG\r\n"
+//	["PING"] ── Server.Command ──> "+PONG\r\n"
 //
-// A command never blocks and does no I/O. If it has to wait, it returns a Step, which the owner of the connection applies. Replies and
-// errors are those of Redis 7.0, except where docs/reference/redis.md says otherwise. The package does not know sockets, event loops or stores.
+//	["XADD" "k" "*" "msg" "hi"] ── Server.Command ──> Step: push this
+//	    ── receipt ──> Step.Answer ──> "$20\r\n1700000000000-0…"
+//
+// A command never blocks and does no I/O. If it has to wait, it returns a Step, which the owner of
+// the connection applies. Replies and errors are those of Redis 7.0, except where
+// docs/reference/redis.md says otherwise. The package does not depend on sockets, event loops or
+// stores.
 package redis
 
 import (
@@ -15,9 +19,10 @@ import (
 	"gopush/internal/message"
 )
 
-// Keys is how commands reach keys; *channel.Hub is one. All may block.
+// Keys gives commands access to keys and their messages. *channel.Hub implements it. All methods
+// may block.
 type Keys interface {
-	// Publish pushes and returns a receipt for each when all are done.
+	// Publish applies the pushes, waits for all of them, and returns one receipt for each.
 	Publish(ctx context.Context, pushes []message.Push) []message.Receipt
 	Range(ctx context.Context, key string, from, to int64, reverse bool, limit, maxBytes int) ([]message.Message, error)
 	// Infos describes each of keys. The commands do not use KeyInfo.Subscribers.
@@ -30,9 +35,11 @@ type Keys interface {
 
 	// CountSubscribers returns how many connections subscribe to each of keys.
 	CountSubscribers(ctx context.Context, keys []string) ([]int, error)
-	// FindSubscribed returns at most limit keys that match and somebody subscribes to, in no order.
+	// FindSubscribed returns at most limit keys that match pattern and have subscribers, in no
+	// particular order.
 	FindSubscribed(ctx context.Context, pattern string, limit int) ([]string, error)
-	CountPatterns(ctx context.Context) (int, error) // different ones that somebody subscribes to
+	// CountPatterns returns the number of distinct patterns that have subscribers.
+	CountPatterns(ctx context.Context) (int, error)
 }
 
 // Batches reads many keys of a shared store in one round trip. channel.BatchReader describes the methods.
@@ -41,16 +48,19 @@ type Batches interface {
 	ReadGroupBatch(ctx context.Context, reads []message.GroupRead) []message.GroupResult
 }
 
-// Far is where keys may be that other nodes own. Who subscribes to one, or waits for its messages, has it near first.
+// Far gives access to keys that other nodes own. This node must start receiving such a key before a
+// client subscribes to it or blocks on it.
 type Far interface {
-	// Near tells whether key is. It does not block.
+	// Near reports whether this node already receives every new message of key. It does not block.
 	Near(key string) bool
-	// Approach makes it so, and may block; when ctx has ended it still begins to. Its error is a *message.WrongNode, of who must
-	// not subscribe here, or says why it is not near yet: it will be later, without a gap.
+	// Approach starts receiving the messages of key. It may block, and it starts even if ctx has
+	// ended. A *message.WrongNode error means that clients must not subscribe to key on this node.
+	// Any other error means that the node is not receiving yet; it will do so later, without a gap.
 	Approach(ctx context.Context, key string) error
 }
 
-// Groups keeps the cursors of devices; a store is one. channel.Groups says what its methods promise. All may block.
+// Groups stores consumer groups. The stores implement it, and channel.Groups documents the methods.
+// All methods may block.
 type Groups interface {
 	CreateGroup(ctx context.Context, key, group string, last int64, create bool) error
 	SetGroup(ctx context.Context, key, group string, last int64) error
@@ -68,12 +78,14 @@ type Groups interface {
 	Consumers(ctx context.Context, key, group string) ([]message.Consumer, error)
 }
 
-// Clients is how commands reach the connections of a node that speak Redis. Both may block. What they are given is called with
-// locks held, for one connection at a time: it does not block, and keeps nothing of the Client, whose session is another's.
+// Clients gives commands access to the node's Redis connections. Both methods may block. They call
+// their callback with locks held, for one connection at a time. The callback must not block, and
+// must not retain any part of the Client, whose session belongs to another goroutine.
 type Clients interface {
-	// VisitClients calls visit for each, in no order, until it returns false or ctx ends.
+	// VisitClients calls visit for each connection, in no particular order, until visit returns
+	// false or ctx ends.
 	VisitClients(ctx context.Context, visit func(*Client) (more bool))
-	// KillClients closes those that match and returns how many there were.
+	// KillClients closes the matching connections and returns their number.
 	KillClients(ctx context.Context, match func(*Client) bool) int
 }
 
@@ -87,80 +99,93 @@ type Client struct {
 	Subscriptions Subscriptions
 }
 
-// Subscriptions counts what a connection subscribes to.
+// Subscriptions counts a connection's subscriptions by kind.
 type Subscriptions struct{ Channels, Shards, Patterns int32 }
 
-// How is one of the ways to subscribe.
+// How is a kind of subscription.
 type How uint8
 
 const (
 	Channel How = 1 << iota // SUBSCRIBE
-	Shard                   // SSUBSCRIBE: the same, but for how deliveries look
+	Shard                   // SSUBSCRIBE; differs from Channel only in the message format
 	Pattern                 // PSUBSCRIBE
 )
 
-// Kind says what is to be done to carry a command out.
+// Kind tells the owner of a connection what to do to complete a command.
 type Kind uint8
 
 const (
-	Done        Kind = iota // nothing: the reply is there
-	Close                   // nothing more of the connection is read; it is closed when the reply has left
-	Push                    // Step.Push; Step.Answer makes the reply of its receipt
-	Work                    // Step.Work makes the reply, somewhere where it may block
-	Check                   // Step.Work, which replies nothing; then the same command again
-	Subscribe               // to Step.Names, Step.How; Session.AppendSubscribed replies for each
-	Unsubscribe             // from Step.Names, or, if there are none, from all; likewise
-	Reset                   // all subscriptions end and what is followed; the reply is there
-	Wait                    // Step.Wait
+	Done  Kind = iota // Done means that the reply is complete and nothing remains to be done.
+	Close             // Close means to stop reading, and to close the connection once the reply is sent.
+	Push              // Push means to push Step.Push. Step.Answer builds the reply from the receipt.
+	Work              // Work means to run Step.Work, which builds the reply, on a goroutine that may block.
+	Check             // Check means to run Step.Work, which writes no reply, and then to repeat the command.
+	// Subscribe means to subscribe to Step.Names with the kind Step.How. Session.AppendSubscribed
+	// builds the reply for each name.
+	Subscribe
+	// Unsubscribe means to end the subscriptions to Step.Names, or all of the kind Step.How if
+	// there are no names. The replies are built as for Subscribe.
+	Unsubscribe
+	Reset // Reset means to end all subscriptions. The reply is complete.
+	Wait  // Wait means to perform the blocking read Step.Wait.
 )
 
-// Step is what a command asks of whoever has the connection. It is used again for the next command.
+// Step describes what the owner of a connection must do for a command. The same Step is reused for
+// the next command.
 type Step struct {
 	Kind Kind
-	Mute bool // whatever the reply is, it is not sent
+	Mute bool // the reply must not be sent
 
-	Push   message.Push
-	Answer func(dst []byte, receipts []message.Receipt, last bool) []byte // last means nothing here
+	Push message.Push
+	// Answer builds the reply to Push. It ignores the argument last.
+	Answer func(dst []byte, receipts []message.Receipt, last bool) []byte
 
-	// Work may block. It appends the reply to dst; then, if not nil, is told to the session afterwards, by who owns it.
+	// Work appends the reply to dst, and may block. If then is not nil, the owner of the session
+	// calls it afterwards.
 	Work func(ctx context.Context, dst []byte) (reply []byte, then func(*Session))
 
 	How   How
-	Names [][]byte // alias the command
+	Names [][]byte // point into the command's arguments
 
 	Wait *Waiting
 
-	Most int // bytes of payload that the reply of Work may have; 0: few
+	Most int // maximum payload bytes in the reply of Work; 0 means a small reply
 
 	try     func(ctx context.Context, maxBytes int) (reply []byte, finished bool) // see call.try; may be nil
 	tryKeys int
 
-	call call // while Server.Command runs: a command costs no allocation
+	call call // used during Server.Command, so that a command needs no allocation
 }
 
-// Waiting is a read that waits for messages of keys: XREAD or XREADGROUP with BLOCK.
+// Waiting is a blocking read: XREAD or XREADGROUP with BLOCK.
 //
-// Whoever has the connection first sees to it that it is told of what is stored for Keys from now on; then has Try look, and
-// again whenever something was stored since the last look began, until there is a reply.
+// The owner of the connection first registers for notifications about newly stored messages of
+// Keys. It then calls Try, and calls it again whenever a message was stored since the previous call
+// began, until Try returns a reply.
 type Waiting struct {
-	Keys  []string      // none twice
-	After []int64       // for each key, what a message has to be above; message.LastMid until Try has resolved it; nil for a group
-	Group string        // whose messages are waited for, each of which one of those who wait gets; "": of nobody's
-	Block time.Duration // 0: there is no end
+	Keys []string // Keys are the keys to wait for, without duplicates.
+	// After holds, for each key, the ID after which to read. An element may be message.LastMid
+	// until Try has resolved it. After is nil for a consumer group.
+	After []int64
+	// Group is the consumer group, or "" for XREAD. Each message of a group goes to only one of the
+	// waiting readers.
+	Group string
+	Block time.Duration // Block is the timeout. 0 means to wait forever.
 
 	// RepeatsKey means that the command names a key twice. After has only its first position.
 	RepeatsKey bool
 
-	// Try looks for messages and appends the reply, if there is one already. It may block. after is a copy of After, in
-	// which it resolves message.LastMid.
+	// Try looks for messages and appends the reply if it finds any. It may block. The argument
+	// after is a copy of After, in which Try replaces message.LastMid with the actual ID.
 	Try func(ctx context.Context, dst []byte, after []int64) (reply []byte, found bool)
 	// Short is like Try, but reads at most maxBytes. If that is not enough, ok is false and nothing
 	// was delivered. Short is nil if there is no such way to read.
 	Short func(ctx context.Context, dst []byte, after []int64, maxBytes int) (reply []byte, found, ok bool)
-	// Append appends the reply that consists of these stored messages of Keys[key], all above After[key] and none in between
-	// missing, at least one. nil: Try has to look.
+	// Append appends a reply that consists of the given stored messages of Keys[key]. There must be
+	// at least one message, all must be above After[key], and none in between may be missing. If
+	// Append is nil, Try must be used.
 	Append func(dst []byte, key int, messages []*message.Message) []byte
-	None   []byte // the reply when time is up
-	Size   int    // bytes that it holds, about
-	Most   int    // as in Step, of a reply that is read
+	None   []byte // the reply after the timeout
+	Size   int    // approximate memory that the read retains, in bytes
+	Most   int    // like Step.Most, for a reply that is read from the store
 }

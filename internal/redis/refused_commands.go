@@ -1,6 +1,7 @@
 package redis
 
-// refusedCommands are those that people expect and that are not there, for a reason that the error tells.
+// refusedCommands returns well-known commands that gopush does not support. Each replies with an
+// error that explains why.
 func refusedCommands() []command {
 	const pipeline = " is not supported: gopush has no transactions; pipeline the commands without"
 	const scripts = " is not supported: gopush runs no scripts"
@@ -33,7 +34,7 @@ func refusedCommands() []command {
 	return commands
 }
 
-// refuse replies with a reason.
+// refuse returns a handler that replies with the error reason.
 func refuse(reason string) func(*call) {
 	return func(c *call) { c.error("ERR " + reason) }
 }

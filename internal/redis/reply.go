@@ -10,14 +10,14 @@ import (
 	"gopush/internal/wire/resp"
 )
 
-// reply is a reply that is being made, for a client that speaks RESP2 or RESP3. An aggregate is its head, then
-// its elements one by one.
+// reply builds a reply in RESP2 or RESP3. To write an aggregate, write its header and then each
+// element.
 type reply struct {
-	dst   []byte // what was there before, then the reply
+	dst   []byte // the buffer that the reply is appended to
 	three bool   // RESP3
 }
 
-// error has text begin with its kind: "ERR …".
+// error writes an error. The text must begin with an error code, such as "ERR".
 func (r *reply) error(text string) { r.dst = resp.AppendError(r.dst, text) }
 
 func (r *reply) errorf(format string, args ...any) { r.error(fmt.Sprintf(format, args...)) }
@@ -28,10 +28,10 @@ func (r *reply) ok() { r.dst = append(r.dst, "+OK\r\n"...) }
 
 func (r *reply) bulk(data []byte) { r.dst = resp.AppendBulk(r.dst, data) }
 
-// text is a bulk string, too.
+// text writes a bulk string.
 func (r *reply) text(text string) { r.dst = resp.AppendBulk(r.dst, text) }
 
-// id is mid as a stream id, MS-SEQ.
+// id writes a message ID as a stream ID, MS-SEQ.
 func (r *reply) id(mid int64) {
 	var id [24]byte
 	r.bulk(message.AppendID(id[:0], mid))
@@ -39,13 +39,13 @@ func (r *reply) id(mid int64) {
 
 func (r *reply) int(v int64) { r.dst = resp.AppendInt(r.dst, v) }
 
-// number is v as a bulk string.
+// number writes v as a bulk string.
 func (r *reply) number(v int64) {
 	var digits [20]byte
 	r.bulk(strconv.AppendInt(digits[:0], v, 10))
 }
 
-// null stands where a string is not there.
+// null writes a null in place of a string.
 func (r *reply) null() {
 	if r.three {
 		r.dst = resp.AppendNull(r.dst)
@@ -54,7 +54,7 @@ func (r *reply) null() {
 	r.dst = resp.AppendNullBulk(r.dst)
 }
 
-// nullArray stands where an array is not there.
+// nullArray writes a null in place of an array.
 func (r *reply) nullArray() {
 	if r.three {
 		r.dst = resp.AppendNull(r.dst)
@@ -63,10 +63,10 @@ func (r *reply) nullArray() {
 	r.dst = resp.AppendNullArray(r.dst)
 }
 
-// array is the head of n elements.
+// array writes the header of an array of n elements.
 func (r *reply) array(n int) { r.dst = resp.AppendArray(r.dst, n) }
 
-// mapping is the head of n pairs: a map, or an array of twice as many.
+// mapping writes the header of a map of n pairs. In RESP2, that is an array of 2n elements.
 func (r *reply) mapping(n int) {
 	if r.three {
 		r.dst = resp.AppendMap(r.dst, n)
@@ -75,7 +75,7 @@ func (r *reply) mapping(n int) {
 	r.array(2 * n)
 }
 
-// set is the head of n elements without an order.
+// set writes the header of a set of n elements. In RESP2, that is an array.
 func (r *reply) set(n int) {
 	if r.three {
 		r.dst = resp.AppendSet(r.dst, n)
@@ -84,7 +84,7 @@ func (r *reply) set(n int) {
 	r.array(n)
 }
 
-// push is the head of n elements that RESP3 has outside of the order of replies.
+// push writes the header of an out-of-band push of n elements. In RESP2, that is an array.
 func (r *reply) push(n int) {
 	if r.three {
 		r.dst = resp.AppendPush(r.dst, n)
@@ -93,7 +93,7 @@ func (r *reply) push(n int) {
 	r.array(n)
 }
 
-// verbatim is text for people to read.
+// verbatim writes human-readable text: a verbatim string in RESP3, and a bulk string in RESP2.
 func (r *reply) verbatim(text string) {
 	if r.three {
 		r.dst = resp.AppendVerbatim(r.dst, "txt", text)
@@ -102,11 +102,12 @@ func (r *reply) verbatim(text string) {
 	r.text(text)
 }
 
-// failed says what a push, a read or a subscription met. Commands whose errors have words of their own, such as
-// NOGROUP, look for those first.
+// failed writes the error reply for a failed push, read or subscription. Commands with error codes
+// of their own, such as NOGROUP, must check for those errors first.
 func (r *reply) failed(err error) { r.error(errorText(err)) }
 
-// errorText is what a client is told of err. What is wrong with the store, and where that is, is for the log of the node: anybody may ask.
+// errorText returns the error reply for err. It omits the details of store failures, including
+// addresses, because any client may see the reply. Those details belong in the node's log.
 func errorText(err error) string {
 	switch {
 	case errors.Is(err, message.ErrMid):

@@ -5,32 +5,34 @@ import (
 	"strings"
 )
 
-// APIKey is what an admin has shown, as *auth.APIKey.
+// APIKey is the API key with which an admin has authenticated. *auth.APIKey implements it.
 type APIKey interface {
-	String() string // its name
-	// May returns nil if it has the right to read, push or admin, or an error that says that it has not.
+	String() string // returns the API key's name
+	// May returns nil if the API key has the right, which is "read", "push" or "admin". Otherwise
+	// it returns an error that explains the refusal.
 	May(right string) error
 }
 
 // The rights of API keys.
 const (
-	readRight  = "read"  // what shows no payload and changes nothing
+	readRight  = "read"  // commands that reveal no payload and change nothing
 	pushRight  = "push"  // XADD, PUBLISH, SPUBLISH
 	adminRight = "admin" // everything else
 )
 
 const (
-	// readers are the commands for which the right to read is enough.
+	// readers lists the commands that need only the read right.
 	readers = `info time config|get exists type ttl pttl scan dbsize memory|usage xlen xpending xinfo|groups xinfo|consumers
 pubsub|channels pubsub|shardchannels pubsub|numsub pubsub|shardnumsub pubsub|numpat client|list`
 
-	// harmless are those for every API key: they are about the connection, or about commands.
+	// harmless lists the commands that every API key may use. They concern only the connection or
+	// the command table.
 	harmless = `auth hello quit reset ping echo select role unsubscribe sunsubscribe punsubscribe client|id client|getname client|setname client|setinfo
 client|info client|reply client|no-touch client|no-evict client|capa client|getredir command command|count command|docs command|info command|list command|getkeys`
 )
 
-// rightFor returns the right that an API key needs for a command; "": none. A command that is in no list needs the right admin, so a new one is closed
-// until somebody decides otherwise.
+// rightFor returns the right that an API key needs for a command, or "" if it needs none. A command
+// that is in no list needs the admin right, so that new commands are restricted by default.
 func rightFor(c *command) string {
 	switch {
 	case c.rights.has(unlisted), c.name == "help", contains(harmless, c.full):
@@ -53,7 +55,8 @@ func contains(list, name string) bool {
 	return false
 }
 
-// has reports whether c.session may do what needs a right. Otherwise it has replied. Only API keys have fewer rights than others.
+// has reports whether the session has the given right. If not, it writes an error reply. Only
+// sessions with an API key can lack a right.
 func (c *call) has(right string) bool {
 	if right == "" || !c.session.is(apiKey) || c.session.more.shown.key == nil {
 		return true
@@ -65,7 +68,8 @@ func (c *call) has(right string) bool {
 	return err == nil
 }
 
-// rightsOf returns the API key whose secret has this SHA-256; nil: it may do everything.
+// rightsOf returns the API key whose secret has the given SHA-256. A nil result means that no
+// restrictions apply.
 func (s *Server) rightsOf(hash [sha256.Size]byte) APIKey {
 	if s.cfg.Rights == nil {
 		return nil
@@ -73,7 +77,7 @@ func (s *Server) rightsOf(hash [sha256.Size]byte) APIKey {
 	return s.cfg.Rights(hash)
 }
 
-// lost reports whether now has fewer rights than before.
+// lost reports whether the API key now lacks a right that before had.
 func lost(before, now APIKey) bool {
 	if before == nil || now == nil {
 		return before != now

@@ -10,20 +10,23 @@ import (
 )
 
 const (
-	// maxCursors is how many positions of SCAN are remembered; then the oldest is forgotten, and whoever has it begins again.
+	// maxCursors is the maximum number of remembered SCAN positions. When it is reached, the older
+	// half is dropped, and clients that hold such a cursor must start again.
 	maxCursors = 4096
-	// maxScanned is how many keys one SCAN looks at, at most.
+	// maxScanned is the maximum number of keys that one SCAN examines.
 	maxScanned = 10_000
 )
 
-// cursors gives numbers to positions in the order of a store's keys, so that a SCAN is gone on with on any connection.
+// cursors maps numeric SCAN cursors to positions in the store's key order. It is shared, so that a
+// scan can continue on any connection.
 type cursors struct {
 	mu    sync.Mutex
-	first uint64   // number of the oldest one that is remembered
-	at    []string // by number, less first
+	first uint64   // the number of the oldest remembered cursor
+	at    []string // positions, indexed by cursor number minus first
 }
 
-// newCursors begins with a number that is hardly one of those of another process.
+// newCursors starts the numbering at random, so that a cursor from another process is unlikely to
+// be accepted.
 func newCursors() *cursors {
 	return &cursors{first: 1 + rand.Uint64N(1<<52)}
 }
@@ -40,7 +43,7 @@ func (c *cursors) put(at string) uint64 {
 	return c.first + uint64(len(c.at)-1)
 }
 
-// find returns the position of a number. That of 0 is the beginning.
+// find returns the position for a cursor number. Cursor 0 is the beginning.
 func (c *cursors) find(number uint64) (at string, found bool) {
 	if number == 0 {
 		return "", true
@@ -53,12 +56,12 @@ func (c *cursors) find(number uint64) (at string, found bool) {
 	return c.at[number-c.first], true
 }
 
-// scanning is what SCAN asks for.
+// scanning holds the options of SCAN.
 type scanning struct {
 	count   int
-	match   bool // only what pattern stands for
+	match   bool // return only keys that match pattern
 	pattern string
-	none    bool // keys of a type of which there are none
+	none    bool // TYPE names a type other than stream, so no key matches
 }
 
 // scan is SCAN cursor [MATCH pattern] [COUNT n] [TYPE type].
@@ -121,7 +124,7 @@ func (c *call) scanOptions(options [][]byte) (s scanning, ok bool) {
 	return s, true
 }
 
-// choose returns those of keys that are asked for.
+// choose filters keys in place according to the options.
 func (s *scanning) choose(keys []string) []string {
 	chosen := keys[:0]
 	for _, key := range keys {

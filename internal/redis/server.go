@@ -8,29 +8,31 @@ import (
 	"gopush/internal/wire/resp"
 )
 
-// Server carries out commands of the connections of a node, or says how to.
+// Server executes the Redis commands of all connections of a node. For a command that cannot
+// complete at once, it returns a Step.
 type Server struct {
 	Stats Stats
 
 	cfg      Config
 	commands table
-	others   map[string]bool // names of commands that Redis has and gopush has not
-	numbered []*command      // by their numbers, less one
-	cursors  *cursors        // of SCAN
+	others   map[string]bool // the Redis commands that gopush does not implement
+	numbered []*command      // indexed by command.number - 1
+	cursors  *cursors        // the SCAN cursors
 }
 
-// New returns a server.
+// New returns a Server that uses cfg.
 func New(cfg Config) *Server {
 	commands, numbered := newTable()
 	return &Server{cfg: cfg, commands: commands, others: otherCommands(), numbered: numbered, cursors: newCursors()}
 }
 
-// SetClients has s reach the connections of the node. It comes before the first command.
+// SetClients gives s access to the node's connections. It must be called before the first command.
 func (s *Server) SetClients(c Clients) { s.cfg.Clients = c }
 
-// Command carries out a command, the name and its arguments, of the connection whose session is c: it appends the reply to dst, or sets
-// step to what is to be done for it. args are the caller's: what outlives the call is copied. step.Kind is Done if
-// nothing is to be done. While commands of c are under way that are not Done, c runs no others but pushes.
+// Command executes a command for the session c. args holds the name and the arguments. Command
+// either appends the reply to dst and sets step.Kind to Done, or describes the remaining work in
+// step. The caller keeps ownership of args; data that outlives the call is copied. While a step of
+// c is in progress, the caller may pass only pushes for c.
 func (s *Server) Command(c *Session, args [][]byte, dst []byte, step *Step) []byte {
 	*step = Step{}
 	step.call = call{reply: reply{dst: dst, three: c.RESP3()}, server: s, session: c, args: args, step: step}
@@ -40,7 +42,7 @@ func (s *Server) Command(c *Session, args [][]byte, dst []byte, step *Step) []by
 	reply := k.dst
 	step.call = call{}
 	if step.Kind == Check {
-		return reply[:len(dst)] // the same command comes again
+		return reply[:len(dst)] // The command will be repeated after the check.
 	}
 	c.advancePipeline()
 	s.Stats.Commands.Add(1)
@@ -51,7 +53,7 @@ func (s *Server) Command(c *Session, args [][]byte, dst []byte, step *Step) []by
 	return reply
 }
 
-// run finds the command and has it carried out, if c may.
+// run looks up the command and executes it if the session is allowed to.
 func (s *Server) run(c *call) {
 	c.command = s.commands.find(c.args[0])
 	if c.command == nil {
@@ -85,10 +87,11 @@ func (s *Server) callsAtOnce() int {
 	return keysAtOnce
 }
 
-// maxShown is how much of an unknown command is shown, and how much of its arguments.
+// maxShown limits how many bytes of an unknown command's name, and of its arguments together, are
+// quoted in an error.
 const maxShown = 128
 
-// unknown replies in the words of Redis.
+// unknown writes Redis's error for an unknown command.
 func (c *call) unknown() {
 	var shown strings.Builder
 	for _, arg := range c.args[1:] {
@@ -101,13 +104,14 @@ func (c *call) unknown() {
 	c.errorf("ERR unknown command '%s', with args beginning with: %s", show(c.args[0], maxShown), shown.String())
 }
 
-// show returns at most room bytes of arg, as much as is before a zero byte, as Redis shows it.
+// show returns arg for quoting in an error. As in Redis, it is cut at the first zero byte and after
+// room bytes.
 func show(arg []byte, room int) string {
 	shown, _, _ := bytes.Cut(arg, []byte{0})
 	return string(shown[:min(len(shown), room)])
 }
 
-// AppendError appends what a client is told when err was met: by a push, a read, a subscription.
+// AppendError appends the error reply for a failed push, read or subscription.
 func (s *Server) AppendError(dst []byte, err error) []byte {
 	r := reply{dst: dst}
 	r.failed(err)
@@ -115,7 +119,8 @@ func (s *Server) AppendError(dst []byte, err error) []byte {
 	return r.dst
 }
 
-// Malformed appends what a client is told whose bytes are no command; err is what resp.ParseRequest failed with.
+// Malformed appends the error reply for input that is not a valid command. err is the error from
+// resp.ParseRequest.
 func (s *Server) Malformed(dst []byte, err error) []byte {
 	text := err.Error()
 	if bad := (*resp.Error)(nil); errors.As(err, &bad) {

@@ -7,55 +7,57 @@ import (
 	"gopush/internal/trust"
 )
 
-// Session is what a connection has said so far. It is owned by whoever has the connection, who reads and counts Subscriptions.
-// There are millions of them: what few have said stands in more.
+// Session is the protocol state of a connection. It belongs to the owner of the connection, which
+// also maintains Subscriptions. A node may have millions of sessions, so rarely used fields are
+// kept in more.
 type Session struct {
 	id   int64
-	more *more // nil: nothing of that
+	more *more // nil until one of its fields is needed
 
-	Subscriptions Subscriptions // kept by who carries steps out
+	Subscriptions Subscriptions // maintained by the code that applies the steps
 
 	state state
-	last  uint16 // number of the command that it ran last, from 1 on
+	last  uint16 // command.number of the last command, or 0
 }
 
-// state is what a session is and was told, as bits.
+// state holds the flags of a session.
 type state uint16
 
 const (
-	admin      state = 1 << iota // came to an admin listener
-	apiKey                       // an admin who showed an API key
-	revoked                      // an admin whose API key is none any more
-	tokens                       // not an admin, who needs tokens
-	resp3                        //
-	attributes                   // deliveries carry their id
-	noEvict                      // CLIENT NO-EVICT, which changes nothing but how CLIENT LIST shows it
-	noTouch                      // likewise
+	admin      state = 1 << iota // connected to an admin listener
+	apiKey                       // an admin who authenticated with an API key
+	revoked                      // an admin whose API key is no longer valid
+	tokens                       // a public client that needs tokens
+	resp3                        // the client has switched to RESP3
+	attributes                   // deliveries carry their message ID
+	noEvict                      // CLIENT NO-EVICT; affects only CLIENT LIST
+	noTouch                      // CLIENT NO-TOUCH; affects only CLIENT LIST
 	muted                        // CLIENT REPLY OFF
-	mutedOnce                    // CLIENT REPLY SKIP: so is the reply of the next command
-	mutesNext                    // this is the command that said so
-	approached                   // the keys of the next command, which is the last one again, were approached
+	mutedOnce                    // this reply is suppressed after CLIENT REPLY SKIP
+	mutesNext                    // the current command is CLIENT REPLY SKIP
+	approached                   // call.approach has run for the command to be repeated
 )
 
-// more is what few sessions have.
+// more holds the session fields that few connections use.
 type more struct {
-	from                   trust.Caller // of an admin
-	name, library, version string       // as the client calls itself
+	from                   trust.Caller // the caller, for an admin
+	name, library, version string       // as reported by the client
 	shown                  shownKey
 	opened                 keyring
-	pipeline               *Pipeline          // which has run, and whose requests have not all been consumed
-	moved                  *message.WrongNode // why the command that comes again is refused; nil: it is not
+	pipeline               *Pipeline          // has run, but some of its requests are not consumed yet
+	moved                  *message.WrongNode // the redirect for the repeated command, or nil
 }
 
-// shownKey is the API key that an admin showed.
+// shownKey is the API key that an admin has sent.
 type shownKey struct {
 	name       string
 	hash       [sha256.Size]byte
-	key        APIKey // what it may do; nil: everything
-	generation any    // of the API keys when it was checked
+	key        APIKey // its rights; nil means all rights
+	generation any    // the value of Config.APIKeys at the last check
 }
 
-// NewSession returns the session of a connection that said nothing yet. id is its own on the node, above 0.
+// NewSession returns the session for a new connection. The id must be positive and unique on the
+// node.
 func (s *Server) NewSession(id int64, trust Trust) *Session {
 	c := &Session{id: id}
 	c.set(admin, trust.Admin)
@@ -69,10 +71,11 @@ func (s *Server) NewSession(id int64, trust Trust) *Session {
 // ID returns the id that NewSession was given.
 func (c *Session) ID() int64 { return c.id }
 
-// RESP3 tells how replies and deliveries look to c.
+// RESP3 reports whether c uses RESP3 for replies and deliveries.
 func (c *Session) RESP3() bool { return c.is(resp3) }
 
-// Attributes tells whether deliveries to c carry their id as an attribute: RESP3, and the client said CLIENT CAPA attributes.
+// Attributes reports whether deliveries to c carry their message ID as an attribute. That requires
+// RESP3 and CLIENT CAPA attributes.
 func (c *Session) Attributes() bool { return c.is(resp3 | attributes) }
 
 func (c *Session) is(what state) bool { return c.state&what == what }
@@ -84,7 +87,7 @@ func (c *Session) set(what state, on bool) {
 	}
 }
 
-// also returns what few sessions have, for something to be put there.
+// also returns c.more, and allocates it if necessary.
 func (c *Session) also() *more {
 	if c.more == nil {
 		c.more = &more{}
@@ -92,7 +95,7 @@ func (c *Session) also() *more {
 	return c.more
 }
 
-// from returns the caller of an admin.
+// from returns the caller of an admin session, or the zero Caller for other sessions.
 func (c *Session) from() trust.Caller {
 	if c.more == nil {
 		return trust.Caller{}
@@ -100,7 +103,7 @@ func (c *Session) from() trust.Caller {
 	return c.more.from
 }
 
-// Anonymous tells whether c, which needs an API key or a token to do anything, showed none yet, or one that is none any more.
+// Anonymous reports whether c needs an API key or a token and has no valid one.
 func (c *Session) Anonymous() bool {
 	if c.is(admin) {
 		return c.is(revoked) || !c.is(apiKey) && c.from().NeedsKey()
@@ -108,8 +111,9 @@ func (c *Session) Anonymous() bool {
 	return c.is(tokens) && len(c.keyring()) == 0
 }
 
-// AppendSubscribed appends the confirmation of one subscription or, with off, of its end. c.Subscriptions counts it already.
-// A nil name says that there was none to end.
+// AppendSubscribed appends the confirmation of one subscription, or of its end if off is set.
+// c.Subscriptions must already reflect the change. A nil name means that there was no subscription
+// to end.
 func (c *Session) AppendSubscribed(dst []byte, how How, off bool, name []byte) []byte {
 	r := reply{dst: dst, three: c.RESP3()}
 	r.push(3)
@@ -130,7 +134,8 @@ func (c *Session) AppendSubscribed(dst []byte, how How, off bool, name []byte) [
 // ran remembers which command c ran last.
 func (c *Session) ran(command *command) { c.last = command.number }
 
-// mutes tells whether the reply of the command that ran is to be left out, and goes on to the next.
+// mutes reports whether the reply to the current command is suppressed, and advances the CLIENT
+// REPLY state to the next command.
 func (c *Session) mutes() bool {
 	once := c.is(mutedOnce)
 	c.set(mutedOnce, c.is(mutesNext))

@@ -9,10 +9,11 @@ import (
 	"gopush/internal/message"
 )
 
-// parameter is one that CONFIG GET shows.
+// parameter is a setting in the reply to CONFIG GET.
 type parameter struct{ name, value string }
 
-// parameters returns what programs ask for before they begin, in Redis's names, as it is here.
+// parameters returns the Redis settings that clients commonly query at startup, with values that
+// describe this node.
 func (s *Server) parameters() []parameter {
 	facts, limits := s.cfg.Facts(), s.cfg.Limits()
 	_, port, _ := net.SplitHostPort(facts.Addr)
@@ -35,7 +36,8 @@ func (s *Server) parameters() []parameter {
 	}
 }
 
-// configGet is CONFIG GET pattern … A name without a star or the like is replied as it was asked for.
+// configGet implements CONFIG GET pattern [pattern ...]. A name without wildcards is returned as
+// the client spelled it.
 func configGet(c *call) {
 	var found []parameter
 	for _, p := range c.server.parameters() {
@@ -50,7 +52,8 @@ func configGet(c *call) {
 	}
 }
 
-// askedFor tells whether one of patterns stands for name, in any case, and what that is to be called.
+// askedFor reports whether one of patterns matches name, ignoring case, and returns the spelling to
+// use in the reply.
 func askedFor(patterns [][]byte, name string) (called string, ok bool) {
 	for _, pattern := range patterns {
 		switch {

@@ -2,10 +2,11 @@ package redis
 
 import "strings"
 
-// slots is how many a Redis Cluster has.
+// slots is the number of hash slots in Redis Cluster.
 const slots = 16384
 
-// slot returns the slot of key in a Redis Cluster: Redis Cluster specification, "Key distribution model" and "Hash tags".
+// slot returns the hash slot of key. See the Redis Cluster specification, "Key distribution model"
+// and "Hash tags".
 func slot(key string) uint16 {
 	if _, behind, ok := strings.Cut(key, "{"); ok {
 		if tag, _, ok := strings.Cut(behind, "}"); ok && tag != "" {

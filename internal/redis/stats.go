@@ -7,17 +7,17 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 )
 
-// Stats counts what a Server did. Written by whoever does it, read by anyone.
+// Stats holds the counters of a Server. Any goroutine may update or read them.
 type Stats struct {
-	Commands atomic.Int64             // carried out, or refused
-	Errors   [errorKinds]atomic.Int64 // replies that are errors, by their first word: ErrorKind
+	Commands atomic.Int64             // executed or refused commands
+	Errors   [errorKinds]atomic.Int64 // error replies, indexed by ErrorKind
 }
 
-// ErrorKind is one of the first words of errors.
+// ErrorKind identifies an error code, the first word of an error reply.
 type ErrorKind uint8
 
 const (
-	Err ErrorKind = iota // ERR, and all that are none of the others
+	Err ErrorKind = iota // ERR, and every code not listed below
 	NoAuth
 	WrongPass
 	NoPerm
@@ -28,7 +28,7 @@ const (
 	errorKinds = iota
 )
 
-// String returns the word.
+// String returns the error code.
 func (k ErrorKind) String() string {
 	return [errorKinds]string{"ERR", "NOAUTH", "WRONGPASS", "NOPERM", "NOPROTO", "NOGROUP", "BUSYGROUP", "MOVED"}[k]
 }
@@ -41,7 +41,7 @@ func (s *Stats) countReply(reply []byte) {
 	s.Errors[kindOf(reply[1:])].Add(1)
 }
 
-// errors returns how many there were of all kinds.
+// errors returns the total number of error replies.
 func (s *Stats) errors() (sum int64) {
 	for k := range s.Errors {
 		sum += s.Errors[k].Load()
@@ -59,7 +59,7 @@ func kindOf(text []byte) ErrorKind {
 	return Err
 }
 
-// Register makes what s counts metrics.
+// Register registers the counters of s as metrics.
 func (s *Server) Register(reg prometheus.Registerer) {
 	counter(reg, "gopush_redis_commands_total", "Commands received from Redis clients, including refused commands.", nil, &s.Stats.Commands)
 	for k := range ErrorKind(errorKinds) {

@@ -10,22 +10,25 @@ import (
 	"gopush/internal/message"
 )
 
-// adding is the options of XADD.
+// adding holds the options of XADD.
 type adding struct {
 	trimming
 	idempotent
 	noMake bool          // NOMKSTREAM
-	expire time.Duration // math.MaxInt64: never
+	expire time.Duration // math.MaxInt64 means never
 	mids   message.Span
 }
 
-// maxExpire is the longest that EXPIRE may ask for: a hundred years.
+// maxExpire is the largest value of EXPIRE: a hundred years.
 const maxExpire = 100 * 365 * 24 * time.Hour
 
 const textAhead = "ERR The ID specified in XADD is more than an hour ahead of the clock"
 
-// xadd is XADD key [NOMKSTREAM] [IDMP producer id | IDMPAUTO producer] [MAXLEN|MINID [=|~] threshold [LIMIT count]] [EXPIRE seconds]
-// *|id field value [field value ...].
+// xadd implements
+//
+//	XADD key [NOMKSTREAM] [IDMP producer id | IDMPAUTO producer]
+//	     [MAXLEN|MINID [=|~] threshold [LIMIT count]] [EXPIRE seconds]
+//	     *|id field value [field value ...]
 func xadd(c *call) {
 	a := adding{expire: math.MaxInt64}
 	at, problem := a.options(c.args)
@@ -56,7 +59,8 @@ func xadd(c *call) {
 	c.push(p, answerAdded)
 }
 
-// options takes all before the id, and returns where that stands. The id is good, if it is there.
+// options parses the options before the ID and returns the index of the ID. If there is an ID and
+// no problem, the ID's syntax is valid.
 func (a *adding) options(args [][]byte) (at int, problem string) {
 	at = 2
 	for at < len(args) {
@@ -72,7 +76,8 @@ func (a *adding) options(args [][]byte) (at int, problem string) {
 	return at, a.check()
 }
 
-// option takes one. took is 0 for what is the id.
+// option parses the first option in args and returns the number of arguments consumed. It returns 0
+// if args begins with the ID.
 func (a *adding) option(args [][]byte) (took int, problem string) {
 	if string(args[0]) == "*" {
 		return 0, ""
@@ -96,7 +101,7 @@ func (a *adding) option(args [][]byte) (took int, problem string) {
 	return 0, ""
 }
 
-// expires takes the seconds of EXPIRE.
+// expires parses the value of EXPIRE, in seconds.
 func (a *adding) expires(arg []byte) (problem string) {
 	seconds, ok := parseInt(arg)
 	switch {
@@ -109,7 +114,8 @@ func (a *adding) expires(arg []byte) (problem string) {
 	return ""
 }
 
-// setID takes the id: docs/reference/redis.md, "IDs", says which ones are good.
+// setID parses and validates the ID argument. docs/reference/redis.md, "IDs", describes the valid
+// IDs.
 func (a *adding) setID(arg []byte) (problem string) {
 	if string(arg) == "*" {
 		return ""
@@ -151,7 +157,7 @@ func (c *call) addIfThere(p message.Push) {
 	})
 }
 
-// answerAdded answers an XADD with the id of its message.
+// answerAdded appends the reply to XADD: the ID of the new message, or an error.
 func answerAdded(dst []byte, receipts []message.Receipt, _ bool) []byte {
 	r := reply{dst: dst}
 	switch err := receipts[0].Err; {

@@ -1,6 +1,6 @@
 package redis
 
-// streamCommands are those of streams.
+// streamCommands returns the commands for streams.
 func streamCommands() []command {
 	const write, read = "write stream fast", "read stream slow"
 	return []command{

@@ -7,7 +7,7 @@ import (
 	"gopush/internal/message"
 )
 
-// field is the only field of a message whose payload is opaque.
+// field is the name of the single field in which an opaque payload appears in a stream entry.
 const field = "msg"
 
 // payloadOf returns the payload of a message with these fields and values, and its form.
@@ -15,7 +15,7 @@ func payloadOf(fields [][]byte) ([]byte, message.Form) {
 	if len(fields) == 2 && string(fields[0]) == field {
 		return bytes.Clone(fields[1]), message.Opaque
 	}
-	const frame = len("$123456789\r\n\r\n") // of a field: at most so much
+	const frame = len("$123456789\r\n\r\n") // upper bound for the RESP framing of one field
 	size := frame
 	for _, f := range fields {
 		size += len(f) + frame
@@ -23,7 +23,7 @@ func payloadOf(fields [][]byte) ([]byte, message.Form) {
 	return message.AppendFields(make([]byte, 0, size), fields), message.Fields
 }
 
-// entry is a message: its id and its fields.
+// entry writes a message as a stream entry: its ID and its fields.
 func (r *reply) entry(m *message.Message) {
 	r.array(2)
 	r.id(m.Mid)
@@ -36,7 +36,7 @@ func (r *reply) entry(m *message.Message) {
 	r.bulk(m.Payload)
 }
 
-// entries is an array of messages.
+// entries writes an array of stream entries.
 func (r *reply) entries(messages []message.Message) {
 	r.array(len(messages))
 	for i := range messages {
@@ -44,7 +44,7 @@ func (r *reply) entries(messages []message.Message) {
 	}
 }
 
-// ids is an array of ids.
+// ids writes an array of stream IDs.
 func (r *reply) ids(mids []int64) {
 	r.array(len(mids))
 	for _, mid := range mids {
@@ -52,7 +52,7 @@ func (r *reply) ids(mids []int64) {
 	}
 }
 
-// streams is the head of a reply that has n streams.
+// streams writes the header of a reply with n streams.
 func (r *reply) streams(n int) {
 	if r.three {
 		r.mapping(n)
@@ -61,7 +61,7 @@ func (r *reply) streams(n int) {
 	r.array(n)
 }
 
-// stream is the head of one of them. Its entries follow.
+// stream writes the header of one stream in such a reply. The caller writes the entries next.
 func (r *reply) stream(key string) {
 	if !r.three {
 		r.array(2)
@@ -69,7 +69,7 @@ func (r *reply) stream(key string) {
 	r.text(key)
 }
 
-// tooLarge is the error of what is more than one reply may hold.
+// tooLarge returns the error for a reply that would exceed maxBytes.
 func tooLarge(maxBytes int) error {
 	return fmt.Errorf("the reply has more than %d bytes, ask for less at a time with COUNT", maxBytes)
 }

@@ -16,19 +16,21 @@ const (
 	textNoNumber = "ERR value is not an integer or out of range"
 )
 
-// seqs is how many sequences a millisecond has.
+// seqs is the number of sequence numbers per millisecond.
 const seqs = 10000
 
-// maxIDBytes is the length of the longest id that Redis reads, leading zeros included.
+// maxIDBytes is the length of the longest ID that Redis accepts, including leading zeros.
 const maxIDBytes = 127
 
-// streamID is an id as Redis has them: any two numbers. Those of messages are mids: ms*10000+seq, seq below 10000.
+// streamID is a Redis stream ID, which can be any pair of numbers. It corresponds to the message ID
+// ms*10000+seq if seq is below 10000.
 type streamID struct{ ms, seq uint64 }
 
-// lastID is the highest one.
+// lastID returns the highest stream ID.
 func lastID() streamID { return streamID{math.MaxUint64, math.MaxUint64} }
 
-// parseID reads MS-SEQ, or MS, whose sequence is missing, or the ID of a message as one number. anySeq says that it is MS-*.
+// parseID parses MS-SEQ, MS-*, MS, or a message ID written as a single number. For MS alone, the
+// sequence number is the argument missing. anySeq is true for MS-*.
 func parseID(arg []byte, missing uint64) (id streamID, anySeq, ok bool) {
 	if len(arg) > maxIDBytes {
 		return id, false, false
@@ -51,13 +53,14 @@ func parseID(arg []byte, missing uint64) (id streamID, anySeq, ok bool) {
 	return id, false, ok
 }
 
-// parseOneID reads an id where nothing else than one may stand.
+// parseOneID parses an argument that must name exactly one ID, so MS-* is invalid.
 func parseOneID(arg []byte) (streamID, bool) {
 	id, anySeq, ok := parseID(arg, 0)
 	return id, ok && !anySeq
 }
 
-// parseEnd reads one end of a range: an id, which a ( in front of leaves out, - or +. problem is "" or the error.
+// parseEnd parses one bound of a range: an ID, - or +. If the ID is preceded by "(", the bound is
+// exclusive and without is true. problem is the error reply, or "".
 func parseEnd(arg []byte, missing uint64) (id streamID, without bool, problem string) {
 	if len(arg) > 1 && arg[0] == '(' {
 		arg, without = arg[1:], true
@@ -76,7 +79,7 @@ func parseEnd(arg []byte, missing uint64) (id streamID, without bool, problem st
 	return id, without, ""
 }
 
-// parseFrom reads what a range begins with, as the first mid in it.
+// parseFrom parses the start of a range and returns the lowest message ID in the range.
 func parseFrom(arg []byte) (mid int64, problem string) {
 	id, without, problem := parseEnd(arg, 0)
 	switch {
@@ -90,7 +93,7 @@ func parseFrom(arg []byte) (mid int64, problem string) {
 	return id.ceil(), ""
 }
 
-// parseTo reads what a range ends with, as the last mid in it.
+// parseTo parses the end of a range and returns the highest message ID in the range.
 func parseTo(arg []byte) (mid int64, problem string) {
 	id, without, problem := parseEnd(arg, math.MaxUint64)
 	switch {
@@ -104,7 +107,7 @@ func parseTo(arg []byte) (mid int64, problem string) {
 	return id.floor(), ""
 }
 
-// floor returns the highest mid that is not above id.
+// floor returns the highest message ID that is not above id.
 func (id streamID) floor() int64 {
 	if id.ms > math.MaxInt64/seqs {
 		return math.MaxInt64
@@ -112,10 +115,11 @@ func (id streamID) floor() int64 {
 	return int64(min(id.ms*seqs+min(id.seq, seqs-1), math.MaxInt64))
 }
 
-// position returns the mid that a group is at which has got all up to id. There is always one above it.
+// position returns the position of a consumer group that has read everything up to id. The result
+// is always below the maximum message ID.
 func (id streamID) position() int64 { return min(id.floor(), math.MaxInt64-1) }
 
-// ceil returns the lowest mid that is not below id; beyond the last mid, that.
+// ceil returns the lowest message ID that is not below id, capped at the maximum message ID.
 func (id streamID) ceil() int64 {
 	if id.seq >= seqs {
 		return id.after()
@@ -123,7 +127,7 @@ func (id streamID) ceil() int64 {
 	return id.floor()
 }
 
-// after returns the lowest mid above id; beyond the last mid, that.
+// after returns the lowest message ID above id, capped at the maximum message ID.
 func (id streamID) after() int64 {
 	mid := id.floor()
 	if mid < math.MaxInt64 {
@@ -132,13 +136,13 @@ func (id streamID) after() int64 {
 	return mid
 }
 
-// mid returns the mid that id is, if it is one.
+// mid converts id to a message ID, and reports whether the conversion is exact.
 func (id streamID) mid() (int64, bool) {
 	mid := id.floor()
 	return mid, id == streamID{uint64(mid) / seqs, uint64(mid) % seqs}
 }
 
-// parseUint reads a number as Redis reads those of ids: a plus and leading zeros are no harm.
+// parseUint parses a part of an ID as Redis does. It allows a plus sign and leading zeros.
 func parseUint(arg []byte) (uint64, bool) {
 	if len(arg) > 1 && arg[0] == '+' {
 		arg = arg[1:]
@@ -157,7 +161,7 @@ func parseUint(arg []byte) (uint64, bool) {
 	return v, true
 }
 
-// parseInt reads a number as Redis reads those of options: no plus, no leading zeros.
+// parseInt parses a numeric option as Redis does. It rejects a plus sign and leading zeros.
 func parseInt(arg []byte) (int64, bool) {
 	digits := bytes.TrimPrefix(arg, []byte{'-'})
 	if len(digits) == 0 || len(arg) > 20 || digits[0] < '0' || digits[0] == '0' && len(arg) > 1 {
@@ -167,13 +171,13 @@ func parseInt(arg []byte) (int64, bool) {
 	return v, err == nil
 }
 
-// parseCount reads a COUNT: below zero is zero.
+// parseCount parses the value of COUNT. A negative value counts as 0.
 func parseCount(arg []byte) (count int, ok bool) {
 	v, ok := parseInt(arg)
 	return int(min(max(v, 0), math.MaxInt)), ok
 }
 
-// milliseconds returns v of them; what is beyond the longest duration is that, below zero is zero.
+// milliseconds converts v milliseconds to a duration, clamped between 0 and the longest duration.
 func milliseconds(v int64) time.Duration {
 	return time.Duration(min(max(v, 0), math.MaxInt64/int64(time.Millisecond))) * time.Millisecond
 }

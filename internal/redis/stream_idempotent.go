@@ -7,19 +7,21 @@ import (
 	"slices"
 )
 
-// idempotent is what IDMP and IDMPAUTO of XADD say. Redis 8.6 has them.
+// idempotent holds the IDMP or IDMPAUTO option of XADD, as in Redis 8.6.
 type idempotent struct {
-	producer []byte // nil: neither was given
-	id       []byte // nil: made of the fields
+	producer []byte // nil if neither option was given
+	id       []byte // nil for IDMPAUTO, which derives the ID from the fields
 }
 
-// What an idempotency key begins with here: no other dialect has control characters in one.
+// Idempotency keys from XADD begin with one of these bytes. Other protocols forbid control
+// characters in idempotency keys, so the keys cannot collide.
 const (
 	namedKey = 0
 	autoKey  = 1
 )
 
-// option takes IDMP or IDMPAUTO, if args begin with it. It returns how many arguments it took, and "" or the error.
+// option parses IDMP or IDMPAUTO if args begins with one of them. It returns the number of
+// arguments consumed, and the error reply or "".
 func (i *idempotent) option(args [][]byte) (took int, problem string) {
 	named := is(args[0], "idmp") && len(args) > 2
 	if !named && (!is(args[0], "idmpauto") || len(args) < 2) {
@@ -43,7 +45,8 @@ func (i *idempotent) option(args [][]byte) (took int, problem string) {
 	return 3, ""
 }
 
-// goesWith tells whether id may be given as well: "" or the error.
+// goesWith returns an error reply if the option cannot be combined with the ID argument id, and ""
+// otherwise.
 func (i *idempotent) goesWith(id []byte) (problem string) {
 	if i.producer != nil && string(id) != "*" {
 		return "ERR IDMP/IDMPAUTO can be used only with auto-generated IDs"
@@ -51,8 +54,8 @@ func (i *idempotent) goesWith(id []byte) (problem string) {
 	return ""
 }
 
-// key returns the idempotency key of a push of fields, nil if neither was given. It is a hash, so that producers and ids may be of any
-// length, as in Redis.
+// key returns the idempotency key for a push of fields, or nil if neither option was given. The key
+// is a hash, so that producer names and IDs can have any length, as in Redis.
 func (i *idempotent) key(fields [][]byte) []byte {
 	switch {
 	case i.producer == nil:
@@ -65,7 +68,7 @@ func (i *idempotent) key(fields [][]byte) []byte {
 	return append([]byte{autoKey}, sum[:]...)
 }
 
-// hashFields returns the same for the same fields and values, in whatever order the fields are.
+// hashFields returns a digest of the field-value pairs that does not depend on their order.
 func hashFields(fields [][]byte) []byte {
 	var hashes [][]byte
 	for at := 0; at+1 < len(fields); at += 2 {
@@ -76,7 +79,8 @@ func hashFields(fields [][]byte) []byte {
 	return slices.Concat(hashes...)
 }
 
-// hashAll returns the hash of some parts: no other parts have it.
+// hashAll hashes parts. It includes their lengths, so that different splits of the same bytes have
+// different hashes.
 func hashAll(parts ...[]byte) [sha256.Size]byte {
 	h := sha256.New()
 	var length [8]byte

@@ -36,7 +36,7 @@ func xinfoStream(c *call) {
 	})
 }
 
-// fullCount reads FULL [COUNT count]. 0 is all.
+// fullCount parses FULL [COUNT count]. A count of 0 means no limit.
 func (c *call) fullCount() (count int, problem string) {
 	options := c.args[3:]
 	if !is(options[0], "full") || len(options) != 1 && (len(options) != 3 || !is(options[1], "count")) {
@@ -56,14 +56,14 @@ func (c *call) fullCount() (count int, problem string) {
 	return int(min(v, math.MaxInt32)), ""
 }
 
-// streamInfo is what XINFO tells of a key.
+// streamInfo builds the replies of XINFO for one key.
 type streamInfo struct {
 	cursor
 	maxBytes int
 	now      func() time.Time
 }
 
-// reply replies all of it, or why not.
+// reply writes the complete reply to XINFO STREAM, or only an error if any part fails.
 func (s *streamInfo) reply(ctx context.Context, r *reply, info message.KeyInfo, full bool, count int) {
 	start := len(r.dst)
 	var err error
@@ -82,7 +82,8 @@ func (s *streamInfo) reply(ctx context.Context, r *reply, info message.KeyInfo, 
 	}
 }
 
-// facts are the first seven of XINFO STREAM. Those that only Redis's way to keep streams has are those of a small stream.
+// facts writes the first seven fields of XINFO STREAM. The fields about Redis's radix tree get the
+// values that a small stream would have.
 func (r *reply) facts(info message.KeyInfo) {
 	nodes := int64(min(info.Stored, 1))
 	r.text("length")
@@ -101,7 +102,7 @@ func (r *reply) facts(info message.KeyInfo) {
 	r.id(info.First)
 }
 
-// brief is the groups, counted, and the first and last message.
+// brief writes the number of groups, and the first and the last message.
 func (s *streamInfo) brief(ctx context.Context, r *reply) error {
 	groups, err := s.list(ctx)
 	if err != nil {
@@ -139,7 +140,7 @@ func (s *streamInfo) list(ctx context.Context) ([]message.Group, error) {
 	return groups, err
 }
 
-// full is the first count messages, and all of the groups.
+// full writes the first count messages and the details of all groups.
 func (s *streamInfo) full(ctx context.Context, r *reply, count int) error {
 	q := stretch{key: s.key, to: math.MaxInt64, count: count, maxBytes: s.maxBytes}
 	messages, err := q.messages(ctx, s.keys)
@@ -169,7 +170,7 @@ func (s *streamInfo) full(ctx context.Context, r *reply, count int) error {
 	return nil
 }
 
-// group is all of a group, with at most count that are pending.
+// group writes the details of a group, with at most count pending entries.
 func (s *streamInfo) group(ctx context.Context, r *reply, g *message.Group, count int) error {
 	most := s.maxBytes / pendingBytes
 	all, err := s.groups.PendingRange(ctx, s.key, g.Name, message.PendingFilter{To: math.MaxInt64, Count: most + 1})
@@ -198,7 +199,8 @@ func (s *streamInfo) group(ctx context.Context, r *reply, g *message.Group, coun
 	return s.consumers(ctx, r, g.Name, all, count)
 }
 
-// consumers is all of those of a group, with at most count of each of all that is pending.
+// consumers writes the details of a group's consumers. Each gets at most count of the pending
+// entries in all.
 func (s *streamInfo) consumers(ctx context.Context, r *reply, group string, all []message.Pending, count int) error {
 	consumers, err := s.groups.Consumers(ctx, s.key, group)
 	if err != nil {
@@ -233,7 +235,7 @@ func (s *streamInfo) consumers(ctx context.Context, r *reply, group string, all 
 	return nil
 }
 
-// place is where a group is in its stream.
+// place writes the fields that describe a group's position in its stream.
 func (r *reply) place(g *message.Group) {
 	r.text("last-delivered-id")
 	r.id(g.Last)
@@ -243,7 +245,7 @@ func (r *reply) place(g *message.Group) {
 	r.known(g.Lag)
 }
 
-// known is a number, or null for one that is not known.
+// known writes v, or null if v is negative, which means unknown.
 func (r *reply) known(v int64) {
 	if v < 0 {
 		r.null()

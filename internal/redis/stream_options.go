@@ -5,19 +5,20 @@ import (
 	"time"
 )
 
-// reading is the options of XREAD and XREADGROUP.
+// reading holds the options of XREAD and XREADGROUP.
 type reading struct {
-	block  time.Duration // with blocks; 0: there is no end
+	block  time.Duration // the timeout if blocks is set; 0 means forever
 	blocks bool
 	count  int // 0: no limit
 
-	group, consumer []byte // nil: none was given
+	group, consumer []byte // nil without the GROUP option
 	noAck           bool
 
-	keys, ids [][]byte // as many of each
+	keys, ids [][]byte // have the same length
 }
 
-// parseReading reads the arguments of XREAD or, with group, of XREADGROUP. problem is "" or the error.
+// parseReading parses the arguments of XREAD, or of XREADGROUP if group is set. problem is the
+// error reply, or "".
 func parseReading(args [][]byte, group bool) (o reading, problem string) {
 	for rest := args[1:]; len(rest) > 0; {
 		if is(rest[0], "streams") && len(rest) > 1 {
@@ -34,7 +35,7 @@ func parseReading(args [][]byte, group bool) (o reading, problem string) {
 
 const textSyntax = "ERR syntax error"
 
-// option takes the option that args begin with, and returns how many arguments that was.
+// option parses the first option in args and returns the number of arguments consumed.
 func (o *reading) option(args [][]byte, group bool) (took int, problem string) {
 	const only = "ERR The %s option is only supported by XREADGROUP. You called XREAD instead."
 	switch more := len(args) - 1; {
@@ -62,7 +63,7 @@ func (o *reading) option(args [][]byte, group bool) (took int, problem string) {
 	return 1, textSyntax
 }
 
-// timeout takes the milliseconds of BLOCK.
+// timeout parses the value of BLOCK, in milliseconds.
 func (o *reading) timeout(arg []byte) (problem string) {
 	ms, ok := parseInt(arg)
 	switch {
@@ -75,10 +76,10 @@ func (o *reading) timeout(arg []byte) (problem string) {
 	return ""
 }
 
-// streams takes the keys and ids, which are the rest of the arguments.
+// streams splits the arguments after STREAMS into keys and IDs.
 func (o *reading) streams(args [][]byte, group bool) (problem string) {
 	switch n := len(args); {
-	case n%2 != 0: // redis-server 7.0 speaks of XREAD and $ for XREADGROUP, too
+	case n%2 != 0: // Redis 7.0 uses this text for XREADGROUP too.
 		return "ERR Unbalanced XREAD list of streams: for each stream key an ID or '$' must be specified."
 	case group && o.group == nil:
 		return "ERR Missing GROUP option for XREADGROUP"
@@ -88,7 +89,8 @@ func (o *reading) streams(args [][]byte, group bool) (problem string) {
 	return ""
 }
 
-// streamKeys finds the keys of XREAD and XREADGROUP where parseReading finds them.
+// streamKeys returns the positions of the keys of XREAD or XREADGROUP. It must agree with
+// parseReading.
 func streamKeys(args [][]byte) (first, last, step int) {
 	var o reading
 	for at := 1; at < len(args); {

@@ -14,7 +14,8 @@ func xrange(c *call) { c.ranged(2, 3, false) }
 // xrevrange is XREVRANGE key end start [COUNT count].
 func xrevrange(c *call) { c.ranged(3, 2, true) }
 
-// ranged reads from the id at one argument to that at another.
+// ranged implements XRANGE and XREVRANGE. start and end are the indexes of the arguments with the
+// lower and the upper bound.
 func (c *call) ranged(start, end int, reverse bool) {
 	from, problem := parseFrom(c.args[start])
 	if problem != "" {
@@ -67,7 +68,7 @@ func (c *call) ranged(start, end int, reverse bool) {
 	})
 }
 
-// nothingOf replies what Redis has for no messages of a key: what it is depends on whether there is one.
+// nothingOf writes Redis's reply for COUNT 0: null if the key exists, and an empty array otherwise.
 func (c *call) nothingOf(key string) {
 	store := c.server.cfg.Keys
 	c.work(func(ctx context.Context, r *reply) {
@@ -83,7 +84,8 @@ func (c *call) nothingOf(key string) {
 	})
 }
 
-// stretch is messages of a key: those of mids in a range, at most count, and no more than maxBytes in all.
+// stretch is a query for the messages of a key within a range of IDs. It is limited to count
+// messages and maxBytes of payload.
 type stretch struct {
 	key      string
 	from, to int64
@@ -92,7 +94,7 @@ type stretch struct {
 	maxBytes int
 }
 
-// messages returns the messages, or that they are too many.
+// messages returns the requested messages, or an error if they do not fit into one reply.
 func (q *stretch) messages(ctx context.Context, store Keys) ([]message.Message, error) {
 	messages, err := store.Range(ctx, q.key, q.from, q.to, q.reverse, atMost(q.count, mostEntries(q.maxBytes)), q.maxBytes)
 	if n := len(messages); err == nil && n > 0 && (q.count == 0 || n < q.count) {
@@ -104,7 +106,7 @@ func (q *stretch) messages(ctx context.Context, store Keys) ([]message.Message, 
 	return messages, err
 }
 
-// more tells whether there are messages beyond the one that was the last in a reply.
+// more reports whether the range has further messages beyond the ID last.
 func (q *stretch) more(ctx context.Context, store Keys, last int64) (bool, error) {
 	from, to := q.from, q.to
 	switch {
@@ -141,7 +143,7 @@ func xdel(c *call) {
 				return
 			}
 			r.count(0, err)
-		case len(mids) == 0: // which would delete all
+		case len(mids) == 0: // Delete without IDs would delete all messages.
 			r.int(0)
 		default:
 			r.count(store.Delete(ctx, key, mids...))
@@ -149,7 +151,8 @@ func xdel(c *call) {
 	})
 }
 
-// parseMids returns the different mids among the ids that are args. Ids that no message can have are left out.
+// parseMids parses args as IDs and returns the distinct message IDs, sorted. It omits IDs that no
+// message can have.
 func parseMids(args [][]byte) (mids []int64, ok bool) {
 	mids = make([]int64, 0, len(args))
 	for _, arg := range args {
@@ -165,7 +168,7 @@ func parseMids(args [][]byte) (mids []int64, ok bool) {
 	return slices.Compact(mids), true
 }
 
-// xsetid is XSETID: mids are never set back, nor ahead of the clock.
+// xsetid rejects XSETID, because message IDs must never move backwards or ahead of the clock.
 func xsetid(c *call) {
 	c.error("ERR XSETID is not supported: ids follow the clock, and only XADD with an id moves a stream's last one")
 }

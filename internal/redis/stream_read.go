@@ -46,24 +46,24 @@ func xread(c *call) {
 	})
 }
 
-// look is what an XREAD looks for.
+// look is a parsed XREAD command.
 type look struct {
 	store    Keys
 	batches  Batches // may be nil
 	streams  []position
-	count    int // of each stream; 0: no limit
-	maxBytes int // in all
+	count    int // limit per stream; 0 means none
+	maxBytes int // payload limit for all streams together
 }
 
-// position is where the messages begin that are wanted of a stream.
+// position says where to start reading a stream.
 type position struct {
 	key    string
-	after  int64 // message.LastMid: none of those that are there now
-	newest bool  // the last one that is there; after is 0
-	again  bool  // the key was there before: only its first position is waited at
+	after  int64 // read after this ID; message.LastMid means only future messages
+	newest bool  // read the newest existing message; after is then 0
+	again  bool  // the key is a repeat; a blocking read uses only its first position
 }
 
-// positions takes the keys and ids.
+// positions parses the keys and IDs.
 func (l *look) positions(o reading) (problem string) {
 	l.streams = make([]position, len(o.keys))
 	for i, key := range o.keys {
@@ -87,14 +87,17 @@ func (l *look) positions(o reading) (problem string) {
 	return ""
 }
 
-// found is messages of a stream.
+// found holds the messages that were read from one stream.
 type found struct {
 	key      string
 	messages []message.Message
 }
 
-// reply replies what there is, and tells whether there was anything, errors included. after, if not nil, is where those that are not
-// there again begin; the last mid replaces message.LastMid in it, and 0 where the last message is wanted and there is none.
+// reply reads the streams and reports whether it wrote a reply, which may be an error.
+//
+// If after is not nil, it holds the start position of each distinct key. reply resolves two kinds
+// of element to the key's last ID: message.LastMid, and 0 if the newest message was requested but
+// the key has none.
 func (l *look) reply(ctx context.Context, r *reply, after []int64) bool {
 	return r.found(l.find(ctx, after, 0))
 }
@@ -149,7 +152,7 @@ func (l *look) find(ctx context.Context, after []int64, budget int) (all []found
 	return all, nil
 }
 
-// found replies with the result of look.find, and reports whether there was a message or an error.
+// found writes the result of look.find, and reports whether there was a message or an error.
 func (r *reply) found(all []found, err error) bool {
 	if err != nil {
 		r.failed(err)
@@ -166,7 +169,7 @@ func (r *reply) found(all []found, err error) bool {
 	return true
 }
 
-// size is how many bytes of payload messages have.
+// size returns the total payload size of messages, in bytes.
 func size(messages []message.Message) int {
 	n := 0
 	for i := range messages {
@@ -175,7 +178,8 @@ func size(messages []message.Message) int {
 	return n
 }
 
-// read returns at most count messages, and maxBytes, of what is wanted of a stream. at is as an element of after in reply, or nil.
+// read returns the requested messages of one stream, limited to count messages and maxBytes. at is
+// nil, or points to the stream's element of the slice after that look.reply describes.
 func (l *look) read(ctx context.Context, p *position, at *int64, count, maxBytes int) ([]message.Message, error) {
 	after := p.after
 	if at != nil {

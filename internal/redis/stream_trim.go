@@ -7,18 +7,19 @@ import (
 	"gopush/internal/message"
 )
 
-// trimming is what the options of XADD and XTRIM say of what is to go.
+// trimming holds the trimming options of XADD and XTRIM.
 type trimming struct {
 	given   bool
-	approx  bool // ~, which trims exactly, too
-	limited bool // LIMIT was given; it changes nothing
+	approx  bool // ~ was given; trimming is exact anyway
+	limited bool // LIMIT was given; it has no effect
 	limit   int64
 
 	keep   int // MAXLEN; -1 with MINID
 	minMid int64
 }
 
-// option takes the option at the start of args, if it is one of trimming. It returns how many arguments it took, and "" or the error.
+// option parses the first option in args if it is a trimming option. It returns the number of
+// arguments consumed, and the error reply or "".
 func (t *trimming) option(args [][]byte) (took int, problem string) {
 	switch {
 	case len(args) < 2:
@@ -31,7 +32,7 @@ func (t *trimming) option(args [][]byte) (took int, problem string) {
 	return 0, ""
 }
 
-// strategy takes MAXLEN or MINID.
+// strategy parses MAXLEN or MINID.
 func (t *trimming) strategy(args [][]byte) (took int, problem string) {
 	if t.given {
 		return 0, "ERR syntax error, MAXLEN and MINID options at the same time are not compatible"
@@ -82,7 +83,7 @@ func (t *trimming) most(arg []byte) (problem string) {
 	return ""
 }
 
-// check tells whether the options go together, when all were taken.
+// check returns an error reply if the parsed options conflict, and "" otherwise.
 func (t *trimming) check() (problem string) {
 	switch {
 	case t.limit > 0 && !t.given:
@@ -93,7 +94,7 @@ func (t *trimming) check() (problem string) {
 	return ""
 }
 
-// ofPush returns what a push does of it in its commit.
+// ofPush returns the trimming that a push applies in the same commit as its message.
 func (t *trimming) ofPush() message.Trim {
 	switch {
 	case !t.given:
@@ -136,7 +137,7 @@ func xtrim(c *call) {
 	})
 }
 
-// count is a number of things, unless counting them failed.
+// count writes n, or an error reply if err is not nil.
 func (r *reply) count(n int, err error) {
 	if err != nil {
 		r.failed(err)

@@ -6,7 +6,7 @@ import (
 	"gopush/internal/message"
 )
 
-// waiting returns how what is looked for is waited for.
+// waiting returns the blocking read for the command.
 func (l *look) waiting(o reading, c *call) *Waiting {
 	w := &Waiting{Block: o.block, None: nothing(c.three), Keys: make([]string, 0, len(l.streams)), After: make([]int64, 0, len(l.streams))}
 	seen := seenKeys(len(l.streams))
@@ -51,7 +51,8 @@ func (l *look) waiting(o reading, c *call) *Waiting {
 	return w
 }
 
-// some returns as many of messages, the first ones, as one reply may have, and at least one.
+// some returns the longest prefix of messages that fits into one reply. The first message is always
+// included.
 func (l *look) some(messages []*message.Message) []*message.Message {
 	if l.count > 0 && len(messages) > l.count {
 		messages = messages[:l.count]
@@ -65,17 +66,18 @@ func (l *look) some(messages []*message.Message) []*message.Message {
 	return messages
 }
 
-// nothing is the reply of a read that found nothing.
+// nothing returns the reply for a read that found no messages.
 func nothing(three bool) []byte {
 	r := reply{three: three}
 	r.nullArray()
 	return r.dst
 }
 
-// keySet has the keys that a command named so far.
+// keySet holds the keys that a command has named so far.
 type keySet map[string]struct{}
 
-// seenKeys returns an empty set for a command that names n keys; a single one is never there again.
+// seenKeys returns an empty set for a command with n keys. It returns nil for a single key, which
+// cannot repeat.
 func seenKeys(n int) keySet {
 	if n < 2 {
 		return nil
@@ -83,7 +85,7 @@ func seenKeys(n int) keySet {
 	return make(keySet, n)
 }
 
-// again tells whether key was there before, and remembers it.
+// again adds key to the set and reports whether it was already present.
 func (s keySet) again(key string) bool {
 	if s == nil {
 		return false

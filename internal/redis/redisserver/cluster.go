@@ -12,16 +12,17 @@ import (
 	"gopush/internal/testenv"
 )
 
-const slots = 16384 // of every Redis Cluster
+const slots = 16384 // the number of hash slots in Redis Cluster
 
 // Cluster is a Redis Cluster of three masters.
 type Cluster struct {
 	Masters  []*Server
-	Replicas []*Server // the nth is the nth master's; nil: there are none
+	Replicas []*Server // Replicas[i] replicates Masters[i]; nil without replicas
 }
 
-// StartCluster starts a Redis Cluster, with a replica for each master or without, that takes another master for one that is gone
-// after a second, and waits until it is complete. Args are as for Start.
+// StartCluster starts a Redis Cluster, optionally with one replica per master, and waits until all
+// members know each other. A master that is unreachable for one second is failed over. The
+// arguments are the same as for Start.
 func StartCluster(t testing.TB, replicas bool, args ...string) *Cluster {
 	t.Helper()
 	args = append([]string{"--cluster-enabled", "yes", "--cluster-node-timeout", "1000"}, args...)
@@ -54,7 +55,7 @@ func StartCluster(t testing.TB, replicas bool, args ...string) *Cluster {
 	return c
 }
 
-// startMember starts a server that others of a cluster reach at a port of its own, which is free too.
+// startMember starts a cluster member, with a free port for the cluster bus.
 func startMember(t testing.TB, args []string) *Server {
 	t.Helper()
 	_, port, _ := net.SplitHostPort(testenv.FreeAddress(t))
@@ -73,7 +74,8 @@ func (c *Cluster) Addrs() (addrs []string) {
 	return addrs
 }
 
-// WaitFailover waits until the nth replica has taken the place of its master, and all others know.
+// WaitFailover waits until replica n has been promoted and the other masters report a healthy
+// cluster.
 func (c *Cluster) WaitFailover(n int) {
 	c.Replicas[n].t.Helper()
 	c.Replicas[n].eventually("is a master", func() bool { return strings.Contains(c.Replicas[n].bulk("INFO replication"), "role:master") })
@@ -93,7 +95,7 @@ func StartReplica(t testing.TB, of *Server, args ...string) *Server {
 	return s
 }
 
-// must sends a command to which the answer is OK.
+// must sends a command and fails the test unless the reply is OK.
 func (s *Server) must(format string, args ...any) {
 	s.t.Helper()
 	command := fmt.Sprintf(format, args...)
@@ -107,7 +109,7 @@ func (s *Server) says(prefix, command string) bool {
 	return err == nil && strings.HasPrefix(line, prefix)
 }
 
-// bulk returns what a command replies as one text; "" where it does not.
+// bulk sends a command and returns its bulk string reply, or "" for any other outcome.
 func (s *Server) bulk(command string) string {
 	c, err := net.DialTimeout("tcp", s.Addr, patience)
 	if err != nil {
@@ -126,7 +128,7 @@ func (s *Server) bulk(command string) string {
 	return string(text)
 }
 
-// eventually waits until something is true of s.
+// eventually waits until the condition is true, and fails the test after a timeout.
 func (s *Server) eventually(what string, is func() bool) {
 	s.t.Helper()
 	for deadline := time.Now().Add(patience); !is(); time.Sleep(20 * time.Millisecond) {
@@ -136,7 +138,8 @@ func (s *Server) eventually(what string, is func() bool) {
 	}
 }
 
-// MoveSlot moves a slot with all that is in it from one master to another, as redis-cli does it. halfway is called when half of its names are moved.
+// MoveSlot migrates a slot and its keys from one master to another, as redis-cli does. It calls
+// halfway when half of the keys have been moved.
 func (c *Cluster) MoveSlot(slot, from, to int, halfway func()) {
 	a, b := c.Masters[from], c.Masters[to]
 	a.t.Helper()
@@ -169,7 +172,7 @@ func (c *Cluster) MoveSlot(slot, from, to int, halfway func()) {
 	}
 }
 
-// count sends a command that replies a number.
+// count sends a command and returns its integer reply.
 func (s *Server) count(format string, args ...any) (n int) {
 	s.t.Helper()
 	line, err := ask(s.Addr, fmt.Sprintf(format, args...))
@@ -179,7 +182,7 @@ func (s *Server) count(format string, args ...any) (n int) {
 	return n
 }
 
-// list sends a command that replies texts without line breaks.
+// list sends a command whose reply is an array of strings without line breaks, and returns them.
 func (s *Server) list(command string) (texts []string) {
 	s.t.Helper()
 	c, err := net.DialTimeout("tcp", s.Addr, patience)

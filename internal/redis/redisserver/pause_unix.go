@@ -4,7 +4,8 @@ package redisserver
 
 import "syscall"
 
-// Pause has the server stand still, as one that swaps or whose machine is suspended; connections to it stay.
+// Pause freezes the server, as if it were swapping or its machine were suspended. Connections to it
+// stay open.
 func (s *Server) Pause() { s.signal(syscall.SIGSTOP) }
 
 // Resume ends Pause.

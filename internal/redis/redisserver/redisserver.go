@@ -1,5 +1,6 @@
-// Package redisserver starts real servers of Redis for tests: alone, as a Redis Cluster, and with Sentinels. They listen on free
-// ports of loopback, have directories of their own, and end with the test.
+// Package redisserver starts real Redis servers for tests: standalone, as a Redis Cluster, or with
+// Sentinels. Each server listens on a free loopback port, has its own directory, and is stopped
+// when the test ends.
 package redisserver
 
 import (
@@ -19,10 +20,10 @@ import (
 
 const patience = 20 * time.Second
 
-// Server is a redis-server.
+// Server is a redis-server process.
 type Server struct {
 	Addr string // host:port
-	Dir  string // where it keeps its files, and its log
+	Dir  string // the directory for its data and its log
 
 	t      testing.TB
 	path   string
@@ -31,11 +32,13 @@ type Server struct {
 	exited chan struct{}
 }
 
-// Variable is the environment variable with the path of the server that tests start, of any version of Redis or Valkey. Without it they
-// start the redis-server that is in PATH.
+// Variable names the environment variable that holds the path of the server to start. That server
+// may be any version of Redis or Valkey. If the variable is not set, tests use the redis-server in
+// PATH.
 const Variable = "GOPUSH_TEST_REDIS_SERVER"
 
-// Start starts a redis-server with arguments, "--appendonly", "yes" for example, and waits until it answers.
+// Start starts a redis-server with the given arguments, such as "--appendonly", "yes", and waits
+// until it answers.
 func Start(t testing.TB, args ...string) *Server {
 	t.Helper()
 	path := Program(t)
@@ -74,7 +77,7 @@ func find() (path string, err error) {
 	return path, err
 }
 
-// run starts the process, and tells whether it answers.
+// run starts the process and reports whether it answers.
 func (s *Server) run() bool {
 	_, port, _ := net.SplitHostPort(s.Addr)
 	file, rest := s.file()
@@ -95,7 +98,7 @@ func (s *Server) run() bool {
 	return false
 }
 
-// file returns the configuration file that the arguments begin with, if they do, and the rest of them.
+// file splits the arguments into the leading configuration file, if any, and the rest.
 func (s *Server) file() (file, rest []string) {
 	if len(s.args) > 0 && !strings.HasPrefix(s.args[0], "--") {
 		return s.args[:1], s.args[1:]
@@ -109,7 +112,7 @@ func (s *Server) Log() string {
 	return string(log)
 }
 
-// Kill ends the server as a power failure would, and waits until it is gone.
+// Kill ends the server abruptly, without a shutdown, and waits until it has exited.
 func (s *Server) Kill() {
 	if s.cmd == nil {
 		return
@@ -118,7 +121,8 @@ func (s *Server) Kill() {
 	<-s.exited
 }
 
-// Restart starts the server again after Kill, at the same address and with its files. It may be called by any goroutine.
+// Restart starts the server again after Kill, with the same address and files. It may be called
+// from any goroutine.
 func (s *Server) Restart() error {
 	for deadline := time.Now().Add(patience); time.Now().Before(deadline); {
 		if s.run() {
@@ -128,7 +132,8 @@ func (s *Server) Restart() error {
 	return fmt.Errorf("redis-server does not answer:\n%s", s.Log())
 }
 
-// answers waits until a server of Redis's protocol answers at addr, or has exited.
+// answers waits until the server at addr answers PING, and reports whether it did so before it
+// exited or the time ran out.
 func answers(addr string, exited chan struct{}) bool {
 	for deadline := time.Now().Add(patience); time.Now().Before(deadline); {
 		select {
@@ -143,13 +148,13 @@ func answers(addr string, exited chan struct{}) bool {
 	return false
 }
 
-// pings tells whether a server is ready: one that wants a password is.
+// pings reports whether the server is ready. A server that asks for a password counts as ready.
 func pings(addr string) bool {
 	line, err := ask(addr, "PING")
 	return err == nil && (strings.HasPrefix(line, "+PONG") || strings.HasPrefix(line, "-NOAUTH"))
 }
 
-// ask sends a command, in one line, and returns the first line of the reply.
+// ask sends an inline command and returns the first line of the reply.
 func ask(addr, command string) (string, error) {
 	c, err := net.DialTimeout("tcp", addr, patience)
 	if err != nil {

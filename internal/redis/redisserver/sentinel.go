@@ -8,11 +8,11 @@ import (
 	"testing"
 )
 
-// MasterName is what Sentinels call the master.
+// MasterName is the name under which the Sentinels monitor the master.
 const MasterName = "gopush"
 
-// StartSentinels starts n Sentinels for a master, that take a replica for one that is gone after a second, and waits until they know
-// each other and as many replicas as there are.
+// StartSentinels starts n Sentinels that promote a replica when master is unreachable for one
+// second. It waits until they have discovered each other and the given number of replicas.
 func StartSentinels(t testing.TB, master *Server, n, replicas int) (sentinels []*Server) {
 	t.Helper()
 	host, port, _ := net.SplitHostPort(master.Addr)
@@ -33,7 +33,7 @@ func StartSentinels(t testing.TB, master *Server, n, replicas int) (sentinels []
 	return sentinels
 }
 
-// sees tells whether a Sentinel knows some others and replicas.
+// sees reports whether a Sentinel knows the given numbers of other Sentinels and replicas.
 func (s *Server) sees(others, replicas int) bool {
 	return s.says(fmt.Sprintf("*%d\r", others), "SENTINEL SENTINELS "+MasterName) &&
 		s.says(fmt.Sprintf("*%d\r", replicas), "SENTINEL REPLICAS "+MasterName)

@@ -10,7 +10,8 @@ import (
 	"time"
 )
 
-// collect reads and compares the replies to what l has sent: all of them, or those before a read that blocks.
+// collect reads and compares the replies to the commands sent on l. If a read blocks, it compares
+// only the replies before that read.
 func (w *twin) collect(l *line) error {
 	if err := w.collectTheirs(l); err != nil {
 		return fmt.Errorf("redis-server: %w", err)
@@ -27,7 +28,8 @@ func (w *twin) collect(l *line) error {
 	return w.reconnect(l)
 }
 
-// collectTheirs reads what redis-server replies until the mark, the end, or a read that blocks.
+// collectTheirs reads replies from redis-server until the marker PING is answered, the connection
+// closes, or a read blocks.
 func (w *twin) collectTheirs(l *line) error {
 	c, mayBlock := l.wires[theirs], slices.ContainsFunc(l.sent, mayWait)
 	l.waits = false
@@ -62,18 +64,19 @@ func (w *twin) waitsThere(c *wire) (bool, error) {
 	if err != nil || !isBlocked {
 		return false, err
 	}
-	err = w.turn() // the replies before are sent by now
+	err = w.turn() // This ensures that the earlier replies have been sent.
 	return err == nil && c.silent(), err
 }
 
-// ended tells whether the other side has closed.
+// ended reports whether err means that the peer has closed the connection.
 func ended(err error) bool {
 	var timeout net.Error
 	return err != nil && (errors.Is(err, io.EOF) || errors.As(err, &timeout) && !timeout.Timeout())
 }
 
-// turn returns when redis-server has seen all that was sent to it before, and has sent its replies: the second of
-// two turns of its loop begins after the end of the first.
+// turn waits until redis-server has processed all earlier input and sent the replies. It needs two
+// round trips, because only the second one is certain to begin after an iteration of the server's
+// event loop has ended.
 func (w *twin) turn() error {
 	for range 2 {
 		if r, err := w.control[theirs].ask("PING"); err != nil || !r.is("PONG") {
@@ -83,13 +86,13 @@ func (w *twin) turn() error {
 	return nil
 }
 
-// mayWait tells whether a command may block until somebody else does something.
+// mayWait reports whether a command may block without a timeout.
 func mayWait(args []string) bool { return block(args) == "0" }
 
-// waitsForTime tells whether a command may block for a time.
+// waitsForTime reports whether a command may block with a timeout.
 func waitsForTime(args []string) bool { return block(args) != "" && block(args) != "0" }
 
-// block returns what BLOCK says in a command, "" if it does not block.
+// block returns the value of a command's BLOCK option, or "" if it has none.
 func block(args []string) string {
 	name := strings.ToLower(args[0])
 	at := slices.IndexFunc(args, func(a string) bool { return strings.EqualFold(a, "block") })
@@ -99,7 +102,8 @@ func block(args []string) string {
 	return args[at+1]
 }
 
-// collectOurs reads what must come: as many replies as redis-server has given, or the end.
+// collectOurs reads as many replies from gopush as redis-server has sent. If redis-server closed
+// the connection, it reads until gopush closes it too.
 func (w *twin) collectOurs(l *line) error {
 	c := l.wires[ours]
 	for !l.marked(ours) {
@@ -121,7 +125,7 @@ func (w *twin) collectOurs(l *line) error {
 	return nil
 }
 
-// blocks waits until l is known to wait on our side.
+// blocks waits until gopush reports that l is blocked. A reply in the meantime is an error.
 func (w *twin) blocks(l *line) error {
 	c := l.wires[ours]
 	for deadline := time.Now().Add(patience); time.Now().Before(deadline); {
@@ -136,13 +140,13 @@ func (w *twin) blocks(l *line) error {
 	return fmt.Errorf("%s does not wait in gopush", showCommands(l.sent))
 }
 
-// isBlocked asks a side whether c waits there.
+// isBlocked asks the server on the given side whether c is blocked.
 func (w *twin) isBlocked(side int, c *wire) (bool, error) {
 	list, err := w.control[side].ask("CLIENT", "LIST", "ID", c.id)
 	return err == nil && blocked(list.text), err
 }
 
-// blocked tells whether a line of CLIENT LIST has the flag b, among others or alone.
+// blocked reports whether the flags in a line of CLIENT LIST include b.
 func blocked(client string) bool {
 	_, flags, _ := strings.Cut(client, " flags=")
 	flags, _, _ = strings.Cut(flags, " ")
@@ -151,7 +155,8 @@ func blocked(client string) bool {
 
 func showCommands(commands [][]string) string { return step{commands: commands}.String()[3:] }
 
-// others looks whether what l did ends what others wait for.
+// others compares the replies on other connections whose blocking reads were woken by the commands
+// of l.
 func (w *twin) others(l *line) error {
 	for _, o := range w.lines {
 		if o == l || !o.waits {
@@ -188,7 +193,8 @@ func (w *twin) settle() error {
 	return nil
 }
 
-// compareDeliveries waits until as much was delivered by gopush as by redis-server.
+// compareDeliveries waits until gopush has delivered as many messages as redis-server, and compares
+// them.
 func (w *twin) compareDeliveries(l *line) error {
 	for len(l.deliveries[ours]) < len(l.deliveries[theirs]) {
 		r, err := l.wires[ours].next()

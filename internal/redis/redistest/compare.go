@@ -7,7 +7,7 @@ import (
 	"strings"
 )
 
-// compare compares the replies to what l has sent, as far as they have come.
+// compare compares the replies that have arrived so far for the commands sent on l.
 func (w *twin) compare(l *line) error {
 	got, want := l.replies[ours], l.replies[theirs]
 	if len(got) == len(want) {
@@ -24,7 +24,7 @@ func (w *twin) compare(l *line) error {
 	return fmt.Errorf("%s:\ngopush       %v\nredis-server %v", showCommands(l.sent), got, want)
 }
 
-// compareOne compares the replies to one command, and learns from them.
+// compareOne compares the replies to one command, and records the IDs that the servers assigned.
 func (w *twin) compareOne(args []string, got, want reply) error {
 	got, want = asRedis70(args, got), asRedis70(args, want)
 	w.learn(args, got, want)
@@ -34,10 +34,12 @@ func (w *twin) compareOne(args []string, got, want reply) error {
 	return fmt.Errorf("%s:\ngopush       %v\nredis-server %v", showCommand(args), got, want)
 }
 
-// contexts returns for each reply the command that it belongs to. A SUBSCRIBE and the like has one for each channel.
+// contexts returns, for each reply, the command that it answers. SUBSCRIBE and similar commands
+// have one reply per channel.
 func contexts(sent [][]string, replies []reply) [][]string {
 	of, at := make([][]string, len(replies)), 0
-	if len(replies) <= len(sent) { // else nothing is silent: a subscriber is refused that
+	// Otherwise no reply was suppressed, since subscribers may not use CLIENT REPLY.
+	if len(replies) <= len(sent) {
 		sent = heard(sent)
 	}
 	sent = append(slices.Clone(sent), []string{"PING"}, []string{"PING"})
@@ -47,7 +49,7 @@ func contexts(sent [][]string, replies []reply) [][]string {
 			i, at = i+1, at+1
 			continue
 		}
-		same := 1 // confirmations of one kind in a row: of one command, or of several
+		same := 1 // Count consecutive confirmations of one kind, which may span several commands.
 		for i+same < len(replies) && confirms(replies[i+same]) && replies[i+same].elems[0].text == replies[i].elems[0].text {
 			same++
 		}
@@ -62,8 +64,8 @@ func contexts(sent [][]string, replies []reply) [][]string {
 	return of
 }
 
-// shares divides n confirmations among the commands of a name that sent begins with: one for each channel, and what is left for
-// those without channels.
+// shares divides n confirmations among the leading commands in sent that have the given name. A
+// command gets one per channel, and the first command without channels gets the remainder.
 func shares(sent [][]string, name string, n int) (each []int) {
 	bare := -1
 	for i, args := range sent {
@@ -89,7 +91,7 @@ func shares(sent [][]string, name string, n int) (each []int) {
 	return each
 }
 
-// heard returns the commands that are replied to.
+// heard returns the commands whose replies are not suppressed by CLIENT REPLY.
 func heard(sent [][]string) (all [][]string) {
 	skip, off := false, false
 	for _, args := range sent {
@@ -107,14 +109,15 @@ func heard(sent [][]string) (all [][]string) {
 	return all
 }
 
-// confirms tells whether r says that a subscription began or ended.
+// confirms reports whether r confirms the start or the end of a subscription.
 func confirms(r reply) bool {
 	return (r.kind == '*' || r.kind == '>') && len(r.elems) == 3 && strings.HasSuffix(r.elems[0].text, "subscribe")
 }
 
 func subscribes(args []string) bool { return strings.HasSuffix(strings.ToLower(args[0]), "subscribe") }
 
-// sortEnds brings the confirmations of one command that ends all subscriptions into an order: Redis has none.
+// sortEnds sorts the confirmations of a command that ends all subscriptions, because Redis sends
+// them in no particular order.
 func sortEnds(of [][]string, replies []reply) {
 	for i := 0; i < len(replies); i++ {
 		end := i
@@ -137,15 +140,16 @@ func sortEnds(of [][]string, replies []reply) {
 	}
 }
 
-// sortDeliveries orders deliveries by what they are for: those of a channel, and for a pattern of a channel, stay in order. Redis
-// has patterns in a hash table; gopush has an order within a key only.
+// sortDeliveries sorts deliveries by pattern and channel, and keeps their order within each. Any
+// further order cannot be compared: Redis keeps patterns in a hash table, and gopush orders
+// messages only within a key.
 func sortDeliveries(all []reply) {
 	slices.SortStableFunc(all, func(a, b reply) int {
 		return slices.CompareFunc(a.elems[:len(a.elems)-1], b.elems[:len(b.elems)-1], func(a, b reply) int { return strings.Compare(a.text, b.text) })
 	})
 }
 
-// learn remembers the ids that the servers chose.
+// learn records the pair of IDs that the two servers assigned for an XADD.
 func (w *twin) learn(args []string, got, want reply) {
 	if !strings.EqualFold(args[0], "xadd") || !isID(got) || !isID(want) {
 		return
@@ -166,7 +170,8 @@ func isID(r reply) bool {
 	return r.kind == '$' && found && err1 == nil && err2 == nil
 }
 
-// same tells whether replies are equal: of the same types, and their texts equal or ids that the servers chose for the same.
+// same reports whether two replies have the same types and contents. IDs that the servers assigned
+// to the same message count as equal.
 func (w *twin) same(got, want reply) bool {
 	return got.kind == want.kind && got.null == want.null &&
 		(got.text == want.text || w.paired[[2]string{got.text, want.text}]) &&

@@ -6,24 +6,32 @@ import (
 	"strings"
 )
 
-// difference is where gopush does not reply as Redis 7.0 does, on purpose: docs/reference/redis.md.
+// difference is an intentional deviation of gopush from Redis 7.0. See docs/reference/redis.md.
 type difference struct {
-	command   string // first word of the commands; "": all
+	command   string // the name of the affected command; "" means all
 	what, why string
-	undo      func(args []string, got, want reply) reply // returns what got were without it
+	// returns got as it would be without the difference
+	undo func(args []string, got, want reply) reply
 }
 
-// differences are all of them, but for those that scripts keep out of:
-//   - Keys and channels are one space in gopush: a subscriber sees what XADD adds, and SPUBLISH is PUBLISH. Keys, channels and
-//     shard channels have names of their own here.
-//   - A connection gets the messages of each key in order, but not those of different keys: sortDeliveries.
-//   - A read that waits may get more than the message that ends its waiting; what is trimmed as it is added ends no waiting: (*twin).leftOut.
-//   - A read that waits for a group which is destroyed goes on waiting, until something is stored: (*twin).leftOut.
-//   - A PSUBSCRIBE may deliver what was published just before it, too, and who unsubscribes may miss it: (*twin).leftOut.
-//   - A deleted key's last id is known for 30 days, so that no id is given twice: (*twin).key.
-//   - A HELLO with a mistake does nothing; Redis does what stands before the mistake.
-//   - The first command of a connection must be one that exists: dial.
-//   - An id that XADD names has a sequence number of at most 9999, is a multiple of 4 above 2^53, and is not ahead of the clock.
+// differences lists the deviations that appear in replies. Scripts avoid the following ones:
+//
+//   - Keys and channels share one namespace in gopush: a subscriber sees what XADD adds, and
+//     SPUBLISH equals PUBLISH. Scripts use distinct names for keys, channels and shard channels.
+//   - A connection gets the messages of each key in order, but there is no order across keys. See
+//     sortDeliveries.
+//   - A blocking read may return more than the message that woke it. A message that is trimmed as
+//     it is added wakes no reader. See (*twin).leftOut.
+//   - A blocking read of a group that is destroyed keeps waiting until a message is stored. See
+//     (*twin).leftOut.
+//   - PSUBSCRIBE may also deliver a message published just before it, and a client that
+//     unsubscribes may miss such a message. See (*twin).leftOut.
+//   - The last ID of a deleted key is kept for 30 days, so that no ID is assigned twice. See
+//     (*twin).key.
+//   - A HELLO with an invalid option has no effect, whereas Redis applies the options before it.
+//   - The first command of a connection must be one that exists. See dial.
+//   - An explicit ID in XADD must have a sequence number of at most 9999, must be a multiple of 4
+//     above 2^53, and must not be ahead of the clock.
 var differences = []difference{
 	{"", "keys are 1 to 255 bytes of UTF-8 without control characters", "all dialects have the same keys", func(_ []string, got, want reply) reply {
 		if got.kind == '-' && strings.HasPrefix(got.text, "ERR bad key: ") {
@@ -42,7 +50,7 @@ var differences = []difference{
 	{"xinfo", "max-deleted-entry-id is 0-0", "a node does not keep it", asTheirs("max-deleted-entry-id", anyOf)},
 }
 
-// undo returns what a reply were without the differences.
+// undo returns got as it would be without the known differences.
 func undo(args []string, got, want reply) reply {
 	for _, d := range differences {
 		if d.command == "" || strings.EqualFold(args[0], d.command) {
@@ -56,17 +64,18 @@ func unknown(_, want reply) bool { return want.kind == '_' || want.null }
 
 func anyOf(_, _ reply) bool { return true }
 
-// lessOrUnknown tells whether theirs is null or not below ours.
+// lessOrUnknown reports whether want is null or got is at most want.
 func lessOrUnknown(got, want reply) bool {
 	ours, err1 := strconv.Atoi(got.text)
 	theirs, err2 := strconv.Atoi(want.text)
 	return unknown(got, want) || err1 == nil && err2 == nil && ours <= theirs
 }
 
-// moreOrUnknown tells whether theirs is null or not above ours.
+// moreOrUnknown reports whether want is null or got is at least want.
 func moreOrUnknown(got, want reply) bool { return unknown(got, want) || lessOrUnknown(want, got) }
 
-// asTheirs gives fields of a name, however deep, the value that theirs have if that is allowed.
+// asTheirs returns an undo function that replaces each field with the given name, at any depth,
+// with Redis's value, provided that allowed accepts the two values.
 func asTheirs(name string, allowed func(got, want reply) bool) func([]string, reply, reply) reply {
 	var walk func(got, want reply) reply
 	walk = func(got, want reply) reply {
@@ -86,9 +95,10 @@ func asTheirs(name string, allowed func(got, want reply) bool) func([]string, re
 	return func(_ []string, got, want reply) reply { return walk(got, want) }
 }
 
-// A rule makes equal what two servers cannot have in common, or what Redis has in no order.
+// rules normalize the parts of replies that necessarily differ between two servers, or that Redis
+// returns in no particular order.
 var rules = []struct {
-	command string // the first words
+	command string // the leading words of the command
 	why     string
 	apply   func(r reply) reply
 }{
@@ -120,7 +130,8 @@ func normal(args []string, r reply) reply {
 
 func anyValue(r reply) reply { return reply{kind: r.kind, null: r.null} }
 
-// magnitude leaves of a time in milliseconds what no machine is too slow for.
+// magnitude rounds a time in milliseconds so coarsely that the speed of the machine does not affect
+// it.
 func magnitude(r reply) reply {
 	const step = 500_000
 	if v, err := strconv.ParseInt(r.text, 10, 64); err == nil && r.kind == ':' {
@@ -129,7 +140,7 @@ func magnitude(r reply) reply {
 	return r
 }
 
-// moment leaves of a Unix time in milliseconds what no machine is too slow for.
+// moment applies magnitude to integers that are large enough to be a Unix time in milliseconds.
 func moment(r reply) reply {
 	if v, err := strconv.ParseInt(r.text, 10, 64); err == nil && r.kind == ':' && v > 1_000_000_000_000 {
 		return magnitude(r)
@@ -178,7 +189,7 @@ func fields(of map[string]func(reply) reply) func(reply) reply {
 	}
 }
 
-// deep applies f to a reply and all that is in it.
+// deep applies f to a reply and, recursively, to all its elements.
 func deep(f func(reply) reply) func(reply) reply {
 	var apply func(reply) reply
 	apply = func(r reply) reply { return each(apply)(f(r)) }

@@ -13,8 +13,9 @@ import (
 	"time"
 )
 
-// StartEcho starts a redis-server that knows no commands but PING, ECHO and QUIT: whatever else it is sent it repeats in an error.
-// It keeps nothing, so that one can send it anything.
+// StartEcho starts a redis-server with all commands disabled except PING, ECHO and QUIT, and
+// returns its address. The server quotes any other command in an error reply. It keeps no state, so
+// a test can safely send it any input.
 func StartEcho(t testing.TB) string {
 	t.Helper()
 	c, err := dial(Start(t))
@@ -39,8 +40,8 @@ func StartEcho(t testing.TB) string {
 	return startConfigured(t, file)
 }
 
-// Talk connects, sends what stands in sent, in pieces that end where cuts say, and then the end, and returns all that comes back until
-// the other side closes.
+// Talk connects to addr, writes sent in pieces that end at the offsets in cuts, and closes the
+// write side. It returns everything that the server sends until it closes the connection.
 func Talk(addr, sent string, cuts ...int) (got string, err error) {
 	c, err := net.DialTimeout("tcp", addr, patience)
 	if err != nil {
@@ -50,7 +51,7 @@ func Talk(addr, sent string, cuts ...int) (got string, err error) {
 	c.SetDeadline(time.Now().Add(patience))
 	for _, piece := range cut([]byte(sent), cuts) {
 		if _, err := c.Write(piece); err != nil {
-			break // it was closed already
+			break // The server has already closed the connection.
 		}
 	}
 	_ = c.(*net.TCPConn).CloseWrite()

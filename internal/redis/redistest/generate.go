@@ -8,7 +8,7 @@ import (
 	"pgregory.net/rapid"
 )
 
-// Draw draws scripts of commands such as Streams.
+// Draw returns a generator of random scripts built from command templates, such as Streams.
 func Draw(commands []string) *rapid.Generator[Script] {
 	one := drawCommand(commands)
 	return rapid.Custom(func(t *rapid.T) Script {
@@ -27,8 +27,14 @@ func drawStep(t *rapid.T, one *rapid.Generator[[]string]) step {
 	return s
 }
 
-// drawCommand draws one of the commands, each a line of words. <kind> stands for one of kinds; [WORDS] may be left
-// out; A/B is one of both; A,B belong together; WORD... comes several times.
+// drawCommand returns a generator that expands one of the command templates. A template is a line
+// of words with this notation:
+//
+//	<kind>   one of the values in kinds
+//	[WORDS]  optional
+//	A/B      either A or B
+//	A,B      both, as a unit
+//	WORD...  one to three times
 func drawCommand(commands []string) *rapid.Generator[[]string] {
 	return rapid.Custom(func(t *rapid.T) []string {
 		var args []string
@@ -42,7 +48,7 @@ func drawCommand(commands []string) *rapid.Generator[[]string] {
 	})
 }
 
-// words splits at spaces that are in no brackets.
+// words splits line at the spaces outside of brackets.
 func words(line string) (all []string) {
 	depth, from := 0, 0
 	for i, c := range line + " " {
@@ -79,7 +85,7 @@ func drawWord(t *rapid.T, word string) []string {
 		}
 		return args
 	}
-	if strings.Contains(word, ",") { // what belongs together
+	if strings.Contains(word, ",") { // words that form a unit
 		var args []string
 		for _, w := range strings.Split(word, ",") {
 			args = append(args, drawWord(t, w)...)
@@ -95,7 +101,7 @@ func drawWord(t *rapid.T, word string) []string {
 	return []string{rapid.SampledFrom(strings.Split(word, "/")).Draw(t, word)}
 }
 
-// drawStreams draws the end of an XREAD: different keys, and an id for each.
+// drawStreams generates the STREAMS clause of XREAD: distinct keys, and an ID for each.
 func drawStreams(t *rapid.T) []string {
 	n := rapid.IntRange(1, 3).Draw(t, "streams")
 	args := append([]string{"STREAMS"}, rapid.Permutation([]string{"/k1", "/k2", "/k3"}).Draw(t, "keys")[:n]...)
@@ -105,8 +111,8 @@ func drawStreams(t *rapid.T) []string {
 	return args
 }
 
-// makeMistake leaves out, adds or changes an argument, or writes the command in another case. No key is made that is not one of
-// the run's, and channels and shard channels are not mixed.
+// makeMistake removes, adds or changes an argument, or changes the case of the command name. It
+// never creates a key outside the run's prefix, and never mixes channels with shard channels.
 func makeMistake(t *rapid.T, args []string) []string {
 	if args[0] == "PUBSUB" || args[0] == "SCAN" || args[0] == "HELLO" {
 		return args
@@ -119,11 +125,11 @@ func makeMistake(t *rapid.T, args []string) []string {
 	at := rapid.IntRange(first, max(first, len(args)-1)).Draw(t, "at")
 	odd := rapid.SampledFrom(kinds["<odd>"]).Draw(t, "odd")
 	if (odd == "" || strings.ContainsAny(odd, "\r\n")) && slices.ContainsFunc(args, func(a string) bool { return slices.Contains(kinds["<group>"], a) }) {
-		odd = "x" // a group may be called so here, not there
+		odd = "x" // Only one of the two servers accepts such a group name.
 	}
 	for _, i := range []int{at, len(args) - 1} {
 		if i < len(args) && strings.HasPrefix(args[i], "/") {
-			odd = args[i] + "0" // another one of the same kind
+			odd = args[i] + "0" // another name of the same kind
 		}
 	}
 	switch rapid.IntRange(0, 4).Draw(t, "kind") {
@@ -145,7 +151,7 @@ func makeMistake(t *rapid.T, args []string) []string {
 	return args
 }
 
-// kinds are the words that stand for one of several.
+// kinds maps each placeholder of a template to its possible values.
 var kinds = map[string][]string{
 	"<key>":      {"/k1", "/k1", "/k1", "/k2", "/k3"},
 	"<group>":    {"g1", "g1", "g2", "no"},
@@ -176,7 +182,7 @@ func manyIDs(open string, n int) (ids []string) {
 	return ids
 }
 
-// What scripts are drawn from: see drawCommand.
+// These are the command templates for scripts. drawCommand describes the notation.
 var (
 	Streams = []string{
 		"XADD <key> * <name>,<value>...",
@@ -305,13 +311,13 @@ var (
 	}
 )
 
-// Part is something that a server is compared in.
+// Part is a named set of command templates in which the servers are compared.
 type Part struct {
 	Name     string
 	Commands []string
 }
 
-// Parts are all of it, and the commands of all together.
+// Parts lists every set of templates, and a last part that combines them all.
 var Parts = []Part{
 	{"streams", Streams},
 	{"groups", Groups},

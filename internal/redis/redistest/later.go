@@ -5,10 +5,11 @@ import (
 	"strings"
 )
 
-// laterFields begin the names of what XINFO STREAM says besides since Redis 7.0.
+// laterFields holds the prefixes of the fields that XINFO STREAM has gained since Redis 7.0.
 var laterFields = []string{"idmp-", "pids-", "iids-", "nacked-count", "active-time"}
 
-// asRedis70 returns a reply of a later Redis, or of Valkey, as Redis 7.0 has it, which gopush replies like.
+// asRedis70 converts a reply of a later Redis or of Valkey to the form of Redis 7.0, which gopush
+// follows.
 func asRedis70(args []string, r reply) reply {
 	switch command := strings.ToLower(args[0]); {
 	case r.kind == '-' && strings.HasPrefix(r.text, "ERR Unbalanced '"):
@@ -21,7 +22,7 @@ func asRedis70(args []string, r reply) reply {
 	return r
 }
 
-// withoutLater returns r without laterFields and their values, however deep they are.
+// withoutLater returns r without the laterFields and their values, at any depth.
 func withoutLater(r reply) reply {
 	var kept []reply
 	for i := 0; i < len(r.elems); i++ {

@@ -1,9 +1,10 @@
 // Package redistest compares a server with a real redis-server.
 //
-//	script ──> twin ──┬──> what is tested ──┐
-//	                  └──> redis-server ────┴──> the same replies?
+//	script ──> twin ──┬──> server under test ──┐
+//	                  └──> redis-server ───────┴──> the same replies?
 //
-// A script is what some connections send one after the other. Both servers get it in lockstep; what they reply, and what is
-// delivered to subscribers, is equal but for the ids that each chooses, what passes of time, and the differences that
-// differences.go lists. The package knows nothing of gopush: it compares two addresses.
+// A script is a sequence of commands on several connections. Both servers run it in lockstep. Their
+// replies and the messages that they deliver to subscribers must be equal, except for assigned IDs,
+// elapsed times, and the deviations listed in differences.go. The package does not depend on
+// gopush; it only needs two addresses.
 package redistest

@@ -8,12 +8,14 @@ import (
 	"strings"
 )
 
-// reply is a reply of Redis, of version 2 or 3 of its protocol, as it came.
+// reply is a RESP2 or RESP3 reply, as it was received.
 type reply struct {
-	kind  byte    // the byte that it begins with
-	null  bool    // $-1 or *-1
-	text  string  // of what is a line or has a length
-	elems []reply // of what has elements: names and values in turn for a map; for an attribute what it belongs to comes last
+	kind byte   // the type byte
+	null bool   // $-1 or *-1
+	text string // the content of a simple or bulk type
+	// elems holds the elements of an aggregate. In a map, names and values alternate. In an
+	// attribute, the annotated reply comes last.
+	elems []reply
 }
 
 // readReply reads one reply.
@@ -78,7 +80,7 @@ func (r reply) withElements(in *bufio.Reader) (reply, error) {
 	return r, nil
 }
 
-// size takes the size that r.text tells.
+// size parses r.text as a length. For a length of -1, it marks r as null.
 func (r *reply) size() (int, error) {
 	n, err := strconv.Atoi(r.text)
 	if n == -1 && (r.kind == '$' || r.kind == '*') {
@@ -91,7 +93,7 @@ func (r *reply) size() (int, error) {
 	return n, nil
 }
 
-// is tells whether r is a text that is one of these.
+// is reports whether r is a string that equals one of texts.
 func (r reply) is(texts ...string) bool {
 	if r.kind != '$' && r.kind != '+' || r.null {
 		return false
@@ -104,7 +106,7 @@ func (r reply) is(texts ...string) bool {
 	return false
 }
 
-// delivery tells whether r is a message of a subscription and not the reply of a command.
+// delivery reports whether r is a message for a subscriber rather than the reply to a command.
 func (r reply) delivery() bool {
 	return (r.kind == '>' || r.kind == '*') && len(r.elems) >= 3 && r.elems[0].is("message", "pmessage", "smessage") ||
 		r.kind == '|' && r.elems[len(r.elems)-1].delivery()

@@ -8,19 +8,20 @@ import (
 	"strings"
 )
 
-// step is some commands that a connection sends at once.
+// step is a batch of commands that one connection sends at once.
 type step struct {
-	line     int        // which connection
-	commands [][]string // names and arguments; see (*twin).argument for what some stand for
-	inline   bool       // as lines, not as arrays
-	cuts     []int      // where what is sent is cut into pieces
+	line     int        // index of the connection
+	commands [][]string // names and arguments; see (*twin).argument for placeholders
+	inline   bool       // send inline commands instead of arrays
+	cuts     []int      // offsets at which the data is split into separate writes
 }
 
-// Script is what is done on two servers, one after the other. Its text is read by ParseScript.
+// Script is a sequence of steps to run on both servers. ParseScript parses its text form.
 type Script []step
 
-// String shows a step as a line: the connection, ">" or, for inline commands, "'>", the commands with "|" between them.
-// Arguments are quoted as Go does where they have to be. Cuts are not shown.
+// String formats a step as one line: the connection's index, then ">" (or "'>" for inline
+// commands), then the commands separated by "|". Arguments are quoted in Go syntax where necessary.
+// Cuts are omitted.
 func (s step) String() string {
 	commands := make([]string, len(s.commands))
 	for i, c := range s.commands {
@@ -42,7 +43,7 @@ func (s Script) String() string {
 	return b.String()
 }
 
-// GoString is how rapid shows s.
+// GoString returns the text that rapid prints for s.
 func (s Script) GoString() string { return s.String() }
 
 func showCommand(args []string) string {
@@ -56,7 +57,8 @@ func showCommand(args []string) string {
 	return strings.Join(shown, " ")
 }
 
-// ParseScript reads lines of steps; "#" begins a comment line. A line without a connection is of connection 0.
+// ParseScript parses one step per line. A line that begins with "#" is a comment. A line that names
+// no connection uses connection 0.
 func ParseScript(text string) (Script, error) {
 	var s Script
 	for line := range strings.Lines(text) {
@@ -104,7 +106,7 @@ func parseStep(line string) (step, error) {
 	return s, nil
 }
 
-// parseArguments splits at spaces; what begins with a quote is one argument, quoted as Go does.
+// parseArguments splits line at spaces. An argument may be a quoted string in Go syntax.
 func parseArguments(line string) (args []string, err error) {
 	for {
 		line = strings.TrimLeft(line, " \t")

@@ -7,7 +7,8 @@ import (
 	"strings"
 )
 
-// send sends the commands of a step, and a PING by which the end of the replies is seen.
+// send sends the commands of a step to both servers, followed by a PING that marks the end of the
+// replies.
 func (w *twin) send(l *line, s step) {
 	w.marks++
 	l.mark = "mark-" + strconv.Itoa(w.marks)
@@ -24,7 +25,7 @@ func (w *twin) send(l *line, s step) {
 	}
 }
 
-// prepare returns what is sent of commands, with the keys that are meant.
+// prepare returns the commands to send, with key placeholders replaced by this run's key names.
 func (w *twin) prepare(commands [][]string) (sent [][]string) {
 	leftOut := w.leftOut(commands)
 	for _, args := range commands {
@@ -50,8 +51,9 @@ func (w *twin) prepare(commands [][]string) (sent [][]string) {
 	return sent
 }
 
-// leftOut tells which of commands are not sent, after others of them: what makes the comparison depend on who is quicker, or on
-// a difference that no reply shows.
+// leftOut returns a filter that reports whether a command must be skipped, given the commands
+// already sent in the step. It skips commands whose outcome depends on timing, or on a difference
+// that is not visible in any reply.
 func (w *twin) leftOut(commands [][]string) func(args []string, sent [][]string) bool {
 	silent, waits := slices.ContainsFunc(commands, silences), slices.ContainsFunc(commands, mayWait)
 	waited := slices.ContainsFunc(w.lines, func(l *line) bool { return l.waits })
@@ -60,29 +62,38 @@ func (w *twin) leftOut(commands [][]string) func(args []string, sent [][]string)
 		name := strings.ToLower(args[0])
 		switch {
 		case silent && (subscribes(args) || name == "hello" && slices.Contains(args, "2") || name == "quit" || name == "xadd"):
-			return true // a subscriber cannot say CLIENT REPLY ON in RESP2, Redis forgets a QUIT, and nobody sees the id of an XADD
+			// A RESP2 subscriber cannot send CLIENT REPLY ON, Redis forgets a QUIT, and the ID of
+			// an XADD would stay unknown.
+			return true
 		case waits && waitsForTime(args):
-			return true // a read that waits for somebody should be the only one that waits
+			return true // A read without a timeout must be the only blocking read.
 		case (waits || waited) && name == "xadd" && trims(args):
-			return true // where the new message is trimmed at once, Redis wakes a reader to show it nothing, a node does not
+			// If the new message is trimmed at once, Redis wakes a reader with an empty result, but
+			// gopush does not.
+			return true
 		case ends(args) && slices.ContainsFunc(args, w.awaited):
-			return true // Redis wakes a reader whose group goes, a node when next something is stored
+			// Redis wakes a reader when its group is removed; gopush does so when the next message
+			// is stored.
+			return true
 		case slices.ContainsFunc(sent, timing):
-			return name != "ping" && name != "echo" // Redis shows a reader what there is after the XADD, a node may show what came next, too
+			// Redis shows a woken reader the state right after the XADD; gopush may also show later
+			// changes.
+			return name != "ping" && name != "echo"
 		case slices.ContainsFunc(sent, publishes):
-			// a node may be delivering yet: to who subscribes now, since a pattern has no id from which on, and not to who has ended it
+			// gopush may still be delivering the message. A new pattern subscriber could get it,
+			// because patterns have no start ID, and a client that unsubscribes could miss it.
 			return name == "psubscribe" || strings.HasSuffix(name, "unsubscribe") || name == "hello" || name == "reset" || name == "quit"
 		}
 		return false
 	}
 }
 
-// ends tells whether a command may remove a group.
+// ends reports whether a command may remove a group.
 func ends(args []string) bool {
 	return strings.EqualFold(args[0], "del") || strings.EqualFold(args[0], "xgroup") && len(args) > 1 && strings.EqualFold(args[1], "destroy")
 }
 
-// awaited tells whether an argument is a key of which a group is waited for.
+// awaited reports whether the argument a is a key on which an XREADGROUP is blocked.
 func (w *twin) awaited(a string) bool {
 	return strings.HasPrefix(a, "/") && slices.ContainsFunc(w.lines, func(l *line) bool {
 		return l.waits && slices.ContainsFunc(l.sent, func(args []string) bool {
@@ -91,13 +102,14 @@ func (w *twin) awaited(a string) bool {
 	})
 }
 
-// trims tells whether an XADD trims.
+// trims reports whether an XADD has a trimming option.
 func trims(args []string) bool {
 	return slices.ContainsFunc(args, func(a string) bool { return strings.EqualFold(a, "maxlen") || strings.EqualFold(a, "minid") })
 }
 
-// key returns the name of a key in this run. A key that was deleted has another one when it may be made again: a node knows the
-// last id of a deleted key, Redis does not.
+// key returns the name that the placeholder a has in this run. A deleted key gets a new name when a
+// command may create it again, because gopush remembers the last ID of a deleted key and Redis does
+// not.
 func (w *twin) key(a string, makes bool) string {
 	name := func() string {
 		if g := w.generation[a]; g > 0 {
@@ -132,7 +144,7 @@ func cut(b []byte, offsets []int) (pieces [][]byte) {
 	return pieces
 }
 
-// appendCommand appends a command as it is sent to a side.
+// appendCommand appends a command, encoded for the server on the given side.
 func (w *twin) appendCommand(dst []byte, side int, args []string, inline bool) []byte {
 	sent := make([]string, len(args))
 	for i, a := range args {
@@ -163,10 +175,14 @@ func appendQuoted(dst []byte, a string) []byte {
 	return append(dst, '"')
 }
 
-// argument returns what is sent to a side for an argument that belongs to key:
+// argument expands the placeholders in an argument that belongs to key, for the server on the given
+// side:
 //
-//	#N     the N-th id that the server chose for key, (#N in front of which stands a (
-//	@N-M   an id N milliseconds after the base of this run, (@N-M and @N likewise
+//	#N     the N-th ID that the server assigned for key
+//	@N-M   the ID N milliseconds after the base of this run, with sequence number M
+//	@N     the same without a sequence number
+//
+// Each form may be preceded by "(".
 func (w *twin) argument(side int, a, key string) string {
 	open, rest := "", a
 	if strings.HasPrefix(a, "(") {
@@ -190,7 +206,8 @@ func (w *twin) argument(side int, a, key string) string {
 	return a
 }
 
-// keyOf returns the key that argument i belongs to: the first one, or for what reads many streams that of the same place.
+// keyOf returns the key that argument i belongs to. That is the command's first key, or the key at
+// the corresponding position in a STREAMS clause.
 func (w *twin) keyOf(args []string, i int) string {
 	isKey := func(a string) bool { return strings.HasPrefix(a, w.prefix+"/") }
 	first := slices.IndexFunc(args, isKey)

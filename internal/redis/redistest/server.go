@@ -6,15 +6,15 @@ import (
 	"gopush/internal/redis/redisserver"
 )
 
-// Start starts a real redis-server on a port of its own, waits until it answers, ends it with the test and returns its
-// address. MAXLEN ~ and MINID ~ are exact there, as they are in gopush. Where there is none that can be compared with, the
-// test is skipped, or fails on CI.
+// Start starts a real redis-server on a free port, waits until it answers, and returns its address.
+// The server stops when the test ends. It is configured so that MAXLEN ~ and MINID ~ trim exactly,
+// as in gopush. If no suitable server is installed, the test is skipped, or fails on CI.
 func Start(t testing.TB) string {
 	t.Helper()
 	return startConfigured(t)
 }
 
-// startConfigured is Start with a configuration file, or with none.
+// startConfigured is like Start, with an optional configuration file.
 func startConfigured(t testing.TB, file ...string) string {
 	t.Helper()
 	return redisserver.Start(t, append(file, "--databases", "1", "--stream-node-max-entries", "1")...).Addr

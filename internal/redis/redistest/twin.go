@@ -9,30 +9,31 @@ import (
 )
 
 const (
-	ours   = 0 // index of what is tested
+	ours   = 0 // index of the server under test
 	theirs = 1 // index of the real redis-server
 )
 
-const lines = 4 // connections of a twin to each server
+const lines = 4 // number of script connections to each server
 
-// twin does the same on two servers and compares what they reply.
+// twin runs the same commands on two servers and compares their replies.
 type twin struct {
 	addrs   [2]string
-	control [2]*wire // sees what goes on; sends nothing that scripts do
+	control [2]*wire // connections for inspection; scripts do not use them
 	lines   []*line
-	prefix  string // of keys and channels
-	base    int64  // a moment of ten minutes ago, in milliseconds
+	prefix  string // prefix of this run's keys and channels
+	base    int64  // ten minutes before the run, in Unix milliseconds
 	marks   int
-	done    []string // what was done so far
+	done    []string // the steps so far, for error messages
 
-	ids        map[string][][2]string // of keys, that the servers chose, in order: the one of ours and the one of theirs
-	paired     map[[2]string]bool     // all of them
-	deleted    map[string]bool        // keys, as they are named in this run
-	generation map[string]int         // of keys: how often they were made after they were deleted
+	ids        map[string][][2]string // for each key, the assigned IDs in order, as {ours, theirs}
+	paired     map[[2]string]bool     // the set of all pairs in ids
+	deleted    map[string]bool        // deleted keys, by their names in this run
+	generation map[string]int         // how often each key was recreated after a deletion
 }
 
-// Compare carries out a script on a server that is tested and on a redis-server, and deletes what it made. No two
-// calls with one prefix are made on the same servers. The error says where they differ, and what was done until then.
+// Compare runs a script on the server under test and on a redis-server, and deletes the keys that
+// it created. Each call for the same servers needs a different prefix. The error describes the
+// first difference and the steps that led to it.
 func Compare(tested, redis, prefix string, s Script) error {
 	w := &twin{
 		addrs: [2]string{tested, redis}, prefix: prefix, base: time.Now().Add(-10 * time.Minute).UnixMilli(),
@@ -88,11 +89,11 @@ func (w *twin) close() {
 	}
 }
 
-// step carries out one step, and compares all that can be seen of it.
+// step runs one step and compares all its visible effects.
 func (w *twin) step(s step) error {
 	l := w.lines[s.line%len(w.lines)]
 	if l.waits {
-		return nil // Redis does not look at what it sends
+		return nil // Redis does not process the commands of a blocked connection.
 	}
 	w.send(l, s)
 	if err := w.collect(l); err != nil {
@@ -111,7 +112,8 @@ func publishes(args []string) bool {
 	return strings.EqualFold(args[0], "publish") || strings.EqualFold(args[0], "spublish")
 }
 
-// finish has no connection wait any more, compares what is left, and deletes the keys.
+// finish replaces the blocked connections, compares the remaining deliveries and the keys, and
+// deletes the keys.
 func (w *twin) finish() error {
 	for _, l := range w.lines {
 		if l.waits {
@@ -142,7 +144,7 @@ func (w *twin) finish() error {
 	return nil
 }
 
-// keys returns the keys of this run that a side has.
+// keys returns this run's keys on the given side, sorted.
 func (w *twin) keys(side int) (keys []string, err error) {
 	cursor := "0"
 	for {

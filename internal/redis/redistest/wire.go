@@ -9,7 +9,7 @@ import (
 	"time"
 )
 
-// patience bounds every wait: long enough for a loaded machine, short enough to end.
+// patience is the timeout for every wait. It is long enough for a machine under load.
 const patience = 20 * time.Second
 
 // wire is a connection to one server.
@@ -19,7 +19,7 @@ type wire struct {
 	id string // CLIENT ID
 }
 
-// dial connects, and has Redis spoken from then on.
+// dial connects and sends CLIENT ID, which also makes gopush detect the Redis protocol.
 func dial(addr string) (*wire, error) {
 	conn, err := net.DialTimeout("tcp", addr, patience)
 	if err != nil {
@@ -47,19 +47,19 @@ func (c *wire) ask(args ...string) (reply, error) {
 	return c.next()
 }
 
-// write sends b. That the other side has closed is seen by what is read.
+// write sends b. It ignores errors, because the next read detects a closed connection.
 func (c *wire) write(b []byte) {
 	c.SetWriteDeadline(time.Now().Add(patience))
 	_, _ = c.Write(b)
 }
 
-// next reads what comes next.
+// next reads the next reply or delivery.
 func (c *wire) next() (reply, error) {
 	c.SetReadDeadline(time.Now().Add(patience))
 	return readReply(c.r)
 }
 
-// silent tells whether nothing has come.
+// silent reports whether no input arrives within a millisecond.
 func (c *wire) silent() bool {
 	if c.r.Buffered() > 0 {
 		return false
@@ -78,15 +78,15 @@ func appendArray(dst []byte, args []string) []byte {
 	return dst
 }
 
-// line is a connection to each server, on which the same is sent.
+// line is a pair of connections, one to each server, that carry the same commands.
 type line struct {
 	wires      [2]*wire
-	mark       string     // what the PING says that ends what was sent
-	sent       [][]string // the commands before it
-	replies    [2][]reply // to sent and the PING, so far
+	mark       string     // the argument of the PING that ends the current step
+	sent       [][]string // the commands before that PING
+	replies    [2][]reply // the replies so far to sent and the PING
 	deliveries [2][]reply // not compared yet
-	waits      bool       // theirs has not replied to all of sent: a read blocks
-	closed     bool       // by theirs
+	waits      bool       // redis-server is blocked in a read in sent
+	closed     bool       // redis-server has closed the connection
 }
 
 func (l *line) close() {
@@ -95,7 +95,7 @@ func (l *line) close() {
 	}
 }
 
-// take notes what has come from a side.
+// take records r as a reply or a delivery from the given side.
 func (l *line) take(side int, r reply) {
 	if r.delivery() {
 		l.deliveries[side] = append(l.deliveries[side], r)
@@ -104,7 +104,7 @@ func (l *line) take(side int, r reply) {
 	}
 }
 
-// marked tells whether all that was sent has its replies.
+// marked reports whether the given side has answered the marker PING, and thus all commands.
 func (l *line) marked(side int) bool {
 	n := len(l.replies[side])
 	if n == 0 {
