@@ -18,9 +18,9 @@ import (
 type guard int
 
 const (
-	open    guard = iota // anybody
-	keyed                // an API key with the right for it; on loopback any local program
-	trusted              // as keyed, or a trusted network: legacy admin paths
+	open    guard = iota // no credential
+	keyed                // an API key with the required right, or a local program on loopback
+	trusted              // like keyed, or a trusted network; for gopush-cluster's admin paths
 )
 
 // The paths for which an API key needs fewer rights than auth.Admin.
@@ -32,8 +32,8 @@ var (
 	}
 )
 
-// rightFor returns the right that an API key needs for a request; "": none. A path that is in no list needs auth.Admin, so a new one is closed until
-// somebody decides otherwise.
+// rightFor returns the right that an API key needs for a request, or "" if it needs none. A path
+// that is in no list needs auth.Admin, so that new paths are restricted by default.
 func rightFor(method, pattern string) string {
 	switch {
 	case pattern == mePath:
@@ -46,9 +46,10 @@ func rightFor(method, pattern string) string {
 	return auth.Admin
 }
 
-// admit returns nil if g accepts a request, or the reason to refuse it. If the request has an API key, only the key counts. Without one, the caller
-// must be a local program or in a trusted network. Web pages are refused there, too: a browser sends whatever any page asks for.
-// docs/reference/http.md, "Access".
+// admit returns nil if the guard g accepts a request, or the reason to refuse it. If the request
+// has an API key, only that API key counts. Otherwise the caller must be a local program or in a
+// trusted network. Even then, requests from foreign web pages are refused, because a browser sends
+// whatever any page asks for. See docs/reference/http.md, "Access".
 func (l *listener) admit(c caller, g guard) error {
 	if g == open {
 		return nil
@@ -88,12 +89,12 @@ func (s *Settings) apiKey(c *caller) (key *auth.APIKey, sent bool) {
 	return key, sent
 }
 
-// mayUse returns nil if key is one that has the right to do what c asks for.
+// mayUse returns nil if key is not nil and has the right that the request needs.
 func (c *caller) mayUse(key *auth.APIKey) error {
 	if key == nil {
 		return errWrongKey
 	}
-	right := auth.Push // an event loop has read the request: it pushes
+	right := auth.Push // Requests that an event loop reads are always pushes.
 	if c.route != "" {
 		right = rightFor(c.method, c.route)
 	}
@@ -106,14 +107,14 @@ func (c *caller) mayUse(key *auth.APIKey) error {
 	return nil
 }
 
-// caller is what is known of the sender of a request. Header fields are "" if absent.
+// caller describes the sender of a request. The fields for headers are "" if the header is absent.
 type caller struct {
 	method, route string // "" if an event loop has read the request
 	host          string
 	from          trust.Caller
 	peer          string // IP:PORT of the client, also behind trusted proxies
-	proxied       bool   // a proxy that is not trusted forwarded the request
-	err           error  // proxies name different clients
+	proxied       bool   // an untrusted proxy forwarded the request
+	err           error  // set if the forwarding headers name different clients
 	authorization string
 	apiKey        string // X-API-Key
 	origin        string
@@ -153,15 +154,15 @@ func (s *Settings) trustsProxy(a netip.Addr) bool {
 	return slices.ContainsFunc(s.TrustedProxies, func(p netip.Prefix) bool { return p.Contains(a) })
 }
 
-// address returns what c shares its part of what has a bound with.
+// address returns the address under which c is accounted for in shared limits.
 func (c caller) address() fair.Address { return fair.AddressOfPeer(c.peer) }
 
-// local reports whether host, as a request names it, is this machine. A page whose name was
-// made to point here (DNS rebinding) still shows that name.
+// local reports whether the Host header host names this machine or an allowed host. This defeats
+// DNS rebinding, because the requests of such a page still carry the page's own host name.
 func (s *Settings) local(host string) bool {
 	name := hostname(host)
 	if name == "" || trust.IsLoopbackName(name) {
-		return true // "": HTTP/1.0 without a Host, which no browser sends
+		return true // Only HTTP/1.0 can omit Host, and browsers never do.
 	}
 	return slices.ContainsFunc(s.AllowedHosts, func(allowed string) bool {
 		return strings.EqualFold(allowed, name) || strings.EqualFold(allowed, host)
@@ -184,10 +185,10 @@ func (s *Settings) trusts(addr string) bool {
 	return slices.ContainsFunc(s.TrustedNetworks, func(p netip.Prefix) bool { return p.Contains(ip) })
 }
 
-// allowsOrigin tells a request of a program, or of a page that may ask, from one that any
-// other web page caused. Browsers send Origin with what changes something and with what a
-// script reads, and Sec-Fetch-Site with everything else. Our own pages are known by their
-// origin where the Host was looked at, as it is for callers that need no key.
+// allowsOrigin reports whether a request comes from a program or from an allowed web page. Browsers
+// send Origin with requests that change something or that a script reads, and Sec-Fetch-Site with
+// all others. The node's own pages are recognized by their origin only if the Host header has been
+// checked, which is the case for callers that need no API key.
 func (s *Settings) allowsOrigin(c caller, needsKey bool) bool {
 	if c.origin != "" {
 		// Behind a proxy that rewrites Host, only the browser knows that the page comes from this

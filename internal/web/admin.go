@@ -6,7 +6,7 @@ import (
 	"gopush/internal/message"
 )
 
-// Admin returns the handler of an admin listener: what backends ask for.
+// Admin returns the handler for an admin listener, which serves backends.
 func Admin(cfg Config) *AdminHandler {
 	l := newListener(cfg, forBackends)
 	h := &AdminHandler{listener: l}
@@ -36,7 +36,7 @@ func Admin(cfg Config) *AdminHandler {
 		l.handle("/v1/backup", keyed, methods{http.MethodGet: cfg.Backup})
 	}
 	l.handleOperators()
-	for _, s := range cfg.Streams { // they show payloads: an API key needs all rights
+	for _, s := range cfg.Streams { // Streams reveal payloads, so they need the admin right.
 		l.handle(s.Pattern, keyed, methods{s.Method: l.orRefuse(l.withAdmission(s.Serve))})
 	}
 	l.handle(mePath, keyed, methods{http.MethodGet: l.v1(l.me)})
@@ -45,7 +45,8 @@ func Admin(cfg Config) *AdminHandler {
 	return h
 }
 
-// v1 answers as JSON what do returns, or why it failed. The key of the path has been checked.
+// v1 returns a handler that sends the result or the error of do as JSON. It validates the key in
+// the path before it calls do.
 func (l *listener) v1(do func(w http.ResponseWriter, r *http.Request) (any, error)) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		r, cancel := bounded(r)
@@ -65,11 +66,11 @@ func (l *listener) v1(do func(w http.ResponseWriter, r *http.Request) (any, erro
 	})
 }
 
-// keyInfo answers GET of a key.
+// keyInfo is the response to GET /v1/keys/{key}.
 type keyInfo struct {
 	Key         string `json:"key"`
 	Subscribers int    `json:"subscribers"`
-	Last        string `json:"last,omitempty"` // id of the last stored message, also when it is gone
+	Last        string `json:"last,omitempty"` // last stored ID, even if that message is gone
 	Stored      int    `json:"stored"`
 }
 
@@ -89,7 +90,7 @@ func (l *listener) info(_ http.ResponseWriter, r *http.Request) (any, error) {
 	return info, nil
 }
 
-// kick closes the connections of a key. Clients that reconnect by themselves come back.
+// kick closes the connections of a key. It does not prevent the clients from reconnecting.
 func (l *listener) kick(_ http.ResponseWriter, r *http.Request) (any, error) {
 	if _, err := query(r); err != nil {
 		return nil, err

@@ -9,20 +9,22 @@ import (
 	"gopush/internal/trust"
 )
 
-// Audit is what administrators did, at all nodes.
+// Audit provides the audit log of all nodes.
 type Audit interface {
-	// Find returns the newest entries, or those of a key unless it is "", behind the one with the ID after; "": from the beginning.
+	// Find returns up to limit entries, newest first. If key is not empty, it returns only the
+	// entries for that key. The page starts behind the entry with the ID after, or at the newest
+	// entry if after is empty.
 	Find(ctx context.Context, key, after string, limit int) (AuditPage, error)
 }
 
-// AuditPage answers GET /v1/audit.
+// AuditPage is the response to GET /v1/audit.
 type AuditPage struct {
 	Entries []AuditEntry `json:"entries"` // the newest first
 	Next    string       `json:"next,omitempty"`
 	Missing []string     `json:"missing"`
 }
 
-// AuditEntry is something that an administrator did.
+// AuditEntry is one action of an administrator.
 type AuditEntry = auditlog.Entry
 
 func (l *listener) handleAudit() {
@@ -43,7 +45,8 @@ func (l *listener) audit(_ http.ResponseWriter, r *http.Request) (any, error) {
 	return page, err
 }
 
-// recorded returns do, and has the log and the audit log say who did what to which key. It takes the parameter reason, which do does not see.
+// recorded wraps do so that the caller, the action and the key are written to the log and the audit
+// log. The wrapper consumes the query parameter reason, so do does not see it.
 func (l *listener) recorded(what string, do func(http.ResponseWriter, *http.Request) (any, error)) func(http.ResponseWriter, *http.Request) (any, error) {
 	return func(w http.ResponseWriter, r *http.Request) (any, error) {
 		rest, err := withoutReason(r)
@@ -60,11 +63,11 @@ func (l *listener) recorded(what string, do func(http.ResponseWriter, *http.Requ
 	}
 }
 
-// withoutReason returns r without the parameter reason, which must be a good one.
+// withoutReason validates the query parameter reason and returns r without it.
 func withoutReason(r *http.Request) (*http.Request, error) {
 	q, err := url.ParseQuery(r.URL.RawQuery)
 	if err != nil || !q.Has("reason") {
-		return r, nil // do sees what is wrong
+		return r, nil // The handler reports a malformed query.
 	}
 	if len(q["reason"]) > 1 || len(q.Get("reason")) > auditlog.MaxReasonBytes {
 		return nil, errParameter("reason is one text of at most %d bytes", auditlog.MaxReasonBytes)
@@ -76,7 +79,8 @@ func withoutReason(r *http.Request) (*http.Request, error) {
 	return rest, nil
 }
 
-// record keeps what r had destroyed. A request that was refused has destroyed nothing.
+// record writes a destructive request to the log and the audit log. It skips requests that were
+// refused with a client error, because they had no effect.
 func (l *listener) record(r *http.Request, what string, keys []string, result any, err error) {
 	if err != nil {
 		if problemOf(err).Status < http.StatusInternalServerError {
@@ -93,7 +97,7 @@ func (l *listener) record(r *http.Request, what string, keys []string, result an
 	}
 }
 
-// administrator returns what the log calls the sender of r, and its address.
+// administrator returns the name and the address under which the sender of r appears in the log.
 func (l *listener) administrator(r *http.Request) (name, address string) {
 	c := l.callerOf(r)
 	if key, _ := l.cfg.Settings().apiKey(&c); key != nil {

@@ -10,7 +10,7 @@ import (
 	"gopush/internal/message"
 )
 
-// backupPatience is how long a caller of GET /v1/backup may take for a piece of the answer.
+// backupPatience is the write timeout for each chunk of the response to GET /v1/backup.
 const backupPatience = time.Minute
 
 var errBackupRuns = &problem{
@@ -18,7 +18,8 @@ var errBackupRuns = &problem{
 	header: map[string]string{"Retry-After": "60"},
 }
 
-// NoBackup is why a store has no backup, for people. It says what to do instead.
+// NoBackup is an error that explains to the operator why a store cannot be backed up, and what to
+// do instead.
 type NoBackup string
 
 func (e NoBackup) Error() string { return string(e) }
@@ -28,7 +29,8 @@ func (NoBackup) Refused() (status int, code string, retryAfter time.Duration) {
 	return http.StatusNotFound, "no_backup", 0
 }
 
-// Backup returns Config.Backup for listeners with cfg. write writes the backup, of which one is made at a time.
+// Backup returns the handler for Config.Backup. The handler calls write to produce the backup, and
+// allows only one backup at a time.
 func Backup(cfg Config, write func(context.Context, io.Writer) error) http.Handler {
 	cfg.setDefaults()
 	l := &listener{cfg: cfg}
@@ -47,10 +49,11 @@ func Backup(cfg Config, write func(context.Context, io.Writer) error) http.Handl
 	})
 }
 
-// sendBackup answers with what write writes. If it fails on the way, the caller sees that the answer is not whole.
+// sendBackup streams the output of write as the response. If write fails midway, sendBackup aborts
+// the connection, so the caller can tell that the backup is incomplete.
 func (l *listener) sendBackup(w http.ResponseWriter, r *http.Request, write func(context.Context, io.Writer) error) error {
 	out := &backupWriter{w: w, control: http.NewResponseController(w)}
-	by, address := l.administrator(r) // a backup has all messages, so the log names the caller
+	by, address := l.administrator(r) // A backup has all messages, so log the caller.
 	log := l.cfg.Log.With("by", by, "addr", address)
 	began := time.Now()
 	err := write(r.Context(), out)
@@ -61,14 +64,14 @@ func (l *listener) sendBackup(w http.ResponseWriter, r *http.Request, write func
 	case out.size > 0:
 		log.Warn("backup failed", "bytes", out.size, "err", err)
 		_ = out.control.Flush()
-		panic(http.ErrAbortHandler) // as net/http wants it: the connection is closed before the end of the answer
+		panic(http.ErrAbortHandler) // net/http then closes the connection mid-response.
 	case errors.Is(err, message.ErrUnavailable):
 		return &problem{Status: http.StatusServiceUnavailable, Code: "unavailable", Message: err.Error(), header: map[string]string{"Retry-After": "1"}}
 	}
 	return err
 }
 
-// backupWriter sends the body of an answer whose length is not known, and which may take hours.
+// backupWriter writes a response body of unknown length, which may take hours to send.
 type backupWriter struct {
 	w       http.ResponseWriter
 	control *http.ResponseController

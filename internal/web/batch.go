@@ -13,25 +13,25 @@ import (
 	"gopush/internal/wire/http1"
 )
 
-// batch is many keys or many messages in one call.
+// batch is the body of POST /v1/push, which pushes many messages or to many keys in one call.
 type batch struct {
 	Messages []batchItem `json:"messages"`
 }
 
 type batchItem struct {
-	Key     *string         `json:"key"`     // this and Keys: one of both
-	Keys    []string        `json:"keys"`    //
-	Payload json.RawMessage `json:"payload"` // this, Text and Base64: one of them
+	Key     *string         `json:"key"` // exactly one of Key and Keys is required
+	Keys    []string        `json:"keys"`
+	Payload json.RawMessage `json:"payload"` // exactly one of Payload, Text and Base64 is required
 	Text    *string         `json:"text"`
 	Base64  *string         `json:"base64"`
-	Expire  *uint32         `json:"expire"`          // seconds; absent: default_expire
-	IdemKey *string         `json:"idempotency_key"` // absent: that of the call, if it has one
+	Expire  *uint32         `json:"expire"`          // seconds; defaults to default_expire
+	IdemKey *string         `json:"idempotency_key"` // defaults to one derived from the request's
 
-	err error // why it could not be read
+	err error // the error from parsing this item
 }
 
-// readBatch returns a push for each message and key, in order. What is wrong with the call itself is
-// refused before anything is pushed, and so is a call with nothing that can be pushed.
+// readBatch returns one push for each message and key, in order. It refuses the whole request,
+// before anything is pushed, if the request itself is invalid or if none of its items is valid.
 func (l *listener) readBatch(w http.ResponseWriter, r *http.Request) ([]message.Push, badItems, error) {
 	if _, err := query(r); err != nil {
 		return nil, nil, err
@@ -58,12 +58,13 @@ func (l *listener) plainBatch(_ []byte, r *http1.Request) []message.Push {
 	}
 	pushes, bad, err := parseBatch(r.Body, l.cfg.Settings().DefaultExpire, idemKey)
 	if err != nil || len(bad) > 0 {
-		return nil // read finds it again, and says so
+		return nil // readBatch parses the request again and reports the error.
 	}
 	return pushes
 }
 
-// parseBatch keeps nothing of body, which is UTF-8. idemKey is that of the call, nil: none.
+// parseBatch parses body, which must be UTF-8, and does not retain it. idemKey is the request's
+// idempotency key, or nil.
 func parseBatch(body []byte, defaultExpire time.Duration, idemKey []byte) ([]message.Push, badItems, error) {
 	var b batch
 	if parseJSON(body, &b) != nil {
@@ -75,7 +76,8 @@ func parseBatch(body []byte, defaultExpire time.Duration, idemKey []byte) ([]mes
 	return b.pushes(defaultExpire, idemKey)
 }
 
-// parseEach reads the messages of a batch one by one, for one of which something is wrong.
+// parseEach parses the messages of a batch one by one, so that an invalid message affects only its
+// own item.
 func parseEach(body []byte) (b batch, err error) {
 	var raw struct {
 		Messages []json.RawMessage `json:"messages"`
@@ -90,7 +92,7 @@ func parseEach(body []byte) (b batch, err error) {
 	return b, nil
 }
 
-// answerBatch answers a result for each push, in order: {"results":[{"key":K,…},…]}.
+// answerBatch appends one result for each push, in order: {"results":[{"key":K,…},…]}.
 func (l *listener) answerBatch(dst []byte, route string, pushes []message.Push, receipts []message.Receipt) ([]byte, reply) {
 	dst = append(dst, `{"results":[`...)
 	for i := range receipts {
@@ -102,7 +104,7 @@ func (l *listener) answerBatch(dst []byte, route string, pushes []message.Push, 
 	return append(dst, "]}"...), reply{status: http.StatusOK, contentType: jsonV1}
 }
 
-// appendResult appends the push of one message to one key, or why it failed.
+// appendResult appends the result or the error of one push.
 func (l *listener) appendResult(dst []byte, route, key string, r *message.Receipt) []byte {
 	dst = append(dst, `{"key":`...)
 	dst = append(appendText(dst, key), ',')
@@ -155,7 +157,7 @@ func (b *batch) pushes(defaultExpire time.Duration, idemKey []byte) (pushes []me
 	return pushes, bad, nil
 }
 
-// itemError returns err with the number of its message.
+// itemError prefixes err with the index n of its message.
 func itemError(n int, err error) error {
 	p, ok := errors.AsType[*problem](err)
 	if !ok {
@@ -166,7 +168,8 @@ func itemError(n int, err error) error {
 	return &numbered
 }
 
-// push returns what m pushes to each of its keys, or why it cannot be. m is message n of its call. There is always a key, for the answer to name.
+// push returns the push for m and the keys to send it to. n is the index of m in the request. Even
+// with an error, keys has at least one element, so that the response has a result for m.
 func (m *batchItem) push(defaultExpire time.Duration, idemKey []byte, n int) (p message.Push, keys []string, err error) {
 	keys, keyErr := m.keys()
 	payload, payloadErr := m.payload()
@@ -177,7 +180,8 @@ func (m *batchItem) push(defaultExpire time.Duration, idemKey []byte, n int) (p 
 
 var errNoKeyGiven = fmt.Errorf("%w: it is empty", message.ErrKey)
 
-// checkSent refuses keys that a caller cannot mean.
+// checkSent refuses keys that must be a mistake: empty ones, and ones that begin with a byte-order
+// mark.
 func checkSent(key string) error {
 	if key == "" {
 		return errNoKeyGiven
@@ -185,7 +189,8 @@ func checkSent(key string) error {
 	return checkMark(key)
 }
 
-// payload returns what is pushed: a JSON value as it was sent, a text, or bytes.
+// payload returns the item's payload: the JSON value as it was sent, the text, or the decoded
+// base64.
 func (m *batchItem) payload() ([]byte, error) {
 	switch {
 	case m.Payload != nil && m.Text == nil && m.Base64 == nil:
@@ -202,7 +207,8 @@ func (m *batchItem) payload() ([]byte, error) {
 	return payload, nil
 }
 
-// keys returns where m goes, also with an error: the key that it names, or "".
+// keys returns the keys of m. With an error, it returns a single element: the value of the field
+// key, or "".
 func (m *batchItem) keys() ([]string, error) {
 	key := ""
 	if m.Key != nil {
@@ -217,7 +223,8 @@ func (m *batchItem) keys() ([]string, error) {
 	return m.Keys, nil
 }
 
-// idemKey returns the item's idempotency key; nil: none. It is the nth of a call that has one as a whole, or has not.
+// idemKey returns the item's idempotency key, or nil. An item without its own derives one from
+// call, the request's idempotency key, and from its index n.
 func (m *batchItem) idemKey(call []byte, n int) ([]byte, error) {
 	if m.IdemKey == nil {
 		return idemKeyAt(call, n)

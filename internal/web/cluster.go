@@ -6,7 +6,7 @@ import (
 	"time"
 )
 
-// clusterTimeout bounds what the other nodes are asked for GET /v1/cluster.
+// clusterTimeout limits how long GET /v1/cluster waits for the other nodes.
 const clusterTimeout = 2 * time.Second
 
 var (
@@ -14,63 +14,73 @@ var (
 	errNoOwner   = &problem{Status: http.StatusServiceUnavailable, Code: "no_node", Message: "no node owns the key: none has joined the cluster"}
 )
 
-// Cluster is what can be asked about the nodes. Its methods may be called by anyone at any time.
+// Cluster provides information about the nodes. Its methods are safe for concurrent use.
 type Cluster interface {
-	// View returns what this node sees of the cluster. It asks the other nodes for their counts until ctx ends; who has not
-	// answered by then has none.
+	// View returns this node's view of the cluster. It waits for the counts of the other nodes
+	// until ctx ends. Nodes that have not answered by then have no counts.
 	View(ctx context.Context) ClusterView
-	// Owner returns the name of the node that owns key now, and where it is reached; false: there is none. It waits for nothing.
+	// Owner returns the name and the addresses of the node that currently owns key. ok is false if
+	// the key has no owner. Owner does not block.
 	Owner(key string) (name string, at ClusterMember, ok bool)
 }
 
 // ClusterView is the cluster as one node sees it.
 type ClusterView struct {
-	Self        string          `json:"self"`         // name of the node that answers; not among Nodes before it has joined and after it has left
-	Relay       bool            `json:"relay"`        // the setting: nodes serve subscribers of keys that they do not own
-	RingChanges uint64          `json:"ring_changes"` // since the node started: a node joined, left or changed its weight
+	// Self is the name of the answering node. It is missing from Nodes before the node has joined
+	// and after it has left.
+	Self string `json:"self"`
+	// Relay is the setting that lets nodes serve subscribers of keys that they do not own.
+	Relay bool `json:"relay"`
+	// RingChanges counts how often a node joined, left or changed its weight since this node
+	// started.
+	RingChanges uint64          `json:"ring_changes"`
 	Registry    ClusterRegistry `json:"registry"`
-	Nodes       []ClusterNode   `json:"nodes"` // of the ring, sorted by name; the last known ones while the registry cannot be reached
+	// Nodes lists the nodes of the ring, sorted by name. While the registry is unreachable, these
+	// are the last known nodes.
+	Nodes []ClusterNode `json:"nodes"`
 }
 
-// ClusterRegistry is how nodes find each other.
+// ClusterRegistry describes the registry through which nodes find each other.
 type ClusterRegistry struct {
 	Kind    string `json:"kind"` // zookeeper, etcd, static
 	Healthy bool   `json:"healthy"`
-	Error   string `json:"error,omitempty"` // since when and why it cannot be reached
+	Error   string `json:"error,omitempty"` // since when and why it is unreachable
 }
 
 // ClusterNode is a node of the ring.
 type ClusterNode struct {
 	Name   string  `json:"name"`
 	Weight int     `json:"weight"`
-	Share  float64 `json:"share"` // of all keys, 0 to 1
+	Share  float64 `json:"share"` // fraction of all keys, from 0 to 1
 	ClusterMember
-	*ClusterCounts              // nil: it did not say
-	Link           *ClusterLink `json:"link,omitempty"` // nil: it is the node that answers
+	*ClusterCounts              // nil if the node did not answer
+	Link           *ClusterLink `json:"link,omitempty"` // nil for the answering node
 }
 
-// ClusterMember is where a node is reached: HOST:PORT each.
+// ClusterMember holds the addresses of a node, each as HOST:PORT.
 type ClusterMember struct {
-	Self  bool     `json:"self"` // it is the node that answers
+	Self  bool     `json:"self"` // true for the answering node
 	Admin []string `json:"admin"`
 	TCP   []string `json:"tcp"`
 	WS    []string `json:"ws"`
 }
 
-// ClusterCounts is what a node says of itself.
+// ClusterCounts holds the counts that a node reports about itself.
 type ClusterCounts struct {
-	Connections   int64 `json:"connections"`   // of clients
-	Subscriptions int64 `json:"subscriptions"` // of them
-	Keys          int64 `json:"keys"`          // that they subscribe to
-	Relays        int64 `json:"relays"`        // of these, owned by other nodes
+	Connections   int64 `json:"connections"`   // client connections
+	Subscriptions int64 `json:"subscriptions"` // subscriptions of these connections
+	Keys          int64 `json:"keys"`          // keys with subscribers
+	Relays        int64 `json:"relays"`        // subscribed keys that other nodes own
 }
 
 // ClusterLink is the link from the node that answers to another one.
 type ClusterLink struct {
-	Up         bool    `json:"up"`
-	Error      string  `json:"error,omitempty"` // why it is down
-	Follows    int64   `json:"follows"`         // keys that are relayed from there
-	LagSeconds float64 `json:"lag_seconds"`     // longest time in the last 10 s from the ID of a message, which its owner's clock gave, until it came here; 0: none came
+	Up      bool   `json:"up"`
+	Error   string `json:"error,omitempty"` // why the link is down
+	Follows int64  `json:"follows"`         // keys relayed from the other node
+	// LagSeconds is the longest delay in the last 10 s between the time in a message's ID, which
+	// comes from the owner's clock, and the message's arrival here. It is 0 if no message arrived.
+	LagSeconds float64 `json:"lag_seconds"`
 }
 
 // lists replaces nil by empty lists, which JSON writes as [].
@@ -82,7 +92,7 @@ func (m *ClusterMember) lists() {
 	}
 }
 
-// cluster answers what this node sees of the cluster.
+// cluster serves GET /v1/cluster.
 func (l *listener) cluster(_ http.ResponseWriter, r *http.Request) (any, error) {
 	if l.cfg.Cluster == nil {
 		return nil, errNoCluster
@@ -100,7 +110,7 @@ func (l *listener) cluster(_ http.ResponseWriter, r *http.Request) (any, error) 
 	return view, nil
 }
 
-// ownership answers which node owns a key.
+// ownership is the response to GET /v1/cluster/owner.
 type ownership struct {
 	Key  string `json:"key"`
 	Node string `json:"node"`

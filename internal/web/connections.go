@@ -9,53 +9,55 @@ import (
 	"time"
 )
 
-// Connections are those of clients, on all nodes. Its methods may be called by anyone at any time.
+// Connections gives access to the client connections on all nodes. Its methods are safe for
+// concurrent use.
 type Connections interface {
-	// Find returns a page of connections. It asks the other nodes for a second at most.
+	// Find returns a page of connections. It waits at most one second for the other nodes.
 	Find(ctx context.Context, q ConnectionQuery) (ConnectionPage, error)
-	// Close closes the connection with an ID, and returns the first keys that it subscribed to; nil: it was not there.
+	// Close closes the connection with the given ID and returns the first few keys that it
+	// subscribed to. It returns nil if there was no such connection.
 	Close(ctx context.Context, id string) (keys []string, err error)
 }
 
 // ConnectionQuery says which connections to find. Nodes send it to each other as JSON.
 type ConnectionQuery struct {
-	Key     string       `json:"key,omitempty"` // that they subscribe to; "": any
-	Network netip.Prefix `json:"network"`       // of the client; not valid: any
+	Key     string       `json:"key,omitempty"` // a subscribed key; "" matches all
+	Network netip.Prefix `json:"network"`       // client network; the zero value matches all
 	Port    uint16       `json:"port,omitempty"`
 	Node    string       `json:"node,omitempty"`
 	Speaks  string       `json:"speaks,omitempty"`
-	Slow    bool         `json:"slow,omitempty"`   // only those for which something waits
-	Newest  bool         `json:"newest,omitempty"` // first, not those for which most waits
-	After   string       `json:"after,omitempty"`  // ConnectionPage.Next
+	Slow    bool         `json:"slow,omitempty"`   // only connections with queued output
+	Newest  bool         `json:"newest,omitempty"` // sort by newest first instead of longest queue
+	After   string       `json:"after,omitempty"`  // ConnectionPage.Next of the previous page
 	Limit   int          `json:"limit"`
 }
 
-// ConnectionPage answers GET of connectionsPath.
+// ConnectionPage is the response to GET /v1/connections.
 type ConnectionPage struct {
 	Connections []Connection `json:"connections"`
-	Next        string       `json:"next,omitempty"` // the after of the next page; "": this is the last
+	Next        string       `json:"next,omitempty"` // cursor for the next page; "" on the last
 	Missing     []string     `json:"missing"`        // nodes that did not answer
 }
 
-// Connection is one of a client.
+// Connection describes a client connection.
 type Connection struct {
-	ID             string    `json:"id"` // not used again soon
+	ID             string    `json:"id"` // not reused for a long time
 	Node           string    `json:"node"`
 	Address        string    `json:"address"`          // IP:PORT
-	Speaks         string    `json:"speaks,omitempty"` // one of Speech; absent: nothing yet
+	Speaks         string    `json:"speaks,omitempty"` // one of Speech; absent until detected
 	TLS            bool      `json:"tls"`
 	Connected      time.Time `json:"connected"`
-	Keys           []string  `json:"keys"`          // the first few, patterns included
-	Subscriptions  int       `json:"subscriptions"` // how many there are
+	Keys           []string  `json:"keys"`          // the first few keys and patterns
+	Subscriptions  int       `json:"subscriptions"` // the total number of subscriptions
 	QueuedBytes    int       `json:"queued_bytes"`
 	QueuedMessages int       `json:"queued_messages"`
-	SentUpTo       string    `json:"sent_up_to,omitempty"` // ID of the newest message that it has taken
+	SentUpTo       string    `json:"sent_up_to,omitempty"` // ID of the newest message sent
 }
 
-// ErrAfter is why no page is found for a ConnectionQuery.After that is none.
+// ErrAfter is the error for an invalid ConnectionQuery.After.
 var ErrAfter error = errParameter("after is the next of the page before")
 
-// Speech returns what connections may speak.
+// Speech returns the names of the protocols that a connection can use.
 func Speech() []string { return []string{"tcp", "websocket", "redis", "centrifuge", "stream", "http"} }
 
 func (l *listener) handleConnections() {
@@ -102,7 +104,8 @@ func connectionQuery(r *http.Request) (q ConnectionQuery, err error) {
 	return q, nil
 }
 
-// isChosen reports whether a parameter is the word chosen, and not the usual one.
+// isChosen parses a parameter that has two allowed values, and reports whether its value is chosen.
+// An empty value means usual.
 func isChosen(value, name, chosen, usual string) (bool, error) {
 	switch value {
 	case chosen:

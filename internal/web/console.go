@@ -23,8 +23,9 @@ import (
 //go:embed console
 var consoleFiles embed.FS
 
-// consolePolicy has the browser refuse whatever the page does not need: other origins, scripts and styles in the HTML, frames, and text that is
-// parsed as HTML.
+// consolePolicy returns a Content-Security-Policy that forbids everything the console does not
+// need: other origins, inline styles, inline scripts other than addSlash, frames, and strings that
+// are parsed as HTML.
 func consolePolicy() string {
 	sum := sha256.Sum256([]byte(addSlash))
 	return "default-src 'none'; script-src 'self' 'sha256-" + base64.StdEncoding.EncodeToString(sum[:]) + "'; " +
@@ -37,18 +38,20 @@ func consolePolicy() string {
 // whether the browser's URL has one.
 const addSlash = `if (!location.pathname.endsWith("/")) location.pathname += "/";`
 
-// ConsoleSettings are what the console cannot ask for with an API key that only reads. Clients know all of it.
+// ConsoleSettings holds the settings that the console needs but cannot query with a read-only API
+// key. They are not secret, because clients know them too.
 type ConsoleSettings struct {
 	Clients    func() string // URL of a public listener
 	NeedsToken bool          // auth = token
 }
 
-// ServeConsole adds the console at "/". Browsers load it without an API key, since it has no data. The paths that it asks for data need one as ever.
+// ServeConsole adds the console at "/". Browsers load it without an API key, because its files
+// contain no data. The API paths that it calls need an API key as usual.
 func (h *AdminHandler) ServeConsole(s ConsoleSettings) {
 	files := map[string]http.Handler{}
 	names, _ := fs.Glob(consoleFiles, "console/*")
 	for _, name := range names {
-		content, _ := fs.ReadFile(consoleFiles, name) // it is embedded
+		content, _ := fs.ReadFile(consoleFiles, name) // Reading an embedded file cannot fail.
 		files[path.Base(name)] = consoleFile(name, content)
 	}
 	frame, _ := fs.ReadFile(consoleFiles, "console/index.html")
@@ -74,7 +77,8 @@ func consoleFrame(text string, s ConsoleSettings) http.Handler {
 	})
 }
 
-// consoleFile serves a file. Browsers keep it, and ask whether it has changed.
+// consoleFile returns a handler for one file. Browsers may cache the file, but must revalidate it
+// with its ETag.
 func consoleFile(name string, content []byte) http.Handler {
 	sum := sha256.Sum256(content)
 	tag := `"` + hex.EncodeToString(sum[:8]) + `"`

@@ -25,14 +25,14 @@ func (l *listener) answerPage(rt *route, w http.ResponseWriter, r *http.Request)
 	origin := r.Header.Get("Origin")
 	allowed := origin == "" || l.allowsPage(origin, r)
 	if !allowed && !l.public {
-		return false // admit refuses it, unless it has an API key
+		return false // admit refuses the request unless it has an API key.
 	}
 	h := w.Header()
 	l.shareResponse(h, origin)
 	preflight := r.Method == http.MethodOptions && (origin != "" || rt.methods[http.MethodOptions] != nil)
 	switch {
 	case !allowed && rt.streams && !preflight:
-		return false // the gateway refuses it, and records the refusal for the subscriber's keys
+		return false // The gateway refuses it and records the refusal for the requested keys.
 	case !allowed:
 		if l.cfg.OriginRefused != nil {
 			l.cfg.OriginRefused(r)
@@ -66,7 +66,7 @@ func (l *listener) shareResponse(h http.Header, origin string) {
 	}
 }
 
-// allowsPage reports whether a page of origin may read what r is answered.
+// allowsPage reports whether a page from origin may read the response to r.
 func (l *listener) allowsPage(origin string, r *http.Request) bool {
 	s := l.cfg.Settings()
 	if l.public {

@@ -6,13 +6,14 @@ import (
 	"net/http"
 )
 
-// ErrStopping is why a drain goes on.
+// ErrStopping means that a drain cannot be undone because the process is stopping.
 var ErrStopping error = &problem{Status: http.StatusConflict, Code: "stopping", Message: "the process is stopping, its drain cannot be taken back"}
 
-// ErrUnknownNode is why there is no answer about a node.
+// ErrUnknownNode means that no node has the requested name.
 var ErrUnknownNode error = &problem{Status: http.StatusNotFound, Code: "unknown_node", Message: "no node has this name; GET /v1/cluster lists the nodes"}
 
-// ErrSilentNode returns why an operator has to go to a node itself.
+// ErrSilentNode returns the error for a node that did not answer. It advises the operator to ask
+// that node directly.
 func ErrSilentNode(name string) error {
 	return &problem{
 		Status: http.StatusBadGateway, Code: "silent_node",
@@ -20,31 +21,35 @@ func ErrSilentNode(name string) error {
 	}
 }
 
-// Drain disconnects all subscribers of a node, step by step. A name "" is this node's own. An error is ErrStopping, or says that the node cannot be asked. Its
-// methods may be called by anyone at any time.
+// Drain controls the gradual disconnection of all subscribers of a node. An empty node name means
+// this node. The methods return ErrStopping, or an error that says that the node cannot be asked.
+// They are safe for concurrent use.
 type Drain interface {
-	// Begin begins to drain a node, if that has not begun.
+	// Begin starts draining a node, unless it is already draining.
 	Begin(ctx context.Context, node string) (DrainView, error)
-	// Undo has a node take subscribers again, and own keys.
+	// Undo ends the drain, so that the node accepts subscribers and owns keys again.
 	Undo(ctx context.Context, node string) (DrainView, error)
-	// Look returns how far the drain of a node is.
+	// Look returns the progress of a node's drain.
 	Look(ctx context.Context, node string) (DrainView, error)
 }
 
-// DrainView is the state of a drain. Its phases:
+// DrainView is the state of a drain. Phase is one of:
 //
-//	serving  the node is not being drained
-//	waiting  nothing changes for drain_delay, but /readyz fails, so that balancers send no more clients
-//	leaving  new subscribers are rejected with a retry time; in a cluster, other nodes take over the keys, and this one relays
-//	telling  subscribers are disconnected, at most drain_rate in any second, or more if drain_timeout would not suffice
-//	drained  no subscriber is left; pushes and reads are served until the process ends
+//   - serving: the node is not being drained.
+//   - waiting: for drain_delay, the only change is that /readyz fails, so that load balancers stop
+//     sending clients.
+//   - leaving: new subscribers are rejected with a retry time. In a cluster, other nodes take over
+//     the keys, and this node relays them.
+//   - telling: subscribers are disconnected, at most drain_rate per second, or faster if
+//     drain_timeout would not suffice.
+//   - drained: no subscriber is left. Pushes and reads are served until the process ends.
 type DrainView struct {
 	Phase       string  `json:"phase"`
 	Told        int64   `json:"told"`        // subscribers that were disconnected
-	Left        int     `json:"left"`        // subscribers that still have to be, as far as is known
+	Left        int     `json:"left"`        // known subscribers still to be disconnected
 	Rate        int     `json:"rate"`        // subscribers per second
 	Seconds     float64 `json:"seconds"`     // since the drain began
-	Connections int     `json:"connections"` // all that are open, those of backends included
+	Connections int     `json:"connections"` // all open connections, including backends
 	Node        string  `json:"node"`
 }
 
@@ -57,7 +62,7 @@ func (l *listener) handleDrain() {
 	})
 }
 
-// drainOf returns what does something with the drain of the node that a request names.
+// drainOf returns a handler function that calls do for the node named in the request.
 func drainOf(do func(ctx context.Context, node string) (DrainView, error)) func(http.ResponseWriter, *http.Request) (any, error) {
 	return func(_ http.ResponseWriter, r *http.Request) (any, error) {
 		q, err := query(r, "node")

@@ -11,27 +11,30 @@ import (
 	"gopush/internal/trust"
 )
 
-// CountHeads makes s, before it serves, count as refused what net/http refuses by itself, so
-// that no handler sees it: heads that break HTTP. Handlers are told of the caller, as its listener judged it (trust.FromContext). The connections of s must tell by a method
-// Written how many bytes they wrote: net/http tells of an answer of its own in no other way.
+// CountHeads instruments s to count the requests that net/http refuses before any handler runs,
+// because their headers are malformed. It must be called before s starts serving. It also makes the
+// caller, as classified by the listener, available through trust.FromContext.
+//
+// The connections of s must have a method Written that returns the number of bytes written. That is
+// the only way to notice a response that net/http generates by itself.
 func (m *Metrics) CountHeads(s *http.Server) {
 	h := &heads{next: s.Handler, refused: m.refused.WithLabelValues("bad_head")}
 	s.Handler, s.ConnContext, s.ConnState = h, h.open, h.turn
-	s.DisableGeneralOptionsHandler = true // it would answer without a handler
+	s.DisableGeneralOptionsHandler = true // net/http would answer OPTIONS * without a handler.
 }
 
-// heads follows the connections of a server from request to request.
+// heads tracks the current request of each connection of a server.
 type heads struct {
 	next    http.Handler
 	refused prometheus.Counter
-	conns   sync.Map // net.Conn to *exchange, while net/http has the connection
+	conns   sync.Map // maps net.Conn to *exchange while net/http owns the connection
 }
 
-// exchange is the request that a connection is at. Only the connection's goroutine touches it.
+// exchange is the current request of a connection. Only the connection's goroutine uses it.
 type exchange struct {
 	conn    net.Conn
-	handled bool  // a handler has it
-	written int64 // bytes written before it
+	handled bool  // a handler has received the request
+	written int64 // bytes written before this request
 }
 
 type exchangeKey struct{}
@@ -42,10 +45,10 @@ func (h *heads) open(ctx context.Context, c net.Conn) context.Context {
 	return context.WithValue(trust.NewContext(ctx, trust.Of(c)), exchangeKey{}, x)
 }
 
-// turn follows c into its next state.
+// turn is the server's ConnState hook.
 func (h *heads) turn(c net.Conn, state http.ConnState) {
 	if metered, ok := c.(interface{ SetHTTPState(http.ConnState) }); ok {
-		metered.SetHTTPState(state) // it limits the size of headers
+		metered.SetHTTPState(state) // The connection uses the state to limit the size of headers.
 	}
 	switch state {
 	case http.StateIdle:
@@ -59,10 +62,10 @@ func (h *heads) turn(c net.Conn, state http.ConnState) {
 	}
 }
 
-// refused reports whether something was answered without a handler.
+// refused reports whether net/http wrote a response without calling a handler.
 func (x *exchange) refused(c net.Conn) bool { return !x.handled && written(c) > x.written }
 
-// prove tells the connection of r that its peer has shown a credential, or needs none.
+// prove tells the connection of r that its peer has sent a valid credential or needs none.
 func prove(r *http.Request) {
 	if x, ok := r.Context().Value(exchangeKey{}).(*exchange); ok {
 		if c, ok := x.conn.(interface{ Prove() }); ok {

@@ -13,33 +13,39 @@ import (
 	"gopush/internal/message"
 )
 
-// history is the stored messages of a key after a mid, as the data of a legacy answer.
+// history is the data of a gopush-cluster-compatible response: the stored messages of a key after a
+// given ID.
 //
-// A key may have a thousand messages of a megabyte each, and old clients want the length
-// before the first byte. So a history that does not fit a page is read twice, page by page:
-// once for its size, once to be written. No more than a page is held, and of all histories of an address no more than maxPages: a caller
-// that does not read within pageTimeout makes room for others. What expires in between
-// is made up for by spaces, which mean nothing in JSON.
+// A key may have a thousand messages of a megabyte each, and old clients need the Content-Length
+// before the body. A history that exceeds one page is therefore read twice, page by page: once to
+// compute its size, and once to write it. If messages expire in between, the response is padded
+// with spaces, which JSON ignores.
+//
+// A history holds at most one page in memory, and all histories of one address hold at most
+// maxPages. A caller that does not read a page within pageTimeout is dropped to free the memory.
 type history struct {
 	keys   Keys
-	beside []message.Message // what message processes of gopush-cluster have, by mid
-	held   *fair.Room        // of the listener: the pages that are held
-	from   fair.Address      // of the caller
+	beside []message.Message // messages from gopush-cluster's message processes, sorted by ID
+	held   *fair.Room        // the listener's budget for pages in memory
+	from   fair.Address      // the caller's address
 	key    string
-	old    bool // messages are strings holding the old form, beside an empty list
+	old    bool // old format: messages are strings, and an empty pmsgs list is added
 
-	first, to int64  // first and last mid
-	length    int64  // bytes of the messages, with the commas between them
-	only      []byte // the messages, if they fit one page and are small
+	first, to int64  // first and last message ID
+	length    int64  // size of the encoded messages, including commas
+	only      []byte // the encoded messages, if they form a single small page
 }
 
 const (
-	maxPages    = 64               // of an address; past it its histories wait for their next page. All addresses together hold a quarter more
-	smallPage   = 64 << 10         // bytes that a history may hold while it waits
-	pageTimeout = 20 * time.Second // for a caller to take a page
+	// maxPages is the number of pages that one address may hold in memory. Further reads wait. All
+	// addresses together may hold a quarter more.
+	maxPages = 64
+	// smallPage is the number of bytes that a history may hold outside that budget.
+	smallPage   = 64 << 10
+	pageTimeout = 20 * time.Second // pageTimeout is the write timeout for one page.
 )
 
-// readHistory returns the history of key after mid for a caller, nil if there is none.
+// readHistory returns the history of key after the ID mid, or nil if there are no such messages.
 func readHistory(ctx context.Context, l *listener, from fair.Address, key string, mid int64, old bool) (*history, error) {
 	if mid == math.MaxInt64 {
 		return nil, nil
@@ -82,7 +88,8 @@ func readHistory(ctx context.Context, l *listener, from fair.Address, key string
 	return h, nil
 }
 
-// pages reads the history and hands each page, encoded, to do, with the mid of its last message.
+// pages reads the history page by page. It calls do with each encoded page and the ID of the page's
+// last message.
 func (h *history) pages(ctx context.Context, do func(page []byte, last int64) error) error {
 	for from := h.first; ; {
 		last, err := h.page(ctx, from, do)
@@ -93,7 +100,8 @@ func (h *history) pages(ctx context.Context, do func(page []byte, last int64) er
 	}
 }
 
-// page does that for the page that begins at from, when there is room for it, and returns its last mid; 0: nothing is there.
+// page waits for memory, reads the page that starts at the ID from, and passes it to do. It returns
+// the page's last ID, or 0 if there are no more messages.
 func (h *history) page(ctx context.Context, from int64, do func(page []byte, last int64) error) (last int64, err error) {
 	if err := h.held.Take(ctx, h.from, 1); err != nil {
 		return 0, fmt.Errorf("%w: %w", errGone, err)
@@ -110,7 +118,8 @@ func (h *history) page(ctx context.Context, from int64, do func(page []byte, las
 	return last, do(h.encode(found, from == h.first), last)
 }
 
-// encode returns messages separated by commas, and with one before them unless they are the first.
+// encode returns messages as comma-separated JSON. Unless first is set, the result also begins with
+// a comma.
 func (h *history) encode(messages []message.Message, first bool) []byte {
 	var b []byte
 	for i := range messages {
@@ -126,8 +135,8 @@ func (h *history) encode(messages []message.Message, first bool) []byte {
 	return forScript(b)
 }
 
-// forScript makes JSON fit to stand in a script: JavaScript before 2019 took these two, which
-// stand in strings only, for ends of lines.
+// forScript escapes U+2028 and U+2029, so that the JSON is also valid in a script. These characters
+// occur only inside strings, but JavaScript before 2019 treats them as line endings.
 func forScript(json []byte) []byte {
 	json = bytes.ReplaceAll(json, []byte("\u2028"), []byte(`\u2028`))
 	return bytes.ReplaceAll(json, []byte("\u2029"), []byte(`\u2029`))
@@ -154,7 +163,8 @@ func (h *history) writeTo(ctx context.Context, w io.Writer) error {
 	return toCaller(w, []byte(tail))
 }
 
-// toCaller writes a part of an answer. That it cannot is the caller's doing.
+// toCaller writes a part of a response. A write error is attributed to the caller and wrapped in
+// errGone.
 func toCaller(w io.Writer, part []byte) error {
 	if _, err := w.Write(part); err != nil {
 		return fmt.Errorf("%w: %w", errGone, err)
@@ -162,7 +172,7 @@ func toCaller(w io.Writer, part []byte) error {
 	return nil
 }
 
-// spaces is a piece of what makes up for messages that are gone.
+// spaces is the padding that replaces messages that expired between the two reads.
 const spaces = "                                                                "
 
 func (h *history) writeMessages(ctx context.Context, w io.Writer) error {
@@ -173,7 +183,8 @@ func (h *history) writeMessages(ctx context.Context, w io.Writer) error {
 	err := h.pages(ctx, func(page []byte, _ int64) error {
 		left -= int64(len(page))
 		if rw, ok := w.(http.ResponseWriter); ok {
-			http.NewResponseController(rw).SetWriteDeadline(time.Now().Add(pageTimeout)) // net/http sets it anew for the next request
+			// net/http resets the deadline for the next request.
+			http.NewResponseController(rw).SetWriteDeadline(time.Now().Add(pageTimeout))
 		}
 		return toCaller(w, page)
 	})

@@ -14,13 +14,15 @@ import (
 	"gopush/internal/wire/http1"
 )
 
-// idemHeader is the idempotency key of a request, as draft-ietf-httpapi-idempotency-key-header has it, or without its quotation marks.
+// idemHeader is the request header for the idempotency key, as defined in
+// draft-ietf-httpapi-idempotency-key-header. The quotation marks around its value are optional.
 const idemHeader = "Idempotency-Key"
 
-// replayed goes with the answer to a push that was stored before. The name is the one that others use for it.
+// replayed is the response header that marks a push as a repeat of one that was already stored.
+// Other APIs use the same name.
 const replayed = "Idempotent-Replayed"
 
-// idemKeyOf returns the idempotency key that r has, nil: none.
+// idemKeyOf returns the idempotency key of r, or nil if it has none.
 func idemKeyOf(r *http.Request) ([]byte, error) {
 	values := r.Header[idemHeader]
 	switch len(values) {
@@ -32,7 +34,8 @@ func idemKeyOf(r *http.Request) ([]byte, error) {
 	return nil, fmt.Errorf("%w: %s is given %d times; give it once", message.ErrIdemKey, idemHeader, len(values))
 }
 
-// plainIdemKey is idemKeyOf for a strict request; ok is false for what idemKeyOf refuses.
+// plainIdemKey is like idemKeyOf, for a request that an event loop has read. ok is false where
+// idemKeyOf would return an error.
 func plainIdemKey(r *http1.Request) (idemKey []byte, ok bool) {
 	if len(r.IdemKey) == 0 {
 		return nil, true
@@ -41,7 +44,7 @@ func plainIdemKey(r *http1.Request) (idemKey []byte, ok bool) {
 	return idemKey, err == nil
 }
 
-// parseIdemKey takes an idempotency key as a header has it.
+// parseIdemKey parses the value of the Idempotency-Key header.
 func parseIdemKey(s string) ([]byte, error) {
 	if len(s) > 1 && strings.HasPrefix(s, `"`) && strings.HasSuffix(s, `"`) {
 		s = s[1 : len(s)-1]
@@ -49,10 +52,12 @@ func parseIdemKey(s string) ([]byte, error) {
 	return checkIdemKey(s)
 }
 
-// unset is how JavaScript, Python and Go write no value where it is to be text, as in headers: {"Idempotency-Key": undefined}.
+// unset lists the strings that JavaScript, Python and Go produce when a missing value is converted
+// to text, as in {"Idempotency-Key": undefined}.
 var unset = [...]string{"undefined", "null", "NaN", "[object Object]", "None", "nil", "<nil>"}
 
-// checkIdemKey returns s, if it is an idempotency key; nil: it stands for none.
+// checkIdemKey validates the idempotency key s and returns it. It returns nil without an error if s
+// is listed in unset.
 func checkIdemKey(s string) ([]byte, error) {
 	switch {
 	case s == "":
@@ -62,12 +67,13 @@ func checkIdemKey(s string) ([]byte, error) {
 	case !utf8.ValidString(s) || strings.ContainsFunc(s, unicode.IsControl):
 		return nil, fmt.Errorf("%w: it is UTF-8 without control characters", message.ErrIdemKey)
 	case slices.Contains(unset[:], s):
-		return nil, nil // else all pushes with it would count as one
+		return nil, nil // Otherwise all such pushes would count as duplicates of the first.
 	}
 	return []byte(s), nil
 }
 
-// idemKeyAt returns the idempotency key of message n of a call that has one as a whole: with "#n" behind it.
+// idemKeyAt derives the idempotency key of message n from the request's idempotency key, call, by
+// appending "#n". It returns nil if call is nil.
 func idemKeyAt(call []byte, n int) ([]byte, error) {
 	if call == nil {
 		return nil, nil
@@ -75,7 +81,7 @@ func idemKeyAt(call []byte, n int) ([]byte, error) {
 	return checkIdemKey(string(strconv.AppendInt(append(bytes.Clone(call), '#'), int64(n), 10)))
 }
 
-// replay notes in head that what is answered was stored before.
+// replay adds the Idempotent-Replayed header if the push was a duplicate.
 func (p *reply) replay(r *message.Receipt) {
 	if r.Duplicate {
 		p.header = map[string]string{replayed: "true"}

@@ -24,7 +24,7 @@ func parseJSON(body []byte, v any) error {
 		switch kind := shape.Type.Kind(); {
 		case kind == reflect.String && strings.HasPrefix(shape.Value, "number"):
 			hint = "; write it in quotation marks"
-		case kind == reflect.Uint32: // all numbers are
+		case kind == reflect.Uint32: // All numeric fields are uint32 seconds.
 			hint = "; write a whole number of seconds, without quotation marks"
 		}
 		return errBody("%s cannot be %s%s", cmp.Or(shape.Field, "the body"), shape.Value, hint)
@@ -41,7 +41,8 @@ func parseJSON(body []byte, v any) error {
 	return nil
 }
 
-// mistakeOfJSON says where the first value in body ends to be JSON, and why; "": nowhere.
+// mistakeOfJSON describes the position and the cause of the syntax error in the first JSON value of
+// body. It returns "" if there is none.
 func mistakeOfJSON(body []byte) string {
 	var first json.RawMessage
 	if json.NewDecoder(bytes.NewReader(body)).Decode(&first) == nil {
@@ -53,7 +54,8 @@ func mistakeOfJSON(body []byte) string {
 	}
 	at := min(int(syntax.Offset), len(body))
 	why := syntax.Error()
-	if !strings.HasPrefix(why, "unexpected end") { // the offset is behind the first byte of the character
+	// The offset points just past the first byte of the invalid character.
+	if !strings.HasPrefix(why, "unexpected end") {
 		at--
 		r, size := utf8.DecodeRune(body[at:])
 		if size > 1 {

@@ -7,52 +7,54 @@ import (
 	"time"
 )
 
-// Directory is what operators see of keys, over all nodes.
+// Directory lists keys and their consumer groups for operators, across all nodes.
 type Directory interface {
 	Find(ctx context.Context, q KeyQuery) (KeyPage, error)
-	// Groups returns all consumer groups of a key, by name.
+	// Groups returns all consumer groups of a key, sorted by name.
 	Groups(ctx context.Context, key string) ([]ConsumerGroup, error)
 }
 
 // KeyQuery says which keys to list.
 type KeyQuery struct {
-	Prefix  string
-	Busiest bool   // those with the most pushes first, of about 2,000 on each node that were pushed to lately; else all, by name
-	Idle    bool   // with Busiest: all other keys follow, by name
-	Limit   int    // a page may have a few more, or fewer: it is the last one if it has no Next
-	After   string // "": from the beginning
+	Prefix string
+	// Busiest sorts by push rate, highest first, and considers about 2,000 recently used keys per
+	// node. Otherwise all keys are listed by name.
+	Busiest bool
+	Idle    bool   // Idle, together with Busiest, appends all other keys, sorted by name.
+	Limit   int    // Limit is the approximate page size. Only an empty Next marks the last page.
+	After   string // After is the Next of the previous page, or "" for the first page.
 }
 
-// KeyPage answers GET /v1/keys.
+// KeyPage is the response to GET /v1/keys.
 type KeyPage struct {
 	Keys    []KeyRow `json:"keys"`
-	Next    string   `json:"next,omitempty"` // "": there are no more
+	Next    string   `json:"next,omitempty"` // "" on the last page
 	Missing []string `json:"missing"`
 }
 
-// KeyRow is a key of a list.
+// KeyRow describes one key in a KeyPage.
 type KeyRow struct {
 	Key         string  `json:"key"`
 	Subscribers int     `json:"subscribers"`
 	Stored      int     `json:"stored"`
-	Pushes      float64 `json:"pushes"` // a second, lately; 0: few
+	Pushes      float64 `json:"pushes"` // recent pushes per second; 0 if there were few
 	Last        string  `json:"last,omitempty"`
 }
 
-// groupPage answers GET /v1/keys/{key}/groups.
+// groupPage is the response to GET /v1/keys/{key}/groups.
 type groupPage struct {
 	Groups []ConsumerGroup `json:"groups"`
 	Next   string          `json:"next,omitempty"`
 }
 
-// ConsumerGroup is one of a key.
+// ConsumerGroup describes a consumer group of a key.
 type ConsumerGroup struct {
 	Name      string    `json:"name"`
 	ReadUpTo  string    `json:"read_up_to,omitempty"`
-	Waiting   int       `json:"waiting"` // messages that it has not read; -1: not known
-	Pending   int       `json:"pending"` // that it has read and not acknowledged
+	Waiting   int       `json:"waiting"` // unread messages; -1 if unknown
+	Pending   int       `json:"pending"` // messages read but not acknowledged
 	Consumers int       `json:"consumers"`
-	Seen      time.Time `json:"seen,omitzero"` // when a consumer last asked for messages; absent: never
+	Seen      time.Time `json:"seen,omitzero"` // last read by a consumer; absent if none
 }
 
 func (l *listener) handleKeys() {

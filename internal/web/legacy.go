@@ -10,7 +10,8 @@ import (
 	"strconv"
 )
 
-// What gopush-cluster answers as ret when it is not 0. docs/reference/gopush-cluster.md has the paths.
+// These are the error codes in the ret field of gopush-cluster's responses.
+// docs/reference/gopush-cluster.md describes the paths.
 const (
 	retNoNode    = 1001
 	retParameter = 65534
@@ -21,30 +22,30 @@ const (
 	jsonType       = "application/json;charset=utf-8"
 	javascriptType = "application/javascript;charset=utf-8"
 
-	maxCallback = 128 // characters
+	maxCallback = 128 // maximum length of a JSONP callback name
 )
 
-// callbackName is an identifier path. A JSONP answer runs in somebody's page, so nothing else
-// may stand at its beginning.
+// callbackName matches a JavaScript identifier path, such as a.b[0]. A JSONP response runs as a
+// script in a web page, so any other callback must be refused.
 var callbackName = regexp.MustCompile(`^[A-Za-z_$][\w$]*(\.[A-Za-z_$][\w$]*|\[[\w$]+\])*$`)
 
 var errNoNode = &problem{Status: http.StatusServiceUnavailable, Code: "no_node", Message: "no node owns the key now, or it advertises no address for this protocol"}
 
-// edition is one generation of the legacy paths: what its parameters are called and what its
-// answers carry.
+// edition describes one version of gopush-cluster's HTTP API: the names of its parameters and the
+// format of its responses.
 type edition struct {
 	key, proto, mid string
-	callback        string // "": no JSONP
-	old             bool   // "msg":"ok" in every answer, and messages are strings
+	callback        string // "" if JSONP is not supported
+	old             bool   // responses include "msg":"ok", and messages are strings
 }
 
-// data is what an answer holds besides ret: JSON whose size is known before it is written.
+// data is the data field of a response. It is JSON whose size is known before it is written.
 type data interface {
 	size() int64
 	writeTo(ctx context.Context, w io.Writer) error
 }
 
-// literal is data that is there.
+// literal is data that is already in memory.
 type literal []byte
 
 func (b literal) size() int64 { return int64(len(b)) }
@@ -53,14 +54,14 @@ func (b literal) writeTo(_ context.Context, w io.Writer) error {
 	return toCaller(w, b)
 }
 
-// legacy is the paths of one edition on one listener.
+// legacy serves the gopush-cluster-compatible paths of one edition on one listener.
 type legacy struct {
 	*listener
 	edition
 }
 
-// action does what a request asks and returns what to answer besides ret; nil, also with an
-// error: nothing.
+// action handles a request and returns the data field of the response. The data is nil if there is
+// none, and with an error.
 type action func(w http.ResponseWriter, r *http.Request) (data, error)
 
 func (l *legacy) get(do action) methods {
@@ -71,7 +72,7 @@ func (l *legacy) post(do action) methods {
 	return methods{http.MethodPost: l.handler(do)}
 }
 
-// handler answers what do returns as gopush-cluster does.
+// handler returns a handler that sends the result of do in the format of gopush-cluster.
 func (l *legacy) handler(do action) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		r, cancel := bounded(r)
@@ -87,12 +88,13 @@ func (l *legacy) handler(do action) http.Handler {
 		}
 		if err := a.send(r.Context(), w); err != nil {
 			l.note(r.Pattern, err)
-			panic(http.ErrAbortHandler) // the length is told, so the client sees that it is cut
+			panic(http.ErrAbortHandler) // Content-Length lets the client detect the truncation.
 		}
 	})
 }
 
-// callbackOf returns the JSONP function that r asks for, "" for none. What it is called with can be read by the page that asks.
+// callbackOf returns the JSONP callback that r requests, or "". JSONP lets the requesting page read
+// the response, so callbackOf refuses pages that are not allowed.
 func (l *legacy) callbackOf(r *http.Request) (string, error) {
 	if l.callback == "" {
 		return "", nil
@@ -108,19 +110,20 @@ func (l *legacy) callbackOf(r *http.Request) (string, error) {
 	return name, nil
 }
 
-// answer is {"data":…,"msg":"ok","ret":N} in this order, with the members that there are. Clients of gopush-cluster rely on odd things: one for
-// iOS refuses an answer without a Content-Length, and Java clients split the address of a server at its first colon.
+// answer is a response of the form {"data":…,"msg":"ok","ret":N}, with the members in this order.
+// data and msg are optional. Clients of gopush-cluster depend on details: an iOS client refuses a
+// response without Content-Length, and Java clients split a server address at its first colon.
 type answer struct {
-	data     data // nil: none
-	old      bool // with msg
+	data     data // nil to omit data
+	old      bool // include msg
 	ret      int
-	callback string // "": plain JSON
+	callback string // JSONP callback; "" for plain JSON
 	status   int
-	header   map[string]string // of the problem; nil: nothing
+	header   map[string]string // extra headers of an error; may be nil
 }
 
-// fail makes a the answer to err, which looks like p. The status is 200 for every ret; only a
-// body past its limit has 413.
+// fail turns a into the error response for err, whose problem is p. The HTTP status is 200 for
+// every ret, except that an oversized body gets 413.
 func (a *answer) fail(err error, p *problem) {
 	switch {
 	case errors.Is(err, errNoNode):
@@ -133,17 +136,20 @@ func (a *answer) fail(err error, p *problem) {
 	if p.Status == http.StatusRequestEntityTooLarge {
 		a.status = p.Status
 	}
-	reason := strconv.QuoteToASCII(p.Message) // of which a client may have sent a part
+	reason := strconv.QuoteToASCII(p.Message) // The message may contain input from the client.
 	a.header = map[string]string{reasonHeader: reason[1 : len(reason)-1]}
-	if p.Code != "unknown" { // these callers send no Idempotency-Key mostly: repeated, the push may be there twice
+	// Omit Retry-After if the outcome is unknown. Most of these callers send no Idempotency-Key, so
+	// a retry could duplicate the push.
+	if p.Code != "unknown" {
 		maps.Copy(a.header, p.header)
 	}
 }
 
-// reasonHeader goes with an answer whose ret is not 0, and says why. gopush-cluster had that in its log alone.
+// reasonHeader is the response header that explains a nonzero ret. gopush-cluster only logged the
+// reason.
 const reasonHeader = "Gopush-Reason"
 
-// around returns what stands before and behind a's data.
+// around returns the text before and after the data of a.
 func (a *answer) around() (head, tail string) {
 	head, tail = "{", `"ret":`+strconv.Itoa(a.ret)+"}"
 	if a.old {
@@ -158,7 +164,7 @@ func (a *answer) around() (head, tail string) {
 	return head, tail
 }
 
-// append appends a, whose data, if there is any, is literal.
+// append appends the body of a. Its data must be nil or a literal.
 func (a *answer) append(dst []byte) []byte {
 	head, tail := a.around()
 	dst = append(dst, head...)

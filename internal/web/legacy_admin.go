@@ -14,7 +14,7 @@ import (
 	"gopush/internal/wire/http1"
 )
 
-// handleLegacy adds the paths by which backends of gopush-cluster push.
+// handleLegacy adds the gopush-cluster-compatible paths for backends.
 func (h *AdminHandler) handleLegacy() {
 	b := legacy{h.listener, edition{key: "key"}}
 	for _, pattern := range []string{"/1/admin/push/private", "/admin/push"} {
@@ -27,7 +27,7 @@ func (h *AdminHandler) handleLegacy() {
 	h.handle("/admin/msg/clean", trusted, b.post(b.clean))
 }
 
-// readOne pushes the body, which must be one JSON value, to one key.
+// readOne returns the push of the request body, which must be one JSON value, to one key.
 func (l *legacy) readOne(w http.ResponseWriter, r *http.Request) ([]message.Push, badItems, error) {
 	key, err := l.keyOf(r.URL.Query().Get(l.key))
 	if err != nil {
@@ -51,7 +51,8 @@ func (l *legacy) readOne(w http.ResponseWriter, r *http.Request) ([]message.Push
 	return []message.Push{{Key: key, Payload: body, Text: true, Expire: expire, IdemKey: idemKey}}, nil, nil
 }
 
-// plainOne takes key and expire, each once and nothing else.
+// plainOne is the event loop's version of readOne. It accepts only the parameters key and expire,
+// each once.
 func (l *legacy) plainOne(_ []byte, r *http1.Request) []message.Push {
 	q, ok := plainQuery(r.Query, l.key, "expire")
 	if !ok || len(r.Body) > l.cfg.Settings().MaxMessageBytes || !isPlainText(r) || !json.Valid(r.Body) {
@@ -82,7 +83,8 @@ func (l *legacy) failPush(dst []byte, route string, err error) ([]byte, reply) {
 	return a.append(dst), reply{status: a.status, contentType: jsonType, header: a.header}
 }
 
-// pushMany pushes one message to many keys, some at a time, and answers the keys that failed.
+// pushMany pushes one message to many keys, in chunks of MaxBatchItems, and returns the keys that
+// failed.
 func (l *legacy) pushMany(w http.ResponseWriter, r *http.Request) (data, error) {
 	expire, err := parseExpire(r.URL.Query().Get("expire"))
 	if err != nil {
@@ -108,7 +110,8 @@ func (l *legacy) pushMany(w http.ResponseWriter, r *http.Request) (data, error) 
 	return failedKeys(failed), nil
 }
 
-// plainMany takes expire alone, and no more keys than are pushed to at a time.
+// plainMany is the event loop's version of pushMany. It accepts only the parameter expire, and at
+// most MaxBatchItems keys.
 func (l *legacy) plainMany(_ []byte, r *http1.Request) []message.Push {
 	q, ok := plainQuery(r.Query, "expire")
 	expire, err := parseExpire(q[0])
@@ -139,7 +142,7 @@ func (l *legacy) failedOf(route string, pushes []message.Push, receipts []messag
 	return failed
 }
 
-// failedKeys answers the keys that failed; nil: none did.
+// failedKeys returns the response data that lists the failed keys, or nil if there are none.
 func failedKeys(failed []string) data {
 	if failed == nil {
 		return nil
@@ -147,7 +150,7 @@ func failedKeys(failed []string) data {
 	return literal(encode(map[string][]string{"fk": failed}, ""))
 }
 
-// pushesTo returns p for each of keys.
+// pushesTo returns a copy of p for each key.
 func pushesTo(keys []string, p message.Push) []message.Push {
 	pushes := make([]message.Push, len(keys))
 	for i, key := range keys {
@@ -157,8 +160,8 @@ func pushesTo(keys []string, p message.Push) []message.Push {
 	return pushes
 }
 
-// parseMany reads {"m":"JSON text","k":"k1,k2,…"}, and keeps nothing of it. A key that is given twice is
-// returned once.
+// parseMany parses {"m":"JSON text","k":"k1,k2,…"} and does not retain body. It removes duplicate
+// keys.
 func (l *legacy) parseMany(body []byte) (payload []byte, keys []string, err error) {
 	var members map[string]string
 	if json.Unmarshal(body, &members) != nil {
@@ -183,7 +186,7 @@ func (l *legacy) parseMany(body []byte) (payload []byte, keys []string, err erro
 	return payload, keys, nil
 }
 
-// clean removes what is stored for one key; its connections stay.
+// clean deletes the stored messages of one key. The key's connections stay open.
 func (l *legacy) clean(w http.ResponseWriter, r *http.Request) (data, error) {
 	body, err := readText(w, r, "max_message_bytes", l.cfg.Settings().MaxMessageBytes)
 	if err != nil {

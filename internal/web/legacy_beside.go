@@ -8,19 +8,22 @@ import (
 	"gopush/internal/message"
 )
 
-// Beside is message processes of gopush-cluster that run beside this node. What they have stored is found by the paths of gopush-cluster.
+// Beside gives access to message processes of gopush-cluster that run alongside this node. The
+// gopush-cluster-compatible paths also return the messages that those processes have stored.
 type Beside interface {
-	// StoredBeside returns the messages of key after a mid, oldest first. Some may be copies of this node's, with the same mids.
+	// StoredBeside returns the messages of key after the given ID, oldest first. Some may be copies
+	// of this node's messages, with the same IDs.
 	StoredBeside(ctx context.Context, key string, after int64) ([]message.Message, error)
 	// Seen converts mid, the ID with which a client received a message, to the ID under which the
 	// message is stored.
 	Seen(mid int64) int64
-	// RemoveBeside removes what is stored for key.
+	// RemoveBeside deletes the messages that those processes have stored for key.
 	RemoveBeside(ctx context.Context, key string) error
 }
 
-// withBeside returns a page of messages, all that there are from the mid from up to its last one, with those of beside in the same range. An empty page is
-// the end: then the range ends with to.
+// withBeside merges the messages of beside that lie in a page's ID range into the page, without
+// duplicates. The range extends from the ID from to the page's last ID. An empty page marks the end
+// of the history, and its range extends to the ID to.
 func withBeside(page, beside []message.Message, from, to int64) []message.Message {
 	if len(beside) == 0 {
 		return page

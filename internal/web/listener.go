@@ -12,20 +12,22 @@ import (
 	"gopush/internal/message"
 )
 
-// maxSegments is more than any path with a key has, in which a proxy has decoded the slashes: what lies behind is not split.
+// maxSegments limits how many segments a path is split into. It is enough for any valid key, even
+// if a proxy has decoded the key's slashes.
 const maxSegments = 8 + message.MaxKeyBytes/2
 
 // listener is the handler of one kind of listener.
 type listener struct {
 	cfg    Config
-	public bool // for clients, and for pages that may subscribe
+	public bool // serves clients and the web pages that may subscribe
 	routes []*route
-	none   http.Handler // for a path without a route
+	none   http.Handler // handles paths without a route
 
-	pages *fair.Room // pages of histories that are held now
+	pages *fair.Room // budget for the history pages in memory
 }
 
-// purpose returns what a kind of listener is for, and where to go with anything else. It answers paths that do not exist there.
+// purpose returns a text that explains what a kind of listener is for, and which listener to use
+// instead. The text is part of the response for unknown paths.
 type purpose func(cfg *Config) string
 
 func forClients(*Config) string {
@@ -40,7 +42,8 @@ func forOperators(cfg *Config) string {
 	return "this is an ops listener, for /readyz, /metrics and so on. Backends push at an admin listener (by default 127.0.0.1:6970), clients subscribe at " + publicListener(cfg)
 }
 
-// publicListener names a public listener. It is no secret, unlike the address of an admin listener.
+// publicListener describes a public listener for an error message. Its address is not secret,
+// unlike that of an admin listener.
 func publicListener(cfg *Config) string {
 	if addrs := cfg.Addresses("", TCP); len(addrs) > 0 {
 		return "a public listener: " + addrs[0]
@@ -50,18 +53,19 @@ func publicListener(cfg *Config) string {
 
 // route is a path, with the credential that it needs and a handler for each method.
 type route struct {
-	pattern string   // "/v1/keys/{key}/messages"; its name in metrics
-	parts   []string // its segments
-	name    int      // which of them is "{…}", which stands for any that is not empty; -1: none
+	pattern string   // such as "/v1/keys/{key}/messages"; also the label in metrics
+	parts   []string // the segments of pattern
+	name    int      // index of the "{…}" wildcard, which must not be empty, or -1
 	guard   guard
 	methods methods
-	streams bool         // it subscribes: the gateway takes over the connection
-	handler http.Handler // serve, measured
+	streams bool         // a subscription; the gateway takes over the connection
+	handler http.Handler // listener.serve, wrapped with metrics
 }
 
 type methods map[string]http.Handler
 
-// reading returns the methods of a path that only reads. Uptime monitors ask with HEAD, for which net/http leaves out the body.
+// reading returns the methods GET and HEAD for a read-only path. Uptime monitors use HEAD, for
+// which net/http omits the body.
 func reading(h http.Handler) methods { return methods{http.MethodGet: h, http.MethodHead: h} }
 
 func newListener(cfg Config, purpose purpose) *listener {
@@ -76,7 +80,8 @@ func newListener(cfg Config, purpose purpose) *listener {
 	return l
 }
 
-// handle adds a route; of two that fit a path the one with more segments is taken, or else the first.
+// handle adds a route. If several routes match a path, the one with the most segments wins, and
+// among those the one added first.
 func (l *listener) handle(pattern string, g guard, m methods) {
 	parts := strings.Split(pattern[1:], "/")
 	name := slices.IndexFunc(parts, func(part string) bool { return strings.HasPrefix(part, "{") })
@@ -102,11 +107,13 @@ func (l *listener) handleStream(pattern string, m methods) {
 	l.routes[len(l.routes)-1].streams = true
 }
 
-// ServeHTTP looks at the path as it was sent: nothing is cleaned and nobody redirected, so
-// that "%2F", "." and ".." are keys like others.
+// ServeHTTP routes on the path exactly as it was sent. It neither cleans the path nor redirects, so
+// that "%2F", "." and ".." are ordinary keys.
 func (l *listener) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	if len(r.TransferEncoding) > 0 {
-		// There may have been a Content-Length, too, which net/http does not tell, and by which a proxy may have gone: what it took for a body is no request. RFC 9112 section 6.1.
+		// The request may also have had a Content-Length, which net/http hides and a proxy may have
+		// used. Close the connection, so that bytes the proxy took for a body are not read as a
+		// request. RFC 9112 section 6.1.
 		w.Header().Set("Connection", "close")
 	}
 	rt, value := l.find(split(r.URL.EscapedPath()))
@@ -124,7 +131,7 @@ func (l *listener) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	hearOut(rt.handler, w, r)
 }
 
-// find returns the route of a path, nil if there is none, and what its {…} stands for.
+// find returns the route for a path, or nil, and the value of the route's wildcard.
 func (l *listener) find(segments []string) (found *route, value string) {
 	for _, rt := range l.routes {
 		if v, ok := rt.match(segments); ok && (found == nil || len(rt.parts) > len(found.parts)) {
@@ -134,7 +141,7 @@ func (l *listener) find(segments []string) (found *route, value string) {
 	return found, value
 }
 
-// split returns the decoded segments of path, none if it is not one.
+// split returns the decoded segments of path, or nil if the path is invalid.
 func split(path string) []string {
 	rest, ok := strings.CutPrefix(path, "/")
 	if !ok {
@@ -151,7 +158,8 @@ func split(path string) []string {
 	return segments
 }
 
-// match reports whether rt is the route of segments, and what its {…} stands for. A key may stand for several: many proxies turn %2F into a slash.
+// match reports whether rt matches segments, and returns the value of its wildcard. The wildcard
+// {key} may span several segments, because many proxies decode %2F to a slash.
 func (rt *route) match(segments []string) (value string, ok bool) {
 	more := len(segments) - len(rt.parts)
 	if rt.name < 0 {
@@ -172,11 +180,12 @@ func (rt *route) match(segments []string) (value string, ok bool) {
 	return value, value != ""
 }
 
-// isStep reports whether some programs leave out a segment of a path, or go back by it. Between slashes it is no part of a key: what has sent it
-// meant another path.
+// isStep reports whether segment is one that path normalization removes or resolves. Between
+// unescaped slashes, such a segment is not accepted as part of a key, because the sender meant a
+// different path.
 func isStep(segment string) bool { return segment == "" || segment == "." || segment == ".." }
 
-// serve asks the guard and hands r to the handler of its method.
+// serve checks the route's guard and passes r to the handler for its method.
 func (l *listener) serve(rt *route, w http.ResponseWriter, r *http.Request) {
 	if l.answerPage(rt, w, r) {
 		return
@@ -199,8 +208,8 @@ func (l *listener) serve(rt *route, w http.ResponseWriter, r *http.Request) {
 	}
 }
 
-// bounded returns r with an end to its work. What changes something is carried out whether or
-// not the caller still waits: a backend may close as soon as it has sent.
+// bounded returns r with the timeout workTimeout. Except for GET, the request is not canceled when
+// the caller disconnects, because a backend may close the connection right after sending.
 func bounded(r *http.Request) (*http.Request, context.CancelFunc) {
 	ctx := r.Context()
 	if r.Method != http.MethodGet {

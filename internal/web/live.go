@@ -7,7 +7,8 @@ import (
 
 type admissionKey struct{}
 
-// withAdmission has serve, whose answer goes on after it has returned, find out by Admission when its caller may not read it any more.
+// withAdmission wraps serve, whose response continues after it has returned. Through Admission,
+// serve can detect later that the caller has lost access.
 func (l *listener) withAdmission(serve func(http.ResponseWriter, *http.Request) error) func(http.ResponseWriter, *http.Request) error {
 	return func(w http.ResponseWriter, r *http.Request) error {
 		c := l.callerOf(r)
@@ -16,7 +17,8 @@ func (l *listener) withAdmission(serve func(http.ResponseWriter, *http.Request) 
 	}
 }
 
-// Admission is for a Stream of an admin listener that serves r. It returns a function that reports whether the current settings still allow the request.
+// Admission returns a function that reports whether the current settings still allow the request r.
+// It is meant for the Serve function of a Stream on an admin listener.
 func Admission(r *http.Request) func() bool {
 	admitted, _ := r.Context().Value(admissionKey{}).(func() bool)
 	return admitted

@@ -6,12 +6,12 @@ import (
 	"gopush/internal/auth"
 )
 
-// mePath is where a program asks what it may do. Every API key is good for it.
+// mePath is the path at which a caller queries its own rights. Every API key may use it.
 const mePath = "/v1/me"
 
-// identity answers GET of mePath.
+// identity is the response to GET /v1/me.
 type identity struct {
-	Name   string   `json:"name,omitempty"` // of the API key; absent: the caller needs none
+	Name   string   `json:"name,omitempty"` // the API key's name; absent if none is needed
 	Rights []string `json:"rights"`         // read, push, admin
 }
 

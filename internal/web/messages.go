@@ -13,20 +13,20 @@ import (
 	"gopush/internal/message"
 )
 
-// listed is a stored message in a list. Type says which field has the message as it was pushed:
+// listed is a stored message in a list. Type says which field holds the message as it was pushed:
 //
-//	json   payload, a value of any kind; fields and values are an object
+//	json   payload, which is any JSON value; stream fields become an object
 //	text   text
 //	bytes  base64
 //
-// A text stands as base64, too: the first release had no other form of it.
+// A text is also included as base64, because the first release offered only that form.
 type listed struct {
 	ID      string          `json:"id"`
 	Type    string          `json:"type"`
 	Payload json.RawMessage `json:"payload,omitempty"`
 	Text    *string         `json:"text,omitempty"`
 	Base64  *[]byte         `json:"base64,omitempty"`
-	Expires *time.Time      `json:"expires,omitempty"` // absent: kept until it is trimmed
+	Expires *time.Time      `json:"expires,omitempty"` // absent if the message never expires
 }
 
 func newListed(m *message.Message) listed {
@@ -45,7 +45,7 @@ func newListed(m *message.Message) listed {
 		v.Type = "bytes"
 	}
 	if v.Payload == nil {
-		bytes := append([]byte{}, payload...) // not null where there are none
+		bytes := append([]byte{}, payload...) // An empty payload must not be encoded as null.
 		v.Base64 = &bytes
 	}
 	if m.Expires.Before(message.Never) {
@@ -55,14 +55,14 @@ func newListed(m *message.Message) listed {
 	return v
 }
 
-// page is a piece of a list. Next, if there is more, is after for the next call, or before if
-// the list is reversed.
+// page is one page of a list of messages. If there are more messages, Next is the value for the
+// parameter after in the next request, or for before if the list is reversed.
 type page struct {
 	Messages []listed `json:"messages"`
 	Next     string   `json:"next,omitempty"`
 }
 
-// span is what a list is asked for.
+// span holds the parameters of a request for a list of messages.
 type span struct {
 	from, to int64
 	reverse  bool
@@ -99,7 +99,8 @@ func parseSpan(q url.Values) (span, error) {
 	return s, nil
 }
 
-// parseID leaves room for one more.
+// parseID parses the message ID s in the named parameter. It refuses the maximum ID, so that the
+// caller can add 1.
 func parseID(name, s string) (int64, error) {
 	mid, err := message.ParseID(s)
 	if err != nil || mid == math.MaxInt64 {
@@ -108,7 +109,7 @@ func parseID(name, s string) (int64, error) {
 	return mid, nil
 }
 
-// list answers a page of the stored messages of a key.
+// list returns a page of the stored messages of a key.
 func (l *listener) list(_ http.ResponseWriter, r *http.Request) (any, error) {
 	q, err := query(r, "after", "before", "limit", "reverse")
 	if err != nil {
@@ -175,7 +176,7 @@ func (l *listener) excerpt(ctx context.Context, q message.RangeQuery) (message.E
 	return found[0], nil
 }
 
-// remove forgets stored messages, those of the ids given or all.
+// remove deletes the stored messages with the given IDs, or all messages if no ID is given.
 func (l *listener) remove(_ http.ResponseWriter, r *http.Request) (any, error) {
 	q, err := query(r, "id*")
 	if err != nil {

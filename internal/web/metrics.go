@@ -10,14 +10,14 @@ import (
 	"github.com/prometheus/client_golang/prometheus/promhttp"
 )
 
-// Metrics counts what the handlers of all listeners of a node do.
+// Metrics holds the HTTP metrics of all listeners of a node.
 type Metrics struct {
 	requests *prometheus.CounterVec   // by route and code
 	seconds  *prometheus.HistogramVec // by route
 	refused  *prometheus.CounterVec   // by reason: the code of the problem
 }
 
-// NewMetrics returns metrics registered with reg; nil: nowhere.
+// NewMetrics returns metrics that are registered with reg, unless reg is nil.
 func NewMetrics(reg prometheus.Registerer) *Metrics {
 	f := promauto.With(reg)
 	return &Metrics{
@@ -34,18 +34,18 @@ func NewMetrics(reg prometheus.Registerer) *Metrics {
 	}
 }
 
-// measure returns h, counted and timed as route.
+// measure wraps h so that its requests are counted and timed under the label route.
 func (m *Metrics) measure(route string, h http.Handler) http.Handler {
 	as := prometheus.Labels{"route": route}
 	h = promhttp.InstrumentHandlerCounter(m.requests.MustCurryWith(as), h)
 	return promhttp.InstrumentHandlerDuration(m.seconds.MustCurryWith(as), h)
 }
 
-// direct counts the requests of one route that net/http does not see. What most of them need is looked
-// up once.
+// direct holds the metrics for the requests of one route that bypass net/http. The common label
+// values are looked up only once.
 type direct struct {
 	codes   *prometheus.CounterVec
-	ok      prometheus.Counter // of codes
+	ok      prometheus.Counter // the counter in codes for status 200
 	seconds prometheus.Observer
 }
 
@@ -54,7 +54,7 @@ func (m *Metrics) direct(route string) direct {
 	return direct{codes, codes.WithLabelValues("200"), m.seconds.WithLabelValues(route)}
 }
 
-// answered counts an answer.
+// answered records the status and the duration of a request.
 func (d *direct) answered(status int, took time.Duration) {
 	if status == http.StatusOK {
 		d.ok.Inc()

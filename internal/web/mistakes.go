@@ -2,8 +2,9 @@ package web
 
 import "strings"
 
-// mistakeIn names what a path without a route has too much, if that is what keeps it from one; "": it is not. Such a path is not served all the same: a
-// proxy that lets some paths through goes by what it sees.
+// mistakeIn returns a hint if path would match a route without its extra slashes or without a
+// prefix, and "" otherwise. Such a path is still not served, because a proxy that filters paths
+// decides by the path as it was sent.
 func (l *listener) mistakeIn(path string) string {
 	const slashes = `the path has "//" or a slash at its end: leave that out, and write a slash at the end of a key as %2F; `
 	var parts []string

@@ -4,7 +4,8 @@ import (
 	"strconv"
 )
 
-// Paths by which operators look at all nodes. An API key with the right to read is enough: their answers have no payloads.
+// These paths let operators inspect all nodes. The read right is enough for them, because their
+// responses contain no payloads.
 const (
 	connectionsPath      = "/v1/connections"
 	connectionsOfKeyPath = "/v1/keys/{key}/connections"
@@ -17,7 +18,7 @@ const (
 	auditPath            = "/v1/audit"
 )
 
-// handleOperators adds the paths that the node has answers for.
+// handleOperators adds the operator paths whose data source is configured.
 func (l *listener) handleOperators() {
 	if l.cfg.Connections != nil {
 		l.handleConnections()
@@ -41,7 +42,7 @@ const (
 	maxPage   = 1000
 )
 
-// pageLimit reads how many rows a page may have.
+// pageLimit parses the parameter limit, the maximum number of rows in a page.
 func pageLimit(s string) (int, error) {
 	if s == "" {
 		return usualPage, nil
@@ -53,5 +54,5 @@ func pageLimit(s string) (int, error) {
 	return n, nil
 }
 
-// orEmpty returns list for JSON: one without elements as [], not as null.
+// orEmpty returns a non-nil copy of list, so that an empty list is encoded as [] rather than null.
 func orEmpty[T any](list []T) []T { return append([]T{}, list...) }

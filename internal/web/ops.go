@@ -12,7 +12,7 @@ const (
 	maxLevelBody = 64 // bytes
 )
 
-// Ops returns the handler of an ops listener: what operators and their monitoring ask for.
+// Ops returns the handler for an ops listener, which serves operators and monitoring systems.
 func Ops(cfg Config) http.Handler {
 	l := newListener(cfg, forOperators)
 	get := func(pattern string, g guard, h http.Handler) {
@@ -32,7 +32,8 @@ func Ops(cfg Config) http.Handler {
 		http.MethodGet:  http.HandlerFunc(pprof.Symbol),
 		http.MethodPost: http.HandlerFunc(pprof.Symbol),
 	})
-	get("/debug/pprof/", keyed, http.HandlerFunc(pprof.Index)) // no cmdline: it may hold secrets
+	// /debug/pprof/cmdline is omitted, because the command line may contain secrets.
+	get("/debug/pprof/", keyed, http.HandlerFunc(pprof.Index))
 	get("/debug/pprof/{profile}", keyed, http.HandlerFunc(pprof.Index))
 	return l
 }
@@ -41,7 +42,8 @@ func (l *listener) level(http.ResponseWriter, *http.Request) (any, error) {
 	return map[string]string{"level": l.cfg.Level.Level().String()}, nil
 }
 
-// setLevel takes the level from the body, as text, until the process ends or is reloaded.
+// setLevel sets the log level to the text in the request body. The level lasts until the process
+// ends or reloads its settings.
 func (l *listener) setLevel(w http.ResponseWriter, r *http.Request) (any, error) {
 	body, err := readText(w, r, "the most of this path", maxLevelBody)
 	if err != nil {

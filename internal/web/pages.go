@@ -11,17 +11,18 @@ import (
 	"gopush/internal/trust"
 )
 
-// Web pages read a public listener in three ways: over WebSocket, which package gateway judges; through a JSONP callback; and as a page
-// of the listener's own origin, if its name was made to point here (DNS rebinding). trust.Pages says which pages may.
+// A web page can read from a public listener in three ways: over WebSocket, which package gateway
+// checks; through a JSONP callback; and as a same-origin page after DNS rebinding. trust.Pages
+// decides which pages are allowed.
 
-// mayRead reports whether the page that caused r, if one did, may read the answer.
+// mayRead reports whether r comes from a program, or from a web page that may read the response.
 func (l *listener) mayRead(r *http.Request) bool {
 	origin, isPage := pageOf(r)
 	return !isPage || l.cfg.Settings().Pages.Allow(origin, trust.FromContext(r.Context()).Behind(r.Header))
 }
 
-// pageOf returns the origin of the page that caused r, "null" if the browser does not tell. Programs, and people who type an
-// address, are no pages.
+// pageOf returns the origin of the web page that caused r, or "null" if the browser does not reveal
+// it. isPage is false for programs and for URLs that a user has typed.
 func pageOf(r *http.Request) (origin string, isPage bool) {
 	if origin = r.Header.Get("Origin"); origin != "" {
 		return origin, true
@@ -32,14 +33,15 @@ func pageOf(r *http.Request) (origin string, isPage bool) {
 	switch r.Header.Get("Sec-Fetch-Site") {
 	case "none":
 		return "", false
-	case "": // a program, or a browser of before 2023
+	case "": // a program, or a browser from before 2023
 		return "null", strings.HasPrefix(r.UserAgent(), "Mozilla/")
 	}
 	return "null", true
 }
 
-// isRebound reports whether r asks a loopback listener by the name of a web site, at the listener's own port: then a page of that
-// site asks, for which the answer is one of its own. A proxy has another port.
+// isRebound reports whether r looks like DNS rebinding: it reaches a loopback listener under the
+// host name of a web site that is not allowed, with the listener's own port. The browser would
+// treat the response as same-origin. A request through a proxy names a different port.
 func (l *listener) isRebound(r *http.Request) bool {
 	at, ok := r.Context().Value(http.LocalAddrContextKey).(*net.TCPAddr)
 	if !ok || !trust.FromContext(r.Context()).Local() || l.cfg.Settings().local(r.Host) {
@@ -49,7 +51,7 @@ func (l *listener) isRebound(r *http.Request) bool {
 	return cmp.Or(site.Port(), usualPort(r)) == strconv.Itoa(at.Port) && !l.cfg.Settings().Pages.Allow(site.String(), trust.FromContext(r.Context()))
 }
 
-// usualPort returns the port that browsers leave out.
+// usualPort returns the default port of the request's scheme, which browsers omit from Host.
 func usualPort(r *http.Request) string {
 	if r.TLS != nil {
 		return "443"

@@ -15,12 +15,12 @@ import (
 	"gopush/internal/wire/proxy"
 )
 
-// problem is what a request, or an item of it, is refused with.
+// problem is the error response for a request, or for one item of a batch.
 type problem struct {
 	Status  int               `json:"-"`
 	Code    string            `json:"code"`    // for programs; the label of the metric
 	Message string            `json:"message"` // what is wrong and what to do
-	header  map[string]string // what goes with the status
+	header  map[string]string // extra response headers
 }
 
 func (p *problem) Error() string { return p.Message }
@@ -30,7 +30,8 @@ var (
 	errWrongKey = unauthorized("api_key_wrong", "this API key is not one of the setting api_keys; of NAME:SECRET, send only SECRET")
 
 	errHost = &problem{Status: http.StatusForbidden, Code: "host", Message: "this loopback listener was asked under a name that is not a loopback one; add the name to the setting allowed_hosts"}
-	// errGone: the caller closed the connection before it had the whole answer. It is counted, and not sent.
+	// errGone means that the caller closed the connection before the response was complete. It is
+	// only counted, never sent.
 	errGone = &problem{Status: http.StatusBadRequest, Code: "gone", Message: "the caller closed the connection before the end of the answer"}
 
 	errOrigin   = &problem{Status: http.StatusForbidden, Code: "origin", Message: "a web page asked, from an origin that is not allowed; add the origin to the setting admin_origins"}
@@ -55,7 +56,7 @@ func errLarge(limit string, most int) *problem {
 	return &problem{Status: http.StatusRequestEntityTooLarge, Code: "too_large", Message: fmt.Sprintf("the body is larger than %d bytes, %s", most, limit)}
 }
 
-// problemOf returns how err looks to the caller of a path.
+// problemOf converts err to an error response.
 func problemOf(err error) *problem {
 	if p := (*problem)(nil); errors.As(err, &p) {
 		return p
@@ -73,7 +74,7 @@ func problemOf(err error) *problem {
 		p.Status, p.Code = http.StatusBadRequest, "bad_token"
 	case errors.Is(err, message.ErrToken):
 		p.Status, p.Code = http.StatusForbidden, "token"
-	case errors.Is(err, message.ErrUnknownKey): // nobody learns which keys have tokens
+	case errors.Is(err, message.ErrUnknownKey): // Do not reveal which keys have tokens.
 		p.Status, p.Code, p.Message = http.StatusForbidden, "token", message.ErrToken.Error()
 	case errors.Is(err, auth.ErrKeySet): // The details have the address of the identity provider.
 		p.Status, p.Code, p.Message = http.StatusServiceUnavailable, "unavailable", auth.ErrKeySet.Error()+", try again later"
@@ -109,7 +110,7 @@ func problemOfRefusal(r Refusal) *problem {
 	return p
 }
 
-// orRefuse returns a handler that answers the error of a stream.
+// orRefuse returns a handler that calls serve and sends its error, if any, as the response.
 func (l *listener) orRefuse(serve func(http.ResponseWriter, *http.Request) error) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if err := serve(w, r); err != nil {
@@ -118,20 +119,21 @@ func (l *listener) orRefuse(serve func(http.ResponseWriter, *http.Request) error
 	})
 }
 
-// refuse answers err in the JSON of the v1 API.
+// refuse sends err as an error response of the v1 API.
 func (l *listener) refuse(w http.ResponseWriter, r *http.Request, err error) {
 	body, head := l.refusal(nil, r.Pattern, err)
 	head.send(w, body)
 }
 
-// refusal appends the body that answers err on a path of the v1 API.
+// refusal appends the body of the v1 error response for err, and returns its status and headers.
 func (l *listener) refusal(dst []byte, route string, err error) ([]byte, reply) {
 	p := l.note(route, err)
 	body := encode(map[string]*problem{"error": p}, "")
 	return append(dst, body...), reply{status: p.Status, contentType: jsonV1, header: p.header}
 }
 
-// note counts err, logs it if it is ours, and returns how it looks to the caller.
+// note counts and logs err, and returns its error response. Internal errors are logged as errors,
+// and all others at debug level.
 func (l *listener) note(route string, err error) *problem {
 	p := problemOf(err)
 	l.cfg.Metrics.refused.WithLabelValues(p.Code).Inc()
@@ -143,10 +145,10 @@ func (l *listener) note(route string, err error) *problem {
 	return p
 }
 
-// jsonV1 is the type of all answers of the v1 API.
+// jsonV1 is the content type of the JSON responses of the v1 API.
 const jsonV1 = "application/json"
 
-// sendJSON answers v as JSON of the v1 API.
+// sendJSON sends v as a JSON response of the v1 API.
 func sendJSON(w http.ResponseWriter, status int, v any) {
 	send(w, status, jsonV1, encode(v, ""))
 }
@@ -158,7 +160,7 @@ func encode(v any, indent string) []byte {
 	e.SetEscapeHTML(false)
 	e.SetIndent("", indent)
 	if err := e.Encode(v); err != nil {
-		panic(err) // an answer of ours that is not JSON
+		panic(err) // All response types can be encoded, so this is a bug.
 	}
 	return bytes.TrimSuffix(b.Bytes(), []byte("\n"))
 }

@@ -10,7 +10,7 @@ import (
 	"gopush/internal/wire/http1"
 )
 
-// Public returns the handler of a public listener: for clients and browsers.
+// Public returns the handler for a public listener, which serves clients and browsers.
 func Public(cfg Config) http.Handler {
 	l := newListener(cfg, forClients)
 	l.public = true
@@ -31,7 +31,7 @@ func Public(cfg Config) http.Handler {
 	return l
 }
 
-// server answers one address that a client of the protocol asked for connects to.
+// server returns one address at which a client can subscribe with the requested protocol.
 func (l *legacy) server(_ http.ResponseWriter, r *http.Request) (data, error) {
 	addrs, err := l.addresses(r)
 	if err != nil {
@@ -40,7 +40,7 @@ func (l *legacy) server(_ http.ResponseWriter, r *http.Request) (data, error) {
 	return literal(encode(map[string]string{"server": addrs[0]}, "")), nil
 }
 
-// servers answers all of them.
+// servers is like server, but returns all addresses.
 func (l *legacy) servers(_ http.ResponseWriter, r *http.Request) (data, error) {
 	addrs, err := l.addresses(r)
 	if err != nil {
@@ -69,17 +69,17 @@ func (l *legacy) addresses(r *http.Request) ([]string, error) {
 	return addrs, nil
 }
 
-// keyOf returns key if it is one.
+// keyOf returns key, and an error if it is invalid.
 func (l *listener) keyOf(key string) (string, error) {
 	return key, message.CheckKey(key, l.cfg.Settings().MaxKeyBytes)
 }
 
-// time answers this moment as a mid, so that a client can resume from it.
+// time returns the current time as a message ID, from which a client can resume.
 func (l *legacy) time(http.ResponseWriter, *http.Request) (data, error) {
 	return literal(fmt.Appendf(nil, `{"timeid":%d}`, l.cfg.Keys.Position())), nil
 }
 
-// stored answers the stored messages after an ID, for a client that was offline.
+// stored returns the stored messages after an ID, for a client that was offline.
 func (l *legacy) stored(_ http.ResponseWriter, r *http.Request) (data, error) {
 	q := r.URL.Query()
 	key, err := l.keyOf(q.Get(l.key))
@@ -94,7 +94,8 @@ func (l *legacy) stored(_ http.ResponseWriter, r *http.Request) (data, error) {
 		return nil, errHost
 	}
 	if l.cfg.Tokens != nil && !l.cfg.Settings().OpenHistory {
-		token := cmp.Or(q.Get("token"), http1.Bearer(r.Header.Get("Authorization"))) // the header may be for a proxy on the way
+		// The parameter takes precedence, because the header may be meant for a proxy.
+		token := cmp.Or(q.Get("token"), http1.Bearer(r.Header.Get("Authorization")))
 		if _, err := l.cfg.Tokens.Check(r.Context(), key, token); err != nil {
 			return nil, err
 		}
@@ -104,12 +105,13 @@ func (l *legacy) stored(_ http.ResponseWriter, r *http.Request) (data, error) {
 	}
 	h, err := readHistory(r.Context(), l.listener, l.callerOf(r).address(), key, mid, l.old)
 	if h == nil || err != nil {
-		return nil, err // without messages there is no data
+		return nil, err // Without messages, the response has no data field.
 	}
 	return h, nil
 }
 
-// lastSeen reads an ID as message.ParseMid does, and a number with a sign, as gopush-cluster takes it.
+// lastSeen parses an ID like message.ParseMid. It also accepts a signed number, as gopush-cluster
+// does.
 func lastSeen(s string) (int64, error) {
 	if mid, err := message.ParseMid(s); err == nil {
 		return mid, nil

@@ -9,11 +9,12 @@ import (
 	"gopush/internal/wire/http1"
 )
 
-// appendPushed appends the answer to an acknowledged push, without the braces:
+// appendPushed appends the response to an acknowledged push, without the braces:
 //
 //	"id":"MS-SEQ","stored":true,"subscribers":N[,"duplicate":true]
 //
-// Subscribers are the connections that it was posted to; a duplicate is the first message with its idempotency key.
+// subscribers is the number of connections that the message was sent to. For a duplicate, the
+// response describes the first message with the same idempotency key.
 func appendPushed(dst []byte, r *message.Receipt) []byte {
 	dst = append(dst, `"id":"`...)
 	dst = message.AppendID(dst, r.Mid)
@@ -27,7 +28,8 @@ func appendPushed(dst []byte, r *message.Receipt) []byte {
 	return dst
 }
 
-// readOne pushes the body, text or bytes and also none, to the key of the path.
+// readOne returns the push of the request body to the key in the path. The body may be text, binary
+// or empty.
 func (l *listener) readOne(w http.ResponseWriter, r *http.Request) ([]message.Push, badItems, error) {
 	key, err := l.keyOf(r.PathValue("key"))
 	if err == nil {
@@ -70,7 +72,7 @@ func (l *listener) readOne(w http.ResponseWriter, r *http.Request) ([]message.Pu
 	return []message.Push{{Key: key, Payload: payload, Text: text, Expire: expire, IdemKey: idemKey}}, nil, err
 }
 
-// plainOne takes no query, or expire alone.
+// plainOne is the event loop's version of readOne. It accepts no query parameter other than expire.
 func (l *listener) plainOne(encoded []byte, r *http1.Request) []message.Push {
 	s := l.cfg.Settings()
 	expire := s.DefaultExpire

@@ -15,7 +15,8 @@ import (
 	"gopush/internal/wire/http1"
 )
 
-// pushPath is a path that pushes. The answer is the same whether net/http or an event loop has read the request.
+// pushPath is a route that pushes messages. Its response is the same whether net/http or an event
+// loop has read the request.
 //
 //	net/http ─> read ──┬─> pushes ─> receipts ─> answer
 //	loop ─────> plain ─┘
@@ -23,15 +24,17 @@ type pushPath struct {
 	pattern string
 	guard   guard
 
-	// read makes the pushes of a request, or an error for fail. An error beside pushes is a warning: they are pushed, and the answer
-	// tells it. bad has those that cannot be pushed. nil: the path has a handler of its own.
+	// read converts a request to pushes, or returns an error for fail. An error that is returned
+	// together with pushes is a warning: the pushes are applied, and the response includes the
+	// warning. bad holds the invalid pushes. read is nil if the path has its own handler.
 	read func(w http.ResponseWriter, r *http.Request) (pushes []message.Push, bad badItems, err error)
-	// plain makes the same pushes of a request whose key stands in its path, nil: in none of it;
-	// nil, if there is anything about it that only read knows how to take or to refuse.
+	// plain is like read, for a request that an event loop has read. key is the key in the path, or
+	// nil if the path has none. plain returns nil if the request needs read, either to be accepted
+	// or to be refused.
 	plain func(key []byte, r *http1.Request) []message.Push
-	// answer appends the body of the answer to dst. route is the pattern.
+	// answer appends the response body to dst. route is the pattern.
 	answer func(dst []byte, route string, pushes []message.Push, receipts []message.Receipt) ([]byte, reply)
-	// fail appends the body of the answer to a request that read makes no pushes of to dst.
+	// fail appends the response body for a request for which read returned no pushes.
 	fail func(dst []byte, route string, err error) ([]byte, reply)
 
 	direct direct // set by handlePush
@@ -56,10 +59,12 @@ func (l *listener) publishing(p *pushPath) http.Handler {
 	})
 }
 
-// badItems has why some pushes of a call cannot be pushed, by their number in it. They keep no others from being pushed.
+// badItems maps the indexes of the invalid pushes in a request to their errors. Invalid pushes do
+// not prevent the others.
 type badItems map[int]error
 
-// publish pushes all that is not bad, and returns a receipt for each push.
+// publish applies the pushes that are not in bad, and returns a receipt for every push, including
+// the bad ones.
 func (l *listener) publish(ctx context.Context, pushes []message.Push, bad badItems) []message.Receipt {
 	if len(bad) == 0 {
 		return l.cfg.Keys.Publish(ctx, pushes)
@@ -81,13 +86,13 @@ func (l *listener) publish(ctx context.Context, pushes []message.Push, bad badIt
 	return receipts
 }
 
-// appendWarning adds a member to the JSON object body.
+// appendWarning adds the member "warning" to the JSON object in body.
 func appendWarning(body []byte, warning error) []byte {
 	body = append(bytes.TrimSuffix(body, []byte("}")), `,"warning":`...)
 	return append(appendText(body, warning.Error()), '}')
 }
 
-// match reports whether path is one of p's, and returns the key in it as it was sent.
+// match reports whether path matches p, and returns the key in the path, still percent-encoded.
 func (p *pushPath) match(path []byte) (key []byte, ok bool) {
 	prefix, keyed := strings.CutSuffix(p.pattern, "{key}")
 	if !keyed {
@@ -100,25 +105,29 @@ func (p *pushPath) match(path []byte) (key []byte, ok bool) {
 	return key, bytes.IndexByte(key, '/') < 0
 }
 
-// AdminHandler serves an admin listener: every request over net/http, and those that plainly push
-// also for an event loop that has read them.
+// AdminHandler serves an admin listener. It handles all requests through net/http, and also handles
+// plain pushes that an event loop has read.
 type AdminHandler struct {
 	*listener
 	paths []*pushPath
 	dates dates
-	host  atomic.Pointer[string] // the last Host, which the next request has, too
+	host  atomic.Pointer[string] // caches the last Host header, which usually repeats
 }
 
-// handlePush adds a path that pushes; over net/http handler serves it.
+// handlePush adds a push route. handler serves the requests that come through net/http.
 func (h *AdminHandler) handlePush(p *pushPath, handler http.Handler) {
 	p.direct = h.cfg.Metrics.direct(p.pattern)
 	h.paths = append(h.paths, p)
 	h.handle(p.pattern, p.guard, methods{http.MethodPost: handler})
 }
 
-// Pushes returns how the requests on a connection of from, whose address is peer, "IP:PORT", are taken: what r pushes, and how the
-// receipts are answered. answer appends to dst what net/http would send; last: before it closes. No pushes: the request
-// needs net/http, which reads it again. Nothing of r is kept.
+// Pushes returns the function that handles the requests which an event loop reads on one
+// connection. from is the caller, and peer is its address as "IP:PORT".
+//
+// That function returns the pushes in r, and does not retain r. If it returns no pushes, the
+// request must be passed to net/http, which parses it again. The function answer appends the same
+// response to dst that net/http would send. The argument last is true if the connection closes
+// after that response.
 func (h *AdminHandler) Pushes(from trust.Caller, peer string) func(r *http1.Request) (pushes []message.Push, answer func(dst []byte, receipts []message.Receipt, last bool) []byte) {
 	return func(r *http1.Request) ([]message.Push, func([]byte, []message.Receipt, bool) []byte) {
 		return h.pushesOf(h.callerOfPlain(from, peer, r), r)
@@ -152,8 +161,9 @@ func (h *AdminHandler) find(path []byte) (p *pushPath, key []byte) {
 	return nil, nil
 }
 
-// callerOfPlain returns the sender of a request that an event loop has read, which no web page can cause. Behind a proxy it needs an API key here;
-// only net/http looks for the client that a proxy names.
+// callerOfPlain returns the sender of a request that an event loop has read. Such a request never
+// comes from a web page. A forwarded request needs an API key here, because only the net/http path
+// looks up the client behind a proxy.
 func (h *AdminHandler) callerOfPlain(from trust.Caller, peer string, r *http1.Request) caller {
 	if r.Forwarded {
 		from = trust.Caller{}
@@ -167,7 +177,7 @@ func (h *AdminHandler) callerOfPlain(from trust.Caller, peer string, r *http1.Re
 	return caller{host: *host, from: from, peer: peer, proxied: r.Forwarded, authorization: string(r.Authorization), apiKey: string(r.APIKey)}
 }
 
-// plainKey returns the key that stands percent-encoded in a path.
+// plainKey decodes and validates a percent-encoded key from a path.
 func (l *listener) plainKey(encoded []byte) (key string, ok bool) {
 	key, err := url.PathUnescape(string(encoded))
 	if err != nil {
@@ -177,8 +187,8 @@ func (l *listener) plainKey(encoded []byte) (key string, ok bool) {
 	return key, err == nil
 }
 
-// plainQuery returns the values of the parameters that are named, if query has each of them once at most, and
-// nothing else. "": absent.
+// plainQuery returns the values of the named parameters, with "" for an absent one. ok is false if
+// the query repeats a parameter, has an unknown one, or is malformed.
 func plainQuery(query []byte, names ...string) (values [2]string, ok bool) {
 	if bytes.IndexByte(query, ';') >= 0 {
 		return values, false

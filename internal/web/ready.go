@@ -7,10 +7,10 @@ import (
 	"strings"
 )
 
-// Check is one condition that /readyz looks at.
+// Check is one condition that /readyz evaluates.
 type Check struct {
 	Name string
-	Err  func() error // nil if it holds, else why not
+	Err  func() error // returns nil if the condition holds, or the reason why not
 }
 
 // AnyFails reports whether one of checks does not hold.
@@ -21,7 +21,8 @@ func AnyFails(checks []Check) bool {
 // oneLine joins the lines of an error, such as a list of mistakes in the configuration.
 var oneLine = strings.NewReplacer(":\n  ", ": ", "\n  ", "; ", "\n", "; ")
 
-// appendFailures appends a line for each of checks that does not hold, with the reason if detailed: it may name addresses.
+// appendFailures appends a line for each failing check. It includes the reason only if detailed is
+// set, because the reason may contain addresses.
 func appendFailures(dst []byte, checks []Check, detailed bool) []byte {
 	for _, c := range checks {
 		err := c.Err()
@@ -37,25 +38,27 @@ func appendFailures(dst []byte, checks []Check, detailed bool) []byte {
 }
 
 const (
-	textOK       = "ok\n"
-	textNotReady = "not ready\n" // does not have "ok" in it, which some health checkers look for, nor has the next one
+	textOK = "ok\n"
+	// textNotReady and textHidden must not contain "ok", because some health checkers search for
+	// that string.
+	textNotReady = "not ready\n"
 	textHidden   = "failing; ask with an API key for the reason"
 )
 
-// live answers as long as the process can answer at all.
+// live serves /livez, which succeeds as long as the process can respond.
 func live(w http.ResponseWriter, _ *http.Request) {
 	send(w, http.StatusOK, textType, []byte(textOK))
 }
 
-// ready answers whether a load balancer should send clients to this node.
+// ready serves /readyz, which tells a load balancer whether to send clients to this node:
 //
-//	200  ok, then a line for each problem that all nodes share
-//	503  a line for each reason why this node is not ready, then the same
+//	200  "ok", then a line for each problem that all nodes share
+//	503  a line for each reason why this node is not ready, then the shared problems
 //
-// Every client may ask. Only local programs and callers with an API key get the reasons.
+// Anyone may ask, but only local programs and callers with an API key get the reasons.
 //
-// With the query ?quiet the body is "ok" or "not ready" and nothing else, for health checkers that compare it: a shared
-// problem would have them drop all nodes at once.
+// With the query ?quiet, the body is exactly "ok" or "not ready". This is for health checkers that
+// compare the body: a line about a shared problem would make them drop all nodes at once.
 func (l *listener) ready(w http.ResponseWriter, r *http.Request) {
 	status, body := http.StatusOK, []byte(textOK)
 	detailed := l.admit(l.callerOf(r), keyed) == nil

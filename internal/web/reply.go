@@ -9,14 +9,14 @@ import (
 	"time"
 )
 
-// reply is the head of an answer whose body is there.
+// reply holds the status and the headers of a response whose body is in memory.
 type reply struct {
 	status      int
 	contentType string
-	header      map[string]string // besides what every answer has; nil: nothing
+	header      map[string]string // headers besides the standard ones; may be nil
 }
 
-// send answers body over net/http. Old clients refuse an answer without its length.
+// send sends the response through net/http. It sets Content-Length, because old clients require it.
 func (p *reply) send(w http.ResponseWriter, body []byte) {
 	for name, value := range p.header {
 		w.Header().Set(name, value)
@@ -26,8 +26,8 @@ func (p *reply) send(w http.ResponseWriter, body []byte) {
 	w.Write(body)
 }
 
-// insert puts the head before the body, which is all of dst from start on, as net/http would send it.
-// last: the connection is closed behind it.
+// insert inserts the status line and the headers before the body, dst[start:], exactly as net/http
+// would send them. If last is set, it adds Connection: close.
 func (p *reply) insert(dst []byte, start int, date string, last bool) []byte {
 	var room [512]byte
 	h := append(room[:0], "HTTP/1.1 "...)
@@ -50,7 +50,8 @@ func (p *reply) insert(dst []byte, start int, date string, last bool) []byte {
 	return slices.Insert(dst, start, h...)
 }
 
-// appendHeader appends what not every answer has. Nothing of it that a push is answered with sorts elsewhere.
+// appendHeader appends the extra headers. net/http sorts headers by name, and all extra headers of
+// push responses sort into this position.
 func (p *reply) appendHeader(dst []byte) []byte {
 	for _, name := range slices.Sorted(maps.Keys(p.header)) {
 		dst = append(dst, "\r\n"...)
@@ -61,7 +62,7 @@ func (p *reply) appendHeader(dst []byte) []byte {
 	return dst
 }
 
-// send answers body whole.
+// send sends a complete response with the given body.
 func send(w http.ResponseWriter, status int, contentType string, body []byte) {
 	p := reply{status: status, contentType: contentType}
 	p.send(w, body)
@@ -75,7 +76,7 @@ func setHead(w http.ResponseWriter, contentType string, size int64) {
 	h.Set("X-Content-Type-Options", "nosniff")
 }
 
-// dates keeps the Date of answers for the second that it holds for.
+// dates caches the value of the Date header for the current second.
 type dates struct{ current atomic.Pointer[date] }
 
 type date struct {

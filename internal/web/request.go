@@ -12,13 +12,15 @@ import (
 	"time"
 )
 
-// announced is how much of an announced body is made room for before it comes.
+// announced is the largest Content-Length for which the buffer is allocated before the body
+// arrives.
 const announced = 64 << 10
 
-// readBody returns the body of r, the caller's, of at most max bytes; limit names what max is.
+// readBody returns the body of r, which may have at most max bytes. The caller owns the result.
+// limit describes max in the error message.
 func readBody(w http.ResponseWriter, r *http.Request, limit string, max int) ([]byte, error) {
 	if r.ContentLength > int64(max) {
-		w.Header().Set("Connection", "close") // rather than read what is refused
+		w.Header().Set("Connection", "close") // Avoid reading the refused body.
 		return nil, errLarge(limit, max)
 	}
 	b, err := readAll(http.MaxBytesReader(w, r.Body, int64(max)), r.ContentLength)
@@ -31,7 +33,7 @@ func readBody(w http.ResponseWriter, r *http.Request, limit string, max int) ([]
 	return b, nil
 }
 
-// readAll reads body to its end, into just its size if that was announced and is small.
+// readAll reads all of body. If size is known and small, it allocates exactly size bytes.
 func readAll(body io.Reader, size int64) ([]byte, error) {
 	if size < 0 || size > announced {
 		return io.ReadAll(body)
@@ -41,7 +43,8 @@ func readAll(body io.Reader, size int64) ([]byte, error) {
 	return b, err
 }
 
-// plain refuses a body that is encoded: it would be taken as it is.
+// plain refuses a request with a Content-Encoding, because its body would be used without being
+// decoded.
 func plain(r *http.Request) error {
 	if e := r.Header.Get("Content-Encoding"); e != "" && e != "identity" {
 		return &problem{
@@ -52,8 +55,8 @@ func plain(r *http.Request) error {
 	return nil
 }
 
-// query returns the parameters of r, each of which must be known; what may stand more than
-// once ends in "*" in known.
+// query returns the query parameters of r, and refuses those that are not in known. A parameter may
+// be repeated only if its name in known ends in "*".
 func query(r *http.Request, known ...string) (url.Values, error) {
 	q, err := url.ParseQuery(r.URL.RawQuery)
 	if err != nil {
@@ -71,7 +74,8 @@ func query(r *http.Request, known ...string) (url.Values, error) {
 	return q, nil
 }
 
-// hint lists the parameters that r could have, as query takes them; "" if there are none.
+// hint lists the allowed parameters for an error message, or returns "" if there are none. known
+// has the same form as for query.
 func hint(r *http.Request, known []string) string {
 	if r.Method == http.MethodDelete {
 		known = append(slices.Clip(known), "reason") // see withoutReason

@@ -7,7 +7,7 @@ import (
 	"runtime"
 )
 
-// Stats are the counts of a node since it started, by the names of gopush-cluster.
+// Stats provides the counters of a node since its start, under the names that gopush-cluster uses.
 type Stats interface {
 	Channels() ChannelStats
 	Messages() MessageStats
@@ -24,7 +24,7 @@ type MessageStats struct{ Succeed, Failed int64 }
 // ConnectionStats counts connections of clients.
 type ConnectionStats struct{ Add, Remove int64 }
 
-// stat answers /stat?type=… as gopush-cluster does: JSON, indented.
+// stat serves /stat?type=… as indented JSON, as gopush-cluster does.
 func (l *listener) stat(w http.ResponseWriter, r *http.Request) {
 	r, cancel := bounded(r)
 	defer cancel()

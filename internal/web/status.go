@@ -9,73 +9,80 @@ import (
 	"time"
 )
 
-// Health is how the nodes are, for operators.
+// Health reports the state of the nodes to operators.
 type Health interface {
-	// Status asks all nodes.
+	// Status collects the current state of all nodes.
 	Status(ctx context.Context) Status
-	// Charts returns what all nodes did during the last minutes.
+	// Charts returns the activity of all nodes during the given number of past minutes.
 	Charts(ctx context.Context, minutes int) Charts
-	// Watch calls send with what all nodes do, at once and then every second. It returns when ctx ends, when the node stops, or when send fails.
+	// Watch calls send with the current activity of all nodes, immediately and then every second.
+	// It returns when ctx ends, when the node stops, or when send fails.
 	Watch(ctx context.Context, send func(Latest) error) error
 }
 
-// Status answers GET /v1/status.
+// Status is the response to GET /v1/status.
 type Status struct {
 	Time     time.Time    `json:"time"`
-	State    string       `json:"state"`    // working; failing: a problem is critical
+	State    string       `json:"state"`    // "failing" if a problem is critical, else "working"
 	Problems []Problem    `json:"problems"` // the most important first
-	Nodes    []NodeStatus `json:"nodes"`    // by name
-	Needs    []Need       `json:"needs"`    // what the nodes cannot do without
+	Nodes    []NodeStatus `json:"nodes"`    // sorted by name
+	Needs    []Need       `json:"needs"`    // the nodes' dependencies
 	Missing  []string     `json:"missing"`  // nodes that did not answer
 }
 
 // Problem is something that an operator should look at. It has the same code, metric and advice as an alert.
 type Problem struct {
-	Code  string    `json:"code"`  // name of the alert without Gopush: disk_nearly_full for GopushDiskNearlyFull
-	Level string    `json:"level"` // as the alert's severity: critical, warning; or note
-	Node  string    `json:"node"`  // "": all
+	// Code is the alert's name in snake case without the prefix, such as disk_nearly_full for
+	// GopushDiskNearlyFull.
+	Code  string    `json:"code"`
+	Level string    `json:"level"` // the alert's severity (critical, warning), or note
+	Node  string    `json:"node"`  // "" if all nodes are affected
 	Since time.Time `json:"since"`
-	Text  string    `json:"text"` // what it is, and what follows from it
+	Text  string    `json:"text"` // the problem and its consequences
 	Do    string    `json:"do"`   // what to do
 }
 
-// NodeStatus is how a node is.
+// NodeStatus is the state of one node.
 type NodeStatus struct {
-	Name           string    `json:"name"`
-	Address        string    `json:"address"` // of its admin listener
-	State          string    `json:"state"`   // serving, draining, drained, not_ready
-	Version        string    `json:"version"`
-	Started        time.Time `json:"started"`
-	Connections    int64     `json:"connections"`
-	Pushes         float64   `json:"pushes"`     // a second
-	Deliveries     float64   `json:"deliveries"` // a second
-	P50            *float64  `json:"p50_ms"`     // from a push to the sockets of its subscribers; null: there were none
-	P99            *float64  `json:"p99_ms"`
-	QueuedBytes    int64     `json:"queued_bytes"` // memory that connections use
-	QueuedMaxBytes int64     `json:"queued_max_bytes"`
-	CPU            float64   `json:"cpu"`          // cores
-	MemoryBytes    int64     `json:"memory_bytes"` // of the process
-	Share          float64   `json:"share"`        // of the keys, 0 to 1
+	Name        string    `json:"name"`
+	Address     string    `json:"address"` // address of its admin listener
+	State       string    `json:"state"`   // serving, draining, drained, not_ready
+	Version     string    `json:"version"`
+	Started     time.Time `json:"started"`
+	Connections int64     `json:"connections"`
+	Pushes      float64   `json:"pushes"`     // per second
+	Deliveries  float64   `json:"deliveries"` // per second
+	// P50 and P99 are percentiles of the time from a push to the subscribers' sockets. They are
+	// null if nothing was delivered.
+	P50            *float64 `json:"p50_ms"`
+	P99            *float64 `json:"p99_ms"`
+	QueuedBytes    int64    `json:"queued_bytes"` // memory that connections use
+	QueuedMaxBytes int64    `json:"queued_max_bytes"`
+	CPU            float64  `json:"cpu"`          // in cores
+	MemoryBytes    int64    `json:"memory_bytes"` // memory of the process
+	Share          float64  `json:"share"`        // fraction of all keys, from 0 to 1
 }
 
-// Need is a server or a disk that nodes cannot do without.
+// Need is the state of a server or a disk that the nodes depend on.
 type Need struct {
 	Name  string `json:"name"`  // disk, Redis, ZooKeeper, etcd
 	State string `json:"state"` // working, failing
 	Text  string `json:"text"`
 }
 
-// Charts answers GET /v1/stats. Each list has a number for each step, the oldest first; null: it is not known.
+// Charts is the response to GET /v1/stats. Each list has one value per step, oldest first. An
+// unknown value is null.
 type Charts struct {
-	From        time.Time        `json:"from"`
-	Step        int              `json:"step"` // seconds
-	Pushes      []*float64       `json:"pushes"`
-	Deliveries  []*float64       `json:"deliveries"`
-	Connections []*float64       `json:"connections"`
-	P50         []*float64       `json:"p50_ms"`
-	P99         []*float64       `json:"p99_ms"`
-	Closed      map[string]int64 `json:"closed"` // connections, by the reason label of gopush_connections_closed_total
-	Missing     []string         `json:"missing"`
+	From        time.Time  `json:"from"`
+	Step        int        `json:"step"` // seconds
+	Pushes      []*float64 `json:"pushes"`
+	Deliveries  []*float64 `json:"deliveries"`
+	Connections []*float64 `json:"connections"`
+	P50         []*float64 `json:"p50_ms"`
+	P99         []*float64 `json:"p99_ms"`
+	// Closed counts the closed connections by the reason label of gopush_connections_closed_total.
+	Closed  map[string]int64 `json:"closed"`
+	Missing []string         `json:"missing"`
 }
 
 // Latest is an event of GET /v1/stats/live.
@@ -110,8 +117,8 @@ func (l *listener) handleHealth() {
 }
 
 const (
-	maxLive      = 100              // readers of liveStatsPath on one listener; more are refused
-	livePatience = 10 * time.Second // for a reader to take an event
+	maxLive      = 100              // maximum readers of liveStatsPath per listener
+	livePatience = 10 * time.Second // write timeout for one event
 )
 
 var errLive = &problem{
@@ -119,17 +126,19 @@ var errLive = &problem{
 	header: map[string]string{"Retry-After": "10"},
 }
 
-// live sends what all nodes do as Server-Sent Events, until the caller leaves, the node stops, or the caller's API key is removed.
+// live streams the activity of all nodes as Server-Sent Events. It stops when the caller
+// disconnects, the node stops, or the caller's API key is removed.
 func (l *listener) live(w http.ResponseWriter, r *http.Request) error {
 	control := http.NewResponseController(w)
-	if err := control.SetReadDeadline(time.Time{}); err != nil { // that of a request: it would end the answer
+	// Clear the request's read deadline, which would end the response.
+	if err := control.SetReadDeadline(time.Time{}); err != nil {
 		return err
 	}
 	h := w.Header()
 	h.Set("Content-Type", "text/event-stream")
 	h.Set("Cache-Control", "no-store")
 	h.Set("X-Content-Type-Options", "nosniff")
-	h.Set("X-Accel-Buffering", "no") // nginx passes on each event at once
+	h.Set("X-Accel-Buffering", "no") // Tell nginx not to buffer the events.
 	err := l.cfg.Health.Watch(r.Context(), func(latest Latest) error {
 		if err := l.admit(l.callerOf(r), keyed); err != nil {
 			return err

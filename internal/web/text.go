@@ -15,19 +15,20 @@ import (
 	"gopush/internal/wire/http1"
 )
 
-// meaning is how the bytes of a body are meant, by its Content-Type.
+// meaning says how to interpret a request body, according to its Content-Type.
 type meaning int
 
 const (
-	// notSaid: there is no Content-Type, or the one that curl -d, PowerShell and many libraries add by themselves, whatever they
-	// send: application/x-www-form-urlencoded.
+	// notSaid means that the Content-Type is missing or is application/x-www-form-urlencoded, which
+	// curl -d, PowerShell and many libraries send by default for any content.
 	notSaid meaning = iota
 	asText
-	asBytes // which nobody may change
-	asForm  // has the payload as one of its parts, as curl -F sends it
+	asBytes // binary data, which must not be changed
+	asForm  // a multipart form, as curl -F sends it
 )
 
-// meaningOf returns how a body of contentType is meant, and the charset that it names, "" if none.
+// meaningOf returns how to interpret a body of contentType, and the charset that contentType names,
+// or "".
 func meaningOf(contentType string) (meant meaning, named string) {
 	name, parameters, _ := mime.ParseMediaType(contentType)
 	named = parameters["charset"]
@@ -43,18 +44,23 @@ func meaningOf(contentType string) (meant meaning, named string) {
 	return asBytes, ""
 }
 
-// errNotSaid is the warning in the answer to an acknowledged push whose body may have been meant as text.
+// errNotSaid is the warning for an acknowledged push whose body was treated as binary but may have
+// been meant as text.
 var errNotSaid = errors.New("the body is not UTF-8 and has no Content-Type, so it was pushed as bytes: JSON and WebSocket clients get U+FFFD in it; " +
 	"send text as UTF-8 or name its charset (text/plain; charset=windows-1252), and bytes as application/octet-stream")
 
 var errForm = errBody("the body is a form (multipart/form-data), and subscribers would get its boundaries, too; send the message alone, as curl --data-binary @FILE does")
 
-// decodePayload returns what is pushed of a body. With errNotSaid there is a payload, too.
+// decodePayload converts a request body to a payload. If the error is errNotSaid, the payload is
+// valid too.
 //
-//	text      is decoded as its byte-order mark or its charset says, else it is UTF-8 or refused
-//	bytes     stay as they are
-//	not said  Text, if it is UTF-8, a JSON document (which is never anything else), or certain by its byte-order mark. Else bytes: programs
-//	          that push images or ciphertext without a Content-Type are older than this rule, and a guess would break one push in many.
+//   - Text is decoded according to its byte-order mark or its charset. Without either, it must be
+//     UTF-8.
+//   - Binary data is not changed.
+//   - A body of unspecified type is treated as text if it is UTF-8, a JSON document, or identified
+//     with certainty by its byte-order mark. Otherwise it is binary. Programs pushed images and
+//     ciphertext without a Content-Type before this rule existed, and guessing would occasionally
+//     corrupt such a push.
 func decodePayload(body []byte, contentType string) ([]byte, error) {
 	meant, named := meaningOf(contentType)
 	switch {
@@ -85,14 +91,16 @@ func isDocument(text []byte) bool {
 	return len(text) > 0 && (text[0] == '{' || text[0] == '[') && json.Valid(text)
 }
 
-// isKnownText reports whether what is pushed was checked to be UTF-8. Octets are never looked at.
+// isKnownText reports whether the payload is known to be UTF-8. A body of type
+// application/octet-stream is never inspected.
 func isKnownText(payload []byte, contentType string) bool {
 	return contentType != octets && charset.IsPlain(payload)
 }
 
 const octets = "application/octet-stream"
 
-// plainPayload returns whether decodePayload returns the body of r as it is, and what isKnownText reports of it.
+// plainPayload reports whether decodePayload would return the body of r unchanged, and what
+// isKnownText would report for it.
 func plainPayload(r *http1.Request) (plain, text bool) {
 	if string(r.ContentType) == octets {
 		return true, false
@@ -105,7 +113,8 @@ func plainPayload(r *http1.Request) (plain, text bool) {
 	return meant == asBytes, text
 }
 
-// decodeText returns body, a text of the charset that was named, as UTF-8; "": none was.
+// decodeText converts body from the named charset to UTF-8. named is "" if the request names no
+// charset.
 func decodeText(body []byte, named string) (text []byte, err error) {
 	if named == "" {
 		text, err = charset.Decode(body)
@@ -121,16 +130,17 @@ func decodeText(body []byte, named string) (text []byte, err error) {
 	return text, nil
 }
 
-// isPlainText reports whether decodeText returns the body of r as it is.
+// isPlainText reports whether decodeText would return the body of r unchanged.
 func isPlainText(r *http1.Request) bool { return namesUTF8(r.ContentType) && charset.IsPlain(r.Body) }
 
-// namesUTF8 reports whether contentType plainly has no other charset than UTF-8.
+// namesUTF8 reports whether contentType has no parameters, or only charset=utf-8.
 func namesUTF8(contentType []byte) bool {
 	_, parameters, some := bytes.Cut(contentType, []byte{';'})
 	return !some || bytes.EqualFold(bytes.TrimSpace(parameters), []byte("charset=utf-8"))
 }
 
-// readText is readBody for a body that is text whatever its Content-Type is, and returns it as UTF-8 without a byte-order mark.
+// readText is like readBody, for a body that must be text regardless of its Content-Type. It
+// returns the text as UTF-8 without a byte-order mark.
 func readText(w http.ResponseWriter, r *http.Request, limit string, max int) ([]byte, error) {
 	body, err := readBody(w, r, limit, max)
 	if err != nil {
@@ -146,7 +156,8 @@ func readText(w http.ResponseWriter, r *http.Request, limit string, max int) ([]
 		return nil, err
 	case len(text) > max:
 		return nil, errLarge(limit, max)
-	case len(text) == 0 && len(body) > 0: // where no body means all, a mark alone does not
+	// On some paths an empty body means "all". A lone byte-order mark must not have that effect.
+	case len(text) == 0 && len(body) > 0:
 		return nil, errNoText
 	}
 	return text, nil
@@ -156,7 +167,8 @@ var errNoText = errBody("the body has no text")
 
 var errMarkedKey = fmt.Errorf("%w: it begins with a byte-order mark (U+FEFF), as the first line of a file may; leave that out", message.ErrKey)
 
-// checkMark refuses a key to push to that nobody can mean: the list that it comes from was saved with a byte-order mark.
+// checkMark refuses a push to a key that begins with a byte-order mark. Such a key is a mistake: it
+// comes from a list that was saved with that mark.
 func checkMark(key string) error {
 	if strings.HasPrefix(key, "\ufeff") {
 		return errMarkedKey

@@ -14,17 +14,17 @@ const maxTokenBody = 4 << 10
 
 var errTokensOff = &problem{Status: http.StatusConflict, Code: "auth_none", Message: "this node asks subscribers for no token: every client may subscribe to every key. To require tokens, start the node with auth = token (gopush serve --auth token)"}
 
-// registration asks for a token to be let in. A token never stands in a path of ours: paths
-// are what gets logged on the way.
+// registration is the body of a request to register a token. Tokens are never passed in the path,
+// because proxies log paths.
 type registration struct {
-	Token    string  `json:"token"`    // "": the node creates one
-	Lifetime *uint32 `json:"lifetime"` // seconds after its last use; absent: 30 days
+	Token    string  `json:"token"`    // if empty, the node generates a token
+	Lifetime *uint32 `json:"lifetime"` // seconds after the last use; the default is 30 days
 }
 
-// registered answers a registration.
+// registered is the response to a registration.
 type registered struct {
 	Token   string    `json:"token"`
-	Expires time.Time `json:"expires"` // unless it is used
+	Expires time.Time `json:"expires"` // each use of the token postpones this time
 }
 
 func (l *listener) register(w http.ResponseWriter, r *http.Request) (any, error) {
@@ -48,13 +48,13 @@ func (l *listener) register(w http.ResponseWriter, r *http.Request) (any, error)
 	return registered{Token: token, Expires: expires.UTC()}, nil
 }
 
-// revocation names the token to forget.
+// revocation is the body of a request to revoke a token.
 type revocation struct {
 	Token string `json:"token"`
 }
 
-// revoke forgets the token in the body, or without a body all tokens of the key, and closes
-// the connections that were opened with them.
+// revoke revokes the token in the request body, or all tokens of the key if there is no body. It
+// closes the connections that were opened with those tokens.
 func (l *listener) revoke(w http.ResponseWriter, r *http.Request) (any, error) {
 	var ask revocation
 	some, err := l.tokenBody(w, r, &ask)
@@ -76,7 +76,7 @@ func (l *listener) revoke(w http.ResponseWriter, r *http.Request) (any, error) {
 	return map[string]int{"revoked": revoked, "closed": closed}, err
 }
 
-// tokenBody reads the body of r into v and reports whether there is one.
+// tokenBody parses the body of r into v, and reports whether r had a body.
 func (l *listener) tokenBody(w http.ResponseWriter, r *http.Request, v any) (some bool, err error) {
 	if l.cfg.Tokens == nil {
 		return false, errTokensOff

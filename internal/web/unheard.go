@@ -6,16 +6,17 @@ import (
 	"time"
 )
 
-// Many clients read no answer before they have sent their whole body. If the connection closes on them, they report "broken pipe" and not what was
-// answered: 413, or 401. So the rest of a body that no handler wants is read and dropped, within these bounds.
+// Many clients do not read the response before they have sent their whole body. If the connection
+// closes earlier, they report "broken pipe" instead of the status, such as 413 or 401. The unread
+// rest of a body is therefore read and discarded, within these limits.
 const (
 	unheardBytes   = 256 << 20
 	unheardTimeout = 20 * time.Second
 
-	smallBody = 256 << 10 // bytes: net/http reads so much by itself
+	smallBody = 256 << 10 // net/http itself discards up to this many bytes
 )
 
-// largeBody notes whether a body was read to its end.
+// largeBody records whether a body was read to its end.
 type largeBody struct {
 	io.ReadCloser
 	ended bool
@@ -27,14 +28,16 @@ func (b *largeBody) Read(p []byte) (int, error) {
 	return n, err
 }
 
-// hearOut has h serve a request, and its client send what h did not read. h must not take over the connection.
+// hearOut serves a request with h, and then discards the part of the body that h did not read. h
+// must not hijack the connection.
 func hearOut(h http.Handler, w http.ResponseWriter, r *http.Request) {
 	if r.ContentLength >= 0 && r.ContentLength <= smallBody {
 		h.ServeHTTP(w, r)
 		return
 	}
 	body := &largeBody{ReadCloser: r.Body}
-	watched := r.WithContext(r.Context()) // net/http looks at the type of its own request's body
+	// Use a copy, because net/http checks the type of the original request's Body.
+	watched := r.WithContext(r.Context())
 	watched.Body = body
 	h.ServeHTTP(w, watched)
 	if body.ended {
@@ -44,5 +47,6 @@ func hearOut(h http.Handler, w http.ResponseWriter, r *http.Request) {
 	if answer.Flush() != nil || answer.SetReadDeadline(time.Now().Add(unheardTimeout)) != nil {
 		return
 	}
-	_, _ = io.CopyN(io.Discard, body, unheardBytes) // whatever ends it, the client has had its chance
+	// The connection is not needed afterwards, so errors are ignored.
+	_, _ = io.CopyN(io.Discard, body, unheardBytes)
 }

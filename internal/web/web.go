@@ -1,15 +1,18 @@
-// Package web is the HTTP of a node: the paths of gopush-cluster, byte for byte, the v1 API,
-// and what operators look at.
+// Package web implements the HTTP APIs of a node: the paths of gopush-cluster, with byte-identical
+// responses, the v1 API, and the paths for operators.
 //
-//	public  clients   -> /1/server/get /2/server/get /1/msg/get /1/time/get and the old ones, /sub
-//	admin   backends  -> /1/admin/… and the old ones, /v1/…
+//	public  clients   -> /1/server/get /2/server/get /1/msg/get /1/time/get /sub
+//	admin   backends  -> /1/admin/… /v1/…
 //	ops     operators -> /livez /readyz /metrics /stat /debug/pprof /loglevel
 //
-// Each kind of listener is an http.Handler over one Config. Paths are taken as they were sent,
-// so that every key can stand in one, percent-encoded. The package promises that a refusal
-// says what is wrong and what to do, that what it reads and answers is bounded, and that it
-// writes no token and no query into a log. It reaches keys through Keys alone: it knows
-// neither channels nor stores nor connections.
+// Public and admin listeners also serve gopush-cluster's older paths without a version prefix.
+//
+// Each kind of listener has an http.Handler, and all share one Config. Paths are matched exactly as
+// they were sent, so any key can appear in a path if it is percent-encoded.
+//
+// Every error response says what is wrong and what to do. The sizes of requests and responses are
+// limited. Tokens and queries are never logged. The package accesses keys only through Keys, and
+// does not depend on channels, stores or connections.
 package web
 
 import (
@@ -26,37 +29,40 @@ import (
 	"gopush/internal/trust"
 )
 
-// What one call may hold, besides the limits that are settings.
+// These are the limits of a request that are not configurable.
 const (
-	// MaxBatchItems is the most that one POST /v1/push may push: messages times their keys.
+	// MaxBatchItems is the maximum number of pushes in one POST /v1/push. Each message counts once
+	// per key.
 	MaxBatchItems = 1000
-	// MaxBatchBytes is the largest body of one POST /v1/push, or twice max_message_bytes if
-	// that is more.
+	// MaxBatchBytes is the maximum body size of POST /v1/push. If twice max_message_bytes is
+	// larger, that value applies instead.
 	MaxBatchBytes = 8 << 20
-	// MaxPageItems is the most messages that one GET of messages answers.
+	// MaxPageItems is the maximum number of messages in one page of a list.
 	MaxPageItems = 1000
 
-	// pageBytes is how much payload is read from the store at a time (or one message).
+	// pageBytes is the maximum payload per read of the store. A single message may be larger.
 	pageBytes = 256 << 10
-	// workTimeout ends what a request began, whether or not its caller still waits.
+	// workTimeout limits the work for a request, whether or not its caller is still waiting.
 	workTimeout = 30 * time.Second
 )
 
-// Keys is what the paths do, as channels or a cluster of them do it.
+// Keys provides the operations on keys, either for a single node or for a cluster.
 type Keys interface {
-	// Publish answers a receipt for each push, in order. Pushes of one key apply in order;
-	// after one failed the later ones of that key get message.ErrSkipped.
+	// Publish returns a receipt for each push, in order. Pushes to the same key are applied in
+	// order. After one of them fails, the later ones get message.ErrSkipped.
 	Publish(ctx context.Context, pushes []message.Push) []message.Receipt
-	// Range returns unexpired messages with from <= mid <= to, oldest first (newest first if
-	// reverse), at most limit (0: any number) and maxBytes of payload, but one if there is one.
+	// Range returns the unexpired messages with from <= ID <= to, oldest first, or newest first if
+	// reverse is set. It returns at most limit messages (0 means no limit) and maxBytes of payload,
+	// except that the first message is always returned.
 	Range(ctx context.Context, key string, from, to int64, reverse bool, limit, maxBytes int) ([]message.Message, error)
 	Info(ctx context.Context, key string) (message.KeyInfo, error)
-	// Delete removes stored messages, or all when no mid is given, and returns how many were there.
+	// Delete deletes the stored messages with the given IDs, or all of them if no ID is given. It
+	// returns the number of deleted messages.
 	Delete(ctx context.Context, key string, mids ...int64) (int, error)
-	// Position returns a mid below all that are pushed from now on, whatever the key.
+	// Position returns an ID that is lower than the IDs of all future messages of every key.
 	Position() int64
-	// Kick closes the connections of key that were opened with the tokens of tags, or all when
-	// none is given, and returns how many there were.
+	// Kick closes the connections of key that were opened with a token that has one of the tags, or
+	// all its connections if no tag is given. It returns the number of closed connections.
 	Kick(ctx context.Context, key string, tags ...uint64) (int, error)
 }
 
@@ -66,40 +72,44 @@ type Excerpts interface {
 	RangeBatch(ctx context.Context, queries []message.RangeQuery) ([]message.Excerpt, error)
 }
 
-// Config is what the handlers of all listeners share. What is not marked as required may be nil.
+// Config is shared by the handlers of all listeners. Fields that are not marked as required may be
+// nil.
 type Config struct {
-	Keys      Keys                                  // required
-	Excerpts  Excerpts                              // nil: the store is in the process
-	Settings  func() *Settings                      // required: the current ones, never nil
-	Tokens    *auth.Tokens                          // nil: auth = none
-	Cluster   Cluster                               // nil: the node is in none
-	Drain     Drain                                 // nil: there is none
-	Beside    Beside                                // nil: no message process of gopush-cluster is known
-	Addresses func(key string, p Protocol) []string // where clients of key connect, as /1/server/get tells them; none: no node
-	Subscribe http.Handler                          // GET /sub: the upgrade to WebSocket
-	Streams   []Stream                              // other ways to subscribe
-	Backup    http.Handler                          // GET /v1/backup, on admin listeners; nil: the store has none
+	Keys     Keys             // required
+	Excerpts Excerpts         // nil for an in-process store
+	Settings func() *Settings // required; returns the current settings, never nil
+	Tokens   *auth.Tokens     // nil if auth = none
+	Cluster  Cluster          // nil if the node is not in a cluster
+	Drain    Drain            // if nil, /v1/drain does not exist
+	Beside   Beside           // nil without gopush-cluster message processes
+	// Addresses returns the addresses at which clients subscribe to key, for /1/server/get. An
+	// empty result means that no node is available.
+	Addresses func(key string, p Protocol) []string
+	Subscribe http.Handler // GET /sub: the upgrade to WebSocket
+	Streams   []Stream     // other ways to subscribe
+	Backup    http.Handler // GET /v1/backup on admin listeners; nil if unsupported
 
 	// OriginRefused is called when a public listener refuses a web page, so that the node can log it.
 	OriginRefused func(*http.Request)
 
-	Record func(auditlog.Action) // keeps what administrators destroy; nil: only the log does
+	Record func(auditlog.Action) // adds destructive requests to the audit log
 
-	// What operators see on admin listeners. nil: the paths do not exist.
+	// These fields back the operator paths on admin listeners. If a field is nil, its paths do not
+	// exist.
 	Connections Connections
 	Health      Health
 	Directory   Directory
 	Explainer   Explainer
 	Audit       Audit
 
-	Ready      []Check // of this node: /readyz answers 503 unless all hold
-	Shared     []Check // of what all nodes share: /readyz tells of those that do not hold, and answers 200
+	Ready      []Check // checks of this node; any failure makes /readyz return 503
+	Shared     []Check // checks of shared dependencies; /readyz only lists failures
 	Stats      Stats
-	Started    time.Time      // of the process, for /stat
+	Started    time.Time      // start time of the process, for /stat
 	Exposition http.Handler   // GET /metrics
 	Level      *slog.LevelVar // what /loglevel reads and sets
 
-	Bodies  *Bodies // nil: unbounded
+	Bodies  *Bodies // if nil, the memory for bodies is unlimited
 	Metrics *Metrics
 	Now     func() time.Time // nil: time.Now
 	Log     *slog.Logger
@@ -108,36 +118,40 @@ type Config struct {
 // Stream is a path by which clients subscribe.
 type Stream struct {
 	Method, Pattern string
-	// Serve has the client subscribe, or returns why not: a Refusal, for this package to answer. It gets OPTIONS, too.
+	// Serve subscribes the client, or returns a Refusal, which this package sends as the response.
+	// It is also registered for the method OPTIONS.
 	Serve func(w http.ResponseWriter, r *http.Request) error
 }
 
-// Refusal is an error that says how it looks to the caller of a path.
+// Refusal is an error that specifies its own HTTP status, error code and retry time.
 type Refusal interface {
 	error
 	Refused() (status int, code string, retryAfter time.Duration)
 }
 
-// Settings are what a reload may change: it swaps them whole. Nobody changes them.
+// Settings holds the settings that a reload can change. A Settings value is immutable; a reload
+// replaces it as a whole.
 type Settings struct {
 	MaxKeyBytes     int
 	MaxMessageBytes int
-	DefaultExpire   time.Duration // of a v1 push that does not say
+	DefaultExpire   time.Duration // for a v1 push without expire
 	OpenHistory     bool          // legacy_history = open: /1/msg/get needs no token
 
-	APIKeys         *auth.APIKeys
-	HadAPIKeys      bool           // there are some, or were since the node started: one that is shown must be right
-	Pages           trust.Pages    // that may read what subscribers read
-	TrustedNetworks []netip.Prefix // stand in for an API key on legacy admin paths
-	TrustedProxies  []netip.Prefix // their word on the client's address is trusted
-	AllowedHosts    []string       // names besides loopback ones under which a loopback listener is asked
-	AdminOrigins    []string       // origins whose pages may ask an admin or ops listener
+	APIKeys *auth.APIKeys
+	// HadAPIKeys is true if API keys are configured, or have been since the node started. Any API
+	// key that a caller sends must then be valid.
+	HadAPIKeys      bool
+	Pages           trust.Pages    // the web pages that may read from public listeners
+	TrustedNetworks []netip.Prefix // need no API key on gopush-cluster's admin paths
+	TrustedProxies  []netip.Prefix // proxies trusted to report the client's address
+	AllowedHosts    []string       // extra host names that loopback listeners accept
+	AdminOrigins    []string       // origins whose pages may use admin and ops listeners
 }
 
-// batchBytes is the largest body that carries more than one payload.
+// batchBytes returns the size limit for a request body that carries several payloads.
 func (s *Settings) batchBytes() int { return max(MaxBatchBytes, 2*s.MaxMessageBytes) }
 
-// Protocol of a client listener, by its number in gopush-cluster.
+// Protocol identifies a client transport by its number in gopush-cluster's API.
 type Protocol int
 
 const (

@@ -8,22 +8,25 @@ import (
 	"gopush/internal/message"
 )
 
-// Explainer knows what became of messages.
+// Explainer explains the delivery outcomes of messages.
 type Explainer interface {
-	// Why returns what became of a message.
+	// Why explains the outcome of one message.
 	Why(ctx context.Context, key string, id int64) (Explanation, error)
-	// Outcomes returns what became of each stored message, the newest first.
+	// Outcomes returns the outcome of each stored message of key, newest first.
 	Outcomes(ctx context.Context, key string, limit int) (Outcomes, error)
-	// Connections returns those that subscribed to key, and attempts that were refused, the newest first.
+	// Connections returns the current and past subscribers of key and the refused attempts, newest
+	// first.
 	Connections(ctx context.Context, key string, limit int) (PastConnections, error)
 }
 
-// Explanation answers GET /v1/why?key=KEY&id=ID.
+// Explanation is the response to GET /v1/why?key=KEY&id=ID.
 type Explanation struct {
-	Key     string   `json:"key"`
-	ID      string   `json:"id"`
-	Outcome string   `json:"outcome"` // delivered, late, unconfirmed, waiting, gone, not_stored, never_pushed, unknown
-	Text    string   `json:"text"`    // the answer in a sentence or two
+	Key string `json:"key"`
+	ID  string `json:"id"`
+	// Outcome is one of delivered, late, unconfirmed, waiting, gone, not_stored, never_pushed and
+	// unknown.
+	Outcome string   `json:"outcome"`
+	Text    string   `json:"text"` // the answer in a sentence or two
 	Do      string   `json:"do,omitempty"`
 	Events  []Event  `json:"events"`            // the oldest first
 	Similar []string `json:"similar,omitempty"` // keys that the caller may have meant
@@ -33,47 +36,48 @@ type Explanation struct {
 // Event is something that happened to a message, or to a connection of its key.
 type Event struct {
 	Time time.Time `json:"time"`
-	Node string    `json:"node,omitempty"` // Text names it, too
+	Node string    `json:"node,omitempty"` // also mentioned in Text
 	Text string    `json:"text"`
 }
 
-// Outcomes answers GET /v1/why?key=KEY.
+// Outcomes is the response to GET /v1/why?key=KEY.
 type Outcomes struct {
 	Key      string    `json:"key"`
 	Messages []Outcome `json:"messages"`
-	More     bool      `json:"more,omitempty"`     // there are older ones
-	Refusals []Event   `json:"refusals,omitempty"` // of subscribers; only set if the key has no messages
+	More     bool      `json:"more,omitempty"`     // older messages exist
+	Refusals []Event   `json:"refusals,omitempty"` // refused subscribers, if there are no messages
 	Missing  []string  `json:"missing"`
 }
 
-// Outcome is what became of a message.
+// Outcome is the delivery outcome of one message.
 type Outcome struct {
 	ID      string `json:"id"`
 	Outcome string `json:"outcome"`
 	Text    string `json:"text"`
 }
 
-// PastConnections answers GET /v1/keys/{key}/connections.
+// PastConnections is the response to GET /v1/keys/{key}/connections.
 type PastConnections struct {
 	Connections []PastConnection `json:"connections"`
-	More        bool             `json:"more,omitempty"` // there are older ones than the limit allows
-	Since       time.Time        `json:"since"`          // older ones are not remembered
+	More        bool             `json:"more,omitempty"` // the limit cut off older connections
+	Since       time.Time        `json:"since"`          // older connections are not remembered
 	Missing     []string         `json:"missing"`
 }
 
-// PastConnection is a connection of a key, open or ended, or attempts that were refused.
+// PastConnection describes an open or closed connection of a key, or a series of refused attempts.
 type PastConnection struct {
 	Node             string     `json:"node"`
 	Address          string     `json:"address"`
 	Speaks           string     `json:"speaks"`
 	Connected        time.Time  `json:"connected"`
-	Ended            *time.Time `json:"ended"`             // null: it is open
+	Ended            *time.Time `json:"ended"`             // null while the connection is open
 	Reason           string     `json:"reason,omitempty"`  // why it ended, or was refused
-	Refused          int        `json:"refused,omitempty"` // attempts within a minute
+	Refused          int        `json:"refused,omitempty"` // refused attempts within a minute
 	ResumedAfter     string     `json:"resumed_after,omitempty"`
 	SentUpTo         string     `json:"sent_up_to,omitempty"`
 	AcknowledgedUpTo string     `json:"acknowledged_up_to,omitempty"`
-	ConfirmedUpTo    string     `json:"confirmed_up_to,omitempty"` // by the app itself
+	// confirmed by the client application
+	ConfirmedUpTo string `json:"confirmed_up_to,omitempty"`
 }
 
 func (l *listener) handleWhy() {
