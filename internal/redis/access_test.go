@@ -182,7 +182,8 @@ func TestAPIKeysAreCheckedAgainByHash(t *testing.T) {
 	}
 }
 
-// A subscription asks for nothing again: who subscribes with an API key that is taken away is closed.
+// A subscriber sends no further commands, so its connection must be closed when its API key is
+// removed.
 func TestAdminsWithoutAPIKeyAreClosed(t *testing.T) {
 	t.Parallel()
 	f, clients := newFake(), &fakeClients{}
@@ -198,7 +199,8 @@ func TestAdminsWithoutAPIKeyAreClosed(t *testing.T) {
 		{redis.Trust{Admin: true}, "AUTH ops s3cret"},
 		{redis.Trust{Admin: true}, "AUTH dev 0ther"},
 		{redis.Trust{Admin: true}, "AUTH ops wrong"},
-		{redis.Trust{Admin: true, From: local()}, "AUTH ops s3cret"}, // who shows one is judged by it
+		// A local program that sends an API key is checked against it.
+		{redis.Trust{Admin: true, From: local()}, "AUTH ops s3cret"},
 		{redis.Trust{}, "PING"},
 	} {
 		p := connect(t, f, s, int64(i), c.trust)
@@ -224,11 +226,12 @@ func TestAdminsWithoutAPIKeyAreClosed(t *testing.T) {
 	wantLeft("with the same keys", 0, 1, 2, 3, 4)
 	f.generation++
 	f.secrets["ops"] = "changed"
-	p0.wants(row{"PING", noAuth}) // before it is closed
+	p0.wants(row{"PING", noAuth}) // refused even before the connection is closed
 	wantLeft("without one of the keys", 1, 2, 4)
 }
 
-// When local programs need an API key, too, those that have shown none are closed, and asked for one.
+// When local programs start to need an API key, their connections without one are closed, and new
+// ones must authenticate.
 func TestLocalProgramsMayNeedAnAPIKey(t *testing.T) {
 	t.Parallel()
 	f, clients, rule := newFake(), &fakeClients{}, new(trust.Rule)

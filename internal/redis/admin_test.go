@@ -11,7 +11,7 @@ import (
 	"gopush/internal/redis"
 )
 
-// someClients are three connections: one that said nothing, one that subscribes, and the one that asks.
+// someClients sets up three connections: an unused one, a subscriber, and the returned peer.
 func someClients(t *testing.T) (*peer, *fakeClients) {
 	f, clients := newFake(), &fakeClients{}
 	f.secrets["ops"] = "s3cret"
@@ -194,7 +194,7 @@ func TestErrorsAreCounted(t *testing.T) {
 	}
 }
 
-// A million idle connections have a session each.
+// Sessions must be small, because a node may have a million idle connections.
 func TestSessionsAreSmall(t *testing.T) {
 	t.Parallel()
 	if size := unsafe.Sizeof(redis.Session{}); size > 32 {

@@ -7,7 +7,7 @@ import (
 	"gopush/internal/redis"
 )
 
-// The replies are those of redis-server 7.0.15 where nothing else is said.
+// Unless noted otherwise, the expected replies are those of redis-server 7.0.15.
 func TestConnecting(t *testing.T) {
 	t.Parallel()
 	const hello2 = "*14\r\n$6\r\nserver\r\n$5\r\nredis\r\n$7\r\nversion\r\n$6\r\n7.0.15\r\n$5\r\nproto\r\n:2\r\n$2\r\nid\r\n:7\r\n" +

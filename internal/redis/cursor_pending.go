@@ -64,7 +64,8 @@ func xpending(c *call) {
 		return
 	}
 	maxBytes, now := c.maxReplyBytes(), c.server.cfg.Now
-	if entry := c.limits().MaxKeyBytes + entryBytes; f.Count < maxBytes/entry { // A consumer's name is limited like a key.
+	// A consumer's name has the same size limit as a key.
+	if entry := c.limits().MaxKeyBytes + entryBytes; f.Count < maxBytes/entry {
 		c.reads(f.Count * entry)
 	}
 	c.work(func(ctx context.Context, r *reply) {

@@ -142,8 +142,8 @@ func (l *delivery) reply(ctx context.Context, r *reply) bool {
 	return r.delivered(l.deliver(ctx))
 }
 
-// tryOne is like reply for the new messages of the only stream. If they exceed maxBytes, it delivers
-// nothing and ok is false.
+// tryOne is like reply for the new messages of the only stream. If they exceed maxBytes, it
+// delivers nothing and ok is false.
 func (l *delivery) tryOne(ctx context.Context, r *reply, maxBytes int) (found, ok bool) {
 	result := l.readBatch(ctx, maxBytes)[0]
 	if result.TooLarge {

@@ -28,7 +28,8 @@ func TestIdleIsCountedFromTheDelivery(t *testing.T) {
 	c.want("XPENDING k g - + 10", entry(700, 1))
 	c.want("XCLAIM k g c 0 1-4 TIME 1700000000000 RETRYCOUNT 5 JUSTID", "*1\r\n$3\r\n1-4\r\n")
 	c.want("XPENDING k g - + 10", entry(1500, 5))
-	c.want("XCLAIM k g c 0 1-4 TIME 1800000000000 JUSTID", "*1\r\n$3\r\n1-4\r\n") // not yet
+	// a time in the future
+	c.want("XCLAIM k g c 0 1-4 TIME 1800000000000 JUSTID", "*1\r\n$3\r\n1-4\r\n")
 	c.want("XPENDING k g - + 10", entry(0, 5))
 	c.want("XCLAIM k g c 0 1-4 IDLE -9223372036854775808 JUSTID", "*1\r\n$3\r\n1-4\r\n")
 	c.want("XPENDING k g - + 10", entry(0, 5))
@@ -110,7 +111,7 @@ func TestWhatIsClaimedIsTold(t *testing.T) {
 		line := tt.line(ids)
 		reply := c.do(line)
 		want := ids[:tt.claimed]
-		if line[1] == 'A' { // what follows the id to go on from
+		if line[1] == 'A' { // The reply of XAUTOCLAIM begins with the next start ID.
 			next := "0-0"
 			if tt.claimed < len(ids) {
 				next = ids[tt.claimed]

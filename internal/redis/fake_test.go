@@ -15,13 +15,13 @@ import (
 	"gopush/internal/wire/resp"
 )
 
-// fakeKeys holds keys as maps; it counts nothing and orders nothing.
+// fakeKeys is a minimal redis.Keys based on maps. It does not assign IDs or order messages.
 type fakeKeys struct {
-	mu          sync.Mutex                   // of Info and Delete, which commands with many keys call concurrently
+	mu          sync.Mutex                   // for concurrent calls of Info and Delete
 	stored      map[string][]message.Message // oldest first
 	subscribers map[string]int
-	read        int   // messages that Range returned
-	failure     error // of all that may fail
+	read        int   // number of messages that Range has returned
+	failure     error // returned by every method that can fail
 }
 
 func (k *fakeKeys) Publish(_ context.Context, pushes []message.Push) []message.Receipt {
@@ -107,7 +107,7 @@ func (k *fakeKeys) FindSubscribed(_ context.Context, pattern string, limit int) 
 
 func (k *fakeKeys) CountPatterns(context.Context) (int, error) { return 3, k.failure }
 
-// fakeClients are connections; those that are killed are gone.
+// fakeClients is a list of connections. Killing a connection removes it from the list.
 type fakeClients struct{ all []redis.Client }
 
 func (f *fakeClients) VisitClients(_ context.Context, visit func(*redis.Client) bool) {
@@ -129,17 +129,17 @@ func (f *fakeClients) KillClients(_ context.Context, match func(*redis.Client) b
 	return killed
 }
 
-// fake is a node around a server.
+// fake is a fake node that provides the Config of a server.
 type fake struct {
 	redis.Config
 	keys       *fakeKeys
 	now        time.Time
-	tokens     map[string]string // of keys
-	lasts      time.Duration     // of a token
-	unchecked  error             // why tokens cannot be checked
-	asked      int               // how often Authorize was
+	tokens     map[string]string // the valid token of each key
+	lasts      time.Duration     // the lifetime of a token
+	unchecked  error             // if set, token checks fail with this error
+	asked      int               // number of calls of Authorize
 	revoked    uint64
-	secrets    map[string]string // of API keys, by name
+	secrets    map[string]string // secrets of the API keys, by name
 	generation int
 }
 
@@ -173,7 +173,7 @@ func newFake() *fake {
 	return f
 }
 
-// withTokens has public connections need one.
+// withTokens makes public connections require the given tokens.
 func (f *fake) withTokens(tokens map[string]string) *fake {
 	f.tokens = tokens
 	f.Revocations = func() uint64 { return f.revoked }
@@ -192,7 +192,7 @@ func (f *fake) withTokens(tokens map[string]string) *fake {
 	return f
 }
 
-// peer is a connection that carries steps out as they come.
+// peer is a connection that applies each step synchronously.
 type peer struct {
 	t       *testing.T
 	server  *redis.Server
@@ -215,7 +215,7 @@ func (f *fake) admin(t *testing.T) *peer {
 	return f.connect(t, redis.Trust{Admin: true, From: local()})
 }
 
-// tell sends a line of words and returns the bytes of the reply.
+// tell sends an inline command and returns the raw reply.
 func (c *peer) tell(line string) string {
 	c.t.Helper()
 	args, n, err := resp.ParseRequest(nil, []byte(line+"\r\n"), resp.Limits{MaxArgs: 10000, MaxArgBytes: 1 << 20, MaxBytes: 1 << 20}, true)
@@ -292,10 +292,10 @@ func (c *peer) count() {
 	c.session.Subscriptions = redis.Subscriptions{Channels: n(redis.Channel), Shards: n(redis.Shard), Patterns: n(redis.Pattern)}
 }
 
-// row is what a client sends and sees.
+// row is a command and its expected reply.
 type row struct{ line, want string }
 
-// wants sends each line and checks the reply, whose last CR LF is left out.
+// wants sends each command and checks the reply. Expected replies omit the final CR LF.
 func (c *peer) wants(rows ...row) {
 	c.t.Helper()
 	for _, r := range rows {
@@ -309,7 +309,7 @@ func (c *peer) wants(rows ...row) {
 	}
 }
 
-// local returns a program of this machine.
+// local returns the Caller of a program on this machine.
 func local() trust.Caller {
 	here := netip.MustParseAddr("127.0.0.1")
 	return new(trust.Rule).Judge(trust.Connection{Listener: here, Peer: here})

@@ -13,14 +13,14 @@ import (
 	"gopush/internal/redis"
 )
 
-// fakeFar has keys that are far until they are approached, if they come near at all.
+// fakeFar is a redis.Far whose keys are remote until Approach succeeds for them.
 type fakeFar struct {
 	mu       sync.Mutex
 	near     map[string]bool
-	asked    []string // of Approach
-	fails    error    // of Approach, which then changes nothing
-	during   func()   // happens while a key is approached
-	now, top int      // calls of Approach under way, and the most there ever were
+	asked    []string // the keys passed to Approach
+	fails    error    // if set, Approach returns it and changes nothing
+	during   func()   // called during Approach
+	now, top int      // current and maximum number of concurrent Approach calls
 }
 
 func (f *fakeFar) Near(key string) bool {
@@ -47,7 +47,7 @@ func (f *fakeFar) Approach(_ context.Context, key string) error {
 	return f.fails
 }
 
-// wantAsked checks what was approached since it was called last.
+// wantAsked checks which keys were passed to Approach since the previous call.
 func (f *fakeFar) wantAsked(t *testing.T, want ...string) {
 	t.Helper()
 	slices.Sort(f.asked)
@@ -70,7 +70,7 @@ func TestKeysAreNearBeforeSomebodyListens(t *testing.T) {
 	t.Parallel()
 	for _, row := range []struct {
 		line string
-		want []string // approached
+		want []string // the keys passed to Approach
 	}{
 		{"SUBSCRIBE near", nil},
 		{"SUBSCRIBE a near b", []string{"a", "b"}},
@@ -117,7 +117,7 @@ func TestWhoIsWrongHereIsToldWhereToGo(t *testing.T) {
 	device.wants(row{"SSUBSCRIBE foo", "*3\r\n$10\r\nssubscribe\r\n$3\r\nfoo\r\n:1"})
 }
 
-// TestSlotsAreThoseOfRedisCluster has what CLUSTER KEYSLOT of Redis says.
+// TestSlotsAreThoseOfRedisCluster compares slots with the results of Redis's CLUSTER KEYSLOT.
 func TestSlotsAreThoseOfRedisCluster(t *testing.T) {
 	t.Parallel()
 	for key, want := range map[string]string{"foo": "12182", "123456789": "12739", "{user1000}.fol": "3443", "user1000": "3443", "foo{}{bar}": "8363", "{bar": "4015", "bar": "5061", "foo{{bar}}zap": "4015"} {
@@ -159,6 +159,6 @@ func TestTokensAreCheckedAfterApproachingToo(t *testing.T) {
 	c.wants(row{"SSUBSCRIBE k", "-NOPERM this user has no permissions to access one of the channels used as arguments"})
 	far.wantAsked(t, "k")
 	far.during = nil
-	c.tell("SSUBSCRIBE l") // what was tried for a command that was refused is not for this one
+	c.tell("SSUBSCRIBE l") // State from the refused command must not carry over.
 	far.wantAsked(t, "l")
 }

@@ -17,14 +17,15 @@ import (
 	"gopush/internal/wire/resp"
 )
 
-// gateway has a server's connections, as package gateway has those of a node, in the simplest way: one command at a time.
+// gateway is a minimal stand-in for package gateway. It serves the connections of a server, one
+// command at a time.
 type gateway struct {
 	server *redis.Server
 	hub    *channel.Hub
 	sink   channel.SinkID
 	limits resp.Limits
 
-	mu    sync.Mutex // of the one command
+	mu    sync.Mutex // held while a command runs
 	conns map[int64]*conn
 	next  int64
 
@@ -32,13 +33,13 @@ type gateway struct {
 	posted  []post
 }
 
-// post is a message for those who subscribe to a channel.
+// post is a message for the subscribers of a channel.
 type post struct {
 	to *channel.Channel
 	m  *message.Message
 }
 
-// conn is a connection of a gateway. All but its socket is guarded by the gateway's lock.
+// conn is a connection of a gateway. The gateway's lock guards all fields except the socket.
 type conn struct {
 	net.Conn
 	gateway *gateway
@@ -46,15 +47,15 @@ type conn struct {
 	subs    map[redis.How]map[string]*channel.Channel
 	out     []byte // not written yet
 	step    redis.Step
-	wait    *wait // it is blocked
+	wait    *wait // set while the connection is blocked
 }
 
-// wait is a read that blocks.
+// wait is a blocking read.
 type wait struct {
 	*redis.Waiting
 	after []int64
-	until time.Time // zero: for ever
-	mute  bool      // what it replies is not sent
+	until time.Time // zero means no timeout
+	mute  bool      // the reply is suppressed
 	over  chan struct{}
 }
 
@@ -122,7 +123,7 @@ func (c *conn) serve() {
 	}
 }
 
-// carryOut carries out the requests that in begins with.
+// carryOut executes the complete requests at the start of in.
 func (c *conn) carryOut(in []byte) (rest []byte, open bool) {
 	for {
 		args, n, err := resp.ParseRequest(nil, in, c.gateway.limits, true)
@@ -140,7 +141,7 @@ func (c *conn) carryOut(in []byte) (rest []byte, open bool) {
 	}
 }
 
-// command carries out one command, and tells whether the connection stays open.
+// command executes one command and reports whether the connection stays open.
 func (c *conn) command(args [][]byte) bool {
 	g := c.gateway
 	g.mu.Lock()
@@ -162,7 +163,7 @@ func (c *conn) command(args [][]byte) bool {
 	return !closes
 }
 
-// take does what the step asks for.
+// take applies the command's step.
 func (c *conn) take(args [][]byte) {
 	g, ctx := c.gateway, context.Background()
 	switch c.step.Kind {
@@ -255,7 +256,7 @@ func (c *conn) leave() {
 	}
 }
 
-// block returns when the read has its reply, or its time is up.
+// block waits until the read has a reply or times out.
 func (w *wait) block() {
 	var up <-chan time.Time
 	if !w.until.IsZero() {
@@ -269,7 +270,7 @@ func (w *wait) block() {
 	}
 }
 
-// unblock replies that time is up, if nothing else has ended w.
+// unblock sends the timeout reply, unless w has already ended.
 func (c *conn) unblock(w *wait) {
 	c.gateway.mu.Lock()
 	defer c.gateway.mu.Unlock()
@@ -291,12 +292,12 @@ func (c *conn) end() {
 	c.Close()
 }
 
-// byID returns the connections in the order in which they came.
+// byID returns the connections, oldest first.
 func (g *gateway) byID() []*conn {
 	return slices.SortedFunc(maps.Values(g.conns), func(a, b *conn) int { return cmp.Compare(a.session.ID(), b.session.ID()) })
 }
 
-// wake has all that wait look.
+// wake retries all blocking reads.
 func (g *gateway) wake() {
 	for _, c := range g.byID() {
 		if c.wait == nil {
@@ -314,7 +315,7 @@ func (g *gateway) wake() {
 	}
 }
 
-// flush writes what is to be written.
+// flush writes the pending output of all connections.
 func (g *gateway) flush() {
 	for _, c := range g.conns {
 		if len(c.out) > 0 {
@@ -324,7 +325,7 @@ func (g *gateway) flush() {
 	}
 }
 
-// deliver hands what was posted to the subscribers.
+// deliver passes the posted messages to their subscribers.
 func (g *gateway) deliver() {
 	g.posting.Lock()
 	posted := g.posted
@@ -366,7 +367,7 @@ func (g *gateway) Flush()                                                       
 func (g *gateway) Crowded() bool                                                    { return false }
 func (g *gateway) Admit()                                                           {}
 
-// VisitClients is called while g is locked: by a command.
+// VisitClients is called by a command, so g is already locked.
 func (g *gateway) VisitClients(_ context.Context, visit func(*redis.Client) bool) {
 	for _, c := range g.byID() {
 		if !visit(&redis.Client{ID: c.session.ID(), Session: c.session, Blocked: c.wait != nil, Subscriptions: c.session.Subscriptions}) {

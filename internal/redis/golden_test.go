@@ -13,19 +13,21 @@ import (
 	"testing"
 )
 
-// A file in testdata has commands and the replies of redis-server 7.0.15 to them, one after the other from an empty database:
+// Each file in testdata holds a sequence of commands with the replies of redis-server 7.0.15,
+// starting from an empty database:
 //
 //	XREAD STREAMS k 0
 //	2 "*1\r\n*2\r\n…"
 //	3 "%1\r\n$1\r\n…"    in RESP3, where that differs
 //
-// An empty line and what begins with # stand for themselves. Replies are written by a redis-server that is to be had, see record.
+// Empty lines and lines that begin with # are preserved. The flag -record rewrites the replies with
+// those of a running redis-server.
 var record = flag.String("record", "", "HOST:PORT of a redis-server 7.0.15, which is emptied, to write testdata/*.redis with")
 
 // exchange is a command and its reply in RESP2 and RESP3.
 type exchange struct {
 	line    int
-	command string // with a comment or nothing: all of it
+	command string // the whole line, also for a comment or an empty line
 	replies [2]string
 }
 
@@ -52,7 +54,7 @@ func TestRepliesAreThoseOfRedis(t *testing.T) {
 	}
 }
 
-// wantExchanges carries the commands out in RESP2, version 0, or RESP3.
+// wantExchanges runs the commands and checks the replies. version is 0 for RESP2 and 1 for RESP3.
 func wantExchanges(t *testing.T, file string, exchanges []exchange, disk bool, version int) {
 	c := newClient(t)
 	if disk {
@@ -130,7 +132,7 @@ func writeExchanges(t *testing.T, file string, all []exchange) {
 	}
 }
 
-// ask sends a command and returns its reply: all until that of an ECHO after it.
+// ask sends a command and returns its raw reply. A following ECHO marks the end of the reply.
 func ask(t *testing.T, conn net.Conn, in *bufio.Reader, words [][]byte) string {
 	t.Helper()
 	const mark = "$15\r\nend-of-exchange\r\n"

@@ -48,7 +48,7 @@ func TestKeyCommands(t *testing.T) {
 	}
 }
 
-// Whoever may read a key may ask this of it, as often as they like.
+// These commands must be cheap, because any client that may read a key can repeat them at will.
 func TestKeysAreMeasuredByTheirNewestMessages(t *testing.T) {
 	t.Parallel()
 	f := newFake()
@@ -121,7 +121,7 @@ func TestScanGoesOnOnAnyConnection(t *testing.T) {
 	)
 }
 
-// A position is remembered until some thousand others came.
+// A SCAN cursor stays valid until several thousand newer ones have been created.
 func TestScanForgetsOldPositions(t *testing.T) {
 	t.Parallel()
 	f := newFake()

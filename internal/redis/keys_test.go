@@ -16,13 +16,13 @@ import (
 	"gopush/internal/store/pebble"
 )
 
-// store is what a node has, in memory or on disk.
+// store is a node's store, in memory or on disk.
 type store interface {
 	channel.Store
 	channel.Groups
 }
 
-// keys is a store that pushes: what a hub does, without subscribers.
+// keys adds Publish to a store. It stands in for a hub without subscribers.
 type keys struct {
 	store
 	mu  sync.Mutex // one push at a time
@@ -88,7 +88,7 @@ func (k *keys) CountSubscribers(_ context.Context, keys []string) ([]int, error)
 func (k *keys) FindSubscribed(context.Context, string, int) ([]string, error) { return nil, nil }
 func (k *keys) CountPatterns(context.Context) (int, error)                    { return 0, nil }
 
-// client is a connection to a server of its own.
+// client is a connection with its own server.
 type client struct {
 	t       *testing.T
 	server  *redis.Server
@@ -99,10 +99,10 @@ type client struct {
 	step    redis.Step
 }
 
-// today is when tests happen.
+// today is the fixed time at which tests start.
 var today = time.UnixMilli(1_700_000_000_000)
 
-// newClient returns one that an admin has.
+// newClient returns an admin client.
 func newClient(t *testing.T) *client { return newClientOf(t, redis.Trust{Admin: true, From: local()}) }
 
 func newClientOf(t *testing.T, trust redis.Trust) *client {
@@ -120,7 +120,7 @@ func newClientOf(t *testing.T, trust redis.Trust) *client {
 	return c
 }
 
-// onDisk has c begin with an empty store on disk.
+// onDisk replaces the store of c with an empty Pebble store.
 func (c *client) onDisk() {
 	c.t.Helper()
 	s, err := pebble.Open(pebble.Config{Dir: "data", FS: vfs.NewMem(), MaxStoredPerKey: 1000, Now: c.keys.now})
@@ -131,7 +131,7 @@ func (c *client) onDisk() {
 	c.keys.store = s
 }
 
-// args are the words of line, "" one that is empty.
+// args splits line into words. The word "" stands for an empty argument.
 func args(line string) [][]byte {
 	var words [][]byte
 	for start, i := 0, 0; i <= len(line); i++ {
@@ -148,19 +148,19 @@ func args(line string) [][]byte {
 	return words
 }
 
-// begin has the server look at a command and returns what it replied at once; c.step is what is to be done.
+// begin starts a command and returns its immediate reply. c.step holds the remaining work.
 func (c *client) begin(words [][]byte) string {
 	return string(c.server.Command(c.session, words, nil, &c.step))
 }
 
-// do carries a command out. A read that has to wait gets its reply when time is up.
+// do runs a command to completion. A read that would block gets the timeout reply.
 func (c *client) do(line string) string { return c.doWords(args(line)) }
 
 func (c *client) doWords(words [][]byte) string {
 	c.t.Helper()
 	reply := c.begin(words)
 	for _, word := range words {
-		clear(word) // the server may not have kept it
+		clear(word) // The server must not retain the arguments.
 	}
 	ctx := context.Background()
 	switch c.step.Kind {
@@ -186,7 +186,7 @@ func (c *client) doWords(words [][]byte) string {
 	return ""
 }
 
-// want carries a command out and tells if its reply is another one.
+// want runs a command and fails the test if it does not get the given reply.
 func (c *client) want(line, reply string) {
 	c.t.Helper()
 	if got := c.do(line); got != reply {
@@ -194,7 +194,7 @@ func (c *client) want(line, reply string) {
 	}
 }
 
-// resp3 has c speak it.
+// resp3 switches c to RESP3.
 func (c *client) resp3() {
 	c.t.Helper()
 	if got := c.do("HELLO 3"); len(got) == 0 || got[0] != '%' {
@@ -202,5 +202,5 @@ func (c *client) resp3() {
 	}
 }
 
-// bulk is text as a bulk string.
+// bulk encodes text as a bulk string.
 func bulk(text string) string { return fmt.Sprintf("$%d\r\n%s\r\n", len(text), text) }

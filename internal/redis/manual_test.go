@@ -7,7 +7,8 @@ import (
 	"testing"
 )
 
-// Every command, supported or refused, is in the reference; a subcommand in the row of its command.
+// The reference must list every command, supported or refused. A subcommand must appear in the row
+// of its command.
 func TestEveryCommandIsInTheManual(t *testing.T) {
 	t.Parallel()
 	page, err := os.ReadFile("../../docs/reference/redis.md")

@@ -11,8 +11,9 @@ import (
 	"gopush/internal/redis/redistest"
 )
 
-// Whatever is done, the replies are those of a real redis-server, but for the differences that redistest lists. What a node
-// makes of it is tested with the built binary; here it is quick. -rapid.checks N does more of it.
+// Random scripts must get the same replies as from a real redis-server, except for the differences
+// that redistest lists. This is the fast version; end-to-end tests cover a real node with the built
+// binary. Use -rapid.checks N to run more scripts.
 func TestWhateverIsDoneRepliesAreThoseOfRedis(t *testing.T) {
 	t.Parallel()
 	compare := sameReplies(t)
@@ -21,7 +22,8 @@ func TestWhateverIsDoneRepliesAreThoseOfRedis(t *testing.T) {
 	}
 }
 
-// Scripts keep out of what no reply shows: a node that goes on waiting where Redis tells that a group is destroyed.
+// Scripts must avoid a known difference: when a group is destroyed, Redis wakes its blocked
+// readers, but gopush keeps them waiting.
 func TestScriptsDoNotDestroyWhatIsWaitedFor(t *testing.T) {
 	t.Parallel()
 	s, err := redistest.ParseScript(`
@@ -40,7 +42,7 @@ func TestScriptsDoNotDestroyWhatIsWaitedFor(t *testing.T) {
 	}
 }
 
-// FuzzReplies: the same, with scripts that are found by what they reach.
+// FuzzReplies compares replies with those of a redis-server, using coverage-guided scripts.
 func FuzzReplies(f *testing.F) {
 	for seed := range uint64(8) {
 		bytes := make([]byte, 4<<10)
@@ -52,7 +54,8 @@ func FuzzReplies(f *testing.F) {
 	f.Fuzz(rapid.MakeFuzz(sameReplies(f)(all.Commands)))
 }
 
-// sameReplies returns what compares a gateway with a redis-server.
+// sameReplies returns a function that builds a rapid property from command templates. The property
+// compares a gateway with a redis-server.
 func sameReplies(t testing.TB) func(commands []string) func(*rapid.T) {
 	tested, redis := serveGateway(t), redistest.Start(t)
 	var runs atomic.Int64

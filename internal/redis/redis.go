@@ -42,7 +42,8 @@ type Keys interface {
 	CountPatterns(ctx context.Context) (int, error)
 }
 
-// Batches reads many keys of a shared store in one round trip. channel.BatchReader describes the methods.
+// Batches reads many keys of a shared store in one round trip. channel.BatchReader describes the
+// methods.
 type Batches interface {
 	RangeBatch(ctx context.Context, queries []message.RangeQuery) ([]message.Excerpt, error)
 	ReadGroupBatch(ctx context.Context, reads []message.GroupRead) []message.GroupResult
@@ -115,19 +116,15 @@ const (
 type Kind uint8
 
 const (
-	Done  Kind = iota // Done means that the reply is complete and nothing remains to be done.
-	Close             // Close means to stop reading, and to close the connection once the reply is sent.
-	Push              // Push means to push Step.Push. Step.Answer builds the reply from the receipt.
-	Work              // Work means to run Step.Work, which builds the reply, on a goroutine that may block.
-	Check             // Check means to run Step.Work, which writes no reply, and then to repeat the command.
-	// Subscribe means to subscribe to Step.Names with the kind Step.How. Session.AppendSubscribed
-	// builds the reply for each name.
-	Subscribe
-	// Unsubscribe means to end the subscriptions to Step.Names, or all of the kind Step.How if
-	// there are no names. The replies are built as for Subscribe.
-	Unsubscribe
-	Reset // Reset means to end all subscriptions. The reply is complete.
-	Wait  // Wait means to perform the blocking read Step.Wait.
+	Done        Kind = iota // nothing; the reply is complete
+	Close                   // stop reading, and close the connection once the reply is sent
+	Push                    // push Step.Push; Step.Answer builds the reply from the receipt
+	Work                    // run Step.Work, which builds the reply and may block
+	Check                   // run Step.Work, which writes no reply; then repeat the command
+	Subscribe               // subscribe to Step.Names; reply with Session.AppendSubscribed
+	Unsubscribe             // like Subscribe, but unsubscribe; no names means all
+	Reset                   // end all subscriptions; the reply is complete
+	Wait                    // perform the blocking read Step.Wait
 )
 
 // Step describes what the owner of a connection must do for a command. The same Step is reused for
@@ -151,7 +148,8 @@ type Step struct {
 
 	Most int // maximum payload bytes in the reply of Work; 0 means a small reply
 
-	try     func(ctx context.Context, maxBytes int) (reply []byte, finished bool) // see call.try; may be nil
+	// try runs the command with a small budget; see call.try. It may be nil.
+	try     func(ctx context.Context, maxBytes int) (reply []byte, finished bool)
 	tryKeys int
 
 	call call // used during Server.Command, so that a command needs no allocation

@@ -44,7 +44,7 @@ type more struct {
 	name, library, version string       // as reported by the client
 	shown                  shownKey
 	opened                 keyring
-	pipeline               *Pipeline          // has run, but some of its requests are not consumed yet
+	pipeline               *Pipeline          // has run; some requests are not consumed yet
 	moved                  *message.WrongNode // the redirect for the repeated command, or nil
 }
 

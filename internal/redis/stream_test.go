@@ -48,7 +48,7 @@ func TestXADDIsAPush(t *testing.T) {
 			words := args(tt.line)
 			reply := c.begin(words)
 			for _, word := range words {
-				clear(word) // the push may not alias it
+				clear(word) // The push must not alias the arguments.
 			}
 			tt.want.Key = "k"
 			if reply != "" || c.step.Kind != redis.Push || !reflect.DeepEqual(c.step.Push, tt.want) {
@@ -58,7 +58,8 @@ func TestXADDIsAPush(t *testing.T) {
 	}
 }
 
-// What an XADD with IDMP or IDMPAUTO is known by: "" is none, the same letter stands for the same.
+// TestXADDIsIdempotent checks the idempotency keys of IDMP and IDMPAUTO. Rows with the same name
+// must get the same idempotency key, and the name "" means none.
 func TestXADDIsIdempotent(t *testing.T) {
 	t.Parallel()
 	known := map[string]string{}
@@ -67,7 +68,8 @@ func TestXADDIsIdempotent(t *testing.T) {
 		{"XADD k IDMP p a * f v", "pa"},
 		{"XADD k idmp p a * g w", "pa"},
 		{"XADD k EXPIRE 5 MAXLEN 3 IDMP p a * msg m", "pa"},
-		{"XADD k IDMP p a NOMKSTREAM MINID 1 * msg m", ""}, // asks first whether there is a stream
+		// first checks whether the stream exists
+		{"XADD k IDMP p a NOMKSTREAM MINID 1 * msg m", ""},
 		{"XADD k IDMP p b * f v", "pb"},
 		{"XADD k IDMP q a * f v", "qa"},
 		{"XADD k IDMP pa a * f v", "paa"},
@@ -138,7 +140,7 @@ func TestXADDRefusesIDs(t *testing.T) {
 		{"XADD k 5-18446744073709551615 a b", above},
 		{"XADD k 1700000000000-1 a b", four},
 		{"XADD k 1700000000000-9999 a b", four},
-		{"XADD k 900719925474-992 a b", bulk("900719925474-992")}, // 2^53 and below: any
+		{"XADD k 900719925474-992 a b", bulk("900719925474-992")}, // any ID up to 2^53 is allowed
 		{"XADD k 900719925474-993 a b", four},
 		{"XADD k 1700003600001-0 a b", ahead},
 		{"XADD k 922337203685477-0 a b", ahead},
@@ -160,7 +162,7 @@ func TestXADDRefusesIDs(t *testing.T) {
 		{"XADD k EXPIRE x * a b", number},
 		{"XADD k EXPIRE * a b c", number},
 		{"XADD k EXPIRE", "-ERR wrong number of arguments for 'xadd' command\r\n"},
-		{"XADD k * EXPIRE 5", bulk("1700003600000-4")}, // a field, after the id
+		{"XADD k * EXPIRE 5", bulk("1700003600000-4")}, // after the ID, EXPIRE is a field name
 		{"XSETID k 5", "-ERR XSETID is not supported: ids follow the clock, and only XADD with an id moves a stream's last one\r\n"},
 	} {
 		c.want(tt.line, tt.reply)
@@ -213,7 +215,7 @@ func (c *client) fill(key string, n, size int) (ids []string) {
 	return ids
 }
 
-// idsIn returns those of ids that reply has, in order.
+// idsIn returns the elements of ids that appear in reply, in the order of ids.
 func idsIn(reply string, ids []string) (found []string) {
 	for _, id := range ids {
 		if strings.Contains(reply, bulk(id)) {
@@ -228,7 +230,7 @@ func TestRepliesHaveABound(t *testing.T) {
 	const tooLarge = "-ERR the reply has more than 1000 bytes, ask for less at a time with COUNT\r\n"
 	for _, tt := range []struct {
 		line string
-		want int // messages, or tooLarge
+		want int // number of messages, or -1 for the tooLarge error
 	}{
 		{"XRANGE k - +", -1},
 		{"XREVRANGE k + -", -1},
@@ -241,7 +243,7 @@ func TestRepliesHaveABound(t *testing.T) {
 		{"XREAD STREAMS k 0", 3},
 		{"XREAD COUNT 2 STREAMS k 0", 2},
 		{"XREAD BLOCK 0 STREAMS k 0", 3},
-		{"XREAD STREAMS k l 0 0", 4}, // one, if there is any room
+		{"XREAD STREAMS k l 0 0", 4}, // l gets one message if any budget is left
 		{"XREAD COUNT 2 STREAMS k l 0 0", 3},
 		{"XREADGROUP GROUP g c STREAMS k >", 3},
 		{"XREADGROUP GROUP g c COUNT 2 STREAMS k l > >", 3},
@@ -288,7 +290,7 @@ func TestOneMessageIsAlwaysReplied(t *testing.T) {
 	}
 }
 
-// wait begins a read that has to wait, and looks once.
+// wait starts a blocking read and calls Try once.
 func (c *client) wait(line string, after ...int64) (*redis.Waiting, []int64) {
 	c.t.Helper()
 	if reply := c.begin(args(line)); reply != "" || c.step.Kind != redis.Wait {
@@ -319,14 +321,14 @@ func TestABlockedXREADIsToldWhatItWaitsFor(t *testing.T) {
 		t.Errorf("waits after %v, want %v", after, want)
 	}
 
-	// What is stored now is found by the next look, after what the first one found.
+	// The next Try finds a message that is stored after the first one.
 	c.want("XADD l 6-5 msg new", bulk("6-5"))
 	reply, found := w.Try(context.Background(), nil, after)
 	if want := "*1\r\n*2\r\n$1\r\nl\r\n*1\r\n*2\r\n$3\r\n6-5\r\n*2\r\n$3\r\nmsg\r\n$3\r\nnew\r\n"; !found || string(reply) != want {
 		t.Errorf("found %q, want %q", reply, want)
 	}
 
-	// Or is handed over.
+	// Messages can also be passed directly to Append.
 	handed := []*message.Message{
 		{Mid: 70004, Payload: []byte("a")},
 		{Mid: 70008, Payload: []byte("*2\r\n$1\r\nf\r\n$1\r\nv\r\n"), Form: message.Fields},
@@ -430,7 +432,8 @@ func TestXADDWithExpireIsForgotten(t *testing.T) {
 	c.want("XRANGE k - +", "*1\r\n*2\r\n"+bulk("1700000000000-4")+"*2\r\n$3\r\nmsg\r\n$5\r\nnever\r\n")
 }
 
-// An ID that a push over HTTP or a browser has as one number works here, too; larger and smaller numbers are milliseconds, as in Redis.
+// A message ID in the single-number form of HTTP pushes and browsers is also accepted. Numbers
+// outside that range are milliseconds, as in Redis.
 func TestIDsMayBeOneNumber(t *testing.T) {
 	t.Parallel()
 	c := newClient(t)

@@ -19,7 +19,7 @@ func TestAccess(t *testing.T) {
 		loopback bool
 		request  string
 		headers  []string
-		code     string // "": let in
+		code     string // "" means that access is granted
 	}{
 		{"beyond loopback, no key", false, v1, nil, "api_key_missing"},
 		{"beyond loopback, key", false, v1, []string{"Authorization: Bearer s3cret"}, ""},
@@ -113,7 +113,8 @@ func TestAccess(t *testing.T) {
 	}
 }
 
-// wantAccess checks that a request was let in, or refused with code and what goes with it.
+// wantAccess checks that a request was accepted if code is empty. Otherwise it checks that the
+// request was refused with code and the matching details.
 func wantAccess(t *testing.T, status int, body string, h http.Header, what, code string) {
 	t.Helper()
 	want := map[string]struct {

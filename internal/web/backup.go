@@ -64,7 +64,7 @@ func (l *listener) sendBackup(w http.ResponseWriter, r *http.Request, write func
 	case out.size > 0:
 		log.Warn("backup failed", "bytes", out.size, "err", err)
 		_ = out.control.Flush()
-		panic(http.ErrAbortHandler) // net/http then closes the connection mid-response.
+		panic(http.ErrAbortHandler) // net/http closes the connection mid-response.
 	case errors.Is(err, message.ErrUnavailable):
 		return &problem{Status: http.StatusServiceUnavailable, Code: "unavailable", Message: err.Error(), header: map[string]string{"Retry-After": "1"}}
 	}

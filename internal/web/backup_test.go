@@ -14,7 +14,7 @@ import (
 	"gopush/internal/web"
 )
 
-// backupServer serves GET /v1/backup, with a backup that write writes.
+// backupServer starts a server for GET /v1/backup that calls write to produce the backup.
 func backupServer(t *testing.T, write func(context.Context, io.Writer) error) *httptest.Server {
 	t.Helper()
 	s := httptest.NewServer(web.Backup(newNode().Config, write))
@@ -22,7 +22,7 @@ func backupServer(t *testing.T, write func(context.Context, io.Writer) error) *h
 	return s
 }
 
-// A caller knows whether it has the whole backup, and why there is none.
+// The caller can tell whether a backup is complete, and gets the reason if there is none.
 func TestBackup(t *testing.T) {
 	t.Parallel()
 	for name, c := range map[string]struct {
@@ -51,7 +51,7 @@ func TestBackup(t *testing.T) {
 	}
 }
 
-// One backup at a time is enough for a node to do beside its work.
+// A node makes only one backup at a time, to limit the extra load.
 func TestBackupsOneAfterTheOther(t *testing.T) {
 	t.Parallel()
 	began, end := make(chan struct{}, 2), make(chan struct{})
@@ -85,7 +85,7 @@ func TestBackupsOneAfterTheOther(t *testing.T) {
 	}
 }
 
-// A backup may take longer than other answers: it does not end when their time is over.
+// A backup is not cut off by the write timeout of other responses.
 func TestBackupsMayTakeLong(t *testing.T) {
 	t.Parallel()
 	backup := web.Backup(newNode().Config, func(_ context.Context, w io.Writer) error {

@@ -13,7 +13,8 @@ import (
 	"gopush/internal/web"
 )
 
-// begin has h serve a push of a body that is announced to have so many bytes (-1: not announced) and comes by the writer it returns.
+// begin starts a push to h with the Content-Length size, where -1 means unknown. The test sends the
+// body through the returned writer.
 func begin(t *testing.T, h http.Handler, path string, size int64) (w *httptest.ResponseRecorder, body *io.PipeWriter, served chan struct{}) {
 	t.Helper()
 	read, write := io.Pipe()
@@ -27,7 +28,8 @@ func begin(t *testing.T, h http.Handler, path string, size int64) (w *httptest.R
 	return w, write, served
 }
 
-// Who sends a body for which there is no room waits until others are done, and is refused when none is in time. Small ones are not held up by that.
+// A body that exceeds the free memory waits for other requests to finish, and is refused after a
+// timeout. Small bodies are not delayed meanwhile.
 func TestBodiesWaitForRoom(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {

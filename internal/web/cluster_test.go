@@ -10,10 +10,11 @@ import (
 	"gopush/internal/web"
 )
 
-// cluster is one of n1, which answers, and n2. n1 owns k1, n2 owns k2; nobody owns what else there is.
+// cluster is a fake cluster of n1, the answering node, and n2. n1 owns k1, n2 owns k2, and other
+// keys have no owner.
 type cluster struct {
 	view web.ClusterView
-	ends bool // the context of the last View had an end within two seconds
+	ends bool // the last View had a deadline within two seconds
 }
 
 func (c *cluster) View(ctx context.Context) web.ClusterView {
@@ -110,7 +111,8 @@ func TestClusterNeedsAnAPIKeyAndIsNotPublic(t *testing.T) {
 	}
 }
 
-// TestServerGetAnswersTheOwner: the addresses are those for the key, and where there are none ret is 1001.
+// TestServerGetAnswersTheOwner checks that the response has the addresses for the key, or ret 1001
+// if there are none.
 func TestServerGetAnswersTheOwner(t *testing.T) {
 	t.Parallel()
 	n := newNode()

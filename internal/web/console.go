@@ -14,9 +14,10 @@ import (
 	"time"
 )
 
-// consoleFiles are the page for operators. It has no build step: browsers run the files as they are.
+// consoleFiles holds the web console for operators. It has no build step: browsers run the files as
+// they are.
 //
-//	index.html  the frame; loads main.js, which shows a screen for each path behind the # of the URL
+//	index.html  the frame; loads main.js, which shows a screen for each path after the URL's #
 //	api.js      the only file that sends requests
 //	dom.js      the only file that creates elements; every text becomes a text node
 //

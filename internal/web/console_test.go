@@ -18,7 +18,7 @@ func (n *node) withConsole(d door, s web.ConsoleSettings) http.Handler {
 	return h
 }
 
-// The page has no data, so everybody may load it. What it asks for needs an API key.
+// Anyone may load the console, because it contains no data. Its API requests need an API key.
 func TestConsoleLoadsWithoutAPIKey(t *testing.T) {
 	t.Parallel()
 	h := newNode().withKeys().withConsole(beyond, web.ConsoleSettings{Clients: func() string { return `http://a"b<c:1` }, NeedsToken: true})
@@ -46,7 +46,7 @@ func TestConsoleLoadsWithoutAPIKey(t *testing.T) {
 	wantProblem(t, ask(loopback.admin(newNode().Config), "GET", "/", ""), "GET / without the console", 404, "not_found")
 }
 
-// The browser itself refuses what the page does not need.
+// The Content-Security-Policy forbids everything that the console does not need.
 func TestConsolePolicy(t *testing.T) {
 	t.Parallel()
 	h := newNode().withConsole(loopback, web.ConsoleSettings{Clients: func() string { return "" }})
@@ -63,7 +63,7 @@ func TestConsolePolicy(t *testing.T) {
 	}
 }
 
-// Operators load the console over slow lines, too.
+// The console must stay small, because operators also load it over slow connections.
 func TestConsoleIsSmall(t *testing.T) {
 	t.Parallel()
 	size := int64(0)

@@ -8,7 +8,7 @@ import (
 	"gopush/internal/web"
 )
 
-// A browser gives a page the answer only if it names the page's origin.
+// A browser lets a page read a response only if the response names the page's origin.
 func TestPagesGetAnswers(t *testing.T) {
 	t.Parallel()
 	const shop, office = "https://shop.example", "https://office.example"
@@ -26,7 +26,8 @@ func TestPagesGetAnswers(t *testing.T) {
 		{"what was missed", public, "GET", "/1/msg/get?k=k1&m=0", shop, shop, 200},
 		{"where to connect", public, "GET", "/1/server/get?k=k1&p=1", shop, shop, 200},
 		{"a preflight, for a token in the headers", public, "OPTIONS", "/1/msg/get?k=k1&m=0", shop, shop, 204},
-		{"a page that may not read", public, "GET", "/1/msg/get?k=k1&m=0", office, office, 403}, // it gets the reason
+		// The page can read why it is refused.
+		{"a page that may not read", public, "GET", "/1/msg/get?k=k1&m=0", office, office, 403},
 		{"its preflight", public, "OPTIONS", "/1/msg/get?k=k1&m=0", office, office, 403},
 		{"a push", admin, "POST", "/v1/push/k1", office, office, 200},
 		{"a push by the old path", admin, "POST", "/1/admin/push/private?key=k1&expire=0", office, office, 200},

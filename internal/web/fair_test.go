@@ -10,7 +10,8 @@ import (
 	"gopush/internal/web"
 )
 
-// Callers of one address that do not read their histories hold all pages there are for it. Others get theirs as fast as before.
+// Stalled callers from one address use up that address's history pages. Other addresses must not be
+// delayed.
 func TestHistoriesOfOneAddressDoNotKeepOthersWaiting(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {

@@ -23,27 +23,27 @@ import (
 	"gopush/internal/wire/http1"
 )
 
-// now is the time of every test: 0 ticks past the second, mid 17672256000000000.
+// now is the fixed time of all tests. It corresponds to the message ID 17672256000000000.
 var now = time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)
 
 const firstMid = 17672256000000000
 
-// keys are web.Keys in memory. Mids count from firstMid in steps of 4.
+// keys implements web.Keys in memory. Message IDs start at firstMid and increase by 4.
 type keys struct {
 	mu       sync.Mutex
 	last     int64
 	stored   map[string][]message.Message
-	pushed   []message.Push   // all that was tried and not refused
-	fail     map[string]error // what pushes to a key answer
-	broken   error            // what everything else answers
-	firsts   map[string]int64 // by "KEY IDEMPOTENCY-KEY"
+	pushed   []message.Push   // the pushes that were not refused
+	fail     map[string]error // the error for pushes to each key
+	broken   error            // the error for all other methods
+	firsts   map[string]int64 // first message ID for each "KEY IDEMPOTENCY-KEY"
 	kicked   []string         // "KEY [TAGS]"
-	maxBytes int              // of a payload
+	maxBytes int              // maximum payload size
 	read     func(reads int)  // called before each Range
-	atOnce   int              // messages that a Range returns at most; 0: any number
+	atOnce   int              // maximum messages per Range; 0 means no limit
 	reads    int
 	subs     int
-	ctxErr   error // of the last Publish's context
+	ctxErr   error // the context's error in the last Publish
 }
 
 func newKeys() *keys {
@@ -149,7 +149,7 @@ func (k *keys) Delete(_ context.Context, key string, mids ...int64) (int, error)
 	return before - len(k.stored[key]), k.broken
 }
 
-// Position is the one of the tests' moment.
+// Position returns the position at the fixed time now.
 func (k *keys) Position() int64 { return 17672255999999996 }
 
 func (k *keys) Kick(_ context.Context, key string, tags ...uint64) (int, error) {
@@ -183,7 +183,7 @@ func (k *keys) payloads() []string {
 	return got
 }
 
-// node is a Config with its parts at hand.
+// node is a Config with direct access to its fakes.
 type node struct {
 	web.Config
 	keys     *keys
@@ -191,7 +191,7 @@ type node struct {
 	log      *logBook
 }
 
-// logBook is what was logged, at every level.
+// logBook collects the log output of all levels.
 type logBook struct {
 	mu   sync.Mutex
 	text strings.Builder
@@ -228,7 +228,7 @@ func newNode() *node {
 	return n
 }
 
-// withTokens has n ask subscribers for tokens; k1 has the token "t1".
+// withTokens makes n require tokens from subscribers. The key k1 has the token "t1".
 func (n *node) withTokens(t *testing.T) *node {
 	t.Helper()
 	n.Tokens = auth.NewTokens(memory.New(memory.Config{Now: n.Now}), n.Now)
@@ -249,7 +249,7 @@ func (n *node) withKeys() *node {
 	return n
 }
 
-// door is a listener: on loopback, or not.
+// door says whether a listener is on loopback.
 type door bool
 
 const loopback, beyond = door(true), door(false)
@@ -264,7 +264,7 @@ func (d door) judge(peer string) trust.Caller {
 	return new(trust.Rule).Judge(trust.Connection{Listener: at, Peer: from.Addr()})
 }
 
-// told has h told of who asks.
+// told wraps h so that each request's context holds its trust.Caller.
 func (d door) told(h http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		h.ServeHTTP(w, r.WithContext(trust.NewContext(r.Context(), d.judge(r.RemoteAddr))))
@@ -278,19 +278,19 @@ func (d door) admin(cfg web.Config) admin {
 	return admin{d.told(h), h, d}
 }
 
-// admin is a handler of admin listeners, and the way past net/http.
+// admin is the handler of an admin listener, together with the path that bypasses net/http.
 type admin struct {
 	http.Handler
 	pushes *web.AdminHandler
 	door   door
 }
 
-// Pushes is what an event loop asks of a request from peer.
+// Pushes handles a request from peer as an event loop would.
 func (a admin) Pushes(peer string, r *http1.Request) ([]message.Push, func([]byte, []message.Receipt, bool) []byte) {
 	return a.pusher(peer)(r)
 }
 
-// pusher takes the requests of one connection.
+// pusher returns the function that handles the requests of one connection.
 func (a admin) pusher(peer string) func(*http1.Request) ([]message.Push, func([]byte, []message.Receipt, bool) []byte) {
 	return a.pushes.Pushes(a.door.judge(peer), peer)
 }
@@ -326,7 +326,8 @@ func wantAnswer(t *testing.T, w *httptest.ResponseRecorder, what string, status 
 	}
 }
 
-// wantProblem checks a refusal of the v1 API by its status, code and words of its message.
+// wantProblem checks the status and the code of a v1 error response, and that its message contains
+// words.
 func wantProblem(t *testing.T, w *httptest.ResponseRecorder, what string, status int, code string, words ...string) {
 	t.Helper()
 	body := w.Body.String()

@@ -14,7 +14,7 @@ import (
 	"gopush/internal/web"
 )
 
-// FuzzCallback: what a JSONP answer begins with is an identifier path or nothing.
+// FuzzCallback checks that a JSONP response begins with an identifier path or has no callback.
 func FuzzCallback(f *testing.F) {
 	for _, name := range []string{"", "f", "a.b[0]", "$_", "alert(1)//", "a\n", "é", strings.Repeat("x", 129), "a[", "a]b", "\xff"} {
 		f.Add(name)
@@ -35,7 +35,8 @@ func FuzzCallback(f *testing.F) {
 	})
 }
 
-// FuzzLegacyPush: ret is 0 exactly when the body is one JSON value, and then it is pushed as it was written.
+// FuzzLegacyPush checks that ret is 0 exactly if the body is one JSON value, and that this value is
+// pushed unchanged.
 func FuzzLegacyPush(f *testing.F) {
 	for _, body := range []string{"", "1", "{}{}", ` {"a":1} `, "nul", `"` + "\xff" + `"`, "[[[", "1 2", "\ufeff1", "\xff\xfe1\x00"} {
 		f.Add([]byte(body))
@@ -55,7 +56,7 @@ func FuzzLegacyPush(f *testing.F) {
 	})
 }
 
-// FuzzLegacyPushMany: the answer is JSON, and no key is pushed to twice.
+// FuzzLegacyPushMany checks that the response is JSON and that no key gets the message twice.
 func FuzzLegacyPushMany(f *testing.F) {
 	for _, body := range []string{"", "null", `{"m":"1","k":"a,b,a"}`, `{"m":"1","k":",,"}`, `{"m":1}`, `{"m":"{}","k":"` + "\xff,\x7f" + `"}`, `{"k":"a","m":"[1]"} `} {
 		f.Add([]byte(body))
@@ -83,7 +84,7 @@ func FuzzLegacyPushMany(f *testing.F) {
 	})
 }
 
-// FuzzBatch: a batch is refused whole, or each push has its result, in order.
+// FuzzBatch checks that a batch is either refused as a whole or has one result per push, in order.
 func FuzzBatch(f *testing.F) {
 	for _, body := range []string{
 		"", "null", "{}", `{"messages":null}`, `{"messages":[null]}`, `{"messages":[{"key":"k","payload":null}]}`,
@@ -122,7 +123,7 @@ func FuzzBatch(f *testing.F) {
 	})
 }
 
-// FuzzPath: a key in a path is what it decodes to, or nothing is pushed.
+// FuzzPath checks that a push goes to the decoded key in the path, or is refused.
 func FuzzPath(f *testing.F) {
 	for _, key := range []string{"k", ".", "..", "/", "a/b", "%2F", "\x00", "\xff", "?", "#", "你", "", "a b", "+;,:@&=", "\ufeffk"} {
 		f.Add(key)

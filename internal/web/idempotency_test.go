@@ -69,7 +69,8 @@ func TestIdempotencyKeysThatAreRefused(t *testing.T) {
 	wantProblem(t, w, "two of them", http.StatusBadRequest, "bad_idempotency_key", "given 2 times")
 }
 
-// The idempotency key of a call stands for each of its messages by its place, and for each of their keys.
+// A request's idempotency key applies to each message, combined with the message's index, and to
+// each key of that message.
 func TestIdempotencyKeysOfBatches(t *testing.T) {
 	t.Parallel()
 	n := newNode()
@@ -92,7 +93,8 @@ func TestIdempotencyKeysOfBatches(t *testing.T) {
 	}
 }
 
-// A program that has no idempotency key may send the word for that. Its messages are not one.
+// A program without an idempotency key may send a word such as "undefined". Its messages must not
+// count as duplicates.
 func TestWordsForNoIdempotencyKey(t *testing.T) {
 	t.Parallel()
 	for _, word := range []string{"undefined", "null", "None"} {

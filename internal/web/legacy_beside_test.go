@@ -7,14 +7,15 @@ import (
 	"gopush/internal/message"
 )
 
-// TestWithBeside reads a history page by page, with messages that another store has before, between and behind them, and some that both have.
+// TestWithBeside reads a history page by page. Another store has messages before, between and after
+// those of the history, and some messages are in both.
 func TestWithBeside(t *testing.T) {
 	t.Parallel()
 	own := []int64{8, 16, 24, 32, 40}
 	for _, row := range []struct{ beside, want []int64 }{
 		{nil, own},
 		{[]int64{3, 16, 17, 24, 33, 50, 51}, []int64{3, 8, 16, 17, 24, 32, 33, 40, 50, 51}},
-		{[]int64{100}, []int64{8, 16, 24, 32, 40}}, // above what is asked for
+		{[]int64{100}, []int64{8, 16, 24, 32, 40}}, // above the requested range
 	} {
 		var got []int64
 		for from := int64(1); ; {

@@ -30,7 +30,8 @@ func TestLegacyPublicPaths(t *testing.T) {
 	n.keys.put(t, "k1", `{"a": 1}`, `plain "text"`)
 	n.keys.put(t, "a b/c", `"x"`)
 	n.keys.stored["later"] = []message.Message{
-		{Mid: 18014398509482008, Expires: message.Never, Payload: []byte("1")}, // JavaScript writes it as …010
+		// JavaScript prints this ID as …010.
+		{Mid: 18014398509482008, Expires: message.Never, Payload: []byte("1")},
 		{Mid: 18014398509482012, Expires: message.Never, Payload: []byte("2")},
 	}
 	h := web.Public(n.Config)
@@ -209,7 +210,7 @@ func TestMessagesNeedTheToken(t *testing.T) {
 	}
 }
 
-// pages returns a node whose k1 has three messages, each larger than what is read at a time.
+// pages returns a node whose key k1 has three messages, each larger than one page.
 func pages(t *testing.T) (*node, []string) {
 	t.Helper()
 	n := newNode()
@@ -239,8 +240,9 @@ func TestLongHistoryHasItsLengthAndLittleIsHeld(t *testing.T) {
 	}
 }
 
-// stalledCallers has more callers of one address ask h for a history than may hold a page, and read no page before they call the returned function. It needs
-// synctest, and says how many hold one.
+// stalledCallers starts more history requests from one address than may hold a page. The callers
+// read no page until read is called. holding is the number of callers that hold a page. The test
+// must run under synctest.
 func stalledCallers(t *testing.T, h http.Handler) (answers []stalled, holding int32, read func()) {
 	t.Helper()
 	var held atomic.Int32
@@ -255,7 +257,8 @@ func stalledCallers(t *testing.T, h http.Handler) (answers []stalled, holding in
 	return answers, held.Load(), func() { close(gate); synctest.Wait() }
 }
 
-// largePages returns a node whose k1 has two messages that are read one by one, and are each more than a caller may hold while it waits.
+// largePages returns a node whose key k1 has two messages. They are read one at a time, and each is
+// larger than a small page.
 func largePages(t *testing.T) *node {
 	t.Helper()
 	n := newNode()
@@ -264,7 +267,7 @@ func largePages(t *testing.T) *node {
 	return n
 }
 
-// stalled is an answer whose caller takes what is small, and no page before the gate is open.
+// stalled is a ResponseWriter that accepts small writes, but blocks on a page until the gate opens.
 type stalled struct {
 	*httptest.ResponseRecorder
 	holding *atomic.Int32
@@ -279,7 +282,8 @@ func (s stalled) Write(b []byte) (int, error) {
 	return s.ResponseRecorder.Write(b)
 }
 
-// However many callers do not read their histories, pages are held for some only. The others wait, and get all.
+// Only a limited number of stalled callers hold a page. The others wait, and still get their
+// complete history.
 func TestFewPagesAreHeldForCallersThatDoNotRead(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -300,7 +304,7 @@ func TestLongHistoryMayLoseAMessageWhileItIsRead(t *testing.T) {
 	t.Parallel()
 	n, p := pages(t)
 	n.keys.read = func(reads int) {
-		if reads == 5 { // four found the size: three messages and nothing
+		if reads == 5 { // The first four reads computed the size: three messages and an empty page.
 			n.keys.Delete(t.Context(), "k1", firstMid)
 			n.keys.put(t, "k1", `"new"`)
 		}
@@ -323,7 +327,7 @@ func TestHistoryThatFailsHalfwayIsCut(t *testing.T) {
 	defer s.Close()
 	resp, err := http.Get(s.URL + "/1/msg/get?k=k1&m=0")
 	if err != nil {
-		return // cut before the head left
+		return // The connection was aborted before the headers were sent.
 	}
 	defer resp.Body.Close()
 	if _, err := io.ReadAll(resp.Body); err == nil {
@@ -331,12 +335,12 @@ func TestHistoryThatFailsHalfwayIsCut(t *testing.T) {
 	}
 }
 
-// goneCaller is an answer of which nothing can be written: its caller has closed.
+// goneCaller is a ResponseWriter whose client has disconnected, so every write fails.
 type goneCaller struct{ *httptest.ResponseRecorder }
 
 func (goneCaller) Write([]byte) (int, error) { return 0, syscall.EPIPE }
 
-// That a caller closes while it is answered is its own doing: counted as that, and no error in the log.
+// A caller that disconnects during the response is counted as gone, and is not logged as an error.
 func TestCallerThatHasGoneIsNoErrorOfOurs(t *testing.T) {
 	t.Parallel()
 	n, _ := pages(t)

@@ -23,13 +23,14 @@ import (
 	"gopush/internal/wire/http1"
 )
 
-// plainNode is a node whose counts can be read.
+// plainNode is a node whose metrics can be inspected.
 type plainNode struct {
 	*node
 	reg *prometheus.Registry
 }
 
-// newPlainNode has two API keys' worth of rules off: it is asked over loopback. Some keys fail.
+// newPlainNode returns a node without API keys, for requests over loopback. Pushes to some of its
+// keys fail.
 func newPlainNode() *plainNode {
 	n := &plainNode{newNode(), prometheus.NewRegistry()}
 	n.Metrics = web.NewMetrics(n.reg)
@@ -42,7 +43,7 @@ func newPlainNode() *plainNode {
 	return n
 }
 
-// counts returns the counters of n by name and labels, but for durations.
+// counts returns the counters of n by name and labels. It omits the durations.
 func (n *plainNode) counts(t *testing.T) map[string]float64 {
 	t.Helper()
 	families, err := n.reg.Gather()
@@ -60,7 +61,7 @@ func (n *plainNode) counts(t *testing.T) map[string]float64 {
 	return counts
 }
 
-// viaLoop answers request as an event loop does; nil: net/http is to have it.
+// viaLoop answers request as an event loop does. It returns nil if the request needs net/http.
 func (n *plainNode) viaLoop(t *testing.T, trust door, request []byte) []byte {
 	t.Helper()
 	var r http1.Request
@@ -72,7 +73,7 @@ func (n *plainNode) viaLoop(t *testing.T, trust door, request []byte) []byte {
 	if pushes == nil {
 		return nil
 	}
-	clear(request) // nothing of it is kept
+	clear(request) // The pushes must not retain the request.
 	ctx, cancel := t.Context(), func() {}
 	defer cancel()
 	receipts := n.keys.Publish(ctx, pushes)
@@ -104,7 +105,8 @@ var dateLine = regexp.MustCompile(`Date: [A-Z][a-z]{2}, \d\d [A-Z][a-z]{2} \d{4}
 
 func undated(b []byte) string { return dateLine.ReplaceAllString(string(b), "Date: NOW\r\n") }
 
-// compareWays has request answered in both ways and returns whether a loop answers it itself.
+// compareWays compares the responses of an event loop and of net/http to request. It reports
+// whether the event loop handled the request itself.
 func compareWays(t *testing.T, trust door, set func(*plainNode), request string) bool {
 	t.Helper()
 	one := newPlainNode()
@@ -131,7 +133,7 @@ func compareWays(t *testing.T, trust door, set func(*plainNode), request string)
 	return true
 }
 
-// post writes a strict request.
+// post returns a POST request that the strict parser accepts.
 func post(target, body string, fields ...string) string {
 	head := fmt.Sprintf("POST %s HTTP/1.1\r\nHost: 127.0.0.1:6970\r\nContent-Length: %d\r\n", target, len(body))
 	for _, f := range fields {
@@ -223,7 +225,7 @@ func TestWhoMayPushThroughALoop(t *testing.T) {
 	}
 }
 
-// A trusted network stands in for an API key on legacy paths alone.
+// A trusted network replaces an API key only on the gopush-cluster-compatible paths.
 func TestATrustedNetworkPushesThroughALoop(t *testing.T) {
 	t.Parallel()
 	n := newPlainNode()
@@ -292,7 +294,8 @@ func manyKeys(n int) string {
 	return b.String()
 }
 
-// Plain pushes with some bytes changed: whatever a loop still serves it answers as net/http does.
+// The test mutates bytes of plain pushes. If an event loop still serves such a request, its
+// response must equal that of net/http.
 func TestMutatedPushesAreAnsweredAsNetHTTPDoes(t *testing.T) {
 	t.Parallel()
 	var all []string
@@ -307,7 +310,8 @@ func TestMutatedPushesAreAnsweredAsNetHTTPDoes(t *testing.T) {
 			at := 5 + rand.IntN(len(b)-5)
 			if c := letters[rand.IntN(len(letters))]; rand.IntN(3) > 0 {
 				b[at] = c
-			} else if head := bytes.Index(b, []byte("\r\nHost")); at < head { // the length stays true
+				// Content-Length stays correct.
+			} else if head := bytes.Index(b, []byte("\r\nHost")); at < head {
 				b = append(b[:at:at], string(c)+string(b[at:])...)
 			}
 		}
@@ -333,7 +337,8 @@ func TestTheLastAnswerOfAConnectionSaysSo(t *testing.T) {
 	}
 }
 
-// What a push costs besides what the channel does with it: key, payload, pushes, and the way to answer.
+// Apart from the channel's work, a push allocates only the key, the payload, the slice of pushes
+// and the answer function.
 func TestAPlainPushAllocatesLittle(t *testing.T) {
 	n := newPlainNode()
 	pusher := loopback.admin(n.Config).pusher("127.0.0.1:5")

@@ -7,7 +7,8 @@ import (
 	"gopush/internal/web"
 )
 
-// What is wrong with this node makes it unready. What is wrong with something that all nodes share is told, and does not.
+// A problem of this node makes it unready. A problem of a shared dependency is reported, but the
+// node stays ready.
 func TestHealth(t *testing.T) {
 	t.Parallel()
 	n := newNode()
@@ -36,7 +37,8 @@ func TestHealth(t *testing.T) {
 	wantAnswer(t, ask(h, "GET", "/livez", ""), "GET /livez", 200, "ok\n")
 }
 
-// Everybody may ask whether a node is ready. Why it is not may name addresses, and is for those who may see the rest of ops.
+// Anyone may ask whether a node is ready. The reasons may contain addresses, so only callers with
+// access to the other ops paths get them.
 func TestReasonsAreForThoseWhoMaySeeThem(t *testing.T) {
 	t.Parallel()
 	n := newNode().withKeys()

@@ -8,7 +8,7 @@ import (
 	"testing"
 )
 
-// noDrain has the admin listener take the paths of drains.
+// noDrain is a stub that makes the admin listener register the drain routes.
 type noDrain struct{ Drain }
 
 // Every path that a listener serves is in the reference.

@@ -30,7 +30,8 @@ type Status struct {
 	Missing  []string     `json:"missing"`  // nodes that did not answer
 }
 
-// Problem is something that an operator should look at. It has the same code, metric and advice as an alert.
+// Problem is a condition that needs an operator's attention. It has the same code, metric and
+// advice as the corresponding alert.
 type Problem struct {
 	// Code is the alert's name in snake case without the prefix, such as disk_nearly_full for
 	// GopushDiskNearlyFull.

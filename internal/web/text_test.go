@@ -14,8 +14,8 @@ func TestTextIsPushedAsItWasWrittenOrRefused(t *testing.T) {
 	t.Parallel()
 	for name, tt := range map[string]struct {
 		contentType, body string
-		want              string // what is pushed
-		refused           string // or the code and a part of the message
+		want              string // the pushed payload
+		refused           string // for a refusal, the code and a part of the message
 		warned            bool
 	}{
 		"UTF-8 without a type":             {"", grussJSON, grussJSON, "", false},
@@ -70,7 +70,7 @@ func TestTextIsPushedAsItWasWrittenOrRefused(t *testing.T) {
 	}
 }
 
-// contentTypes is the header of a request whose body has a type, "" for none.
+// contentTypes returns the Content-Type header for ask, or nil if contentType is empty.
 func contentTypes(contentType string) []string {
 	if contentType == "" {
 		return nil
@@ -78,7 +78,7 @@ func contentTypes(contentType string) []string {
 	return []string{"Content-Type: " + contentType}
 }
 
-// Text that becomes longer than the bound when it is decoded is refused as any other.
+// The size limit applies to the decoded text, which may be longer than the body.
 func TestDecodedTextHasTheBoundOfAllPayloads(t *testing.T) {
 	t.Parallel()
 	n := newNode()
@@ -89,7 +89,7 @@ func TestDecodedTextHasTheBoundOfAllPayloads(t *testing.T) {
 	}
 }
 
-// Who sends something else than a batch learns what one looks like.
+// The error for a body that is not a batch shows the expected format.
 func TestBatchesOfAnotherShape(t *testing.T) {
 	t.Parallel()
 	for _, body := range []string{`[{"key":"k","payload":1}]`, `{"key":"k","payload":1}`, "{\"key\":\"k\",\"payload\":1}\n{\"key\":\"k\",\"payload\":2}\n", `{"messages":[`} {
@@ -102,7 +102,7 @@ func TestBatchesOfAnotherShape(t *testing.T) {
 
 func TestJSONIsReadHoweverItWasSaved(t *testing.T) {
 	t.Parallel()
-	utf16 := func(ascii string) string { // little endian, with a mark
+	utf16 := func(ascii string) string { // little-endian, with a byte-order mark
 		return "\xff\xfe" + strings.Join(strings.Split(ascii, ""), "\x00") + "\x00"
 	}
 	for _, tt := range []struct{ name, target, contentType, body, want string }{
@@ -130,7 +130,8 @@ func TestJSONIsReadHoweverItWasSaved(t *testing.T) {
 	}
 }
 
-// What a web page or a word processor put into JSON is named, with its place.
+// The error names an invalid character that a web page or a word processor put into JSON, and gives
+// its position.
 func TestWhatIsNoJSONIsNamed(t *testing.T) {
 	t.Parallel()
 	for name, tt := range map[string]struct{ contentType, body, code, want string }{
@@ -152,7 +153,7 @@ func TestWhatIsNoJSONIsNamed(t *testing.T) {
 	}
 }
 
-// On the paths of gopush-cluster a refusal is a number. A header says why.
+// On gopush-cluster's paths, an error is only a number, so a header gives the reason.
 func TestLegacyRefusalsHaveAReason(t *testing.T) {
 	t.Parallel()
 	for _, tt := range []struct{ target, body, want string }{

@@ -47,6 +47,6 @@ func hearOut(h http.Handler, w http.ResponseWriter, r *http.Request) {
 	if answer.Flush() != nil || answer.SetReadDeadline(time.Now().Add(unheardTimeout)) != nil {
 		return
 	}
-	// The connection is not needed afterwards, so errors are ignored.
+	// Errors are ignored, because the response has already been sent.
 	_, _ = io.CopyN(io.Discard, body, unheardBytes)
 }

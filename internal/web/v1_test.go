@@ -50,7 +50,7 @@ func TestKeysInPaths(t *testing.T) {
 		{"k1", "k1"},
 		{"a%2Fb", "a/b"},
 		{"a%2fb%2F", "a/b/"},
-		{"a/b", "a/b"}, // as proxies pass on a%2Fb
+		{"a/b", "a/b"}, // a%2Fb after a proxy has decoded it
 		{"a/b%2Fc/d%20", "a/b/c/d "},
 		{".", "."},
 		{"..", ".."},
@@ -272,7 +272,7 @@ func TestV1Batch(t *testing.T) {
 	}
 }
 
-// A message that cannot be pushed fails alone, whatever is wrong with it.
+// An invalid message in a batch does not affect the others, whatever its error is.
 func TestABadMessageFailsAlone(t *testing.T) {
 	t.Parallel()
 	for _, tt := range []struct{ name, item, key, code, want string }{

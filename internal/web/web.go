@@ -89,7 +89,8 @@ type Config struct {
 	Streams   []Stream     // other ways to subscribe
 	Backup    http.Handler // GET /v1/backup on admin listeners; nil if unsupported
 
-	// OriginRefused is called when a public listener refuses a web page, so that the node can log it.
+	// OriginRefused is called when a public listener refuses a web page, so that the node can log
+	// it.
 	OriginRefused func(*http.Request)
 
 	Record func(auditlog.Action) // adds destructive requests to the audit log

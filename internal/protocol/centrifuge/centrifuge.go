@@ -37,8 +37,8 @@ type Keys interface {
 	Position() int64 // Position returns an ID that is lower than the IDs of all future messages.
 }
 
-// Backlog returns all stored messages of key after an ID, and the key's last ID, with one small read
-// of the store. If the messages are too many or too large for that, isShort is false.
+// Backlog returns all stored messages of key after an ID, and the key's last ID, with one small
+// read of the store. If the messages are too many or too large for that, isShort is false.
 type Backlog func(ctx context.Context, key string, after int64) (messages []message.Message, last int64, isShort bool, err error)
 
 // Config holds the settings and the parts of the node that the protocol needs.

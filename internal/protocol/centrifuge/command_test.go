@@ -9,7 +9,7 @@ import (
 	"google.golang.org/protobuf/encoding/protowire"
 )
 
-// field appends a field with bytes, or with a number.
+// field appends a protobuf field: a varint for an int, and a length-delimited field otherwise.
 func field[T []byte | string | int](dst []byte, number protowire.Number, value T) []byte {
 	switch v := any(value).(type) {
 	case int:
@@ -22,7 +22,8 @@ func field[T []byte | string | int](dst []byte, number protowire.Number, value T
 	panic("no such field")
 }
 
-// TestCommandIsTheSameInBothForms writes commands by the numbers of client.proto and reads what their JSON says.
+// TestCommandIsTheSameInBothForms encodes commands with the field numbers of client.proto, and
+// checks that they parse to the same values as their JSON.
 func TestCommandIsTheSameInBothForms(t *testing.T) {
 	id := slices.Clip(field(nil, 1, 7))
 	sub := field(field(field(field(field(nil, 1, "room"), 2, "a.b.c"), 3, 1), 6, "e"), 7, 17976529800000404)
@@ -51,15 +52,15 @@ func TestCommandIsTheSameInBothForms(t *testing.T) {
 	}
 }
 
-// FuzzFields reads what protowire reads, with the same result, and refuses what it refuses.
+// FuzzFields checks that fields accepts the same input as protowire, with the same result.
 func FuzzFields(f *testing.F) {
 	f.Add(field(field(nil, 1, 7), 5, field(field(nil, 1, "room"), 7, 3)))
 	f.Add([]byte{0x09, 1, 2, 3, 4, 5, 6, 7, 8, 0x0d, 1, 2, 3, 4})
 	f.Add([]byte{0x0a, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0x01})
 	f.Add([]byte{0x80, 0x80, 0x80, 0x80, 0x10, 0})
 	f.Fuzz(func(t *testing.T, b []byte) {
-		_, _ = parseCommand(b) // whatever it is, it comes to an end
-		var want, got []byte   // all fields, one after the other
+		_, _ = parseCommand(b) // must terminate for any input
+		var want, got []byte   // the concatenated fields
 		ok := true
 		for rest := b; len(rest) > 0; {
 			number, kind, n := protowire.ConsumeField(rest)
@@ -75,7 +76,7 @@ func FuzzFields(f *testing.F) {
 			case protowire.BytesType:
 				v, _ := protowire.ConsumeBytes(rest[head:])
 				want = field(want, number, v)
-			default: // no command has a number of fixed size
+			default: // No command has a fixed-size field.
 				want = field(want, number, 0)
 			}
 			rest = rest[n:]

@@ -29,7 +29,7 @@ func (p *Protocol) Joined(s gateway.Session, dst []byte, joins []gateway.Join) (
 		switch {
 		case a.id != 0:
 			dst = c.form.append(dst, r)
-		case r.Subscribe == nil: // The protocol cannot report that a server-side subscription failed.
+		case r.Subscribe == nil: // The protocol cannot report a failed server-side subscription.
 		case asking.answer != nil && asking.answer.Connect != nil:
 			asking.answer.Connect.addSub(j.Key, r.Subscribe)
 		default:

@@ -20,7 +20,7 @@ import (
 	"gopush/internal/wire/http1"
 )
 
-// A connection that is only idle outlives one that the gateway's own time-out closes.
+// With Protocol.Idle set, an idle connection stays open beyond the gateway's idle timeout.
 func TestIdleConnectionsAreKept(t *testing.T) {
 	t.Parallel()
 	g := start(t)
@@ -59,7 +59,7 @@ func start(t *testing.T) *gateway.Gateway {
 	return g
 }
 
-// pushOnly takes every request for a push to k.
+// pushOnly treats every request as a push to the key k.
 func pushOnly(trust.Caller, string) httppush.Pusher {
 	return func(*http1.Request) ([]message.Push, func([]byte, []message.Receipt, bool) []byte) {
 		return []message.Push{{Key: "k", Payload: []byte("x")}}, func(dst []byte, _ []message.Receipt, _ bool) []byte {

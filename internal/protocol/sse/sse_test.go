@@ -67,7 +67,7 @@ data: {"id":"1797964219429-7236","key":"k","msg":{"a":1}}
 	}
 }
 
-// Whatever a client asks for is refused with a text, or understood as it was meant.
+// FuzzParse checks that every request is either parsed correctly or refused with a message.
 func FuzzParse(f *testing.F) {
 	for _, target := range []string{
 		"/v1/sub/k", "/v1/sub?key=a&key=b&after=1797964219429-7236&after=0", "/v1/sub?key=a&token=t&after=17979642194297236", "/v1/sub?key=%ff", "/v1/sub?key=a;b",
@@ -98,7 +98,8 @@ func FuzzParse(f *testing.F) {
 	})
 }
 
-// A browser that may try again is told when, and its position, or it would forget that.
+// A temporarily rejected browser gets the retry time, and also its position, which it would
+// otherwise forget.
 func TestABrowserIsToldWhenToTryAgain(t *testing.T) {
 	t.Parallel()
 	busy := &gateway.Refusal{Status: http.StatusServiceUnavailable, Code: "busy", Text: "later", RetryAfter: 1500 * time.Millisecond}

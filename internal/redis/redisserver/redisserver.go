@@ -50,8 +50,8 @@ func Start(t testing.TB, args ...string) *Server {
 	return s
 }
 
-// Program declares that the test needs Redis, and returns the path of the server. Unless Variable is
-// set, the server must have version 7.0, because gopush replies as that version does.
+// Program declares that the test needs Redis, and returns the path of the server. Unless Variable
+// is set, the server must have version 7.0, because gopush replies as that version does.
 func Program(t testing.TB) (path string) {
 	t.Helper()
 	testenv.Need(t, "redis-server", func() (err error) {

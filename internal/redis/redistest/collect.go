@@ -58,7 +58,8 @@ func (w *twin) collectTheirs(l *line) error {
 	return nil
 }
 
-// waitsThere reports whether a read of c blocks in redis-server, and all replies before it have been read.
+// waitsThere reports whether a read of c blocks in redis-server, and all replies before it have
+// been read.
 func (w *twin) waitsThere(c *wire) (bool, error) {
 	isBlocked, err := w.isBlocked(theirs, c)
 	if err != nil || !isBlocked {

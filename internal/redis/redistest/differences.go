@@ -28,7 +28,8 @@ type difference struct {
 //     unsubscribes may miss such a message. See (*twin).leftOut.
 //   - The last ID of a deleted key is kept for 30 days, so that no ID is assigned twice. See
 //     (*twin).key.
-//   - A HELLO with an invalid option has no effect, whereas Redis applies the options before it.
+//   - A HELLO with an invalid option applies at most an earlier SETNAME, whereas Redis applies all
+//     options before the invalid one.
 //   - The first command of a connection must be one that exists. See dial.
 //   - An explicit ID in XADD must have a sequence number of at most 9999, must be a multiple of 4
 //     above 2^53, and must not be ahead of the clock.

@@ -12,7 +12,7 @@ import (
 	"gopush/internal/redis/redistest"
 )
 
-// What the comparison finds is no fault of its own: a redis-server replies as another one does.
+// The comparison must report no false differences: two redis-servers always agree.
 func TestRedisRepliesAsRedis(t *testing.T) {
 	t.Parallel()
 	one, other, runs := redistest.Start(t), redistest.Start(t), 0
@@ -25,7 +25,7 @@ func TestRedisRepliesAsRedis(t *testing.T) {
 	})
 }
 
-// Who waits is seen, whatever else CLIENT LIST has to tell.
+// A blocked connection is detected even if CLIENT LIST shows other flags too.
 func TestAWaitIsSeenAmongOtherFlags(t *testing.T) {
 	t.Parallel()
 	s, err := redistest.ParseScript("CLIENT NO-EVICT on\nXADD /k 1-1 a b\nXREAD BLOCK 0 STREAMS /k 1-1")
@@ -37,7 +37,8 @@ func TestAWaitIsSeenAmongOtherFlags(t *testing.T) {
 	}
 }
 
-// Each script makes a server differ from itself: it shows something that only one of two runs has done.
+// Each case prepares data on only one of two identical servers. The script must reveal the
+// difference.
 func TestDifferencesAreFound(t *testing.T) {
 	t.Parallel()
 	tests := []struct{ name, before, script, want string }{
