@@ -8,7 +8,7 @@ import (
 	"gopush/internal/wire/resp"
 )
 
-// Append appends a message as subscribers of this variant get it.
+// Append appends m to dst in the format that subscribers of this variant receive.
 func (v Variant) Append(dst []byte, _ string, m *message.Message) []byte {
 	from := len(dst)
 	dst = m.AppendJSON(dst, v&Old != 0, v&Prev != 0)
@@ -18,15 +18,17 @@ func (v Variant) Append(dst []byte, _ string, m *message.Message) []byte {
 	return resp.WrapBulk(dst, from)
 }
 
-// AppendGap appends the notice that messages after the ID that was resumed from are gone:
-// from is the first that can still be had, or else the last of the key.
+// AppendGap appends a gap notice, which tells a resuming client that some of the messages it missed
+// no longer exist. from is the ID of the first message that is still available or, if there is
+// none, the last ID of the key.
 func AppendGap(dst []byte, from int64) []byte {
 	dst = strconv.AppendInt(append(dst, "+g "...), from, 10)
 	return append(dst, "\r\n"...)
 }
 
-// AppendRetry appends the notice that the connection is about to be closed, and may be made again after so long: for a
-// subscriber that came with an ID, over RESP.
+// AppendRetry appends a notice that the server is about to close the connection and that the client
+// may reconnect after the given delay. The notice is meant for RESP subscribers that subscribed
+// with a message ID.
 func AppendRetry(dst []byte, after time.Duration) []byte {
 	dst = strconv.AppendInt(append(dst, "+r "...), after.Milliseconds(), 10)
 	return append(dst, "\r\n"...)

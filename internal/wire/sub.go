@@ -13,17 +13,17 @@ import (
 	"gopush/internal/message"
 )
 
-// Sub asks to subscribe to a key.
+// Sub is a request to subscribe to a key.
 type Sub struct {
 	Key       string
-	Token     string // "": none
+	Token     string // empty if the client sent no token
 	Heartbeat time.Duration
-	Old       bool  // no VERSION was given: messages are to have the old form
-	Resume    bool  // Mid was given: messages are to have prev
-	Mid       int64 // resume after it
+	Old       bool  // no VERSION was given, so messages use the old format
+	Resume    bool  // MID was given, so messages include the field prev
+	Mid       int64 // the message ID after which to resume
 }
 
-// Variant returns the bits that s decides: Old and Prev.
+// Variant returns the format bits that depend on the request: Old and Prev.
 func (s *Sub) Variant() (v Variant) {
 	if s.Old {
 		v |= Old
@@ -34,22 +34,22 @@ func (s *Sub) Variant() (v Variant) {
 	return v
 }
 
-// Limits bound what a Sub may ask for. Both must be set: zero allows no key.
+// Limits holds the limits for a Sub. Both fields must be set: the zero value allows no key.
 type Limits struct {
 	MaxKeyBytes  int           // at most message.MaxKeyBytes
-	MinHeartbeat time.Duration // the shortest; the longest is a day
+	MinHeartbeat time.Duration // the shortest heartbeat interval; the longest is one day
 }
 
 const maxHeartbeat = 24 * time.Hour
 
-// IsSub tells whether args are a sub command, in any case, good or bad.
+// IsSub reports whether args[0] is "sub", ignoring case. It does not check the other arguments.
 func IsSub(args [][]byte) bool {
 	return len(args) > 0 && len(args[0]) == len("sub") && bytes.EqualFold(args[0], []byte("sub"))
 }
 
-// ParseSub reads the command sub KEY HEARTBEAT [TOKEN] [VERSION] [MID]; an optional argument
-// that is empty is as good as none. MID has either form that message.ParseMid reads. The Sub shares nothing with args. Whatever the error is,
-// it is answered with TextParam.
+// ParseSub parses the command "sub KEY HEARTBEAT [TOKEN] [VERSION] [MID]". An empty optional
+// argument counts as absent. MID may have either form that message.ParseMid accepts. The result
+// shares no memory with args. The caller should answer any error with TextParam.
 func ParseSub(args [][]byte, lim Limits) (Sub, error) {
 	if !IsSub(args) {
 		return Sub{}, errors.New("not a sub command")
@@ -64,8 +64,8 @@ func ParseSub(args [][]byte, lim Limits) (Sub, error) {
 	return newSub(text[0], text[1], text[2], text[3], text[4], lim)
 }
 
-// ParseSubQuery reads the query of /sub?key=K&heartbeat=S[&token=T][&ver=V][&mid=M], with the
-// rules of ParseSub. Other parameters are ignored, and of a repeated one all but the first.
+// ParseSubQuery parses the query of /sub?key=K&heartbeat=S[&token=T][&ver=V][&mid=M] by the rules
+// of ParseSub. It ignores other parameters. If a parameter is repeated, the first value counts.
 func ParseSubQuery(q url.Values, lim Limits) (Sub, error) {
 	return newSub(q.Get("key"), q.Get("heartbeat"), q.Get("token"), q.Get("ver"), q.Get("mid"), lim)
 }
@@ -109,7 +109,7 @@ func parseMid(s string) (int64, error) {
 	return mid, nil
 }
 
-// parseDigits reads an int64 of decimal digits only: no sign, no space.
+// parseDigits parses an int64 that consists of decimal digits only, without a sign or spaces.
 func parseDigits(s string) (int64, error) {
 	if s == "" || strings.Trim(s, "0123456789") != "" {
 		return 0, errors.New("not decimal digits")

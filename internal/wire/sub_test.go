@@ -21,7 +21,7 @@ func args(text ...string) [][]byte {
 	return out
 }
 
-// query asks for the same as the command, with the parameters that it has arguments for.
+// query returns the URL query that is equivalent to the sub command args.
 func query(args [][]byte) url.Values {
 	q := url.Values{"unknown": {"x"}}
 	for i, name := range []string{"", "key", "heartbeat", "token", "ver", "mid"} {

@@ -1,26 +1,29 @@
-// Package wire is the grammar of gopush-cluster's subscriber protocol, over RESP and over WebSocket. Its functions are pure.
+// Package wire implements the syntax of gopush-cluster's subscriber protocol, over RESP and over
+// WebSocket. Its functions do no I/O and keep no state.
 //
 //	["sub" "k" "30" …] ── ParseSub ──┐
 //	/sub?key=k&…  ── ParseSubQuery ──┴─> Sub
 //	Message ── Variant.Append ──> bytes, shared by all subscribers of the Variant
 //
-// The format is in docs/reference/protocol.md.
+// The format is described in docs/reference/protocol.md.
 package wire
 
-// The texts of the protocol. After all but the first the connection is closed.
+// These are the fixed replies of the protocol. The server closes the connection after each of them
+// except TextHeartbeat.
 const (
-	TextHeartbeat = "+h\r\n" // subscribed, and the answer to each heartbeat
+	TextHeartbeat = "+h\r\n" // confirms a subscription and answers each heartbeat
 	TextParam     = "-p\r\n" // a bad parameter or an unknown command
-	TextToken     = "-a\r\n" // the token is refused, or the key has none
-	TextChannel   = "-c\r\n" // the key has no room for another subscriber
+	TextToken     = "-a\r\n" // the token is rejected, or the key has no token
+	TextChannel   = "-c\r\n" // the key has reached its subscriber limit
 	TextNode      = "-n\r\n" // the key belongs to another node
 )
 
-// Variant is how messages look to some subscribers, as bits. Without any it is RESP, for a client that gave a VERSION.
+// Variant is a set of bits that selects the format in which a subscriber receives messages. The
+// zero value selects RESP, for a client that sent a VERSION.
 type Variant uint8
 
 const (
-	Old  Variant = 1 << iota // msg is always a JSON string
-	Prev                     // prev follows gid
-	Bare                     // no RESP around it: a message of a WebSocket
+	Old  Variant = 1 << iota // the field msg is always a JSON string
+	Prev                     // the field prev is added after gid
+	Bare                     // no RESP framing; used for WebSocket messages
 )

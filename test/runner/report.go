@@ -23,7 +23,7 @@ type event struct{ Action, Package, Test, Output string }
 // report prints the results of tests as they arrive, and collects them for a summary.
 type report struct {
 	w       io.Writer
-	output  map[test][]string // of the tests that are still running
+	output  map[test][]string // output of the tests that are still running
 	passed  int
 	failed  []test
 	leftOut map[string][]test // by reason

@@ -2,21 +2,22 @@ package http1
 
 import "bytes"
 
-// head is a request while its head is read.
+// head holds the state of a request while its headers are parsed.
 type head struct {
 	*Request
-	length    int  // Content-Length; none: not seen
-	connected bool // Connection was seen
+	length    int  // the Content-Length, or none
+	connected bool // a Connection header was seen
 }
 
-// none is the length of a body that was not announced.
+// none is the value of length until a Content-Length header is seen.
 const none = -1
 
-// maxName is the length of the longest field name that is known.
+// maxName is an upper bound on the length of the header names that field knows.
 const maxName = 20
 
-// field takes one header field. It is strict if its name is known, its value has nothing but visible ASCII, spaces
-// and tabs, and it is not one that has to be there once at most and is there again.
+// field parses one header line and reports whether it is strict. A line is strict if its name is
+// known, its value contains only visible ASCII, spaces and tabs, and it does not repeat a header
+// that may occur only once.
 func (h *head) field(line []byte) bool {
 	name, value, found := bytes.Cut(line, []byte{':'})
 	value = bytes.Trim(value, " \t")
@@ -48,7 +49,7 @@ func (h *head) field(line []byte) bool {
 		return once(&h.ContentType, value)
 	case "accept", "accept-encoding", "accept-language", "user-agent", "sec-fetch-mode",
 		"traceparent", "tracestate", "baggage", "x-request-id":
-		return true // nobody looks at them
+		return true // These headers are allowed but ignored.
 	case "x-forwarded-for", "x-forwarded-proto", "x-real-ip":
 		h.Forwarded = true
 		return true
@@ -56,7 +57,7 @@ func (h *head) field(line []byte) bool {
 	return false
 }
 
-// once sets part, which must not have been set and is not set to nothing.
+// once sets *part to value. It returns false if *part is already set or value is empty.
 func once(part *[]byte, value []byte) bool {
 	if len(*part) > 0 || len(value) == 0 {
 		return false
@@ -65,7 +66,7 @@ func once(part *[]byte, value []byte) bool {
 	return true
 }
 
-// maxDigits keeps a length within an int.
+// maxDigits limits the digits of Content-Length so that the value fits in an int.
 const maxDigits = 9
 
 func (h *head) contentLength(value []byte) bool {
@@ -91,7 +92,7 @@ func isText(b []byte) bool {
 	return true
 }
 
-// isHost takes names, addresses and ports.
+// isHost reports whether b contains only characters of host names, IP addresses and ports.
 func isHost(b []byte) bool {
 	for _, c := range b {
 		if !isAlnum(c) && c != '.' && c != '-' && c != '_' && c != ':' && c != '[' && c != ']' {

@@ -1,34 +1,34 @@
-// Package http1 reads POST requests in the strictest form of HTTP/1.1, so that an event loop can
-// serve them itself.
+// Package http1 parses POST requests in a strict subset of HTTP/1.1, so that an event loop can
+// serve them without net/http.
 //
-//	bytes ─> Parse ─┬─> a whole Request
+//	bytes ─> Parse ─┬─> a complete Request
 //	                ├─> strict so far: more bytes are needed
-//	                └─> not strict: net/http is to have it
+//	                └─> not strict: the caller passes the request to net/http
 //
-// It promises that what it accepts net/http reads in exactly the same way, to the same last byte:
-// whatever leaves room for two readings, or asks for more than a body to be read, is not strict.
-// It knows no paths and no meaning, and keeps and allocates nothing.
+// If Parse accepts a request, net/http would read it in exactly the same way and end at the same
+// byte. A request is not strict if it is ambiguous, or if it requires more of the server than
+// reading a body. The package does not interpret paths, keeps no state and does not allocate.
 package http1
 
 import "bytes"
 
-// Request is a request with what may matter of its head. All parts are parts of the bytes that
-// were parsed.
+// Request holds the body of a request and those parts of its headers that the caller may need. All
+// slices alias the parsed bytes.
 type Request struct {
-	Path          []byte // as it was sent: it begins with one slash, and all %XX are well-formed
-	Query         []byte // as it was sent, without the question mark; well-formed %XX
+	Path          []byte // not decoded; begins with exactly one slash; all %XX are well-formed
+	Query         []byte // not decoded; without the question mark; all %XX are well-formed
 	Host          []byte // never empty
-	Authorization []byte // empty: none
-	APIKey        []byte // X-API-Key; empty: none
-	IdemKey       []byte // Idempotency-Key as it was sent; empty: none
-	ContentType   []byte // as it was sent; empty: none
-	Forwarded     bool   // a proxy says that it forwards it
+	Authorization []byte // empty if absent
+	APIKey        []byte // X-API-Key; empty if absent
+	IdemKey       []byte // Idempotency-Key, not decoded; empty if absent
+	ContentType   []byte // not decoded; empty if absent
+	Forwarded     bool   // the request has a header that a proxy adds
 	Body          []byte
 }
 
-// Limits bounds what Parse takes, in bytes.
+// Limits holds the maximum sizes, in bytes, that Parse accepts.
 type Limits struct {
-	MaxHead int // up to and with the empty line
+	MaxHead int // the request line and headers, including the final empty line
 	MaxBody int
 }
 
@@ -37,8 +37,8 @@ const (
 	version = " HTTP/1.1"
 )
 
-// Parse reads into r the request that b begins with, and returns how many bytes that are; 0: b ends too early.
-// strict is false as soon as b cannot become a strict request within max.
+// Parse parses the request at the start of b into r and returns its length in bytes. If b is
+// incomplete, n is 0. strict is false if b cannot become a strict request within the limits max.
 func Parse(r *Request, b []byte, max Limits) (n int, strict bool) {
 	*r = Request{}
 	h := head{Request: r, length: none}
@@ -71,8 +71,9 @@ func Parse(r *Request, b []byte, max Limits) (n int, strict bool) {
 	return n + h.length, true
 }
 
-// cutLine returns the first line of b without its CRLF, and its size with it; nil if b has no line
-// end yet. ok is false if the line does not end in CRLF or goes beyond most bytes.
+// cutLine returns the first line of b without its CRLF, and the size of the line including the
+// CRLF. line is nil if b contains no line end yet. ok is false if the line does not end in CRLF or
+// is longer than most bytes.
 func cutLine(b []byte, most int) (line []byte, size int, ok bool) {
 	i := bytes.IndexByte(b, '\n')
 	switch {
@@ -84,13 +85,13 @@ func cutLine(b []byte, most int) (line []byte, size int, ok bool) {
 	return b[: i-1 : i-1], i + 1, true
 }
 
-// couldBe tells whether the beginning of a first line may become that of a strict request.
+// couldBe reports whether the incomplete first line b can still become a strict request line.
 func couldBe(b []byte) bool {
 	k := min(len(b), len(method))
 	return string(b[:k]) == method[:k]
 }
 
-// requestLine takes "POST /PATH[?QUERY] HTTP/1.1".
+// requestLine parses "POST /PATH[?QUERY] HTTP/1.1" and reports whether line has that form.
 func (h *head) requestLine(line []byte) bool {
 	target, ok := bytes.CutPrefix(line, []byte(method))
 	if !ok {
@@ -106,7 +107,7 @@ func (h *head) requestLine(line []byte) bool {
 	return isTarget(h.Path) && isTarget(h.Query)
 }
 
-// isTarget tells whether b has only what RFC 3986 allows in a path or a query.
+// isTarget reports whether b contains only characters that RFC 3986 allows in a path or a query.
 func isTarget(b []byte) bool {
 	for i := 0; i < len(b); i++ {
 		switch c := b[i]; {

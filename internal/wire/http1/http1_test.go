@@ -15,12 +15,12 @@ import (
 
 var limits = http1.Limits{MaxHead: 1 << 10, MaxBody: 256}
 
-// request writes a request of lines, with the body behind them.
+// request builds a request from the given header lines and body.
 func request(body string, lines ...string) string {
 	return strings.Join(lines, "\r\n") + "\r\n\r\n" + body
 }
 
-// push is a strict request with more header fields.
+// push returns a strict request with the additional header lines more.
 func push(more ...string) string {
 	return request("hello", append([]string{"POST /v1/push/k?expire=0 HTTP/1.1", "Host: a.example:80", "Content-Length: 5"}, more...)...)
 }
@@ -129,7 +129,8 @@ func TestWhatIsNotStrict(t *testing.T) {
 	}
 }
 
-// However a request is cut, it is not read before it is whole, and nothing is refused early.
+// Parse must report every prefix of a strict request as incomplete. It must neither accept nor
+// reject the prefix.
 func TestARequestThatComesInPieces(t *testing.T) {
 	t.Parallel()
 	b := []byte(push("Authorization: Bearer s3cret", "Connection: keep-alive"))
@@ -145,7 +146,8 @@ func TestARequestThatComesInPieces(t *testing.T) {
 	}
 }
 
-// compare has net/http read what Parse reads, and returns how much that is.
+// compare checks that net/http reads the request at the start of b in the same way as Parse. It
+// returns the length of the request, or 0 if Parse does not accept it.
 func compare(t *testing.T, b []byte) int {
 	t.Helper()
 	var r http1.Request
@@ -182,7 +184,8 @@ func compare(t *testing.T, b []byte) int {
 	return n
 }
 
-// FuzzParse: what is strict net/http reads in the same way, to the same byte, request after request.
+// FuzzParse checks that net/http reads each strict request in a stream in the same way as Parse and
+// ends at the same byte.
 func FuzzParse(f *testing.F) {
 	for _, b := range seeds() {
 		f.Add([]byte(b))
@@ -202,7 +205,7 @@ func seeds() []string {
 	}
 }
 
-// Random requests, each some seeds with some bytes changed, added, repeated or left out.
+// The inputs are pairs of seeds in which random bytes are changed, added, repeated or removed.
 func TestMutatedRequestsAreReadAsNetHTTPDoes(t *testing.T) {
 	t.Parallel()
 	all, strict := seeds(), 0

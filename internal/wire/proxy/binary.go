@@ -7,19 +7,21 @@ import (
 	"net/netip"
 )
 
-// A header of version 2: the signature, version and command, family and protocol, the length of what follows; then the
-// addresses, as long as the family has them, and TLVs.
+// A version 2 header begins with a fixed part: the signature, a byte for version and command, a
+// byte for family and protocol, and the length of the rest. The rest holds the addresses, whose
+// size depends on the family, and then type-length-value fields (TLVs).
 const (
 	fixed    = len(signature) + 4
 	v2Local  = 0x20
 	v2Proxy  = 0x21
-	typeCRC  = 0x03 // TLV: CRC-32C of the header, with zeros in its place
-	sizeTLV  = 3    // of a TLV without its value
+	typeCRC  = 0x03 // TLV type: CRC-32C of the header, computed with this value zeroed
+	sizeTLV  = 3    // size of a TLV without its value
 	sizeCRC  = 4
-	maxKnown = 0x32 // the highest family and protocol
+	maxKnown = 0x32 // the highest valid byte for family and protocol
 )
 
-// sizeOfAddresses is how long the addresses of a family are; its number is the high half of a byte.
+// sizeOfAddresses is the size of the address block in bytes, indexed by family. The family is the
+// high four bits of the byte for family and protocol.
 var sizeOfAddresses = [...]int{0, 12, 36, 216}
 
 func parseBinary(b []byte) (Header, error) {
@@ -38,7 +40,7 @@ func parseBinary(b []byte) (Header, error) {
 	}
 	h := Header{Local: command == v2Local, Size: fixed + length}
 	if h.Local {
-		return h, nil // what follows is to be skipped, whatever it is
+		return h, nil // The rest of a LOCAL header must be ignored.
 	}
 	size := sizeOfAddresses[family>>4]
 	if size > length {
@@ -48,7 +50,7 @@ func parseBinary(b []byte) (Header, error) {
 	return h, checkTLVs(b[:h.Size], fixed+size)
 }
 
-// binarySource returns the address of the client; not valid for what is no TCP over IP.
+// binarySource returns the client's address, or the zero value if the protocol is not TCP over IP.
 func binarySource(family byte, b []byte) netip.AddrPort {
 	switch family {
 	case 0x11:
@@ -59,7 +61,8 @@ func binarySource(family byte, b []byte) netip.AddrPort {
 	return netip.AddrPort{}
 }
 
-// checkTLVs holds those of a header, from at on, to their form, and to the checksum if there is one. Nobody looks at the others.
+// checkTLVs checks that the TLVs in header[at:] are well-formed, and verifies the checksum if there
+// is one. It ignores the values of all other TLVs.
 func checkTLVs(header []byte, at int) error {
 	for at < len(header) {
 		if len(header)-at < sizeTLV {
@@ -79,7 +82,7 @@ func checkTLVs(header []byte, at int) error {
 	return nil
 }
 
-// checksum returns what the checksum of a header, which is at a place in it, should be.
+// checksum computes the checksum of a header whose checksum field begins at offset at.
 func checksum(header []byte, at int) uint32 {
 	table := crc32.MakeTable(crc32.Castagnoli)
 	sum := crc32.Update(0, table, header[:at])

@@ -5,7 +5,8 @@ import (
 	"strings"
 )
 
-// Forwarded reports whether h has a field that proxies add to requests which they pass on, whatever it says.
+// Forwarded reports whether h contains a header that proxies add to forwarded requests. The value
+// of the header does not matter.
 func Forwarded(h http.Header) bool {
 	for name := range h {
 		if strings.HasPrefix(name, "X-Forwarded-") || isForwarding(name) {
@@ -15,12 +16,14 @@ func Forwarded(h http.Header) bool {
 	return false
 }
 
-// isForwarding reports whether a field, by its canonical name, is one that proxies and content delivery networks add.
+// isForwarding reports whether name is the canonical name of a header that proxies and content
+// delivery networks add.
 func isForwarding(name string) bool {
 	switch name {
 	case "Forwarded", "Via", // RFC 7239; RFC 9110, section 7.6.3
 		"X-Real-Ip", "X-Client-Ip", "X-Cluster-Client-Ip", "X-Original-Forwarded-For", "X-Envoy-External-Address",
-		"Cdn-Loop", "Cf-Connecting-Ip", "True-Client-Ip", "Fastly-Client-Ip", "X-Azure-Clientip", "X-Varnish": // RFC 8586, and what its like had before
+		// RFC 8586, and older vendor headers
+		"Cdn-Loop", "Cf-Connecting-Ip", "True-Client-Ip", "Fastly-Client-Ip", "X-Azure-Clientip", "X-Varnish":
 		return true
 	}
 	return false

@@ -7,13 +7,17 @@ import (
 	"strings"
 )
 
-// ErrDisagree is Client's error for a request whose X-Forwarded-For and Forwarded name different clients: a proxy wrote one of
-// them, and somebody else the other.
+// ErrDisagree is returned by Client if X-Forwarded-For and Forwarded name different clients. In
+// that case a proxy wrote one of the headers, and somebody else wrote the other.
 var ErrDisagree = errors.New("X-Forwarded-For and Forwarded name different clients: have the proxy remove the one that it does not write")
 
-// Client returns who sent a request that came from peer with the fields of h: the rightmost address that is not trusted, as
-// proxies append whom they got it from. forwarded tells that it is not peer; its address is not valid where a proxy hid it, or
-// peer is not trusted and the fields say that it forwards all the same.
+// Client returns the address of the client that sent a request with the headers h through peer.
+// Each proxy appends the address from which it received the request, so the client is the rightmost
+// address that is not trusted.
+//
+// forwarded reports whether the headers say that the request was forwarded. If peer is not trusted,
+// the addresses in the headers are ignored and client is peer. If a trusted proxy does not give a
+// usable address, client is the zero Addr.
 func Client(peer netip.Addr, h http.Header, trusted func(netip.Addr) bool) (client netip.Addr, forwarded bool, err error) {
 	list, standard := h["X-Forwarded-For"], h["Forwarded"]
 	switch {
@@ -22,7 +26,8 @@ func Client(peer netip.Addr, h http.Header, trusted func(netip.Addr) bool) (clie
 	case !trusted(peer):
 		return peer, true, nil
 	case len(list) == 0 && len(standard) == 0:
-		return netip.Addr{}, true, nil // X-Real-IP alone: it may be the client's own, which proxies pass on
+		// X-Real-IP alone is not reliable: a proxy may have passed on a value that the client set.
+		return netip.Addr{}, true, nil
 	case len(standard) == 0:
 		return rightmost(peer, xForwardedFor(list), trusted), true, nil
 	case len(list) == 0:
@@ -35,7 +40,8 @@ func Client(peer netip.Addr, h http.Header, trusted func(netip.Addr) bool) (clie
 	return client, true, nil
 }
 
-// rightmost returns the last address that is not trusted, or the first if all are; not valid: it is hidden or makes no sense.
+// rightmost returns the last address in hops that is not trusted, or the first address if all are
+// trusted. It returns the zero Addr if that hop is hidden or malformed.
 func rightmost(peer netip.Addr, hops []string, trusted func(netip.Addr) bool) netip.Addr {
 	client := peer
 	for i := len(hops) - 1; i >= 0; i-- {
@@ -46,7 +52,8 @@ func rightmost(peer netip.Addr, hops []string, trusted func(netip.Addr) bool) ne
 	return client
 }
 
-// hop reads an address as proxies write it: bare, with a port, an IPv6 one in brackets.
+// hop parses an address in the forms that proxies write: with or without a port, and IPv6 with or
+// without brackets. It returns the zero Addr for anything else.
 func hop(text string) netip.Addr {
 	text = strings.Trim(text, " \t")
 	if addrPort, err := netip.ParseAddrPort(text); err == nil {
@@ -64,13 +71,15 @@ func hop(text string) netip.Addr {
 
 func plain(addr netip.Addr) netip.Addr { return addr.Unmap().WithZone("") }
 
-// xForwardedFor returns the hops of all fields, in order.
+// xForwardedFor returns the hops of all X-Forwarded-For headers, in order.
 func xForwardedFor(values []string) []string {
 	return strings.Split(strings.Join(values, ","), ",")
 }
 
-// forwardedFor returns what the elements of Forwarded say for "for", in order; "" where one does not say it once, and for a field of which a quote has no
-// end: it must not take in what a proxy says behind it. RFC 7239.
+// forwardedFor returns the "for" parameter of each element of the Forwarded headers (RFC 7239), in
+// order. An element that does not have exactly one "for" parameter yields "". A header with an
+// unterminated quote yields a single "", because the quote must not hide an element that a proxy
+// appended after it.
 func forwardedFor(fields []string) (hops []string) {
 	for _, field := range fields {
 		if elements, whole := splitQuoted(field, ','); whole {
@@ -100,7 +109,8 @@ func forOf(elements []string) (hops []string) {
 	return hops
 }
 
-// splitQuoted splits s where sep stands outside of quoted strings, and tells whether all of these have an end.
+// splitQuoted splits s at each sep outside quoted strings, and reports whether all quoted strings
+// are terminated.
 func splitQuoted(s string, sep byte) (parts []string, whole bool) {
 	from, quoted := 0, false
 	for i := 0; i < len(s); i++ {
@@ -117,7 +127,8 @@ func splitQuoted(s string, sep byte) (parts []string, whole bool) {
 	return append(parts, s[from:]), !quoted
 }
 
-// unquote takes quotes off; an address needs no escapes, so that what has some is none.
+// unquote removes the quotes around s. It does not decode escapes: an address needs none, so a
+// value with escapes is not a valid address.
 func unquote(s string) string {
 	if len(s) >= 2 && s[0] == '"' && s[len(s)-1] == '"' {
 		return s[1 : len(s)-1]

@@ -8,10 +8,11 @@ import (
 	"strings"
 )
 
-// maxLine is how long a header of version 1 can be, its line end included.
+// maxLine is the maximum length of a version 1 header in bytes, including the line end.
 const maxLine = 107
 
-// parseLine reads a header of version 1: PROXY TCP4 SOURCE DESTINATION PORT PORT, or PROXY UNKNOWN and anything.
+// parseLine parses a version 1 header. That is either "PROXY TCP4 SOURCE DESTINATION PORT PORT",
+// the same with TCP6, or "PROXY UNKNOWN" followed by any text.
 func parseLine(b []byte) (Header, error) {
 	end := bytes.IndexByte(b[:min(len(b), maxLine)], '\n')
 	if end < 0 {

@@ -1,7 +1,8 @@
-// Package proxy reads what proxies tell of whom they forward: the header of the PROXY protocol, version 1 (a line) and 2
-// (binary), at the beginning of a connection, and the fields X-Forwarded-For and Forwarded of a request over HTTP.
+// Package proxy parses the client addresses that proxies pass on. It handles the PROXY protocol
+// header at the start of a connection, in version 1 (text) and version 2 (binary), and the HTTP
+// headers X-Forwarded-For and Forwarded.
 //
-// It is pure and trusts nobody: whether the sender is a proxy that may be believed is for its caller to know.
+// The package does no I/O. The caller must decide whether the sender is a trusted proxy.
 package proxy
 
 import (
@@ -10,29 +11,31 @@ import (
 	"net/netip"
 )
 
-// Header is what the header of the PROXY protocol says of the connection behind it.
+// Header is a parsed PROXY protocol header.
 type Header struct {
-	Source netip.AddrPort // of the client; not valid: the proxy does not tell
-	Local  bool           // the proxy speaks for itself, as for a check of health
-	Size   int            // bytes of the header
+	Source netip.AddrPort // the client's address; the zero value if the proxy gives none
+	Local  bool           // the connection is the proxy's own, such as a health check
+	Size   int            // length of the header in bytes
 }
 
-// ErrNone is Parse's error for what does not begin with a header.
+// ErrNone is returned by Parse if the input does not begin with a PROXY protocol header.
 var ErrNone = errors.New("no PROXY protocol header")
 
-// ErrMalformed is what errors of Parse wrap for what begins as a header and is none.
+// ErrMalformed is wrapped by the errors of Parse if the input begins like a header but is invalid.
 var ErrMalformed = errors.New("malformed PROXY protocol header")
 
-// How headers begin. https://www.haproxy.org/download/3.0/doc/proxy-protocol.txt
+// These are the prefixes of version 1 and version 2 headers. See
+// https://www.haproxy.org/download/3.0/doc/proxy-protocol.txt
 const (
 	line      = "PROXY "
 	signature = "\r\n\r\n\x00\r\nQUIT\n"
 )
 
-// MaxSize is how long a header can be, in bytes: the longest of version 2.
+// MaxSize is the maximum length of a header in bytes. Only version 2 can reach it.
 const MaxSize = 16 + 1<<16 - 1
 
-// Parse reads the header that b begins with. Where Size is 0, and there is no error, more bytes have to come. Nothing of b is kept.
+// Parse parses the header at the start of b. If Size is 0 and the error is nil, the header is
+// incomplete and more bytes are needed. Parse does not retain b.
 func Parse(b []byte) (Header, error) {
 	switch {
 	case begins(b, signature):
@@ -49,7 +52,7 @@ func Parse(b []byte) (Header, error) {
 	return Header{}, ErrNone
 }
 
-// begins tells whether b begins with s, or may yet.
+// begins reports whether b begins with s or is a prefix of s.
 func begins(b []byte, s string) bool {
 	n := min(len(b), len(s))
 	return bytes.Equal(b[:n], []byte(s[:n]))

@@ -14,7 +14,7 @@ import (
 
 const signature = "\r\n\r\n\x00\r\nQUIT\n"
 
-// v2 is a header of version 2.
+// v2 builds a version 2 header.
 func v2(command, family byte, rest string) string {
 	return signature + string([]byte{command, family}) + string(binary.BigEndian.AppendUint16(nil, uint16(len(rest)))) + rest
 }
@@ -32,7 +32,7 @@ func withChecksum(wrong byte) string {
 	return string(b)
 }
 
-// Every header is read the same however it is cut, and nothing behind it is looked at.
+// The result must not depend on how a header is split, nor on the bytes that follow it.
 func TestHeaders(t *testing.T) {
 	t.Parallel()
 	for in, want := range map[string]string{
@@ -99,7 +99,8 @@ func TestMalformedHeaders(t *testing.T) {
 	}
 }
 
-// Whatever comes, a header is decided by its own bytes, and once decided it stays.
+// For any input, the result depends only on the bytes of the header, and further bytes do not
+// change it.
 func FuzzParse(f *testing.F) {
 	for _, in := range []string{"PROXY TCP4 1.2.3.4 5.6.7.8 12345 443\r\nx", "PROXY UNKNOWN\r\n", v2(0x21, 0x11, tcp4), v2(0x20, 0, ""), withChecksum(0), v2(0x21, 0x21, tcp6+"\x01\x00\x02h2")} {
 		f.Add([]byte(in))
@@ -119,7 +120,8 @@ func FuzzParse(f *testing.F) {
 	})
 }
 
-// The rightmost address that is not trusted is the client, and nobody else's word counts.
+// The client is the rightmost address that is not trusted. Addresses that untrusted senders claim
+// are ignored.
 func TestClient(t *testing.T) {
 	t.Parallel()
 	trusted := func(a netip.Addr) bool { return netip.MustParsePrefix("10.0.0.0/8").Contains(a) }

@@ -4,7 +4,7 @@ import (
 	"strconv"
 )
 
-// AppendArray appends the head of an array of n elements, which must follow.
+// AppendArray appends the header of an array. The caller must then append n elements.
 func AppendArray(dst []byte, n int) []byte {
 	return appendNumber(dst, '*', int64(n))
 }
@@ -16,14 +16,14 @@ func AppendBulk[T []byte | string](dst []byte, data T) []byte {
 	return append(dst, crlf...)
 }
 
-// AppendSimple appends text as a simple string. CR and LF in it become spaces: they would
-// end it.
+// AppendSimple appends text as a simple string. It replaces CR and LF with spaces, because they
+// would end the string.
 func AppendSimple(dst []byte, text string) []byte {
 	return appendLine(dst, '+', text)
 }
 
-// AppendError appends text, which begins with its kind ("ERR …"), as an error. CR and LF in
-// it become spaces: they would end it.
+// AppendError appends text as an error reply. The text must begin with the error's kind, as in "ERR
+// …". CR and LF are replaced with spaces, because they would end the reply.
 func AppendError(dst []byte, text string) []byte {
 	return appendLine(dst, '-', text)
 }
@@ -36,33 +36,36 @@ func AppendInt(dst []byte, v int64) []byte {
 // AppendNull appends RESP3's null.
 func AppendNull(dst []byte) []byte { return append(dst, "_\r\n"...) }
 
-// AppendNullBulk appends the null that RESP2 has in place of a bulk string.
+// AppendNullBulk appends the null bulk string of RESP2.
 func AppendNullBulk(dst []byte) []byte { return append(dst, "$-1\r\n"...) }
 
-// AppendNullArray appends the null that RESP2 has in place of an array.
+// AppendNullArray appends the null array of RESP2.
 func AppendNullArray(dst []byte) []byte { return append(dst, "*-1\r\n"...) }
 
-// AppendMap appends the head of a RESP3 map of n pairs, which must follow: each a key and a value.
+// AppendMap appends the header of a RESP3 map. The caller must then append n key-value pairs.
 func AppendMap(dst []byte, n int) []byte {
 	return appendNumber(dst, '%', int64(n))
 }
 
-// AppendSet appends the head of a RESP3 set of n elements, which must follow.
+// AppendSet appends the header of a RESP3 set. The caller must then append n elements.
 func AppendSet(dst []byte, n int) []byte {
 	return appendNumber(dst, '~', int64(n))
 }
 
-// AppendPush appends the head of RESP3 data that nobody asked for: n elements, which must follow, the first its kind.
+// AppendPush appends the header of a RESP3 push, which is data that the server sends without a
+// request. The caller must then append n elements, of which the first is the kind of the push.
 func AppendPush(dst []byte, n int) []byte {
 	return appendNumber(dst, '>', int64(n))
 }
 
-// AppendAttribute appends the head of n pairs, which must follow, that say more of the RESP3 value after them.
+// AppendAttribute appends the header of a RESP3 attribute. The caller must then append n key-value
+// pairs, followed by the value that they describe.
 func AppendAttribute(dst []byte, n int) []byte {
 	return appendNumber(dst, '|', int64(n))
 }
 
-// AppendVerbatim appends text as a RESP3 verbatim string. format has three bytes: "txt" is plain text, "mkd" Markdown.
+// AppendVerbatim appends text as a RESP3 verbatim string. format must be three bytes long: "txt"
+// for plain text or "mkd" for Markdown.
 func AppendVerbatim[T []byte | string](dst []byte, format string, text T) []byte {
 	dst = appendNumber(dst, '=', int64(len(format)+1+len(text)))
 	dst = append(dst, format...)
@@ -89,7 +92,7 @@ func appendLine(dst []byte, kind byte, text string) []byte {
 	return append(dst, crlf...)
 }
 
-// WrapBulk makes a bulk string of what stands in dst from from on.
+// WrapBulk turns dst[from:] into a bulk string in place and returns the extended slice.
 func WrapBulk(dst []byte, from int) []byte {
 	length := len(dst) - from
 	var scratch [24]byte

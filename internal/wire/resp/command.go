@@ -1,21 +1,22 @@
 package resp
 
-// Limits bound one command. Each must be positive: zero allows nothing.
+// Limits holds the limits for one command. Each must be positive: zero allows nothing.
 type Limits struct {
 	MaxArgs     int // arguments, the command's name included
 	MaxArgBytes int // bytes of one argument
 	MaxBytes    int // bytes of the whole command as it is sent
 }
 
-// ParseCommand takes one command, an array of bulk strings, from the start of buf. It
-// appends its arguments, which alias buf, to args[:0] and returns them with the number of
-// bytes that they took. n is 0 without an error when the command is not complete: call again
-// with the same bytes and more. The error is an *Error.
+// ParseCommand parses one command, an array of bulk strings, from the start of buf. It appends the
+// arguments, which alias buf, to args[:0] and returns them with the number of bytes consumed. If
+// the command is incomplete, n is 0 and err is nil; call again when more bytes have been appended
+// to buf. Any error is an *Error.
 func ParseCommand(args [][]byte, buf []byte, lim Limits) (out [][]byte, n int, err error) {
 	return bulks(args, buf, '*', lim)
 }
 
-// ParseName takes the first argument of a command, of which the others may be still to come. n is 0 without an error if it is not complete.
+// ParseName parses the first argument of a command whose other arguments may not have arrived yet.
+// If the first argument is incomplete, n is 0 and err is nil.
 func ParseName(buf []byte, lim Limits) (name []byte, n int, err error) {
 	_, n, err = counted(buf, '*', lim)
 	if n == 0 || err != nil {
@@ -28,12 +29,12 @@ func ParseName(buf []byte, lim Limits) (name []byte, n int, err error) {
 	return name, n + size, nil
 }
 
-// ParsePush takes one RESP3 push of bulk strings, ">2\r\n$3\r\n…", as ParseCommand takes a command.
+// ParsePush is like ParseCommand, but parses a RESP3 push of bulk strings, such as ">2\r\n$3\r\n…".
 func ParsePush(args [][]byte, buf []byte, lim Limits) (out [][]byte, n int, err error) {
 	return bulks(args, buf, '>', lim)
 }
 
-// bulks takes a list of that kind of bulk strings.
+// bulks parses a list of bulk strings whose type byte is kind.
 func bulks(args [][]byte, buf []byte, kind byte, lim Limits) (out [][]byte, n int, err error) {
 	out = args[:0]
 	count, n, err := counted(buf, kind, lim)
@@ -51,7 +52,8 @@ func bulks(args [][]byte, buf []byte, kind byte, lim Limits) (out [][]byte, n in
 	return out, n, nil
 }
 
-// counted takes how many arguments a list of that kind has, between one and the limit.
+// counted parses the header of a list whose type byte is kind, and returns the number of elements.
+// That number must be between 1 and lim.MaxArgs.
 func counted(buf []byte, kind byte, lim Limits) (count, n int, err error) {
 	count, n, err = header(buf, kind)
 	switch {
@@ -65,8 +67,8 @@ func counted(buf []byte, kind byte, lim Limits) (count, n int, err error) {
 	return count, n, nil
 }
 
-// argument takes one bulk string of a command that has used bytes before it. size is 0
-// without an error when it is not complete.
+// argument parses one bulk string. used is the number of bytes of the command that precede it. If
+// the string is incomplete, size is 0 and err is nil.
 func argument(buf []byte, used int, lim Limits) (data []byte, size int, err error) {
 	length, head, err := header(buf, '$')
 	if head == 0 || err != nil {

@@ -52,7 +52,7 @@ func TestParseCommandTakesOneCommand(t *testing.T) {
 	}
 }
 
-// Each bad input ends with the byte at which it must be found out; one byte less is still good.
+// The parser must detect each error at the last byte of the input, and not earlier.
 func TestParseCommandRefusesAtOnce(t *testing.T) {
 	t.Parallel()
 	tests := []struct{ name, in, want string }{
@@ -136,7 +136,7 @@ func TestParseCommandReadsWhatAppendWrote(t *testing.T) {
 	})
 }
 
-// aSub is a command as devices send it.
+// aSub is a typical sub command of a client.
 const aSub = "*5\r\n$3\r\nsub\r\n$3\r\nkey\r\n$2\r\n30\r\n$5\r\ntoken\r\n$3\r\n1.0\r\n"
 
 func TestParseCommandDoesNotAllocate(t *testing.T) {
@@ -166,7 +166,7 @@ func FuzzParseCommand(f *testing.F) {
 	f.Fuzz(func(t *testing.T, in []byte) {
 		before := bytes.Clone(in)
 		out, n, err := resp.ParseCommand(nil, in, limits())
-		if len(in) > 0 && in[0] == '*' { // a push is a command that begins otherwise
+		if len(in) > 0 && in[0] == '*' { // A push differs from a command only in its first byte.
 			pushed, m, pushErr := resp.ParsePush(nil, append([]byte{'>'}, in[1:]...), limits())
 			if m != n || cmp.Diff(text(pushed), text(out)) != "" || (pushErr == nil) != (err == nil) {
 				t.Fatalf("ParsePush(%q) = %q, %d, %v, but ParseCommand %q, %d, %v", in[1:], pushed, m, pushErr, out, n, err)

@@ -2,10 +2,11 @@ package resp
 
 import "fmt"
 
-// Error is what bytes that are no RESP, or are over a limit, fail with. Nothing after them
-// can be parsed: the connection is of no use any more.
+// Error reports input that is not valid RESP or that exceeds a limit. Later input cannot be parsed,
+// so the caller must close the connection.
 type Error struct {
-	Reason string // short, for a log line or the peer; has no byte of the peer's unquoted
+	// Reason is a short text for a log line or the peer. Bytes from the peer appear only in quotes.
+	Reason string
 }
 
 func (e *Error) Error() string { return "resp: " + e.Reason }

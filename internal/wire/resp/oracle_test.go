@@ -10,7 +10,8 @@ import (
 	"gopush/internal/wire/resp"
 )
 
-// FuzzRequestsAreThoseOfRedis: a redis-server finds the same requests in the same bytes, and the same mistakes.
+// FuzzRequestsAreThoseOfRedis checks that a real redis-server finds the same requests and the same
+// errors in the input as ParseRequest.
 func FuzzRequestsAreThoseOfRedis(f *testing.F) {
 	for _, seed := range []string{
 		"*1\r\n$4\r\nPING\r\n", "*2\r\n$4\r\nECHO\r\n$2\r\nhi\r\n*2\r\n$3\r\nfoo\r\n$0\r\n\r\n", "*-1\r\n*0\r\nPING\r\n", "*2\r\n$3\r\nfoo\r\n$-1\r\n",
@@ -31,7 +32,7 @@ func FuzzRequestsAreThoseOfRedis(f *testing.F) {
 	})
 }
 
-// echo returns what a redis-server replies to in that knows PING, ECHO and QUIT only.
+// echo returns the replies to in from a redis-server that knows only PING, ECHO and QUIT.
 func echo(in []byte) (out []byte) {
 	unlimited := resp.Limits{MaxArgs: math.MaxInt32, MaxArgBytes: math.MaxInt32, MaxBytes: math.MaxInt32}
 	for {
@@ -61,7 +62,8 @@ func echo(in []byte) (out []byte) {
 	}
 }
 
-// unknown is what Redis says of a command that it does not know: rejectCommandSds in its server.c, whose %s ends at a NUL.
+// unknown returns the error text of Redis for an unknown command. It follows rejectCommandSds in
+// Redis's server.c, where %s stops at a NUL byte.
 func unknown(args [][]byte) string {
 	shown := ""
 	for _, a := range args[1:] {
@@ -73,7 +75,7 @@ func unknown(args [][]byte) string {
 	return "ERR unknown command '" + head(args[0], 128) + "', with args beginning with: " + shown
 }
 
-// head returns at most n bytes of a, and none from a NUL on.
+// head returns the first n bytes of a at most, truncated at the first NUL byte.
 func head(a []byte, n int) string {
 	a, _, _ = bytes.Cut(a[:min(n, len(a))], []byte{0})
 	return string(a)

@@ -4,8 +4,8 @@ package resp
 // request that arrives in many pieces costs time linear in its size. The zero value is the start of
 // a request.
 type Progress struct {
-	Offset int // where the next argument begins; 0: the count has not been read
-	Left   int // arguments from there on
+	Offset int // start of the next argument; 0 until the count has been read
+	Left   int // number of arguments that remain from Offset on
 }
 
 // Incomplete reports whether ParseRequest would need more bytes than buf contains. It skips the

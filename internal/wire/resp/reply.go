@@ -1,10 +1,9 @@
 package resp
 
-// ParseReply takes one reply of a server from the start of buf: a line ("+…" or "-…") or a
-// bulk string. kind is its first byte, '+', '-' or '$'; data is its text, which aliases buf
-// and has at most maxBytes bytes; n is the number of bytes that it took. n is 0 without an
-// error when it is not complete: call again with the same bytes and more. The error is an
-// *Error.
+// ParseReply parses one server reply from the start of buf: a line ("+…" or "-…") or a bulk string.
+// kind is the reply's first byte, '+', '-' or '$'. data is its text, which aliases buf and is at
+// most maxBytes long. n is the number of bytes consumed. If the reply is incomplete, n is 0 and err
+// is nil; call again when more bytes have been appended to buf. Any error is an *Error.
 func ParseReply(buf []byte, maxBytes int) (kind byte, data []byte, n int, err error) {
 	if len(buf) == 0 {
 		return 0, nil, 0, nil
@@ -23,7 +22,7 @@ func ParseReply(buf []byte, maxBytes int) (kind byte, data []byte, n int, err er
 	return buf[0], data, n, nil
 }
 
-// bulk takes "$LEN\r\nDATA\r\n".
+// bulk parses "$LEN\r\nDATA\r\n".
 func bulk(buf []byte, maxBytes int) (data []byte, n int, err error) {
 	length, head, err := header(buf, '$')
 	if head == 0 || err != nil {
@@ -35,7 +34,7 @@ func bulk(buf []byte, maxBytes int) (data []byte, n int, err error) {
 	return body(buf, head, length)
 }
 
-// line takes "+TEXT\r\n", TEXT without CR and LF.
+// line parses "+TEXT\r\n" or "-TEXT\r\n", where TEXT contains neither CR nor LF.
 func line(buf []byte, maxBytes int) (data []byte, n int, err error) {
 	for at := 1; at < len(buf); at++ {
 		if buf[at] == '\r' || buf[at] == '\n' {

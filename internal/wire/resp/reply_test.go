@@ -44,7 +44,7 @@ func TestParseReplyTakesOneReply(t *testing.T) {
 	}
 }
 
-// Each bad input ends with the byte at which it must be found out; one byte less is still good.
+// The parser must detect each error at the last byte of the input, and not earlier.
 func TestParseReplyRefusesAtOnce(t *testing.T) {
 	t.Parallel()
 	tests := []struct{ name, in, want string }{

@@ -7,19 +7,21 @@ import (
 	"strconv"
 )
 
-// What Redis 7.0 allows whatever is configured.
+// These are the limits of Redis 7.0. They apply in addition to the configured Limits.
 const (
-	maxLine = 64 << 10  // bytes of a line before its end
-	maxBulk = 512 << 20 // bytes of an argument: proto-max-bulk-len
+	maxLine = 64 << 10  // bytes in a line, without the line end
+	maxBulk = 512 << 20 // bytes in an argument (proto-max-bulk-len in Redis)
 )
 
-// ParseRequest takes one request of a Redis client from the start of buf: an array of bulk strings or, if inline is
-// allowed, a line of words. Its grammar is Redis 7.0's own, looser than ParseCommand's: "*0" and "*-1" and empty lines
-// are requests without arguments, to be skipped, and the bytes where CR LF is due after an argument are not looked at.
+// ParseRequest parses one request of a Redis client from the start of buf. A request is an array of
+// bulk strings or, if inline is true, a line of words. The grammar is that of Redis 7.0, which is
+// looser than ParseCommand's: "*0", "*-1" and empty lines are requests without arguments, which the
+// caller should skip, and the two bytes after an argument are not checked to be CR LF.
 //
-// It appends the arguments, which alias buf but where quotes were taken off, to args[:0] and returns them with the
-// number of bytes that they took. n is 0 without an error when the request is not complete: call again with the same
-// bytes and more. The error is an *Error; its reason is what Redis says, for "-ERR " and AppendError.
+// ParseRequest appends the arguments to args[:0] and returns them with the number of bytes
+// consumed. The arguments alias buf, except for quoted words. If the request is incomplete, n is 0
+// and err is nil; call again when more bytes have been appended to buf. Any error is an *Error. Its
+// Reason is worded as in Redis, to be sent with AppendError after the prefix "ERR ".
 func ParseRequest(args [][]byte, buf []byte, lim Limits, inline bool) (out [][]byte, n int, err error) {
 	buf = buf[:min(len(buf), lim.MaxBytes)]
 	switch {
@@ -38,7 +40,7 @@ func ParseRequest(args [][]byte, buf []byte, lim Limits, inline bool) (out [][]b
 	return out, n, err
 }
 
-// array takes an array of bulk strings.
+// array parses an array of bulk strings.
 func array(out [][]byte, buf []byte, lim Limits) ([][]byte, int, error) {
 	count, n := short(buf)
 	if n == 0 {
@@ -74,8 +76,9 @@ func array(out [][]byte, buf []byte, lim Limits) ([][]byte, int, error) {
 	return out, n, nil
 }
 
-// short takes a line such as "*3\r\n" if it is as nearly all are: complete, with up to eight digits, so below every limit
-// of Redis's own. n is 0 if it is not.
+// short is the fast path for a line such as "*3\r\n". It handles the common case of a complete line
+// with at most eight digits, whose value is therefore below all limits of Redis. In any other case
+// n is 0.
 func short(buf []byte) (value, n int) {
 	for at := 1; at < len(buf) && at <= maxDigits; at++ {
 		switch c := buf[at]; {
@@ -90,8 +93,8 @@ func short(buf []byte) (value, n int) {
 	return 0, 0
 }
 
-// long takes any line that announces, first, a count or else a length. n is 0 without an error when it is not complete.
-// A negative count is 0.
+// long parses any line that announces an argument count (if first is true) or an argument length.
+// If the line is incomplete, n is 0 and err is nil. A negative count is returned as 0.
 func long(buf []byte, first bool) (value, n int, err error) {
 	what := "too big bulk count string"
 	if first {
@@ -116,8 +119,9 @@ func long(buf []byte, first bool) (value, n int, err error) {
 	return int(max(v, 0)), end + len(crlf), nil
 }
 
-// lineIn returns where the line that buf begins with ends; -1 when that is not there yet. what is the error when it is
-// too late. A NUL hides the end, since Redis looks for it with strchr.
+// lineIn returns the index of the byte end that terminates the first line of buf, or -1 if that
+// byte has not arrived yet. If the line is too long, it returns an error with the text what. A
+// terminator after a NUL byte is not found, because Redis searches for it with strchr.
 func lineIn(buf []byte, end byte, what string) (at int, err error) {
 	within := buf[:min(len(buf), maxLine+1)]
 	at = bytes.IndexByte(within, end)
@@ -130,7 +134,8 @@ func lineIn(buf []byte, end byte, what string) (at int, err error) {
 	return -1, nil
 }
 
-// integer reads what Redis's string2ll does: a decimal without plus, zeros before it or space around it.
+// integer parses a decimal number like string2ll in Redis. It rejects a plus sign, leading zeros
+// and surrounding spaces.
 func integer(text []byte) (v int64, ok bool) {
 	digits := bytes.TrimPrefix(text, []byte("-"))
 	if len(digits) == 0 || digits[0] == '+' || digits[0] == '0' && len(text) > 1 {
@@ -142,7 +147,8 @@ func integer(text []byte) (v int64, ok bool) {
 
 func protocol(what string) *Error { return &Error{Reason: "Protocol error: " + what} }
 
-// expected has the byte of the peer's as it is, as Redis does; AppendError makes CR and LF harmless.
+// expected returns the error for a wrong type byte. Like Redis, it includes the peer's byte without
+// escaping it. That is safe because AppendError replaces CR and LF.
 func expected(kind, got byte) *Error {
 	return protocol("expected '" + string([]byte{kind}) + "', got '" + string([]byte{got}) + "'")
 }
@@ -151,7 +157,8 @@ func tooMany(count int, lim Limits) *Error {
 	return protocol(fmt.Sprintf("%d arguments, max_arguments is %d", count, lim.MaxArgs))
 }
 
-// tooLong says which limit an argument of length bytes is over, which makes the request at least total bytes long.
+// tooLong returns the error for the size limit that was exceeded. length is the size of the current
+// argument, and total is the size of the request so far, including that argument.
 func tooLong(length, total int, lim Limits) *Error {
 	if length > lim.MaxArgBytes {
 		return protocol(fmt.Sprintf("argument of %d bytes, the limit is %d", length, lim.MaxArgBytes))

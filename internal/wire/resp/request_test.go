@@ -10,7 +10,7 @@ import (
 	"gopush/internal/wire/resp"
 )
 
-// The requests, and what is wrong with bad ones, are as redis-server 7.0.15 answers them.
+// The expected arguments and errors match the behaviour of redis-server 7.0.15.
 func TestParseRequestTakesOneRequest(t *testing.T) {
 	t.Parallel()
 	tests := []struct {
@@ -60,7 +60,7 @@ func TestParseRequestTakesOneRequest(t *testing.T) {
 	}
 }
 
-// Each bad input ends with the byte at which it must be found out; one byte less is still good.
+// The parser must detect each error at the last byte of the input, and not earlier.
 func TestParseRequestRefusesInRedissWords(t *testing.T) {
 	t.Parallel()
 	long := limits()
@@ -152,7 +152,8 @@ func TestParseRequestDoesNotAllocate(t *testing.T) {
 	}
 }
 
-// BenchmarkPipeline is of a read of 64 KiB full of commands; beside it, the stricter grammar.
+// BenchmarkPipeline parses a 64 KiB buffer full of commands. For comparison, it also measures the
+// stricter ParseCommand.
 func BenchmarkPipeline(b *testing.B) {
 	const aPublish = "*3\r\n$7\r\nPUBLISH\r\n$8\r\nuser:123\r\n$5\r\nhello\r\n"
 	in := bytes.Repeat([]byte(aPublish), 64<<10/len(aPublish))

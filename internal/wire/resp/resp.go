@@ -1,24 +1,30 @@
-// Package resp is the grammar of RESP without its meaning: bytes to commands, and what
-// answers them to bytes.
+// Package resp implements the syntax of RESP, the Redis protocol. It parses commands and encodes
+// replies.
 //
-//	"*2\r\n$3\r\nsub\r\n$1\r\nk\r\n"  ── ParseCommand ──>  ["sub" "k"]     legacy clients: what they send and no more
-//	"ECHO 'a b'\r\n"                 ── ParseRequest ──>  ["ECHO" "a b"]  Redis clients: all that Redis takes
+//	"*2\r\n$3\r\nsub\r\n$1\r\nk\r\n" ── ParseCommand ──> ["sub" "k"]
+//	"ECHO 'a b'\r\n"                 ── ParseRequest ──> ["ECHO" "a b"]
 //
-// It promises that a length that a peer announces is checked against a limit as soon as its
-// line is there and allocates nothing; that what was parsed does not depend on how the bytes
-// were cut on their way; and that parsing again from the start costs the number of
-// arguments, not of bytes. It does no I/O and knows no command.
+// ParseCommand accepts only the form that clients of the subscriber protocol send. ParseRequest
+// accepts everything that Redis accepts. The parsers guarantee the following:
+//
+//   - A length that the peer announces is checked against a limit as soon as its line is complete,
+//     and causes no allocation.
+//   - The result does not depend on how the input was split into reads.
+//   - Parsing an incomplete command again from its start takes time proportional to the number of
+//     arguments, not to the number of bytes.
+//
+// The package does no I/O and does not interpret commands.
 package resp
 
-// The longest decimal that a length or a count may be written with. Nine digits fit an int
-// everywhere and are more than any limit.
+// maxDigits is the maximum number of digits in a length or a count. Nine digits fit in an int on
+// every platform and are enough for any limit.
 const maxDigits = 9
 
-// What a line or a datum ends with.
+// crlf terminates each line and each bulk string.
 const crlf = "\r\n"
 
-// body takes the length bytes and the CR LF that follow a header of head bytes. size is 0
-// without an error when they are not all there.
+// body parses the data of a bulk string: length bytes and a CR LF, which follow a header of head
+// bytes. If they are incomplete, size is 0 and err is nil.
 func body(buf []byte, head, length int) (data []byte, size int, err error) {
 	end := head + length
 	if len(buf) <= end {
@@ -30,8 +36,8 @@ func body(buf []byte, head, length int) (data []byte, size int, err error) {
 	return buf[head:end:end], size, nil
 }
 
-// header takes a line such as "*3\r\n": kind, a decimal without sign and without leading
-// zeros, CR LF. n is 0 without an error when it is not complete.
+// header parses a line such as "*3\r\n": the byte kind, a decimal number without a sign or leading
+// zeros, and CR LF. If the line is incomplete, n is 0 and err is nil.
 func header(buf []byte, kind byte) (value, n int, err error) {
 	if len(buf) == 0 {
 		return 0, 0, nil
@@ -57,8 +63,8 @@ func header(buf []byte, kind byte) (value, n int, err error) {
 	return value, n, err
 }
 
-// lineEnd takes the CR LF at buf[at], which is there. end is the place after it, or 0
-// without an error when LF is still to come.
+// lineEnd parses the CR LF that begins at buf[at], which must exist, and returns the offset after
+// it. If the LF has not arrived yet, end is 0 and err is nil.
 func lineEnd(buf []byte, at int) (end int, err error) {
 	switch {
 	case buf[at] != '\r':

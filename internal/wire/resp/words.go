@@ -2,7 +2,7 @@ package resp
 
 import "strings"
 
-// words takes a line of words, what Redis calls an inline command: it ends in LF or CR LF.
+// words parses a line of words, which Redis calls an inline command. The line ends in LF or CR LF.
 func words(out [][]byte, buf []byte, lim Limits) ([][]byte, int, error) {
 	end, err := lineIn(buf, '\n', "too big inline request")
 	if end < 0 || err != nil {
@@ -32,8 +32,8 @@ func words(out [][]byte, buf []byte, lim Limits) ([][]byte, int, error) {
 	}
 }
 
-// word takes the word that line begins with, as Redis's sdssplitargs does. What is not quoted aliases line. size is 0
-// if quotes do not end, or not at the end of the word.
+// word parses the first word of line like sdssplitargs in Redis. A word without quotes aliases
+// line. size is 0 if a quote is not closed, or if the word continues after the closing quote.
 func word(line []byte) (arg []byte, size int) {
 	for at, c := range line {
 		switch c {
@@ -46,8 +46,8 @@ func word(line []byte) (arg []byte, size int) {
 	return line[:len(line):len(line)], len(line)
 }
 
-// quoted takes the rest of a word that has arg before its quotes: what is quoted, from line[at] on. Single quotes know
-// no escape but \'.
+// quoted parses the quoted part of a word, which begins at line[at], and appends it to arg, the
+// part before the opening quote. In single quotes, the only escape is \'.
 func quoted(arg, line []byte, at int) ([]byte, int) {
 	quote := line[at-1]
 	for at < len(line) {
@@ -65,7 +65,8 @@ func quoted(arg, line []byte, at int) ([]byte, int) {
 	return nil, 0
 }
 
-// closed returns end, where quotes have ended, if the word ends there too, else 0.
+// closed returns end, the offset after a closing quote, if the word also ends there. Otherwise it
+// returns 0.
 func closed(line []byte, end int) int {
 	if end < len(line) && !space(line[end]) {
 		return 0
@@ -73,7 +74,8 @@ func closed(line []byte, end int) int {
 	return end
 }
 
-// escaped returns the byte that text after a backslash stands for, and the size of both.
+// escaped decodes an escape sequence. text is the input after the backslash, and size is the length
+// of the sequence including the backslash.
 func escaped(text []byte) (c byte, size int) {
 	if text[0] == 'x' && len(text) > 2 {
 		high, low := digit(text[1]), digit(text[2])
@@ -87,7 +89,7 @@ func escaped(text []byte) (c byte, size int) {
 	return text[0], 2
 }
 
-// digit is what a hexadecimal digit is worth, -1 if c is none.
+// digit returns the value of the hexadecimal digit c, or -1 if c is not such a digit.
 func digit(c byte) int {
 	switch {
 	case '0' <= c && c <= '9':
@@ -100,5 +102,5 @@ func digit(c byte) int {
 	return -1
 }
 
-// space is C's isspace.
+// space reports whether c is white space, like isspace in C.
 func space(c byte) bool { return c == ' ' || '\t' <= c && c <= '\r' }

@@ -6,13 +6,13 @@ import (
 	"unicode/utf8"
 )
 
-// Codes of a Close frame, RFC 6455 section 7.4.1 and the registry it founded.
+// These are the status codes of a Close frame, from RFC 6455 section 7.4.1 and the IANA registry.
 const (
 	CloseNormal      = 1000
 	CloseGoingAway   = 1001
 	CloseProtocol    = 1002
 	CloseUnsupported = 1003
-	CloseNoStatus    = 1005 // never sent: the frame had no code
+	CloseNoStatus    = 1005 // never sent; means that the frame had no code
 	CloseInvalidData = 1007
 	ClosePolicy      = 1008
 	CloseTooBig      = 1009
@@ -21,13 +21,14 @@ const (
 	CloseTryLater    = 1013
 )
 
-// maxReason is how much room a code leaves for the reason, in bytes.
+// maxReason is the maximum length of a close reason in bytes. The code takes the other two bytes.
 const maxReason = maxControl - 2
 
-// CloseError is a mistake of the peer: the connection is to be closed with Code and Reason.
+// CloseError reports invalid input from the peer. The caller must close the connection with Code
+// and Reason.
 type CloseError struct {
 	Code   int    // CloseProtocol, CloseInvalidData or CloseTooBig
-	Reason string // at most 123 bytes; has no byte of the peer's
+	Reason string // at most 123 bytes; contains no text from the peer
 
 	// Start is the inflated beginning of a message that is too big, if Parser.KeepStart is set. It is
 	// valid until the next call of Next.
@@ -46,8 +47,9 @@ func tooBig(limit int) *CloseError {
 	return &CloseError{Code: CloseTooBig, Reason: fmt.Sprintf("message larger than %d bytes", limit)}
 }
 
-// AppendCloseBody appends the payload of a Close frame, for AppendMasked: code and as much of
-// reason as fits, in whole characters; nothing for CloseNoStatus.
+// AppendCloseBody appends the payload of a Close frame, for use with AppendMasked. The payload is
+// the code followed by the reason, which is truncated at a character boundary if it is too long.
+// For CloseNoStatus the payload is empty.
 func AppendCloseBody(dst []byte, code int, reason string) []byte {
 	if code == CloseNoStatus {
 		return dst
@@ -56,8 +58,7 @@ func AppendCloseBody(dst []byte, code int, reason string) []byte {
 	return append(dst, cut(reason)...)
 }
 
-// cut returns the longest part of reason that ends with a whole character and fits a Close
-// frame.
+// cut truncates reason at a character boundary so that it fits in a Close frame.
 func cut(reason string) string {
 	if len(reason) <= maxReason {
 		return reason
@@ -69,7 +70,7 @@ func cut(reason string) string {
 	return reason[:end]
 }
 
-// parseClose takes a Close frame's payload apart, RFC 6455 section 5.5.1.
+// parseClose parses the payload of a Close frame. See RFC 6455 section 5.5.1.
 func parseClose(payload []byte) (code int, reason string, err error) {
 	if len(payload) == 0 {
 		return CloseNoStatus, "", nil
@@ -87,8 +88,8 @@ func parseClose(payload []byte) (code int, reason string, err error) {
 	return code, string(payload[2:]), nil
 }
 
-// sendable tells whether code may stand in a Close frame: RFC 6455 section 7.4, with 1012 to
-// 1014 of the registry.
+// sendable reports whether code may appear in a Close frame. It allows the codes of RFC 6455
+// section 7.4, and 1012 to 1014 from the IANA registry.
 func sendable(code int) bool {
 	switch {
 	case code >= 3000:

@@ -7,44 +7,44 @@ import (
 	"slices"
 )
 
-// permessage-deflate, RFC 7692, without context takeover on either side: each message stands
-// for itself, so one compressed frame serves every connection, and none has a window of its
-// own.
+// This file implements permessage-deflate (RFC 7692) without context takeover in either direction.
+// Each message is compressed independently, so one compressed frame can be sent to every
+// connection, and no connection needs its own compression window.
 
-// flushMark is what a sync flush ends with and no message is sent with, section 7.2.1.
+// flushMark is the end of a sync flush. The sender removes it from each message (section 7.2.1).
 const flushMark = "\x00\x00\xff\xff"
 
-// streamEnd follows a message on its way into flate: what its sender left out, and an empty
-// final block that ends the stream.
+// streamEnd is appended to a message before it is inflated. It consists of the flushMark that the
+// sender removed and an empty final block, which ends the stream.
 const streamEnd = flushMark + "\x01\x00\x00\xff\xff"
 
-// level is flate's fastest with matches: on JSON of 0.4 to 4 KiB it takes half the time of
-// level 6 for output that is at most 5 % longer.
+// level is the fastest flate level that searches for matches. On JSON of 0.4 to 4 KiB it takes half
+// the time of level 6, and its output is at most 5 % longer.
 const level = flate.BestSpeed
 
-// Deflater compresses messages for AppendFrame and AppendMasked. One event loop has one; what
-// it needs (most of a MiB) is made on first use and kept. The zero value is ready.
+// Deflater compresses messages for AppendFrame and AppendMasked. Each event loop has its own. Its
+// state, almost 1 MiB, is allocated on first use and then kept. The zero value is ready to use.
 type Deflater struct {
 	writer *flate.Writer
 	out    sink
 }
 
-// Append appends payload compressed as one message.
+// Append compresses payload as one message and appends the result to dst.
 func (d *Deflater) Append(dst, payload []byte) []byte {
 	if d.writer == nil {
-		d.writer, _ = flate.NewWriter(&d.out, level) // errors are for bad levels
+		d.writer, _ = flate.NewWriter(&d.out, level) // It fails only for an invalid level.
 	} else {
 		d.writer.Reset(&d.out)
 	}
 	d.out.data = dst
-	d.writer.Write(payload) // a sink takes everything
+	d.writer.Write(payload) // Writing to a sink cannot fail.
 	d.writer.Flush()
 	dst = d.out.data
 	d.out.data = nil
 	return dst[:len(dst)-len(flushMark)]
 }
 
-// sink appends what is written to it.
+// sink is an io.Writer that appends to a slice.
 type sink struct{ data []byte }
 
 func (s *sink) Write(p []byte) (int, error) {
@@ -52,16 +52,16 @@ func (s *sink) Write(p []byte) (int, error) {
 	return len(p), nil
 }
 
-// inflater is the other way. What it needs (some 40 KiB, and the last message) is made on
-// first use and kept.
+// inflater decompresses messages. Its state, about 40 KiB plus the buffer for the last message, is
+// allocated on first use and then kept.
 type inflater struct {
-	reader io.Reader // a flate.Resetter too; nil until first used
+	reader io.Reader // also a flate.Resetter; nil until first use
 	in     source
 	out    []byte
 }
 
-// inflate returns the message that data holds, valid until the next call. No more than limit
-// bytes and one are ever inflated.
+// inflate decompresses data. The result is valid until the next call. It never inflates more than
+// limit+1 bytes.
 func (f *inflater) inflate(data []byte, limit int) ([]byte, error) {
 	f.reset(data)
 	err := f.readAll(limit)
@@ -72,13 +72,13 @@ func (f *inflater) inflate(data []byte, limit int) ([]byte, error) {
 	case err != nil:
 		return nil, &CloseError{Code: CloseInvalidData, Reason: "message is not deflated data"}
 	case len(data) > 1 || len(data) == 1 && data[0] != 0:
-		// After a final block stands at most the empty one of section 7.2.3.4.
+		// Only the empty block of section 7.2.3.4 may follow a final block.
 		return nil, &CloseError{Code: CloseInvalidData, Reason: "data after the final block of deflated data"}
 	}
 	return f.out, nil
 }
 
-// inflateStart returns what can be inflated of a message that is cut off, up to about limit bytes.
+// inflateStart decompresses as much of a truncated message as possible, up to about limit bytes.
 func (f *inflater) inflateStart(data []byte, limit int) []byte {
 	f.reset(data)
 	f.in.end = ""
@@ -94,7 +94,7 @@ func (f *inflater) reset(data []byte) {
 		f.reader = flate.NewReader(&f.in)
 		return
 	}
-	f.reader.(flate.Resetter).Reset(&f.in, nil) // fails for no source
+	f.reader.(flate.Resetter).Reset(&f.in, nil) // Reset never returns an error.
 }
 
 // readAll reads until the stream ends or out is longer than limit.
@@ -114,11 +114,11 @@ func (f *inflater) readAll(limit int) error {
 	return nil
 }
 
-// minRead is the room that a read gets at least, in bytes.
+// minRead is the free space, in bytes, that readAll provides for a read if the limit allows it.
 const minRead = 512
 
-// source gives flate a message and then its end, byte by byte so that nothing after a final
-// block is taken.
+// source supplies flate with a message followed by end. It implements io.ByteReader, so that flate
+// does not read ahead beyond a final block.
 type source struct {
 	data []byte
 	end  string

@@ -11,7 +11,7 @@ import (
 	"gopush/internal/wire/ws"
 )
 
-// The examples of RFC 7692 section 7.2.3, and what a hostile peer makes of them.
+// The cases are the examples of RFC 7692 section 7.2.3 and malicious variations of them.
 func TestNextInflates(t *testing.T) {
 	t.Parallel()
 	tests := []struct {

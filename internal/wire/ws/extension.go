@@ -6,14 +6,14 @@ import (
 	"strings"
 )
 
-// What is answered to an offer of permessage-deflate, RFC 7692 section 7.1.
+// These are the responses that accept an offer of permessage-deflate. See RFC 7692 section 7.1.
 const (
 	accepted       = "permessage-deflate; server_no_context_takeover; client_no_context_takeover"
 	acceptedWindow = accepted + "; server_max_window_bits=15"
 )
 
-// negotiate returns what answers the first offer of permessage-deflate that can be kept, or
-// "" if there is none. Only offers that break the grammar of RFC 6455 section 9.1 are an error.
+// negotiate returns the response to the first supported offer of permessage-deflate, or "" if there
+// is none. It returns an error only if an offer violates the grammar of RFC 6455 section 9.1.
 func negotiate(values []string) (answer string, err error) {
 	for _, value := range values {
 		for item := range strings.SplitSeq(value, ",") {
@@ -29,7 +29,7 @@ func negotiate(values []string) (answer string, err error) {
 	return answer, nil
 }
 
-// offer is one extension that a client would like, with its parameters in order.
+// offer is an extension that a client requests, with its parameters in order.
 type offer struct {
 	name   string
 	params []param
@@ -40,8 +40,9 @@ type param struct {
 	hasValue    bool
 }
 
-// parseOffer parses "name; param; param=value; param="value"". A quoted value must be a token
-// too, so commas and semicolons always separate. An empty list element is an offer of nothing.
+// parseOffer parses "name; param; param=value; param="value"". A quoted value must also be a token,
+// so commas and semicolons are always separators. An empty list element is valid and yields an
+// empty offer.
 func parseOffer(item string) (o offer, ok bool) {
 	head, rest, more := strings.Cut(item, ";")
 	o.name = strings.Trim(head, " \t")
@@ -72,7 +73,7 @@ func parseParam(s string) (p param, ok bool) {
 	return p, isToken(p.name) && (!p.hasValue || isToken(p.value))
 }
 
-// isToken tells whether s is a token of HTTP, RFC 9110 section 5.6.2.
+// isToken reports whether s is an HTTP token. See RFC 9110 section 5.6.2.
 func isToken(s string) bool {
 	for i := range len(s) {
 		c := s[i]
@@ -83,8 +84,9 @@ func isToken(s string) bool {
 	return s != ""
 }
 
-// answer returns what accepts o, or "" for an offer that cannot be kept: another extension,
-// a parameter that is unknown, repeated or malformed, or a window of ours below flate's.
+// answer returns the response that accepts o, or "" if o is not supported. An offer is not
+// supported if it names another extension, has an unknown, repeated or malformed parameter, or
+// limits the server's window to less than compress/flate uses.
 func (o offer) answer() string {
 	if o.name != "permessage-deflate" {
 		return ""
@@ -103,8 +105,8 @@ func (o offer) answer() string {
 	return answer
 }
 
-// keepable tells whether p of an offer is well formed and can be kept to. A client may limit
-// its own window; limiting ours to less than 15 bits is beyond compress/flate.
+// keepable reports whether p is well-formed and supported. A client may limit its own window, but
+// compress/flate cannot limit the server's window to fewer than 15 bits.
 func (p param) keepable() bool {
 	switch p.name {
 	case "server_no_context_takeover", "client_no_context_takeover":
@@ -117,7 +119,7 @@ func (p param) keepable() bool {
 	return false
 }
 
-// isWindowBits tells whether s is a decimal from 8 to 15 without leading zeros.
+// isWindowBits reports whether s is a decimal number from 8 to 15 without leading zeros.
 func isWindowBits(s string) bool {
 	bits, err := strconv.Atoi(s)
 	return err == nil && 8 <= bits && bits <= 15 && s == strconv.Itoa(bits)

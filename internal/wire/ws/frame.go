@@ -9,8 +9,8 @@ func AppendFrame(dst []byte, op Op, compressed bool, payload []byte) []byte {
 	return append(dst, payload...)
 }
 
-// AppendMasked appends payload as one masked frame, as clients send them. mask is random and
-// new for each frame. compressed says that payload is the output of a Deflater.
+// AppendMasked appends payload as one masked frame, as clients send them. The caller must choose a
+// new random mask for each frame. compressed says that payload is the output of a Deflater.
 func AppendMasked(dst []byte, op Op, compressed bool, mask [4]byte, payload []byte) []byte {
 	dst = appendHeader(dst, op, compressed, maskBit, len(payload))
 	dst = append(dst, mask[:]...)
@@ -20,14 +20,14 @@ func AppendMasked(dst []byte, op Op, compressed bool, mask [4]byte, payload []by
 	return dst
 }
 
-// AppendClose appends an unmasked Close frame with code and as much of reason as fits, in
-// whole characters. CloseNoStatus gives one without either.
+// AppendClose appends an unmasked Close frame with code and reason. A reason that is too long is
+// truncated at a character boundary. For CloseNoStatus the frame has no payload.
 func AppendClose(dst []byte, code int, reason string) []byte {
 	var body [maxControl]byte
 	return AppendFrame(dst, Close, false, AppendCloseBody(body[:0], code, reason))
 }
 
-// appendHeader appends the header of a frame that is a whole message, up to the mask.
+// appendHeader appends the header of an unfragmented message, without the masking key.
 func appendHeader(dst []byte, op Op, compressed bool, masked byte, length int) []byte {
 	first := finBit | byte(op)
 	if compressed {
@@ -44,7 +44,7 @@ func appendHeader(dst []byte, op Op, compressed bool, masked byte, length int) [
 	return binary.BigEndian.AppendUint64(dst, uint64(length))
 }
 
-// xor masks data, or unmasks it, RFC 6455 section 5.3.
+// xor masks or unmasks data in place. See RFC 6455 section 5.3.
 func xor(data []byte, mask [4]byte) {
 	word := binary.NativeEndian.Uint32(mask[:])
 	wide := uint64(word)<<32 | uint64(word)

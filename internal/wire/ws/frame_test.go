@@ -7,7 +7,8 @@ import (
 	"gopush/internal/wire/ws"
 )
 
-// The examples of RFC 6455 section 5.7, and the edges between the forms of a length.
+// The cases are the examples of RFC 6455 section 5.7 and the boundaries between the three encodings
+// of the payload length.
 func TestAppendFrame(t *testing.T) {
 	t.Parallel()
 	mask := [4]byte{0x37, 0xfa, 0x21, 0x3d}

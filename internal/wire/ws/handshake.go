@@ -11,9 +11,10 @@ import (
 	"time"
 )
 
-// Accept checks r against RFC 6455 section 4.2.1 and returns the whole 101 response that opens
-// the connection, and whether permessage-deflate was agreed on. subprotocol is one that r
-// offers, or "". Origin is not judged. The error is a *HandshakeError.
+// Accept checks r against RFC 6455 section 4.2.1. It returns the complete 101 response that opens
+// the connection, and reports whether permessage-deflate was negotiated. subprotocol must be "" or
+// a subprotocol that r offers. Accept does not check the Origin header. Any error is a
+// *HandshakeError.
 func Accept(r *http.Request, subprotocol string) (reply []byte, deflate bool, err error) {
 	if err := checkUpgrade(r); err != nil {
 		return nil, false, err
@@ -46,7 +47,7 @@ func AcceptKey(key string) string {
 	return base64.StdEncoding.EncodeToString(sum[:])
 }
 
-// checkUpgrade checks that r asks for WebSocket in a way that HTTP allows.
+// checkUpgrade checks that r is a valid HTTP request to upgrade to WebSocket.
 func checkUpgrade(r *http.Request) error {
 	switch {
 	case r.Method != http.MethodGet:
@@ -65,7 +66,7 @@ func checkUpgrade(r *http.Request) error {
 	return nil
 }
 
-// challenge checks the version and returns the key.
+// challenge checks Sec-WebSocket-Version and returns the value of Sec-WebSocket-Key.
 func challenge(h http.Header) (key string, err error) {
 	if versions := h["Sec-Websocket-Version"]; len(versions) != 1 || versions[0] != "13" {
 		return "", refuse(http.StatusUpgradeRequired, "Sec-WebSocket-Version must be 13")
@@ -86,7 +87,7 @@ func Offers(r *http.Request, subprotocol string) bool {
 	return hasToken(r.Header["Sec-Websocket-Protocol"], subprotocol)
 }
 
-// hasToken tells whether the comma-separated lists of values have word, in any case.
+// hasToken reports whether any of the comma-separated lists in values contains word, ignoring case.
 func hasToken(values []string, word string) bool {
 	for _, value := range values {
 		for item := range strings.SplitSeq(value, ",") {
@@ -98,15 +99,15 @@ func hasToken(values []string, word string) bool {
 	return false
 }
 
-// HandshakeError is a request that no WebSocket connection comes of.
+// HandshakeError reports that a WebSocket handshake was rejected.
 type HandshakeError struct {
-	Status int    // of the HTTP answer
-	Reason string // one line for the client: what is wrong
+	Status int    // the HTTP status code of the response
+	Reason string // one line that tells the client what is wrong
 
-	RetryAfter time.Duration // when the client may try again; 0: nothing is said of that
+	RetryAfter time.Duration // delay before the client may try again; 0 omits Retry-After
 }
 
-// RetryAfterSeconds is the value of the header Retry-After: whole seconds, rounded up.
+// RetryAfterSeconds returns the value of the Retry-After header in whole seconds, rounded up.
 func (e *HandshakeError) RetryAfterSeconds() string {
 	return strconv.Itoa(int((e.RetryAfter + time.Second - 1) / time.Second))
 }
@@ -119,7 +120,8 @@ func (e *HandshakeError) Error() string {
 	return fmt.Sprintf("websocket handshake: %s (%d)", e.Reason, e.Status)
 }
 
-// Response returns the whole HTTP answer, after which the connection is to be closed.
+// Response returns the complete HTTP response. The caller must close the connection after sending
+// it.
 func (e *HandshakeError) Response() []byte {
 	head := []string{
 		fmt.Sprintf("HTTP/1.1 %d %s", e.Status, http.StatusText(e.Status)),

@@ -18,7 +18,7 @@ const upgrade = "GET /sub?key=k HTTP/1.1\r\nHost: server.example.com\r\nUpgrade:
 
 const agreed = "HTTP/1.1 101 Switching Protocols\r\nUpgrade: websocket\r\nConnection: Upgrade\r\nSec-WebSocket-Accept: s3pPLMBiTxaQ9kYGzzhZRbK+xOo=\r\n"
 
-// request is upgrade with old replaced by new.
+// request parses the handshake upgrade after replacing old with new in it.
 func request(t *testing.T, old, new string) *http.Request {
 	t.Helper()
 	if !strings.Contains(upgrade, old) {
@@ -104,7 +104,7 @@ func TestAcceptRefusesBadHandshakes(t *testing.T) {
 	}
 }
 
-// checkRefusal reads the answer of a HandshakeError as a client does.
+// checkRefusal parses the response of a HandshakeError as a client would, and returns it.
 func checkRefusal(t *testing.T, err error) *http.Response {
 	t.Helper()
 	var refused *ws.HandshakeError

@@ -5,20 +5,20 @@ import (
 	"math"
 )
 
-// header is what stands before a frame's payload, RFC 6455 section 5.2.
+// header is a parsed frame header. See RFC 6455 section 5.2.
 type header struct {
 	fin        bool
 	compressed bool // RSV1
 	op         Op
 	masked     bool
 	mask       [maskBytes]byte
-	length     int  // of the payload
-	tooBig     bool // the message exceeds its limit, and length is what is left up to the limit
-	size       int  // of the header itself; 0 until all of it is there
+	length     int  // payload length in bytes
+	tooBig     bool // the message exceeds its limit; length is reduced to end at the limit
+	size       int  // header length in bytes; 0 while the header is incomplete
 }
 
-// parseHeader reads the header at the start of buf. What is wrong with it is an error as soon
-// as the bytes are there that make it so.
+// parseHeader parses the frame header at the start of buf. It returns an error as soon as the
+// available bytes show that the header is invalid, even if the header is incomplete.
 func (p *Parser) parseHeader(buf []byte, part *Assembly, deflate bool) (h header, err error) {
 	if len(buf) < 2 {
 		return h, nil
@@ -47,7 +47,8 @@ func (p *Parser) parseHeader(buf []byte, part *Assembly, deflate bool) (h header
 	return h, nil
 }
 
-// checkBits checks what depends on nothing but the two sides and their extension.
+// checkBits checks the flag bits and the opcode. These checks depend only on which side is parsing
+// and on whether compression was negotiated, not on earlier frames.
 func (h *header) checkBits(first byte, client, deflate bool) error {
 	switch {
 	case first&rsv23Bits != 0, h.compressed && !deflate:
@@ -64,7 +65,7 @@ func (h *header) checkBits(first byte, client, deflate bool) error {
 	return nil
 }
 
-// checkPlace checks whether a frame of its opcode may stand here, RFC 6455 sections 5.4 and 5.5.
+// checkPlace checks the rules for fragments and control frames. See RFC 6455 sections 5.4 and 5.5.
 func (h *header) checkPlace(part *Assembly, length byte) error {
 	switch {
 	case h.op.control() && !h.fin:
@@ -81,7 +82,8 @@ func (h *header) checkPlace(part *Assembly, length byte) error {
 	return nil
 }
 
-// parseLength reads the length. at is the place after it, 0 if it is not all there.
+// parseLength parses the payload length. It returns the offset after the length field, or 0 if the
+// field is incomplete.
 func (h *header) parseLength(buf []byte) (at int, err error) {
 	switch short := buf[1] & lengthBits; {
 	case short < length16:
@@ -100,7 +102,7 @@ func (h *header) parseLength(buf []byte) (at int, err error) {
 	return 0, nil
 }
 
-// setLength64 takes a length that was written in 8 bytes.
+// setLength64 validates and stores a length from the 8-byte form of the length field.
 func (h *header) setLength64(length uint64) error {
 	switch {
 	case length <= 0xffff:
@@ -112,7 +114,8 @@ func (h *header) setLength64(length uint64) error {
 	return nil
 }
 
-// parseMask reads the mask, if there is to be one, and with it ends the header.
+// parseMask reads the masking key if the frame has one, and sets h.size once the header is
+// complete.
 func (h *header) parseMask(buf []byte, at int) {
 	switch {
 	case !h.masked:

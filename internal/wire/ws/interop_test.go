@@ -19,10 +19,10 @@ import (
 	"gopush/internal/wire/ws"
 )
 
-// What coder/websocket says must be heard by us, and the other way around.
+// These tests check that this package and coder/websocket understand each other in both directions.
 
-// payloads are what is sent to and fro: no bytes, every form of a length, and bytes that
-// do not compress.
+// payloads returns the test messages: an empty one, one for each encoding of the payload length,
+// and random bytes that do not compress.
 func payloads() [][]byte {
 	noise := make([]byte, 70000)
 	_, _ = rand.Read(noise)
@@ -33,8 +33,8 @@ func payloads() [][]byte {
 	}
 }
 
-// echo speaks one side of a connection with our functions alone: it sends every message back
-// until the peer closes, and answers the close.
+// echo implements one side of a connection using only this package. It sends every message back
+// until the peer sends a Close frame, which it answers.
 func echo(conn net.Conn, unread []byte, client, deflate bool) error {
 	p := ws.Parser{MaxMessage: 1 << 20, Client: client}
 	s := sender{conn: conn, client: client, deflate: deflate}
@@ -61,7 +61,7 @@ func echo(conn net.Conn, unread []byte, client, deflate bool) error {
 	}
 }
 
-// sender sends as its side of a connection does.
+// sender writes frames as a client or as a server.
 type sender struct {
 	conn            net.Conn
 	client, deflate bool
@@ -121,7 +121,7 @@ func TestOurServerWithAnotherClient(t *testing.T) {
 	}
 }
 
-// serveEcho opens our side of a WebSocket connection and echoes.
+// serveEcho accepts a WebSocket connection using this package and echoes its messages.
 func serveEcho(w http.ResponseWriter, r *http.Request, wantDeflate bool) error {
 	reply, deflate, err := ws.Accept(r, "")
 	if err != nil || deflate != wantDeflate {
@@ -139,7 +139,7 @@ func serveEcho(w http.ResponseWriter, r *http.Request, wantDeflate bool) error {
 	return echo(conn, bytes.Clone(rest), false, deflate)
 }
 
-// converse sends every payload, whole and in pieces, and expects each back.
+// converse sends each payload, both whole and in fragments, and expects to receive it back.
 func converse(ctx context.Context, t *testing.T, conn *websocket.Conn) {
 	t.Helper()
 	conn.SetReadLimit(1 << 20)
@@ -203,7 +203,7 @@ func TestOurClientWithAnotherServer(t *testing.T) {
 	}
 }
 
-// dialEcho opens our side of a WebSocket connection to a server and echoes.
+// dialEcho connects to a WebSocket server using this package and echoes its messages.
 func dialEcho(addr string, deflate bool) error {
 	conn, err := net.Dial("tcp", addr)
 	if err != nil {

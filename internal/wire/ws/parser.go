@@ -2,16 +2,17 @@ package ws
 
 import "unicode/utf8"
 
-// Message is what a peer said: a whole message or a control frame.
+// Message is a complete message or a control frame received from the peer.
 type Message struct {
-	Op      Op     // Text, Binary, Close, Ping or Pong; Continuation: none yet
+	Op      Op     // Text, Binary, Close, Ping or Pong; Continuation means no message yet
 	Payload []byte // inflated; nil for Close; valid until the next call of Next
-	Code    int    // of Close: CloseNoStatus if the frame had none
-	Reason  string // of Close
+	Code    int    // the code of a Close frame; CloseNoStatus if the frame had none
+	Reason  string // the reason of a Close frame
 }
 
-// Assembly is a message of which some fragments, and not the last, have come. Its connection
-// keeps it between calls of Next; nil is none.
+// Assembly holds the fragments of a message whose final fragment has not arrived yet. The caller
+// keeps it for each connection between calls of Next. A nil *Assembly means that no fragmented
+// message is in progress.
 type Assembly struct {
 	op         Op
 	compressed bool
@@ -21,12 +22,11 @@ type Assembly struct {
 // Size returns about how much memory the fragments take, in bytes.
 func (a *Assembly) Size() int { return cap(a.data) + 48 }
 
-// Parser takes messages from bytes. One event loop has one and uses it for all its
-// connections: what it remembers is scratch only. The zero value refuses every message that
-// is not empty.
+// Parser parses WebSocket messages. It holds only scratch buffers, so an event loop uses one Parser
+// for all its connections. The zero value rejects every message that is not empty.
 type Parser struct {
-	MaxMessage int  // bytes of a message, as it is sent and inflated
-	Client     bool // the peer is a server: its frames are not masked
+	MaxMessage int  // maximum bytes in a message, both before and after inflating
+	Client     bool // the peer is a server, so its frames are not masked
 
 	// KeepStart delays the error for a message that is too big until MaxMessage bytes of it have
 	// come, and puts these into CloseError.Start.
@@ -35,16 +35,16 @@ type Parser struct {
 	inflater inflater
 }
 
-// Next takes the next whole frame from the start of buf and unmasks it there. part is what the
-// last call for the same connection returned as next; deflate says that permessage-deflate was
-// agreed on.
+// Next parses the frame at the start of buf, unmasks it in place, and returns its length n. part
+// must be the value of next from the previous call for the same connection. deflate says whether
+// permessage-deflate was negotiated.
 //
-//   - n == 0: the frame is not complete; call again with the same bytes and more.
-//   - msg.Op == Continuation: the frame was a fragment; its message is not complete.
-//   - else msg is a whole message or a control frame, and Payload may alias buf.
+//   - If n is 0, the frame is incomplete. Call again when more bytes have been appended to buf.
+//   - If msg.Op is Continuation, the frame was a fragment of a message that is still incomplete.
+//   - Otherwise msg is a complete message or a control frame, and its Payload may alias buf.
 //
-// Control frames may stand between the fragments of a message. The error is a *CloseError,
-// after which nothing of the connection can be parsed any more.
+// Control frames may appear between the fragments of a message. Any error is a *CloseError, after
+// which no more input from the connection can be parsed.
 func (p *Parser) Next(buf []byte, part *Assembly, deflate bool) (msg Message, n int, next *Assembly, err error) {
 	h, err := p.parseHeader(buf, part, deflate)
 	if err != nil {
@@ -84,7 +84,7 @@ func control(op Op, payload []byte) (msg Message, err error) {
 	return msg, err
 }
 
-// message makes the message whose payload is all there.
+// message inflates and validates a complete payload and returns it as a Message.
 func (p *Parser) message(op Op, compressed bool, data []byte) (msg Message, err error) {
 	if compressed {
 		if data, err = p.inflater.inflate(data, p.MaxMessage); err != nil {
@@ -109,7 +109,7 @@ func (p *Parser) refuse(_ Op, compressed bool, start []byte) error {
 	return err
 }
 
-// size returns how many bytes of the message there are.
+// size returns the number of payload bytes received so far.
 func (a *Assembly) size() int {
 	if a == nil {
 		return 0
@@ -117,7 +117,7 @@ func (a *Assembly) size() int {
 	return len(a.data)
 }
 
-// add adds a fragment that is not the last; nil begins a message.
+// add appends a fragment other than the final one. If a is nil, add begins a new message.
 func (a *Assembly) add(h header, payload []byte) *Assembly {
 	if a == nil {
 		a = &Assembly{op: h.op, compressed: h.compressed}
@@ -126,7 +126,8 @@ func (a *Assembly) add(h header, payload []byte) *Assembly {
 	return a
 }
 
-// last returns the message that ends with payload, which is all of it for nil.
+// last returns the message whose final fragment is payload. If a is nil, payload is the whole
+// message.
 func (a *Assembly) last(h header, payload []byte) (op Op, compressed bool, data []byte) {
 	if a == nil {
 		return h.op, h.compressed, payload

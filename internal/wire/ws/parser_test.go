@@ -15,7 +15,7 @@ import (
 
 const maxMessage = 1000
 
-// said is a message in a form that can be compared.
+// said is a ws.Message in a comparable form.
 type said struct {
 	Op      ws.Op
 	Payload string
@@ -23,15 +23,15 @@ type said struct {
 	Reason  string
 }
 
-// conversation is what came of a stream of bytes: messages, and the mistake that ended it.
+// conversation is the result of parsing a stream: its messages and the error that ended it.
 type conversation struct {
 	said []said
 	err  ws.CloseError
-	left int // bytes that are no whole frame yet
+	left int // trailing bytes that do not form a complete frame
 }
 
-// listen gives in to a parser in pieces that end at each of cuts, and once more at the end,
-// as a connection would.
+// listen feeds in to the parser in pieces, as reads from a connection would. The pieces end at the
+// offsets in cuts and at the end of the input.
 func listen(t testing.TB, p *ws.Parser, deflate bool, in []byte, cuts ...int) (c conversation) {
 	t.Helper()
 	var part *ws.Assembly
@@ -48,7 +48,7 @@ func listen(t testing.TB, p *ws.Parser, deflate bool, in []byte, cuts ...int) (c
 					t.Fatalf("Next(%x) = %d, %v, want a *CloseError", buf, n, err)
 				}
 				c.err = *closing
-				c.err.Start = bytes.Clone(closing.Start) // the parser uses it again
+				c.err.Start = bytes.Clone(closing.Start) // The parser reuses this buffer.
 				return c
 			}
 			if n == 0 {
@@ -79,7 +79,8 @@ func (c conversation) equal(d conversation) bool {
 	return true
 }
 
-// hear is listen for all ways to cut in once, and byte by byte: they must not differ.
+// hear calls listen with the input unsplit, split at each possible offset, and split into single
+// bytes. It checks that all results are the same.
 func hear(t testing.TB, p *ws.Parser, deflate bool, in []byte) conversation {
 	t.Helper()
 	whole := listen(t, p, deflate, in)
@@ -96,14 +97,14 @@ func hear(t testing.TB, p *ws.Parser, deflate bool, in []byte) conversation {
 	return whole
 }
 
-// frame is a masked frame with a first byte of the test's own.
+// frame returns a masked frame with the given first byte.
 func frame(first byte, payload string) string {
 	out := ws.AppendMasked(nil, ws.Text, false, [4]byte{1, 2, 3, 4}, []byte(payload))
 	out[0] = first
 	return string(out)
 }
 
-// First bytes: FIN or not, RSV1 or not, and the opcode.
+// These are the parts of a frame's first byte: the FIN and RSV1 bits, and the opcodes.
 const (
 	fin        = 0x80
 	rsv1       = 0x40
@@ -150,7 +151,7 @@ func TestNextHearsMessages(t *testing.T) {
 	}
 }
 
-// Each mistake must be found at the last byte of its row, and not before.
+// The parser must detect each error at the last byte of the input, and not earlier.
 func TestNextFindsMistakes(t *testing.T) {
 	t.Parallel()
 	tests := []struct {
@@ -334,7 +335,7 @@ func FuzzNext(f *testing.F) {
 	f.Add([]byte("\x81\x05Hello\x8a\x00"), true, true)
 	f.Fuzz(func(t *testing.T, in []byte, deflate, client bool) {
 		if len(in) > 300 {
-			return // every cut is tried
+			return // hear tries every split, which is too slow for long inputs.
 		}
 		hear(t, &ws.Parser{MaxMessage: 4, Client: client, KeepStart: true}, deflate, in)
 		got := hear(t, &ws.Parser{MaxMessage: maxMessage, Client: client}, deflate, in)
@@ -347,7 +348,7 @@ func FuzzNext(f *testing.F) {
 	})
 }
 
-// checkSaid checks what holds for a message whatever it was parsed from.
+// checkSaid checks the invariants that hold for every parsed message.
 func checkSaid(t *testing.T, s said) {
 	t.Helper()
 	again := ws.AppendMasked(nil, s.Op, false, [4]byte{9, 8, 7, 6}, []byte(s.Payload))

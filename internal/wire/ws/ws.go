@@ -1,25 +1,29 @@
-// Package ws is the grammar of WebSocket (RFC 6455) with permessage-deflate (RFC 7692),
-// without its meaning: handshakes, frames and messages between bytes and values.
+// Package ws parses and encodes the handshakes, frames and messages of WebSocket (RFC 6455), with
+// permessage-deflate (RFC 7692).
 //
 //	request ── Accept ──> 101 or an error          bytes ── Parser.Next ──> messages
 //	messages ── AppendFrame, AppendMasked, AppendClose ──> bytes
 //
-// It promises that a peer's mistake is found as soon as the header that makes it is there,
-// that no length that a peer announces allocates anything, that a message never grows past
-// its limit, compressed or not, and that plain frames are read and written without
-// allocating. It does no I/O, starts nothing, and knows no connection: what stands between
-// two fragments of a message is an Assembly that its caller keeps.
+// The package guarantees the following:
 //
-// It is ours because event loops read all their connections through one buffer:
-// implementations that read from an io.Reader, gobwas/ws among them, would need the bytes
-// copied per connection and know neither the limit of a message while it is inflated nor
-// lengths that are written longer than needed.
+//   - An invalid frame header is detected as soon as it arrives.
+//   - A length that the peer announces causes no allocation.
+//   - A message never grows beyond its limit, whether or not it is compressed.
+//   - Uncompressed, unfragmented messages are read and written without allocating.
+//
+// The package does no I/O, starts no goroutines and keeps no state per connection. The caller keeps
+// the fragments of an incomplete message in an Assembly.
+//
+// gopush has its own implementation because an event loop reads all its connections through one
+// buffer. Implementations that read from an io.Reader, such as gobwas/ws, would need a copy of the
+// bytes for each connection. They also neither enforce the message limit while inflating nor reject
+// lengths that are encoded in more bytes than necessary.
 package ws
 
 // Op is the opcode of a frame, RFC 6455 section 11.8.
 type Op byte
 
-// The opcodes that there are.
+// These are the opcodes that RFC 6455 defines.
 const (
 	Continuation Op = 0x0
 	Text         Op = 0x1
@@ -29,10 +33,10 @@ const (
 	Pong         Op = 0xA
 )
 
-// control tells whether op is that of a control frame.
+// control reports whether op is the opcode of a control frame.
 func (op Op) control() bool { return op&0x8 != 0 }
 
-// reserved tells whether RFC 6455 gives op no meaning.
+// reserved reports whether RFC 6455 leaves op undefined.
 func (op Op) reserved() bool { return op > Pong || op > Binary && op < Close }
 
 // The bits and fields of a frame's first two bytes, RFC 6455 section 5.2.
@@ -46,5 +50,5 @@ const (
 	length16   = 126 // the length follows in 2 bytes
 	length64   = 127 // the length follows in 8 bytes
 	maskBytes  = 4
-	maxControl = 125 // bytes in a control frame
+	maxControl = 125 // maximum payload of a control frame, in bytes
 )
