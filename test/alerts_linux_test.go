@@ -5,7 +5,7 @@ import (
 	"testing"
 )
 
-// A full disk is an alert on what the node really says about it.
+// The metrics that a real node reports on a full disk trigger the alerts.
 func TestAlertsOfAFullDisk(t *testing.T) {
 	t.Parallel()
 	dir := smallDisk(t, 64)

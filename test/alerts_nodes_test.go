@@ -12,7 +12,8 @@ import (
 	"time"
 )
 
-// Too few descriptors and a bad reload are alerts on what the node really says. Before, there is none.
+// The metrics of a real node trigger alerts when it runs out of file descriptors and when a reload
+// fails. No alert fires before that.
 func TestAlertsOfANodeInTrouble(t *testing.T) {
 	t.Parallel()
 	file := filepath.Join(t.TempDir(), "gopush.toml")
@@ -35,8 +36,8 @@ func TestAlertsOfANodeInTrouble(t *testing.T) {
 	recorded("n1", well, n.scrape()).expect(t, fired("59m"), fired("1h59m", "GopushTooManyConnections", "GopushReloadFailed"))
 }
 
-// A node that does not answer, and the link to it that others miss, are alerts. Until then, each panel of the dashboard has something to show, for a cluster
-// and for a single node.
+// Alerts fire for a node that does not respond and for the broken link to it. While all nodes are
+// healthy, each dashboard panel has data, both for a cluster and for a single node.
 func TestAlertsAndDashboardOfACluster(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, clusterConfig{nodes: 2})
@@ -50,7 +51,8 @@ func TestAlertsAndDashboardOfACluster(t *testing.T) {
 	join(recorded("n1", well[0], first.scrape()), recorded("n2", well[1], nil)).expect(t, fired("59m"), fired("1h59m", "GopushDown", "GopushLinkDown"))
 }
 
-// scrape is the value of each series that a node had at a moment; nil: it did not answer.
+// scrape maps each series of a node to its value at one moment. It is nil if the node did not
+// respond.
 type scrape map[string]string
 
 func (n *node) scrape() scrape {
@@ -70,11 +72,12 @@ func (n *node) scrape() scrape {
 	if err != nil || clock < float64(began.Unix()) || clock > float64(time.Now().Unix()+1) {
 		n.t.Errorf("gopush_time_seconds is %v (%v), want the time", clock, err)
 	}
-	delete(s, "gopush_time_seconds") // recorded has another clock
+	delete(s, "gopush_time_seconds") // The function recorded substitutes a simulated clock.
 	return s
 }
 
-// recorded returns what Prometheus records of a target that gives the same answer for an hour, then the next one.
+// recorded returns the history that Prometheus would record for a target that serves each of the
+// given scrapes for one hour.
 func recorded(instance string, hours ...scrape) history {
 	h, missing := history{}, "stale _x59 "
 	for hour, s := range hours {
@@ -99,7 +102,8 @@ func recorded(instance string, hours ...scrape) history {
 	return h.at(instance)
 }
 
-// panels asks for each expression of the dashboard. It must have a result, unless the panel says what it means that there is none.
+// panels returns a query for each expression of the dashboard. The expression must have a result,
+// unless its panel defines a text to show when there is no value.
 func panels(t *testing.T, at string) (queries []query) {
 	t.Helper()
 	text, err := os.ReadFile("../packaging/dashboard.json")

@@ -12,7 +12,8 @@ import (
 	"gopush/internal/health"
 )
 
-// unjudged are the alerts that no node finds by itself, and why.
+// unjudged returns the alerts whose conditions a node cannot detect by itself, each with the
+// reason.
 func unjudged() map[string]string {
 	return map[string]string{
 		"GopushDown":           "other nodes find it: TestStatusOfACluster",
@@ -21,7 +22,8 @@ func unjudged() map[string]string {
 	}
 }
 
-// An operator finds the same in the status as in an alert: a problem begins when the condition of its alert does, and has its level and its advice.
+// A node's status must agree with the alerts. A problem begins when the condition of its alert
+// becomes true, and it has the same severity and advice as the alert.
 func TestProblemsAgreeWithAlerts(t *testing.T) {
 	t.Parallel()
 	byName := map[string]alert{}
@@ -57,7 +59,7 @@ func TestProblemsAgreeWithAlerts(t *testing.T) {
 	byName["GopushClockWrong"].expect(t, health.ClockWrong(time.Now(), time.Minute))
 }
 
-// expect wants a problem to have the level and the advice of a.
+// expect checks that p has the same severity and advice as a.
 func (a alert) expect(t *testing.T, p health.Problem) {
 	t.Helper()
 	if !strings.Contains(a.text, "severity: "+p.Level+"}") {
@@ -70,13 +72,14 @@ func (a alert) expect(t *testing.T, p health.Problem) {
 	}
 }
 
-// code returns the code of a's problem: disk_nearly_full for GopushDiskNearlyFull.
+// code returns the code of the problem that corresponds to a, such as disk_nearly_full for
+// GopushDiskNearlyFull.
 func (a alert) code() string {
 	words := regexp.MustCompile(`[A-Z][a-z]*`).FindAllString(strings.TrimPrefix(a.name, "Gopush"), -1)
 	return strings.ToLower(strings.Join(words, "_"))
 }
 
-// waits returns how long the condition of a has to last.
+// waits returns how long the condition of a must hold before the alert fires.
 func (a alert) waits(t *testing.T) time.Duration {
 	t.Helper()
 	found := regexp.MustCompile(`(?m)^ *for: (\w+)$`).FindStringSubmatch(a.text)
@@ -95,7 +98,8 @@ func minutes(t *testing.T, text string) time.Duration {
 	return d
 }
 
-// problem has a node look at itself every minute of h, and returns its problem with a code, and when that began; nil: there is none.
+// problem replays h minute by minute through a node's health check. It returns the problem with the
+// given code and the time after which it began, or nil if the problem does not occur.
 func (h history) problem(t *testing.T, code string, lasts time.Duration) (found *health.Problem, after time.Duration) {
 	t.Helper()
 	minute, m := 0, new(health.Metrics)
@@ -119,7 +123,8 @@ func (h history) problem(t *testing.T, code string, lasts time.Duration) (found 
 	return nil, 0
 }
 
-// expand returns the values that promtool makes of a text, one a minute. NaN: there is none.
+// expand converts a series in promtool's notation to one value per minute. NaN stands for a missing
+// value.
 func expand(t *testing.T, text string) (values []float64) {
 	t.Helper()
 	number := func(text string) float64 {
@@ -145,7 +150,7 @@ func expand(t *testing.T, text string) (values []float64) {
 			count = int(number(found[3]))
 		}
 		if found[1] == "_" {
-			count-- // _x1 is one, and 7x1 are two
+			count-- // In promtool, _x1 is one sample, but 7x1 is two samples.
 		}
 		for i := range count + 1 {
 			values = append(values, value+float64(i)*step)

@@ -15,25 +15,27 @@ import (
 
 const alertsFile = "../packaging/alerts.yml"
 
-// firing is when an alert fires.
+// firing describes when an alert must fire for a given history.
 type firing struct {
 	alert string
-	quiet string // nothing has fired until then
-	loud  string // since then at the latest
+	quiet string // no alert has fired up to this time
+	loud  string // the alert has fired by this time
 	of    history
 }
 
-// firings has each alert at least once.
+// firings returns the test cases. There is at least one for each alert.
 func firings() []firing {
 	return []firing{
 		{"GopushDown", "13m", "14m", history{"up": "1x10 0x10", "gopush_ready": "1x10 stale"}},
 		{"GopushStoreUnhealthy", "12m", "13m", history{"gopush_store_healthy": "1x10 0x10", "gopush_ready": "1x10 0x10", "gopush_draining": "0x20"}},
-		{"GopushStoreUnhealthy", "1m", "2m", history{"gopush_store_healthy": "0x30", "gopush_ready": "0x30"}}, // it waits for Redis
+		// The node waits for Redis at startup.
+		{"GopushStoreUnhealthy", "1m", "2m", history{"gopush_store_healthy": "0x30", "gopush_ready": "0x30"}},
 		{"GopushNotReady", "15m", "16m", history{"gopush_ready": "1x10 0x10", "gopush_store_healthy": "1x20", "gopush_draining": "0x20"}},
 		{"GopushPushesFail", "15m", "20m", history{`gopush_pushes_total{outcome="accepted"}`: "0+100x40", `gopush_pushes_total{outcome="failed"}`: "0x10 5+5x30"}},
 		{"GopushPushesFail", "15m", "20m", history{`gopush_pushes_total{outcome="accepted"}`: "0x40", `gopush_pushes_total{outcome="unknown"}`: "0x10 1+1x30"}},
 		{"GopushDiskNearlyFull", "15m", "16m", history{"gopush_store_free_bytes": "1000x10 500x10", "gopush_store_min_free_bytes": "256x20"}},
-		{"GopushDiskNearlyFull", "4m", "2h", history{"gopush_store_free_bytes": "500-1x400", "gopush_store_min_free_bytes": "256x400"}}, // and nothing besides
+		// No other alert may fire.
+		{"GopushDiskNearlyFull", "4m", "2h", history{"gopush_store_free_bytes": "500-1x400", "gopush_store_min_free_bytes": "256x400"}},
 		{"GopushDiskFullInADay", "1h", "1h2m", history{"gopush_store_free_bytes": "100000-100x400", "gopush_store_min_free_bytes": "256x400"}},
 		{"GopushTooManyConnections", "20m", "21m", history{"gopush_connections": "80x10 81x20", "gopush_connections_max": "100x30"}},
 		{"GopushTooManyConnections", "20m", "21m", history{"gopush_connections": "9x40", "gopush_connections_max": "100x40", "gopush_accept_failures_total": "0x10 1+1x30"}},
@@ -51,7 +53,7 @@ func firings() []firing {
 	}
 }
 
-// Each alert fires when it should, neither earlier nor together with another one.
+// Each alert fires at the expected time, and no other alert fires with it.
 func TestAlertsFire(t *testing.T) {
 	t.Parallel()
 	tested := map[string]bool{}
@@ -69,7 +71,7 @@ func TestAlertsFire(t *testing.T) {
 	}
 }
 
-// Each alert says how urgent it is, what has happened, what to do, and where the manual says more.
+// Each alert has a severity, a summary, advice, and a link to the manual.
 func TestAlertsSayWhatToDo(t *testing.T) {
 	t.Parallel()
 	for _, alert := range alerts(t) {
@@ -85,7 +87,7 @@ func TestAlertsSayWhatToDo(t *testing.T) {
 	}
 }
 
-// alert is a rule of the file, with its text.
+// alert is the name and the text of a rule in the alerts file.
 type alert struct{ name, text string }
 
 func alerts(t *testing.T) (all []alert) {
@@ -101,7 +103,7 @@ func alerts(t *testing.T) (all []alert) {
 	return all
 }
 
-// hasHeading reports whether a link to a page that ends with #anchor leads to a heading.
+// hasHeading reports whether the Markdown file page has a heading with the given anchor.
 func hasHeading(t *testing.T, page, anchor string) bool {
 	t.Helper()
 	text, err := os.ReadFile(page)
@@ -117,7 +119,7 @@ func hasHeading(t *testing.T, page, anchor string) bool {
 	return false
 }
 
-// What is part of a normal day wakes nobody.
+// Events that are part of normal operation trigger no alert.
 func TestAlertsStayQuiet(t *testing.T) {
 	t.Parallel()
 	for what, tt := range map[string]struct {
@@ -152,10 +154,11 @@ func TestAlertsStayQuiet(t *testing.T) {
 	}
 }
 
-// history is what Prometheus has recorded: the values of each series, one a minute, as promtool writes them: "1x9 0x4" is ten times 1, then five times 0.
+// history maps each series that Prometheus has recorded to its values, one per minute. The values
+// are in promtool's notation: "1x9 0x4" means ten times 1 and then five times 0.
 type history map[string]string
 
-// at returns h as that of a target.
+// at returns h with the job and instance labels of a target added to each series.
 func (h history) at(instance string) history {
 	all := history{}
 	for series, values := range h {
@@ -173,7 +176,7 @@ func join(all ...history) history {
 	return joined
 }
 
-// query is an expression and what it must return at a time. The names are promtool's.
+// query is an expression and its expected result at a given time. The JSON names are promtool's.
 type query struct {
 	Expr    string   `json:"expr"`
 	Time    string   `json:"eval_time"`
@@ -185,7 +188,7 @@ type sample struct {
 	Value  float64 `json:"value"`
 }
 
-// fired asks which alerts have fired until a time: these, and no others.
+// fired returns a query that expects exactly the given alerts to have fired by the time until.
 func fired(until string, alerts ...string) query {
 	q := query{Expr: `group by (alertname) (last_over_time(ALERTS{alertstate="firing"}[1w]))`, Time: until}
 	for _, alert := range alerts {
@@ -194,7 +197,8 @@ func fired(until string, alerts ...string) query {
 	return q
 }
 
-// expect has Prometheus evaluate the alerts every minute, or for more than half a day every ten minutes, and then the queries.
+// expect runs promtool on h to evaluate the alerts and check the queries. The alerts are evaluated
+// every minute, or every ten minutes if the last query is later than 12 hours.
 func (h history) expect(t *testing.T, queries ...query) {
 	t.Helper()
 	var inputs []map[string]string

@@ -7,7 +7,8 @@ import (
 	"testing"
 )
 
-// A node does not start in a way that lets in others than this machine, unless someone said so.
+// A node refuses to start with unprotected listeners that other machines can reach, unless the
+// operator allows that explicitly.
 func TestExposureHasToBeMeant(t *testing.T) {
 	t.Parallel()
 	for _, tt := range []struct {
@@ -30,7 +31,7 @@ func TestExposureHasToBeMeant(t *testing.T) {
 	}
 }
 
-// onLoopback is addr, which listens everywhere, as this machine reaches it.
+// onLoopback returns the loopback address with the same port as the wildcard address addr.
 func onLoopback(t *testing.T, addr string) string {
 	t.Helper()
 	_, port, err := net.SplitHostPort(addr)
@@ -40,7 +41,7 @@ func onLoopback(t *testing.T, addr string) string {
 	return net.JoinHostPort("127.0.0.1", port)
 }
 
-// Beyond loopback every path needs one of the API keys, but for whether the node lives.
+// On a listener that is not on loopback, every path needs an API key, except /livez and /readyz.
 func TestAPIKeys(t *testing.T) {
 	t.Parallel()
 	n := serve(t, "--admin", "0.0.0.0:0", "--ops", "0.0.0.0:0", "--api-keys", "web:a-secret-of-web,ops:a-secret-of-ops")
@@ -91,7 +92,7 @@ func TestAPIKeys(t *testing.T) {
 			}
 		})
 	}
-	// On loopback any local program may, but who shows a key is judged by it.
+	// On loopback a request needs no API key, but a key that it does send is checked.
 	for status, header := range map[int][]string{200: nil, 401: {"X-API-Key", "wrong"}} {
 		if a := do(t, "POST", n.adminURL("/v1/push/k?expire=0"), "1", header...); a.status != status {
 			t.Errorf("with %v on loopback: %d %s, want %d", header, a.status, a.body, status)
@@ -99,8 +100,8 @@ func TestAPIKeys(t *testing.T) {
 	}
 }
 
-// Old backends cannot send a key: their networks may stand in for one, on their paths only, and
-// no page of a browser in them is let in.
+// Backends of gopush-cluster cannot send an API key. A trusted network replaces the key, but only
+// on the gopush-cluster-compatible paths, and not for requests from web pages in that network.
 func TestTrustedNetworks(t *testing.T) {
 	t.Parallel()
 	n := serve(t, "--admin", "0.0.0.0:0", "--api-keys", "web:a-secret-of-web", "--trusted-networks", "127.0.0.0/8")
@@ -128,7 +129,8 @@ func TestTrustedNetworks(t *testing.T) {
 	}
 }
 
-// What a web page could have asked for is refused on loopback, whatever may subscribe.
+// Loopback admin and ops listeners reject requests that a web page could have sent, even from an
+// origin that is allowed to subscribe.
 func TestLoopbackListenersRefuseWebPages(t *testing.T) {
 	t.Parallel()
 	n := serve(t, "--allowed-hosts", "push.internal", "--admin-origins", "https://console.example",

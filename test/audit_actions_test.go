@@ -13,7 +13,7 @@ import (
 	"time"
 )
 
-// auditList is what GET /v1/audit answers.
+// auditList is the response of GET /v1/audit.
 type auditList struct {
 	Entries []struct {
 		Time                              time.Time
@@ -25,7 +25,7 @@ type auditList struct {
 	Missing []string
 }
 
-// audit returns what administrators did, as query asks for it.
+// audit returns the page of the audit log that query selects.
 func (n *node) audit(query string) (list auditList) {
 	n.t.Helper()
 	a := do(n.t, "GET", n.adminURL("/v1/audit"+query), "")
@@ -35,7 +35,7 @@ func (n *node) audit(query string) (list auditList) {
 	return list
 }
 
-// actions returns the actions of all pages with their keys, the newest first.
+// actions reads all pages of the audit log and returns each action with its keys, newest first.
 func (n *node) actions(query string) (all []string) {
 	n.t.Helper()
 	for after := ""; ; {
@@ -50,7 +50,8 @@ func (n *node) actions(query string) (all []string) {
 	}
 }
 
-// What administrators destroy is kept with the reason that they give, by whatever protocol. It outlives kill -9 and a damaged end of its file.
+// The audit log records destructive actions from every protocol, with the reason that the
+// administrator gave. It survives kill -9 and a damaged end of its file.
 func TestAuditOutlivesTheNode(t *testing.T) {
 	t.Parallel()
 	flags := []string{"--node", "n-1", "--api-keys", "ops:" + mayAll, "--auth", "token", "--legacy-rpc", "on"}
@@ -114,7 +115,8 @@ func TestAuditOutlivesTheNode(t *testing.T) {
 	}
 }
 
-// Any node has what was done at all of them, and names those that do not answer.
+// Every node returns the audit entries of the whole cluster, and lists the nodes that do not
+// respond.
 func TestAuditOfACluster(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, clusterConfig{idle: true})

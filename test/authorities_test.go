@@ -29,7 +29,8 @@ func (n *node) subscribeWith(a *authority, cert, key string) *peer {
 	return p
 }
 
-// Access ends with the authority that signed a client's certificate, by a reload or without one, and nobody else notices.
+// When a certificate authority is removed from the CA file, the node closes the connections whose
+// client certificates it signed. No reload is needed, and other clients are not affected.
 func TestConnectionsEndWithTheirAuthority(t *testing.T) {
 	t.Parallel()
 	for _, engine := range []string{"epoll", "net"} {

@@ -26,19 +26,20 @@ var backupSize = flag.Int("backup", 16, "MiB of messages that TestBackupUnderLoa
 
 // pushLoad pushes messages that are numbered by key, at a steady rate.
 type pushLoad struct {
-	n     *node
-	due   chan time.Time
-	http  *http.Client
-	done  sync.WaitGroup
-	stop  chan struct{}
-	mu    sync.Mutex
-	took  []time.Duration // since each push was due; guarded by mu, as all below
-	acked []int           // by key
-	err   error           // of the first push that failed
+	n    *node
+	due  chan time.Time
+	http *http.Client
+	done sync.WaitGroup
+	stop chan struct{}
+	mu   sync.Mutex
+	// latency from the time each push was due; mu guards this and the fields below
+	took  []time.Duration
+	acked []int // number of acknowledged pushes, by key
+	err   error // the error of the first push that failed
 }
 
 const (
-	loadRate = 2000 // pushes a second
+	loadRate = 2000 // pushes per second
 	loadKeys = 32
 )
 
@@ -54,7 +55,7 @@ func startLoad(n *node) *pushLoad {
 	return l
 }
 
-// schedule says when a push is due.
+// schedule sends the due time of each push to l.due until the load is stopped.
 func (l *pushLoad) schedule() {
 	defer close(l.due)
 	ticker := time.NewTicker(time.Millisecond)
@@ -68,7 +69,7 @@ func (l *pushLoad) schedule() {
 			for ; next.Before(now); next = next.Add(time.Second / loadRate) {
 				select {
 				case l.due <- next:
-				default: // a second late: nothing is gained by more
+				default: // The load is already one second behind, so skip this push.
 				}
 			}
 		}
@@ -78,7 +79,8 @@ func (l *pushLoad) schedule() {
 func (l *pushLoad) push(key int) {
 	url := l.n.adminURL(fmt.Sprintf("/v1/push/load%d?expire=600", key))
 	for due := range l.due {
-		err := l.pushOne(url, strconv.Itoa(l.acked[key])) // nobody else changes it
+		// Only this goroutine changes l.acked[key].
+		err := l.pushOne(url, strconv.Itoa(l.acked[key]))
 		l.mu.Lock()
 		l.took = append(l.took, time.Since(due))
 		if l.err = cmp.Or(l.err, err); err == nil {
@@ -100,7 +102,8 @@ func (l *pushLoad) pushOne(url, payload string) error {
 	return nil
 }
 
-// take returns how many messages of each key are acknowledged, and how long the slowest push but for one in a hundred has taken since the last call.
+// take returns the number of acknowledged messages of each key, and the 99th percentile of the push
+// latency since the last call.
 func (l *pushLoad) take() (acked []int, p99 time.Duration) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -112,14 +115,14 @@ func (l *pushLoad) take() (acked []int, p99 time.Duration) {
 	return slices.Clone(l.acked), p99
 }
 
-// end ends the load and returns why a push failed.
+// end stops the load and returns the error of the first push that failed, if any.
 func (l *pushLoad) end() error {
 	close(l.stop)
 	l.done.Wait()
 	return l.err
 }
 
-// fillBytes stores so many MiB that cannot be compressed, in messages of 1 KiB.
+// fillBytes stores about size MiB of incompressible data, in messages of 1 KiB.
 func (n *node) fillBytes(size int) {
 	n.t.Helper()
 	type item struct {
@@ -146,7 +149,8 @@ func (n *node) fillBytes(size int) {
 	}
 }
 
-// A backup is of one moment, though pushes go on, none of which fails or waits for long.
+// A backup is a consistent snapshot even though pushes continue. No push fails or is delayed for
+// long.
 func TestBackupUnderLoad(t *testing.T) {
 	t.Parallel()
 	n := serve(t, "--max-stored-per-key", "1000000")
@@ -154,7 +158,7 @@ func TestBackupUnderLoad(t *testing.T) {
 	judged := *backupSize >= 256
 	l := startLoad(n)
 	if judged {
-		time.Sleep(15 * time.Second) // what pushes take without a backup
+		time.Sleep(15 * time.Second) // Measure the push latency without a backup.
 	} else {
 		eventually(t, "pushes are made", func() bool { acked, _ := l.take(); return slices.Min(acked) > 0 })
 	}
@@ -187,7 +191,7 @@ func TestBackupUnderLoad(t *testing.T) {
 	r.expectInfo("filled0", (*backupSize+4)/5, 0)
 }
 
-// peakDuring runs a command, and returns the most memory that the node had meanwhile.
+// peakDuring runs a command and returns the node's peak memory use during that time.
 func (n *node) peakDuring(command *exec.Cmd) (peak int) {
 	n.t.Helper()
 	ended := make(chan error, 1)
@@ -213,7 +217,7 @@ func (n *node) peakDuring(command *exec.Cmd) (peak int) {
 	}
 }
 
-// A disk that is full ends a backup, and a restore, with the reason, and nothing is left there.
+// On a full disk, backup and restore fail with the reason and leave no files behind.
 func TestBackupToAFullDisk(t *testing.T) {
 	t.Parallel()
 	n := serve(t)
@@ -232,11 +236,13 @@ func TestBackupToAFullDisk(t *testing.T) {
 	}
 }
 
-// A command that is interrupted, or whose terminal is closed, says so and leaves nothing that is not whole.
+// A command that is interrupted, or whose terminal is closed, reports the signal and leaves no
+// partial files.
 func TestInterruptedBackupsLeaveNothing(t *testing.T) {
 	t.Parallel()
 	hangups := make(chan os.Signal, 1)
-	signal.Notify(hangups, syscall.SIGHUP) // so that the commands do not ignore it, also where nohup has started the tests
+	// This keeps the commands from ignoring SIGHUP if the tests were started with nohup.
+	signal.Notify(hangups, syscall.SIGHUP)
 	t.Cleanup(func() { signal.Stop(hangups) })
 	n := serve(t)
 	n.fillBytes(10)
@@ -254,7 +260,8 @@ func TestInterruptedBackupsLeaveNothing(t *testing.T) {
 	}
 }
 
-// interruptBackup sends a signal to gopush backup or restore while it gets a backup whose second half comes slowly.
+// interruptBackup sends a signal to gopush backup or gopush restore while the command slowly
+// receives the second half of a backup.
 func interruptBackup(t *testing.T, command string, backup []byte, sig syscall.Signal) {
 	dir := t.TempDir()
 	cmd := exec.CommandContext(t.Context(), gopush, "restore", "-", "--data", filepath.Join(dir, "new"))
@@ -287,7 +294,8 @@ func interruptBackup(t *testing.T, command string, backup []byte, sig syscall.Si
 	}
 }
 
-// sendSlowly writes the first half of b at once, and the rest a byte at a time, until w has enough.
+// sendSlowly writes the first half of b at once and the rest one byte at a time. It stops when a
+// write fails.
 func sendSlowly(w io.Writer, b []byte) {
 	ticker := time.NewTicker(time.Millisecond)
 	defer ticker.Stop()

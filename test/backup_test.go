@@ -29,7 +29,7 @@ func (n *node) backUp() string {
 	return file
 }
 
-// serveRestored starts a node with what a backup has.
+// serveRestored restores the backup in file and starts a node on the restored data.
 func serveRestored(t *testing.T, file string, flags ...string) *node {
 	t.Helper()
 	dir := t.TempDir()
@@ -74,7 +74,8 @@ func TestRestoreHasAllThatWasStored(t *testing.T) {
 	}
 }
 
-// gapTold has a client of each protocol come back to key after an ID, and reports whether it gets a gap notice before anything else.
+// gapTold has a function for each protocol. The function resumes key after the message ID mid and
+// reports whether the client receives a gap notice before anything else.
 var gapTold = map[string]func(n *node, key string, mid int64) bool{
 	"RESP": func(n *node, key string, mid int64) bool {
 		p := n.subscribe(key, "", "1", strconv.FormatInt(mid, 10))
@@ -136,7 +137,8 @@ func (n *node) centrifuge(command string) string {
 	return string(reply)
 }
 
-// Messages that were stored after the backup are lost with a restore. Every client that had some of them, or should have got some, is told.
+// A restore loses the messages that were stored after the backup. Every client that received such
+// messages, or may have missed them, gets a gap notice.
 func TestClientsAreToldOfARestore(t *testing.T) {
 	t.Parallel()
 	n := serve(t)
@@ -159,7 +161,9 @@ func TestClientsAreToldOfARestore(t *testing.T) {
 			if !isTold(r, key, lost[protocol]) {
 				t.Error("a client that is ahead of the restored data gets no gap notice")
 			}
-			if protocol != "Go package" && !isTold(r, key, saved[protocol]) { // it has pushed since, and needs another key
+			// The function for the Go package has just stored a message, so this check would need
+			// another key.
+			if protocol != "Go package" && !isTold(r, key, saved[protocol]) {
 				t.Error("a client that has all of the restored data, and may have missed what is lost, gets no gap notice")
 			}
 			if !isTold(r, "new-"+key, lost[protocol]) {
@@ -179,7 +183,8 @@ func TestClientsAreToldOfARestore(t *testing.T) {
 // key returns a key without spaces.
 func key(name string) string { return strings.ReplaceAll(name, " ", "-") }
 
-// A browser that subscribes to a quiet key after a restore, and comes back, has missed nothing.
+// A browser that first subscribes to an idle key after a restore gets no gap notice when it
+// resumes.
 func TestNewSubscribersAreNotToldOfARestore(t *testing.T) {
 	t.Parallel()
 	n := serve(t)
@@ -194,7 +199,7 @@ func TestNewSubscribersAreNotToldOfARestore(t *testing.T) {
 	s.expect("k", "2")
 }
 
-// A file that is not whole is refused with the reason, and leaves nothing behind.
+// Restore rejects an incomplete or damaged file with the reason, and leaves nothing behind.
 func TestDamagedBackupsAreRefused(t *testing.T) {
 	t.Parallel()
 	n := serve(t)
@@ -234,7 +239,7 @@ func TestDamagedBackupsAreRefused(t *testing.T) {
 	}
 }
 
-// Neither command writes over anything.
+// Neither backup nor restore overwrites existing data.
 func TestBackupAndRestoreOverwriteNothing(t *testing.T) {
 	t.Parallel()
 	n := serve(t)
@@ -266,7 +271,7 @@ func TestBackupAndRestoreOverwriteNothing(t *testing.T) {
 	serveIn(t, dir).expectInfo("k", 1, 0)
 }
 
-// Where there is nothing to back up, the command says what to do instead.
+// If the node does not support backups, the command says what to do instead.
 func TestBackupOfOtherStores(t *testing.T) {
 	t.Parallel()
 	file := filepath.Join(t.TempDir(), "backup")
@@ -296,11 +301,12 @@ func TestBackupOfOtherStores(t *testing.T) {
 	}
 }
 
-// A node that stops does not wait for a backup, which says why it is not whole.
+// A stopping node does not wait for a running backup. The backup ends with an error that gives the
+// reason.
 func TestAStoppingNodeEndsItsBackup(t *testing.T) {
 	t.Parallel()
 	n := serve(t)
-	for range 32 { // more than lies between the node and a client that does not read
+	for range 32 { // This is more than the socket buffers hold for a client that does not read.
 		n.push("k", strings.Repeat("x", 1<<20), "?expire=60")
 	}
 	resp, err := http.Get(n.adminURL("/v1/backup"))

@@ -12,7 +12,7 @@ import (
 	"time"
 )
 
-// flood opens so many connections that say nothing.
+// flood opens count connections that send nothing.
 func flood(t *testing.T, addr string, count int) []net.Conn {
 	t.Helper()
 	conns := make([]net.Conn, count)
@@ -28,7 +28,7 @@ func closeAll(conns []net.Conn) {
 	}
 }
 
-// cpu returns the processor time that the node has used. /proc counts it in hundredths.
+// cpu returns the processor time that the node has used. /proc reports it in units of 10 ms.
 func (n *node) cpu() time.Duration {
 	n.t.Helper()
 	stat, err := os.ReadFile(fmt.Sprintf("/proc/%d/stat", n.cmd.Process.Pid))
@@ -47,8 +47,9 @@ func (n *node) cpu() time.Duration {
 	return time.Duration(ticks) * 10 * time.Millisecond
 }
 
-// Past the descriptor limit accepting fails: counted, logged at most once a second, without
-// spinning. Who is connected notices nothing, and when connections close all is as before.
+// At the file descriptor limit, accepting fails. The node counts the failures, logs them at most
+// once per second, and does not spin. Existing connections are not affected, and the node recovers
+// when connections close.
 func TestFloodPastTheDescriptorLimit(t *testing.T) {
 	if runtime.GOOS != "linux" {
 		t.Skip("reads /proc")
@@ -64,7 +65,8 @@ func TestFloodPastTheDescriptorLimit(t *testing.T) {
 
 func floodPastTheLimit(t *testing.T, n *node) {
 	const failures = "gopush_accept_failures_total"
-	// Pushes and metrics have connections of their own: net/http gives one up now and then where the machine is busy, and there would be no other.
+	// Pushes and metrics use dedicated connections. On a busy machine, net/http sometimes drops a
+	// pooled connection, and the node could not accept a new one.
 	backend, ops := dial(t, n.admin[0]), dial(t, n.ops[0])
 	ask := func(p *peer, line, body string) string {
 		t.Helper()
@@ -103,7 +105,8 @@ func floodPastTheLimit(t *testing.T, n *node) {
 	w.check(t)
 }
 
-// Whoever gets the last descriptor is served, although a connection needs two for a moment on its way to net/http.
+// The HTTP connection that gets the last free file descriptor is served, although handing a
+// connection over to net/http briefly needs two descriptors.
 func TestTheLastDescriptorServesARequest(t *testing.T) {
 	if runtime.GOOS != "linux" {
 		t.Skip("reads /proc")
@@ -113,14 +116,15 @@ func TestTheLastDescriptorServesARequest(t *testing.T) {
 	n := serveLimited(t, limit, "--max-connections", "100000", "--first-packet-timeout", "1h")
 	free := func() int {
 		most := 0
-		for range 5 { // the node reads files of the system now and then
+		for range 5 { // The node occasionally opens system files, so take several samples.
 			descriptors, err := os.ReadDir(fmt.Sprintf("/proc/%d/fd", n.cmd.Process.Pid))
 			if err != nil {
 				t.Fatal(err)
 			}
 			unused := limit
 			for _, d := range descriptors {
-				if number, _ := strconv.Atoi(d.Name()); number < limit { // others were there before the limit
+				// Descriptors with higher numbers were opened before the limit was set.
+				if number, _ := strconv.Atoi(d.Name()); number < limit {
 					unused--
 				}
 			}
@@ -129,7 +133,7 @@ func TestTheLastDescriptorServesARequest(t *testing.T) {
 		return most
 	}
 	for free() > 1 {
-		n.subscribe("k") // which is answered when it has its descriptor
+		n.subscribe("k") // The reply arrives only after the node has used a descriptor.
 	}
 	client := http.Client{Timeout: patience, Transport: new(http.Transport)}
 	defer client.CloseIdleConnections()
@@ -143,7 +147,7 @@ func TestTheLastDescriptorServesARequest(t *testing.T) {
 	}
 }
 
-// A node that only waits for descriptors uses no processor time.
+// A node that is waiting for free file descriptors uses almost no processor time.
 func TestFloodDoesNotSpin(t *testing.T) {
 	if runtime.GOOS != "linux" {
 		t.Skip("reads /proc")
@@ -165,13 +169,13 @@ func TestFloodDoesNotSpin(t *testing.T) {
 	}
 }
 
-// Above max_connections a connection of a device is closed as soon as it is accepted. Backends and
-// operators still get in.
+// Above max_connections, the node closes new client connections as soon as it accepts them.
+// Backends and operators can still connect.
 func TestMaxConnections(t *testing.T) {
 	onEngines(t, []string{"--max-connections", "20", "--first-packet-timeout", "1h"}, func(t *testing.T, n *node) {
 		w := newWitness(n)
 		conns := flood(t, n.public[0], 50)
-		n.expectClosed("max_connections", 31) // of the flood and the witness 20 may stay
+		n.expectClosed("max_connections", 31) // Of the 50 connections and the witness, 20 may stay.
 		w.check(t)
 		if got := n.count("gopush_connections"); got > 20+2 {
 			t.Errorf("%v connections are open: max_connections is 20, and there are the backend and the operator", got)
@@ -188,7 +192,8 @@ func TestMaxConnections(t *testing.T) {
 	})
 }
 
-// By default max_connections leaves descriptors for everything else, however few there are.
+// The default of max_connections leaves file descriptors for other uses, even if the descriptor
+// limit is low.
 func TestMaxConnectionsFollowTheDescriptorLimit(t *testing.T) {
 	t.Parallel()
 	for _, descriptors := range []int{200, 400} {

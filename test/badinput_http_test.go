@@ -6,13 +6,13 @@ import (
 	"testing"
 )
 
-// badRequest is a request that is refused: with a status, and for gopush-cluster's clients
-// with a ret.
+// badRequest is a request that the node must reject. The rejection is an HTTP status or, on the
+// gopush-cluster-compatible paths, a code in the field ret.
 type badRequest struct {
 	name, method, path, body string
 	status                   int
-	want                     string // in the answer
-	reason                   string // counted in gopush_http_refused_total
+	want                     string // a substring of the response body
+	reason                   string // the label in gopush_http_refused_total
 }
 
 const (
@@ -83,7 +83,8 @@ func badPublicRequests() []badRequest {
 	}
 }
 
-// What is refused says why, is counted, and changes nothing: the witness gets none of it.
+// A rejected request gets an explanation, is counted, and has no effect: the witness receives
+// nothing.
 func TestBadRequests(t *testing.T) {
 	t.Parallel()
 	n := serve(t)
@@ -115,7 +116,8 @@ func TestBadRequests(t *testing.T) {
 	w.check(t)
 }
 
-// Heads that break HTTP are answered, counted and closed, on a fresh connection and on one in use.
+// A request with invalid HTTP headers gets an error response and is counted. This holds both on a
+// new connection and on a reused one.
 func TestBadHeads(t *testing.T) {
 	tests := []struct {
 		name, sent string
@@ -145,8 +147,9 @@ func TestBadHeads(t *testing.T) {
 				}
 			})
 		}
-		// A head that is too long closes its connection as too_long. If it is the first head of the
-		// connection, it does not reach the HTTP server and is not counted as a bad head.
+		// Headers that are too long close the connection with the reason too_long. If they belong
+		// to the first request of the connection, they do not reach the HTTP server and are not
+		// counted as bad_head.
 		want := float64(2*len(tests) - 1)
 		eventually(t, "each bad head is counted", func() bool {
 			return n.count(`gopush_http_refused_total{reason="bad_head"}`) == want && n.closed("too_long") == 2

@@ -7,8 +7,8 @@ import (
 	"time"
 )
 
-// malformedRESP breaks the grammar of a command, or a limit, as soon as its last byte is there:
-// nothing more is waited for.
+// malformedRESP lists inputs that violate the command grammar or a limit. The node must reject each
+// one without waiting for more bytes.
 var malformedRESP = []struct{ name, sent string }{
 	{"no count", "*\r\n"},
 	{"a count that is a word", "*x"},
@@ -43,7 +43,8 @@ var malformedRESP = []struct{ name, sent string }{
 	{"data shorter than its length", "*3\r\n$5\r\nsub\r\n$1"},
 	{"data that ends with LF", "*3\r\n$3\r\nsub\n"},
 	{"data that ends with CR and no LF", "*3\r\n$3\r\nsub\r$"},
-	{"a length in UTF-16 units", "*3\r\n$3\r\nsub\r\n$4\r\nžluť\r\n$2\r\n30\r\n"}, // the Java client's
+	// The Java client makes this mistake.
+	{"a length in UTF-16 units", "*3\r\n$3\r\nsub\r\n$4\r\nžluť\r\n$2\r\n30\r\n"},
 	{"NUL", "\x00"},
 	{"an inline command", "PING\r\n"},
 	{"a reply", "+OK\r\n"},
@@ -62,7 +63,8 @@ func TestMalformedRESP(t *testing.T) {
 	})
 }
 
-// refusesCommand sends what is to be answered by -p, the close, and a count.
+// refusesCommand sends an invalid command. It checks that the node replies -p, closes the
+// connection and counts it.
 func (n *node) refusesCommand(sent string) {
 	n.t.Helper()
 	before := n.closed("bad_command")
@@ -73,7 +75,7 @@ func (n *node) refusesCommand(sent string) {
 	n.expectClosed("bad_command", before+1)
 }
 
-// A mistake is found in whatever pieces it comes.
+// The node also detects each error if the input arrives one byte at a time.
 func TestMalformedRESPInPieces(t *testing.T) {
 	onEngines(t, []string{"--first-packet-timeout", "1h"}, func(t *testing.T, n *node) {
 		for _, tt := range malformedRESP {
@@ -88,7 +90,8 @@ func TestMalformedRESPInPieces(t *testing.T) {
 	})
 }
 
-// Whatever a connection sends, all at once and without reading, it is closed and others are not.
+// A client that sends megabytes of garbage without reading is disconnected. Other clients are not
+// affected.
 func TestGarbage(t *testing.T) {
 	onEngines(t, nil, func(t *testing.T, n *node) {
 		w := newWitness(n)
@@ -102,7 +105,7 @@ func TestGarbage(t *testing.T) {
 		} {
 			t.Run(fmt.Sprint(i), func(t *testing.T) {
 				p := dial(t, n.public[0])
-				go p.write(sent) // ends when the node closes
+				go p.write(sent) // The write ends when the node closes the connection.
 				eventually(t, "the node closes", func() bool {
 					p.SetReadDeadline(time.Now().Add(patience))
 					_, err := p.r.ReadByte()

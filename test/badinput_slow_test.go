@@ -9,11 +9,11 @@ import (
 	"time"
 )
 
-// promptly is when a message is still in time on a machine that has much else to do.
+// promptly is the longest acceptable delay of a message on a busy machine.
 const promptly = 5 * time.Second
 
-// A subscriber that never reads is closed when too much waits for it, and counted. The others
-// get everything in time meanwhile, and it gets everything when it comes back.
+// A subscriber that never reads is closed and counted once it has too many pending messages. Other
+// subscribers receive every message on time, and the slow one receives the rest when it resumes.
 func TestSlowSubscriber(t *testing.T) {
 	for _, limit := range [][]string{{"--max-pending-bytes", "256KiB"}, {"--max-pending-messages", "4"}} {
 		t.Run(limit[0][2:], func(t *testing.T) {
@@ -33,8 +33,8 @@ func TestSlowSubscriber(t *testing.T) {
 	}
 }
 
-// pushUntilSlow pushes to k until so many slow connections were closed, and returns the mids
-// that a subscriber which reads got.
+// pushUntilSlow pushes to the key k until the given number of slow connections have been closed. It
+// returns the IDs of the messages that a fast subscriber received.
 func pushUntilSlow(t *testing.T, n *node, slow float64) (mids []int64) {
 	t.Helper()
 	fast, payload := n.subscribe("k", "", "1"), strings.Repeat("x", 240<<10)
@@ -58,7 +58,8 @@ func pushUntilSlow(t *testing.T, n *node, slow float64) (mids []int64) {
 	return mids
 }
 
-// comeBack reads what slow got before it was closed, then resumes: together that is all.
+// comeBack reads the messages that were sent to slow before it was closed, and then resumes. It
+// checks that the two connections together deliver all of mids.
 func comeBack(t *testing.T, n *node, slow *peer, mids []int64) {
 	t.Helper()
 	slow.SetDeadline(time.Now().Add(patience))
@@ -74,7 +75,7 @@ func comeBack(t *testing.T, n *node, slow *peer, mids []int64) {
 		}
 		body := make([]byte, size+2)
 		if _, err := io.ReadFull(slow.r, body); err != nil {
-			break // cut in the middle
+			break // The connection was closed in the middle of a message.
 		}
 		if m := parseMessage(t, string(body[:size])); m.Mid != mids[got] {
 			t.Fatalf("message %d has mid %d, want %d", got, m.Mid, mids[got])

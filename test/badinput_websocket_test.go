@@ -7,7 +7,8 @@ import (
 	"testing"
 )
 
-// refusedQueries are what a WebSocket subscription must not ask for: it is answered -p. The close reason names the parameter.
+// refusedQueries lists invalid queries for a WebSocket subscription. The node replies -p to each,
+// and the close reason names the invalid parameter.
 var refusedQueries = []struct{ name, query, reason string }{
 	{"no query", "", "key"},
 	{"no key", "heartbeat=30", "key"},
@@ -47,7 +48,7 @@ func TestWebSocketRefusals(t *testing.T) {
 	})
 }
 
-// replaced is a handshake in which one thing is another.
+// replaced returns a handshake request in which old is replaced with new.
 func replaced(old, new string) string {
 	return strings.Replace(handshake("k", ""), old, new, 1)
 }
@@ -77,8 +78,8 @@ var refusedHandshakes = []struct {
 	{"a header without a name", handshake("k", "", ": x"), http.StatusBadRequest},
 }
 
-// A handshake that is refused is refused in the same way when it is the first request of its
-// connection and when it follows another.
+// An invalid handshake is rejected in the same way whether it is the first request of its
+// connection or a later one.
 func TestWebSocketHandshakeRefusals(t *testing.T) {
 	onEngines(t, nil, func(t *testing.T, n *node) {
 		w := newWitness(n)
@@ -122,19 +123,21 @@ func TestWebSocketHeadTooLong(t *testing.T) {
 			n.expectClosed("too_long", float64(i+1))
 		}
 		endless := dial(t, n.public[0])
-		endless.write("GET /" + strings.Repeat("x", 70_000)) // no line yet, so not HTTP either
+		// Without a complete line, the node does not treat this as HTTP.
+		endless.write("GET /" + strings.Repeat("x", 70_000))
 		endless.expectEnd("-p\r\n")
 		w.check(t)
 	})
 }
 
-// badFrame is what a subscriber must not send, and the close code that answers it.
+// badFrame is invalid input from a subscriber, with the close code that the node must send.
 type badFrame struct {
 	name, sent string
 	code       int
 }
 
-// badFrames are answered by a close frame, in the moment when enough of them is there to tell.
+// badFrames returns invalid frames. The node must send a Close frame as soon as it has received
+// enough bytes to detect the error.
 func badFrames() []badFrame {
 	list := []badFrame{
 		{"RSV1 without an extension", frame(fin|rsv1|opText, "h")[:2], 1002},
@@ -190,10 +193,10 @@ func TestWebSocketBadFrames(t *testing.T) {
 	})
 }
 
-// What is well framed and yet no heartbeat gets the dialect's error.
+// A valid WebSocket message that is not a heartbeat gets the subscriber protocol's error, -p.
 func TestWebSocketBadHeartbeats(t *testing.T) {
 	wrongMask := []byte(frame(fin|opText, "h"))
-	wrongMask[2] ^= 'h' ^ 'x' // so that h is read as x
+	wrongMask[2] ^= 'h' ^ 'x' // The node now unmasks h as x.
 	tests := []struct{ name, sent string }{
 		{"other text", frame(fin|opText, "x")},
 		{"another case", frame(fin|opText, "H")},

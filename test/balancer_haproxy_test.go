@@ -15,19 +15,19 @@ import (
 	"time"
 )
 
-// strictBalancer is an HAProxy in front of the nodes of a cluster. It asks each for /readyz ten times a second, and tells how often each was
-// not ready.
+// strictBalancer is an HAProxy in front of the nodes of a cluster. It checks /readyz of each node
+// ten times per second, and counts how often each node was not ready.
 type strictBalancer struct {
 	t        *testing.T
-	devices  string // where clients connect
-	backends string // where pushes go
+	devices  string // the address for clients
+	backends string // the address for pushes
 	stats    string
 }
 
-// cutsOff has a balancer close all connections to a node that is not ready.
+// cutsOff is the HAProxy option that closes all connections to a node that is not ready.
 const cutsOff = "on-marked-down shutdown-sessions"
 
-// balanceStrictly starts one, and waits until it has found all nodes ready.
+// balanceStrictly starts a strictBalancer and waits until it has found all nodes ready.
 func (c *cluster) balanceStrictly(serverOptions string) *strictBalancer {
 	c.t.Helper()
 	at := freeAddresses(c.t)
@@ -38,7 +38,7 @@ func (c *cluster) balanceStrictly(serverOptions string) *strictBalancer {
 		"listen stats\n  bind %s\n  stats enable\n  stats uri /\n", serverOptions, b.stats)
 	c.balanceTo(text, "backends", b.backends, func(i int) string { return c.members[i].at[1] })
 	c.balanceTo(text, "devices", b.devices, func(i int) string { return c.members[i].at[0] })
-	text.WriteString("  mode tcp\n") // of the last one
+	text.WriteString("  mode tcp\n") // This applies to the last section, "devices".
 	runHAProxy(c.t, text.String(), b.stats)
 	eventually(c.t, "haproxy has checked all nodes", func() bool {
 		servers := b.servers()
@@ -47,12 +47,13 @@ func (c *cluster) balanceStrictly(serverOptions string) *strictBalancer {
 	return b
 }
 
-// balanced is what a balancer says of a node, once for clients and once for pushes.
+// balanced holds HAProxy's statistics for a node. Each node has one entry for clients and one for
+// pushes.
 type balanced struct {
 	proxy, name, status string
-	checked             string // what came of the last check
-	down                string // how often it went down
-	sessions            string // how many it was sent
+	checked             string // the result of the last health check
+	down                string // how often the node was marked down
+	sessions            string // how many sessions were sent to the node
 }
 
 func (b *strictBalancer) servers() (all []balanced) {
@@ -74,7 +75,7 @@ func (b *strictBalancer) servers() (all []balanced) {
 	return all
 }
 
-// expectAllUp fails the test if a node ever was down for the balancer.
+// expectAllUp fails the test if the balancer has ever marked a node down.
 func (b *strictBalancer) expectAllUp() {
 	b.t.Helper()
 	for _, s := range b.servers() {
@@ -99,7 +100,8 @@ func (b *strictBalancer) push(key, payload string, expire int) answer {
 	return do(b.t, "POST", fmt.Sprintf("http://%s/v1/push/%s?expire=%d", b.backends, key, expire), payload)
 }
 
-// expectDelivery pushes through the balancer what is not stored, and expects each subscriber to get it. What was pushed before may come first.
+// expectDelivery pushes an unstored message through the balancer and waits until each subscriber
+// has received it. It skips earlier messages.
 func (b *strictBalancer) expectDelivery(key, payload string, subscribers ...*peer) {
 	b.t.Helper()
 	if a := b.push(key, payload, 0); a.status != http.StatusOK {
@@ -112,9 +114,10 @@ func (b *strictBalancer) expectDelivery(key, payload string, subscribers ...*pee
 	}
 }
 
-// What all nodes share is away for longer than a balancer's checks take: it goes on with all nodes. Who subscribes stays, others
-// get in, and what is not stored is delivered. Stored pushes fail while Redis is away, so that they can be tried again, and
-// work by themselves when it is back.
+// A balancer keeps using all nodes while the registry or Redis is down, even for longer than its
+// health checks take. Subscribers stay connected, new ones can connect, and unstored messages are
+// delivered. While Redis is down, stored pushes fail with a retry time. They work again as soon as
+// Redis is back.
 func TestABalancerKeepsAllNodesWhateverTheyShareIsAway(t *testing.T) {
 	t.Parallel()
 	registry := func(start func(*testing.T) *registryServer) func(*testing.T) (clusterConfig, func(*cluster) func()) {
@@ -189,7 +192,8 @@ func TestABalancerKeepsAllNodesWhateverTheyShareIsAway(t *testing.T) {
 	}
 }
 
-// A node that is drained gets no new connections from a balancer, and nobody notices: drain_delay is longer than the checks take.
+// A balancer sends no new connections to a draining node. Clients see no errors, because
+// drain_delay is longer than the health checks take.
 func TestABalancerSendsNobodyToADrainedNode(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, clusterConfig{flags: []string{"--drain-delay", "2s"}})
@@ -217,8 +221,8 @@ func TestABalancerSendsNobodyToADrainedNode(t *testing.T) {
 	}
 }
 
-// Three nodes are restarted one after the other behind a balancer that notices within drain_delay. No push fails, and nobody who connects is
-// turned away.
+// Three nodes are restarted one after another behind a balancer that notices each drain within
+// drain_delay. No push fails, and no new connection is rejected.
 func TestNobodyBehindABalancerNoticesARollingRestart(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, clusterConfig{flags: []string{"--drain-delay", "2s"}})
@@ -226,7 +230,7 @@ func TestNobodyBehindABalancerNoticesARollingRestart(t *testing.T) {
 	ctx, stop := context.WithCancel(t.Context())
 	defer stop()
 	var using sync.WaitGroup
-	var done [2]atomic.Int64 // pushes, and connections
+	var done [2]atomic.Int64 // counts of pushes and of connections
 	keepOn := func(what int, once func() error) {
 		using.Go(func() {
 			for ctx.Err() == nil {
@@ -234,13 +238,14 @@ func TestNobodyBehindABalancerNoticesARollingRestart(t *testing.T) {
 					t.Errorf("%s: %v", []string{"push", "connect"}[what], err)
 				}
 				done[what].Add(1)
-				time.Sleep(5 * time.Millisecond) // the load
+				time.Sleep(5 * time.Millisecond) // This sets the rate of the load.
 			}
 		})
 	}
 	for _, key := range c.keysOfAll(c.members...) {
 		for _, expire := range []int{0, 60} {
-			backend := &http.Client{Timeout: patience, Transport: new(http.Transport)} // keeps its connection
+			// Each backend reuses its own connection.
+			backend := &http.Client{Timeout: patience, Transport: new(http.Transport)}
 			defer backend.CloseIdleConnections()
 			keepOn(0, func() error { return b.tryPush(backend, key, expire) })
 		}
@@ -260,7 +265,7 @@ func TestNobodyBehindABalancerNoticesARollingRestart(t *testing.T) {
 	t.Logf("%d pushes and %d connections during three restarts", done[0].Load(), done[1].Load())
 }
 
-// tryPush is push for any goroutine.
+// tryPush is like push, but returns an error, so any goroutine may call it.
 func (b *strictBalancer) tryPush(backend *http.Client, key string, expire int) error {
 	resp, err := backend.Post(fmt.Sprintf("http://%s/v1/push/%s?expire=%d", b.backends, key, expire), "", strings.NewReader("1"))
 	if err != nil {
@@ -273,7 +278,7 @@ func (b *strictBalancer) tryPush(backend *http.Client, key string, expire int) e
 	return nil
 }
 
-// trySubscribe connects a subscriber of key, for a moment.
+// trySubscribe subscribes to key through the balancer and then disconnects.
 func (b *strictBalancer) trySubscribe(key string) error {
 	conn, err := net.DialTimeout("tcp", b.devices, patience)
 	if err != nil {

@@ -11,10 +11,11 @@ import (
 	"gopush/internal/testenv"
 )
 
-// balancer is a real HAProxy in front of all members of a cluster. It sends what comes to nodes whose /readyz is green.
+// balancer is a real HAProxy in front of all members of a cluster. It forwards connections to the
+// nodes whose /readyz succeeds.
 type balancer struct{ public, secure, admin string }
 
-// balance starts one. secure are the members' addresses with TLS, if they have any.
+// balance starts a balancer. secure lists the TLS addresses of the members, if they have any.
 func (c *cluster) balance(secure ...string) *balancer {
 	c.t.Helper()
 	b := &balancer{public: freeAddress(c.t), admin: freeAddress(c.t)}
@@ -31,7 +32,8 @@ func (c *cluster) balance(secure ...string) *balancer {
 	return b
 }
 
-// balanceTo adds a front whose servers are the members at their addresses.
+// balanceTo appends an HAProxy section that listens on front and forwards to the members. at
+// returns the address of member i.
 func (c *cluster) balanceTo(text *strings.Builder, name, front string, at func(i int) string) {
 	fmt.Fprintf(text, "listen %s\n  bind %s\n  balance roundrobin\n", name, front)
 	for i, m := range c.members {
@@ -40,7 +42,8 @@ func (c *cluster) balanceTo(text *strings.Builder, name, front string, at func(i
 	}
 }
 
-// runHAProxy runs HAProxy for the time of the test, and returns what it prints when it listens on addrs.
+// runHAProxy runs HAProxy until the test ends. It waits until HAProxy listens on addrs, and returns
+// the buffer that collects its output.
 func runHAProxy(t *testing.T, config string, addrs ...string) *lockedBuffer {
 	t.Helper()
 	program := testenv.Program(t, "haproxy")
@@ -49,7 +52,7 @@ func runHAProxy(t *testing.T, config string, addrs ...string) *lockedBuffer {
 	return runProxy(t, exec.Command(program, "-db", "-f", file), addrs...)
 }
 
-// runProxy is runHAProxy for any proxy.
+// runProxy is like runHAProxy, but runs any proxy command.
 func runProxy(t *testing.T, cmd *exec.Cmd, addrs ...string) *lockedBuffer {
 	t.Helper()
 	out := new(lockedBuffer)

@@ -12,14 +12,15 @@ import (
 	"gopush/internal/testenv"
 )
 
-// centrifugePage serves clients/centrifuge/page.html, and has its clients.
+// centrifugePage serves clients/centrifuge/page.html and holds the clients that run in that page.
 type centrifugePage struct {
-	requests chan string // for the page, which passes them on to its clients
+	requests chan string // sent to the page, which passes them on to its clients
 	clients  []*centrifugeClient
-	events   []io.Writer // of each client
+	events   []io.Writer // one event stream per client
 }
 
-// browseCentrifuge opens a page in a browser with a client of centrifuge-js for each form, json or protobuf.
+// browseCentrifuge opens a page in a browser, with one centrifuge-js client for each encoding in
+// forms ("json" or "protobuf").
 func browseCentrifuge(t *testing.T, b *browser, forms []string) []*centrifugeClient {
 	t.Helper()
 	p := &centrifugePage{requests: make(chan string, 100)}
@@ -73,7 +74,8 @@ func (p *centrifugePage) handler() http.Handler {
 	return mux
 }
 
-// Everything works in a browser, too, over each transport. One page has the clients of all servers.
+// centrifuge-js also works in a browser, over each transport. One page hosts the clients for all
+// servers.
 func TestCentrifugeBrowser(t *testing.T) { inBrowsers(t, testCentrifugeBrowser) }
 
 func testCentrifugeBrowser(t *testing.T, b *browser) {

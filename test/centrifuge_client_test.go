@@ -14,13 +14,14 @@ import (
 	"gopush/internal/testenv"
 )
 
-// centrifugeKind is an SDK and what it speaks.
+// centrifugeKind is a combination of a Centrifuge SDK and an encoding.
 type centrifugeKind struct {
 	name    string
 	command func(t *testing.T) *exec.Cmd
 }
 
-// centrifugeKinds are programs that use an SDK as it is. Each does the requests of its standard input, and prints events.
+// centrifugeKinds returns the client programs, which use unmodified SDKs. Each program executes the
+// requests on its standard input and prints events.
 func centrifugeKinds() (all []centrifugeKind) {
 	for _, form := range []string{"json", "protobuf"} {
 		all = append(all,
@@ -30,7 +31,7 @@ func centrifugeKinds() (all []centrifugeKind) {
 	return all
 }
 
-// centrifugeKindOf returns one of them.
+// centrifugeKindOf returns the centrifugeKind with the given name.
 func centrifugeKindOf(name string) centrifugeKind {
 	all := centrifugeKinds()
 	return all[slices.IndexFunc(all, func(k centrifugeKind) bool { return k.name == name })]
@@ -44,15 +45,23 @@ func centrifugeInNode(t *testing.T, form string) *exec.Cmd {
 	return exec.Command(node, "clients/centrifuge/node.js", form)
 }
 
-// centrifugeRequest is what a test wants a client to do.
+// centrifugeRequest is an instruction from a test to a client.
 type centrifugeRequest struct {
-	Do string `json:"do"` // connect, disconnect, reconnect; subscribe, unsubscribe, resubscribe; publish, rpc, presence, history
+	// Do is connect, disconnect, reconnect, subscribe, unsubscribe, resubscribe, publish, rpc,
+	// presence or history.
+	Do string `json:"do"`
 
-	URL        string   `json:"url,omitempty"`        // connect: host and port
-	Transports []string `json:"transports,omitempty"` // connect: what centrifuge-js tries, in this order, if not only WebSocket
-	Emulation  string   `json:"emulation,omitempty"`  // connect: host and port that get further commands where Transports are no WebSocket, if not URL
-	Token      string   `json:"token,omitempty"`      // connect, subscribe: what the client has at first
-	Tokens     []string `json:"tokens,omitempty"`     // connect, subscribe: what getToken returns, one after the other
+	URL string `json:"url,omitempty"` // URL is the host and port to connect to.
+	// Transports lists the transports that centrifuge-js tries, in order, when it connects. The
+	// default is WebSocket only.
+	Transports []string `json:"transports,omitempty"`
+	// Emulation is the host and port that receive the client's commands if the transport is not
+	// WebSocket. The default is URL.
+	Emulation string `json:"emulation,omitempty"`
+	// Token is the initial token for connect or subscribe.
+	Token string `json:"token,omitempty"`
+	// Tokens lists what successive calls of getToken return, for connect or subscribe.
+	Tokens []string `json:"tokens,omitempty"`
 
 	Channel string              `json:"channel,omitempty"`
 	Method  string              `json:"method,omitempty"`
@@ -67,11 +76,14 @@ type centrifugePosition struct {
 	Epoch  string `json:"epoch"`
 }
 
-// centrifugeEvent is what happened to a client.
+// centrifugeEvent is an event that a client printed.
 type centrifugeEvent struct {
-	Event   string // as the SDKs call it; ready: the program has started; token: it asked for one; published, rpc, presence, history: how that ended
+	// Event is the SDK's name for the event, or a name of the test program: "ready" means that the
+	// program has started, and "token" that the SDK asked for a token. "published", "rpc",
+	// "presence" and "history" carry the result of a request.
+	Event   string
 	Channel string
-	Code    int // of the server; of an SDK if it is below 100
+	Code    int // from the server, or from the SDK if it is below 100
 	Reason  string
 	Data    string // JSON
 	centrifugePosition
@@ -82,7 +94,7 @@ type centrifugeEvent struct {
 	text string // the line that the client printed
 }
 
-// centrifugeClient is a client of an SDK in a process of its own.
+// centrifugeClient is an SDK client that runs in a separate process.
 type centrifugeClient struct {
 	t     *testing.T
 	name  string
@@ -93,7 +105,7 @@ type centrifugeClient struct {
 	passed int // how many events next has looked at
 }
 
-// start starts a client that does nothing yet.
+// start starts a client without connecting it.
 func (k centrifugeKind) start(t *testing.T) *centrifugeClient {
 	t.Helper()
 	cmd := k.command(t)
@@ -128,7 +140,7 @@ func (k centrifugeKind) start(t *testing.T) *centrifugeClient {
 	return c
 }
 
-// connect starts a client and has it connect.
+// connect starts a client and tells it to connect.
 func (k centrifugeKind) connect(t *testing.T, r centrifugeRequest) *centrifugeClient {
 	t.Helper()
 	c := k.start(t)
@@ -152,7 +164,7 @@ func (c *centrifugeClient) read(stdout io.Reader) {
 	}
 }
 
-// tail returns the last events, a line each.
+// tail returns the last count events, one per line.
 func (c *centrifugeClient) tail(count int) string {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -174,7 +186,8 @@ func (c *centrifugeClient) do(r centrifugeRequest) {
 	}
 }
 
-// next waits for an event, passes over all before it, and returns it. Events have a name, and some a channel; "": any.
+// next waits for an event with the given name and channel and returns it, skipping earlier events.
+// An empty channel matches any channel.
 func (c *centrifugeClient) next(event, channel string) (found centrifugeEvent) {
 	c.t.Helper()
 	eventually(c.t, fmt.Sprintf("%s: %s %s", c.name, event, channel), func() bool {
@@ -192,7 +205,7 @@ func (c *centrifugeClient) next(event, channel string) (found centrifugeEvent) {
 	return found
 }
 
-// ask has the client do a request that the server answers, and returns the answer.
+// ask tells the client to send a request to the server, and returns the result.
 func (c *centrifugeClient) ask(r centrifugeRequest) centrifugeEvent {
 	c.t.Helper()
 	answer := r.Do
@@ -203,7 +216,7 @@ func (c *centrifugeClient) ask(r centrifugeRequest) centrifugeEvent {
 	return c.next(answer, "")
 }
 
-// subscribe subscribes to keys, and waits until all are.
+// subscribe subscribes to the channels and waits until all subscriptions are confirmed.
 func (c *centrifugeClient) subscribe(channels ...string) {
 	c.t.Helper()
 	for _, channel := range channels {
@@ -214,7 +227,7 @@ func (c *centrifugeClient) subscribe(channels ...string) {
 	}
 }
 
-// awaitSubscribed waits until the client has been subscribed so often.
+// awaitSubscribed waits until the client has subscribed to channel the given number of times.
 func (c *centrifugeClient) awaitSubscribed(channel string, times int) {
 	c.t.Helper()
 	eventually(c.t, fmt.Sprintf("%s: subscribed to %s %d times", c.name, channel, times), func() bool {
@@ -222,7 +235,7 @@ func (c *centrifugeClient) awaitSubscribed(channel string, times int) {
 	})
 }
 
-// all returns the events of a name and channel so far.
+// all returns all events so far that have the given name and channel.
 func (c *centrifugeClient) all(event, channel string) (found []centrifugeEvent) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -234,8 +247,8 @@ func (c *centrifugeClient) all(event, channel string) (found []centrifugeEvent) 
 	return found
 }
 
-// expectMessages waits for as many messages of a channel as are wanted, of all that have come since the client was started. They have to be exactly these,
-// in this order.
+// expectMessages waits until the client has received len(want) messages on channel since it
+// started. It checks that their data is exactly want, in order.
 func (c *centrifugeClient) expectMessages(channel string, want ...string) (got []centrifugeEvent) {
 	c.t.Helper()
 	poll(func() bool { got = c.all("publication", channel); return len(got) >= len(want) })
@@ -246,7 +259,7 @@ func (c *centrifugeClient) expectMessages(channel string, want ...string) (got [
 	return got
 }
 
-// firstDifference returns where the data of got is not want, or -1.
+// firstDifference returns the first index at which the data of got differs from want, or -1.
 func firstDifference(got []centrifugeEvent, want []string) int {
 	data := dataOf(got)
 	if slices.Equal(data, want) {

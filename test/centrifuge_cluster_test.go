@@ -9,7 +9,8 @@ import (
 	"testing"
 )
 
-// A balancer sends the requests of a client to any node: the one that has the stream gets its commands all the same.
+// A balancer may send a client's commands to any node. They still reach the node that holds the
+// client's stream.
 func TestCentrifugeFallbackOverTwoNodes(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, clusterConfig{nodes: 2, flags: []string{"--rules", "chat:=subscribe:everybody publish:everybody"}})
@@ -30,7 +31,8 @@ func TestCentrifugeFallbackOverTwoNodes(t *testing.T) {
 	}
 }
 
-// expectNoSession posts commands of a client that no node has, for nodes of these names. The client is told to connect again.
+// expectNoSession posts commands for an unknown session, addressed to each of the named nodes. It
+// expects status 404, which tells the client to reconnect.
 func (m *member) expectNoSession(t *testing.T, nodes ...string) {
 	t.Helper()
 	session := base64.RawURLEncoding.EncodeToString(make([]byte, 24))
@@ -47,7 +49,8 @@ func (m *member) expectNoSession(t *testing.T, nodes ...string) {
 	}
 }
 
-// subscribeToMany has the client subscribe with more than one command of a link has room for: centrifuge-js sends all subscriptions together.
+// subscribeToMany makes the client subscribe to so many keys that the request does not fit into one
+// command of a cluster link. centrifuge-js sends all subscriptions together when it reconnects.
 func (c *centrifugeClient) subscribeToMany(name string) {
 	c.t.Helper()
 	c.do(centrifugeRequest{Do: "disconnect"})

@@ -28,7 +28,8 @@ func oldProxy(t *testing.T, addr string) string {
 	return strings.TrimPrefix(server.URL, "http://")
 }
 
-// Where WebSockets do not get through, centrifuge-js uses what does, and everything works as over a WebSocket.
+// If WebSockets are blocked, centrifuge-js falls back to another transport, and all features still
+// work.
 func TestCentrifugeFallbacks(t *testing.T) {
 	onCentrifugeServers(t, "", func(t *testing.T, s *centrifugeServer) {
 		for _, tt := range []struct{ form, transport string }{{"json", "http_stream"}, {"json", "sse"}, {"protobuf", "http_stream"}} {
@@ -44,7 +45,8 @@ func TestCentrifugeFallbacks(t *testing.T) {
 	})
 }
 
-// useEverything has a connected client do a bit of all that clients do, with keys of that name.
+// useEverything makes a connected client subscribe, publish, read history and resume, using keys
+// derived from name.
 func (c *centrifugeClient) useEverything(s *centrifugeServer, name string) {
 	c.t.Helper()
 	key, open := name, "chat:"+name
@@ -71,7 +73,8 @@ func (c *centrifugeClient) useEverything(s *centrifugeServer, name string) {
 	c.expectMessages(key, countTo(1, 40)...)
 }
 
-// askAtOnce has the client ask for messages of key so often that several requests wait at the server. It waits until all are answered.
+// askAtOnce makes the client send many history requests for key, so that several are pending at the
+// server at once. It waits until all are answered.
 func (c *centrifugeClient) askAtOnce(key string, times int) {
 	c.t.Helper()
 	for range times {

@@ -8,17 +8,19 @@ import (
 	"google.golang.org/protobuf/encoding/protowire"
 )
 
-// TestCentrifugeFrames sends what the SDKs that need a runtime of their own send, byte for byte. client.proto in github.com/centrifugal/protocol has the numbers.
+// TestCentrifugeFrames sends the exact bytes of those SDKs that the tests cannot run because they
+// need another runtime. The field numbers are in client.proto of github.com/centrifugal/protocol.
 func TestCentrifugeFrames(t *testing.T) {
 	t.Parallel()
 	n := serve(t, "--rules", "=subscribe:everybody publish:everybody")
-	for sdk, opening := range map[string][]string{ // commands 1 and 2: connect, and subscribe to "room"
-		// Flags offer what the server may use: gopush does not.
+	// commands 1 and 2: connect, and subscribe to "room"
+	for sdk, opening := range map[string][]string{
+		// These SDKs set flags that offer optional features, which gopush does not use.
 		"swift": {"\r\b\x01\"\t\"\x05swift8\x02", "\f\b\x02*\b\n\x04roomp\x01"},
 		"java":  {"\f\b\x01\"\b\"\x04java8\x02", "\f\b\x02*\b\n\x04roomp\x01"},
-		// Values that are empty or false are written, too.
+		// This SDK also encodes empty and false values.
 		"dart": {"\f\b\x01\"\b\"\x04dart*\x00", "\x14\b\x02*\x10\n\x04room\x12\x00H\x00P\x00X\x00p\x01"},
-		// Commands that are ready together are one frame.
+		// This SDK sends several commands in one frame.
 		"csharp": {"\f\b\x01\"\b\"\x06csharp\n\b\x02*\x06\n\x04room"},
 	} {
 		t.Run(sdk, func(t *testing.T) {
@@ -26,12 +28,16 @@ func TestCentrifugeFrames(t *testing.T) {
 			c := dialFrames(t, n, strings.NewReplacer("room", sdk[:4]))
 			c.send(opening...)
 			if got := c.next(); !strings.HasPrefix(got, "\b\x01*") || !strings.HasSuffix(got, "\x12\x06gopush8\x19@\x01") {
-				t.Errorf("connect answers %q", got) // with the client's ID, the server's name, and a ping every 25 s that wants an answer
+				// The reply must have the client's ID, the server's name, a ping interval of 25 s,
+				// and the flag that pings must be answered.
+				t.Errorf("connect answers %q", got)
 			}
 			if got := c.next(); !strings.HasPrefix(got, "\b\x022") || !strings.Contains(got, "\x18\x012\x01g") || !strings.HasSuffix(got, "P\x01") {
-				t.Errorf("subscribe answers %q", got) // recoverable and positioned, in epoch "g", with the offset if there is one
+				// The reply must be recoverable and positioned, with the epoch "g" and an optional
+				// offset.
+				t.Errorf("subscribe answers %q", got)
 			}
-			c.send("\x00", "\x10\b\x03:\f\n\x04room\x12\x04\"hi\"") // the answer to a ping, and publish
+			c.send("\x00", "\x10\b\x03:\f\n\x04room\x12\x04\"hi\"") // a pong and a publish command
 			answer, push := c.next(), c.next()
 			if strings.HasPrefix(answer, `"`) {
 				answer, push = push, answer
@@ -51,8 +57,8 @@ func TestCentrifugeFrames(t *testing.T) {
 type framesClient struct {
 	t    *testing.T
 	conn *websocket.Conn
-	key  *strings.Replacer // puts its own key into what it sends
-	rest []byte            // of the last frame
+	key  *strings.Replacer // substitutes the client's own key in outgoing frames
+	rest []byte            // the unread part of the last frame
 }
 
 func dialFrames(t *testing.T, n *node, key *strings.Replacer) *framesClient {
@@ -74,7 +80,7 @@ func (c *framesClient) send(frames ...string) {
 	}
 }
 
-// next returns the next message without its length.
+// next returns the next message without its length prefix.
 func (c *framesClient) next() string {
 	c.t.Helper()
 	for len(c.rest) == 0 {

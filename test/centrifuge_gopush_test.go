@@ -10,7 +10,7 @@ import (
 	"github.com/coder/websocket"
 )
 
-// What gopush has and the reference has not.
+// These tests cover behaviour that gopush has and the reference server does not.
 
 // onCentrifugeKinds runs test with each kind of client, all on one node with these flags.
 func onCentrifugeKinds(t *testing.T, flags []string, test func(t *testing.T, n *node, kind centrifugeKind)) {
@@ -24,7 +24,7 @@ func onCentrifugeKinds(t *testing.T, flags []string, test func(t *testing.T, n *
 	}
 }
 
-// A payload that is not JSON is a string for clients that speak JSON, and its bytes for others.
+// JSON clients receive a payload that is not JSON as a string. Protobuf clients receive its bytes.
 func TestCentrifugeText(t *testing.T) {
 	onCentrifugeKinds(t, nil, func(t *testing.T, n *node, kind centrifugeKind) {
 		key := "text/" + kind.name + " 🐎 \"ž\""
@@ -42,7 +42,8 @@ func TestCentrifugeText(t *testing.T) {
 	})
 }
 
-// A client that comes back after messages have gone is told, and gets those that are left.
+// A client that resumes after messages were trimmed is notified, and receives the remaining
+// messages.
 func TestCentrifugeGone(t *testing.T) {
 	onCentrifugeKinds(t, []string{"--max-stored-per-key", "3"}, func(t *testing.T, n *node, kind centrifugeKind) {
 		key := "gone-" + kind.name
@@ -64,7 +65,8 @@ func TestCentrifugeGone(t *testing.T) {
 	})
 }
 
-// A token that was registered for a key opens it. The subscription ends for good when the token is revoked; the others go on.
+// A registered token grants access to its key. Revoking the token ends that subscription
+// permanently, and the client's other subscriptions continue.
 func TestCentrifugeRegisteredToken(t *testing.T) {
 	onCentrifugeKinds(t, []string{"--auth", "token"}, func(t *testing.T, n *node, kind centrifugeKind) {
 		first, second := "first-"+kind.name, "second-"+kind.name
@@ -112,7 +114,7 @@ func TestCentrifugeManyTokens(t *testing.T) {
 	})
 }
 
-// A node that is stopped sends its clients away, and they go on where they were on another node.
+// A stopping node disconnects its clients, and they resume on another node without losing messages.
 func TestCentrifugeClusterStops(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, clusterConfig{nodes: 2})
@@ -134,7 +136,8 @@ func TestCentrifugeClusterStops(t *testing.T) {
 	}
 }
 
-// A client that has been told that nothing is gone finds out if a message far back in its backlog is: it connects again, and is told then.
+// A message deep in the backlog has expired, so the subscription is first reported as recovered.
+// When the catch-up reaches the gap, the client must reconnect and is then notified of the gap.
 func TestCentrifugeGoneLater(t *testing.T) {
 	onCentrifugeKinds(t, nil, func(t *testing.T, n *node, kind centrifugeKind) {
 		key := "later-" + kind.name
@@ -161,13 +164,15 @@ func TestCentrifugeGoneLater(t *testing.T) {
 		if got := c.next("subscribed", key); !got.Recovered {
 			t.Errorf("subscribed as %s, want recovered: the first messages are there", got.text)
 		}
-		for c.next("subscribed", key).Recovered { // once more if the connection ended before all of the first messages had come
+		// This repeats if the connection ended before all messages ahead of the gap had arrived.
+		for c.next("subscribed", key).Recovered {
 		}
 		c.expectMessages(key, want...)
 	})
 }
 
-// A client that wants only what is new gets nothing older, also after its first connection was cut, on a node that has not used the key since it started.
+// A client that subscribes only to new messages receives no older ones. This also holds after its
+// first connection is cut, on a node that has not used the key since it started.
 func TestCentrifugeOnlyNew(t *testing.T) {
 	t.Parallel()
 	n := serve(t)
@@ -188,7 +193,9 @@ func TestCentrifugeOnlyNew(t *testing.T) {
 	}
 }
 
-// After a cut at the wrong moment centrifuge-go begins with another command than connect. Codes below 3500 tell it to come back, others to give up.
+// If its connection is cut at the wrong moment, centrifuge-go begins the next one with a command
+// other than connect. Close codes below 3500 tell it to reconnect, and higher ones tell it to give
+// up.
 func TestCentrifugeConnectsSecond(t *testing.T) {
 	t.Parallel()
 	n := serve(t)

@@ -6,7 +6,7 @@ import (
 	"testing"
 )
 
-// countTo returns the messages from first to last.
+// countTo returns the numbers from first to last as messages.
 func countTo(first, last int) (all []string) {
 	for i := first; i <= last; i++ {
 		all = append(all, fmt.Sprint(i))
@@ -14,7 +14,8 @@ func countTo(first, last int) (all []string) {
 	return all
 }
 
-// A client that was offline gets all that it missed. Others get what is stored after the position that they start from; 0 is before everything.
+// A client that was offline receives all messages that it missed. A new client receives the stored
+// messages after its start position. Position 0 precedes all messages.
 func TestCentrifugeBacklog(t *testing.T) {
 	onCentrifugeClients(t, "", func(t *testing.T, s *centrifugeServer, kind centrifugeKind) {
 		key := "backlog-" + kind.name
@@ -48,7 +49,7 @@ func TestCentrifugeBacklog(t *testing.T) {
 	})
 }
 
-// Clients read what is stored, from both ends and from any position.
+// Clients can read stored messages in both directions and from any position.
 func TestCentrifugeHistory(t *testing.T) {
 	onCentrifugeClients(t, "", func(t *testing.T, s *centrifugeServer, kind centrifugeKind) {
 		key := "history-" + kind.name

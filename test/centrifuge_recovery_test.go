@@ -7,7 +7,8 @@ import (
 	"testing"
 )
 
-// connectAllCentrifuge connects a client of each kind and transport over a relay, all to the same key.
+// connectAllCentrifuge connects a client of each kind and transport through r, and subscribes them
+// all to key.
 func connectAllCentrifuge(t *testing.T, r *relay, key string) (all []*centrifugeClient) {
 	t.Helper()
 	for _, kind := range centrifugeKinds() {
@@ -24,7 +25,8 @@ func connectAllCentrifuge(t *testing.T, r *relay, key string) (all []*centrifuge
 	return all
 }
 
-// Connections are cut again and again while messages come: clients get each message once and in order.
+// Connections are cut repeatedly during pushes. Each client must receive each message once and in
+// order.
 func TestCentrifugeCuts(t *testing.T) {
 	onCentrifugeServers(t, "", func(t *testing.T, s *centrifugeServer) {
 		r := newRelay(t, s.addr)
@@ -38,7 +40,7 @@ func TestCentrifugeCuts(t *testing.T) {
 			}
 			for i := range 15 {
 				if i == 5 {
-					cuts.Go(r.cut) // pushes go on meanwhile
+					cuts.Go(r.cut) // Pushes continue meanwhile.
 				}
 				data := fmt.Sprintf(`{"n":%d}`, len(want))
 				s.pushAll(t, "cuts", data)
@@ -55,7 +57,8 @@ func TestCentrifugeCuts(t *testing.T) {
 	})
 }
 
-// A client whose connection stands still while more comes than the server may keep for it gets everything later.
+// A client's connection stalls while more messages arrive than the server may buffer for it. The
+// client must still receive all of them later.
 func TestCentrifugeSlowReader(t *testing.T) {
 	onCentrifugeServers(t, "", func(t *testing.T, s *centrifugeServer) {
 		r := newRelay(t, s.addr)
@@ -75,7 +78,8 @@ func TestCentrifugeSlowReader(t *testing.T) {
 	})
 }
 
-// A node that is killed under load, and started again with what it had stored: clients get each message that was acknowledged, once and in order.
+// A node is killed under load and restarted on the same data. Each client must receive each
+// acknowledged message once and in order.
 func TestCentrifugeKills(t *testing.T) {
 	t.Parallel()
 	flags := []string{"--max-stored-per-key", "100000"}

@@ -41,7 +41,7 @@ func (c *wireClient) resumeAll(keys []string, after int64, count int) map[string
 	return got
 }
 
-// Backlogs that fit into one small read of Redis, and those that do not, arrive alike.
+// A backlog arrives complete whether or not it fits into one small read from Redis.
 func TestCentrifugeMixesShortAndLongBacklogs(t *testing.T) {
 	t.Parallel()
 	n := serveWithRedis(t)

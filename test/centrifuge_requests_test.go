@@ -2,13 +2,14 @@ package test
 
 import "testing"
 
-// Codes of errors that clients get.
+// These are error codes of the Centrifuge protocol.
 const (
 	centrifugeNotPermitted = 103
 	centrifugeNotAvailable = 108
 )
 
-// Clients publish where they are permitted to. What the server does not have it refuses, and the client goes on.
+// Clients can publish to the keys that the rules allow. The server rejects other publishes and
+// unsupported requests, and the client stays connected.
 func TestCentrifugeRequests(t *testing.T) {
 	onCentrifugeClients(t, "", func(t *testing.T, s *centrifugeServer, kind centrifugeKind) {
 		c := kind.connect(t, centrifugeRequest{URL: s.addr})

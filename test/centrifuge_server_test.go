@@ -13,16 +13,17 @@ import (
 	"gopush/internal/testenv"
 )
 
-// centrifugeServer is a server that Centrifuge clients can use: gopush, or the reference, which is built with the library that defines their protocol.
-// What the tests say is true of both.
+// centrifugeServer is a server for Centrifuge clients. It is either gopush or the reference server,
+// which is built on the library that defines the protocol. The tests must pass on both.
 type centrifugeServer struct {
 	name string
-	addr string                       // for clients
+	addr string                       // the address for clients
 	push func(key, data string) error // pushes a message that is stored for an hour
 }
 
-// centrifugeServers are both. A server with a secret wants a connection token, and a subscription token for keys that begin with $. In any case clients may
-// publish only to keys that begin with "chat:".
+// centrifugeServers returns the functions that start gopush and the reference server. A server with
+// a secret requires a connection token, and a subscription token for keys that begin with $. With
+// or without a secret, clients may publish only to keys that begin with "chat:".
 func centrifugeServers() map[string]func(t *testing.T, secret string) *centrifugeServer {
 	return map[string]func(t *testing.T, secret string) *centrifugeServer{"reference": startCentrifugeReference, "gopush": startCentrifugeGopush}
 }
@@ -57,7 +58,7 @@ func startCentrifugeGopush(t *testing.T, secret string) *centrifugeServer {
 	return centrifugeServerOf("gopush", serve(t, centrifugeFlags(secret)...))
 }
 
-// startCentrifugeRedis starts gopush with a shared store, which it reads in other ways.
+// startCentrifugeRedis starts gopush with the Redis store, for which it reads backlogs differently.
 func startCentrifugeRedis(t *testing.T, secret string) *centrifugeServer {
 	t.Helper()
 	return centrifugeServerOf("gopush-redis", serveWithRedis(t, centrifugeFlags(secret)...))
@@ -75,7 +76,8 @@ func centrifugeServerOf(name string, n *node) *centrifugeServer {
 	return &centrifugeServer{name, n.public[0], func(key, data string) error { return n.tryPush(key, data, "?expire=3600") }}
 }
 
-// buildCentrifuge returns the program of tools/centrifuge: the reference, and the client of the Go SDK.
+// buildCentrifuge builds tools/centrifuge and returns its path. That program contains both the
+// reference server and the client for the Go SDK.
 var buildCentrifuge = sync.OnceValues(func() (program string, err error) {
 	program = filepath.Join(filepath.Dir(gopush), "centrifuge")
 	build := exec.Command("go", "build", "-ldflags", "-s -w", "-o", program, "./centrifuge")
@@ -86,7 +88,7 @@ var buildCentrifuge = sync.OnceValues(func() (program string, err error) {
 	return program, nil
 })
 
-// centrifugeProgram returns the command with these arguments, which ends with the test at the latest.
+// centrifugeProgram returns a command that runs tools/centrifuge with the given arguments.
 func centrifugeProgram(t *testing.T, args ...string) *exec.Cmd {
 	t.Helper()
 	testenv.Need(t, "the tools module", func() error { return nil }) // Building it downloads modules.

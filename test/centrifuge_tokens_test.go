@@ -7,7 +7,8 @@ import (
 	signer "github.com/golang-jwt/jwt/v5"
 )
 
-// signCentrifuge returns a token of user 42 for a channel, or for the connection if that is "". The server subscribes such a connection to channels.
+// signCentrifuge returns a token for user 42. It is a subscription token for channel or, if channel
+// is "", a connection token. channels lists the server-side subscriptions of a connection token.
 func signCentrifuge(t *testing.T, secret, channel string, lifetime time.Duration, channels ...string) string {
 	t.Helper()
 	claims := signer.MapClaims{"sub": "42", "exp": time.Now().Add(lifetime).Unix()}
@@ -26,17 +27,19 @@ func signCentrifuge(t *testing.T, secret, channel string, lifetime time.Duration
 
 const otherSecret = "a secret of another backend"
 
-// shortly is a lifetime that a client can use before it ends. Tokens have whole seconds.
+// shortly is a short token lifetime that still lets a client use the token. Expiry times have a
+// resolution of one second.
 const shortly = 3 * time.Second
 
-// Tokens that expire are replaced by what getToken returns, and the connection and its subscription stay.
+// The client replaces an expiring token with the result of getToken. Its connection and its
+// subscription stay open.
 func TestCentrifugeTokensExpire(t *testing.T) {
 	onCentrifugeClients(t, jwtSecret, func(t *testing.T, s *centrifugeServer, kind centrifugeKind) {
 		key := "$expire-" + kind.name
 		c := kind.connect(t, centrifugeRequest{URL: s.addr, Token: signCentrifuge(t, jwtSecret, "", -time.Hour), Tokens: []string{
 			signCentrifuge(t, jwtSecret, "", shortly), signCentrifuge(t, jwtSecret, "", time.Hour),
 		}})
-		c.next("token", "") // the first one had expired
+		c.next("token", "") // The first token had already expired.
 		c.next("connected", "")
 		c.do(centrifugeRequest{
 			Do: "subscribe", Channel: key,
@@ -53,7 +56,7 @@ func TestCentrifugeTokensExpire(t *testing.T) {
 	})
 }
 
-// A token of somebody else ends a client for good.
+// A token that is signed with the wrong secret disconnects the client permanently.
 func TestCentrifugeWrongToken(t *testing.T) {
 	onCentrifugeClients(t, jwtSecret, func(t *testing.T, s *centrifugeServer, kind centrifugeKind) {
 		c := kind.connect(t, centrifugeRequest{URL: s.addr, Token: signCentrifuge(t, otherSecret, "", time.Hour)})
@@ -63,7 +66,8 @@ func TestCentrifugeWrongToken(t *testing.T) {
 	})
 }
 
-// Some keys need a token of their own. A subscription without it is refused, and the others go on.
+// Some keys need a subscription token. A subscription without a valid one is rejected, and the
+// client's other subscriptions continue.
 func TestCentrifugeSubscriptionToken(t *testing.T) {
 	onCentrifugeClients(t, jwtSecret, func(t *testing.T, s *centrifugeServer, kind centrifugeKind) {
 		c := kind.connect(t, centrifugeRequest{URL: s.addr, Token: signCentrifuge(t, jwtSecret, "", time.Hour)})
@@ -87,7 +91,8 @@ func TestCentrifugeSubscriptionToken(t *testing.T) {
 	})
 }
 
-// A client that unsubscribes gets nothing, and what it missed when it subscribes again.
+// A client receives no messages after it unsubscribes. When it subscribes again, it receives the
+// messages that it missed.
 func TestCentrifugeUnsubscribe(t *testing.T) {
 	onCentrifugeClients(t, "", func(t *testing.T, s *centrifugeServer, kind centrifugeKind) {
 		key, other := "unsubscribe-"+kind.name, "other-"+kind.name
@@ -107,7 +112,8 @@ func TestCentrifugeUnsubscribe(t *testing.T) {
 	})
 }
 
-// A connection token may name keys: the server subscribes the client to them, also when it comes back, and then it gets what it missed.
+// The server subscribes a client to the keys that its connection token names. It does so again
+// after a reconnect, and the client then receives the messages that it missed.
 func TestCentrifugeServerSubscribes(t *testing.T) {
 	onCentrifugeClients(t, jwtSecret, func(t *testing.T, s *centrifugeServer, kind centrifugeKind) {
 		first, second := "$first-"+kind.name, "$second-"+kind.name

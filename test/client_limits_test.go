@@ -19,9 +19,9 @@ import (
 
 const everybodyPublishes = "chat/=subscribe:everybody publish:everybody"
 
-// outcome is how a command of a Centrifuge client ended. The zero value is success.
+// outcome is the result of a Centrifuge client's command. The zero value means success.
 type outcome struct {
-	Code      int // of the error
+	Code      int // the error code
 	Temporary bool
 	Closed    websocket.StatusCode
 }
