@@ -156,7 +156,8 @@ func TestClientsLeaveReserveForBackends(t *testing.T) {
 	t.Parallel()
 	for name, flags := range map[string]func(*testing.T) []string{
 		"memory": func(*testing.T) []string { return []string{"--store", "memory", "--max-memory-bytes", "16MiB"} },
-		"pebble": func(*testing.T) []string { return []string{"--backend-reserve", "100"} }, // the disk is shared
+		// Other programs share the disk, so the test reserves all of it instead of filling it.
+		"pebble": func(*testing.T) []string { return []string{"--backend-reserve", "100"} },
 		"redis": func(t *testing.T) []string {
 			user, err := filepath.Abs("../packaging/redis-user.conf")
 			if err != nil {
@@ -217,7 +218,8 @@ func TestConsumerGroupsOfClientsLeaveReserveForBackends(t *testing.T) {
 	}
 }
 
-// SDKs never connect again after the close code 1009.
+// An oversized command gets an error reply if possible. Otherwise the close code matters, because
+// the SDKs never reconnect after 1009.
 func TestOversizedCommandsGetAnswerOrFinalCloseCode(t *testing.T) {
 	t.Parallel()
 	n := serve(t, "--rules", everybodyPublishes, "--max-message-bytes", "64KiB")

@@ -9,18 +9,20 @@ import (
 	"testing"
 )
 
-// account is what was pushed to a cluster, from any node, and what came of it. Each payload is pushed once; what failed
-// is not tried again: it may come or not, once.
+// account records the pushes to all nodes of a cluster and their outcomes. Each payload is pushed
+// only once. A failed push is not retried, so its message may arrive once or not at all.
 type account struct {
 	mu      sync.Mutex
 	pushers int
-	tried   map[string]map[string]bool  // by key: payloads that were pushed
-	stored  map[string]map[string]int64 // by key: those that were acknowledged as stored, with their mids; 0: not told
-	live    map[string]map[string]int64 // the same of those that are live only
-	failed  map[string]int              // errors, by text
+	tried   map[string]map[string]bool // by key: the payloads that were pushed
+	// stored maps a key to its acknowledged stored payloads, and these to their message IDs. An ID
+	// is 0 if the response did not include it.
+	stored map[string]map[string]int64
+	live   map[string]map[string]int64 // the same for unstored messages
+	failed map[string]int              // the number of failed pushes, by error text
 
-	// overtaken tells that a push whose outcome nobody was told may be overtaken by live-only ones, and is then in the store alone:
-	// package channel, "Storing".
+	// overtaken allows unstored messages to overtake a push with an unknown outcome. That push is
+	// then in the store but is not delivered live. See package channel, "Storing".
 	overtaken bool
 }
 
@@ -31,7 +33,7 @@ func newAccount() *account {
 	}
 }
 
-// pusher gives a number to someone who pushes.
+// pusher returns a new, unique number for a pusher.
 func (a *account) pusher() int {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -39,10 +41,10 @@ func (a *account) pusher() int {
 	return a.pushers
 }
 
-// payloadOf is what a pusher pushes: a text that stays as it is whatever it passes through.
+// payloadOf returns the payload of a push. It contains no characters that any protocol escapes.
 func payloadOf(pusher, number int) string { return fmt.Sprintf("p%d-%d", pusher, number) }
 
-// try notes a push before it is made.
+// try records a push before it is sent.
 func (a *account) try(key, payload string) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -52,7 +54,7 @@ func (a *account) try(key, payload string) {
 	a.tried[key][payload] = true
 }
 
-// done notes what became of it.
+// done records the outcome of a push.
 func (a *account) done(key, payload string, stored bool, mid int64, err error) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -66,7 +68,8 @@ func (a *account) done(key, payload string, stored bool, mid int64, err error) {
 	}
 }
 
-// acknowledged returns a copy of what was acknowledged for key: what is stored, and what is live only if live.
+// acknowledged returns a copy of the acknowledged stored messages of key. If live is true, it also
+// includes the unstored messages.
 func (a *account) acknowledged(key string, live bool) map[string]int64 {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -80,7 +83,7 @@ func (a *account) acknowledged(key string, live bool) map[string]int64 {
 	return all
 }
 
-// failures returns what pushes failed with, and how often.
+// failures returns the number of failed pushes, by error text.
 func (a *account) failures() map[string]int {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -95,7 +98,8 @@ func (a *account) expectNoFailures(t *testing.T) {
 	}
 }
 
-// expectRefusals checks that the pushes that failed were refused with a word that they can be tried again, and that they are few.
+// expectRefusals checks that at most a tenth of the pushes failed, and that each error says that
+// the push can be retried.
 func (a *account) expectRefusals(t *testing.T) {
 	t.Helper()
 	refused := 0
@@ -116,15 +120,16 @@ func (a *account) expectRefusals(t *testing.T) {
 	}
 }
 
-// receipt is a message as a device got it.
+// receipt is a message as a client received it.
 type receipt struct {
 	payload string
-	mid     int64 // 0: the dialect does not tell
-	visit   int   // number of the connection that it came over
+	mid     int64 // 0 if the protocol does not send IDs
+	visit   int   // the number of the connection on which it arrived
 }
 
-// settle waits until all devices have all that was acknowledged and has to reach them, ends them, and holds what they got against
-// what was pushed: nothing missing, nothing twice, in one order for all, that of each pusher among them.
+// settle waits until each client has all acknowledged messages that must reach it, and then stops
+// the clients. It checks that no message is missing or duplicated, that all clients saw the same
+// order, and that this order preserves the order of each pusher.
 func (a *account) settle(t *testing.T, devices ...*listener) {
 	t.Helper()
 	for _, d := range devices {
@@ -134,7 +139,8 @@ func (a *account) settle(t *testing.T, devices ...*listener) {
 		}
 		poll(func() bool { return len(d.missing(want)) == 0 })
 	}
-	order := map[string]map[string]int64{} // by key: mids of payloads, as anybody was told
+	// by key: the ID of each payload, as reported to any pusher or client
+	order := map[string]map[string]int64{}
 	for _, d := range devices {
 		d.stop()
 		if d.complete {
@@ -150,7 +156,8 @@ func (a *account) settle(t *testing.T, devices ...*listener) {
 	}
 }
 
-// check checks one device that has ended. mids is what is known of payloads of its key, and gets what the device knows.
+// check verifies the messages of one stopped client. mids holds the known IDs of the payloads of
+// the client's key, and check adds the IDs that this client received.
 func (a *account) check(t *testing.T, d *listener, mids map[string]int64) {
 	t.Helper()
 	got := d.receipts()
@@ -177,7 +184,9 @@ func (a *account) check(t *testing.T, d *listener, mids map[string]int64) {
 			t.Errorf("%s: %s came behind number %d of the same pusher", d, r.payload, lastOf[pusher])
 		}
 		seen[r.payload] = true
-		if acknowledged[r.payload] { // a push that was not may be carried out later than its pusher has waited
+		// An unacknowledged push may be applied after its pusher has given up, so its order is not
+		// checked.
+		if acknowledged[r.payload] {
 			lastOf[pusher] = number
 		}
 		if r.mid == 0 {
@@ -199,7 +208,9 @@ func (a *account) check(t *testing.T, d *listener, mids map[string]int64) {
 	}
 }
 
-// expectStored checks that the device, which began with the oldest message and has ended, has all that is stored, also what nobody was told of that it is.
+// expectStored checks that the client received every stored message up to its last ID, including
+// those whose push was not acknowledged. The client must have started at the oldest message and
+// must be stopped.
 func (d *listener) expectStored(t *testing.T, a *account) {
 	t.Helper()
 	last, acknowledged := d.after(), a.acknowledged(d.key, true)
@@ -214,7 +225,8 @@ func (d *listener) expectStored(t *testing.T, a *account) {
 	}
 }
 
-// expectKept checks that each of members reads the same stored messages of every key, all that were acknowledged among them.
+// expectKept checks that all members read the same stored messages for every key, and that these
+// include all acknowledged ones.
 func (a *account) expectKept(t *testing.T, members ...*member) {
 	t.Helper()
 	a.mu.Lock()

@@ -14,7 +14,8 @@ import (
 	"gopush/internal/message"
 )
 
-// A kick on any node closes the connections of its key on all nodes, in every dialect, and no others.
+// A kick on any node closes the key's connections on all nodes and in every protocol. It closes no
+// other connections.
 func TestClusterKick(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, clusterConfig{})
@@ -46,8 +47,8 @@ func TestClusterKick(t *testing.T) {
 	}
 }
 
-// A token that is registered on one node is good on all, and one that is revoked on another is good on none, at once for
-// those who are there.
+// A token that is registered on one node is valid on all nodes. Revoking it on another node makes
+// it invalid everywhere and immediately closes the connections that use it.
 func TestClusterTokens(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, clusterConfig{flags: []string{"--auth", "token"}})
@@ -75,7 +76,7 @@ func TestClusterTokens(t *testing.T) {
 	}
 }
 
-// admits reports whether a token opens a key.
+// admits reports whether m accepts a subscription to key with token.
 func (m *member) admits(key, token string) bool {
 	p := dial(m.t, m.public[0])
 	defer p.Close()
@@ -84,7 +85,8 @@ func (m *member) admits(key, token string) bool {
 	return err == nil && line == "+h\r\n"
 }
 
-// What is deleted or trimmed on one node is gone on all, and devices that were away are told.
+// Messages that are deleted or trimmed on one node disappear on all nodes, and clients that were
+// offline are notified of the gap.
 func TestClusterRemoves(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, clusterConfig{})
@@ -92,7 +94,7 @@ func TestClusterRemoves(t *testing.T) {
 		for j, remove := range []struct {
 			name string
 			args func(key string, ids []string) []any
-			left int // of eight
+			left int // messages that remain of the eight
 		}{
 			{"XDEL", func(key string, ids []string) []any { return []any{"XDEL", key, ids[0], ids[1]} }, 6},
 			{"XTRIM", func(key string, _ []string) []any { return []any{"XTRIM", key, "MAXLEN", "3"} }, 3},
@@ -125,8 +127,8 @@ func TestClusterRemoves(t *testing.T) {
 	}
 }
 
-// expectTold has a device resume that saw the first of ids: it is told, by a notice or by prev of a message, that something is gone, and gets
-// the rest.
+// expectTold resumes key after the first of ids. It checks that the client learns of the gap, from
+// a gap notice or from the field prev of a message, and receives the remaining messages.
 func (m *member) expectTold(key string, ids []string, left int) {
 	m.t.Helper()
 	seen, _ := message.ParseID(ids[0])
@@ -161,7 +163,8 @@ func (m *member) expectTold(key string, ids []string, left int) {
 	}
 }
 
-// With relay = off a subscriber is told that it is wrong, as gopush-cluster's nodes do, and where it is right.
+// With relay = off, a node rejects subscribers of keys that it does not own, as gopush-cluster
+// does, and can tell them the owner's address.
 func TestClusterWithoutRelay(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, clusterConfig{flags: []string{"--relay", "off"}})
@@ -189,7 +192,8 @@ func TestClusterWithoutRelay(t *testing.T) {
 	}
 }
 
-// A node that could not be part of the cluster that it is told to join refuses to start, and says what to set.
+// A node whose settings cannot work in a cluster refuses to start, and says which setting to
+// change.
 func TestClusterRefusesToStart(t *testing.T) {
 	t.Parallel()
 	store := startStore(t)
@@ -222,7 +226,7 @@ func TestClusterRefusesToStart(t *testing.T) {
 	}
 }
 
-// Who does not know the secret of the cluster can neither push nor follow over a link.
+// A node without the cluster's secret can neither push nor receive messages over a link.
 func TestClusterLinksNeedTheSecret(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, clusterConfig{nodes: 2, idle: true})

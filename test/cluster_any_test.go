@@ -16,11 +16,12 @@ import (
 	"github.com/redis/go-redis/v9"
 )
 
-// sessionTimeout is how long a node of these tests that is not heard of counts as there.
+// sessionTimeout is how long a silent node still counts as a cluster member in these tests.
 const sessionTimeout = 2 * time.Second
 
-// Any node takes any request: keys of each owner are pushed to on every node in every way, and subscribed to on every
-// node in every dialect. Nobody is disturbed, so everybody gets everything, live-only messages too.
+// Any node accepts any request. The test pushes to a key of each owner on every node with every
+// API, and subscribes on every node with every protocol. Nothing fails, so every client must
+// receive every message, including unstored ones.
 func TestClusterAnyNodeTakesAnyRequest(t *testing.T) {
 	t.Parallel()
 	c, a := newCluster(t, withoutFaults()), newAccount()
@@ -44,7 +45,8 @@ func TestClusterAnyNodeTakesAnyRequest(t *testing.T) {
 	a.expectKept(t, c.members...)
 }
 
-// What one connection pushes stays in its order, also where many pushes are under way at once at a node that owns none of the keys.
+// The pushes of one connection keep their order, even if many are in progress at once on a node
+// that owns none of the keys.
 func TestClusterKeepsTheOrderOfAPusher(t *testing.T) {
 	t.Parallel()
 	c, a := newCluster(t, withoutFaults()), newAccount()
@@ -66,7 +68,8 @@ func TestClusterKeepsTheOrderOfAPusher(t *testing.T) {
 	a.expectKept(t, c.members...)
 }
 
-// pipelineRedis pushes in one write over one connection, in turn to all keys, stored and live only.
+// pipelineRedis sends count pushes in one Redis pipeline. It cycles through the keys and mixes
+// stored and unstored messages.
 func pipelineRedis(t *testing.T, a *account, at *member, keys []string, count int) {
 	c := redisClient(at.at[1])
 	defer c.Close()
@@ -91,7 +94,8 @@ func pipelineRedis(t *testing.T, a *account, at *member, keys []string, count in
 	}
 }
 
-// pipelineHTTP pushes in one write over one connection, on legacy paths and on those of v1.
+// pipelineHTTP sends count pipelined HTTP pushes in one write. It alternates between the v1 path
+// and the gopush-cluster-compatible path.
 func pipelineHTTP(t *testing.T, a *account, at *member, keys []string, count int) {
 	p := dial(t, at.at[1])
 	pusher := a.pusher()
@@ -116,7 +120,7 @@ func pipelineHTTP(t *testing.T, a *account, at *member, keys []string, count int
 	}
 }
 
-// expectAccepted reads the answer to a push.
+// expectAccepted reads the response to a push and returns an error unless the push was accepted.
 func expectAccepted(r *bufio.Reader) error {
 	resp, err := http.ReadResponse(r, nil)
 	if err != nil {
@@ -129,7 +133,7 @@ func expectAccepted(r *bufio.Reader) error {
 	return err
 }
 
-// pushBatches pushes in calls of many messages each.
+// pushBatches sends count pushes in batch requests of 50 messages each.
 func pushBatches(t *testing.T, a *account, at *member, keys []string, count int) {
 	p, pusher := newEntry(at), a.pusher()
 	defer p.close()
@@ -162,7 +166,7 @@ func pushBatches(t *testing.T, a *account, at *member, keys []string, count int)
 	}
 }
 
-// What several dialects say of a key is the same on all nodes: who listens, what is stored, who owns it.
+// All nodes report the same subscriber count, stored messages and owner for a key.
 func TestClusterTellsTheSameEverywhere(t *testing.T) {
 	t.Parallel()
 	c, a := newCluster(t, withoutFaults()), newAccount()

@@ -8,7 +8,8 @@ import (
 	"time"
 )
 
-// expectReady waits until each node says that it is ready, and that what all share is away; "": that all is well.
+// expectReady waits until each node is ready and its /readyz contains away, the name of an
+// unreachable shared service. If away is "", /readyz must report no problem.
 func (c *cluster) expectReady(away string) {
 	c.t.Helper()
 	for _, m := range c.members {
@@ -19,8 +20,8 @@ func (c *cluster) expectReady(away string) {
 	}
 }
 
-// A registry that is away for longer than sessions last changes nothing but what nodes say of themselves; when it is back all is as
-// it was, and a node may come and go again.
+// A registry outage that lasts longer than the session timeout changes only the status that the
+// nodes report. When the registry is back, the ring is unchanged and membership changes work again.
 func TestClusterRegistryAway(t *testing.T) {
 	t.Parallel()
 	for name, start := range map[string]func(t *testing.T) *registryServer{"zookeeper": startZooKeeper, "etcd": startEtcd} {
@@ -64,8 +65,8 @@ func TestClusterRegistryAway(t *testing.T) {
 	}
 }
 
-// While the store is away a stored push is refused within a stated time; what is live only, and subscriptions, go on. It comes
-// back by itself, also where it hangs instead of ending.
+// While the store is down or hangs, stored pushes are rejected within a bounded time. Unstored
+// messages and subscriptions keep working. The cluster recovers by itself when the store is back.
 func TestClusterStoreAway(t *testing.T) {
 	t.Parallel()
 	for name, away := range map[string]func(s *storeServer) (back func()){
@@ -87,7 +88,7 @@ func TestClusterStoreAway(t *testing.T) {
 			a.expectNoFailures(t)
 
 			back := away(c.store)
-			const bound = 5 * time.Second // store_timeout, twice, and one more
+			const bound = 5 * time.Second // twice store_timeout, plus a margin
 			for _, m := range c.members {
 				for _, key := range keys {
 					began := time.Now()
@@ -115,7 +116,8 @@ func TestClusterStoreAway(t *testing.T) {
 			a.expectNoFailures(t)
 			fresh := c.members[1].subscribe(keys[0], "", "1")
 			c.members[2].push(keys[0], `"p0-1"`, "?expire=0")
-			for m := fresh.next(); string(m.Msg) != `"p0-1"`; m = fresh.next() { // what a link brings late may come first
+			// Earlier messages that a link delivers late may arrive first.
+			for m := fresh.next(); string(m.Msg) != `"p0-1"`; m = fresh.next() {
 				if !strings.HasPrefix(string(m.Msg), `"p`) {
 					t.Fatalf("who subscribed while the store was away got %s", m.Msg)
 				}
@@ -134,15 +136,16 @@ func TestClusterStoreAway(t *testing.T) {
 	}
 }
 
-// Nodes that know of a change at different times: one that hears nothing from the registry owns keys, as it believes,
-// that another owns already. What both acknowledge reaches everybody, in one order.
+// Nodes learn of a change at different times. A node that is cut off from the registry still
+// believes that it owns keys that another node has taken over. Messages that either node
+// acknowledges must reach all clients in the same order.
 func TestClusterTwoOwners(t *testing.T) {
 	t.Parallel()
 	for name, start := range map[string]func(t *testing.T) *registryServer{"zookeeper": startZooKeeper, "etcd": startEtcd} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			server := start(t)
-			late := newGate(t, server.Addr) // the way of the first node to the registry
+			late := newGate(t, server.Addr) // the first node's connection to the registry
 			c, a := newCluster(t, clusterConfig{registry: func(*cluster) string { return server.setting() }, idle: true}), newAccount()
 			first, second, third := c.members[0], c.members[1], c.members[2]
 			first.flags = []string{"--cluster.registry", server.through(late)}
@@ -150,7 +153,7 @@ func TestClusterTwoOwners(t *testing.T) {
 			second.start()
 			c.agree(first, second)
 
-			// Keys that are the first's without the third, and the third's with it.
+			// Pick keys that move from the first node to the third when the third joins.
 			keys, without := []string(nil), ringOf([]*member{first, second})
 			for _, key := range c.keysOf(third, 200) {
 				if len(keys) < 3 && without.Owner(key) == first.name {
@@ -185,7 +188,8 @@ func TestClusterTwoOwners(t *testing.T) {
 			if disowned := first.count("gopush_keys_disowned_total") + third.count("gopush_keys_disowned_total"); disowned == 0 {
 				t.Error("no key was another node's: the nodes never were to own a key both")
 			}
-			a.expectRefusals(t) // while the nodes take turns
+			// Pushes may be rejected while the two nodes take the keys from each other.
+			a.expectRefusals(t)
 			expectUndisturbed(t, devices...)
 			a.settle(t, devices...)
 			a.expectKept(t, c.members...)

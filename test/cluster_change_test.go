@@ -5,7 +5,8 @@ import (
 	"time"
 )
 
-// keysOfAll returns a key of each member that there is, by the order of members.
+// keysOfAll returns one key for each member, in order. Each member owns its key in a ring of
+// exactly these members.
 func (c *cluster) keysOfAll(members ...*member) (keys []string) {
 	for _, m := range members {
 		keys = append(keys, c.keysOf(m, 1, members...)[0])
@@ -13,7 +14,8 @@ func (c *cluster) keysOfAll(members ...*member) (keys []string) {
 	return keys
 }
 
-// crowd are devices of each dialect for each key, at each of the nodes in turn; those come back elsewhere that have to.
+// crowd starts one client for each key and protocol, and spreads the clients over members. A client
+// that loses its connection reconnects to the next member.
 func (c *cluster) crowd(how []dialect, keys []string, members ...*member) (all []*listener) {
 	c.t.Helper()
 	turn := 0
@@ -27,7 +29,7 @@ func (c *cluster) crowd(how []dialect, keys []string, members ...*member) (all [
 	return all
 }
 
-// at returns the devices whose first node is m, and the rest.
+// at splits the clients into those that first connected to m and the rest.
 func at(m *member, all []*listener) (here, elsewhere []*listener) {
 	for _, d := range all {
 		if d.at[0] == m {
@@ -39,7 +41,8 @@ func at(m *member, all []*listener) (here, elsewhere []*listener) {
 	return here, elsewhere
 }
 
-// registries are those that a cluster may have.
+// registries returns a function for each kind of registry. The function sets up the registry and
+// returns the value for cluster.registry.
 func registries() map[string]func(*cluster) string {
 	return map[string]func(*cluster) string{
 		"static":    (*cluster).static,
@@ -59,8 +62,9 @@ func onRegistries(t *testing.T, test func(t *testing.T, c *cluster)) {
 	}
 }
 
-// A node that is killed owns keys and serves devices of others' keys: its keys are another's after the session
-// timeout, its devices go on elsewhere, and nobody else is disturbed.
+// The test kills a node that owns keys and also relays other keys to clients. After the session
+// timeout, other nodes own its keys. Its clients resume on other nodes, and no other client is
+// disconnected.
 func TestClusterKill(t *testing.T) {
 	onRegistries(t, func(t *testing.T, c *cluster) {
 		a, victim, rest := newAccount(), c.members[1], []*member{c.members[0], c.members[2]}
@@ -87,10 +91,10 @@ func TestClusterKill(t *testing.T) {
 	})
 }
 
-// A node that joins takes its keys over while they are pushed to: no push fails, no connection ends.
+// A joining node takes over its keys during pushes. No push fails and no connection is closed.
 func TestClusterJoin(t *testing.T) {
 	onRegistries(t, func(t *testing.T, c *cluster) {
-		// The third has left before anything is pushed.
+		// The third node leaves before the first push.
 		third, rest := c.members[2], c.members[:2]
 		if err := third.stop(); err != nil {
 			t.Fatalf("%s ended with %v", third.name, err)
@@ -99,8 +103,10 @@ func TestClusterJoin(t *testing.T) {
 		a, keys := newAccount(), c.keysOfAll(c.members...)
 		devices := c.crowd(dialects(), keys, rest...)
 		for _, d := range devices {
-			// What a new owner releases before others follow it is had from the store: not by patterns, which cannot look there, nor what is live only.
-			// And nobody waits, to post to patterns, for what the owner before has posted.
+			// A relay reads from the store the messages that a new owner emits before the relay
+			// follows it. That does not work for unstored messages, nor for pattern subscriptions,
+			// which cannot read the store. Pattern subscribers may also see messages out of order,
+			// because the new owner does not wait for those of the previous owner.
 			d.undisturbed().live = false
 			d.shuffled = d.name == "PSUBSCRIBE"
 			d.complete = !d.shuffled
@@ -118,7 +124,8 @@ func TestClusterJoin(t *testing.T) {
 	})
 }
 
-// A node that is asked to end leaves first: its keys are another's at once, and no push to another node fails.
+// A node that receives SIGTERM first leaves the cluster. Other nodes take over its keys
+// immediately, and no push to another node fails.
 func TestClusterLeave(t *testing.T) {
 	onRegistries(t, func(t *testing.T, c *cluster) {
 		a, leaver, rest := newAccount(), c.members[0], c.members[1:]
@@ -142,8 +149,8 @@ func TestClusterLeave(t *testing.T) {
 	})
 }
 
-// A node that hangs for longer than its session lasts, and then goes on, believes for a moment that it owns what is
-// another's by now. Nobody sees it.
+// A node that hangs for longer than its session and then continues briefly believes that it still
+// owns keys that another node has taken over. Clients must not notice.
 func TestClusterNodeThatHangs(t *testing.T) {
 	onRegistries(t, func(t *testing.T, c *cluster) {
 		a, victim, rest := newAccount(), c.members[0], c.members[1:]
@@ -154,7 +161,9 @@ func TestClusterNodeThatHangs(t *testing.T) {
 		goOn := victim.pauseProcess()
 		c.agree(rest...)
 		load.more(3)
-		late := c.push(a, storing(), 3, keys, victim) // waits until the node goes on, which then has not heard of its end
+		// These pushes wait until the node continues, before it learns that its session has
+		// expired.
+		late := c.push(a, storing(), 3, keys, victim)
 		goOn()
 		late.more(5)
 		c.agree(c.members...)
@@ -167,7 +176,7 @@ func TestClusterNodeThatHangs(t *testing.T) {
 	})
 }
 
-// Two processes may have one name: the second stands by, and serves when the first has ended.
+// Two processes may have the same name. The second stands by and takes over when the first ends.
 func TestClusterStandby(t *testing.T) {
 	t.Parallel()
 	for _, kind := range []string{"zookeeper", "etcd"} {
@@ -198,7 +207,8 @@ func TestClusterStandby(t *testing.T) {
 	}
 }
 
-// All nodes may be ended and started again: what is stored is there, and mids go on above what anybody saw.
+// After all nodes are killed and restarted, the stored messages still exist, and new IDs are higher
+// than all IDs that clients have seen.
 func TestClusterRestart(t *testing.T) {
 	t.Parallel()
 	c, a := newCluster(t, clusterConfig{}), newAccount()
@@ -216,7 +226,8 @@ func TestClusterRestart(t *testing.T) {
 	a.expectKept(t, c.members...)
 }
 
-// A cluster changes again and again under load: nothing is lost, doubled or out of order at any device.
+// The cluster's membership changes repeatedly under load. No client sees a lost, duplicated or
+// reordered message.
 func TestClusterThroughManyChanges(t *testing.T) {
 	t.Parallel()
 	c, a := newCluster(t, clusterConfig{nodes: 4, registry: registries()["zookeeper"]}), newAccount()

@@ -22,7 +22,7 @@ func TestClusterDemoLosesNothing(t *testing.T) {
 	if acknowledged, unanswered := d.row("acknowledged"), d.row("unanswered"); acknowledged+unanswered != 240*6 {
 		t.Errorf("%d pushes were acknowledged and %d not answered, want %d together:\n%s", acknowledged, unanswered, 240*6, d.output)
 	}
-	// A third came back, and of the rest a third met the kill.
+	// A third of the clients reconnect on purpose, and a third of the others lose their node.
 	if got, want := d.row("reconnects"), 20+10; got < want {
 		t.Errorf("reconnects is %d, want at least %d:\n%s", got, want, d.output)
 	}
@@ -33,7 +33,7 @@ func TestClusterDemoCleansUpWhenItIsInterrupted(t *testing.T) {
 	t.Parallel()
 	needProgram(t, "redis-server")
 	for _, row := range []struct {
-		name, at string // the line of its output that it is interrupted after
+		name, at string // the demo is interrupted after it prints at
 		signal   os.Signal
 	}{
 		{"before the nodes are there", "text: ", os.Interrupt},
@@ -54,7 +54,7 @@ func TestClusterDemoCleansUpWhenItIsInterrupted(t *testing.T) {
 	}
 }
 
-// Without redis-server it says what to install, and starts nothing.
+// Without redis-server, the demo says what to install and starts nothing.
 func TestClusterDemoSaysWhatIsMissing(t *testing.T) {
 	t.Parallel()
 	d := startDemoCommand(t, "cluster-demo", strangeText(t, 20), "PATH=")

@@ -23,16 +23,17 @@ import (
 	"gopush/internal/message"
 )
 
-// dialect is how a device listens: connect subscribes at a node and reads until the connection ends.
+// dialect is a protocol with which a test client subscribes. Its listen function connects to a node
+// and reads messages until the connection ends.
 type dialect struct {
 	name    string
-	resumes bool // it asks for what it missed
-	admin   bool // it connects to an admin listener
-	stored  bool // it gets stored messages only
+	resumes bool // the client asks for missed messages
+	admin   bool // the client connects to an admin listener
+	stored  bool // the client receives stored messages only
 	listen  func(ctx context.Context, d *listener, addr string) error
 }
 
-// dialects are all ways to listen.
+// dialects returns all protocols for subscribing.
 func dialects() []dialect {
 	return []dialect{
 		{name: "legacy RESP", resumes: true, listen: listenRESP},
@@ -45,31 +46,32 @@ func dialects() []dialect {
 	}
 }
 
-// resuming are those ways that miss nothing that is stored, whatever happens.
+// resuming returns the protocols that can resume, and so never miss a stored message.
 func resuming() []dialect {
 	return slices.DeleteFunc(dialects(), func(d dialect) bool { return !d.resumes })
 }
 
-// listener is a device: it listens to one key and comes back, to the next node, whenever its connection ends.
+// listener is a client that subscribes to one key. Whenever its connection ends, it reconnects to
+// the next node.
 type listener struct {
 	dialect
 	key      string
-	complete bool // it has to get all stored messages that are acknowledged
-	live     bool // and the live-only ones
+	complete bool // it must receive all acknowledged stored messages
+	live     bool // it must also receive the unstored messages
 	shuffled bool // messages may come out of order
 
 	cancel context.CancelFunc
 	ended  chan struct{}
-	first  chan struct{} // closed when it is subscribed for the first time
+	first  chan struct{} // closed after the first successful subscription
 
 	mu     sync.Mutex
-	at     []*member // where it connects to, in turn
+	at     []*member // the nodes that it connects to, in turn
 	got    []receipt
-	has    map[string]bool // payloads of got
+	has    map[string]bool // the payloads in got
 	visits int
-	last   int64    // mid of the last message
-	gaps   []string // that it was told of
-	why    error    // the last connection ended
+	last   int64    // the ID of the last message
+	gaps   []string // the gaps that were reported to it
+	why    error    // why the last connection ended
 }
 
 func (d *listener) String() string {
@@ -78,8 +80,8 @@ func (d *listener) String() string {
 	return fmt.Sprintf("%s of %s, first at %s, %d connections, the last ended with %v", d.name, d.key, d.at[0].name, d.visits, d.why)
 }
 
-// listen starts a device at a node, from which it goes on to others, and waits until it is subscribed.
-// It begins with what is stored already, if its dialect can.
+// listen starts a client and waits until it is subscribed. The client connects to at first and to
+// the others after that. If its protocol can resume, it begins with the stored messages.
 func (c *cluster) listen(how dialect, key string, at *member, others ...*member) *listener {
 	c.t.Helper()
 	d := c.approach(how, key, at, others...)
@@ -91,7 +93,7 @@ func (c *cluster) listen(how dialect, key string, at *member, others ...*member)
 	return d
 }
 
-// approach is listen, without waiting.
+// approach is like listen, but does not wait for the subscription.
 func (c *cluster) approach(how dialect, key string, at *member, others ...*member) *listener {
 	d := &listener{
 		dialect: how, key: key, at: append([]*member{at}, others...), complete: how.resumes, live: false,
@@ -104,13 +106,14 @@ func (c *cluster) approach(how dialect, key string, at *member, others ...*membe
 	return d
 }
 
-// undisturbed says that the connection of the device does not end, so that it gets everything.
+// undisturbed declares that the client's connection will stay open, so it must receive every
+// message that its protocol can deliver.
 func (d *listener) undisturbed() *listener {
 	d.complete, d.live = true, !d.dialect.stored
 	return d
 }
 
-// run connects again and again.
+// run connects and reconnects until ctx ends.
 func (d *listener) run(ctx context.Context) {
 	defer close(d.ended)
 	for turn := 0; ctx.Err() == nil; turn++ {
@@ -126,11 +129,11 @@ func (d *listener) run(ctx context.Context) {
 		d.mu.Lock()
 		d.why = err
 		d.mu.Unlock()
-		pause(ctx, 20*time.Millisecond) // a node that is gone is not asked without end
+		pause(ctx, 20*time.Millisecond) // Avoid a busy loop while the nodes are down.
 	}
 }
 
-// member returns one of its nodes that runs.
+// member returns one of the client's nodes that is still running.
 func (d *listener) member() *member {
 	for _, m := range d.at {
 		select {
@@ -142,13 +145,13 @@ func (d *listener) member() *member {
 	return d.at[0]
 }
 
-// stop ends the device.
+// stop disconnects the client and waits for its goroutine.
 func (d *listener) stop() {
 	d.cancel()
 	<-d.ended
 }
 
-// subscribed notes that a connection is.
+// subscribed records a successful subscription.
 func (d *listener) subscribed() {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -157,7 +160,7 @@ func (d *listener) subscribed() {
 	}
 }
 
-// take notes a message.
+// take records a received message.
 func (d *listener) take(payload string, mid int64) {
 	payload = strings.Trim(payload, `"`)
 	d.mu.Lock()
@@ -191,14 +194,14 @@ func (d *listener) gapsTold() []string {
 	return slices.Clone(d.gaps)
 }
 
-// connections returns how often the device was subscribed.
+// connections returns how many times the client has subscribed.
 func (d *listener) connections() int {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	return d.visits
 }
 
-// missing returns which of want have not come.
+// missing returns the payloads in want that the client has not received.
 func (d *listener) missing(want map[string]int64) (payloads []string) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -210,7 +213,7 @@ func (d *listener) missing(want map[string]int64) (payloads []string) {
 	return payloads
 }
 
-// expectUndisturbed checks that no connection has ended.
+// expectUndisturbed checks that each client has subscribed exactly once.
 func expectUndisturbed(t *testing.T, devices ...*listener) {
 	t.Helper()
 	for _, d := range devices {
@@ -220,7 +223,7 @@ func expectUndisturbed(t *testing.T, devices ...*listener) {
 	}
 }
 
-// dialFor connects, until ctx ends.
+// dialFor opens a connection that is closed when ctx ends.
 func dialFor(ctx context.Context, addr string) (net.Conn, error) {
 	dialer := net.Dialer{Timeout: time.Second}
 	conn, err := dialer.DialContext(ctx, "tcp", addr)
@@ -231,10 +234,11 @@ func dialFor(ctx context.Context, addr string) (net.Conn, error) {
 	return conn, nil
 }
 
-// heartbeat of devices, in seconds: they send none, since no test is that long.
+// heartbeat is the clients' heartbeat interval in seconds. No test runs that long, so the clients
+// never send a heartbeat.
 const heartbeat = "600"
 
-// listenRESP is "sub KEY HEARTBEAT TOKEN VERSION MID".
+// listenRESP subscribes with "sub KEY HEARTBEAT TOKEN VERSION MID".
 func listenRESP(ctx context.Context, d *listener, addr string) error {
 	conn, err := dialFor(ctx, addr)
 	if err != nil {
@@ -247,7 +251,8 @@ func listenRESP(ctx context.Context, d *listener, addr string) error {
 	return d.readLegacy(newLines(conn))
 }
 
-// newLines returns the texts of a legacy RESP connection, one at a call.
+// newLines returns a function that reads the next reply or message of the subscriber protocol from
+// a RESP connection.
 func newLines(conn net.Conn) func() (string, error) {
 	r := bufio.NewReader(conn)
 	return func() (string, error) {
@@ -255,11 +260,11 @@ func newLines(conn net.Conn) func() (string, error) {
 		if err != nil || !strings.HasPrefix(line, "$") {
 			return line, err
 		}
-		return r.ReadString('\n') // messages of tests have no line ends in them
+		return r.ReadString('\n') // The test messages contain no line ends.
 	}
 }
 
-// readLegacy takes the texts of a legacy dialect to their end.
+// readLegacy handles the replies and messages of the subscriber protocol until next fails.
 func (d *listener) readLegacy(next func() (string, error)) error {
 	for {
 		text, err := next()
@@ -299,7 +304,8 @@ func listenWebSocket(ctx context.Context, d *listener, addr string) error {
 	})
 }
 
-// listenSDK is one connection of the SDK, which would connect again by itself, but only to the same node.
+// listenSDK makes one connection with the Go package. It keeps the package from reconnecting,
+// because that would always use the same node.
 func listenSDK(ctx context.Context, d *listener, addr string) error {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
@@ -323,7 +329,8 @@ func redisClient(addr string) *redis.Client {
 	return redis.NewClient(&redis.Options{Addr: addr, MaxRetries: -1, DialerRetries: 1, PoolSize: 1, DialTimeout: time.Second, ReadTimeout: patience})
 }
 
-// redisListener returns a client for one device, whose connections end with ctx, whatever is waited for.
+// redisListener returns a Redis client for one subscriber. Its connections are closed when ctx
+// ends, even during a blocking read.
 func redisListener(ctx context.Context, addr string) *redis.Client {
 	return redis.NewClient(&redis.Options{
 		Addr: addr, MaxRetries: -1, DialerRetries: 1, PoolSize: 1, ReadTimeout: patience,
@@ -335,12 +342,12 @@ func listenSubscribe(ctx context.Context, d *listener, addr string) error {
 	return d.readPubSub(ctx, addr, "SUBSCRIBE", d.key)
 }
 
-// listenPattern has a pattern that only the key fits.
+// listenPattern subscribes with a pattern that matches only the client's key.
 func listenPattern(ctx context.Context, d *listener, addr string) error {
 	return d.readPubSub(ctx, addr, "PSUBSCRIBE", "["+d.key[:1]+"]"+d.key[1:])
 }
 
-// readPubSub subscribes in RESP 2 and takes what is delivered.
+// readPubSub sends a subscribe command in RESP2 and records the messages that arrive.
 func (d *listener) readPubSub(ctx context.Context, addr string, subscribe ...string) error {
 	conn, err := dialFor(ctx, addr)
 	if err != nil {
@@ -410,7 +417,7 @@ func listenXRead(ctx context.Context, d *listener, addr string) error {
 	}
 }
 
-// takeStreams takes what an XREAD brought.
+// takeStreams records the messages in the result of XREAD or XREADGROUP.
 func (d *listener) takeStreams(streams []redis.XStream) error {
 	for _, s := range streams {
 		for _, m := range s.Messages {
@@ -424,7 +431,8 @@ func (d *listener) takeStreams(streams []redis.XStream) error {
 	return nil
 }
 
-// listenGroup has a group of its own: what it took and could not acknowledge comes again, and is the same message.
+// listenGroup reads through a consumer group that only this client uses. A message that it read but
+// could not acknowledge is delivered again, and does not count as a duplicate.
 func listenGroup(ctx context.Context, d *listener, addr string) error {
 	c := redisListener(ctx, addr)
 	defer c.Close()
@@ -463,5 +471,5 @@ func listenGroup(ctx context.Context, d *listener, addr string) error {
 	}
 }
 
-// group is the name of the group of a device.
+// group returns the name of the client's consumer group.
 func (d *listener) group() string { return fmt.Sprintf("device %p", d) }

@@ -7,8 +7,10 @@ import (
 	"time"
 )
 
-// One node serves alone. More nodes come, which agree with each other and not with it. Nobody can know which side is wrong, so the node that serves keeps its keys and
-// its subscribers. Both sides say within 5 s what differs and what to do: if the first node is the wrong one, it is stopped, and the others take over by themselves 10 s later.
+// One node serves alone. Then more nodes start whose settings agree with each other but not with
+// the first node. No node can know which side is wrong, so the first node keeps its keys and its
+// subscribers. Within 5 s, both sides log what differs and what to do. If the operator then stops
+// the first node, the others take over 10 s later.
 func TestClusterNodeThatServesAloneKeepsItsKeys(t *testing.T) {
 	t.Parallel()
 	for name, registry := range registries() {
@@ -24,7 +26,7 @@ func TestClusterNodeThatServesAloneKeepsItsKeys(t *testing.T) {
 			changes := first.count("gopush_cluster_ring_changes_total")
 
 			const differs = "set the same cluster.secret on all nodes"
-			var ready []func() error // they wait for a while to join the cluster
+			var ready []func() error // Each new node waits for a while to join the cluster.
 			for _, m := range others {
 				m.flags = append(m.flags, "--cluster.secret", nextSecret)
 				ready = append(ready, m.launch())
@@ -65,7 +67,7 @@ func TestClusterNodeThatServesAloneKeepsItsKeys(t *testing.T) {
 	}
 }
 
-// logs reports whether m has logged a line that has all of these words.
+// logs reports whether m has logged a line that contains all the given words.
 func logs(m *member, words ...string) bool {
 	for line := range strings.Lines(m.stderr.String()) {
 		has := true
@@ -79,7 +81,8 @@ func logs(m *member, words ...string) bool {
 	return false
 }
 
-// The only node that owns keys ends, or is killed, and starts again, while a node with another store waits to own some: the first comes back to its keys.
+// The only node that owns keys is stopped or killed and then restarted, while a node with a
+// different store waits for admission. The first node must get its keys back.
 func TestClusterNodeThatIsKeptOutDoesNotTakeOver(t *testing.T) {
 	t.Parallel()
 	for name, registry := range registries() {
@@ -91,7 +94,7 @@ func TestClusterNodeThatIsKeptOutDoesNotTakeOver(t *testing.T) {
 			elsewhere.store = startStore(t)
 			wrong.c = &elsewhere
 			good.start()
-			c.agree(good) // A node greets after 5 s even if it has not joined yet.
+			c.agree(good) // A node prints its greeting after 5 s even if it has not joined yet.
 			good.push("k", `"kept"`, "?expire=60")
 			wrong.start()
 			for _, end := range []func(){good.kill, func() { good.stop() }} {

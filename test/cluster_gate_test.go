@@ -7,16 +7,17 @@ import (
 	"testing"
 )
 
-// gate is an address that leads to a server and can be held, as a network that delays, or shut, as one that is cut.
+// gate is a TCP proxy in front of a server. A test can hold it to simulate network delay, or shut
+// it to simulate a partition.
 type gate struct {
 	ln net.Listener
 	to string
 
-	in, out atomic.Int64 // bytes to the server, and from it
+	in, out atomic.Int64 // bytes sent to the server and received from it
 
 	mu    sync.Mutex
-	moved *sync.Cond // on mu: held or shut has changed
-	held  bool       // nothing comes from the server
+	moved *sync.Cond // signalled under mu when held or shut changes
+	held  bool       // data from the server is held back
 	shut  bool
 	conns map[net.Conn]bool
 	done  sync.WaitGroup
@@ -41,10 +42,10 @@ func newGate(t *testing.T, to string) *gate {
 
 func (g *gate) addr() string { return g.ln.Addr().String() }
 
-// hold keeps back what comes from the server, until release.
+// hold holds back the data from the server until release is called.
 func (g *gate) hold() { g.set(func() { g.held = true }) }
 
-// cut ends all connections and lets no more in, until release.
+// cut closes all connections and rejects new ones until release is called.
 func (g *gate) cut() {
 	g.set(func() {
 		g.shut = true
@@ -54,7 +55,7 @@ func (g *gate) cut() {
 	})
 }
 
-// drop ends all connections; new ones may come.
+// drop closes all connections but accepts new ones.
 func (g *gate) drop() {
 	g.cut()
 	g.release()
@@ -79,7 +80,7 @@ func (g *gate) accept() {
 	}
 }
 
-// serve joins c with the server; who ends a side ends both.
+// serve connects c to the server. When either side closes, it closes the other.
 func (g *gate) serve(c net.Conn) {
 	defer c.Close()
 	server, err := net.Dial("tcp", g.to)
@@ -118,7 +119,8 @@ func (g *gate) leave(conns ...net.Conn) {
 	}
 }
 
-// carry passes on what from says, and counts it.
+// carry copies data from one connection to the other and counts the bytes. If holds is true, it
+// pauses while the gate is held.
 func (g *gate) carry(to, from net.Conn, bytes *atomic.Int64, holds bool) {
 	buf := make([]byte, 64<<10)
 	for {

@@ -6,7 +6,8 @@ import (
 	"time"
 )
 
-// A hot key crosses a link once for each node, however many subscribe there.
+// Each message of a popular key crosses a link once per node, however many subscribers that node
+// has.
 func TestClusterHotKeyCrossesALinkOnce(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, clusterConfig{})
@@ -34,7 +35,8 @@ func TestClusterHotKeyCrossesALinkOnce(t *testing.T) {
 	}
 }
 
-// Nodes that lose the connection between them, again and again, miss nothing that is stored, and their subscribers do not notice.
+// The links between nodes break repeatedly. No stored message is lost, and no subscriber is
+// disconnected.
 func TestClusterLinksThatBreak(t *testing.T) {
 	t.Parallel()
 	c, a := newCluster(t, clusterConfig{registry: registries()["etcd"]}), newAccount()
@@ -54,8 +56,9 @@ func TestClusterLinksThatBreak(t *testing.T) {
 	a.expectKept(t, c.members...)
 }
 
-// A node that others cannot reach, but the registry and the store can: pushes to its keys on other nodes fail in time, on itself they
-// succeed, and when it is reached again everybody has everything.
+// The other nodes cannot reach one node, although it still reaches the registry and the store.
+// Pushes to its keys fail promptly on other nodes and succeed on the node itself. Once it is
+// reachable again, every client receives every message.
 func TestClusterNodeThatCannotBeReached(t *testing.T) {
 	t.Parallel()
 	c, a := newCluster(t, clusterConfig{registry: registries()["etcd"]}), newAccount()

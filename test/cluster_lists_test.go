@@ -164,7 +164,7 @@ func TestListsWithDifferentWeights(t *testing.T) {
 	forEachVersionMix(t, []string{"n1"}, func(t *testing.T, n1, n2, _ *member) {
 		n1.startWith(listOf(n1, n2))
 		n2.startWith(listOf(n1, n2) + "*3")
-		if n1.binary != "" { // it does not know the weight that n2 announces
+		if n1.binary != "" { // The released version does not know the weight that n2 announces.
 			n2.expectInStatus(`"code":"rings_differ","level":"critical"`)
 			return
 		}

@@ -12,12 +12,15 @@ import (
 // outsider is a node that does not belong to a cluster.
 type outsider struct {
 	*member
-	what  string
-	want  string // what both sides say
-	relay bool   // it reaches the others, which take it for one of theirs: what is pushed to it is passed on
+	what string
+	want string // text that both sides must log
+	// relay means that the node can reach the members and they accept its links, so it forwards
+	// pushes and subscriptions to them.
+	relay bool
 }
 
-// outsiders adds nodes to a cluster that differ from the others, each in another way. Their names come before all others.
+// outsiders adds nodes to the cluster that are each misconfigured in a different way. Their names
+// sort before those of the other members.
 func (c *cluster) outsiders() []outsider {
 	c.t.Helper()
 	all := []outsider{
@@ -31,8 +34,9 @@ func (c *cluster) outsiders() []outsider {
 	return all
 }
 
-// A node that does not belong to a cluster is refused within 5 s, both sides say what differs, and it never owns a key: pushes to every key go on, and all that is
-// acknowledged is where the others read it. A node that belongs to the cluster comes back meanwhile.
+// A misconfigured node is rejected within 5 s and never owns a key, and both sides log what
+// differs. Pushes to every key continue, and the members can read all acknowledged messages. A
+// proper member can restart meanwhile.
 func TestClusterKeepsStrangersOut(t *testing.T) {
 	t.Parallel()
 	for name, registry := range registries() {
@@ -72,7 +76,8 @@ func TestClusterKeepsStrangersOut(t *testing.T) {
 			}
 			key := c.keysOf(good[0], 2, good...)[1]
 			var outside sync.WaitGroup
-			for i, s := range outsiders { // all at once: they wait for a while to join, as pushes to them do
+			// Check them concurrently: each waits for a while to join, and pushes to it also wait.
+			for i, s := range outsiders {
 				outside.Go(func() {
 					if err := ready[i](); err != nil {
 						t.Errorf("%s: %v", s.what, err)
@@ -105,7 +110,8 @@ func TestClusterKeepsStrangersOut(t *testing.T) {
 	}
 }
 
-// expectOutside checks that a node that was refused says so in readyz, and acknowledges nothing that others would not find.
+// expectOutside checks that a rejected node gives the reason in /readyz, and acknowledges no push
+// that the members would not find.
 func (s outsider) expectOutside(t *testing.T, key string) {
 	t.Helper()
 	if a := s.readyz(); a.status != http.StatusServiceUnavailable || !strings.Contains(a.body, s.want) {
@@ -124,8 +130,10 @@ func (s outsider) expectOutside(t *testing.T, key string) {
 	}
 }
 
-// A node with another store is there before the others, or starts with them. At no time do both stores take pushes: where it was first the others stay outside,
-// say why, and join by themselves when it has gone. Where all start, either side may be the first that is ready; cluster.TestMajorityWinsWhereAllStart has the rest.
+// A node with a different store starts before the others or together with them. The two stores
+// never accept pushes at the same time. If the wrong node was first, the others stay out, say why,
+// and join by themselves after it stops. If all start together, either side may win.
+// cluster.TestMajorityWinsWhereAllStart covers that case in detail.
 func TestClusterHasOneStoreWhoeverIsFirst(t *testing.T) {
 	t.Parallel()
 	for name, registry := range registries() {

@@ -19,14 +19,15 @@ import (
 	"gopush/internal/message"
 )
 
-// way is one way to push. It returns the mid where its dialect tells.
+// way is one API for pushing. Its push function returns the message ID, or 0 if the API does not
+// report it.
 type way struct {
 	name   string
 	stored bool
 	push   func(ctx context.Context, p *entry, key, payload string) (mid int64, err error)
 }
 
-// ways are all ways to push.
+// ways returns all APIs for pushing.
 func ways() []way {
 	return []way{
 		{"v1", true, func(ctx context.Context, p *entry, key, payload string) (int64, error) {
@@ -65,7 +66,7 @@ func ways() []way {
 	}
 }
 
-// storing are those ways whose messages are stored.
+// storing returns the APIs that store their messages.
 func storing() (some []way) {
 	for _, w := range ways() {
 		if w.stored {
@@ -75,13 +76,13 @@ func storing() (some []way) {
 	return some
 }
 
-// legacyAnswer is what the legacy dialect answers a push with.
+// legacyAnswer is the response to a push on the gopush-cluster-compatible path.
 type legacyAnswer struct {
 	Ret        int
-	retryAfter string // the header: "" where it may or may not have been stored
+	retryAfter string // the Retry-After header; empty if the outcome is unknown
 }
 
-// entry is a node as a backend uses it.
+// entry holds a backend's HTTP and Redis clients for one node.
 type entry struct {
 	addr  string
 	http  *http.Client
@@ -124,21 +125,22 @@ func (p *entry) post(ctx context.Context, path, body string, answer any) error {
 	return json.Unmarshal(text, answer)
 }
 
-// pace is how long a pusher of traffic rests after a push: six of them have up to 300 pushes a second. Without it they take
-// all processors for as long as a cluster needs to change.
+// pace is how long a pusher pauses after each push, so six pushers make at most 300 pushes per
+// second. Without the pause, they would occupy all processors during a cluster change.
 const pace = 20 * time.Millisecond
 
-// traffic is pushers at work. Each has a way, pushes to all keys in turn when its last push was answered, and goes to the next of its
-// nodes when one fails.
+// traffic is a group of running pushers. Each pusher uses one API and cycles through the keys,
+// waiting for each response. After a failed push, it moves to its next node.
 type traffic struct {
 	a      *account
 	t      *testing.T
 	cancel context.CancelFunc
 	done   sync.WaitGroup
-	acks   []map[string]*atomic.Int64 // by pusher and key
+	acks   []map[string]*atomic.Int64 // acknowledged pushes, by pusher and key
 }
 
-// push starts so many pushers, of all ways in turn, each beginning at another node.
+// push starts the given number of pushers. It assigns the APIs in how and the first nodes in via to
+// them in turn.
 func (c *cluster) push(a *account, how []way, pushers int, keys []string, via ...*member) *traffic {
 	ctx, cancel := context.WithCancel(c.t.Context())
 	tr := &traffic{a: a, t: c.t, cancel: cancel}
@@ -156,7 +158,7 @@ func (c *cluster) push(a *account, how []way, pushers int, keys []string, via ..
 	return tr
 }
 
-// run is one pusher.
+// run is the loop of one pusher.
 func (tr *traffic) run(ctx context.Context, w way, pusher int, keys []string, via []*member, acks map[string]*atomic.Int64) {
 	turn := 0
 	at := newEntry(via[0])
@@ -164,7 +166,7 @@ func (tr *traffic) run(ctx context.Context, w way, pusher int, keys []string, vi
 	for number := 1; ctx.Err() == nil; number++ {
 		key, payload := keys[number%len(keys)], payloadOf(pusher, number)
 		tr.a.try(key, payload)
-		// A push that was begun is carried to its end: it is known what came of it.
+		// A push in progress is not canceled, so that its outcome is known.
 		mid, err := w.push(context.WithoutCancel(ctx), at, key, payload)
 		if err != nil {
 			err = fmt.Errorf("%s at %s: %w", w.name, via[turn%len(via)].name, err)
@@ -188,7 +190,8 @@ func (tr *traffic) stop() {
 	tr.done.Wait()
 }
 
-// more waits until every pusher had so many more pushes to each key acknowledged.
+// more waits until every pusher has received count more acknowledgements for each of keys, or for
+// all its keys if none are given.
 func (tr *traffic) more(count int64, keys ...string) {
 	tr.t.Helper()
 	type goal struct {

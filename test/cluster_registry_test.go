@@ -6,16 +6,16 @@ import (
 	"gopush/internal/cluster/registrytest"
 )
 
-// registryServer is a ZooKeeper or an etcd.
+// registryServer is a ZooKeeper or etcd server.
 type registryServer struct {
 	*registrytest.Server
 	scheme string
 }
 
-// setting is cluster.registry for nodes that use it.
+// setting returns the value of cluster.registry that selects this server.
 func (s *registryServer) setting() string { return s.scheme + "://" + s.Addr + "/test" }
 
-// through is the setting for a node that reaches it through a gate.
+// through returns the value of cluster.registry for a node that reaches the server through g.
 func (s *registryServer) through(g *gate) string { return s.scheme + "://" + g.addr() + "/test" }
 
 func startZooKeeper(t *testing.T) *registryServer {

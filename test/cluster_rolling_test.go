@@ -20,8 +20,8 @@ import (
 	"gopush/client"
 )
 
-// Three nodes are restarted one after the other while all are pushed to. Devices lose nothing, and come back in no second more often than
-// drain_rate, measured where they are.
+// Three nodes are restarted one after another while all of them receive pushes. Clients lose no
+// messages. Their reconnects, measured at the clients, never exceed drain_rate per second.
 func TestClusterRollingRestart(t *testing.T) {
 	t.Parallel()
 	const devices, keys, rate = 120, 6, 40
@@ -42,30 +42,31 @@ func TestClusterRollingRestart(t *testing.T) {
 	r.report(took, devices, rate, late())
 }
 
-// rolling is what the devices and the pushers of a rolling restart count.
+// rolling holds the clients, the pushers and the counters of a rolling restart.
 type rolling struct {
 	t       *testing.T
 	c       *cluster
-	front   *balancer // what devices and backends know in place of the members; nil: they know these
+	front   *balancer // if not nil, clients and backends connect through it
 	devices []*roller
 
-	apiKey atomic.Pointer[string] // what backends show; nil: nothing
+	apiKey atomic.Pointer[string] // the API key that backends send; nil for none
 	mu     sync.Mutex
-	pushed [][]int        // numbers that were acknowledged, of each key; guarded by mu, as all below
-	again  int            // attempts that failed, and were made again
-	final  map[string]int // answers to these that do not say that the push can be tried again
+	pushed [][]int        // acknowledged numbers, by key; mu guards this and the fields below
+	again  int            // failed attempts that were retried
+	final  map[string]int // counts of rejections without a retry time, by text
 	dials  []time.Time
 
 	living, pushing         sync.WaitGroup
 	stopLiving, stopPushing context.CancelFunc // set by connect and beginPushing
 }
 
-// connect connects clients, to all keys in turn, and returns when they are there. They live until end, or until the context that it returns ends.
+// connect starts the given number of clients, spread over all keys, and waits until they are
+// subscribed. They run until end is called, which also cancels the returned context.
 func (r *rolling) connect(clients int) context.Context {
 	r.t.Helper()
 	ctx, leave := context.WithCancel(r.t.Context())
 	r.stopLiving = leave
-	r.t.Cleanup(r.living.Wait) // the test's context has ended then
+	r.t.Cleanup(r.living.Wait) // The test's context is already canceled when this runs.
 	for i := range clients {
 		d := r.newDevice(i, i%len(r.pushed))
 		r.living.Go(func() { d.live(ctx) })
@@ -74,7 +75,8 @@ func (r *rolling) connect(clients int) context.Context {
 	return ctx
 }
 
-// beginPushing has a backend push to each key until end, or until the context that it returns ends.
+// beginPushing starts one backend for each key. The backends push until end is called, which also
+// cancels the returned context.
 func (r *rolling) beginPushing() context.Context {
 	ctx, stop := context.WithCancel(r.t.Context())
 	r.stopPushing = stop
@@ -85,7 +87,8 @@ func (r *rolling) beginPushing() context.Context {
 	return ctx
 }
 
-// end stops the backends, waits until clients have what was acknowledged, and ends them.
+// end stops the backends, waits until the clients have all acknowledged messages, and then stops
+// the clients.
 func (r *rolling) end() {
 	r.t.Helper()
 	r.stopPushing()
@@ -95,7 +98,8 @@ func (r *rolling) end() {
 	r.living.Wait()
 }
 
-// roller is a device: one of the SDK over RESP or over WebSocket, or one that comes back at once, whatever it is told.
+// roller is a client of one of three kinds: the Go package over RESP, the Go package over
+// WebSocket, or a raw client that ignores retry times and reconnects immediately.
 type roller struct {
 	r     *rolling
 	key   int
@@ -103,8 +107,8 @@ type roller struct {
 	nodes []string
 
 	mu    sync.Mutex
-	got   []int // numbers; guarded by mu, as all below
-	last  int64 // mid
+	got   []int // received numbers; mu guards this and the fields below
+	last  int64 // the ID of the last message
 	dials int
 	gaps  int
 }
@@ -123,7 +127,7 @@ func (r *rolling) newDevice(i, key int) *roller {
 
 func rollingKey(n int) string { return "rolling-" + strconv.Itoa(n) }
 
-// live is connected until ctx ends.
+// live keeps the client connected until ctx ends.
 func (d *roller) live(ctx context.Context) {
 	if d.kind == 2 {
 		for turn := 0; ctx.Err() == nil; turn++ {
@@ -142,7 +146,7 @@ func (d *roller) live(ctx context.Context) {
 	}
 }
 
-// dial notes a reconnect.
+// dial opens a connection, and records the time if it is a reconnect.
 func (d *roller) dial(ctx context.Context, addr string) (net.Conn, error) {
 	d.mu.Lock()
 	again := d.dials > 0
@@ -156,7 +160,7 @@ func (d *roller) dial(ctx context.Context, addr string) (net.Conn, error) {
 	return new(net.Dialer).DialContext(ctx, "tcp", addr)
 }
 
-// once is one connection of a device that knows nothing of hints.
+// once makes one connection for a client that ignores retry times.
 func (d *roller) once(ctx context.Context, addr string) {
 	conn, err := d.dial(ctx, addr)
 	if err != nil {
@@ -178,7 +182,8 @@ func (d *roller) once(ctx context.Context, addr string) {
 	}
 }
 
-// take notes a message: one that does not come in order is noted, and found in the end.
+// take records a message and checks that its ID is higher than the previous one. The order of the
+// numbers is checked later by account.
 func (d *roller) take(mid int64, payload string) {
 	number, err := strconv.Atoi(payload)
 	d.mu.Lock()
@@ -190,7 +195,8 @@ func (d *roller) take(mid int64, payload string) {
 	d.got = append(d.got, number)
 }
 
-// push pushes numbers to a key, each until it is acknowledged, at the nodes in turn.
+// push pushes increasing numbers to a key, using the nodes in turn. It retries each number until it
+// is acknowledged.
 func (r *rolling) push(ctx context.Context, key int) {
 	backend := httpClient()
 	for number, turn := 1, key; ctx.Err() == nil; turn++ {
@@ -208,11 +214,12 @@ func (r *rolling) push(ctx context.Context, key int) {
 			number++
 		}
 		r.mu.Unlock()
-		time.Sleep(10 * time.Millisecond) // the load: 100 pushes a second for each key, at most
+		time.Sleep(10 * time.Millisecond) // This limits the load to 100 pushes per second and key.
 	}
 }
 
-// judge notes an answer that would have a backend give up. The caller holds mu.
+// judge records a rejection without a retry time, which would make a backend give up. The caller
+// must hold mu.
 func (r *rolling) judge(err error) {
 	if a, ok := errors.AsType[*refusal](err); ok && a.retryAfter == "" {
 		if r.final == nil {
@@ -222,12 +229,12 @@ func (r *rolling) judge(err error) {
 	}
 }
 
-// pushOnce may be called again for what failed: it is stored once.
+// pushOnce pushes a number with an idempotency key, so a failed call can be retried safely.
 func (r *rolling) pushOnce(backend *http.Client, at string, key, number int) error {
 	return r.post(backend, at, rollingKey(key)+"?expire=600", number, "Idempotency-Key", strconv.Itoa(number))
 }
 
-// post pushes a number to a key, which its query follows. header has names and values in turn.
+// post pushes a number. key may include a query string. header lists alternating names and values.
 func (r *rolling) post(backend *http.Client, at, key string, number int, header ...string) error {
 	req, err := http.NewRequest("POST", "http://"+at+"/v1/push/"+key, strings.NewReader(strconv.Itoa(number)))
 	if err != nil {
@@ -250,7 +257,7 @@ func (r *rolling) post(backend *http.Client, at, key string, number int, header 
 	return nil
 }
 
-// refusal is an answer that is not 200.
+// refusal is an HTTP response whose status is not 200.
 type refusal struct {
 	status     int
 	retryAfter string
@@ -271,7 +278,7 @@ func (r *rolling) there() (n int) {
 	return n
 }
 
-// complete reports whether every device has what was acknowledged.
+// complete reports whether every client has received all acknowledged messages.
 func (r *rolling) complete() bool {
 	return !slices.ContainsFunc(r.devices, func(d *roller) bool { return r.missing(d) > 0 })
 }
@@ -293,7 +300,7 @@ func (r *rolling) missing(d *roller) (n int) {
 	return n
 }
 
-// account holds what clients got against what was acknowledged, and prints the figures.
+// account compares the received messages with the acknowledged ones and logs the totals.
 func (r *rolling) account() {
 	r.t.Helper()
 	acknowledged, delivered, lost, doubled, disordered, gaps := 0, 0, 0, 0, 0, 0
@@ -323,7 +330,7 @@ func (r *rolling) account() {
 	}
 }
 
-// report checks at what rate clients came back.
+// report calls account and checks the rate at which the clients reconnected.
 func (r *rolling) report(took time.Duration, devices, rate int, late time.Duration) {
 	r.t.Helper()
 	r.account()
@@ -338,7 +345,7 @@ func (r *rolling) report(took time.Duration, devices, rate int, late time.Durati
 	}
 }
 
-// A node that is drained and taken back owns its keys again, with every registry.
+// A node whose drain is canceled owns its keys again. This holds for every registry.
 func TestClusterDrainIsTakenBack(t *testing.T) {
 	t.Parallel()
 	for name, registry := range registries() {
@@ -351,7 +358,8 @@ func TestClusterDrainIsTakenBack(t *testing.T) {
 			m.drained()
 			p.expectMatchAndEnd(`^\+r 0\r\n$`)
 			c.agree(others...)
-			for _, other := range c.members { // the one that is drained, too, takes pushes, and hands them on
+			// The drained node also accepts pushes and forwards them.
+			for _, other := range c.members {
 				other.push(key, `"`+other.name+`"`, "?expire=60")
 			}
 			m.drain("DELETE", http.StatusOK)

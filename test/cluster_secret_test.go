@@ -9,8 +9,9 @@ import (
 
 const nextSecret = "next secret of the nodes of a test"
 
-// The secret of a cluster is changed while it works: every node gets the new one beside the old one, then every node forgets the old one. No push
-// fails, live-only ones reach every device too, and nobody warns.
+// The cluster's secret is rotated under load. First every node gets the new secret in addition to
+// the old one, and then every node drops the old one. No push fails, even unstored messages reach
+// every client, and no node logs a warning.
 func TestClusterSecretIsChangedUnderLoad(t *testing.T) {
 	t.Parallel()
 	file := filepath.Join(t.TempDir(), "gopush.toml")
@@ -24,7 +25,8 @@ func TestClusterSecretIsChangedUnderLoad(t *testing.T) {
 	}
 	load := c.push(a, ways(), 2*len(ways()), keys, c.members...)
 	load.more(3)
-	started := make([]int, len(c.members)) // while nodes start they may miss each other
+	// Ignore the log so far: starting nodes may fail to reach each other.
+	started := make([]int, len(c.members))
 	for i, m := range c.members {
 		started[i] = len(m.stderr.String())
 	}
@@ -50,7 +52,7 @@ func TestClusterSecretIsChangedUnderLoad(t *testing.T) {
 		}
 	}
 
-	// The old secret opens nothing any more: a node that has it stays outside.
+	// The old secret is no longer valid, so a node that uses it is not admitted.
 	late := c.members[2]
 	if err := late.stop(); err != nil {
 		t.Fatal(err)

@@ -7,18 +7,18 @@ import (
 	"time"
 )
 
-// storeServer is the redis-server that the nodes of a cluster share. What it acknowledged is there again when it is
-// started again.
+// storeServer is the redis-server that the nodes of a cluster share. It keeps acknowledged writes
+// across a restart.
 type storeServer struct {
 	t      *testing.T
 	addr   string
 	dir    string
 	output *lockedBuffer
 	cmd    *exec.Cmd
-	ended  chan struct{} // closed when the process has
+	ended  chan struct{} // closed when the process has ended
 }
 
-// startStore starts one for the time of a test.
+// startStore starts a storeServer that runs until the test ends.
 func startStore(t *testing.T) *storeServer {
 	t.Helper()
 	s := &storeServer{t: t, addr: freeAddress(t), dir: t.TempDir(), output: new(lockedBuffer)}
@@ -67,7 +67,7 @@ func (s *storeServer) kill() {
 	<-s.ended
 }
 
-// hang stops the server as a machine that hangs does; the returned function lets it go on.
+// hang suspends the server to simulate a hanging machine. The returned function resumes it.
 func (s *storeServer) hang() (goOn func()) {
 	s.t.Helper()
 	if err := halt(s.cmd.Process); err != nil {

@@ -15,42 +15,42 @@ import (
 	"gopush/internal/testenv"
 )
 
-// cluster is several nodes that are one push service, with a store and a registry of their own.
+// cluster is a group of nodes that form one push service, with their own store and registry.
 //
-//	pushers, devices ──> member ── link ──> gate ──> member
+//	pushers, clients ──> member ── link ──> gate ──> member
 //	                       └──> store: a redis-server;  registry: static, ZooKeeper or etcd
 type cluster struct {
 	t        *testing.T
 	store    *storeServer
-	registry string   // setting; may be another for each member
-	config   string   // file that has cluster.secret, so that it can be changed; "": it is a flag
-	flags    []string // of all members
+	registry string   // the value of cluster.registry; a member's flags may override it
+	config   string   // a file that sets cluster.secret, so it can be reloaded; "" uses a flag
+	flags    []string // flags for all members
 	members  []*member
 }
 
-// member is a node of a cluster: a process that may end, and be started again at the same addresses.
+// member is a node of a cluster. Its process can be stopped and restarted at the same addresses.
 type member struct {
 	*node
 	c      *cluster
 	name   string
-	binary string // "": the one that is tested
-	gate   *gate  // other nodes reach this one through it
+	binary string // "" means the binary under test
+	gate   *gate  // other nodes reach this node through the gate
 	flags  []string
 
 	at   [3]string // public, admin and ops
-	data string    // folder of what it remembers of connections; set by launch
+	data string    // the directory for its connection records; set by launch
 }
 
-// clusterSecret is what the nodes of a test show each other.
+// clusterSecret is the secret with which the nodes of a test authenticate each other.
 const clusterSecret = "secret of the nodes of a test"
 
-// clusterConfig says what a cluster is made of. Its zero value is three nodes with a static registry.
+// clusterConfig describes a cluster. The zero value is three nodes with a static registry.
 type clusterConfig struct {
-	nodes    int // 0: three
+	nodes    int // 0 means three
 	registry func(c *cluster) string
-	flags    []string // of all nodes, before those of newCluster
+	flags    []string // flags for all nodes; a member's own flags override them
 	idle     bool     // start no node yet
-	config   string   // file of settings, with cluster.secret; "": the secret is a flag
+	config   string   // a configuration file that sets cluster.secret; "" uses a flag
 }
 
 // withoutFaults configures a cluster for a test in which nothing fails or hangs. Such a test never
@@ -103,7 +103,8 @@ func (c *cluster) add(name string, flags ...string) *member {
 	return m
 }
 
-// static is the registry that names all members by the addresses of their gates.
+// static returns a static registry setting that lists all members with the addresses of their
+// gates.
 func (c *cluster) static() string {
 	var nodes []string
 	for _, m := range c.members {
@@ -112,7 +113,7 @@ func (c *cluster) static() string {
 	return "static:" + strings.Join(nodes, ",")
 }
 
-// launch starts the process of a member. ready waits until it says that it is.
+// launch starts the member's process. The returned function waits until the node is ready.
 func (m *member) launch() (ready func() error) {
 	m.c.t.Helper()
 	if m.data == "" {
@@ -145,7 +146,8 @@ func (m *member) start() {
 	}
 }
 
-// pauseProcess stops the process as a machine that hangs does; the returned function lets it go on.
+// pauseProcess suspends the process to simulate a hanging machine. The returned function resumes
+// it.
 func (m *member) pauseProcess() (goOn func()) {
 	m.c.t.Helper()
 	p := m.cmd.Process
@@ -156,7 +158,7 @@ func (m *member) pauseProcess() (goOn func()) {
 	return func() { proceed(p) }
 }
 
-// agree waits until each of members, and no other node, owns keys for all of them.
+// agree waits until the ring of each given member consists of exactly these members.
 func (c *cluster) agree(members ...*member) {
 	c.t.Helper()
 	for _, m := range members {
@@ -164,7 +166,7 @@ func (c *cluster) agree(members ...*member) {
 	}
 }
 
-// agreeOn waits until m knows that members are all the nodes that there are.
+// agreeOn waits until the ring of m consists of exactly the given members.
 func (c *cluster) agreeOn(m *member, members ...*member) {
 	c.t.Helper()
 	if !poll(func() bool { return c.sees(m, members) }) {
@@ -181,7 +183,8 @@ func ringOf(members []*member) *ring.Ring {
 	return ring.New(nodes)
 }
 
-// sees reports whether m says of keys of all members that these own them.
+// sees reports whether m names the owners that a ring of the given members would name, for a sample
+// of keys.
 func (c *cluster) sees(m *member, members []*member) bool {
 	for _, owner := range members {
 		for _, key := range c.keysOf(owner, 3, members...) {
@@ -211,7 +214,8 @@ func (m *member) ownerOf(key string) (addr string, err error) {
 	return got.Data.Server[0], nil
 }
 
-// keysOf returns keys that a member owns, where there are the given members; none: all that the cluster has.
+// keysOf returns count keys that m owns in a ring of the given members. If none are given, it uses
+// all members of the cluster.
 func (c *cluster) keysOf(m *member, count int, members ...*member) (keys []string) {
 	c.t.Helper()
 	if len(members) == 0 {
@@ -232,7 +236,7 @@ func (c *cluster) keyOf(m *member) string {
 	return c.keysOf(m, 1)[0]
 }
 
-// httpClient returns a client that waits for as long as tests do, with connections of its own.
+// httpClient returns an HTTP client that times out after patience and does not reuse connections.
 func httpClient() *http.Client {
 	return &http.Client{Timeout: patience, Transport: &http.Transport{DisableKeepAlives: true}}
 }
@@ -249,7 +253,7 @@ func freeAddresses(t *testing.T) [3]string {
 	return [3]string{freeAddress(t), freeAddress(t), freeAddress(t)}
 }
 
-// within is a context that ends with the test's patience.
+// within returns a context that times out after patience.
 func within(t *testing.T) context.Context {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), patience)

@@ -17,11 +17,11 @@ import (
 	"time"
 )
 
-// readyz returns what a member answers there.
+// readyz returns the member's response to GET /readyz.
 func (m *member) readyz() answer { return do(m.c.t, "GET", m.opsURL("/readyz"), "") }
 
-// A node that has another secret than the rest is not ready, and says why, there and in the log; those who have the right one stay
-// ready. Nothing tells the secret.
+// A node with a different secret is not ready, and gives the reason in /readyz and in its log. The
+// nodes with the right secret stay ready. No log reveals a secret.
 func TestClusterWrongSecretShows(t *testing.T) {
 	t.Parallel()
 	const wrong = "quite another secret 7f3a"
@@ -58,8 +58,8 @@ func TestClusterWrongSecretShows(t *testing.T) {
 	}
 }
 
-// A process under the name of a node of the list that is there already owns nothing: it says so in readyz and the log, sends what
-// is pushed to it to who has the name, and takes its place when that has ended.
+// A second process with the name of a running node in the static list owns no keys, and says so in
+// /readyz and in its log. It forwards pushes to the first process, and takes over when that ends.
 func TestClusterNamesakeStandsBy(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, clusterConfig{nodes: 2})
@@ -88,12 +88,12 @@ func TestClusterNamesakeStandsBy(t *testing.T) {
 	})
 }
 
-// When a node is restarted in order nobody warns of anything.
+// No node logs a warning when another node is restarted gracefully.
 func TestClusterRestartInOrderIsCalm(t *testing.T) {
 	t.Parallel()
 	for name, registry := range registries() {
 		if name == "zookeeper" {
-			continue // says the same as etcd, and takes longer
+			continue // ZooKeeper gives the same result as etcd and takes longer.
 		}
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -105,7 +105,7 @@ func TestClusterRestartInOrderIsCalm(t *testing.T) {
 			if err := m.stop(); err != nil {
 				t.Fatal(err)
 			}
-			time.Sleep(1500 * time.Millisecond) // the others try to reach it
+			time.Sleep(1500 * time.Millisecond) // Give the other nodes time to try to reach it.
 			m.start()
 			c.agree(c.members...)
 			for _, other := range c.members[1:] {
@@ -119,7 +119,8 @@ func TestClusterRestartInOrderIsCalm(t *testing.T) {
 	}
 }
 
-// With cluster.tls nodes link over TLS only, with those whose certificate cluster.tls_ca has signed.
+// With cluster.tls, nodes link only over TLS, and only to nodes whose certificate is signed by
+// cluster.tls_ca.
 func TestClusterTLS(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, clusterConfig{idle: true})
@@ -139,7 +140,7 @@ func TestClusterTLS(t *testing.T) {
 		m.start()
 	}
 	good := c.members[:2]
-	c.agree(good...) // the stranger owns nothing, though they reach it
+	c.agree(good...) // The third node owns no keys, although the others can reach it.
 	keyOfFirst := c.keyOf(good[0])
 	p := good[0].subscribe(keyOfFirst, "", "1")
 	secured(t, pool, good[1], keyOfFirst, `"over TLS"`)
@@ -160,7 +161,7 @@ func TestClusterTLS(t *testing.T) {
 	}
 }
 
-// secured pushes over the admin listener of a member that speaks TLS.
+// secured pushes through a member's admin listener that uses TLS.
 func secured(t *testing.T, pool *x509.CertPool, m *member, key, payload string) {
 	t.Helper()
 	client := http.Client{Transport: &http.Transport{TLSClientConfig: &tls.Config{RootCAs: pool, ServerName: "127.0.0.1"}, DisableKeepAlives: true}, Timeout: patience}
@@ -180,8 +181,9 @@ func secured(t *testing.T, pool *x509.CertPool, m *member, key, payload string) 
 	}
 }
 
-// The certificates of a cluster, and who signs them, are replaced while it works: first everybody trusts the new authority too, then it signs new
-// certificates, then nobody trusts the old one. New links are made at each step.
+// The certificates of a running cluster and their authority are replaced in three steps. First all
+// nodes also trust the new authority, then they get certificates that it signed, and finally they
+// stop trusting the old one. The nodes can make new links after each step.
 func TestClusterChangesItsAuthority(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, clusterConfig{idle: true, nodes: 2})
@@ -233,7 +235,7 @@ func TestClusterChangesItsAuthority(t *testing.T) {
 	c.linkAnew()
 }
 
-// linkAnew ends all links between nodes, and waits until there are others.
+// linkAnew closes all links between the nodes and waits until they are established again.
 func (c *cluster) linkAnew() {
 	c.t.Helper()
 	before := map[*member]float64{}

@@ -13,7 +13,7 @@ import (
 	"time"
 )
 
-// invocation is a command of gopush that runs.
+// invocation is a running gopush command.
 type invocation struct {
 	t              *testing.T
 	cmd            *exec.Cmd
@@ -33,7 +33,7 @@ func invoke(t *testing.T, env []string, stdin string, args ...string) *invocatio
 	return i
 }
 
-// wait returns the exit code. A command that does not end is ended with the test's patience.
+// wait returns the exit code. It kills a command that has not ended after patience.
 func (i *invocation) wait() int {
 	i.t.Helper()
 	timer := time.AfterFunc(patience, func() { i.cmd.Process.Kill() })
@@ -45,7 +45,7 @@ func (i *invocation) wait() int {
 	return i.cmd.ProcessState.ExitCode()
 }
 
-// runCommand runs gopush with args and returns what it says and its exit code.
+// runCommand runs gopush with args and returns its output and exit code.
 func runCommand(t *testing.T, stdin string, args ...string) (stdout, stderr string, code int) {
 	t.Helper()
 	i := invoke(t, nil, stdin, args...)
@@ -53,7 +53,7 @@ func runCommand(t *testing.T, stdin string, args ...string) (stdout, stderr stri
 	return i.stdout.String(), i.stderr.String(), code
 }
 
-// said waits until the command has said text on standard error.
+// said waits until the command has written text to standard error.
 func (i *invocation) said(text string) {
 	i.t.Helper()
 	eventually(i.t, fmt.Sprintf("gopush %v says %q", i.cmd.Args[1:], text), func() bool {
@@ -61,7 +61,8 @@ func (i *invocation) said(text string) {
 	})
 }
 
-// pushCommand runs gopush push, which must end well and print what matches want.
+// pushCommand runs gopush push. The command must succeed, and its output must match the regular
+// expression want.
 func (n *node) pushCommand(want, stdin string, args ...string) {
 	n.t.Helper()
 	args = append([]string{"push", "--addr", n.admin[0]}, args...)
@@ -71,7 +72,7 @@ func (n *node) pushCommand(want, stdin string, args ...string) {
 	}
 }
 
-// subCommand runs gopush sub to its end, which prints want.
+// subCommand runs gopush sub until it exits, and checks that it printed want.
 func (n *node) subCommand(want string, args ...string) {
 	n.t.Helper()
 	args = append([]string{"sub", "--addr", n.public[0]}, args...)
@@ -111,7 +112,8 @@ func TestPushAndSub(t *testing.T) {
 	}
 }
 
-// subJSON has the messages of key printed as JSON, a line each: the payloads, and ids to go on after.
+// subJSON checks that gopush sub --json prints the given payloads of key, one per line, with IDs
+// from which a subscriber can resume.
 func (n *node) subJSON(key string, payloads ...string) {
 	n.t.Helper()
 	stdout, stderr, code := runCommand(n.t, "", "sub", "--addr", n.public[0], "--after", "0", "--count", fmt.Sprint(len(payloads)), "--json", key)
@@ -133,7 +135,7 @@ func (n *node) subJSON(key string, payloads ...string) {
 	}
 }
 
-// A line that is refused is told by its number, and the others go on.
+// gopush push reports a rejected line by its number and continues with the other lines.
 func TestPushRefusals(t *testing.T) {
 	t.Parallel()
 	n := serve(t, "--max-message-bytes", "10", "--api-keys", "web:a-secret-of-web")
@@ -155,7 +157,7 @@ func TestPushRefusals(t *testing.T) {
 	}
 }
 
-// A subscriber of the command line goes on after its node was killed, and prints nothing twice.
+// gopush sub resumes after its node is killed, and prints no message twice.
 func TestSubThroughAKill(t *testing.T) {
 	t.Parallel()
 	n := serve(t, "--auth", "token")
@@ -184,7 +186,7 @@ func TestSubThroughAKill(t *testing.T) {
 	}
 }
 
-// A subscriber of the command line that finds no node says what to do, once, and keeps trying.
+// If gopush sub finds no node, it prints advice once and keeps trying.
 func TestSubWithoutANode(t *testing.T) {
 	t.Parallel()
 	sub := invoke(t, nil, "", "sub", "--addr", freeAddress(t), "k")
@@ -198,8 +200,8 @@ func TestSubWithoutANode(t *testing.T) {
 	sub.wait()
 }
 
-// Flags stand above the environment, that above the file, that above the defaults; a node runs
-// with what check-config prints.
+// Flags override the environment, which overrides the file, which overrides the defaults. A node
+// runs with the settings that check-config prints.
 func TestConfigurationOfARunningNode(t *testing.T) {
 	t.Parallel()
 	file := filepath.Join(t.TempDir(), "gopush.toml")

@@ -6,7 +6,8 @@ import (
 	"testing"
 )
 
-// Any node lists and closes the connections of all, in pages, and names the nodes that do not answer.
+// Any node can list the connections of the whole cluster in pages, and close them. It names the
+// nodes that do not respond.
 func TestConnectionsOfACluster(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, clusterConfig{})

@@ -10,7 +10,7 @@ import (
 	"testing"
 )
 
-// connectionList is what GET /v1/connections answers.
+// connectionList is the response of GET /v1/connections.
 type connectionList struct {
 	Connections []struct {
 		ID, Node, Address, Speaks string
@@ -21,7 +21,7 @@ type connectionList struct {
 	Missing []string
 }
 
-// connections returns those that query finds, with an API key unless that is empty.
+// connections returns the connections that match query. It sends apiKey unless that is empty.
 func (n *node) connections(query, apiKey string) (list connectionList) {
 	n.t.Helper()
 	a := do(n.t, "GET", n.adminURL("/v1/connections"+query), "", "X-API-Key", apiKey)
@@ -31,7 +31,7 @@ func (n *node) connections(query, apiKey string) (list connectionList) {
 	return list
 }
 
-// speaking returns KEY PROTOCOL of each connection that subscribes, sorted.
+// speaking returns a sorted list with "KEY PROTOCOL" for each connection that has a subscription.
 func (l *connectionList) speaking() string {
 	var all []string
 	for _, c := range l.Connections {
@@ -43,7 +43,8 @@ func (l *connectionList) speaking() string {
 	return strings.Join(all, ", ")
 }
 
-// Clients of every protocol are listed. A key that only reads may list them; closing one needs full rights, and is in the log.
+// Clients of every protocol are listed. A read-only API key may list them. Closing a connection
+// needs full rights and is logged.
 func TestConnectionsOfEveryProtocol(t *testing.T) {
 	const full, reads = "a-secret-of-shop", "a-secret-of-watch"
 	n := serve(t, "--node", "n-1", "--api-keys-on-loopback", "--api-keys", "shop:"+full, "--api-keys-read", "watch:"+reads)

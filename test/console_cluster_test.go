@@ -2,7 +2,8 @@ package test
 
 import "testing"
 
-// The console of any node shows the clients of all, finds out what another node did with a message, and says what to do when a node is killed.
+// The console of any node shows the clients of all nodes, explains what another node did with a
+// message, and gives advice when a node is killed.
 func consoleCluster(t *testing.T, b *browser) {
 	c := newCluster(t, clusterConfig{})
 	first, second := c.members[0], c.members[1]
@@ -38,7 +39,8 @@ func consoleCluster(t *testing.T, b *browser) {
 	p.awaitText("h1", "Working, with 1 thing to look at")
 	p.awaitText(".verdict", "Charts without n2")
 	p.await(`[...document.querySelectorAll(".nodes tbody strong")].map(e => e.innerText).join() === "n1,n2,n3"`)
-	p.evaluate(`history.back()`) // its key may have no owner yet: the page asks until it has one
+	// The key may have no owner yet. The page retries until it has one.
+	p.evaluate(`history.back()`)
 	p.awaitText(".why", "n2 did not answer")
 	p.expectClean(first.adminURL(""))
 }

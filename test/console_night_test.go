@@ -18,11 +18,14 @@ import (
 	"gopush/internal/web"
 )
 
-// badNight answers as three nodes at a bad time: one is short of memory, one is drained, Redis lacks a replica. A test cannot have that for real and soon.
-// It has the types of the API, so the page in the browser cannot go another way than they do.
+// badNight is a fake backend for the console. It simulates a cluster in trouble: one node is short
+// of memory, one is drained, and Redis lacks a replica. A test cannot create that state quickly
+// with real nodes. The fake uses the API's own types, so the page is tested against the real
+// format.
 type badNight struct{ at time.Time }
 
-// serveBadNight returns the URL of a console with the sample. What is no part of it, such as pushes, n answers.
+// serveBadNight returns the URL of a console that shows the data of badNight. Other requests, such
+// as pushes, are forwarded to n.
 func serveBadNight(t *testing.T, n *node) string {
 	t.Helper()
 	s := badNight{time.Now().UTC().Truncate(time.Second)}
@@ -58,7 +61,7 @@ func serveBadNight(t *testing.T, n *node) string {
 
 func (s badNight) ago(d time.Duration) time.Time { return s.at.Add(-d) }
 
-// id returns the ID of a message that was pushed so long ago.
+// id returns the ID of a message that was pushed the given time ago.
 func (s badNight) id(ago time.Duration) string { return fmt.Sprintf("%d-4", s.ago(ago).UnixMilli()) }
 
 func (s badNight) Status(context.Context) web.Status {
@@ -111,7 +114,8 @@ func (badNight) Watch(ctx context.Context, send func(web.Latest) error) error {
 	}
 }
 
-// strangeKey is text that steers a page which takes it for HTML, and a terminal.
+// strangeKey contains markup and control characters that would take effect if a page or a terminal
+// showed it without escaping.
 const strangeKey = `<img src=x onerror=alert(1)>"'&\` + "\u202e\u2028"
 
 func (s badNight) Find(_ context.Context, q web.ConnectionQuery) (web.ConnectionPage, error) {
@@ -171,14 +175,15 @@ func (s badNight) Outcomes(_ context.Context, key string, _ int) (web.Outcomes, 
 	return o, nil
 }
 
-// Connections implements web.Explainer: those of the past.
+// Connections implements web.Explainer. It returns past connections.
 func (s badNight) Connections(context.Context, string, int) (web.PastConnections, error) {
 	closed := s.ago(7 * time.Minute)
 	refused := s.ago(330 * time.Second)
 	return web.PastConnections{Since: s.ago(7 * 24 * time.Hour), Connections: []web.PastConnection{
 		{Node: "n3", Address: "203.0.113.80:40388", Speaks: "websocket", Connected: s.ago(229 * time.Second), ResumedAfter: s.id(5 * time.Hour), SentUpTo: s.id(0), AcknowledgedUpTo: s.id(0)},
 		{Node: "n2", Address: "203.0.113.80:40112", Speaks: "websocket", Connected: refused, Ended: &refused, Refused: 3, Reason: "its token had expired"},
-		{Node: "n2", Address: "192.0.2.60:4000", Speaks: "tcp", Connected: s.ago(5 * time.Hour), SentUpTo: s.id(0), AcknowledgedUpTo: s.id(5 * time.Hour)}, // it does not read
+		// This client does not read its messages.
+		{Node: "n2", Address: "192.0.2.60:4000", Speaks: "tcp", Connected: s.ago(5 * time.Hour), SentUpTo: s.id(0), AcknowledgedUpTo: s.id(5 * time.Hour)},
 		{Node: "n1", Address: "198.51.100.23:51922", Speaks: "websocket", Connected: s.ago(5 * time.Hour), Ended: &closed, Reason: "no heartbeat for 65 s", ResumedAfter: s.id(6 * time.Hour), SentUpTo: s.id(7 * time.Minute), AcknowledgedUpTo: s.id(5 * time.Hour)},
 	}}, nil
 }

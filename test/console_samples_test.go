@@ -12,7 +12,7 @@ import (
 	"gopush/internal/testenv"
 )
 
-// sample returns the code of "Try it" in a language, as the page shows it.
+// sample returns the code sample for a language as the "Try it" screen shows it.
 func (p *tab) sample(panel, language string) string {
 	p.t.Helper()
 	section := `document.querySelector("section[aria-label='` + panel + `']")`
@@ -20,7 +20,7 @@ func (p *tab) sample(panel, language string) string {
 	return p.evaluate(section + `.querySelector("pre").textContent`)
 }
 
-// awaitPart reads until a line has text in it.
+// awaitPart reads the output until a line contains text.
 func (r *running) awaitPart(text string) {
 	r.t.Helper()
 	defer killLater(r.cmd).Stop()
@@ -32,7 +32,7 @@ func (r *running) awaitPart(text string) {
 	r.t.Errorf("%v has not printed %q; it says:\n%s", r.cmd, text, r.said)
 }
 
-// The code of "Try it" runs as it is shown, whatever the key and the payload are.
+// The code samples of "Try it" run as shown, even if the key and the payload need quoting.
 func consoleSamples(t *testing.T, b *browser) {
 	node := testenv.Program(t, "node")
 	testenv.File(t, "centrifuge-js", "clients/centrifuge/node_modules/centrifuge")
@@ -47,7 +47,8 @@ func consoleSamples(t *testing.T, b *browser) {
 	p.awaitText(".inbox", "Listening")
 
 	dir, here := t.TempDir(), terminal{t: t}
-	build := func(name, code string) string { // as a program of this module: that of gomodule_test.go is one of its own
+	// Build within this module. gomodule_test.go covers a separate module.
+	build := func(name, code string) string {
 		program := filepath.Join(dir, name)
 		writeFile(t, program+".go", []byte(code))
 		here.run("go", "build", "-o", program, program+".go")
@@ -91,7 +92,7 @@ func consoleSamples(t *testing.T, b *browser) {
 	}
 }
 
-// The code for phones is that of the manual.
+// The code samples for phones match those in the manual.
 func consolePhones(t *testing.T, b *browser) {
 	manual, err := os.ReadFile("../docs/start.md")
 	if err != nil {

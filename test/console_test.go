@@ -9,7 +9,7 @@ import (
 	"gopush/internal/testenv"
 )
 
-// The console in a real browser. Each part has a tab of its own.
+// TestConsole runs the console in real browsers. Each subtest has its own tab.
 func TestConsole(t *testing.T) {
 	t.Parallel()
 	for name, test := range map[string]func(*testing.T, *browser){
@@ -24,7 +24,7 @@ func TestConsole(t *testing.T) {
 	}
 }
 
-// At 3 a.m. an operator sees whether something is wrong, and what to do, without a click.
+// An operator who is woken at night sees what is wrong and what to do, without a click.
 func consoleAtNight(t *testing.T, b *browser) {
 	console := serveBadNight(t, serve(t))
 	p := b.openTab(t, console+"/")
@@ -46,13 +46,14 @@ func consoleAtNight(t *testing.T, b *browser) {
 	p.await(`!document.querySelector("dialog").open`)
 	p.expectClicks(1)
 	p.open(console + "/#/key/user-42")
-	p.await(`[...document.querySelectorAll(".lanes .who")].find(who => who.innerText === "192.0.2.60:4000").nextSibling.querySelector(".mark.lost")`) // it has not arrived there
+	// The message has not arrived at that client.
+	p.await(`[...document.querySelectorAll(".lanes .who")].find(who => who.innerText === "192.0.2.60:4000").nextSibling.querySelector(".mark.lost")`)
 	p.expectClean(console)
 }
 
 var consoleScreens = []string{"#/", "#/connections", "#/keys", "#/key/user-42", "#/key/" + url.PathEscape(strings.Repeat("long-", 50)), "#/try", "#/audit"}
 
-// Nothing is wider than the screen, and axe-core finds nothing that keeps people from using the page.
+// No screen is wider than the viewport, and axe-core finds no accessibility violations.
 func consoleLooks(t *testing.T, b *browser) {
 	const axeFile = "clients/axe/node_modules/axe-core/axe.min.js"
 	testenv.File(t, "axe-core", axeFile)

@@ -10,7 +10,8 @@ import (
 	"gopush/internal/testenv"
 )
 
-// On the first day the console listens already, and one click shows a message that arrives. What was missed comes later.
+// On a new node the console is already subscribed, so one click pushes a message and shows its
+// arrival. A message that it missed arrives when it subscribes again.
 func consoleFirstDay(t *testing.T, b *browser) {
 	n := serve(t)
 	p := b.openTab(t, n.adminURL("/"))
@@ -40,7 +41,8 @@ func consoleFirstDay(t *testing.T, b *browser) {
 	p.awaitText("h1", "Working")
 }
 
-// Support finds a key by keyboard and sees what became of its messages. Each change takes two clicks, and is in the audit log with its reason.
+// A support worker finds a key with the keyboard and sees the outcomes of its messages. Each change
+// takes two clicks and is recorded in the audit log with its reason.
 func consoleSupport(t *testing.T, b *browser) {
 	n := serve(t, "--auth", "token")
 	key := "user/42 " + strangeKey
@@ -64,7 +66,7 @@ func consoleSupport(t *testing.T, b *browser) {
 	p.click("the first message")
 	p.awaitText(".why", `{"text":"first"}`)
 	p.expectClicks(1)
-	link := p.evaluate(`location.href`) // a colleague sees the same message
+	link := p.evaluate(`location.href`) // A colleague who opens this link sees the same message.
 	p.open(link)
 	p.awaitText(".why", `{"text":"first"}`)
 
@@ -91,7 +93,8 @@ func consoleSupport(t *testing.T, b *browser) {
 		p.await(`!document.querySelector("dialog").open`)
 		p.expectClicks(2)
 	}
-	p.clickSlowly("Audit", func() { // the page draws its menu again every second
+	// The page redraws its menu every second, so this click spans a redraw.
+	p.clickSlowly("Audit", func() {
 		p.await(`performance.now() > ` + p.evaluate(`performance.now() + 2500`))
 	})
 	for _, want := range []string{"Delete messages of " + key, "“lost phone, Delete 2 messages”", "“lost phone, Revoke”"} {
@@ -103,7 +106,7 @@ func consoleSupport(t *testing.T, b *browser) {
 	p.expectClean(n.adminURL(""))
 }
 
-// A node is drained with two clicks, and taken back with one.
+// Draining a node takes two clicks, and canceling the drain takes one.
 func consoleDrain(t *testing.T, b *browser) {
 	n := serve(t, "--node", "n1", "--drain-delay", "1h")
 	n.subscribeSilently("a")
@@ -111,7 +114,8 @@ func consoleDrain(t *testing.T, b *browser) {
 	p := b.openTab(t, n.adminURL("/"))
 	p.await(`/serves [23] connections/.test(document.querySelector("main").innerText)`)
 	p.click("Drain n1")
-	p.await(`/[23] connections will be asked to reconnect/.test(document.querySelector("dialog").innerText)`) // that of the page counts for a moment
+	// The page's own connection may be counted for a moment.
+	p.await(`/[23] connections will be asked to reconnect/.test(document.querySelector("dialog").innerText)`)
 	p.click("Drain n1")
 	p.awaitText(".nodes", "draining")
 	p.expectClicks(2)
@@ -121,7 +125,8 @@ func consoleDrain(t *testing.T, b *browser) {
 	p.expectClean(n.adminURL(""))
 }
 
-// Beyond loopback, users sign in with an API key, which stays in the tab. One that may only read sees what it cannot do.
+// If the listener needs an API key, users sign in with one, and the console keeps it only in the
+// tab. With a read-only key, the actions are shown but disabled.
 func consoleSignIn(t *testing.T, b *browser) {
 	const full, reads = "a-secret-of-shop", "a-secret-of-watch"
 	keys := filepath.Join(t.TempDir(), "keys")
@@ -165,7 +170,7 @@ func consoleSignIn(t *testing.T, b *browser) {
 	p.expectClean(n.adminURL(""))
 }
 
-// When the node does not answer, the page says since when, and claims nothing else.
+// When the node does not respond, the page says for how long, and marks its data as stale.
 func consoleLost(t *testing.T, b *browser) {
 	addr := testenv.FreeAddress(t)
 	n := serve(t, "--admin", addr)
@@ -183,7 +188,8 @@ func consoleLost(t *testing.T, b *browser) {
 	p.await(`document.body.dataset.stale === "false"`)
 }
 
-// The browser itself refuses to take text for HTML, and to ask anybody else.
+// The content security policy makes the browser refuse to treat text as HTML or to contact other
+// servers.
 func consolePolicy(t *testing.T, b *browser) {
 	n := serve(t)
 	p := b.openTab(t, n.adminURL("/"))
@@ -200,7 +206,7 @@ func consolePolicy(t *testing.T, b *browser) {
 	}
 }
 
-// The keyboard does all that the mouse does.
+// The console can be used with the keyboard alone.
 func consoleKeyboard(t *testing.T, b *browser) {
 	console := serveBadNight(t, serve(t))
 	p := b.openTab(t, console+"/")

@@ -30,21 +30,23 @@ func TestDemoDeliversEverythingThroughACrash(t *testing.T) {
 			t.Errorf("%s is %d, want %d:\n%s", name, got, want, d.output)
 		}
 	}
-	// A third came back, and the rest met the crash.
+	// A third of the clients reconnect on purpose, and the others reconnect after the crash.
 	if got, want := d.row("reconnects"), 60; got < want {
 		t.Errorf("reconnects is %d, want at least %d:\n%s", got, want, d.output)
 	}
 	d.expectNothingLeft()
 }
 
-// TestDemoFindsWhatAStoreInMemoryLoses: the counting is worth nothing if it cannot fail.
+// TestDemoFindsWhatAStoreInMemoryLoses checks that the demo can detect lost messages. Otherwise its
+// counts would prove nothing.
 func TestDemoFindsWhatAStoreInMemoryLoses(t *testing.T) {
 	t.Parallel()
 	d := startDemo(t, "--store", "memory", "--devices", "30", "--rooms", "2", "--rate", "200", strangeText(t, 100))
 	if code := d.wait(); code != 1 {
 		t.Errorf("gopush demo ended with %d, want 1:\n%s", code, d.output)
 	}
-	// A third was away from line 21 on; what was pushed from there to the crash is gone.
+	// A third of the clients are offline from line 21 on. They lose the messages between that line
+	// and the crash.
 	if lost, want := d.row("lost"), 10*(50-20); lost < want {
 		t.Errorf("lost is %d, want at least %d:\n%s", lost, want, d.output)
 	}
@@ -60,7 +62,7 @@ func TestDemoFindsWhatAStoreInMemoryLoses(t *testing.T) {
 func TestDemoCleansUpWhenItIsInterrupted(t *testing.T) {
 	t.Parallel()
 	for _, row := range []struct {
-		name, at string // the line of its output that it is interrupted after
+		name, at string // the demo is interrupted after it prints at
 		signal   os.Signal
 	}{
 		{"before the devices are there", "node: ", os.Interrupt},
@@ -88,9 +90,9 @@ func TestDemoCleansUpWhenItIsInterrupted(t *testing.T) {
 type demoRun struct {
 	t      *testing.T
 	cmd    *exec.Cmd
-	output *lockedBuffer // of both streams
+	output *lockedBuffer // standard output and standard error
 	tmp    string        // its directory for temporary files
-	exited chan error    // how it ended
+	exited chan error    // receives the result of cmd.Wait
 }
 
 func startDemo(t *testing.T, args ...string) *demoRun {
@@ -98,7 +100,8 @@ func startDemo(t *testing.T, args ...string) *demoRun {
 	return startDemoCommand(t, "demo", args...)
 }
 
-// startDemoCommand starts a subcommand like demo. An argument NAME=VALUE is a variable.
+// startDemoCommand starts a subcommand such as demo. An argument of the form NAME=VALUE sets an
+// environment variable instead.
 func startDemoCommand(t *testing.T, subcommand string, args ...string) *demoRun {
 	t.Helper()
 	var env []string
@@ -111,7 +114,8 @@ func startDemoCommand(t *testing.T, subcommand string, args ...string) *demoRun 
 	})
 	d := &demoRun{t: t, output: new(lockedBuffer), tmp: t.TempDir(), exited: make(chan error, 1)}
 	d.cmd = exec.Command(gopush, append([]string{subcommand}, args...)...)
-	d.cmd.Env = append(append(os.Environ(), "TMPDIR="+d.tmp, "GOPUSH_AUTH=token"), env...) // which is not for its node
+	// The demo must not pass GOPUSH_AUTH on to its node.
+	d.cmd.Env = append(append(os.Environ(), "TMPDIR="+d.tmp, "GOPUSH_AUTH=token"), env...)
 	d.cmd.Stdout, d.cmd.Stderr = d.output, d.output
 	if err := d.cmd.Start(); err != nil {
 		t.Fatal(err)
@@ -149,8 +153,8 @@ func (d *demoRun) row(name string) int {
 	return n
 }
 
-// expectNothingLeft looks for the files and, where there is /proc, the node of the demo: it
-// has the directory on its command line.
+// expectNothingLeft checks that the demo left no files behind and, on systems with /proc, no
+// running node. It recognizes the node by the temporary directory in its command line.
 func (d *demoRun) expectNothingLeft() {
 	d.t.Helper()
 	if left, err := filepath.Glob(filepath.Join(d.tmp, "*")); len(left) > 0 || err != nil {
@@ -165,7 +169,7 @@ func (d *demoRun) expectNothingLeft() {
 	}
 }
 
-// strangeText makes a file of lines that are easily altered on their way.
+// strangeText writes a file whose lines are easily corrupted in transit, and returns its path.
 func strangeText(t *testing.T, lines int) string {
 	t.Helper()
 	strange := []string{

@@ -14,7 +14,7 @@ import (
 	"gopush/internal/testenv"
 )
 
-// smallDisk mounts a file system of its own, of so many MiB.
+// smallDisk mounts a tmpfs of size MiB and returns its path.
 func smallDisk(t *testing.T, size int) string {
 	t.Helper()
 	testenv.Root(t)
@@ -38,7 +38,8 @@ func fill(t *testing.T, name string, size int) {
 		t.Fatal(err)
 	}
 	defer f.Close()
-	for _, piece := range []int{1 << 20, 4 << 10} { // all of the disk
+	// The small pieces fill the space that the large ones leave.
+	for _, piece := range []int{1 << 20, 4 << 10} {
 		for err = nil; err == nil && size > 0; size -= piece {
 			_, err = f.Write(make([]byte, piece))
 		}
@@ -48,8 +49,8 @@ func fill(t *testing.T, name string, size int) {
 	}
 }
 
-// A full disk refuses what is to be stored and nothing else, and says so. When there is room
-// again all goes on by itself.
+// On a full disk, the node rejects stored pushes with the reason, and everything else keeps
+// working. It recovers by itself when space is freed.
 func TestFullDisk(t *testing.T) {
 	t.Parallel()
 	dir := smallDisk(t, 48)
@@ -60,18 +61,19 @@ func TestFullDisk(t *testing.T) {
 		func() { os.Remove(file) })
 }
 
-// So does one with less than min_free_bytes, before it is full.
+// The node behaves as on a full disk as soon as less than min_free_bytes is free.
 func TestMinFreeBytes(t *testing.T) {
 	t.Parallel()
 	dir := smallDisk(t, 64)
 	n := serveIn(t, dir, "--min-free-bytes", "16MiB")
 	file := filepath.Join(dir, "fill")
 	refusesWhileFull(t, n, "min_free_bytes is 16777216",
-		func() { fill(t, file, 48<<20) }, // what is left is less than 16 MiB
+		func() { fill(t, file, 48<<20) }, // This leaves less than 16 MiB.
 		func() { os.Remove(file) })
 }
 
-// refusesWhileFull has n work, meet a full disk, and recover.
+// refusesWhileFull checks that n works at first, rejects stored pushes with reason after fill is
+// called, and recovers after free is called.
 func refusesWhileFull(t *testing.T, n *node, reason string, fill, free func()) {
 	d := &diskTest{n: n, subscriber: n.subscribe("k", "", "1", "0")}
 	for range 20 {
@@ -81,7 +83,8 @@ func refusesWhileFull(t *testing.T, n *node, reason string, fill, free func()) {
 	}
 	fill()
 	var refused answer
-	eventually(t, "a push is refused because of the disk", func() bool { // the first may have an unknown outcome
+	// The first failed push may have an unknown outcome instead.
+	eventually(t, "a push is refused because of the disk", func() bool {
 		refused = d.store(t)
 		return refused.status == http.StatusServiceUnavailable && strings.Contains(refused.body, reason)
 	})
@@ -109,7 +112,7 @@ func refusesWhileFull(t *testing.T, n *node, reason string, fill, free func()) {
 	d.check(t, n.restart())
 }
 
-// xadd stores a message as clients of Redis do, and returns the first line of the answer.
+// xadd stores a message with XADD and returns the first line of the reply.
 func (n *node) xadd(key, payload string) string {
 	n.t.Helper()
 	p := dial(n.t, n.admin[0])
@@ -122,7 +125,7 @@ func (n *node) xadd(key, payload string) string {
 	return strings.TrimSpace(line)
 }
 
-// diskTest pushes, and knows what was acknowledged.
+// diskTest pushes messages and records which ones were acknowledged.
 type diskTest struct {
 	n          *node
 	subscriber *peer
@@ -130,7 +133,8 @@ type diskTest struct {
 	kept       []string
 }
 
-// store pushes a message to be stored; if that is acknowledged the subscriber gets it.
+// store pushes a stored message. If the push is acknowledged, it checks that the subscriber
+// receives the message.
 func (d *diskTest) store(t *testing.T) answer {
 	t.Helper()
 	d.pushed++
@@ -143,8 +147,8 @@ func (d *diskTest) store(t *testing.T) answer {
 	return a
 }
 
-// expect reads what the subscriber gets up to payload. Before it may be what was not
-// acknowledged and is there all the same.
+// expect reads the subscriber's messages up to payload. It skips messages that were stored although
+// their push was not acknowledged.
 func (d *diskTest) expect(t *testing.T, payload string) {
 	t.Helper()
 	for {
@@ -158,7 +162,7 @@ func (d *diskTest) expect(t *testing.T, payload string) {
 	}
 }
 
-// check has all that was acknowledged read back, in order.
+// check verifies that all acknowledged messages can be read from n, in order.
 func (d *diskTest) check(t *testing.T, n *node) {
 	t.Helper()
 	left := d.kept

@@ -1,2 +1,3 @@
-// Package test has the end-to-end tests: the built binary over real sockets, with real clients.
+// Package test holds the end-to-end tests. They run the built binary and connect to it with real
+// clients over real sockets.
 package test

@@ -21,7 +21,7 @@ import (
 type machine struct {
 	t     *testing.T
 	dir   string   // where commands run; bin/gopush is there, as in the repository after "make build"
-	enter []string // what command lines begin with
+	enter []string // the command prefix that enters the namespace
 }
 
 func newMachine(t *testing.T) *machine {
@@ -34,7 +34,8 @@ func newMachine(t *testing.T) *machine {
 	if err := os.Symlink(gopush, filepath.Join(bin, "gopush")); err != nil {
 		t.Fatal(err)
 	}
-	if err := os.WriteFile(filepath.Join(m.dir, "Makefile"), []byte("build:\n"), 0o600); err != nil { // it is built already
+	// The binary is already built, so "make build" does nothing.
+	if err := os.WriteFile(filepath.Join(m.dir, "Makefile"), []byte("build:\n"), 0o600); err != nil {
 		t.Fatal(err)
 	}
 	testenv.Need(t, "network namespaces", func() (err error) {
@@ -44,7 +45,8 @@ func newMachine(t *testing.T) *machine {
 	return m
 }
 
-// ownNetwork makes a network that has only loopback, until the test ends. It returns the command that runs others in it.
+// ownNetwork creates a network namespace with only a loopback interface, which lasts until the test
+// ends. It returns the command prefix that runs a program in the namespace.
 func ownNetwork(t *testing.T) ([]string, error) {
 	t.Helper()
 	holder := exec.Command("unshare", "--user", "--map-root-user", "--net", "sh", "-c", "ip link set lo up && echo up && exec cat")
@@ -60,7 +62,7 @@ func ownNetwork(t *testing.T) ([]string, error) {
 		return nil, err
 	}
 	t.Cleanup(func() {
-		stdin.Close() // which ends cat
+		stdin.Close() // This makes cat exit.
 		_ = holder.Wait()
 	})
 	if line, err := bufio.NewReader(stdout).ReadString('\n'); line != "up\n" {
@@ -69,10 +71,11 @@ func ownNetwork(t *testing.T) ([]string, error) {
 	return []string{"nsenter", "--preserve-credentials", "--user", "--net", "--target", strconv.Itoa(holder.Process.Pid)}, nil
 }
 
-// command is a program that is to run on m.
+// command returns a command that runs argv on m.
 func (m *machine) command(argv ...string) *exec.Cmd {
 	m.t.Helper()
-	argv = slices.Concat(m.enter, []string{"env"}, argv) // env finds programs by the PATH of the command, not of this test
+	// env searches the command's PATH, whereas exec.Command would search the test's.
+	argv = slices.Concat(m.enter, []string{"env"}, argv)
 	cmd := exec.Command(argv[0], argv[1:]...)
 	cmd.Dir = m.dir
 	cmd.Env = append(os.Environ(), "PATH="+filepath.Join(m.dir, "bin")+":"+os.Getenv("PATH"))
@@ -110,12 +113,12 @@ func finish(t *testing.T, cmd *exec.Cmd) string {
 	return printed.String()
 }
 
-// killLater ends a program that does not do what a test waits for.
+// killLater kills cmd after a timeout, unless the caller stops the returned timer first.
 func killLater(cmd *exec.Cmd) *time.Timer {
 	return time.AfterFunc(3*patience, func() { endGroup(cmd) })
 }
 
-// running is a program that goes on until it is killed.
+// running is a program that runs until it is killed.
 type running struct {
 	t     *testing.T
 	cmd   *exec.Cmd
@@ -150,7 +153,7 @@ func (r *running) expect(lines ...string) {
 	}
 }
 
-// await reads until each of these lines has come, in this order.
+// await reads the output until it has seen each of the given lines, in order.
 func (r *running) await(lines ...string) {
 	r.t.Helper()
 	defer killLater(r.cmd).Stop()
@@ -170,7 +173,7 @@ func (r *running) await(lines ...string) {
 
 var messageID = regexp.MustCompile(`\b(\d{13}-\d{1,4}|\d{17})\b`)
 
-// withoutIDs puts ID in place of each ID of a message.
+// withoutIDs replaces each message ID in text with "ID".
 func withoutIDs(text string) string { return messageID.ReplaceAllString(text, "ID") }
 
 // kill ends the program and its children as kill -9 does.

@@ -11,7 +11,7 @@ import (
 	"testing"
 )
 
-// The configuration of HAProxy in docs/operate.md, with a certificate of the test.
+// TestDocsHAProxy runs the HAProxy configuration of docs/operate.md with a test certificate.
 func TestDocsHAProxy(t *testing.T) {
 	t.Parallel()
 	needProgram(t, "haproxy")

@@ -10,13 +10,14 @@ import (
 	"gopush/internal/testenv"
 )
 
-// documentedProxy is a proxy of docs/operate.md that runs.
+// documentedProxy is a running proxy with a configuration from docs/operate.md.
 type documentedProxy struct {
 	addr string
-	logs func() string // all that it has logged
+	logs func() string // returns everything that the proxy has logged
 }
 
-// The proxies of docs/operate.md pass clients on, and no log of theirs has a token, also while the node is down.
+// The proxies of docs/operate.md forward clients and never log a token, even while the node is
+// down.
 func TestDocsProxyLogs(t *testing.T) {
 	t.Parallel()
 	for name, run := range map[string]func(t *testing.T, node string) documentedProxy{"nginx": documentedNginx, "haproxy": documentedHAProxy} {
@@ -25,7 +26,8 @@ func TestDocsProxyLogs(t *testing.T) {
 			n := serve(t, "--auth", "token", "--trusted-proxies", "127.0.0.2/32")
 			token := n.register("k", "")
 			proxy := run(t, n.public[0])
-			for _, after := range []string{"0", ""} { // without an ID, the command asks for the time first
+			// Without an ID, the command first requests the server's time.
+			for _, after := range []string{"0", ""} {
 				sub := invoke(t, []string{"GOPUSH_TOKEN=" + token}, "", "sub", "--addr", "ws://"+proxy.addr, "--after", after, "--count", "1", "k")
 				sub.said(`subscribed to "k"`)
 				n.push("k", "hello", "?expire=0")

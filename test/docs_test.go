@@ -7,7 +7,8 @@ import (
 	"testing"
 )
 
-// docsBlock returns the block of a page of the manual that begins with ``` and fence, as "sh push".
+// docsBlock returns the code block of a manual page whose opening ``` is followed by fence, such as
+// "sh push".
 func docsBlock(t *testing.T, page, fence string) string {
 	t.Helper()
 	text, err := os.ReadFile(filepath.Join("..", page))
@@ -61,7 +62,7 @@ func TestDocsStart(t *testing.T) {
 	program.expect("ID after a crash")
 }
 
-// The programs of docs/start.md that push need nothing but their language.
+// The push examples of docs/start.md need only the standard library of their language.
 func TestDocsStartPushes(t *testing.T) {
 	t.Parallel()
 	m := newMachine(t)
@@ -92,7 +93,7 @@ func TestDocsTokens(t *testing.T) {
 	subscriber.expect("for the user")
 }
 
-// The cluster of docs/cluster.md that runs on one machine.
+// TestDocsClusterTry runs the single-machine cluster of docs/cluster.md.
 func TestDocsClusterTry(t *testing.T) {
 	t.Parallel()
 	needProgram(t, "redis-server")
@@ -102,7 +103,7 @@ func TestDocsClusterTry(t *testing.T) {
 	}
 }
 
-// The cluster of docs/cluster.md that has a machine for each node.
+// TestDocsClusterNodes runs the cluster of docs/cluster.md that has one machine per node.
 func TestDocsClusterNodes(t *testing.T) {
 	t.Parallel()
 	needProgram(t, "redis-server")
@@ -132,7 +133,7 @@ func TestDocsClusterNodes(t *testing.T) {
 	}
 }
 
-// The commands of docs/redis.md that log in.
+// TestDocsRedisLogin runs the login commands of docs/redis.md.
 func TestDocsRedisLogin(t *testing.T) {
 	t.Parallel()
 	needProgram(t, "redis-cli")

@@ -9,7 +9,8 @@ import (
 	"gopush/internal/testenv"
 )
 
-// An operator drains any node, and takes it back, at any other one. The audit log of the node that was asked says so.
+// An operator can start and cancel the drain of any node through any other node. The node that
+// received the request records it in its audit log.
 func TestDrainAnotherNode(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, clusterConfig{})

@@ -15,7 +15,7 @@ import (
 	"time"
 )
 
-// drainView is what /v1/drain answers.
+// drainView is the response of /v1/drain.
 type drainView struct {
 	Phase       string
 	Told        int
@@ -36,7 +36,7 @@ func (n *node) drain(method string, status int) (v drainView) {
 	return v
 }
 
-// drained drains the node and waits until it is.
+// drained starts a drain and waits until it is complete.
 func (n *node) drained() drainView {
 	n.t.Helper()
 	n.drain("POST", http.StatusOK)
@@ -48,7 +48,8 @@ func (n *node) drained() drainView {
 	return v
 }
 
-// A drain tells each subscriber in its dialect, turns away who comes, and leaves everything else as it is. It can be taken back.
+// A drain sends each subscriber a disconnect notice in its protocol and rejects new subscribers.
+// Everything else keeps working, and the drain can be canceled.
 func TestDrain(t *testing.T) {
 	onEngines(t, nil, func(t *testing.T, n *node) {
 		old, device := n.subscribe("k"), n.subscribe("k", "", "1", "0")
@@ -94,7 +95,7 @@ func TestDrain(t *testing.T) {
 	})
 }
 
-// expectTurnedAway tries to subscribe in each dialect.
+// expectTurnedAway checks that the node rejects a new subscription in each protocol.
 func (n *node) expectTurnedAway() {
 	t := n.t
 	t.Helper()
@@ -110,7 +111,7 @@ func (n *node) expectTurnedAway() {
 	p = dial(t, n.public[0])
 	p.send(handshake("k", ""))
 	p.expectMatchAndEnd(`(?s)^HTTP/1.1 503 Service Unavailable\r\n.*Retry-After: \d+\r\n`)
-	p = dial(t, n.public[0]) // after another request, so that net/http has it
+	p = dial(t, n.public[0]) // Send another request first, so that net/http handles the handshake.
 	p.send("GET /1/time/get HTTP/1.1\r\nHost: x\r\n\r\n")
 	if _, err := http.ReadResponse(p.r, nil); err != nil {
 		t.Fatal(err)
@@ -127,7 +128,7 @@ func (p *peer) expectMatchAndEnd(pattern string) {
 	}
 }
 
-// expectMatch reads so many lines.
+// expectMatch reads the given number of lines and checks that they match pattern.
 func (p *peer) expectMatch(pattern string, lines int) {
 	p.t.Helper()
 	var got string
@@ -142,7 +143,8 @@ func (p *peer) expectMatch(pattern string, lines int) {
 	}
 }
 
-// expectAway reads a close frame with code and a reason, and answers it.
+// expectAway reads a Close frame and checks that it has the given code and that its reason matches
+// the regular expression reason.
 func (p *wsPeer) expectAway(code int, reason string) {
 	p.t.Helper()
 	first, payload := p.readFrame()
@@ -151,13 +153,13 @@ func (p *wsPeer) expectAway(code int, reason string) {
 	}
 }
 
-// sentOff is a device that is told to go: when, and what it had got.
+// sentOff records when a client was disconnected and which messages it had received.
 type sentOff struct {
 	at   time.Time
 	mids []int64
 }
 
-// until reads until the node closes.
+// until reads messages until the node closes the connection.
 func (p *peer) until() (d sentOff) {
 	r := bufio.NewReader(p.r)
 	for {
@@ -173,7 +175,7 @@ func (p *peer) until() (d sentOff) {
 	}
 }
 
-// busiestSecond returns how many of times were within one second, at most.
+// busiestSecond returns the largest number of times that fall within any one second.
 func busiestSecond(times []time.Time) (most int) {
 	slices.SortFunc(times, time.Time.Compare)
 	for first, last := 0, 0; last < len(times); last++ {
@@ -185,8 +187,9 @@ func busiestSecond(times []time.Time) (most int) {
 	return most
 }
 
-// stalls measures how late this process itself is: what it is late to see, it sees closer together. The returned function ends that, and
-// tells by how much at most.
+// stalls starts measuring the scheduling delay of the test process. The delay matters because a
+// stalled process observes events closer together than they happened. The returned function stops
+// the measurement and returns the longest delay.
 func stalls() (worst func() time.Duration) {
 	done, longest := make(chan struct{}), make(chan time.Duration)
 	go func() {
@@ -209,12 +212,14 @@ func stalls() (worst func() time.Duration) {
 	return func() time.Duration { close(done); return <-longest }
 }
 
-// allowed is how many may be seen in a second at a rate by who was late by so much at worst. The node leaves a tenth for that itself.
+// allowed returns how many events the test may observe in one second, given the configured rate and
+// the test's own longest delay. The node itself leaves a margin of a tenth for such delays.
 func allowed(rate int, late time.Duration) int {
 	return rate + int(float64(rate)*max(late-50*time.Millisecond, 0).Seconds()+0.999)
 }
 
-// Subscribers of all loops are told at the rate and not faster, and each gets all that is pushed until then.
+// The subscribers of all event loops together are disconnected no faster than drain_rate. Each
+// receives all messages that are pushed until its turn.
 func TestDrainKeepsItsRate(t *testing.T) {
 	t.Parallel()
 	const devices, rate = 60, 25
@@ -252,7 +257,8 @@ func TestDrainKeepsItsRate(t *testing.T) {
 	}
 }
 
-// Where the rate does not fit the time it is raised, and the log says so with figures.
+// If drain_rate is too low to finish within drain_timeout, the node raises the rate and logs the
+// figures.
 func TestDrainIsInTime(t *testing.T) {
 	t.Parallel()
 	n := serve(t, "--drain-rate", "1", "--drain-timeout", "1s")
@@ -271,7 +277,8 @@ func TestDrainIsInTime(t *testing.T) {
 	}
 }
 
-// While balancers notice, everything is as ever; who is in a hurry sends SIGTERM again.
+// During drain_delay, which gives balancers time to notice, the node serves as usual. A second
+// SIGTERM ends it immediately.
 func TestDrainDelay(t *testing.T) {
 	t.Parallel()
 	n := serve(t, "--drain-delay", "1h")

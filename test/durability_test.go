@@ -10,8 +10,8 @@ import (
 	"time"
 )
 
-// Whatever was acknowledged is there after kill -9, once and in order; no mid that anyone holds
-// is passed again, those of live-only messages included.
+// Every acknowledged message survives kill -9, once and in order. No message ID that a client has
+// seen is used again, including the IDs of unstored messages.
 func TestKillsLoseNothingThatWasAcknowledged(t *testing.T) {
 	t.Parallel()
 	flags := []string{"--max-stored-per-key", "100000"}
@@ -29,7 +29,8 @@ func TestKillsLoseNothingThatWasAcknowledged(t *testing.T) {
 	l.check(t, serveIn(t, n.dir, flags...))
 }
 
-// A node with 100,000 messages (fewer where the race detector makes it slow) is ready as soon as one with none, after a crash too.
+// A node with 100,000 stored messages starts about as fast as an empty one, even after a crash. The
+// test uses fewer messages under the race detector.
 func TestStartDoesNotDependOnWhatIsStored(t *testing.T) {
 	t.Parallel()
 	n := serve(t)
@@ -56,7 +57,8 @@ func TestStartDoesNotDependOnWhatIsStored(t *testing.T) {
 	n.expectInfo("key0", each, 0)
 }
 
-// again kills the node if it runs, and tells how long it then takes to start.
+// again kills the node if it is running, starts a new one on the same data, and returns it with its
+// startup time.
 func (n *node) again() (*node, time.Duration) {
 	n.t.Helper()
 	n.kill()
@@ -65,7 +67,7 @@ func (n *node) again() (*node, time.Duration) {
 	return n, time.Since(begin)
 }
 
-// expectInfo checks what is told of a key.
+// expectInfo checks the numbers of stored messages and subscribers that the node reports for key.
 func (n *node) expectInfo(key string, stored, subscribers int) {
 	n.t.Helper()
 	a := do(n.t, "GET", n.adminURL("/v1/keys/"+url.PathEscape(key)), "")
@@ -78,7 +80,7 @@ func (n *node) expectInfo(key string, stored, subscribers int) {
 	}
 }
 
-// fill stores so many messages for key in one call.
+// fill stores count messages for key in one request.
 func (n *node) fill(key string, count int) {
 	n.t.Helper()
 	var b strings.Builder

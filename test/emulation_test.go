@@ -7,7 +7,8 @@ import (
 	"testing"
 )
 
-// Commands of a Centrifuge client over HTTP that are too long are refused as such, and not as something else.
+// If a Centrifuge client sends oversized commands over HTTP, the error names the size limit and not
+// some other cause.
 func TestLongCommandsOverHTTPAreNamed(t *testing.T) {
 	t.Parallel()
 	n := serve(t, "--store", "memory")

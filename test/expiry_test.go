@@ -5,7 +5,8 @@ import (
 	"time"
 )
 
-// However a client listens, it hears no more when its token has expired, and is told so in the words of its protocol.
+// In every protocol, a subscription ends when its token expires, and the client is notified in the
+// way that the protocol provides.
 func TestAccessEndsWithItsToken(t *testing.T) {
 	onEngines(t, []string{"--auth", "token"}, func(t *testing.T, n *node) {
 		begun := time.Now()

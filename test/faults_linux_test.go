@@ -18,7 +18,8 @@ import (
 	"gopush/internal/testenv"
 )
 
-// breakable is the path of a binary that can be broken from inside (CONTRIBUTING.md, "Breaking a node from inside").
+// breakable builds a binary with fault injection and returns its path. See CONTRIBUTING.md,
+// "Breaking a node from inside".
 var breakable = sync.OnceValues(func() (string, error) { return buildTagged("proof") })
 
 func buildTagged(tags ...string) (string, error) {
@@ -33,13 +34,15 @@ func buildTagged(tags ...string) (string, error) {
 	return binary, nil
 }
 
-// broken is a node that can be broken.
+// broken is a node that accepts fault injection commands.
 type broken struct {
 	*node
 	socket string
 }
 
-// serveBroken starts one on a store in dir. It breaks a promise, if one is named ("sync"). With losesPower what is not synced does not survive its end.
+// serveBroken starts a node with fault injection and a store in dir. If promise names a guarantee,
+// such as "sync", the node deliberately violates it. If losesPower is true, data that was not
+// synced is lost when the process ends.
 func serveBroken(t *testing.T, promise, dir string, losesPower bool, flags ...string) broken {
 	t.Helper()
 	testenv.Slow(t) // It builds a second binary.
@@ -55,7 +58,8 @@ func serveBroken(t *testing.T, promise, dir string, losesPower bool, flags ...st
 	return broken{start(t, dir, append(program, path), flags...), socket}
 }
 
-// order has the node do what breaks it, or mends it. Told to lose its power it has ended then.
+// order sends the node a command that injects or clears a fault. After a "power" command, it waits
+// until the process has ended.
 func (b broken) order(order string) {
 	b.t.Helper()
 	c, err := net.Dial("unix", b.socket)
@@ -75,7 +79,8 @@ func (b broken) order(order string) {
 	}
 }
 
-// A disk that fails has what is to be stored refused, with its reason, and nothing else; when it works all goes on by itself.
+// While the disk fails, the node rejects stored pushes with the reason, and everything else keeps
+// working. It recovers by itself when the disk works again.
 func TestDiskErrors(t *testing.T) {
 	t.Parallel()
 	for _, c := range []struct{ order, reason string }{
@@ -91,7 +96,7 @@ func TestDiskErrors(t *testing.T) {
 	}
 }
 
-// Errors that come and go while pushes are under way lose none of those that were acknowledged.
+// Intermittent disk errors during pushes lose no acknowledged message.
 func TestDiskErrorsThatComeAndGo(t *testing.T) {
 	t.Parallel()
 	b := serveBroken(t, "", t.TempDir(), true, "--max-stored-per-key", "100000")
@@ -108,7 +113,8 @@ func TestDiskErrorsThatComeAndGo(t *testing.T) {
 	d.check(t, serveIn(t, b.dir))
 }
 
-// While the disk stalls what is live only is delivered, and what is to be stored waits; past store_timeout it is refused.
+// While the disk stalls, unstored messages are delivered and stored pushes wait. A stored push
+// fails after store_timeout.
 func TestADiskThatStalls(t *testing.T) {
 	t.Parallel()
 	t.Run("for less than store_timeout", func(t *testing.T) {
@@ -155,8 +161,8 @@ func TestADiskThatStalls(t *testing.T) {
 	})
 }
 
-// Whatever was acknowledged is there after the power was lost, whatever else of what was written survives, once and in order; and
-// no mid is given again, also where the clock comes back wrong.
+// Every acknowledged message survives a power loss, once and in order, however much of the unsynced
+// data survives. No message ID is used again, even if the clock is wrong after the restart.
 func TestPowerLoss(t *testing.T) {
 	t.Parallel()
 	flags := []string{"--max-stored-per-key", "100000"}
@@ -179,7 +185,8 @@ func TestPowerLoss(t *testing.T) {
 	}
 }
 
-// A node that acknowledges before it has synced loses what was acknowledged, and that is found.
+// The power loss test can fail: it detects the lost messages of a node that acknowledges pushes
+// before it syncs them.
 func TestADroppedSyncIsFound(t *testing.T) {
 	t.Parallel()
 	l, dir := newLedger("shared", "a", "b"), t.TempDir()
@@ -190,7 +197,8 @@ func TestADroppedSyncIsFound(t *testing.T) {
 	}
 }
 
-// A clock that is set disorders nothing: mids grow, what has expired is not read, and what has not is.
+// When the clock jumps, message IDs still increase. Expired messages cannot be read, and the other
+// messages can.
 func TestTheClockIsSet(t *testing.T) {
 	t.Parallel()
 	b := serveBroken(t, "", t.TempDir(), false)
@@ -220,14 +228,14 @@ func TestTheClockIsSet(t *testing.T) {
 		t.Errorf("%v are read after they have expired", got)
 	}
 	b.expectMids("k", mids...)
-	n := b.restart() // with the machine's clock
+	n := b.restart() // The new process uses the machine's real clock.
 	n.expectMids("k", mids...)
 	if mid, err := n.pushMid("k", "1", "600"); err != nil || mid <= last {
 		t.Errorf("after a restart mid %d, %v, came after %d", mid, err, last)
 	}
 }
 
-// expectMids checks what is stored for key.
+// expectMids checks the IDs of the stored messages of key.
 func (n *node) expectMids(key string, want ...int64) {
 	n.t.Helper()
 	var got []int64
@@ -239,8 +247,9 @@ func (n *node) expectMids(key string, want ...int64) {
 	}
 }
 
-// Without descriptors connections that are there go on, others wait, and what is to be stored is refused where files are needed for it. When there
-// are some again all goes on by itself, and nothing that was acknowledged is lost.
+// When the node runs out of file descriptors, existing connections keep working and new ones wait.
+// Stored pushes are rejected once the store needs a new file. The node recovers by itself when
+// descriptors are available again, and no acknowledged message is lost.
 func TestDescriptorsAreExhausted(t *testing.T) {
 	t.Parallel()
 	n := serve(t, "--max-stored-per-key", "100000")
@@ -264,7 +273,8 @@ func TestDescriptorsAreExhausted(t *testing.T) {
 	waiting.send(command("sub", "late", "60"))
 
 	payload, kept, refusal := strings.Repeat("x", 64<<10), 0, ""
-	for i := 0; refusal == "" && i < 2000; i++ { // until a memtable is to become a table
+	// Push until the store must flush a memtable to a new file.
+	for i := 0; refusal == "" && i < 2000; i++ {
 		pusher.send(command("XADD", "stored", "*", "msg", payload))
 		line, err := pusher.r.ReadString('\n')
 		switch {

@@ -11,14 +11,14 @@ import (
 	"gopush/internal/testenv"
 )
 
-// terminal is where a developer types commands.
+// terminal runs commands in a directory, as a developer would.
 type terminal struct {
 	t   *testing.T
 	dir string
 	env []string
 }
 
-// run runs a command to its end, which must be a good one, and returns what it printed.
+// run runs a command, fails the test unless it succeeds, and returns its standard output.
 func (t *terminal) run(command ...string) string {
 	t.t.Helper()
 	c := exec.CommandContext(t.t.Context(), command[0], command[1:]...)
@@ -32,7 +32,8 @@ func (t *terminal) run(command ...string) string {
 	return string(out)
 }
 
-// publishModule makes a git repository of this module, as a host has it, and returns its folder.
+// publishModule creates a git repository with this module, to stand in for a git host, and returns
+// its directory.
 func publishModule(t *testing.T) string {
 	t.Helper()
 	repository := terminal{t: t, dir: t.TempDir()}
@@ -54,7 +55,8 @@ func publishModule(t *testing.T) string {
 	return repository.dir
 }
 
-// TestGoPackageFromAGitHost: the module is called gopush, which is no address, so go get cannot fetch it. These two lines can, from any host.
+// The module path "gopush" is not a network address, so go get cannot fetch it. This test checks
+// that the two commands in the manual can fetch it from any git host.
 func TestGoPackageFromAGitHost(t *testing.T) {
 	t.Parallel()
 	testenv.Program(t, "git")
@@ -62,7 +64,8 @@ func TestGoPackageFromAGitHost(t *testing.T) {
 	cache := strings.TrimSpace((&terminal{t: t}).run("go", "env", "GOMODCACHE"))
 	proxy := strings.TrimSpace((&terminal{t: t}).run("go", "env", "GOPROXY"))
 	app := terminal{t: t, dir: t.TempDir(), env: []string{
-		// git.example.com is the folder; other modules come from where this test has them.
+		// Map git.example.com to the local repository. Other modules come from this test's module
+		// cache or proxy.
 		"GIT_CONFIG_COUNT=1", "GIT_CONFIG_KEY_0=url.file://" + publishModule(t) + ".insteadOf", "GIT_CONFIG_VALUE_0=https://git.example.com/team/gopush",
 		"GOPRIVATE=git.example.com", "GOPROXY=file://" + cache + "/cache/download," + proxy, "GOSUMDB=off",
 		"GOMODCACHE=" + t.TempDir(), "GOFLAGS=-modcacherw", "GOWORK=off",
@@ -79,7 +82,7 @@ func TestGoPackageFromAGitHost(t *testing.T) {
 	if got, want := app.run("go", "run", ".", n.public[0], n.admin[0]), "true hello\n"; got != want {
 		t.Errorf("the program printed %q, want %q", got, want)
 	}
-	// What it pulls in is what a client needs, not what a server does.
+	// The program must not pull in any dependencies of the server.
 	modules := strings.Fields(app.run("go", "list", "-deps", "-f", "{{with .Module}}{{.Path}}{{end}}", "."))
 	slices.Sort(modules)
 	if got := slices.Compact(modules); !slices.Equal(got, []string{"example.com/app", "gopush"}) {

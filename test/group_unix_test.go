@@ -8,13 +8,13 @@ import (
 	"syscall"
 )
 
-// inGroup has cmd lead a process group of its own, so that its children end with it.
+// inGroup makes cmd the leader of a new process group, so that endGroup can also kill its children.
 func inGroup(cmd *exec.Cmd) { cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true} }
 
-// halt stops a process as a machine that hangs does, until proceed.
+// halt suspends a process until proceed is called, to simulate a hanging machine.
 func halt(p *os.Process) error { return p.Signal(syscall.SIGSTOP) }
 
-// proceed has a process go on that was halted, or has ended.
+// proceed resumes a halted process. It does nothing if the process has ended.
 func proceed(p *os.Process) { _ = p.Signal(syscall.SIGCONT) }
 
 // endGroup ends cmd and its children.

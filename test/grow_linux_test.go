@@ -9,7 +9,8 @@ import (
 	"gopush/internal/testenv"
 )
 
-// TestBenchGrow: the measurement runs to its end with a small store, which loses nothing.
+// TestBenchGrow checks that "gopush bench grow" completes with a small store and reports no lost
+// messages.
 func TestBenchGrow(t *testing.T) {
 	testenv.Slow(t)
 	t.Parallel()

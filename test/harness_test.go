@@ -23,8 +23,8 @@ import (
 	"github.com/redis/go-redis/v9"
 )
 
-// patience bounds every wait of these tests: long enough for a loaded machine, short enough
-// to end. Nothing is measured by it.
+// patience is the timeout for waits in these tests. It is long enough for a busy machine. The tests
+// do not use it to judge speed.
 const patience = 20 * time.Second
 
 var gopush string // the binary, built by TestMain
@@ -37,7 +37,8 @@ func run(m *testing.M) int {
 	if addr := os.Getenv(comersVariable); addr != "" {
 		return comeFrom(addr)
 	}
-	http.DefaultTransport.(*http.Transport).MaxIdleConns = 0 // or tests that run beside each other take each other's
+	// Without this, parallel tests would evict each other's idle connections.
+	http.DefaultTransport.(*http.Transport).MaxIdleConns = 0
 	dir, err := os.MkdirTemp("", "gopush-test")
 	if err != nil {
 		fmt.Fprintln(os.Stderr, err)
@@ -45,22 +46,26 @@ func run(m *testing.M) int {
 	}
 	defer os.RemoveAll(dir)
 	gopush = filepath.Join(dir, "gopush")
-	args := []string{"build", "-ldflags", "-s -w", "-o", gopush} // without what debuggers need, it is linked in half the time
+	// Omitting the debug information halves the link time.
+	args := []string{"build", "-ldflags", "-s -w", "-o", gopush}
 	if raceEnabled {
 		args = append(args, "-race")
-		os.Setenv("GORACE", "atexit_sleep_ms=0 "+os.Getenv("GORACE")) // a process ends without waiting for a second
+		// Do not wait for a second when a process exits.
+		os.Setenv("GORACE", "atexit_sleep_ms=0 "+os.Getenv("GORACE"))
 	}
-	os.Setenv("MALLOC_ARENA_MAX", "1") // where cgo is, the store's caches are malloc's: many arenas keep nearly three times as much
+	// With cgo, the store allocates its caches with malloc, and many arenas would retain nearly
+	// three times as much memory.
+	os.Setenv("MALLOC_ARENA_MAX", "1")
 	build := exec.Command("go", append(args, "gopush/cmd/gopush")...)
 	if out, err := build.CombinedOutput(); err != nil {
 		fmt.Fprintf(os.Stderr, "build gopush: %v\n%s", err, out)
 		return 1
 	}
-	redis.SetLogger(silence{}) // nodes that are gone are what some tests are about
+	redis.SetLogger(silence{}) // Some tests stop nodes on purpose, and go-redis would log that.
 	return m.Run()
 }
 
-// silence is go-redis's log.
+// silence is a logger for go-redis that discards everything.
 type silence struct{}
 
 func (silence) Printf(context.Context, string, ...any) {}
@@ -72,12 +77,12 @@ type node struct {
 	dir    string
 	stderr *lockedBuffer
 	exited chan struct{} // closed when the process has ended
-	err    error         // how; valid once exited is closed
+	err    error         // the result of cmd.Wait; valid once exited is closed
 
 	public, admin, ops []string // addresses it listens on
 }
 
-// lockedBuffer collects what a process says.
+// lockedBuffer collects the output of a process. It is safe for concurrent use.
 type lockedBuffer struct {
 	mu sync.Mutex
 	b  bytes.Buffer
@@ -95,8 +100,8 @@ func (l *lockedBuffer) String() string {
 	return l.b.String()
 }
 
-// serve starts a node on free ports with a store in a directory of its own, waits until it
-// says that it is ready, and ends it with the test. Flags may override anything.
+// serve starts a node on free ports with a store in a new directory, and waits until it is ready.
+// The node is killed when the test ends. The flags override the defaults of the harness.
 func serve(t *testing.T, flags ...string) *node {
 	t.Helper()
 	return serveIn(t, t.TempDir(), flags...)
@@ -108,14 +113,15 @@ func serveIn(t *testing.T, dir string, flags ...string) *node {
 	return start(t, dir, []string{gopush}, flags...)
 }
 
-// serveLimited is serve with so many descriptors for the process.
+// serveLimited is like serve, but limits the number of file descriptors of the process.
 func serveLimited(t *testing.T, descriptors int, flags ...string) *node {
 	t.Helper()
 	limited := fmt.Sprintf(`ulimit -n %d && exec "$0" "$@"`, descriptors)
 	return start(t, t.TempDir(), []string{"sh", "-c", limited, gopush}, flags...)
 }
 
-// start runs program, which is gopush or becomes it, on a store in dir, and waits until it is ready.
+// start runs program with a store in dir and waits until the node is ready. program is gopush or a
+// wrapper that executes gopush.
 func start(t *testing.T, dir string, program []string, flags ...string) *node {
 	t.Helper()
 	args := []string{
@@ -135,7 +141,8 @@ func start(t *testing.T, dir string, program []string, flags ...string) *node {
 	return n
 }
 
-// launch is start with all flags of the node, and without waiting: ready does, and returns why the node is not.
+// launch is like start, but adds no default flags and does not wait. The returned function waits
+// until the node is ready, or returns an error that says why it is not.
 func launch(t *testing.T, dir string, program []string, flags ...string) (n *node, ready func() error) {
 	t.Helper()
 	n = &node{t: t, dir: dir, stderr: new(lockedBuffer), exited: make(chan struct{})}
@@ -165,7 +172,7 @@ func launch(t *testing.T, dir string, program []string, flags ...string) (n *nod
 	}
 }
 
-// read takes the addresses from what the node prints, then waits for its end.
+// read parses the listener addresses from the node's output and then waits for the process to end.
 func (n *node) read(stdout io.Reader, ready chan<- error) {
 	lines := bufio.NewScanner(stdout)
 	told := false
@@ -196,7 +203,8 @@ func (n *node) kill() {
 	<-n.exited
 }
 
-// end kills the node with its test, which fails if the node has met a bug.
+// end kills the node at the end of its test. It fails the test if the node reported a data race, a
+// panic or a fatal error.
 func (n *node) end() {
 	n.kill()
 	for _, bug := range []string{"WARNING: DATA RACE", "panic: ", "fatal error: "} {
@@ -219,7 +227,7 @@ func (n *node) stop() error {
 
 var errStays = fmt.Errorf("still there %v after SIGTERM", patience)
 
-// terminate is stop for any goroutine.
+// terminate is like stop, but returns a timeout as an error, so any goroutine may call it.
 func (n *node) terminate() error {
 	if err := n.cmd.Process.Signal(syscall.SIGTERM); err != nil && !errors.Is(err, os.ErrProcessDone) {
 		return err
@@ -232,14 +240,14 @@ func (n *node) terminate() error {
 	}
 }
 
-// restart ends the node with kill -9 and starts one on the same store; addresses change.
+// restart kills the node and starts a new one on the same store. The new node has new addresses.
 func (n *node) restart(flags ...string) *node {
 	n.t.Helper()
 	n.kill()
 	return serveIn(n.t, n.dir, flags...)
 }
 
-// Status and body of an HTTP answer.
+// answer is an HTTP response.
 type answer struct {
 	status int
 	header http.Header
@@ -282,7 +290,7 @@ func (n *node) push(key, payload, query string) {
 	}
 }
 
-// tryPush is push for any goroutine.
+// tryPush is like push, but returns an error, so any goroutine may call it.
 func (n *node) tryPush(key, payload, query string) error {
 	resp, err := http.Post(n.adminURL("/v1/push/"+key+query), "", strings.NewReader(payload))
 	if err != nil {
@@ -302,7 +310,7 @@ func (n *node) metric(name string) string {
 	return lineOf(name, do(n.t, "GET", n.opsURL("/metrics"), "").body)
 }
 
-// lineOf returns what stands behind name in the text of /metrics; "" if it is not there.
+// lineOf returns the value of the series name in the output of /metrics, or "" if it is absent.
 func lineOf(name, metrics string) string {
 	for line := range strings.Lines(metrics) {
 		if rest, ok := strings.CutPrefix(line, name+" "); ok {
@@ -318,7 +326,7 @@ func (n *node) count(name string) float64 {
 	return valueOf(n.t, name, do(n.t, "GET", n.opsURL("/metrics"), "").body)
 }
 
-// valueOf is count for a text of /metrics.
+// valueOf is like count, but reads the given output of /metrics.
 func valueOf(t *testing.T, name, metrics string) float64 {
 	t.Helper()
 	text := lineOf(name, metrics)
@@ -338,7 +346,7 @@ func (n *node) closed(reason string) float64 {
 	return n.count(`gopush_connections_closed_total{reason="` + reason + `"}`)
 }
 
-// expectClosed waits until so many connections were closed for a reason.
+// expectClosed waits until at least want connections have been closed for the given reason.
 func (n *node) expectClosed(reason string, want float64) {
 	n.t.Helper()
 	eventually(n.t, fmt.Sprintf("%v connections closed with reason %q", want, reason), func() bool {
@@ -346,14 +354,14 @@ func (n *node) expectClosed(reason string, want float64) {
 	})
 }
 
-// in is n for a subtest: its failures are t's.
+// in returns a copy of n that reports failures to the subtest t.
 func (n *node) in(t *testing.T) *node {
 	m := *n
 	m.t = t
 	return &m
 }
 
-// onEngines runs test on a node of each connection engine: both are held to the same rules.
+// onEngines runs test on a node of each connection engine, because all engines must behave alike.
 func onEngines(t *testing.T, flags []string, test func(t *testing.T, n *node)) {
 	t.Parallel()
 	for _, engine := range engines {
@@ -364,7 +372,7 @@ func onEngines(t *testing.T, flags []string, test func(t *testing.T, n *node)) {
 	}
 }
 
-// eventually polls until ok, for what a node does in its own time.
+// eventually waits until ok returns true, and fails the test if that takes longer than patience.
 func eventually(t *testing.T, what string, ok func() bool) {
 	t.Helper()
 	if !poll(ok) {
@@ -372,8 +380,9 @@ func eventually(t *testing.T, what string, ok func() bool) {
 	}
 }
 
-// poll asks until ok, for as long as tests wait, and returns whether it was. It asks less and less often: most questions
-// are HTTP requests, and what is slow has the processors for itself then.
+// poll calls ok until it returns true or patience has passed, and reports whether it returned true.
+// The pause between calls grows, because most calls make HTTP requests and would take processor
+// time from the operation that the test is waiting for.
 func poll(ok func() bool) bool {
 	pause := 4 * time.Millisecond
 	for deadline := time.Now().Add(patience); !ok(); time.Sleep(pause) {
@@ -425,7 +434,7 @@ func (p *peer) expect(want string) {
 	}
 }
 
-// expectEnd reads what is left, which must be want, until the other side closes.
+// expectEnd reads until the node closes the connection, and checks that it read exactly want.
 func (p *peer) expectEnd(want string) {
 	p.t.Helper()
 	got, err := io.ReadAll(p.r)
@@ -434,7 +443,7 @@ func (p *peer) expectEnd(want string) {
 	}
 }
 
-// message reads one legacy RESP message and returns its JSON.
+// message reads one RESP message of the subscriber protocol and returns its JSON.
 func (p *peer) message() string {
 	p.t.Helper()
 	head, err := p.r.ReadString('\n')
@@ -449,7 +458,7 @@ func (p *peer) message() string {
 	return string(body[:size])
 }
 
-// command is a RESP array of bulk strings.
+// command encodes args as a RESP array of bulk strings.
 func command(args ...string) string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "*%d\r\n", len(args))
@@ -459,7 +468,8 @@ func command(args ...string) string {
 	return b.String()
 }
 
-// subscribe connects a legacy RESP subscriber of key; more are TOKEN, VERSION and MID.
+// subscribe subscribes to key with the subscriber protocol over RESP. more holds the optional
+// arguments TOKEN, VERSION and MID.
 func (n *node) subscribe(key string, more ...string) *peer {
 	n.t.Helper()
 	p := dial(n.t, n.public[0])
@@ -468,7 +478,7 @@ func (n *node) subscribe(key string, more ...string) *peer {
 	return p
 }
 
-// write sends s to a node that may close meanwhile: what matters is its answer.
+// write sends s and ignores errors, because the node may close the connection meanwhile.
 func (p *peer) write(s string) { _, _ = io.WriteString(p, s) }
 
 // sendBytewise sends s byte by byte.

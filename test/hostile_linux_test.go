@@ -14,15 +14,17 @@ import (
 	"time"
 )
 
-// How long strangers do all that they can to a node, and what they choose by; 0: another way each time.
+// These flags set the duration and the random seed of TestHostileConnections. A seed of 0 selects a
+// new seed for each run.
 var (
 	hostileTime = flag.Duration("hostile", 6*time.Second, "how long strangers come in TestHostileConnections")
 	hostileSeed = flag.Uint64("hostileseed", 0, "what they do is made from it; 0: the time")
 )
 
-// Strangers send random bytes, valid commands in any order, and sessions that are cut, spliced and mutated, to every listener in every dialect, and end
-// their connections in every way. Meanwhile devices miss nothing; afterwards the node has met no bug, every connection is accounted for, and
-// nothing is left of them.
+// Hostile clients send random bytes, valid commands in random order, and truncated, spliced and
+// mutated sessions. They use every listener and protocol, and end their connections in every way.
+// Meanwhile regular clients must miss no message. Afterwards the node must have logged no bug, must
+// account for every connection, and must have freed their resources.
 func TestHostileConnections(t *testing.T) {
 	t.Parallel()
 	seed := *hostileSeed
@@ -49,7 +51,7 @@ func TestHostileConnections(t *testing.T) {
 	}
 }
 
-// crowd is a soak into which strangers come.
+// crowd is a soak test with additional hostile clients.
 type crowd struct {
 	*soak
 	seed       uint64
@@ -57,7 +59,7 @@ type crowd struct {
 	rounds     uint64
 }
 
-// strangersAtATime is how many there are.
+// strangersAtATime is the number of concurrent hostile clients.
 const strangersAtATime = 24
 
 func (c *crowd) run(d time.Duration) {
@@ -82,7 +84,7 @@ func (c *crowd) run(d time.Duration) {
 	c.finish()
 }
 
-// expectNoBug reads what the node has logged, and what it counts as its own faults.
+// expectNoBug checks that the node's log and metrics show no internal error or panic.
 func (n *node) expectNoBug() {
 	n.t.Helper()
 	for line := range strings.Lines(n.stderr.String()) {
@@ -99,7 +101,8 @@ func (n *node) expectNoBug() {
 
 var closedCounter = regexp.MustCompile(`(?m)^gopush_connections_(?:closed|http|links|rpc)_total(?:\{[^}]*\})? (\d+)`)
 
-// expectAllAccounted waits until every connection that was accepted is open, was closed for a reason that is counted, or was given to somebody.
+// expectAllAccounted waits until every accepted connection is counted as open, as closed for some
+// reason, or as handed over to HTTP, a link or net/rpc.
 func (n *node) expectAllAccounted() {
 	n.t.Helper()
 	eventually(n.t, "every connection that was accepted is accounted for", func() bool {
@@ -112,20 +115,20 @@ func (n *node) expectAllAccounted() {
 	})
 }
 
-// stranger does what nobody should.
+// stranger is a hostile client.
 type stranger struct {
 	*crowd
 	*rand.Rand
 }
 
-// visit opens a connection and does something to it.
+// visit opens a connection to a random listener, sends a random session, and ends the connection.
 func (s *stranger) visit(ctx context.Context) {
 	addrs := []string{s.n.public[0], s.n.public[0], s.n.admin[0], s.n.admin[0], s.n.ops[0], s.n.public[1], s.n.admin[1]}
 	at := s.IntN(len(addrs))
 	kind := []int{public, public, admin, admin, ops, public, admin}[at]
 	p, err := s.connect(addrs[at], at >= 5 && s.IntN(4) > 0)
 	if err != nil {
-		return // refused, as strangers may be
+		return // The node may reject hostile clients.
 	}
 	s.came.Add(1)
 	stop := context.AfterFunc(ctx, func() { p.raw.SetDeadline(time.Unix(1, 0)) })
@@ -149,7 +152,7 @@ func (s *stranger) visit(ctx context.Context) {
 	<-read
 }
 
-// leave ends a connection in one of the ways in which they end.
+// leave ends a connection in a random way: with a reset, a half-close or a normal close.
 func (s *stranger) leave(ctx context.Context, p *hostilePeer) {
 	switch s.IntN(5) {
 	case 0:
@@ -166,7 +169,7 @@ func (s *stranger) leave(ctx context.Context, p *hostilePeer) {
 	p.raw.Close()
 }
 
-// cut cuts what is to be sent anywhere, seldom into many pieces.
+// cut splits text at random offsets, usually into few pieces.
 func (s *stranger) cut(text string) (parts []string) {
 	for range s.IntN(1 + s.IntN(6)) {
 		if at := s.IntN(len(text) + 1); at > 0 {
@@ -176,7 +179,7 @@ func (s *stranger) cut(text string) (parts []string) {
 	return append(parts, text)
 }
 
-// session is what a stranger says.
+// session returns the bytes that a hostile client sends to a listener of the given kind.
 func (s *stranger) session(kind int) string {
 	switch s.IntN(8) {
 	case 0:
@@ -201,7 +204,7 @@ func (s *stranger) noise(n int) string {
 	return string(b)
 }
 
-// mutated changes a session in some places.
+// mutated applies a few random changes to a session.
 func (s *stranger) mutated(text string) string {
 	for range 1 + s.IntN(6) {
 		if len(text) == 0 {

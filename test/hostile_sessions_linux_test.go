@@ -19,7 +19,7 @@ const (
 	ops
 )
 
-// hostilePeer is a stranger's end of a connection.
+// hostilePeer is a hostile client's end of a connection.
 type hostilePeer struct {
 	io.ReadWriter
 	raw *net.TCPConn
@@ -28,7 +28,7 @@ type hostilePeer struct {
 // drain reads until the connection ends.
 func (p *hostilePeer) drain() { io.Copy(io.Discard, p) }
 
-// connect opens a connection, perhaps with TLS.
+// connect opens a connection, with TLS if secure is true.
 func (s *stranger) connect(addr string, secure bool) (*hostilePeer, error) {
 	c, err := net.DialTimeout("tcp", addr, time.Second)
 	if err != nil {
@@ -39,7 +39,8 @@ func (s *stranger) connect(addr string, secure bool) (*hostilePeer, error) {
 		return &hostilePeer{raw, raw}, nil
 	}
 	raw.SetDeadline(time.Now().Add(2 * time.Second))
-	t := tls.Client(raw, &tls.Config{InsecureSkipVerify: true}) // who it is does not matter here
+	// The server's identity does not matter here.
+	t := tls.Client(raw, &tls.Config{InsecureSkipVerify: true})
 	if err := t.Handshake(); err != nil {
 		raw.Close()
 		return nil, err
@@ -48,7 +49,7 @@ func (s *stranger) connect(addr string, secure bool) (*hostilePeer, error) {
 	return &hostilePeer{t, raw}, nil
 }
 
-// valid is a session as a client might have it that means no harm, though in an order of its own.
+// valid returns a session of well-formed requests in random order for a listener of the given kind.
 func (s *stranger) valid(kind int) string {
 	switch {
 	case kind == ops:
@@ -71,7 +72,7 @@ func (s *stranger) opsSession() (all string) {
 	return all
 }
 
-// deviceSession is one of a device of gopush-cluster.
+// deviceSession returns a session of a gopush-cluster client.
 func (s *stranger) deviceSession() string {
 	switch s.IntN(4) {
 	case 0:
@@ -92,7 +93,7 @@ func (s *stranger) deviceSession() string {
 	return text
 }
 
-// frame is a frame of a client; its mask is zero.
+// frame returns a random WebSocket client frame with a masking key of zero.
 func (s *stranger) frame() string {
 	data := s.pick("h", "h\r\n", "", "x", strings.Repeat("h", 126), "\x03\xe8")
 	head := []byte{byte(s.IntN(256)), 0x80 | byte(len(data))}
@@ -105,7 +106,7 @@ func (s *stranger) frame() string {
 	return string(head) + "\x00\x00\x00\x00" + data
 }
 
-// backendSession is requests of a backend.
+// backendSession returns random HTTP requests of a backend.
 func (s *stranger) backendSession() (all string) {
 	for range 1 + s.IntN(6) {
 		method, body := "POST", s.pick("hello", `{"a":1}`, "", strings.Repeat("x", s.IntN(40_000)))
@@ -125,13 +126,14 @@ func (s *stranger) backendSession() (all string) {
 	return all
 }
 
-// rpcSession is calls of a process of gopush-cluster.
+// rpcSession returns random net/rpc calls of a gopush-cluster process.
 func (s *stranger) rpcSession() string {
 	var b bytes.Buffer
 	e := gob.NewEncoder(&b)
 	for i := range 1 + s.IntN(4) {
 		call := func(method string, args any) {
-			e.Encode(rpc.Request{ServiceMethod: method, Seq: uint64(i)}) // into memory
+			// Encoding into a buffer cannot fail.
+			e.Encode(rpc.Request{ServiceMethod: method, Seq: uint64(i)})
 			e.Encode(args)
 		}
 		switch s.IntN(5) {
@@ -150,7 +152,7 @@ func (s *stranger) rpcSession() string {
 	return b.String()
 }
 
-// redisSession is commands of Redis with arguments that they may have, in any order.
+// redisSession returns Redis commands with plausible arguments, in random order.
 func (s *stranger) redisSession() (all string) {
 	for range 1 + s.IntN(20) {
 		args := strings.Fields(s.pick(

@@ -15,7 +15,8 @@ const (
 	javaScriptType = "application/javascript;charset=utf-8"
 )
 
-// expectLegacy checks an answer to the byte, with what old clients need of its head.
+// expectLegacy checks the exact body of a response, and the headers that gopush-cluster clients
+// need.
 func expectLegacy(t *testing.T, a answer, want string) {
 	t.Helper()
 	if a.status != http.StatusOK || a.body != want {
@@ -33,7 +34,7 @@ func expectLegacy(t *testing.T, a answer, want string) {
 	}
 }
 
-// Where clients of gopush-cluster ask for a server and the time, answers are theirs, to the byte.
+// The responses to requests for a server address match those of gopush-cluster byte for byte.
 func TestLegacyServers(t *testing.T) {
 	t.Parallel()
 	n := serve(t, "--advertise-tcp", "tcp1.example:6969,tcp2.example:6969", "--advertise-ws", "ws.example:443")
@@ -49,13 +50,14 @@ func TestLegacyServers(t *testing.T) {
 		{"/1/server/get?k=K", `{"ret":65534}`},
 		{"/1/server/get?k=K&p=0", `{"ret":65534}`},
 		{"/server/get?key=K", `{"msg":"ok","ret":65534}`},
-		{"/1/server/get?key=K&proto=1", `{"ret":65534}`}, // the old names
+		// These are the parameter names of the old path.
+		{"/1/server/get?key=K&proto=1", `{"ret":65534}`},
 	} {
 		expectLegacy(t, do(t, "GET", n.publicURL(tt.path), ""), tt.want)
 	}
 }
 
-// Without advertised addresses clients are told the public ones.
+// If no addresses are advertised, clients get the addresses of the public listeners.
 func TestLegacyServersByDefault(t *testing.T) {
 	t.Parallel()
 	n := serve(t, "--public", "127.0.0.1:0")
@@ -82,7 +84,8 @@ func TestLegacyServersByDefault(t *testing.T) {
 	}
 }
 
-// What old backends push, old and new clients fetch, each in its form.
+// Clients can fetch the messages that gopush-cluster backends push. The old and the new path each
+// return their own format.
 func TestLegacyPushAndFetch(t *testing.T) {
 	t.Parallel()
 	n := serve(t)
@@ -123,7 +126,8 @@ func TestLegacyPushAndFetch(t *testing.T) {
 	}
 }
 
-// One call pushes to many keys, and tells those that failed. A key given twice gets it once.
+// One request pushes to many keys and lists the keys that failed. A key that is given twice
+// receives the message once.
 func TestLegacyPushToMany(t *testing.T) {
 	t.Parallel()
 	n := serve(t)
@@ -153,7 +157,7 @@ func TestLegacyPushToMany(t *testing.T) {
 	n.expectInfo("device2999", 1, 0)
 }
 
-// Old backends empty a key; its connections stay.
+// gopush-cluster backends can delete all messages of a key. The key's connections stay open.
 func TestLegacyDelete(t *testing.T) {
 	t.Parallel()
 	n := serve(t)
@@ -170,7 +174,7 @@ func TestLegacyDelete(t *testing.T) {
 	n.expectInfo("other", 2, 0)
 }
 
-// expire=S is S seconds, S + 1 at most.
+// A message with expire=S is kept for at least S and at most S+1 seconds.
 func TestLegacyExpire(t *testing.T) {
 	t.Parallel()
 	n := serve(t)

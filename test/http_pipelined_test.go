@@ -11,8 +11,8 @@ import (
 	"gopush/internal/message"
 )
 
-// Requests that are sent without waiting for answers are answered in their order, plain pushes and
-// others, and their messages come in that order.
+// Pipelined requests are answered in order, whether or not they are plain pushes, and their
+// messages are delivered in that order.
 func TestPipelinedRequests(t *testing.T) {
 	onEngines(t, nil, func(t *testing.T, n *node) {
 		const pushes = 300

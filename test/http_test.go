@@ -11,7 +11,7 @@ import (
 	"time"
 )
 
-// oddKeys are keys that paths do not like, and how they stand in one.
+// oddKeys lists keys that are awkward in a URL path, each with its form in the path.
 var oddKeys = []struct{ name, path, key string }{
 	{"an escaped slash", "a%2Fb", "a/b"},
 	{"a slash at both ends", "%2fa%2F", "/a/"},
@@ -26,7 +26,8 @@ var oddKeys = []struct{ name, path, key string }{
 	{"other scripts", "%C5%BE馬🐎", "ž馬🐎"},
 }
 
-// Any key can stand in a path, percent-encoded, and is pushed to, told of, read, kicked and emptied.
+// Any key can appear in a path if it is percent-encoded. This works for pushing, key information,
+// reading, deleting and kicking.
 func TestV1KeysInPaths(t *testing.T) {
 	t.Parallel()
 	n := serve(t)
@@ -62,8 +63,8 @@ func TestV1KeysInPaths(t *testing.T) {
 	}
 }
 
-// raw asks the admin listener for a path as it stands, which no library changes, and returns
-// the body of the answer.
+// raw sends a request to the admin listener without normalizing the path, and returns the response
+// body.
 func (n *node) raw(method, path, body string) string {
 	n.t.Helper()
 	p := dial(n.t, n.admin[0])
@@ -75,7 +76,7 @@ func (n *node) raw(method, path, body string) string {
 	return answer
 }
 
-// pushAnswer is the answer to one push, or its part of the answer to many.
+// pushAnswer is the response to a single push, or one result in the response to a batch.
 type pushAnswer struct {
 	Key         string
 	ID          string
@@ -92,7 +93,8 @@ func parseJSON[T any](t *testing.T, a answer) (v T) {
 	return v
 }
 
-// A payload is any bytes; a push tells its id, whether it is stored and who got it.
+// A payload may be any bytes. The response to a push has the message ID, whether the message was
+// stored, and the number of subscribers.
 func TestV1Push(t *testing.T) {
 	t.Parallel()
 	n := serve(t, "--default-expire", "2d")
@@ -128,7 +130,8 @@ func TestV1Push(t *testing.T) {
 	}
 }
 
-// expectListed reads the one message of key as a program of the first release does: JSON stands as such, anything else as base64.
+// expectListed checks the only stored message of key. It reads the message as a program written for
+// the first release does: JSON appears as JSON, and any other payload as base64.
 func (n *node) expectListed(key, payload, id string) {
 	n.t.Helper()
 	p := n.history(key, "")
@@ -148,8 +151,8 @@ func (n *node) expectListed(key, payload, id string) {
 	}
 }
 
-// Many keys and many messages go in one call, each with a result. After one failed, the later
-// ones of its key are skipped, and those of other keys are not.
+// One request can push many messages to many keys, and gets a result for each. After a message
+// fails, later messages for the same key are skipped, but those for other keys are not.
 func TestV1PushMany(t *testing.T) {
 	t.Parallel()
 	n := serve(t, "--max-message-bytes", "100")
@@ -218,7 +221,7 @@ func TestV1History(t *testing.T) {
 	}
 	tests := []struct {
 		query    string
-		from, to int // of all, as a slice; from above to: backwards
+		from, to int // slice bounds in all; from > to means reverse order
 	}{
 		{"", 0, 25},
 		{"limit=3", 0, 3},
@@ -273,7 +276,7 @@ func (p historyPage) ids() (ids []string) {
 	return ids
 }
 
-// piece is all[from:to], or backwards if from is above to.
+// piece returns all[from:to], or all[to:from] reversed if from is greater than to.
 func piece(all []string, from, to int) (some []string) {
 	for ; from < to; from++ {
 		some = append(some, all[from])
@@ -284,8 +287,8 @@ func piece(all []string, from, to int) (some []string) {
 	return some
 }
 
-// A kick closes all connections of its key in every dialect and nothing else. Who was kicked may
-// come back.
+// A kick closes all connections of its key in every protocol, and no others. Kicked clients may
+// reconnect.
 func TestV1Kick(t *testing.T) {
 	onEngines(t, nil, func(t *testing.T, n *node) {
 		var resp []*peer

@@ -18,7 +18,7 @@ import (
 	"gopush/client"
 )
 
-// repeatable are the ways to push something that may be repeated.
+// repeatable returns a request builder for each push API that supports idempotency keys.
 func repeatable() map[string]func(key, payload, name string) string {
 	post := func(target, body, header string) string {
 		return fmt.Sprintf("POST %s HTTP/1.1\r\nHost: 127.0.0.1\r\nContent-Length: %d\r\n%s\r\n%s", target, len(body), header, body)
@@ -50,7 +50,8 @@ func repeatable() map[string]func(key, payload, name string) string {
 	}
 }
 
-// askOnce sends a request, which may be lost with its connection, and returns the answer.
+// askOnce sends a request on a new connection and returns the response. It returns an error if the
+// connection breaks or the push is rejected.
 func askOnce(addr, request string) (string, error) {
 	c, err := net.DialTimeout("tcp", addr, time.Second)
 	if err != nil {
@@ -81,7 +82,8 @@ func askOnce(addr, request string) (string, error) {
 	return string(body), nil
 }
 
-// A push that was stored, and whose node was killed before the answer was read, is the first of those that repeat it.
+// A node stores a push and is killed before the backend reads the response. Retries of the push
+// must be recognized as duplicates.
 func TestAPushWhoseNodeWasKilledIsRepeated(t *testing.T) {
 	t.Parallel()
 	n := serve(t)
