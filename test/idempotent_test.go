@@ -127,7 +127,8 @@ func TestAPushWhoseNodeWasKilledIsRepeated(t *testing.T) {
 	}
 }
 
-// repeaters are pushers of all repeatable ways, and one with the SDK, who push to a key, one by one, and each until it is acknowledged.
+// repeaters is a group of pushers for one key: one for each API of repeatable, and two that use the
+// Go package. Each pusher retries a push until it is acknowledged, and only then sends the next.
 type repeaters struct {
 	t       *testing.T
 	key     string
@@ -135,10 +136,10 @@ type repeaters struct {
 	done    sync.WaitGroup
 
 	mu     sync.Mutex
-	pushed map[string]int // by way
+	pushed map[string]int // acknowledged pushes, by pusher name
 }
 
-// startRepeaters starts them. Each goes to the next address with each try.
+// startRepeaters starts the pushers. Each attempt goes to the next address in admins.
 func startRepeaters(t *testing.T, key string, admins ...string) *repeaters {
 	r := &repeaters{t: t, key: key, stopped: make(chan struct{}), pushed: map[string]int{}}
 	for name, request := range repeatable() {
@@ -164,7 +165,8 @@ func startRepeaters(t *testing.T, key string, admins ...string) *repeaters {
 			t.Errorf("push by SDK: %v", err)
 		}
 	})
-	r.start("SDK, three", func(i int) { // at once: numbers of one, two and three
+	// This pusher sends batches of three messages, each with its own sequence of numbers.
+	r.start("SDK, three", func(i int) {
 		var pushes []client.Push
 		for n := range 3 {
 			pushes = append(pushes, client.Push{Key: key, Payload: payload(fmt.Sprint("SDK, three: ", n), i)})
@@ -182,7 +184,7 @@ func startRepeaters(t *testing.T, key string, admins ...string) *repeaters {
 	return r
 }
 
-// start starts a pusher.
+// start starts a pusher that calls push with increasing numbers until stop is called.
 func (r *repeaters) start(name string, push func(number int)) {
 	r.done.Go(func() {
 		for i := 0; ; i++ {
@@ -199,7 +201,7 @@ func (r *repeaters) start(name string, push func(number int)) {
 	})
 }
 
-// more waits until each has pushed so many more.
+// more waits until each pusher has completed count more pushes.
 func (r *repeaters) more(count int) {
 	r.t.Helper()
 	ways := len(repeatable()) + 2
@@ -221,7 +223,7 @@ func (r *repeaters) more(count int) {
 	})
 }
 
-// stop ends them, and returns what should be stored: how many of each.
+// stop stops the pushers and returns how many messages of each sequence must be stored.
 func (r *repeaters) stop() map[string]int {
 	close(r.stopped)
 	r.done.Wait()
@@ -232,7 +234,8 @@ func (r *repeaters) stop() map[string]int {
 	return r.pushed
 }
 
-// Whoever repeats what is not acknowledged, while the node is killed again and again, finds each message stored once and in order.
+// Pushers retry unacknowledged pushes while the node is killed repeatedly. Each message must be
+// stored once and in order.
 func TestRepeatedPushesAreStoredOnceThroughKills(t *testing.T) {
 	t.Parallel()
 	at := freeAddresses(t)
@@ -247,7 +250,8 @@ func TestRepeatedPushesAreStoredOnceThroughKills(t *testing.T) {
 	checkOnce(t, n, "k", r.stop())
 }
 
-// The owner of a key dies, and whoever had no answer repeats the push elsewhere: it is stored once.
+// The owner of a key is killed, and pushers that got no response retry on other nodes. Each message
+// must be stored once.
 func TestRepeatedPushesAreStoredOnceThroughAnOwnersDeath(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, clusterConfig{})
@@ -295,7 +299,8 @@ func untilAcknowledged(t *testing.T, what string, push func() error) {
 	t.Errorf("%s is not acknowledged within %v: %v", what, patience, err)
 }
 
-// checkOnce checks that each of the messages is stored once, and those of each way in their order.
+// checkOnce checks that each message is stored once, and that the messages of each pusher are in
+// order.
 func checkOnce(t *testing.T, n *node, key string, want map[string]int) {
 	t.Helper()
 	got := map[string]int{}

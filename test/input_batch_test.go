@@ -5,7 +5,8 @@ import (
 	"testing"
 )
 
-// One entry that cannot be pushed fails alone: of a batch, of lines, of a pipeline.
+// One invalid entry does not affect the others, whether in an HTTP batch, in the lines for gopush
+// push, or in a Redis pipeline.
 func TestInputWithOneBadEntry(t *testing.T) {
 	t.Parallel()
 	n := serve(t, "--max-message-bytes", "1024")

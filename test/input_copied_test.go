@@ -5,7 +5,9 @@ import (
 	"testing"
 )
 
-// What is copied from a page, a chat or a file of variables has quotation marks and spaces that were not meant. Keys may have them, so they are used, and named.
+// Text that is copied from a web page, a chat or an environment file often contains unintended
+// quotation marks and spaces. Keys may contain these characters, so the commands use the text as
+// given and print a warning.
 func TestInputThatWasCopied(t *testing.T) {
 	t.Parallel()
 	n := serve(t, "--auth", "token", "--api-keys", "web:secret-of-web", "--api-keys-on-loopback")
@@ -19,8 +21,10 @@ func TestInputThatWasCopied(t *testing.T) {
 		{apiKey, "begins or ends with a space", []string{"push", "k ", "hi"}},
 		{apiKey, "", []string{"push", "user 17/büro", "“hi”"}},
 		{apiKey, "", []string{"push", "k", `{"text":"hello"}`}},
-		{apiKey, "the message is not JSON", []string{"push", "k", `{text:hello}`}},   // PowerShell
-		{apiKey, "the message is not JSON", []string{"push", "k", `'{text:hello}'`}}, // cmd
+		// PowerShell removes the inner quotes.
+		{apiKey, "the message is not JSON", []string{"push", "k", `{text:hello}`}},
+		// cmd.exe also keeps the single quotes.
+		{apiKey, "the message is not JSON", []string{"push", "k", `'{text:hello}'`}},
 		{apiKey, "the message is not JSON", []string{"push", "k", `{“text”:“hello”}`}},
 		{`GOPUSH_API_KEY="secret-of-web"`, "api_key_wrong", []string{"push", "k", "hi"}},
 		{`GOPUSH_API_KEY="secret-of-web"`, "without quotation marks", []string{"push", "k", "hi"}},

@@ -5,7 +5,8 @@ import (
 	"testing"
 )
 
-// Messages, keys and tokens may begin with a dash. What looks like a flag is refused, with the way to write it.
+// Messages, keys and tokens may begin with a dash. An argument that looks like a flag is rejected,
+// and the error shows how to write it.
 func TestInputThatBeginsWithADash(t *testing.T) {
 	t.Parallel()
 	n := serve(t, "--auth", "token")

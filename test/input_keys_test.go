@@ -10,7 +10,8 @@ import (
 	"testing"
 )
 
-// decodingProxy serves the listener at addr below /live, and passes keys on as nginx does for a proxy_pass with a path: %2F comes as a slash.
+// decodingProxy starts a proxy that serves the listener at addr below /live. It decodes %2F to a
+// slash, as nginx does for a proxy_pass with a path.
 func decodingProxy(t *testing.T, addr string) string {
 	t.Helper()
 	proxy := httptest.NewServer(&httputil.ReverseProxy{Rewrite: func(r *httputil.ProxyRequest) {
@@ -20,7 +21,8 @@ func decodingProxy(t *testing.T, addr string) string {
 	return proxy.URL + "/live"
 }
 
-// Keys with slashes reach every path that has a key, also through a proxy that decodes them.
+// Keys with slashes work in every path that takes a key, even through a proxy that decodes the
+// slashes.
 func TestInputKeysWithSlashesBehindAProxy(t *testing.T) {
 	t.Parallel()
 	n := serve(t, "--auth", "token")
@@ -42,7 +44,7 @@ func TestInputKeysWithSlashesBehindAProxy(t *testing.T) {
 				}
 			}
 			if key == "a/b/messages" && name == "proxied" {
-				continue // cannot be told from the messages of a/b
+				continue // The decoded path is the same as that for the messages of a/b.
 			}
 			if a := do(t, "GET", base+"/v1/keys/"+path, ""); !strings.Contains(a.body, `"key":`+want) {
 				t.Errorf("%s: GET /v1/keys/%s = %d %s, want the key %s", name, path, a.status, a.body, want)
@@ -51,7 +53,7 @@ func TestInputKeysWithSlashesBehindAProxy(t *testing.T) {
 	}
 }
 
-// A path that is nearly right is not served, and the answer names what it has too much.
+// A path with a small mistake gets status 404, and the response says which part is superfluous.
 func TestInputPathsThatAreNearlyRight(t *testing.T) {
 	t.Parallel()
 	n := serve(t)

@@ -12,7 +12,8 @@ import (
 	"time"
 )
 
-// Many clients read no answer before they have sent everything. A request that is too large is answered all the same, and not with a broken pipe.
+// Many clients read the response only after they have sent the whole request. A request that is too
+// large must still get a response and not a broken pipe.
 func TestInputThatIsTooLargeIsAnswered(t *testing.T) {
 	const size = 24 << 20 // more than the buffers of two sockets hold
 	large := strings.Repeat("x", size)
@@ -51,7 +52,8 @@ func TestInputThatIsTooLargeIsAnswered(t *testing.T) {
 	})
 }
 
-// A client that mixes up http and https, on any listener and in any protocol, gets an answer that says so at once.
+// A client that uses TLS on a plain port, or no TLS on a TLS port, immediately gets a response that
+// reveals the mistake. This holds for every listener and protocol.
 func TestInputWithTheWrongScheme(t *testing.T) {
 	authority := newAuthority(t, "ca")
 	cert, key := authority.sign("node", time.Hour)

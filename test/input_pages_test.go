@@ -5,7 +5,7 @@ import (
 	"testing"
 )
 
-// A browser gives a page the answers that it may have, on every path that a page may use.
+// On every path that a web page may use, the CORS headers let allowed origins read the response.
 func TestInputPagesGetAnswers(t *testing.T) {
 	t.Parallel()
 	const shop, office = "https://shop.example", "https://office.example"
@@ -17,7 +17,8 @@ func TestInputPagesGetAnswers(t *testing.T) {
 	}{
 		{n.publicURL("/1/msg/get?k=k&m=0"), "GET", shop, 200, shop},
 		{n.publicURL("/1/msg/get?k=k&m=0"), "OPTIONS", shop, 204, shop},
-		{n.publicURL("/1/msg/get?k=k&m=0"), "GET", office, 403, office}, // with the reason, and no message
+		// The page may read the reason, but gets no message.
+		{n.publicURL("/1/msg/get?k=k&m=0"), "GET", office, 403, office},
 		{n.publicURL("/2/server/get?k=k&p=1"), "GET", shop, 200, shop},
 		{n.publicURL("/1/time/get"), "GET", shop, 200, shop},
 		{n.publicURL("/v1/sub/k"), "OPTIONS", shop, 204, shop},

@@ -8,7 +8,7 @@ import (
 	"unicode/utf16"
 )
 
-// texts returns the messages that are stored for key, as JSON, with spaces between them.
+// texts returns the stored payloads of key as JSON values, separated by spaces.
 func (n *node) texts(key string) string {
 	n.t.Helper()
 	var got struct {
@@ -27,7 +27,7 @@ func (n *node) texts(key string) string {
 	return strings.Join(all, " ")
 }
 
-// inUTF16 returns text as editors of Windows save it as "Unicode".
+// inUTF16 encodes text in UTF-16, which Windows editors call "Unicode".
 func inUTF16(order binary.AppendByteOrder, text string) string {
 	var b []byte
 	for _, unit := range utf16.Encode([]rune(text)) {
@@ -36,7 +36,8 @@ func inUTF16(order binary.AppendByteOrder, text string) string {
 	return string(b)
 }
 
-// savedForms returns text, which has LF, in the forms in which people's programs save it.
+// savedForms returns text in the encodings and line end styles that common editors produce. The
+// input must use LF line ends.
 func savedForms(text string) map[string]string {
 	crlf := strings.ReplaceAll(text, "\n", "\r\n")
 	return map[string]string{
@@ -47,7 +48,7 @@ func savedForms(text string) map[string]string {
 	}
 }
 
-// However lines and JSON were saved, clients get the same.
+// Clients receive the same messages regardless of the encoding and the line ends of the input.
 func TestInputAsPeopleSaveIt(t *testing.T) {
 	t.Parallel()
 	n := serve(t)

@@ -5,7 +5,8 @@ import (
 	"testing"
 )
 
-// Without a token, all tokens of a key are revoked. An empty variable or an empty file in place of one does not mean that.
+// A revocation without a token revokes all tokens of a key. An empty variable or an empty file in
+// place of the token must not have that effect.
 func TestInputWithoutATokenRevokesNothing(t *testing.T) {
 	t.Parallel()
 	n := serve(t, "--auth", "token")

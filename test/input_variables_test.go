@@ -5,7 +5,8 @@ import (
 	"testing"
 )
 
-// A container gets its settings from a file of variables with quotation marks and Windows line ends, and from YAML with an element on each line.
+// A container may get its settings from an environment file with quotation marks and Windows line
+// ends, or from YAML with one list element per line.
 func TestInputVariablesOfAContainer(t *testing.T) {
 	t.Parallel()
 	n := start(t, t.TempDir(), []string{

@@ -75,7 +75,7 @@ func keySet(keys ...signingKey) string {
 	return `{"keys":[` + strings.Join(all, ",") + `]}`
 }
 
-// expectPush waits for a push with text in it.
+// expectPush waits for a push that contains text.
 func (c *centrifugeRaw) expectPush(text string) {
 	c.t.Helper()
 	ctx, cancel := context.WithTimeout(c.t.Context(), patience)

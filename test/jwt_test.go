@@ -33,7 +33,8 @@ func jwt(t *testing.T, args ...string) string {
 	return strings.TrimSpace(string(out))
 }
 
-// Every protocol takes a JWT of a key in place of a registered token, and ends with it.
+// Every protocol accepts a JWT for a key in place of a registered token, and ends the subscription
+// when the JWT expires.
 func TestJWTsOpenTheirKey(t *testing.T) {
 	onEngines(t, []string{"--auth", "token", "--jwt.hmac-secret", jwtSecret}, func(t *testing.T, n *node) {
 		begun := time.Now()
@@ -55,14 +56,16 @@ func TestJWTsOpenTheirKey(t *testing.T) {
 		redis.expectEnd("")
 		web.expectText("-a\r\n")
 		web.expectClose(1008)
-		if took := time.Since(begun); took < 2*time.Second { // it expires at a full second
+		// The expiry time is rounded down to a whole second.
+		if took := time.Since(begun); took < 2*time.Second {
 			t.Errorf("all ended after %v, want the token's lifetime, 3 s", took)
 		}
 		n.refused("k", token, "-a\r\n")
 	})
 }
 
-// An identity provider publishes the keys. Tokens that name others cost a log line now and then, not one each.
+// The node fetches the signing keys from an identity provider. Tokens that name an unknown signing
+// key are logged only occasionally, not once each.
 func TestJWTsOfAnIdentityProvider(t *testing.T) {
 	t.Parallel()
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)

@@ -11,7 +11,7 @@ import (
 	"time"
 )
 
-// keyList is what GET /v1/keys answers.
+// keyList is the response of GET /v1/keys.
 type keyList struct {
 	Keys []struct {
 		Key                 string
@@ -49,7 +49,8 @@ func (l *keyList) rows() (all []string) {
 	return all
 }
 
-// Keys with a prefix are those of the store and those that clients subscribe to, each once, in pages of any size.
+// Listing by prefix returns both stored keys and keys that only have subscribers. Each key appears
+// once, for any page size.
 func TestKeysByName(t *testing.T) {
 	t.Parallel()
 	for name, flags := range map[string]func(*testing.T) []string{
@@ -93,7 +94,8 @@ func TestKeysByName(t *testing.T) {
 	}
 }
 
-// The busiest keys come first, from the first push on. The command shows them, whatever they are called.
+// The busiest keys are listed first, and a key counts from its first push. gopush keys escapes
+// unusual characters in their names.
 func TestBusiestKeys(t *testing.T) {
 	t.Parallel()
 	n := serve(t)
@@ -132,7 +134,7 @@ func TestBusiestKeys(t *testing.T) {
 	}
 }
 
-// Any node of a cluster lists the keys of all.
+// Any node of a cluster lists the keys of all nodes.
 func TestKeysOfACluster(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, clusterConfig{})
@@ -161,7 +163,7 @@ func TestKeysOfACluster(t *testing.T) {
 	}
 }
 
-// Operators see how far consumer groups are.
+// Operators can see the progress of each consumer group.
 func TestConsumerGroupsOfAKey(t *testing.T) {
 	t.Parallel()
 	n := serve(t)

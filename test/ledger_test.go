@@ -16,19 +16,19 @@ import (
 	"gopush/internal/message"
 )
 
-// ledger is what publishers know of their pushes. Each payload is pushed once: what failed is
-// not tried again, so that a message which is there twice was doubled by the node.
+// ledger records the pushes of a test and their outcomes. Each payload is pushed only once and a
+// failed push is not retried, so any duplicate is the node's fault.
 type ledger struct {
 	keys []string
 
 	mu     sync.Mutex
-	pushed int                         // payloads given out
-	tried  map[string]map[string]bool  // by key: payloads of pushes that were to be stored
-	kept   map[string]map[int64]string // by key and mid: payloads of those that were acknowledged
-	acked  map[string][]int64          // by key: mids of all that were acknowledged, live-only ones too
-	high   map[string]int64            // by key: the highest mid that a publisher or subscriber saw
-	floor  map[string]int64            // the same when the node was started
-	passed []string                    // mids that were at or below the floor
+	pushed int                         // the number of payloads generated
+	tried  map[string]map[string]bool  // by key: the payloads of all attempted stored pushes
+	kept   map[string]map[int64]string // by key and ID: the acknowledged stored payloads
+	acked  map[string][]int64          // by key: the IDs of all acknowledged pushes, stored or not
+	high   map[string]int64            // by key: the highest ID that a publisher or subscriber saw
+	floor  map[string]int64            // the value of high when the current node started
+	passed []string                    // error texts for IDs that were not above floor
 }
 
 func newLedger(keys ...string) *ledger {
@@ -42,7 +42,7 @@ func newLedger(keys ...string) *ledger {
 	return l
 }
 
-// payload returns one that was not pushed yet: publisher and a number that grows.
+// payload returns a new payload, which consists of the publisher's number and an increasing number.
 func (l *ledger) payload(publisher int, key string, stored bool) string {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -54,7 +54,7 @@ func (l *ledger) payload(publisher int, key string, stored bool) string {
 	return payload
 }
 
-// saw notes a mid that the node gave.
+// saw records a message ID that the node assigned.
 func (l *ledger) saw(key string, mid int64) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -64,13 +64,13 @@ func (l *ledger) saw(key string, mid int64) {
 	l.high[key] = max(l.high[key], mid)
 }
 
-// publish pushes to all keys from several publishers until so many pushes were acknowledged;
-// then it kills the node while they go on.
+// publish pushes to all keys from several publishers until count pushes are acknowledged. Then it
+// kills the node while the publishers continue.
 func (l *ledger) publish(n *node, publishers, count int) {
 	l.publishUntil(n, publishers, count, n.kill)
 }
 
-// publishUntil is publish for a node that end ends.
+// publishUntil is like publish, but calls end to stop the node.
 func (l *ledger) publishUntil(n *node, publishers, count int, end func()) {
 	l.restarted()
 	var acks atomic.Int64
@@ -85,7 +85,7 @@ func (l *ledger) publishUntil(n *node, publishers, count int, end func()) {
 			}
 		})
 	}
-	failed := make(chan struct{}) // all publishers have: that is found out later
+	failed := make(chan struct{}) // This is closed when every publisher has stopped with an error.
 	go func() { working.Wait(); close(failed) }()
 	select {
 	case <-enough:
@@ -95,14 +95,15 @@ func (l *ledger) publishUntil(n *node, publishers, count int, end func()) {
 	<-failed
 }
 
-// restarted notes that another node gives mids from now on, which are higher. Whoever watches the last one has seen all that it gave.
+// restarted records that a new node has started, so all further IDs must be higher than those seen
+// so far. Any watcher of the previous node must have finished.
 func (l *ledger) restarted() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.floor = maps.Clone(l.high)
 }
 
-// push pushes one message and notes what came of it. Every fifth is live only.
+// push pushes one message and records the outcome. Every fifth message is unstored.
 func (l *ledger) push(n *node, publisher, i int) error {
 	key, stored, expire := l.keys[i%len(l.keys)], i%5 != 0, "600"
 	if !stored {
@@ -123,7 +124,7 @@ func (l *ledger) push(n *node, publisher, i int) error {
 	return nil
 }
 
-// pushMid pushes a message and returns its mid. Any goroutine may call it.
+// pushMid pushes a message and returns its ID. Any goroutine may call it.
 func (n *node) pushMid(key, payload, expire string) (mid int64, err error) {
 	resp, err := http.Post(n.adminURL("/v1/push/"+key+"?expire="+expire), "", strings.NewReader(payload))
 	if err != nil {
@@ -141,7 +142,8 @@ func (n *node) pushMid(key, payload, expire string) (mid int64, err error) {
 	return message.ParseID(pushed.ID)
 }
 
-// watch notes the mids that a subscriber of key gets until the node ends, and gives them then.
+// watch subscribes to key and records the IDs of the messages. When the node ends, it sends them on
+// the returned channel.
 func (l *ledger) watch(n *node, key string) <-chan []int64 {
 	p := n.subscribe(key, "", "1")
 	all := make(chan []int64, 1)
@@ -155,7 +157,7 @@ func (l *ledger) watch(n *node, key string) <-chan []int64 {
 				return
 			}
 			var m legacyMessage
-			if json.Unmarshal(line, &m) == nil { // else it is the length of one
+			if json.Unmarshal(line, &m) == nil { // Other lines hold the length of a message.
 				l.saw(key, m.Mid)
 				mids = append(mids, m.Mid)
 			}
@@ -164,7 +166,8 @@ func (l *ledger) watch(n *node, key string) <-chan []int64 {
 	return all
 }
 
-// check holds what the node has stored, read in each way, against what was acknowledged.
+// check reads the node's stored messages through each API and compares them with the acknowledged
+// ones.
 func (l *ledger) check(t *testing.T, n *node) {
 	t.Helper()
 	for _, passed := range l.passed {
@@ -207,7 +210,7 @@ func (l *ledger) checkKey(t *testing.T, key string, stored []storedMessage) {
 	}
 }
 
-// lost returns how many messages are not there of those that were acknowledged.
+// lost returns the number of acknowledged messages that are not stored.
 func (l *ledger) lost(n *node) (count int) {
 	n.t.Helper()
 	for _, key := range l.keys {
@@ -221,7 +224,7 @@ func (l *ledger) lost(n *node) (count int) {
 	return count
 }
 
-// uncertain returns how many messages are stored of those that were not acknowledged.
+// uncertain returns the number of stored messages that were not acknowledged.
 func (l *ledger) uncertain(n *node) (count int) {
 	n.t.Helper()
 	for _, key := range l.keys {
@@ -240,7 +243,7 @@ type storedMessage struct {
 	payload string
 }
 
-// storedV1 reads all that is stored for key, page by page.
+// storedV1 reads all stored messages of key through the v1 API, page by page.
 func (n *node) storedV1(key string) (all []storedMessage) {
 	n.t.Helper()
 	for after := "0"; after != ""; {
@@ -257,7 +260,7 @@ func (n *node) storedV1(key string) (all []storedMessage) {
 	return all
 }
 
-// historyPage is what the v1 API answers of the messages of a key.
+// historyPage is the response of GET /v1/keys/{key}/messages.
 type historyPage struct {
 	Messages []struct {
 		ID, Base64, Expires string
@@ -266,7 +269,7 @@ type historyPage struct {
 	Next string
 }
 
-// history reads one page.
+// history reads one page of the stored messages of key.
 func (n *node) history(key, query string) (p historyPage) {
 	n.t.Helper()
 	a := do(n.t, "GET", n.adminURL("/v1/keys/"+url.PathEscape(key)+"/messages?"+query), "")
@@ -293,7 +296,7 @@ func (n *node) storedLegacy(key string) (all []storedMessage) {
 	return all
 }
 
-// expectStored has a device resume key from the beginning: it gets exactly want.
+// expectStored resumes key from the beginning and checks that the client receives exactly want.
 func (n *node) expectStored(key string, want []storedMessage) {
 	n.t.Helper()
 	p := n.subscribe(key, "", "1", "0")

@@ -7,12 +7,13 @@ import (
 	"testing"
 )
 
-// witness is a subscriber that nothing of what others do may disturb.
+// witness is a well-behaved subscriber. Tests use it to check that misbehaving clients do not
+// affect others.
 type witness struct {
 	n    *node
 	peer *peer
 	seen int
-	push func(payload string) // to it; nil: as all tests push
+	push func(payload string) // pushes to the witness's key; nil means node.push
 }
 
 func newWitness(n *node) *witness {
@@ -20,7 +21,7 @@ func newWitness(n *node) *witness {
 	return &witness{n: n, peer: n.subscribe("witness", "", "1")}
 }
 
-// check has the witness get a message and a heartbeat answered.
+// check verifies that the witness receives a new message and a reply to a heartbeat.
 func (w *witness) check(t *testing.T) {
 	t.Helper()
 	w.seen++
@@ -37,8 +38,8 @@ func (w *witness) check(t *testing.T) {
 	p.expect("+h\r\n")
 }
 
-// refusedRESP is what a legacy RESP connection must not begin with; the answer to each is -p and
-// the end: docs/reference/protocol.md, "Errors".
+// refusedRESP lists invalid first commands of the subscriber protocol. The node replies -p to each
+// and closes the connection. See docs/reference/protocol.md, "Errors".
 var refusedRESP = []struct{ name, sent string }{
 	{"no arguments", command("sub")},
 	{"no heartbeat", command("sub", "k")},
@@ -90,7 +91,8 @@ func TestLegacyRefusals(t *testing.T) {
 	})
 }
 
-// A refusal names the dialect's error however the bytes were cut on their way.
+// The client receives the protocol's error reply even if it sends more bytes after the invalid
+// command.
 func TestLegacyRefusalsComeWhateverFollows(t *testing.T) {
 	onEngines(t, nil, func(t *testing.T, n *node) {
 		for _, after := range []string{"h", command("sub", "k", "30"), strings.Repeat("x", 1<<20)} {
@@ -128,8 +130,9 @@ func TestLegacySubscribersPerKeyAreLimited(t *testing.T) {
 	})
 }
 
-// Who may push or look is no subscriber: a key of a public listener beyond loopback needs a
-// token or a word of the operator, and no other listener is a way around that.
+// Admin and ops listeners do not accept the subscriber protocol. A public listener that is not on
+// loopback needs tokens or the operator's explicit consent, and other listeners must not be a way
+// around that rule.
 func TestOnlyPublicListenersServeSubscribers(t *testing.T) {
 	onEngines(t, nil, func(t *testing.T, n *node) {
 		w := newWitness(n)

@@ -10,7 +10,7 @@ import (
 	"testing"
 )
 
-// legacyMessage is what a message looks like to a legacy client.
+// legacyMessage is a message in the JSON format of the subscriber protocol.
 type legacyMessage struct {
 	Msg  json.RawMessage `json:"msg"`
 	Mid  int64           `json:"mid"`
@@ -27,7 +27,7 @@ func parseMessage(t *testing.T, text string) legacyMessage {
 	return m
 }
 
-// next reads a message and takes it apart.
+// next reads and parses the next message.
 func (p *peer) next() legacyMessage {
 	p.t.Helper()
 	return parseMessage(p.t, p.message())
@@ -37,7 +37,7 @@ func TestLegacySubscriptions(t *testing.T) {
 	tests := []struct {
 		name string
 		args []string
-		want string // msg of {"a": "b c"}
+		want string // the field msg for the payload {"a": "b c"}
 	}{
 		{"lower case", []string{"sub", "k", "30"}, `"{\"a\": \"b c\"}"`},
 		{"upper case", []string{"SUB", "k", "30"}, `"{\"a\": \"b c\"}"`},
@@ -77,7 +77,7 @@ func TestLegacySubscriptions(t *testing.T) {
 	})
 }
 
-// Whatever is pushed, a client that reads JSON gets JSON.
+// Subscribers receive valid JSON, whatever the payload is.
 func TestLegacyPayloads(t *testing.T) {
 	tests := []struct{ name, payload, modern, old string }{
 		{"an object", "{ \"a\" :\t[1 , 2.50,\r\n null ] }", `{"a":[1,2.50,null]}`, `"{ \"a\" :\t[1 , 2.50,\r\n null ] }"`},
@@ -130,8 +130,9 @@ func TestLegacyHeartbeatsAreAnsweredOneForOne(t *testing.T) {
 		p.expect(strings.Repeat("+h\r\n", 4))
 		p.send("h\r\nh\nhh")
 		p.expect(strings.Repeat("+h\r\n", 4))
-		const many = 1000                     // fewer than max_pending_messages
-		go p.write(strings.Repeat("h", many)) // it ends: the answers are read
+		const many = 1000 // fewer than max_pending_messages
+		// This write finishes because the test reads the replies.
+		go p.write(strings.Repeat("h", many))
 		p.expect(strings.Repeat("+h\r\n", many))
 		if got := n.count("gopush_heartbeats_total"); got != many+7 {
 			t.Errorf("gopush_heartbeats_total = %v, want %d", got, many+7)
@@ -175,8 +176,8 @@ func TestLegacyHalfClosedConnectionIsClosed(t *testing.T) {
 	})
 }
 
-// Every connection sees the messages of a key in the same order, that of their mids, whoever
-// pushed them and whatever dialect it speaks.
+// All connections receive the messages of a key in the order of their IDs, regardless of the
+// publisher and the protocol.
 func TestLegacyOrder(t *testing.T) {
 	const publishers, each = 6, 40
 	onEngines(t, nil, func(t *testing.T, n *node) {

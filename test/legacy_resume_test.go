@@ -8,7 +8,7 @@ import (
 	"testing"
 )
 
-// resumer is a subscriber that came with a MID, in one of the dialects.
+// resumer is a RESP or WebSocket subscriber that subscribed with a message ID.
 type resumer interface {
 	expectText(string)
 	next() legacyMessage
@@ -19,7 +19,7 @@ func (p *peer) expectText(want string) {
 	p.expect(want)
 }
 
-// resumeDialects are the ways to resume after a mid.
+// resumeDialects lists the ways to resume after a message ID.
 var resumeDialects = []struct {
 	name   string
 	resume func(n *node, key string, mid int64) resumer
@@ -46,7 +46,7 @@ func onDialects(t *testing.T, n *node, test func(t *testing.T, n *node, resume f
 	}
 }
 
-// pushed pushes so many stored messages and returns their mids, as a subscriber sees them.
+// pushed pushes count messages and returns their IDs as a subscriber receives them.
 func (n *node) pushed(key string, count int, query string) (mids []int64) {
 	n.t.Helper()
 	p := n.subscribe(key, "", "1")
@@ -58,7 +58,8 @@ func (n *node) pushed(key string, count int, query string) (mids []int64) {
 	return mids
 }
 
-// expectResumed reads messages, which must be those of mids, each after prev.
+// expectResumed checks that the next messages have the IDs mids. The field prev must be the
+// argument prev in the first message, and the preceding ID in each later one.
 func expectResumed(t *testing.T, r resumer, prev int64, mids ...int64) {
 	t.Helper()
 	for i, mid := range mids {
@@ -70,7 +71,8 @@ func expectResumed(t *testing.T, r resumer, prev int64, mids ...int64) {
 	}
 }
 
-// expectNothing has r answer something that was asked after all else: nothing stands before it.
+// expectNothing checks that r has no pending messages. It pushes a marker, which must be the next
+// message that r receives.
 func expectNothing(t *testing.T, n *node, r resumer, key string) {
 	t.Helper()
 	n.push(key, `"end"`, "?expire=0")
@@ -85,7 +87,7 @@ func TestResumeGivesWhatCameAfterTheMid(t *testing.T) {
 		onDialects(t, n, func(t *testing.T, n *node, resume func(string, int64) resumer) {
 			expectResumed(t, resume("k", 0), 0, mids...)
 			expectResumed(t, resume("k", mids[9]), mids[9], mids[10:]...)
-			between := resume("k", mids[9]+1) // a mid that no message has
+			between := resume("k", mids[9]+1) // No message has this ID.
 			expectResumed(t, between, mids[9], mids[10:]...)
 			expectNothing(t, n, between, "k")
 			expectNothing(t, n, resume("k", mids[19]), "k")
@@ -94,7 +96,7 @@ func TestResumeGivesWhatCameAfterTheMid(t *testing.T) {
 	})
 }
 
-// Without MID nothing stored is sent, and no message has prev.
+// Without MID, the node sends no stored messages, and messages have no field prev.
 func TestSubscribingWithoutMidGivesNothingStored(t *testing.T) {
 	onEngines(t, nil, func(t *testing.T, n *node) {
 		n.pushed("k", 3, "?expire=60")
@@ -107,7 +109,7 @@ func TestSubscribingWithoutMidGivesNothingStored(t *testing.T) {
 	})
 }
 
-// Live-only messages are not resumed, are no gap, and do not break the chain of prev.
+// Unstored messages are not resumed, do not count as a gap, and do not break the chain of prev.
 func TestResumeSkipsLiveOnly(t *testing.T) {
 	onEngines(t, nil, func(t *testing.T, n *node) {
 		first := n.pushed("k", 1, "?expire=60")[0]
@@ -131,13 +133,13 @@ func TestResumeSkipsLiveOnly(t *testing.T) {
 	})
 }
 
-// What is pushed while a device reads what it missed comes after it: no gap, nothing twice.
+// Messages that are pushed during a catch-up arrive after the backlog, without gaps or duplicates.
 func TestResumeWhilePushing(t *testing.T) {
 	const before, during = 60, 60
 	onEngines(t, nil, func(t *testing.T, n *node) {
 		onDialects(t, n, func(t *testing.T, n *node, resume func(string, int64) resumer) {
 			key := strings.NewReplacer("/", "-", ",", "").Replace(t.Name())
-			payload := strings.Repeat("x", 4000) // so that what was missed takes some pages
+			payload := strings.Repeat("x", 4000) // This makes the backlog span several pages.
 			for i := range before {
 				n.push(key, fmt.Sprintf(`"%d %s"`, i, payload), "?expire=60")
 			}
@@ -178,7 +180,8 @@ func TestResumeTellsWhatWasTrimmed(t *testing.T) {
 				r.expectText(gap)
 				expectResumed(t, r, mids[6], kept...)
 			}
-			expectResumed(t, resume("k", mids[6]), mids[6], kept...) // it has all that was trimmed
+			// This client already has all trimmed messages, so it gets no gap notice.
+			expectResumed(t, resume("k", mids[6]), mids[6], kept...)
 			expectResumed(t, resume("k", mids[8]), mids[8], mids[9:]...)
 		})
 	})
@@ -191,7 +194,8 @@ func TestResumeTellsWhatExpired(t *testing.T) {
 		for _, key := range []string{"part", "all"} {
 			eventually(t, "the messages of "+key+" expire", func() bool {
 				stored := do(t, "GET", n.adminURL("/v1/keys/"+key+"/messages"), "").body
-				return strings.Count(stored, `"id"`) == 2*len(key)%6 // 2 of part, none of all
+				// 2 for the key "part", 0 for the key "all"
+				return strings.Count(stored, `"id"`) == 2*len(key)%6
 			})
 		}
 		onDialects(t, n, func(t *testing.T, n *node, resume func(string, int64) resumer) {
@@ -231,7 +235,7 @@ func TestResumeTellsWhatWasDeleted(t *testing.T) {
 	})
 }
 
-// remove deletes stored messages of key, all when no mid is given.
+// remove deletes the given stored messages of key, or all of them if no ID is given.
 func (n *node) remove(key string, mids ...int64) {
 	n.t.Helper()
 	query, sep := "", "?"
@@ -244,14 +248,15 @@ func (n *node) remove(key string, mids ...int64) {
 	}
 }
 
-// expectGapAndNothing reads the notice that all after the mid are gone, up to last.
+// expectGapAndNothing expects a gap notice up to the ID last, followed by no stored messages.
 func expectGapAndNothing(t *testing.T, n *node, r resumer, key string, last int64) {
 	t.Helper()
 	r.expectText(fmt.Sprintf("+g %d\r\n", last))
 	expectNothing(t, n, r, key)
 }
 
-// A mid of the future cannot have come from here: whoever holds it may have missed anything.
+// An ID in the future cannot come from this node. The client may have missed any message, so it
+// gets a gap notice.
 func TestResumeAfterAMidOfTheFuture(t *testing.T) {
 	onEngines(t, nil, func(t *testing.T, n *node) {
 		last := n.pushed("k", 2, "?expire=60")[1]
@@ -263,8 +268,8 @@ func TestResumeAfterAMidOfTheFuture(t *testing.T) {
 	})
 }
 
-// A device that resumes after a restart gets what it missed, however the node ended: the store
-// is on disk.
+// A client that resumes after a restart receives the messages that it missed, however the node
+// ended, because the store is on disk.
 func TestResumeAfterRestart(t *testing.T) {
 	t.Parallel()
 	for name, end := range map[string]func(*node){

@@ -9,7 +9,7 @@ import (
 	"time"
 )
 
-// The structs of gopush-cluster that its web processes send and read.
+// These are the net/rpc argument and reply types that the web processes of gopush-cluster use.
 type (
 	cometNewArgs struct {
 		Expire     int64
@@ -38,7 +38,7 @@ type (
 	}
 )
 
-// backend is a net/rpc client, as processes of gopush-cluster are.
+// backend is a net/rpc client, like a gopush-cluster process.
 type backend struct {
 	t *testing.T
 	*rpc.Client
@@ -56,7 +56,7 @@ func rpcOver(t *testing.T, p *peer) *rpc.Client {
 	return c
 }
 
-// does has a method carried out, and wants it to fail with the text failure, "" for none.
+// does calls a method and checks that its error text is failure. An empty failure means success.
 func (b backend) does(method string, args, reply any, failure string) {
 	b.t.Helper()
 	got := ""
@@ -68,7 +68,8 @@ func (b backend) does(method string, args, reply any, failure string) {
 	}
 }
 
-// stored returns what GetPrivate answers after a mid, and the mid of the last one.
+// stored returns the payloads that GetPrivate returns after the given ID, and the ID of the last
+// one.
 func (b backend) stored(key string, after int64) (msgs string, last int64) {
 	b.t.Helper()
 	var reply messageGetResp
@@ -145,13 +146,15 @@ func TestLegacyRPCInPieces(t *testing.T) {
 	})
 }
 
-// rpcFirst is how a net/rpc client begins.
+// rpcFirst holds the first bytes that a net/rpc client sends.
 const rpcFirst = "\x2e\x7f\x03\x01\x01\x07Request\x01\xff\x80\x00\x01\x02\x01\rServiceMethod\x01\x0c\x00\x01\x03Seq\x01\x06\x00\x00\x00"
 
 func TestLegacyRPCIsOffByDefault(t *testing.T) {
 	onEngines(t, []string{"--first-packet-timeout", "1s"}, func(t *testing.T, n *node) {
 		p := dial(t, n.admin[0])
-		p.send(rpcFirst + "\r\n") // a command of Redis in a line, which does not end: it has zeros in it
+		// The node reads this as an inline Redis command. The NUL bytes hide its line end, so it
+		// times out.
+		p.send(rpcFirst + "\r\n")
 		p.expectEnd("")
 	})
 }

@@ -66,5 +66,5 @@ func TestResumeAfterMid(t *testing.T) {
 	}
 }
 
-// engines are the connection engines to hold to the same rules.
+// engines lists the connection engines that the tests run on.
 var engines = []string{"epoll", "net"}

@@ -9,11 +9,12 @@ import (
 	"time"
 )
 
-// Deadlines are looked at once a second, so that a connection may live a second longer than it
-// must; on a loaded machine more. It never lives shorter.
+// late is how much later than its deadline a connection may be closed. The node checks deadlines
+// once per second, and a busy machine adds more delay. A connection is never closed early.
 const late = 8 * time.Second
 
-// expectEndAt reads until the node closes, which must be due after begin and not much later.
+// expectEndAt reads until the node closes the connection. That must happen between due and due+late
+// after begin.
 func (p *peer) expectEndAt(begin time.Time, due time.Duration, want string) {
 	p.t.Helper()
 	p.expectEnd(want)
@@ -43,7 +44,8 @@ func (p *dripping) drip(i int) (closed bool) {
 	return !errors.Is(err, os.ErrDeadlineExceeded)
 }
 
-// However slowly its bytes come, the first command has first_packet_timeout.
+// The first command must be complete within first_packet_timeout, even if its bytes keep trickling
+// in.
 func TestFirstPacketTimeout(t *testing.T) {
 	beginnings := []string{
 		"", "*", "*3\r\n$3\r\nsub\r\n$1\r\nk", command("sub", "k", "30")[:20],
@@ -78,7 +80,8 @@ func TestFirstPacketTimeout(t *testing.T) {
 	})
 }
 
-// briefHeartbeat is when a subscriber with the shortest heartbeat is closed: 1 s and 5 s of grace.
+// briefHeartbeat is the time after which a silent subscriber with the shortest heartbeat is closed:
+// 1 s plus a grace period of 5 s.
 const briefHeartbeat = 6 * time.Second
 
 // subscribeBriefly subscribes to key with a heartbeat of 1 s.
@@ -99,8 +102,8 @@ func (n *node) subscribeBrieflyWS(key string) *wsPeer {
 	return web
 }
 
-// A subscriber that sent no heartbeat for its heartbeat and 5 s is closed. What is pushed to
-// it does not extend that, nor do pings, nor the beginning of a frame.
+// A subscriber is closed if it sends no heartbeat for its interval plus 5 s. Pushes to it, pings
+// and partial frames do not extend the deadline.
 func TestHeartbeatTimeout(t *testing.T) {
 	onEngines(t, []string{"--min-heartbeat", "1s"}, func(t *testing.T, n *node) {
 		begin := time.Now()
@@ -108,7 +111,7 @@ func TestHeartbeatTimeout(t *testing.T) {
 		half.send(frame(fin|opText, "h")[:3])
 		pushed, pinging, once, alive := n.subscribeBriefly("pushed"), n.subscribeBrieflyWS("pinging"), n.subscribeBriefly("once"), n.subscribeBriefly("alive")
 
-		var beat time.Time // when once sent its only heartbeat
+		var beat time.Time // the time when the client "once" sent its only heartbeat
 		messages := n.pushUntilClosed("pushed", pushed, func(i int) {
 			alive.send("h")
 			alive.expect("+h\r\n")
@@ -135,8 +138,8 @@ func TestHeartbeatTimeout(t *testing.T) {
 	})
 }
 
-// pushUntilClosed pushes to key, ten times a second, as long as p is there to read it, and
-// calls then each time. It returns how many messages p got.
+// pushUntilClosed pushes to key ten times per second until p is closed, and calls the function then
+// after each message. It returns the number of messages that p received.
 func (n *node) pushUntilClosed(key string, p *peer, then func(i int)) (messages int) {
 	n.t.Helper()
 	ticker := time.NewTicker(100 * time.Millisecond)
@@ -156,7 +159,7 @@ func (n *node) pushUntilClosed(key string, p *peer, then func(i int)) (messages 
 	}
 }
 
-// expectPongsAndClose is expectClose behind any number of pongs.
+// expectPongsAndClose is like expectClose, but first skips any pongs.
 func (p *wsPeer) expectPongsAndClose(code int) {
 	p.t.Helper()
 	for {

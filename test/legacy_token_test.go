@@ -8,7 +8,7 @@ import (
 	"testing"
 )
 
-// register has a token minted for key.
+// register registers a token for key and returns it.
 func (n *node) register(key, body string) string {
 	n.t.Helper()
 	a := do(n.t, "POST", n.adminURL("/v1/keys/"+key+"/tokens"), body)
@@ -71,7 +71,8 @@ func TestLegacyTokens(t *testing.T) {
 			})
 		}
 		p := dial(t, n.public[0])
-		p.send(command("sub", "k", "30", good) + "hh") // what comes while the token is checked waits
+		// Bytes that arrive during the token check are handled afterwards.
+		p.send(command("sub", "k", "30", good) + "hh")
 		p.expect("+h\r\n+h\r\n+h\r\n")
 		web := n.upgrade("k", "&ver=1&token="+good)
 		web.send(frame(fin|opText, "h"))
@@ -94,7 +95,8 @@ func TestLegacyTokens(t *testing.T) {
 	})
 }
 
-// upgradeRefused subscribes to k with token in both dialects and leaves the answers to be read.
+// upgradeRefused subscribes to k with token over RESP and over WebSocket, without reading the
+// replies.
 func (n *node) upgradeRefused(token string) (*peer, *wsPeer) {
 	n.t.Helper()
 	p := dial(n.t, n.public[0])

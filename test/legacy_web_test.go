@@ -14,8 +14,9 @@ type legacyComet struct {
 	Weight int      `json:"weight"`
 }
 
-// TestALegacyWebProcessDrivesACluster: devices are where the web process says, or anywhere; they get what it pushes, and it reads
-// what is stored; also after a node has left.
+// A web process of gopush-cluster works with a gopush cluster. Clients receive its pushes whether
+// they connect to the node that it names or to any other, and it can read the stored messages. This
+// still holds after a node has left.
 func TestALegacyWebProcessDrivesACluster(t *testing.T) {
 	t.Parallel()
 	keeper := startZooKeeper(t)
@@ -47,7 +48,9 @@ func TestALegacyWebProcessDrivesACluster(t *testing.T) {
 		web.wantStored(key, `"one" "two" `)
 	}
 
-	if err := c.members[2].stop(); err != nil { // it takes its node out, which original processes count until then
+	// A stopping node removes its ZooKeeper entry. Until then, gopush-cluster processes count it as
+	// a member.
+	if err := c.members[2].stop(); err != nil {
 		t.Errorf("stop: %v", err)
 	}
 	web.sees(2, "n1", "n2")
@@ -90,7 +93,7 @@ func wantMessages(t *testing.T, p *peer, want ...string) {
 	}
 }
 
-// rpcMessageJSON is a message as devices see it.
+// rpcMessageJSON is a message as clients receive it.
 type rpcMessageJSON struct {
 	Msg json.RawMessage `json:"msg"`
 }

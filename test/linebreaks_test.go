@@ -6,7 +6,8 @@ import (
 	"testing"
 )
 
-// No format that has a message per line contains a character at which some readers end a line.
+// Formats with one message per line escape the Unicode characters that some readers treat as line
+// ends.
 func TestLineFormatsEscapeUnicodeLineBreaks(t *testing.T) {
 	t.Parallel()
 	const breaks, key = "\u0085\u2028\u2029", "k\u2028"

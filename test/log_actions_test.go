@@ -6,7 +6,8 @@ import (
 	"testing"
 )
 
-// What administrators destroy leaves one line in the log, whatever the protocol: who, from where, what, which key, and the result.
+// Each destructive action of an administrator is logged in one line, whatever the protocol. The
+// line names the caller, its address, the action, the key and the result.
 func TestWhatAdministratorsDestroyIsLogged(t *testing.T) {
 	t.Parallel()
 	n := serve(t, "--api-keys", "ops:"+mayAll, "--auth", "token", "--legacy-rpc", "on")

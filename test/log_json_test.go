@@ -13,11 +13,12 @@ import (
 	"time"
 )
 
-// A collector that reads the output of a container gets JSON and nothing else. One line says that the node is ready, which version it is, and where it listens.
+// With the JSON log format, all output is JSON, as a log collector for containers expects. One line
+// says that the node is ready and gives its version and addresses.
 func TestAllOutputIsJSON(t *testing.T) {
 	t.Parallel()
 	node := exec.Command(gopush, "serve", "--data", filepath.Join(t.TempDir(), "data"), "--public", "127.0.0.1:0", "--admin", "127.0.0.1:0", "--ops", "127.0.0.1:0",
-		"--log-format", "json", "--trusted-proxies", "0.0.0.0/0") // which is worth a warning
+		"--log-format", "json", "--trusted-proxies", "0.0.0.0/0") // This setting causes a warning.
 	output, w := io.Pipe()
 	node.Stdout, node.Stderr = w, w
 	if err := node.Start(); err != nil {
@@ -59,7 +60,7 @@ func TestAllOutputIsJSON(t *testing.T) {
 	}
 }
 
-// A start that fails says so in JSON, too.
+// An error at startup is also reported as JSON.
 func TestAFailedStartIsJSON(t *testing.T) {
 	t.Parallel()
 	for _, wrong := range []string{"--store=tape", "--public=192.0.2.1:1"} {

@@ -15,18 +15,21 @@ import (
 )
 
 const (
-	budget = 16 << 20 // max_memory_bytes, the least there is
-	// rest is what the process may have beside twice the budget, as it grows: inboxes (8 MiB of payload for each of the loops), bodies of pushes, the store.
+	budget = 16 << 20 // max_memory_bytes; this is its minimum
+	// rest is how much the process may grow in addition to twice the budget. It covers the inboxes
+	// (8 MiB of payload per event loop), the bodies of pushes, and the store.
 	rest = 64 << 20
 )
 
-// hurt has do try to make a node with a small budget grow, while a device that reads gets everything, and returns the most that the process grew.
+// hurt starts a node with a small memory budget and calls do, which tries to make the node use much
+// memory. It checks that the growth of the process stays bounded, and that a well-behaved
+// subscriber receives every message meanwhile.
 func hurt(t *testing.T, do func(n *node), flags ...string) {
 	t.Helper()
 	testenv.Slow(t)
 	onEngines(t, append([]string{"--max-memory-bytes", "16MiB", "--loops", "2", "--store", "memory", "--first-packet-timeout", "1h"}, flags...), func(t *testing.T, n *node) {
 		live := dial(t, n.public[len(n.public)-1])
-		live.send(command("sub", "live", "3600", "", "1")) // it sends no heartbeat
+		live.send(command("sub", "live", "3600", "", "1")) // This subscriber sends no heartbeats.
 		live.expect("+h\r\n")
 		before := n.memory()
 		done := make(chan struct{})
@@ -54,7 +57,7 @@ func hurt(t *testing.T, do func(n *node), flags ...string) {
 					return
 				case <-time.After(10 * time.Millisecond):
 					peak = max(peak, n.memory())
-					if look%20 == 0 { // it takes a request
+					if look%20 == 0 { // Sample this less often, because it needs an HTTP request.
 						held = max(held, n.count("gopush_memory_bytes"))
 					}
 				}
@@ -73,13 +76,15 @@ func hurt(t *testing.T, do func(n *node), flags ...string) {
 		}
 		t.Logf("%d messages to the device that reads; connections held %.1f MiB at most, the process had %d MiB, then %d at most",
 			pushed, held/(1<<20), before>>20, peak>>20)
-		if most := before + 2*budget + rest; peak-before > most { // before: the collector lets the heap double
+		// The limit includes before because the garbage collector lets the heap double.
+		if most := before + 2*budget + rest; peak-before > most {
 			t.Errorf("the process grew by %d MiB, want at most %d", (peak-before)>>20, most>>20)
 		}
 	})
 }
 
-// deaf connects a peer that reads hardly anything, into a small buffer.
+// deaf connects a peer with a small receive buffer, so little data fits in its socket if it does
+// not read.
 func deaf(t *testing.T, addr string) *peer {
 	t.Helper()
 	d := net.Dialer{Timeout: patience, Control: func(_, _ string, c syscall.RawConn) error {
@@ -93,7 +98,8 @@ func deaf(t *testing.T, addr string) *peer {
 	return peerOn(t, c)
 }
 
-// Stalled readers, each with messages of its own that wait: together they would hold many times the budget.
+// Each stalled subscriber has its own pending messages. Together they would need many times the
+// budget.
 func TestStalledReadersKeepWithinTheBudget(t *testing.T) {
 	hurt(t, func(n *node) {
 		const readers, messages = 20, 6
@@ -114,7 +120,8 @@ func TestStalledReadersKeepWithinTheBudget(t *testing.T) {
 	}, "--max-pending-bytes", "16MiB")
 }
 
-// Parts of commands and of heads, from many connections: together five times the budget.
+// Many connections send incomplete commands and HTTP headers, which together are five times the
+// budget.
 func TestPartialInputKeepsWithinTheBudget(t *testing.T) {
 	hurt(t, func(n *node) {
 		const peers = 1500
@@ -125,14 +132,15 @@ func TestPartialInputKeepsWithinTheBudget(t *testing.T) {
 			if i%2 == 1 {
 				first = "GET /sub HTTP/1.1\r\nX: "
 			}
-			io.WriteString(p, first+part) // it may be closed already
+			io.WriteString(p, first+part) // The node may have closed the connection already.
 		}
 		eventually(n.t, "the heaviest are closed", func() bool { return n.closed("max_memory") >= peers/2 })
 		eventually(n.t, "connections hold no more than the budget", func() bool { return n.count("gopush_memory_bytes") <= budget })
 	}, "--max-head-bytes", "64KiB")
 }
 
-// Devices that come back all at once, each to a backlog: they wait for room, and each gets all of it.
+// Many clients resume at once, each with a backlog. They wait for memory, and each receives its
+// whole backlog.
 func TestResumesKeepWithinTheBudget(t *testing.T) {
 	hurt(t, func(n *node) {
 		const devices, messages = 170, 15
@@ -165,7 +173,8 @@ func TestResumesKeepWithinTheBudget(t *testing.T) {
 	})
 }
 
-// Bodies of pushes that are never whole, from many callers: together thirty times what bodies may hold. Whoever is not let in is told, and small ones go on.
+// Many callers send incomplete push bodies, which together are thirty times the limit for bodies.
+// Callers that are not admitted get an error response, and small pushes keep working.
 func TestBodiesKeepWithinTheBudget(t *testing.T) {
 	hurt(t, func(n *node) {
 		const callers = 20
@@ -194,7 +203,8 @@ func TestBodiesKeepWithinTheBudget(t *testing.T) {
 	})
 }
 
-// Commands that read much, from many devices at once: together ten times the budget. Each gets its reply, whole, as soon as there is room for it.
+// Many clients send read commands at once, whose replies together are ten times the budget. Each
+// gets its complete reply as soon as memory is available.
 func TestRepliesKeepWithinTheBudget(t *testing.T) {
 	hurt(t, func(n *node) {
 		const devices, messages = 200, 100
@@ -224,7 +234,7 @@ func TestRepliesKeepWithinTheBudget(t *testing.T) {
 	})
 }
 
-// Connections that subscribe to very many keys each: together five times the budget.
+// Each connection subscribes to very many keys. Together they would need five times the budget.
 func TestSubscriptionsKeepWithinTheBudget(t *testing.T) {
 	hurt(t, func(n *node) {
 		const peers, keys = 20, 10000
@@ -235,7 +245,8 @@ func TestSubscriptionsKeepWithinTheBudget(t *testing.T) {
 				for k := range 100 {
 					names = append(names, fmt.Sprintf("%0200d", i*keys+from+k))
 				}
-				io.WriteString(p, command(names...)) // it may be closed already
+				// The node may have closed the connection already.
+				io.WriteString(p, command(names...))
 			}
 			go io.Copy(io.Discard, p)
 		}
@@ -244,7 +255,8 @@ func TestSubscriptionsKeepWithinTheBudget(t *testing.T) {
 	})
 }
 
-// Reads that wait for keys that are named very often: together twice the budget, though each follows one key.
+// Each blocking read names the same key very many times. Together the reads would need twice the
+// budget, although each follows only one key.
 func TestReadsThatWaitKeepWithinTheBudget(t *testing.T) {
 	hurt(t, func(n *node) {
 		const peers, names = 300, 3000
@@ -256,7 +268,8 @@ func TestReadsThatWaitKeepWithinTheBudget(t *testing.T) {
 			words = append(words, "$")
 		}
 		for range peers {
-			io.WriteString(dial(n.t, n.public[len(n.public)-1]), command(words...)) // it may be closed already
+			// The node may have closed the connection already.
+			io.WriteString(dial(n.t, n.public[len(n.public)-1]), command(words...))
 		}
 		eventually(n.t, "the heaviest are closed", func() bool { return n.closed("max_memory") >= peers/4 })
 		eventually(n.t, "connections hold no more than the budget", func() bool { return n.count("gopush_memory_bytes") <= budget })

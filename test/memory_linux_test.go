@@ -10,8 +10,8 @@ import (
 	"gopush/internal/testenv"
 )
 
-// memory returns how many bytes the process has from the system. What the race detector keeps
-// for itself it never gives back, so beside it that is what Go's runtime says.
+// memory returns the resident memory of the process in bytes. The race detector never releases its
+// own memory, so in a race build it returns the figure of the Go runtime instead.
 func (n *node) memory() int {
 	n.t.Helper()
 	if raceEnabled {
@@ -30,7 +30,8 @@ func (n *node) memory() int {
 	return kib << 10
 }
 
-// What a burst of connections took goes back to the system soon after they have gone.
+// The node returns the memory for a burst of connections to the operating system soon after they
+// close.
 func TestMemoryAfterABurst(t *testing.T) {
 	testenv.Slow(t)
 	onEngines(t, nil, func(t *testing.T, n *node) {
@@ -38,7 +39,8 @@ func TestMemoryAfterABurst(t *testing.T) {
 		const half = 1500
 		var conns []net.Conn
 		for i := range half {
-			web := dial(t, n.public[0]) // net/http has a goroutine and buffers for each
+			// net/http keeps a goroutine and buffers for each connection.
+			web := dial(t, n.public[0])
 			if i%100 == 0 {
 				web.plainRequest()
 			} else {

@@ -9,7 +9,8 @@ import (
 	"time"
 )
 
-// With Type=notify-reload, systemd hears when the node serves, when it has read its configuration again and whether that failed, and when it stops.
+// With Type=notify-reload, the node notifies systemd when it is ready, when it has reloaded its
+// configuration (and whether that failed), and when it stops.
 func TestSystemdHearsHowTheNodeIs(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()

@@ -19,12 +19,15 @@ import (
 	"gopush/client"
 )
 
-// away is how long servers are stopped. What docs say was measured with 20 s.
+// away is how long the test stops each server. The figures in the docs were measured with 20 s.
 var away = flag.Duration("away", 4*time.Second, "how long TestOperations stops ZooKeeper and Redis, each")
 
-// Everything that operators do to a cluster is done to three nodes behind HAProxy while clients are connected and backends push: secrets, API keys and
-// certificates are changed, ZooKeeper and Redis are stopped and started again, every node is restarted. Nothing that was acknowledged is lost,
-// duplicated or out of order; unstored pushes to keys in use are refused for moments at most; stored ones, while Redis is away, with an error that says to try again.
+// TestOperations performs routine maintenance on three nodes behind HAProxy while clients are
+// connected and backends push. It rotates secrets, API keys and certificates, stops and starts
+// ZooKeeper and Redis, and restarts every node.
+//
+// No acknowledged message may be lost, duplicated or reordered. Unstored pushes to keys in use may
+// fail only briefly. Stored pushes may fail while Redis is down, with an error that says to retry.
 func TestOperations(t *testing.T) {
 	t.Parallel()
 	o := newOperations(t)
@@ -56,18 +59,18 @@ func TestOperations(t *testing.T) {
 	t.Logf("the test itself was late by %v at worst", o.late())
 }
 
-// operations is a cluster in use.
+// operations is a cluster with clients and backends.
 type operations struct {
 	*rolling
 	registry *registryServer
-	dir      string // of secrets, keys and certificates
+	dir      string // holds the secrets, API keys and certificates
 	secure   []string
 
 	late func() time.Duration
 
-	outages [operationKeys]outage // of unstored pushes to each key
+	outages [operationKeys]outage // failures of unstored pushes, by key
 	trusted *x509.CertPool        // the first certificate and the next one
-	next    string                // folder of the next one
+	next    string                // the directory of the next certificate
 }
 
 const (
@@ -119,7 +122,7 @@ func (o *operations) configure(lines ...string) {
 	o.write("gopush.toml", fmt.Sprintf("%s\napi_keys_file = %q\n", strings.Join(lines, "\n"), o.file("keys")))
 }
 
-// begin connects the clients and has backends push, stored and unstored.
+// begin connects the clients and starts the backends, which push stored and unstored messages.
 func (o *operations) begin() {
 	living := o.connect(operationDevices)
 	for key := range operationKeys {
@@ -134,7 +137,7 @@ func (o *operations) begin() {
 
 func unstoredKey(key int) string { return "unstored-" + strconv.Itoa(key) }
 
-// listenUnstored is a client over TLS of a key with unstored messages.
+// listenUnstored subscribes over TLS to a key with unstored messages, and checks their order.
 func (o *operations) listenUnstored(ctx context.Context, key int) {
 	last := int64(0)
 	err := client.Subscribe(ctx, client.Config{
@@ -151,25 +154,25 @@ func (o *operations) listenUnstored(ctx context.Context, key int) {
 	}
 }
 
-// pushUnstored pushes to a key in use, and notes for how long that is refused.
+// pushUnstored pushes unstored messages to a key in use, and records for how long the pushes fail.
 func (o *operations) pushUnstored(ctx context.Context, key int) {
 	backend := httpClient()
 	for number := 1; ctx.Err() == nil; number++ {
 		began := time.Now()
 		o.outages[key].note(began, o.post(backend, o.front.admin, unstoredKey(key)+"?expire=0", number))
-		time.Sleep(20 * time.Millisecond) // the load
+		time.Sleep(20 * time.Millisecond) // This sets the rate of the load.
 	}
 }
 
-// outage is how long pushes to one key were refused in a row.
+// outage measures for how long the pushes to one key fail without interruption.
 type outage struct {
 	mu      sync.Mutex
-	since   time.Time // of the first push that failed since one succeeded
+	since   time.Time // start of the first failed push since the last success
 	longest time.Duration
 	errs    map[string]int
 }
 
-// note takes the result of a push that began at a time.
+// note records the result of a push that started at began.
 func (o *outage) note(began time.Time, err error) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -189,7 +192,7 @@ func (o *outage) note(began time.Time, err error) {
 	o.errs[err.Error()]++
 }
 
-// take returns what was noted, and forgets it.
+// take returns the longest outage and the errors since the last call.
 func (o *outage) take() (longest time.Duration, errs map[string]int) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -201,11 +204,11 @@ func (o *outage) take() (longest time.Duration, errs map[string]int) {
 	return longest, errs
 }
 
-// mostRefused bounds how long unstored pushes to a key in use may fail in a row. It is a second on a machine that does nothing else;
-// tests share theirs.
+// mostRefused is the longest that unstored pushes to a key in use may keep failing. One second is
+// enough on an idle machine, but tests share the machine.
 const mostRefused = 4 * time.Second
 
-// phase does something to the cluster, and reports what backends noticed.
+// phase runs one maintenance step and reports the failures that the backends saw.
 func (o *operations) phase(what string, do func()) {
 	o.t.Helper()
 	began := time.Now()
@@ -225,7 +228,7 @@ func (o *operations) phase(what string, do func()) {
 	}
 }
 
-// goesOnFor has the load go on, and returns after the time, and at least one push more to each key that can be pushed to.
+// goesOnFor lets the load run for d.
 func (o *operations) goesOnFor(d time.Duration) {
 	timer := time.NewTimer(d)
 	defer timer.Stop()
@@ -256,7 +259,7 @@ func (o *operations) rotateAPIKeys() {
 	o.write("keys", "backend:"+firstAPIKey+"\nbackend2:"+secondAPIKey+"\n")
 	o.reloadAll()
 	o.showAPIKey(secondAPIKey)
-	o.goesOnFor(500 * time.Millisecond) // what was sent with the first key is answered
+	o.goesOnFor(500 * time.Millisecond) // Let the requests with the first API key finish.
 	o.write("keys", "backend2:"+secondAPIKey+"\n")
 	o.reloadAll()
 	for _, m := range o.c.members {
@@ -270,7 +273,8 @@ func (o *operations) rotateCertificates() {
 	only := x509.NewCertPool()
 	only.AppendCertsFromPEM(o.read(filepath.Join(o.next, "cert.pem")))
 	for _, name := range []string{"cert.pem", "key.pem"} {
-		o.write(name, string(o.read(filepath.Join(o.next, name)))) // nodes look at the files by themselves
+		// The nodes notice the changed files without a reload.
+		o.write(name, string(o.read(filepath.Join(o.next, name))))
 	}
 	for i, at := range o.secure {
 		eventually(o.t, o.c.members[i].name+" shows the new certificate", func() bool {

@@ -29,7 +29,7 @@ func TestLiveAndReady(t *testing.T) {
 	}
 }
 
-// closings make n close a connection, each for a reason of its own.
+// closings has one scenario for each of several close reasons. Each makes n close a connection.
 var closings = []struct {
 	reason string
 	do     func(n *node) *peer
@@ -72,8 +72,8 @@ func (n *node) sent(text string) *peer {
 	return p
 }
 
-// Every way to close has a label of its own, which is there before it is needed, and counts
-// nothing else.
+// Each close reason has its own metric label, which exists from the start and counts only that
+// reason.
 func TestEveryReasonToCloseIsCounted(t *testing.T) {
 	onEngines(t, []string{"--allowed-origins", "https://good.example", "--first-packet-timeout", "500ms", "--max-subscribers-per-key", "2"}, func(t *testing.T, n *node) {
 		known := []string{
@@ -88,7 +88,8 @@ func TestEveryReasonToCloseIsCounted(t *testing.T) {
 		want := n.closings()
 		for _, c := range closings {
 			p := c.do(n)
-			_, _ = io.Copy(io.Discard, p) // the node has said all, and waits for the peer to close
+			// The node has sent everything and waits for the peer to close.
+			_, _ = io.Copy(io.Discard, p)
 			p.Close()
 			want[c.reason]++
 			var got map[string]int
@@ -122,7 +123,7 @@ func (n *node) closings() map[string]int {
 	return counts
 }
 
-// What is done is counted, each thing once.
+// The metrics count each event exactly once.
 func TestMetrics(t *testing.T) {
 	t.Parallel()
 	n := serve(t, "--max-message-bytes", "1000")
@@ -215,7 +216,7 @@ func TestStat(t *testing.T) {
 	}
 }
 
-// stat reads one type, which is indented JSON.
+// stat requests one type of /stat, checks that the response is indented JSON, and decodes it.
 func (n *node) stat(kind string) map[string]any {
 	n.t.Helper()
 	a := do(n.t, "GET", n.opsURL("/stat?type="+kind), "")

@@ -9,8 +9,9 @@ import (
 	"time"
 )
 
-// TestGopushTakesOverFromAGopushCluster that has a user's ACLs around it: a comet that comes later gets its ring, the web paths of gopush know what the
-// message process had stored, and a node that is killed is soon not named any more.
+// gopush takes over from a running gopush-cluster, while its own ZooKeeper entries are protected by
+// a user's ACLs. A comet process that starts later gets its ring, the HTTP paths of gopush return
+// the messages that the message process stored, and a killed node soon disappears from the ring.
 func TestGopushTakesOverFromAGopushCluster(t *testing.T) {
 	t.Parallel()
 	keeper := startZooKeeper(t)
@@ -50,7 +51,7 @@ func TestGopushTakesOverFromAGopushCluster(t *testing.T) {
 	t.Logf("a killed node is named for %v, with a session timeout of %v", time.Since(killed).Round(time.Millisecond), sessionTimeout)
 }
 
-// keysAt returns keys that a node has on the ring of all.
+// keysAt returns count keys that node owns in the web process's ring.
 func keysAt(w *originalWeb, node string, count int) (keys []string) {
 	w.mu.Lock()
 	defer w.mu.Unlock()

@@ -12,18 +12,19 @@ import (
 	"time"
 )
 
-// OriginalComet is a comet process of gopush-cluster.
+// OriginalComet imitates a comet process of gopush-cluster.
 type OriginalComet struct {
 	name     string
 	messages messageProcesses
 
-	mu      sync.Mutex
-	weights map[string]int // what it was told of the nodes; guarded by mu, as all below
+	mu sync.Mutex
+	// node weights from the last Migrate call; mu guards this and the fields below
+	weights map[string]int
 	ring    originalRing
 	keys    map[string]*originalKey
 }
 
-// originalKey is the subscribers of a key.
+// originalKey holds the subscribers of a key.
 type originalKey struct {
 	mu    sync.Mutex // held while a message is stored and sent
 	conns map[net.Conn]bool
@@ -56,7 +57,7 @@ func (o *originals) startComet(name string) *OriginalComet {
 
 var errNotThisComet = errors.New("key not belong this comet")
 
-// channel returns the subscribers of a key, if the key belongs to c by what c was told.
+// channel returns the subscribers of key, or an error if c does not own key according to its ring.
 func (c *OriginalComet) channel(key string) (*originalKey, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -71,7 +72,7 @@ func (c *OriginalComet) channel(key string) (*originalKey, error) {
 	return k, nil
 }
 
-// originalMid is the last mid that was given.
+// originalMid is the last message ID that was assigned.
 var originalMid atomic.Int64
 
 func nextOriginalMid() int64 {
@@ -138,7 +139,7 @@ func (k *originalKey) send(msg json.RawMessage, mid int64) {
 	}
 }
 
-// Migrate takes note of the nodes, and closes subscribers whose keys belong to others now.
+// Migrate replaces the ring and disconnects the subscribers of keys that other nodes now own.
 func (c *OriginalComet) Migrate(args *MigrateArgs, _ *int) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -159,7 +160,7 @@ func (c *OriginalComet) Migrate(args *MigrateArgs, _ *int) error {
 	return nil
 }
 
-// Ping answers.
+// Ping does nothing. Callers use it to check the connection.
 func (c *OriginalComet) Ping(int, *int) error { return nil }
 
 // subscribe serves a client: sub KEY HEARTBEAT ….

@@ -5,8 +5,9 @@ import (
 	"time"
 )
 
-// TestGopushJoinsAGopushClusterAndLeavesIt, one node and two, while backends push through a web process of gopush-cluster, and its clients come and go as
-// their keys move. Each message that was answered with ret 0 is found by it, whoever is there.
+// One and then two gopush nodes join a gopush-cluster and leave it again. Meanwhile backends push
+// through a web process of gopush-cluster, and its clients reconnect as their keys move. At every
+// stage, the web process must find each message that it acknowledged with ret 0.
 func TestGopushJoinsAGopushClusterAndLeavesIt(t *testing.T) {
 	t.Parallel()
 	keeper := startZooKeeper(t)

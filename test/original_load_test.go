@@ -11,18 +11,20 @@ import (
 	"time"
 )
 
-// originalLoad pushes through a web process of gopush-cluster, and has a client for each key as gopush-cluster's are: it asks the web process for its
-// server, subscribes there, reads what it has missed, and does so again when it is closed.
+// originalLoad pushes through a web process of gopush-cluster and runs one client for each key.
+// Like a gopush-cluster client, it asks the web process for its server, subscribes there, and
+// fetches the messages that it missed. It repeats this whenever its connection is closed.
 type originalLoad struct {
 	w    *originalWeb
 	keys []string
 	stop func()
 
-	mu     sync.Mutex
-	stored map[string]map[string]bool // by key: messages that were to be stored, and that the web process answered with ret 0
-	got    map[string]map[string]bool // by key: messages that its client has
-	rets   map[int]int                // how often it answered each ret
-	failed time.Duration              // the longest that pushes to a key failed
+	mu sync.Mutex
+	// by key: the stored messages that were acknowledged with ret 0
+	stored map[string]map[string]bool
+	got    map[string]map[string]bool // by key: the messages that its client received
+	rets   map[int]int                // the number of responses, by ret
+	failed time.Duration              // the longest time for which pushes to a key kept failing
 }
 
 func (w *originalWeb) load(keys, pushers int) *originalLoad {
@@ -52,7 +54,7 @@ func isClosed(c <-chan struct{}) bool {
 	}
 }
 
-// pushAll pushes to random keys until ended is closed. What fails is pushed again, as another message.
+// pushAll pushes to random keys until ended is closed. It retries a failed push with a new payload.
 func (l *originalLoad) pushAll(pusher int, ended <-chan struct{}) {
 	for i := 0; !isClosed(ended); i++ {
 		key, expire := l.keys[rand.IntN(len(l.keys))], uint(3600)
@@ -83,7 +85,7 @@ func (l *originalLoad) note(key, msg string, expire uint, ret int, took time.Dur
 	}
 }
 
-// listen is the client of a key.
+// listen runs the client of a key until ended is closed.
 func (l *originalLoad) listen(key string, ended <-chan struct{}) {
 	last := int64(0)
 	for !isClosed(ended) {
@@ -145,7 +147,7 @@ func (l *originalLoad) take(key string, m *rpcMessage, last *int64) {
 	l.got[key][string(m.Msg)] = true
 }
 
-// account wants each stored message that was answered with ret 0 to be found through the web process, once.
+// account checks that the web process returns each acknowledged stored message exactly once.
 func (l *originalLoad) account(when string) {
 	t := l.w.o.t
 	t.Helper()
@@ -186,7 +188,8 @@ func (l *originalLoad) account(when string) {
 	}
 }
 
-// unseen returns how many stored messages the client of their key does not have. The load has stopped.
+// unseen returns the number of stored messages that the client of their key has not received. The
+// load must be stopped.
 func (l *originalLoad) unseen() (n int) {
 	for key, msgs := range l.stored {
 		for msg := range msgs {

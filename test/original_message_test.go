@@ -10,7 +10,7 @@ import (
 	"time"
 )
 
-// OriginalMessages is a message process of gopush-cluster, with its store in memory.
+// OriginalMessages imitates a message process of gopush-cluster. Its store is in memory.
 type OriginalMessages struct {
 	mu     sync.Mutex
 	stored map[string][]savedMessage
@@ -32,7 +32,7 @@ func (o *originals) startMessages() *OriginalMessages {
 	return m
 }
 
-// serve has service answer net/rpc, and returns where.
+// serve serves service over net/rpc and returns the address.
 func (o *originals) serve(name string, service any) (addr string) {
 	o.t.Helper()
 	server := rpc.NewServer()
@@ -72,7 +72,7 @@ func (m *OriginalMessages) SavePrivates(args *SaveManyArgs, _ *SaveManyReply) er
 	return nil
 }
 
-// GetPrivate answers messages after a mid.
+// GetPrivate returns the messages of a key after a message ID.
 func (m *OriginalMessages) GetPrivate(args *GetArgs, reply *GetReply) error {
 	if args.Key == "" || args.MsgId < 0 {
 		return errParameter
@@ -96,5 +96,5 @@ func (m *OriginalMessages) DelPrivate(key string, _ *int) error {
 	return nil
 }
 
-// Ping answers.
+// Ping does nothing. Callers use it to check the connection.
 func (m *OriginalMessages) Ping(int, *int) error { return nil }

@@ -16,53 +16,56 @@ import (
 	"github.com/go-zookeeper/zk"
 )
 
-// Stand-ins for the processes of gopush-cluster, whose Go packages of 2014 cannot be built any more. They register in ZooKeeper and call each other by
-// net/rpc as those do, also where that is a fault of theirs.
+// The original_*_test.go files imitate the processes of gopush-cluster, whose Go packages from 2014
+// can no longer be built. The imitations register in ZooKeeper and call each other over net/rpc
+// like the originals, including their bugs.
 //
-//	backend ─> originalWeb ── CometRPC ──> OriginalComet or gopush ── MessageRPC ──> OriginalMessages or gopush
-//	client ──> originalWeb ───────────────── MessageRPC, one by weight ─────────────────┘
+//	backend ─> originalWeb ─ CometRPC ─> OriginalComet ─ MessageRPC ─> OriginalMessages
+//	client ──> originalWeb ─ MessageRPC, to a process chosen by weight ─────┘
+//
+// gopush can take the place of OriginalComet and of OriginalMessages.
 
-// The arguments of net/rpc, by exported names, as its servers ask for.
+// These are the net/rpc arguments and replies. A net/rpc server requires exported types.
 type (
-	// PushArgs pushes a message to a key.
+	// PushArgs is a request to push a message to a key.
 	PushArgs cometPushPrivateArgs
-	// PushManyArgs pushes a message to several keys.
+	// PushManyArgs is a request to push a message to several keys.
 	PushManyArgs cometPushPrivatesArgs
-	// PushManyReply answers the keys that failed.
+	// PushManyReply lists the keys that failed.
 	PushManyReply cometPushPrivatesResp
-	// MigrateArgs tells of the nodes and their weights.
+	// MigrateArgs lists the nodes and their weights.
 	MigrateArgs struct{ Nodes map[string]int }
-	// SaveArgs stores a message.
+	// SaveArgs is a request to store a message.
 	SaveArgs struct {
 		Key    string
 		Msg    json.RawMessage
 		MsgId  int64 //nolint:revive,staticcheck // as there
 		Expire uint
 	}
-	// SaveManyArgs stores a message for several keys.
+	// SaveManyArgs is a request to store a message for several keys.
 	SaveManyArgs struct {
 		Keys   []string
 		Msg    json.RawMessage
 		MsgId  int64 //nolint:revive,staticcheck // as there
 		Expire uint
 	}
-	// SaveManyReply answers the keys that failed.
+	// SaveManyReply lists the keys that failed.
 	SaveManyReply struct{ FKeys []string }
-	// GetArgs asks for messages after a mid.
+	// GetArgs is a request for the messages after an ID.
 	GetArgs messageGetPrivateArgs
-	// GetReply answers them.
+	// GetReply holds the requested messages.
 	GetReply messageGetResp
 )
 
-// originals is what the stand-ins of one test have in common.
+// originals holds the state that the imitated processes of one test share.
 type originals struct {
 	t      *testing.T
-	addr   string // of ZooKeeper
-	prefix string // of all paths
+	addr   string // the address of ZooKeeper
+	prefix string // the prefix of all ZooKeeper paths
 	ended  chan struct{}
 }
 
-// againAfter is how long a process waits where it finds nothing in ZooKeeper.
+// againAfter is how long a process waits before it retries if it finds nothing in ZooKeeper.
 const againAfter = 3 * time.Second
 
 func newOriginals(t *testing.T, zooKeeper, prefix string) *originals {
@@ -82,7 +85,7 @@ func (o *originals) connect() *zk.Conn {
 	return conn
 }
 
-// register creates dir and all above it, one after the other, and then an ephemeral child that says v.
+// register creates dir and its parents, and then an ephemeral child that holds v as JSON.
 func (o *originals) register(conn *zk.Conn, dir string, v any) {
 	o.t.Helper()
 	at := ""
@@ -101,7 +104,7 @@ func (o *originals) register(conn *zk.Conn, dir string, v any) {
 	}
 }
 
-// sleep returns false when the test has ended.
+// sleep waits for d. It returns false early if the test ends.
 func (o *originals) sleep(d time.Duration) bool {
 	select {
 	case <-o.ended:
@@ -111,7 +114,8 @@ func (o *originals) sleep(d time.Duration) bool {
 	}
 }
 
-// remote is a process that is called by net/rpc. It is called every second, and dialled again when it does not answer.
+// remote is a net/rpc connection to another process. It is pinged every second and redialed if the
+// process does not respond.
 type remote struct {
 	addr   string
 	weight int
@@ -170,13 +174,13 @@ func (r *remote) close() {
 	r.closed = true
 }
 
-// messageProcesses are the message processes as a web or a comet process knows them.
+// messageProcesses is the set of message processes that a web or comet process knows.
 type messageProcesses struct {
 	mu    sync.Mutex
 	known map[string]*remote // by address
 }
 
-// watch keeps p until the test ends.
+// watch keeps p in sync with ZooKeeper until the test ends.
 func (p *messageProcesses) watch(o *originals, conn *zk.Conn) {
 	root := o.prefix + "/gopush-cluster-message"
 	for {
@@ -218,12 +222,13 @@ func (p *messageProcesses) meet(o *originals, addr string, weight int) {
 	if p.known[addr] != nil {
 		return
 	}
-	if r, err := o.dial("MessageRPC", addr, weight); err == nil { // else it is looked for when something changes again
+	// After a failure, the next change in ZooKeeper triggers a retry.
+	if r, err := o.dial("MessageRPC", addr, weight); err == nil {
 		p.known[addr] = r
 	}
 }
 
-// keep forgets all but those that are there. Their connections stay open.
+// keep forgets the processes whose addresses are not in there. Their connections stay open.
 func (p *messageProcesses) keep(there map[string]bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -234,7 +239,8 @@ func (p *messageProcesses) keep(there map[string]bool) {
 	}
 }
 
-// pick returns one by weight, or nil. It takes another random number for each step of its search, as the original does.
+// pick returns a random process, chosen by weight, or nil if there is none. Like the original, it
+// draws a new random number in each step of its search.
 func (p *messageProcesses) pick() *remote {
 	p.mu.Lock()
 	defer p.mu.Unlock()

@@ -15,14 +15,14 @@ import (
 	"github.com/go-zookeeper/zk"
 )
 
-// What a web process answers as ret.
+// These are the values of ret that a web process returns.
 const (
 	retOK       = 0
 	retNoServer = 1001
 	retInternal = 65535
 )
 
-// originalWeb is a web process of gopush-cluster, without its HTTP.
+// originalWeb imitates a web process of gopush-cluster, without its HTTP interface.
 type originalWeb struct {
 	o        *originals
 	zk       *zk.Conn
@@ -31,17 +31,18 @@ type originalWeb struct {
 	changes  chan nodeChange
 
 	mu    sync.Mutex
-	nodes map[string]*originalNode // by name; guarded by mu, as ring is
+	nodes map[string]*originalNode // by name; mu guards this and ring
 	ring  originalRing
 }
 
-// originalNode is a node as it stands in ZooKeeper.
+// originalNode is a node as it is registered in ZooKeeper.
 type originalNode struct {
 	legacyComet
-	remote *remote // nil: not dialled yet
+	remote *remote // nil until it is dialed
 }
 
-// nodeChange says that a node has come (node is nil), is known, or has gone.
+// nodeChange reports that a node has appeared (node is nil), that its details were read (node is
+// set), or that it has disappeared (gone is true).
 type nodeChange struct {
 	name string
 	node *originalNode
@@ -67,7 +68,7 @@ func (w *originalWeb) known() map[string]*originalNode {
 	return maps.Clone(w.nodes)
 }
 
-// watchNodes notices nodes that come and go.
+// watchNodes reports the nodes that appear in ZooKeeper or disappear from it.
 func (w *originalWeb) watchNodes() {
 	for {
 		names, _, changed, err := w.zk.ChildrenW(w.root())
@@ -99,7 +100,8 @@ func (w *originalWeb) watchNodes() {
 	}
 }
 
-// watchNode keeps what is known of a node until it has gone: what its first process says. Where it has none, that is looked for again later.
+// watchNode reports the entry of the node's first process until the node disappears. If the node
+// has no process, it tries again later.
 func (w *originalWeb) watchNode(name string) {
 	dir := path.Join(w.root(), name)
 	for {
@@ -142,7 +144,7 @@ func (w *originalWeb) register(znode string) (*originalNode, error) {
 	return node, err
 }
 
-// takeChanges swaps the ring after each change, and tells all nodes of it.
+// takeChanges rebuilds the ring after each change and sends it to all nodes.
 func (w *originalWeb) takeChanges() {
 	for {
 		var c nodeChange
@@ -178,7 +180,8 @@ func (w *originalWeb) takeChanges() {
 	}
 }
 
-// migrate tells all nodes of all, unless another web process does. Where it cannot write what it knows of a node it never lets go of the lock.
+// migrate sends the weights of all nodes to every node, unless another web process holds the lock.
+// Like the original, it never releases the lock if it fails to write the node's details.
 func (w *originalWeb) migrate(c nodeChange, weights map[string]int) {
 	if _, err := w.zk.Create(w.lock, []byte("1"), zk.FlagEphemeral, zk.WorldACL(zk.PermAll)); err != nil {
 		return
@@ -186,7 +189,8 @@ func (w *originalWeb) migrate(c nodeChange, weights map[string]int) {
 	var telling sync.WaitGroup
 	for _, node := range w.known() {
 		if node.remote != nil {
-			telling.Go(func() { _ = node.remote.call("CometRPC.Migrate", &MigrateArgs{weights}, new(int)) }) // it is told with the next change
+			// If the call fails, the node is notified at the next change.
+			telling.Go(func() { _ = node.remote.call("CometRPC.Migrate", &MigrateArgs{weights}, new(int)) })
 		}
 	}
 	telling.Wait()
@@ -199,7 +203,7 @@ func (w *originalWeb) migrate(c nodeChange, weights map[string]int) {
 			return
 		}
 	}
-	_ = w.zk.Delete(w.lock, -1) // as there
+	_ = w.zk.Delete(w.lock, -1) // The original also ignores this error.
 }
 
 // nodeOf returns the node of a key, or nil.
@@ -209,7 +213,7 @@ func (w *originalWeb) nodeOf(key string) *originalNode {
 	return w.nodes[w.ring.owner(key)]
 }
 
-// server answers where a client of a key connects.
+// server returns the address to which a client of key should connect.
 func (w *originalWeb) server(key string) (addr string, ret int) {
 	node := w.nodeOf(key)
 	if node == nil || len(node.TCP) == 0 {
@@ -250,7 +254,7 @@ func (w *originalWeb) pushMany(keys []string, msg string, expire uint) (ret int,
 	return retOK, failed
 }
 
-// stored answers the messages of a key after a mid.
+// stored returns the messages of key after the given ID.
 func (w *originalWeb) stored(key string, after int64) (msgs []*rpcMessage, ret int) {
 	var reply GetReply
 	if w.messages.call("MessageRPC.GetPrivate", &GetArgs{after, key}, &reply) != nil {
@@ -259,7 +263,8 @@ func (w *originalWeb) stored(key string, after int64) (msgs []*rpcMessage, ret i
 	return reply.Msgs, retOK
 }
 
-// sees waits until the process knows these nodes, and so many message processes.
+// sees waits until the web process knows exactly the named nodes and the given number of message
+// processes.
 func (w *originalWeb) sees(messages int, names ...string) {
 	w.o.t.Helper()
 	slices.Sort(names)
@@ -276,7 +281,7 @@ func (w *originalWeb) sees(messages int, names ...string) {
 	})
 }
 
-// originalRing is the ketama of gopush-cluster.
+// originalRing is the ketama hash ring of gopush-cluster.
 type originalRing []originalPoint
 
 type originalPoint struct {
@@ -299,7 +304,7 @@ func ketamaPoint(s string) uint32 {
 	return binary.BigEndian.Uint32(digest[len(digest)-4:])
 }
 
-// owner returns the node of a key; "": there is none.
+// owner returns the node that owns key, or "" if the ring is empty.
 func (r originalRing) owner(key string) string {
 	if len(r) == 0 {
 		return ""

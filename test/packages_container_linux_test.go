@@ -11,7 +11,7 @@ import (
 	"testing"
 )
 
-// testContainer does what the Containerfile of a folder says, as podman does, and runs the image.
+// testContainer builds an image from the Containerfile in folder by imitating podman, and runs it.
 func testContainer(t *testing.T, folder string) {
 	image := readContainerfile(t, filepath.Join(folder, "Containerfile"))
 	root := t.TempDir()
@@ -54,7 +54,7 @@ func testContainer(t *testing.T, folder string) {
 	}
 }
 
-// containerfile has the instructions of a Containerfile, each as its words.
+// containerfile holds the instructions of a Containerfile, each split into words.
 type containerfile [][]string
 
 func readContainerfile(t *testing.T, path string) (c containerfile) {
@@ -71,7 +71,7 @@ func readContainerfile(t *testing.T, path string) (c containerfile) {
 	return c
 }
 
-// words returns what follows an instruction. ["a", "b"] are the words a and b.
+// words returns the arguments of an instruction. For the form ["a", "b"] it returns a and b.
 func (c containerfile) words(instruction string) (words []string) {
 	for _, line := range c {
 		if line[0] == instruction {
@@ -83,7 +83,8 @@ func (c containerfile) words(instruction string) (words []string) {
 	return words
 }
 
-// copies returns a script that fills the folder $0 with what the image has of the folder $1.
+// copies returns a shell script that executes the COPY instructions, with $1 as the build context
+// and $0 as the root of the image.
 func (c containerfile) copies() string {
 	script := `mount -t tmpfs image "$0"; cd "$1"; mkdir -p "$0/etc/ssl/certs"` + "\n"
 	for _, line := range c {

@@ -15,11 +15,12 @@ import (
 func TestPackages(t *testing.T) {
 	t.Parallel()
 	needProgram(t, "dpkg")
-	testenv.Root(t) // Packages are installed into mounts.
+	testenv.Root(t) // The packages are installed into mounts, which needs root.
 	dir := t.TempDir()
 	tool := filepath.Join(dir, "packages")
 	finish(t, exec.Command("go", "-C", "../tools", "build", "-o", tool, "./packages"))
-	pack := exec.Command("sh", "-c", `umask 077; exec "$0" "$@"`, tool, dir, gopush) // no file may get its mode from the developer
+	// No file mode may depend on the developer's umask.
+	pack := exec.Command("sh", "-c", `umask 077; exec "$0" "$@"`, tool, dir, gopush)
 	pack.Dir = ".."
 	finish(t, pack)
 
@@ -67,7 +68,8 @@ func testDeb(t *testing.T, deb string) {
 	}
 }
 
-// testDebAfterHand installs as the unit tells those who have no package, and then the package.
+// testDebAfterHand first installs gopush manually, following the instructions in the unit file, and
+// then installs the package over it.
 func testDebAfterHand(t *testing.T, deb string) {
 	m := throwaway(t, deb, gopush, "../packaging/gopush.service", "../packaging/gopush.example.toml")
 	m.run(`cd /given; sed -n '/^#   install -m 755/,/^#$/{s/^#  *//; s/ --now//; p}' gopush.service > commands; sh -e commands; test -L /etc/systemd/system/multi-user.target.wants/gopush.service`)
@@ -82,7 +84,8 @@ func testDebAfterHand(t *testing.T, deb string) {
 func testRPM(t *testing.T, rpm string) {
 	testenv.Program(t, "rpm")
 	m := throwaway(t, rpm)
-	m.run("rpm --force-debian --nodeps --install /given/*.rpm") // --nodeps: it does not know what dpkg has installed
+	// --nodeps is needed because rpm does not know what dpkg has installed.
+	m.run("rpm --force-debian --nodeps --install /given/*.rpm")
 	m.checkInstalled()
 	m.serveAsUnit()
 
@@ -95,7 +98,8 @@ func testRPM(t *testing.T, rpm string) {
 	m.checkRemoved()
 }
 
-// throwaway returns a copy of this machine on which nothing runs, with some files in /given. What changes there is in memory, and gone with the test.
+// throwaway returns an overlay of this machine's file system, with no running services and with the
+// given files in /given. Changes are kept in memory and discarded when the test ends.
 func throwaway(t *testing.T, given ...string) *machine {
 	t.Helper()
 	m := &machine{t: t, dir: t.TempDir()}
@@ -114,8 +118,9 @@ func throwaway(t *testing.T, given ...string) *machine {
 	return m
 }
 
-// isolated runs a script that mounts something. It returns the command that runs others with these mounts, and with a network that has only
-// loopback, until the test ends.
+// isolated runs a script in new mount and network namespaces, which last until the test ends. The
+// network has only a loopback interface. It returns the command prefix that runs a program in these
+// namespaces.
 func isolated(t *testing.T, script string, args ...string) []string {
 	t.Helper()
 	script = "ip link set lo up\n" + script + "\necho up; exec cat"
@@ -134,7 +139,7 @@ func isolated(t *testing.T, script string, args ...string) []string {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() {
-		stdin.Close() // which ends cat
+		stdin.Close() // This makes cat exit.
 		_ = holder.Wait()
 	})
 	if line, err := bufio.NewReader(stdout).ReadString('\n'); line != "up\n" {
@@ -154,7 +159,8 @@ func (m *machine) checkInstalled() {
 	m.run("gzip --test /usr/share/man/man1/gopush.1.gz")
 }
 
-// serveAsUnit runs the command of the unit as systemd does with DynamicUser and SupplementaryGroups, pushes, and receives.
+// serveAsUnit runs the unit's command as systemd would with DynamicUser and SupplementaryGroups.
+// Then it pushes a message and receives it.
 func (m *machine) serveAsUnit() {
 	m.t.Helper()
 	m.run("install -d -m 700 -o 61184 -g 61184 /var/lib/gopush")
@@ -168,10 +174,11 @@ func (m *machine) serveAsUnit() {
 		m.t.Errorf("after the installation other machines can connect:\n%s", open)
 	}
 	node.kill()
-	m.run("mkdir -p /var/lib/private && mv /var/lib/gopush /var/lib/private && ln -s private/gopush /var/lib/gopush") // where systemd has it
+	// This is where systemd keeps the state of a DynamicUser.
+	m.run("mkdir -p /var/lib/private && mv /var/lib/gopush /var/lib/private && ln -s private/gopush /var/lib/gopush")
 }
 
-// change edits the configuration as an administrator does, and checkChange finds that in a file.
+// change edits the configuration as an administrator would. checkChange looks for this edit.
 func (m *machine) change() { m.run("echo 'log_level = \"warn\"' >> /etc/gopush/gopush.toml") }
 
 func (m *machine) checkChange(file string) {
@@ -181,7 +188,7 @@ func (m *machine) checkChange(file string) {
 	}
 }
 
-// checkRemoved checks that a package has left data and configuration, and nothing else.
+// checkRemoved checks that a removed package has left its data and configuration, and nothing else.
 func (m *machine) checkRemoved() {
 	m.t.Helper()
 	for path := range strings.Lines(m.left()) {

@@ -19,8 +19,8 @@ func serveEmptyPage(t *testing.T) *httptest.Server {
 	return server
 }
 
-// Any page of this machine reads a loopback node, and so does the console of an empty tab; a web site does not, unless allowed_origins names it, or
-// subscribers need a token.
+// Any page from this machine can read from a loopback node, and so can the console of an empty tab.
+// A web site cannot, unless allowed_origins names it or the node is explicitly open to everybody.
 func TestPagesThatReadALoopbackNode(t *testing.T) { inBrowsers(t, testPagesThatReadALoopbackNode) }
 
 func testPagesThatReadALoopbackNode(t *testing.T, b *browser) {
@@ -32,7 +32,8 @@ func testPagesThatReadALoopbackNode(t *testing.T, b *browser) {
 		"console": "about:blank", "file": "file://" + file, "address": "http://127.0.0.1" + port + "/", "localhost": "http://localhost" + port + "/",
 		"web site": "http://site.example" + port + "/",
 	}
-	tabs := map[string]*tab{"console": b.newTab(t)} // after a navigation, about:blank has the origin of the page before
+	// Use a new tab: after a navigation, about:blank has the origin of the previous page.
+	tabs := map[string]*tab{"console": b.newTab(t)}
 	for name, page := range pages {
 		if tabs[name] == nil {
 			tabs[name] = b.browse(t, page)
@@ -77,16 +78,19 @@ func testPagesThatReadALoopbackNode(t *testing.T, b *browser) {
 	}
 }
 
-// A site whose name was made to point to this machine (DNS rebinding) is asked under that name, at the node's own port.
+// In a DNS rebinding attack, a site's name is made to point to this machine. The request then has
+// that name and the node's own port in its Host header, and the node must reject it.
 func TestNoPageReadsUnderANameMadeForIt(t *testing.T) {
 	onEngines(t, nil, func(t *testing.T, n *node) {
 		n.push("k", `"secret"`, "?expire=60")
 		_, port, _ := strings.Cut(n.public[0], ":")
 		for host, reads := range map[string]bool{
-			n.public[0]: true, "localhost:" + port: true, "site.example": true, "site.example:1": true, // behind a proxy
+			// The last two hosts occur behind a proxy.
+			n.public[0]: true, "localhost:" + port: true, "site.example": true, "site.example:1": true,
 			"site.example:" + port: false, "10.0.0.1:" + port: false,
 		} {
-			for _, field := range []string{"", "X-Forwarded-For: 127.0.0.1\r\n"} { // which a page can add to what it asks its own site
+			// A page can add this header to requests for its own site.
+			for _, field := range []string{"", "X-Forwarded-For: 127.0.0.1\r\n"} {
 				_, body := dial(t, n.public[0]).request("GET /1/msg/get?k=k&m=0 HTTP/1.1\r\nHost: " + host + "\r\n" + field + "\r\n")
 				if got := strings.Contains(body, "secret"); got != reads {
 					t.Errorf("asked as %s with %q it answers %s, want the message: %v", host, field, body, reads)

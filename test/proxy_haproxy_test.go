@@ -15,7 +15,8 @@ import (
 	"github.com/coder/websocket"
 )
 
-// haproxy forwards on ports of its own: backends by name, each a line "mode, server options".
+// haproxy starts an HAProxy with one frontend for each entry of servers, and returns their
+// addresses by name. Each entry holds the mode, the server's address and the server options.
 func haproxy(t *testing.T, servers map[string][3]string) map[string]string {
 	t.Helper()
 	var text strings.Builder
@@ -30,7 +31,7 @@ func haproxy(t *testing.T, servers map[string][3]string) map[string]string {
 	return addrs
 }
 
-// dialFrom connects from an address of this machine.
+// dialFrom connects to addr from the local address from.
 func dialFrom(t *testing.T, from, addr string) *peer {
 	t.Helper()
 	d := net.Dialer{LocalAddr: &net.TCPAddr{IP: net.ParseIP(from)}, Timeout: patience}
@@ -41,7 +42,8 @@ func dialFrom(t *testing.T, from, addr string) *peer {
 	return peerOn(t, c)
 }
 
-// A real haproxy tells where devices come from, by every way it has, and in every dialect messages arrive behind it.
+// A real HAProxy passes on the clients' addresses in each way that it supports, and messages arrive
+// through it in every protocol.
 func TestDevicesBehindHAProxy(t *testing.T) {
 	cert, key, pool := selfSigned(t, t.TempDir())
 	secure := "127.0.0.1:0?tls_cert=" + url.QueryEscape(cert) + "&tls_key=" + url.QueryEscape(key)
@@ -115,7 +117,8 @@ func TestDevicesBehindHAProxy(t *testing.T) {
 	})
 }
 
-// Behind a balancer devices are told apart, and one address with too many connections keeps nobody else out.
+// Behind a balancer, the node distinguishes clients by their real addresses. An address with too
+// many connections does not block other addresses.
 func TestLimitsOfAnAddressBehindHAProxy(t *testing.T) {
 	t.Parallel()
 	n := serve(t, "--trusted-proxies", "127.0.0.1/32", "--max-connections-per-address", "3")

@@ -2,7 +2,7 @@ package test
 
 import "testing"
 
-// Other commands call the admin listener --admin, and so may push.
+// gopush push accepts --admin for the admin listener, like the other commands.
 func TestPushTakesAdminAsOthersDo(t *testing.T) {
 	t.Parallel()
 	n := serve(t, "--store", "memory")

@@ -11,7 +11,8 @@ import (
 	"gopush/internal/redis/redisserver"
 )
 
-// A node that starts while the registry is away cannot serve: it is not ready, until the registry is there.
+// A node that starts while the registry is down cannot serve. It is not ready until the registry is
+// back.
 func TestANodeThatHasNotJoinedIsNotReady(t *testing.T) {
 	t.Parallel()
 	server := startEtcd(t)
@@ -29,7 +30,8 @@ func TestANodeThatHasNotJoinedIsNotReady(t *testing.T) {
 	m.expectMetrics(1, 1)
 }
 
-// When the certificates of all nodes have expired none of them can link, and all go on serving their clients.
+// If the certificates of all nodes have expired, the nodes cannot link, but all of them keep
+// serving their clients.
 func TestNodesWithExpiredCertificatesStayReady(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, clusterConfig{idle: true})
@@ -46,7 +48,8 @@ func TestNodesWithExpiredCertificatesStayReady(t *testing.T) {
 	c.expectReady("certificate has expired")
 }
 
-// A node that is alone with its Redis stays ready while that is away: it keeps its subscribers, and delivers what is not stored.
+// A single node stays ready while its Redis is down. It keeps its subscribers and delivers unstored
+// messages.
 func TestALoneNodeIsReadyWhileRedisIsAway(t *testing.T) {
 	t.Parallel()
 	store := startStore(t)
@@ -74,7 +77,8 @@ func TestALoneNodeIsReadyWhileRedisIsAway(t *testing.T) {
 	n.push("k", `"stored"`, "?expire=60")
 }
 
-// No replica is left, though pushes wait for one: they are refused at every node, which operators are told, and no balancer.
+// If pushes must wait for a replica and none is left, every node rejects stored pushes. /readyz
+// tells operators so but keeps the status 200, so balancers keep the node.
 func TestANodeIsReadyWhileReplicasAreMissing(t *testing.T) {
 	t.Parallel()
 	master := redisserver.Start(t)
@@ -89,7 +93,7 @@ func TestANodeIsReadyWhileReplicasAreMissing(t *testing.T) {
 	n.expectMetrics(1, 0)
 }
 
-// expectMetrics compares what metrics say of a node and of its store, 1 or 0.
+// expectMetrics checks the metrics gopush_ready and gopush_store_healthy, which are 1 or 0.
 func (n *node) expectMetrics(ready, storeHealthy float64) {
 	n.t.Helper()
 	for name, want := range map[string]float64{"gopush_ready": ready, "gopush_store_healthy": storeHealthy} {

@@ -10,7 +10,7 @@ import (
 	"github.com/redis/go-redis/v9"
 )
 
-// blockedClients is how many clients a node says that it has blocked.
+// blockedClients returns the number of blocked clients that the node reports in INFO.
 func blockedClients(t *testing.T, c *redis.Client) (n int) {
 	t.Helper()
 	info, err := c.Info(t.Context(), "clients").Result()
@@ -24,7 +24,8 @@ func blockedClients(t *testing.T, c *redis.Client) (n int) {
 	return n
 }
 
-// expectArrival has reader wait for new messages of streams. As soon as that counts as blocked one of them is pushed to, at pusher.
+// expectArrival makes reader block on the given streams. As soon as the node counts it as blocked,
+// pusher adds a message to the stream named to, which reader must receive.
 func expectArrival(t *testing.T, reader, pusher *redis.Client, streams []string, to string) {
 	t.Helper()
 	args := streams
@@ -64,7 +65,8 @@ func blockingClient(t *testing.T, n *node) *redis.Client {
 	return c
 }
 
-// What is pushed just after a client is blocked reaches it, however many streams it waits for, and though the node knows nothing of them.
+// A message that is pushed just after a client blocks reaches that client. This holds for any
+// number of streams, even if the node has never seen them.
 func TestABlockedReadGetsTheFirstPush(t *testing.T) {
 	t.Parallel()
 	for _, store := range []string{"pebble", "redis"} {
@@ -89,7 +91,8 @@ func TestABlockedReadGetsTheFirstPush(t *testing.T) {
 	}
 }
 
-// The same in a cluster, whoever owns the streams, and wherever the push comes in.
+// In a cluster, a blocked read also gets the first push, whichever node owns the stream and
+// whichever node receives the push.
 func TestClusterBlockedReadGetsTheFirstPush(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, withoutFaults())

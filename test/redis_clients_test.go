@@ -21,10 +21,12 @@ func needProgram(t *testing.T, name string) string {
 	return testenv.Program(t, name)
 }
 
-// redisProgram is a program in clients that uses a server as the users of its library do, and checks what it gets.
+// redisProgram is a test program in the directory clients. It uses a server through a Redis
+// library, as that library's users would, and checks the results.
 //
-// It says "ok NAME" for each thing that it has checked, "> restart" when it wants the server killed and started
-// again (a line on its standard input tells it when that is done), and ends with 0 if all was well.
+// The program prints "ok NAME" for each check that passed. It prints "> restart" to ask for the
+// server to be killed and restarted, and then waits for a line on its standard input. It exits with
+// 0 if all checks passed.
 type redisProgram struct {
 	name      string
 	protocols []string // versions of RESP that it can speak
@@ -32,7 +34,7 @@ type redisProgram struct {
 	command   func(t *testing.T) []string
 }
 
-// all is what is checked of a client that can do everything.
+// all returns the names of all checks, except those in but.
 func all(but ...string) []string {
 	checks := []string{
 		"connect", "auth", "token", "pubsub", "patterns", "shards", "streams", "blocking", "groups", "pipeline", "reconnect", "cursor",
@@ -50,7 +52,7 @@ func redisPrograms() []redisProgram {
 	}
 }
 
-// Clients that others wrote find in gopush what they find in Redis.
+// Third-party Redis clients behave the same with gopush as with Redis.
 func TestRedisClients(t *testing.T) {
 	t.Parallel()
 	for _, p := range redisPrograms() {
@@ -63,7 +65,8 @@ func TestRedisClients(t *testing.T) {
 	}
 }
 
-// withPython runs a script with Debian's Python, which has Debian's redis-py; another Python on the PATH has not.
+// withPython returns the command that runs a script with Debian's Python. Another Python on the
+// PATH would not find Debian's redis-py.
 func withPython(t *testing.T, script string) []string {
 	t.Helper()
 	python := needProgram(t, "/usr/bin/python3")
@@ -99,7 +102,7 @@ func withNode(t *testing.T, script string) []string {
 	return []string{node, filepath.Join("clients/node", script)}
 }
 
-// run runs a program that has to pass these checks, in this order.
+// run runs a program, which must pass exactly the given checks in order.
 func (g *redisTarget) run(t *testing.T, checks []string, protocol string, argv ...string) {
 	t.Helper()
 	cmd := exec.CommandContext(t.Context(), argv[0], argv[1:]...)
@@ -119,7 +122,8 @@ func (g *redisTarget) run(t *testing.T, checks []string, protocol string, argv .
 	if err := cmd.Start(); err != nil {
 		t.Fatal(err)
 	}
-	tooLong := time.AfterFunc(4*patience, func() { // a machine under load runs a dozen of them at once
+	// A busy machine runs a dozen of these programs at once.
+	tooLong := time.AfterFunc(4*patience, func() {
 		fmt.Fprintf(said, "killed: it took more than %v\n", 4*patience)
 		cmd.Process.Kill()
 	})
@@ -130,7 +134,8 @@ func (g *redisTarget) run(t *testing.T, checks []string, protocol string, argv .
 	}
 }
 
-// listen reads what a program says, does what it asks for, and returns the names of what it has checked.
+// listen reads a program's output, restarts the server when asked, and returns the names of the
+// checks that passed.
 func (g *redisTarget) listen(stdout io.Reader, stdin io.Writer, said io.Writer) (passed []string) {
 	for lines := bufio.NewScanner(stdout); lines.Scan(); {
 		line := lines.Text()
@@ -140,7 +145,8 @@ func (g *redisTarget) listen(stdout io.Reader, stdin io.Writer, said io.Writer) 
 		}
 		if line == "> restart" {
 			g.restart()
-			_, _ = io.WriteString(stdin, "done\n") // if it ended meanwhile, its status says why
+			// If the program has ended, its exit status gives the reason.
+			_, _ = io.WriteString(stdin, "done\n")
 		}
 	}
 	return passed

@@ -10,7 +10,7 @@ import (
 	"testing"
 )
 
-// language is how a program of it runs, from a file in a directory of its own.
+// language describes how to run an example program, given as a file in its own directory.
 type language struct {
 	file string
 	argv func(t *testing.T, path string) []string
@@ -27,7 +27,7 @@ func languages() map[string]language {
 			return built(t, program, "go", "build", "-trimpath", "-ldflags", "-s -w", "-o", program, path)
 		}},
 		"c": {"example.c", func(t *testing.T, path string) []string {
-			withC(t, "clients/c/check.c") // or the test is skipped
+			withC(t, "clients/c/check.c") // This skips the test if hiredis is missing.
 			program := filepath.Join(filepath.Dir(path), "example")
 			return append([]string{needProgram(t, "stdbuf"), "-oL"}, built(t, program, "cc", "-Wall", "-Wextra", "-o", program, path, "-lhiredis")...)
 		}},
@@ -44,7 +44,8 @@ func languages() map[string]language {
 		}},
 		"python": {"example.py", withPython},
 		"ruby": {"example.rb", func(t *testing.T, path string) []string {
-			sync := filepath.Join(filepath.Dir(path), "sync.rb") // what it prints is to be seen at once
+			// This file turns off output buffering.
+			sync := filepath.Join(filepath.Dir(path), "sync.rb")
 			if err := os.WriteFile(sync, []byte("$stdout.sync = true\n"), 0o600); err != nil {
 				t.Fatal(err)
 			}
@@ -69,7 +70,7 @@ func (m *machine) program(page, lang, name string) *exec.Cmd {
 	l := languages()[lang]
 	path, text := filepath.Join(m.t.TempDir(), l.file), docsBlock(m.t, page, lang+" "+name)
 	if lang == "sh" && strings.Count(text, "\n") == 1 {
-		text = "exec " + text // so that to kill the shell is to kill the command
+		text = "exec " + text // With exec, killing the shell also kills the command.
 	}
 	if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
 		m.t.Fatal(err)
@@ -108,7 +109,7 @@ func TestDocsRedisPrograms(t *testing.T) {
 	}
 }
 
-// What docs/redis.md shows of redis-cli prints what is meant.
+// The redis-cli examples of docs/redis.md print the expected output.
 func TestDocsRedisCLI(t *testing.T) {
 	t.Parallel()
 	m := newMachine(t)
@@ -129,7 +130,7 @@ func TestDocsRedisCLI(t *testing.T) {
 	subscriber.expect("message", "hello", "now")
 }
 
-// A table names the clients that are tested, and their versions.
+// The table in the manual lists the tested clients with their versions.
 func TestDocsRedisTable(t *testing.T) {
 	t.Parallel()
 	var page string
@@ -167,7 +168,7 @@ func TestDocsRedisTable(t *testing.T) {
 	}
 	for _, p := range rows {
 		installed, ours := versions[p.name]
-		if !ours { // Debian's, which differ
+		if !ours { // This client comes from Debian, so its version varies.
 			installed = `[\d.]+`
 		}
 		row := fmt.Sprintf(`(?m)^\| %s \| %s \| %s \| %s \|$`, p.name, installed, strings.Join(p.protocols, ", "), strings.Join(p.checks, ", "))

@@ -12,8 +12,9 @@ import (
 	"github.com/redis/go-redis/v9"
 )
 
-// A node uses the Redis of a cluster, but was started without cluster.registry: what is pushed to it would arrive late. It does not serve, and both sides say
-// within 5 s what differs. The cluster goes on.
+// A node uses the Redis of a cluster but was started without cluster.registry, so messages pushed
+// to it would arrive late. It must not serve, and both sides must log the difference within 5 s.
+// The cluster keeps working.
 func TestClusterKeepsOutANodeWithoutRegistry(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, clusterConfig{idle: true})
@@ -51,7 +52,8 @@ func TestClusterKeepsOutANodeWithoutRegistry(t *testing.T) {
 	eventually(t, "n1 has no complaint", func() bool { return n1.readyz().body == "ok\n" })
 }
 
-// A node serves alone and becomes the first one of a cluster: the others wait until it has restarted with cluster.registry.
+// A single node is turned into the first node of a cluster. The other nodes wait until it has
+// restarted with cluster.registry.
 func TestALoneNodeBecomesACluster(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, clusterConfig{idle: true})
@@ -76,7 +78,8 @@ func TestALoneNodeBecomesACluster(t *testing.T) {
 	others[1].expectInfo("k", 1, 0)
 }
 
-// A lone node is killed and starts again, under another name as a new container does, while Redis still knows the killed one. It neither waits nor warns.
+// A single node is killed and restarted while Redis still lists the old process, possibly under
+// another name as in a new container. The new process neither waits nor warns.
 func TestALoneNodeStartsAtOnceAfterKill(t *testing.T) {
 	t.Parallel()
 	store := startStore(t)
@@ -98,7 +101,7 @@ func TestALoneNodeStartsAtOnceAfterKill(t *testing.T) {
 	}
 }
 
-// expectLooked waits until a node has looked twice for others that use its Redis.
+// expectLooked waits until the node has checked twice for other nodes that use its Redis.
 func (n *node) expectLooked(store *storeServer) {
 	n.t.Helper()
 	c := redis.NewClient(&redis.Options{Addr: store.addr})

@@ -93,7 +93,7 @@ func refusedWith(t *testing.T, what string, err error, text string) {
 	}
 }
 
-// subscribed returns the messages of a subscription that the server has confirmed.
+// subscribed waits for the given number of subscription confirmations and returns p.
 func (g *goRedis) subscribed(p *redis.PubSub, confirmations int) *redis.PubSub {
 	g.t.Helper()
 	g.t.Cleanup(func() { p.Close() })
@@ -173,7 +173,8 @@ func (g *goRedis) checkToken() {
 	}
 }
 
-// ignoreRedis stands for a refusal that Redis, as it is set up here, does not make.
+// ignoreRedis returns err for gopush. For redis-server it returns a fake NOPERM error, because the
+// test's Redis configuration allows the command.
 func ignoreRedis(target *redisTarget, err error) error {
 	if target.name != "gopush" {
 		return fmt.Errorf("NOPERM")
@@ -285,7 +286,7 @@ func (g *goRedis) checkStreams() {
 	sameAs(g.t, "EXISTS after DEL", int64(0))(g.Exists(g.ctx, key).Result())
 }
 
-// read is an XREAD that blocks until something comes after an id.
+// read runs an XREAD that blocks until a message arrives after the given ID.
 func (g *goRedis) read(c *redis.Client, key, after string) (redis.XMessage, error) {
 	streams, err := c.XRead(g.ctx, &redis.XReadArgs{Streams: []string{key, after}, Block: patience}).Result()
 	if err != nil || len(streams) != 1 || len(streams[0].Messages) != 1 {
@@ -332,7 +333,7 @@ func waits(list, name string) bool {
 	return false
 }
 
-// give is XREADGROUP for a consumer of group g.
+// give runs XREADGROUP for a consumer of the group "g".
 func (g *goRedis) give(key, consumer, id string, count int64) ([]redis.XMessage, error) {
 	streams, err := g.XReadGroup(g.ctx, &redis.XReadGroupArgs{Group: "g", Consumer: consumer, Streams: []string{key, id}, Count: count, Block: -1}).Result()
 	if err == redis.Nil {
@@ -446,7 +447,7 @@ func (g *goRedis) checkReconnect() {
 	comesBack("reconnect:a", "restarted")
 }
 
-// clientID returns the id that CLIENT LIST shows of the client of this name.
+// clientID returns the ID of the client with the given name in the output of CLIENT LIST.
 func clientID(t *testing.T, list, name string) string {
 	t.Helper()
 	for line := range strings.Lines(list) {
@@ -477,7 +478,8 @@ func (g *goRedis) checkCursor() {
 	for i := range 10 {
 		sent = append(sent, g.add(key, i))
 	}
-	// What was given and not acknowledged is given again: as pending, or, if that is no longer known, as new.
+	// Messages that were delivered but not acknowledged are delivered again. They come as pending
+	// messages or, if the server has forgotten the delivery, as new ones.
 	for _, from := range []string{"0", ">"} {
 		given, err := g.give(key, "me", from, 0)
 		if err != nil {

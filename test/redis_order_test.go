@@ -12,14 +12,14 @@ import (
 	"github.com/redis/go-redis/v9"
 )
 
-// pushWay is one of the ways to push. It pushes payload, which names the way and its number.
+// pushWay is one API for pushing. Its push function pushes the result of wayPayload.
 type pushWay struct {
 	name   string
 	stored bool
 	push   func(ctx context.Context, n *node, c *redis.Client, way string, number int) error
 }
 
-// wayPayload is what is pushed: JSON as it stays, whatever it passes through.
+// wayPayload returns a payload that names the API and a number. It is JSON that no protocol alters.
 func wayPayload(way string, number int) string {
 	return fmt.Sprintf(`{"from":%q,"number":"%d"}`, way, number)
 }
@@ -61,7 +61,8 @@ func pushWays() []pushWay {
 	}
 }
 
-// What is pushed anywhere is seen everywhere, in one order.
+// Messages that are pushed through any API reach the subscribers of every protocol in the same
+// order.
 func TestOneOrderForAllDialects(t *testing.T) {
 	onEngines(t, nil, func(t *testing.T, n *node) {
 		const each = 60
@@ -111,7 +112,8 @@ func TestOneOrderForAllDialects(t *testing.T) {
 	})
 }
 
-// pushAllWays pushes by all ways at once, so many times each.
+// pushAllWays pushes through all APIs concurrently. The argument each is the number of messages per
+// API.
 func pushAllWays(ctx context.Context, t *testing.T, n *node, c *redis.Client, each int) {
 	t.Helper()
 	var pushers sync.WaitGroup
@@ -131,7 +133,8 @@ func pushAllWays(ctx context.Context, t *testing.T, n *node, c *redis.Client, ea
 	}
 }
 
-// expectEachInOrder checks that what was pushed one way came once, in the order in which it was pushed.
+// expectEachInOrder checks that the messages of each API arrived once and in the order of their
+// pushes.
 func expectEachInOrder(t *testing.T, seen []string, each int) {
 	t.Helper()
 	for _, way := range pushWays() {
@@ -150,7 +153,8 @@ func expectEachInOrder(t *testing.T, seen []string, each int) {
 	}
 }
 
-// expectStream checks that the stream of the key has those that were seen and are stored, in their order.
+// expectStream checks that the key's stream holds exactly the stored messages among seen, in the
+// same order.
 func expectStream(ctx context.Context, t *testing.T, c *redis.Client, seen []string) {
 	t.Helper()
 	stored := make(map[string]bool)

@@ -11,7 +11,8 @@ import (
 	"gopush/internal/redis/redisserver"
 )
 
-// A Redis that takes no connections says why before it closes them. /readyz and the log repeat it.
+// A Redis that rejects connections sends the reason before it closes them. /readyz and the log show
+// that reason.
 func TestStartSaysWhyRedisRefusesConnections(t *testing.T) {
 	t.Parallel()
 	for _, tt := range []struct{ says, want string }{
@@ -43,7 +44,7 @@ func TestStartSaysWhyRedisRefusesConnections(t *testing.T) {
 	}
 }
 
-// So it does with a Redis user that lacks rights.
+// /readyz also shows the error if the Redis user lacks rights.
 func TestStartSaysWhichRightsRedisMisses(t *testing.T) {
 	t.Parallel()
 	r := redisserver.Start(t)

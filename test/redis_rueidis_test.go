@@ -77,13 +77,13 @@ func (u *rueidisUser) backend(name string) rueidis.Client {
 	return c
 }
 
-// command is a command of these words.
+// command builds a command from the words of line.
 func (u *rueidisUser) command(c rueidis.Client, line string) rueidis.Completed {
 	words := strings.Fields(line)
 	return c.B().Arbitrary(words...).Build()
 }
 
-// ask has c send a command and fails the test unless the reply reads like want.
+// ask sends a command through c and fails the test unless the reply, formatted by flat, is want.
 func (u *rueidisUser) ask(c rueidis.Client, line, want string) {
 	u.t.Helper()
 	m, err := c.Do(u.ctx, u.command(c, line)).ToMessage()
@@ -100,7 +100,8 @@ func (u *rueidisUser) refused(c rueidis.Client, line, text string) {
 	refusedWith(u.t, line, c.Do(u.ctx, u.command(c, line)).Error(), text)
 }
 
-// flat is a reply as text: lists and maps in brackets, so that both versions of RESP read the same.
+// flat formats a reply as text. Lists and maps are both put in brackets, so RESP2 and RESP3 give
+// the same text.
 func flat(m rueidis.RedisMessage) string {
 	switch {
 	case m.IsNil():
@@ -128,16 +129,17 @@ func flat(m rueidis.RedisMessage) string {
 	return s
 }
 
-// listen subscribes with a client of its own. What comes is sent to the channel that it returns.
+// listen subscribes through c and returns a channel with the received messages. It closes c when
+// the test ends.
 func (u *rueidisUser) listen(c rueidis.Client, subscribe rueidis.Completed) <-chan rueidis.PubSubMessage {
 	u.t.Helper()
-	messages := make(chan rueidis.PubSubMessage, 10_000) // more than a check has come
+	messages := make(chan rueidis.PubSubMessage, 10_000) // more than any check receives
 	confirmed := make(chan struct{}, 1000)
 	ctx, cancel := context.WithCancel(rueidis.WithOnSubscriptionHook(u.ctx, func(rueidis.PubSubSubscription) { confirmed <- struct{}{} }))
 	ended := make(chan error, 1)
-	subscribe = subscribe.Pin() // for when it is sent again
+	subscribe = subscribe.Pin() // Pin allows the command to be sent again.
 	go func() {
-		for ctx.Err() == nil { // rueidis gives back what it cannot read on after a restart
+		for ctx.Err() == nil { // Receive returns when the server restarts, so subscribe again.
 			if err := c.Receive(ctx, subscribe, func(m rueidis.PubSubMessage) { messages <- m }); err != nil && strings.Contains(err.Error(), "NOPERM") {
 				ended <- err
 				return
@@ -175,8 +177,8 @@ func (u *rueidisUser) expect(messages <-chan rueidis.PubSubMessage, key, text st
 	}
 }
 
-// add pushes a stored message and returns its id. rueidis does not repeat by itself what is no read, so that it is the caller
-// who is told that a connection has ended.
+// add pushes a stored message and returns its ID. rueidis retries only reads by itself, so add
+// retries if the connection has ended.
 func (u *rueidisUser) add(key string, msg any) (id string) {
 	u.t.Helper()
 	eventually(u.t, "XADD "+key, func() (ok bool) {
@@ -190,7 +192,7 @@ func (u *rueidisUser) add(key string, msg any) (id string) {
 	return id
 }
 
-// addAll pushes the numbers up to count and returns their ids, and the entries as a reply has them.
+// addAll pushes count numbers. It returns their IDs, and the entries in the format of flat.
 func (u *rueidisUser) addAll(key string, count int) (ids, entries []string) {
 	u.t.Helper()
 	for i := range count {
@@ -201,7 +203,7 @@ func (u *rueidisUser) addAll(key string, count int) (ids, entries []string) {
 	return ids, entries
 }
 
-// list is a reply of these elements; stream that of a read of one stream.
+// list formats elements as flat formats an array.
 func list(elements ...string) string              { return "[" + strings.Join(elements, " ") + "]" }
 func stream(key string, entries ...string) string { return list(list(key, list(entries...))) }
 
@@ -220,7 +222,7 @@ func (u *rueidisUser) checkAuth() {
 		{"", "", "NOAUTH"}, {backendName, "wrong", "WRONGPASS"}, {"nobody", backendSecret, "WRONGPASS"},
 	} {
 		c, err := u.dial(u.target.admin, tt.username, tt.password, "")
-		if err == nil { // no handshake told
+		if err == nil { // The handshake reported no error, so try a command.
 			err = c.Do(u.ctx, c.B().Ping().Build()).Error()
 		}
 		refusedWith(u.t, fmt.Sprintf("%q with %q", tt.username, tt.password), err, tt.want)
@@ -269,7 +271,8 @@ func (u *rueidisUser) checkPubsub() {
 		u.expect(messages, key, "to-"+key)
 	}
 	u.ask(u, "PUBSUB NUMSUB pubsub:0", "[pubsub:0 1]")
-	u.ask(c, "XLEN pubsub:none", "0") // while it subscribes; in RESP3 on the same connection
+	// A command works during a subscription. In RESP3 it uses the same connection.
+	u.ask(c, "XLEN pubsub:none", "0")
 }
 
 func (u *rueidisUser) checkPatterns() {
@@ -425,7 +428,8 @@ func (u *rueidisUser) checkCursor() {
 	seen = seen[:4]
 	u.target.restart()
 	more, _ := u.addAll("cursor", 10)
-	// What was given and not acknowledged is given again: as pending, or, if that is no longer known, as new.
+	// Messages that were delivered but not acknowledged are delivered again. They come as pending
+	// messages or, if the server has forgotten the delivery, as new ones.
 	read("0", 100)
 	read(">", 100)
 	sameAs(u.t, "what was acknowledged, and what came after it", append(sent, more...))(seen, nil)

@@ -9,8 +9,8 @@ import (
 	"gopush/internal/redis/redistest"
 )
 
-// Whatever is done, a node replies as a real redis-server does, but for the differences that redistest lists. -rapid.checks N
-// does more of it.
+// For random command sequences, a node replies like a real redis-server, except for the differences
+// that redistest lists. Use -rapid.checks N to run more sequences.
 func TestRepliesAreThoseOfRedis(t *testing.T) {
 	t.Parallel()
 	for _, store := range []string{"memory", "pebble", "redis"} {

@@ -10,8 +10,8 @@ import (
 	"gopush/internal/redis/redisserver"
 )
 
-// A Redis that asks for client certificates, behind Sentinels that do so too and have a user of their own. The node has no more rights than
-// packaging/redis-user.conf gives it.
+// The node works with a Redis and a Sentinel that both require client certificates, where the
+// Sentinel has its own user. The node has only the rights in packaging/redis-user.conf.
 func TestRedisWithClientCertificates(t *testing.T) {
 	t.Parallel()
 	ca := newAuthority(t, "redis")
@@ -44,13 +44,14 @@ func TestRedisWithClientCertificates(t *testing.T) {
 	}
 	operator := dial(t, server.Addr)
 	operator.send(command("AUTH", "master-password") + command("ACL", "LOG"))
-	operator.expect("+OK\r\n*0\r\n") // nothing was refused
+	operator.expect("+OK\r\n*0\r\n") // An empty ACL log means that Redis denied nothing.
 }
 
 // sentinelRights are all that gopush needs at a Sentinel.
 const sentinelRights = "-@all +ping +subscribe +sentinel|sentinels +sentinel|get-master-addr-by-name"
 
-// expectDelivery pushes a stored message to key, which a subscriber gets at once and another one later.
+// expectDelivery pushes a stored message to key. It checks that both a live subscriber and one that
+// resumes later receive it.
 func (n *node) expectDelivery(key string) {
 	n.t.Helper()
 	early := n.subscribe(key)

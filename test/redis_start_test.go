@@ -66,7 +66,8 @@ func (s *starting) expectStart() {
 	}
 }
 
-// A node whose Redis is away when it starts waits for it. Meanwhile operators get answers, and clients are refused.
+// A node whose Redis is down at startup waits for it. Meanwhile the ops listener responds, and
+// client connections are refused.
 func TestStartBeforeRedis(t *testing.T) {
 	t.Parallel()
 	for _, alone := range []bool{true, false} {
@@ -102,7 +103,7 @@ func TestStartBeforeRedis(t *testing.T) {
 	}
 }
 
-// An ops address with a certificate speaks TLS from the beginning, and with the same listener afterwards.
+// An ops listener with a certificate uses TLS both while the node waits and after it is ready.
 func TestStartBeforeRedisWithTLS(t *testing.T) {
 	t.Parallel()
 	server, ca, secured := redisserver.Start(t), newAuthority(t, "ops"), freeAddress(t)
@@ -122,7 +123,7 @@ func TestStartBeforeRedisWithTLS(t *testing.T) {
 	}
 }
 
-// A Redis that cannot be used yet when the node starts can be later, and then the node serves.
+// If Redis is temporarily unusable at startup, the node waits and serves once Redis is usable.
 func TestStartWaitsForRedis(t *testing.T) {
 	t.Parallel()
 	t.Run("it loads its data", func(t *testing.T) {
@@ -194,7 +195,7 @@ func TestStartWaitsForRedis(t *testing.T) {
 	})
 }
 
-// What waiting does not mend ends the process at once, with a reason.
+// An error that waiting cannot fix ends the process immediately, with the reason.
 func TestStartDoesNotWaitInVain(t *testing.T) {
 	t.Parallel()
 	server := redisserver.Start(t)
@@ -226,7 +227,8 @@ func TestStartDoesNotWaitInVain(t *testing.T) {
 	}
 }
 
-// SIGTERM ends a node that waits, with 0, also while Redis takes connections and does not answer.
+// SIGTERM ends a waiting node with exit code 0, even if Redis accepts connections but does not
+// respond.
 func TestStopWhileWaiting(t *testing.T) {
 	t.Parallel()
 	silent, err := net.Listen("tcp", "127.0.0.1:0")

@@ -13,7 +13,8 @@ import (
 	"testing"
 )
 
-// What the clients show: a backend on the admin address, a device on the public one.
+// These are the credentials of the clients: a backend on the admin listener, and a subscriber on
+// the public listener.
 const (
 	backendName   = "backend"
 	backendSecret = "secret-of-backend"
@@ -21,15 +22,17 @@ const (
 	deviceToken   = "token-of-phone"
 )
 
-// redisTarget is a server that Redis clients are tried on. Its addresses outlive it.
+// redisTarget is a server that Redis clients are tested against. Its addresses stay the same across
+// a restart.
 type redisTarget struct {
 	name          string // gopush or redis-server
-	admin, public string // HOST:PORT; both ask for credentials
-	restart       func() // kill -9, and a start on the same store
+	admin, public string // HOST:PORT; both require credentials
+	restart       func() // kills the server and starts it again on the same store
 	said          func() string
 }
 
-// onRedisTargets runs test on a node and, so that the test itself is tested, on Redis.
+// onRedisTargets runs test against a node and against Redis. The run against Redis validates the
+// test itself.
 func onRedisTargets(t *testing.T, test func(t *testing.T, target *redisTarget)) {
 	t.Parallel()
 	for _, target := range []struct {
@@ -43,7 +46,8 @@ func onRedisTargets(t *testing.T, test func(t *testing.T, target *redisTarget)) 
 	}
 }
 
-// nodeTarget is a node with the embedded store, beyond loopback as far as it knows.
+// nodeTarget starts a node with the embedded store. Its admin listener is bound to all addresses,
+// so it requires an API key.
 func nodeTarget(t *testing.T) *redisTarget {
 	t.Helper()
 	flags := []string{
@@ -64,7 +68,7 @@ func nodeTarget(t *testing.T) *redisTarget {
 	}
 }
 
-// door is an address that leads to another, which may change.
+// door is a TCP proxy whose destination can change.
 type door struct {
 	net.Listener
 	to atomic.Value // string: HOST:PORT, or the path of a socket
@@ -90,7 +94,8 @@ func newDoor(t *testing.T, to string) *door {
 	return d
 }
 
-// run carries connections until the door is closed, then to their end: the server is gone by then, or the client.
+// run forwards connections until the listener is closed. Then it waits for the open connections,
+// which end because the server or the client has stopped.
 func (d *door) run() {
 	var conns sync.WaitGroup
 	defer conns.Wait()
@@ -103,7 +108,7 @@ func (d *door) run() {
 	}
 }
 
-// carry passes on what both sides of c say until one of them ends.
+// carry copies data between c and the destination until either side closes.
 func (d *door) carry(c net.Conn) {
 	defer c.Close()
 	to, network := d.to.Load().(string), "tcp"
@@ -126,7 +131,7 @@ func (d *door) carry(c net.Conn) {
 	ways.Wait()
 }
 
-// redisServerTarget is a redis-server that lets in whom a node lets in.
+// redisServerTarget starts a redis-server that accepts the same credentials as nodeTarget.
 func redisServerTarget(t *testing.T) *redisTarget {
 	t.Helper()
 	// A path of t.TempDir may be too long for a socket.
@@ -175,7 +180,8 @@ func (s *redisServer) start() {
 	eventually(s.t, "redis-server answers", func() bool { return pings(s.socket()) })
 }
 
-// pings reports whether a redis-server answers at socket: it loads what it had stored before it does.
+// pings reports whether a redis-server at socket answers PING. It does so only after it has loaded
+// its data.
 func pings(socket string) bool {
 	c, err := net.Dial("unix", socket)
 	if err != nil {

@@ -11,7 +11,8 @@ import (
 	"github.com/redis/go-redis/v9"
 )
 
-// Redis over TLS: a library subscribes and blocks on the public listener, and pushes on the admin one.
+// A Redis library works over TLS. It subscribes and blocks on the public listener, and pushes on
+// the admin listener.
 func TestRedisClientOverTLS(t *testing.T) {
 	t.Parallel()
 	cert, key, pool := selfSigned(t, t.TempDir())

@@ -12,7 +12,7 @@ import (
 	"testing"
 )
 
-// tool is a command line of redis-tools that connects to target as a backend.
+// tool returns a command that runs a program of redis-tools, connected to g as a backend.
 func (g *redisTarget) tool(ctx context.Context, t *testing.T, name string, args ...string) *exec.Cmd {
 	t.Helper()
 	host, port, err := net.SplitHostPort(g.admin)
@@ -38,7 +38,7 @@ func (g *redisTarget) cli(t *testing.T, stdin string, args ...string) string {
 	return string(out)
 }
 
-// likeness compares text with what is wanted of it line by line, where ID stands for an id of a stream.
+// likeness compares got with want. Each "ID" in want matches any stream ID.
 func likeness(t *testing.T, what, got, want string) {
 	t.Helper()
 	pattern := strings.ReplaceAll(regexp.QuoteMeta(strings.TrimSpace(want)), "ID", `\d{13}-\d+`)
@@ -47,7 +47,7 @@ func likeness(t *testing.T, what, got, want string) {
 	}
 }
 
-// A script on standard input, in both versions of RESP.
+// redis-cli runs a script from standard input, in RESP2 and in RESP3.
 func TestRedisCLI(t *testing.T) {
 	script := strings.Join([]string{
 		"PING", "CLIENT GETNAME", "XADD cli * msg first", "XADD cli * a 1 b 2", "XLEN cli", "XRANGE cli - +", "XREAD COUNT 1 STREAMS cli 0",
@@ -78,7 +78,7 @@ func TestRedisCLI(t *testing.T) {
 	})
 }
 
-// A terminal: redis-cli then asks for the documentation of all commands first.
+// In a terminal, redis-cli first requests the documentation of all commands.
 func TestRedisCLIInTerminal(t *testing.T) {
 	script := needProgram(t, "script")
 	onRedisTargets(t, func(t *testing.T, target *redisTarget) {
@@ -97,12 +97,12 @@ func TestRedisCLIInTerminal(t *testing.T) {
 	})
 }
 
-// redis-cli SUBSCRIBE prints what comes, until it is ended.
+// redis-cli SUBSCRIBE prints the messages that arrive until it is killed.
 func TestRedisCLISubscribes(t *testing.T) {
 	onRedisTargets(t, func(t *testing.T, target *redisTarget) {
 		for _, row := range []struct {
 			args      []string
-			confirmed string // the last that is printed before what comes
+			confirmed string // the last line of the subscription's confirmation
 			publish   string
 		}{
 			{[]string{"SUBSCRIBE", "a", "b"}, "2", "PUBLISH"},
@@ -145,7 +145,8 @@ func TestRedisCLISubscribes(t *testing.T) {
 	})
 }
 
-// Mass insertion, as the documentation of Redis has it: commands as they are on the wire, with their replies counted.
+// redis-cli --pipe does mass insertion as the Redis documentation describes it: it sends raw
+// commands and counts the replies.
 func TestRedisCLIPipe(t *testing.T) {
 	onRedisTargets(t, func(t *testing.T, target *redisTarget) {
 		const count = 5000
@@ -161,7 +162,7 @@ func TestRedisCLIPipe(t *testing.T) {
 	})
 }
 
-// redis-benchmark asks for some settings first, then for as much as it can.
+// redis-benchmark first requests some settings and then sends commands as fast as it can.
 func TestRedisBenchmark(t *testing.T) {
 	onRedisTargets(t, func(t *testing.T, target *redisTarget) {
 		for _, args := range []string{
@@ -175,7 +176,7 @@ func TestRedisBenchmark(t *testing.T) {
 				t.Errorf("redis-benchmark %s: %v\n%s", args, err, out)
 			}
 		}
-		// It sends whole pipelines, so that there may be more than it was told.
+		// redis-benchmark sends whole pipelines, so it may send more commands than requested.
 		if stored, err := strconv.Atoi(strings.TrimSpace(target.cli(t, "", "XLEN", "bench"))); err != nil || stored < 5000 || stored > 5000+5*64 {
 			t.Errorf("redis-benchmark stored %d messages (%v), want 5000", stored, err)
 		}

@@ -8,12 +8,12 @@ import (
 	"testing"
 )
 
-// relay is an address that stays while the nodes behind it come and go.
+// relay is a TCP proxy with a fixed address in front of nodes that are restarted or replaced.
 type relay struct {
 	ln net.Listener
 	to atomic.Pointer[string] // address of the node
 
-	slow  sync.RWMutex // while it is locked, clients get nothing, and the nodes' buffers fill
+	slow  sync.RWMutex // while this is locked, clients receive nothing and the node's buffers fill
 	mu    sync.Mutex
 	conns []net.Conn
 	done  sync.WaitGroup
@@ -44,15 +44,16 @@ func (r *relay) accept() {
 	}
 }
 
-// serve joins c with the node; who ends a side ends both.
+// serve connects c to the node. When either side closes, it closes the other.
 func (r *relay) serve(c net.Conn) {
 	defer c.Close()
 	n, err := net.Dial("tcp", *r.to.Load())
 	if err != nil {
-		return // there is no node now: the client sees that the connection is closed
+		return // No node is running, so the client sees its connection close.
 	}
 	defer n.Close()
-	_ = n.(*net.TCPConn).SetReadBuffer(64 << 10) // what a slow client does not read stays with the node
+	// A small buffer keeps the unread data of a slow client in the node.
+	_ = n.(*net.TCPConn).SetReadBuffer(64 << 10)
 	r.mu.Lock()
 	r.conns = append(r.conns, c, n)
 	r.mu.Unlock()
@@ -63,7 +64,7 @@ func (r *relay) serve(c net.Conn) {
 	_, _ = io.Copy(r.toClient(c), n)
 }
 
-// toClient returns a writer to c that waits while clients are to be slow.
+// toClient returns a writer to c that blocks while r.slow is locked.
 func (r *relay) toClient(c net.Conn) io.Writer {
 	return writerFunc(func(b []byte) (int, error) {
 		r.slow.RLock()
@@ -76,7 +77,7 @@ type writerFunc func([]byte) (int, error)
 
 func (f writerFunc) Write(b []byte) (int, error) { return f(b) }
 
-// cut ends all that goes through the relay now.
+// cut closes all current connections through the relay.
 func (r *relay) cut() {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -86,7 +87,7 @@ func (r *relay) cut() {
 	r.conns = nil
 }
 
-// close ends the relay and all that goes through it.
+// close stops the relay and closes all its connections.
 func (r *relay) close() {
 	r.ln.Close()
 	r.cut()

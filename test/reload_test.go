@@ -13,7 +13,7 @@ import (
 	"testing"
 )
 
-// reload has n read its configuration again, and returns when it has said want.
+// reload sends SIGHUP to n and waits until it logs want.
 func (n *node) reload(want string) {
 	n.t.Helper()
 	before := len(n.stderr.String())
@@ -25,7 +25,7 @@ func (n *node) reload(want string) {
 	})
 }
 
-// SIGHUP takes over API keys, log level and limits, and says what it cannot take over.
+// SIGHUP applies new API keys, the log level and limits, and logs the settings that need a restart.
 func TestReload(t *testing.T) {
 	t.Parallel()
 	file := filepath.Join(t.TempDir(), "gopush.toml")
@@ -41,7 +41,8 @@ func TestReload(t *testing.T) {
 
 	write("second:secret-of-second", `max_message_bytes = 60`, `max_stored_per_key = 5`, `log_level = "debug"`, `loops = 2`, `store_timeout = "9s"`, `min_heartbeat = "1s"`)
 	n.reload(`msg="settings changed that need a restart" settings="[loops store_timeout]"`)
-	expectReloaded(n, "secret-of-second", "secret-of-first", 60, "DEBUG", "30") // the flag stands above the file
+	// The flag --min-heartbeat overrides the file.
+	expectReloaded(n, "secret-of-second", "secret-of-first", 60, "DEBUG", "30")
 	n.push("k", "last", "?expire=60")
 	n.expectInfo("k", 5, 0)
 	if said := n.stderr.String(); !strings.Contains(said, "level=DEBUG") {
@@ -53,7 +54,8 @@ func TestReload(t *testing.T) {
 	if said := n.stderr.String(); !strings.Contains(said, "log_level") || strings.Contains(said, "secret-of") {
 		t.Errorf("the mistake is not told, or a secret is:\n%s", said)
 	}
-	expectReloaded(n, "secret-of-third", "secret-of-second", 60, "DEBUG", "30") // API keys count whatever else is wrong
+	// New API keys apply even if other settings are invalid.
+	expectReloaded(n, "secret-of-third", "secret-of-second", 60, "DEBUG", "30")
 	eventually(t, "the status has the mistake in one line", func() bool {
 		return strings.Contains(do(t, "GET", n.adminURL("/v1/status"), "", "X-API-Key", "secret-of-third").body, "1 mistake in the configuration: log_level")
 	})
@@ -67,8 +69,10 @@ func TestReload(t *testing.T) {
 	}
 }
 
-// An API key that is taken away is good for nothing from then on, whatever else is wrong with the new configuration: removing the last one
-// of a listener beyond loopback is a mistake, too. Who came with it is closed, nobody gets in, and whoever looks at the node hears why.
+// A removed API key stops working immediately, even if the new configuration has errors. Removing
+// the last API key of a listener that is not on loopback is such an error. Connections that used
+// the key are closed, new requests with it are rejected, and /readyz and the metrics report the
+// failed reload.
 func TestARemovedAPIKeyIsGoodForNothing(t *testing.T) {
 	t.Parallel()
 	for name, change := range map[string]string{
@@ -130,7 +134,7 @@ func TestARemovedAPIKeyIsGoodForNothing(t *testing.T) {
 	}
 }
 
-// A mistake that may be about the API keys themselves takes none away.
+// If an error in the configuration may concern the API keys themselves, no API key is removed.
 func TestAPIKeysThatCannotBeReadStay(t *testing.T) {
 	t.Parallel()
 	file := filepath.Join(t.TempDir(), "gopush.toml")
@@ -146,7 +150,7 @@ func TestAPIKeysThatCannotBeReadStay(t *testing.T) {
 	}
 }
 
-// Who listens with an API key that is taken away hears nothing more.
+// Subscribers that authenticated with a removed API key are disconnected.
 func TestReloadEndsConnectionsOfAPIKeys(t *testing.T) {
 	t.Parallel()
 	keys := filepath.Join(t.TempDir(), "keys")
@@ -166,7 +170,7 @@ func TestReloadEndsConnectionsOfAPIKeys(t *testing.T) {
 	second.expect("*4\r\n$8\r\npmessage\r\n$1\r\n*\r\n$1\r\nk\r\n$1\r\nx\r\n")
 }
 
-// expectReloaded checks what the last configuration has changed.
+// expectReloaded checks the API keys, the limits and the log level that are in effect.
 func expectReloaded(n *node, good, bad string, maxMessage int, level, heartbeat string) {
 	n.t.Helper()
 	for status, secret := range map[int]string{200: good, 401: bad} {
@@ -192,8 +196,8 @@ func expectReloaded(n *node, good, bad string, maxMessage int, level, heartbeat 
 	eventually(n.t, "the subscriber has gone", func() bool { return n.count("gopush_keys_subscribed") == 0 })
 }
 
-// SIGHUP reads the certificates again: new connections see the new one, and those that are open
-// stay. Files that are no certificate change nothing.
+// SIGHUP reloads the certificates. New connections see the new certificate, and open connections
+// stay. Invalid files change nothing.
 func TestReloadCertificate(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
@@ -219,7 +223,8 @@ func TestReloadCertificate(t *testing.T) {
 	}
 }
 
-// Files of a certificate are read without a reload. If they are of no use, operators see that before the certificate in use expires.
+// The node reads changed certificate files without a reload. If they are invalid, operators see
+// that before the current certificate expires.
 func TestARenewalThatFails(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
@@ -228,7 +233,8 @@ func TestARenewalThatFails(t *testing.T) {
 	if err := os.Truncate(key, 10); err != nil {
 		t.Fatal(err)
 	}
-	n.expectProblems("reload_failed", "certificate_expires") // those of tests are valid for a day at most
+	// Test certificates are valid for a day at most, so they always expire soon.
+	n.expectProblems("reload_failed", "certificate_expires")
 	if a := do(t, "GET", n.opsURL("/readyz"), ""); a.status != 200 || !strings.Contains(a.body, "\nconfiguration: not reloaded; the old one stays: certificate of public ") {
 		t.Errorf("/readyz is %d %s, want 200 and the cause", a.status, a.body)
 	}
@@ -237,7 +243,8 @@ func TestARenewalThatFails(t *testing.T) {
 	n.expectProblems("certificate_expires")
 }
 
-// subscribeTLS subscribes to k on the second public address, which must show a certificate of pool.
+// subscribeTLS subscribes to k on the second public address, whose certificate must be trusted by
+// pool.
 func (n *node) subscribeTLS(pool *x509.CertPool) *peer {
 	n.t.Helper()
 	p := dial(n.t, n.public[1])

@@ -6,14 +6,14 @@ import (
 	"testing"
 )
 
-// Secrets of API keys by the rights that they give.
+// These are the secrets of the test's API keys, named after their rights.
 const (
 	mayRead = "secret-of-grafana"
 	mayPush = "secret-of-shop"
 	mayAll  = "secret-of-ops"
 )
 
-// withRights starts a node with an API key of each kind, for which every program is asked.
+// withRights starts a node that has an API key of each kind and requires one even on loopback.
 func withRights(t *testing.T) *node {
 	t.Helper()
 	return serve(t, "--api-keys-on-loopback", "--auth", "token", "--api-keys", "ops:"+mayAll, "--api-keys-read", "grafana:"+mayRead, "--api-keys-push", "shop:"+mayPush)
@@ -37,8 +37,9 @@ func TestRightsOfAPIKeysOverHTTP(t *testing.T) {
 		{"HEAD", n.opsURL("/readyz"), "", ""},
 		{"GET", n.opsURL("/stat?type=config"), "", "read"},
 		{"GET", n.opsURL("/loglevel"), "", "read"},
-		{"POST", n.adminURL("/v1/push/k"), "1", "push"},                                  // an event loop reads it
-		{"POST", n.adminURL("/v1/push/k?expire=9"), strings.Repeat("1", 40_000), "push"}, // net/http does
+		{"POST", n.adminURL("/v1/push/k"), "1", "push"}, // An event loop serves this request.
+		// net/http serves this larger one.
+		{"POST", n.adminURL("/v1/push/k?expire=9"), strings.Repeat("1", 40_000), "push"},
 		{"POST", n.adminURL("/v1/push"), `{"messages":[{"key":"k","payload":1}]}`, "push"},
 		{"POST", n.adminURL("/1/admin/push/private?key=k&expire=9"), "1", "push"},
 		{"POST", n.adminURL("/1/admin/push/mprivate?expire=9"), `{"m":"1","k":"k"}`, "push"},
@@ -74,7 +75,7 @@ func TestRightsOfAPIKeysOverHTTP(t *testing.T) {
 	}
 }
 
-// The same holds for Redis commands.
+// The rights of API keys also apply to Redis commands.
 func TestRightsOfAPIKeysOverRedis(t *testing.T) {
 	t.Parallel()
 	n := withRights(t)
