@@ -124,8 +124,8 @@ func (n *node) pushWith(secret, key, payload string) {
 	}
 }
 
-// A reload moves an API key from one list to another. Connections that it has opened do not keep what it may not do any more, whatever else is wrong
-// with the configuration.
+// A reload moves an API key to a list with fewer rights. Its open connections lose the removed
+// rights, even if other parts of the configuration are invalid.
 func TestReloadTakesRightsAway(t *testing.T) {
 	t.Parallel()
 	file := filepath.Join(t.TempDir(), "gopush.toml")

@@ -5,7 +5,8 @@ import (
 	"testing"
 )
 
-// Administrators watch a key on an admin listener without a token of it, as clients do on public ones. It shows payloads, so an API key needs all rights.
+// Administrators can subscribe to a key on an admin listener without a token for that key. The
+// stream reveals payloads, so it needs an API key with all rights.
 func TestWatchAKeyAsAdministrator(t *testing.T) {
 	onEngines(t, []string{"--auth", "token", "--api-keys-on-loopback", "--api-keys", "ops:" + mayAll, "--api-keys-read", "grafana:" + mayRead}, func(t *testing.T, n *node) {
 		n.pushWith(mayAll, "a/b", `"stored"`)
@@ -16,7 +17,7 @@ func TestWatchAKeyAsAdministrator(t *testing.T) {
 		n.pushWith(mayAll, "a/b", `"live"`)
 		s.begin()
 		for _, want := range []string{`"stored"`, `"live"`} {
-			s.line() // its ID
+			s.line() // Skip the line with the event's ID.
 			s.expect("a/b", want)
 		}
 		for _, tt := range []struct {
@@ -27,7 +28,8 @@ func TestWatchAKeyAsAdministrator(t *testing.T) {
 			{n.adminURL("/v1/sub/k"), nil, http.StatusUnauthorized},
 			{n.adminURL("/v1/sub/k"), []string{"X-API-Key", mayRead}, http.StatusForbidden},
 			{n.adminURL("/v1/sub/k?what=1"), []string{"X-API-Key", mayAll}, http.StatusBadRequest},
-			{n.publicURL("/v1/sub/k"), []string{"X-API-Key", mayAll}, http.StatusForbidden}, // there it is nothing
+			// An API key grants nothing on a public listener.
+			{n.publicURL("/v1/sub/k"), []string{"X-API-Key", mayAll}, http.StatusForbidden},
 		} {
 			if a := do(t, "GET", tt.url, "", tt.header...); a.status != tt.status {
 				t.Errorf("GET %s with %v: %d %s, want %d", tt.url, tt.header, a.status, a.body, tt.status)
@@ -36,7 +38,8 @@ func TestWatchAKeyAsAdministrator(t *testing.T) {
 	})
 }
 
-// Local programs need no API key, but pages of web sites are refused, as everywhere on admin listeners.
+// Local programs need no API key to watch a key. Pages of web sites are rejected unless
+// admin_origins names them, as on all admin paths.
 func TestWatchAKeyLocally(t *testing.T) {
 	t.Parallel()
 	const page = "https://ops.example.com"

@@ -15,14 +15,15 @@ import (
 	signer "github.com/golang-jwt/jwt/v5"
 )
 
-// centrifugeRaw is a client that sends commands as they are, and wants no more than an answer to each.
+// centrifugeRaw is a minimal Centrifuge client. It sends raw commands and reads only the reply to
+// each.
 type centrifugeRaw struct {
 	t    *testing.T
 	conn *websocket.Conn
 	id   int
 }
 
-// rawCentrifuge connects with a connection token; "": none.
+// rawCentrifuge connects with a connection token, or without one if token is "".
 func rawCentrifuge(t *testing.T, n *node, token string) *centrifugeRaw {
 	t.Helper()
 	conn, _, err := websocket.Dial(t.Context(), "ws://"+n.public[0]+"/connection/websocket", nil)
@@ -37,7 +38,7 @@ func rawCentrifuge(t *testing.T, n *node, token string) *centrifugeRaw {
 	return c
 }
 
-// ask sends a command and returns the code of the error that answers it, or 0.
+// ask sends a command and returns the error code of its reply, or 0 for success.
 func (c *centrifugeRaw) ask(command, parameters string) (code int) {
 	c.t.Helper()
 	ctx, cancel := context.WithTimeout(c.t.Context(), patience)
@@ -66,7 +67,8 @@ func (c *centrifugeRaw) ask(command, parameters string) (code int) {
 	}
 }
 
-// rights returns what a client may do with key, as "subscribe publish history", once it has tried to subscribe with the token.
+// rights tries to subscribe to key with token, to publish, and to read the history. It returns the
+// commands that succeeded, such as "subscribe publish history".
 func (c *centrifugeRaw) rights(key, token string) string {
 	c.t.Helper()
 	var all []string
@@ -119,7 +121,7 @@ func TestRulesOfKeys(t *testing.T) {
 	}
 }
 
-// A subscription token is for one user, however the backend writes the claims.
+// A subscription token is valid only for the user that it names, whatever its other claims are.
 func TestSubscriptionTokensOfOthers(t *testing.T) {
 	t.Parallel()
 	n := serve(t, "--store=memory", "--auth=token", "--jwt.hmac-secret", jwtSecret)

@@ -16,18 +16,19 @@ import (
 	"gopush/client"
 )
 
-// sdkSubscriber is a subscription of the SDK and what its callback got.
+// sdkSubscriber is a subscription of the Go package. It records what its callbacks receive.
 type sdkSubscriber struct {
 	name      string
 	mu        sync.Mutex
 	messages  []client.Message
 	connected int
 	gaps      []client.Gap
-	err       error // of Subscribe; valid once ended is closed
+	err       error // the result of Subscribe; valid once ended is closed
 	ended     chan struct{}
 }
 
-// subscribeSDK subscribes until ctx ends. It connects again at once, not to wait in tests.
+// subscribeSDK subscribes until ctx ends. It uses a very short reconnect delay to keep the tests
+// fast.
 func subscribeSDK(ctx context.Context, name string, cfg client.Config) *sdkSubscriber {
 	s := &sdkSubscriber{name: name, ended: make(chan struct{})}
 	cfg.Backoff = func(int) time.Duration { return 10 * time.Millisecond }
@@ -49,13 +50,13 @@ func (s *sdkSubscriber) locked(f func()) {
 	f()
 }
 
-// count returns how many messages came.
+// count returns the number of received messages.
 func (s *sdkSubscriber) count() (n int) {
 	s.locked(func() { n = len(s.messages) })
 	return n
 }
 
-// has reports whether a message came.
+// has reports whether the message with the given ID was received.
 func (s *sdkSubscriber) has(id string) (found bool) {
 	s.locked(func() {
 		found = slices.ContainsFunc(s.messages, func(m client.Message) bool { return m.ID == id })
@@ -63,7 +64,7 @@ func (s *sdkSubscriber) has(id string) (found bool) {
 	return found
 }
 
-// check holds what the callback got against what was acknowledged: each stored message once, in order.
+// check verifies that the callback received each message in kept once and in order, without gaps.
 func (s *sdkSubscriber) check(t *testing.T, kept map[int64]string) {
 	t.Helper()
 	s.mu.Lock()
@@ -85,8 +86,8 @@ func (s *sdkSubscriber) check(t *testing.T, kept map[int64]string) {
 	}
 }
 
-// Over each kind of connection a node may be killed again and again: the callback gets each
-// stored message exactly once, in order.
+// The node is killed repeatedly. Over each kind of connection, the callback must receive each
+// stored message exactly once and in order.
 func TestSDKThroughKills(t *testing.T) {
 	t.Parallel()
 	cert, key, pool := selfSigned(t, t.TempDir())
@@ -122,7 +123,7 @@ func TestSDKThroughKills(t *testing.T) {
 	}
 }
 
-// sdkPublisher is a publisher of the SDK in a test.
+// sdkPublisher wraps a publisher of the Go package for use in a test.
 type sdkPublisher struct {
 	t *testing.T
 	*client.Publisher
@@ -147,7 +148,8 @@ func (p sdkPublisher) push(key, payload string) string {
 	return r.ID
 }
 
-// A device of the SDK is told what it missed, and what is gone.
+// A subscriber of the Go package receives the missed messages that still exist, and a gap notice
+// for the others.
 func TestSDKTellsGaps(t *testing.T) {
 	t.Parallel()
 	n := serve(t, "--max-stored-per-key", "3")
@@ -166,7 +168,7 @@ func TestSDKTellsGaps(t *testing.T) {
 	})
 }
 
-// What no further connection can mend ends a subscription.
+// An error that a reconnect cannot fix ends the subscription.
 func TestSDKRefusals(t *testing.T) {
 	t.Parallel()
 	n := serve(t, "--auth", "token", "--api-keys", "sdk:secret-of-sdk")
@@ -208,7 +210,7 @@ func TestSDKRefusals(t *testing.T) {
 	}
 }
 
-// Many messages in one call have a result each.
+// PushAll returns one result for each message.
 func TestSDKPushAll(t *testing.T) {
 	t.Parallel()
 	n := serve(t, "--max-message-bytes", "1000")

@@ -13,7 +13,8 @@ import (
 	"gopush/internal/redis/redisserver"
 )
 
-// The secrets of TestNoSecretIsTold, and what devices are sent: nothing but its receiver is told of any.
+// These are the secrets of TestNoSecretIsTold, and a payload. The node must reveal the payload only
+// to its subscribers, and the secrets to nobody.
 const (
 	apiKeySecret    = "apikey-5b1e7c33"
 	fileKeySecret   = "filekey-90aa41d2"
@@ -26,11 +27,11 @@ const (
 	payload         = "payload-of-somebody-2f6e"
 )
 
-// told is all that a node has told anybody who is not to know.
+// told collects the node's output that must not contain any secret.
 type told struct {
 	t    *testing.T
 	mu   sync.Mutex
-	said map[string]string // by where
+	said map[string]string // the text, by its source
 }
 
 func (d *told) add(where, text string) {
@@ -39,7 +40,7 @@ func (d *told) add(where, text string) {
 	d.said[where] += text
 }
 
-// expectNo fails the test for each secret that is somewhere in what was told.
+// expectNo fails the test for each secret that occurs in the collected output.
 func (d *told) expectNo(secrets ...string) {
 	d.t.Helper()
 	d.mu.Lock()
@@ -53,8 +54,8 @@ func (d *told) expectNo(secrets ...string) {
 	}
 }
 
-// A node that knows secrets of every sort, logs all that it can, and meets every sort of mistake tells none of them: not in its
-// log, not to operators, not in what it answers others.
+// The node has secrets of every kind, logs at the debug level, and runs into many kinds of errors.
+// It must reveal no secret in its log, on the operators' paths, or in its responses to clients.
 func TestNoSecretIsTold(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
@@ -77,7 +78,7 @@ func TestNoSecretIsTold(t *testing.T) {
 	if err := ready(); err != nil {
 		t.Fatal(err)
 	}
-	n.public = n.public[1:] // the other one speaks TLS
+	n.public = n.public[1:] // The first public listener uses TLS.
 	d := &told{t: t, said: map[string]string{}}
 	tellSecrets(n, d)
 	lookEverywhere(n, d)
@@ -101,7 +102,8 @@ func TestNoSecretIsTold(t *testing.T) {
 	eventually(t, "a push fails when Redis has another password", func() bool { return n.tryPush("k", payload, "?expire=60") != nil })
 	tellSecrets(n, d)
 	lookEverywhere(n, d)
-	if err := n.cmd.Process.Signal(syscall.SIGQUIT); err != nil { // the dump of all goroutines
+	// SIGQUIT makes the node dump all goroutines.
+	if err := n.cmd.Process.Signal(syscall.SIGQUIT); err != nil {
 		t.Fatal(err)
 	}
 	<-n.exited
@@ -136,7 +138,8 @@ func TestNoSecretIsTold(t *testing.T) {
 	d.expectNo(secrets...)
 }
 
-// tellSecrets shows the node credentials, good and bad ones, in every way in which they can be shown, and in some in which they cannot.
+// tellSecrets sends the node valid and invalid credentials, in every supported way and in some
+// unsupported ones, and collects the responses.
 func tellSecrets(n *node, d *told) {
 	t := n.t
 	for _, secret := range []string{apiKeySecret, fileKeySecret, wrongKey} {
@@ -175,7 +178,7 @@ func tellSecrets(n *node, d *told) {
 	d.add("links", link.rest())
 }
 
-// rest returns what comes until the other side closes, or has nothing more to say when this side has not.
+// rest half-closes the connection and returns everything that arrives until the node closes it.
 func (p *peer) rest() string {
 	p.t.Helper()
 	p.closeWrite()
@@ -188,7 +191,7 @@ func (p *peer) rest() string {
 	}
 }
 
-// lookEverywhere asks for all that a node tells operators.
+// lookEverywhere collects all information that a node offers to operators.
 func lookEverywhere(n *node, d *told) {
 	for _, path := range []string{
 		"/livez", "/readyz", "/metrics", "/loglevel", "/stat?type=memory", "/stat?type=server", "/stat?type=golang", "/stat?type=config", "/stat?type=channel",

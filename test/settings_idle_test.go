@@ -5,7 +5,8 @@ import (
 	"testing"
 )
 
-// http_idle_timeout is for all HTTP connections: those that event loops serve, which push, and those of net/http. The default is longer than this test waits.
+// http_idle_timeout applies to all HTTP connections, whether an event loop serves them (plain
+// pushes) or net/http does. Its default is longer than this test waits.
 func TestIdleHTTPConnectionsAreClosed(t *testing.T) {
 	t.Parallel()
 	n := serve(t, "--http-idle-timeout", "1s")

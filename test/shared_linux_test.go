@@ -16,16 +16,19 @@ import (
 	"gopush/internal/testenv"
 )
 
-// What clients share has a bound, and one address that fills it does not keep the others waiting: docs/security.md has the list. Here an address fills it
-// on the built binary, and the others push, subscribe, read history and ask how the node is, each on new connections.
+// Every resource that clients share is limited, and one address that exhausts its share must not
+// delay other addresses. docs/security.md lists these resources. In these tests, one address floods
+// the built binary while others push, subscribe, read history and check readiness, each on new
+// connections.
 
 const (
 	sharedKey      = "backend-secret-0123"
-	crowdedAddress = "127.0.0.2" // who fills; the others come from 127.0.0.1
-	atMostLonger   = time.Second // others may wait
+	crowdedAddress = "127.0.0.2" // the flooding address; the others use 127.0.0.1
+	atMostLonger   = time.Second // the additional delay that the others may see
 )
 
-// others do what clients, backends and operators do, on new connections, and return how long that took.
+// others subscribes, pushes, reads history and checks readiness, each on a new connection. It
+// returns how long the first three took.
 func (n *node) others(turn int) (time.Duration, error) {
 	began := time.Now()
 	client := &http.Client{Transport: &http.Transport{DisableKeepAlives: true}, Timeout: patience}
@@ -65,7 +68,8 @@ func (n *node) others(turn int) (time.Duration, error) {
 	return time.Since(began), ask("GET", n.opsURL("/readyz"), "", "")
 }
 
-// fastest returns the shortest of some tries of others: a busy machine makes some slow, a shared thing that is taken all.
+// fastest calls others several times and returns the shortest duration. A busy machine slows only
+// some attempts, whereas an exhausted resource slows all of them.
 func (n *node) fastest() (best time.Duration, err error) {
 	best = patience
 	for i := range 5 {
@@ -79,7 +83,8 @@ func (n *node) fastest() (best time.Duration, err error) {
 	return best, err
 }
 
-// strangers connect from one address, so many at a time, say something and stay. Those that are closed come again, until the test ends.
+// strangers keeps count connections open from crowdedAddress until the test ends. Each sends the
+// text says, and is reopened if the node closes it. The result counts the connections made.
 func strangers(t *testing.T, addr string, count int, says string) (came *atomic.Int64) {
 	t.Helper()
 	ctx, cancel := context.WithCancel(context.Background())
@@ -111,8 +116,9 @@ func strangers(t *testing.T, addr string, count int, says string) (came *atomic.
 	return came
 }
 
-// Strangers who hold connections to any listener, more than the node has descriptors, keep nobody out.
-// The test measures time, and each case keeps a processor busy, so nothing runs in parallel.
+// Untrusted clients that hold more connections than the node has file descriptors do not lock out
+// others, on any listener. The test measures time, and each case keeps a processor busy, so nothing
+// runs in parallel.
 func TestStrangersDoNotTakeAllConnections(t *testing.T) {
 	testenv.Slow(t)
 	for _, tt := range []struct{ name, says string }{

@@ -11,15 +11,16 @@ import (
 	"time"
 )
 
-// SIGTERM lets out what waits for a subscriber that is slow to read, then tells it to go.
+// After SIGTERM, the node sends a slow subscriber its pending messages before it disconnects it.
 func TestShutdownLetsQueuesOut(t *testing.T) {
 	onEngines(t, []string{"--max-pending-bytes", "64MiB", "--shutdown-timeout", "20s"}, func(t *testing.T, n *node) {
-		const count, size = 16, 512 << 10 // more than the system takes for a peer that does not read
+		// more than the socket buffers hold for a peer that does not read
+		const count, size = 16, 512 << 10
 		p, web, quick := n.subscribe("k", "", "1"), n.subscribeWS("k", "&ver=1"), n.subscribeWS("other", "")
 		n.pushLarge("k", count, size)
 		ended := make(chan error, 1)
 		go func() { ended <- n.terminate() }()
-		quick.expectClose(1001) // so it is stopping, and the others have read nothing yet
+		quick.expectClose(1001) // The node is now stopping, and the others have read nothing yet.
 		quick.Close()
 		for i := range count {
 			expectNumber(t, p.next(), i)
@@ -35,7 +36,7 @@ func TestShutdownLetsQueuesOut(t *testing.T) {
 	})
 }
 
-// pushLarge pushes numbered messages of more than size bytes, live only.
+// pushLarge pushes count numbered unstored messages of more than size bytes each.
 func (n *node) pushLarge(key string, count, size int) {
 	n.t.Helper()
 	payload := strings.Repeat("x", size)
@@ -51,13 +52,13 @@ func expectNumber(t *testing.T, m legacyMessage, number int) {
 	}
 }
 
-// A subscriber that reads on has all of shutdown_timeout.
+// A subscriber that keeps reading may use the whole shutdown_timeout.
 func TestShutdownWaitsForWhoReads(t *testing.T) {
 	t.Parallel()
 	n := serve(t, "--max-pending-bytes", "64MiB", "--shutdown-timeout", "20s")
 	const count, size, pace = 30, 1000 << 10, 250 * time.Millisecond
 	p, quick := n.subscribe("k", "", "1"), n.subscribeWS("other", "")
-	p.setReadBuffer(64 << 10) // so that the rest waits in the node
+	p.setReadBuffer(64 << 10) // A small buffer keeps the remaining messages in the node.
 	n.pushLarge("k", count, size)
 	ended := make(chan error, 1)
 	go func() { ended <- n.terminate() }()
@@ -76,7 +77,7 @@ func TestShutdownWaitsForWhoReads(t *testing.T) {
 	}
 }
 
-// Who does not read does not keep a node: it ends in time, and with 0.
+// Clients that do not read cannot delay a shutdown. The node exits in time, with code 0.
 func TestShutdownEndsInTime(t *testing.T) {
 	onEngines(t, []string{"--max-pending-bytes", "64MiB", "--shutdown-timeout", "1s"}, func(t *testing.T, n *node) {
 		stuck, web := n.subscribe("k"), n.subscribeWS("other", "")
@@ -100,8 +101,9 @@ func TestShutdownEndsInTime(t *testing.T) {
 	})
 }
 
-// A push under way when SIGTERM comes is answered, and so are those that come while subscribers are told to go. Each subscriber has
-// all until it is told, and what is stored is there after the next start.
+// The node answers the pushes that are in progress at SIGTERM, and those that arrive while it
+// disconnects subscribers. Each subscriber receives all messages until it is disconnected, and the
+// stored messages exist after the next start.
 func TestShutdownWhilePushing(t *testing.T) {
 	t.Parallel()
 	flags := []string{"--max-stored-per-key", "100000"}
@@ -140,8 +142,8 @@ func TestShutdownWhilePushing(t *testing.T) {
 	}
 }
 
-// A second node on the same address or the same data does not start, says why, and disturbs
-// the first in nothing.
+// A second node with the same address or data directory refuses to start and says why. The first
+// node is not affected.
 func TestSecondNode(t *testing.T) {
 	t.Parallel()
 	n := serve(t)

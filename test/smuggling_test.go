@@ -13,18 +13,21 @@ import (
 	"time"
 )
 
-// streams is how many connections full of doubtful HTTP TestNoSmuggling sends, and streamSeed what they are made from; 0: another each time.
+// streams is the number of connections with ambiguous HTTP that TestNoSmuggling makes. streamSeed
+// is their random seed; 0 selects a new seed for each run.
 var (
 	streams    = flag.Int("streams", 300, "connections that TestNoSmuggling compares")
 	streamSeed = flag.Uint64("streamseed", 0, "what they are made from; 0: the time")
 )
 
-// smuggler makes streams of requests, most of which somebody could read in another way than somebody else.
+// smuggler generates streams of requests, most of which different HTTP parsers could read
+// differently.
 type smuggler struct{ *rand.Rand }
 
 func (s smuggler) of(list ...string) string { return list[s.IntN(len(list))] }
 
-// stream is some requests, one behind the other. The first is one that an event loop serves.
+// stream returns several concatenated requests. The first is a plain push, which an event loop
+// serves.
 func (s smuggler) stream(targets []string) string {
 	all := plainPush
 	for range 1 + s.IntN(4) {
@@ -39,7 +42,8 @@ func (s smuggler) stream(targets []string) string {
 
 const plainPush = "POST /v1/push/a?expire=0 HTTP/1.1\r\nHost: localhost\r\nContent-Length: 5\r\n\r\nplain"
 
-// hidden is what a request has in its body, for whoever takes that for a request.
+// hidden is a request that is placed in the body of another. It is executed only if a parser
+// mistakes that body for a request.
 const hidden = "POST /v1/push/smuggled?expire=0 HTTP/1.1\r\nHost: localhost\r\nContent-Length: 1\r\n\r\nx"
 
 func (s smuggler) request(targets []string) string {
@@ -73,13 +77,14 @@ func (s smuggler) request(targets []string) string {
 
 var ids = regexp.MustCompile(`"id":"[^"]*"`)
 
-// answersTo sends a stream, and returns each answer in a line.
+// answersTo sends a stream and returns a one-line summary of each response.
 func answersTo(t *testing.T, addr, stream string) (all []string) {
 	t.Helper()
 	p := dial(t, addr)
 	defer p.Close()
 	p.write(stream)
-	p.Conn.(interface{ CloseWrite() error }).CloseWrite() // it may have gone already
+	// The node may have closed the connection already.
+	p.Conn.(interface{ CloseWrite() error }).CloseWrite()
 	p.SetReadDeadline(time.Now().Add(patience))
 	r := bufio.NewReader(p)
 	for {
@@ -92,13 +97,14 @@ func answersTo(t *testing.T, addr, stream string) (all []string) {
 		}
 		body, _ := io.ReadAll(resp.Body)
 		if resp.StatusCode == http.StatusRequestHeaderFieldsTooLarge {
-			resp.StatusCode, body = http.StatusBadRequest, []byte("400 Bad Request") // of a head that is broken and too long either may be said
+			// Headers that are both malformed and too long may get either status.
+			resp.StatusCode, body = http.StatusBadRequest, []byte("400 Bad Request")
 		}
 		all = append(all, fmt.Sprintf("%d %s %v %s", resp.StatusCode, resp.Header.Get("Content-Type"), resp.Close, ids.ReplaceAll(body, []byte("ID"))))
 	}
 }
 
-// adminTargets is every way to write the path of an admin.
+// adminTargets returns admin and ops paths in many different spellings.
 func adminTargets() []string {
 	return []string{
 		"/v1/push/smuggled?expire=0", "//v1/push/smuggled?expire=0", "/./v1/push/smuggled?expire=0", "/sub/../v1/push/smuggled?expire=0", "/%76%31/push/smuggled?expire=0",
@@ -108,8 +114,8 @@ func adminTargets() []string {
 	}
 }
 
-// No path of an admin or an operator is served on a public listener, nor one of an admin on an ops listener, however it is written, and whatever
-// listener the Host names.
+// A public listener serves no admin or ops path, and an ops listener serves no admin path. This
+// holds for any spelling of the path and any Host header.
 func TestPathsOfAdminsAreOnTheirListenersOnly(t *testing.T) {
 	onEngines(t, nil, func(t *testing.T, n *node) {
 		spy := dial(t, n.admin[0])
@@ -136,7 +142,8 @@ func TestPathsOfAdminsAreOnTheirListenersOnly(t *testing.T) {
 	})
 }
 
-// What another protocol has in its bytes is no command, where a page of a browser could choose some of them: in a TLS handshake, or one of WebRTC.
+// A web page can choose some bytes of other protocols, such as a TLS or WebRTC handshake. The node
+// must not execute Redis commands that are embedded in them.
 func TestOtherProtocolsAreNoCommands(t *testing.T) {
 	const chosen = "\r\nPUBLISH smuggled 1\r\nPUBLISH smuggled 2\n*3\r\n$7\r\nPUBLISH\r\n$8\r\nsmuggled\r\n$1\r\n3\r\n"
 	onEngines(t, nil, func(t *testing.T, n *node) {
@@ -160,7 +167,8 @@ func TestOtherProtocolsAreNoCommands(t *testing.T) {
 	})
 }
 
-// What comes behind a WebSocket handshake is frames, never a request, whoever read the handshake.
+// The bytes after a WebSocket handshake are always frames and never a request, whether an event
+// loop or net/http read the handshake.
 func TestNoRequestBehindAWebSocketHandshake(t *testing.T) {
 	onEngines(t, nil, func(t *testing.T, n *node) {
 		for name, before := range map[string]string{"a loop": "", "net/http": "GET /1/time/get HTTP/1.1\r\nHost: localhost\r\n\r\n"} {
@@ -175,8 +183,10 @@ func TestNoRequestBehindAWebSocketHandshake(t *testing.T) {
 	})
 }
 
-// However requests are written, event loops and net/http, between which a connection of an admin listener is divided, read the same ones as
-// net/http alone does, which has the whole of a connection that begins with a request of its own; and what is in a body is no request.
+// On an admin listener, an event loop serves the plain pushes of a connection and then hands it
+// over to net/http. For any input, the two together must find the same requests as net/http alone,
+// and must not treat a body as a request. For comparison, the test sends the same stream after a
+// request that net/http must serve, so that net/http handles the whole connection.
 func TestNoSmuggling(t *testing.T) {
 	targets := []string{
 		"/v1/push/a?expire=0", "/v1/push/a?expire=0", "/v1/push/a%2Fb?expire=0", "/v1/push/%2e%2e/keys/a", "/v1/push/..?expire=0", "/v1/push/a%00?expire=0", "/v1/./push/a", "//v1/push/a",
@@ -212,7 +222,8 @@ func TestNoSmuggling(t *testing.T) {
 	})
 }
 
-// A request that has a length and chunks is read in one way by us, and perhaps in another by a proxy before us: what is behind it is not carried out.
+// A proxy in front of the node may disagree with it about where a request with both Content-Length
+// and chunked encoding ends. So the node does not execute any request that follows such a request.
 func TestALengthBesideChunksEndsTheConnection(t *testing.T) {
 	onEngines(t, nil, func(t *testing.T, n *node) {
 		for addr, first := range map[string]string{n.admin[0]: "POST /v1/push/a?expire=0", n.public[len(n.public)-1]: "GET /1/time/get"} {

@@ -10,18 +10,18 @@ import (
 	"time"
 )
 
-// soakTime is how long TestSoak lets peers come and go: make soak has minutes.
+// soakTime is the duration of the load in TestSoak. "make soak" sets it to minutes.
 var soakTime = flag.Duration("soak", 6*time.Second, "how long peers come and go in TestSoak")
 
-// soakCrowd is how many devices TestSoak has at a time.
+// soakCrowd is the number of concurrent clients in TestSoak.
 var soakCrowd = flag.Int("soak-devices", 0, "devices at a time in TestSoak; 0: 100, or 1000 where it takes more than a minute")
 
-// soakRest is how long everybody of TestSoak does nothing between two things that he does.
+// soakRest is the longest pause of each participant of TestSoak between two actions.
 var soakRest = flag.Duration("soak-rest", 0, "how long everybody in TestSoak rests at most between two visits or the like: a soak beside other work")
 
-// Peers come and go under load, well and badly behaved. No device misses a message, gets one twice or
-// out of order, and when all have left nothing is left of them: the node is what it was when the
-// first had come and gone.
+// Well-behaved and misbehaving clients connect and disconnect under load. No client may miss a
+// message, or receive one twice or out of order. After all have left, the node's resource use must
+// return to its level after the warm-up round.
 func TestSoak(t *testing.T) {
 	t.Parallel()
 	for _, engine := range []string{"auto", "net"} {
@@ -31,7 +31,8 @@ func TestSoak(t *testing.T) {
 			s := newSoak(n, soakDevices())
 			s.rest = *soakRest
 			s.run(min(*soakTime/2, time.Minute))
-			time.Sleep(min(*soakTime/20, 15*time.Second)) // memory goes back to the system in the node's own time
+			// The node returns memory to the system only after a delay.
+			time.Sleep(min(*soakTime/20, 15*time.Second))
 			before := n.footprint()
 			t.Logf("after the first:  %+v", before)
 			s.run(*soakTime)
@@ -45,10 +46,11 @@ func TestSoak(t *testing.T) {
 	}
 }
 
-// alone reports whether TestSoak has the machine for itself.
+// alone reports whether this is a long run, for which TestSoak assumes that it has the machine to
+// itself.
 func alone() bool { return *soakTime > time.Minute }
 
-// soakDevices is how many devices there are at a time.
+// soakDevices returns the number of concurrent clients.
 func soakDevices() int {
 	if *soakCrowd > 0 {
 		return *soakCrowd
@@ -59,8 +61,8 @@ func soakDevices() int {
 	return 100
 }
 
-// run has all come and go for so long, then has everyone read what is left and leave. It logs what
-// the node takes meanwhile.
+// run runs the load for d and logs the node's resource use meanwhile. Then every client reads its
+// remaining messages and disconnects.
 func (s *soak) run(d time.Duration) {
 	s.n.t.Helper()
 	ctx, cancel := context.WithTimeout(s.n.t.Context(), d)
@@ -80,7 +82,7 @@ func (s *soak) run(d time.Duration) {
 	}
 }
 
-// footprint is what a node takes, garbage left out.
+// footprint is the resource use of a node after a garbage collection.
 type footprint struct {
 	RSS, Heap, Goroutines, Sockets, Keys, Connections int
 }
@@ -111,15 +113,17 @@ func (n *node) sockets() (count int) {
 	return count
 }
 
-// caches is what the store's caches hold at most with cache_bytes = 1MiB, what is to be written included: they may have been empty before.
+// caches is the maximum size of the store's caches with cache_bytes = 1MiB, including its write
+// buffers. They may have been empty at the first measurement.
 const caches = 1<<20 + 16<<20
 
-// garbage is how much of a small heap is garbage at most that waits for the next collection: Go collects none below 4 MiB.
+// garbage is the most uncollected garbage that a small heap may hold. Go does not collect while the
+// heap is below 4 MiB.
 const garbage = 4 << 20
 
-// expectFootprint waits until n takes hardly more than before: of what is counted nothing but the
-// test's own requests, of memory what the store's caches may take besides. A leak of a few bytes for each visit shows in
-// the heap, once there were many.
+// expectFootprint waits until n uses hardly more resources than before. The counts may exceed the
+// earlier ones only by the test's own requests, and the memory mainly by the store's caches. After
+// many connections, even a leak of a few bytes per connection shows in the heap.
 func (n *node) expectFootprint(before footprint) {
 	n.t.Helper()
 	most := footprint{

@@ -19,8 +19,8 @@ func pause(ctx context.Context, d time.Duration) {
 	}
 }
 
-// publish pushes for a while over one kept-alive connection: to those devices of which it is the
-// only publisher, one of so many.
+// publish pushes for a while over one persistent connection. It is publisher number self in a group
+// of size of, and pushes only to its own share of the keys.
 func (s *soak) publish(ctx context.Context, self, of int) error {
 	client := &http.Client{Transport: new(http.Transport), Timeout: patience}
 	defer client.CloseIdleConnections()
@@ -41,7 +41,8 @@ func (s *soak) push(client *http.Client, key, expire string) error {
 	number := s.pushed[key].Load() + 1
 	status, err := s.pushNumber(client, key, expire, number)
 	for deadline := time.Now().Add(patience); busy(status) && time.Now().Before(deadline); time.Sleep(100 * time.Millisecond) {
-		status, err = s.pushNumber(client, key, expire, number) // again, by the same idempotency key
+		// The retry uses the same idempotency key.
+		status, err = s.pushNumber(client, key, expire, number)
 	}
 	if err == nil {
 		s.pushed[key].Add(1)
@@ -49,12 +50,14 @@ func (s *soak) push(client *http.Client, key, expire string) error {
 	return err
 }
 
-// busy reports whether a push may be tried again: the disk of a machine that has much else to do may be late.
+// busy reports whether a push that failed with status may be retried. The disk of a busy machine
+// can be slow enough to cause that.
 func busy(status int) bool {
 	return status == http.StatusServiceUnavailable || status == http.StatusGatewayTimeout
 }
 
-// pushNumber pushes a number to key once, unless it is there already.
+// pushNumber makes one attempt to push a number to key. A stored push has the number as its
+// idempotency key.
 func (s *soak) pushNumber(client *http.Client, key, expire string, number int64) (status int, err error) {
 	req, err := http.NewRequest(http.MethodPost, s.n.adminURL("/v1/push/"+key+"?expire="+expire), strings.NewReader(fmt.Sprint(number)))
 	if err != nil {
@@ -75,7 +78,7 @@ func (s *soak) pushNumber(client *http.Client, key, expire string, number int64)
 	return resp.StatusCode, nil
 }
 
-// broadcast pushes to everybody.
+// broadcast pushes unstored messages to the key toAll until ctx ends.
 func (s *soak) broadcast(ctx context.Context) error {
 	client := &http.Client{Transport: new(http.Transport), Timeout: patience}
 	defer client.CloseIdleConnections()
@@ -87,7 +90,8 @@ func (s *soak) broadcast(ctx context.Context) error {
 	return nil
 }
 
-// flood pushes more than the system takes for those who stare.
+// flood pushes large messages to the key toSlack, more than the socket buffers of the clients in
+// stare can hold.
 func (s *soak) flood(ctx context.Context) error {
 	for large := strings.Repeat("x", 512<<10); ctx.Err() == nil; pause(ctx, 100*time.Millisecond) {
 		if err := s.n.tryPush(toSlack, large, "?expire=0"); err != nil {
@@ -97,7 +101,7 @@ func (s *soak) flood(ctx context.Context) error {
 	return nil
 }
 
-// kick has the node close the connections of a key now and then.
+// kick tells the node to close the connections of a random key.
 func (s *soak) kick(ctx context.Context) error {
 	key := toAll
 	if rand.IntN(20) > 0 {
@@ -119,7 +123,7 @@ func (s *soak) kick(ctx context.Context) error {
 	return nil
 }
 
-// stare subscribes to what is flooded and reads nothing.
+// stare subscribes to the flooded key and reads nothing for a few seconds.
 func (s *soak) stare(ctx context.Context) error {
 	c, err := net.DialTimeout("tcp", s.n.public[0], patience)
 	if err != nil {
@@ -132,7 +136,7 @@ func (s *soak) stare(ctx context.Context) error {
 	return nil
 }
 
-// babble says what no client should, or only part of what it should.
+// babble opens a connection and sends an invalid, incomplete or unrelated request.
 func (s *soak) babble(ctx context.Context) error {
 	c, err := net.DialTimeout("tcp", s.n.public[0], patience)
 	if err != nil {

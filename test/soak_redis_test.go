@@ -16,8 +16,8 @@ import (
 	"gopush/internal/message"
 )
 
-// client returns a client of Redis with one connection, which is closed by the second result: sometimes by a reset, in the middle of whatever it
-// does. A connection that was closed is not made again.
+// client returns a Redis client with a single connection, which is never redialed. The returned
+// function closes the connection, sometimes with a reset, even in the middle of a command.
 func (s *soak) client(ctx context.Context) (*redis.Client, func()) {
 	var conn atomic.Pointer[net.TCPConn] // go-redis dials on a goroutine of its own
 	var dialled atomic.Bool
@@ -44,7 +44,7 @@ func (s *soak) client(ctx context.Context) (*redis.Client, func()) {
 	}
 }
 
-// readStream has d read as readers of Redis's streams do: what it missed, then what comes.
+// readStream reads the messages of d with XREAD: first those that it missed, then new ones.
 func (s *soak) readStream(ctx context.Context, d *device, last int64) error {
 	c, leave := s.client(ctx)
 	defer leave()
@@ -63,7 +63,7 @@ func (s *soak) readStream(ctx context.Context, d *device, last int64) error {
 	return nil
 }
 
-// takeEntry checks a message of a stream against what d has read.
+// takeEntry checks that a stream entry is the next message for d, and records it.
 func (s *soak) takeEntry(d *device, m redis.XMessage) error {
 	mid, number, err := numbered(m)
 	if err != nil || mid <= d.mid || number != d.last+1 {
@@ -74,7 +74,7 @@ func (s *soak) takeEntry(d *device, m redis.XMessage) error {
 	return nil
 }
 
-// numbered returns the mid and the number of a message of a stream.
+// numbered returns the message ID and the number in a stream entry.
 func numbered(m redis.XMessage) (mid, number int64, err error) {
 	text, _ := m.Values["msg"].(string)
 	number, failed := strconv.ParseInt(text, 10, 64)
@@ -82,7 +82,8 @@ func numbered(m redis.XMessage) (mid, number int64, err error) {
 	return mid, number, errors.Join(err, failed)
 }
 
-// readGroup has d read by a consumer group: what was delivered and not acknowledged, then what is new. It leaves without acknowledging now and then.
+// readGroup reads the messages of d through a consumer group: first the pending ones, then new
+// ones. It sometimes disconnects without acknowledging.
 func (s *soak) readGroup(ctx context.Context, d *device, last int64) error {
 	c, leave := s.client(ctx)
 	defer leave()
@@ -122,7 +123,8 @@ func (s *soak) readGroup(ctx context.Context, d *device, last int64) error {
 	return nil
 }
 
-// watch subscribes to what is broadcast, with other keys, and a pattern where that is allowed, and takes some of it back.
+// watch subscribes to the broadcast key and to some other keys with SUBSCRIBE, and checks the
+// broadcast messages. At a random time it unsubscribes from the other keys.
 func (s *soak) watch(ctx context.Context) error {
 	c, leave := s.client(ctx)
 	defer leave()
@@ -158,7 +160,8 @@ func (s *soak) watch(ctx context.Context) error {
 	}
 }
 
-// unlessGone returns err, unless it is how a connection ends that is kicked, is closed, or whose time is over.
+// unlessGone returns an error if err is an error reply from the node. It returns nil if the
+// connection was merely closed or timed out, or if ctx has ended.
 func unlessGone(ctx context.Context, err error) error {
 	reply := redis.Error(nil)
 	if ctx.Err() == nil && errors.As(err, &reply) && !errors.Is(err, redis.Nil) {

@@ -18,13 +18,13 @@ import (
 	"time"
 )
 
-// soak is a crowd that comes to a node and goes, again and again. The messages of each key are numbered
-// from 1, so that every device can tell what it misses.
+// soak is a load of clients that repeatedly connect to a node and disconnect. The messages of each
+// key are numbered from 1, so every client can detect missing ones.
 type soak struct {
 	n       *node
 	devices []*device
-	rest    time.Duration            // of everyone between two visits or the like, at most
-	pushed  map[string]*atomic.Int64 // by key: the last number
+	rest    time.Duration            // the longest pause of a participant between two actions
+	pushed  map[string]*atomic.Int64 // by key: the last number that was pushed
 
 	visits, messages atomic.Int64
 
@@ -32,19 +32,21 @@ type soak struct {
 	problems []string // guarded by mu; the first few
 }
 
-// Keys of a soak besides those of the devices.
+// These are the keys of a soak other than the clients' own keys.
 const (
-	toAll   = "everybody" // watchers get what is broadcast
-	toSlack = "slack"     // more is pushed than its subscribers read
+	toAll   = "everybody" // the key for broadcasts
+	toSlack = "slack"     // gets more messages than its subscribers read
 )
 
-// device is a reader of a key of its own, who comes back for what it missed.
+// device is a client with its own key. It reconnects and fetches the messages that it missed.
 type device struct {
 	key  string
-	mid  int64 // of the last message that it has read
-	last int64 // its number
+	mid  int64 // the ID of the last message that it has read
+	last int64 // the number of that message
 
-	got map[int64]bool // nil: it keeps its place itself; else the node does, in a consumer group, and these are the numbers that came
+	// got is nil if the client tracks its own position. Otherwise the node tracks it in a consumer
+	// group, and got holds the received numbers.
+	got map[int64]bool
 }
 
 func newSoak(n *node, devices int) *soak {
@@ -60,7 +62,7 @@ func newSoak(n *node, devices int) *soak {
 	return s
 }
 
-// start has everyone come and go until ctx ends, and closes ended when all have left.
+// start runs all participants until ctx ends. It closes ended when all of them have stopped.
 func (s *soak) start(ctx context.Context) (ended chan struct{}) {
 	var all sync.WaitGroup
 	again := func(f func(ctx context.Context) error) {
@@ -91,7 +93,7 @@ func (s *soak) start(ctx context.Context) (ended chan struct{}) {
 	return ended
 }
 
-// note keeps what went wrong.
+// note records err unless it is nil.
 func (s *soak) note(err error) {
 	if err == nil {
 		return
@@ -113,7 +115,7 @@ func (s *soak) check(t *testing.T) {
 	}
 }
 
-// finish has every device read what is left for it, when nothing is pushed any more.
+// finish makes every client read its remaining messages. The pushes must have stopped.
 func (s *soak) finish() {
 	for _, d := range s.devices {
 		ctx, cancel := context.WithTimeout(context.Background(), patience)
@@ -126,14 +128,16 @@ func (s *soak) finish() {
 	}
 }
 
-// visit has d come in one dialect or the other, read for a while, and go in one way or the other.
+// visit connects d with a random protocol, reads for a random time, and disconnects in a random
+// way.
 func (s *soak) visit(ctx context.Context, d *device) error {
 	ctx, cancel := context.WithTimeout(ctx, time.Duration(rand.IntN(1000))*time.Millisecond)
 	defer cancel()
 	return s.readUpTo(ctx, d, 1<<62)
 }
 
-// readUpTo has d read until it has message last, the node ends the connection, or ctx ends.
+// readUpTo reads messages for d until it has the number last, the node closes the connection, or
+// ctx ends.
 func (s *soak) readUpTo(ctx context.Context, d *device, last int64) error {
 	switch {
 	case d.got != nil:
@@ -153,7 +157,7 @@ func (s *soak) readUpTo(ctx context.Context, d *device, last int64) error {
 	for d.last < last {
 		text, err := r.next()
 		if err != nil {
-			return nil // whether it should have come the numbers tell
+			return nil // The message numbers will show whether anything was lost.
 		}
 		if err := s.take(d, text); err != nil {
 			return err
@@ -162,7 +166,7 @@ func (s *soak) readUpTo(ctx context.Context, d *device, last int64) error {
 	return nil
 }
 
-// take checks a message against what d has read.
+// take checks that text is the next message for d, and records it.
 func (s *soak) take(d *device, text string) error {
 	if text == "+h\r\n" {
 		return nil
@@ -187,7 +191,8 @@ type reader struct {
 	ws bool
 }
 
-// open subscribes to d's key, in one of the dialects. A device that has a mid, or 0, resumes after it.
+// open subscribes to the key of d, randomly over RESP or WebSocket. A client with its own key
+// resumes after its last message ID.
 func (s *soak) open(d *device) (*reader, error) {
 	c, err := net.DialTimeout("tcp", s.n.public[0], patience)
 	if err != nil {
@@ -215,7 +220,7 @@ func (s *soak) open(d *device) (*reader, error) {
 	return r, r.SetReadDeadline(time.Time{})
 }
 
-// next returns the next message or text, or why there is none.
+// next returns the next message or protocol reply.
 func (r *reader) next() (string, error) {
 	if r.ws {
 		return r.frame()
@@ -231,7 +236,7 @@ func (r *reader) next() (string, error) {
 	return r.bytes(size, len("\r\n"))
 }
 
-// frame returns the payload of a short text frame; any other ends the connection.
+// frame returns the payload of a short text frame. It returns io.EOF for any other frame.
 func (r *reader) frame() (string, error) {
 	head, err := r.bytes(2, 0)
 	if err != nil {
@@ -243,18 +248,18 @@ func (r *reader) frame() (string, error) {
 	return r.bytes(int(head[1]), 0)
 }
 
-// bytes returns the next n bytes and skips so many after them.
+// bytes returns the next n bytes and discards skip more bytes.
 func (r *reader) bytes(n, skip int) (string, error) {
 	b := make([]byte, n+skip)
 	_, err := io.ReadFull(r.r, b)
 	return string(b[:n]), err
 }
 
-// leave ends the connection in one of the ways in which connections end.
+// leave closes the connection in a random way.
 func (r *reader) leave() {
 	switch rand.IntN(4) {
 	case 0:
-		r.SetLinger(0) // by a reset
+		r.SetLinger(0) // Close will send a reset.
 	case 1:
 		r.CloseWrite()
 	case 2:

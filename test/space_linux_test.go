@@ -10,15 +10,15 @@ import (
 	"testing"
 )
 
-// TestPurgedDiskTakesPushesAgain: messages fill the disk up to min_free_bytes. When most are deleted, new ones are stored again without a restart, and the
-// files are at most twice as large as what is left.
+// Messages fill the disk up to min_free_bytes. After most of them are deleted, the node stores new
+// ones without a restart, and its files are at most twice as large as the remaining messages.
 func TestPurgedDiskTakesPushesAgain(t *testing.T) {
 	t.Parallel()
 	// With a reserve below 64 MiB, the store can fill the disk completely, and then cannot delete.
-	const size, free, message, keep = 232, 64, 100_000, 3 // one key in so many is kept
+	const size, free, message, keep = 232, 64, 100_000, 3 // one in every keep keys is kept
 	dir := smallDisk(t, size)
 	n := serveIn(t, dir, "--min-free-bytes", fmt.Sprint(free<<20))
-	payload := make([]byte, message) // nothing that could be compressed
+	payload := make([]byte, message) // filled with random bytes, which do not compress
 	random := rand.NewChaCha8([32]byte{})
 	push := func(key int) int {
 		random.Read(payload)
@@ -36,7 +36,8 @@ func TestPurgedDiskTakesPushesAgain(t *testing.T) {
 			kept++
 			continue
 		}
-		eventually(t, "a message is deleted", func() bool { // while the store recovers it is refused
+		// Deletes fail while the store is recovering.
+		eventually(t, "a message is deleted", func() bool {
 			return do(t, "DELETE", n.adminURL(fmt.Sprintf("/v1/keys/k%d/messages", key)), "").status == http.StatusOK
 		})
 	}
@@ -49,7 +50,8 @@ func TestPurgedDiskTakesPushesAgain(t *testing.T) {
 	}
 }
 
-// Pushes displace the oldest messages of their key, but a full disk takes none. So a lower max_stored_per_key makes room at once.
+// A push normally displaces the oldest messages of its key, but a full disk accepts no pushes. So
+// lowering max_stored_per_key must free space immediately.
 func TestLowerLimitFreesAFullDisk(t *testing.T) {
 	t.Parallel()
 	const size, free, message = 200, 128, 100_000
@@ -75,12 +77,12 @@ func TestLowerLimitFreesAFullDisk(t *testing.T) {
 	n.expectInfo("k1", 5, 0)
 }
 
-// filesIn returns how many bytes the files in dir have.
+// filesIn returns the total size of the files in dir, in bytes.
 func filesIn(t *testing.T, dir string) (sum int64) {
 	t.Helper()
 	err := filepath.WalkDir(dir, func(_ string, e fs.DirEntry, err error) error {
 		if err != nil {
-			return nil // it was removed
+			return nil // The file was removed during the walk.
 		}
 		if info, err := e.Info(); err == nil && !e.IsDir() {
 			sum += info.Size()

@@ -9,7 +9,8 @@ import (
 	"testing"
 )
 
-// At 3 a.m. the first line is right at any node: one is short of memory for slow clients, one is drained, one is killed.
+// Every node reports the right summary of the cluster while one node is short of memory because of
+// slow clients, one is drained, and one is killed.
 func TestStatusOfACluster(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, clusterConfig{flags: []string{"--max-memory-bytes", "16MiB", "--max-pending-bytes", "16MiB"}})
@@ -54,7 +55,8 @@ func TestStatusOfACluster(t *testing.T) {
 	}
 }
 
-// stall has some clients not read until they use more than 80 % of the memory for connections.
+// stall connects clients that do not read, and pushes to them until they use more than 80 % of the
+// memory budget.
 func stall(n *node, clients int) {
 	n.t.Helper()
 	for i := range clients {

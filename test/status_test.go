@@ -12,7 +12,7 @@ import (
 	"time"
 )
 
-// status is what GET /v1/status answers.
+// status is the response of GET /v1/status.
 type status struct {
 	State    string
 	Problems []struct {
@@ -41,7 +41,7 @@ func (n *node) status() (s status) {
 	return s
 }
 
-// String is STATE: CODE of NODE, …, and the states of the nodes.
+// String returns a summary in the form "STATE, CODE of NODE, …; NODE STATE; …".
 func (s status) String() string {
 	text := s.State
 	for _, p := range s.Problems {
@@ -53,7 +53,7 @@ func (s status) String() string {
 	return text
 }
 
-// expectStatus waits until the node says that all nodes are so.
+// expectStatus waits until the summary of the status that n reports is want.
 func (n *node) expectStatus(want string) (s status) {
 	n.t.Helper()
 	if !poll(func() bool { s = n.status(); return s.String() == want }) {
@@ -78,7 +78,8 @@ func (n *node) expectProblems(want ...string) {
 	}
 }
 
-// A node that is well says so, with what it does. Its answer has lists where others have null.
+// A healthy node reports that it is working, with figures for its load. Empty lists in the response
+// are [] and not null.
 func TestStatusOfANode(t *testing.T) {
 	t.Parallel()
 	n := serve(t, "--node", "n1")
@@ -103,7 +104,7 @@ func TestStatusOfANode(t *testing.T) {
 	}
 }
 
-// A problem says what it is, since when, and what to do, and goes when it is solved.
+// A problem has a description, a start time and advice. It disappears when it is solved.
 func TestStatusOfABadReload(t *testing.T) {
 	t.Parallel()
 	file := filepath.Join(t.TempDir(), "gopush.toml")
@@ -131,7 +132,7 @@ func TestStatusOfABadReload(t *testing.T) {
 	n.expectStatus("working; n1 serving")
 }
 
-// charts is what GET /v1/stats answers.
+// charts is the response of GET /v1/stats.
 type charts struct {
 	From                                      time.Time
 	Step                                      int
@@ -149,7 +150,7 @@ func (n *node) charts(minutes int) (c charts) {
 	return c
 }
 
-// The history has what happened, and null before the node was there.
+// The history contains the node's activity, and null for the time before the node started.
 func TestHistoryOfANode(t *testing.T) {
 	t.Parallel()
 	n := serve(t)
@@ -171,7 +172,8 @@ func TestHistoryOfANode(t *testing.T) {
 	}
 	eventually(t, "the pushes are in the history", func() bool {
 		c = n.charts(5)
-		return known(c.Pushes) > 19 // more if the first step was shorter
+		// The sum can exceed 20 if the first step was shorter than the others.
+		return known(c.Pushes) > 19
 	})
 	if pushes, deliveries := known(c.Pushes), known(c.Deliveries); pushes > 20*5+1 || deliveries != pushes {
 		t.Errorf("the history has %v pushes and %v deliveries, want 20", pushes, deliveries)
@@ -190,7 +192,8 @@ func TestHistoryOfANode(t *testing.T) {
 	}
 }
 
-// The live values come every second, and end when the node stops: it does not wait for their readers.
+// The live values arrive every second. Their streams end when the node stops, so they do not delay
+// the shutdown.
 func TestLiveValues(t *testing.T) {
 	t.Parallel()
 	n := serve(t)
@@ -235,7 +238,8 @@ func TestLiveValues(t *testing.T) {
 	}
 }
 
-// Callers of the live values have a limit, and a place is free again when one leaves.
+// The number of readers of the live values is limited. When a reader leaves, another one is
+// admitted.
 func TestLiveValuesAreLimited(t *testing.T) {
 	t.Parallel()
 	n := serve(t)

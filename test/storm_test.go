@@ -18,8 +18,9 @@ import (
 	"gopush/internal/testenv"
 )
 
-// Devices that were cut off all come back at once and read what they missed, while others are pushed to. Those come to no harm: what they
-// get is late by a multiple of what it is late without the storm, all devices are back, and none has missed anything.
+// Many disconnected clients reconnect at once and read the messages that they missed, while other
+// subscribers receive live messages. The latency of the live messages must stay low, and every
+// client must get all its messages.
 func TestStormOfDevicesThatComeBack(t *testing.T) {
 	testenv.Slow(t)
 	t.Parallel()
@@ -48,7 +49,8 @@ func TestStormOfDevicesThatComeBack(t *testing.T) {
 		"live messages took %v (median) and %v (99 %%) meanwhile, %v and %v before: %.1f and %.1f times as long",
 		devices, devices*missed, took.Seconds(), n.count("gopush_accepts_paused_total"), n.closed("busy"),
 		stormy.at(50), stormy.at(99), calm.at(50), calm.at(99), ratio(stormy.at(50), calm.at(50)), ratio(stormy.at(99), calm.at(99)))
-	// On the same processors are the node, the devices and whatever else: what says something is a part of the storm.
+	// The node, the clients and other programs share the processors, so an absolute limit would be
+	// meaningless. Compare the latency with the duration of the storm instead.
 	if stormy.at(50) > took/20 {
 		t.Errorf("half of the live messages took more than %v, a twentieth of the storm", took/20)
 	}
@@ -56,7 +58,7 @@ func TestStormOfDevicesThatComeBack(t *testing.T) {
 
 func ratio(a, b time.Duration) float64 { return float64(a) / float64(max(b, time.Microsecond)) }
 
-// fillMids stores messages and returns their mids.
+// fillMids stores count messages and returns their IDs.
 func (n *node) fillMids(key string, count int, text string) (mids []int64) {
 	n.t.Helper()
 	for i := range count {
@@ -69,25 +71,27 @@ func (n *node) fillMids(key string, count int, text string) (mids []int64) {
 	return mids
 }
 
-// comer is a device that has come back.
+// comer is the result of one reconnecting client.
 type comer struct {
 	Key  int
 	Mids []int64
 	Err  string
 }
 
-// comersVariable tells a process of this program to be the devices that come back to an address: then what they do is not
-// measured with what others get.
+// comersVariable tells a child process of the test binary to act as the reconnecting clients. A
+// separate process keeps their work from distorting the latency measurement.
 const comersVariable = "GOPUSH_TEST_COMERS"
 
-// comeBack has so many devices come back at once, from a process of their own.
+// comeBack starts a child process in which the given number of clients reconnect at once, and
+// returns their results.
 func (n *node) comeBack(devices, keys, count int) (came []comer) {
 	n.t.Helper()
 	self, err := os.Executable()
 	if err != nil {
 		n.t.Fatal(err)
 	}
-	ctx, cancel := context.WithTimeout(n.t.Context(), 6*patience) // for thousands of clients
+	// Thousands of clients need more time.
+	ctx, cancel := context.WithTimeout(n.t.Context(), 6*patience)
 	defer cancel()
 	cmd := exec.CommandContext(ctx, self)
 	cmd.Env = append(os.Environ(), fmt.Sprintf("%s=%s %d %d %d", comersVariable, n.public[0], devices, keys, count))
@@ -102,7 +106,7 @@ func (n *node) comeBack(devices, keys, count int) (came []comer) {
 	return came
 }
 
-// comeFrom is that process.
+// comeFrom is the main function of the child process that comeBack starts.
 func comeFrom(setting string) (exitCode int) {
 	var addr string
 	var devices, keys, count int
@@ -127,7 +131,8 @@ func comeFrom(setting string) (exitCode int) {
 	return 0
 }
 
-// comeUntil subscribes after mid 0, and reads so many messages; it comes again whenever it is told to.
+// comeUntil subscribes after ID 0 and reads count messages. If the node rejects it with a retry
+// time, it waits and tries again.
 func comeUntil(addr, key string, count int) (mids []int64, err error) {
 	for end := time.Now().Add(3 * patience); time.Now().Before(end); {
 		mids, err = comeOnce(addr, key, count)
@@ -168,7 +173,7 @@ func comeOnce(addr, key string, count int) (mids []int64, err error) {
 	return mids, nil
 }
 
-// liveListeners are subscribers who measure how late live-only messages are.
+// liveListeners is a group of subscribers that measure the latency of unstored messages.
 type liveListeners struct {
 	n       *node
 	ended   chan struct{}
@@ -178,7 +183,7 @@ type liveListeners struct {
 	late []time.Duration // guarded by mu
 }
 
-// listenLive has so many subscribers, who are pushed to a hundred times a second from now on.
+// listenLive connects count subscribers and starts pushing to them 100 times per second.
 func (n *node) listenLive(count int) *liveListeners {
 	n.t.Helper()
 	l := &liveListeners{n: n, ended: make(chan struct{})}
@@ -229,7 +234,7 @@ func drainReplies(p *peer) {
 	}
 }
 
-// lateness is how late messages were, sorted.
+// lateness is a sorted list of message latencies.
 type lateness []time.Duration
 
 // at returns a percentile.
@@ -240,7 +245,7 @@ func (l lateness) at(percent int) time.Duration {
 	return l[min(len(l)*percent/100, len(l)-1)].Round(10 * time.Microsecond)
 }
 
-// during measures while f runs.
+// during returns the latencies of the messages that arrive while f runs.
 func (l *liveListeners) during(f func()) lateness {
 	l.mu.Lock()
 	l.late = nil
@@ -256,5 +261,5 @@ func (l *liveListeners) during(f func()) lateness {
 	return all
 }
 
-// end ends the pushing.
+// end stops the pushes.
 func (l *liveListeners) end() { close(l.ended) }

@@ -5,7 +5,7 @@ import (
 	"testing"
 )
 
-// An administrator who listens to a key hears nothing more when the API key is taken away, or may only read now.
+// An administrator's stream ends when its API key is removed or becomes read-only.
 func TestReloadEndsStreamsOfAPIKeys(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()

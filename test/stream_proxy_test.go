@@ -7,7 +7,8 @@ import (
 	"time"
 )
 
-// Messages come at once through proxies that are set up as their manuals begin, and a connection outlives their time-outs while nothing is pushed.
+// Messages arrive without delay through proxies with a basic configuration. An idle connection
+// survives the proxies' timeouts.
 func TestStreamsThroughProxies(t *testing.T) {
 	t.Parallel()
 	n := serve(t)
@@ -30,20 +31,20 @@ func TestStreamsThroughProxies(t *testing.T) {
 			streams = append(streams, s)
 		}
 	}
-	for _, s := range streams { // all wait at the same time
+	for _, s := range streams { // The streams are all idle at the same time, so the waits overlap.
 		s.outliveTimeouts(t)
 		n.push(s.key, "2", "")
 		s.expect(t, "2")
 	}
 }
 
-// proxiedStream is what a client gets through a proxy.
+// proxiedStream is a stream that a client reads through a proxy.
 type proxiedStream struct {
 	*openedStream
 	key, accept string
 }
 
-// expect takes the next message.
+// expect checks that the next message has the payload want.
 func (s proxiedStream) expect(t *testing.T, want string) {
 	t.Helper()
 	line := s.line()
@@ -56,7 +57,8 @@ func (s proxiedStream) expect(t *testing.T, want string) {
 	}
 }
 
-// outliveTimeouts waits for two pings: the second comes later than the time-outs of the proxies.
+// outliveTimeouts waits for two pings. The second arrives after the proxies' timeouts would have
+// expired.
 func (s proxiedStream) outliveTimeouts(t *testing.T) {
 	t.Helper()
 	for pings := 0; pings < 2; {

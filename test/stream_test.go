@@ -27,13 +27,14 @@ type streamMessage struct {
 	Gap                 bool
 }
 
-// openStream subscribes at an address. The headers are pairs.
+// openStream subscribes with a GET request for path at addr. headers lists alternating names and
+// values.
 func openStream(t *testing.T, addr, path string, headers ...string) *openedStream {
 	t.Helper()
 	return openStreamFor(t, patience, addr, path, headers...)
 }
 
-// openStreamFor is openStream for a stream that lasts longer.
+// openStreamFor is like openStream, but closes the stream after the given time.
 func openStreamFor(t *testing.T, patience time.Duration, addr, path string, headers ...string) *openedStream {
 	t.Helper()
 	r, err := http.NewRequestWithContext(t.Context(), http.MethodGet, "http://"+addr+path, nil)
@@ -76,7 +77,7 @@ func (s *openedStream) next() (m streamMessage) {
 	return m
 }
 
-// read reads the message of a line.
+// read decodes the message in line into m.
 func (s *openedStream) read(line string, m *streamMessage) {
 	s.t.Helper()
 	if err := json.Unmarshal([]byte(strings.TrimPrefix(line, "data: ")), m); err != nil {
@@ -100,7 +101,8 @@ func (s *openedStream) expectLine(want string) {
 	}
 }
 
-// begin returns the ID that an event stream begins with, behind when to connect again.
+// begin reads the start of an event stream, which is the retry time and the position event. It
+// returns the ID of that event.
 func (s *openedStream) begin() (id string) {
 	s.t.Helper()
 	if retry := s.line(); !strings.HasPrefix(retry, "retry: ") {
@@ -187,7 +189,8 @@ func TestStreamOfEvents(t *testing.T) {
 	s.expectLine("event: gap")
 }
 
-// Several keys on one connection: each in order, and a client that comes back with the ID of an event goes on exactly behind it.
+// On a stream with several keys, the messages of each key are in order. A client that reconnects
+// with the ID of an event resumes exactly after that event.
 func TestStreamOfSeveralKeys(t *testing.T) {
 	t.Parallel()
 	n := serve(t)
@@ -216,7 +219,8 @@ func TestStreamOfSeveralKeys(t *testing.T) {
 	}
 }
 
-// Fifty keys on one connection catch up in turns, within the memory of one, while some of them are busy: each message comes once, in the order of its key.
+// Fifty keys on one connection catch up in turns, within that connection's memory limit, while some
+// of them receive new messages. Each message arrives once and in the order of its key.
 func TestFiftyKeysCatchUpTogether(t *testing.T) {
 	t.Parallel()
 	n := serve(t)
@@ -257,7 +261,8 @@ func TestFiftyKeysCatchUpTogether(t *testing.T) {
 	}
 }
 
-// Each key has its token. When one is revoked, its subscription ends and the others go on.
+// Each key of a stream needs its own token. Revoking one token ends only the subscription to that
+// key.
 func TestStreamsNeedTokens(t *testing.T) {
 	t.Parallel()
 	n := serve(t, "--auth", "token")
@@ -303,7 +308,8 @@ func TestStreamsNeedTokens(t *testing.T) {
 	both.expectEnd()
 }
 
-// A browser gives up after a response that says no, so it is told when to ask again where that helps.
+// A browser's EventSource gives up after an error status. So a key with too many subscribers gets
+// status 200 and a stream that ends with the reason, which lets the browser retry.
 func TestStreamsOfTooManySubscribersMayComeAgain(t *testing.T) {
 	t.Parallel()
 	n := serve(t, "--max-subscribers-per-key", "1")
@@ -354,7 +360,7 @@ func TestStreamsRefuseWhatTheyDoNotUnderstand(t *testing.T) {
 	}
 }
 
-// A connection that was used for something else may subscribe next.
+// A connection that has served another HTTP request can then open a stream.
 func TestStreamOnAConnectionThatWasKeptAlive(t *testing.T) {
 	t.Parallel()
 	n := serve(t)

@@ -13,10 +13,11 @@ import (
 	"golang.org/x/text/encoding/simplifiedchinese"
 )
 
-// written is what a person wrote. It has characters of one to four bytes in UTF-8.
+// written is a sample payload. It has characters of one to four bytes in UTF-8.
 const written = `{"text":"Grüße, “你好” 👋"}`
 
-// littleEndian is text as Notepad and PowerShell save it, with a byte-order mark.
+// littleEndian encodes text as Notepad and PowerShell save it: in little-endian UTF-16 with a
+// byte-order mark.
 func littleEndian(text string) string {
 	var b strings.Builder
 	for _, unit := range utf16.Encode([]rune("\ufeff" + text)) {
@@ -25,7 +26,7 @@ func littleEndian(text string) string {
 	return b.String()
 }
 
-// bigEndian is littleEndian with the bytes of each unit the other way round.
+// bigEndian is like littleEndian, but in big-endian byte order.
 func bigEndian(text string) string {
 	b := []byte(littleEndian(text))
 	for i := 0; i < len(b); i += 2 {
@@ -34,7 +35,7 @@ func bigEndian(text string) string {
 	return string(b)
 }
 
-// The same text arrives the same, whatever program saved and pushed it, whatever way it is read.
+// A text arrives unchanged, regardless of its encoding and of the APIs that push and read it.
 func TestTextArrivesAsItWasWritten(t *testing.T) {
 	t.Parallel()
 	n := serve(t)
@@ -105,7 +106,8 @@ func TestTextArrivesAsItWasWritten(t *testing.T) {
 	}
 }
 
-// What is not UTF-8 and is text for sure is refused with the reason, and is not there afterwards.
+// A payload that is certainly text but not valid UTF-8 is rejected with the reason, and is not
+// stored.
 func TestTextThatCannotBeReadIsRefused(t *testing.T) {
 	t.Parallel()
 	n := serve(t)
@@ -132,7 +134,7 @@ func TestTextThatCannotBeReadIsRefused(t *testing.T) {
 	}
 }
 
-// Bytes that are meant as bytes arrive byte for byte.
+// A binary payload arrives byte for byte.
 func TestBytesArriveAsTheyAre(t *testing.T) {
 	t.Parallel()
 	n := serve(t)
@@ -160,7 +162,7 @@ func TestBytesArriveAsTheyAre(t *testing.T) {
 	}
 }
 
-// redisClient speaks Redis with the admin listener.
+// redisClient returns a Redis client for the admin listener.
 func (n *node) redisClient(t *testing.T) *redis.Client {
 	c := redis.NewClient(&redis.Options{Addr: n.admin[0]})
 	t.Cleanup(func() { c.Close() })
@@ -177,7 +179,7 @@ func (n *node) stream(t *testing.T, key string) string {
 	return streams[0].Messages[0].Values["msg"].(string)
 }
 
-// expectKept looks for a JSON payload as the only stored message of key.
+// expectKept checks that the JSON payload is the only stored message of key.
 func (n *node) expectKept(key, payload string) {
 	n.t.Helper()
 	if got := n.stream(n.t, key); got != payload && got != payload+"\r\n" {
@@ -191,7 +193,7 @@ func (n *node) expectKept(key, payload string) {
 	}
 }
 
-// webSocket subscribes to key, and returns what reads the next message.
+// webSocket subscribes to key over WebSocket and returns a function that reads the next message.
 func (n *node) webSocket(key string) func() string {
 	n.t.Helper()
 	ctx, cancel := context.WithTimeout(n.t.Context(), patience)

@@ -30,7 +30,7 @@ type authority struct {
 	dir  string
 	cert *x509.Certificate
 	key  *ecdsa.PrivateKey
-	file string // its own certificate
+	file string // the path of its own certificate
 	pool *x509.CertPool
 }
 
@@ -64,7 +64,8 @@ func newKey(t *testing.T) *ecdsa.PrivateKey {
 	return key
 }
 
-// sign writes a certificate for 127.0.0.1 and hosts, and its key, valid for so long.
+// sign writes a certificate for 127.0.0.1 and hosts, and its private key. The certificate expires
+// after the duration valid.
 func (a *authority) sign(name string, valid time.Duration, hosts ...net.IP) (certFile, keyFile string) {
 	a.t.Helper()
 	key := newKey(a.t)
@@ -90,7 +91,8 @@ func (a *authority) sign(name string, valid time.Duration, hosts ...net.IP) (cer
 	return certFile, keyFile
 }
 
-// listening is an address that speaks TLS, for a flag; peers must show a certificate that clientCA signed, if it is not "".
+// listening returns the flag value for a TLS listener. If clientCA is not "", peers must send a
+// certificate that it signed.
 func listening(host, cert, key, clientCA string) string {
 	addr := host + "?tls_cert=" + url.QueryEscape(cert) + "&tls_key=" + url.QueryEscape(key)
 	if clientCA != "" {
@@ -99,8 +101,8 @@ func listening(host, cert, key, clientCA string) string {
 	return addr
 }
 
-// Certificates are read again when their files change, without a word to the node; what cannot be used changes nothing, is
-// logged once, and the expiry is a metric.
+// The node reloads certificates when their files change, without a signal. Unusable files change
+// nothing and are logged once. A metric reports the time until expiry.
 func TestCertificatesAreReadAgain(t *testing.T) {
 	t.Parallel()
 	one, two := newAuthority(t, "one"), newAuthority(t, "two")
@@ -139,7 +141,7 @@ func rename(t *testing.T, from, to string) {
 	}
 }
 
-// shows reports whether addr shows a certificate that pool trusts.
+// shows reports whether addr sends a certificate that pool trusts.
 func shows(addr string, pool *x509.CertPool) bool {
 	c, err := tls.Dial("tcp", addr, &tls.Config{RootCAs: pool})
 	if err != nil {
@@ -149,7 +151,8 @@ func shows(addr string, pool *x509.CertPool) bool {
 	return true
 }
 
-// Where an address has tls_client_ca a peer must show a certificate that it signed, and an API key as well.
+// On a listener with tls_client_ca, a peer must send a certificate that this authority signed. The
+// certificate does not replace the API key.
 func TestClientCertificates(t *testing.T) {
 	t.Parallel()
 	ours, others := newAuthority(t, "ours"), newAuthority(t, "others")
@@ -166,7 +169,7 @@ func TestClientCertificates(t *testing.T) {
 		name      string
 		cert, key string
 		secret    string
-		want      int // 0: no connection
+		want      int // the status; 0 means that the connection fails
 	}{
 		{"nothing", "", "", "secret-secret-secret", 0},
 		{"a certificate of others", strangerCert, strangerKey, "secret-secret-secret", 0},
@@ -199,7 +202,7 @@ func TestClientCertificates(t *testing.T) {
 	}
 }
 
-// The commands show a certificate where a listener asks for it.
+// The gopush commands can send a client certificate to a listener that requires one.
 func TestCommandsShowCertificates(t *testing.T) {
 	t.Parallel()
 	ours := newAuthority(t, "ours")
@@ -266,7 +269,7 @@ func TestOldestVersionOfTLS(t *testing.T) {
 	}
 }
 
-// What others have written speaks TLS with a node: redis-cli, curl, openssl; and package client.
+// redis-cli, curl, openssl and the Go package can all use TLS with a node.
 func TestClientsOverTLS(t *testing.T) {
 	t.Parallel()
 	ca := newAuthority(t, "ca")
@@ -295,7 +298,7 @@ func TestClientsOverTLS(t *testing.T) {
 	}
 }
 
-// runProgram returns what a program says.
+// runProgram runs a program and returns its combined output.
 func runProgram(t *testing.T, program string, args ...string) string {
 	t.Helper()
 	out, err := exec.CommandContext(within(t), needProgram(t, program), args...).CombinedOutput()
@@ -305,7 +308,8 @@ func runProgram(t *testing.T, program string, args ...string) string {
 	return string(out)
 }
 
-// opensslSubscribes has openssl s_client subscribe; with TLS 1.3 it changes keys in between, and asks for ours to be.
+// opensslSubscribes subscribes with openssl s_client. With TLS 1.3, it also updates its traffic
+// keys and asks the node to do the same.
 func opensslSubscribes(t *testing.T, n *node, ca *authority, version string) {
 	cmd := exec.Command(needProgram(t, "openssl"), "s_client", "-connect", n.public[1], "-CAfile", ca.file, "-verify_return_error", version)
 	in, err := cmd.StdinPipe()
@@ -324,7 +328,8 @@ func opensslSubscribes(t *testing.T, n *node, ca *authority, version string) {
 	eventually(t, "+h for openssl", func() bool { return strings.Count(said.String(), "+h\r\n") == 1 })
 	if version == "-tls1_3" {
 		for i := range 5 {
-			fmt.Fprint(in, "K\n") // to openssl: change keys, and have the other end change its own
+			// This tells openssl to update its keys and to request the same from the node.
+			fmt.Fprint(in, "K\n")
 			eventually(t, "new keys", func() bool { return strings.Count(said.String(), "KEYUPDATE") == i+1 })
 		}
 	}
@@ -334,8 +339,8 @@ func opensslSubscribes(t *testing.T, n *node, ca *authority, version string) {
 	eventually(t, "the message", func() bool { return strings.Contains(said.String(), "to openssl") })
 }
 
-// Where admin listeners ask for certificates nodes show each other theirs; one without, or with one that somebody else has signed, is
-// not linked with.
+// If admin listeners require client certificates, nodes send theirs when they link. A node whose
+// certificate is signed by another authority cannot link.
 func TestClusterOfNodesThatShowCertificates(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, clusterConfig{idle: true})
@@ -356,7 +361,7 @@ func TestClusterOfNodesThatShowCertificates(t *testing.T) {
 		m.start()
 	}
 	good := c.members[:2]
-	c.agree(good...) // the stranger owns nothing, though they reach it
+	c.agree(good...) // The third node owns no keys, although the others can reach it.
 	keyOfFirst := c.keyOf(good[0])
 	p := good[0].subscribe(keyOfFirst, "", "1")
 	r, err := showingClient(t, ca.pool, cert, key).Post("https://"+good[1].admin[0]+"/v1/push/"+keyOfFirst+"?expire=60", "", strings.NewReader(`"over TLS"`))

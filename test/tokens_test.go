@@ -25,7 +25,7 @@ func (n *node) open(key, token string) (c tokenConns) {
 	return c
 }
 
-// expectOpen has all get a message that was pushed.
+// expectOpen checks that every connection receives the message want.
 func (c tokenConns) expectOpen(t *testing.T, want string) {
 	t.Helper()
 	for _, p := range c.resp {
@@ -55,7 +55,7 @@ func (n *node) revoke(key, body, want string) {
 	}
 }
 
-// refused subscribes with token and expects the dialect's error.
+// refused subscribes with token over RESP and over WebSocket, and expects the error reply want.
 func (n *node) refused(key, token, want string) {
 	n.t.Helper()
 	p := dial(n.t, n.public[0])
@@ -66,8 +66,8 @@ func (n *node) refused(key, token, want string) {
 	web.expectClose(1008)
 }
 
-// A key has several tokens. To revoke one closes exactly the connections opened with it, and a
-// token lives on over a restart until then.
+// A key can have several tokens. Revoking one closes exactly the connections that were opened with
+// it.
 func TestSeveralTokens(t *testing.T) {
 	onEngines(t, []string{"--auth", "token"}, func(t *testing.T, n *node) {
 		n.refused("k", "any", "-a\r\n")
@@ -76,7 +76,8 @@ func TestSeveralTokens(t *testing.T) {
 			t.Fatal("the same token was minted twice")
 		}
 		chosen := n.register("k", `{"token":"chosen & ž"}`)
-		n.register("other", `{"token":"chosen & ž"}`) // the same word for another key is another token
+		// The same text is a separate token for another key.
+		n.register("other", `{"token":"chosen & ž"}`)
 		byPhone, byTablet, byChosen, other := n.open("k", phone), n.open("k", tablet), n.open("k", chosen), n.open("other", chosen)
 		n.refused("k", phone[1:], "-a\r\n")
 
@@ -97,7 +98,7 @@ func TestSeveralTokens(t *testing.T) {
 	})
 }
 
-// A restart forgets neither a token nor that one was revoked, and what is on disk is no token.
+// Tokens and revocations survive a restart, and no token is stored on disk in plain text.
 func TestTokensOnDisk(t *testing.T) {
 	t.Parallel()
 	n := serve(t, "--auth", "token")
@@ -127,7 +128,7 @@ func TestTokensOnDisk(t *testing.T) {
 	}
 }
 
-// No token is in what the node says, whatever is done with it and however much it logs.
+// No token appears in the node's log, metrics or /stat, even after errors and at the debug level.
 func TestTokensAreNotTold(t *testing.T) {
 	t.Parallel()
 	const secret, wrong, apiKey = "token-that-is-secret", "wrong-but-perhaps-mistyped", "secret-of-a-backend"
@@ -170,7 +171,7 @@ func TestTokensAreNotTold(t *testing.T) {
 	}
 }
 
-// History is for those who may subscribe, unless the operator says that it is open.
+// Reading the history needs the same token as subscribing, unless legacy_history is "open".
 func TestTokensGuardHistory(t *testing.T) {
 	t.Parallel()
 	n := serve(t, "--auth", "token")
@@ -205,8 +206,8 @@ func TestTokensGuardHistory(t *testing.T) {
 	}
 }
 
-// Clients that can set headers keep their token out of URLs, which proxies log. A header for a proxy on the way changes nothing for a client that
-// sends its token in the URL.
+// Clients that can set headers can keep their token out of the URL, which proxies log. A token in
+// the URL takes precedence, so an Authorization header that is meant for a proxy does no harm.
 func TestTokenInAHeader(t *testing.T) {
 	onEngines(t, []string{"--auth", "token"}, func(t *testing.T, n *node) {
 		token := n.register("k", "")

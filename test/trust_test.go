@@ -14,16 +14,17 @@ import (
 	"gopush/internal/testenv"
 )
 
-// caller is somebody who connects to a loopback listener, from an address, with what a proxy writes before all else, or into each request.
+// caller describes a client of a loopback listener: its source address, and the PROXY header or
+// HTTP header that a proxy adds for it.
 type caller struct {
 	name   string
-	from   string // IP; "": 127.0.0.1
-	header string // of the PROXY protocol
-	field  string // of HTTP
-	local  bool   // a program of this machine speaks for itself
+	from   string // the source IP; "" means 127.0.0.1
+	header string // a PROXY protocol header
+	field  string // an HTTP header line
+	local  bool   // it is a local program that does not forward for anybody
 }
 
-// The node of these trusts 127.0.0.1 as a proxy, and not 127.0.0.9.
+// The node in these tests trusts 127.0.0.1 as a proxy, but not 127.0.0.9.
 var callers = []caller{
 	{name: "a program", local: true},
 	{name: "a program at another loopback address", from: "127.0.0.9", local: true},
@@ -44,23 +45,24 @@ var callers = []caller{
 	{name: "a proxy that is not trusted and says Via", from: "127.0.0.9", field: "Via: 1.1 varnish"},
 }
 
-// What a caller hears.
+// These are the possible outcomes for a caller.
 const (
 	letIn      = "let in"
 	keyMissing = "needs an API key"
 	keyRefused = "the API key is wrong"
 )
 
-// adminProtocol is a protocol that admins are spoken to in. ask sends something that only admins may, with an API key ("": none), and returns what came of it.
+// adminProtocol is a protocol of the admin or ops listeners. Its ask function sends a request that
+// needs admin access, with the API key secret unless that is "", and returns the outcome.
 type adminProtocol struct {
 	name    string
-	ops     bool // it is spoken on ops listeners
-	http    bool // requests have fields
-	keyless bool // it has no place for a key
+	ops     bool // it is used on ops listeners
+	http    bool // its requests have HTTP headers
+	keyless bool // it cannot carry an API key
 	ask     func(p *peer, secret, field string) string
 }
 
-// request asks over HTTP.
+// request returns an ask function that sends an HTTP request with the given request line.
 func request(line string, more ...string) func(p *peer, secret, field string) string {
 	return func(p *peer, secret, field string) string {
 		head := append([]string{line, "Host: localhost", "Content-Length: 1"}, more...)
@@ -117,8 +119,9 @@ var adminProtocols = []adminProtocol{
 	}},
 }
 
-// One rule holds for whatever is spoken: on a loopback listener only a program of this machine that speaks for itself needs no API key, and
-// with api_keys_on_loopback it needs one, too. A key that is shown has to be right.
+// The same rule holds for every protocol. On a loopback listener, only a local program that does
+// not forward for others needs no API key, and with api_keys_on_loopback it needs one too. An API
+// key that is sent must be valid.
 func TestWhoNeedsAnAPIKey(t *testing.T) {
 	t.Parallel()
 	for _, asked := range []bool{false, true} {
@@ -142,7 +145,8 @@ func TestWhoNeedsAnAPIKey(t *testing.T) {
 	}
 }
 
-// expectTrust has c speak l with each credential. open: it needs none.
+// expectTrust checks the outcome when c uses the protocol l with no API key, a valid one and a
+// wrong one. open means that c needs no API key.
 func (n *node) expectTrust(c caller, l adminProtocol, open bool) {
 	n.t.Helper()
 	want := map[string]string{"": keyMissing, "a-secret-of-web": letIn, "a-wrong-secret": keyRefused}
@@ -193,7 +197,8 @@ func ownAddress(t *testing.T) (address string) {
 	return address
 }
 
-// With api_keys_on_loopback, which a reload turns on, nodes of one machine stay linked, and checks of health need no key.
+// After a reload turns on api_keys_on_loopback, nodes on the same machine stay linked, and health
+// checks still need no API key.
 func TestNodesAndChecksNeedNoAPIKeyOnLoopback(t *testing.T) {
 	t.Parallel()
 	file := filepath.Join(t.TempDir(), "gopush.toml")
@@ -218,7 +223,8 @@ func TestNodesAndChecksNeedNoAPIKeyOnLoopback(t *testing.T) {
 			}
 		}
 	}
-	_, _ = io.Copy(io.Discard, listening.r) // it is closed: it had shown no key
+	// The node closes this connection, because it sent no API key.
+	_, _ = io.Copy(io.Discard, listening.r)
 	p := device.subscribe(key)
 	for i, m := range c.members {
 		if a := do(t, "POST", m.adminURL("/v1/push/"+key+"?expire=0"), fmt.Sprint(i), "X-API-Key", "a-secret-of-web"); a.status != 200 {

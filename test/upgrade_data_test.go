@@ -155,7 +155,8 @@ func TestTheFirstReleaseIgnoresConnectionRecords(t *testing.T) {
 	folder := filepath.Join(dir, "data", "records")
 	eventually(t, "records are written", func() bool {
 		files, _ := os.ReadDir(folder)
-		return len(files) == 3 // a log, a lock, and when the node was alive
+		// a log, a lock file, and a file that says when the node was last running
+		return len(files) == 3
 	})
 	n.kill()
 

@@ -8,7 +8,8 @@ import (
 	"gopush/internal/testenv"
 )
 
-// Three nodes are upgraded one after the other, and then taken back to the released version, while clients are connected and backends push.
+// Three nodes are upgraded one after another and then rolled back to the released version, while
+// clients are connected and backends push.
 func TestRollingUpgradeAndBack(t *testing.T) {
 	t.Parallel()
 	old := testenv.Released(t)
@@ -42,7 +43,7 @@ func TestRollingUpgradeAndBack(t *testing.T) {
 	}
 }
 
-// ask sends a command of Redis to the admin listener, and returns the reply.
+// ask sends a Redis command to the admin listener and returns the reply.
 func (n *node) ask(args ...string) string {
 	n.t.Helper()
 	p := dial(n.t, n.admin[0])

@@ -5,7 +5,8 @@ import (
 	"testing"
 )
 
-// A metric has the time of the last reload that succeeded, so that operators see whether all nodes have the new configuration.
+// A metric gives the time of the last successful reload, so operators can see whether all nodes
+// have the new configuration.
 func TestTimeOfTheLastReload(t *testing.T) {
 	t.Parallel()
 	const loaded = "gopush_config_loaded_timestamp_seconds"

@@ -17,10 +17,10 @@ import (
 	"gopush/internal/testenv"
 )
 
-// page is the server of testdata/subscriber.html and what it says.
+// page serves testdata/subscriber.html and collects the reports that the page posts.
 type page struct {
 	t      *testing.T
-	told   chan string   // what the page tells, in order
+	told   chan string   // the page's reports, in order
 	reload chan struct{} // closed when the page may reload
 }
 
@@ -41,7 +41,7 @@ func (s *page) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
-// next returns what the page tells next.
+// next returns the page's next report.
 func (s *page) next() string {
 	s.t.Helper()
 	select {
@@ -53,7 +53,7 @@ func (s *page) next() string {
 	}
 }
 
-// expectMessages has the page get these messages, in this order.
+// expectMessages checks that the page receives the given messages in order.
 func (s *page) expectMessages(msgs ...string) {
 	s.t.Helper()
 	for _, want := range msgs {
@@ -70,7 +70,8 @@ func (s *page) expect(want string) {
 	}
 }
 
-// A page in a real browser gets messages in order, and after a reload what it missed.
+// A page in a real browser receives messages in order. After a reload, it receives the messages
+// that it missed.
 func TestBrowser(t *testing.T) { inBrowsers(t, testBrowserWebSocket) }
 
 func testBrowserWebSocket(t *testing.T, b *browser) {
@@ -82,7 +83,8 @@ func testBrowserWebSocket(t *testing.T, b *browser) {
 	b.browse(t, server.URL+"/?key=k&node="+url.QueryEscape(n.public[0]))
 
 	s.expect("+h\r\n")
-	greeted := []string{s.next(), s.next()} // a heartbeat's answer and what is stored, in any order
+	// the reply to a heartbeat and the stored message, in any order
+	greeted := []string{s.next(), s.next()}
 	if greeted[0] != "+h\r\n" && greeted[1] != "+h\r\n" {
 		t.Fatalf("the page got %q, want an answer to its heartbeat", greeted)
 	}
@@ -105,7 +107,7 @@ func testBrowserWebSocket(t *testing.T, b *browser) {
 	want := 0
 	for _, text := range seen {
 		if text == "+h\r\n" {
-			continue // of its heartbeat, somewhere between
+			continue // The reply to the page's heartbeat may arrive at any point.
 		}
 		if got := parseMessage(t, text); string(got.Msg) != fmt.Sprint(want) {
 			t.Fatalf("after the reload the page got %s, want %d", got.Msg, want)
@@ -116,7 +118,8 @@ func testBrowserWebSocket(t *testing.T, b *browser) {
 	s.expectMessages(`"live"`)
 }
 
-// Node's own WebSocket, which is the one that browsers have.
+// TestNode subscribes with the built-in WebSocket of Node.js, which has the same API as in
+// browsers.
 func TestNode(t *testing.T) {
 	t.Parallel()
 	program := testenv.Program(t, "node")

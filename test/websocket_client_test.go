@@ -11,7 +11,7 @@ import (
 	"github.com/coder/websocket"
 )
 
-// A client library that people use: github.com/coder/websocket.
+// TestWebSocketLibrary subscribes with a popular client library, github.com/coder/websocket.
 func TestWebSocketLibrary(t *testing.T) {
 	modes := map[string]websocket.CompressionMode{
 		"plain": websocket.CompressionDisabled, "deflate": websocket.CompressionNoContextTakeover,
@@ -66,12 +66,14 @@ func useLibrary(t *testing.T, n *node, mode websocket.CompressionMode) {
 	}
 }
 
-// quoteNumbers makes a string of a msg that is a number: the shortest text is one.
+// quoteNumbers turns the msg 0 into a string. The shortest test text is "0", which is valid JSON
+// and so arrives as a number.
 func quoteNumbers(message string) string {
 	return strings.Replace(message, `{"msg":0,`, `{"msg":"0",`, 1)
 }
 
-// pingWhileReading pings and then closes, both as RFC 6455 asks of the two sides.
+// pingWhileReading sends a ping and then closes the connection. It checks that the node answers
+// both as RFC 6455 requires.
 func pingWhileReading(ctx context.Context, c *websocket.Conn) error {
 	ended := c.CloseRead(ctx)
 	if err := c.Ping(ctx); err != nil {

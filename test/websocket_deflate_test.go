@@ -23,7 +23,7 @@ func deflate(t *testing.T, text string) string {
 	return strings.TrimSuffix(b.String(), "\x00\x00\xff\xff")
 }
 
-// inflate is the other way, with no more than this message to go by.
+// inflate decompresses one message without any context from earlier messages.
 func inflate(t *testing.T, data string) string {
 	t.Helper()
 	got, err := io.ReadAll(flate.NewReader(strings.NewReader(data + "\x00\x00\xff\xff\x01\x00\x00\xff\xff")))
@@ -43,7 +43,8 @@ func TestDeflateNegotiation(t *testing.T) {
 		{"permessage-deflate; client_max_window_bits=10; client_no_context_takeover; server_no_context_takeover", accepted},
 		{"x-webkit-deflate-frame, permessage-deflate", accepted},
 		{"permessage-deflate; server_max_window_bits=15", accepted + "; server_max_window_bits=15"},
-		{"permessage-deflate; server_max_window_bits=10, permessage-deflate", accepted}, // the second one
+		// The node accepts the second offer.
+		{"permessage-deflate; server_max_window_bits=10, permessage-deflate", accepted},
 		{"permessage-deflate; server_max_window_bits=10", ""},
 		{"permessage-deflate; unknown", ""},
 		{"permessage-deflate; client_max_window_bits=16", ""},
@@ -62,8 +63,8 @@ func TestDeflateNegotiation(t *testing.T) {
 	})
 }
 
-// Messages that are shorter for it come compressed, each for itself; those that are not, and
-// the dialect's own texts, come as they are.
+// A message is compressed if that makes it shorter, and each is compressed independently. Other
+// messages and the protocol's own notices are sent uncompressed.
 func TestDeflatedMessages(t *testing.T) {
 	onEngines(t, nil, func(t *testing.T, n *node) {
 		web, plain := n.subscribeWS("k", "&ver=1&mid=0", offer), n.subscribeWS("k", "&ver=1&mid=0")
@@ -94,10 +95,11 @@ func TestDeflatedHeartbeats(t *testing.T) {
 		for _, sent := range []string{
 			frame(fin|rsv1|opText, packed),
 			frame(fin|rsv1|opText, packed), // no context is taken over
-			frame(fin|opText, "h"),         // not every message has to be
+			frame(fin|opText, "h"),         // Compression is optional for each message.
 			frame(rsv1|opText, packed[:1]) + frame(fin|opPing, "x") + frame(fin|opContinuation, packed[1:]),
-			frame(fin|rsv1|opBinary, "\x01\x01\x00\xfe\xffh"),   // a final block
-			frame(fin|rsv1|opText, "\x00\x01\x00\xfe\xffh\x00"), // not compressed within
+			frame(fin|rsv1|opBinary, "\x01\x01\x00\xfe\xffh"), // a final block
+			// a stored (uncompressed) deflate block
+			frame(fin|rsv1|opText, "\x00\x01\x00\xfe\xffh\x00"),
 		} {
 			web.send(sent)
 			if strings.Count(sent, frameMask) == 3 {

@@ -72,14 +72,15 @@ func TestWebSocketMessages(t *testing.T) {
 		}
 		check(`{"a" : [1, 2]}`, `{"a":[1,2]}`, `"{\"a\" : [1, 2]}"`)
 		check(`not json`, `"not json"`, `"not json"`)
-		for _, size := range []int{125, 126, 127, 65535, 65536, 1 << 20} { // around what a length is written in
+		// These sizes are at the boundaries between the encodings of the frame length.
+		for _, size := range []int{125, 126, 127, 65535, 65536, 1 << 20} {
 			text := strings.Repeat("x", size-spare)
 			check(text, `"`+text+`"`, `"`+text+`"`)
 		}
 	})
 }
 
-// A heartbeat is a message h, however it is framed.
+// The message "h" is a heartbeat, however it is framed.
 func TestWebSocketHeartbeats(t *testing.T) {
 	ping := frame(fin|opPing, "are you there?")
 	tests := []struct {
@@ -115,7 +116,8 @@ func TestWebSocketHeartbeats(t *testing.T) {
 	})
 }
 
-// Who closes is answered with the same code and then the end, whatever else comes.
+// The node answers a Close frame with the same code and closes the connection. It ignores any later
+// frames.
 func TestWebSocketCloseHandshake(t *testing.T) {
 	tests := []struct {
 		name, sent string
@@ -145,7 +147,7 @@ func TestWebSocketCloseHandshake(t *testing.T) {
 	})
 }
 
-// Each close of ours has a code that says who should do what.
+// When the node closes a WebSocket, the close code tells the client why.
 func TestWebSocketIsClosedWithACode(t *testing.T) {
 	onEngines(t, nil, func(t *testing.T, n *node) {
 		kicked, other := n.subscribeWS("kicked", ""), n.subscribeWS("other", "")

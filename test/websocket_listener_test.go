@@ -22,7 +22,8 @@ import (
 
 const timeRequest = "GET /1/time/get HTTP/1.1\r\nHost: example.com\r\n\r\n"
 
-// plainRequest has an HTTP request answered and its connection kept.
+// plainRequest sends an ordinary HTTP request, and checks that it succeeds and that the connection
+// stays open.
 func (p *peer) plainRequest() {
 	p.t.Helper()
 	if resp, body := p.request(timeRequest); resp.StatusCode != http.StatusOK || resp.Close || !strings.Contains(body, `"ret":0`) {
@@ -30,7 +31,8 @@ func (p *peer) plainRequest() {
 	}
 }
 
-// A connection that served HTTP may become a WebSocket, however the requests were cut.
+// A connection that has served HTTP requests can be upgraded to a WebSocket, however the requests
+// are split into packets.
 func TestWebSocketOnAKeptAliveConnection(t *testing.T) {
 	onEngines(t, nil, func(t *testing.T, n *node) {
 		t.Run("one after the other", func(t *testing.T) {
@@ -42,7 +44,8 @@ func TestWebSocketOnAKeptAliveConnection(t *testing.T) {
 		})
 		t.Run("all in one packet", func(t *testing.T) {
 			p := n.in(t).dialPublic()
-			unasked := strings.Repeat(frame(fin|opPong, strings.Repeat("x", 100)), 100) // more than one read takes
+			// This is more than the node reads at once.
+			unasked := strings.Repeat(frame(fin|opPong, strings.Repeat("x", 100)), 100)
 			p.send(timeRequest + timeRequest + handshake("k", "&ver=1") + unasked + frame(fin|opText, "h"))
 			p.request("")
 			p.request("")
@@ -61,7 +64,7 @@ func TestWebSocketOnAKeptAliveConnection(t *testing.T) {
 			web.expectClose(1008)
 		})
 		eventually(t, "no connection is counted as open but that of the metrics", func() bool {
-			return n.count("gopush_connections") <= 2 // pushes have one too
+			return n.count("gopush_connections") <= 2 // The test's pushes also use one connection.
 		})
 	})
 }
@@ -71,7 +74,8 @@ func (n *node) dialPublic() *peer {
 	return dial(n.t, n.public[0])
 }
 
-// use has a new subscriber of k greeted, get a message, a heartbeat answered, and close.
+// use exercises a new subscriber of k. It expects the greeting, a pushed message and the reply to a
+// heartbeat, and then closes the connection.
 func (p *wsPeer) use(n *node) {
 	p.t.Helper()
 	p.expectText("+h\r\n")
@@ -85,13 +89,14 @@ func (p *wsPeer) use(n *node) {
 	p.expectClose(1000)
 }
 
-// selfSigned writes a certificate for this machine and its key into dir.
+// selfSigned writes a self-signed certificate for 127.0.0.1 and hosts, and its private key, into
+// dir.
 func selfSigned(t *testing.T, dir string, hosts ...net.IP) (certFile, keyFile string, pool *x509.CertPool) {
 	t.Helper()
 	return selfSignedUntil(t, time.Now().Add(time.Hour), dir, hosts...)
 }
 
-// selfSignedUntil is selfSigned for a certificate that expires then.
+// selfSignedUntil is like selfSigned, but the certificate expires at end.
 func selfSignedUntil(t *testing.T, end time.Time, dir string, hosts ...net.IP) (certFile, keyFile string, pool *x509.CertPool) {
 	t.Helper()
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
@@ -127,7 +132,7 @@ func writeFile(t *testing.T, name string, data []byte) {
 	}
 }
 
-// An address with a certificate speaks TLS and nothing else, beside one that does not.
+// A listener with a certificate accepts only TLS. A plain listener keeps working beside it.
 func TestTLS(t *testing.T) {
 	t.Parallel()
 	cert, key, pool := selfSigned(t, t.TempDir())
@@ -175,7 +180,7 @@ func TestTLS(t *testing.T) {
 			t.Errorf("answered without TLS: %q", rest)
 		}
 	})
-	silent.expectEnd("") // no handshake within first_packet_timeout
+	silent.expectEnd("") // It sent no handshake within first_packet_timeout.
 	n.expectClosed("tls_handshake_failed", 2)
 	w.check(t)
 }
@@ -183,7 +188,7 @@ func TestTLS(t *testing.T) {
 func TestAllowedOrigins(t *testing.T) {
 	onEngines(t, []string{"--allowed-origins", "https://good.example"}, func(t *testing.T, n *node) {
 		n.subscribeWS("k", "", "Origin: https://good.example")
-		n.subscribeWS("k", "") // no page
+		n.subscribeWS("k", "") // A request without Origin does not come from a web page.
 		refused := []string{"https://evil.example", "http://good.example", "https://good.example.evil.example", "null"}
 		for i, origin := range refused {
 			for _, before := range []string{"", timeRequest} {

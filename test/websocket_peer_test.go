@@ -9,10 +9,10 @@ import (
 	"testing"
 )
 
-// wsPeer is a WebSocket client that can do everything wrong: it knows frames and no more.
+// wsPeer is a low-level WebSocket client. It works with raw frames, so tests can send invalid ones.
 type wsPeer struct {
 	*peer
-	header http.Header // of the handshake's answer
+	header http.Header // the headers of the handshake response
 }
 
 // The first byte of a frame, RFC 6455 section 5.2.
@@ -28,13 +28,14 @@ const (
 	opPong         = 0xA
 )
 
-// wsKey and wsAccept are a key and its answer, those of RFC 6455 section 1.3.
+// wsKey and wsAccept are the Sec-WebSocket-Key and Sec-WebSocket-Accept of RFC 6455 section 1.3.
 const (
 	wsKey    = "dGhlIHNhbXBsZSBub25jZQ=="
 	wsAccept = "s3pPLMBiTxaQ9kYGzzhZRbK+xOo="
 )
 
-// handshake is a request to subscribe to key; more of the query begins with &.
+// handshake returns a WebSocket request that subscribes to key. more holds further query parameters
+// and must be empty or begin with &.
 func handshake(key, more string, headers ...string) string {
 	lines := append([]string{
 		"GET /sub?key=" + url.QueryEscape(key) + "&heartbeat=60" + more + " HTTP/1.1",
@@ -73,15 +74,15 @@ func (n *node) subscribeWS(key, more string, headers ...string) *wsPeer {
 	return p
 }
 
-// in is p for a subtest.
+// in returns a copy of p that reports failures to the subtest t.
 func (p *wsPeer) in(t *testing.T) *wsPeer {
 	return &wsPeer{&peer{t, p.Conn, p.r}, p.header}
 }
 
-// frame is a frame as clients send it, masked.
+// frame returns a masked frame, as clients send it.
 func frame(first byte, payload string) string { return announce(first, len(payload)) + mask(payload) }
 
-// mask is payload masked with the mask that announce tells.
+// mask returns payload masked with frameMask.
 func mask(payload string) string {
 	b := []byte(payload)
 	for i := range b {
@@ -92,7 +93,7 @@ func mask(payload string) string {
 
 const frameMask = "\x12\x34\xab\xcd"
 
-// announce is the header of a masked frame whose payload has so many bytes.
+// announce returns the header of a masked frame with the given payload length.
 func announce(first byte, length int) string {
 	head := []byte{first}
 	switch {
@@ -106,7 +107,7 @@ func announce(first byte, length int) string {
 	return string(head) + frameMask
 }
 
-// unmasked is a frame as no client may send it.
+// unmasked returns a frame without a mask, which clients must not send.
 func unmasked(first byte, payload string) string {
 	return string([]byte{first, byte(len(payload))}) + payload
 }
@@ -160,7 +161,8 @@ func (p *wsPeer) expectText(want string) {
 	p.expectFrame(fin|opText, want)
 }
 
-// expectClose reads a close frame with code and then the end.
+// expectClose reads a Close frame with the given code, followed by the end of the connection. It
+// returns the close reason.
 func (p *wsPeer) expectClose(code int) (reason string) {
 	p.t.Helper()
 	first, payload := p.readFrame()

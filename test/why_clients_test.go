@@ -6,7 +6,8 @@ import (
 	"github.com/redis/go-redis/v9"
 )
 
-// Consumer groups do not subscribe. What they have read and acknowledged is told, too.
+// Consumer groups are not subscribers, but /v1/why also reports what they have read and
+// acknowledged.
 func TestWhyOfConsumerGroup(t *testing.T) {
 	t.Parallel()
 	n := serve(t)
@@ -27,14 +28,16 @@ func TestWhyOfConsumerGroup(t *testing.T) {
 	n.expectWhy("k", id, "unknown", `Acknowledged by consumer group "mailer"`)
 }
 
-// A program that is killed, or hangs, has not read what its machine has acknowledged.
+// A program that is killed or hangs may not have read a message, although its machine has
+// acknowledged it in TCP.
 func TestWhyOfStoppedProgram(t *testing.T) {
 	t.Parallel()
 	n := serve(t, "--min-heartbeat", "1s")
 	killed := n.come("127.0.0.2", "killed", "", "")
 	id := n.pushID("killed", "1", "")
-	n.expectWhy("killed", id, "delivered", "its machine has acknowledged") // nobody can know better yet
-	killed.Close()                                                         // what it has not read is lost, as when the system ends a program
+	// The node cannot know better yet.
+	n.expectWhy("killed", id, "delivered", "its machine has acknowledged")
+	killed.Close() // The unread message is lost, as when the system kills a program.
 	n.expectWhy("killed", id, "unconfirmed", "The client program stopped")
 
 	hangs := dialFrom(t, "127.0.0.2", n.public[0])
@@ -45,7 +48,8 @@ func TestWhyOfStoppedProgram(t *testing.T) {
 	n.expectWhy("hangs", id, "unconfirmed", "The client program stopped")
 }
 
-// Clients of a room begin at the same position. Each is a client of its own: what one has read, another one has not.
+// The clients of a chat room start at the same position. Each must still count as a separate
+// client, because one may read a message that another does not.
 func TestWhyOfRoomAtOnePosition(t *testing.T) {
 	t.Parallel()
 	n := serve(t)
@@ -59,11 +63,11 @@ func TestWhyOfRoomAtOnePosition(t *testing.T) {
 	for _, p := range all[:2] {
 		p.next()
 	}
-	all[2].Close() // it has not read it
+	all[2].Close() // This client has not read the message.
 	n.expectWhy("room", id, "unconfirmed", "Received by 2 of 3 clients")
 }
 
-// A client of a Centrifuge SDK has many channels on a connection, and one answer for each.
+// A Centrifuge client has many channels on one connection, and /v1/why answers for each separately.
 func TestWhyOfCentrifugeClient(t *testing.T) {
 	t.Parallel()
 	n := serve(t, "--rules", "$=subscribe:token")
@@ -83,7 +87,7 @@ func TestWhyOfCentrifugeClient(t *testing.T) {
 	left := n.pushID("b", `"1"`, "")
 	n.expectWhy("b", left, "waiting", "the client unsubscribed")
 
-	// After a restart, the numbers of connections come again.
+	// After a restart, the node reuses connection numbers.
 	n = n.restart()
 	missed := n.pushID("a", `"2"`, "")
 	n.expectWhy("a", missed, "waiting", "was killed")

@@ -5,7 +5,8 @@ import (
 	"testing"
 )
 
-// Any node answers for all. If one does not answer that may know more, the outcome is unknown.
+// Any node answers for the whole cluster. If a node that may know more does not respond, the
+// outcome is unknown.
 func TestWhyInCluster(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, clusterConfig{})
@@ -29,7 +30,8 @@ func TestWhyInCluster(t *testing.T) {
 	}
 }
 
-// A client whose node is killed returns to another one. It is one client, also when the killed node is there again and tells of it.
+// A client whose node is killed reconnects to another node. It counts as one client, even after the
+// killed node is back and reports the old connection.
 func TestWhyOfClientThatMoved(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, clusterConfig{})

@@ -28,7 +28,8 @@ func (n *node) askToConnect(token string) (answer string) {
 	return string(text)
 }
 
-// A Centrifuge client whose connection token is refused has not named its keys yet. The answer says what is known.
+// A Centrifuge client whose connection token is rejected has not named its keys yet. The answer
+// reports as much as the node knows.
 func TestWhyOfRefusedConnectionToken(t *testing.T) {
 	t.Parallel()
 	n := serve(t, "--jwt.hmac-secret", jwtSecret)
@@ -63,7 +64,7 @@ func TestWhyOfRefusedConnectionToken(t *testing.T) {
 	n.expectWhy("known", known, "waiting", "a client at its address was refused", "its token had expired")
 }
 
-// What was wrong with a token is said as exactly as it is known.
+// The answer names the problem with a token as precisely as the node knows it.
 func TestWhyOfRefusedToken(t *testing.T) {
 	t.Parallel()
 	n := serve(t, "--auth", "token", "--jwt.hmac-secret", jwtSecret, "--rules", "closed=subscribe:nobody")

@@ -5,7 +5,8 @@ import (
 	"testing"
 )
 
-// A room has more clients than a list. None of them is taken for one whose node was killed.
+// A key has more clients than fit in one list of connections. None of them is mistaken for a client
+// whose node was killed.
 func TestWhyOfLargeRoom(t *testing.T) {
 	t.Parallel()
 	n := serve(t)

@@ -13,7 +13,7 @@ import (
 	"gopush/internal/message"
 )
 
-// whyAnswer is what GET /v1/why answers about a message.
+// whyAnswer is the response of GET /v1/why for one message.
 type whyAnswer struct {
 	Outcome, Text, Do string
 	Events            []struct{ Node, Text string }
@@ -30,13 +30,14 @@ func (n *node) why(key, id string) (answer whyAnswer) {
 	return answer
 }
 
-// whenLate is after how long a message is late.
+// whenLate is a delay that is long enough for a message to count as late.
 const whenLate = 1200 * time.Millisecond
 
-// received is the outcome delivered or late.
+// received stands for either of the outcomes "delivered" and "late".
 const received = "received"
 
-// expectWhy waits until a message has an outcome, one of those in a text, and all of texts are in the answer or its steps.
+// expectWhy waits until the message has one of the outcomes that are listed in outcome, and each of
+// texts occurs in the answer, its advice or its events.
 func (n *node) expectWhy(key, id, outcome string, texts ...string) (answer whyAnswer) {
 	n.t.Helper()
 	isExpected := func() bool {
@@ -65,7 +66,7 @@ func (n *node) pushID(key, payload, query string) string {
 	return got.ID
 }
 
-// midOf returns an ID as subscribers send it.
+// midOf converts an ID to the numeric form that subscribers send.
 func midOf(t *testing.T, id string) string {
 	t.Helper()
 	mid, err := message.ParseID(id)
@@ -75,7 +76,8 @@ func midOf(t *testing.T, id string) string {
 	return strconv.FormatInt(mid, 10)
 }
 
-// come subscribes from an address of this machine. after is the ID to resume from; "": new messages only.
+// come subscribes from the local address from. after is the ID to resume from, or "" for new
+// messages only.
 func (n *node) come(from, key, token, after string) *peer {
 	n.t.Helper()
 	p := dialFrom(n.t, from, n.public[0])
@@ -89,14 +91,15 @@ func (n *node) come(from, key, token, after string) *peer {
 	return p
 }
 
-// waitFor waits until some time has gone by: records know when a client subscribed to the millisecond.
+// waitFor waits for d. Tests need it because connection records have a resolution of one
+// millisecond.
 func waitFor(t *testing.T, d time.Duration) {
 	t.Helper()
 	end := time.Now().Add(d)
 	eventually(t, d.String()+" have gone by", func() bool { return time.Now().After(end) })
 }
 
-// What became of a message is told with its cause, for each way in which it can go.
+// /v1/why reports each possible outcome of a message with its cause.
 func TestWhy(t *testing.T) {
 	t.Parallel()
 	n := serve(t, "--max-stored-per-key", "3")
@@ -176,7 +179,8 @@ func TestWhy(t *testing.T) {
 	}
 }
 
-// A client that has lost its network has not acknowledged what it was sent, and receives it again when it returns.
+// A client that has lost its network does not acknowledge the messages that are sent to it. It
+// receives them again when it reconnects.
 func TestWhyOfLostNetwork(t *testing.T) {
 	t.Parallel()
 	n := serve(t, "--max-message-bytes", "8MiB")
@@ -188,7 +192,8 @@ func TestWhyOfLostNetwork(t *testing.T) {
 	first := n.pushID("k", "1", "")
 	p.next()
 	g.hold()
-	id := n.pushID("k", strings.Repeat("x", 8<<20), "") // more than fits into the buffers on the way
+	// This is more than the socket buffers hold.
+	id := n.pushID("k", strings.Repeat("x", 8<<20), "")
 	n.expectWhy("k", id, "unconfirmed", "has not acknowledged it yet")
 	n.expectWhy("k", first, "delivered")
 	g.drop()
@@ -229,10 +234,11 @@ func TestWhyOfSlowReader(t *testing.T) {
 		id = n.pushID("k", strings.Repeat("x", 512<<10), "")
 		return n.closed("slow") > 0
 	})
-	n.expectWhy("k", id, "waiting, unconfirmed", "did not read fast enough") // it depends on whether there was room for it
+	// The outcome depends on whether the message still fitted into the socket.
+	n.expectWhy("k", id, "waiting, unconfirmed", "did not read fast enough")
 }
 
-// After kill -9 the position with which the client returns tells what it has.
+// After kill -9, the position from which the client resumes shows which messages it has.
 func TestWhyAfterKill(t *testing.T) {
 	t.Parallel()
 	n := serve(t)
@@ -255,7 +261,7 @@ func TestWhyAfterKill(t *testing.T) {
 func TestWhyCommand(t *testing.T) {
 	t.Parallel()
 	n := serve(t)
-	const strange = "k\u202e\u001b" // the second one is no part of a key
+	const strange = "k\u202e\u001b" // The second control character is not allowed in a key.
 	key := strings.TrimSuffix(strange, "\u001b")
 	p := n.come("127.0.0.2", key, "", "")
 	id := n.pushID(url.PathEscape(key), "a secret", "")
@@ -289,7 +295,7 @@ func TestWhyCommand(t *testing.T) {
 	}
 }
 
-// GET of a key's connections lists those that are open, those that have ended, and refusals.
+// GET /v1/keys/{key}/connections lists both open and closed connections of the key.
 func TestPastConnectionsOfKey(t *testing.T) {
 	t.Parallel()
 	n := serve(t)
@@ -330,6 +336,7 @@ func TestWhyBehindProxy(t *testing.T) {
 	n.expectWhy("k", id, "unconfirmed", "The proxy in front of the client has the message", "192.0.2.7:4711")
 	p.Close()
 	n.expectWhy("k", id, "unconfirmed", "192.0.2.7:4711 closed", "not known whether the client has received the message", "acknowledged by the proxy")
-	n.come("127.0.0.2", "k", "", midOf(t, id)) // the app itself has confirmed it
+	// By resuming after id, the app itself confirms the message.
+	n.come("127.0.0.2", "k", "", midOf(t, id))
 	n.expectWhy("k", id, "delivered")
 }

@@ -2,7 +2,8 @@ package test
 
 import "testing"
 
-// An administrator who watches a key is no client: a message that only the administrator has seen still waits.
+// An administrator who watches a key does not count as a client. A message that only the
+// administrator has seen is still waiting.
 func TestWhyDoesNotCountWhoWatches(t *testing.T) {
 	t.Parallel()
 	n := serve(t)

@@ -15,7 +15,8 @@ import (
 	"gopush/internal/redis/redisserver"
 )
 
-// A command at a wrong address says what is there, and ends. The answers of a node name the right address.
+// A command that is given the wrong address says what it found there and exits. If it reached the
+// wrong listener of a node, it also names the right address.
 func TestCommandsSayWhatIsWrongWithAnAddress(t *testing.T) {
 	t.Parallel()
 	ca := newAuthority(t, "ca")
@@ -41,7 +42,7 @@ func TestCommandsSayWhatIsWrongWithAnAddress(t *testing.T) {
 		{"sub", other, "this is another web server"},
 		{"sub", redis, "this is Redis, not gopush"},
 		{"sub", zookeeper, "this is ZooKeeper, not gopush"},
-		{"sub", public + "," + admin, ""}, // it needs one that works
+		{"sub", public + "," + admin, ""}, // One working address is enough.
 		{"push", public, "Backends push at an admin listener"},
 		{"push", n.ops[0], "Backends push at an admin listener"},
 		{"push", "https://" + admin, "it does not use TLS: write http://" + admin},
@@ -98,7 +99,7 @@ func fakeZooKeeper(t *testing.T) (addr string) {
 	return l.Addr().String()
 }
 
-// While a proxy cannot reach its node, a subscriber goes on trying.
+// A subscriber keeps retrying while a proxy cannot reach the node.
 func TestSubWaitsForANodeBehindAProxy(t *testing.T) {
 	t.Parallel()
 	n := serve(t)
@@ -123,7 +124,8 @@ func TestSubWaitsForANodeBehindAProxy(t *testing.T) {
 	}
 }
 
-// http:// to a port with TLS, and https:// to one without, are answered with what is wrong.
+// An http:// request to a TLS port and an https:// request to a plain port both get a response that
+// reveals the mistake.
 func TestWrongSchemeIsAnswered(t *testing.T) {
 	t.Parallel()
 	ca := newAuthority(t, "ca")
