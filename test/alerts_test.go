@@ -47,7 +47,8 @@ func firings() []firing {
 		{"GopushReloadFailed", "15m", "16m", history{"gopush_config_reload_failed": "0x10 1x10"}},
 		{"GopushLinkDown", "20m", "21m", history{"gopush_cluster_links_healthy": "1x10 0x20"}},
 		{"GopushRegistryUnreachable", "15m", "16m", history{"gopush_cluster_registry_healthy": "1x10 0x10"}},
-		{"GopushClockWrong", "20m", "21m", history{"gopush_time_seconds": "0+60x10 658+60x20"}}, // 2 seconds behind
+		// In this case the node's clock is 2 seconds behind.
+		{"GopushClockWrong", "20m", "21m", history{"gopush_time_seconds": "0+60x10 658+60x20"}},
 		{"GopushRedisEvicts", "20m", "21m", history{"gopush_redis_may_evict": "0x10 1x20"}},
 		{"GopushRedisShared", "20m", "21m", history{"gopush_redis_foreign_nodes": "0x10 1x20"}},
 	}

@@ -39,7 +39,8 @@ func serveRestored(t *testing.T, file string, flags ...string) *node {
 	return serveIn(t, dir, flags...)
 }
 
-// A restored node has all that was stored when the backup began: messages, consumer groups, tokens and idempotency keys.
+// A restored node has all data that was stored when the backup began: messages, consumer groups,
+// tokens and idempotency keys.
 func TestRestoreHasAllThatWasStored(t *testing.T) {
 	t.Parallel()
 	n := serve(t, "--auth", "token")

@@ -132,7 +132,8 @@ func firefoxPreferences() object {
 		"browser.newtabpage.enabled":                      false,
 		"ui.useOverlayScrollbars":                         1, // as on phones, they take no space
 		"ui.prefersReducedMotion":                         1,
-		"layout.frame_rate":                               10, // drawing in software takes much processor time
+		// Drawing in software takes much processor time.
+		"layout.frame_rate": 10,
 	}
 }
 
@@ -171,7 +172,8 @@ func (b *browser) start(launch launcher) error {
 	b.conn.SetReadLimit(-1)
 	b.pending, b.tabs = map[int]chan bidiMessage{}, map[string]*tab{}
 	go b.read()
-	capabilities["acceptInsecureCerts"] = true // the proxies of the tests have self-signed certificates
+	// The proxies of the tests have self-signed certificates.
+	capabilities["acceptInsecureCerts"] = true
 	return b.call("session.new", object{"capabilities": object{"alwaysMatch": capabilities}}, nil)
 }
 

@@ -41,7 +41,8 @@ func onCentrifugeServers(t *testing.T, secret string, test func(t *testing.T, s 
 	}
 }
 
-// onCentrifugeClients runs test for each kind of client on each kind of server. The clients share the server.
+// onCentrifugeClients runs test for each kind of client on each kind of server. The clients share
+// the server.
 func onCentrifugeClients(t *testing.T, secret string, test func(t *testing.T, s *centrifugeServer, kind centrifugeKind)) {
 	onCentrifugeServers(t, secret, func(t *testing.T, s *centrifugeServer) {
 		for _, kind := range centrifugeKinds() {
@@ -91,7 +92,8 @@ var buildCentrifuge = sync.OnceValues(func() (program string, err error) {
 // centrifugeProgram returns a command that runs tools/centrifuge with the given arguments.
 func centrifugeProgram(t *testing.T, args ...string) *exec.Cmd {
 	t.Helper()
-	testenv.Need(t, "the tools module", func() error { return nil }) // Building it downloads modules.
+	// Building the tools module downloads other modules.
+	testenv.Need(t, "the tools module", func() error { return nil })
 	program, err := buildCentrifuge()
 	if err != nil {
 		t.Fatal(err)

@@ -103,7 +103,8 @@ func (c *wireClient) next() (r wireReply) {
 		}
 		line := c.unread[0]
 		if c.unread = c.unread[1:]; line == "{}" {
-			_ = c.conn.Write(ctx, websocket.MessageText, []byte("{}")) // The next read notices a failure.
+			// The next read notices a failure.
+			_ = c.conn.Write(ctx, websocket.MessageText, []byte("{}"))
 			continue
 		}
 		if err := json.Unmarshal([]byte(line), &r); err != nil {

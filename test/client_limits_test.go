@@ -85,7 +85,8 @@ func (c *chatter) ask(frame string) outcome {
 	}
 }
 
-// publishCommand returns a command with data of size bytes. The ID comes last, as from centrifuge-js.
+// publishCommand returns a publish command with size bytes of data. The ID comes last, as
+// centrifuge-js sends it.
 func publishCommand(key string, size int) string {
 	return fmt.Sprintf(`{"publish":{"channel":%q,"data":"%s"},"id":2}`, key, strings.Repeat("x", size-2))
 }

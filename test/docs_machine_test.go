@@ -19,8 +19,10 @@ import (
 // machine runs commands of the manual as they are printed, on the default ports, in a network
 // namespace of its own.
 type machine struct {
-	t     *testing.T
-	dir   string   // where commands run; bin/gopush is there, as in the repository after "make build"
+	t *testing.T
+	// dir is the working directory of commands. It contains bin/gopush, like the repository after
+	// "make build".
+	dir   string
 	enter []string // the command prefix that enters the namespace
 }
 

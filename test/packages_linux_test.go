@@ -199,7 +199,8 @@ func (m *machine) checkRemoved() {
 	m.run("ls /var/lib/gopush/*")
 }
 
-// left returns the paths that a package has added and not removed, except in the databases of dpkg and rpm.
+// left returns the paths that a package has added and not removed, except in the databases of dpkg
+// and rpm.
 func (m *machine) left() string {
 	return m.run(`cd /mnt; find * -path '*gopush*' ! -type c ! -path 'given/*' ! -path 'tmp/*' ! -path 'var/lib/dpkg/*' ! -path 'var/lib/rpm/*' -printf '/%p\n'`)
 }

@@ -72,7 +72,8 @@ func TestABlockedReadGetsTheFirstPush(t *testing.T) {
 	for _, store := range []string{"pebble", "redis"} {
 		t.Run(store, func(t *testing.T) {
 			t.Parallel()
-			flags := []string{"--max-arguments", "16384", "--store-timeout", patience.String()} // a busy machine may need long for 3,000 streams
+			// A busy machine may need a long time for 3,000 streams.
+			flags := []string{"--max-arguments", "16384", "--store-timeout", patience.String()}
 			if store == "redis" {
 				flags = append(flags, "--store", "redis", "--redis.address", startStore(t).addr)
 			}

@@ -11,7 +11,8 @@ import (
 	"github.com/redis/rueidis"
 )
 
-// rueidisUser uses a server as the users of rueidis do. In RESP3 one connection carries commands and subscriptions.
+// rueidisUser uses a server through rueidis, as that library's users would. In RESP3, one
+// connection carries both commands and subscriptions.
 type rueidisUser struct {
 	t        *testing.T
 	ctx      context.Context

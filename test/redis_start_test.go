@@ -19,7 +19,8 @@ type starting struct {
 	waiting *node  // the same process, as operators reach it before it is ready
 }
 
-// startWithout starts a node whose Redis cannot be used yet, and waits until /readyz says so and why.
+// startWithout starts a node whose Redis cannot be used yet, and waits until /readyz fails with
+// each of the given reasons.
 func startWithout(t *testing.T, reasons []string, flags ...string) *starting {
 	t.Helper()
 	s, ops := &starting{client: freeAddress(t)}, freeAddress(t)
@@ -128,7 +129,8 @@ func TestStartWaitsForRedis(t *testing.T) {
 	t.Parallel()
 	t.Run("it loads its data", func(t *testing.T) {
 		t.Parallel()
-		server := redisserver.Start(t, "--appendonly", "yes", "--loading-process-events-interval-bytes", "1024", "--key-load-delay", "1000") // microseconds
+		// key-load-delay is in microseconds.
+		server := redisserver.Start(t, "--appendonly", "yes", "--loading-process-events-interval-bytes", "1024", "--key-load-delay", "1000")
 		filling := dial(t, server.Addr)
 		for i := range 50 {
 			words := []string{"EVAL", "for i = 1, 1000 do redis.call('SET', KEYS[1] .. i, '') end", "1", fmt.Sprint("other:", i, ":")}

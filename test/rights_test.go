@@ -19,7 +19,8 @@ func withRights(t *testing.T) *node {
 	return serve(t, "--api-keys-on-loopback", "--auth", "token", "--api-keys", "ops:"+mayAll, "--api-keys-read", "grafana:"+mayRead, "--api-keys-push", "shop:"+mayPush)
 }
 
-// An API key of api_keys_read sees no payload and changes nothing, and one of api_keys_push only pushes. A refusal names the missing right.
+// An API key in api_keys_read sees no payloads and changes nothing. An API key in api_keys_push can
+// only push. A rejection names the missing right.
 func TestRightsOfAPIKeysOverHTTP(t *testing.T) {
 	t.Parallel()
 	n := withRights(t)

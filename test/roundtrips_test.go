@@ -77,7 +77,8 @@ func (g *replyGate) expectTogether(t *testing.T, n int, pattern string, send fun
 	}
 }
 
-// repeatNumbered returns format, in which each # is replaced by a number, for the numbers from 1 to n.
+// repeatNumbered concatenates n copies of format. In each copy, # is replaced with the copy's
+// number, from 1 to n.
 func repeatNumbered(n int, format string) string {
 	var b strings.Builder
 	for i := range n {

@@ -9,7 +9,8 @@ import (
 	"testing"
 )
 
-// sendQueue returns how many bytes the kernel holds for the other end of conn, a local IPv4 connection.
+// sendQueue returns how many bytes are in the kernel's send queue at the other end of conn, which
+// must be a local IPv4 connection.
 func sendQueue(t *testing.T, conn net.Conn) int64 {
 	t.Helper()
 	table, err := os.ReadFile("/proc/net/tcp")
@@ -18,7 +19,9 @@ func sendQueue(t *testing.T, conn net.Conn) int64 {
 	}
 	port := func(a net.Addr) string { return fmt.Sprintf(":%04X", a.(*net.TCPAddr).Port) }
 	for line := range strings.Lines(string(table)) {
-		f := strings.Fields(line) // number, local address, remote address, state, send queue:receive queue
+		// The fields are: number, local address, remote address, state, and "send queue:receive
+		// queue".
+		f := strings.Fields(line)
 		if strings.HasSuffix(f[1], port(conn.RemoteAddr())) && strings.HasSuffix(f[2], port(conn.LocalAddr())) {
 			queued, _, _ := strings.Cut(f[4], ":")
 			n, err := strconv.ParseInt(queued, 16, 64)

@@ -9,7 +9,8 @@ import (
 	"github.com/coder/websocket"
 )
 
-// askToConnect sends a connection token as a Centrifuge client does, from this machine, and returns the answer.
+// askToConnect connects as a Centrifuge client from this machine with the given connection token,
+// and returns the reply.
 func (n *node) askToConnect(token string) (answer string) {
 	n.t.Helper()
 	conn, _, err := websocket.Dial(n.t.Context(), "ws://"+n.public[0]+"/connection/websocket", nil)

@@ -257,7 +257,8 @@ func TestWhyAfterKill(t *testing.T) {
 	n.expectWhy("k", seen, "delivered")
 }
 
-// The command prints the answer, the steps and what to do, and its exit code says whether the message was delivered.
+// gopush why prints the outcome, the events and advice. Its exit code says whether the message was
+// delivered.
 func TestWhyCommand(t *testing.T) {
 	t.Parallel()
 	n := serve(t)

@@ -75,7 +75,8 @@ func TestCommandsSayWhatIsWrongWithAnAddress(t *testing.T) {
 	}
 }
 
-// fakeZooKeeper answers the command srvr as ZooKeeper does, and closes connections that send anything else.
+// fakeZooKeeper starts a server that answers the command srvr as ZooKeeper does, and closes
+// connections that send anything else.
 func fakeZooKeeper(t *testing.T) (addr string) {
 	t.Helper()
 	l, err := net.Listen("tcp", "127.0.0.1:0")

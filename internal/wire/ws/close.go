@@ -30,8 +30,8 @@ type CloseError struct {
 	Code   int    // CloseProtocol, CloseInvalidData or CloseTooBig
 	Reason string // at most 123 bytes; contains no text from the peer
 
-	// Start is the inflated beginning of a message that is too big, if Parser.KeepStart is set. It is
-	// valid until the next call of Next.
+	// Start is the inflated beginning of a message that is too big, if Parser.KeepStart is set. It
+	// is valid until the next call of Next.
 	Start []byte
 }
 
