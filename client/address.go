@@ -12,15 +12,15 @@ import (
 	"time"
 )
 
-// connectTimeout bounds dialling, handshakes and the first answer together.
+// connectTimeout limits the total time for dialing, the handshakes and the server's first reply.
 const connectTimeout = 10 * time.Second
 
-// scheme is a way to reach a node.
+// scheme describes the transport that the scheme of an address selects.
 type scheme struct {
-	port      string // when the address names none
-	http      string // scheme of plain requests to the same listener
-	secure    bool   // TLS
-	webSocket bool   // else RESP
+	port      string // default port
+	http      string // URL scheme for HTTP requests to the same listener
+	secure    bool   // whether the connection uses TLS
+	webSocket bool   // whether the connection uses WebSocket instead of RESP
 }
 
 func schemeOf(name string) (s scheme, known bool) {
@@ -37,14 +37,14 @@ func schemeOf(name string) (s scheme, known bool) {
 	return scheme{}, false
 }
 
-// address is where a subscription connects to. It never changes.
+// address is the parsed address of a node's public listener. It is never modified.
 type address struct {
 	scheme
 	host string   // HOST:PORT
-	base *url.URL // for HTTP requests to the same listener, with the path that all begin with
+	base *url.URL // base URL for HTTP requests to the same listener
 }
 
-// parseAddresses reads Config.Addr: one address, or several with commas between them.
+// parseAddresses parses Config.Addr, which is a comma-separated list of addresses.
 func parseAddresses(s string) (all []address, err error) {
 	for one := range strings.SplitSeq(s, ",") {
 		a, err := parseAddress(strings.TrimSpace(one), s)
@@ -56,7 +56,7 @@ func parseAddresses(s string) (all []address, err error) {
 	return all, nil
 }
 
-// parseAddress reads s, which is one of the addresses in all.
+// parseAddress parses the address s. all is the list that contains s; errors quote it.
 func parseAddress(s, all string) (address, error) {
 	shown := redact(all)
 	if !strings.Contains(s, "://") {
@@ -88,7 +88,7 @@ func redact(addrs string) string {
 	}
 	user, query := strings.LastIndex(rest, "@"), strings.IndexAny(rest, "?#")
 	if query >= 0 {
-		if query < user { // either is part of a secret
+		if query < user { // The "?" may be part of a password, or the "@" part of the query.
 			return scheme + "***"
 		}
 		rest = rest[:query+1] + "***"
@@ -109,8 +109,8 @@ func parseError(addrs string, err error) error {
 	return errors.New("not a valid URL; percent-encode special characters")
 }
 
-// dial connects to the address. The connection is closed when ctx ends, and has
-// connectTimeout left until its deadlines are set anew.
+// dial connects to the address. The connection is closed when ctx ends. Its deadline is
+// connectTimeout after the start of the call, until the caller sets another one.
 func (a address) dial(ctx context.Context, cfg *Config) (net.Conn, error) {
 	deadline := time.Now().Add(connectTimeout)
 	limited, cancel := context.WithDeadline(ctx, deadline)
@@ -138,7 +138,7 @@ func (a address) dial(ctx context.Context, cfg *Config) (net.Conn, error) {
 // boundConn is a connection that is closed when a context ends.
 type boundConn struct {
 	net.Conn
-	release func() bool // lets go of the context
+	release func() bool // stops watching the context
 }
 
 func (c *boundConn) Close() error {

@@ -7,9 +7,10 @@ const (
 	maxBackoff   = 30 * time.Second
 )
 
-// fullJitter returns the pause before reconnecting for the attempt-th time in a row, counted
-// from 0: evenly spread below a bound that doubles each time, so that clients that lost one
-// server together do not come back together. random(n) is even in [0, n).
+// fullJitter returns the pause before a reconnect. attempt counts consecutive reconnects from 0.
+// The pause is uniformly distributed below a limit that doubles with each attempt, so that clients
+// that were disconnected together do not reconnect together. random(n) must return a uniformly
+// distributed value in [0, n).
 func fullJitter(attempt int, random func(time.Duration) time.Duration) time.Duration {
 	bound := maxBackoff
 	if doublings := min(attempt, 16); firstBackoff<<doublings < maxBackoff {

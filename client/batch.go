@@ -19,10 +19,13 @@ type Result struct {
 	Err error // nil, or an *Error
 }
 
-// PushAll pushes many messages in one call and returns a result for each, in order. Messages to the same key are stored in order: if one fails, the later ones to
-// that key are not pushed (CodeSkipped). Like Push, PushAll retries stored messages that were not acknowledged. The error is for the call as a whole.
+// PushAll pushes many messages in one call and returns a result for each, in order. Messages to the
+// same key are stored in order: if one fails, the later messages to that key are not pushed
+// (CodeSkipped). Like Push, PushAll retries stored messages that were not acknowledged. The
+// returned error concerns the call as a whole.
 //
-// A server accepts up to 1000 messages and 8 MiB in one call, in which payloads take a third more than their size. It refuses a larger call, and pushes nothing.
+// A server accepts up to 1000 messages and 8 MiB in one call. Payloads are sent as base64, so they
+// count a third more than their size. The server refuses a larger call and pushes nothing.
 func (p *Publisher) PushAll(ctx context.Context, pushes []Push) ([]Result, error) {
 	if len(pushes) == 0 {
 		return nil, nil
@@ -42,13 +45,13 @@ func (p *Publisher) PushAll(ctx context.Context, pushes []Push) ([]Result, error
 
 func repeatable(push Push) bool { return push.repeatable() }
 
-// batch is the pushes of a call.
+// batch holds the state of one PushAll call across retries.
 type batch struct {
 	pushes   []Push
 	results  []Result
-	left     []int  // those that are to be sent
-	doubt    []bool // for each: an earlier try may have been taken
-	answered bool   // a call was
+	left     []int  // indexes of the pushes that still have to be sent
+	doubt    []bool // for each push, whether an earlier attempt may have stored it
+	answered bool   // whether any request has returned results
 }
 
 func (p *Publisher) newBatch(pushes []Push) *batch {
@@ -60,9 +63,10 @@ func (p *Publisher) newBatch(pushes []Push) *batch {
 	return b
 }
 
-// pushSome sends what is left of b. Its error is nil when nothing is left.
+// pushSome sends the remaining pushes of b in one request. It returns nil if none of them needs a
+// retry.
 func (p *Publisher) pushSome(ctx context.Context, base *url.URL, b *batch) error {
-	if len(b.left) == 0 { // what was is not to be repeated
+	if len(b.left) == 0 { // None of the failed pushes may be retried.
 		return nil
 	}
 	body, err := json.Marshal(b.body())
@@ -84,7 +88,8 @@ func (p *Publisher) pushSome(ctx context.Context, base *url.URL, b *batch) error
 	return b.take(answer.Results)
 }
 
-// lost notes that a call had no answer: what may not be repeated is left out from now on.
+// lost records that a whole request failed with err. It sets the result of each remaining push, and
+// removes the pushes that must not be retried from b.left.
 func (b *batch) lost(err error) {
 	refusal, ok := errors.AsType[*Error](err)
 	if !ok {
@@ -97,12 +102,15 @@ func (b *batch) lost(err error) {
 	b.left = slices.DeleteFunc(b.left, func(i int) bool { return !b.pushes[i].repeatable() })
 }
 
-// take takes the results of what was left. It returns why some of it is to be sent again, nil if nothing is.
+// take records the results of the pushes that were just sent, and keeps those that need a retry in
+// b.left. It returns the error of the first such push, or nil if there is none.
 func (b *batch) take(results []batchResult) (again error) {
 	sent := b.left
 	b.left = nil
-	waiting := map[string]bool{} // keys
-	judged := map[string]bool{}  // keys; what is skipped behind it would have been at any time
+	waiting := map[string]bool{} // keys with a push that will be retried
+	// judged has the keys with a push that the server refused as invalid. Later pushes to such a
+	// key were skipped in every attempt, so their outcome is certain.
+	judged := map[string]bool{}
 	for n, i := range sent {
 		push, r := &b.pushes[i], &results[n]
 		judged[push.Key] = judged[push.Key] || r.Error != nil && r.Error.judges()
@@ -120,7 +128,7 @@ func (b *batch) take(results []batchResult) (again error) {
 	return again
 }
 
-// body returns what is sent of b.
+// body returns the request body for the remaining pushes of b.
 func (b *batch) body() batchBody {
 	items := make([]batchItem, len(b.left))
 	for n, i := range b.left {
@@ -132,14 +140,14 @@ func (b *batch) body() batchBody {
 	return batchBody{items}
 }
 
-// batchBody is the body of a call with many messages.
+// batchBody is the JSON body of a batch request.
 type batchBody struct {
 	Messages []batchItem `json:"messages"`
 }
 
 type batchItem struct {
 	Key            string `json:"key"`
-	Base64         string `json:"base64"` // any bytes arrive as they are
+	Base64         string `json:"base64"` // base64 preserves arbitrary bytes
 	Expire         *int64 `json:"expire,omitempty"`
 	IdempotencyKey string `json:"idempotency_key,omitempty"`
 }
@@ -149,7 +157,8 @@ type batchResult struct {
 	Error *Error `json:"error"`
 }
 
-// result returns r as that of a push to key, whose earlier try may have been stored if doubt is true.
+// result converts r to the Result of a push to key. doubt means that an earlier attempt may have
+// stored the message.
 func (r *batchResult) result(key string, doubt bool) Result {
 	if r.Error != nil {
 		return Result{Key: key, Err: doubted(r.Error, doubt)}

@@ -1,5 +1,5 @@
-// Package client subscribes to keys of a gopush server and pushes messages to them. A key is a name, such as a user or a chat room: a channel or topic
-// elsewhere.
+// Package client subscribes to keys of a gopush server and pushes messages to them. A key is a
+// name, such as a user or a chat room. Other systems call it a channel or topic.
 //
 //	err := client.Subscribe(ctx, client.Config{Addr: "127.0.0.1:6969", Key: "alice"},
 //		func(m client.Message) error {
@@ -19,24 +19,28 @@
 //
 // # What Subscribe promises
 //
-// The callback receives the messages of a key in order, each once, and skips no stored message. After a lost connection, Subscribe reconnects and continues
-// after the last message that the callback has handled. If messages have expired in the meantime, it calls Config.OnGap. Unstored messages (LiveOnly)
-// reach only the clients that are connected when they are pushed.
+// The callback receives the messages of a key in order, each once, and no stored message is
+// skipped. After a lost connection, Subscribe reconnects and continues after the last message that
+// the callback has handled. If messages have expired in the meantime, it calls Config.OnGap.
+// Unstored messages (LiveOnly) reach only the clients that are connected when they are pushed.
 //
 //	dial -> subscribe after the last ID -> messages -> callback -> next last ID
 //	  ^                                       |
 //	  +---- wait, longer each time <---- connection lost
 //	        or as the server asks
 //
-// Without Config.After, a subscription begins now, by the clock of the server. Subscribe asks for the time once, before the first connection, so it also
-// receives what is pushed while that connection fails.
+// Without Config.After, a subscription begins at the server's current time. Subscribe asks for the
+// time once, before the first connection, so it also receives messages that are pushed while it is
+// still trying to connect.
 //
 // # What a push promises
 //
-// If Receipt.Stored is true, the message survives a crash of the server. Push gives each stored message an idempotency key, by which the server recognizes a
-// repeated push. So Push can safely retry when a connection breaks, an answer is lost, or the server cannot store the message now: the message is stored
-// once. It retries until ctx ends or PublisherConfig.RetryFor has passed. After an error, the message may have been stored, unless the error is an *Error
-// whose Unknown method returns false. To be certain, push it again with the same idempotency key.
+// If Receipt.Stored is true, the message survives a crash of the server. Push gives each stored
+// message an idempotency key, by which the server recognizes a repeated push. So Push can safely
+// retry when a connection breaks, a response is lost, or the server cannot store the message now:
+// the message is stored once. Push retries until ctx ends or PublisherConfig.RetryFor has passed.
+// After an error, the message may have been stored, unless the error is an *Error whose Unknown
+// method returns false. To be certain, push the message again with the same idempotency key.
 //
 // Push sends an unstored message only once.
 package client

@@ -16,49 +16,64 @@ import (
 const (
 	minHeartbeat = 30 * time.Second
 	maxHeartbeat = 24 * time.Hour
-	// defaultMaxMessage has room for what a server takes by default, 1 MiB: in JSON a byte may take six.
+	// defaultMaxMessage is large enough for the server's default payload limit of 1 MiB, even
+	// though JSON escaping can turn one byte into six.
 	defaultMaxMessage = 8 << 20
 )
 
-// Config describes a subscription. Addr and Key are required. The zero value of every other field works.
+// Config describes a subscription. Addr and Key are required; all other fields are optional.
 type Config struct {
-	// Addr is a public listener of a node: "HOST:PORT" or "tcp://HOST:PORT" (default port: 6969), "tls://…", "ws://HOST:PORT/PATH" or "wss://…".
-	// If the server is behind a proxy, PATH is the proxy's path to it, without the final /sub. For a cluster, give several addresses with commas between
-	// them: every node serves every key, and after a lost or failed connection the next address is tried.
+	// Addr is a public listener of a node: "HOST:PORT" or "tcp://HOST:PORT" (default port: 6969),
+	// "tls://…", "ws://HOST:PORT/PATH" or "wss://…". If the server is behind a proxy, PATH is the
+	// proxy's path to it, without the final /sub.
+	//
+	// For a cluster, give a comma-separated list of addresses. Every node serves every key, and
+	// Subscribe tries the next address after a lost or failed connection.
 	Addr string
-	// Key to subscribe to: 1 to 255 bytes of UTF-8 without control characters.
+	// Key is the key to subscribe to: 1 to 255 bytes of UTF-8 without control characters.
 	Key string
-	// Token allows the client to subscribe to the key, if the server requires one. Publisher.CreateToken creates it.
+	// Token allows the client to subscribe to the key, if the server requires a token.
+	// Publisher.CreateToken creates tokens.
 	Token string
-	// After is the ID of the last message that was handled; delivery begins after it. It is Message.ID, or Message.Mid as
-	// a number. Empty begins now; "0" begins with the oldest message that the server still has.
+	// After is the ID of the last message that was handled; delivery begins after it. It is
+	// Message.ID, or Message.Mid in decimal. If After is empty, delivery begins now. If it is "0",
+	// delivery begins with the oldest message that the server still has.
 	After string
-	// Heartbeat is the time between heartbeats: whole seconds, 30 s to 24 h. 0 is 30 s. If the server has sent nothing for 15 s longer than that,
-	// the connection counts as lost.
+	// Heartbeat is the time between heartbeats, in whole seconds from 30 s to 24 h. Zero means 30
+	// s. If the server sends nothing for Heartbeat plus 15 s, the connection counts as lost.
 	Heartbeat time.Duration
-	// MaxMessageBytes is the largest message that is accepted, as it is encoded on the wire. 0 is 8 MiB.
+	// MaxMessageBytes limits the size of a received message, as encoded on the wire. Zero means 8
+	// MiB.
 	MaxMessageBytes int
 
-	// TLS has the settings for tls:// and wss://. Nil trusts the CAs that the system trusts. Subscribe does not change it.
+	// TLS configures tls:// and wss:// connections. If it is nil, the system's CAs are trusted.
+	// Subscribe does not modify it.
 	TLS *tls.Config
 	// Dial replaces net.Dialer's DialContext, for proxies and tests.
 	Dial func(ctx context.Context, network, addr string) (net.Conn, error)
-	// Backoff returns the pause before a reconnect. attempt counts the reconnects since a connection last lasted for 10 s, from 0. Nil is full jitter: a
-	// random time below a limit that doubles from 100 ms to 30 s. If the server sends a retry time, up to 10 minutes, that is used instead; after the first
-	// attempt, the longer of the two.
+	// Backoff returns the pause before a reconnect. attempt counts from 0, and is reset when a
+	// connection has lasted for 10 s. If Backoff is nil, the pause is a random time below a limit
+	// that doubles from 100 ms to 30 s (full jitter).
+	//
+	// If the server sends a retry time, that time is used instead, up to 10 minutes. After the
+	// first attempt, the longer of the two is used.
 	Backoff func(attempt int) time.Duration
 
-	// The hooks report what happens. They may be nil. Like the callback, they run on the goroutine that called Subscribe, one at a time.
+	// The following hooks may be nil. Like the callback, they run one at a time on the goroutine
+	// that called Subscribe.
 
-	// OnConnect is called when a connection has subscribed. Messages after the ID after will follow.
+	// OnConnect is called when a connection has subscribed. Its argument is the message ID after
+	// which delivery continues.
 	OnConnect func(after string)
-	// OnDisconnect is called when a connection was lost or could not be made, with the reason and the pause before the next attempt.
+	// OnDisconnect is called when a connection was lost or could not be made. It receives the
+	// reason and the pause before the next attempt.
 	OnDisconnect func(err error, pause time.Duration)
-	// OnGap is called once for each gap: stored messages that expired or were deleted before this client received them.
+	// OnGap is called once for each gap. A gap consists of stored messages that expired or were
+	// deleted before this client received them.
 	OnGap func(Gap)
 }
 
-// check fills in what was left out of c and returns what is wrong with the rest.
+// check validates c and sets the defaults of its unset fields.
 func (c *Config) check() error {
 	if err := message.CheckKey(c.Key, message.MaxKeyBytes); err != nil {
 		return err

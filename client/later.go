@@ -10,16 +10,18 @@ import (
 	"time"
 )
 
-// ErrLater: the server is shutting down or overloaded, and has sent a retry time. Subscribe retries after that time. Config.OnDisconnect receives the error.
+// ErrLater means that the server is shutting down or overloaded, and has sent a retry time.
+// Subscribe retries after that time. Config.OnDisconnect receives the error.
 var ErrLater = errors.New("the server is shutting down or overloaded, and asks clients to retry later")
 
-// maxHint bounds what a server may ask for.
+// maxHint is the longest retry time that the client accepts. Longer times are reduced to it.
 const maxHint = 10 * time.Minute
 
-// later is ErrLater with the time.
+// later wraps ErrLater and carries the server's retry time.
 type later struct {
 	after time.Duration // at most maxHint
-	whole bool          // after is whole seconds, and many clients get the same
+	// whole means that the time is rounded to seconds, so that many clients get the same value.
+	whole bool
 }
 
 func newLater(ms int64) *later {
@@ -30,7 +32,8 @@ func (l *later) Error() string { return fmt.Sprintf("%v, in %v", ErrLater, l.aft
 
 func (l *later) Unwrap() error { return ErrLater }
 
-// retryNotice is the error for "r MS", or nil if reply is no such notice. docs/reference/protocol.md, "Retry times".
+// retryNotice returns the error for a retry notice, "r MS", or nil if reply is something else. See
+// docs/reference/protocol.md, "Retry times".
 func retryNotice(reply []byte) error {
 	number, ok := bytes.CutPrefix(reply, []byte("r "))
 	if !ok {
@@ -43,7 +46,8 @@ func retryNotice(reply []byte) error {
 	return newLater(ms)
 }
 
-// retryReason is what the reason of a close frame says of that, or nil.
+// retryReason returns an error with the retry time in the reason of a WebSocket close frame, or nil
+// if the reason has no retry time.
 func retryReason(reason string) error {
 	_, number, ok := strings.Cut(reason, "retry-after-ms=")
 	if ms, err := strconv.ParseInt(number, 10, 64); ok && err == nil {
@@ -52,7 +56,7 @@ func retryReason(reason string) error {
 	return nil
 }
 
-// withRetry adds to err what the answer of a server says of coming back, if it does.
+// withRetry adds the retry time of resp to err, if resp has one.
 func withRetry(err error, resp *http.Response) error {
 	if l := retryHeader(resp); l != nil {
 		return fmt.Errorf("%w; %w", err, l)
@@ -60,7 +64,7 @@ func withRetry(err error, resp *http.Response) error {
 	return err
 }
 
-// retryHeader is what the header Retry-After of a refusal says, or nil.
+// retryHeader returns the Retry-After header of resp as an error, or nil if there is no valid one.
 func retryHeader(resp *http.Response) *later {
 	if after, ok := retryAfter(resp); ok {
 		return &later{after: after, whole: true}
@@ -68,7 +72,8 @@ func retryHeader(resp *http.Response) *later {
 	return nil
 }
 
-// retryAfter reads the header Retry-After of an answer; false: there is none that says anything. It is at most maxHint. RFC 9110 section 10.2.3.
+// retryAfter returns the time in the Retry-After header of resp, limited to maxHint. ok is false if
+// the header is missing or invalid. See RFC 9110 section 10.2.3.
 func retryAfter(resp *http.Response) (after time.Duration, ok bool) {
 	value := resp.Header.Get("Retry-After")
 	if seconds, err := strconv.ParseUint(value, 10, 32); err == nil {
@@ -80,9 +85,11 @@ func retryAfter(resp *http.Response) (after time.Duration, ok bool) {
 	return 0, false
 }
 
-// pause returns how long to wait before the attempt-th reconnect in a row, the last connection having ended with err. What the
-// server says was spread by it, so nothing is added unless many clients got the same time. After
-// repeated failures the client waits longer.
+// pause returns how long to wait before reconnecting after a connection ended with err. attempt
+// counts consecutive reconnects from 0.
+//
+// The server already randomizes its retry times, so pause adds jitter only to times in whole
+// seconds. After repeated failures, the pause is at least as long as the backoff.
 func (s *subscription) pause(attempt int, err error) time.Duration {
 	asked := new(later)
 	if !errors.As(err, &asked) {

@@ -11,19 +11,19 @@ import (
 	"gopush/internal/message"
 )
 
-// maxTimeAnswer bounds what is read of the answer to a question for the time.
+// maxTimeAnswer limits how many bytes are read of the response to a time request.
 const maxTimeAnswer = 4 << 10
 
-// locate finds the position to begin at, once: now, by the server's clock. A key's mids come
-// from the same clock and only grow, so whatever is pushed from now on is above it.
-// docs/reference/gopush-cluster.md.
+// locate sets the start position to the server's current time, unless the position is already
+// known. The message IDs of a key come from the same clock and only grow, so every later message
+// has a higher ID. See docs/reference/gopush-cluster.md.
 func (s *subscription) locate(ctx context.Context) error {
 	if s.located {
 		return nil
 	}
 	conn, err := s.addr().dial(ctx, &s.cfg)
 	if err != nil {
-		return err // it names the address
+		return err // err already contains the address.
 	}
 	defer conn.Close()
 	now, err := s.serverTime(conn)

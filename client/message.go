@@ -9,25 +9,32 @@ import (
 
 // Message is one message of a key.
 type Message struct {
-	Key  string // the key of the subscription
-	ID   string // such as "1797964219429-7236", for Config.After; the first part is the time of the push, in milliseconds since the Unix epoch
-	Mid  int64  // the same ID as a number, which grows from message to message of a key
-	Prev int64  // Mid of the previous stored message of the key; 0: none
-	GID  int    // for programs of gopush-cluster: 0 is a private message, 1 a public one
+	Key string // the key of the subscription
+	// ID is the message ID, such as "1797964219429-7236", for use in Config.After. Its first part
+	// is the time of the push, in milliseconds since the Unix epoch.
+	ID   string
+	Mid  int64 // the same ID as a number, which increases with each message of a key
+	Prev int64 // Mid of the previous stored message of the key, or 0 if there is none
+	GID  int   // as in gopush-cluster: 0 for a private message, 1 for a public one
 
-	// Payload is what was pushed: a text, or a JSON value without white space between its tokens. The callback may keep and change it.
+	// Payload is the pushed content: text, or a JSON value without white space between its tokens.
+	// The callback may keep and modify it.
 	Payload []byte
-	// Text is true if Payload is a text, and false if it is a JSON value. A pushed JSON string, "hi", arrives as the text hi.
+	// Text is true if Payload is text, and false if it is a JSON value. A pushed JSON string, "hi",
+	// arrives as the text hi.
 	Text bool
 }
 
-// Gap reports that stored messages were trimmed, expired or deleted before this client received them.
+// Gap reports that stored messages were trimmed, expired or deleted before this client received
+// them.
 type Gap struct {
 	After string // ID of the last message before the gap
-	From  string // ID of the oldest message that is still stored, or of the key's last message if none is; "0-0" if unknown
+	// From is the ID of the oldest message that is still stored, or of the key's last message if
+	// none is stored. It is "0-0" if unknown.
+	From string
 }
 
-// decodeMessage reads what the server sends for one message.
+// decodeMessage decodes a message from the JSON that the server sends. See
 // docs/reference/protocol.md, "Keys, IDs and payloads".
 func decodeMessage(key string, data []byte) (Message, error) {
 	var wire struct {

@@ -8,10 +8,10 @@ import (
 	"gopush/internal/message"
 )
 
-const noGap = -1 // below every mid
+const noGap = -1 // lower than every message ID
 
-// notice takes a "+" reply: the answer to a heartbeat, a gap, the word to come back later, or one of a
-// later server, which is ignored.
+// notice handles a "+" reply, which is a heartbeat reply, a gap notice or a retry notice. It
+// ignores unknown notices, which a newer server may send.
 func (s *subscription) notice(data []byte) error {
 	if err := retryNotice(data); err != nil {
 		return err
@@ -30,7 +30,8 @@ func (s *subscription) notice(data []byte) error {
 	return nil
 }
 
-// tellGap tells that messages between the last one delivered and from are gone.
+// tellGap reports to Config.OnGap that the messages between the last delivered message and the ID
+// from no longer exist.
 func (s *subscription) tellGap(from int64) {
 	s.told = from
 	s.cfg.OnGap(Gap{After: message.FormatID(s.last), From: message.FormatID(from)})

@@ -19,46 +19,56 @@ import (
 	"gopush/internal/message"
 )
 
-// maxAnswerBytes bounds the answer to a call; each result of a batch takes 100 to 600 bytes.
+// maxAnswerBytes limits the size of a response. Each result of a batch takes 100 to 600 bytes.
 const maxAnswerBytes = 64 << 20
 
-// LiveOnly is the expire time of a message that is not stored. Only clients that are connected when it is pushed receive it.
+// LiveOnly is the Expire value for a message that is not stored. Such a message reaches only the
+// clients that are connected when it is pushed.
 const LiveOnly time.Duration = -1
 
-// PublisherConfig describes the server to push to. Its zero value is a node on this machine with default settings.
+// PublisherConfig describes the server to push to. The zero value selects a node on this machine
+// with default settings.
 type PublisherConfig struct {
-	// Addr is an admin listener of a node. Empty is "http://127.0.0.1:6970". For a cluster, give several addresses with commas between them: every node
-	// accepts every push, and if one does not answer, or cannot store messages now, the next one is tried.
+	// Addr is an admin listener of a node. The default is "http://127.0.0.1:6970".
+	//
+	// For a cluster, give a comma-separated list of addresses. Every node accepts every push. If a
+	// node does not respond or cannot store messages now, the Publisher tries the next address.
 	Addr string
 	// APIKey is the secret of an API key, if the server requires one (its setting api_keys).
 	APIKey string
-	// TLS has the settings for https://. Nil trusts the CAs that the system trusts. The Publisher does not change it, and ignores it if HTTPClient is set.
+	// TLS configures https:// connections. If it is nil, the system's CAs are trusted. The
+	// Publisher does not modify it, and ignores it if HTTPClient is set.
 	TLS *tls.Config
-	// HTTPClient makes the calls. It should not follow redirects. Nil is a client without a timeout: the ctx of a call limits it.
+	// HTTPClient sends the requests. It should not follow redirects. The default is a client
+	// without a timeout, whose requests are limited by the context of each call.
 	HTTPClient *http.Client
 
-	// RetryFor is how long a failed push of a stored message is retried, unless ctx ends before. 0 is 30 s. Below 0, each push is sent once, and has an
+	// RetryFor is how long a failed push of a stored message is retried, unless its context ends
+	// first. Zero means 30 s. If RetryFor is negative, each push is sent once, and has an
 	// idempotency key only if you set one.
 	RetryFor time.Duration
-	// TryTimeout is how long an attempt waits for an answer if there can be another one. 0 is 10 s.
+	// TryTimeout is how long each attempt waits for a response, if the call can be retried. Zero
+	// means 10 s.
 	TryTimeout time.Duration
-	// Backoff returns the pause after all addresses were tried attempt+1 times. The time that a server asks for in Retry-After is added to it. Nil is full
-	// jitter: a random time below a limit that doubles from 100 ms to 30 s.
+	// Backoff returns the pause after all addresses were tried attempt+1 times. The time that a
+	// server asks for in Retry-After is added to it. If Backoff is nil, the pause is a random time
+	// below a limit that doubles from 100 ms to 30 s (full jitter).
 	Backoff func(attempt int) time.Duration
 }
 
 // Publisher pushes messages and manages tokens. Several goroutines may use it at the same time.
 type Publisher struct {
 	bases  []*url.URL
-	at     atomic.Uint32 // the address that is tried next, modulo their number
+	at     atomic.Uint32 // index in bases of the next address to try, modulo len(bases)
 	apiKey string
 	http   *http.Client
 
-	retryFor, tryTimeout time.Duration // below 0: never; 0 then
+	// A negative retryFor disables retries, and tryTimeout is then 0.
+	retryFor, tryTimeout time.Duration
 	backoff              func(attempt int) time.Duration
 }
 
-// NewPublisher returns a Publisher, or an error if cfg has a mistake. It does not connect.
+// NewPublisher returns a Publisher, or an error if cfg is invalid. It does not connect.
 func NewPublisher(cfg PublisherConfig) (*Publisher, error) {
 	p := &Publisher{apiKey: cfg.APIKey, http: cfg.HTTPClient, backoff: cfg.Backoff}
 	for addr := range strings.SplitSeq(cmp.Or(cfg.Addr, "http://127.0.0.1:6970"), ",") {
@@ -81,7 +91,7 @@ func NewPublisher(cfg PublisherConfig) (*Publisher, error) {
 	return p, nil
 }
 
-// parseBase reads addr, which is one of the addresses in all.
+// parseBase parses the address addr. all is the list that contains addr; errors quote it.
 func parseBase(addr, all string) (*url.URL, error) {
 	base, err := url.Parse(addr)
 	if err != nil {
@@ -94,7 +104,8 @@ func parseBase(addr, all string) (*url.URL, error) {
 	return base, nil
 }
 
-// newHTTPClient keeps as many connections as are used at a time: each pusher has its own.
+// newHTTPClient returns the default HTTP client of a Publisher. The client allows many idle
+// connections to one host, so that each concurrent caller can reuse a connection.
 func newHTTPClient(secured *tls.Config) *http.Client {
 	transport := http.DefaultTransport.(*http.Transport).Clone()
 	if secured != nil {
@@ -111,12 +122,15 @@ func newHTTPClient(secured *tls.Config) *http.Client {
 type Push struct {
 	Key     string
 	Payload []byte
-	// Expire is how long the message is stored for clients that are offline, rounded up to whole seconds. 0 is the server's default, LiveOnly does not
-	// store it.
+	// Expire is how long the message is stored for clients that are offline, rounded up to whole
+	// seconds. Zero means the server's default. With LiveOnly, the message is not stored.
 	Expire time.Duration
-	// IdempotencyKey identifies the push. If a push to the same Key is repeated with it, also by another process, the message is stored once. The server
-	// remembers it for its idempotency_window, 1 day by default. It has 1 to 255 bytes of UTF-8 without control characters. Empty: a random one for each
-	// stored message, unless Once is set.
+	// IdempotencyKey identifies the push. If a push to the same Key is repeated with the same
+	// idempotency key, even by another process, the message is stored once. The server remembers
+	// the idempotency key for its idempotency_window, 1 day by default.
+	//
+	// The value has 1 to 255 bytes of UTF-8 without control characters. If it is empty, each stored
+	// message gets a random idempotency key, unless Once is set.
 	IdempotencyKey string
 	// Once disables retries for this push.
 	Once bool
@@ -134,19 +148,27 @@ func IdempotencyKey(key string) PushOption { return func(p *Push) { p.Idempotenc
 // Once disables retries for a push, see Push.Once.
 func Once() PushOption { return func(p *Push) { p.Once = true } }
 
-// Receipt is the answer to a push.
+// Receipt is the server's acknowledgment of a push.
 type Receipt struct {
-	ID          string `json:"id"`          // ID of the message, such as "1797964219429-7236"
-	Stored      bool   `json:"stored"`      // the message is stored for clients that are offline, and survives a crash of the server
-	Subscribers int    `json:"subscribers"` // number of connections that it was sent to; 0 for a duplicate
-	Duplicate   bool   `json:"duplicate"`   // a push with the same idempotency key was stored before, and ID is the ID of that message
+	ID string `json:"id"` // ID is the message ID, such as "1797964219429-7236".
+	// Stored means that the message is stored for clients that are offline, and survives a crash of
+	// the server.
+	Stored bool `json:"stored"`
+	// Subscribers is the number of connections that the message was sent to. It is 0 for a
+	// duplicate.
+	Subscribers int `json:"subscribers"`
+	// Duplicate means that a push with the same idempotency key was stored before. ID is then the
+	// ID of that message.
+	Duplicate bool `json:"duplicate"`
 }
 
-// Push pushes payload, which may be any bytes, to key. It retries the push of a stored message until the server acknowledges or refuses it, ctx ends, or
-// PublisherConfig.RetryFor has passed. The message is stored once.
+// Push pushes payload, which may be any bytes, to key. It retries the push of a stored message
+// until the server acknowledges or refuses it, ctx ends, or PublisherConfig.RetryFor has passed.
+// The message is stored once.
 //
-// If the server refuses the push, the error is an *Error. After any other error, and if Error.Unknown returns true, the message may have been stored: push
-// it again with the same idempotency key.
+// If the server refuses the push, the error is an *Error. After any other error, and if
+// Error.Unknown returns true, the message may have been stored: push it again with the same
+// idempotency key.
 func (p *Publisher) Push(ctx context.Context, key string, payload []byte, options ...PushOption) (Receipt, error) {
 	push := Push{Key: key, Payload: payload}
 	for _, option := range options {
@@ -166,7 +188,8 @@ func (p *Publisher) Push(ctx context.Context, key string, payload []byte, option
 	return receipt, nil
 }
 
-// name gives push an idempotency key, if it is to have one of ours.
+// name gives push a random idempotency key if it has none, is stored and may be retried. If p has
+// retries disabled, name sets push.Once.
 func (p *Publisher) name(push *Push) {
 	if p.retryFor < 0 {
 		push.Once = true
@@ -176,10 +199,10 @@ func (p *Publisher) name(push *Push) {
 	}
 }
 
-// repeatable reports whether push, which is named, may be sent again.
+// repeatable reports whether push may be retried. Publisher.name must have been called for it.
 func (push *Push) repeatable() bool { return !push.Once && push.IdempotencyKey != "" }
 
-// carry calls try once, or until it does.
+// carry calls try with retries if repeatable is true, and otherwise once.
 func (p *Publisher) carry(ctx context.Context, repeatable bool, try func(context.Context, *url.URL) error) error {
 	if !repeatable {
 		return p.tryOnce(ctx, 0, try)
@@ -187,7 +210,8 @@ func (p *Publisher) carry(ctx context.Context, repeatable bool, try func(context
 	return p.repeat(ctx, try)
 }
 
-// seconds is the expiry as the server reads it; nil asks for its default.
+// seconds returns Expire in whole seconds, as the server expects it, or nil for the server's
+// default.
 func (p *Push) seconds() *int64 {
 	if p.Expire == 0 {
 		return nil
@@ -201,7 +225,8 @@ func (p *Push) seconds() *int64 {
 
 func endpoint(base *url.URL) *url.URL { return base.JoinPath("v1/push") }
 
-// withKey adds key to the path of u. It percent-encodes the key, so that "a/b", "." and ".." stay keys.
+// withKey appends key to the path of u. It percent-encodes the key, so that keys such as "a/b", "."
+// and ".." are not interpreted as paths.
 func withKey(u *url.URL, key string) *url.URL {
 	encoded := strings.ReplaceAll(url.PathEscape(key), ".", "%2E")
 	u.RawPath = u.EscapedPath() + "/" + encoded
@@ -217,16 +242,16 @@ func pushURL(base *url.URL, push *Push) *url.URL {
 	return u
 }
 
-// request is a call of a server.
+// request describes an HTTP request to a server.
 type request struct {
-	method         string // "": POST
+	method         string // POST if empty
 	url            *url.URL
 	contentType    string
-	idempotencyKey string // "": none
+	idempotencyKey string // optional
 	body           []byte
 }
 
-// call sends r and reads the answer into out, or into an *Error.
+// call sends r and decodes the response into out. If the status is not 200, it returns an *Error.
 func (p *Publisher) call(ctx context.Context, r request, out any) error {
 	req, err := http.NewRequestWithContext(ctx, cmp.Or(r.method, http.MethodPost), r.url.String(), bytes.NewReader(r.body))
 	if err != nil {
@@ -236,7 +261,7 @@ func (p *Publisher) call(ctx context.Context, r request, out any) error {
 	if r.idempotencyKey != "" {
 		req.Header.Set("Idempotency-Key", r.idempotencyKey)
 	}
-	if user := req.URL.User; user != nil { // net/http would repeat the user in its errors
+	if user := req.URL.User; user != nil { // net/http would include the user name in its errors.
 		password, _ := user.Password()
 		req.SetBasicAuth(user.Username(), password)
 		req.URL.User = nil

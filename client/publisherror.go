@@ -7,22 +7,33 @@ import (
 	"time"
 )
 
-// Some codes of an Error, for programs that react to them. Error.Message says what to do.
+// These are some of the values of Error.Code, for programs that handle specific errors.
+// Error.Message says what to do.
 const (
-	CodeTooLarge    = "too_large"   // the payload is larger than the server's max_message_bytes
-	CodeSkipped     = "skipped"     // an earlier message to the same key failed in this call, so this one was not pushed
-	CodeUnavailable = "unavailable" // the server cannot store the message now; retry later
-	CodeUnknown     = "unknown"     // the store did not answer in time; the message may have been stored
-	CodeNoTokens    = "auth_none"   // the server does not use tokens: its setting auth is none
+	// CodeTooLarge means that the payload is larger than the server's max_message_bytes.
+	CodeTooLarge = "too_large"
+	// CodeSkipped means that the message was not pushed, because an earlier message to the same key
+	// failed in this call.
+	CodeSkipped = "skipped"
+	// CodeUnavailable means that the server cannot store the message now. Retry later.
+	CodeUnavailable = "unavailable"
+	// CodeUnknown means that the store did not respond in time. The message may have been stored.
+	CodeUnknown = "unknown"
+	// CodeNoTokens means that the server does not use tokens, because its setting auth is none.
+	CodeNoTokens = "auth_none"
 )
 
-// Error is the answer of a server that refuses a call.
+// Error is the response of a server that refuses a call.
 type Error struct {
-	Status  int    `json:"-"`       // HTTP status; 0 for one message of a batch
-	Code    string `json:"code"`    // one word, see the constants; empty if the answer is not from gopush, but from a proxy, for example
-	Message string `json:"message"` // what is wrong and what to do, for people
+	// Status is the HTTP status, or 0 if the error concerns one message of a batch.
+	Status int `json:"-"`
+	// Code identifies the error, such as CodeTooLarge. It is empty if the response is not from
+	// gopush but, for example, from a proxy.
+	Code    string `json:"code"`
+	Message string `json:"message"` // Message tells a person what is wrong and what to do.
 
-	RetryAfter time.Duration `json:"-"` // time after which the server asks to retry; 0: none
+	// RetryAfter is the time after which the server asks to retry, or 0.
+	RetryAfter time.Duration `json:"-"`
 }
 
 func (e *Error) Error() string {
@@ -46,7 +57,7 @@ func (e *Error) Unknown() bool {
 	return false
 }
 
-// newError reads the answer to a call that was refused.
+// newError builds an Error from a failed response and its body, answer.
 func newError(resp *http.Response, answer []byte) *Error {
 	var body struct {
 		Error Error `json:"error"`

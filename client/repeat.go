@@ -16,11 +16,12 @@ const (
 	defaultTryTimeout = 10 * time.Second
 )
 
-// newIdempotencyKey returns one that no other push has.
+// newIdempotencyKey returns a random, unique idempotency key.
 func newIdempotencyKey() string { return rand.Text() }
 
-// repeat calls try, at one address after the other, until it ends well or is refused for good. Its error is that of the last try, when
-// the time is up, or would be after the next pause; where an earlier one may have been taken it says so.
+// repeat calls try for each address in turn until it succeeds or fails permanently. It gives up
+// when ctx ends, or when the retry time would run out during the next pause. It returns the error
+// of the last attempt, changed by doubted if an earlier attempt may have stored the message.
 func (p *Publisher) repeat(ctx context.Context, try func(context.Context, *url.URL) error) error {
 	ends := time.Now().Add(p.retryFor)
 	if d, ok := ctx.Deadline(); ok && d.Before(ends) {
@@ -40,7 +41,8 @@ func (p *Publisher) repeat(ctx context.Context, try func(context.Context, *url.U
 	}
 }
 
-// tryOnce calls try with the address that did last, and has the next one tried next if it does not.
+// tryOnce calls try with the current address. If try fails with a temporary error, the next address
+// becomes the current one. A timeout of 0 means no timeout.
 func (p *Publisher) tryOnce(ctx context.Context, timeout time.Duration, try func(context.Context, *url.URL) error) error {
 	if timeout > 0 {
 		limited, cancel := context.WithTimeout(ctx, timeout)
@@ -55,8 +57,9 @@ func (p *Publisher) tryOnce(ctx context.Context, timeout time.Duration, try func
 	return err
 }
 
-// pause returns how long to wait after the attempt-th try, from 0, which failed with err: not at all while there is an address that was not tried in
-// this turn; else for the backoff, after what the server asked for.
+// pause returns how long to wait after an attempt that failed with err. attempt counts from 0.
+// There is no pause until every address was tried in this round. After that, the pause is the
+// backoff plus the server's retry time.
 func (p *Publisher) pause(attempt int, err error) time.Duration {
 	turn, place := attempt/len(p.bases), attempt%len(p.bases)
 	if place < len(p.bases)-1 {
@@ -69,7 +72,7 @@ func (p *Publisher) pause(attempt int, err error) time.Duration {
 	return pause
 }
 
-// passes reports whether another try may do better than one that failed with err.
+// passes reports whether err is temporary, so that a retry may succeed.
 func passes(err error) bool {
 	if refusal, ok := errors.AsType[*Error](err); ok {
 		return refusal.passes()
@@ -82,17 +85,19 @@ func (e *Error) passes() bool {
 	return e.Status >= http.StatusInternalServerError || e.Status == http.StatusTooManyRequests || e.Code == CodeUnavailable || e.Unknown()
 }
 
-// mayBeTaken reports whether a message may have been taken by a try that ended with err.
+// mayBeTaken reports whether an attempt that failed with err may have stored the message.
 func mayBeTaken(err error) bool {
 	if refusal, ok := errors.AsType[*Error](err); ok {
 		return refusal.Unknown()
 	}
 	op, ok := errors.AsType[*net.OpError](err)
-	return !ok || op.Op != "dial" // without a connection nothing was sent
+	return !ok || op.Op != "dial" // If dialing failed, nothing was sent.
 }
 
-// doubted returns err, in doubt as that of a message that an earlier try may have brought: what a later one is refused with says nothing of
-// that, unless it is for the message itself.
+// doubted returns the error to report for a push whose last attempt failed with err. doubt means
+// that an earlier attempt may have stored the message. In that case, a refusal becomes CodeUnknown,
+// because it says nothing about the earlier attempt. A refusal of the message as invalid is kept,
+// because it applies to every attempt.
 func doubted(err error, doubt bool) error {
 	refusal, ok := errors.AsType[*Error](err)
 	if !doubt || !ok || refusal.Unknown() || refusal.judges() {
@@ -104,7 +109,7 @@ func doubted(err error, doubt bool) error {
 	}
 }
 
-// judges reports whether e is for the message itself: it would have been refused at any time.
+// judges reports whether e refuses the message itself, so that every attempt would have failed.
 func (e *Error) judges() bool {
 	switch e.Status {
 	case http.StatusBadRequest, http.StatusRequestEntityTooLarge:
@@ -115,7 +120,7 @@ func (e *Error) judges() bool {
 	return false
 }
 
-// wait waits, and returns false if ctx ended first.
+// wait sleeps for d. It returns false if ctx ends first.
 func wait(ctx context.Context, d time.Duration) bool {
 	timer := time.NewTimer(d)
 	defer timer.Stop()

@@ -11,10 +11,10 @@ import (
 	"gopush/internal/wire/resp"
 )
 
-// respStream speaks docs/reference/protocol.md, "Subscribe over TCP".
+// respStream is the transport for TCP. See docs/reference/protocol.md, "Subscribe over TCP".
 type respStream struct {
 	stream
-	limit int // bytes of one message
+	limit int // maximum size of a message, in bytes
 }
 
 func (s *subscription) openRESP(conn net.Conn) (transport, error) {

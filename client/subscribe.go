@@ -12,22 +12,25 @@ import (
 )
 
 const (
-	settled    = 10 * time.Second // a connection that was up so long ends a row of attempts
-	toldToGo   = time.Second      // likewise, if it ended since its server said so
-	replyGrace = 15 * time.Second // how late the answer to a heartbeat may be
+	// A connection that lasts for settled resets the count of reconnect attempts.
+	settled = 10 * time.Second
+	// toldToGo replaces settled if the server ended the connection with a retry time.
+	toldToGo   = time.Second
+	replyGrace = 15 * time.Second // how late a heartbeat reply may be
 )
 
-// Subscribe calls handle for each message of cfg.Key, in order, each once. It returns when
+// Subscribe calls handle for each message of cfg.Key, in order, each once. It returns when:
 //
-//   - ctx ends, with ctx.Err()
-//   - handle returns an error, with that error
-//   - the server refuses the subscription for good, with ErrToken, ErrUnknownKey or ErrRefused
-//   - cfg has a mistake
+//   - ctx ends, with ctx.Err();
+//   - handle returns an error, with that error;
+//   - the server refuses the subscription permanently, with ErrToken, ErrUnknownKey or ErrRefused;
+//   - cfg is invalid.
 //
 // After any other error, it calls cfg.OnDisconnect and reconnects.
 //
-// A message counts as delivered when handle returns nil. While handle runs, Subscribe sends heartbeats but reads nothing. If handle is too slow, the server
-// closes the connection. Subscribe then reconnects and receives the stored messages that it missed.
+// A message counts as delivered when handle returns nil. While handle runs, Subscribe sends
+// heartbeats but reads nothing. If handle is too slow, the server closes the connection. Subscribe
+// then reconnects and receives the stored messages that it missed.
 func Subscribe(ctx context.Context, cfg Config, handle func(Message) error) error {
 	s, err := newSubscription(cfg, handle)
 	if err != nil {
@@ -36,19 +39,19 @@ func Subscribe(ctx context.Context, cfg Config, handle func(Message) error) erro
 	return s.run(ctx)
 }
 
-// subscription is one call of Subscribe. Only the goroutine of the call touches it.
+// subscription holds the state of one Subscribe call. Only the calling goroutine uses it.
 type subscription struct {
 	cfg    Config
 	addrs  []address // at least one
 	handle func(Message) error
 
-	turn    int       // of addrs: where to connect to
+	turn    int       // index of the current address in addrs
 	located bool      // whether last is known
-	last    int64     // mid of the last message delivered, or the position to resume after
-	told    int64     // what a gap was told up to since the last delivery; noGap: none was
-	lastUp  time.Time // when a subscribed connection ended; zero: there was none
+	last    int64     // ID of the last delivered message, or the start position
+	told    int64     // end of the gap that was reported since the last delivery, or noGap
+	lastUp  time.Time // when the last subscribed connection ended; zero if there was none
 
-	random func(time.Duration) time.Duration // even in [0, n)
+	random func(time.Duration) time.Duration // returns a uniformly distributed value in [0, n)
 }
 
 func newSubscription(cfg Config, handle func(Message) error) (*subscription, error) {
@@ -68,10 +71,10 @@ func newSubscription(cfg Config, handle func(Message) error) (*subscription, err
 	return s, nil
 }
 
-// addr is where to connect to now.
+// addr returns the address to connect to now.
 func (s *subscription) addr() *address { return &s.addrs[s.turn] }
 
-// run makes connections until one ends for good.
+// run connects and reconnects until ctx ends or a permanent error occurs.
 func (s *subscription) run(ctx context.Context) error {
 	for attempt := 0; ; attempt++ {
 		up, err := s.connect(ctx)
@@ -104,8 +107,8 @@ func sleep(ctx context.Context, pause time.Duration) error {
 	return ctx.Err()
 }
 
-// connect makes one connection and serves it to its end. It returns how long the connection
-// was subscribed and why it ended.
+// connect makes one connection and receives messages until it ends. It returns how long the
+// connection was subscribed and why it ended.
 func (s *subscription) connect(ctx context.Context) (up time.Duration, err error) {
 	if err := s.locate(ctx); err != nil {
 		return 0, err
@@ -122,9 +125,10 @@ func (s *subscription) connect(ctx context.Context) (up time.Duration, err error
 	return s.lastUp.Sub(since), s.final(err)
 }
 
-// final marks err as permanent if it is a refusal that no further connection can mend.
+// final marks err as permanent if it is a refusal that reconnecting cannot fix.
 func (s *subscription) final(err error) error {
-	counted := time.Since(s.lastUp) < s.cfg.Heartbeat+replyGrace // the old connection may still be
+	// The server may still count the previous connection as a subscriber of the key.
+	counted := time.Since(s.lastUp) < s.cfg.Heartbeat+replyGrace
 	switch {
 	case errors.Is(err, ErrToken), errors.Is(err, ErrRefused),
 		errors.Is(err, ErrUnknownKey) && !counted:
@@ -147,7 +151,7 @@ func (s *subscription) keepAlive(t transport) (end func()) {
 			case <-tick.C:
 			}
 			if t.beat() != nil {
-				t.Close() // receive sees it
+				t.Close() // This makes receive fail.
 				return
 			}
 		}
@@ -159,7 +163,7 @@ func (s *subscription) keepAlive(t transport) (end func()) {
 	}
 }
 
-// receive delivers what comes until the connection or the callback fails.
+// receive handles the server's replies until the connection or the callback fails.
 func (s *subscription) receive(t transport) error {
 	for {
 		kind, data, err := t.next()
@@ -180,7 +184,7 @@ func (s *subscription) receive(t transport) error {
 	}
 }
 
-// deliver hands a message to the callback unless it had it already.
+// deliver passes a message to the callback, unless the message was delivered before.
 func (s *subscription) deliver(data []byte) error {
 	m, err := decodeMessage(s.cfg.Key, data)
 	if err != nil || m.Mid <= s.last {

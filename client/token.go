@@ -12,14 +12,18 @@ import (
 	"gopush/internal/message"
 )
 
-// Token allows clients to subscribe to one key, see Config.Token. Servers with auth = token require it.
+// Token allows clients to subscribe to one key; see Config.Token. Servers with auth = token require
+// it.
 type Token struct {
-	Text    string    `json:"token"`
-	Expires time.Time `json:"expires"` // each use postpones it: a token expires when no client has used it for its lifetime
+	Text string `json:"token"`
+	// Expires is when the token expires unless a client uses it. Each use restarts its lifetime.
+	Expires time.Time `json:"expires"`
 }
 
-// CreateToken creates a token for key. Your backend sends it to the client that may subscribe to the key. The token expires when no client has used it for
-// lifetime, which is rounded up to whole seconds. 0 is the server's default, 30 days. A server with auth = none returns an *Error with CodeNoTokens.
+// CreateToken creates a token for key. Your backend sends it to the client that may subscribe to
+// the key. The token expires when no client has used it for lifetime, which is rounded up to whole
+// seconds. Zero means the server's default, 30 days. If the server has auth = none, the error is an
+// *Error with CodeNoTokens.
 func (p *Publisher) CreateToken(ctx context.Context, key string, lifetime time.Duration) (Token, error) {
 	ask := map[string]int64{}
 	if lifetime != 0 {
@@ -58,7 +62,8 @@ func (p *Publisher) revoke(ctx context.Context, key string, which any) (done Rev
 	return done, nil
 }
 
-// callTokens makes a call about the tokens of key. ask is the body, nil for none. Every such call can be repeated safely.
+// callTokens sends a request to the token endpoint of key, and decodes the response into answer.
+// ask is the request body, or nil. All token requests can be retried safely.
 func (p *Publisher) callTokens(ctx context.Context, method, key string, ask, answer any) error {
 	if err := message.CheckKey(key, message.MaxKeyBytes); err != nil {
 		return err

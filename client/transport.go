@@ -14,15 +14,15 @@ const (
 	writeTimeout = 10 * time.Second
 )
 
-// transport is a connection that carries the subscriber protocol, over TCP or WebSocket.
-// Only the goroutine of Subscribe calls next; beat and Close may be called beside it.
+// transport is a connection that carries the subscriber protocol, over TCP or WebSocket. Only the
+// goroutine of Subscribe calls next. beat and Close may be called concurrently with next.
 type transport interface {
-	// next waits for the server's next reply and returns its kind, '+', '-' or '$', and what
-	// follows, which is valid until the next call.
+	// next waits for the server's next reply and returns its kind ('+', '-' or '$') and its
+	// content. The content is valid until the next call.
 	next() (kind byte, data []byte, err error)
 	// beat sends a heartbeat.
 	beat() error
-	// patience sets how long next waits for bytes.
+	// patience sets the read timeout of next.
 	patience(time.Duration)
 	Close() error
 }
@@ -52,7 +52,7 @@ func (s *subscription) open(conn net.Conn) (transport, error) {
 	return s.openRESP(conn)
 }
 
-// welcome takes the server's first reply.
+// welcome reads the server's first reply, and returns nil if it confirms the subscription.
 func welcome(t transport) error {
 	kind, data, err := t.next()
 	switch {
@@ -68,20 +68,20 @@ func welcome(t transport) error {
 	return nil
 }
 
-// stream is a connection with what was read from it and not used yet.
+// stream is a connection with a read buffer.
 type stream struct {
 	net.Conn
-	wait time.Duration // for bytes, in fill; 0: until the deadline that was set on dialling
-	buf  []byte        // the parser bounds it by Config.MaxMessageBytes
-	used int           // bytes of buf that are done with
+	wait time.Duration // read timeout of fill; if 0, the deadline that dial set applies
+	buf  []byte        // the parser limits its size to Config.MaxMessageBytes
+	used int           // number of bytes at the start of buf that are already parsed
 }
 
 func (s *stream) patience(d time.Duration) { s.wait = d }
 
-// unused is what was read and not used. It is valid until the next fill.
+// unused returns the buffered bytes that are not parsed yet. They are valid until the next fill.
 func (s *stream) unused() []byte { return s.buf[s.used:] }
 
-// fill waits for bytes and adds them to unused.
+// fill reads from the connection once and appends the bytes to the buffer.
 func (s *stream) fill() error {
 	s.buf = append(s.buf[:0], s.unused()...)
 	s.used = 0
@@ -101,7 +101,7 @@ func (s *stream) fill() error {
 	return err
 }
 
-// send writes p, in one piece beside other writes.
+// send writes p in a single call, so that concurrent writes do not interleave.
 func (s *stream) send(p []byte) error {
 	if err := s.SetWriteDeadline(time.Now().Add(writeTimeout)); err != nil {
 		return err

@@ -17,11 +17,12 @@ import (
 	"gopush/internal/wire/ws"
 )
 
-// webSocket speaks docs/reference/protocol.md, "Subscribe over WebSocket".
+// webSocket is the transport for WebSocket. See docs/reference/protocol.md, "Subscribe over
+// WebSocket".
 type webSocket struct {
 	stream
 	parser ws.Parser
-	part   *ws.Assembly // of a message that came in part, else nil
+	part   *ws.Assembly // the partly received message, or nil
 }
 
 func (s *subscription) openWebSocket(conn net.Conn) (transport, error) {
@@ -46,8 +47,8 @@ func (s *subscription) openWebSocket(conn net.Conn) (transport, error) {
 	}, nil
 }
 
-// upgrade makes conn a WebSocket by asking req, and returns what the server sent after its
-// answer. RFC 6455 section 4.1.
+// upgrade performs the WebSocket handshake on conn with req. It returns the bytes that were read
+// beyond the server's response. See RFC 6455 section 4.1.
 func upgrade(conn net.Conn, req *http.Request) (early []byte, err error) {
 	var nonce [16]byte
 	rand.Read(nonce[:])
@@ -67,7 +68,7 @@ func upgrade(conn net.Conn, req *http.Request) (early []byte, err error) {
 	return slices.Clone(early), err
 }
 
-// checkUpgrade returns nil if resp accepts the handshake that had key.
+// checkUpgrade returns nil if resp accepts the handshake whose Sec-WebSocket-Key was key.
 func checkUpgrade(resp *http.Response, key string) error {
 	switch {
 	case resp.StatusCode != http.StatusSwitchingProtocols:
@@ -106,7 +107,8 @@ func (w *webSocket) next() (kind byte, data []byte, err error) {
 	}
 }
 
-// reply tells kind and data of a text: "+h\r\n", "-p\r\n" or the bare JSON of a message.
+// reply splits a text message into the kind and content that next returns. The text is a reply such
+// as "+h\r\n" or "-p\r\n", or the bare JSON of a message.
 func reply(text []byte) (kind byte, data []byte, err error) {
 	switch {
 	case len(text) == 0:
@@ -117,19 +119,19 @@ func reply(text []byte) (kind byte, data []byte, err error) {
 	return '$', text, nil
 }
 
-// control does what a frame that is no text asks for.
+// control handles ping and close frames, and ignores other frames.
 func (w *webSocket) control(msg ws.Message) error {
 	switch msg.Op {
 	case ws.Ping:
 		return w.sendFrame(ws.Pong, msg.Payload)
 	case ws.Close:
-		// The answer is a courtesy: the connection ends either way.
+		// The close frame is sent out of courtesy. The connection ends even if sending fails.
 		return errors.Join(closed(msg), w.sendFrame(ws.Close, nil))
 	}
 	return nil
 }
 
-// closed is the error for the server's close frame.
+// closed returns the error for the server's close frame.
 func closed(msg ws.Message) error {
 	if msg.Reason == "" {
 		return fmt.Errorf("closed by the server with code %d: %w", msg.Code, io.EOF)

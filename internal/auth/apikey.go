@@ -9,12 +9,12 @@ import (
 
 // Rights of API keys. GET /v1/me returns them by these names.
 const (
-	Read  = "read"  // look at keys, nodes and metrics: without payloads, and without a change
+	Read  = "read"  // view keys, nodes and metrics, but no payloads
 	Push  = "push"  // push messages
 	Admin = "admin" // everything else
 )
 
-// APIKey is a secret of a backend or an operator. Nobody changes it.
+// APIKey is the credential of a backend or an operator. It must not be modified.
 type APIKey struct {
 	Name   string
 	Rights []string
@@ -24,7 +24,8 @@ type APIKey struct {
 // String returns the name.
 func (k *APIKey) String() string { return k.Name }
 
-// May returns nil if k has a right, or an error that says which one is missing, and which API keys have it.
+// May returns nil if k has the given right. Otherwise it returns an error that names the missing
+// right and the settings whose API keys have it.
 func (k *APIKey) May(right string) error {
 	if slices.Contains(k.Rights, right) {
 		return nil

@@ -1,9 +1,9 @@
-// Package auth decides who may do what: API keys for backends and operators, opaque tokens and JSON Web Tokens for
-// subscribers, and rules for keys.
+// Package auth authenticates and authorizes callers. It checks the API keys of backends and
+// operators, the opaque tokens and JSON Web Tokens of subscribers, and the access rules for keys.
 //
-// It promises that no secret it was given leaves it again: not in an error, not in a log, not
-// in a store, which sees hashes only. It knows neither HTTP nor what a connection is; whoever
-// asks tells it the secret and acts on the answer.
+// The package never reveals a secret that it was given. Errors and logs contain no secrets, and
+// stores receive only hashes. The package knows nothing about HTTP or connections: the caller
+// passes in the secret and acts on the result.
 package auth
 
 import (
@@ -13,19 +13,20 @@ import (
 	"strings"
 )
 
-// APIKeys are the API keys of backends and operators. They never change: a reload makes
-// new ones and swaps them whole. The zero value and nil have no keys.
+// APIKeys is an immutable set of API keys. A reload of the settings replaces the whole set. The
+// zero value and nil are empty sets.
 type APIKeys struct {
 	keys []*APIKey
 }
 
-// NewAPIKeys returns API keys that may do everything. secrets maps a name to its secret. An empty secret
-// admits nobody.
+// NewAPIKeys returns a set of API keys that have all rights. secrets maps each name to its secret.
+// Empty secrets are ignored.
 func NewAPIKeys(secrets map[string]string) *APIKeys {
 	return new(APIKeys).With(secrets, Read, Push, Admin)
 }
 
-// With returns the keys of k, and more that have only these rights. A secret that both have counts as one of the latter.
+// With returns a new set with the API keys of k and additional API keys that have the given rights.
+// If a secret is in both k and secrets, the additional API key takes precedence.
 func (k *APIKeys) With(secrets map[string]string, rights ...string) *APIKeys {
 	var more []*APIKey
 	for name, secret := range secrets {
@@ -37,7 +38,7 @@ func (k *APIKeys) With(secrets map[string]string, rights ...string) *APIKeys {
 	return &APIKeys{slices.Concat(k.keys, more)}
 }
 
-// Len returns how many keys there are.
+// Len returns the number of API keys.
 func (k *APIKeys) Len() int {
 	if k == nil {
 		return 0
@@ -45,13 +46,13 @@ func (k *APIKeys) Len() int {
 	return len(k.keys)
 }
 
-// Find returns the key whose secret this is, or nil. It takes the same time whichever
-// key matches, and whether one does.
+// Find returns the API key with the given secret, or nil. Its running time does not depend on which
+// API key matches, or on whether any matches.
 func (k *APIKeys) Find(secret string) *APIKey {
 	return k.FindHash(sha256.Sum256([]byte(secret)))
 }
 
-// FindHash is Find for the SHA-256 of a secret, which may be kept.
+// FindHash is like Find, but takes the SHA-256 hash of the secret, which callers can safely keep.
 func (k *APIKeys) FindHash(hash [sha256.Size]byte) (found *APIKey) {
 	for i := range k.Len() {
 		if subtle.ConstantTimeCompare(hash[:], k.keys[i].hash[:]) == 1 {
@@ -61,7 +62,7 @@ func (k *APIKeys) FindHash(hash [sha256.Size]byte) (found *APIKey) {
 	return found
 }
 
-// CheckHash returns the name of the key whose secret has this SHA-256.
+// CheckHash returns the name of the API key whose secret has the given SHA-256 hash.
 func (k *APIKeys) CheckHash(hash [sha256.Size]byte) (name string, ok bool) {
 	if key := k.FindHash(hash); key != nil {
 		return key.Name, true

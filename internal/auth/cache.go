@@ -10,27 +10,30 @@ import (
 	"gopush/internal/message"
 )
 
-// CacheTime is how long a good token is believed good without asking the store again, where a store is shared. A token that another
-// node revoked is refused after it at the latest.
+// CacheTime is how long a node with a shared store accepts a valid token without asking the store
+// again. A token that another node has revoked is refused after this time at the latest.
 const CacheTime = 5 * time.Second
 
-// maxCached is how many good tokens are remembered that were looked at last, at least; twice as many at most, at about 400 bytes
-// each with the longest of keys. Past it those of the last CacheTime are too many to remember, and the store is asked.
+// maxCached is the number of tokens in one generation of the cache. The cache holds at most twice
+// as many, and an entry with the longest key takes about 400 bytes. If more tokens are checked
+// within CacheTime, the oldest are evicted and must be read from the store again.
 const maxCached = 16 << 10
 
-// cache is what was found good of late. That a token is refused is not in it: who registers a token with one node and connects
-// to another at once is let in, and strangers cannot fill it.
+// cache remembers tokens that were recently found valid. It does not remember refusals, for two
+// reasons: a token that was just registered at one node must work at another node immediately, and
+// untrusted clients must not be able to fill the cache.
 type cache struct {
-	most        int           // in a generation; 0: nothing is remembered
-	revocations atomic.Uint64 // moved while mu is held
+	most        int           // maximum number of tokens in a generation; 0 disables the cache
+	revocations atomic.Uint64 // incremented only while mu is held
 
-	mu         sync.Mutex
-	young, old generation // old is what was young before, and goes when young is full or CacheTime has passed
-	size       int        // tokens in young
-	since      time.Time  // when young began
+	mu sync.Mutex
+	// When young is full or older than CacheTime, it replaces old, and a new young begins.
+	young, old generation
+	size       int       // number of tokens in young
+	since      time.Time // when young was created
 }
 
-// generation is good tokens by key; a key has few.
+// generation maps each key to its valid tokens. A key has only a few, so a slice is sufficient.
 type generation map[string][]goodToken
 
 type goodToken struct {
@@ -39,7 +42,8 @@ type goodToken struct {
 	life  life
 }
 
-// good reports whether the token is known to be good, and when a connection that it opens has to ask about it.
+// good reports whether the token is cached as valid. If so, again is the time after which a
+// connection that uses the token must check it again.
 func (c *cache) good(key string, hash [32]byte, now time.Time) (again time.Duration, good bool) {
 	if c.most == 0 {
 		return 0, false
@@ -57,8 +61,9 @@ func (c *cache) good(key string, hash [32]byte, now time.Time) (again time.Durat
 	return 0, false
 }
 
-// put has a token that was looked at at now known to be good, unless tokens were revoked since:
-// whoever sees that revocations moved asks again, and must not be told what was true before.
+// put caches a token that was found valid at now. revocations is the value of c.revocations before
+// the store was read. If the counter has changed since then, put does nothing: a caller that
+// notices the change checks its token again, and must not get the outdated result.
 func (c *cache) put(key string, token goodToken, revocations uint64, now time.Time) {
 	if c.most == 0 {
 		return
@@ -76,7 +81,8 @@ func (c *cache) put(key string, token goodToken, revocations uint64, now time.Ti
 	c.size++
 }
 
-// revoked forgets the tokens of key with these tags, or all of key when none is given, and moves revocations.
+// revoked removes the tokens of key with the given tags from the cache, or all tokens of key if
+// tags is empty. It increments c.revocations.
 func (c *cache) revoked(key string, tags []uint64) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -85,7 +91,8 @@ func (c *cache) revoked(key string, tags []uint64) {
 	c.old.drop(key, tags...)
 }
 
-// drop removes the tokens of key with these tags, or all of key when none is given, and returns how many there were.
+// drop removes the tokens of key with the given tags, or all tokens of key if no tag is given. It
+// returns how many it removed.
 func (g generation) drop(key string, tags ...uint64) int {
 	before := len(g[key])
 	if before == 0 {

@@ -17,12 +17,14 @@ import (
 // claims holds the JWT claims that backends of Centrifuge clients put into tokens. All other claims
 // are ignored, whatever their type. A claim that is null counts as missing.
 type claims struct {
-	Subject    jwtkey.Text
-	Issuer     jwtkey.Text
-	Audience   audience
-	NotBefore  *date
-	ExpiresAt  *date
-	ExpireAt   *date // if set, it replaces exp as the end of what the token opened; 0: never
+	Subject   jwtkey.Text
+	Issuer    jwtkey.Text
+	Audience  audience
+	NotBefore *date
+	ExpiresAt *date
+	// If set, ExpireAt replaces exp as the time at which the connection or subscription ends. A
+	// value of 0 means never.
+	ExpireAt   *date
 	Info       json.RawMessage
 	Base64Info string      // replaces info
 	Channel    jwtkey.Text // only in subscription tokens
@@ -70,7 +72,8 @@ func parseClaims(payload []byte) (*claims, error) {
 // or a string with such a number or with a time in the format of RFC 3339.
 type date int64
 
-// lastDate is the end of the year 9999. Later dates are reduced to it, so that they cannot overflow.
+// lastDate is the end of the year 9999. Later dates are reduced to it, so that they cannot
+// overflow.
 const lastDate = 253402300799
 
 func (d *date) UnmarshalJSON(value []byte) error {

@@ -9,16 +9,18 @@ import (
 	"gopush/internal/message"
 )
 
-// Every token lives for its lifetime after its last use. A use is: its client sends it, or its client sends anything on a connection
-// that it opened, such as a heartbeat or a command. Uses at all nodes count. What the node sends is no use.
+// A token expires when it has not been used for its lifetime. A client uses a token by sending it,
+// or by sending anything, such as a heartbeat or a command, on a connection that the token
+// authorized. Uses at all nodes count. Data that the node sends to the client does not count.
 //
 //	used ────── half of the lifetime ────── expires
-//	                 │ look: used since? renew     │ look: renewed or used since? go on, else end
+//	                 │ check: renew if used        │ check: close unless renewed or used
 //
-// So a connection looks at its token twice in a lifetime. The first look keeps the token good for others, who only see the store, while the
-// client uses it here.
+// So a connection checks its token twice per lifetime. The first check renews the token in the
+// store while the client uses it here. Other connections and nodes need this, because they see only
+// the store.
 
-// life is when a token was renewed last, and for how long.
+// life holds the midpoint and the end of a token's lifetime, counted from its last renewal.
 type life struct {
 	half, expires time.Time
 }
@@ -27,7 +29,7 @@ func lifeOf(lifetime time.Duration, renewed time.Time) life {
 	return life{renewed.Add(lifetime / 2), renewed.Add(lifetime)}
 }
 
-// nextLook returns how long after now the token of a connection has to be looked at again.
+// nextLook returns how long after now a connection must check its token again.
 func (l life) nextLook(now time.Time) time.Duration {
 	if now.Before(l.half) {
 		return l.half.Sub(now)
@@ -35,9 +37,12 @@ func (l life) nextLook(now time.Time) time.Duration {
 	return max(l.expires.Sub(now), 1)
 }
 
-// Extend is for a connection that Admit gave pass, when pass.Again is over: it returns a pass to go on with. idle is how long ago the
-// client sent something. It fails like Admit: with message.ErrToken or message.ErrUnknownKey the connection has to end, and
-// with another error nobody knows yet.
+// Extend checks a token again and returns a new pass. A connection calls it with the pass from
+// Admit or Extend when pass.Again has elapsed. idle is the time since the client last sent
+// something.
+//
+// Extend fails like Admit. After message.ErrToken or message.ErrUnknownKey, the caller must close
+// the connection. After any other error, it is unknown whether the token is valid.
 func (t *Tokens) Extend(ctx context.Context, key string, pass message.Pass, idle time.Duration) (message.Pass, error) {
 	if _, isJWT := jwtExpiry(pass); isJWT {
 		return t.jwt.Extend(ctx, key, pass, idle)

@@ -17,13 +17,13 @@ import (
 )
 
 const (
-	jwksRefresh  = 10 * time.Minute // between regular fetches, which find withdrawn keys
-	jwksRetry    = 10 * time.Second // between regular fetches while there is a problem
-	jwksTimeout  = 3 * time.Second  // of one fetch: clients wait 5 s for an answer
+	jwksRefresh  = 10 * time.Minute // interval of the regular fetches, which detect withdrawn keys
+	jwksRetry    = 10 * time.Second // interval of the regular fetches while there is a problem
+	jwksTimeout  = 3 * time.Second  // timeout of one fetch; clients wait 5 s for a reply
 	maxJWKSBytes = 1 << 20
 
-	// Anybody can send tokens that no known key has signed. They cause at most jwksBurst fetches in
-	// a row, and then one in each jwksPause.
+	// Anybody can send tokens that no known key has signed. Such tokens cause at most jwksBurst
+	// fetches in a row, and then one fetch per jwksPause.
 	jwksBurst = 3
 	jwksPause = 5 * time.Second
 
@@ -45,11 +45,11 @@ type jwks struct {
 	set       jwtkey.Set
 	fetchedAt time.Time     // when set was fetched
 	triedAt   time.Time     // when the last fetch began; zero if the next one is due at once
-	failure   error         // of the last fetch
+	failure   error         // error of the last fetch
 	fetching  chan struct{} // closed when the fetch in progress ends; nil if there is none
 	begun     uint64        // number of fetches that have begun
-	ended     uint64        // and that have ended
-	paidUntil time.Time     // each fetch for a token moves it by jwksPause
+	ended     uint64        // number of fetches that have ended
+	paidUntil time.Time     // for the rate limit; each fetch for a token advances it by jwksPause
 
 	// misses remembers the tokens that no known key has signed. It maps the hash of each token to
 	// the value that the counter begun had when the token was first seen.

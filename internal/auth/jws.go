@@ -49,7 +49,7 @@ func parseJWS(token string) (*jws, error) {
 		return nil, refuse(ErrMalformed, "its header demands extensions (crit)")
 	}
 	var keyID jwtkey.Text
-	_ = json.Unmarshal(header.Kid, &keyID) // a missing or odd kid names no key
+	_ = json.Unmarshal(header.Kid, &keyID) // A missing or invalid kid leaves keyID empty.
 	t := &jws{
 		algorithm: jwtkey.Algorithm(header.Alg), keyID: string(keyID),
 		signed: token[:strings.LastIndexByte(token, '.')], payload: parts[1], signature: parts[2],

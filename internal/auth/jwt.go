@@ -12,23 +12,26 @@ import (
 	"gopush/internal/message"
 )
 
-// clockSkew is how much earlier than its claim nbf a token is accepted: the backend's clock may be ahead.
+// clockSkew is how long before the time in its nbf claim a token is accepted, because the backend's
+// clock may be ahead.
 const clockSkew = 30 * time.Second
 
-// JWTConfig says which JWTs are valid. Without a secret, a public key and a URL, none is.
+// JWTConfig specifies which JWTs are valid. If it has no secret, public key or URL, no JWT is
+// valid.
 type JWTConfig struct {
-	HMACSecret    []byte        // for HS256, HS384 and HS512
-	OldHMACSecret []byte        // a second secret, for the time of a rotation
-	PublicKey     []byte        // one or more keys in a form that jwtkey.Parse reads
-	JWKSURL       string        // where an identity provider publishes its keys
-	JWKSMaxAge    time.Duration // how long fetched keys are used while fetches fail; 0: no limit
+	HMACSecret    []byte // for HS256, HS384 and HS512
+	OldHMACSecret []byte // a second secret, accepted during a rotation
+	PublicKey     []byte // one or more keys in a form that jwtkey.Parse reads
+	JWKSURL       string // where an identity provider publishes its keys
+	// how long fetched keys are used while fetches fail; 0 means no limit
+	JWKSMaxAge time.Duration
 
-	Audience, Issuer string // what the claims aud and iss must have; "": anything
+	Audience, Issuer string // required values of the claims aud and iss; empty accepts any value
 
 	// Only NewJWT reads the following fields.
-	Now    func() time.Time // nil: time.Now
-	Client *http.Client     // for JWKSURL; nil: one with the defaults
-	Log    *slog.Logger     // nil: nothing is logged
+	Now    func() time.Time // time.Now if nil
+	Client *http.Client     // fetches JWKSURL; a default client if nil
+	Log    *slog.Logger     // if nil, nothing is logged
 
 	// OnWithdraw is called when Trusts has become false for some signers. It must not block.
 	OnWithdraw func()
@@ -74,13 +77,14 @@ func (j *JWT) Enabled() bool {
 	return len(keys.local) > 0 || keys.hasPublic || keys.remote != nil
 }
 
-// Connection is what a connection token says of a client.
+// Connection describes a client according to its connection token.
 type Connection struct {
-	User     string          // "": anonymous
-	Expires  time.Time       // when the client has to have sent a new token; zero: never
-	Channels []string        // keys that the server subscribes the client to, each once
-	Info     json.RawMessage // what other clients may know of this one, on one line; nil: nothing
-	Signer   Signer          // what verified the token
+	User     string    // empty for an anonymous client
+	Expires  time.Time // deadline for the client to send a new token; zero if there is none
+	Channels []string  // keys that the server subscribes the client to, each once
+	// single-line JSON that other clients may see about this client, or nil
+	Info   json.RawMessage
+	Signer Signer // identifies the key, issuer and audience of the token
 
 	// Data has the member "data" of each entry of the claim subs, as compact JSON, by key.
 	Data map[string]json.RawMessage
@@ -110,16 +114,17 @@ func (j *JWT) Connection(ctx context.Context, token string) (Connection, error) 
 	return connection, err
 }
 
-// Subscription is what a subscription token says: that User may subscribe to Key.
+// Subscription is the content of a subscription token, which allows User to subscribe to Key.
 type Subscription struct {
-	User    string // "": anonymous
+	User    string // empty for an anonymous client
 	Key     string
-	Expires time.Time       // when the subscription ends without a new token; zero: never
+	Expires time.Time       // when the subscription ends without a new token; zero means never
 	Info    json.RawMessage // as in Connection
 	Signer  Signer          // as in Connection
 }
 
-// Subscription checks a subscription token. Its errors are those of Connection. The caller compares User and Key with what it knows.
+// Subscription checks a subscription token. It returns the same errors as Connection. The caller
+// must compare User and Key with the client's user and the requested key.
 func (j *JWT) Subscription(ctx context.Context, token string) (Subscription, error) {
 	c, signer, err := j.verify(ctx, token)
 	if err != nil {
@@ -139,8 +144,9 @@ func (j *JWT) Subscription(ctx context.Context, token string) (Subscription, err
 	return s, err
 }
 
-// Peek returns what a subscription token says, without a check of its signature; false: it cannot be read. The caller may
-// refuse a client for that, and has Subscription or Admit check the token before it accepts one.
+// Peek returns the content of a subscription token without verifying its signature. ok is false if
+// the token cannot be parsed. The caller may refuse a client based on the result, but must check
+// the token with Subscription or Admit before it accepts the client.
 func (j *JWT) Peek(token string) (s Subscription, ok bool) {
 	t, err := parseJWS(token)
 	if err != nil {
@@ -174,7 +180,8 @@ func (j *JWT) verify(ctx context.Context, token string) (*claims, Signer, error)
 	}
 	from := &origin{key.Fingerprint, t.algorithm, string(c.Issuer), c.Audience}
 	signer, err := j.signers.number(from)
-	if errors.Is(err, ErrWithdrawn) { // or the key is so new that the signers do not know it yet
+	// The key may also be so new that j.signers does not know it yet.
+	if errors.Is(err, ErrWithdrawn) {
 		j.review()
 		signer, err = j.signers.number(from)
 	}

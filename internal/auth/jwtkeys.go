@@ -148,7 +148,8 @@ func (j *JWT) findKey(ctx context.Context, t *jws) (jwtkey.Key, error) {
 // a known key ID. If there is still no match, it returns ErrSignature and the keys that it has
 // tried. It returns ErrKeySet instead if the set may be out of date.
 func (k *jwtKeys) findRemote(ctx context.Context, t *jws) (key jwtkey.Key, tried []jwtkey.Key, err error) {
-	fetched := k.remote.refresh(context.WithoutCancel(ctx), k.refreshInterval()) // usually Run was first
+	// Usually Run has already refreshed the set, and this call does nothing.
+	fetched := k.remote.refresh(context.WithoutCancel(ctx), k.refreshInterval())
 	tried = k.remote.usable(k.maxAge)
 	if key, ok := t.signerIn(tried); ok {
 		return key, nil, nil

@@ -28,7 +28,8 @@ const (
 	passExpires = 16
 )
 
-// Admit returns a pass for a subscription token of key. Its errors are those of Connection. Whose the token is does not matter: the protocol may compare that.
+// Admit checks a subscription token for key and returns a pass. It returns the same errors as
+// Connection. It does not check the token's user; the protocol may do that.
 func (j *JWT) Admit(ctx context.Context, key, token string) (message.Pass, error) {
 	switch {
 	case token == "":
@@ -57,7 +58,7 @@ func (j *JWT) Admit(ctx context.Context, key, token string) (message.Pass, error
 // to subscribe again.
 func (j *JWT) IsWithdrawn(tag uint64) bool { return j.signers.isWithdrawn(Signer(uint32(tag))) }
 
-// jwtPass returns the pass of a token with this digest that expires after now.
+// jwtPass returns the pass for a token with the given digest. expires must be later than now.
 func jwtPass(digest [sha256.Size]byte, expires, now time.Time) message.Pass {
 	binary.BigEndian.PutUint64(digest[passDigest:], uint64(expires.Unix()))
 	seal := sha256.Sum256(digest[:passExpires])
@@ -65,7 +66,8 @@ func jwtPass(digest [sha256.Size]byte, expires, now time.Time) message.Pass {
 	return message.Pass{Hash: digest, Again: min(expires.Sub(now), MaxLifetime)}
 }
 
-// Extend is for a connection that Admit gave pass: it returns one to go on with until the token expires, and then fails with ErrExpired.
+// Extend returns a new pass for a connection that got pass from Admit. Once the token has expired,
+// it fails with ErrExpired.
 func (j *JWT) Extend(_ context.Context, _ string, pass message.Pass, _ time.Duration) (message.Pass, error) {
 	expires, ok := jwtExpiry(pass)
 	if !ok {
@@ -81,7 +83,8 @@ func (j *JWT) Extend(_ context.Context, _ string, pass message.Pass, _ time.Dura
 	return jwtPass(pass.Hash, expires, now), nil
 }
 
-// jwtExpiry returns when the token of pass expires, if it is a JWT that does.
+// jwtExpiry returns when the token of pass expires. ok is false if the token is not a JWT or never
+// expires.
 func jwtExpiry(pass message.Pass) (expires time.Time, ok bool) {
 	seal := sha256.Sum256(pass.Hash[:passExpires])
 	if [passExpires]byte(seal[:]) != [passExpires]byte(pass.Hash[passExpires:]) {
@@ -90,10 +93,12 @@ func jwtExpiry(pass message.Pass) (expires time.Time, ok bool) {
 	return time.Unix(int64(binary.BigEndian.Uint64(pass.Hash[passDigest:])), 0), true
 }
 
-// AcceptJWTs has t admit the subscription tokens of j besides those that are registered. It is called before t is used. Revoke does not apply to them.
+// AcceptJWTs makes t accept the subscription tokens that j verifies, in addition to registered
+// tokens. It must be called before t is used. Revoke does not apply to JWTs.
 func (t *Tokens) AcceptJWTs(j *JWT) { t.jwt = j }
 
-// admitJWT admits a token that looks like a JWT. It may be a registered token all the same: their text is the operator's choice.
+// admitJWT checks a token that looks like a JWT. If the token is not a valid JWT, admitJWT also
+// looks it up in the store, because operators can register any text as a token.
 func (t *Tokens) admitJWT(ctx context.Context, key, token string) (message.Pass, error) {
 	pass, err := t.jwt.Admit(ctx, key, token)
 	if err == nil || len(token) > MaxTokenBytes {
@@ -102,7 +107,7 @@ func (t *Tokens) admitJWT(ctx context.Context, key, token string) (message.Pass,
 	registered, other := t.admit(ctx, key, token)
 	isUnknown := errors.Is(other, message.ErrToken) && !errors.Is(other, ErrExpired) || errors.Is(other, message.ErrUnknownKey)
 	if _, isJWT := t.jwt.Peek(token); isUnknown && (isJWT || t.jwt.Enabled()) {
-		return message.Pass{}, err // which says more
+		return message.Pass{}, err // The JWT error is more specific.
 	}
 	return registered, other
 }

@@ -2,7 +2,7 @@ package auth
 
 import "github.com/prometheus/client_golang/prometheus"
 
-// RegisterMetrics has reg show what happens to t.
+// RegisterMetrics registers the metrics of t with reg.
 func (t *Tokens) RegisterMetrics(reg prometheus.Registerer) {
 	reg.MustRegister(prometheus.NewCounterFunc(prometheus.CounterOpts{
 		Name: "gopush_token_renew_errors_total", Help: "Times the lifetime of a valid token could not be extended when a client used the token.",

@@ -5,17 +5,18 @@ import (
 	"strings"
 )
 
-// Who says which clients may do something with a key.
+// Who is a class of clients that may perform an action on a key.
 type Who uint8
 
 const (
-	Nobody  Who = iota // no client; backends may
+	Nobody  Who = iota // no client, only backends
 	Invited            // clients with a token for the key
 	Users              // clients with a connection token that names a user
 	Everybody
 )
 
-// Has reports whether a client is one of w. user is what its connection token names, "": none; invited is whether it has sent a token for the key.
+// Has reports whether a client belongs to w. user is the user in the client's connection token, or
+// "" if there is none. invited is true if the client has sent a token for the key.
 func (w Who) Has(user string, invited bool) bool {
 	return w == Everybody || w == Users && user != "" || w == Invited && invited
 }
@@ -29,12 +30,13 @@ type Rule struct {
 	IgnoreMarkers bool
 }
 
-// UsesToken reports whether a client may do more with a token for the key.
+// UsesToken reports whether a token for the key gives a client additional rights.
 func (r Rule) UsesToken() bool {
 	return r.Subscribe == Invited || r.Publish == Invited || r.History == Invited
 }
 
-// Rules are for clients of the Centrifuge protocol. The longest prefix that a key begins with decides.
+// Rules are the access rules for clients of the Centrifuge protocol. The rule with the longest
+// prefix that matches a key applies.
 type Rules []Rule
 
 // For returns the rule for key. If there is none, nobody may do anything.
@@ -82,7 +84,8 @@ func (r Rule) excludes(key, user string) bool {
 	return true
 }
 
-// Else returns rules that decide as r, and as others where r has no rule for a key.
+// Else combines r with fallback rules. In the result, others apply only to keys that no rule of r
+// matches.
 func (r Rules) Else(others Rules) Rules {
 	all := slices.Clone(r)
 	for _, other := range others {
@@ -94,10 +97,11 @@ func (r Rules) Else(others Rules) Rules {
 	return all
 }
 
-// privatePrefix is what keys begin with that need a token by default, as in Centrifugo.
+// privatePrefix marks keys that need a token by default, as in Centrifugo.
 const privatePrefix = "$"
 
-// DefaultRules returns the rules for keys that no rule of the operator is for, by the setting auth: "none" or "token". No client may publish.
+// DefaultRules returns the rules for keys that no configured rule matches. auth is the value of the
+// setting auth, "none" or "token". The default rules allow no client to publish.
 func DefaultRules(auth string) Rules {
 	private := Rule{Subscribe: Invited, History: Invited}
 	if auth != "none" {

@@ -40,7 +40,7 @@ type origin struct {
 	audience  []string
 }
 
-// name returns a text that differs for different origins.
+// name returns a string that identifies o uniquely.
 func (o *origin) name() string {
 	return fmt.Sprintf("%s%s%q%q", o.key[:], o.algorithm, o.issuer, o.audience)
 }

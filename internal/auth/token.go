@@ -16,43 +16,49 @@ import (
 )
 
 const (
-	// DefaultLifetime is how long a token lives after its last use unless its registration says.
+	// DefaultLifetime is how long a token stays valid after its last use, unless it was registered
+	// with another lifetime.
 	DefaultLifetime = 30 * 24 * time.Hour
-	// MaxLifetime is the longest that a registration may ask for.
+	// MaxLifetime is the longest lifetime that a token can be registered with.
 	MaxLifetime = 100 * 365 * 24 * time.Hour
-	// MaxTokenBytes is the length of the longest token.
+	// MaxTokenBytes is the maximum length of a registered token.
 	MaxTokenBytes = 255
 
 	mintedBytes = 20 // 160 bits
-	renewPart   = 16 // a use renews when this part of the lifetime has passed since the last renewal
+	// A use renews a token only if more than 1/renewPart of its lifetime has passed since the last
+	// renewal.
+	renewPart = 16
 )
 
-// ErrRegister is what a registration fails with that asks for what cannot be.
+// ErrRegister is wrapped by the error that Register returns for an invalid token or lifetime.
 var ErrRegister = errors.New("token cannot be registered")
 
 // Store keeps tokens by hash. Its methods may be called concurrently.
 type Store interface {
-	// PutToken registers a token, or replaces it. It is durable when it returns.
+	// PutToken registers or replaces a token. The change is durable when PutToken returns.
 	PutToken(ctx context.Context, key string, hash [32]byte, lifetime time.Duration, expires time.Time) error
-	// RenewToken sets the expiry of a stored token, expired or not, to now plus its lifetime; it never shortens it. found reports whether the token is
-	// stored: one that is deleted meanwhile, here or by another node, stays deleted. The change is durable when RenewToken returns.
+	// RenewToken sets the expiry of a stored token, expired or not, to now plus its lifetime. It
+	// never moves the expiry to an earlier time. found reports whether the token is stored. A token
+	// that this or another node deletes concurrently stays deleted. The change is durable when
+	// RenewToken returns.
 	RenewToken(ctx context.Context, key string, hash [32]byte, now time.Time) (found bool, err error)
-	// Token returns the token's lifetime and expiry, and whether it is there (expired or not).
+	// Token returns the lifetime and expiry of a token. found reports whether the token is stored,
+	// even if it has expired.
 	Token(ctx context.Context, key string, hash [32]byte) (lifetime time.Duration, expires time.Time, found bool, err error)
-	// HasTokens tells whether any token was registered for key and not deleted or swept.
+	// HasTokens reports whether key has a token that has not been deleted or swept.
 	HasTokens(ctx context.Context, key string) (bool, error)
-	// DeleteTokens removes the tokens of key with the given hashes, or all when none is given,
-	// durably, and returns how many were there.
+	// DeleteTokens durably removes the tokens of key with the given hashes, or all tokens of key if
+	// no hash is given. It returns how many it removed.
 	DeleteTokens(ctx context.Context, key string, hashes ...[32]byte) (int, error)
 }
 
-// Tokens are what subscribers show to be let in. A key may have several; each lives its
-// lifetime after it was last used.
+// Tokens registers, checks and revokes the tokens that allow clients to subscribe. A key may have
+// several tokens. Each expires when it has not been used for its lifetime.
 type Tokens struct {
 	store Store                           // set by NewTokens, never changed
-	now   func() time.Time                //
-	tell  func(key string, tags []uint64) // tells other nodes of a revocation; nil: there are none
-	jwt   *JWT                            // set by AcceptJWTs; nil: only registered tokens are good
+	now   func() time.Time                // set by NewTokens, never changed
+	tell  func(key string, tags []uint64) // notifies other nodes of a revocation; may be nil
+	jwt   *JWT                            // set by AcceptJWTs; if nil, only registered tokens are valid
 	log   *slog.Logger                    // set by LogChecks, or nil
 	cache cache
 
@@ -60,14 +66,17 @@ type Tokens struct {
 	cachedChecks atomic.Uint64
 }
 
-// NewTokens returns the tokens kept in store, by the clock now. Every check asks the store.
+// NewTokens returns a Tokens that keeps its tokens in store and uses now as its clock. Every check
+// reads the store.
 func NewTokens(store Store, now func() time.Time) *Tokens {
 	return &Tokens{store: store, now: now}
 }
 
-// NewSharedTokens is NewTokens for a store that other nodes share, which is asked over a network: that a token is good is
-// believed for CacheTime. tell has the other nodes call Forget with what it is told, when tokens were revoked here; it waits for none of
-// them, and may be nil.
+// NewSharedTokens is like NewTokens, but for a remote store that several nodes share. Valid tokens
+// are cached for CacheTime.
+//
+// tell is called when tokens are revoked at this node. It must make the other nodes call Forget
+// with the same arguments, and must not wait for them. tell may be nil.
 func NewSharedTokens(store Store, now func() time.Time, tell func(key string, tags []uint64)) *Tokens {
 	t := NewTokens(store, now)
 	t.cache.most = maxCached
@@ -75,9 +84,10 @@ func NewSharedTokens(store Store, now func() time.Time, tell func(key string, ta
 	return t
 }
 
-// Register lets token in for key until it was not used for lifetime (0: DefaultLifetime), and
-// returns it with its expiry; an empty token is minted: 160 random bits that can stand in a
-// URL. It is durable then. To register a token again renews it and changes its lifetime.
+// Register durably stores token for key, and returns the token and its expiry. The token stays
+// valid until it has not been used for lifetime; 0 means DefaultLifetime. If token is empty,
+// Register generates a URL-safe token from 160 random bits. Registering an existing token renews it
+// and changes its lifetime.
 func (t *Tokens) Register(ctx context.Context, key, token string, lifetime time.Duration) (string, time.Time, error) {
 	if lifetime == 0 {
 		lifetime = DefaultLifetime
@@ -97,12 +107,13 @@ func (t *Tokens) Register(ctx context.Context, key, token string, lifetime time.
 
 func mint() string {
 	b := make([]byte, mintedBytes)
-	rand.Read(b) // never fails: it ends the process instead
-	b[0] &= 0x7f // then the token begins with a letter: commands take a word that begins with a dash for a flag
+	rand.Read(b) // Read never returns an error; it crashes the program instead.
+	// Make the token begin with a letter. On a command line, a leading dash would look like a flag.
+	b[0] &= 0x7f
 	return base64.RawURLEncoding.EncodeToString(b)
 }
 
-// checkRegistration never shows the token in what it answers.
+// checkRegistration validates a token and its lifetime. Its errors never contain the token.
 func checkRegistration(token string, lifetime time.Duration) error {
 	if message.CheckKey(token, MaxTokenBytes) != nil {
 		return fmt.Errorf("%w: a token is 1 to %d bytes of UTF-8 without control characters", ErrRegister, MaxTokenBytes)
@@ -113,7 +124,7 @@ func checkRegistration(token string, lifetime time.Duration) error {
 	return nil
 }
 
-// Check is Admit for one request. It returns the tag of the token.
+// Check is like Admit, but for a single request. It returns the tag of the token.
 func (t *Tokens) Check(ctx context.Context, key, token string) (tag uint64, err error) {
 	pass, err := t.Admit(ctx, key, token)
 	if err != nil && t.log != nil {
@@ -126,13 +137,14 @@ func (t *Tokens) Check(ctx context.Context, key, token string) (tag uint64, err 
 // t is used.
 func (t *Tokens) LogChecks(log *slog.Logger) { t.log = log }
 
-// Admit returns a pass for a token that is good for key, and renews the token. It fails with
-// message.ErrUnknownKey when key has no tokens at all, with message.ErrToken when this one is
-// empty, wrong, expired or revoked, and with the store's error when it cannot tell. A good
-// token that cannot be renewed is good all the same: RenewErrors counts it.
+// Admit returns a pass if token is valid for key, and renews the token. It fails with
+// message.ErrUnknownKey if key has no tokens at all, with message.ErrToken if the token is empty,
+// wrong, expired or revoked, and with the store's error if the store fails. A valid token is
+// accepted even if it cannot be renewed; RenewErrors counts these cases.
 //
-// Tokens made by NewSharedTokens may call a token good for up to CacheTime after another node revoked it, if nobody called
-// Forget; a token is refused only on the word of the store. A connection stays open for as long as Extend allows, unless it is kicked.
+// A Tokens from NewSharedTokens may accept a token for up to CacheTime after another node revoked
+// it, unless Forget is called. Refusals always come from the store, never from the cache. A
+// connection stays open for as long as Extend allows, unless it is kicked.
 func (t *Tokens) Admit(ctx context.Context, key, token string) (message.Pass, error) {
 	if t.jwt != nil && LooksLikeJWT(token) {
 		return t.admitJWT(ctx, key, token)
@@ -177,7 +189,8 @@ func earlier(a, b time.Time) time.Time {
 	return b
 }
 
-// refusal tells a key without tokens from one with others.
+// refusal returns the error for a token that is not stored: message.ErrToken if key has other
+// tokens, and message.ErrUnknownKey if it has none.
 func (t *Tokens) refusal(ctx context.Context, key string) error {
 	switch has, err := t.store.HasTokens(ctx, key); {
 	case err != nil:
@@ -188,7 +201,8 @@ func (t *Tokens) refusal(ctx context.Context, key string) error {
 	return message.ErrUnknownKey
 }
 
-// renew fails with message.ErrToken if the token was revoked meanwhile.
+// renew restarts the lifetime of a token at now. It fails with message.ErrToken if the token was
+// revoked in the meantime.
 func (t *Tokens) renew(ctx context.Context, key string, hash [32]byte, now time.Time) error {
 	found, err := t.store.RenewToken(ctx, key, hash, now)
 	if err == nil && !found {
@@ -197,12 +211,13 @@ func (t *Tokens) renew(ctx context.Context, key string, hash [32]byte, now time.
 	return err
 }
 
-// RenewErrors returns how many uses of a good token could not renew it.
+// RenewErrors returns how often a valid token could not be renewed.
 func (t *Tokens) RenewErrors() uint64 { return t.renewErrors.Load() }
 
-// Revoke deletes tokens of key, or all when none is given, durably, and returns how many there
-// were and the tags of those given, by which to find the connections opened with them. No node lets anyone in with them from
-// then on, but for one that cannot be told, which does so for CacheTime at most.
+// Revoke durably deletes the given tokens of key, or all tokens of key if none is given. It returns
+// the tags of the given tokens, which identify the connections that use them, and the number of
+// deleted tokens. Afterwards no node accepts these tokens, except that a node that cannot be
+// notified may accept them for up to CacheTime.
 func (t *Tokens) Revoke(ctx context.Context, key string, tokens ...string) (tags []uint64, n int, err error) {
 	hashes := make([][32]byte, len(tokens))
 	tags = make([]uint64, len(tokens))
@@ -211,7 +226,7 @@ func (t *Tokens) Revoke(ctx context.Context, key string, tokens ...string) (tags
 		tags[i] = message.TagOf(hashes[i])
 	}
 	n, err = t.store.DeleteTokens(ctx, key, hashes...)
-	t.Forget(key, tags...) // after an error, too: they may be deleted
+	t.Forget(key, tags...) // The tokens may have been deleted even if err is not nil.
 	if t.tell != nil {
 		t.tell(key, slices.Clone(tags))
 	}
@@ -221,13 +236,16 @@ func (t *Tokens) Revoke(ctx context.Context, key string, tokens ...string) (tags
 	return tags, n, nil
 }
 
-// Forget has the store asked again about the tokens of key with these tags, or about all of key when none is given: they
-// were revoked, perhaps by another node. It tells nobody, and moves Revocations, so it comes before connections are closed for it.
+// Forget removes revoked tokens from the cache: the tokens of key with the given tags, or all
+// tokens of key if no tag is given. It does not notify other nodes. Forget increments Revocations,
+// so the caller must call it before closing the connections that use these tokens.
 func (t *Tokens) Forget(key string, tags ...uint64) { t.cache.revoked(key, tags) }
 
-// Revocations counts the calls of Revoke and Forget that have taken effect. A check that it has not moved
-// since before Check, made once a connection can be found by its tag, closes the gap between the two.
-// It also grows when a signer of JWTs is withdrawn.
+// Revocations counts the calls of Revoke and Forget that have taken effect. It also grows when a
+// signer of JWTs is withdrawn.
+//
+// A token may be revoked after Check, but before its connection can be found by its tag. To detect
+// this, read the counter before Check, and compare it once the connection can be found.
 func (t *Tokens) Revocations() uint64 {
 	if t.jwt == nil {
 		return t.cache.revocations.Load()
@@ -238,7 +256,8 @@ func (t *Tokens) Revocations() uint64 {
 // CachedChecks returns how many checks were answered without the store.
 func (t *Tokens) CachedChecks() uint64 { return t.cachedChecks.Load() }
 
-// hashOf is what a store knows a token by. A key has no control characters, so 0 ends it.
+// hashOf returns the hash under which a token is stored. A key contains no control characters, so a
+// zero byte separates it from the token unambiguously.
 func hashOf(key, token string) [32]byte {
 	b := make([]byte, 0, len(key)+1+len(token))
 	b = append(b, key...)

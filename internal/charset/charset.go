@@ -1,11 +1,12 @@
-// Package charset turns text that people typed or saved into UTF-8, or says why it cannot.
+// Package charset converts text that people typed or saved to UTF-8, or reports why it cannot.
 //
-//	file, body, input ─> byte-order mark, or the charset that was named ─┬─> UTF-8 without a mark
-//	                                                                     └─> *Error: what is wrong, and where
+//	file, body, input ─> byte-order mark or named charset ─┬─> UTF-8 without a mark
+//	                                                       └─> *Error: what is wrong, and where
 //
-// It does not guess: text without a mark and without a named charset is UTF-8 or an error. Only UTF-16 is certain without a mark too, if it begins
-// with two letters of ASCII: beside each is a NUL, which no text has. Whether something is text at all, or bytes that nobody may touch, is for the caller to
-// know.
+// The package does not guess. Text without a byte-order mark or a named charset must be UTF-8. The
+// only exception is UTF-16 that begins with two ASCII characters: it has a NUL byte next to each of
+// them, which does not occur in UTF-8 text. The caller must decide whether its input is text at
+// all, or binary data that must not be changed.
 package charset
 
 import (
@@ -32,28 +33,30 @@ const (
 // endOfFile is Ctrl-Z, with which some programs for DOS and Windows still end a text.
 const endOfFile = 0x1a
 
-// ErrUnknown is what From fails with for a charset that it does not know.
+// ErrUnknown is wrapped by the error that From returns for an unknown charset.
 var ErrUnknown = errors.New("unknown charset")
 
-// Error says why a text cannot be read, and where: its lines and the characters of a line count from 1.
+// Error describes why and where decoding failed. Line and Column start at 1, and Column counts
+// characters.
 type Error struct {
 	Line, Column int
-	Problem      string // as "not UTF-8"
+	Problem      string // for example "not UTF-8"
 }
 
 func (e *Error) Error() string {
 	return fmt.Sprintf("line %d, column %d: %s; save the text as UTF-8", e.Line, e.Column, e.Problem)
 }
 
-// IsPlain reports whether b is UTF-8 without a byte-order mark, NUL and a final Ctrl-Z, which Decode returns as it is. It allocates nothing.
+// IsPlain reports whether b is valid UTF-8 with no byte-order mark, no NUL and no final Ctrl-Z.
+// Decode returns such text unchanged. IsPlain does not allocate.
 func IsPlain(b []byte) bool {
 	return utf8.Valid(b) && !bytes.HasPrefix(b, []byte(markUTF8)) && bytes.IndexByte(b, 0) < 0 && !endsFile(b)
 }
 
 func endsFile(b []byte) bool { return len(b) > 0 && b[len(b)-1] == endOfFile }
 
-// Decode returns the text b as UTF-8, without a byte-order mark and without a final Ctrl-Z; b may be UTF-16. The result may share b. The error
-// is an *Error.
+// Decode converts b from UTF-8 or UTF-16 to UTF-8, and removes a byte-order mark and a final
+// Ctrl-Z. The result may share memory with b. Any error is an *Error.
 func Decode(b []byte) ([]byte, error) {
 	if hasPrefix(b, markUTF32LE) || hasPrefix(b, markUTF32BE) {
 		return nil, &Error{1, 1, "UTF-32 is not supported"}
@@ -65,7 +68,8 @@ func Decode(b []byte) ([]byte, error) {
 	return check(text, "not UTF-8")
 }
 
-// begin returns b without its byte-order mark, and the order of its bytes if it is UTF-16, else nil.
+// begin returns b without its byte-order mark. order is the byte order if b is UTF-16, and nil
+// otherwise.
 func begin(b []byte) (text []byte, order binary.ByteOrder) {
 	switch {
 	case hasPrefix(b, markUTF16LE):
@@ -81,8 +85,9 @@ func begin(b []byte) (text []byte, order binary.ByteOrder) {
 	return bytes.TrimPrefix(b, []byte(markUTF8)), nil
 }
 
-// Lines returns text with LF at the end of each line also if only CR is there: spreadsheets on a Mac save it so. A line has no byte-order mark
-// before it, as the first one of a file has behind another file.
+// Lines normalizes the lines of text. If text contains no LF, Lines replaces each CR with LF,
+// because spreadsheets on a Mac end lines with CR only. It also removes byte-order marks after an
+// LF, which appear when files are concatenated.
 func Lines(text []byte) []byte {
 	if bytes.IndexByte(text, '\n') < 0 {
 		text = bytes.ReplaceAll(text, []byte{'\r'}, []byte{'\n'})
@@ -90,10 +95,11 @@ func Lines(text []byte) []byte {
 	return bytes.ReplaceAll(text, []byte("\n"+markUTF8), []byte{'\n'})
 }
 
-// isLetter reports whether a text may begin with a character of ASCII.
+// isLetter reports whether b is an ASCII character that text can begin with: a printable character,
+// a tab or a line end.
 func isLetter(b byte) bool { return b >= ' ' && b <= '~' || b == '\t' || b == '\r' || b == '\n' }
 
-// Check returns an error unless text is what Decode would return.
+// Check returns an error if text is not valid UTF-8 or looks like UTF-16.
 func Check(text []byte) error {
 	_, err := check(text, "not UTF-8")
 	return err
@@ -101,8 +107,8 @@ func Check(text []byte) error {
 
 func hasPrefix(b []byte, mark string) bool { return bytes.HasPrefix(b, []byte(mark)) }
 
-// From is Decode for a text whose charset was named, by any name that browsers know. A byte-order mark is believed more than
-// the name. The error is ErrUnknown, or an *Error.
+// From is like Decode, but for text in the named charset. It accepts every name that browsers know.
+// A byte-order mark takes precedence over the name. The error wraps ErrUnknown or is an *Error.
 func From(name string, b []byte) ([]byte, error) {
 	name = strings.ToLower(strings.TrimSpace(name))
 	found, err := htmlindex.Get(name)
@@ -121,8 +127,9 @@ func From(name string, b []byte) ([]byte, error) {
 	case canonical == "utf-16be":
 		return decodeUTF16(b, binary.BigEndian)
 	case canonical == "windows-1252" && utf8.Valid(b):
-		// ASCII, or a program that names the default of its library and sends UTF-8. Real Latin-1 is never valid UTF-8: it
-		// would have to read like "Ã¼".
+		// The text is ASCII, or the sender named its library's default charset but sent UTF-8. Real
+		// Latin-1 text is never valid UTF-8, because it would have to contain sequences such as
+		// "Ã¼".
 		return Decode(b)
 	}
 	text, err := found.NewDecoder().Bytes(b)
@@ -139,15 +146,17 @@ func isMarked(b []byte) bool {
 	return hasPrefix(b, markUTF8) || hasPrefix(b, markUTF16LE) || hasPrefix(b, markUTF16BE)
 }
 
-// check returns text if it is one: UTF-8, and not full of NUL.
+// check returns text without leading byte-order marks and without a final Ctrl-Z. It fails with
+// problem if text is not UTF-8, and also fails if about a quarter or more of the bytes are NUL.
 func check(text []byte, problem string) ([]byte, error) {
-	for hasPrefix(text, markUTF8) { // a program that does not know them has put its own before another one
+	// There are several marks if a program has added one to text that already had one.
+	for hasPrefix(text, markUTF8) {
 		text = text[len(markUTF8):]
 	}
 	if !utf8.Valid(text) {
 		return nil, errorAt(text[:validPrefix(text)], problem)
 	}
-	// Letters of UTF-16 without a mark are valid UTF-8 with a NUL beside each.
+	// ASCII text in UTF-16 without a mark is valid UTF-8, with a NUL next to each character.
 	if nuls := bytes.Count(text, []byte{0}); nuls > 0 && nuls >= len(text)/4 {
 		return nil, errorAt(text[:bytes.IndexByte(text, 0)], "NUL characters, as UTF-16 without a byte-order mark has")
 	}
@@ -157,7 +166,7 @@ func check(text []byte, problem string) ([]byte, error) {
 	return text, nil
 }
 
-// validPrefix returns how many bytes b has before the first that is not UTF-8.
+// validPrefix returns the length of the longest prefix of b that is valid UTF-8.
 func validPrefix(b []byte) (n int) {
 	for n < len(b) {
 		r, size := utf8.DecodeRune(b[n:])
@@ -169,13 +178,13 @@ func validPrefix(b []byte) (n int) {
 	return n
 }
 
-// errorAt returns the error for what stands behind before.
+// errorAt returns an error for the position that follows the text before.
 func errorAt(before []byte, problem string) *Error {
 	line, column := Place(before)
 	return &Error{line, column, problem}
 }
 
-// Place returns where the character behind before stands: its line and column, from 1.
+// Place returns the line and column of the character that follows the text before. Both start at 1.
 func Place(before []byte) (line, column int) {
 	last := before[bytes.LastIndexByte(before, '\n')+1:]
 	return 1 + bytes.Count(before, []byte{'\n'}), 1 + utf8.RuneCount(last)

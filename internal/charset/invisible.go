@@ -8,8 +8,10 @@ import (
 	"unicode/utf8"
 )
 
-// CheckVisible returns an error if s has a character that nobody sees: a control character, a blank other than the space, a byte-order mark, a
-// zero-width character, or U+FFFD, which stands for what another program could not read. The error names the character, and nothing else of s.
+// CheckVisible returns an error if s contains an invisible character: a control character, white
+// space other than the space, a byte-order mark or a zero-width character. It also refuses U+FFFD,
+// which other programs substitute for bytes that they cannot decode. The error names the character,
+// but quotes nothing else from s.
 func CheckVisible(s string) error {
 	if !utf8.ValidString(s) {
 		return errors.New("it is not UTF-8; type it anew, or save the file as UTF-8")
@@ -27,8 +29,9 @@ func CheckVisible(s string) error {
 	return nil
 }
 
-// Mistyped says what is wrong with the first character of s that a web page or a word processor has put in place of one of ASCII, or that nobody
-// sees; "": there is none. It is for text that has no such characters, as that between the strings of JSON.
+// Mistyped describes a typographic quotation mark or an invisible character in s, or returns "" if
+// there is none. Web pages and word processors substitute such characters for ASCII. Mistyped is
+// meant for text in which they are never valid, such as JSON outside of strings.
 func Mistyped(s string) string {
 	if i := strings.IndexAny(s, "“”„‟‘’«»"); i >= 0 {
 		quote, _ := utf8.DecodeRuneInString(s[i:])
@@ -40,7 +43,7 @@ func Mistyped(s string) string {
 	return ""
 }
 
-// joins reports whether r belongs to the character before it, as in emoji and in Persian.
+// joins reports whether r combines with the preceding character, as in emoji and in Persian.
 func joins(before, r rune) bool {
 	const nonJoiner, joiner = '\u200c', '\u200d'
 	return (r == nonJoiner || r == joiner || unicode.Is(unicode.Variation_Selector, r)) && before > unicode.MaxLatin1
@@ -53,8 +56,8 @@ func isInvisible(r rune) bool {
 	return unicode.In(r, unicode.Cc, unicode.Cf, unicode.Z, unicode.Variation_Selector, unicode.Other_Default_Ignorable_Code_Point)
 }
 
-// CheckSecret is CheckVisible for a secret, which may not begin or end with a space either: it would differ unseen from the same secret
-// elsewhere.
+// CheckSecret is like CheckVisible, but also refuses a leading or trailing space. Such a space
+// would make a secret differ invisibly from its other copies.
 func CheckSecret(s string) error {
 	if strings.HasPrefix(s, " ") || strings.HasSuffix(s, " ") {
 		return errors.New("it begins or ends with a space; leave that out")

@@ -4,9 +4,10 @@ import (
 	"unicode"
 )
 
-// Marked returns the text of b, of which nobody said whether it is text or bytes. ok is true only if b begins with a byte-order mark and
-// cannot be meant as bytes: text has no control characters, and UTF-16 that was typed has two characters of Latin at least, such as quotation
-// marks or the end of a line. Of random bytes fewer than one message in ten million is so.
+// Marked decodes b, which may be either text or binary data. ok is true only if b begins with a
+// byte-order mark and is clearly text: it has no control characters except white space, and if it
+// is UTF-16, it has at least two Latin-1 characters, such as quotation marks or line ends. Fewer
+// than one in ten million random messages meet these conditions.
 func Marked(b []byte) (text []byte, ok bool) {
 	if !isMarked(b) {
 		return nil, false

@@ -7,23 +7,23 @@ import (
 	"unicode/utf16"
 )
 
-// inputBytes is how much UTF-16 is read at a time.
+// inputBytes is the number of bytes of UTF-16 that are read at a time.
 const inputBytes = 32 << 10
 
-// reader is what NewReader returns.
+// reader decodes a stream of text. See NewReader.
 type reader struct {
 	in    io.Reader
-	order binary.ByteOrder // of UTF-16; nil: what comes is passed on
-	begun bool             // the mark, or that there is none, was seen
-	raw   []byte           // was read, and is not decoded: the beginning of a mark or of a character
-	text  []byte           // is decoded, and not returned yet
-	held  bool             // endOfFile came, and nothing behind it so far
-	err   error            // of in
+	order binary.ByteOrder // byte order of UTF-16 input; if nil, the input is passed through
+	begun bool             // whether the encoding has been detected
+	raw   []byte           // input that is not decoded yet: an incomplete mark or character
+	text  []byte           // decoded text that Read has not returned yet
+	held  bool             // whether an endOfFile byte is held back because it may be the last
+	err   error            // error returned by in
 }
 
-// NewReader returns the text that comes from in, as Decode does. Text is returned as soon as it
-// is there. It may have bytes that are not UTF-8, which the caller has to look for: those that in has, and, for UTF-16 with half a character, one
-// in its place.
+// NewReader returns a reader that decodes in as Decode does, and returns text as soon as it
+// arrives. The caller must check the output for invalid UTF-8: invalid bytes in UTF-8 input are
+// passed through, and an incomplete UTF-16 character becomes one invalid byte.
 func NewReader(in io.Reader) io.Reader { return &reader{in: in} }
 
 // Read implements io.Reader.
@@ -49,7 +49,7 @@ func (r *reader) Read(p []byte) (int, error) {
 	return n, nil
 }
 
-// fill reads once, and decodes what is whole.
+// fill reads from r.in once and decodes all complete characters.
 func (r *reader) fill() {
 	b := make([]byte, len(r.raw)+inputBytes)
 	copy(b, r.raw)
@@ -76,7 +76,8 @@ func (r *reader) fill() {
 	r.hold(appendUTF16(nil, b[:whole], r.order))
 }
 
-// hold has text returned, but for an endOfFile behind which nothing came so far.
+// hold sets text as the next output of Read. It holds back a final endOfFile byte until more input
+// follows.
 func (r *reader) hold(text []byte) {
 	if r.held && len(text) > 0 {
 		text = append([]byte{endOfFile}, text...)
@@ -89,8 +90,9 @@ func (r *reader) hold(text []byte) {
 	r.text = text
 }
 
-// mayBeMark reports whether b ends within a mark, or within the two letters by which UTF-16 is known without one. A line end that was typed is not
-// kept waiting for what follows.
+// mayBeMark reports whether more input is needed to detect the encoding, because b ends within a
+// byte-order mark or within the two ASCII characters that identify unmarked UTF-16. It returns
+// false for a single LF, so that an empty line typed by a user is not delayed.
 func mayBeMark(b []byte) bool {
 	switch len(b) {
 	case 1:
@@ -110,7 +112,7 @@ func mayBeMark(b []byte) bool {
 	return false
 }
 
-// wholeUTF16 returns how many bytes of b are whole characters.
+// wholeUTF16 returns the length of the longest prefix of b that consists of complete characters.
 func wholeUTF16(b []byte, order binary.ByteOrder) int {
 	n := len(b) &^ 1
 	if n >= 2 && utf16.IsSurrogate(rune(order.Uint16(b[n-2:]))) && order.Uint16(b[n-2:]) < 0xdc00 {

@@ -6,7 +6,7 @@ import (
 	"unicode/utf8"
 )
 
-// notUTF8 stands in a text for what is no character: no UTF-8 has this byte.
+// notUTF8 replaces invalid UTF-16 in the output. This byte never occurs in valid UTF-8.
 const notUTF8 = 0xff
 
 // decodeUTF16 returns the UTF-16 text b, which has no mark, as UTF-8.
@@ -15,7 +15,8 @@ func decodeUTF16(b []byte, order binary.ByteOrder) ([]byte, error) {
 	return check(text, "not UTF-16")
 }
 
-// appendUTF16 appends the UTF-16 text b as UTF-8, with notUTF8 for half a character.
+// appendUTF16 converts the UTF-16 text b to UTF-8 and appends it to dst. Each incomplete character
+// becomes notUTF8.
 func appendUTF16(dst, b []byte, order binary.ByteOrder) []byte {
 	for len(b) >= 2 {
 		r := rune(order.Uint16(b))
