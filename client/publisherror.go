@@ -29,8 +29,9 @@ type Error struct {
 	Status int `json:"-"`
 	// Code identifies the error, such as CodeTooLarge. It is empty if the response is not from
 	// gopush but, for example, from a proxy.
-	Code    string `json:"code"`
-	Message string `json:"message"` // Message tells a person what is wrong and what to do.
+	Code string `json:"code"`
+	// Message is a description for people. It says what is wrong and what to do.
+	Message string `json:"message"`
 
 	// RetryAfter is the time after which the server asks to retry, or 0.
 	RetryAfter time.Duration `json:"-"`

@@ -1,26 +1,28 @@
-// Package auditlog remembers what administrators did, whatever the protocol: who deleted which messages, disconnected clients, revoked tokens or drained a node.
+// Package auditlog records the actions of administrators, regardless of the protocol that they use.
+// It shows who deleted messages, disconnected clients, revoked tokens or drained a node.
 //
 //	Action ─┬─> a line in the node's log
-//	        └─> Journal ─> the last Entries, in memory and in files
+//	        └─> Journal ─> the most recent entries, in memory and in files
 package auditlog
 
 import "log/slog"
 
-// Action is something that an administrator has had destroyed: messages, tokens, connections.
+// Action is a destructive operation by an administrator, such as deleting messages, revoking tokens
+// or closing connections.
 type Action struct {
 	By       string // name of the API key; see trust.Administrator
-	Address  string // of the caller, "IP:PORT"; "": not known
-	What     string // "delete messages"
+	Address  string // caller's address as "IP:PORT"; empty if unknown
+	What     string // for example "delete messages"
 	Keys     []string
-	Messages []string // IDs of messages of a key; none: all were meant
-	Reason   string   // that the administrator gave
-	Result   any      // that the caller gets
+	Messages []string // IDs of the affected messages of a key; empty means all
+	Reason   string   // reason that the administrator gave
+	Result   any      // result that the caller receives
 }
 
-// maxLoggedKeys bounds a line: one command may delete thousands of keys.
+// maxLoggedKeys limits the keys in one log line, because a command may delete thousands of keys.
 const maxLoggedKeys = 100
 
-// Log writes the line in the node's log.
+// Log writes the action to log as one line.
 func (a Action) Log(log *slog.Logger) {
 	attributes := []any{"action", a.What}
 	if len(a.Keys) > 0 {

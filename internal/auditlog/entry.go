@@ -10,37 +10,38 @@ import (
 	"time"
 )
 
-// Entry is an action that is kept. Operators see it as JSON.
+// Entry is an action as the journal stores it. Operators see it as JSON.
 type Entry struct {
-	ID       string          `json:"id"`   // its place in a list: the next page is after that of the last one
-	Time     time.Time       `json:"time"` // later than that of the node's entry before
+	ID       string          `json:"id"`   // position in a listing, used for paging
+	Time     time.Time       `json:"time"` // strictly increasing on each node
 	Node     string          `json:"node"`
 	By       string          `json:"by"` // name of the API key
 	Address  string          `json:"address,omitempty"`
 	Action   string          `json:"action"`
-	Keys     []string        `json:"keys,omitempty"` // the first few
+	Keys     []string        `json:"keys,omitempty"` // at most maxKeptKeys
 	More     int             `json:"more_keys,omitempty"`
-	Messages []string        `json:"messages,omitempty"` // IDs, if not all of a key were meant; the first few
-	Reason   string          `json:"reason,omitempty"`   // that the administrator gave
+	Messages []string        `json:"messages,omitempty"` // at most maxKeptKeys IDs; empty means all
+	Reason   string          `json:"reason,omitempty"`   // reason that the administrator gave
 	Result   json.RawMessage `json:"result"`
 }
 
-// place returns the ID of e.
+// place builds the ID of e from its time and node.
 func (e *Entry) place() string { return strconv.FormatInt(e.Time.UnixMicro(), 10) + "-" + e.Node }
 
-// parsePlace returns an entry with an ID; false: it is none.
+// parsePlace returns an entry with the time and node in id. ok is false if id is malformed.
 func parsePlace(id string) (e Entry, ok bool) {
 	micros, node, _ := strings.Cut(id, "-")
 	n, err := strconv.ParseInt(micros, 10, 64)
 	return Entry{Time: time.UnixMicro(n), Node: node}, err == nil
 }
 
-// Compare returns below 0 if e comes before f in a list: the newest first.
+// Compare returns a negative number if e comes before f in a listing, which has the newest entry
+// first.
 func (e *Entry) Compare(f *Entry) int {
 	return cmp.Or(f.Time.Compare(e.Time), cmp.Compare(e.Node, f.Node))
 }
 
-// line returns e as JSON, which cannot fail.
+// line returns e as JSON. Encoding an Entry cannot fail.
 func (e *Entry) line() []byte {
 	text, err := json.Marshal(e)
 	if err != nil {
@@ -49,14 +50,14 @@ func (e *Entry) line() []byte {
 	return text
 }
 
-// Bounds of an entry.
+// Size limits of an entry.
 const (
-	maxKeptKeys      = 20 // and as many message IDs
+	maxKeptKeys      = 20 // also limits the message IDs
 	MaxReasonBytes   = 1000
 	maxKeptResultLen = 1000
 )
 
-// entry returns a as it is kept, but for its time and node.
+// entry converts a to an Entry within the size limits. The caller sets the ID, time and node.
 func (a *Action) entry() Entry {
 	result, err := json.Marshal(a.Result)
 	if err != nil || len(result) > maxKeptResultLen {
@@ -69,7 +70,7 @@ func (a *Action) entry() Entry {
 	}
 }
 
-// shorten returns the first bytes of text, as UTF-8.
+// shorten truncates text to at most the given number of bytes, and removes invalid UTF-8.
 func shorten(text string, most int) string {
 	return strings.ToValidUTF8(text[:min(len(text), most)], "")
 }

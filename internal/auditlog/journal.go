@@ -13,37 +13,41 @@ import (
 	"time"
 )
 
-// Journal keeps the last actions of administrators: in memory, and in two files of a folder, so that they outlive the process.
+// Journal keeps the most recent actions of administrators in memory. It also writes them to two
+// files in a directory, so that they survive a restart:
 //
-//	audit.jsonl      the newest, a line each; when it has keptActions lines, it becomes
-//	audit.old.jsonl  the ones before
+//	audit.jsonl      the newest entries, one per line; renamed when it has keptActions lines
+//	audit.old.jsonl  the previous audit.jsonl
 //
-// The zero value keeps them in memory. Its methods may be called by anyone at any time.
+// The zero value keeps entries only in memory. A Journal is safe for concurrent use.
 type Journal struct {
-	mu      sync.Mutex // guards all below
+	mu      sync.Mutex // guards the next three fields
 	node    string
-	entries []Entry // the oldest first, at most keptActions
-	waiting []byte  // lines that no file has yet
+	entries []Entry // oldest first, at most keptActions
+	waiting []byte  // lines that are not written to the file yet
 
-	writing sync.Mutex // held while files are written; guards all below
-	dir     string     // "": there is none
-	lines   int        // of newestActions
-	broken  bool       // the end of newestActions may be half a line
+	writing sync.Mutex // held while files are written; guards the following fields
+	dir     string     // empty if the journal has no files
+	lines   int        // number of lines in newestActions
+	broken  bool       // whether newestActions may end with an incomplete line
 }
 
-// keptActions is how many actions a journal keeps. With keys and reasons of the usual size they take 3 MB.
+// keptActions is how many actions a journal keeps. With keys and reasons of typical size, they take
+// 3 MB.
 const keptActions = 10_000
 
 const (
 	newestActions = "audit.jsonl"
 	olderActions  = "audit.old.jsonl"
 
-	// maxJournalBytes is how much of a file is read, from its end. Only a file that is not ours is larger.
+	// maxJournalBytes limits how much is read from the end of a file. The files that a journal
+	// writes are smaller.
 	maxJournalBytes = 64 << 20
 )
 
-// Open has j keep what the administrators of a node do in a folder, and find what is there already. If there is no folder, or dir is "", it is kept in
-// memory. After an error j works, without what could not be read. Lines that are damaged are left out.
+// Open loads the entries in dir and makes j write new entries there. node is the name of this node.
+// If dir is "" or does not exist, entries are kept only in memory. Damaged lines are skipped. After
+// an error, j is still usable, but lacks the entries that could not be read.
 func (j *Journal) Open(dir, node string) error {
 	older, oldErr := readActions(dir, olderActions)
 	newest, err := readActions(dir, newestActions)
@@ -73,7 +77,7 @@ func readActions(dir, name string) (all []Entry, err error) {
 	return all, err
 }
 
-// readEnd returns what a file ends with; nothing if it does not exist.
+// readEnd returns the last maxJournalBytes of a file, or nil if the file does not exist.
 func readEnd(dir, name string) ([]byte, error) {
 	file, err := os.OpenInRoot(dir, name)
 	if errors.Is(err, fs.ErrNotExist) {
@@ -90,7 +94,7 @@ func readEnd(dir, name string) ([]byte, error) {
 	return io.ReadAll(io.NewSectionReader(file, max(0, info.Size()-maxJournalBytes), maxJournalBytes))
 }
 
-// Add keeps an action. After an error it is in memory only.
+// Add records an action. If it returns an error, the action is kept only in memory.
 func (j *Journal) Add(a Action) error {
 	e := a.entry()
 	j.mu.Lock()
@@ -107,7 +111,8 @@ func (j *Journal) Add(a Action) error {
 	return j.write()
 }
 
-// write writes what waits, unless another caller has done so. It does not wait for the disk: after a power failure, the last seconds may be missing.
+// write appends the waiting lines to the file, unless another caller has already done so. It does
+// not sync the file, so the last few seconds may be missing after a power failure.
 func (j *Journal) write() error {
 	j.writing.Lock()
 	defer j.writing.Unlock()
@@ -128,11 +133,11 @@ func (j *Journal) write() error {
 	return nil
 }
 
-// append appends lines to the newest file, or to a new one if that is full.
+// append appends lines to the newest file, and first rotates that file if it is full.
 func (j *Journal) append(lines []byte) error {
-	root, err := os.OpenRoot(j.dir) // so that no symbolic link leads out of it
+	root, err := os.OpenRoot(j.dir) // prevents symbolic links from leaving the directory
 	if errors.Is(err, fs.ErrNotExist) {
-		return nil // a node with another store needs no folder
+		return nil // A node without the embedded store may have no data directory.
 	}
 	if err != nil {
 		return err
@@ -153,11 +158,12 @@ func (j *Journal) append(lines []byte) error {
 	return errors.Join(err, file.Close())
 }
 
-// ErrID is the error of Find for an ID that no entry can have.
+// ErrID is returned by Find for a malformed entry ID.
 var ErrID = errors.New("this is not the ID of an entry")
 
-// Find returns at most limit entries, the newest first: those of a key, unless it is "", that come behind the one with an ID, unless that is "". The entry
-// itself may be of another node, or gone.
+// Find returns at most limit entries, newest first. If key is not empty, it returns only entries
+// about that key. If after is not empty, it returns only entries that follow the entry with that
+// ID. That entry may belong to another node, or may no longer exist.
 func (j *Journal) Find(key, after string, limit int) (found []Entry, err error) {
 	last, ok := parsePlace(after)
 	if !ok && after != "" {

@@ -11,18 +11,19 @@ import (
 	"strings"
 )
 
-// Address is where to listen. Its text is HOST:PORT, or HOST:PORT?tls_cert=FILE&tls_key=FILE
-// for TLS, with &tls_client_ca=FILE for peers that must send a certificate; the files are PEM. An empty host is every address of the machine, port 0 any free one.
+// Address is a listen address. Its text form is HOST:PORT, or HOST:PORT?tls_cert=FILE&tls_key=FILE
+// for TLS. Appending &tls_client_ca=FILE requires peers to send a certificate. All files are PEM.
+// An empty host means every address of the machine, and port 0 means any free port.
 type Address struct {
-	HostPort string // as net.Listen takes it
-	TLSCert  string // file of the certificate chain; empty: no TLS
-	TLSKey   string // file of its private key; empty: no TLS
-	ClientCA string // file with the CAs for certificates of peers; empty: peers need none
+	HostPort string // in the form that net.Listen accepts
+	TLSCert  string // certificate chain file; empty without TLS
+	TLSKey   string // private key file; empty without TLS
+	ClientCA string // file with the CAs that verify client certificates; if empty, none is required
 }
 
 var errAddress = errors.New("an address is HOST:PORT, as 127.0.0.1:6969, [::1]:6969 or :6969, with ?tls_cert=FILE&tls_key=FILE behind it for TLS, and &tls_client_ca=FILE where peers must show a certificate")
 
-// TLS reports whether the address speaks TLS.
+// TLS reports whether the address uses TLS.
 func (a Address) TLS() bool { return a.TLSCert != "" || a.TLSKey != "" }
 
 // Loopback reports whether only this machine can reach the address. A host name other than
@@ -39,7 +40,7 @@ func (a Address) Loopback() bool {
 	return ip.Unmap().IsLoopback()
 }
 
-// String returns a as UnmarshalText reads it.
+// String returns a in the form that UnmarshalText accepts.
 func (a Address) String() string {
 	if !a.TLS() {
 		return a.HostPort
@@ -51,13 +52,14 @@ func (a Address) String() string {
 	return text
 }
 
-// escape escapes in a file name what would end it in an address; slashes stay readable.
+// escape percent-encodes a file name for the query of an address. It leaves slashes unescaped.
 func escape(file string) string {
 	return strings.NewReplacer("%2F", "/", "+", "%20").Replace(url.QueryEscape(file))
 }
 
-// fileOf returns the file that a person means by name. A plus is one: mkcert writes localhost+2.pem. It was printed for a space before, and still is that
-// where there is such a file alone.
+// fileOf resolves a file name from the query of an address. A plus sign is literal, because mkcert
+// creates names such as localhost+2.pem. Earlier versions printed a space as a plus sign, so fileOf
+// returns the name with spaces if only that file exists.
 func fileOf(name string) string {
 	spaced := strings.ReplaceAll(name, "+", " ")
 	if _, err := os.Stat(name); err != nil {
@@ -78,7 +80,7 @@ func (a *Address) UnmarshalText(text []byte) error {
 	if err != nil || !isHost(host) && host != "*" {
 		return errAddress
 	}
-	if host == "*" { // as other servers write it
+	if host == "*" { // Other servers use "*" for all addresses.
 		hostPort = ":" + port
 	}
 	if _, err := strconv.ParseUint(port, 10, 16); err != nil {
@@ -92,7 +94,7 @@ func (a *Address) UnmarshalText(text []byte) error {
 	return nil
 }
 
-// setTLS reads what stands behind the question mark.
+// setTLS parses the query of an address, which is the part after the question mark.
 func (a *Address) setTLS(query string) error {
 	values, err := url.ParseQuery(strings.ReplaceAll(query, "+", "%2B"))
 	if err != nil {
@@ -119,12 +121,13 @@ func (a *Address) setTLS(query string) error {
 	return nil
 }
 
-// isHost reports whether a host or an address may be called so, as far as it can be seen: what else stands in text has other characters.
+// isHost reports whether name could be a host name or an IP address. It only refuses characters
+// that can appear in neither.
 func isHost(name string) bool {
 	return !strings.ContainsAny(name, "/;,#<>*@\"'`\\(){}$") && !strings.ContainsFunc(name, func(r rune) bool { return r <= ' ' })
 }
 
-// isService reports whether port may be the name of one, as in /etc/services.
+// isService reports whether port could be a service name, as in /etc/services.
 func isService(port string) bool {
 	return port != "" && strings.Trim(strings.ToLower(port), "abcdefghijklmnopqrstuvwxyz0123456789-_") == "" && strings.Trim(port, "0123456789") != ""
 }

@@ -9,16 +9,16 @@ import (
 	"gopush/internal/charset"
 )
 
-// APIKey is what a backend or an operator sends to an admin or ops listener. Its text is
-// NAME:SECRET; it prints as NAME:***.
+// APIKey is the credential that a backend or an operator sends to an admin or ops listener. Its
+// text form is NAME:SECRET, and it prints as NAME:***.
 type APIKey struct {
-	Name   string // stands in logs and metrics
+	Name   string // appears in logs and metrics
 	Secret string // never printed
 }
 
 var errAPIKey = errors.New("an API key is NAME:SECRET, the name without blanks and quotation marks, the secret of 8 bytes or more")
 
-// minSecret is the least length of a secret; shorter ones are guessed.
+// minSecret is the minimum length of a secret in bytes. Shorter secrets are easy to guess.
 const minSecret = 8
 
 // String returns the key with its secret masked.
@@ -30,7 +30,7 @@ func (k APIKey) GoString() string { return k.String() }
 // MarshalText implements encoding.TextMarshaler; the secret is masked.
 func (k APIKey) MarshalText() ([]byte, error) { return []byte(k.String()), nil }
 
-// UnmarshalText implements encoding.TextUnmarshaler. Its error does not repeat the text.
+// UnmarshalText implements encoding.TextUnmarshaler. Its error does not quote the text.
 func (k *APIKey) UnmarshalText(text []byte) error {
 	name, secret, found := strings.Cut(strings.TrimSpace(string(text)), ":")
 	if !found || name == "" || strings.ContainsAny(name, " \t\"'") || len(secret) < minSecret {
@@ -40,8 +40,8 @@ func (k *APIKey) UnmarshalText(text []byte) error {
 	return nil
 }
 
-// readAPIKeys reads a file with one API key a line; empty lines and lines that begin with # are
-// left out. An error names the line, never what it holds.
+// readAPIKeys reads a file with one API key per line. It skips empty lines and lines that begin
+// with #. Errors contain the line number, but never the content of the line.
 func readAPIKeys(file string) ([]APIKey, error) {
 	_, text, err := readSaved(file)
 	if err != nil {
@@ -62,9 +62,9 @@ func readAPIKeys(file string) ([]APIKey, error) {
 	return keys, nil
 }
 
-// apiKeyList is one of the settings with API keys. Each gives other rights.
+// apiKeyList is one of the settings that list API keys. Each of them grants different rights.
 type apiKeyList struct {
-	name string // of the setting; that of its file has _file behind it
+	name string // name of the setting; the setting for its file has the suffix _file
 	keys *[]APIKey
 	file string
 }
@@ -73,10 +73,11 @@ func (c *Config) apiKeyLists() []apiKeyList {
 	return []apiKeyList{{"api_keys", &c.APIKeys, c.APIKeysFile}, {"api_keys_read", &c.APIKeysRead, c.APIKeysReadFile}, {"api_keys_push", &c.APIKeysPush, c.APIKeysPushFile}}
 }
 
-// HasAPIKeys reports whether there are API keys, whatever they may do.
+// HasAPIKeys reports whether any API key is configured, regardless of its rights.
 func (c *Config) HasAPIKeys() bool { return len(c.APIKeys)+len(c.APIKeysRead)+len(c.APIKeysPush) > 0 }
 
-// WithAPIKeys returns c with the API keys of from, and reports whether that differs.
+// WithAPIKeys returns a copy of c with the API keys of from, and reports whether they differ from
+// the API keys of c.
 func (c Config) WithAPIKeys(from Config) (with Config, differs bool) {
 	mine, others := c.apiKeyLists(), from.apiKeyLists()
 	for i := range mine {
@@ -86,7 +87,7 @@ func (c Config) WithAPIKeys(from Config) (with Config, differs bool) {
 	return c, differs
 }
 
-// readKeys adds the keys in files to those of their settings.
+// readKeys reads the API key files and appends their API keys to the corresponding settings.
 func (f *Flags) readKeys(l *loader) {
 	for _, list := range f.Config.apiKeyLists() {
 		if list.file == "" {
@@ -100,7 +101,7 @@ func (f *Flags) readKeys(l *loader) {
 	}
 }
 
-// checkAPIKeys finds names that are given twice, and secrets whose rights are not clear.
+// checkAPIKeys reports duplicate names, and secrets that appear in lists with different rights.
 func (c *Config) checkAPIKeys(add func(name, text string)) {
 	listsOfNames, listsOfSecrets := map[string]string{}, map[string]string{}
 	for _, list := range c.apiKeyLists() {

@@ -7,9 +7,9 @@ import (
 	"strings"
 )
 
-// Bytes is a size. Its text is a whole number, alone or with KiB, MiB, GiB, TiB or PiB (or K, M,
-// G, T, P, which mean the same): "1024" and "1KiB" are equal. It prints with the largest unit
-// that leaves a whole number.
+// Bytes is a size in bytes. Its text form is a whole number with an optional unit: KiB, MiB, GiB,
+// TiB or PiB, or the equivalent K, M, G, T or P. For example, "1024" and "1KiB" are equal. A size
+// prints with the largest unit that gives a whole number.
 type Bytes int64
 
 var errBytes = errors.New("a size is a number of bytes, as 4096, or with a unit, as 64KiB, 1MiB or 2GiB")
@@ -17,7 +17,7 @@ var errBytes = errors.New("a size is a number of bytes, as 4096, or with a unit,
 // units are the suffixes of Bytes, each 1024 times the one before it.
 const units = "KMGTP"
 
-// String returns b as UnmarshalText reads it.
+// String returns b in the form that UnmarshalText accepts.
 func (b Bytes) String() string {
 	unit := ""
 	for i := 0; i < len(units) && b != 0 && b%1024 == 0; i++ {

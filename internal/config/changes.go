@@ -5,9 +5,9 @@ import (
 	"slices"
 )
 
-// Changes compares two configurations and names the settings that differ: those that a running
-// node can take over, and those for which it must be restarted. The files that an address names
-// may have changed even where no setting did.
+// Changes returns the names of the settings that differ between old and next. A running node can
+// apply the reloadable settings, while the fixed ones require a restart. The certificate files of
+// an address may have changed even if no setting has.
 func Changes(old, next Config) (reloadable, fixed []string) {
 	for _, s := range settings() {
 		before, after := s.of(&old), s.of(&next)
@@ -22,8 +22,8 @@ func Changes(old, next Config) (reloadable, fixed []string) {
 	return reloadable, fixed
 }
 
-// Reloaded returns what a node that runs with old runs with after it was given next: old, with
-// the reloadable changes.
+// Reloaded returns the configuration that is in effect after a node with the configuration old has
+// reloaded next. The result is old with the reloadable changes applied.
 func Reloaded(old, next Config) Config {
 	names, _ := Changes(old, next)
 	for _, s := range settings() {
@@ -34,7 +34,7 @@ func Reloaded(old, next Config) Config {
 	return old
 }
 
-// reloadable reports whether the tag reload allows the change.
+// reloadable reports whether the setting's reload tag allows the change from before to after.
 func (s setting) reloadable(before, after reflect.Value) bool {
 	switch s.Tag.Get("reload") {
 	case "yes":
@@ -45,7 +45,7 @@ func (s setting) reloadable(before, after reflect.Value) bool {
 	return false
 }
 
-// withoutFiles returns addresses with nothing of TLS but whether it is on.
+// withoutFiles returns the addresses without their TLS file names, keeping only whether TLS is on.
 func withoutFiles(addresses reflect.Value) (kept []Address) {
 	for _, a := range addresses.Interface().([]Address) {
 		if a.TLS() {

@@ -1,11 +1,16 @@
-// Package config has every setting of a node in one struct. The flags, the environment variables, the lines of the file, the check of
-// their values, the example file, the printed configuration and docs/reference/settings.md are all made from it.
+// Package config defines all settings of a node in one struct, Config. The flags, the environment
+// variables, the keys of the configuration file, the validation, the example file, the printed
+// configuration and docs/reference/settings.md are all derived from it.
+//
+// Later sources override earlier ones:
 //
 //	defaults < file (TOML) < environment (GOPUSH_…) < flags
 //
-// A setting some_name is the flag --some-name, the variable GOPUSH_SOME_NAME and the line some_name = … of the file. A setting
-// part.some_name is --part.some-name, GOPUSH_PART_SOME_NAME, and part.some_name = … or a line of the table [part]. The package does not
-// know what the settings do.
+// A setting some_name is the flag --some-name, the variable GOPUSH_SOME_NAME, and the line
+// some_name = … in the file. A setting part.some_name is the flag --part.some-name, the variable
+// GOPUSH_PART_SOME_NAME, and either the line part.some_name = … or a line in the table [part].
+//
+// The package only reads and validates settings; it does not apply them.
 package config
 
 import (
@@ -16,13 +21,13 @@ import (
 // Config holds every setting. The tags of a field describe it:
 //
 //	default   the value if no source sets it
-//	help      what it does, its unit, what 0 or an empty value means
-//	oneof     the words that are allowed
-//	min, max  the range, both included
-//	group     the part of --help, the example file and the manual
+//	help      what it does, its unit, and what 0 or an empty value means
+//	oneof     the allowed values
+//	min, max  the inclusive range
+//	group     the section of --help, the example file and the manual
 //	reload    "yes": SIGHUP applies it to a running node; "tls": only certificates may change
 type Config struct {
-	// Listeners. Each kind trusts its clients differently: package web has the rules.
+	// Listeners. Each kind trusts its clients differently; see package web for the rules.
 	Public        []Address `group:"listen" default:"127.0.0.1:6969" reload:"tls" help:"Addresses (HOST:PORT) on which the node listens for clients and browsers. Append ?tls_cert=FILE&tls_key=FILE for TLS, and &tls_client_ca=FILE to require client certificates."`
 	Admin         []Address `group:"listen" default:"127.0.0.1:6970" reload:"tls" help:"Addresses on which the node listens for backends, which push messages and manage keys. An address other than loopback requires api_keys."`
 	Ops           []Address `group:"listen" default:"127.0.0.1:6971" reload:"tls" help:"Addresses on which the node serves /readyz, /metrics, /stat and /debug/pprof for operators. An address other than loopback requires api_keys."`
@@ -75,7 +80,7 @@ type Config struct {
 	RecordsMaxBytes Bytes    `group:"store" default:"1GiB" min:"16MiB" max:"1PiB" help:"Maximum disk space for the connection records in the data directory. The oldest records are removed first."`
 	DefaultExpire   Duration `group:"store" default:"7d" min:"1s" max:"36500d" reload:"yes" help:"How long a message is stored if its HTTP push does not specify expire."`
 
-	// Redis, the store that nodes share.
+	// Redis, the store that the nodes of a cluster share.
 	RedisAddress        []string `group:"redis" name:"redis.address" placeholder:"HOST:PORT" help:"Addresses of Redis: one server, some servers of a Redis Cluster, or the Sentinels if redis.sentinel_master is set."`
 	RedisSentinelMaster string   `group:"redis" name:"redis.sentinel-master" placeholder:"NAME" help:"Name of the master that the Sentinels at redis.address monitor. Leave it empty if you do not use Sentinel."`
 	RedisUsername       string   `group:"redis" name:"redis.username" placeholder:"NAME" help:"User name for Redis. If empty, the default user is used."`
@@ -114,7 +119,7 @@ type Config struct {
 	Relay                 string   `group:"cluster" default:"on" oneof:"on,off" help:"Whether this node relays the messages of keys that other nodes own to its subscribers. With off, a subscription to such a key fails with the reply -n, or with MOVED for Redis clients."`
 	LegacyRPC             string   `group:"cluster" name:"legacy-rpc" default:"off" oneof:"off,on" help:"Whether the web processes of gopush-cluster may call this node with net/rpc on its admin listeners. Calls are accepted from loopback and from trusted_networks."`
 
-	// Limits: what one client, and all together, may use.
+	// Limits on the resources of each client and of all clients together.
 	MaxMessageBytes               Bytes           `group:"limits" default:"1MiB" min:"1" max:"64MiB" reload:"yes" help:"Maximum size of a message's payload."`
 	MaxKeyBytes                   Bytes           `group:"limits" default:"255" min:"1" max:"255" reload:"yes" help:"Maximum length of a key, in bytes."`
 	MaxArguments                  int             `group:"limits" default:"16384" min:"6" max:"1048576" reload:"yes" help:"Maximum number of arguments of a Redis command."`

@@ -7,15 +7,15 @@ import (
 	"time"
 )
 
-// Duration is a span of time. Its text is that of time.Duration, with d for days of 24 hours in
-// front of the other units: "7d", "1d12h", "1m30s", "250ms".
+// Duration is a span of time. Its text form is that of time.Duration, optionally preceded by a
+// number of 24-hour days with the unit d: "7d", "1d12h", "1m30s", "250ms".
 type Duration time.Duration
 
 var errDuration = errors.New("a duration is a number with a unit, as 250ms, 5s, 10m, 12h or 7d")
 
 const day = 24 * time.Hour
 
-// String returns d as UnmarshalText reads it, without units that are zero.
+// String returns d in the form that UnmarshalText accepts, without trailing units that are zero.
 func (d Duration) String() string {
 	rest := time.Duration(d)
 	days := ""

@@ -15,7 +15,7 @@ import (
 	"gopush/internal/charset"
 )
 
-// readFile takes the settings of a TOML file. What cannot be read becomes a mistake.
+// readFile reads the settings in a TOML file, and records any error as a mistake.
 func (l *loader) readFile(file string) {
 	l.file, l.lines = file, map[string]string{}
 	var values map[string]any
@@ -29,7 +29,9 @@ func (l *loader) readFile(file string) {
 		l.add(Mistake{From: file, Text: describe(err, text)})
 		return
 	}
-	for _, key := range meta.Keys() { // in the order of the file; part.name = … is a key of part alone
+	// Visit the keys in file order. A key such as part.name is handled together with the whole
+	// table named part.
+	for _, key := range meta.Keys() {
 		if value, ok := values[key[0]]; ok {
 			l.readTop(key[0], value)
 			delete(values, key[0])
@@ -37,7 +39,7 @@ func (l *loader) readFile(file string) {
 	}
 }
 
-// readTop takes a line that is in no table, or a table that has the settings of a part.
+// readTop reads a top-level TOML value, which is either a setting or a table of settings.
 func (l *loader) readTop(name string, value any) {
 	table, ok := value.(map[string]any)
 	if !ok || !isPart(name) {
@@ -49,7 +51,7 @@ func (l *loader) readTop(name string, value any) {
 	}
 }
 
-// readText returns what a person has saved in a file, as UTF-8.
+// readText reads a text file and converts it to UTF-8.
 func readText(file string) (string, error) {
 	saved, err := os.ReadFile(file)
 	if err != nil {
@@ -59,7 +61,8 @@ func readText(file string) (string, error) {
 	return string(charset.Lines(text)), err
 }
 
-// describe says where in text, that of a file, the syntax is wrong, or why there is none.
+// describe returns a message for an error from reading or parsing a file whose content is text. For
+// a syntax error, the message includes the line number.
 func describe(err error, text string) string {
 	if syntax, ok := errors.AsType[toml.ParseError](err); ok {
 		if wrong := mistyped(text, syntax.Position.Line); wrong != "" {
@@ -74,20 +77,22 @@ func describe(err error, text string) string {
 	return err.Error()
 }
 
-// remedy returns what to do about an error of syntax, to append to its message; "": the message says enough.
+// remedy returns advice to append to the message of a TOML syntax error, or "" if the message needs
+// none.
 func remedy(message string) string {
 	switch {
 	case strings.Contains(message, "invalid escape"):
 		return `; write \\ for \, or put the text in single quotes`
 	case strings.Contains(message, "already been defined"):
 		return ""
-	case strings.Contains(message, "expected '.' or '='"): // as YAML, JSON and lines for a shell have it
+	// The file may be YAML, JSON or a shell script.
+	case strings.Contains(message, "expected '.' or '='"):
 		return "; a line is name = value, and text stands in quotes"
 	}
 	return "; text stands in quotes"
 }
 
-// mistyped is charset.Mistyped for a line of text. Lines count from 1.
+// mistyped calls charset.Mistyped for the line of text with the given number, counted from 1.
 func mistyped(text string, number int) string {
 	lines := strings.Split(text, "\n")
 	if number < 1 || number > len(lines) {
@@ -97,7 +102,8 @@ func mistyped(text string, number int) string {
 	return charset.Mistyped(strings.ReplaceAll(line, "\t", " "))
 }
 
-// withoutQuoted leaves out what message has in double quotes: a piece of the file, perhaps of a secret.
+// withoutQuoted removes the double-quoted parts of message. They are excerpts of the file, and may
+// contain a secret.
 func withoutQuoted(message string) string {
 	parts := strings.Split(message, `"`)
 	for i := 1; i < len(parts); i += 2 {
@@ -121,7 +127,7 @@ func (l *loader) readLine(name string, value any) {
 	l.lines[name] = text
 }
 
-// flagText turns a value of TOML into what would be given to the flag.
+// flagText converts a TOML value to the text that the corresponding flag would take.
 func flagText(value any) (string, error) {
 	switch v := value.(type) {
 	case string:

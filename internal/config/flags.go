@@ -6,17 +6,18 @@ import (
 	"gopush/internal/charset"
 )
 
-// Flags is what a subcommand embeds to take every setting, from all sources. The parser must
-// have been made with Options. When it has parsed, Config is complete and valid.
+// Flags is embedded by subcommands that accept all settings from all sources. The parser must be
+// created with Options. After a successful parse, Config is complete and valid.
 type Flags struct {
 	File   string `name:"config" env:"GOPUSH_CONFIG" placeholder:"FILE" help:"TOML file with settings, such as packaging/gopush.example.toml. Environment variables and flags override the file."`
 	Config Config `embed:""`
 
-	keysRead bool // Config.APIKeys are those that were meant, whatever else is wrong
+	keysRead bool // whether the API keys were read without a mistake
 }
 
-// Options makes a kong parser read the settings of commands that embed Flags from flags, from
-// the variables in environ ("NAME=value", as os.Environ has them) and from the file of --config.
+// Options returns the kong options for commands that embed Flags. With them, the parser reads
+// settings from flags, from the variables in environ ("NAME=value", as from os.Environ), and from
+// the file that --config names.
 func Options(environ []string) []kong.Option {
 	l := &loader{environ: environ, attached: map[*kong.Flag]setting{}, from: map[string]string{}}
 	return []kong.Option{
@@ -27,7 +28,7 @@ func Options(environ []string) []kong.Option {
 	}
 }
 
-// groups are the parts of --help and of the printed file, by the tag group.
+// groups returns the sections of --help and of the printed file. Their keys match the group tag.
 func groups() []kong.Group {
 	return []kong.Group{
 		{Key: "listen", Title: "Listeners:"},
@@ -41,8 +42,8 @@ func groups() []kong.Group {
 	}
 }
 
-// Load reads the configuration from flags and environ alone, as a command that has no flags of
-// its own would. Its error is Mistakes, or that of a flag that does not exist.
+// Load reads the configuration from args and environ, like a command that has no flags of its own.
+// The error is Mistakes, or kong's error for an unknown flag.
 func Load(args, environ []string) (Config, error) {
 	var f Flags
 	options := append(Options(environ), kong.NoDefaultHelp())
@@ -69,10 +70,10 @@ func Default() Config {
 	return c
 }
 
-// BeforeResolve is a hook of kong: the file is read when the flags are known, before the
-// resolver is asked for what they do not set.
+// BeforeResolve is a kong hook that reads the configuration file. It runs after the flags are
+// parsed, and before the resolver supplies the settings that no flag has set.
 func (f *Flags) BeforeResolve(ctx *kong.Context, l *loader) error {
-	file := f.File // of the environment
+	file := f.File // from the environment, unless a flag overrides it below
 	for _, path := range ctx.Path {
 		if path.Flag == nil {
 			continue
@@ -90,7 +91,8 @@ func (f *Flags) BeforeResolve(ctx *kong.Context, l *loader) error {
 	return nil
 }
 
-// AfterApply is a hook of kong: everything is read, so all mistakes are known.
+// AfterApply is a kong hook that runs after all sources are read. It reads the files with secrets,
+// validates the configuration and returns all mistakes.
 func (f *Flags) AfterApply(l *loader) error {
 	l.checkVariables()
 	f.readKeys(l)
@@ -106,7 +108,8 @@ func (f *Flags) AfterApply(l *loader) error {
 	return nil
 }
 
-// KnowsAPIKeys reports whether the API keys of Config are those that were meant, also where it has a mistake elsewhere.
+// KnowsAPIKeys reports whether the API keys in Config were read correctly, even if other settings
+// have mistakes.
 func (f *Flags) KnowsAPIKeys() bool { return f.keysRead }
 
 // takesSettings marks a command that embeds Flags.

@@ -10,12 +10,12 @@ import (
 	"gopush/internal/jwtkey"
 )
 
-// HasJWT reports whether there are keys to check JWTs with.
+// HasJWT reports whether a secret, a public key or a key set for verifying JWTs is configured.
 func (c *Config) HasJWT() bool {
 	return c.JWTSecret != "" || c.JWTOldSecret != "" || c.JWTPublicKey+c.JWKSURL != ""
 }
 
-// checkJWT finds keys for JWTs that cannot be used.
+// checkJWT validates the JWT settings.
 func (c *Config) checkJWT(add func(name, text string)) {
 	for _, s := range c.jwtSecrets() {
 		if *s.secret != "" && len(*s.secret) < jwtkey.MinSecretBytes {
@@ -40,7 +40,7 @@ type jwtSecret struct {
 	name       string
 	secret     *Secret
 	file       string
-	mayBeEmpty bool // an empty file stands for no secret
+	mayBeEmpty bool // whether an empty file means that there is no secret
 }
 
 func (c *Config) jwtSecrets() []jwtSecret {
@@ -50,7 +50,7 @@ func (c *Config) jwtSecrets() []jwtSecret {
 	}
 }
 
-// JWTKeys are the secrets and public keys for JWTs. Those that are not set are empty.
+// JWTKeys holds the secrets and public keys for JWTs. Fields that are not configured are empty.
 type JWTKeys struct{ Secret, OldSecret, PublicKey []byte }
 
 // JWTFiles returns the names of the files that ReadJWTKeys reads, with "" for each unused one.
@@ -62,7 +62,7 @@ func (c *Config) JWTFiles() [3]string {
 	return files
 }
 
-// ReadJWTKeys returns the keys for JWTs as their files have them now.
+// ReadJWTKeys returns the secrets and public keys for JWTs, after reading their files again.
 func (c Config) ReadJWTKeys() (JWTKeys, error) {
 	for _, s := range c.jwtSecrets() {
 		if s.file == "" {

@@ -8,21 +8,21 @@ import (
 	"github.com/alecthomas/kong"
 )
 
-// loader is what one parse of kong knows of the sources. As a resolver it answers for the
-// settings that no flag set: with the variable, else with the line of the file.
+// loader holds the sources of settings during one parse. It is a kong resolver: for a setting that
+// no flag has set, it returns the environment variable, or else the value in the file.
 type loader struct {
 	environ  []string
 	attached map[*kong.Flag]setting
-	foreign  []string // variables of flags that are not settings
+	foreign  []string // environment variables of flags that are not settings
 
-	file     string            // of --config; empty: none
-	numbers  map[string]int    // lines of the file, see lineNumbers
-	lines    map[string]string // what the file sets, by setting, in the form of a flag's value
-	from     map[string]string // the source of each value, by setting
+	file     string            // value of --config; empty if there is no file
+	numbers  map[string]int    // line number of each setting in the file; see lineNumbers
+	lines    map[string]string // values in the file by setting name, formatted as flag values
+	from     map[string]string // source of each value, by setting name
 	mistakes Mistakes
 }
 
-// attach finds the settings among the flags of the model. It runs before anything is parsed.
+// attach finds the flags that are settings in kong's model. It runs before anything is parsed.
 func (l *loader) attach(k *kong.Kong) error {
 	return kong.Visit(k.Model.Node, func(visited kong.Visitable, next kong.Next) error {
 		if node, ok := visited.(*kong.Node); ok {
@@ -48,7 +48,7 @@ func (l *loader) attachNode(node *kong.Node) {
 	}
 }
 
-// Validate implements kong.Resolver; what there is to say is said by Flags.AfterApply.
+// Validate implements kong.Resolver. It does nothing, because Flags.AfterApply validates.
 func (l *loader) Validate(*kong.Application) error { return nil }
 
 // Resolve implements kong.Resolver.
@@ -71,7 +71,8 @@ func (l *loader) Resolve(_ *kong.Context, _ *kong.Path, flag *kong.Flag) (any, e
 // userInURL matches the user and password of a URL that is quoted in a configuration error.
 var userInURL = regexp.MustCompile(`://\S*@`)
 
-// add keeps a mistake, the first of its setting only: what follows from it is noise.
+// add records a mistake. It keeps only the first mistake of each setting, because later ones are
+// usually consequences of the first.
 func (l *loader) add(m Mistake) {
 	m.Text = userInURL.ReplaceAllString(m.Text, "://")
 	if m.From == "" {
@@ -82,8 +83,8 @@ func (l *loader) add(m Mistake) {
 	}
 }
 
-// mapper decodes a setting as kong would, but keeps a value that does not parse as a mistake and
-// goes on, so that all are reported at once.
+// mapper decodes a setting as kong would. If the value does not parse, mapper records a mistake and
+// continues, so that all mistakes are reported at once.
 type mapper struct {
 	kong.Mapper
 	loader  *loader
@@ -99,7 +100,7 @@ func (m mapper) Decode(ctx *kong.DecodeContext, target reflect.Value) error {
 	}
 	err := m.Mapper.Decode(ctx, target)
 	if err == nil || !token.IsValue() {
-		return err // no value at all: kong says so
+		return err // If the value is missing, kong reports the error.
 	}
 	mistake := Mistake{
 		Setting: m.setting.name,

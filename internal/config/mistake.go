@@ -6,12 +6,12 @@ import (
 	"strings"
 )
 
-// Mistake is one thing wrong with the configuration.
+// Mistake is one error in the configuration.
 type Mistake struct {
-	Setting string // its name; empty when the mistake is not of one setting
-	Value   string // what it is set to; empty when that is not the point, or secret
-	From    string // where that comes from: a flag, a variable, a file; empty: not known
-	Text    string // what is wrong, what is allowed, what to do
+	Setting string // name of the setting; empty if the mistake is not about one setting
+	Value   string // value of the setting; empty if it is irrelevant or secret
+	From    string // flag, variable or file that the value comes from; empty if unknown
+	Text    string // what is wrong, what is allowed, and what to do
 }
 
 // String returns the mistake as a line: `setting = value (from): text`.
@@ -30,7 +30,7 @@ func (m Mistake) String() string {
 	return line.String() + ": " + m.Text
 }
 
-// Mistakes is all that is wrong with a configuration, as an error of a line each.
+// Mistakes lists all mistakes of a configuration. As an error, it prints one line for each.
 type Mistakes []Mistake
 
 func (m Mistakes) Error() string {
@@ -45,7 +45,7 @@ func (m Mistakes) Error() string {
 	return fmt.Sprintf("%d %s in the configuration:\n%s", len(m), noun, strings.Join(lines, "\n"))
 }
 
-// about reports whether there is a mistake of the setting already.
+// about reports whether m contains a mistake of the given setting.
 func (m Mistakes) about(setting string) bool {
 	for _, mistake := range m {
 		if mistake.Setting == setting && setting != "" {
@@ -55,14 +55,15 @@ func (m Mistakes) about(setting string) bool {
 	return false
 }
 
-// touch reports whether a mistake may be about settings whose names have part in them: it names one, or suggests one, or a whole file could not be read.
+// touch reports whether a mistake may concern a setting whose name contains part. That is the case
+// if the mistake names or suggests such a setting, or if a whole file could not be read.
 func (m Mistakes) touch(part string) bool {
 	return slices.ContainsFunc(m, func(mistake Mistake) bool {
 		return mistake.Setting == "" || strings.Contains(mistake.Setting, part) || strings.Contains(mistake.Text, part)
 	})
 }
 
-// unknown is the mistake of a name that is no setting's, with the nearest that is one.
+// unknown returns the mistake for an unknown setting name. It suggests the most similar known name.
 func unknown(name, from string, known []string) Mistake {
 	text := "no such setting"
 	if near := nearest(name, known); near != "" {
@@ -73,7 +74,8 @@ func unknown(name, from string, known []string) Mistake {
 
 const onlySections = "; the only sections are [cluster], [jwt] and [redis]"
 
-// unknownLine is the mistake of a line in the file, or of a section, whose name is no setting's. In TOML, a setting below a section belongs to it.
+// unknownLine returns the mistake for an unknown setting or section in the file. In TOML, every
+// line below a section header belongs to that section, so the setting may merely be misplaced.
 func unknownLine(name, from string, known []string, isSection bool) Mistake {
 	mistake := unknown(name, from, known)
 	if _, inner, _ := strings.Cut(name, "."); slices.Contains(known, inner) {
@@ -84,7 +86,7 @@ func unknownLine(name, from string, known []string, isSection bool) Mistake {
 	return mistake
 }
 
-// nearest returns the name that takes the fewest edits to reach, "" when all take too many.
+// nearest returns the known name with the smallest edit distance to name, or "" if none is close.
 func nearest(name string, known []string) string {
 	best, fewest := "", 1+len(name)/6
 	for _, candidate := range known {
@@ -95,7 +97,8 @@ func nearest(name string, known []string) string {
 	return best
 }
 
-// isSwapped reports whether a is b with two neighbouring letters swapped, which is one slip and two edits: auht.
+// isSwapped reports whether a is b with two adjacent letters swapped, as in "auht" for "auth". Such
+// a typo is common, but counts as two edits.
 func isSwapped(a, b string) bool {
 	if len(a) != len(b) {
 		return false

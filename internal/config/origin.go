@@ -5,8 +5,9 @@ import (
 	"strings"
 )
 
-// lineNumbers returns on which line of a TOML file each setting and table begins, by its name, from 1. Names that are written in an unusual way may be
-// missing: the parser does not tell where it found them.
+// lineNumbers maps the name of each setting and table in a TOML file to its line number, counted
+// from 1. The TOML parser does not report positions, so lineNumbers scans the text itself, and may
+// miss names that are written in an unusual way.
 func lineNumbers(text string) map[string]int {
 	lines, table, number := map[string]int{}, "", 0
 	for line := range strings.Lines(text) {
@@ -28,11 +29,11 @@ func lineNumbers(text string) map[string]int {
 	return lines
 }
 
-// place returns where the file has a setting, as gopush.toml:12.
+// place returns the position of a setting in the file, such as "gopush.toml:12".
 func (l *loader) place(name string) string {
 	number := l.numbers[name]
 	if number == 0 {
-		part, _, _ := strings.Cut(name, ".") // cluster = { weight = 2 }
+		part, _, _ := strings.Cut(name, ".") // for inline tables: cluster = { weight = 2 }
 		number = l.numbers[part]
 	}
 	if number == 0 {
@@ -41,8 +42,9 @@ func (l *loader) place(name string) string {
 	return fmt.Sprintf("%s:%d", l.file, number)
 }
 
-// explain adds to each mistake where the other settings come from that it names, and how to get rid of variables: one that was exported for
-// another node is easily forgotten.
+// explain adds hints to each mistake: the sources of the other settings that it mentions, and how
+// to unset the variables involved. A variable that was exported for another node is easily
+// forgotten.
 func (l *loader) explain() {
 	for i := range l.mistakes {
 		m := &l.mistakes[i]
@@ -69,7 +71,8 @@ func (l *loader) explain() {
 
 func unset(variable string) string { return "to remove the variable: unset " + variable }
 
-// names reports whether text is about the value of s. Names such as store are also ordinary words: they count with their value behind them.
+// names reports whether text mentions the setting s. Names such as "store" are also ordinary words,
+// so they count only in the form "name = value".
 func (l *loader) names(text string, s setting) bool {
 	if strings.ContainsAny(s.name, "._") {
 		_, after, found := strings.Cut(text, s.name)

@@ -13,7 +13,7 @@ import (
 	"gopush/internal/charset"
 )
 
-// LoadPair returns a certificate with its key, from files as tls.LoadX509KeyPair reads them. The error says what is wrong with the files.
+// LoadPair is like tls.LoadX509KeyPair, but its errors explain what is wrong with the files.
 func LoadPair(certificate, key string) (tls.Certificate, error) {
 	pair, err := tls.LoadX509KeyPair(certificate, key)
 	if err == nil {
@@ -43,7 +43,7 @@ func LoadCAs(file string) (*x509.CertPool, error) {
 	return pool, nil
 }
 
-// noPEM is the error for a file that has nothing of a kind.
+// noPEM returns the error for a file that contains no PEM block of the given kind.
 func noPEM(kind, file string) error {
 	text := "no " + kind + " (PEM) is in " + file
 	if odd := oddPEM(file); odd != "" {
@@ -52,7 +52,8 @@ func noPEM(kind, file string) error {
 	return errors.New(text)
 }
 
-// oddPEM says what keeps programs from finding everything in a PEM file that a person sees in it; "": nothing does, or it cannot be read.
+// oddPEM explains why a PEM file cannot be used or is only partly readable. It returns "" if it
+// finds no problem or cannot read the file.
 func oddPEM(file string) string {
 	saved, err := os.ReadFile(file)
 	if err != nil {
@@ -83,7 +84,7 @@ func oddPEM(file string) string {
 	return fmt.Sprintf("of %d certificates or keys in %s, %d can be read: each -----BEGIN …----- and -----END …----- needs a line of its own, without spaces or quotation marks before it", seen, file, found)
 }
 
-// warningsOfPEM returns which files have certificates that are passed over.
+// warningsOfPEM returns warnings about PEM files with content that would be ignored.
 func (c Config) warningsOfPEM() (found Mistakes) {
 	add := func(setting, file string) {
 		if file == "" {

@@ -38,7 +38,8 @@ func Example() string {
 ` + c.print("# ")
 }
 
-// print writes each setting behind its comment, its line behind prefix, a title over each group.
+// print formats all settings as TOML, with a title above each group and a comment above each
+// setting. Each setting's line begins with prefix.
 func (c *Config) print(prefix string) string {
 	var out strings.Builder
 	group := ""
@@ -61,14 +62,16 @@ func title(group string) string {
 	return group
 }
 
-// line is `name = value` in TOML.
+// line formats `name = value` as TOML.
 func line(name string, value any) string {
 	var out bytes.Buffer
 	encoder := toml.NewEncoder(&out)
 	if err := encoder.Encode(map[string]any{"value": value}); err != nil {
-		panic("config: " + name + ": " + err.Error()) // plain returns nothing that TOML cannot hold
+		// plain returns only values that TOML can encode.
+		panic("config: " + name + ": " + err.Error())
 	}
-	return name + strings.TrimPrefix(strings.TrimSpace(out.String()), "value") // a name with a dot would be quoted
+	// The name is added here, because the encoder would quote a name with a dot.
+	return name + strings.TrimPrefix(strings.TrimSpace(out.String()), "value")
 }
 
 // comment says what the setting does, its range, and whether SIGHUP applies it.

@@ -7,19 +7,20 @@ import (
 	"strings"
 )
 
-// Rule says what clients of the Centrifuge protocol may do with keys that begin with Prefix. Its text is PREFIX=subscribe:WHO publish:WHO history:WHO. A
-// right that is left out is subscribe:token, publish:nobody, and for history the same as for subscribe.
+// Rule says what clients of the Centrifuge protocol may do with keys that begin with Prefix. Its
+// text form is PREFIX=subscribe:WHO publish:WHO history:WHO. The defaults are subscribe:token and
+// publish:nobody, and history defaults to the value of subscribe.
 type Rule struct {
-	Prefix                      string // may be empty: all keys that no other prefix fits
+	Prefix                      string // if empty, matches all keys that no other prefix matches
 	Subscribe, Publish, History string // nobody, token, users or everybody
 }
 
-// holders are the words for clients that have a right.
+// holders lists the classes of clients that a right can be granted to.
 var holders = [...]string{"nobody", "token", "users", "everybody"}
 
 var errRule = errors.New("a rule is PREFIX=subscribe:WHO publish:WHO history:WHO, each WHO nobody, token, users or everybody, as chat/=subscribe:users publish:users")
 
-// String returns r as UnmarshalText reads it.
+// String returns r in the form that UnmarshalText accepts.
 func (r Rule) String() string {
 	return r.Prefix + "=subscribe:" + r.Subscribe + " publish:" + r.Publish + " history:" + r.History
 }
@@ -27,7 +28,7 @@ func (r Rule) String() string {
 // MarshalText implements encoding.TextMarshaler.
 func (r Rule) MarshalText() ([]byte, error) { return []byte(r.String()), nil }
 
-// UnmarshalText implements encoding.TextUnmarshaler. The prefix may have = in it.
+// UnmarshalText implements encoding.TextUnmarshaler. The prefix may contain "=".
 func (r *Rule) UnmarshalText(text []byte) error {
 	at := strings.LastIndexByte(string(text), '=')
 	if at < 0 {
@@ -48,7 +49,8 @@ func (r *Rule) UnmarshalText(text []byte) error {
 	return nil
 }
 
-// grant takes a right, such as publish:users. It reports whether there is such a right, and r did not have it.
+// grant sets a right in r from text such as "publish:users". It returns false if the text is
+// invalid or the right is already set.
 func (r *Rule) grant(right string) bool {
 	action, holder, _ := strings.Cut(right, ":")
 	field := map[string]*string{"subscribe": &r.Subscribe, "publish": &r.Publish, "history": &r.History}[action]

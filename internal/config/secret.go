@@ -11,10 +11,10 @@ import (
 	"gopush/internal/charset"
 )
 
-// Secret is a text that is never printed: it prints as ***, or as nothing when it is empty.
+// Secret is a string that prints as ***, or as "" if it is empty.
 type Secret string
 
-// masked stands for a secret in what is printed.
+// masked replaces secrets in output.
 const masked = "***"
 
 // String returns the secret masked.
@@ -31,8 +31,8 @@ func (s Secret) GoString() string { return `"` + s.String() + `"` }
 // MarshalText implements encoding.TextMarshaler; the secret is masked.
 func (s Secret) MarshalText() ([]byte, error) { return []byte(s.String()), nil }
 
-// readSecrets completes the secrets of f with those that are in files. Passwords of other programs are taken as they are: what nobody sees of one, such as
-// a space at its end, may belong to it.
+// readSecrets reads the secrets that are configured as files. Passwords for other programs are not
+// trimmed, because invisible characters, such as a trailing space, may be part of them.
 func (f *Flags) readSecrets(l *loader) {
 	c := &f.Config
 	_, c.SentinelPassword = l.readSecret("redis.sentinel_password", c.SentinelPassword, c.SentinelPassFile)
@@ -45,9 +45,12 @@ func (f *Flags) readSecrets(l *loader) {
 	f.readClusterSecrets(l)
 }
 
-// readClusterSecrets leaves out what nobody sees at the ends of the secret, and composes letters that macOS writes in two parts (ü as u and ¨),
-// since another node may have it otherwise. Nodes of earlier versions do not, so the secret as it was saved is accepted too, unless there is an
-// old one. One that would be too short then stays as it is.
+// readClusterSecrets reads and normalizes the cluster secret, so that all nodes get the same bytes.
+// It trims invisible characters, and composes letters that macOS writes in two parts (ü as u and
+// ¨). A secret that would become too short stays unchanged.
+//
+// Nodes of earlier versions do not normalize the secret. So the original form is accepted as the
+// old secret, unless cluster.old_secret is set.
 func (f *Flags) readClusterSecrets(l *loader) {
 	c := &f.Config
 	c.ClusterOldSecret, _ = l.readSecret("cluster.old_secret", c.ClusterOldSecret, c.ClusterOldSecretFile)
@@ -61,8 +64,9 @@ func (f *Flags) readClusterSecrets(l *loader) {
 	}
 }
 
-// readSecret returns what a setting is that may be given in a file in place of itself: as it was saved, and as text. The setting of the file
-// is named as it is, with _file behind.
+// readSecret returns the secret for the setting name. The secret is either given directly or read
+// from file, which is the value of the setting with the suffix _file. saved has the original bytes,
+// and text has them decoded to UTF-8.
 func (l *loader) readSecret(name string, given Secret, file string) (saved, text Secret) {
 	if file == "" {
 		return given, given
@@ -77,7 +81,8 @@ func (l *loader) readSecret(name string, given Secret, file string) (saved, text
 	return saved, text
 }
 
-// readSecretFile reads a secret: the file without the end of its line, as it was saved and as text. An error does not repeat it.
+// readSecretFile reads a one-line secret and removes the line end. saved has the original bytes,
+// and text has them decoded to UTF-8. Errors do not contain the secret.
 func readSecretFile(file string) (saved, text Secret, err error) {
 	b, decoded, err := readSaved(file)
 	if err != nil {
@@ -96,8 +101,9 @@ func isBlank(file string) bool {
 	return err == nil && strings.TrimSpace(string(text)) == ""
 }
 
-// readSaved returns what a file with secrets has, as it was saved and as UTF-8 without a byte-order mark. Where it is no text both are the same: secrets may be
-// any bytes.
+// readSaved returns the content of a file with secrets, both unchanged and decoded to UTF-8 without
+// a byte-order mark. If the content is not text, both results are the same, because a secret may
+// consist of any bytes.
 func readSaved(file string) (saved, text []byte, err error) {
 	saved, err = os.ReadFile(file)
 	if err != nil {

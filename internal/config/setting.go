@@ -12,7 +12,7 @@ import (
 	"gopush/internal/jwtkey"
 )
 
-// setting is one field of Config with what its tags say.
+// setting describes one field of Config, including its tags.
 type setting struct {
 	reflect.StructField
 	name string // as in the file: some_name, or part.some_name
@@ -52,7 +52,8 @@ func names() []string {
 	return all
 }
 
-// isPart reports whether settings have names of the form name.some_name.
+// isPart reports whether name is a section, that is, whether settings of the form name.some_name
+// exist.
 func isPart(name string) bool {
 	return slices.ContainsFunc(names(), func(s string) bool { return strings.HasPrefix(s, name+".") })
 }
@@ -66,7 +67,7 @@ func (s setting) variable() string {
 // of returns the setting's value in c.
 func (s setting) of(c *Config) reflect.Value { return reflect.ValueOf(c).Elem().FieldByIndex(s.Index) }
 
-// secret reports whether what was given for the setting must not be repeated.
+// secret reports whether the setting's value must not appear in messages.
 func (s setting) secret() bool {
 	return s.Type == reflect.TypeFor[[]APIKey]() || s.Type == reflect.TypeFor[Secret]()
 }
@@ -82,7 +83,7 @@ func (s setting) printed(c *Config) any {
 	return plain(s.of(c))
 }
 
-// plain returns a value in the words of the file: a number, a bool, a string, or a list of them.
+// plain converts v to a value for the TOML file: a number, a bool, a string, or a list of them.
 // Secrets are masked.
 func plain(v reflect.Value) any {
 	switch value := v.Interface().(type) {

@@ -12,8 +12,9 @@ import (
 	"gopush/internal/charset"
 )
 
-// tidy returns a value of s as it was meant: without what nobody sees at its ends. The elements of a list may have spaces and quotation marks around them, and
-// a line each, as YAML has them. Names and passwords stay as they are: data may be stored under a name.
+// tidy normalizes a value of s by trimming white space and invisible characters. The elements of a
+// list may also be quoted or on separate lines, as in YAML. Passwords and names stay unchanged,
+// because data may already be stored under a name.
 func (s setting) tidy(value string) string {
 	switch {
 	case s.Type.Kind() == reflect.Slice:
@@ -23,9 +24,9 @@ func (s setting) tidy(value string) string {
 	}
 	value = charset.Trim(value)
 	if s.Type.Kind() == reflect.Int && strings.Trim(value, "0123456789") == "" {
-		return cmp.Or(strings.TrimLeft(value, "0"), value) // kong takes 0100 for 64
+		return cmp.Or(strings.TrimLeft(value, "0"), value) // kong would parse 0100 as octal, 64
 	}
-	if s.Tag.Get("placeholder") == "URL" { // of a registry, it has a list of addresses
+	if s.Tag.Get("placeholder") == "URL" { // A registry URL contains a list of addresses.
 		return aroundComma.ReplaceAllString(value, ",")
 	}
 	return value
@@ -45,7 +46,7 @@ func (s setting) tidyList(value string) string {
 	return kong.JoinEscaped(slices.DeleteFunc(list, func(element string) bool { return strings.TrimSpace(element) == "" }), ',')
 }
 
-// isFreeText reports whether every character of s may be meant.
+// isFreeText reports whether s holds free text, in which every character may be intentional.
 func (s setting) isFreeText() bool {
 	isFile := s.Tag.Get("placeholder") == "FILE" || s.Tag.Get("placeholder") == "URL"
 	return s.Type.Kind() == reflect.String && s.Tag.Get("oneof") == "" && !isFile

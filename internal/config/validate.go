@@ -14,8 +14,8 @@ import (
 	"gopush/internal/trust"
 )
 
-// Validate returns all that would keep a node from running with c, at most one mistake of a
-// setting; none: nil. It reads the certificates that c names.
+// Validate returns the mistakes that would keep a node from running with c, at most one for each
+// setting. It returns nil if c is valid. It reads the certificates that c names.
 func (c Config) Validate() Mistakes {
 	var found Mistakes
 	add := func(name, text string) {
@@ -41,8 +41,8 @@ func (c Config) Validate() Mistakes {
 	return found
 }
 
-// valueOf is a setting's value as a file would have it, without what is before an @ of an address: a password, perhaps, that has a setting
-// of its own. "" when it has none.
+// valueOf returns the value of a setting in TOML syntax, or "" if it is the zero value. The part of
+// an address before an @ is masked, because it may be a password.
 func valueOf(c *Config, name string) string {
 	for _, s := range settings() {
 		if v := s.of(c); s.name == name && !v.IsZero() {
@@ -53,7 +53,9 @@ func valueOf(c *Config, name string) string {
 	return ""
 }
 
-// withoutUsers masks what is before each @ of text, back to where its address begins: behind ://, or else a quote. A password may have anything else.
+// withoutUsers masks the text before each @, back to the start of the address. An address starts
+// after "://" or a double quote. Other characters cannot mark the start, because a password may
+// contain them.
 func withoutUsers(text string) string {
 	masked := ""
 	for {
@@ -70,7 +72,8 @@ func withoutUsers(text string) string {
 	}
 }
 
-// check holds a value against the tags oneof, min and max; "" is good.
+// check validates the setting's value in c against the tags oneof, min and max. It returns a
+// description of the mistake, or "" if the value is valid.
 func (s setting) check(c *Config) string {
 	v := s.of(c)
 	if v.Interface() == Secret(masked) {
@@ -97,8 +100,8 @@ func contains(list, word string) bool {
 	return false
 }
 
-// bound reads a tag in the words of the setting's own type. One that
-// does not parse is a bug of Config, not a mistake of its user.
+// bound parses the text of a min or max tag as a value of type t. It panics if the text is invalid,
+// because that is a bug in Config and not a user's mistake.
 func bound(t reflect.Type, text string) int64 {
 	target := reflect.New(t)
 	if u, ok := target.Interface().(encoding.TextUnmarshaler); ok {
@@ -114,7 +117,7 @@ func bound(t reflect.Type, text string) int64 {
 	return n
 }
 
-// checkListeners finds addresses that cannot all be listened on.
+// checkListeners reports duplicate addresses, unusable certificates and an unavailable engine.
 func (c *Config) checkListeners(add func(name, text string)) {
 	seen := map[string]string{}
 	for _, kind := range c.listeners() {
@@ -149,7 +152,8 @@ func (c *Config) listeners() []listener {
 	return []listener{{"public", c.Public}, {"admin", c.Admin}, {"ops", c.Ops}}
 }
 
-// minMemory is the least that all connections may be allowed to hold: a few of them hold that much by right.
+// minMemory is the smallest allowed max_memory_bytes. Even a few connections may legitimately use
+// that much.
 const minMemory = 16 << 20
 
 func (c *Config) checkSlowConsumers(add func(name, text string)) {
@@ -174,7 +178,8 @@ func (c *Config) checkProxies(add func(name, text string)) {
 	}
 }
 
-// checkExposure refuses listeners that are open to other machines by accident: docs/security.md.
+// checkExposure refuses listeners that are accidentally open to other machines. See
+// docs/security.md.
 func (c *Config) checkExposure(add func(name, text string)) {
 	if c.APIKeysOnLoopback && !c.HasAPIKeys() {
 		add("api_keys", "missing: api_keys_on_loopback = true asks every program for one; set api_keys or api_keys_file to NAME:SECRET")
@@ -194,7 +199,7 @@ func (c *Config) checkExposure(add func(name, text string)) {
 	}
 }
 
-// checkNames finds names that are missing, given twice or of the wrong form.
+// checkNames validates the data directory, API keys, origins and advertised addresses.
 func (c *Config) checkNames(add func(name, text string)) {
 	if c.Store == "pebble" && c.Data == "" {
 		add("data", "missing: store = pebble needs a directory")
@@ -226,19 +231,21 @@ func checkHostPorts(name string, list []string, add func(name, text string)) {
 
 const eachHostPort = "each must be HOST:PORT, as push.example.com:6969, with commas between them"
 
-// isReachable reports whether a client could connect to HOST:PORT, as far as it can be seen. The port may be the name of a service.
+// isReachable reports whether hostPort looks like an address that a client could connect to. The
+// port may be a service name.
 func isReachable(hostPort string) bool {
 	port, ok := portOf(hostPort)
 	return ok && (isNumber(port, 65535) || isService(port))
 }
 
-// portOf returns the port of HOST:PORT. It reports false for text of another form, and for a host that none can be called.
+// portOf returns the port of HOST:PORT. ok is false if hostPort has another form or an invalid
+// host.
 func portOf(hostPort string) (port string, ok bool) {
 	host, port, err := net.SplitHostPort(hostPort)
 	return port, err == nil && host != "" && isHost(host)
 }
 
-// wants says what a setting accepts, after a value of it did not parse with err.
+// wants describes the values that s accepts. err is the error from parsing an invalid value.
 func (s setting) wants(err error) string {
 	t := s.Type
 	if t.Kind() == reflect.Slice {

@@ -7,13 +7,14 @@ import (
 	"strings"
 )
 
-// minClusterSecret is the least length of the secret of a cluster: an attacker who records a handshake can guess short secrets offline.
+// minClusterSecret is the minimum length of the cluster secret in bytes. An attacker who records a
+// handshake can guess a shorter secret offline.
 const minClusterSecret = 16
 
-// maxClusterWeight is the greatest weight of a node, as of cluster.weight.
+// maxClusterWeight is the highest weight of a node. It equals the maximum of cluster.weight.
 const maxClusterWeight = 1000
 
-// checkCluster finds what would keep a node from being one of several.
+// checkCluster reports settings that would keep the node from joining a cluster.
 func (c *Config) checkCluster(add func(name, text string)) {
 	checkHostPorts("advertise_admin", c.AdvertiseAdmin, add)
 	c.checkLegacyRPC(add)
@@ -37,7 +38,7 @@ func (c *Config) checkCluster(add func(name, text string)) {
 	c.checkReach(add)
 }
 
-// checkReach finds out whether others can reach this node.
+// checkReach reports settings that would keep other nodes from connecting to this node.
 func (c *Config) checkReach(add func(name, text string)) {
 	if len(c.Admin) == 0 {
 		add("admin", "missing: other nodes of a cluster connect to an admin address")
@@ -63,7 +64,7 @@ func (c *Config) checkReach(add func(name, text string)) {
 	}
 }
 
-// checkTLSCA checks that cluster.tls_ca is set if, and only if, it is used.
+// checkTLSCA checks that cluster.tls_ca, if set, is used and contains certificates.
 func (c *Config) checkTLSCA(add func(name, text string)) {
 	if c.ClusterTLSCA == "" {
 		return
@@ -75,14 +76,15 @@ func (c *Config) checkTLSCA(add func(name, text string)) {
 	checkCertificates("cluster.tls_ca", c.ClusterTLSCA, add)
 }
 
-// checkCertificates finds out whether there are certificates in a file.
+// checkCertificates reports a mistake of the setting name if file contains no certificates.
 func checkCertificates(name, file string, add func(name, text string)) {
 	if _, err := LoadCAs(file); err != nil {
 		add(name, err.Error())
 	}
 }
 
-// checkTLSCert finds out whether there is what this node shows others, where they ask for it.
+// checkTLSCert checks the client certificate that this node sends to other nodes, and that it is
+// set if they require one.
 func (c *Config) checkTLSCert(add func(name, text string)) {
 	switch {
 	case (c.ClusterTLSCert == "") != (c.ClusterTLSKey == ""):
@@ -102,7 +104,7 @@ func (c *Config) checkTLSCert(add func(name, text string)) {
 	}
 }
 
-// checkLegacyRPC checks that the callers of net/rpc have access.
+// checkLegacyRPC checks that trusted_networks is set if net/rpc is served beyond loopback.
 func (c *Config) checkLegacyRPC(add func(name, text string)) {
 	if c.LegacyRPC != "on" || len(c.TrustedNetworks) > 0 {
 		return
@@ -114,7 +116,7 @@ func (c *Config) checkLegacyRPC(add func(name, text string)) {
 	}
 }
 
-// checkRegistryAccess finds credentials and certificates for a registry that cannot be used.
+// checkRegistryAccess validates the credentials and certificates for the registry.
 func (c *Config) checkRegistryAccess(add func(name, text string)) {
 	if c.RegistryUsername == "" && c.RegistryPassword != "" {
 		add("cluster.registry_username", "missing: cluster.registry_password is the password of a user")
@@ -144,7 +146,8 @@ func (c *Config) checkRegistryAccess(add func(name, text string)) {
 	}
 }
 
-// checkRegistry finds out whether url is one of a registry; what it names is seen when the node starts.
+// checkRegistry checks the syntax of a registry URL. The servers that it names are not contacted
+// until the node starts.
 func checkRegistry(url, node string, add func(name, text string)) {
 	const forms = "must be zookeeper://HOST:PORT,...[/PREFIX], etcd://HOST:PORT,...[/PREFIX] or static:NAME=HOST:PORT[*WEIGHT],..."
 	if list, ok := strings.CutPrefix(url, "static:"); ok {
@@ -169,7 +172,8 @@ func checkRegistry(url, node string, add func(name, text string)) {
 	}
 }
 
-// checkStatic finds out whether a list names each node once, and this one.
+// checkStatic checks that a static registry is well formed, has no duplicates and includes this
+// node.
 func checkStatic(list, node string, add func(name, text string)) {
 	seen, at := map[string]bool{}, map[string]string{}
 	for element := range strings.SplitSeq(list, ",") {
@@ -205,7 +209,7 @@ func isNumber(text string, most int) bool {
 	return err == nil && n >= 1 && n <= most
 }
 
-// everywhere reports whether the address is every one of the machine, so none that others can be told.
+// everywhere reports whether a is a wildcard address, which cannot be advertised to other nodes.
 func (a Address) everywhere() bool {
 	host, _, err := net.SplitHostPort(a.HostPort)
 	if err != nil || host == "" {

@@ -5,7 +5,7 @@ import (
 	"strings"
 )
 
-// checkRedis finds what is missing for the shared store.
+// checkRedis validates the settings of the Redis store.
 func (c *Config) checkRedis(add func(name, text string)) {
 	if c.Store == "redis" && len(c.RedisAddress) == 0 {
 		add("redis.address", "missing: store = redis needs the HOST:PORT of a Redis server, of some of a Redis Cluster, or of Sentinels (then with redis.sentinel_master)")
@@ -25,7 +25,7 @@ func (c *Config) checkRedis(add func(name, text string)) {
 	c.checkRedisTLS(add)
 }
 
-// checkSentinels finds credentials that nobody would ask for.
+// checkSentinels reports Sentinel credentials that are unused or incomplete.
 func (c *Config) checkSentinels(add func(name, text string)) {
 	if c.RedisSentinelMaster == "" && (c.SentinelUsername != "" || c.SentinelPassword != "") {
 		add("redis.sentinel_master", "missing: redis.sentinel_username and redis.sentinel_password are for Sentinels; set it, or leave them out")
@@ -35,7 +35,7 @@ func (c *Config) checkSentinels(add func(name, text string)) {
 	}
 }
 
-// checkRedisTLS finds certificates for Redis that cannot be used.
+// checkRedisTLS validates the certificates for Redis.
 func (c *Config) checkRedisTLS(add func(name, text string)) {
 	switch {
 	case c.RedisTLSCA+c.RedisTLSCert+c.RedisTLSKey == "":

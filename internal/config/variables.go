@@ -9,24 +9,26 @@ import (
 	"gopush/internal/charset"
 )
 
-// variablePrefix begins the names of all variables of gopush.
+// variablePrefix is the prefix of all environment variables of gopush.
 const variablePrefix = "GOPUSH_"
 
-// variable looks up what the environment sets s to. An empty variable counts as unset: docker compose passes on those that nobody has set as empty ones.
+// variable returns the value of the environment variable for s. An empty variable counts as unset,
+// because docker compose passes unset variables on as empty ones.
 func (l *loader) variable(s setting) (value string, found bool) {
 	for _, pair := range l.environ {
 		if name, v, _ := strings.Cut(pair, "="); name == s.variable() {
 			value = v
 		}
 	}
-	if s.Type != reflect.TypeFor[Secret]() { // a password may have quotation marks
+	if s.Type != reflect.TypeFor[Secret]() { // Quotation marks may be part of a password.
 		value = unquote(value)
 	}
 	return value, value != ""
 }
 
-// unquote returns value without quotation marks around it, and without what nobody sees around those. Unlike a shell, docker run --env-file hands them on.
-// Those of a list with quotation marks around each element stay.
+// unquote removes the quotation marks around value, and any invisible characters outside of them.
+// Unlike a shell, docker run --env-file leaves quotation marks in values. A list whose elements are
+// quoted individually is returned unchanged.
 func unquote(value string) string {
 	visible := charset.Trim(value)
 	for _, quote := range []string{`"`, "'"} {
@@ -38,7 +40,7 @@ func unquote(value string) string {
 	return value
 }
 
-// checkVariables refuses variables with our prefix that nothing reads.
+// checkVariables reports unknown environment variables that have the prefix of gopush.
 func (l *loader) checkVariables() {
 	known := slices.Clone(l.foreign)
 	for _, s := range settings() {
@@ -55,9 +57,11 @@ func (l *loader) checkVariables() {
 	}
 }
 
-// serviceVariable is what Kubernetes sets in every container for a service called gopush, or gopush-NAME: where it is reached. (Kubernetes documentation,
-// "Service", "Environment variables".) GOPUSH_PORT needs its scheme: without one, a person has meant a setting.
+// serviceVariable matches the variables in which Kubernetes tells every container the address of a
+// service named gopush or gopush-NAME. (Kubernetes documentation, "Service", "Environment
+// variables".) GOPUSH_PORT matches only if its value has a scheme. Without a scheme, a person
+// probably meant it as a setting.
 var serviceVariable = regexp.MustCompile(`^[A-Z0-9_]+_(SERVICE_HOST|SERVICE_PORT(_[A-Z0-9_]+)?|PORT_\d+_(TCP|UDP|SCTP)(_PROTO|_PORT|_ADDR)?)=|^[A-Z0-9_]+_PORT=(tcp|udp|sctp)://`)
 
-// isOfService reports whether a variable, NAME=VALUE, says where a service is reached, and is no setting.
+// isOfService reports whether pair, NAME=VALUE, is a Kubernetes service variable and not a setting.
 func isOfService(pair string) bool { return serviceVariable.MatchString(pair) }

@@ -11,13 +11,13 @@ import (
 	"gopush/internal/charset"
 )
 
-// widest is the fewest bits of a network of trusted_proxies that passes without a warning.
+// widest is the shortest prefix length in trusted_proxies that causes no warning.
 const widest = 8
 
-// leastFree is the smallest min_free_bytes that passes without a warning.
+// leastFree is the smallest min_free_bytes that causes no warning.
 const leastFree Bytes = 64 << 20
 
-// Warnings returns what is allowed, and hardly ever meant.
+// Warnings returns the settings whose values are valid but probably unintended.
 func (c Config) Warnings() (found Mistakes) {
 	for _, network := range c.TrustedProxies {
 		if network.Bits() < widest {
@@ -33,7 +33,8 @@ func (c Config) Warnings() (found Mistakes) {
 	}
 	for _, s := range settings() {
 		text, ok := s.of(&c).Interface().(string)
-		if !ok || strings.ContainsRune(text, utf8.RuneError) { // which kong makes of a path that is not UTF-8
+		// kong puts U+FFFD into paths that are not valid UTF-8.
+		if !ok || strings.ContainsRune(text, utf8.RuneError) {
 			continue
 		}
 		if s.name == "jwt.public_key" && isKeyText(text) {
@@ -43,7 +44,8 @@ func (c Config) Warnings() (found Mistakes) {
 		if err := charset.CheckVisible(text); err != nil {
 			odd = err.Error()
 		}
-		if odd != "" { // no mistake: what is stored may be under this name
+		// This is only a warning, because data may already be stored under this name.
+		if odd != "" {
 			found = append(found, Mistake{Setting: s.name, Value: valueOf(&c, s.name), Text: odd + ", unless data is stored under this name"})
 		}
 	}
@@ -62,7 +64,8 @@ func (c Config) Warnings() (found Mistakes) {
 	return found
 }
 
-// warningsOfHostPorts returns which elements of a list are of no use. Others may be.
+// warningsOfHostPorts warns about each unusable address in list. The other addresses may still
+// work.
 func warningsOfHostPorts(name string, list []string) (found Mistakes) {
 	for _, hostPort := range list {
 		if !isReachable(hostPort) {
@@ -72,7 +75,8 @@ func warningsOfHostPorts(name string, list []string) (found Mistakes) {
 	return found
 }
 
-// warningsOfPrefixes returns which rules and policies are for keys that nobody has: they would protect nothing.
+// warningsOfPrefixes warns about rules and policies whose prefix probably matches no key, so that
+// they would have no effect.
 func (c Config) warningsOfPrefixes() (found Mistakes) {
 	add := func(setting, prefix string) {
 		odd := ""
@@ -102,10 +106,12 @@ func textWidth(network netip.Prefix) string {
 	return who + " may say which address a connection comes from; name the addresses of your proxies only, as 10.0.0.5/32"
 }
 
-// variable is what a shell replaces, and some programs do in their files.
+// variable matches text that a shell would expand, as some programs do in their configuration
+// files.
 var variable = regexp.MustCompile(`^~(/|$)|\$(\{|\()?[A-Za-z_]+`)
 
-// textOfVariable says that text has a variable, or a command, that a shell would have replaced; "": it has none.
+// textOfVariable returns a warning if text contains an unexpanded shell variable or command, and ""
+// otherwise.
 func textOfVariable(text string) string {
 	if found := variable.FindString(text); found != "" {
 		return "nothing has replaced " + found + "; write what it stands for"

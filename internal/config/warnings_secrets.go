@@ -8,7 +8,8 @@ import (
 	"gopush/internal/charset"
 )
 
-// warningsOfSecrets returns which secrets hardly are what was meant. They are used as they are: others may have the same ones.
+// warningsOfSecrets warns about secrets that are probably mistyped. They are still used unchanged,
+// because other programs may have the same values.
 func (c Config) warningsOfSecrets() (found Mistakes) {
 	add := func(setting, whose, text string) {
 		if text != "" {
@@ -42,13 +43,16 @@ func (c Config) warningsOfSecrets() (found Mistakes) {
 	return found
 }
 
-// behindSecret finds the beginning of a comment, or of another API key, behind a secret.
+// behindSecret matches the start of a comment or of another API key that follows a secret.
 var behindSecret = regexp.MustCompile(`\s#|[,;\s]\s*[\w-]+:`)
 
-// isVariable is textOfVariable for a secret, which may have a $ within.
+// isVariable matches a secret that is an unexpanded shell variable or command. It must match the
+// whole secret, because a real secret may contain a $.
 var isVariable = regexp.MustCompile(`^\$(\{[^}]*\}|\([^)]*\)|[A-Z_]+)$`)
 
-// oddSecret says what about a secret a person may not see, or not mean; "": nothing. It does not repeat the secret. Bytes that are no text are meant.
+// oddSecret describes a probably unintended part of secret, such as quotation marks or invisible
+// characters, or returns "" if there is none. The result does not contain the secret. Binary
+// secrets are assumed to be intentional.
 func oddSecret(secret string) string {
 	if !utf8.ValidString(secret) {
 		return ""

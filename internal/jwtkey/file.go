@@ -80,7 +80,7 @@ func asText(data []byte) string {
 	return charset.Trim(strings.Trim(charset.Trim(text), `"'`))
 }
 
-// compact removes white space from base64, and line ends that are written as \n or \r.
+// compact removes white space from base64 text, including line ends that are escaped as \n or \r.
 func compact(text string) string {
 	text = strings.NewReplacer(`\n`, "", `\r`, "").Replace(text)
 	return strings.Join(strings.FieldsFunc(text, unicode.IsSpace), "")

@@ -111,8 +111,8 @@ func Algorithm(alg string) string {
 // FromSecret returns the keys for a shared secret, or nil if the secret is empty.
 //
 // Some JWT libraries sign with the text of a secret, and others decode it from base64 or
-// hexadecimal first. Each reading is as hard to guess as the text, so FromSecret returns all
-// readings that are long enough.
+// hexadecimal first. The decoded forms are as hard to guess as the text, so FromSecret returns a
+// key for the text and for each decoded form that is long enough.
 func FromSecret(secret []byte) (keys []Key) {
 	add := func(b []byte) {
 		keys = append(keys, Key{Material: b, Algorithms: []string{"HS256", "HS384", "HS512"}, Fingerprint: sha256.Sum256(b)})

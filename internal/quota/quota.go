@@ -1,11 +1,11 @@
-// Package quota limits what untrusted clients may publish, whichever protocol they speak. Pushes of
-// backends do not pass through it.
+// Package quota limits what untrusted clients may publish, regardless of their protocol. Pushes
+// from backends do not pass through it.
 //
 //	publish ─> messages per second ─> bytes per second ─> reserve for backends ─> store
 //	           └───────── of one client ─────────┘        └── of all clients ──┘
 //
-// A client is a user with all of its connections, or the address of anonymous connections. Each
-// node of a cluster counts for itself.
+// All connections of a user count as one client, and so do all anonymous connections from one
+// address. Each node of a cluster applies the limits separately.
 package quota
 
 import (
@@ -38,15 +38,15 @@ const (
 
 // Limits says how much clients may publish. The zero value allows everything.
 type Limits struct {
-	Rate    int // messages per second of one client; 0: no limit
-	Bytes   int // bytes per second of one client; 0: no limit
-	Reserve int // percentage of the store's capacity that clients must leave free; 0: none
+	Rate    int // messages per second for each client; 0 means no limit
+	Bytes   int // bytes per second for each client; 0 means no limit
+	Reserve int // percentage of the store's capacity that clients must leave free
 
 	// MaxMessageBytes is added to the burst of Bytes, so that the largest message can pass.
 	MaxMessageBytes int
 }
 
-// Config has what a Limiter needs. All fields are required.
+// Config holds the dependencies of a Limiter. All fields are required.
 type Config struct {
 	// Limits returns the limits that are in force. It must not block.
 	Limits func() Limits
@@ -60,7 +60,7 @@ type Config struct {
 
 // Publish is a message that a client wants to publish.
 type Publish struct {
-	User    string       // "": the client is anonymous
+	User    string       // empty for an anonymous client
 	Address fair.Address // where the connection comes from
 	Key     string
 	Bytes   int  // size of the payload
@@ -75,7 +75,7 @@ type Limiter struct {
 
 	accepted prometheus.Counter
 	refused  *prometheus.CounterVec
-	counters map[error]prometheus.Counter // those of refused, by the error of Admit
+	counters map[error]prometheus.Counter // counters of refused, indexed by Admit's error
 
 	mu      sync.Mutex
 	clients clients // guarded by mu
@@ -119,7 +119,7 @@ func (l *Limiter) Admit(p Publish) error {
 
 // AdmitGroupWrite returns ErrReserve if a client may not create a consumer group, a consumer or
 // pending entries now. These take little space, and clients need them to receive messages. So they
-// have no rate, and may use the first half of the reserve.
+// have no rate limit, and may use the first half of the reserve.
 func (l *Limiter) AdmitGroupWrite() error {
 	half := (l.cfg.Limits().Reserve + 1) / 2
 	l.mu.Lock()
@@ -146,16 +146,18 @@ func (l *Limiter) charge(p Publish, limits Limits) error {
 		u = charged
 	}
 	if limits.Rate > 0 || limits.Bytes > 0 {
-		l.clients.put(id, u) // also after a refusal, so that a client that keeps trying is remembered
+		// Store the usage even after a refusal, so that a client that keeps trying is remembered.
+		l.clients.put(id, u)
 	}
 	return err
 }
 
 // clientOf returns the ID under which the usage of p's client is kept. It is a hash, so that long
-// user names take no memory. The seed is secret, so a client cannot choose to collide with another.
+// user names take no memory. The seed is secret, so a client cannot provoke a collision.
 func (l *Limiter) clientOf(p Publish) uint64 {
 	if p.User != "" {
 		return maphash.String(l.seed, p.User)
 	}
-	return ^maphash.Comparable(l.seed, p.Address) // inverted, to differ from a name of the same bytes
+	// The hash is inverted so that it differs from that of a user name with the same bytes.
+	return ^maphash.Comparable(l.seed, p.Address)
 }

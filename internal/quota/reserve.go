@@ -13,10 +13,10 @@ const measureEvery = time.Second
 // It stays subtracted for one more interval, because a measurement may be slightly out of date and
 // does not include writes in progress.
 type space struct {
-	free, capacity int64 // as measured last; a capacity of 0 means that no limit is known
+	free, capacity int64 // from the last measurement; a capacity of 0 means no known limit
 
-	admitted       int64 // bytes since the last measurement
-	admittedBefore int64 // bytes in the interval before it
+	admitted       int64 // bytes admitted since the last measurement
+	admittedBefore int64 // bytes admitted in the previous interval
 }
 
 // take subtracts n bytes and reports true, unless that would leave less than the reserve, which is

@@ -10,10 +10,10 @@ import (
 // limits. It holds amounts and not deadlines, so that new limits apply at once.
 type usage struct {
 	messages, bytes float64
-	updated         time.Duration // since the limiter was created
+	updated         time.Duration // time of the last update, relative to the limiter's creation
 }
 
-// at returns what is left of u at the time now.
+// at returns u after its buckets have drained until now.
 func (u usage) at(now time.Duration, limits Limits) usage {
 	seconds := (now - u.updated).Seconds()
 	return usage{
@@ -40,7 +40,8 @@ func (u usage) add(cost int, limits Limits) (usage, error) {
 	return u, nil
 }
 
-// generation is how many clients one map of clients holds. Two full maps take about 5 MB.
+// generation is the maximum number of entries in each of the two maps in clients. Two full maps
+// take about 5 MB.
 const generation = 50_000
 
 // clients keeps the usage of the clients that have published most recently. When the newer map is

@@ -9,8 +9,9 @@ import (
 	"unicode"
 )
 
-// HasOrigin reports whether allowed has the origin that a browser sends. People may write it with capitals, with the usual port, or with a slash at its
-// end; https://*.example.com stands for all names below example.com, and * for every origin.
+// HasOrigin reports whether the origin that a browser sent matches an entry of allowed. An entry
+// may have capital letters, the default port or a trailing slash. The entry https://*.example.com
+// matches all subdomains of example.com, and * matches every origin.
 func HasOrigin(allowed []string, origin string) bool {
 	if slices.Contains(allowed, origin) {
 		return true
@@ -27,7 +28,7 @@ func HasOrigin(allowed []string, origin string) bool {
 	})
 }
 
-// plainOrigin returns an origin as browsers send it.
+// plainOrigin normalizes an origin to the form that browsers send.
 func plainOrigin(text string) string {
 	text = strings.ToLower(strings.TrimSuffix(text, "/"))
 	for scheme, port := range map[string]string{"http://": ":80", "https://": ":443"} {
@@ -38,7 +39,8 @@ func plainOrigin(text string) string {
 	return text
 }
 
-// CheckOrigin returns why no browser sends an origin that HasOrigin finds under text, and what to write.
+// CheckOrigin validates an entry for HasOrigin. If the entry cannot match any origin that a browser
+// sends, the error says why, and what to write instead.
 func CheckOrigin(text string) error {
 	if text == "*" || text == "null" {
 		return nil

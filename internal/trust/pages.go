@@ -6,16 +6,20 @@ import (
 	"strings"
 )
 
-// Pages says which web pages may subscribe, and read what is stored, through the browser that shows them.
+// Pages decides which web pages may subscribe and read stored messages from a browser.
 type Pages struct {
-	Allowed []string // origins, as HasOrigin takes them; none: all, but for those that Guarded keeps out
-	// Guarded keeps web sites from reading a loopback listener through a browser of this machine. It is for nodes whose
-	// subscribers need no token: there nothing else would.
+	// Allowed lists the allowed origins, in the form that HasOrigin accepts. If it is empty, all
+	// origins are allowed, except for those that Guarded blocks.
+	Allowed []string
+	// Guarded prevents remote web sites from reading a loopback listener through a browser on this
+	// machine. It is meant for nodes whose subscribers need no token, which have no other
+	// protection against this.
 	Guarded bool
 }
 
-// Allow reports whether a page of origin may read. from is the browser, and origin what it sends as Origin: "null" for a page
-// that has none, such as a file, the console of an empty tab, or a frame in a sandbox.
+// Allow reports whether a page may read messages. from is the browser, and origin is the Origin
+// header that it sent. The header is "null" for a page without an origin, such as a file, the
+// console of an empty tab, or a sandboxed frame.
 func (p Pages) Allow(origin string, from Caller) bool {
 	if len(p.Allowed) > 0 {
 		return HasOrigin(p.Allowed, origin)
@@ -23,19 +27,21 @@ func (p Pages) Allow(origin string, from Caller) bool {
 	return !p.Guarded || !from.Local() || !isWebSite(origin)
 }
 
-// isWebSite reports whether pages of origin come from another machine, for all that their address says.
+// isWebSite reports whether origin appears to be a web site on another machine.
 func isWebSite(origin string) bool {
 	u, err := url.Parse(origin)
 	if err != nil {
 		return true
 	}
 	if u.Scheme != "http" && u.Scheme != "https" {
-		return false // null, file://, an extension, an app that shows its own pages
+		return false // "null", a file, a browser extension, or an app with its own pages
 	}
-	return !IsLoopbackName(u.Hostname()) && u.Hostname() != "0.0.0.0" // which servers print as their address
+	// Development servers often print 0.0.0.0 as their address.
+	return !IsLoopbackName(u.Hostname()) && u.Hostname() != "0.0.0.0"
 }
 
-// IsLoopbackName reports whether a host is this machine under every DNS: localhost, a name below it, or a loopback address.
+// IsLoopbackName reports whether host refers to this machine regardless of DNS. That is true for
+// localhost, its subdomains and loopback addresses.
 func IsLoopbackName(host string) bool {
 	name := strings.ToLower(strings.TrimSuffix(host, "."))
 	if name == "localhost" || strings.HasSuffix(name, ".localhost") { // RFC 6761, section 6.3

@@ -1,9 +1,10 @@
-// Package trust decides which callers need no API key, and which web pages may read what subscribers read. Nothing else does.
+// Package trust decides which callers need no API key, and which web pages may read messages. No
+// other package makes these decisions.
 //
 //	listener ─> Rule.Judge(Connection) ─> Caller ─> HTTP, WebSocket, Redis, net/rpc, links
 //
-// A listener judges each connection once, and hands the Caller to the protocol that is spoken on it. The package knows no
-// sockets, no API keys and no settings.
+// A listener calls Rule.Judge once for each connection, and passes the resulting Caller to the
+// connection's protocol. The package does not deal with sockets, API keys or settings.
 package trust
 
 import (
@@ -16,21 +17,24 @@ import (
 	"gopush/internal/wire/proxy"
 )
 
-// Rule is that of a node, shared by all its listeners. The zero value lets local programs in without an API key.
+// Rule is a node's policy for local callers. All listeners of the node share it. With the zero
+// value, local programs need no API key.
 type Rule struct{ keysOnLoopback atomic.Bool }
 
-// AskLocal says whether local programs need an API key too. It applies at once, also to connections that are open.
+// AskLocal sets whether local programs need an API key too. The change applies immediately, even to
+// open connections.
 func (r *Rule) AskLocal(on bool) { r.keysOnLoopback.Store(on) }
 
-// Connection is what a listener knows of a connection, whatever is spoken on it.
+// Connection is what a listener knows about a connection, regardless of its protocol.
 type Connection struct {
-	Listener  netip.Addr // where it was accepted
-	Peer      netip.Addr // the other end of the TCP connection, not who a proxy says it is
-	Forwarded bool       // a proxy said that it passes it on for a client
+	Listener  netip.Addr // local address on which the connection was accepted
+	Peer      netip.Addr // TCP peer, not the client address that a proxy reports
+	Forwarded bool       // whether a proxy has reported that it forwards the connection
 }
 
-// Judge returns the caller on the other end of c. It is local if the peer itself is a program of this machine, which speaks
-// for itself to a loopback listener. What a proxy claims of its client makes nobody local.
+// Judge returns the caller at the other end of c. The caller is local if both ends of c are
+// loopback addresses and the connection is not forwarded. A client address that a proxy reports
+// never makes a caller local.
 func (r *Rule) Judge(c Connection) Caller {
 	if c.Forwarded || !c.Listener.Unmap().IsLoopback() || !c.Peer.Unmap().IsLoopback() {
 		return Caller{}
@@ -38,29 +42,30 @@ func (r *Rule) Judge(c Connection) Caller {
 	return Caller{local: r}
 }
 
-// Caller is the program on the other end of a connection, as far as it is trusted without a credential. The zero value is not.
+// Caller describes how far the program at the other end of a connection is trusted without
+// credentials. The zero value is an untrusted caller.
 type Caller struct {
-	local   *Rule  // nil: it is not local
+	local   *Rule  // nil if the caller is not local
 	address string // for the log
 }
 
-// At returns c with its address, "IP:PORT", which only the log needs.
+// At returns a copy of c with the given address, "IP:PORT". The address is used only for logging.
 func (c Caller) At(address string) Caller {
 	c.address = address
 	return c
 }
 
-// Address returns what At was given.
+// Address returns the address that At has set.
 func (c Caller) Address() string { return c.address }
 
-// Local reports whether the caller is a program of this machine that speaks for itself.
+// Local reports whether the caller is a program on this machine that is not acting as a proxy.
 func (c Caller) Local() bool { return c.local != nil }
 
-// NeedsKey reports whether the caller has to send an API key, as the settings are now.
+// NeedsKey reports whether the caller has to send an API key under the current settings.
 func (c Caller) NeedsKey() bool { return c.local == nil || c.local.keysOnLoopback.Load() }
 
-// Behind returns who sent an HTTP request with the fields h on the caller's connection: somebody who is not local, if a proxy
-// passed it on.
+// Behind returns the sender of an HTTP request that arrived on the connection of c with the headers
+// h. If the headers show that a proxy forwarded the request, the sender is not local.
 func (c Caller) Behind(h http.Header) Caller {
 	if c.local != nil && proxy.Forwarded(h) {
 		return Caller{}
@@ -68,7 +73,8 @@ func (c Caller) Behind(h http.Header) Caller {
 	return c
 }
 
-// Of returns the caller on the other end of conn, as the listener that accepted it has judged.
+// Of returns the Caller that the listener has attached to conn, or an untrusted caller if there is
+// none.
 func Of(conn any) Caller {
 	if judged, ok := conn.(interface{ Caller() Caller }); ok {
 		return judged.Caller()
@@ -76,7 +82,8 @@ func Of(conn any) Caller {
 	return Caller{}
 }
 
-// ConnContext judges a connection that net/http accepted by itself, for http.Server.ConnContext on loopback listeners.
+// ConnContext adds the Caller of conn to ctx. Use it as http.Server.ConnContext on loopback
+// listeners whose connections net/http accepts itself.
 func (r *Rule) ConnContext(ctx context.Context, conn net.Conn) context.Context {
 	return NewContext(ctx, r.Judge(Connection{Listener: addrOf(conn.LocalAddr()), Peer: addrOf(conn.RemoteAddr())}))
 }
@@ -91,24 +98,26 @@ func addrOf(a net.Addr) netip.Addr {
 
 type contextKey struct{}
 
-// NewContext returns a context for requests on the connection of c.
+// NewContext returns a copy of ctx that carries c.
 func NewContext(ctx context.Context, c Caller) context.Context {
 	return context.WithValue(ctx, contextKey{}, c)
 }
 
-// FromContext returns the caller that ctx was made with; without one, a caller that is not trusted.
+// FromContext returns the caller that ctx carries, or an untrusted caller if there is none.
 func FromContext(ctx context.Context) Caller {
 	c, _ := ctx.Value(contextKey{}).(Caller)
 	return c
 }
 
-// Administrator returns what the log calls a caller of an admin listener. apiKey is the name of its API key; "": it needs none.
+// Administrator returns the name under which a caller of an admin listener is logged. apiKey is the
+// name of the caller's API key, or "" if the caller needs none.
 func Administrator(apiKey string, from Caller) string {
 	switch {
 	case apiKey != "":
 		return apiKey
 	case from.Local():
-		return "local program" // no name of an API key has a blank
+		// Names of API keys contain no spaces, so this name cannot be mistaken for one.
+		return "local program"
 	}
 	return "trusted network"
 }
