@@ -13,8 +13,8 @@ import (
 	"gopush/client"
 )
 
-// newPublisher returns what pushes and manages tokens on the admin listeners at addr, with an API key unless that is empty.
-// A call is repeated for retryFor; below 0: never.
+// newPublisher returns a Publisher for the admin listeners at addr. apiKey may be empty. Failed
+// calls are retried for retryFor, or never if it is negative.
 func newPublisher(addr, apiKey string, secured *tlsFlags, retryFor time.Duration) (*client.Publisher, error) {
 	apiKey, err := checkSecret(apiKey)
 	if err != nil {
@@ -27,7 +27,7 @@ func newPublisher(addr, apiKey string, secured *tlsFlags, retryFor time.Duration
 	return client.NewPublisher(client.PublisherConfig{Addr: nodeURL(addr), APIKey: apiKey, RetryFor: retryFor, TLS: settings})
 }
 
-// nodeURL returns addresses, with commas between them, as URLs.
+// nodeURL adds "http://" to each address of a comma-separated list that has no scheme.
 func nodeURL(addr string) string {
 	addrs := strings.Split(strings.Trim(addr, ", "), ",")
 	for i, addr := range addrs {
@@ -38,13 +38,13 @@ func nodeURL(addr string) string {
 	return strings.Join(addrs, ",")
 }
 
-// adminFlag is the flag with which a command is told its admin listener.
+// adminFlag is the flag that gives a command the address of an admin listener.
 type adminFlag struct {
 	name, value string
 	tls         *tlsFlags
 }
 
-// advise adds what to do to an error that a person meets first.
+// advise adds advice to the errors that new users commonly meet.
 func (f adminFlag) advise(ctx context.Context, err error) error {
 	refusal, refused := errors.AsType[*client.Error](err)
 	switch {
@@ -66,7 +66,7 @@ func (f adminFlag) advise(ctx context.Context, err error) error {
 	return err
 }
 
-// isStrange reports whether a call failed with err in a way in which no node answers.
+// isStrange reports whether err suggests that the address does not belong to a gopush node.
 func isStrange(err error) bool {
 	if refusal, ok := errors.AsType[*client.Error](err); ok {
 		return refusal.Code == ""
@@ -76,7 +76,7 @@ func isStrange(err error) bool {
 	return noJSON || broken && !isUnreachable(err)
 }
 
-// adviseSubscriber adds to an error of subscribing how to create a token, if that is what is missing.
+// adviseSubscriber adds advice on creating a token if err may be due to a missing token.
 func adviseSubscriber(err error) error {
 	if errors.Is(err, client.ErrToken) || errors.Is(err, client.ErrUnknownKey) {
 		return fmt.Errorf("%w; create a token with %s token KEY, and set the variable GOPUSH_TOKEN to it, without quotation marks", err, program())

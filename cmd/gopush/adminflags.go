@@ -5,7 +5,7 @@ import (
 	"io"
 )
 
-// adminFlags name an admin listener, and have what it wants to see.
+// adminFlags holds the address of an admin listener and the credentials for it.
 type adminFlags struct {
 	Admin  string `aliases:"addr" default:"127.0.0.1:6970" placeholder:"ADDR" help:"Admin listener of a node: HOST:PORT, http://HOST:PORT or https://HOST:PORT (${default})."`
 	APIKey string `env:"GOPUSH_API_KEY" placeholder:"SECRET" help:"API key, if the admin listener requires one. Prefer the environment variable, because other users of this machine can see flags in the process list"`
@@ -13,12 +13,13 @@ type adminFlags struct {
 	TLS tlsFlags `embed:""`
 }
 
-// get returns the answer to GET of path. The error is a *client.Error if the node refuses.
+// get sends a GET request for path and returns the response body. If the node refuses the request,
+// the error is a *client.Error.
 func (f *adminFlags) get(ctx context.Context, path string) (io.ReadCloser, error) {
 	return askAdmin(ctx, f.Admin, path, f.APIKey, &f.TLS)
 }
 
-// advise adds what to do to an error that a person meets first.
+// advise adds advice to the errors that new users commonly meet.
 func (f *adminFlags) advise(ctx context.Context, err error) error {
 	return adminFlag{"--admin", f.Admin, &f.TLS}.advise(ctx, err)
 }

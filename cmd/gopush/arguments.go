@@ -13,19 +13,20 @@ import (
 	"gopush/internal/charset"
 )
 
-// firstWord is an argument before others that may begin with a dash: the message -5, a line of a list, a token.
+// firstWord is a positional argument after which other arguments may begin with a dash, such as the
+// message -5, a list item or a token.
 type firstWord string
 
-// flagLike is what flags look like, also if there is no such flag.
+// flagLike matches arguments that look like a flag, whether or not the flag exists.
 var flagLike = regexp.MustCompile(`^--?[a-z][a-z0-9.-]*(=|$)`)
 
-// Decode is called by kong. It takes for arguments all that follows and cannot be a flag.
+// Decode is called by kong. It marks all following arguments that cannot be flags as positional.
 func (w *firstWord) Decode(ctx *kong.DecodeContext) error {
 	if err := ctx.Scan.PopValueInto("string", (*string)(w)); err != nil {
 		return err
 	}
 	tokens := ctx.Scan.PopWhile(func(t kong.Token) bool { return !t.IsEOL() })
-	flags := true // until --
+	flags := true // false after "--"
 	for i := range tokens {
 		text, untyped := tokens[i].Value.(string)
 		if flags = flags && text != "--"; !flags || !untyped || tokens[i].Type != kong.UntypedToken || !strings.HasPrefix(text, "-") || text == "-" {
@@ -43,13 +44,15 @@ func (w *firstWord) Decode(ctx *kong.DecodeContext) error {
 	return nil
 }
 
-// advise adds to an error of kong what it cannot know: that a key or a message was meant, or that a word processor has changed what was copied.
+// advise adds hints to a parse error of kong: for example, that a supposed flag may be a key or a
+// message, or that a word processor has changed the dashes or quotes of a copied command.
 func (line commandLine) advise(err error) error {
 	parse, ok := errors.AsType[*kong.ParseError](err)
 	if !ok {
 		return err
 	}
-	if strings.Contains(err.Error(), `but got "EOL"`) { // the end of the line
+	// EOL is kong's name for the end of the command line.
+	if strings.Contains(err.Error(), `but got "EOL"`) {
 		return fmt.Errorf("%w; the value of this flag is missing", err)
 	}
 	for _, argument := range line {
@@ -68,7 +71,8 @@ func (line commandLine) advise(err error) error {
 	return err
 }
 
-// checkText returns an error if an argument is not UTF-8. kong puts U+FFFD in place of what is not, without a word.
+// checkText returns an error if an argument is not valid UTF-8. kong would silently replace the
+// invalid bytes with U+FFFD.
 func (line commandLine) checkText() error {
 	for i, argument := range line {
 		if !utf8.ValidString(argument) {
@@ -78,7 +82,8 @@ func (line commandLine) checkText() error {
 	return nil
 }
 
-// warnOfKey tells a person who typed or copied a key what it has that is hardly meant. The key is used as it is: all of it may be.
+// warnOfKey prints a warning if key contains characters that are probably unintended. The key is
+// still used unchanged, because such characters are valid.
 func warnOfKey(screen io.Writer, key string) {
 	odd := charset.Mistyped(key)
 	if err := charset.CheckSecret(key); odd == "" && err != nil {

@@ -13,7 +13,8 @@ import (
 	"gopush/internal/charset"
 )
 
-// askAdmin returns the answer to GET of path on the admin listener at addr. The error is a *client.Error if the node refuses.
+// askAdmin sends a GET request for path to the admin listener at addr, and returns the response
+// body. If the node refuses the request, the error is a *client.Error.
 func askAdmin(ctx context.Context, addr, path, apiKey string, secured *tlsFlags) (io.ReadCloser, error) {
 	secret, err := checkSecret(apiKey)
 	if err != nil {
@@ -50,7 +51,8 @@ func askAdmin(ctx context.Context, addr, path, apiKey string, secured *tlsFlags)
 // them.
 func newGet(ctx context.Context, addr, path string) (*http.Request, error) {
 	addr = nodeURL(addr)
-	if _, err := client.NewPublisher(client.PublisherConfig{Addr: addr}); err != nil { // it checks the address
+	// NewPublisher is called only to validate the address.
+	if _, err := client.NewPublisher(client.PublisherConfig{Addr: addr}); err != nil {
 		return nil, err
 	}
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, strings.TrimSuffix(addr, "/")+path, nil)
@@ -65,7 +67,8 @@ func newGet(ctx context.Context, addr, path string) (*http.Request, error) {
 	return req, nil
 }
 
-// checkSecret returns an API key as a node reads its own.
+// checkSecret trims apiKey as a node trims its own API keys, and refuses invisible characters in
+// it.
 func checkSecret(apiKey string) (string, error) {
 	secret := charset.Trim(apiKey)
 	if err := charset.CheckVisible(secret); err != nil {
@@ -74,9 +77,9 @@ func checkSecret(apiKey string) (string, error) {
 	return secret, nil
 }
 
-// refusalOf reads why a node refuses.
+// refusalOf converts a failed response to a *client.Error.
 func refusalOf(resp *http.Response) error {
-	text, _ := io.ReadAll(io.LimitReader(resp.Body, 4<<10)) // a part says something, too
+	text, _ := io.ReadAll(io.LimitReader(resp.Body, 4<<10)) // Even a partial body is useful.
 	var answer struct{ Error client.Error }
 	if json.Unmarshal(text, &answer) != nil || answer.Error.Code == "" {
 		answer.Error = client.Error{Message: fmt.Sprintf("%.200q", text)}

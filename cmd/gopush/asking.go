@@ -14,14 +14,16 @@ import (
 	"gopush/client"
 )
 
-// askFlags are those of commands that ask any node what operators want to know. It answers for all nodes.
+// askFlags are the flags of commands that query a node for operators. Any node answers for the
+// whole cluster.
 type askFlags struct {
 	JSON bool `name:"json" help:"Print the node's response as JSON."`
 
 	adminFlags `embed:""`
 }
 
-// ask reads the answer to GET of path into answer. With --json it also prints the answer.
+// ask sends a GET request for path and decodes the response into answer. With --json, it also
+// prints the response, and printed is true.
 func (f *askFlags) ask(ctx context.Context, app *kong.Kong, line commandLine, path string, answer any) (printed bool, err error) {
 	if err := line.checkText(); err != nil {
 		return false, err
@@ -39,7 +41,8 @@ func (f *askFlags) ask(ctx context.Context, app *kong.Kong, line commandLine, pa
 	return f.JSON, err
 }
 
-// read returns the node's answer. The error is a *client.Error if the node refuses.
+// read returns the body of the response to a GET request for path. If the node refuses the request,
+// the error is a *client.Error.
 func (f *askFlags) read(ctx context.Context, path string) ([]byte, error) {
 	ctx, cancel := context.WithTimeout(ctx, 30*time.Second)
 	defer cancel()
@@ -51,13 +54,14 @@ func (f *askFlags) read(ctx context.Context, path string) ([]byte, error) {
 	return io.ReadAll(body)
 }
 
-// isOlder reports whether a node does not know a path since it is older than this program. The other listeners do not know it either, and say what they are.
+// isOlder reports whether err means that the node is too old to know the requested path. Public and
+// ops listeners do not know the path either, but their errors say which listener they are.
 func isOlder(err error) bool {
 	refusal, ok := errors.AsType[*client.Error](err)
 	return ok && refusal.Code == "not_found" && !strings.Contains(refusal.Message, "this is a public listener") && !strings.Contains(refusal.Message, "this is an ops listener")
 }
 
-// advise adds what to do.
+// advise adds advice to err, including the case that the node runs an older version.
 func (f *askFlags) advise(ctx context.Context, err error) error {
 	if isOlder(err) {
 		return fmt.Errorf("%w; an older version of gopush cannot answer this", err)

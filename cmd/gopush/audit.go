@@ -21,7 +21,7 @@ type auditCmd struct {
 	askFlags `embed:""`
 }
 
-// Help is printed behind the description.
+// Help returns the text that is printed after the command's description.
 func (*auditCmd) Help() string {
 	return `The newest action is listed first. Each node keeps its last 10,000 actions. To record the reason for an action, add ?reason=TEXT to its HTTP request:
 
@@ -30,7 +30,7 @@ func (*auditCmd) Help() string {
 `
 }
 
-// auditPage is what the node answers.
+// auditPage is the response of GET /v1/audit.
 type auditPage struct {
 	Entries []struct {
 		Time                              time.Time
@@ -43,7 +43,7 @@ type auditPage struct {
 	Missing []string
 }
 
-// Run prints what administrators did.
+// Run prints the actions of administrators.
 func (c *auditCmd) Run(ctx context.Context, app *kong.Kong, line commandLine) error {
 	q := url.Values{"limit": {strconv.Itoa(c.Limit)}}
 	if c.Key != "" {
@@ -68,13 +68,14 @@ func (c *auditCmd) Run(ctx context.Context, app *kong.Kong, line commandLine) er
 	return printRest(app.Stderr, page.Missing, page.Next, "raise --limit, or name a key")
 }
 
-// resultText returns what a node answered as text: {"deleted":14} is "deleted: 14".
+// resultText formats the result of an action as text: {"deleted":14} becomes "deleted: 14".
 func resultText(result json.RawMessage) string {
 	var fields map[string]json.RawMessage
 	if json.Unmarshal(result, &fields) != nil {
 		return strings.Trim(string(result), `"`)
 	}
-	if _, isDrain := fields["phase"]; isDrain { // the rest of how it began helps nobody later
+	// The other fields describe the start of a drain, and are of no use later.
+	if _, isDrain := fields["phase"]; isDrain {
 		fields = map[string]json.RawMessage{"node": fields["node"]}
 		if fields["node"] == nil {
 			return ""

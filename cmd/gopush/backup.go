@@ -22,7 +22,7 @@ type backupCmd struct {
 	adminFlags `embed:""`
 }
 
-// Help is printed behind the description.
+// Help returns the text that is printed after the command's description.
 func (*backupCmd) Help() string {
 	return `The node keeps running during the backup. The file contains the messages, consumer groups and tokens that were stored when the backup began. The file appears only when it is complete, and only your user can read it.
 
@@ -32,7 +32,8 @@ func (*backupCmd) Help() string {
 `
 }
 
-// silence is how long a node may send nothing: it sends pieces all the time.
+// silence is how long the command waits for data before it gives up. A working node sends data
+// continuously.
 const silence = time.Minute
 
 var errSilent = fmt.Errorf("the node has sent nothing for %v", silence)
@@ -67,9 +68,10 @@ func (b *backupCmd) Run(ctx context.Context, app *kong.Kong, line commandLine) e
 	return err
 }
 
-// untilHangup returns a context that also ends when the terminal or the ssh connection of the command is closed: then the command removes what is not whole.
+// untilHangup returns a context that also ends on SIGHUP, when the terminal or SSH connection is
+// closed. This lets the command remove its incomplete output.
 func untilHangup(ctx context.Context) (context.Context, context.CancelFunc) {
-	if signal.Ignored(syscall.SIGHUP) { // by nohup
+	if signal.Ignored(syscall.SIGHUP) { // for example, under nohup
 		return context.WithCancel(ctx)
 	}
 	return signal.NotifyContext(ctx, syscall.SIGHUP)
@@ -99,7 +101,8 @@ func (b *backupCmd) copyTo(ctx context.Context, w, screen io.Writer) (written in
 	return written, err
 }
 
-// advise adds what to do. An older version does not know the path, as the wrong listener.
+// advise adds advice to err. Both an older node and the wrong listener respond with not_found, so
+// advise checks the address to tell them apart.
 func (b *backupCmd) advise(ctx context.Context, err error) error {
 	refusal, ok := errors.AsType[*client.Error](err)
 	if !ok || refusal.Code != "not_found" {

@@ -8,17 +8,19 @@ import (
 	"path/filepath"
 )
 
-// backupFile is a file that appears under its name when it is whole. Only its owner can read it.
+// backupFile is a temporary file that gets its final name once it is complete. Only its owner can
+// read it.
 type backupFile struct {
 	temporary *os.File
 	name      string
-	unsynced  int // bytes
+	unsynced  int // bytes written since the last sync
 }
 
-// syncEvery is how many bytes may wait for the disk. If the node has the same disk, its pushes wait for as many.
+// syncEvery is the number of bytes after which the file is synced. If the node uses the same disk,
+// its pushes may have to wait until that many bytes are written.
 const syncEvery = 4 << 20
 
-// createBackup begins a file, which is not there.
+// createBackup creates the temporary file for a backup. It fails if name already exists.
 func createBackup(name string) (*backupFile, error) {
 	if name == "" {
 		return nil, errNoFile
@@ -49,26 +51,26 @@ func (f *backupFile) Write(p []byte) (int, error) {
 	return n, err
 }
 
-// keep gives the file its name.
+// keep syncs and closes the file, and gives it its final name.
 func (f *backupFile) keep() error {
 	if err := errors.Join(f.temporary.Sync(), f.temporary.Close()); err != nil {
 		return err
 	}
-	err := os.Link(f.temporary.Name(), f.name) // unlike a rename, it overwrites nothing
+	err := os.Link(f.temporary.Name(), f.name) // Unlike Rename, Link never overwrites a file.
 	if errors.Is(err, fs.ErrExist) {
 		return errExists(f.name)
 	}
-	if err != nil { // some file systems have no links
+	if err != nil { // Some file systems do not support hard links.
 		return os.Rename(f.temporary.Name(), f.name)
 	}
 	if dir, err := os.Open(filepath.Dir(f.name)); err == nil {
-		_ = dir.Sync() // some systems cannot
+		_ = dir.Sync() // Some systems cannot sync a directory.
 		dir.Close()
 	}
 	return nil
 }
 
-// discard removes what is not kept.
+// discard removes the temporary file. It does not affect a file that keep has named.
 func (f *backupFile) discard() {
 	f.temporary.Close()
 	os.Remove(f.temporary.Name())

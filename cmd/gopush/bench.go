@@ -28,7 +28,7 @@ type benchCmd struct {
 	Worker    benchWorkerCmd    `cmd:"" hidden:"" help:"Run the subscribers of a measurement in a separate process. The other bench commands start this command."`
 }
 
-// Help is printed behind the description.
+// Help returns the text that is printed after the command's description.
 func (*benchCmd) Help() string {
 	return `Each run starts a new node in a temporary directory (below TMPDIR). The node takes its settings from the GOPUSH_ environment variables. The command can also measure a node that is already running on this machine. It counts every message at every subscriber, and exits with 0 only if no message was lost, duplicated or reordered and no connection was closed.
 
@@ -56,7 +56,7 @@ CPU is the user and system time of the measured server, including the time for h
 `
 }
 
-// benchFlags are those that every measurement has.
+// benchFlags are the flags that the measurements have in common.
 type benchFlags struct {
 	Subject   []string         `default:"gopush" help:"Servers to measure, one after the other: gopush (one node), cluster (several nodes and a redis-server; pushes go to the node that owns all keys), cluster-wrong (pushes go to a node that does not own the keys), cluster-spread (all nodes own keys, and one node gets the pushes), other (the binary given with --other), floor (a baseline written in C), redis, nats, mosquitto, nchan, centrifuge (a small server built with the Centrifuge library). Run make peers-deps to install the servers other than gopush."`
 	Other     string           `placeholder:"FILE" help:"Another gopush binary, such as an older version, to measure with --subject other."`
@@ -73,7 +73,8 @@ type benchFlags struct {
 	PID       int              `name:"pid" placeholder:"PID" help:"With --server: the server's process ID."`
 }
 
-// check judges the flags; kong calls only the Validate of a command itself.
+// check validates the flags. Each command calls it, because kong calls only the Validate method of
+// the command itself.
 func (f *benchFlags) check() error {
 	given := []bool{f.Server != "", f.Admin != "", f.PID > 0}
 	if slices.Contains(given, true) && slices.Contains(given, false) {
@@ -88,7 +89,7 @@ func (f *benchFlags) check() error {
 	return errors.Join(atLeast("runs", f.Runs, 1), atLeast("processes", f.Processes, 0), atLeast("nodes", f.Nodes, 2))
 }
 
-// atLeast checks the value of a flag.
+// atLeast returns an error if the value of a flag is less than least.
 func atLeast(flag string, value, least int) error {
 	if value < least {
 		return fmt.Errorf("--%s=%d: want at least %d", flag, value, least)
@@ -96,7 +97,7 @@ func atLeast(flag string, value, least int) error {
 	return nil
 }
 
-// config is what the flags come to. done removes the line of progress.
+// config converts the flags to a bench.Config. done erases the progress line.
 func (f *benchFlags) config(app *kong.Kong) (c bench.Config, done func(), err error) {
 	c = bench.Config{Runs: f.Runs, Processes: f.Processes, Subjects: f.subjects(), Nodes: f.Nodes, Store: f.Store, Delay: f.Delay, Other: f.Other}
 	done = func() {}
@@ -113,7 +114,8 @@ func (f *benchFlags) config(app *kong.Kong) (c bench.Config, done func(), err er
 	return c, done, nil
 }
 
-// subjects are the names of what is measured: gopush, alone or as a cluster, is one for each protocol, and redis for those of them that it has.
+// subjects returns the names of the servers to measure. gopush, as a single node or a cluster, gets
+// one name for each protocol. Redis gets one for each protocol that it supports.
 func (f *benchFlags) subjects() (names []string) {
 	for _, s := range f.Subject {
 		switch s {
@@ -130,7 +132,8 @@ func (f *benchFlags) subjects() (names []string) {
 	return names
 }
 
-// redis is "redis", which is SUBSCRIBE and PUBLISH, unless streams are asked for.
+// redis returns the subjects for a Redis server: "redis streams" if streams are selected, and
+// "redis" (SUBSCRIBE and PUBLISH) unless streams are selected without the redis protocol.
 func (f *benchFlags) redis() (names []string) {
 	streams := slices.Contains(f.Protocol, bench.Streams)
 	if !streams || slices.Contains(f.Protocol, bench.Redis) {
@@ -142,10 +145,11 @@ func (f *benchFlags) redis() (names []string) {
 	return names
 }
 
-// benchReport is what all measurements return.
+// benchReport is the result of a measurement.
 type benchReport interface{ WriteTable(io.Writer) error }
 
-// print writes the report of a measurement that came to its end, whatever its result was.
+// print writes the report if the measurement ran to its end, even if its checks failed. It returns
+// err together with any write error.
 func (f *benchFlags) print(w io.Writer, r benchReport, err error) error {
 	if err != nil && !errors.Is(err, bench.ErrFailed) {
 		return fmt.Errorf("bench: %w", err)

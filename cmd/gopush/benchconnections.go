@@ -17,7 +17,7 @@ type benchIdleCmd struct {
 	Steps []int `default:"2000,6000,10000,14000,18000" help:"Connection counts at which memory use is measured. The result is the increase per connection between the first and the last count."`
 }
 
-// Help is printed behind the description.
+// Help returns the text that is printed after the command's description.
 func (*benchIdleCmd) Help() string {
 	return `Each connection subscribes to its own key and then stays idle. The server's resident memory is read when it has been stable for 5 seconds, or at the latest 12 seconds after the last connection was opened. At the end, one message is pushed to each connection to verify that all of them are still subscribed.
 
@@ -26,7 +26,7 @@ func (*benchIdleCmd) Help() string {
 `
 }
 
-// Validate is called by kong.
+// Validate checks the flags. It is called by kong.
 func (b *benchIdleCmd) Validate() error {
 	if len(b.Steps) < 2 || b.Steps[0] < 1 || !slices.IsSorted(b.Steps) || b.Steps[0] == b.Steps[len(b.Steps)-1] {
 		return fmt.Errorf("--steps=%v: want at least two numbers in ascending order", b.Steps)
@@ -34,7 +34,7 @@ func (b *benchIdleCmd) Validate() error {
 	return b.benchFlags.check()
 }
 
-// Run measures and prints.
+// Run performs the measurement and prints the report.
 func (b *benchIdleCmd) Run(ctx context.Context, app *kong.Kong) error {
 	cfg, done, err := b.config(app)
 	if err != nil {
@@ -51,7 +51,7 @@ type benchConnectCmd struct {
 	Rate        float64 `placeholder:"N" help:"Connections per second. Default: as many as possible, 256 at a time."`
 }
 
-// Help is printed behind the description.
+// Help returns the text that is printed after the command's description.
 func (*benchConnectCmd) Help() string {
 	return `CPU time and latency cover both accepting the connection and subscribing. With --rate, latency counts from the time for which the connection was scheduled. At the end, one message is pushed to each connection to verify that all of them are subscribed.
 
@@ -60,7 +60,7 @@ func (*benchConnectCmd) Help() string {
 `
 }
 
-// Validate is called by kong.
+// Validate checks the flags. It is called by kong.
 func (b *benchConnectCmd) Validate() error {
 	if err := checkRate(b.Rate, "connections"); err != nil {
 		return err
@@ -68,7 +68,7 @@ func (b *benchConnectCmd) Validate() error {
 	return errors.Join(b.benchFlags.check(), atLeast("connections", b.Connections, 1))
 }
 
-// Run measures and prints.
+// Run performs the measurement and prints the report.
 func (b *benchConnectCmd) Run(ctx context.Context, app *kong.Kong) error {
 	cfg, done, err := b.config(app)
 	if err != nil {
@@ -86,7 +86,7 @@ type benchResumeCmd struct {
 	Size        int `default:"128" help:"Size of a payload in bytes."`
 }
 
-// Help is printed behind the description.
+// Help returns the text that is printed after the command's description.
 func (*benchResumeCmd) Help() string {
 	return `All clients receive one message and disconnect. While they are offline, the backlog is pushed and stored. Then all clients reconnect at once. The measurement ends when the last client has received all of its messages.
 
@@ -95,13 +95,13 @@ func (*benchResumeCmd) Help() string {
 `
 }
 
-// Validate is called by kong.
+// Validate checks the flags. It is called by kong.
 func (b *benchResumeCmd) Validate() error {
 	return errors.Join(b.benchFlags.check(), atLeast("connections", b.Connections, 1),
 		atLeast("backlog", b.Backlog, 1), atLeast("size", b.Size, bench.MinPayload))
 }
 
-// Run measures and prints.
+// Run performs the measurement and prints the report.
 func (b *benchResumeCmd) Run(ctx context.Context, app *kong.Kong) error {
 	cfg, done, err := b.config(app)
 	if err != nil {
@@ -116,7 +116,7 @@ func (b *benchResumeCmd) Run(ctx context.Context, app *kong.Kong) error {
 
 type benchWorkerCmd struct{}
 
-// Run does what the process that started it says.
+// Run executes the commands that the parent process sends on standard input.
 func (*benchWorkerCmd) Run(ctx context.Context, app *kong.Kong) error {
 	return bench.Work(ctx, os.Stdin, app.Stdout)
 }

@@ -24,7 +24,7 @@ type benchFailoverCmd struct {
 	JSON           bool            `name:"json" help:"Print the results of every run as JSON instead of a table."`
 }
 
-// Help is printed behind the description.
+// Help returns the text that is printed after the command's description.
 func (*benchFailoverCmd) Help() string {
 	return `Starts a cluster with its own redis-server. All clients connect to one node, which owns all of their keys. Publishers continuously push stored messages to these keys through another node, and wait for the acknowledgement of each push. Then the clients' node is stopped. The command reports four times, each counted from the signal: until all clients have resumed on other nodes, until every publisher has had a push acknowledged again, until every key has had a push acknowledged again, and until every client has received all messages. Every message is counted at every client.
 
@@ -34,7 +34,7 @@ func (*benchFailoverCmd) Help() string {
 `
 }
 
-// Validate is called by kong.
+// Validate checks the flags. It is called by kong.
 func (b *benchFailoverCmd) Validate() error {
 	if b.Publishers > b.Connections {
 		return fmt.Errorf("--publishers=%d: want at most %d, one for each key", b.Publishers, b.Connections)
@@ -46,7 +46,7 @@ func (b *benchFailoverCmd) Validate() error {
 		atLeast("publishers", b.Publishers, 1), atLeast("size", b.Size, bench.MinPayload))
 }
 
-// Run measures and prints.
+// Run performs the measurement and prints the report.
 func (b *benchFailoverCmd) Run(ctx context.Context, app *kong.Kong) error {
 	flags := benchFlags{Runs: b.Runs, Nodes: b.Nodes, JSON: b.JSON}
 	cfg, done, err := flags.config(app)

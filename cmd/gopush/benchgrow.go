@@ -20,7 +20,7 @@ type benchGrowCmd struct {
 	JSON   bool          `name:"json" help:"Print the results as JSON instead of a table."`
 }
 
-// Help is printed behind the description.
+// Help returns the text that is printed after the command's description.
 func (*benchGrowCmd) Help() string {
 	return `Fills the embedded store of a new node in a temporary directory (below TMPDIR). At each step, the command measures the costs that should not depend on the size of the store: the CPU time of the idle node, the duration of commands, and the latency of pushes. Meanwhile, a few million more messages are pushed, and are deleted or expire. At the end of each step, the node is killed and restarted, and all messages are counted. With the defaults, this takes about six minutes and needs a few GiB of disk space.
 
@@ -29,7 +29,7 @@ func (*benchGrowCmd) Help() string {
 `
 }
 
-// Validate is called by kong.
+// Validate checks the flags. It is called by kong.
 func (b *benchGrowCmd) Validate() error {
 	if len(b.Keys) == 0 || b.Keys[0] < 1000 || !slices.IsSorted(b.Keys) {
 		return fmt.Errorf("--keys=%v: want ascending numbers, each at least 1000", b.Keys)
@@ -40,7 +40,7 @@ func (b *benchGrowCmd) Validate() error {
 	return errors.Join(atLeast("per-key", b.PerKey, 1), atLeast("size", b.Size, bench.MinPayload))
 }
 
-// Run measures and prints.
+// Run performs the measurement and prints the report.
 func (b *benchGrowCmd) Run(ctx context.Context, app *kong.Kong) error {
 	flags := benchFlags{Runs: 1, JSON: b.JSON}
 	cfg, done, err := flags.config(app)

@@ -20,7 +20,7 @@ type benchKeysCmd struct {
 	Pause    time.Duration `help:"Pause of each connection after a reply. With --in-flight 1, this measures a push to an idle server."`
 }
 
-// Help is printed behind the description.
+// Help returns the text that is printed after the command's description.
 func (*benchKeysCmd) Help() string {
 	return `Publishers push over HTTP to random keys that have no subscribers. The server stores the messages in a new redis-server without persistence, and --delay simulates the network between the server and Redis. At the end, the messages of each key are counted in Redis and compared with the acknowledged pushes.
 
@@ -31,7 +31,7 @@ func (*benchKeysCmd) Help() string {
 `
 }
 
-// Validate is called by kong.
+// Validate checks the flags. It is called by kong.
 func (b *benchKeysCmd) Validate() error {
 	if b.Store != bench.AsItComes && b.Store != bench.InRedis {
 		return fmt.Errorf("--store=%s: this load always stores in Redis; gopush bench store measures the other stores", b.Store)
@@ -43,7 +43,7 @@ func (b *benchKeysCmd) Validate() error {
 	return errors.Join(b.check(), atLeast("keys", b.Keys, 1), atLeast("in-flight", b.InFlight, 1), atLeast("size", b.Size, bench.MinPayload))
 }
 
-// Run measures and prints.
+// Run performs the measurement and prints the report.
 func (b *benchKeysCmd) Run(ctx context.Context, app *kong.Kong) error {
 	cfg, done, err := b.config(app)
 	if err != nil {

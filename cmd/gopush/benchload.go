@@ -12,19 +12,19 @@ import (
 	"gopush/internal/bench"
 )
 
-// benchLoad are the flags of measurements that push.
+// benchLoad holds the flags of measurements that push messages.
 type benchLoad struct {
 	Messages int `short:"m" placeholder:"N" help:"Number of messages per run. Default: enough for a run of a few seconds."`
 	Size     int `default:"128" help:"Size of a payload in bytes."`
 	Batch    int `default:"1" help:"Number of messages that a publisher writes in one call."`
 }
 
-// check judges the flags.
+// check validates the flags.
 func (l *benchLoad) check() error {
 	return errors.Join(atLeast("messages", l.Messages, 0), atLeast("size", l.Size, bench.MinPayload), atLeast("batch", l.Batch, 1))
 }
 
-// fill puts the flags into c. messages is what is pushed if nobody said how much.
+// fill copies the flags to c. messages is the default for --messages.
 func (l *benchLoad) fill(c *bench.LoadConfig, messages int) {
 	c.Messages, c.Size, c.Batch = l.Messages, l.Size, l.Batch
 	if c.Messages == 0 {
@@ -32,7 +32,7 @@ func (l *benchLoad) fill(c *bench.LoadConfig, messages int) {
 	}
 }
 
-// measure measures a load and prints what came of it.
+// measure runs the load c and prints the report.
 func (f *benchFlags) measure(ctx context.Context, app *kong.Kong, done func(), c bench.LoadConfig) error {
 	report, err := bench.Load(ctx, c)
 	done()
@@ -49,7 +49,7 @@ type benchBroadcastCmd struct {
 	Stalled     int     `placeholder:"N" help:"Number of subscribers that stop reading before the run. Each run is measured twice, without and with these subscribers."`
 }
 
-// Help is printed behind the description.
+// Help returns the text that is printed after the command's description.
 func (*benchBroadcastCmd) Help() string {
 	return `One publisher pushes to one key, to which all connections subscribe. With a window above 1, or with several messages per write (--batch), a server can combine the messages for a connection into one write. The column messages/read shows this effect.
 
@@ -61,7 +61,7 @@ func (*benchBroadcastCmd) Help() string {
 `
 }
 
-// Validate is called by kong.
+// Validate checks the flags. It is called by kong.
 func (b *benchBroadcastCmd) Validate() error {
 	if b.Stalled >= b.Connections {
 		return fmt.Errorf("--stalled=%d: want fewer than the %d connections", b.Stalled, b.Connections)
@@ -69,7 +69,7 @@ func (b *benchBroadcastCmd) Validate() error {
 	return errors.Join(b.benchFlags.check(), b.benchLoad.check(), atLeast("connections", b.Connections, 1), atLeast("stalled", b.Stalled, 0), checkPace(b.Window, b.Rate, b.Batch))
 }
 
-// Run measures and prints.
+// Run performs the measurement and prints the report.
 func (b *benchBroadcastCmd) Run(ctx context.Context, app *kong.Kong) error {
 	cfg, done, err := b.config(app)
 	if err != nil {
@@ -86,7 +86,7 @@ func (b *benchBroadcastCmd) Run(ctx context.Context, app *kong.Kong) error {
 	return b.measure(ctx, app, done, c)
 }
 
-// checkRate judges how many of what are to come a second; 0: it is not said.
+// checkRate validates --rate, for which 0 means unset. what names the unit in the error.
 func checkRate(rate float64, what string) error {
 	if rate >= 0 && !math.IsInf(rate, 0) {
 		return nil
@@ -94,7 +94,7 @@ func checkRate(rate float64, what string) error {
 	return fmt.Errorf("--rate=%g: want %s a second", rate, what)
 }
 
-// checkPace judges the window, or the rate that is given instead.
+// checkPace validates --rate or, if no rate is set, --window.
 func checkPace(window int, rate float64, batch int) error {
 	if err := checkRate(rate, "messages"); err != nil {
 		return err
@@ -117,7 +117,7 @@ type benchUnicastCmd struct {
 	Rate        float64 `placeholder:"N" help:"Push this many messages per second, instead of limiting the messages in flight with --window."`
 }
 
-// Help is printed behind the description.
+// Help returns the text that is printed after the command's description.
 func (*benchUnicastCmd) Help() string {
 	return `Publishers push to keys that have one subscriber each. The CPU time covers both the push and the delivery. Without --pipelined, a publisher waits for the acknowledgement of each push before it sends the next push.
 
@@ -128,7 +128,7 @@ func (*benchUnicastCmd) Help() string {
 `
 }
 
-// Validate is called by kong.
+// Validate checks the flags. It is called by kong.
 func (b *benchUnicastCmd) Validate() error {
 	if b.Publishers > b.Connections {
 		return fmt.Errorf("--publishers=%d: want at most %d, one for each key", b.Publishers, b.Connections)
@@ -137,7 +137,7 @@ func (b *benchUnicastCmd) Validate() error {
 		atLeast("expire", b.Expire, 0), checkPace(b.Window, b.Rate, b.Batch))
 }
 
-// Run measures and prints.
+// Run performs the measurement and prints the report.
 func (b *benchUnicastCmd) Run(ctx context.Context, app *kong.Kong) error {
 	cfg, done, err := b.config(app)
 	if err != nil {
@@ -166,7 +166,7 @@ type benchMixedCmd struct {
 	Away        time.Duration `default:"500ms" help:"How long a subscriber stays disconnected. It then resumes after its last message."`
 }
 
-// Help is printed behind the description.
+// Help returns the text that is printed after the command's description.
 func (*benchMixedCmd) Help() string {
 	return `Pushes stored messages at a steady rate while subscribers disconnect and reconnect. Each subscriber must receive every message once and in order, including the messages that were pushed while it was offline. "delivery" is the latency of messages to connected subscribers. "missed" is the time from the scheduled reconnect until the subscriber has received a message that it missed.
 
@@ -175,7 +175,7 @@ func (*benchMixedCmd) Help() string {
 `
 }
 
-// Validate is called by kong.
+// Validate checks the flags. It is called by kong.
 func (b *benchMixedCmd) Validate() error {
 	if b.Publishers > b.Connections {
 		return fmt.Errorf("--publishers=%d: want at most %d, one for each key", b.Publishers, b.Connections)
@@ -187,7 +187,7 @@ func (b *benchMixedCmd) Validate() error {
 		atLeast("expire", b.Expire, 1))
 }
 
-// Run measures and prints.
+// Run performs the measurement and prints the report.
 func (b *benchMixedCmd) Run(ctx context.Context, app *kong.Kong) error {
 	cfg, done, err := b.config(app)
 	if err != nil {

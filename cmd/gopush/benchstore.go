@@ -17,7 +17,7 @@ type benchStoreCmd struct {
 	Publishers int `short:"p" default:"8" help:"Number of publishers. Each publisher has its own connection and keys, and keeps --batch pushes in flight."`
 }
 
-// Help is printed behind the description.
+// Help returns the text that is printed after the command's description.
 func (*benchStoreCmd) Help() string {
 	return `Publishers push with XADD to keys that have no subscribers. Each publisher writes a batch and waits for all replies before it writes the next batch. At the end, every key is read with XLEN and XRANGE, and every message is counted. --store selects whether a push is acknowledged when the message is in memory or when it is on disk.
 
@@ -26,7 +26,7 @@ func (*benchStoreCmd) Help() string {
 `
 }
 
-// Validate is called by kong.
+// Validate checks the flags. It is called by kong.
 func (b *benchStoreCmd) Validate() error {
 	if b.Publishers > b.Keys {
 		return fmt.Errorf("--publishers=%d: want at most %d, one for each key", b.Publishers, b.Keys)
@@ -34,7 +34,7 @@ func (b *benchStoreCmd) Validate() error {
 	return errors.Join(b.benchFlags.check(), b.benchLoad.check(), atLeast("keys", b.Keys, 1), atLeast("publishers", b.Publishers, 1))
 }
 
-// Run measures and prints.
+// Run performs the measurement and prints the report.
 func (b *benchStoreCmd) Run(ctx context.Context, app *kong.Kong) error {
 	cfg, done, err := b.config(app)
 	if err != nil {

@@ -13,7 +13,7 @@ type checkConfigCmd struct {
 	Example bool `help:"Print an example file with every setting and its default, instead of checking the configuration."`
 }
 
-// Help is printed behind the description.
+// Help returns the text that is printed after the command's description.
 func (*checkConfigCmd) Help() string {
 	return `Reads the same settings as gopush serve, from flags, environment variables and the configuration file. The exit code is 0 if the settings are valid and 2 otherwise. The output is a configuration file in which secrets are masked.
 
@@ -22,7 +22,7 @@ func (*checkConfigCmd) Help() string {
 `
 }
 
-// Run prints the configuration; that it is valid was seen when it was read.
+// Run prints the configuration and its warnings. The parser has already validated it.
 func (c *checkConfigCmd) Run(app *kong.Kong) error {
 	text := c.Config.TOML()
 	if c.Example {

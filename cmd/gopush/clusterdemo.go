@@ -24,7 +24,7 @@ type clusterDemoCmd struct {
 	SessionTimeout config.Duration `default:"3s" help:"Time without contact after which the other nodes take over a node's keys, 1s to 1m."`
 }
 
-// Help is printed behind the description.
+// Help returns the text that is printed after the command's description.
 func (*clusterDemoCmd) Help() string {
 	return `Starts a cluster on this machine: a redis-server (it must be installed) and three nodes on free ports, all in a temporary directory. The clients connect to all nodes. Every line of a text is pushed to every key, through a different node each time.
 
@@ -38,7 +38,7 @@ To run a cluster, see docs/cluster.md.
 `
 }
 
-// Validate is called by kong.
+// Validate checks the flags. It is called by kong.
 func (d *clusterDemoCmd) Validate() error {
 	session := time.Duration(d.SessionTimeout)
 	switch {
@@ -56,7 +56,7 @@ func (d *clusterDemoCmd) Validate() error {
 	return nil
 }
 
-// Run does the demonstration. Also a closed terminal or pipe lets it clean up behind itself.
+// Run runs the demo. It cleans up even if its terminal or output pipe is closed.
 func (d *clusterDemoCmd) Run(ctx context.Context, app *kong.Kong) error {
 	ctx, stop := signal.NotifyContext(ctx, syscall.SIGHUP, syscall.SIGPIPE)
 	defer stop()

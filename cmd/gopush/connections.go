@@ -26,7 +26,7 @@ type connectionsCmd struct {
 	askFlags `embed:""`
 }
 
-// Help is printed behind the description.
+// Help returns the text that is printed after the command's description.
 func (*connectionsCmd) Help() string {
 	return `The column QUEUED shows the data that is waiting to be sent to a client that does not read fast enough. SENT UP TO shows the age of the newest message, of any key, that was sent on the connection.
 
@@ -36,7 +36,7 @@ func (*connectionsCmd) Help() string {
 `
 }
 
-// connectionPage is what the node answers.
+// connectionPage is the response of GET /v1/connections.
 type connectionPage struct {
 	Connections []struct {
 		Node, Address, Speaks string
@@ -63,7 +63,7 @@ func (c *connectionsCmd) Run(ctx context.Context, app *kong.Kong, line commandLi
 	return printRest(app.Stderr, page.Missing, page.Next, "raise --limit, or add a filter")
 }
 
-// parameters are those of the API.
+// parameters returns the query string for the request.
 func (c *connectionsCmd) parameters() string {
 	q := url.Values{"limit": {strconv.Itoa(c.Limit)}}
 	for name, value := range map[string]string{"key": c.Key, "address": c.Address, "node": c.Node, "speaks": c.Speaks} {
@@ -80,7 +80,7 @@ func (c *connectionsCmd) parameters() string {
 	return q.Encode()
 }
 
-// print prints a table.
+// print prints the connections as a table.
 func (p *connectionPage) print(out io.Writer, now time.Time) error {
 	rows := make([][]string, len(p.Connections))
 	for i := range p.Connections {
@@ -98,7 +98,7 @@ func (p *connectionPage) print(out io.Writer, now time.Time) error {
 	return printTable(out, []string{"KEY", "ADDRESS", "SPEAKS", "NODE", "CONNECTED", "QUEUED", "SENT UP TO"}, rows)
 }
 
-// cell returns text for a table.
+// cell escapes tabs and control characters in text, so that it is safe to print in a table.
 func cell(text string) string {
 	return strings.ReplaceAll(string(appendVisible(nil, []byte(text))), "\t", `\t`)
 }
@@ -110,7 +110,7 @@ func orDash(text string) string {
 	return text
 }
 
-// ageOfMessage returns how long ago the message with an ID was pushed.
+// ageOfMessage returns how long ago the message with the given ID was pushed.
 func ageOfMessage(id string, now time.Time) string {
 	mid, err := message.ParseID(id)
 	if err != nil {
@@ -119,9 +119,9 @@ func ageOfMessage(id string, now time.Time) string {
 	return age(now.Sub(message.MidTime(mid))) + " ago"
 }
 
-// age is a time for people.
+// age formats a duration for people, such as "2 h 5 min".
 func age(d time.Duration) string {
-	d = max(d, 0) // clocks differ
+	d = max(d, 0) // The node's clock may be ahead.
 	switch hours, minutes := int(d.Hours()), int(d.Minutes()); {
 	case minutes == 0:
 		return fmt.Sprintf("%d s", int(d.Seconds()))

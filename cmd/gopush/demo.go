@@ -21,7 +21,7 @@ type demoCmd struct {
 	Store   string `default:"pebble" enum:"pebble,memory" help:"Store of the node: pebble (on disk), or memory, to see which messages a crash loses without a disk."`
 }
 
-// Help is printed behind the description.
+// Help returns the text that is printed after the command's description.
 func (*demoCmd) Help() string {
 	return `Starts a node in a temporary directory, connects the clients over real sockets and pushes every line of a text to every key. A third of the clients disconnect for a while. In the middle, the node is killed with kill -9 and started again. At the end, a table compares what the clients received with what was pushed. The command exits with 0 only if no message was lost, duplicated or reordered.
 
@@ -31,7 +31,7 @@ func (*demoCmd) Help() string {
 `
 }
 
-// Validate is called by kong.
+// Validate checks the flags. It is called by kong.
 func (d *demoCmd) Validate() error {
 	switch {
 	case d.Rooms < 1 || d.Rooms > demo.MaxRooms:
@@ -46,7 +46,7 @@ func (d *demoCmd) Validate() error {
 	return nil
 }
 
-// Run does the demonstration. Also a closed terminal or pipe lets it clean up behind itself.
+// Run runs the demo. It cleans up even if its terminal or output pipe is closed.
 func (d *demoCmd) Run(ctx context.Context, app *kong.Kong) error {
 	ctx, stop := signal.NotifyContext(ctx, syscall.SIGHUP, syscall.SIGPIPE)
 	defer stop()

@@ -4,5 +4,5 @@ package main
 
 import "os"
 
-// enableEscapes does nothing: terminals obey escape sequences here.
+// enableEscapes does nothing, because terminals on these systems always support escape sequences.
 func enableEscapes(*os.File) (restore func()) { return func() {} }

@@ -6,11 +6,11 @@ import (
 	"golang.org/x/sys/windows"
 )
 
-// enableEscapes has a console obey escape sequences until restore is called.
+// enableEscapes makes a Windows console interpret escape sequences until restore is called.
 func enableEscapes(terminal *os.File) (restore func()) {
 	console, mode := windows.Handle(terminal.Fd()), uint32(0)
 	if windows.GetConsoleMode(console, &mode) != nil || windows.SetConsoleMode(console, mode|windows.ENABLE_VIRTUAL_TERMINAL_PROCESSING) != nil {
-		return func() {} // not a console, but a terminal that obeys them anyway
+		return func() {} // Other terminals than the console interpret them anyway.
 	}
 	return func() { _ = windows.SetConsoleMode(console, mode) }
 }

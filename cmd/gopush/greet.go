@@ -12,7 +12,8 @@ import (
 	"gopush/internal/node"
 )
 
-// announce says that the node is ready: to people with a greeting, and to programs that read the log as JSON with a line of it.
+// announce reports that the node is ready. It prints a greeting, or logs one line if the log format
+// is JSON.
 func announce(w io.Writer, log *slog.Logger, c config.Config, addrs node.Addrs) {
 	if c.LogFormat != "json" {
 		greet(w, c, addrs)
@@ -29,7 +30,7 @@ func texts(addrs []net.Addr) []string {
 	return all
 }
 
-// greet says what listens where and what to try next.
+// greet prints the addresses of the listeners, and commands to try next.
 func greet(w io.Writer, c config.Config, addrs node.Addrs) {
 	where := c.Store
 	if c.Store == "pebble" {
@@ -42,20 +43,22 @@ func greet(w io.Writer, c config.Config, addrs node.Addrs) {
 		fmt.Fprintf(w, "  %-7s %-22s who is connected, what is wrong, what became of a message\n", "console", url)
 	}
 	listens(w, "ops", "health and metrics", c.Ops, addrs.Ops)
-	c.APIKeys = slices.Concat(c.APIKeys, c.APIKeysPush) // with which one can push
+	// Push-only API keys also work for the suggested push.
+	c.APIKeys = slices.Concat(c.APIKeys, c.APIKeysPush)
 	if tries := suggestions(c, addrs); len(tries) > 0 {
 		fmt.Fprintf(w, "Try in another terminal:\n  %s\n", strings.Join(tries, "\n  "))
 	}
 }
 
-// consoleURL returns where a browser of this machine finds the console; "": nowhere.
+// consoleURL returns the URL of the console for a browser on this machine, or "" if there is no
+// console.
 func consoleURL(c config.Config, addrs node.Addrs) string {
 	if c.Console != "on" || len(addrs.Admin) == 0 {
 		return ""
 	}
 	admin, ok := reach(c.Admin, addrs.Admin)
 	if !ok {
-		admin.at = addrs.Admin[0].String() // the browser will say what it thinks of the certificate
+		admin.at = addrs.Admin[0].String() // The browser will warn about the certificate.
 	}
 	if admin.TLS() {
 		return "https://" + admin.at + "/"
@@ -63,7 +66,8 @@ func consoleURL(c config.Config, addrs node.Addrs) string {
 	return "http://" + admin.at + "/"
 }
 
-// membership says whether the node is in a cluster, as one that shares its Redis should be.
+// membership returns the part of the greeting that says whether the node is in a cluster. It points
+// out a node that uses Redis without a cluster, because nodes that share a Redis need one.
 func membership(c config.Config) string {
 	switch {
 	case c.ClusterRegistry != "":
@@ -74,8 +78,8 @@ func membership(c config.Config) string {
 	return ""
 }
 
-// listens prints a line for each address of a kind; what is configured tells TLS, what is bound
-// tells the port.
+// listens prints a line for each listener of one kind. The configured address shows whether it uses
+// TLS, and the bound address has the actual port.
 func listens(w io.Writer, kind, purpose string, configured []config.Address, bound []net.Addr) {
 	for i, addr := range bound {
 		secured := ""

@@ -38,7 +38,7 @@ func (*healthCmd) Help() string {
 `
 }
 
-// Run asks the node.
+// Run checks the health of the node.
 func (h *healthCmd) Run(ctx context.Context, app *kong.Kong) error {
 	secured, err := h.TLS.config()
 	if err != nil {
@@ -71,7 +71,8 @@ func (h *healthCmd) Run(ctx context.Context, app *kong.Kong) error {
 		return fmt.Errorf("no answer from %s: %w", req.URL.Host, err)
 	}
 	defer resp.Body.Close()
-	body, _ := io.ReadAll(io.LimitReader(resp.Body, 4<<10)) // the status decides
+	// The status matters, so read errors are ignored.
+	body, _ := io.ReadAll(io.LimitReader(resp.Body, 4<<10))
 	text := cell(strings.Join(strings.Fields(string(body)), " "))
 	switch resp.StatusCode {
 	case http.StatusOK:
@@ -87,7 +88,7 @@ func (h *healthCmd) Run(ctx context.Context, app *kong.Kong) error {
 func (h *healthCmd) configuredAddress() (string, error) {
 	line := commandLine{"serve", "--config", h.Config}
 	if h.Config == "" {
-		first, _ := os.ReadFile("/proc/1/cmdline") // only Linux has it
+		first, _ := os.ReadFile("/proc/1/cmdline") // exists only on Linux
 		line = serveLine(string(first), filepath.Base(os.Args[0]))
 	}
 	// Mistakes in other settings do not matter: a running node keeps its old configuration.

@@ -16,14 +16,14 @@ import (
 	"gopush/internal/message"
 )
 
-// jwtFlags are those of gopush token that make a JWT.
+// jwtFlags are the flags of gopush token that create a JWT.
 type jwtFlags struct {
 	JWT        bool   `name:"jwt" help:"Sign a JSON Web Token locally, without contacting a node. Without KEY, this is a connection token for Centrifuge clients. With KEY, it is a subscription token for any client."`
 	User       string `placeholder:"ID" help:"With --jwt: the user that the token is for. Default: none."`
 	SecretFile string `name:"hmac-secret-file" placeholder:"FILE" help:"With --jwt: file with the secret of the nodes' jwt.hmac_secret. Default: the variable GOPUSH_JWT_HMAC_SECRET."`
 }
 
-// check returns an error if flags for a JWT are given, and none is asked for.
+// check returns an error if a JWT flag is given without --jwt.
 func (f *jwtFlags) check() error {
 	if !f.JWT && f.User+f.SecretFile != "" {
 		return errors.New("--user and --hmac-secret-file are for JWTs: add --jwt")
@@ -31,10 +31,11 @@ func (f *jwtFlags) check() error {
 	return nil
 }
 
-// jwtLifetime is that of a JWT unless --lifetime says it. Nobody can revoke one.
+// jwtLifetime is the default lifetime of a JWT. It is short because a JWT cannot be revoked.
 const jwtLifetime = config.Duration(time.Hour)
 
-// sign returns a JWT for a connection, or for a subscription to key. The secret, audience and issuer are those that a node gets from the same file or variables.
+// sign returns a subscription JWT for key, or a connection JWT if key is empty. It reads the
+// secret, audience and issuer from the secret file and the environment in the same way as a node.
 func (f *jwtFlags) sign(key string, lifetime config.Duration) (string, error) {
 	var variables, args []string
 	for _, variable := range os.Environ() {
@@ -80,7 +81,7 @@ func (t *tokenCmd) printJWT(app *kong.Kong) error {
 	return t.explainJWT(app.Stdout, token, lifetime)
 }
 
-// explainJWT prints the token with the lines that use it.
+// explainJWT prints the token with examples of its use.
 func (t *tokenCmd) explainJWT(out io.Writer, token string, lifetime config.Duration) error {
 	user := "a client without a user"
 	if t.User != "" {

@@ -21,7 +21,7 @@ type keysCmd struct {
 	askFlags `embed:""`
 }
 
-// Help is printed behind the description.
+// Help returns the text that is printed after the command's description.
 func (*keysCmd) Help() string {
 	return `Without a prefix, the command lists the keys with the most pushes first, and then the idle keys by name. The column PUSHES shows the pushes per second, averaged over about the last 20 seconds.
 
@@ -30,7 +30,7 @@ func (*keysCmd) Help() string {
 `
 }
 
-// keyPage is what the node answers.
+// keyPage is the response of GET /v1/keys.
 type keyPage struct {
 	Keys []struct {
 		Key                 string
@@ -42,7 +42,8 @@ type keyPage struct {
 	Missing []string
 }
 
-// cut returns a key as tables show it: a very long one would move all columns out of sight. With --json it is complete.
+// cut shortens a key for a table, because a very long key would push the other columns out of
+// sight. The output of --json has the complete key.
 func cut(key string) string {
 	const widest = 60
 	if runes := []rune(key); len(runes) > widest {
@@ -61,7 +62,8 @@ func (c *keysCmd) Run(ctx context.Context, app *kong.Kong, line commandLine) err
 		q.Set("prefix", c.Prefix)
 	}
 	var page keyPage
-	for isFirst := true; isFirst || page.Next != "" && len(page.Keys) < c.Limit; isFirst = false { // a page may be short, or empty
+	// A page may be short or even empty, although more pages follow.
+	for isFirst := true; isFirst || page.Next != "" && len(page.Keys) < c.Limit; isFirst = false {
 		var next keyPage
 		q.Set("after", page.Next)
 		printed, err := c.ask(ctx, app, line, "/v1/keys?"+q.Encode(), &next)

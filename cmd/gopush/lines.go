@@ -9,24 +9,25 @@ import (
 )
 
 const (
-	maxLineBytes  = 64 << 20  // what max_message_bytes may be at most
-	maxBatchLines = 1000      // as many as one call may have
-	inputBytes    = 256 << 10 // read at a time, and so about the most of a batch
+	maxLineBytes  = 64 << 20  // the highest value of max_message_bytes
+	maxBatchLines = 1000      // the most messages that one request may have
+	inputBytes    = 256 << 10 // size of the read buffer, which roughly limits a batch
 )
 
-// appendedMark is a byte-order mark. Files that Windows programs saved have one each, also behind each other.
+// appendedMark is a byte-order mark. Windows programs put one at the start of each file, so
+// concatenated files have marks in the middle.
 var appendedMark = []byte("\ufeff")
 
 // line is one line of an input.
 type line struct {
-	number int // from 1
+	number int // counted from 1
 	text   []byte
 }
 
-// batch is lines in their order.
+// batch is a sequence of input lines.
 type batch []line
 
-// String names the lines, as "lines 3 to 7".
+// String returns the range of line numbers, such as "lines 3 to 7".
 func (b batch) String() string {
 	first, last := b[0].number, b[len(b)-1].number
 	if last == first {
@@ -35,21 +36,22 @@ func (b batch) String() string {
 	return fmt.Sprintf("lines %d to %d", first, last)
 }
 
-// lineReader reads lines in batches: as many as have come, so that a file is read in large
-// batches and what a person types goes line by line.
+// lineReader reads lines in batches. A batch has the lines that are available without waiting, so a
+// file is read in large batches and typed input line by line.
 type lineReader struct {
 	in    *bufio.Reader
-	read  int      // lines
-	bytes bool     // only LF ends a line, and CR LF
-	rest  [][]byte // lines that were read already
+	read  int      // number of lines read so far
+	bytes bool     // raw mode: keep byte-order marks, and never split lines at a lone CR
+	rest  [][]byte // lines that are split off but not returned yet
 }
 
 func newLineReader(r io.Reader) *lineReader {
 	return &lineReader{in: bufio.NewReaderSize(r, inputBytes)}
 }
 
-// next waits for a line and returns it with those that came with it. The error is io.EOF
-// after the last line; the batch is good beside an error too, and may be empty.
+// next waits for a line, and returns it together with the following lines that are already
+// available. After the last line, the error is io.EOF. The batch is valid even if there is an
+// error, and may then be empty.
 func (l *lineReader) next() (b batch, err error) {
 	for {
 		text, err := l.line()
@@ -66,7 +68,7 @@ func (l *lineReader) next() (b batch, err error) {
 	}
 }
 
-// ready reports whether another whole line was read.
+// ready reports whether another complete line is buffered.
 func (l *lineReader) ready() bool {
 	if len(l.rest) > 0 {
 		return true
@@ -75,8 +77,9 @@ func (l *lineReader) ready() bool {
 	return err == nil && bytes.IndexByte(waiting, '\n') >= 0
 }
 
-// line returns the next line without its end, LF or CR LF. The last line needs none. In a text without any LF, CR ends lines: spreadsheets on a Mac
-// save it so. Else a CR is part of its line: progress bars have many.
+// line returns the next line without its LF or CR LF. The last line needs no line end. If the input
+// has no LF at all, CR ends a line, as in files from spreadsheets on a Mac. Otherwise a lone CR
+// stays in its line, as in the output of progress bars.
 func (l *lineReader) line() ([]byte, error) {
 	if len(l.rest) > 0 {
 		line := l.rest[0]

@@ -1,4 +1,4 @@
-// Command gopush is the push server and the tools around it, a subcommand in a file each.
+// Command gopush is the push server and its tools. Each subcommand is in its own file.
 package main
 
 import (
@@ -18,9 +18,9 @@ import (
 	"gopush/internal/node"
 )
 
-// cli describes the command line. A subcommand is a line here and a type with a
-// Run method, whose arguments kong provides: a context.Context that ends at SIGINT or
-// SIGTERM, the *kong.Kong with the streams, the commandLine.
+// cli describes the command line. Each subcommand is a field whose type has a Run method. kong can
+// pass these arguments to Run: a context.Context that ends on SIGINT or SIGTERM, the *kong.Kong
+// with the output streams, and the commandLine.
 type cli struct {
 	Serve       serveCmd         `cmd:"" help:"Run a node."`
 	Sub         subCmd           `cmd:"" help:"Subscribe to keys and print their messages."`
@@ -49,7 +49,7 @@ type helpCmd struct {
 	Command []string `arg:"" optional:"" help:"The command to explain. Default: list all commands."`
 }
 
-// Help is printed by gopush --help, behind the description.
+// Help returns the text that gopush --help prints after the description.
 func (*cli) Help() string {
 	return strings.ReplaceAll(`To send a first message, run each command in its own terminal:
 
@@ -59,19 +59,19 @@ func (*cli) Help() string {
 `, "gopush", program())
 }
 
-// Exit codes. Go itself ends a process that panics with 2, so a node needs another one for what a restart does not
-// mend: packaging/gopush.service tells them apart. The other commands have ended with 2 for wrong usage since the first
-// release, and scripts may look for it.
+// Exit codes. Go exits with 2 after a panic, so a node needs a different code for errors that a
+// restart cannot fix. packaging/gopush.service relies on this difference. The other commands have
+// used 2 for usage errors since the first release, and scripts may depend on that.
 const (
 	exitOK      = 0
 	exitFailure = 1  // something failed while the command ran
 	exitUsage   = 2  // the command line or the configuration is wrong; nothing was started
-	exitConfig  = 78 // the same for gopush serve: EX_CONFIG of sysexits.h
+	exitConfig  = 78 // replaces exitUsage for gopush serve; EX_CONFIG of sysexits.h
 )
 
 func main() { os.Exit(run(os.Args[1:])) }
 
-// run does what args say and returns the exit code.
+// run executes the command in args and returns the exit code.
 func run(args []string) int {
 	if len(args) == 0 {
 		args = []string{"--help"}
@@ -86,7 +86,7 @@ func run(args []string) int {
 	}
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
-	context.AfterFunc(ctx, stop) // the next signal ends the process at once
+	context.AfterFunc(ctx, stop) // A second signal ends the process immediately.
 	command.BindTo(ctx, (*context.Context)(nil))
 	if err := command.Run(); err != nil {
 		c.complain(err)
@@ -106,7 +106,8 @@ func usageCode(err error) int {
 	return exitUsage
 }
 
-// complain prints why a command has ended: as a line of the log, if a node was to write that as JSON.
+// complain prints the error that ended a command. If the command is a node that logs JSON, the
+// error is printed as a JSON log line.
 func (c *cli) complain(err error) {
 	if c != nil && c.Serve.Config.LogFormat == "json" {
 		logger(os.Stderr, "json", nil).Error("gopush has ended", "err", err)
@@ -115,11 +116,12 @@ func (c *cli) complain(err error) {
 	complain(onScreen(os.Stderr), err)
 }
 
-// complain prints an error, and after a wrong command line where to read on.
+// complain prints err. After a usage error, it also points to --help.
 func complain(w io.Writer, err error) {
 	text := fmt.Sprintln("gopush:", err)
 	if _, ok := errors.AsType[*client.Error](err); ok {
-		io.WriteString(w, text) // of a server: one line
+		// A single write makes screen escape the line breaks in a server's message.
+		io.WriteString(w, text)
 	} else {
 		for line := range strings.Lines(text) {
 			io.WriteString(w, line)
@@ -132,7 +134,7 @@ func complain(w io.Writer, err error) {
 	}
 }
 
-// path is the part of a command line that was understood, as "gopush serve".
+// path returns the name of the selected command, such as "gopush serve".
 func path(ctx *kong.Context) string {
 	if ctx == nil || ctx.Selected() == nil {
 		return "gopush"
@@ -140,11 +142,11 @@ func path(ctx *kong.Context) string {
 	return ctx.Selected().FullPath()
 }
 
-// commandLine is what follows the name of the program. It is kept so that a running node can read
-// its configuration again from the same sources.
+// commandLine holds the arguments after the program name. It is kept so that a running node can
+// reload its configuration from the same sources.
 type commandLine []string
 
-// parse reads the command line with all that it refers to.
+// parse parses the command line, and reads the environment and the configuration file.
 func (line commandLine) parse() (*cli, *kong.Context, error) {
 	var c cli
 	options := append(config.Options(os.Environ()),

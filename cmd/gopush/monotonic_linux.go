@@ -6,7 +6,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// monotonic returns CLOCK_MONOTONIC, by which systemd tells a reload from an earlier one. Package time has it, and does not tell.
+// monotonic returns CLOCK_MONOTONIC, which systemd uses to distinguish a reload from an earlier
+// one. Package time reads this clock too, but does not expose its value.
 func monotonic() time.Duration {
 	var now unix.Timespec
 	if unix.ClockGettime(unix.CLOCK_MONOTONIC, &now) != nil {

@@ -4,5 +4,5 @@ package main
 
 import "time"
 
-// monotonic returns 0: systemd, which wants to know, is on Linux only.
+// monotonic returns 0. Only systemd needs the value, and it runs only on Linux.
 func monotonic() time.Duration { return 0 }

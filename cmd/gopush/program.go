@@ -5,7 +5,8 @@ import (
 	"strings"
 )
 
-// program returns the name that this program was called by, so that what it suggests works where gopush is in no folder of PATH.
+// program returns the name by which this program was started, so that suggested commands work even
+// if gopush is not in PATH.
 func program() string {
 	if len(os.Args) == 0 || os.Args[0] == "" {
 		return "gopush"
@@ -13,7 +14,7 @@ func program() string {
 	return quoted(os.Args[0])
 }
 
-// quoted returns word so that a shell takes it as one.
+// quoted quotes word, if necessary, so that a shell treats it as one argument.
 func quoted(word string) string {
 	plain := func(r rune) bool {
 		return 'a' <= r && r <= 'z' || 'A' <= r && r <= 'Z' || '0' <= r && r <= '9' || strings.ContainsRune("_-./:,@%+=", r)

@@ -9,7 +9,7 @@ import (
 	"golang.org/x/term"
 )
 
-// progress counts what was pushed, and shows it on a terminal.
+// progress counts the pushed lines, and shows the count on a terminal.
 type progress struct {
 	*statusLine
 	start time.Time
@@ -17,7 +17,7 @@ type progress struct {
 	bytes int
 }
 
-// newProgress shows itself on out if that is a terminal.
+// newProgress returns a progress that is shown on out if out is a terminal.
 func newProgress(out io.Writer) *progress {
 	return &progress{statusLine: newStatusLine(out), start: time.Now()}
 }
@@ -28,17 +28,17 @@ func (p *progress) add(size int) {
 	p.bytes += size
 }
 
-// show writes the line of progress if it is time to.
+// show updates the progress line, at most once every showEvery.
 func (p *progress) show() { p.statusLine.show("%s", p) }
 
-// String is what was pushed, with units.
+// String returns the number, size and rate of the pushed messages.
 func (p *progress) String() string {
 	took := time.Since(p.start)
 	return fmt.Sprintf("%s, %s, in %.1f s: %.0f messages/s",
 		count(p.lines, "message"), size(p.bytes), took.Seconds(), float64(p.lines)/max(took.Seconds(), 1e-3))
 }
 
-// summary is the last line.
+// summary returns the final line of output. failed is the number of refused lines.
 func (p *progress) summary(failed int) string {
 	if failed == 0 {
 		return "pushed " + p.String()
@@ -46,7 +46,7 @@ func (p *progress) summary(failed int) string {
 	return fmt.Sprintf("pushed %s; %s refused", p, count(failed, "line"))
 }
 
-// count is "1 line" or "3 lines".
+// count formats a number with its noun, such as "1 line" or "3 lines".
 func count(n int, what string) string {
 	if n == 1 {
 		return "1 " + what
@@ -54,7 +54,7 @@ func count(n int, what string) string {
 	return fmt.Sprintf("%d %ss", n, what)
 }
 
-// size is a number of bytes with a unit.
+// size formats a number of bytes with a unit.
 func size(bytes int) string {
 	switch b := float64(bytes); {
 	case bytes < 1<<10:

@@ -30,7 +30,7 @@ type pushCmd struct {
 	TLS tlsFlags `embed:""`
 }
 
-// Help is printed behind the description.
+// Help returns the text that is printed after the command's description.
 func (*pushCmd) Help() string {
 	return `The node acknowledges a push when the message is stored. Lines of standard input are pushed in order, in batches. If the node refuses a line, the command prints the line number and continues with the next line. If the node cannot accept any more messages, the command stops. The exit code is 1 unless every message was pushed. Failed pushes are retried only with --retry. With --idempotency-key, you can safely repeat the whole command.
 
@@ -84,7 +84,8 @@ func (p *pushCmd) pushOne(ctx context.Context, publisher *client.Publisher, out 
 	return err
 }
 
-// warnOfJSON tells a person that a message which was typed as an object of JSON is none: the shells of Windows take quotation marks away.
+// warnOfJSON prints a warning if text begins like a JSON object but is not valid JSON. This often
+// happens because Windows shells remove quotation marks.
 func warnOfJSON(screen io.Writer, text string) {
 	if typed := strings.TrimLeft(text, "' ["); !strings.HasPrefix(typed, "{") {
 		return
@@ -94,7 +95,7 @@ func warnOfJSON(screen io.Writer, text string) {
 	}
 }
 
-// decode returns the input whose lines are pushed.
+// decode converts the input to UTF-8, unless --bytes is set.
 func (p *pushCmd) decode(in io.Reader) io.Reader {
 	if p.Bytes {
 		return in
@@ -104,7 +105,7 @@ func (p *pushCmd) decode(in io.Reader) io.Reader {
 
 var errNoText = errors.New("not UTF-8; save the text as UTF-8, or push bytes with --bytes")
 
-// checkText returns an error for a line that is to be text and is not.
+// checkText returns an error if a line is not UTF-8 text, unless --bytes is set.
 func (p *pushCmd) checkText(text []byte) error {
 	if p.Bytes || charset.Check(text) == nil {
 		return nil
@@ -112,7 +113,7 @@ func (p *pushCmd) checkText(text []byte) error {
 	return errNoText
 }
 
-// retryFor is the time of retrying as the client package has it.
+// retryFor converts --retry to a value for client.PublisherConfig.RetryFor.
 func (p *pushCmd) retryFor() time.Duration {
 	if p.Retry == 0 {
 		return -1
@@ -120,7 +121,7 @@ func (p *pushCmd) retryFor() time.Duration {
 	return time.Duration(p.Retry)
 }
 
-// idemKey returns the idempotency key of a line; "": none that was asked for.
+// idemKey returns the idempotency key of a line, or "" without --idempotency-key.
 func (p *pushCmd) idemKey(line int) string {
 	if p.Idem == "" {
 		return ""
@@ -128,7 +129,7 @@ func (p *pushCmd) idemKey(line int) string {
 	return fmt.Sprintf("%s#%d", p.Idem, line)
 }
 
-// expire is the expiry as the client package has it.
+// expire converts --expire to a value for client.Push.Expire.
 func (p *pushCmd) expire() time.Duration {
 	switch {
 	case p.Expire == nil:

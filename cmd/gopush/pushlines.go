@@ -21,14 +21,15 @@ type linePusher struct {
 	publisher  *client.Publisher
 	progress   *progress
 	complaints io.Writer // where refused lines are reported
-	failed     int       // lines that were refused
+	failed     int       // number of refused lines
 }
 
-// push pushes lines until the input ends, ctx ends, or the node takes no more.
+// push pushes lines until the input ends, ctx ends, or the node stops accepting messages.
 func (l *linePusher) push(ctx context.Context, in io.Reader) error {
 	batches := make(chan batch)
 	ended := make(chan error, 1)
-	// Reading a terminal cannot be interrupted: if ctx ends first, this ends with the process.
+	// Reading from a terminal cannot be interrupted. If ctx ends first, the reading goroutine runs
+	// until the process exits.
 	lines := newLineReader(l.cmd.decode(in))
 	lines.bytes = l.cmd.Bytes
 	go func() { ended <- readBatches(ctx, lines, batches) }()
@@ -47,14 +48,15 @@ func (l *linePusher) push(ctx context.Context, in io.Reader) error {
 	}
 }
 
-// warnOfDocument warns if the input is one JSON document of several lines: each line becomes a message.
+// warnOfDocument warns if the input looks like a multi-line JSON document, because each of its
+// lines would become a separate message.
 func (l *linePusher) warnOfDocument(first line) {
 	if text := strings.TrimSpace(string(first.text)); first.number == 1 && (text == "{" || text == "[") {
 		fmt.Fprintln(l.complaints, "gopush: warning: each line is a message, and the first one begins a JSON document; to push it as one, make it a line: jq -c . FILE")
 	}
 }
 
-// readBatches hands on batches until the input or ctx ends.
+// readBatches sends batches of lines to the channel until the input or ctx ends.
 func readBatches(ctx context.Context, lines *lineReader, batches chan<- batch) error {
 	for {
 		b, err := lines.next()
@@ -74,7 +76,7 @@ func readBatches(ctx context.Context, lines *lineReader, batches chan<- batch) e
 	}
 }
 
-// result is the error for input that was read to its end, or to err.
+// result returns the command's error after the input has ended. err is the read error, or nil.
 func (l *linePusher) result(err error) error {
 	if err == nil && l.failed > 0 {
 		return fmt.Errorf("%s refused", count(l.failed, "line"))
@@ -82,7 +84,8 @@ func (l *linePusher) result(err error) error {
 	return err
 }
 
-// pushBatch pushes b, in several calls if a line is refused: the node skips those after it.
+// pushBatch pushes b. If the node refuses a line, it skips the following lines, so pushBatch sends
+// those in another request.
 func (l *linePusher) pushBatch(ctx context.Context, b batch) error {
 	b = slices.DeleteFunc(b, l.refuses)
 	for len(b) > 0 {
@@ -100,7 +103,7 @@ func (l *linePusher) pushBatch(ctx context.Context, b batch) error {
 	return nil
 }
 
-// refuses reports whether a line is no text, and tells it.
+// refuses reports whether a line is not valid text. It also counts and prints such a line.
 func (l *linePusher) refuses(ln line) bool {
 	err := l.cmd.checkText(ln.text)
 	if err != nil {
@@ -117,8 +120,8 @@ func (l *linePusher) pushes(b batch) []client.Push {
 	return pushes
 }
 
-// take counts the results of a call, up to the first line that was skipped. The error says
-// that the node takes no more now.
+// take counts the results of a request up to the first skipped line, and returns how many it
+// counted. An error means that the node does not accept more messages now.
 func (l *linePusher) take(b batch, results []client.Result) (done int, err error) {
 	for i, result := range results {
 		refusal, refused := errors.AsType[*client.Error](result.Err)
@@ -138,7 +141,7 @@ func (l *linePusher) take(b batch, results []client.Result) (done int, err error
 	return len(results), nil
 }
 
-// refuse counts a line that the node does not take, and tells it.
+// refuse counts a refused line and prints the reason, for at most maxComplaints lines.
 func (l *linePusher) refuse(number int, reason error) {
 	l.failed++
 	l.progress.end()
@@ -150,7 +153,7 @@ func (l *linePusher) refuse(number int, reason error) {
 	}
 }
 
-// outcome says what became of pushes that were answered with err.
+// outcome describes what happened to pushes that failed with err.
 func outcome(err error) string {
 	if refusal, ok := errors.AsType[*client.Error](err); ok && !refusal.Unknown() {
 		return "not pushed"
@@ -161,7 +164,7 @@ func outcome(err error) string {
 	return "may or may not have been pushed"
 }
 
-// isUnreachable reports whether err is that no connection was made.
+// isUnreachable reports whether err means that no connection could be made.
 func isUnreachable(err error) bool {
 	network, ok := errors.AsType[*net.OpError](err)
 	return ok && network.Op == "dial"

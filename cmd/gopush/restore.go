@@ -19,7 +19,7 @@ type restoreCmd struct {
 	Data string `required:"" placeholder:"DIR" help:"Data directory to create, as in gopush serve --data. If the directory exists, it must be empty."`
 }
 
-// Help is printed behind the description.
+// Help returns the text that is printed after the command's description.
 func (*restoreCmd) Help() string {
 	return `Data that was stored after the backup is lost. Clients that may have missed messages get a gap notice when they reconnect. Tokens that were revoked after the backup become valid again, so revoke them again.
 
@@ -29,7 +29,7 @@ func (*restoreCmd) Help() string {
 `
 }
 
-// Run makes the folder.
+// Run restores the backup into the data directory.
 func (r *restoreCmd) Run(ctx context.Context, app *kong.Kong, line commandLine) error {
 	if err := line.checkText(); err != nil {
 		return err
@@ -63,11 +63,12 @@ func (r *restoreCmd) Run(ctx context.Context, app *kong.Kong, line commandLine) 
 	return err
 }
 
-// checkLink returns an error if dir is a link to a folder that is missing. The package makes /var/lib/gopush a link, and the data behind it was perhaps moved away.
+// checkLink returns an error if dir is a symbolic link to a missing directory. With the installed
+// package, /var/lib/gopush is such a link, and its target may have been moved away.
 func checkLink(dir string) error {
 	target, err := os.Readlink(dir)
 	if err != nil {
-		return nil // it is no link
+		return nil // dir is not a link.
 	}
 	if _, err := os.Stat(dir); errors.Is(err, fs.ErrNotExist) {
 		return fmt.Errorf("%s is a link to %s, which does not exist: name that folder with --data", dir, target)
@@ -75,7 +76,7 @@ func checkLink(dir string) error {
 	return nil
 }
 
-// untilDone reads until ctx ends.
+// untilDone is a reader that fails once ctx has ended.
 type untilDone struct {
 	ctx context.Context
 	io.Reader

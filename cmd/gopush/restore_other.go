@@ -2,5 +2,5 @@
 
 package main
 
-// giveToOwner does nothing: files belong to who the folder says.
+// giveToOwner does nothing, because files on these systems inherit access from their directory.
 func giveToOwner(string) error { return nil }

@@ -9,7 +9,8 @@ import (
 	"syscall"
 )
 
-// giveToOwner gives the files in dir, which root made, to the owner of dir: a node runs as a user of its own.
+// giveToOwner makes the owner of dir the owner of all files in it, if this process runs as root.
+// The node needs this because it runs as its own user.
 func giveToOwner(dir string) error {
 	info, err := os.Stat(dir)
 	if err != nil || os.Geteuid() != 0 {

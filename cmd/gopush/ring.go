@@ -25,7 +25,7 @@ type ringCmd struct {
 	Shares bool       `help:"Instead of looking up keys, print the share of all keys that each node owns, as NODE WEIGHT SHARE."`
 }
 
-// Help is printed behind the description.
+// Help returns the text that is printed after the command's description.
 func (*ringCmd) Help() string {
 	return `Prints a line KEY NODE for each key, in the order of the input. A key may contain spaces, but a node name cannot. The command computes the result locally and does not connect to a node. To get the names and weights of the nodes, call GET /v1/cluster on any node. The order of the nodes does not matter. The result is also valid for gopush-cluster, which uses the same hash (ketama: SHA-1, 255 points per unit of weight).
 
@@ -35,7 +35,8 @@ func (*ringCmd) Help() string {
 `
 }
 
-// ringNode is a node as --nodes names it: NAME or NAME:WEIGHT. A name may have colons if a weight follows.
+// ringNode is an element of --nodes: NAME or NAME:WEIGHT. The name may contain colons if a weight
+// follows.
 type ringNode struct{ ring.Node }
 
 // UnmarshalText implements encoding.TextUnmarshaler.
@@ -55,7 +56,7 @@ func (n *ringNode) UnmarshalText(text []byte) error {
 	return nil
 }
 
-// Validate refuses what would be answered, but not as meant.
+// Validate refuses arguments that would give a misleading result.
 func (c *ringCmd) Validate() error {
 	seen := map[string]bool{}
 	for _, n := range c.Nodes {
@@ -98,7 +99,7 @@ func printShares(out io.Writer, r *ring.Ring) error {
 	return nil
 }
 
-// printOwners prints nothing if a key of the command line is none.
+// printOwners prints the owner of each key. It prints nothing if any key is invalid.
 func printOwners(out io.Writer, r *ring.Ring, keys []string) error {
 	var text bytes.Buffer
 	for _, key := range keys {
@@ -111,11 +112,13 @@ func printOwners(out io.Writer, r *ring.Ring, keys []string) error {
 	return err
 }
 
-// printOwnersOf prints the owner of each line of in, those that came together at once, until in or ctx ends or a line is no key.
+// printOwnersOf prints the owner of each line of in, one batch at a time. It stops when in or ctx
+// ends, or at the first line that is not a valid key.
 func printOwnersOf(ctx context.Context, out io.Writer, r *ring.Ring, in io.Reader) error {
 	batches := make(chan batch)
 	ended := make(chan error, 1)
-	// Reading a terminal cannot be interrupted: if ctx ends first, this ends with the process.
+	// Reading from a terminal cannot be interrupted. If ctx ends first, this goroutine runs until
+	// the process exits.
 	go func() { ended <- readBatches(ctx, newLineReader(charset.NewReader(in)), batches) }()
 	for {
 		select {
@@ -126,12 +129,12 @@ func printOwnersOf(ctx context.Context, out io.Writer, r *ring.Ring, in io.Reade
 		case err := <-ended:
 			return err
 		case <-ctx.Done():
-			return nil // the user has seen enough
+			return nil // An interrupt is a normal way to end the command.
 		}
 	}
 }
 
-// printBatch prints the owners of the lines before the first that is no key.
+// printBatch prints the owners of the lines in b, up to the first line that is not a valid key.
 func printBatch(out io.Writer, r *ring.Ring, b batch) error {
 	var text bytes.Buffer
 	var bad error

@@ -9,11 +9,12 @@ import (
 	"unicode/utf8"
 )
 
-// screen is a terminal on which a person reads what a server sent. It shows everything that could steer the terminal, or reorder
-// what the person reads, as escapes: \x1b[2J.
+// screen writes text from a server to a terminal. It escapes all characters that could control the
+// terminal or reorder the displayed text, as in \x1b[2J.
 type screen struct{ terminal io.Writer }
 
-// onScreen returns a writer for text of servers: out itself if a file or a program reads it, else a screen.
+// onScreen returns a writer for untrusted text. It wraps out in a screen if out is a terminal, and
+// otherwise returns out unchanged.
 func onScreen(out io.Writer) io.Writer {
 	if f, ok := out.(*os.File); ok && isTerminal(f) {
 		return screen{out}
@@ -21,7 +22,8 @@ func onScreen(out io.Writer) io.Writer {
 	return out
 }
 
-// Write writes one line. Line breaks inside it are escaped, too: what follows them would look like a line of gopush.
+// Write writes one line. It also escapes line breaks within the line, because the text after them
+// would look like gopush's own output.
 func (s screen) Write(line []byte) (int, error) {
 	text, end := bytes.CutSuffix(line, []byte("\n"))
 	shown := appendVisible(make([]byte, 0, len(line)+1), text)
@@ -34,12 +36,13 @@ func (s screen) Write(line []byte) (int, error) {
 	return len(line), nil
 }
 
-// appendVisible appends text with escapes for what steers a terminal.
+// appendVisible appends text to dst, and escapes everything that could control a terminal.
 func appendVisible(dst, text []byte) []byte {
 	for len(text) > 0 {
 		r, size := utf8.DecodeRune(text)
 		switch {
-		case r == utf8.RuneError && size == 1: // some terminals take a byte such as 0x9b for the beginning of a sequence
+		// Some terminals treat a byte such as 0x9b as the start of an escape sequence.
+		case r == utf8.RuneError && size == 1:
 			dst = append(dst, `\x`...)
 			dst = append(dst, strconv.FormatUint(uint64(text[0]), 16)...)
 		case steers(r):
@@ -53,7 +56,8 @@ func appendVisible(dst, text []byte) []byte {
 	return dst
 }
 
-// steers reports whether r is a control character, but no tab, or changes the direction of the text after it.
+// steers reports whether r is a control character other than a tab, or changes the direction of the
+// following text.
 func steers(r rune) bool {
 	return unicode.IsControl(r) && r != '\t' || '\u202a' <= r && r <= '\u202e' || '\u2066' <= r && r <= '\u2069'
 }

@@ -20,7 +20,7 @@ type serveCmd struct {
 	config.Flags
 }
 
-// Help is printed behind the description.
+// Help returns the text that is printed after the command's description.
 func (*serveCmd) Help() string {
 	return `Without flags, the node listens on this machine only and keeps its data in ./gopush-data. Every setting can be given as a flag (--some-name), as an environment variable (GOPUSH_SOME_NAME) or in the configuration file (some_name = ...). A flag overrides the variable, and the variable overrides the file. A size is a number of bytes, or a number with a unit (64KiB, 1MiB). A duration needs a unit (250ms, 5s, 12h, 7d).
 
@@ -32,7 +32,7 @@ On SIGTERM or Ctrl-C, the node asks its subscribers to reconnect elsewhere (--dr
 `
 }
 
-// Run opens a node, serves until ctx ends, and says where it listens when it does.
+// Run starts a node and serves until ctx ends. It prints the node's addresses once it is ready.
 func (s *serveCmd) Run(ctx context.Context, app *kong.Kong, line commandLine) error {
 	hangups := make(chan os.Signal, 1)
 	signal.Notify(hangups, syscall.SIGHUP)
@@ -45,7 +45,7 @@ func (s *serveCmd) Run(ctx context.Context, app *kong.Kong, line commandLine) er
 	warn(s.Config, log)
 	n, err := node.Open(ctx, s.Config, log, level)
 	if err != nil && ctx.Err() != nil {
-		return nil // a signal ended the wait for the store
+		return nil // A signal has interrupted the wait for the store.
 	}
 	if err != nil {
 		return fmt.Errorf("start: %w", err)
@@ -91,8 +91,8 @@ func isClosed(c <-chan struct{}) bool {
 	}
 }
 
-// reload reads the configuration again and hands the node what can be changed while it runs.
-// One with a mistake, which it returns, changes nothing but the API keys.
+// reload reads the configuration again and applies the reloadable settings to the node. If the new
+// configuration is invalid, reload returns the error and changes nothing except the API keys.
 func (s *serveCmd) reload(ctx context.Context, line commandLine, n *node.Node, log *slog.Logger) error {
 	parsed, _, err := line.parse()
 	if err != nil {
@@ -114,8 +114,9 @@ func (s *serveCmd) reload(ctx context.Context, line commandLine, n *node.Node, l
 	return nil
 }
 
-// keepOld goes on with the configuration that there is, since next has a mistake, err. The API keys of next count all the same: one that was taken
-// away must not stay good for a mistake elsewhere.
+// keepOld keeps the current configuration, because next has failed with err. It still applies the
+// API keys of next if they could be read, so that a removed API key does not stay valid because of
+// an unrelated mistake.
 func (s *serveCmd) keepOld(next *serveCmd, n *node.Node, log *slog.Logger, err error) {
 	n.KeepOld(err)
 	if with, differs := s.Config.WithAPIKeys(next.Config); differs && next.KnowsAPIKeys() {
@@ -126,14 +127,14 @@ func (s *serveCmd) keepOld(next *serveCmd, n *node.Node, log *slog.Logger, err e
 	log.Error("configuration not reloaded; the old one stays", "error", err)
 }
 
-// warn logs what c allows, and hardly anybody means.
+// warn logs the settings of c that are valid but probably unintended.
 func warn(c config.Config, log *slog.Logger) {
 	for _, warning := range c.Warnings() {
 		log.Warn(warning.Text, "setting", warning.Setting, "value", warning.Value)
 	}
 }
 
-// logger writes lines of the format that the configuration names.
+// logger returns a logger that writes to w in the given format, "json" or "text".
 func logger(w io.Writer, format string, level slog.Leveler) *slog.Logger {
 	options := &slog.HandlerOptions{Level: level}
 	if format == "json" {

@@ -7,9 +7,9 @@ import (
 	"time"
 )
 
-// statusLine shows how far something has come, if a person is there.
+// statusLine shows progress in one line that is updated in place. It works only on a terminal.
 type statusLine struct {
-	out   io.Writer // nil: nobody is
+	out   io.Writer // nil if the output is not a terminal
 	shown time.Time
 }
 
@@ -20,10 +20,10 @@ func newStatusLine(out io.Writer) *statusLine {
 	return &statusLine{}
 }
 
-// showEvery is how often the line is written.
+// showEvery is the minimum time between updates of the line.
 const showEvery = 200 * time.Millisecond
 
-// show shows a text in place of what was there, if it is time to.
+// show replaces the text of the line, unless it was updated less than showEvery ago.
 func (l *statusLine) show(format string, args ...any) {
 	if l.out == nil || time.Since(l.shown) < showEvery {
 		return
@@ -32,7 +32,7 @@ func (l *statusLine) show(format string, args ...any) {
 	fmt.Fprintf(l.out, "\r"+format+"\x1b[K", args...)
 }
 
-// end removes the line.
+// end erases the line.
 func (l *statusLine) end() {
 	if l.out != nil {
 		fmt.Fprint(l.out, "\r\x1b[K")

@@ -39,7 +39,7 @@ type subCmd struct {
 	TLS tlsFlags `embed:""`
 }
 
-// Help is printed behind the description.
+// Help returns the text that is printed after the command's description.
 func (*subCmd) Help() string {
 	return `Prints one message per line. Status messages go to standard error. If the connection is lost, the command reconnects and continues after the last message that it printed. With several keys, each line begins with the key and a tab. Text with line breaks or other control characters is printed in quotes, with escapes.
 
@@ -73,12 +73,12 @@ func (s *subCmd) Run(ctx context.Context, app *kong.Kong, line commandLine) erro
 	stop(nil)
 	subscriptions.Wait()
 	if ctx.Err() != nil {
-		return nil // the user has seen enough
+		return nil // An interrupt is a normal way to end the command.
 	}
 	return adviseSubscriber(err)
 }
 
-// subscribe hands the messages of a key to the printer until ctx ends or the key is refused.
+// subscribe sends the messages of key to the channel until ctx ends or the subscription is refused.
 func (s *subCmd) subscribe(ctx context.Context, key string, secured *tls.Config, messages chan<- client.Message, status *log.Logger) error {
 	ctx, giveUp := context.WithCancelCause(ctx)
 	defer giveUp(nil)
@@ -124,7 +124,8 @@ func (s *subCmd) subscribe(ctx context.Context, key string, secured *tls.Config,
 	return fmt.Errorf("key %q: %w", key, err)
 }
 
-// wrongAddress returns what is wrong with --addr, if that explains why a first connection failed with err.
+// wrongAddress checks whether a mistake in --addr explains why the first connection failed with
+// err. It returns that mistake, or nil.
 func (s *subCmd) wrongAddress(ctx context.Context, err error, secured *tls.Config) error {
 	if isUnreachable(err) || errors.Is(err, client.ErrLater) {
 		return nil
@@ -136,7 +137,7 @@ func (s *subCmd) wrongAddress(ctx context.Context, err error, secured *tls.Confi
 	return question{"tcp", path, secured}.wrongAddress(ctx, s.Addr)
 }
 
-// print writes a line for each message until ctx ends or there are enough.
+// print writes a line for each message until ctx ends or --count is reached.
 func (s *subCmd) print(ctx context.Context, out io.Writer, messages <-chan client.Message) error {
 	for printed := 0; s.Count <= 0 || printed < s.Count; printed++ {
 		select {
@@ -151,7 +152,7 @@ func (s *subCmd) print(ctx context.Context, out io.Writer, messages <-chan clien
 	return nil
 }
 
-// line is what is printed of a message.
+// line formats a message for output.
 func (s *subCmd) line(m client.Message) string {
 	switch {
 	case s.JSON:
@@ -162,8 +163,8 @@ func (s *subCmd) line(m client.Message) string {
 	return oneLine(m)
 }
 
-// oneLine is the payload, quoted if it is a text that would be more than a line or could
-// steer a terminal.
+// oneLine returns the payload of m. It quotes text that has line breaks or could control a
+// terminal.
 func oneLine(m client.Message) string {
 	text := string(m.Payload)
 	if m.Text && strings.ContainsFunc(text, func(r rune) bool { return unicode.IsControl(r) && r != '\t' }) {
@@ -184,7 +185,7 @@ func jsonLine(m client.Message) string {
 	}{m.ID, m.Key, payload}))
 }
 
-// encodeJSON returns v, of which only JSON can be made, without needless escapes.
+// encodeJSON encodes v without HTML escaping. It panics if v cannot be encoded.
 func encodeJSON(v any) []byte {
 	var b strings.Builder
 	e := json.NewEncoder(&b)

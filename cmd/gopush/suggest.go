@@ -12,8 +12,9 @@ import (
 	"gopush/internal/node"
 )
 
-// suggestions returns lines for a shell that work with this node as they stand, with flags only where a default does not fit. What the node would
-// refuse, or a client could not verify, is left out; what only a person knows is a comment.
+// suggestions returns shell commands that work with this node unchanged. They have flags only where
+// the defaults do not fit. A command is omitted if the node would refuse it or the client could not
+// verify the node's certificate. Steps that need the user's input appear as comments.
 func suggestions(c config.Config, addrs node.Addrs) (lines []string) {
 	defaults := config.Default()
 	public, subscribe := reach(c.Public, addrs.Public)
@@ -42,7 +43,7 @@ func suggestions(c config.Config, addrs node.Addrs) (lines []string) {
 	return lines
 }
 
-// names lists API keys, without their secrets.
+// names returns the names of the API keys, separated by commas.
 func names(keys []config.APIKey) string {
 	var all []string
 	for _, key := range keys {
@@ -51,15 +52,16 @@ func names(keys []config.APIKey) string {
 	return strings.Join(all, ", ")
 }
 
-// listener is an address of a node as a program of this machine reaches it.
+// listener describes how a program on this machine reaches a listener of the node.
 type listener struct {
 	config.Address
 	at       string // HOST:PORT
-	loopback bool   // no other machine reaches it
-	ca       string // file that a client needs to verify the certificate; "": none
+	loopback bool   // whether only this machine can reach the listener
+	ca       string // file that a client needs to verify the certificate, or ""
 }
 
-// reach returns the first listener of a kind, and whether a client can reach and verify it.
+// reach returns the first of the given listeners, and reports whether a client can reach it and
+// verify its certificate.
 func reach(configured []config.Address, bound []net.Addr) (l listener, ok bool) {
 	if len(bound) == 0 || len(configured) == 0 {
 		return l, false
@@ -70,7 +72,7 @@ func reach(configured []config.Address, bound []net.Addr) (l listener, ok bool) 
 		return l, !l.TLS()
 	}
 	l.loopback = at.Addr().Unmap().IsLoopback()
-	if at.Addr().IsUnspecified() { // asked on loopback
+	if at.Addr().IsUnspecified() { // A wildcard address is reached through loopback.
 		at = netip.AddrPortFrom(netip.AddrFrom4([4]byte{127, 0, 0, 1}), at.Port())
 		l.at = at.String()
 	}
@@ -82,8 +84,9 @@ func reach(configured []config.Address, bound []net.Addr) (l listener, ok bool) 
 	return l, ok
 }
 
-// verifiable returns a name for addr that the certificate of a is for, and the file with which a client can verify it, "" if this system
-// trusts it anyway. ok is false if there is no such name.
+// verifiable returns a host name for addr that the certificate of a is valid for. ca is the file
+// with which a client can verify the certificate, or "" if this system already trusts it. ok is
+// false if there is no such host name.
 func verifiable(a config.Address, addr netip.Addr) (host, ca string, ok bool) {
 	pair, err := tls.LoadX509KeyPair(a.TLSCert, a.TLSKey)
 	if err != nil {
@@ -111,7 +114,8 @@ func verifiable(a config.Address, addr netip.Addr) (host, ca string, ok bool) {
 	return host, ca, host != ""
 }
 
-// flags returns what a command needs to reach l, "" if that is where it looks by itself. scheme is that of TLS.
+// flags returns the flags that a command needs to reach l, or "" if l is at the default address,
+// usual. name is the address flag, and scheme is the scheme to use with TLS.
 func (l *listener) flags(name, scheme string, usual config.Address) string {
 	switch {
 	case l.TLS() && l.ca != "":
@@ -124,7 +128,7 @@ func (l *listener) flags(name, scheme string, usual config.Address) string {
 	return " " + name + " " + l.at
 }
 
-// curl returns the address with the flags that curl needs.
+// curl returns the URL of l, preceded by the flags that curl needs.
 func (l *listener) curl() string {
 	switch {
 	case l.TLS() && l.ca != "":

@@ -7,17 +7,18 @@ import (
 	"strings"
 )
 
-// systemd gets notices of the state of the node, if it has started this process with Type=notify-reload: sd_notify(3). Then "systemctl start" and "systemctl reload" return
-// when that is done, and "systemctl status" shows why a configuration is not in use.
+// systemd notifies systemd of the node's state if the process was started with Type=notify-reload;
+// see sd_notify(3). As a result, "systemctl start" and "systemctl reload" return when the node is
+// ready, and "systemctl status" shows why a reload failed.
 type systemd struct {
-	socket string // NOTIFY_SOCKET; "": nobody wants to know
+	socket string // value of NOTIFY_SOCKET; if empty, nothing is sent
 	log    *slog.Logger
 }
 
-// inOneLine joins the lines of an error: STATUS has one.
+// inOneLine joins the lines of an error, because STATUS must be a single line.
 var inOneLine = strings.NewReplacer(":\n  ", ": ", "\n  ", "; ", "\n", "; ")
 
-// ready says that the node serves. failure is why the last reload changed nothing, or nil.
+// ready reports that the node is serving. failure is the error of the last reload, or nil.
 func (s systemd) ready(failure error) {
 	status := ""
 	if failure != nil {
@@ -26,14 +27,15 @@ func (s systemd) ready(failure error) {
 	s.notify("READY=1\nSTATUS=" + status)
 }
 
-// reloading says that the node reads its configuration again. ready has to follow.
+// reloading reports that the node is reloading its configuration. The caller must call ready
+// afterwards.
 func (s systemd) reloading() {
 	s.notify(fmt.Sprintf("RELOADING=1\nMONOTONIC_USEC=%d", monotonic().Microseconds()))
 }
 
 func (s systemd) stopping() { s.notify("STOPPING=1") }
 
-// notify sends a datagram with a line for each variable.
+// notify sends state, which has one VARIABLE=value per line, in a single datagram.
 func (s systemd) notify(state string) {
 	if s.socket == "" {
 		return

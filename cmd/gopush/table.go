@@ -7,7 +7,8 @@ import (
 	"text/tabwriter"
 )
 
-// printTable prints rows below their titles. Cells are texts of users: they cannot steer a terminal.
+// printTable prints rows under the given titles. It escapes the cells, which may contain untrusted
+// text, so that they cannot control a terminal.
 func printTable(out io.Writer, titles []string, rows [][]string) error {
 	table := tabwriter.NewWriter(out, 0, 0, 3, ' ', 0)
 	fmt.Fprintln(table, strings.Join(titles, "\t"))
@@ -21,7 +22,8 @@ func printTable(out io.Writer, titles []string, rows [][]string) error {
 	return table.Flush()
 }
 
-// printRest says what a list lacks: the rows of nodes that have not answered, and those behind the page.
+// printRest prints why a list is incomplete: the nodes in missing have not responded, or there is a
+// next page. advice tells the user how to see more rows.
 func printRest(out io.Writer, missing []string, next, advice string) error {
 	for _, node := range missing {
 		if _, err := fmt.Fprintf(out, "gopush: node %s has not answered: what it knows is missing\n", cell(node)); err != nil {

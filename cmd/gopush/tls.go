@@ -8,14 +8,14 @@ import (
 	"gopush/internal/config"
 )
 
-// tlsFlags are the certificates for connections to a node with TLS.
+// tlsFlags holds the certificate flags for TLS connections to a node.
 type tlsFlags struct {
 	Cert string `name:"tls-cert" placeholder:"FILE" help:"Client certificate (PEM), if the listener has tls_client_ca."`
 	Key  string `name:"tls-key" placeholder:"FILE" help:"Private key (PEM) of --tls-cert."`
 	CA   string `name:"tls-ca" placeholder:"FILE" help:"CA certificates (PEM) with which to verify the node's certificate. Default: the system's CA certificates."`
 }
 
-// Validate is asked by kong.
+// Validate checks the flags. It is called by kong.
 func (f *tlsFlags) Validate() error {
 	if (f.Cert == "") != (f.Key == "") {
 		return errors.New("--tls-cert and --tls-key belong together: give both or none")
@@ -23,7 +23,7 @@ func (f *tlsFlags) Validate() error {
 	return nil
 }
 
-// config returns the settings, nil if there are none.
+// config returns the TLS configuration, or nil if no TLS flag is set.
 func (f *tlsFlags) config() (*tls.Config, error) {
 	if *f == (tlsFlags{}) {
 		return nil, nil

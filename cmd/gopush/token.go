@@ -32,10 +32,10 @@ type tokenCmd struct {
 	jwtFlags   `embed:""`
 }
 
-// tokenLifetime is that of a registered token unless --lifetime says it.
+// tokenLifetime is the default lifetime of a registered token.
 const tokenLifetime = config.Duration(30 * 24 * time.Hour)
 
-// Help is printed behind the description.
+// Help returns the text that is printed after the command's description.
 func (*tokenCmd) Help() string {
 	return `A node with auth = token accepts a subscriber only if it sends a token for its key. Create a token for each user, in your backend or with this command, and give it to the user's client. Every node of a cluster accepts it.
 
@@ -52,7 +52,7 @@ With --jwt, the command signs the token itself, as your backend would for the Ce
 `
 }
 
-// Validate is called by kong.
+// Validate sets t.Key and checks the flags. It is called by kong.
 func (t *tokenCmd) Validate() error {
 	t.Key = string(t.Named)
 	switch {
@@ -97,7 +97,8 @@ func (t *tokenCmd) Run(ctx context.Context, app *kong.Kong, line commandLine) er
 	return t.explain(app.Stdout, token)
 }
 
-// printsAlone reports whether a script reads the token.
+// printsAlone reports whether to print only the token, because --quiet is set or the output is not
+// a terminal.
 func (t *tokenCmd) printsAlone(app *kong.Kong) bool {
 	out, ok := app.Stdout.(*os.File)
 	return t.Quiet || !ok || !isTerminal(out)
@@ -122,7 +123,7 @@ func (t *tokenCmd) revoke(ctx context.Context, publisher *client.Publisher, out 
 	return err
 }
 
-// explain prints the token with the lines that use it.
+// explain prints the token with examples of its use.
 func (t *tokenCmd) explain(out io.Writer, token client.Token) error {
 	_, err := fmt.Fprintf(out, `%s
 
@@ -135,7 +136,7 @@ Subscribe in a browser: open about:blank and paste this into the console:
 	return err
 }
 
-// addrFlag returns what gopush sub needs to find the node; "": nothing.
+// addrFlag returns the --addr flag for gopush sub, or "" if the default address works.
 func (t *tokenCmd) addrFlag() string {
 	if public := t.public(); public != config.Default().Public[0].HostPort {
 		return " --addr " + quoted(public)
@@ -143,7 +144,8 @@ func (t *tokenCmd) addrFlag() string {
 	return ""
 }
 
-// public returns where clients subscribe: at the host of --admin, unless --public says it.
+// public returns the address at which clients subscribe. It is --public if that is set, and
+// otherwise the host of --admin with the default port.
 func (t *tokenCmd) public() string {
 	if t.Public != "" {
 		return t.Public
@@ -158,7 +160,8 @@ func (t *tokenCmd) public() string {
 	return net.JoinHostPort(at.Hostname(), port)
 }
 
-// browserLine is JavaScript that subscribes to key and prints what comes. Browsers send no heartbeat by themselves.
+// browserLine returns JavaScript that subscribes to key and logs each message. The code also sends
+// heartbeats, because browsers do not do so themselves.
 func browserLine(public, key, token string) string {
 	return fmt.Sprintf(`ws = new WebSocket("%s/sub?key=%s&heartbeat=60&ver=1&token=%s"); ws.onmessage = e => console.log(e.data); setInterval(() => ws.send("h"), 25000)`,
 		webSocketURL(public), url.QueryEscape(key), url.QueryEscape(token))

@@ -19,7 +19,7 @@ type topCmd struct {
 	askFlags `embed:""`
 }
 
-// Help is printed behind the description.
+// Help returns the text that is printed after the command's description.
 func (*topCmd) Help() string {
 	return `The first line shows the overall state. Each problem follows on its own line, with advice; !! marks a critical problem. The column "99 %" shows the time within which 99 % of the messages were sent to their subscribers. QUEUED shows how much of the memory for connections is in use, mostly for clients that do not read fast enough. Press Ctrl+C to exit.
 
@@ -29,7 +29,7 @@ func (*topCmd) Help() string {
 `
 }
 
-// topEvery is how often the nodes are asked.
+// topEvery is the interval between status requests.
 const topEvery = time.Second
 
 // Run shows the state until ctx ends, or once.
@@ -57,7 +57,8 @@ func (c *topCmd) Run(ctx context.Context, app *kong.Kong, line commandLine) erro
 	return c.redraw(ctx, terminal, &v)
 }
 
-// What has a terminal show another page without a cursor, and the one before again.
+// These escape sequences switch to the terminal's alternate screen and hide the cursor, and undo
+// both.
 const (
 	enterPage = "\x1b[?1049h\x1b[?25l"
 	leavePage = "\x1b[?25h\x1b[?1049l"
@@ -95,7 +96,7 @@ func (c *topCmd) redraw(ctx context.Context, terminal *os.File, v *topView) erro
 	}
 }
 
-// terminalSize returns columns and lines, 80 and 24 if they are not known.
+// terminalSize returns the size of terminal in columns and lines, or 80 by 24 if it is unknown.
 func terminalSize(terminal *os.File) (width, height int) {
 	width, height, err := term.GetSize(int(terminal.Fd()))
 	if err != nil || width <= 0 || height <= 0 {
@@ -104,14 +105,15 @@ func terminalSize(terminal *os.File) (width, height int) {
 	return width, height
 }
 
-// ask returns the node's answer. The error is a *client.Error if the node refuses.
+// ask returns the body of the response to GET /v1/status. If the node refuses the request, the
+// error is a *client.Error.
 func (c *topCmd) ask(ctx context.Context) ([]byte, error) {
 	ctx, cancel := context.WithTimeout(ctx, 5*time.Second)
 	defer cancel()
 	return c.read(ctx, "/v1/status")
 }
 
-// topStatus is what the node answers.
+// topStatus is the response of GET /v1/status.
 type topStatus struct {
 	State    string
 	Problems []topProblem
@@ -135,16 +137,16 @@ type topNode struct {
 	MemoryBytes    int64 `json:"memory_bytes"`
 }
 
-// topView is what the terminal shows: the last answer, and since when there is none.
+// topView holds the displayed state: the last response, and the error if later requests failed.
 type topView struct {
-	at     string // where the node is asked
+	at     string // address of the node
 	status topStatus
-	when   time.Time // of the last answer
-	err    error     // why there is none now
-	since  time.Time // when that began
+	when   time.Time // time of the last response
+	err    error     // error of the last request, or nil
+	since  time.Time // when the requests began to fail
 }
 
-// take reads an answer.
+// take decodes a response and makes it the current status.
 func (v *topView) take(text []byte, now time.Time) error {
 	var s topStatus
 	if err := json.Unmarshal(text, &s); err != nil {
@@ -154,7 +156,7 @@ func (v *topView) take(text []byte, now time.Time) error {
 	return nil
 }
 
-// fail notes that the node has not answered, or has if err is nil.
+// fail records the result of a request. A nil err clears the previous error.
 func (v *topView) fail(err error, now time.Time) {
 	if v.err == nil {
 		v.since = now

@@ -8,7 +8,8 @@ import (
 	"unicode/utf8"
 )
 
-// text returns the page for a terminal of so many columns and lines; 0: any number. Names and reasons come from nodes: they cannot steer the terminal.
+// text renders the page for a terminal of the given width and height; 0 means no limit. Text that
+// comes from nodes is escaped, so that it cannot control the terminal.
 func (v *topView) text(width, height int, now time.Time) string {
 	lines := v.headline(width, now)
 	for i := range v.status.Problems {
@@ -21,7 +22,8 @@ func (v *topView) text(width, height int, now time.Time) string {
 	return strings.Join(lines, "\n") + "\n"
 }
 
-// headline says first whether something is wrong, then what all nodes do.
+// headline returns the first lines of the page: any request error, the overall state, and the
+// totals of all nodes.
 func (v *topView) headline(width int, now time.Time) (lines []string) {
 	if v.err != nil {
 		text := fmt.Sprintf("NO ANSWER from %s since %s: %s", cell(v.at), v.since.Format(time.TimeOnly), cell(v.err.Error()))
@@ -43,7 +45,7 @@ func (v *topView) headline(width int, now time.Time) (lines []string) {
 	return append(lines, fold(append(parts, now.Format(time.TimeOnly)), width)...)
 }
 
-// summary is the first thing to read.
+// summary returns the overall state and the number of problems.
 func (v *topView) summary() string {
 	state := "Working"
 	if v.status.State != "working" {
@@ -59,7 +61,7 @@ func (v *topView) summary() string {
 	}
 }
 
-// format returns "!! since 03:01  what it is. What to do."
+// format returns a line such as "!! since 03:01 Description. Advice."
 func (p *topProblem) format(now time.Time) string {
 	mark := "! "
 	if p.Level == "critical" {
@@ -68,7 +70,7 @@ func (p *topProblem) format(now time.Time) string {
 	return fmt.Sprintf("%s since %s  %s %s", mark, clock(p.Since, now), cell(p.Text), cell(p.Do))
 }
 
-// clock returns a time of day, with the day if that is another one.
+// clock formats when as a time of day. It adds the date if when is 12 hours or more before now.
 func clock(when, now time.Time) string {
 	when = when.Local()
 	if now.Sub(when) < 12*time.Hour {
@@ -77,7 +79,8 @@ func clock(when, now time.Time) string {
 	return when.Format("2 Jan 15:04")
 }
 
-// column is one of the table. A lower rank goes first if the terminal is narrow; 0 never goes.
+// column is a column of the node table. If the terminal is too narrow, columns with a lower rank
+// are dropped first. Columns with rank 0 are never dropped.
 type column struct {
 	name string
 	rank int
@@ -102,7 +105,7 @@ func topColumns() []column {
 	}
 }
 
-// table has a line for each node. Columns that do not fit are left out.
+// table returns the table of nodes, without the columns that do not fit into width.
 func (v *topView) table(width int) []string {
 	columns := topColumns()
 	for {
@@ -146,7 +149,8 @@ func (v *topView) rows(columns []column) []string {
 	return align(rows)
 }
 
-// align returns rows as lines: the first and the last column begin, and all others end, in one place.
+// align formats rows as lines. The first and last columns are left-aligned, and the others are
+// right-aligned.
 func align(rows [][]string) (lines []string) {
 	widths := make([]int, len(rows[0]))
 	for _, row := range rows {
@@ -172,7 +176,7 @@ func align(rows [][]string) (lines []string) {
 	return lines
 }
 
-// fold joins parts in as few lines as have room for them.
+// fold joins parts into as few lines as fit into width.
 func fold(parts []string, width int) (lines []string) {
 	for _, part := range parts {
 		last := len(lines) - 1
@@ -185,7 +189,7 @@ func fold(parts []string, width int) (lines []string) {
 	return lines
 }
 
-// wrap breaks text between words. The lines behind the first begin with indent.
+// wrap breaks text into lines between words. All lines after the first begin with indent.
 func wrap(text string, width int, indent string) (lines []string) {
 	line := ""
 	for word := range strings.SplitSeq(text, " ") {
@@ -202,7 +206,7 @@ func wrap(text string, width int, indent string) (lines []string) {
 	return append(lines, line)
 }
 
-// thousands is 18,419.
+// thousands formats n with commas, as in 18,419.
 func thousands(n int64) string {
 	text := fmt.Sprint(n)
 	for at := len(text) - 3; at > 0; at -= 3 {
@@ -213,7 +217,7 @@ func thousands(n int64) string {
 
 func percent(part float64) string { return fmt.Sprintf("%.0f %%", 100*part) }
 
-// millis is a time of which only the first digits matter.
+// millis formats a time in milliseconds with a unit and only a few significant digits.
 func millis(ms float64) string {
 	if ms < 10 {
 		return fmt.Sprintf("%.1f ms", ms)

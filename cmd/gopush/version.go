@@ -27,7 +27,8 @@ func version() string {
 	return fmt.Sprintf("gopush %s%s %s %s/%s", node.Version, commit, runtime.Version(), runtime.GOOS, runtime.GOARCH)
 }
 
-// revision is the commit as " 1a2b3c4d5e6f", with "+" behind it when files had changed.
+// revision returns the commit in the form " 1a2b3c4d5e6f". It appends "+" if the build had
+// uncommitted changes.
 func revision(settings []debug.BuildSetting) (commit string) {
 	changed := ""
 	for _, s := range settings {

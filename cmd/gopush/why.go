@@ -21,7 +21,7 @@ type whyCmd struct {
 	askFlags `embed:""`
 }
 
-// Help is printed behind the description.
+// Help returns the text that is printed after the command's description.
 func (*whyCmd) Help() string {
 	return `The command exits with 0 if the message was delivered, and with 1 otherwise.
 
@@ -30,7 +30,7 @@ func (*whyCmd) Help() string {
 `
 }
 
-// Validate is called by kong.
+// Validate checks the message ID. It is called by kong.
 func (c *whyCmd) Validate() error {
 	if c.ID == "" {
 		return nil
@@ -39,7 +39,7 @@ func (c *whyCmd) Validate() error {
 	return err
 }
 
-// explanation is what the node answers about one message.
+// explanation is the response of GET /v1/why for one message.
 type explanation struct {
 	Outcome, Text, Do string
 	Events            []event
@@ -54,7 +54,7 @@ type event struct {
 
 func (e event) String() string { return timeOf(e.Time, time.Now()) + "  " + cell(e.Text) }
 
-// outcomes is what the node answers about all messages of a key.
+// outcomes is the response of GET /v1/why for all messages of a key.
 type outcomes struct {
 	Messages []struct{ ID, Outcome, Text string }
 	Refusals []event
@@ -62,13 +62,13 @@ type outcomes struct {
 	More     bool
 }
 
-// answered is an answer that can be printed.
+// answered is implemented by both kinds of response.
 type answered interface {
 	print(out, errs io.Writer) error
 	isDelivered() bool
 }
 
-// Run prints what became of a message, or of all.
+// Run prints the outcome of one message, or of the stored messages of a key.
 func (c *whyCmd) Run(ctx context.Context, app *kong.Kong, line commandLine) error {
 	q, answer := url.Values{"key": {c.Key}}, answered(new(outcomes))
 	if c.ID != "" {
@@ -80,7 +80,8 @@ func (c *whyCmd) Run(ctx context.Context, app *kong.Kong, line commandLine) erro
 		err = answer.print(app.Stdout, app.Stderr)
 	}
 	if all, isList := answer.(*outcomes); err == nil && !printed && isList && len(all.Messages) == 0 {
-		q.Set("id", message.FormatID(message.MidAt(time.Now()))) // the answer about any message names similar keys
+		// Ask about an arbitrary message, because that response lists similar keys.
+		q.Set("id", message.FormatID(message.MidAt(time.Now())))
 		other := new(explanation)
 		if _, err = c.ask(ctx, app, line, "/v1/why?"+q.Encode(), other); err == nil && len(other.Similar) > 0 {
 			fmt.Fprintln(app.Stderr, "gopush: similar keys are "+cell(strings.Join(other.Similar, ", ")))
@@ -96,7 +97,7 @@ func isDelivered(outcome string) bool { return outcome == "delivered" || outcome
 
 func (e *explanation) isDelivered() bool { return isDelivered(e.Outcome) }
 
-// print prints the answer, what to do, and the steps.
+// print prints the explanation, the advice and the events.
 func (e *explanation) print(out, _ io.Writer) error {
 	text := cell(e.Text)
 	if e.Do != "" {
@@ -112,7 +113,7 @@ func (e *explanation) print(out, _ io.Writer) error {
 	return err
 }
 
-// timeOf returns a time for people, with its date unless that is today.
+// timeOf formats t in local time, with the date unless it is today.
 func timeOf(t, now time.Time) string {
 	t = t.Local()
 	if t.Format(time.DateOnly) == now.Format(time.DateOnly) {

@@ -17,20 +17,24 @@ import (
 	"time"
 )
 
-// A wrong port or scheme looks like an outage: the connection breaks, or the answer makes no sense. So a command that cannot use its
-// first connection asks the address what it is, and ends with an error if that is certain.
+// identifyTimeout limits the time for finding out what kind of server is at an address.
+//
+// A wrong port or scheme looks like an outage: the connection breaks, or the response makes no
+// sense. So a command whose first connection fails probes the address, and exits with an error if
+// the address is certainly wrong.
 
 const identifyTimeout = 5 * time.Second
 
-// question is a request that the right listener knows.
+// question is a probe request that the expected kind of listener can answer.
 type question struct {
-	scheme  string // of addresses without one
+	scheme  string // default for addresses without a scheme
 	path    string
 	secured *tls.Config
 }
 
-// wrongAddress returns what is wrong with the first of addrs (with commas between them) that does not belong to the right listener. Nil:
-// there is no mistake, or none is certain, because nothing answers or a proxy reports an outage.
+// wrongAddress probes the comma-separated addrs, and returns an error for the first address that is
+// not the expected kind of listener. It returns nil if it finds no certain mistake, which includes
+// the cases that nothing responds or that a proxy reports an outage.
 func (q question) wrongAddress(ctx context.Context, addrs string) error {
 	ctx, cancel := context.WithTimeout(ctx, identifyTimeout)
 	defer cancel()
@@ -52,10 +56,10 @@ func (q question) wrongAddress(ctx context.Context, addrs string) error {
 	return nil
 }
 
-// sameWithTLS has the scheme with TLS for each one without.
+// sameWithTLS maps each plain scheme to its TLS variant.
 var sameWithTLS = map[string]string{"tcp": "tls", "ws": "wss", "http": "https"}
 
-// adviceOnCertificate says what to do about a certificate that was refused with err.
+// adviceOnCertificate returns advice for a certificate that was refused with err.
 func adviceOnCertificate(err error) string {
 	if other, ok := errors.AsType[x509.HostnameError](err); ok {
 		names := other.Certificate.DNSNames
@@ -73,7 +77,7 @@ func adviceOnCertificate(err error) string {
 	return "; name the file with its CA with --tls-ca"
 }
 
-// identify asks one address.
+// identify probes one address, and returns an error if it is certainly wrong.
 func (q question) identify(ctx context.Context, at *url.URL) error {
 	secure, isPlain := sameWithTLS[at.Scheme]
 	answer, err := q.ask(ctx, at, !isPlain, q.secured)
@@ -97,7 +101,8 @@ func (q question) identify(ctx context.Context, at *url.URL) error {
 		}
 	}
 	if isPlain {
-		anyone := &tls.Config{InsecureSkipVerify: true} // nothing secret is sent, and the answer is not used
+		// This is safe: no secret is sent, and the response is not used.
+		anyone := &tls.Config{InsecureSkipVerify: true}
 		if _, err := q.ask(ctx, at, true, anyone); err == nil {
 			return fmt.Errorf("it uses TLS: write %s://%s", secure, at.Host)
 		}
@@ -117,11 +122,11 @@ func withoutTLS(scheme string) string {
 	return scheme
 }
 
-// httpAnswer is what an address answered to a question.
+// httpAnswer is the response to a probe.
 type httpAnswer struct {
 	status   int
-	text     string // of the status
-	location string // of a redirect
+	text     string // status code and text, such as "404 Not Found"
+	location string // target of a redirect
 	body     []byte
 }
 
@@ -144,7 +149,8 @@ func (q question) ask(ctx context.Context, at *url.URL, overTLS bool, secured *t
 	return httpAnswer{resp.StatusCode, resp.Status, resp.Header.Get("Location"), body}, err
 }
 
-// judge returns nil if the right listener may have answered, now or behind a proxy that cannot reach it.
+// judge returns nil if the response may come from the expected listener, or from a proxy that
+// cannot reach that listener now. Otherwise it returns an error that describes the mistake.
 func (a httpAnswer) judge(path string) error {
 	var gopush struct {
 		Error struct{ Code, Message string }
@@ -154,7 +160,8 @@ func (a httpAnswer) judge(path string) error {
 	switch {
 	case isJSON && gopush.Error.Code == "not_found":
 		text := strings.TrimPrefix(gopush.Error.Message, "no such path: ")
-		return errors.New(strings.Join(strings.Fields(text), " ")) // one line, whatever the server sends
+		// Reduce the server's message to one line.
+		return errors.New(strings.Join(strings.Fields(text), " "))
 	case isJSON && (gopush.Error.Code != "" || gopush.Data.TimeID != 0),
 		a.status == http.StatusUpgradeRequired, a.status == http.StatusTooManyRequests, a.status >= http.StatusInternalServerError:
 		return nil
@@ -164,7 +171,8 @@ func (a httpAnswer) judge(path string) error {
 	return fmt.Errorf("this is another web server, or a proxy that does not pass /%s on to gopush (HTTP status %s)", path, a.text)
 }
 
-// otherServer returns an error if host, which does not answer HTTP, is a server whose port is mistaken for one of gopush.
+// otherServer returns an error if host, which does not respond to HTTP, is a Redis or ZooKeeper
+// server.
 func otherServer(ctx context.Context, host string) error {
 	for _, server := range []struct {
 		name, command string
@@ -181,7 +189,8 @@ func otherServer(ctx context.Context, host string) error {
 	return nil
 }
 
-// exchange sends command to host and returns what it answers until it closes, or for half a second.
+// exchange sends command to host. It returns the bytes that arrive until the connection closes, or
+// for at most half a second.
 func exchange(ctx context.Context, host, command string) string {
 	conn, err := new(net.Dialer).DialContext(ctx, "tcp", host)
 	if err != nil {
@@ -192,6 +201,7 @@ func exchange(ctx context.Context, host, command string) string {
 	if _, err := io.WriteString(conn, command); err != nil {
 		return ""
 	}
-	answer, _ := io.ReadAll(io.LimitReader(conn, 4<<10)) // what came before the error counts
+	// Bytes that arrived before an error are still used.
+	answer, _ := io.ReadAll(io.LimitReader(conn, 4<<10))
 	return string(answer)
 }

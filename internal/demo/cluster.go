@@ -13,21 +13,21 @@ import (
 // clusterNodes is how many nodes RunCluster starts.
 const clusterNodes = 3
 
-// ClusterConfig says what to run on a cluster. Every field is needed but Rate and Terminal.
+// ClusterConfig configures RunCluster. All fields are required except Rate and Terminal.
 type ClusterConfig struct {
 	Text    Text          // pushed line by line, each line to every room
-	Devices int           // at least as many as rooms
-	Rooms   int           // keys that the devices are spread over, at most MaxRooms
-	Rate    int           // lines a second; 0: as fast as they are acknowledged
-	Session time.Duration // how long a node that is not heard of counts as there
-	Command []string      // starts gopush: the program and what stands before a subcommand
+	Devices int           // number of clients; at least Rooms
+	Rooms   int           // number of keys that the clients are spread over; at most MaxRooms
+	Rate    int           // lines per second; 0 means as fast as they are acknowledged
+	Session time.Duration // time after which an unreachable node loses its keys
+	Command []string      // gopush program, and any arguments before the subcommand
 
-	Out      io.Writer // told what happens, a line each
-	Terminal bool      // Out is one: there is a progress line at its end
+	Out      io.Writer // receives one line for each event
+	Terminal bool      // whether Out is a terminal, which also shows a progress line
 }
 
-// RunCluster does the job on three nodes with one redis-server as their store, of which one is killed and, later, started
-// again. What it returns is as with Run.
+// RunCluster runs the demo on three nodes that share one redis-server. It kills one node and later
+// restarts it. Its results have the same meaning as those of Run.
 func RunCluster(ctx context.Context, cfg ClusterConfig) (report ClusterReport, err error) {
 	dir, err := os.MkdirTemp("", "gopush-cluster-demo-")
 	if err != nil {
@@ -58,12 +58,12 @@ func RunCluster(ctx context.Context, cfg ClusterConfig) (report ClusterReport, e
 	}
 	report, err = c.all(ctx)
 	if ctx.Err() != nil {
-		err = context.Cause(ctx) // rather than what came of it
+		err = context.Cause(ctx) // Report the cause, not the error that resulted from it.
 	}
 	return report, err
 }
 
-// clusterRun is one call of RunCluster.
+// clusterRun holds the state of one RunCluster call.
 type clusterRun struct {
 	cfg      ClusterConfig
 	ensemble *ensemble
@@ -72,7 +72,7 @@ type clusterRun struct {
 	progress *progress
 }
 
-// all is the whole job in order.
+// all connects the clients, pushes all lines, waits for their delivery and returns the report.
 func (c *clusterRun) all(ctx context.Context) (ClusterReport, error) {
 	began := time.Now()
 	watched, unwatch := context.WithCancel(ctx)
@@ -101,7 +101,7 @@ func (c *clusterRun) all(ctx context.Context) (ClusterReport, error) {
 	return c.report(took), nil
 }
 
-// pushAll has every line pushed, whatever happens between them.
+// pushAll passes every line to the pushers, and triggers the scheduled events between lines.
 func (c *clusterRun) pushAll(ctx context.Context) error {
 	pushing, stop := context.WithCancel(ctx)
 	defer stop()
@@ -131,7 +131,8 @@ func (c *clusterRun) pushAll(ctx context.Context) error {
 	return context.Cause(ctx)
 }
 
-// happen is what this is about: who goes, comes and falls before a line is pushed.
+// happen triggers the event that is scheduled before the given line, if any: clients disconnect, a
+// node is killed, the clients reconnect, or the node restarts.
 func (c *clusterRun) happen(ctx context.Context, line int) error {
 	count, at := len(c.cfg.Text.Lines), thousands(line+1)
 	switch line {
@@ -152,19 +153,20 @@ func (c *clusterRun) happen(ctx context.Context, line int) error {
 	return nil
 }
 
-// status is the progress line.
+// status returns the progress line.
 func (c *clusterRun) status() string {
 	return fmt.Sprintf("%s of %s pushes acknowledged, %s devices connected, %s delivered",
 		thousands(int(c.pushers.acknowledged.Load())), thousands(len(c.cfg.Text.Lines)*c.cfg.Rooms),
 		thousands(int(c.fleet.connected.Load())), thousands(int(c.fleet.delivered.Load())))
 }
 
-// victim is the number of the node that is killed.
+// victim is the index of the node that is killed.
 const victim = 1
 
 func nodeName(i int) string { return fmt.Sprintf("n%d", i+1) }
 
-// report counts. What was not acknowledged may have come to a device or not: it is neither lost nor does it have to be there.
+// report builds the final report. A line whose push was not acknowledged may or may not be
+// delivered, so it does not count as lost.
 func (c *clusterRun) report(took time.Duration) ClusterReport {
 	r := ClusterReport{
 		Text: c.cfg.Text.Name, Lines: len(c.cfg.Text.Lines), Rooms: c.cfg.Rooms, Devices: c.cfg.Devices, Nodes: clusterNodes,
@@ -186,7 +188,7 @@ func (c *clusterRun) report(took time.Duration) ClusterReport {
 	return r
 }
 
-// staticRegistry is the setting for nodes at these admin addresses.
+// staticRegistry returns the value of cluster.registry for nodes at the given admin addresses.
 func staticRegistry(admins []string) string {
 	nodes := make([]string, len(admins))
 	for i, addr := range admins {

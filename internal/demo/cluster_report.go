@@ -7,22 +7,24 @@ import (
 	"time"
 )
 
-// ClusterReport is what a run on a cluster comes to.
+// ClusterReport is the result of RunCluster.
 type ClusterReport struct {
-	Text                         string // name of it
+	Text                         string // name of the text
 	Lines, Rooms, Devices, Nodes int
-	Counts                           // of all devices together, of what was acknowledged
-	Acknowledged                 int // pushes
-	Refused                      int // attempts that a node refused, or that reached none: they were made again
-	Unanswered                   int // pushes whose answer was cut off: they may have been taken, or not
-	Gaps, Reconnects             int // gaps that devices were told of; connections after their first
-	Live, CaughtUp               Latency
-	Session                      time.Duration // after which a node that is not heard of is out
-	Recovered                    time.Duration // from the kill until every room had a push acknowledged again
-	Took                         time.Duration // from the first connect to the last delivery
+	Counts                           // totals of all clients; Lost counts only acknowledged lines
+	Acknowledged                 int // acknowledged pushes
+	// attempts that were refused or reached no node, and were retried
+	Refused          int
+	Unanswered       int // pushes without a response, which may or may not be stored
+	Gaps, Reconnects int // gap notices, and connections after each client's first
+	Live, CaughtUp   Latency
+	// time after which an unreachable node loses its keys
+	Session   time.Duration
+	Recovered time.Duration // from the kill until every room had a push acknowledged again
+	Took      time.Duration // from the first connection to the last delivery
 }
 
-// Err returns nil if every device got every line that was acknowledged once, in order and unaltered.
+// Err returns nil if every client received every acknowledged line once, in order and unaltered.
 func (r *ClusterReport) Err() error {
 	return (&Report{Counts: r.Counts}).Err()
 }

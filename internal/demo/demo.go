@@ -1,12 +1,15 @@
-// Package demo does the main job of a node, or of a cluster, on real input and counts the outcome at the devices.
+// Package demo pushes a real text through a node or a cluster, and checks what the clients receive.
 //
-//	text ─> pusher ──POST /v1/push──> node, a child process ──TCP, WebSocket──> devices ─> a Tally each ─> Report
+//	text ─> pusher ──POST /v1/push──> node ──TCP, WebSocket──> clients ─> Tally ─> Report
 //
-// On the way a third of the devices goes away for a while, and the node is killed as kill -9
-// does and started again on what it had stored; of a cluster one node is, and the others own its keys. The devices are the SDK's, over real sockets.
-// The package promises that every message a device got is compared with what was pushed, and
-// that nothing is left when Run returns: no process and no directory. It knows a node as its
-// users do, by its command line and its listeners, and nothing of its inside.
+// Each client (type device) subscribes to one key (a room), using package client and a real socket.
+// During the run, a third of the clients disconnect for a while. The node, a child process, is
+// killed as with kill -9 and restarted with its stored data. In a cluster, one node is killed and
+// the others take over its keys.
+//
+// Every received message is compared with what was pushed. When Run returns, no process or
+// directory is left behind. The package uses a node only as users do, through its command line and
+// its listeners.
 package demo
 
 import (
@@ -20,29 +23,30 @@ import (
 )
 
 const (
-	// MaxRooms is how many keys one call takes.
+	// MaxRooms is the maximum number of rooms. It equals the number of messages that one batch push
+	// can carry.
 	MaxRooms = 1000
-	// connectTime is how long all devices may take for their first connection.
+	// connectTime is the time within which all clients must make their first connection.
 	connectTime = time.Minute
-	// afterglow is how long devices listen on when they have everything: a double would come now.
+	// afterglow is how long clients keep listening after the last line, to detect duplicates.
 	afterglow = 500 * time.Millisecond
 )
 
-// Config says what to run. Every field is needed but Rate and Terminal.
+// Config configures Run. All fields are required except Rate and Terminal.
 type Config struct {
 	Text    Text     // pushed line by line, each line to every room
-	Devices int      // at least as many as rooms
-	Rooms   int      // keys that the devices are spread over, at most MaxRooms
-	Rate    int      // lines a second; 0: as fast as they are acknowledged
-	Store   string   // of the node: "pebble" or "memory"
-	Command []string // starts gopush: the program and what stands before a subcommand
+	Devices int      // number of clients; at least Rooms
+	Rooms   int      // number of keys that the clients are spread over; at most MaxRooms
+	Rate    int      // lines per second; 0 means as fast as they are acknowledged
+	Store   string   // store of the node: "pebble" or "memory"
+	Command []string // gopush program, and any arguments before the subcommand
 
-	Out      io.Writer // told what happens, a line each
-	Terminal bool      // Out is one: there is a progress line at its end
+	Out      io.Writer // receives one line for each event
+	Terminal bool      // whether Out is a terminal, which also shows a progress line
 }
 
-// Run does the job and returns what was counted. An error says why it could not be done; that
-// messages were lost is none, see Report.Err.
+// Run runs the demo on a single node and returns the counts. An error means that the demo could not
+// be run. Lost messages are not an error of Run; Report.Err reports them.
 func Run(ctx context.Context, cfg Config) (report Report, err error) {
 	dir, err := os.MkdirTemp("", "gopush-demo-")
 	if err != nil {
@@ -72,12 +76,12 @@ func Run(ctx context.Context, cfg Config) (report Report, err error) {
 	r := &run{cfg: cfg, node: n, pusher: pusher, fleet: fleet, progress: p}
 	report, err = r.all(ctx)
 	if ctx.Err() != nil {
-		err = context.Cause(ctx) // rather than what came of it
+		err = context.Cause(ctx) // Report the cause, not the error that resulted from it.
 	}
 	return report, err
 }
 
-// run is one call of Run.
+// run holds the state of one Run call.
 type run struct {
 	cfg      Config
 	node     *node
@@ -86,7 +90,7 @@ type run struct {
 	progress *progress
 }
 
-// all is the whole job in order.
+// all connects the clients, pushes all lines, waits for their delivery and returns the report.
 func (r *run) all(ctx context.Context) (Report, error) {
 	began := time.Now()
 	watched, unwatch := context.WithCancel(ctx)
@@ -115,7 +119,7 @@ func (r *run) all(ctx context.Context) (Report, error) {
 	return r.report(took), nil
 }
 
-// pushAll pushes every line, whatever happens between them.
+// pushAll pushes every line, and triggers the scheduled events between lines.
 func (r *run) pushAll(ctx context.Context) error {
 	tick, stop := pace(r.cfg.Rate)
 	defer stop()
@@ -133,7 +137,8 @@ func (r *run) pushAll(ctx context.Context) error {
 	return r.node.recovered()
 }
 
-// happen is what this is about: who goes, comes and falls before a line is pushed.
+// happen triggers the event that is scheduled before the given line, if any: clients disconnect,
+// the node crashes, or the clients reconnect.
 func (r *run) happen(ctx context.Context, line int) {
 	count, at := len(r.cfg.Text.Lines), thousands(line+1)
 	switch line {
@@ -142,14 +147,15 @@ func (r *run) happen(ctx context.Context, line int) {
 		r.progress.say("line %s: %s devices are gone", at, thousands(n))
 	case count / 2:
 		r.progress.say("line %s: kill -9 of the node", at)
-		r.node.crash(ctx) // goes on while the line is pushed
+		r.node.crash(ctx) // runs concurrently with the next push
 	case count * 3 / 4:
 		n := r.fleet.comeBack(ctx)
 		r.progress.say("line %s: %s devices come back", at, thousands(n))
 	}
 }
 
-// push pushes a line, if need be around a crash.
+// push pushes a line. If the node's crash interrupts the push, it waits for the restart and
+// retries.
 func (r *run) push(ctx context.Context, line int) error {
 	_, err := r.pusher.push(ctx, line)
 	if err == nil || !uncertain(err) || !r.node.crashing() {
@@ -167,7 +173,7 @@ func (r *run) push(ctx context.Context, line int) error {
 	return nil
 }
 
-// pace returns a channel that gives rate times a second, or always if rate is 0.
+// pace returns a channel that ticks rate times per second. If rate is 0, the channel never blocks.
 func pace(rate int) (tick <-chan time.Time, stop func()) {
 	if rate == 0 {
 		always := make(chan time.Time)
@@ -178,7 +184,7 @@ func pace(rate int) (tick <-chan time.Time, stop func()) {
 	return ticker.C, ticker.Stop
 }
 
-// status is the progress line.
+// status returns the progress line.
 func (r *run) status() string {
 	return fmt.Sprintf("%s of %s lines, %s devices connected, %s delivered",
 		thousands(int(r.pusher.done.Load())), thousands(len(r.cfg.Text.Lines)),
@@ -194,7 +200,7 @@ func (r *run) report(took time.Duration) Report {
 	}
 }
 
-// sleep waits for d or until ctx ends, and returns why ctx ended.
+// sleep waits for d. If ctx ends first, it returns the cause.
 func sleep(ctx context.Context, d time.Duration) error {
 	timer := time.NewTimer(d)
 	defer timer.Stop()

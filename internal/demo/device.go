@@ -9,7 +9,7 @@ import (
 	"gopush/client"
 )
 
-// device is one device with the SDK on it: away, or with a call of client.Subscribe running.
+// device is one simulated client. It is either offline or running client.Subscribe.
 type device struct {
 	fleet *fleet
 	name  string
@@ -17,17 +17,18 @@ type device struct {
 	room  int
 	tally *Tally
 
-	// Owned by the goroutine of the running Subscribe; by the fleet while there is none.
-	after     string        // id of the last message that was taken, or where it began
-	connected time.Duration // when the connection was made, by the journal
-	up        bool          // whether it is connected
-	visits    int           // connections so far
+	// The goroutine that runs Subscribe owns these fields. While the client is offline, the fleet
+	// owns them.
+	after     string        // ID of the last received message, or the start position
+	connected time.Duration // when the connection was made, by the journal's clock
+	up        bool          // whether the client is connected
+	visits    int           // number of connections so far
 
-	cancel  context.CancelFunc // ends the running Subscribe; nil: it is away
-	running sync.WaitGroup     // on it
+	cancel  context.CancelFunc // ends the running Subscribe; nil while the client is offline
+	running sync.WaitGroup     // waits for the goroutine that runs Subscribe
 }
 
-// start begins to listen: anew, or where the device was when it stopped.
+// start subscribes in a new goroutine. After a stop, it resumes after the last received message.
 func (d *device) start(ctx context.Context) {
 	ctx, d.cancel = context.WithCancel(ctx)
 	d.running.Go(func() {
@@ -43,7 +44,7 @@ func (d *device) start(ctx context.Context) {
 	})
 }
 
-// stop ends the SDK and with it the connection. stopped waits for it.
+// stop cancels the subscription, which closes the connection. Call stopped to wait for that.
 func (d *device) stop() {
 	if d.cancel != nil {
 		d.cancel()
@@ -75,8 +76,8 @@ func (d *device) hangUp() {
 	}
 }
 
-// take counts a message. What was pushed before this connection was made was caught up with:
-// its latency is that of coming back, not of having been away.
+// take counts a received message. If the message was pushed before the current connection was made,
+// its latency is measured from the reconnect, so that the time offline is not included.
 func (d *device) take(m client.Message) error {
 	now := d.fleet.journal.now()
 	d.after = m.ID

@@ -13,19 +13,21 @@ import (
 	"time"
 )
 
-// storeAge is how old the store has to be when the first device comes, which begins a second before now, since clocks of nodes may differ by that: where the store has
-// no record that far back, it is told of a gap.
+// storeAge is how long the store must have been running before the first client connects. A new
+// subscription starts one second in the past, because the clocks of nodes may differ by that much.
+// If the store did not exist at that time, the client would get a gap notice.
 const storeAge = 1100 * time.Millisecond
 
-// ensemble is the processes of a cluster: its nodes, and the redis-server that they share.
+// ensemble holds the processes of a cluster: its nodes and the redis-server that they share.
 type ensemble struct {
 	store     *exec.Cmd
 	storeAddr string
-	ended     chan struct{} // closed when the store's process has
+	ended     chan struct{} // closed when the store's process has exited
 	nodes     []*node
 }
 
-// startEnsemble starts all on free ports of this machine, and returns when the nodes listen.
+// startEnsemble starts the store and the nodes on free local ports, and waits until the nodes
+// listen.
 func startEnsemble(ctx context.Context, cfg ClusterConfig, dir string) (*ensemble, error) {
 	ports, err := freePorts(1 + clusterNodes)
 	if err != nil {
@@ -42,7 +44,8 @@ func startEnsemble(ctx context.Context, cfg ClusterConfig, dir string) (*ensembl
 	}
 	for i := range clusterNodes {
 		n := newNode(cfg.Command, "redis", filepath.Join(dir, nodeName(i)), len(cfg.Text.Lines),
-			"--log-level", "error", // that links break is what this is about
+			// Hide the warnings about broken links, which are expected in this demo.
+			"--log-level", "error",
 			"--redis.address", e.storeAddr, "--node", nodeName(i),
 			"--cluster.registry", staticRegistry(admins), "--cluster.secret-file", secret, "--cluster.session-timeout", cfg.Session.String())
 		n.admin = admins[i]
@@ -57,10 +60,11 @@ func startEnsemble(ctx context.Context, cfg ClusterConfig, dir string) (*ensembl
 	return e, nil
 }
 
-// newSecret returns what the nodes show each other. Nothing beyond this machine reaches them.
+// newSecret returns a cluster secret. It need not be strong, because the nodes listen only on
+// loopback.
 func newSecret() string { return fmt.Sprintf("%016x%016x", rand.Uint64(), rand.Uint64()) }
 
-// startNodes starts all at once: each waits for the others.
+// startNodes starts all nodes concurrently, because each node waits for the others.
 func (e *ensemble) startNodes(ctx context.Context) error {
 	errs := make([]error, len(e.nodes))
 	var starting sync.WaitGroup
@@ -69,14 +73,14 @@ func (e *ensemble) startNodes(ctx context.Context) error {
 	}
 	starting.Wait()
 	for i, err := range errs {
-		if err != nil { // those of the others say the same
+		if err != nil { // The other nodes usually fail for the same reason.
 			return fmt.Errorf("%s: %w", nodeName(i), err)
 		}
 	}
 	return nil
 }
 
-// startStore starts a redis-server. It is not what is killed.
+// startStore starts a redis-server, which keeps running for the whole demo.
 func (e *ensemble) startStore(ctx context.Context, addr, dir string) error {
 	program, err := exec.LookPath("redis-server")
 	if err != nil {
@@ -90,7 +94,7 @@ func (e *ensemble) startStore(ctx context.Context, addr, dir string) error {
 	if err := e.store.Start(); err != nil {
 		return fmt.Errorf("start redis-server: %w", err)
 	}
-	go func() { // until the process has ended, which close waits for
+	go func() { // This goroutine ends when the process exits. close waits for it.
 		e.store.Wait()
 		close(e.ended)
 	}()
@@ -101,7 +105,7 @@ func (e *ensemble) startStore(ctx context.Context, addr, dir string) error {
 	return nil
 }
 
-// awaitStore waits until the store takes connections.
+// awaitStore waits until the store accepts connections.
 func (e *ensemble) awaitStore(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, startTime)
 	defer cancel()
@@ -119,7 +123,7 @@ func (e *ensemble) awaitStore(ctx context.Context) error {
 	}
 }
 
-// publics are the addresses where devices connect.
+// publics returns the addresses that clients connect to.
 func (e *ensemble) publics() (all []string) {
 	for _, n := range e.nodes {
 		all = append(all, n.public)
@@ -127,7 +131,7 @@ func (e *ensemble) publics() (all []string) {
 	return all
 }
 
-// admins are the addresses where backends do.
+// admins returns the addresses that backends connect to.
 func (e *ensemble) admins() (all []string) {
 	for _, n := range e.nodes {
 		all = append(all, n.admin)
@@ -147,8 +151,9 @@ func (e *ensemble) close() error {
 	return nil
 }
 
-// freePorts returns addresses of this machine that nobody listens on. Somebody else may until they are used: then the start fails, and says so.
-// They are below those that connections get by themselves.
+// freePorts returns count unused loopback addresses. If another program takes one of them first,
+// starting the demo fails with an error. The ports are below the ephemeral range, so outgoing
+// connections do not take them.
 func freePorts(count int) (addrs []string, err error) {
 	const lowest, ports, tries = 10_000, 20_000, 1000
 	for range tries {
@@ -156,7 +161,7 @@ func freePorts(count int) (addrs []string, err error) {
 		if err != nil {
 			continue
 		}
-		defer l.Close() // all are held until there are enough, so that none comes twice
+		defer l.Close() // Keep all listeners open until the end, so that no port is chosen twice.
 		if addrs = append(addrs, l.Addr().String()); len(addrs) == count {
 			return addrs, nil
 		}

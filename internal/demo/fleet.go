@@ -8,37 +8,39 @@ import (
 	"time"
 )
 
-// How long the devices may be silent before what has not come is lost.
+// settle checks the deliveries every settleLook. If none has occurred for quiet or quietAway, the
+// missing lines count as lost.
 const (
 	settleLook = 50 * time.Millisecond
-	quiet      = 3 * time.Second  // with all devices connected
-	quietAway  = 40 * time.Second // else: the SDK pauses up to 30 s between attempts
+	quiet      = 3 * time.Second  // if all clients are connected
+	quietAway  = 40 * time.Second // otherwise; a client may wait up to 30 s to reconnect
 )
 
-// fleet is all the devices. Its methods are for the goroutine of Run.
+// fleet manages all simulated clients. Only the goroutine of Run calls its methods.
 type fleet struct {
 	devices []*device // never changed
-	lines   int       // that each is to get
+	lines   int       // number of lines that each client should receive
 	journal *journal
-	fail    context.CancelCauseFunc // ends the run when a device is refused
+	fail    context.CancelCauseFunc // ends the run when a subscription is refused
 
-	arrived chan struct{}         // a device is connected for the first time; holds all
-	trouble atomic.Pointer[error] // why a connection was lost or not made, the latest
+	arrived chan struct{}         // signals each client's first connection; never blocks
+	trouble atomic.Pointer[error] // latest error of a lost or failed connection
 
-	// For the progress line and the report; written by the devices.
+	// The clients update these values for the progress line and the report.
 	connected, delivered, reconnects, gaps atomic.Int64
 	live, caughtUp                         *latencies
 }
 
-// newFleet makes so many devices in so many rooms. nodes are the public addresses of those that they connect to: each begins at one,
-// devices of a room at all in turn, and goes on to the next when that one is gone.
+// newFleet creates the given number of clients and spreads them over the rooms. nodes are the
+// public addresses of the nodes. The clients of each room start at different nodes in turn, and
+// move to the next node when theirs is unreachable.
 func newFleet(devices, rooms int, nodes []string, lines [][]byte, j *journal, fail context.CancelCauseFunc) *fleet {
 	f := &fleet{
 		lines: len(lines), journal: j, fail: fail, arrived: make(chan struct{}, devices),
 		live: newLatencies(), caughtUp: newLatencies(),
 	}
 	for i := range devices {
-		visit := i / rooms // of its room
+		visit := i / rooms // index of the client within its room
 		f.devices = append(f.devices, &device{
 			fleet: f, name: fmt.Sprintf("device %d", i+1), room: i % rooms,
 			addr: addresses(protocol(visit), nodes, visit/2), tally: NewTally(lines),
@@ -47,7 +49,8 @@ func newFleet(devices, rooms int, nodes []string, lines [][]byte, j *journal, fa
 	return f
 }
 
-// addresses are those of nodes in one protocol, beginning with the first-th.
+// addresses returns a comma-separated list of nodes, starting at the index first. Each address has
+// protocol as its prefix.
 func addresses(protocol string, nodes []string, first int) string {
 	all := make([]string, len(nodes))
 	for i := range nodes {
@@ -56,7 +59,8 @@ func addresses(protocol string, nodes []string, first int) string {
 	return strings.Join(all, ",")
 }
 
-// protocol alternates, so that each room has both.
+// protocol returns the scheme for the client with index i in a room. The schemes alternate, so that
+// each room has both protocols.
 func protocol(i int) string {
 	if i%2 == 0 {
 		return "tcp://"
@@ -73,7 +77,7 @@ func (f *fleet) protocols() (tcp, webSocket int) {
 	return tcp, len(f.devices) - tcp
 }
 
-// connect starts all devices and waits until each is connected.
+// connect starts all clients and waits until each has connected.
 func (f *fleet) connect(ctx context.Context, within time.Duration) error {
 	for _, d := range f.devices {
 		d.start(ctx)
@@ -93,7 +97,7 @@ func (f *fleet) connect(ctx context.Context, within time.Duration) error {
 	return nil
 }
 
-// why tells the latest trouble of a device.
+// why returns the latest connection error as a suffix for an error message, or "".
 func (f *fleet) why() string {
 	if err := f.trouble.Load(); err != nil {
 		return fmt.Sprintf(" (the latest trouble: %v)", *err)
@@ -101,16 +105,17 @@ func (f *fleet) why() string {
 	return ""
 }
 
-// leavers are a third of the devices: of every room, and of both protocols.
+// leavers returns the third of the clients that go offline during the run. They are spread over all
+// rooms and both protocols.
 func (f *fleet) leavers() []*device { return f.devices[:(len(f.devices)+2)/3] }
 
-// leave takes the leavers away and returns how many.
+// leave disconnects the leavers and returns their number.
 func (f *fleet) leave() int {
 	stop(f.leavers())
 	return len(f.leavers())
 }
 
-// comeBack starts the leavers again.
+// comeBack reconnects the leavers and returns their number.
 func (f *fleet) comeBack(ctx context.Context) int {
 	for _, d := range f.leavers() {
 		d.start(ctx)
@@ -118,7 +123,7 @@ func (f *fleet) comeBack(ctx context.Context) int {
 	return len(f.leavers())
 }
 
-// settle waits until every device has every line, or nothing comes any more.
+// settle waits until every client has every line, or until deliveries have stopped.
 func (f *fleet) settle(ctx context.Context) error {
 	all := int64(len(f.devices) * f.lines)
 	last, since := f.delivered.Load(), time.Now()
@@ -140,7 +145,7 @@ func (f *fleet) patience() time.Duration {
 	return quiet
 }
 
-// end stops all devices. It may be called again.
+// end stops all clients. It may be called more than once.
 func (f *fleet) end() { stop(f.devices) }
 
 func stop(devices []*device) {
@@ -152,7 +157,7 @@ func stop(devices []*device) {
 	}
 }
 
-// counts adds up all devices, which must have ended.
+// counts returns the totals of all clients, which must have been stopped.
 func (f *fleet) counts() (sum Counts) {
 	for _, d := range f.devices {
 		sum.Add(d.tally.Counts())

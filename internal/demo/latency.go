@@ -8,10 +8,10 @@ import (
 	"github.com/HdrHistogram/hdrhistogram-go"
 )
 
-// Latencies are kept in microseconds, to three digits.
+// Latencies are recorded in microseconds, with three significant digits.
 const (
 	latencyUnit = time.Microsecond
-	maxLatency  = time.Hour // longer ones count as this
+	maxLatency  = time.Hour // longer latencies are recorded as this value
 )
 
 // latencies collects durations. It may be used concurrently.
@@ -28,13 +28,13 @@ func (l *latencies) add(d time.Duration) {
 	d = min(max(d, latencyUnit), maxLatency)
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.histogram.RecordValue(int64(d / latencyUnit)) // within its bounds, so it does not fail
+	l.histogram.RecordValue(int64(d / latencyUnit)) // cannot fail, because d is within the bounds
 }
 
 // Latency summarizes how long messages took.
 type Latency struct {
 	Count                    int
-	P50, P90, P99, P999, Max time.Duration // 0 when Count is
+	P50, P90, P99, P999, Max time.Duration // 0 if Count is 0
 }
 
 func (l *latencies) summary() Latency {
@@ -50,10 +50,10 @@ func (l *latencies) summary() Latency {
 	}
 }
 
-// journal tells when each line was pushed to each room. The pusher writes it, devices read it.
+// journal records when each line was pushed to each room. Pushers write it, and clients read it.
 type journal struct {
 	began time.Time        // never changed
-	at    [][]atomic.Int64 // by room and line: nanoseconds since began when the push was called
+	at    [][]atomic.Int64 // start of each push in nanoseconds since began, by room and line
 }
 
 func newJournal(rooms, lines int) *journal {

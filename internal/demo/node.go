@@ -17,38 +17,40 @@ import (
 )
 
 const (
-	startTime = 30 * time.Second // for a node to say where it listens
-	// restarts are tried: while the node is down, a connection under way on this machine may
-	// have its port as its own end.
+	startTime = 30 * time.Second // time within which a node must print its addresses
+	// restarts is the number of attempts to restart a node. A restart can fail, because an outgoing
+	// connection on this machine may have taken the node's port while it was down.
 	restarts     = 10
 	restartPause = 100 * time.Millisecond
 )
 
-// node is a gopush node as a child process. Its methods are for the goroutine of Run.
+// node is a gopush node that runs as a child process. Only the goroutine of Run calls its methods.
 type node struct {
-	command []string // without the addresses
-	public  string   // address of devices; not known before the first start
-	admin   string   // address of backends
+	command []string // command line, without the addresses
+	public  string   // address for clients; unknown before the first start
+	admin   string   // address for backends
 
-	process *exec.Cmd      // the latest; nil: none was started
-	output  sync.WaitGroup // on who reads what the process prints, and then waits for its end
+	process *exec.Cmd      // most recent process; nil before the first start
+	output  sync.WaitGroup // waits until the process has exited and its output is read
 
-	restart chan error    // the outcome of a crash; nil: none is under way
-	down    time.Duration // from the kill until it listened again; 0: it was not killed yet
+	restart chan error    // receives the result of a restart; nil if none is in progress
+	down    time.Duration // time from the kill until the node listened again; 0 before the kill
 }
 
-// newNode makes a node for a text of so many lines; flags are more of its settings.
+// newNode returns a node that can store a text with the given number of lines. flags are additional
+// settings.
 func newNode(command []string, store, data string, lines int, flags ...string) *node {
 	return &node{command: slices.Concat(command, []string{
 		"serve", "--store", store, "--data", data, "--log-level", "warn", "--ops", "127.0.0.1:0",
-		// Whoever is away for the whole text must find all of it.
+		// A client that is offline for the whole text must still find all lines.
 		"--max-stored-per-key", strconv.Itoa(max(1000, lines)),
 	}, flags)}
 }
 
 func (n *node) pid() int { return n.process.Process.Pid }
 
-// start starts the process and waits until it listens: where it did before, or on free ports.
+// start starts the process and waits until it listens. The node reuses its previous addresses, if
+// it has any, and otherwise picks free ports.
 func (n *node) start(ctx context.Context) error {
 	listens, err := n.launch()
 	if err != nil {
@@ -70,8 +72,8 @@ func (n *node) start(ctx context.Context) error {
 	}
 }
 
-// launch starts the process. The channel gives its public and its admin address when it says
-// them, and is closed when it ends.
+// launch starts the process. The returned channel receives the public and admin addresses when the
+// process prints them, and is closed when the process exits.
 func (n *node) launch() (<-chan [2]string, error) {
 	args := slices.Concat(n.command[1:], []string{
 		"--public", cmp.Or(n.public, "127.0.0.1:0"), "--admin", cmp.Or(n.admin, "127.0.0.1:0"),
@@ -91,18 +93,19 @@ func (n *node) launch() (<-chan [2]string, error) {
 	listens := make(chan [2]string, 1)
 	n.output.Go(func() {
 		read(stdout, listens)
-		process.Wait() // how it ended does not matter: it is killed in the end
+		process.Wait() // The exit status does not matter, because the node is always killed.
 		close(listens)
 	})
 	return listens, nil
 }
 
-// withoutSettings leaves out what would configure the node: it is to run as it comes.
+// withoutSettings removes the GOPUSH_ variables, so that the node runs with default settings.
 func withoutSettings(environ []string) []string {
 	return slices.DeleteFunc(environ, func(v string) bool { return strings.HasPrefix(v, "GOPUSH_") })
 }
 
-// read takes the addresses from what a process prints, and reads on to its end.
+// read scans the output of a node for its addresses and sends them to listens. It then discards the
+// remaining output.
 func read(stdout io.Reader, listens chan<- [2]string) {
 	var at [2]string
 	for lines := bufio.NewScanner(stdout); lines.Scan(); {
@@ -121,19 +124,19 @@ func read(stdout io.Reader, listens chan<- [2]string) {
 	}
 }
 
-// kill ends the process at once, as kill -9 does, and waits for its end.
+// kill ends the process immediately, as kill -9 does, and waits for it to exit.
 func (n *node) kill() {
 	if n.process != nil {
-		n.process.Process.Kill() // fails if it has ended by itself
+		n.process.Process.Kill() // fails if the process has already exited
 	}
 	n.output.Wait()
 }
 
-// crash begins to kill the node and to start it again with the same addresses and data. It
-// does not wait: recovered does.
+// crash kills the node in the background and restarts it with the same addresses and data. Call
+// recovered to wait for the restart.
 func (n *node) crash(ctx context.Context) {
 	n.restart = make(chan error, 1)
-	go func() { // until it has sent, which recovered and close wait for
+	go func() { // This goroutine ends after it sends its result. recovered and close wait for that.
 		began := time.Now()
 		n.kill()
 		err := n.startAgain(ctx)
@@ -155,10 +158,10 @@ func (n *node) startAgain(ctx context.Context) (err error) {
 	return err
 }
 
-// crashing tells that there was a crash that nobody has waited for.
+// crashing reports whether crash was called and recovered has not been called since.
 func (n *node) crashing() bool { return n.restart != nil }
 
-// recovered waits until the node is back after a crash, if there was one.
+// recovered waits for the restart after a crash, if there was one, and returns its error.
 func (n *node) recovered() error {
 	if n.restart == nil {
 		return nil
@@ -168,8 +171,8 @@ func (n *node) recovered() error {
 	return err
 }
 
-// close ends the process for good. The ctx of a crash under way must have ended.
+// close stops the process permanently. If a restart is in progress, its context must have ended.
 func (n *node) close() {
-	n.recovered() // with its process or without
+	n.recovered() // It does not matter whether the restart succeeded.
 	n.kill()
 }

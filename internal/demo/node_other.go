@@ -4,5 +4,5 @@ package demo
 
 import "os/exec"
 
-// endWithParent does nothing: this system has no such thing.
+// endWithParent does nothing. It is implemented only for Linux.
 func endWithParent(*exec.Cmd) {}

@@ -5,15 +5,15 @@ import (
 	"encoding/json"
 )
 
-// payload is what is pushed for a line. The number tells lines with the same text apart.
+// payload is the message for one line. The number distinguishes lines with the same text.
 type payload struct {
 	Line int    `json:"line"` // counted from 0
 	Text string `json:"text"`
 }
 
-// payloads returns the payload of each line: JSON without needless spaces, which arrives
-// byte for byte (docs/reference/protocol.md, "Keys, IDs and payloads"). What is not UTF-8 is replaced here
-// already, so that it is compared as it is pushed.
+// payloads returns the payload of each line as compact JSON, which arrives byte for byte
+// (docs/reference/protocol.md, "Keys, IDs and payloads"). Invalid UTF-8 is replaced here, so that
+// received messages are compared with the bytes that were really pushed.
 func payloads(lines []string) [][]byte {
 	all := make([][]byte, len(lines))
 	for i, text := range lines {
@@ -27,12 +27,12 @@ func newPayload(line int, text string) []byte {
 	e := json.NewEncoder(&b)
 	e.SetEscapeHTML(false)
 	if err := e.Encode(payload{line, text}); err != nil {
-		panic(err) // a number and a string always are JSON
+		panic(err) // Encoding a number and a string cannot fail.
 	}
 	return bytes.TrimSuffix(b.Bytes(), []byte("\n"))
 }
 
-// lineOf returns the number of the line that p says it is.
+// lineOf returns the line number in the payload p.
 func lineOf(p []byte) (line int, ok bool) {
 	v := payload{Line: -1}
 	err := json.Unmarshal(p, &v)

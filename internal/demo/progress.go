@@ -15,20 +15,22 @@ const (
 	plainPeriod    = 10 * time.Second
 )
 
-// clearLine takes the cursor of a terminal to the start of its line and empties it.
+// clearLine moves a terminal's cursor to the start of the line and erases the line.
 const clearLine = "\r\x1b[K"
 
-// progress tells a person what happens. What cannot be written is not missed: the counts are
-// the outcome.
+// progress prints events and the current status. It ignores write errors, because only the final
+// report matters.
 type progress struct {
-	out      io.Writer
-	terminal bool // the status is one line that changes, else a line every plainPeriod
+	out io.Writer
+	// If terminal is true, the status is updated in place. Otherwise it is printed every
+	// plainPeriod.
+	terminal bool
 
-	mu    sync.Mutex // guards out and what follows
-	shown bool       // a status stands on the last line
+	mu    sync.Mutex // guards out and shown
+	shown bool       // whether the last line currently shows a status
 }
 
-// say tells what happened, in a line of its own.
+// say prints an event on its own line.
 func (p *progress) say(format string, args ...any) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -36,8 +38,8 @@ func (p *progress) say(format string, args ...any) {
 	fmt.Fprintf(p.out, format+"\n", args...)
 }
 
-// watch shows what status returns from time to time, until ctx ends and the returned group
-// is done.
+// watch shows the result of status periodically until ctx ends. The returned WaitGroup waits for
+// its goroutine.
 func (p *progress) watch(ctx context.Context, status func() string) *sync.WaitGroup {
 	period := plainPeriod
 	if p.terminal {
@@ -66,7 +68,7 @@ func (p *progress) show(status string) {
 	p.shown = true
 }
 
-// clear makes room for another line; mu is held.
+// clear erases the status line. The caller holds p.mu.
 func (p *progress) clear() {
 	if p.shown {
 		fmt.Fprint(p.out, clearLine)

@@ -10,15 +10,15 @@ import (
 	"gopush/client"
 )
 
-// callTimeout bounds one call to the node.
+// callTimeout limits one request to a node.
 const callTimeout = 20 * time.Second
 
-// pusher is the backend: it pushes each line to every room, in order. Only the goroutine of
-// Run touches it, but for done.
+// pusher acts as the backend: it pushes each line to every room, in order. Only the goroutine of
+// Run uses its fields, except for done.
 type pusher struct {
 	api     *client.Publisher
 	lines   [][]byte
-	next    []int // of each room: the first line that is not known to be stored
+	next    []int // for each room, the first line that is not known to be stored
 	journal *journal
 
 	done atomic.Int64 // lines pushed to every room, for the progress line
@@ -34,8 +34,9 @@ func newPusher(admin string, lines [][]byte, j *journal) (*pusher, error) {
 // roomKey is the key of a room.
 func roomKey(room int) string { return fmt.Sprintf("room-%d", room) }
 
-// push pushes a line, in one call, to all rooms that are not known to have it, and returns how many had it. After an error
-// that is uncertain it may be called again: the node knows each push by its idempotency key.
+// push pushes a line in one request to all rooms that are not known to have it. It returns the
+// number of rooms that had already stored the line. It can safely be called again after an
+// uncertain error, because each push has an idempotency key.
 func (p *pusher) push(ctx context.Context, line int) (had int, err error) {
 	var rooms []int
 	var pushes []client.Push
@@ -64,8 +65,8 @@ func (p *pusher) push(ctx context.Context, line int) (had int, err error) {
 	return had, err
 }
 
-// uncertain tells that what failed with err may have been done all the same: any error but
-// the node's own refusal.
+// uncertain reports whether a push that failed with err may still have been stored. That is true of
+// every error except a definite refusal by the node.
 func uncertain(err error) bool {
 	refused, ok := errors.AsType[*client.Error](err)
 	return !ok || refused.Unknown()

@@ -14,26 +14,32 @@ import (
 // retryPause is how long a pusher waits after a refusal.
 const retryPause = 50 * time.Millisecond
 
-// pushers are the backends of a cluster: one for each room. Each pushes its lines in order, the next when the last was answered, and each
-// line at another node, whichever owns the room. What a node certainly did not take is pushed again, at the next node; what
-// nobody answered for is not: it may have been taken.
+// pushers act as the backends of a cluster, one for each room. Each pusher sends its lines in
+// order, and waits for the response before it sends the next line. It uses a different node for
+// each line, regardless of which node owns the room. A push that was certainly not stored is
+// retried at the next node. A push without a response is not retried, because it may have been
+// stored.
 type pushers struct {
 	nodes   []*client.Publisher
 	rooms   []*roomPusher
 	lines   [][]byte
 	journal *journal
 
-	acknowledged, refused atomic.Int64 // pushes, for the progress line and the report
-	fell                  atomic.Int64 // journal's time of the kill; 0: nothing was killed yet
+	acknowledged, refused atomic.Int64 // counts of pushes, for the progress line and the report
+	fell                  atomic.Int64 // time of the kill by the journal's clock; 0 before the kill
 }
 
 // roomPusher pushes to one room.
 type roomPusher struct {
 	room  int
-	lines chan int // to be pushed, in order
+	lines chan int // lines to push, in order
 
-	unanswered []int        // lines; owned by its goroutine until that has ended
-	again      atomic.Int64 // journal's time of the first acknowledgement of a push that was begun after the kill; 0: none
+	// unanswered lists the lines whose push got no response. The pusher's goroutine owns it until
+	// that goroutine ends.
+	unanswered []int
+	// again is the time, by the journal's clock, of the first acknowledgment of a push that started
+	// after the kill. It is 0 until then.
+	again atomic.Int64
 }
 
 func newPushers(admins []string, rooms int, lines [][]byte, j *journal) (*pushers, error) {
@@ -51,8 +57,10 @@ func newPushers(admins []string, rooms int, lines [][]byte, j *journal) (*pusher
 	return p, nil
 }
 
-// run starts a pusher for each room. The channel is closed when all have ended: at the end of ctx, or when all is pushed after
-// end. With a rate lines wait for a pusher that is held up; without, push waits for it.
+// run starts a pusher for each room. The returned channel is closed when all pushers have ended,
+// either because ctx has ended or because end was called and all lines are pushed. If rate is
+// positive, lines are queued for a pusher that is delayed. Otherwise push blocks until the pusher
+// is ready.
 func (p *pushers) run(ctx context.Context, rate int) (ended <-chan struct{}) {
 	waiting := 0
 	if rate > 0 {
@@ -83,17 +91,17 @@ func (p *pushers) push(ctx context.Context, line int) error {
 	return nil
 }
 
-// end says that there are no more lines.
+// end tells the pushers that there are no more lines.
 func (p *pushers) end() {
 	for _, r := range p.rooms {
 		close(r.lines)
 	}
 }
 
-// killed notes that a node is killed now.
+// killed records the current time as the time of the kill.
 func (p *pushers) killed() { p.fell.Store(int64(p.journal.now())) }
 
-// recovered returns how long after the kill the last room had a push acknowledged again.
+// recovered returns the time from the kill until every room had a push acknowledged again.
 func (p *pushers) recovered() (longest time.Duration) {
 	for _, r := range p.rooms {
 		longest = max(longest, time.Duration(r.again.Load()-p.fell.Load()))
@@ -116,7 +124,7 @@ func (p *pushers) work(ctx context.Context, r *roomPusher) {
 	}
 }
 
-// carry pushes a line until it is acknowledged, or was not answered.
+// carry pushes a line, and retries until the push is acknowledged or its outcome is unknown.
 func (p *pushers) carry(ctx context.Context, r *roomPusher, line int) {
 	p.journal.note(r.room, line)
 	for turn := r.room + line; ctx.Err() == nil; turn++ {
@@ -149,7 +157,8 @@ func (p *pushers) once(ctx context.Context, at *client.Publisher, room, line int
 	return err
 }
 
-// refusedBeforeTaken tells that what failed with err was certainly not taken: a node said so, or none was reached.
+// refusedBeforeTaken reports whether a push that failed with err was certainly not stored, because
+// a node refused it or no node was reached.
 func refusedBeforeTaken(err error) bool {
 	if failed, ok := errors.AsType[*net.OpError](err); ok && failed.Op == "dial" {
 		return true

@@ -7,17 +7,19 @@ import (
 	"time"
 )
 
-// Report is what a run comes to.
+// Report is the result of Run.
 type Report struct {
-	Text                  string // name of it
+	Text                  string // name of the text
 	Lines, Rooms, Devices int
-	Counts                    // of all devices together
-	Gaps, Reconnects      int // gaps that devices were told of; connections after their first
+	Counts                    // totals of all clients
+	Gaps, Reconnects      int // gap notices, and connections after each client's first
 	Live, CaughtUp        Latency
-	Down, Took            time.Duration // of the node after it was killed; from the first connect to the last delivery
+	// Down is the node's downtime after the kill. Took is the time from the first connection to the
+	// last delivery.
+	Down, Took time.Duration
 }
 
-// Err returns nil if every device got every line once, in order and unaltered.
+// Err returns nil if every client received every line once, in order and unaltered.
 func (r *Report) Err() error {
 	wrong := r.Counts
 	wrong.Delivered = 0

@@ -2,16 +2,16 @@ package demo
 
 import "bytes"
 
-// Counts is what came to one device, or to many.
+// Counts describes what one or more clients have received.
 type Counts struct {
-	Delivered  int // lines that came, each counted once
-	Lost       int // lines that never came
-	Doubled    int // messages with a line that had come already
-	OutOfOrder int // lines that came after a later line
-	Altered    int // messages that are no line that was pushed
+	Delivered  int // distinct lines that were received
+	Lost       int // lines that were never received
+	Doubled    int // messages that duplicated a received line
+	OutOfOrder int // lines that arrived after a later line
+	Altered    int // messages that match no pushed line
 }
 
-// Add adds the counts of another device.
+// Add adds the counts of another client.
 func (c *Counts) Add(o Counts) {
 	c.Delivered += o.Delivered
 	c.Lost += o.Lost
@@ -20,21 +20,22 @@ func (c *Counts) Add(o Counts) {
 	c.Altered += o.Altered
 }
 
-// Tally compares every message that one device gets with what was pushed, number and text.
+// Tally compares each message that one client receives with the pushed lines, by number and text.
 type Tally struct {
 	pushed [][]byte // payload of each line; shared, never changed
-	came   []bool   // of each line, whether it came
-	next   int      // line after the latest that came
-	counts Counts   // but for Lost
+	came   []bool   // for each line, whether it was received
+	next   int      // the line after the highest received line
+	counts Counts   // all counts except Lost
 }
 
-// NewTally returns a tally for a device that is to get every payload of pushed once and in
-// order. It keeps pushed, which must not change any more.
+// NewTally returns a Tally for a client that should receive every payload in pushed once and in
+// order. The caller must not modify pushed afterwards.
 func NewTally(pushed [][]byte) *Tally {
 	return &Tally{pushed: pushed, came: make([]bool, len(pushed))}
 }
 
-// Take counts a message. It returns the line that it is, and whether that line is new here.
+// Take counts a message. It returns the message's line number, or -1 if it matches no line, and
+// reports whether the line is received for the first time.
 func (t *Tally) Take(payload []byte) (line int, isNew bool) {
 	line, known := t.find(payload)
 	switch {
@@ -54,19 +55,19 @@ func (t *Tally) Take(payload []byte) (line int, isNew bool) {
 	return line, true
 }
 
-// Came tells whether a line came.
+// Came reports whether a line was received.
 func (t *Tally) Came(line int) bool { return t.came[line] }
 
-// find returns the line that payload is, byte for byte.
+// find returns the number of the line whose payload equals payload.
 func (t *Tally) find(payload []byte) (line int, known bool) {
 	if t.next < len(t.pushed) && bytes.Equal(payload, t.pushed[t.next]) {
-		return t.next, true // as it should be, found without parsing
+		return t.next, true // the expected line, found without parsing
 	}
 	line, ok := lineOf(payload)
 	return line, ok && line < len(t.pushed) && bytes.Equal(payload, t.pushed[line])
 }
 
-// Counts returns what was counted so far; lines that have not come are lost.
+// Counts returns the counts so far. Lines that have not arrived yet count as lost.
 func (t *Tally) Counts() Counts {
 	c := t.counts
 	c.Lost = len(t.pushed) - c.Delivered

@@ -14,21 +14,23 @@ import (
 )
 
 const (
-	// MinLines is what a text must have, so that something is pushed before and after each event.
+	// MinLines is the minimum length of a text, so that lines are pushed before and after each
+	// event.
 	MinLines = 10
-	// enough lines make a text of the system worth pushing.
+	// enough is the number of lines at which SystemText accepts a text.
 	enough = 2000
-	// maxLineBytes keeps a line for all rooms within what one call may carry.
+	// maxLineBytes limits a line, so that its copies for all rooms fit into one request.
 	maxLineBytes = 64 << 10
 )
 
-// Text is what is pushed.
+// Text is the input of the demo.
 type Text struct {
-	Name  string   // where it is from
-	Lines []string // without their ends; possibly empty, possibly not UTF-8
+	Name  string   // file or command that the text comes from
+	Lines []string // without line ends; a line may be empty or invalid UTF-8
 }
 
-// ReadText returns the first lines of a file, at most that many.
+// ReadText returns up to most lines from the start of a file. It fails if there are fewer than
+// MinLines.
 func ReadText(file string, most int) (Text, error) {
 	t := Text{Name: file}
 	err := t.addFile(file, most)
@@ -38,8 +40,8 @@ func ReadText(file string, most int) (Text, error) {
 	return t, err
 }
 
-// SystemText returns a text that this machine has anyway, at most that many lines of it: the
-// list of its packages, else its logs, else the sources of Go.
+// SystemText returns up to most lines of a text that it finds on this machine. It tries the list of
+// installed packages, then the system logs, and then the Go sources.
 func SystemText(ctx context.Context, most int) (Text, error) {
 	want := min(most, enough)
 	for _, pattern := range []string{
@@ -63,7 +65,8 @@ func SystemText(ctx context.Context, most int) (Text, error) {
 	return Text{}, fmt.Errorf("no text of %d lines found on this system: give a file", want)
 }
 
-// firstFile returns the first file of a pattern that can be read and has the lines wanted.
+// firstFile returns up to most lines of the first readable file that matches pattern and has at
+// least want lines.
 func firstFile(pattern string, most, want int) (Text, bool) {
 	files, _ := filepath.Glob(pattern)
 	for _, file := range files {
@@ -75,7 +78,7 @@ func firstFile(pattern string, most, want int) (Text, bool) {
 	return Text{}, false
 }
 
-// rpmText is what rpm says of all packages: its own list is no text.
+// rpmText returns rpm's descriptions of all packages. It runs rpm because the database is binary.
 func rpmText(ctx context.Context, most int) (Text, error) {
 	out, err := exec.CommandContext(ctx, "rpm", "--query", "--all", "--info").Output()
 	if err != nil {
@@ -85,7 +88,7 @@ func rpmText(ctx context.Context, most int) (Text, error) {
 	return t, t.add(strings.NewReader(string(out)), most)
 }
 
-// goText is the sources of Go, one after the other.
+// goText returns lines from the source files of the Go installation.
 func goText(ctx context.Context, most int) (Text, error) {
 	root, err := exec.CommandContext(ctx, "go", "env", "GOROOT").Output()
 	if err != nil {
@@ -115,7 +118,7 @@ func (t *Text) addFile(file string, most int) error {
 	return t.add(f, most)
 }
 
-// add adds lines of r until there are most.
+// add appends lines from r until t has most lines.
 func (t *Text) add(r io.Reader, most int) error {
 	lines := bufio.NewScanner(r)
 	lines.Buffer(nil, maxLineBytes)
