@@ -1,4 +1,5 @@
-// Package gopush_test checks rules for the whole repository: the table of packages in docs/design.md, package comments, no global state.
+// Package gopush_test checks rules for the whole repository. For example, imports must match the
+// table in docs/design.md, every package needs a comment, and no package may have global state.
 package gopush_test
 
 import (
@@ -22,15 +23,16 @@ import (
 
 const module = "gopush/"
 
-// pkg is what the files of a directory say, tests left out.
+// pkg is a parsed package, without its test files.
 type pkg struct {
-	path    string // below the module: internal/config
+	path    string // relative to the module, such as internal/config
 	fileset *token.FileSet
 	files   []*ast.File
-	imports []string // those of ours, below the module
+	imports []string // imports from this module, relative to the module
 }
 
-// short is the name of a package in the table of docs/design.md: config for internal/config.
+// short returns a package's name in the table of docs/design.md, such as config for
+// internal/config.
 func short(path string) string { return strings.TrimPrefix(path, "internal/") }
 
 func TestImportsAreThoseOfTheTable(t *testing.T) {
@@ -77,8 +79,9 @@ func TestNoInit(t *testing.T) {
 	}
 }
 
-// TestNoMutablePackageVariables finds package variables that are state: without a value, made to
-// be filled, or assigned to by a function. Sentinel errors, tables and compiled expressions stay.
+// TestNoMutablePackageVariables finds package variables that hold mutable state: those that have no
+// initial value, are created to be filled, or are assigned to by a function. Sentinel errors,
+// tables and compiled regular expressions are allowed.
 func TestNoMutablePackageVariables(t *testing.T) {
 	t.Parallel()
 	for _, p := range packages(t) {
@@ -91,7 +94,7 @@ func TestNoMutablePackageVariables(t *testing.T) {
 	}
 }
 
-// table reads from docs/design.md what each package may import of ours, by short name.
+// table reads the allowed imports of each package from docs/design.md, by short name.
 func table(t *testing.T) map[string][]string {
 	t.Helper()
 	text, err := os.ReadFile("docs/design.md")
@@ -112,7 +115,8 @@ func table(t *testing.T) map[string][]string {
 	return allowed
 }
 
-// packages returns every package of the module; directories with tests only are none. Do not change them: all tests share them.
+// packages returns every package of the module, except directories that contain only tests. All
+// tests share the result, so callers must not modify it.
 func packages(t *testing.T) []pkg {
 	t.Helper()
 	all, err := parsePackages()
@@ -125,7 +129,7 @@ func packages(t *testing.T) []pkg {
 	return all
 }
 
-// parsePackages parses them, once for all tests.
+// parsePackages parses the packages of the module once for all tests.
 var parsePackages = sync.OnceValues(func() (all []pkg, err error) {
 	byPath := map[string]*pkg{}
 	fileset := token.NewFileSet()
@@ -154,7 +158,7 @@ var parsePackages = sync.OnceValues(func() (all []pkg, err error) {
 	return all, err
 })
 
-// skipped directories hold no package of this module.
+// skipped reports whether dir cannot contain packages of this module.
 func skipped(dir string) bool {
 	name := filepath.Base(dir)
 	return name == "testdata" || name == "tools" || name == "sdk" || name == "bin" ||
@@ -172,7 +176,7 @@ func (p *pkg) add(f *ast.File) {
 	}
 }
 
-// variables returns the package variables that are declared as state.
+// variables returns the package variables whose declarations show that they are mutable state.
 func variables(p pkg) (state []string) {
 	for _, f := range p.files {
 		for _, decl := range f.Decls {
@@ -190,7 +194,8 @@ func variables(p pkg) (state []string) {
 	return state
 }
 
-// isState tells a variable that begins empty, or as something that only makes sense when changed.
+// isState reports whether a variable has no initial value, or one that is useful only if it is
+// modified.
 func isState(v *ast.ValueSpec) bool {
 	if len(v.Values) == 0 {
 		return true
@@ -214,8 +219,8 @@ func embeds(doc *ast.CommentGroup) bool {
 	})
 }
 
-// assigned returns the package variables that a function of the package assigns to. Imports are
-// not resolved: what a name means inside the package is known without them.
+// assigned returns the package variables that a function of the package assigns to. It does not
+// resolve imports, because they are not needed to identify the package's own variables.
 func assigned(p pkg) (names []string) {
 	info := &types.Info{Uses: map[*ast.Ident]types.Object{}}
 	checker := types.Config{Importer: noImports{}, Error: func(error) {}}
@@ -241,8 +246,8 @@ func assigned(p pkg) (names []string) {
 	return names
 }
 
-// root is the variable that an assignment to target changes: v in v.f[i] = x; nil where there is
-// none to name.
+// root returns the variable that an assignment to target changes, such as v in v.f[i] = x. It
+// returns nil if there is no such named variable.
 func root(target ast.Expr) *ast.Ident {
 	switch target := target.(type) {
 	case *ast.Ident:

@@ -38,7 +38,7 @@ func pages(t *testing.T) map[string]string {
 	return all
 }
 
-// anchors returns what links to headings of a page end with, as GitHub makes them.
+// anchors returns the link anchors that GitHub generates for the headings of a page.
 func anchors(page string) map[string]bool {
 	found := map[string]bool{}
 	for _, h := range heading.FindAllStringSubmatch(codeBlock.ReplaceAllString(page, ""), -1) {
@@ -71,7 +71,7 @@ func TestLinksOfPagesLeadSomewhere(t *testing.T) {
 	}
 }
 
-// Comments, messages and files of configuration name only pages that exist.
+// Comments, messages and configuration files cite only pages that exist.
 func TestCitedPagesExist(t *testing.T) {
 	t.Parallel()
 	err := filepath.WalkDir(".", func(path string, entry fs.DirEntry, err error) error {

@@ -7,7 +7,7 @@ import (
 	"testing"
 )
 
-// Only a binary that is built for it can be broken from inside.
+// Fault injection is compiled in only with the build tag proof.
 func TestOnlyTheTagProofHasFaults(t *testing.T) {
 	t.Parallel()
 	for _, c := range []struct {

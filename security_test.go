@@ -12,14 +12,15 @@ import (
 	"testing"
 )
 
-// credential is what names of values have that somebody could guess byte by byte if they were compared as others are.
+// credential matches the names of values that an attacker could guess byte by byte if they were not
+// compared in constant time.
 var credential = regexp.MustCompile(`(?i)secret|password|passwd|token$|apikey$|^mac$|hmac|digest$|hash$`)
 
-// comparing functions tell by their time how much of two values is alike.
+// comparing matches the functions whose running time reveals how much of two values is equal.
 var comparing = regexp.MustCompile(`^(bytes\.(Equal|EqualFold|Compare|HasPrefix)|strings\.(EqualFold|Compare|HasPrefix)|slices\.(Equal|Contains|Index)|reflect\.DeepEqual)$`)
 
-// Nothing compares credentials, or their hashes, in a time that depends on how much of them is alike: subtle.ConstantTimeCompare and
-// hmac.Equal do not. That one is empty may be asked in any way.
+// Credentials and their hashes must be compared in constant time, with subtle.ConstantTimeCompare
+// or hmac.Equal. Checking whether a credential is empty is allowed.
 func TestCredentialsAreComparedInConstantTime(t *testing.T) {
 	t.Parallel()
 	looked := 0
@@ -42,7 +43,7 @@ func TestCredentialsAreComparedInConstantTime(t *testing.T) {
 	}
 }
 
-// comparison returns how n compares a credential; "": it does not.
+// comparison describes the unsafe comparison of a credential in n, or returns "" if there is none.
 func comparison(n ast.Node) string {
 	switch n := n.(type) {
 	case *ast.BinaryExpr:
@@ -64,7 +65,7 @@ func named(e ast.Expr) bool {
 	return credential.MatchString(name[strings.LastIndexByte(name, '.')+1:])
 }
 
-// constant tells whether an expression is a literal, a number that is computed, or nil.
+// constant reports whether an expression is a literal, a function call, nil or none.
 func constant(e ast.Expr) bool {
 	switch e := e.(type) {
 	case *ast.BasicLit, *ast.CompositeLit, *ast.CallExpr:
@@ -75,7 +76,7 @@ func constant(e ast.Expr) bool {
 	return false
 }
 
-// text is an expression of names, as it was written.
+// text returns the dotted name in an expression, without indexes and arguments.
 func text(e ast.Expr) string {
 	switch e := e.(type) {
 	case *ast.Ident:
@@ -92,7 +93,7 @@ func text(e ast.Expr) string {
 	return ""
 }
 
-// Each test that docs/security.md names is there.
+// Every test that docs/security.md names exists.
 func TestWhatSecurityNamesIsThere(t *testing.T) {
 	t.Parallel()
 	doc, err := os.ReadFile(filepath.Join("docs", "security.md"))
@@ -132,7 +133,8 @@ func declaredTests(t *testing.T) map[string]bool {
 	return there
 }
 
-// Each promise of docs/security.md names a test that tries to break it. The checklist has advice, and no promises.
+// Each promise in docs/security.md names a test that tries to break it. The checklist is exempt,
+// because it contains only advice.
 func TestClaimsOfSecurityNameATest(t *testing.T) {
 	t.Parallel()
 	doc, err := os.ReadFile(filepath.Join("docs", "security.md"))
@@ -160,7 +162,8 @@ var (
 	sentences = regexp.MustCompile(`[.:]\s+|\.$`)
 )
 
-// untested returns the sentences of a page that say "cannot", "only" or "never" and for which their paragraph or list item has no test left.
+// untested returns the sentences of a page that say "cannot", "only" or "never" and have no test. A
+// paragraph or list item must name one test for each such sentence.
 func untested(page string) (claims []string) {
 	for _, block := range blockEnd.Split(page, -1) {
 		tests := len(namedTest.FindAllString(block, -1))

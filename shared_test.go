@@ -5,7 +5,8 @@ import (
 	"testing"
 )
 
-// Each row of the list of what clients share, on whatever page it is, names a test in which one address fills it.
+// Each row of the table "What clients share", on whichever page it is, names a test in which one
+// client address exhausts that resource.
 func TestWhatClientsShareIsFilledByATest(t *testing.T) {
 	t.Parallel()
 	section, found := "", false
@@ -36,7 +37,7 @@ func TestWhatClientsShareIsFilledByATest(t *testing.T) {
 	}
 }
 
-// rowsOf returns the rows of the tables in a text, without their heads.
+// rowsOf returns the rows of all tables in text, without their header rows.
 func rowsOf(text string) (rows []string) {
 	body := false
 	for line := range strings.Lines(text) {

@@ -12,7 +12,7 @@ import (
 	"gopush/client"
 )
 
-// Print what is pushed from now on, until Ctrl-C.
+// This example prints new messages until the user presses Ctrl-C.
 func ExampleSubscribe() {
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt)
 	defer stop()
@@ -26,13 +26,13 @@ func ExampleSubscribe() {
 	}
 }
 
-// Go on where the last run ended: the id of each message is kept when it was handled. A
-// message that was handled without its id being kept comes again.
+// This example resumes where its previous run ended. It saves the ID of each message after handling
+// it. If the program stops before the ID is saved, that message is delivered again.
 func ExampleSubscribe_resume() {
 	const position = "alice.position"
 	after, err := os.ReadFile(position)
 	if errors.Is(err, os.ErrNotExist) {
-		after = []byte("0") // everything that the server still has
+		after = []byte("0") // start with the oldest stored message
 	}
 	cfg := client.Config{
 		Addr:  "wss://push.example.com",
@@ -54,7 +54,7 @@ func ExampleSubscribe_resume() {
 	log.Fatal(err)
 }
 
-// Push a message that is kept for an hour for clients that are offline.
+// This example pushes a message that is stored for an hour for clients that are offline.
 func ExamplePublisher_Push() {
 	backend, err := client.NewPublisher(client.PublisherConfig{APIKey: os.Getenv("API_KEY")})
 	if err != nil {
@@ -71,7 +71,7 @@ func ExamplePublisher_Push() {
 	fmt.Println(receipt.ID, receipt.Stored, receipt.Subscribers)
 }
 
-// Push to many keys in one call.
+// This example pushes to several keys in one call.
 func ExamplePublisher_PushAll() {
 	backend, err := client.NewPublisher(client.PublisherConfig{})
 	if err != nil {

@@ -1,4 +1,4 @@
 package client
 
-// FullJitter lets tests pass in the randomness.
+// FullJitter exports fullJitter, so that tests can supply the random numbers.
 var FullJitter = fullJitter

@@ -18,7 +18,8 @@ import (
 	"gopush/client"
 )
 
-// A server that says when to come back is obeyed: to the millisecond, however the row of attempts stands.
+// The client waits for the server's retry time, to the millisecond. After repeated failures, it
+// waits at least for the backoff.
 func TestComesBackWhenItIsTold(t *testing.T) {
 	t.Parallel()
 	after := func(d time.Duration, text string) func(*peer) {
@@ -26,7 +27,7 @@ func TestComesBackWhenItIsTold(t *testing.T) {
 	}
 	refuse := func(text string) func(*peer) { return func(p *peer) { p.wantSub(0); p.send(text) } }
 	gone := func(*peer) {}
-	const backoff = time.Hour // for each attempt in the row
+	const backoff = time.Hour // added for each consecutive attempt
 	for _, row := range []struct {
 		name   string
 		server script
@@ -65,7 +66,8 @@ func TestComesBackWhenItIsTold(t *testing.T) {
 	}
 }
 
-// firstDisconnect subscribes until a connection has ended, and returns the pause and why.
+// firstDisconnect subscribes until a connection ends, and returns the pause and the error that
+// OnDisconnect received.
 func firstDisconnect(t *testing.T, cfg client.Config) (pause time.Duration, why error) {
 	t.Helper()
 	ctx, cancel := context.WithCancel(t.Context())
@@ -89,7 +91,7 @@ func TestComesBackWhenAWebSocketSays(t *testing.T) {
 	}
 }
 
-// Whole seconds are told to many: each waits up to one more.
+// Many clients get the same Retry-After in whole seconds, so each adds up to one second of jitter.
 func TestComesBackWhenHTTPSays(t *testing.T) {
 	t.Parallel()
 	for path, header := range map[string]string{"/sub": "3", "/1/time/get": "3", "date": time.Now().Add(time.Hour).UTC().Format(http.TimeFormat)} {

@@ -16,7 +16,8 @@ import (
 
 const receiptJSON = `{"id":"1700000000000-4","stored":true,"subscribers":3}`
 
-// publisherAt pushes, each message once, to a server that answers every call with serve.
+// publisherAt returns a Publisher without retries, for a test server that handles requests with
+// serve.
 func publisherAt(t *testing.T, apiKey string, serve http.HandlerFunc) *client.Publisher {
 	t.Helper()
 	server := httptest.NewServer(serve)
@@ -155,7 +156,8 @@ func TestUnknownOutcomes(t *testing.T) {
 	}
 }
 
-// A push that is to be sent once is: also on a kept connection, where net/http tries some requests again.
+// A push without retries is sent only once, even on a reused connection, where net/http retries
+// some requests by itself.
 func TestPushIsTriedOnce(t *testing.T) {
 	t.Parallel()
 	var calls atomic.Int32

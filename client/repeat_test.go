@@ -16,7 +16,7 @@ import (
 	"gopush/client"
 )
 
-// backend is a server that keeps what it is asked and answers as it is told.
+// backend is a test server that records its requests and responds by calling serve.
 type backend struct {
 	*httptest.Server
 	mu    sync.Mutex
@@ -50,7 +50,8 @@ func (b *backend) questions() []string {
 	return slices.Clone(b.asked)
 }
 
-// retrying returns a publisher that does not pause but for what servers ask.
+// retrying returns a Publisher with a backoff of zero. turns records the arguments of the Backoff
+// calls.
 func retrying(t *testing.T, cfg client.PublisherConfig) (p *client.Publisher, turns *[]int) {
 	t.Helper()
 	turns = new([]int)
@@ -62,7 +63,7 @@ func retrying(t *testing.T, cfg client.PublisherConfig) (p *client.Publisher, tu
 	return p, turns
 }
 
-// answers is one way to answer after another, the last one for good.
+// answers returns a handler that uses the given responses in order, and then repeats the last one.
 func answers(all ...func(http.ResponseWriter)) func(int, http.ResponseWriter, *http.Request) {
 	return func(n int, w http.ResponseWriter, _ *http.Request) { all[min(n, len(all)-1)](w) }
 }
@@ -181,13 +182,14 @@ func TestRetryingEnds(t *testing.T) {
 	}
 }
 
-// TestWhatIsLeftOfABatchIsRepeated: with its keys and in its order; what may not be repeated is not.
+// The failed pushes of a batch are retried in order and with the same idempotency keys. Pushes that
+// must not be retried are sent only once.
 func TestWhatIsLeftOfABatchIsRepeated(t *testing.T) {
 	t.Parallel()
 	const ok = `{"key":"x","id":"1-4","stored":true}`
 	failed := func(code string) string { return `{"key":"x","error":{"code":"` + code + `","message":""}}` }
 	rounds := [][]string{
-		nil, // lost
+		nil, // the response is lost
 		{ok, failed("unavailable"), failed("skipped"), failed("too_large"), failed("skipped"), ok},
 		{failed("unknown"), failed("skipped")},
 		{`{"key":"x","id":"1-8","stored":true,"duplicate":true}`, ok},
@@ -223,7 +225,7 @@ func TestWhatIsLeftOfABatchIsRepeated(t *testing.T) {
 	if !slices.Equal(got, want) || !results[1].Duplicate {
 		t.Errorf("the results are %q, want %q", got, want)
 	}
-	sent := map[string]string{} // keys and the idempotency key that they had
+	sent := map[string]string{} // idempotency key of each push
 	var shape []string
 	for _, body := range b.questions() {
 		var call struct {
@@ -253,7 +255,8 @@ func TestWhatIsLeftOfABatchIsRepeated(t *testing.T) {
 	}
 }
 
-// What a later try is refused with for another reason than the message says nothing of an earlier one that may have been taken.
+// If an earlier attempt may have stored a message, a later refusal leaves the outcome unknown,
+// unless the server refuses the message itself.
 func TestARefusalAfterALostAnswerIsNoCertainty(t *testing.T) {
 	t.Parallel()
 	unknown := func(w http.ResponseWriter) {

@@ -17,11 +17,11 @@ import (
 	"gopush/client"
 )
 
-// script is a server: what it does with its connections, in order.
+// script is a fake server. It has one handler for each connection, in order.
 type script []func(*peer)
 
-// dial is a client.Config.Dial whose connections the script serves. A connection past its end
-// fails the test.
+// dial returns a client.Config.Dial function whose connections the script serves. The test fails if
+// the client makes more connections than the script has handlers.
 func (s script) dial(t *testing.T) func(context.Context, string, string) (net.Conn, error) {
 	next := 0
 	var peers sync.WaitGroup
@@ -41,7 +41,7 @@ func (s script) dial(t *testing.T) func(context.Context, string, string) (net.Co
 	}
 }
 
-// socket is a pipe that takes deadlines after the peer has closed, as sockets do.
+// socket wraps a pipe so that, like a real socket, it accepts deadlines after the peer has closed.
 type socket struct{ net.Conn }
 
 func (s socket) SetReadDeadline(t time.Time) error {
@@ -58,7 +58,7 @@ type peer struct {
 	in *bufio.Reader
 }
 
-// want reads what the client sends next, which must be text.
+// want checks that the next bytes from the client are text.
 func (p *peer) want(text string) {
 	p.t.Helper()
 	got := make([]byte, len(text))
@@ -83,10 +83,10 @@ func sub(key, heartbeat, token string, mid int64) string {
 	return b.String()
 }
 
-// send writes text. The client may have gone.
+// send writes text. It ignores errors, because the client may have disconnected.
 func (p *peer) send(text string) { io.WriteString(p.Conn, text) }
 
-// sendMessages writes a message for each mid, each with the one before as prev.
+// sendMessages writes a message for each ID in mids. Each message has the preceding ID as its prev.
 func (p *peer) sendMessages(prev int64, mids ...int64) {
 	for _, mid := range mids {
 		p.send(bulk(body(`"m"`, mid, prev)))
@@ -100,7 +100,7 @@ func body(msg string, mid, prev int64) string {
 
 func bulk(data string) string { return fmt.Sprintf("$%d\r\n%s\r\n", len(data), data) }
 
-// answerTime answers the question for the time.
+// answerTime reads a request for the server's time and responds with timeid.
 func (p *peer) answerTime(timeid int64) {
 	req, err := http.ReadRequest(p.in)
 	if err != nil || req.Method != "GET" || req.URL.Path != "/1/time/get" {
@@ -110,24 +110,24 @@ func (p *peer) answerTime(timeid int64) {
 	p.send(fmt.Sprintf("HTTP/1.1 200 OK\r\nContent-Length: %d\r\n\r\n%s", len(text), text))
 }
 
-// drain reads until the client closes, and returns what came.
+// drain reads until the client closes the connection, and returns the data.
 func (p *peer) drain() string {
 	rest, _ := io.ReadAll(p.in)
 	return string(rest)
 }
 
-// noPause reconnects at once.
+// noPause is a Backoff function that reconnects immediately.
 func noPause(int) time.Duration { return 0 }
 
-// errDone is what callbacks end a subscription with.
+// errDone is returned by callbacks to end a subscription.
 var errDone = errors.New("done")
 
-// config subscribes to "k" at the script, after mid 0 and without pauses.
+// config returns a Config that subscribes to "k" at the script, after ID 0 and without backoff.
 func config(t *testing.T, s script) client.Config {
 	return client.Config{Addr: "tcp://server", Key: "k", After: "0", Dial: s.dial(t), Backoff: noPause}
 }
 
-// collect subscribes until a message with the mid last came, and returns all mids.
+// collect subscribes until the message with the ID last arrives, and returns all received IDs.
 func collect(t *testing.T, cfg client.Config, last int64) (mids []int64) {
 	t.Helper()
 	err := client.Subscribe(t.Context(), cfg, func(m client.Message) error {

@@ -38,7 +38,7 @@ func TestResumesAfterTheLastMessageDelivered(t *testing.T) {
 	})
 }
 
-// Of several addresses the next is tried when a connection was lost, refused or not made.
+// The client tries the next address when a connection is lost, is refused or cannot be made.
 func TestSeveralAddressesAreTriedInTurn(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -73,8 +73,8 @@ func TestDropsWhatItHad(t *testing.T) {
 	})
 }
 
-// What is pushed while a first connection without messages is lost must come: the position
-// is the time that the server told before it.
+// Messages that are pushed while the first connection is down must still arrive, even if that
+// connection delivered nothing. So the client keeps the server time from before it as its position.
 func TestBeginsNowAndKeepsThatPosition(t *testing.T) {
 	t.Parallel()
 	const now = 17000000000000003
@@ -82,7 +82,7 @@ func TestBeginsNowAndKeepsThatPosition(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var connects []string
 		cfg := config(t, script{
-			func(p *peer) {}, // closed before the time was told
+			func(p *peer) {}, // closes without sending the time
 			func(p *peer) { p.answerTime(now) },
 			func(p *peer) { p.wantSub(position); p.send("+h\r\n") },
 			func(p *peer) { p.wantSub(position); p.send("+h\r\n"); p.sendMessages(0, now+1); p.drain() },
@@ -96,7 +96,7 @@ func TestBeginsNowAndKeepsThatPosition(t *testing.T) {
 	})
 }
 
-// A connection that cannot be made has the same error, whether or not the client would have asked for the time first.
+// A dial error is reported in the same way whether or not the client asks for the time first.
 func TestErrorsOfDialAreReportedUnchanged(t *testing.T) {
 	t.Parallel()
 	for _, after := range []string{"", "0"} {
@@ -465,7 +465,7 @@ func TestPayloads(t *testing.T) {
 	}
 }
 
-// What a Redis client stored with several fields arrives as a JSON object.
+// A message that a Redis client stored with several fields arrives as a JSON object.
 func TestFieldsAreAnObject(t *testing.T) {
 	t.Parallel()
 	payload := message.AppendFields(nil, [][]byte{[]byte("b"), []byte(`"1"`), []byte("a"), nil, []byte("b"), []byte("2")})

@@ -23,7 +23,7 @@ import (
 	"gopush/internal/wire/ws"
 )
 
-// certified returns a server's certificate and what a client needs to trust it.
+// certified returns a server's TLS configuration, and a client configuration that trusts it.
 func certified(t *testing.T) (server, trusting *tls.Config) {
 	t.Helper()
 	s := httptest.NewTLSServer(nil)
@@ -31,7 +31,7 @@ func certified(t *testing.T) (server, trusting *tls.Config) {
 	return s.TLS, s.Client().Transport.(*http.Transport).TLSClientConfig
 }
 
-// listen serves the connections of a loopback listener by script and returns its address.
+// listen serves the script on a loopback listener and returns the listener's address.
 func (s script) listen(t *testing.T, settings *tls.Config) (addr string) {
 	t.Helper()
 	l, err := net.Listen("tcp", "127.0.0.1:0")
@@ -101,7 +101,7 @@ func TestRefusesAServerThatItDoesNotTrust(t *testing.T) {
 	}
 }
 
-// device is the server's end of a WebSocket, by another implementation of RFC 6455.
+// device is the server's end of a WebSocket. It uses an independent implementation of RFC 6455.
 type device struct {
 	t *testing.T
 	*websocket.Conn
@@ -113,8 +113,8 @@ func (d device) send(texts ...string) {
 	}
 }
 
-// webSocketServer answers the time, and accepts WebSockets at /behind/sub that serve serves,
-// with the query that came with each.
+// webSocketServer starts a server that answers time requests and accepts WebSockets at /behind/sub.
+// It calls serve with each WebSocket and the query of its request.
 func webSocketServer(t *testing.T, start func(http.Handler) *httptest.Server, serve func(d device, query url.Values)) (host string) {
 	t.Helper()
 	mux := http.NewServeMux()
@@ -234,7 +234,7 @@ func TestWebSocketHeartbeat(t *testing.T) {
 	})
 }
 
-// acceptWebSocket does the server's half of a handshake.
+// acceptWebSocket performs the server's side of a WebSocket handshake.
 func (p *peer) acceptWebSocket() {
 	req, err := http.ReadRequest(p.in)
 	if err != nil {

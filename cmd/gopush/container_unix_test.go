@@ -12,7 +12,8 @@ import (
 	"gopush/internal/testenv"
 )
 
-// engine stands for podman. It checks that the file to build is there, has a node judge the variables of run, and looks at the command line of exec.
+// engine is a script that replaces podman. For build, it checks that the files exist. For run, it
+// validates the variables with gopush check-config. For exec, it checks the command line.
 const engine = `#!/bin/sh -e
 verb=$1; shift
 case $verb in
@@ -32,7 +33,8 @@ exec)
 esac
 `
 
-// TestCommandsOfTheContainerfile types what its comments say to type. There is no engine here, and curl has nobody to talk to.
+// TestCommandsOfTheContainerfile runs the commands in the comments of the Containerfile with a fake
+// container engine. It skips the curl commands, because no node is running.
 func TestCommandsOfTheContainerfile(t *testing.T) {
 	t.Parallel()
 	testenv.Program(t, "openssl")
@@ -64,7 +66,8 @@ func TestCommandsOfTheContainerfile(t *testing.T) {
 	}
 }
 
-// TestContainerHasAllThatIsBuilt builds the binary of what the Containerfile copies, and of nothing else.
+// TestContainerHasAllThatIsBuilt checks that the Containerfile copies all sources that the binary
+// needs.
 func TestContainerHasAllThatIsBuilt(t *testing.T) {
 	t.Parallel()
 	text, err := os.ReadFile("../../packaging/Containerfile")

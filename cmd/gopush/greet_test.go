@@ -74,7 +74,7 @@ func TestGreetingNamesWhatListensAndWhatToTry(t *testing.T) {
 	}
 }
 
-// TLS is told of the addresses that have it, and of no other.
+// The greeting marks exactly those addresses that use TLS.
 func TestGreetingNamesTheAddressesWithTLS(t *testing.T) {
 	t.Parallel()
 	c := config.Default()

@@ -10,7 +10,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 )
 
-// readAll returns what each batch of the input has, its lines joined with "|".
+// readAll returns the batches of the input, each with its lines joined by "|".
 func readAll(t *testing.T, in io.Reader) (batches []string, err error) {
 	t.Helper()
 	lines, next := newLineReader(in), 1

@@ -15,7 +15,8 @@ func TestMain(m *testing.M) {
 	})
 }
 
-// TestScripts runs testdata/*.txtar: what a person types, and what comes back.
+// TestScripts runs the scripts in testdata/*.txtar, which contain commands and their expected
+// output.
 func TestScripts(t *testing.T) {
 	testscript.Run(t, testscript.Params{Dir: "testdata"})
 }

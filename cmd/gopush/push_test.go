@@ -17,8 +17,8 @@ import (
 	"gopush/client"
 )
 
-// fakeNode takes batches as POST /v1/push does: a line "large" and one "full" it refuses, each
-// with its code, and what follows in the call it skips.
+// fakeNode accepts batches as POST /v1/push does. It refuses the lines "large" and "full", each
+// with its own error code, and skips the following lines of the request.
 type fakeNode struct {
 	t     *testing.T
 	calls int
@@ -51,7 +51,7 @@ func (n *fakeNode) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	fmt.Fprintf(w, `{"results":[%s]}`, strings.Join(results, ","))
 }
 
-// linesTo pushes to the server at url.
+// linesTo returns a linePusher for the server at url.
 func linesTo(t *testing.T, url string, complaints io.Writer) *linePusher {
 	t.Helper()
 	publisher, err := client.NewPublisher(client.PublisherConfig{Addr: url, RetryFor: -1})
@@ -158,14 +158,15 @@ func TestPushWithoutAnAnswer(t *testing.T) {
 		t.Errorf("push = %v, want %q", err, want)
 	}
 	server.Close()
-	const nobody = "http://127.0.0.1:1" // not the server's port: another test may have it by now
+	// The closed server's port is not used, because another test may have taken it by now.
+	const nobody = "http://127.0.0.1:1"
 	err = linesTo(t, nobody, io.Discard).push(t.Context(), strings.NewReader("a\n"))
 	if want := "line 1: not pushed"; err == nil || !strings.Contains(err.Error(), want) {
 		t.Errorf("push to nobody = %v, want %q", err, want)
 	}
 }
 
-// answering is an http.RoundTripper that answers every call with a body.
+// answering is an http.RoundTripper that responds to every request with the same body.
 type answering string
 
 func (a answering) RoundTrip(*http.Request) (*http.Response, error) {

@@ -12,7 +12,7 @@ import (
 	"gopush/internal/testenv"
 )
 
-// openTerminal returns a terminal and what it is shown.
+// openTerminal returns a pseudo-terminal and a reader for the output that is written to it.
 func openTerminal(t *testing.T) (terminal *os.File, shown *bufio.Reader) {
 	t.Helper()
 	testenv.File(t, "pseudo-terminals", "/dev/ptmx")
@@ -37,7 +37,7 @@ func openTerminal(t *testing.T) (terminal *os.File, shown *bufio.Reader) {
 	return terminal, bufio.NewReader(master)
 }
 
-// A server cannot steer the terminal of a subscriber: not by a text, not by a JSON value, not by an error.
+// A server cannot control a subscriber's terminal with escape sequences in a text or a JSON value.
 func TestServersDoNotSteerTheTerminal(t *testing.T) {
 	t.Parallel()
 	terminal, shown := openTerminal(t)

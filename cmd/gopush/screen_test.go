@@ -41,7 +41,7 @@ func TestWhatNoTerminalReadsStaysAsItIs(t *testing.T) {
 	}
 }
 
-// What a server refuses with is one line. The errors of gopush itself may have several.
+// A server's error is shown as one line. gopush's own errors may have several lines.
 func TestComplaintsOnAScreen(t *testing.T) {
 	t.Parallel()
 	for _, tc := range []struct {

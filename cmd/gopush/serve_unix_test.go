@@ -19,14 +19,14 @@ import (
 	"time"
 )
 
-// serving is a gopush serve that runs as a process of its own.
+// serving is a running gopush serve process.
 type serving struct {
 	*exec.Cmd
-	greeting string        // all of standard output until the last line of what to try
+	greeting string        // standard output up to the last suggested command
 	log      *bufio.Reader // standard error
 }
 
-// serve starts a node, on free ports where args name none, and returns when it has greeted.
+// serve starts a node and waits for its greeting. Listeners that args do not set get free ports.
 func serve(t *testing.T, args ...string) *serving {
 	t.Helper()
 	for _, kind := range []string{"--public=", "--admin=", "--ops="} {
@@ -56,7 +56,7 @@ func serve(t *testing.T, args ...string) *serving {
 	return s
 }
 
-// until reads lines up to the first that has want in it.
+// until reads lines up to and including the first one that contains want.
 func until(t *testing.T, r *bufio.Reader, want string) (read string) {
 	t.Helper()
 	for {

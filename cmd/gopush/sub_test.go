@@ -25,7 +25,7 @@ func subscribeTo(t *testing.T, sub subCmd, reply string) (out, status string, er
 	return stdout.String(), status, err
 }
 
-// runSub is subscribeTo for other streams.
+// runSub is like subscribeTo, but writes to the streams of app.
 func runSub(t *testing.T, sub subCmd, reply string, app *kong.Kong) error {
 	t.Helper()
 	l, err := net.Listen("tcp", "127.0.0.1:0")
@@ -40,7 +40,7 @@ func runSub(t *testing.T, sub subCmd, reply string, app *kong.Kong) error {
 				return
 			}
 			defer conn.Close()
-			bufio.NewReader(conn).ReadString('b') // of "sub": the client has subscribed
+			bufio.NewReader(conn).ReadString('b') // Wait for the "b" of the sub command.
 			fmt.Fprint(conn, reply)
 		}
 	}()

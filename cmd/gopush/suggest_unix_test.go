@@ -24,7 +24,8 @@ import (
 	"gopush/internal/testenv"
 )
 
-// TestSuggestedCommandsWork types what the greeting suggests, as it stands, for each way to set up a node. Nothing may be refused.
+// TestSuggestedCommandsWork runs the commands that the greeting suggests, unchanged, for various
+// node configurations. All of them must succeed.
 func TestSuggestedCommandsWork(t *testing.T) {
 	t.Parallel()
 	testenv.Program(t, "curl")
@@ -32,8 +33,8 @@ func TestSuggestedCommandsWork(t *testing.T) {
 	secret := "GOPUSH_API_KEY=a-long-secret"
 	for name, tt := range map[string]struct {
 		args []string
-		env  string   // what the greeting tells to set
-		want []string // programs that are suggested, in order
+		env  string   // variable that the greeting tells the user to set
+		want []string // suggested commands, in order
 	}{
 		"as it comes":           {nil, "", []string{"sub", "push", "curl"}},
 		"tokens":                {[]string{"--auth=token"}, "", []string{"token", "sub", "push", "curl"}},
@@ -81,11 +82,11 @@ func TestSuggestedCommandsWork(t *testing.T) {
 	}
 }
 
-// shell is a terminal in which somebody types what is suggested.
+// shell simulates a terminal in which a user runs the suggested commands.
 type shell struct {
 	env      []string
-	before   string        // lines that were typed there before
-	received *bufio.Reader // what sub prints
+	before   string        // earlier lines, which run before each command
+	received *bufio.Reader // output of gopush sub
 }
 
 func (s *shell) command(line string) *exec.Cmd {
@@ -101,7 +102,8 @@ func (s *shell) run(t *testing.T, line string) {
 	}
 }
 
-// subscribe runs line until the test ends, and returns when it is subscribed.
+// subscribe starts line, which keeps running until the test ends, and waits until it has
+// subscribed.
 func (s *shell) subscribe(t *testing.T, line string) {
 	t.Helper()
 	c := s.command(line)
@@ -122,7 +124,8 @@ func (s *shell) subscribe(t *testing.T, line string) {
 	s.received = bufio.NewReader(stdout)
 }
 
-// certificate writes one for the hosts and for 127.0.0.1, if localhost is among them, and returns it as what stands behind an address.
+// certificate creates a certificate for hosts, and also for 127.0.0.1 if hosts includes localhost.
+// It returns the query of an address that uses the certificate.
 func certificate(t *testing.T, hosts ...string) string {
 	t.Helper()
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
@@ -153,7 +156,7 @@ func certificate(t *testing.T, hosts ...string) string {
 	return "tls_cert=" + filepath.Join(dir, "cert.pem") + "&tls_key=" + filepath.Join(dir, "key.pem")
 }
 
-// A person gets the lines that use a token; a script gets the token alone.
+// A person gets the token with examples of its use. A script gets only the token.
 func TestTokenCommand(t *testing.T) {
 	t.Parallel()
 	s := serve(t, "--store=memory", "--auth=token")

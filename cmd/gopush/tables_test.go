@@ -16,7 +16,7 @@ func TestLongKeysAreCut(t *testing.T) {
 	}
 }
 
-// The result of a drain is its node, and not with how many connections it began.
+// The result of a drain shows only the node, not the connection counts at its start.
 func TestAuditedResults(t *testing.T) {
 	t.Parallel()
 	for result, want := range map[string]string{

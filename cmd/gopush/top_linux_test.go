@@ -12,7 +12,8 @@ import (
 	"github.com/alecthomas/kong"
 )
 
-// On a terminal, the page is drawn again and again until the command ends. Then the terminal is as it was, and the last state stays.
+// On a terminal, the page is redrawn until the command ends. The terminal is then restored, and the
+// last state stays visible.
 func TestTopRedrawsATerminalAndRestoresIt(t *testing.T) {
 	t.Parallel()
 	terminal, shown := openTerminal(t)
@@ -24,7 +25,7 @@ func TestTopRedrawsATerminalAndRestoresIt(t *testing.T) {
 		case r.URL.Path != "/v1/status":
 			http.NotFound(w, r)
 		case n == 2:
-			panic(http.ErrAbortHandler) // it is restarting
+			panic(http.ErrAbortHandler) // The node is restarting.
 		case n == 4:
 			cancel()
 			fallthrough

@@ -9,7 +9,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 )
 
-// night is what a node answers when something is wrong. Its names want to steer the terminal.
+// night is a status response with problems. A node name in it contains an escape sequence.
 const night = `{"state":"failing","problems":[
 	{"code":"down","level":"critical","node":"n2","since":"2026-12-24T03:01:00Z","text":"n2 does not answer.","do":"Start the server."},
 	{"code":"memory_near_limit","level":"warning","node":"n\u001b[2J3","since":"2026-12-22T03:04:30Z","text":"214 clients of n\u001b[2J3 do not read fast enough and use 91 % of the memory for connections.","do":"Look at them."}
@@ -46,7 +46,7 @@ n2                   -             -       -       -      -        -  no answer
 	}
 }
 
-// Nothing is wider than the terminal, or higher, and the state of each node is there.
+// The page fits the terminal's width and height, and always shows the state of each node.
 func TestTopFitsTheTerminal(t *testing.T) {
 	t.Parallel()
 	v := nightView(t)
@@ -66,11 +66,12 @@ func TestTopFitsTheTerminal(t *testing.T) {
 	}
 }
 
-// While the node does not answer, the terminal shows since when, and the last state. Then it goes on.
+// While the node does not respond, the page shows since when, together with the last state. It
+// returns to normal when the node responds again.
 func TestTopGoesOnWhenTheNodeIsBack(t *testing.T) {
 	t.Parallel()
 	v, now := nightView(t), nightTime()
-	for range 3 { // the first time counts
+	for range 3 { // The time of the first failure must be shown.
 		now = now.Add(time.Second)
 		v.fail(errTest("connection\x1b refused"), now)
 	}

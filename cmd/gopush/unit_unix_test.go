@@ -12,7 +12,7 @@ import (
 	"testing"
 )
 
-// unit is what packaging/gopush.service says about restarts, by the name of the setting.
+// unit holds the settings in packaging/gopush.service by name.
 type unit map[string]string
 
 func readUnit(t *testing.T) unit {
@@ -30,7 +30,8 @@ func readUnit(t *testing.T) unit {
 	return u
 }
 
-// restarts reports whether systemd starts a process again that ended like this. systemd.service(5), "Restart=".
+// restarts reports whether systemd would restart a process that ended in the given state. See
+// systemd.service(5), "Restart=".
 func (u unit) restarts(t *testing.T, ended *os.ProcessState) bool {
 	t.Helper()
 	if u["Restart"] != "on-failure" || u["StartLimitIntervalSec"] != "0" {
@@ -45,7 +46,7 @@ func (u unit) restarts(t *testing.T, ended *os.ProcessState) bool {
 	return !slices.Contains(never, strings.TrimPrefix(ended.String(), "exit status "))
 }
 
-// TestACrashIsRestarted: by the unit that we ship, whatever the kind of crash.
+// The packaged systemd unit restarts a node after every kind of crash.
 func TestACrashIsRestarted(t *testing.T) {
 	t.Parallel()
 	u := readUnit(t)
@@ -63,7 +64,7 @@ func TestACrashIsRestarted(t *testing.T) {
 	}
 }
 
-// TestAWrongConfigurationIsNotRestarted: nor is a node that SIGTERM ended.
+// The unit does not restart a node that has an invalid configuration or was stopped with SIGTERM.
 func TestAWrongConfigurationIsNotRestarted(t *testing.T) {
 	t.Parallel()
 	u := readUnit(t)

@@ -29,7 +29,7 @@ func find(t *testing.T, j *auditlog.Journal, key string, limit int) []auditlog.E
 	return found
 }
 
-// The last 10,000 actions are kept, also by a node that is started again, and its files do not grow on.
+// The journal keeps the last 10,000 actions, even across a restart, and its files stop growing.
 func TestJournalIsBounded(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
@@ -68,7 +68,7 @@ func TestJournalIsBounded(t *testing.T) {
 	}
 }
 
-// Whatever the files contain, a journal opens, and keeps what comes then.
+// A journal opens whatever its files contain, and keeps the actions that are added afterwards.
 func TestJournalOpensDamagedFiles(t *testing.T) {
 	t.Parallel()
 	for name, text := range map[string]string{
@@ -89,7 +89,7 @@ func TestJournalOpensDamagedFiles(t *testing.T) {
 	}
 }
 
-// A folder that cannot be written does not stop anything.
+// If its directory cannot be written, the journal still works in memory.
 func TestJournalWithoutItsFolder(t *testing.T) {
 	t.Parallel()
 	file := filepath.Join(t.TempDir(), "file")
@@ -106,7 +106,7 @@ func TestJournalWithoutItsFolder(t *testing.T) {
 	}
 }
 
-// An entry is small, however much an administrator did or said.
+// An entry stays small, however many keys and however long a reason the action has.
 func TestJournalShortensEntries(t *testing.T) {
 	t.Parallel()
 	j := open(t, "")

@@ -44,7 +44,8 @@ func TestAPIKeys(t *testing.T) {
 	}
 }
 
-// An API key has the rights of its list. One that is in two lists, which a configuration must not have, gets the fewer ones.
+// An API key has the rights of its list. A secret that is in two lists, which a valid configuration
+// never has, gets the lesser rights.
 func TestRightsOfAPIKeys(t *testing.T) {
 	t.Parallel()
 	keys := auth.NewAPIKeys(map[string]string{"ops": "all", "both": "twice"}).

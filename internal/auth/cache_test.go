@@ -18,7 +18,7 @@ import (
 	"gopush/internal/store/memory"
 )
 
-// twoNodes share a store. The one that is checked at is a, and asks of it are counted.
+// twoNodes returns two nodes that share a store. asked counts the store accesses of node a.
 func twoNodes(t testing.TB) (a, b *auth.Tokens, asked *store, c *clock) {
 	t.Helper()
 	c = &clock{now: time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)}
@@ -83,7 +83,7 @@ func TestTokenRevokedElsewhereUnheardIsRefusedAfterFiveSeconds(t *testing.T) {
 	wantCheck(t, a, "k", "a", message.ErrToken)
 }
 
-// TestFiveSecondsBeginBeforeTheStoreIsAsked: its answer may have been long on its way.
+// The cache time starts before the store is read, because the store's response may be delayed.
 func TestFiveSecondsBeginBeforeTheStoreIsAsked(t *testing.T) {
 	t.Parallel()
 	a, b, s, c := twoNodes(t)
@@ -119,7 +119,8 @@ func TestForgottenTokenIsRefusedAtOnce(t *testing.T) {
 	wantCheck(t, a, "k", "c", message.ErrUnknownKey)
 }
 
-// TestOtherNodesAreToldWhenTheStoreHasIt: what b tells a forgets, and would not find any more.
+// Node b notifies other nodes only after the store has deleted the tokens, so node a does not find
+// them again after it has forgotten them.
 func TestOtherNodesAreToldWhenTheStoreHasIt(t *testing.T) {
 	t.Parallel()
 	a, _, s, c := twoNodes(t)
@@ -155,7 +156,7 @@ func TestTokenRevokedHereIsRefusedAtOnce(t *testing.T) {
 	wantCheck(t, a, "k", "a", message.ErrUnknownKey)
 }
 
-// TestRevocationThatFailsIsForgottenAllTheSame: it may have been carried out.
+// A failed revocation still clears the cache, because the store may have applied it.
 func TestRevocationThatFailsIsForgottenAllTheSame(t *testing.T) {
 	t.Parallel()
 	a, b, s, _ := twoNodes(t)
@@ -168,7 +169,8 @@ func TestRevocationThatFailsIsForgottenAllTheSame(t *testing.T) {
 	wantCheck(t, a, "k", "a", message.ErrUnknownKey)
 }
 
-// TestCheckUnderWayDuringARevocationIsNotRemembered: who sees that Revocations moved checks again, and must be refused.
+// A check that overlaps with a revocation is not cached. A caller that sees Revocations change
+// checks its token again, and must then be refused.
 func TestCheckUnderWayDuringARevocationIsNotRemembered(t *testing.T) {
 	t.Parallel()
 	a, b, s, _ := twoNodes(t)
@@ -208,7 +210,7 @@ func TestFailingStoreIsAskedAgainAndNothingIsRememberedOfIt(t *testing.T) {
 	wantCheck(t, a, "k", "a", nil)
 }
 
-// TestUseRenewsAsWithoutACache: a token that lives for seconds and is used all the time lives on.
+// A token with a lifetime of seconds stays valid while it is used continuously, despite the cache.
 func TestUseRenewsAsWithoutACache(t *testing.T) {
 	t.Parallel()
 	a, b, _, c := twoNodes(t)
@@ -221,8 +223,9 @@ func TestUseRenewsAsWithoutACache(t *testing.T) {
 	wantCheck(t, a, "k", "a", message.ErrToken)
 }
 
-// TestTwoNodesAgreeWithOneThatRemembersNothing does the same to two nodes that share a store and to one that asks its own each time.
-// They answer alike, but for what was revoked at the other node unheard, for five seconds.
+// TestTwoNodesAgreeWithOneThatRemembersNothing applies the same operations to two nodes with a
+// shared store and to one node without a cache. Their results must be equal, except during the five
+// seconds after a revocation that the other node was not notified of.
 func TestTwoNodesAgreeWithOneThatRemembersNothing(t *testing.T) {
 	t.Parallel()
 	rapid.Check(t, func(r *rapid.T) {
@@ -238,7 +241,7 @@ func TestTwoNodesAgreeWithOneThatRemembersNothing(t *testing.T) {
 				lifetime := time.Duration(1+draw("lifetime", 200)) * time.Second
 				register(t, nodes[at], "k", token, lifetime)
 				register(t, one, "k", token, lifetime)
-				a.Forget("k") // else its lifetime may be the one before, for five seconds
+				a.Forget("k") // Otherwise the previous lifetime may stay cached for five seconds.
 				b.Forget("k")
 			case 1, 2:
 				c.step(time.Duration(draw("ms", 6000)) * time.Millisecond)
@@ -281,7 +284,7 @@ func TestUseAndRevokeAtDifferentNodes(t *testing.T) {
 	}
 }
 
-// everything is a store in which every token is good.
+// everything is a store in which every token is valid.
 type everything struct {
 	auth.Store
 	now func() time.Time
@@ -291,7 +294,7 @@ func (e everything) Token(context.Context, string, [32]byte) (time.Duration, tim
 	return auth.DefaultLifetime, e.now().Add(auth.DefaultLifetime), true, nil
 }
 
-// TestCacheIsBounded: 200,000 tokens of the longest keys within five seconds would be 80 MB.
+// Without a bound, checking 200,000 tokens of the longest keys within five seconds would use 80 MB.
 func TestCacheIsBounded(t *testing.T) {
 	c := &clock{now: time.Now()}
 	tokens := auth.NewSharedTokens(everything{now: c.Now}, c.Now, nil)

@@ -9,13 +9,13 @@ import (
 	"gopush/internal/message"
 )
 
-// connection is what an event loop does with a pass.
+// connection simulates how an event loop uses a pass.
 type connection struct {
 	t      *testing.T
 	tokens *auth.Tokens
 	clock  *clock
 	pass   message.Pass
-	used   time.Time // when its client sent something last
+	used   time.Time // when the client last sent something
 }
 
 func connect(t *testing.T, tokens *auth.Tokens, c *clock, token string) *connection {
@@ -27,7 +27,8 @@ func connect(t *testing.T, tokens *auth.Tokens, c *clock, token string) *connect
 	return &connection{t, tokens, c, pass, c.Now()}
 }
 
-// end returns when the connection ends if its client sends something after each pause, for so many times.
+// end returns how long the connection lasts if its client sends the given number of heartbeats, at
+// intervals of pause.
 func (c *connection) end(pause time.Duration, times int) time.Duration {
 	c.t.Helper()
 	begun, next := c.clock.Now(), c.clock.Now().Add(pause)
@@ -80,7 +81,8 @@ func TestATokenLivesWhileItsConnectionIsUsed(t *testing.T) {
 	wantCheck(t, tokens, "k", "a", message.ErrToken)
 }
 
-// A client that reconnects elsewhere sends the same token. It must be good there while its connection here uses it.
+// A client that reconnects to another node sends the same token. The token must stay valid there
+// while a connection at this node uses it.
 func TestATokenThatIsUsedHereIsGoodElsewhere(t *testing.T) {
 	t.Parallel()
 	a, b, _, c := twoNodes(t)
@@ -117,7 +119,7 @@ func TestUsesAndRevocationsAtOtherNodesCount(t *testing.T) {
 	}
 }
 
-// A look that is late must not take back what another use gave.
+// A delayed check must not undo a later renewal of the token.
 func TestAnOldUseDoesNotShortenAToken(t *testing.T) {
 	t.Parallel()
 	tokens, s, c := open(t)
@@ -147,7 +149,8 @@ func TestExtendTellsAFailingStoreFromABadToken(t *testing.T) {
 	}
 }
 
-// A token that is checked again within seconds is good by memory. Its connection has to end in time all the same.
+// A token that is checked again within seconds is accepted from the cache. Its connection must
+// still end when the token expires.
 func TestAConnectionByMemoryEndsWithItsToken(t *testing.T) {
 	t.Parallel()
 	a, _, _, c := twoNodes(t)

@@ -33,7 +33,7 @@ type provider struct {
 	mu     sync.Mutex
 	status int
 	body   string
-	wait   chan struct{} // not nil: it answers when this is closed
+	wait   chan struct{} // if not nil, responses wait until it is closed
 }
 
 func newProvider(t testing.TB, keys map[string]any) *provider {
@@ -70,7 +70,8 @@ func (p *provider) wantFetches(t *testing.T, want int64, when string) {
 	}
 }
 
-// jwksOf returns the public parts of keys by their names, as RFC 7517 has them.
+// jwksOf returns a JWK Set (RFC 7517) with the public parts of keys. The map's keys become the key
+// IDs.
 func jwksOf(keys map[string]any) string {
 	text := func(n *big.Int, size int) string {
 		return base64.RawURLEncoding.EncodeToString(n.FillBytes(make([]byte, size)))
@@ -104,7 +105,7 @@ func wantUser(t *testing.T, j *auth.JWT, token, when string) {
 	}
 }
 
-// wantNotKnown fails unless the token may be tried again.
+// wantNotKnown checks that the token fails with a temporary error, after which a client may retry.
 func wantNotKnown(t *testing.T, j *auth.JWT, token, when string) {
 	t.Helper()
 	if _, err := j.Connection(t.Context(), token); err == nil || errors.Is(err, message.ErrToken) {
@@ -242,7 +243,7 @@ func TestASetWithoutUsableKeysWithdrawsAllKeys(t *testing.T) {
 	}
 }
 
-// Run finds out that keys are withdrawn or too old, although no client sends a token.
+// Run detects withdrawn keys and outdated key sets even if no client sends a token.
 func TestRunWithdrawsKeys(t *testing.T) {
 	t.Parallel()
 	for name, tt := range map[string]struct {
@@ -313,7 +314,8 @@ func TestOneFetchAtATime(t *testing.T) {
 	p.wantFetches(t, 1, "ten clients")
 }
 
-// TestRedirectsStaySecure: an answer over HTTP may come from anybody on the way, who could then sign tokens.
+// A redirect from HTTPS to HTTP is refused. Anybody on the network path could forge the response,
+// and could then sign tokens.
 func TestRedirectsStaySecure(t *testing.T) {
 	t.Parallel()
 	keys := signingKeys(t)
@@ -328,7 +330,7 @@ func TestRedirectsStaySecure(t *testing.T) {
 	p.wantFetches(t, 1, "two redirects")
 }
 
-// FuzzJWKS checks tokens with whatever a provider answers.
+// FuzzJWKS checks tokens against arbitrary responses of a provider.
 func FuzzJWKS(f *testing.F) {
 	keys := signingKeys(f)
 	f.Add([]byte(jwksOf(map[string]any{"a": keys["ES256"]})))
@@ -354,7 +356,7 @@ func (a answers) RoundTrip(r *http.Request) (*http.Response, error) {
 	return response, nil
 }
 
-// FuzzClaims signs what it is given, so that it is read.
+// FuzzClaims signs arbitrary claims, so that they pass the signature check and are parsed.
 func FuzzClaims(f *testing.F) {
 	for _, claims := range []string{
 		`{}`, `null`, `{"sub":"42","exp":1e300,"nbf":-1e300,"info":{"a":[1]}}`, `{"channels":["a"],"subs":{"b":{}},"b64info":"e30="}`, `{"channel":"a","expire_at":0.5}`,
@@ -388,7 +390,7 @@ func FuzzClaims(f *testing.F) {
 	})
 }
 
-// signBytes returns a token whose claims are any bytes.
+// signBytes returns a signed token with arbitrary bytes as its claims.
 func signBytes(t testing.TB, claims []byte) string {
 	t.Helper()
 	text := base64.RawURLEncoding.EncodeToString([]byte(`{"alg":"HS256"}`)) + "." + base64.RawURLEncoding.EncodeToString(claims)

@@ -28,7 +28,7 @@ const hmacSecret = "a secret of the test, 32 bytes!!"
 
 var jwtStart = time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)
 
-// sign returns a token with the claims, which names key by kid if that is not "".
+// sign returns a token with the given claims. If kid is not empty, it is put into the header.
 func sign(t testing.TB, method string, key any, kid, claims string) string {
 	t.Helper()
 	var all jwt.MapClaims
@@ -68,7 +68,8 @@ func newHMAC(t testing.TB) *auth.JWT {
 	return newJWT(t, auth.JWTConfig{HMACSecret: []byte(hmacSecret)})
 }
 
-// wantRefused fails unless err is message.ErrToken, and nothing of the token is in it.
+// wantRefused checks that err wraps message.ErrToken but not auth.ErrExpired, and that it contains
+// no part of the token.
 func wantRefused(t *testing.T, what, token string, err error) {
 	t.Helper()
 	if !errors.Is(err, message.ErrToken) || errors.Is(err, auth.ErrExpired) {

@@ -9,7 +9,7 @@ import (
 	"gopush/internal/message"
 )
 
-// withJWTs returns tokens that accept JWTs with hmacSecret.
+// withJWTs returns a Tokens that also accepts JWTs that are signed with hmacSecret.
 func withJWTs(t *testing.T) (*auth.Tokens, *store, *clock) {
 	t.Helper()
 	tokens, s, c := open(t)
@@ -53,12 +53,13 @@ func TestRegisteredTokensMayLookLikeJWTs(t *testing.T) {
 	wantCheck(t, tokens, "k", "a.b.c", message.ErrUnavailable)
 }
 
-// TestAConnectionEndsWithItsJWT: however much the client sends, and whenever it is looked at.
+// A connection ends when its JWT expires, no matter how much the client sends or when the token is
+// checked.
 func TestAConnectionEndsWithItsJWT(t *testing.T) {
 	t.Parallel()
 	tokens, s, c := withJWTs(t)
 	token := signHMAC(t, `{"channel":"k","exp":1767229200}`)
-	s.fail = message.ErrUnavailable // no store is asked about it
+	s.fail = message.ErrUnavailable // A JWT must not need the store.
 	conn := connect(t, tokens, c, token)
 	if got := conn.pass.Again; got != time.Hour {
 		t.Errorf("the token is looked at after %v, want its lifetime, 1h", got)

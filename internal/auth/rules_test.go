@@ -58,7 +58,8 @@ func TestDefaultRules(t *testing.T) {
 	}
 }
 
-// TestDefaultsAreForKeysWithoutARule: a rule for all keys is for those that begin with $, too.
+// The defaults apply only to keys that no rule matches. A rule for all keys also matches keys that
+// begin with $.
 func TestDefaultsAreForKeysWithoutARule(t *testing.T) {
 	t.Parallel()
 	defaults := auth.DefaultRules("none")

@@ -15,7 +15,7 @@ import (
 	"gopush/internal/store/memory"
 )
 
-// clock is a time that a test steps.
+// clock is a fake clock that a test advances.
 type clock struct {
 	mu  sync.Mutex
 	now time.Time
@@ -33,15 +33,15 @@ func (c *clock) step(d time.Duration) {
 	c.now = c.now.Add(d)
 }
 
-// store is the memory store; it counts what is asked and written, and fails on demand.
+// store wraps the memory store. It counts reads and writes, and fails on demand.
 type store struct {
 	auth.Store
 	mu      sync.Mutex
 	puts    int
 	reads   int
-	fail    error  // what Token answers
-	broken  error  // what PutToken and RenewToken answer
-	deleted error  // what DeleteTokens answers, having deleted
+	fail    error  // returned by Token
+	broken  error  // returned by PutToken and RenewToken
+	deleted error  // returned by DeleteTokens after it has deleted the tokens
 	read    func() // called after each read of a token
 }
 
@@ -59,7 +59,7 @@ func (s *store) RenewToken(ctx context.Context, key string, hash [32]byte, now t
 	return s.Store.RenewToken(ctx, key, hash, now)
 }
 
-// write counts a write and answers what is to come of it.
+// write counts a write and returns the error that it should fail with, if any.
 func (s *store) write() error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -267,7 +267,7 @@ func TestRenewalDoesNotBringARevokedTokenBack(t *testing.T) {
 	register(t, tokens, "k", "a", time.Hour)
 	register(t, tokens, "k", "b", time.Hour)
 	c.step(30 * time.Minute)
-	s.read = func() { // between the look and the renewal of the use below
+	s.read = func() { // Revoke the token between the read and the renewal of the check below.
 		s.read = nil
 		if _, n, err := tokens.Revoke(t.Context(), "k", "a"); n != 1 || err != nil {
 			t.Errorf("Revoke = %d, %v, want 1", n, err)

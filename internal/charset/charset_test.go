@@ -16,7 +16,7 @@ import (
 
 const greeting = "Grüße 你好 👋\r\nnext line"
 
-// utf16Of returns text as UTF-16, behind a mark.
+// utf16Of returns text as UTF-16 with a byte-order mark.
 func utf16Of(order binary.AppendByteOrder, text string) string {
 	var b []byte
 	for _, unit := range utf16.Encode([]rune("\ufeff" + text)) {
@@ -90,7 +90,7 @@ func TestACharsetThatWasNamed(t *testing.T) {
 		{"utf-16", utf16Of(binary.BigEndian, "é"), "é", ""},
 		{"ISO-8859-1", "\xe9\x93", "é“", ""},
 		{"windows-1252", "\x80 5", "€ 5", ""},
-		{"windows-1252", "Grüße", "Grüße", ""}, // named by a library, and sent as UTF-8 all the same
+		{"windows-1252", "Grüße", "Grüße", ""}, // UTF-8 that a library has mislabeled
 		{"us-ascii", "a", "a", ""},
 		{"gbk", "\xc4\xe3\xba\xc3", "你好", ""},
 		{"gbk", "a\n\xff\xff", "", "line 2, column 1: not gbk"},
@@ -168,7 +168,7 @@ func TestTrim(t *testing.T) {
 	}
 }
 
-// A line that was typed comes at once, however short it is.
+// A typed line is returned immediately, however short it is.
 func TestAReaderDoesNotWaitForMore(t *testing.T) {
 	t.Parallel()
 	for _, typed := range []string{"\n", "\xff\xfe\n\x00", "\ufeff\n"} {
@@ -182,7 +182,8 @@ func TestAReaderDoesNotWaitForMore(t *testing.T) {
 	}
 }
 
-// FuzzDecode: what is decoded is UTF-8, plain text stays as it is, and a reader returns the same, in whatever pieces it comes.
+// FuzzDecode checks that Decode returns valid UTF-8 and leaves plain text unchanged, and that
+// NewReader gives the same result however its input is split.
 func FuzzDecode(f *testing.F) {
 	for _, b := range []string{
 		greeting, "\ufeff" + greeting, utf16Of(binary.LittleEndian, greeting), utf16Of(binary.BigEndian, greeting), "\xff\xfe", "\xef\xbb", "\xff",
@@ -213,7 +214,7 @@ func FuzzDecode(f *testing.F) {
 	})
 }
 
-// pieces returns 0 to 4 bytes at a time.
+// pieces is a reader that returns 0 to 4 bytes at a time.
 type pieces struct {
 	in    io.Reader
 	reads int

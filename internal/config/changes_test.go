@@ -54,7 +54,7 @@ func TestChangesTellWhatARunningNodeTakesOver(t *testing.T) {
 	}
 }
 
-// file is that of the certificate in what stands behind an address.
+// file returns the certificate file in the query of an address.
 func file(behind string) string {
 	cert, _, _ := strings.Cut(strings.TrimPrefix(behind, "?tls_cert="), "&")
 	return cert
@@ -69,7 +69,8 @@ func load(t *testing.T, args []string) config.Config {
 	return c
 }
 
-// certificate makes a certificate with its key and returns what refers to them behind an address.
+// certificate creates a certificate and its private key, and returns the query of an address that
+// uses them.
 func certificate(t *testing.T) string {
 	t.Helper()
 	public, private, err := ed25519.GenerateKey(rand.Reader)

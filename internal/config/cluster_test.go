@@ -10,7 +10,7 @@ import (
 	"gopush/internal/config"
 )
 
-// member are the settings of a node that may be one of a cluster.
+// member has valid settings for a node in a cluster.
 var member = []string{"--store=redis", "--redis.address=127.0.0.1:6379", "--cluster.registry=etcd://127.0.0.1:2379", "--cluster.secret=0123456789abcdef"}
 
 func TestSettingsOfAPartComeFromEverySource(t *testing.T) {
@@ -39,14 +39,15 @@ func TestSettingsOfAPartComeFromEverySource(t *testing.T) {
 	}
 }
 
-// TestWhatKeepsANodeFromAClusterIsTold has a row for each rule: the setting by name, and what to do.
+// TestWhatKeepsANodeFromAClusterIsTold has a row for each validation rule. Each error must name the
+// setting and say what to do.
 func TestWhatKeepsANodeFromAClusterIsTold(t *testing.T) {
 	t.Parallel()
 	peers := certificate(t)
 	peers += "&tls_client_ca=" + file(peers)
 	for _, row := range []struct {
 		name string
-		args []string // behind those of member
+		args []string // appended to member
 		want string
 	}{
 		{"embedded store", []string{"--store=pebble"}, `store = "pebble" (--store): the nodes of a cluster share one store, and only one node can use this one: set store = redis and redis.address`},
@@ -125,7 +126,8 @@ func TestWhatMayBeInAClusterLoads(t *testing.T) {
 		{"--cluster.registry=static:a=10.0.0.1:6970*3,b=[::1]:6970", "--node=a"},
 		{"--admin=:6970", "--api-keys=a:12345678", "--advertise-admin=10.0.0.1:6970", "--legacy-rpc=on", "--trusted-networks=10.0.0.0/8"},
 		{"--cluster.tls", "--admin=127.0.0.1:6970" + pair},
-		{"--cluster.tls", "--advertise-admin=push.example.com:6970"}, // behind a proxy that speaks TLS
+		// behind a proxy that terminates TLS
+		{"--cluster.tls", "--advertise-admin=push.example.com:6970"},
 		{"--redis.address=a:1", "--redis.address=b:1", "--redis.sentinel-master=m", "--redis.wait-replicas=1", "--relay=off"},
 	} {
 		if _, err := config.Load(append(member[:len(member):len(member)], args...), nil); err != nil {

@@ -9,7 +9,7 @@ import (
 	"gopush/internal/config"
 )
 
-// TestCometExampleLoads with the two files that it names.
+// TestCometExampleLoads loads packaging/gopush-comet.toml with the two secret files that it needs.
 func TestCometExampleLoads(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()

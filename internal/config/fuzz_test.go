@@ -10,7 +10,7 @@ import (
 	"gopush/internal/config"
 )
 
-// FuzzValues: what a setting reads it prints so that it reads the same.
+// FuzzValues checks that a parsed value prints as text that parses to the same value.
 func FuzzValues(f *testing.F) {
 	for _, text := range []string{"1MiB", "64 kib", "0", "7d", "1d12h", "250ms", "127.0.0.1:6969", "[::1]:0?tls_cert=a&tls_key=b&tls_client_ca=%26", "name:12345678", ""} {
 		f.Add(text)
@@ -32,7 +32,7 @@ func FuzzValues(f *testing.F) {
 	})
 }
 
-// FuzzFile: whatever a file has, it is read or its mistakes are told, and no secret with them.
+// FuzzFile checks that any file either loads or fails with an error that contains no secret.
 func FuzzFile(f *testing.F) {
 	for _, text := range []string{
 		config.Default().TOML(), "cluster.secret = \"SECRETSECRETSECRET\"", "api_keys = [\"a:SECRETSECRET\"]", "[cluster]\nsecret = 1\nweight = \"x\"",

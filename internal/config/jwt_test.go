@@ -11,7 +11,7 @@ import (
 	"gopush/internal/config"
 )
 
-// keyPair returns a public and a private key in base64, without the lines of PEM around them.
+// keyPair returns a public and a private key in base64, without PEM headers.
 func keyPair(t *testing.T) (public, private string) {
 	t.Helper()
 	publicKey, privateKey, _ := ed25519.GenerateKey(nil)

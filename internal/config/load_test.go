@@ -14,7 +14,7 @@ import (
 	"gopush/internal/config"
 )
 
-// write puts text into a file of the test's own.
+// write creates a temporary file that contains text, and returns its path.
 func write(t *testing.T, name, text string) string {
 	t.Helper()
 	file := filepath.Join(t.TempDir(), name)
@@ -88,8 +88,8 @@ func TestDefaultIsWhatLoadGivesUntold(t *testing.T) {
 	}
 }
 
-// TestEachMistakeIsToldByName has a row for each rule; every mistake must be told with the
-// setting, where it came from, and what to do.
+// TestEachMistakeIsToldByName has a row for each validation rule. Each error must name the setting
+// and its source, and say what to do.
 func TestEachMistakeIsToldByName(t *testing.T) {
 	t.Parallel()
 	for _, row := range []struct {
@@ -208,7 +208,8 @@ func TestAPIKeysComeFromFlagsAndFile(t *testing.T) {
 	}
 }
 
-// API keys with fewer rights come from the same sources, and are enough for a listener beyond loopback.
+// API keys with limited rights are read from flags and files too. They are sufficient for a
+// listener beyond loopback.
 func TestAPIKeysWithFewerRightsComeFromFlagsAndFile(t *testing.T) {
 	t.Parallel()
 	c, err := config.Load([]string{

@@ -7,7 +7,8 @@ import (
 	"gopush/internal/config"
 )
 
-// A mistake that follows from another setting tells where that one was set: a variable that is still exported, a line of the file.
+// If a mistake results from another setting, the error says where that setting comes from, such as
+// a variable that is still exported or a line of the file.
 func TestMistakesNameTheSourceOfOtherSettings(t *testing.T) {
 	t.Parallel()
 	const unset = "; to remove the variable: unset "

@@ -11,7 +11,7 @@ import (
 	"gopush/internal/config"
 )
 
-// A certificate that a person sees in its file is used, or the reason is said.
+// A certificate that is visible in its file is either used, or the error explains why it is not.
 func TestCertificatesAsTheyAreSaved(t *testing.T) {
 	t.Parallel()
 	text := certificateAndKey(t)
@@ -43,7 +43,8 @@ func TestCertificatesAsTheyAreSaved(t *testing.T) {
 	}
 }
 
-// Where a part of a file can be read, the others are not passed over in silence: cat a.pem b.pem.
+// If only a part of a PEM file can be read, as can happen after cat a.pem b.pem, there is a
+// warning.
 func TestCertificatesThatArePassedOver(t *testing.T) {
 	t.Parallel()
 	one := certificateAndKey(t)
@@ -65,7 +66,7 @@ func TestCertificatesThatArePassedOver(t *testing.T) {
 	}
 }
 
-// certificateAndKey returns what a file has that is both for tls_cert and tls_key.
+// certificateAndKey returns the content of a file that can serve as both tls_cert and tls_key.
 func certificateAndKey(t *testing.T) string {
 	t.Helper()
 	var a config.Address
@@ -83,7 +84,8 @@ func certificateAndKey(t *testing.T) string {
 	return both
 }
 
-// mkcert writes localhost+2.pem. Earlier versions printed a space as a plus.
+// A plus sign in a file name can be literal, as in mkcert's localhost+2.pem. It can also stand for
+// a space, because earlier versions printed spaces that way.
 func TestNamesOfCertificatesHaveAPlus(t *testing.T) {
 	t.Parallel()
 	both := certificateAndKey(t)

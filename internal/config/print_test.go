@@ -85,7 +85,8 @@ func TestPrintedConfigurationLoadsAgain(t *testing.T) {
 	}
 }
 
-// TestEverySettingIsAFlagAndAVariable gives all settings their own defaults in both ways.
+// TestEverySettingIsAFlagAndAVariable sets each setting to its default, once as a flag and once as
+// a variable.
 func TestEverySettingIsAFlagAndAVariable(t *testing.T) {
 	t.Parallel()
 	var flags, variables []string

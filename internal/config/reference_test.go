@@ -58,7 +58,7 @@ func Reference() string {
 	return page.String()
 }
 
-// inTable keeps what a table or HTML would take for its own.
+// inTable escapes the characters that are special in Markdown tables or HTML.
 func inTable(text string) string {
 	return strings.NewReplacer("|", `\|`, "*", `\*`, "[", `\[`, "<", "&lt;", "&", "&amp;").Replace(text)
 }
@@ -70,7 +70,7 @@ func (s setting) printedDefault(defaults *Config) string {
 	return "empty"
 }
 
-// values says what the setting may be: one of some words, a range, or the form of a text.
+// values describes the allowed values of the setting: a list of words, a range, or a placeholder.
 func (s setting) values() string {
 	least, most := s.Tag.Get("min"), s.Tag.Get("max")
 	switch words := s.Tag.Get("oneof"); {

@@ -11,7 +11,7 @@ import (
 	"gopush/internal/config"
 )
 
-// savedForms returns text as editors save it.
+// savedForms returns text with the various encodings and line ends that editors use.
 func savedForms(text string) map[string]string {
 	crlf := strings.ReplaceAll(text, "\n", "\r\n")
 	var little, big strings.Builder
@@ -49,7 +49,7 @@ func TestFilesAreReadHoweverTheyWereSaved(t *testing.T) {
 	}
 }
 
-// What nobody sees in a setting is named.
+// The error for an invisible or mistyped character in a file names the problem.
 func TestWhatCannotBeSeenIsRefused(t *testing.T) {
 	t.Parallel()
 	file := func(name, text string) []string { return []string{"--" + name, write(t, "file", text)} }
@@ -72,7 +72,8 @@ func TestWhatCannotBeSeenIsRefused(t *testing.T) {
 	}
 }
 
-// A name that has something invisible may be that of a folder or of a prefix in Redis that has data: it is taken, with a warning.
+// A name with an invisible character is accepted with a warning, because a directory or Redis
+// prefix with that name may already hold data.
 func TestInvisibleCharactersOfSettingsAreWarnedOf(t *testing.T) {
 	t.Parallel()
 	for name, environ := range map[string]string{"redis.prefix": "GOPUSH_REDIS_PREFIX=gopush:\r", "data": "GOPUSH_DATA=/srv/go\u00a0push"} {
@@ -87,7 +88,7 @@ func TestInvisibleCharactersOfSettingsAreWarnedOf(t *testing.T) {
 	}
 }
 
-// What nobody sees of a secret may belong to it, and so may bytes that are no UTF-8.
+// Invisible characters and invalid UTF-8 may be part of a secret, so they are kept.
 func TestSecretsAreTakenAsTheyAre(t *testing.T) {
 	t.Parallel()
 	for _, secret := range []string{"a secret ", " a secret", "a secret\t", "a\u00a0secret", "a\u200bsecret", "a\rsecret", "s\xfcss secret"} {
@@ -96,7 +97,7 @@ func TestSecretsAreTakenAsTheyAre(t *testing.T) {
 			t.Errorf("%q as a flag: %q, %v", secret, string(got.RedisPassword), err)
 		}
 		if strings.Contains(secret, "\r") {
-			continue // a file with several lines
+			continue // A secret file must not have several lines.
 		}
 		keys := write(t, "keys", "# for the b\xfcro\nweb:0"+secret+"0\n")
 		got, err = config.Load([]string{
@@ -108,7 +109,8 @@ func TestSecretsAreTakenAsTheyAre(t *testing.T) {
 	}
 }
 
-// A cluster's secret that another version takes is taken, too: with something invisible within, or 16 bytes long with what is left out elsewhere.
+// A cluster secret that earlier versions accepted still works, even if it has invisible characters
+// inside, or would be shorter than 16 bytes after trimming.
 func TestAClusterSecretThatWorkedStillWorks(t *testing.T) {
 	t.Parallel()
 	for _, secret := range []string{"0123456789\t0123456789", "0123456789abcde ", "0123456789 b\xfcro", "0123456789\ufeff0123456789"} {
@@ -119,8 +121,8 @@ func TestAClusterSecretThatWorkedStillWorks(t *testing.T) {
 	}
 }
 
-// The secret of a cluster is the same on a node where something invisible stands around it. A node of an earlier version has that in its secret,
-// and is let in.
+// Invisible characters around the cluster secret are removed, so that all nodes get the same
+// secret. Nodes of earlier versions keep these characters, and are still accepted.
 func TestTheClusterSecretIsWhatCanBeSeen(t *testing.T) {
 	t.Parallel()
 	const secret = "ein Geheimnis für alle"
@@ -143,7 +145,7 @@ func TestTheClusterSecretIsWhatCanBeSeen(t *testing.T) {
 	}
 }
 
-// Files that Windows programs saved have a mark each, also behind each other.
+// Concatenated files from Windows programs have a byte-order mark at the start of each part.
 func TestFilesBehindEachOther(t *testing.T) {
 	t.Parallel()
 	c, err := config.Load([]string{

@@ -11,7 +11,8 @@ import (
 	"gopush/internal/config"
 )
 
-// Values are the same with what copying, YAML and files with variables put around them.
+// The white space and quotes that copying, YAML or environment files add around a value are
+// ignored.
 func TestWhatStandsAroundAValueDoesNotCount(t *testing.T) {
 	t.Parallel()
 	value := map[string]string{
@@ -38,7 +39,8 @@ func TestWhatStandsAroundAValueDoesNotCount(t *testing.T) {
 	}
 }
 
-// People put a space behind a comma, YAML has a line for each element, and some quote each.
+// Lists may have spaces after commas, one element per line as in YAML, or quotes around each
+// element.
 func TestListsAsPeopleWriteThem(t *testing.T) {
 	t.Parallel()
 	lists := map[string][]string{
@@ -70,7 +72,7 @@ func TestListsAsPeopleWriteThem(t *testing.T) {
 	}
 }
 
-// A number that begins with 0 is decimal, as everywhere but in C.
+// A number with a leading zero is decimal, not octal as in C.
 func TestNumbersAreDecimal(t *testing.T) {
 	t.Parallel()
 	for text, want := range map[string]int{"0100": 100, "007": 7, "1_000": 1000} {
@@ -80,12 +82,12 @@ func TestNumbersAreDecimal(t *testing.T) {
 	}
 }
 
-// The variable for the file of --config is as likely to have quotation marks.
+// The name of the configuration file is unquoted and trimmed like other values.
 func TestTheNameOfTheFileIsReadAsOtherValues(t *testing.T) {
 	t.Parallel()
 	file := write(t, "gopush.toml", "node = 'a'")
 	for _, around := range []string{`"%s"`, "%s\r", "%s "} {
-		// GOPUSH_CONFIG itself is read by kong, from the process.
+		// kong reads GOPUSH_CONFIG from the real environment, so this test uses the flag.
 		if c, err := config.Load([]string{"--config", fmt.Sprintf(around, file)}, nil); err != nil || c.Node != "a" {
 			t.Errorf("--config %q: node %q, %v", around, c.Node, err)
 		}
@@ -123,7 +125,7 @@ func TestAddressesThatCannotBeDialled(t *testing.T) {
 	}
 }
 
-// What is allowed and hardly meant is warned of, without the secret itself.
+// Values that are valid but probably unintended cause a warning, which does not contain the secret.
 func TestWarningsOfSecretsAndHosts(t *testing.T) {
 	t.Parallel()
 	for environ, want := range map[string]string{
@@ -166,7 +168,7 @@ func TestWarningsOfSecretsAndHosts(t *testing.T) {
 	}
 }
 
-// shown returns a configuration with its API keys, as text.
+// shown returns a configuration as text, including the secrets of its API keys.
 func shown(c config.Config) string {
 	text := c.TOML()
 	for _, key := range c.APIKeys {
@@ -175,7 +177,8 @@ func shown(c config.Config) string {
 	return text
 }
 
-// What gopush check-config prints is a file, but for the secrets.
+// The output of gopush check-config is a configuration file, but its masked secrets must be
+// refused.
 func TestMaskedSecretsAreNotUsed(t *testing.T) {
 	t.Parallel()
 	file := write(t, "gopush.toml", load(t, []string{"--store=redis", "--redis.address=a:1", "--redis.password=pw"}).TOML())
@@ -184,7 +187,7 @@ func TestMaskedSecretsAreNotUsed(t *testing.T) {
 	}
 }
 
-// A failed export leaves an empty file.
+// An API key file may be empty because exporting the API keys has failed.
 func TestAFileWithoutAPIKeysIsWarnedOf(t *testing.T) {
 	t.Parallel()
 	c := load(t, []string{"--api-keys-push-file", write(t, "keys", "# none\n")})

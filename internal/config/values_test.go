@@ -9,7 +9,7 @@ import (
 	"gopush/internal/config"
 )
 
-// TestValuesReadAndPrint has a row for each form of text: what it means and how it prints.
+// TestValuesReadAndPrint has a row for each text form, with the input and how it prints.
 func TestValuesReadAndPrint(t *testing.T) {
 	t.Parallel()
 	type value interface {

@@ -10,7 +10,7 @@ import (
 	"gopush/internal/config"
 )
 
-// docker compose hands on variables that nobody has set as empty ones.
+// docker compose passes unset variables on as empty ones.
 func TestEmptyVariablesAreUnset(t *testing.T) {
 	t.Parallel()
 	file := write(t, "gopush.toml", "data = '/data'\nauth = 'token'\nmax_arguments = 10\nallowed_hosts = ['a']\napi_keys = ['web:secret-of-web']\n[redis]\npassword = 'secret'")
@@ -27,7 +27,7 @@ func TestEmptyVariablesAreUnset(t *testing.T) {
 	}
 }
 
-// docker run --env-file hands on quotation marks, which a shell would not.
+// Unlike a shell, docker run --env-file leaves quotation marks in values.
 func TestVariablesInQuotationMarks(t *testing.T) {
 	t.Parallel()
 	file := write(t, "gopush.toml", "data = '/data'\nlog_level = 'debug'\napi_keys = ['web:secret-of-web']\nallowed_hosts = ['a', 'b']")
@@ -50,7 +50,8 @@ func TestVariablesInQuotationMarks(t *testing.T) {
 	}
 }
 
-// Kubernetes sets variables for each service of a namespace, and Docker for each linked container. A service called gopush has names like ours.
+// Kubernetes sets variables for each service in a namespace, and Docker for each linked container.
+// For a service named gopush, these variables have the prefix GOPUSH_.
 func TestVariablesOfOthersAreNoMistakes(t *testing.T) {
 	t.Parallel()
 	others := []string{

@@ -36,7 +36,8 @@ func TestTooLittleFreeSpaceToDelete(t *testing.T) {
 	}
 }
 
-// TestRulesDoNotProtectOpenKeys: clients of other protocols do not follow them.
+// With auth = none, restrictive rules cause a warning, because they apply only to Centrifuge
+// clients.
 func TestRulesDoNotProtectOpenKeys(t *testing.T) {
 	t.Parallel()
 	for _, tt := range []struct {

@@ -23,7 +23,7 @@ func TestTallyFindsWhatWentWrong(t *testing.T) {
 	t.Parallel()
 	for _, row := range []struct {
 		name string
-		came []int // numbers of lines, in the order that they came
+		came []int // line numbers in the order of arrival
 		want demo.Counts
 	}{
 		{"all in order", []int{0, 1, 2, 3, 4}, demo.Counts{Delivered: 5}},
@@ -80,7 +80,8 @@ func TestTallyFindsAlteredMessages(t *testing.T) {
 	}
 }
 
-// TestTallyAgreesWithItsDefinition compares it with the words of Counts, taken literally.
+// TestTallyAgreesWithItsDefinition compares Tally with a direct implementation of the documentation
+// of Counts.
 func TestTallyAgreesWithItsDefinition(t *testing.T) {
 	t.Parallel()
 	random := rand.New(rand.NewPCG(1, 2))

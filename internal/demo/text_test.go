@@ -67,7 +67,8 @@ func TestReadTextOfNoFile(t *testing.T) {
 	}
 }
 
-// TestSystemText: where tests run there are the sources of Go, if nothing else.
+// SystemText always finds a text here, because a machine that runs tests has at least the Go
+// sources.
 func TestSystemText(t *testing.T) {
 	t.Parallel()
 	text, err := demo.SystemText(t.Context(), 2500)

@@ -22,7 +22,8 @@ func newLimiter(limits *Limits) *Limiter {
 	})
 }
 
-// expectAdmitted publishes p until it is refused, and checks how often it passed and the error.
+// expectAdmitted publishes p until it is refused, and checks the number of admissions and the
+// error.
 func expectAdmitted(t *testing.T, l *Limiter, p Publish, want int, wantErr error) {
 	t.Helper()
 	for n := range want + 1 {
@@ -144,7 +145,7 @@ func TestReserveHoldsBetweenMeasurements(t *testing.T) {
 		if err := l.Admit(Publish{User: "ada", Bytes: 1000}); err != nil {
 			t.Errorf("Admit of an unstored message = %v", err)
 		}
-		nextMeasurement() // It does not show the writes yet.
+		nextMeasurement() // This measurement does not include the writes yet.
 		expectAdmitted(t, l, p, 0, ErrReserve)
 		free.Store(30_000)
 		nextMeasurement()
