@@ -63,8 +63,7 @@ type Publisher struct {
 	apiKey string
 	http   *http.Client
 
-	// A negative retryFor disables retries, and tryTimeout is then 0.
-	retryFor, tryTimeout time.Duration
+	retryFor, tryTimeout time.Duration // a negative retryFor disables retries and tryTimeout
 	backoff              func(attempt int) time.Duration
 }
 

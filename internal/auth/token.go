@@ -58,7 +58,7 @@ type Tokens struct {
 	store Store                           // set by NewTokens, never changed
 	now   func() time.Time                // set by NewTokens, never changed
 	tell  func(key string, tags []uint64) // notifies other nodes of a revocation; may be nil
-	jwt   *JWT                            // set by AcceptJWTs; if nil, only registered tokens are valid
+	jwt   *JWT                            // set by AcceptJWTs; if nil, JWTs are refused
 	log   *slog.Logger                    // set by LogChecks, or nil
 	cache cache
 
