@@ -1,14 +1,17 @@
-// Package bench measures a running server from outside, over real sockets: what messages,
-// connections and devices that come back cost it in CPU and memory, and how long they take.
+// Package bench measures a running server from outside, over real sockets. It measures the CPU,
+// memory and time that messages, connections and resuming clients need.
 //
-//	pusher ── publisher ──> subject (a process of its own) ── sockets ──> swarm: one thread, epoll, only counts
-//	   ^ payload: sequence number, time it was due                           │ Tally, latencies
+//	pusher ── publisher ──> subject (own process) ── sockets ──> swarm: one thread, epoll
+//	   ^ payload: sequence number, due time                        │ Tally, latencies
 //	   └─ gate (window) or pace (rate) <── crowd: all workers <── report ── worker
 //
-// It promises that every message of every run is accounted for at the connections that had to
-// get it: lost, doubled or out of order is part of each result, and an error. What the server
-// spent is read from the kernel and from its own /stat, never guessed from the load. It knows a
-// server only by its addresses and its process id, and needs Linux for the sockets' side.
+// A subject is a server under measurement. A swarm is the set of subscribers of one worker, and the
+// crowd coordinates all workers of a run.
+//
+// Every message is counted at the connections that should receive it. Lost, duplicated and
+// reordered messages are part of each result and cause an error. The server's resource use is read
+// from the kernel and from the server's /stat, never estimated from the load. The package knows a
+// server only by its addresses and process ID. Measuring requires Linux.
 package bench
 
 import (
@@ -18,36 +21,38 @@ import (
 	"time"
 )
 
-// ErrFailed is wrapped by the error of a measurement that came to its end, but at whose end
-// messages or connections were missing. What was measured is returned beside it.
+// ErrFailed is wrapped by the error of a measurement that finished but found messages or
+// connections missing. The report is returned together with this error.
 var ErrFailed = errors.New("not every message came exactly once and in order")
 
 // patience is how long a measurement waits for an answer.
 const patience = 10 * time.Second
 
-// Target is a node, or a peer, that runs already on this machine.
+// Target is a gopush node, or another server, that is already running on this machine.
 type Target struct {
-	Public string // HOST:PORT where devices subscribe
+	Public string // HOST:PORT where clients subscribe
 	Admin  string // HOST:PORT where backends push
-	Ops    string // HOST:PORT where /stat is; "" for a peer
-	PID    int    // of its process
-	Name   string // as a node of a cluster
+	Ops    string // HOST:PORT that serves /stat; "" for other servers than gopush
+	PID    int    // process ID
+	Name   string // node name in a cluster
 }
 
-// Config is what every measurement is told.
+// Config holds the settings that all measurements share.
 type Config struct {
-	Subjects  []string      // measured in turn: "gopush tcp", "gopush streams", "floor", a peer
-	Floor     string        // program made of bench/floor.c, for the subject "floor"
-	Binary    string        // gopush, started as "gopush serve" on free ports for each run, and as "gopush bench worker"
+	Subjects []string // servers to measure in turn, such as "gopush tcp" or "floor"
+	Floor    string   // program built from bench/floor.c, for the baseline subject "floor"
+	// path of gopush, which runs the servers ("serve") and workers ("bench worker")
+	Binary    string
 	Other     string        // another gopush binary, for the subjects "other …"
-	Target    *Target       // measured instead, if not nil
-	Nodes     int           // of the subjects "cluster …"; 0: 3
-	Store     Store         // where what is stored has to be when a push is answered
-	Delay     time.Duration // added to each round trip to the store InRedis
-	Runs      int           // how often all is repeated; at least once
-	Processes int           // that subscribers are spread over; 0: as many as the limit of open files asks for
-	Patience  time.Duration // without any message, until what is missing is lost; 0: 10 s
-	Progress  func(string)  // is told what is going on, in a few words; nil: nobody
+	Target    *Target       // if not nil, this running server is measured instead of a new one
+	Nodes     int           // number of nodes for the subjects "cluster …"; 0 means 3
+	Store     Store         // where a stored message must be before its push is acknowledged
+	Delay     time.Duration // added to each round trip to the store if Store is InRedis
+	Runs      int           // number of runs per subject; at least one is made
+	Processes int           // number of subscriber processes; 0 derives it from the limit of open files
+	// time without any message after which missing ones count as lost; 0 means 10 s
+	Patience time.Duration
+	Progress func(string) // receives short progress messages; may be nil
 }
 
 func (c *Config) progress(what string) {
@@ -56,8 +61,8 @@ func (c *Config) progress(what string) {
 	}
 }
 
-// inTurn measures every subject once, and all of them again, as often as c says. which is the
-// subject and the number of the run, for progress.
+// inTurn measures the subjects one after the other, and repeats that c.Runs times. The argument
+// which of measure names the subject and the run, for progress messages.
 func inTurn[R any](ctx context.Context, c *Config, measure func(ctx context.Context, s subject, which string) (R, error)) (all []R, err error) {
 	runs := max(1, c.Runs)
 	for i := range runs {
@@ -76,29 +81,30 @@ func inTurn[R any](ctx context.Context, c *Config, measure func(ctx context.Cont
 	return all, nil
 }
 
-// Protocol is how subscribers of a measurement speak, and publishers.
+// Protocol is the protocol that the subscribers and publishers of a measurement use.
 type Protocol string
 
-// The protocols: those of docs/reference/protocol.md, with pushes over HTTP, and that of Redis, which the same code speaks to a node and to redis-server.
+// The supported protocols. Those in docs/reference/protocol.md use HTTP for pushes. For the Redis
+// protocols, the same client code talks to a node and to redis-server.
 const (
 	TCP        Protocol = "tcp"
 	WebSocket  Protocol = "ws"
 	TLS        Protocol = "tls"        // TCP over TLS
 	WSS        Protocol = "wss"        // WebSocket over TLS
 	Events     Protocol = "sse"        // Server-Sent Events
-	Lines      Protocol = "lines"      // the same messages as JSON, a line each
+	Lines      Protocol = "lines"      // the same messages as JSON lines
 	Centrifuge Protocol = "centrifuge" // the protocol of the Centrifuge SDKs, in JSON over WebSocket
 	Redis      Protocol = "redis"      // SUBSCRIBE and PUBLISH, RESP2
-	Streams    Protocol = "streams"    // XREAD BLOCK and XADD, RESP2: whatever is pushed is stored
+	Streams    Protocol = "streams"    // XREAD BLOCK and XADD, RESP2; every message is stored
 )
 
-// Store is where what is stored has to be when a push is answered.
+// Store says where a stored message must be before its push is acknowledged.
 type Store string
 
 // The stores.
 const (
-	AsItComes Store = "default" // as the server does it if nobody says: gopush on disk, redis-server in memory
-	Memory    Store = "memory"  // lost with the process
-	Disk      Store = "disk"    // synced
+	AsItComes Store = "default" // the server's default: disk for gopush, memory for redis-server
+	Memory    Store = "memory"  // lost when the process ends
+	Disk      Store = "disk"    // synced to disk
 	InRedis   Store = "redis"   // in a new redis-server without persistence
 )

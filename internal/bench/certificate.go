@@ -13,10 +13,10 @@ import (
 	"time"
 )
 
-// secure tells whether subscribers speak TLS.
+// secure reports whether subscribers use TLS.
 func (g *gopush) secure() bool { return g.protocol == TLS || g.protocol == WSS }
 
-// isSecure tells whether the subscribers of a subject speak TLS.
+// isSecure reports whether the subscribers of s use TLS.
 func isSecure(s subject) bool {
 	if r, ok := s.(running); ok {
 		s = r.subject
@@ -25,7 +25,8 @@ func isSecure(s subject) bool {
 	return ok && g.secure()
 }
 
-// certified returns the address addr with a new certificate behind it, ECDSA P-256, whose files are in dir.
+// certified writes a new ECDSA P-256 certificate and its private key to dir. It returns addr with
+// the listener options that name these files.
 func certified(addr, dir string) (string, error) {
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	if err != nil {

@@ -8,11 +8,11 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// clock tells the time since the machine was started, CLOCK_MONOTONIC, so that what one process
-// sends at can be compared with what another receives at.
+// clock reads the time since boot (CLOCK_MONOTONIC), so that send and receive times of different
+// processes can be compared.
 type clock struct {
 	base time.Time
-	at   time.Duration // of base
+	at   time.Duration // the clock's reading at base
 }
 
 func newClock() (clock, error) {
@@ -25,16 +25,16 @@ func newClock() (clock, error) {
 
 func (c clock) now() time.Duration { return c.at + time.Since(c.base) }
 
-// sleepUntil returns at t or when ctx ends. It blocks its thread: the runtime's own timers are a
-// millisecond late.
+// sleepUntil returns at t or when ctx ends. It blocks its thread, because the timers of the Go
+// runtime fire a millisecond late.
 func (c clock) sleepUntil(ctx context.Context, t time.Duration) {
-	const atATime = 50 * time.Millisecond // after which ctx is looked at
+	const atATime = 50 * time.Millisecond // interval at which ctx is checked
 	for ctx.Err() == nil {
 		left := t - c.now()
 		if left <= 0 {
 			return
 		}
 		wait := unix.NsecToTimespec(int64(min(left, atATime)))
-		unix.Nanosleep(&wait, nil) // what interrupts it is seen as time that is left
+		unix.Nanosleep(&wait, nil) // After an interruption, the loop sleeps for the rest.
 	}
 }

@@ -19,8 +19,10 @@ import (
 	"gopush/internal/ring"
 )
 
-// cluster is several nodes of this repository with one redis-server, in memory, new ones for each run. The first node owns all keys,
-// subscribers are spread over all, and what is pushed arrives at the first, or at the second, which is the wrong one.
+// cluster is a subject of several gopush nodes that share one in-memory redis-server. Each run
+// starts new processes. Unless spread is set, the first node owns all keys. Subscribers are spread
+// over all nodes. Pushes go to the first node or, if wrong is set, to the second, which must
+// forward them.
 //
 //	publishers ──> n1 (or n2) ──> n1: owner ── links ──> n2, n3, …: relays
 //	                               └─> redis-server       └─> their subscribers
@@ -31,11 +33,11 @@ type cluster struct {
 	wrong    bool
 	spread   bool // all nodes own keys, as in production; pushes arrive at the first
 
-	registry string        // cluster.registry; "": static
-	session  time.Duration // cluster.session_timeout; 0: as it comes
+	registry string        // value of cluster.registry; "" means static
+	session  time.Duration // value of cluster.session_timeout; 0 keeps the default
 }
 
-// nodes is how many nodes a cluster has.
+// nodes returns the number of nodes in a cluster.
 func (c *Config) nodes() int { return cmp.Or(c.Nodes, 3) }
 
 func (c *cluster) name() string {
@@ -54,7 +56,7 @@ func (c *cluster) backend(t *Target, expire int) backend { return c.node().backe
 
 func (c *cluster) streamOf(key string) string { return c.node().streamOf(key) }
 
-// node is one of them, as a subject.
+// node returns a single-node subject with the same binary and protocol.
 func (c *cluster) node() *gopush { return &gopush{binary: c.binary, protocol: c.protocol} }
 
 func (c *cluster) start(ctx context.Context, need needs) (*process, error) {
@@ -105,7 +107,8 @@ func clusterStore(ctx context.Context, need needs) (*process, error) {
 	return redisStreams().start(ctx, needs{store: need.store})
 }
 
-// startNodes starts all nodes at once, since each waits for the others, and returns those that started, in their order.
+// startNodes starts all nodes concurrently, because each waits for the others. It returns the nodes
+// that started, in order.
 func (c *cluster) startNodes(ctx context.Context, dir, store string, need needs) ([]*process, error) {
 	admins := make([]string, c.nodes)
 	for i := range admins {
@@ -127,12 +130,12 @@ func (c *cluster) startNodes(ctx context.Context, dir, store string, need needs)
 	return all, errors.Join(errs...)
 }
 
-// args are those of gopush for node i.
+// args returns the command-line arguments of node i.
 func (c *cluster) args(i int, admins []string, dir, store string, need needs) []string {
 	const free = "127.0.0.1:0"
 	args := []string{
 		"serve", "--node", nodeName(i), "--public", free, "--admin", admins[i], "--ops", free, "--log-level", "error",
-		"--drain-rate", "1000000", // how soon devices are back is what is measured, not the pace
+		"--drain-rate", "1000000", // The drain rate must not limit how soon clients resume.
 		"--data", filepath.Join(dir, nodeName(i)), "--store", "redis", "--redis.address", store,
 		"--cluster.secret", "not secret: nobody else is here", "--cluster.registry", cmp.Or(c.registry, staticRegistry(admins)),
 	}
@@ -147,7 +150,7 @@ func (c *cluster) args(i int, admins []string, dir, store string, need needs) []
 
 func nodeName(i int) string { return fmt.Sprintf("n%d", i+1) }
 
-// staticRegistry is cluster.registry for nodes with these admin addresses.
+// staticRegistry returns the value of cluster.registry for nodes with these admin addresses.
 func staticRegistry(admins []string) string {
 	nodes := make([]string, len(admins))
 	for i, addr := range admins {
@@ -156,7 +159,7 @@ func staticRegistry(admins []string) string {
 	return "static:" + strings.Join(nodes, ",")
 }
 
-// ringOf is the ring of nodes with weight 1.
+// ringOf returns the ring of the named nodes, each with weight 1.
 func ringOf(names []string) *ring.Ring {
 	nodes := make([]ring.Node, len(names))
 	for i, name := range names {
@@ -165,7 +168,7 @@ func ringOf(names []string) *ring.Ring {
 	return ring.New(nodes)
 }
 
-// agree waits until each node says of a key of each that this one owns it.
+// agree waits until the nodes report the expected owners for a sample of 50 keys each.
 func (p *process) agree(ctx context.Context) error {
 	names := make([]string, len(p.nodes))
 	for i, n := range p.nodes {
@@ -192,7 +195,7 @@ func (p *process) agree(ctx context.Context) error {
 	return nil
 }
 
-// ownerOf asks a node where the owner of key is.
+// ownerOf asks a node for the address of the owner of key.
 func ownerOf(public, key string) (addr string, err error) {
 	resp, err := http.Get("http://" + public + "/1/server/get?p=2&k=" + url.QueryEscape(key))
 	if err != nil {

@@ -5,11 +5,11 @@ import (
 	"io"
 )
 
-// ConnectConfig says how connecting is measured.
+// ConnectConfig configures Connect.
 type ConnectConfig struct {
 	Config
 	Connections int     // each subscribes to a key of its own
-	Rate        float64 // connections a second, each due at its time; 0: as fast as they can
+	Rate        float64 // new connections per second, on a fixed schedule; 0 means no limit
 }
 
 // ConnectReport is what Connect measured.
@@ -22,15 +22,17 @@ type ConnectReport struct {
 
 // ConnectRun is one run of Connect.
 type ConnectRun struct {
-	Subject              string  `json:"subject"`
-	CPUPerConnection     float64 `json:"cpu_us_per_connection"` // of the server, to accept and to subscribe
+	Subject string `json:"subject"`
+	// server CPU to accept and subscribe
+	CPUPerConnection     float64 `json:"cpu_us_per_connection"`
 	ConnectionsPerSecond float64 `json:"connections_per_second"`
-	Latency              Latency `json:"latency"` // from before the connect until subscribed; with Rate since it was due
-	Cost                 Cost    `json:"cost"`
-	Tally                Tally   `json:"tally"`
+	// time from the connect call (with Rate, from its due time) until subscribed
+	Latency Latency `json:"latency"`
+	Cost    Cost    `json:"cost"`
+	Tally   Tally   `json:"tally"`
 }
 
-// WriteTable writes the report for people.
+// WriteTable writes the report as a human-readable table.
 func (r *ConnectReport) WriteTable(w io.Writer) error {
 	fmt.Fprintf(w, "%s, each subscribed to a key of its own\n", plural(r.Connections, "connection"))
 	n := float64(r.Connections)

@@ -6,8 +6,9 @@ import (
 	"fmt"
 )
 
-// Connect measures what a new connection that subscribes costs a server. At the end each gets a
-// message, so that it is known that all were there. The report comes also with ErrFailed.
+// Connect measures what it costs a server to accept and subscribe a new connection. At the end,
+// each connection receives a message, which proves that it was subscribed. The report is also
+// returned if the error wraps ErrFailed.
 func Connect(ctx context.Context, cfg ConnectConfig) (*ConnectReport, error) {
 	runs, err := inTurn(ctx, &cfg.Config, cfg.run)
 	if err != nil {
@@ -52,10 +53,10 @@ func (cfg *ConnectConfig) run(ctx context.Context, s subject, which string) (run
 	}, err
 }
 
-// quiet is the layout of connections to which next to nothing is pushed, with a key each, or with
-// one key for all where the subject knows no keys.
+// quiet returns the layout for connections that receive almost no messages. Each connection has its
+// own key, unless the subject does not support keys.
 func quiet(s subject, connections int) layout {
-	const most = 500 // messages in a call
+	const most = 500 // maximum number of messages per request
 	l := layout{connections: connections, shared: keyless(s), keys: connections, publishers: 1, size: MinPayload}
 	if l.shared {
 		l.keys = 1
@@ -64,8 +65,8 @@ func quiet(s subject, connections int) layout {
 	return l
 }
 
-// greetAll pushes one message to each connection, so that it is known which are there, and returns
-// what all have counted.
+// greetAll pushes one message to each connection to check that it is still subscribed. It returns
+// the counts of all subscribers.
 func (t *trial) greetAll(ctx context.Context) (outcome, error) {
 	err := t.publish(ctx, schedule{messages: len(t.sent)})
 	if err != nil && !errors.Is(err, errStalled) {

@@ -1,12 +1,13 @@
 package bench
 
-// Cost is what a server used while it was measured, all its threads together.
+// Cost is the resource use of a server during a measurement, summed over its threads.
 type Cost struct {
-	CPU      float64 `json:"cpu_us"`           // user and system
-	Seconds  float64 `json:"seconds"`          // that it took
-	Switches float64 `json:"context_switches"` // voluntary and not
-	Allocs   float64 `json:"allocs,omitempty"` // objects; of what has an ops address
-	RSS      float64 `json:"resident_bytes"`   // at the end
+	CPU      float64 `json:"cpu_us"`           // user and system time
+	Seconds  float64 `json:"seconds"`          // elapsed time
+	Switches float64 `json:"context_switches"` // voluntary and involuntary
+	// allocated objects; 0 for a server without an ops address
+	Allocs float64 `json:"allocs,omitempty"`
+	RSS    float64 `json:"resident_bytes"` // at the end
 }
 
 // add adds what another process used at the same time.
@@ -18,7 +19,7 @@ func (c *Cost) add(d Cost) {
 	c.RSS += d.RSS
 }
 
-// per is what of one thing there is for each of another, 0 if there is none of that.
+// per returns what/each, or 0 if each is 0.
 func per(what, each float64) float64 {
 	if each == 0 {
 		return 0

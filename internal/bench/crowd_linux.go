@@ -12,8 +12,9 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// crowd is all subscribers of a run: one worker in this process, or several in processes of
-// their own. One goroutine at a time gives it orders and waits for what comes of them.
+// crowd coordinates all subscribers of a run. They are served by one worker in this process, or by
+// several workers in child processes. Only one goroutine at a time may give orders and wait for
+// their results.
 //
 //	crowd ── order ──> worker ── sockets ── server
 //	  ^──── report ───────┘
@@ -21,28 +22,28 @@ type crowd struct {
 	plan     plan
 	workers  []member
 	patience time.Duration
-	progress func(report) // told how things stand, a few times a second
-	orders   int          // given so far
-	size     int          // connections that there have to be
+	progress func(report) // receives the current totals a few times per second
+	orders   int          // number of orders given so far
+	size     int          // target number of connections
 
 	mu      sync.Mutex
-	latest  []report // of each worker, with its last Outcome
-	err     error    // of the worker that failed first
+	latest  []report // each worker's latest report, with its last Outcome
+	err     error    // first error of any worker
 	through func(int)
-	waiting func(total report) bool // nil: nobody waits
-	came    chan struct{}           // has one when what is waited for has come
+	waiting func(total report) bool // condition that until waits for, or nil
+	came    chan struct{}           // signaled when the condition holds or a worker fails
 }
 
-// member is a worker, here or in another process.
+// member is a worker in this process or in a child process.
 type member interface {
 	order(order) error
-	close() error // ends it and waits for its end
+	close() error // stops the worker and waits for it
 }
 
-// errStalled says that what was waited for did not come.
+// errStalled means that a wait ended because there was no more progress.
 var errStalled = errors.New("nothing comes any more")
 
-// crowd makes a crowd for so many connections, of which it has none yet.
+// crowd starts enough workers for the given number of connections. It opens no connections yet.
 func (c *Config) crowd(ctx context.Context, p plan, connections int) (*crowd, error) {
 	var err error
 	if p.Parts, err = c.processes(connections); err != nil {
@@ -63,13 +64,13 @@ func (c *Config) crowd(ctx context.Context, p plan, connections int) (*crowd, er
 	return crowd, nil
 }
 
-// processes is how many workers so many connections are spread over: as many as the configuration
-// says, or as the limit of descriptors asks for.
+// processes returns the number of workers for the connections. Unless the number is configured, it
+// follows from the limit of file descriptors.
 func (c *Config) processes(connections int) (int, error) {
 	if c.Processes > 0 {
 		return c.Processes, nil
 	}
-	const others = 500 // descriptors that a process has for other things
+	const others = 500 // descriptors reserved for other uses
 	var limit unix.Rlimit
 	if err := unix.Getrlimit(unix.RLIMIT_NOFILE, &limit); err != nil {
 		return 0, fmt.Errorf("getrlimit: %w", err)
@@ -78,7 +79,7 @@ func (c *Config) processes(connections int) (int, error) {
 	return max(1, (connections+each-1)/each), nil
 }
 
-// member starts a worker: in this process if it is the only one.
+// member starts a worker. A single worker runs in this process.
 func (c *Config) member(ctx context.Context, p plan, tell func(report)) (member, error) {
 	if p.Parts == 1 {
 		return newGoroutine(ctx, p, tell)
@@ -94,12 +95,12 @@ func (c *crowd) close() error {
 	return errors.Join(all...)
 }
 
-// note takes what a worker reports, on its goroutine.
+// note records the report of a worker. It runs on the goroutine that delivers the report.
 func (c *crowd) note(part int, r report) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if r.Outcome == nil {
-		r.Outcome = c.latest[part].Outcome // connections that come and go may be reported behind it
+		r.Outcome = c.latest[part].Outcome // Churn can cause more reports after the outcome.
 	}
 	c.latest[part] = r
 	if r.Err != "" && c.err == nil {
@@ -116,8 +117,9 @@ func (c *crowd) note(part int, r report) {
 	}
 }
 
-// follow lets through be told how many messages have come everywhere, from those on that have
-// come now, and returns how many those are. It is called on goroutines of workers.
+// follow registers through, which then receives the number of messages that have reached all their
+// subscribers since this call. It returns the number reached before the call. through runs on the
+// workers' goroutines.
 func (c *crowd) follow(through func(int)) (base int) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -126,7 +128,7 @@ func (c *crowd) follow(through func(int)) (base int) {
 	return base
 }
 
-// total is how things stand with all workers. c.mu is held.
+// total combines the latest reports of all workers. The caller must hold c.mu.
 func (c *crowd) total() report {
 	total := c.latest[0]
 	for _, r := range c.latest[1:] {
@@ -143,18 +145,18 @@ func (c *crowd) total() report {
 	return total
 }
 
-// standing is how things stand now, and whether a worker failed.
+// standing returns the current totals and the first error of any worker.
 func (c *crowd) standing() (report, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.total(), c.err
 }
 
-// until waits for done to become true. It ends with errStalled if nothing more comes for long, with
-// the error of a worker, and with the cause of the end of ctx.
+// until waits until done returns true. It returns errStalled if there is no progress for
+// c.patience, the error of a worker that fails, or the cause of ctx if ctx ends.
 func (c *crowd) until(ctx context.Context, done func(total report) bool) error {
 	c.mu.Lock()
-	select { // what an earlier wait did not take
+	select { // Discard a signal left by an earlier wait.
 	case <-c.came:
 	default:
 	}
@@ -179,7 +181,7 @@ func (c *crowd) until(ctx context.Context, done func(total report) bool) error {
 			c.progress(total)
 			if total.Subscribed > last.Subscribed || total.Arrived > last.Arrived {
 				last.Subscribed, last.Arrived = max(last.Subscribed, total.Subscribed), total.Arrived
-				deadline = now.Add(c.patience) // connections that come and go are no progress
+				deadline = now.Add(c.patience) // Reconnects do not count as progress.
 			} else if now.After(deadline) {
 				return errStalled
 			}
@@ -187,13 +189,13 @@ func (c *crowd) until(ctx context.Context, done func(total report) bool) error {
 	}
 }
 
-// do gives an order to all workers and waits until it is carried out.
+// do gives an order to all workers and waits until they have completed it.
 func (c *crowd) do(ctx context.Context, o order) error {
 	c.orders++
 	o.Number = c.orders
 	o.Rate /= float64(len(c.workers))
 	for part, m := range c.workers {
-		if o.Do == grow { // numbers part, part + parts, … below size
+		if o.Do == grow { // This worker has the connections part, part+parts, … below size.
 			o.Connections = (c.size - part + len(c.workers) - 1) / len(c.workers)
 		}
 		if err := m.order(o); err != nil {
@@ -203,8 +205,8 @@ func (c *crowd) do(ctx context.Context, o order) error {
 	return c.until(ctx, func(total report) bool { return total.Done == o.Number })
 }
 
-// grow makes it n connections, at most rate new ones a second, 0: as fast as they can, and waits
-// until all are subscribed.
+// grow opens connections until there are n, and waits until all are subscribed. It opens at most
+// rate per second; 0 means no limit.
 func (c *crowd) grow(ctx context.Context, n int, rate float64) error {
 	c.size = n
 	if err := c.do(ctx, order{Do: grow, Rate: rate}); err != nil {
@@ -214,8 +216,8 @@ func (c *crowd) grow(ctx context.Context, n int, rate float64) error {
 	return nil
 }
 
-// end counts what never came of last, the messages that each key had to get; nil: it counts none.
-// It returns all that was counted.
+// end counts the lost messages and returns the counts of all workers. last holds the number of
+// messages pushed to each key. If last is nil, losses are not counted.
 func (c *crowd) end(ctx context.Context, last []int64) (outcome, error) {
 	all := newOutcome()
 	if err := c.do(ctx, order{Do: end, Last: last}); err != nil {

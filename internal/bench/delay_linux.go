@@ -27,8 +27,8 @@ type delayProxy struct {
 	running  sync.WaitGroup
 
 	paused atomic.Bool  // while it is set, requests are forwarded without the delay
-	chunks atomic.Int64 // forwarded so far
-	held   atomic.Int64 // nanoseconds for which those chunks were held, in sum
+	chunks atomic.Int64 // number of chunks forwarded
+	held   atomic.Int64 // total time those chunks were held, in nanoseconds
 }
 
 // chunk is the result of one read from a client.

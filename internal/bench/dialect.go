@@ -14,13 +14,14 @@ import (
 	"gopush/internal/wire/ws"
 )
 
-// heartbeat is what subscribers ask for, in seconds. They send none: no run is that long.
+// heartbeat is the heartbeat interval that subscribers request, in seconds. They never send a
+// heartbeat, because no run lasts that long.
 const heartbeat = "600"
 
-// maxMessage bounds a message in bytes.
+// maxMessage is the maximum size of a message in bytes.
 const maxMessage = 2 << 20
 
-// legacyRESP is "legacy RESP".
+// legacyRESP implements the subscriber protocol over TCP.
 type legacyRESP struct{}
 
 func (legacyRESP) hello(key string) []byte { return subCommand(key) }
@@ -29,7 +30,7 @@ func (legacyRESP) resume(key string, mid int64) []byte {
 	return subCommand(key, strconv.FormatInt(mid, 10))
 }
 
-// subCommand is "sub KEY HEARTBEAT TOKEN VERSION", and more arguments.
+// subCommand encodes "sub KEY HEARTBEAT TOKEN VERSION", followed by the arguments in more.
 func subCommand(key string, more ...string) []byte {
 	args := append([]string{"sub", key, heartbeat, "", "1"}, more...)
 	command := resp.AppendArray(nil, len(args))
@@ -51,7 +52,7 @@ func (legacyRESP) next(buf []byte) (it item, n int, err error) {
 	return it, n, err
 }
 
-// legacyItem is what a text of a node means to both legacy dialects.
+// legacyItem decodes a reply or message of the subscriber protocol, over TCP or WebSocket.
 func legacyItem(text []byte) (item, error) {
 	switch {
 	case len(text) > 0 && text[0] == '{':
@@ -59,13 +60,14 @@ func legacyItem(text []byte) (item, error) {
 		return item{kind: delivery, payload: payload, mid: mid}, err
 	case string(text) == wire.TextHeartbeat:
 		return item{kind: subscribed}, nil
-	case bytes.HasPrefix(text, []byte("+g ")): // something is gone: it will be seen missing
+	// a gap notice; the tally counts the missing messages
+	case bytes.HasPrefix(text, []byte("+g ")):
 		return item{}, nil
 	}
 	return item{}, fmt.Errorf("subscription refused with %.40q", text)
 }
 
-// legacyWebSocket is "legacy WebSocket".
+// legacyWebSocket implements the subscriber protocol over WebSocket.
 type legacyWebSocket struct{ webSocket }
 
 func newLegacyWebSocket(host string) *legacyWebSocket {
@@ -92,7 +94,7 @@ func (d *legacyWebSocket) next(buf []byte) (it item, n int, err error) {
 	return it, n, err
 }
 
-// webSocket is what is the same for the subscribers of all servers that speak it.
+// webSocket holds the handshake and framing that all WebSocket subscribers share.
 type webSocket struct {
 	host   string
 	parser ws.Parser
@@ -102,7 +104,8 @@ func newWebSocket(host string) webSocket {
 	return webSocket{host: host, parser: ws.Parser{MaxMessage: maxMessage, Client: true}}
 }
 
-// handshake always has the same challenge: a measurement does not check the answer to it.
+// handshake returns the upgrade request for target. Sec-WebSocket-Key is constant, because a
+// measurement does not check the server's answer to it.
 func (d *webSocket) handshake(target string) []byte {
 	lines := []string{
 		"GET " + target + " HTTP/1.1",
@@ -115,10 +118,10 @@ func (d *webSocket) handshake(target string) []byte {
 	return []byte(strings.Join(lines, "\r\n") + "\r\n\r\n")
 }
 
-// text takes a text frame from the start of buf, or the answer to the handshake: upgrade. n is 0
-// if it is not complete.
+// text parses a text frame or the handshake response at the start of buf. For the response, upgrade
+// is true. n is 0 if the input is incomplete.
 func (d *webSocket) text(buf []byte) (text []byte, upgrade bool, n int, err error) {
-	if buf[0] == 'H' { // of HTTP; no frame begins so
+	if buf[0] == 'H' { // the start of "HTTP"; no frame begins with this byte
 		n, err = upgraded(buf)
 		return nil, true, n, err
 	}
@@ -134,7 +137,7 @@ func (d *webSocket) text(buf []byte) (text []byte, upgrade bool, n int, err erro
 	return msg.Payload, false, n, nil
 }
 
-// upgraded takes the head of the answer to a handshake.
+// upgraded parses the headers of the handshake response.
 func upgraded(buf []byte) (n int, err error) {
 	if n, err = responseHead(buf, "HTTP/1.1 101 "); err != nil {
 		err = fmt.Errorf("WebSocket %w", err)
@@ -142,7 +145,8 @@ func upgraded(buf []byte) (n int, err error) {
 	return n, err
 }
 
-// responseHead takes the head of an HTTP response, which has to begin with status. n is 0 if it is not complete.
+// responseHead returns the length of the headers of an HTTP response, which must begin with status.
+// n is 0 if the headers are incomplete.
 func responseHead(buf []byte, status string) (n int, err error) {
 	end := bytes.Index(buf, []byte("\r\n\r\n"))
 	if end < 0 {

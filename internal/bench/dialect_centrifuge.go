@@ -8,10 +8,11 @@ import (
 	"gopush/internal/wire/ws"
 )
 
-// centrifuge is a client of the Centrifuge protocol, in JSON over WebSocket. docs/reference/centrifuge.md has what gopush serves of it.
+// centrifuge is a client of the Centrifuge protocol, in JSON over WebSocket. See
+// docs/reference/centrifuge.md for the parts that gopush supports.
 type centrifuge struct {
 	webSocket
-	items []item // scratch: of one frame
+	items []item // scratch space for the items of one frame
 }
 
 func newCentrifuge(host string) *centrifuge {
@@ -32,12 +33,13 @@ func (d *centrifuge) subscribe(key, more string) []byte {
 
 func (d *centrifuge) pong() []byte { return d.say("{}") }
 
-// say puts text into a frame, with a mask that changes nothing: a measurement has no proxies to protect.
+// say puts text into a frame. The mask is zero, because a measurement has no proxies to protect.
 func (*centrifuge) say(text string) []byte {
 	return ws.AppendMasked(nil, ws.Text, false, [4]byte{}, []byte(text))
 }
 
-// next returns the first item of a frame, with all others behind it. These are good until the next call.
+// next returns the first item of a frame, with the other items in its field more. They are valid
+// until the next call.
 func (d *centrifuge) next(buf []byte) (it item, n int, err error) {
 	text, upgrade, n, err := d.text(buf)
 	switch {
@@ -61,7 +63,7 @@ func (d *centrifuge) next(buf []byte) (it item, n int, err error) {
 	return it, n, nil
 }
 
-// line takes a message, a ping, or the answer to a command.
+// line parses a message, a ping, or the reply to a command.
 func (d *centrifuge) line(line []byte) error {
 	const push, connected, ready = `{"push":{"channel":"`, `{"id":1,"connect":{`, `{"id":2,"subscribe":{`
 	switch {
@@ -84,7 +86,8 @@ func (d *centrifuge) line(line []byte) error {
 	return nil
 }
 
-// missed takes the messages that an answer to a subscription may have. gopush sends them behind it instead.
+// missed parses the recovered messages in a subscribe reply, if there are any. gopush sends them
+// after the reply instead.
 func (d *centrifuge) missed(answer []byte) (err error) {
 	_, rest, more := bytes.Cut(answer, []byte(`"publications":[`))
 	for more && err == nil {
@@ -95,7 +98,8 @@ func (d *centrifuge) missed(answer []byte) (err error) {
 	return err
 }
 
-// publication takes {"data":"PAYLOAD","offset":ID}, which may have more fields, from the start of text. What is not stored may have no offset.
+// publication parses {"data":"PAYLOAD","offset":ID} at the start of text. The object may have more
+// fields, and an unstored message may lack the offset.
 func (d *centrifuge) publication(text []byte) (rest []byte, err error) {
 	data, found := bytes.CutPrefix(text, []byte(`{"data":"`))
 	quote := bytes.IndexByte(data, '"')

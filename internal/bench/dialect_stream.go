@@ -8,7 +8,7 @@ import (
 	"gopush/internal/message"
 )
 
-// streamed is a subscriber of GET /v1/sub: Server-Sent Events, or lines.
+// streamed is a subscriber that uses GET /v1/sub, with Server-Sent Events or JSON lines.
 type streamed struct {
 	host   string
 	events bool
@@ -29,7 +29,7 @@ func (d *streamed) request(key, more string) []byte {
 }
 
 func (d *streamed) next(buf []byte) (it item, n int, err error) {
-	if buf[0] == 'H' { // of HTTP, when the client is subscribed; no line begins so
+	if buf[0] == 'H' { // The HTTP response confirms the subscription. No other line begins with H.
 		if n, err = responseHead(buf, "HTTP/1.1 200 "); n > 0 {
 			return item{kind: subscribed}, n, nil
 		}
@@ -46,7 +46,8 @@ func (d *streamed) next(buf []byte) (it item, n int, err error) {
 	return streamedItem(line, n)
 }
 
-// streamedItem reads {"id":"MS-SEQ","key":"KEY","msg":"PAYLOAD"}. It is n bytes with what stands around it.
+// streamedItem parses {"id":"MS-SEQ","key":"KEY","msg":"PAYLOAD"}. n is the length of the line
+// including its framing.
 func streamedItem(line []byte, n int) (item, int, error) {
 	_, rest, ok := bytes.Cut(line, []byte(`{"id":"`))
 	id, rest, ok2 := bytes.Cut(rest, []byte(`","key":"`))

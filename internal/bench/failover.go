@@ -6,15 +6,15 @@ import (
 	"time"
 )
 
-// FailoverConfig says how the end of a node of a cluster is measured.
+// FailoverConfig configures Failover.
 type FailoverConfig struct {
 	Config
 	Registries  []string      // "static", "zookeeper" and "etcd", in turn
-	Ends        []string      // "kill" and "term": how the node ends, in turn
-	Connections int           // devices on that node, each with a key of its own, which it owns
-	Publishers  int           // that push to these keys at another node, each when its last push was answered
-	Size        int           // of a payload in bytes, at least MinPayload
-	Session     time.Duration // how long a node that is not heard of counts as there
+	Ends        []string      // ways to stop the node, measured in turn: "kill" and "term"
+	Connections int           // clients on the stopped node, each with its own key, which that node owns
+	Publishers  int           // publishers on another node, each with one push in flight
+	Size        int           // payload size in bytes, at least MinPayload
+	Session     time.Duration // time after which a silent node is removed from the cluster
 }
 
 // FailoverReport is what Failover measured.
@@ -26,20 +26,23 @@ type FailoverReport struct {
 	Tally       Tally         `json:"tally"`
 }
 
-// FailoverRun is one run of Failover. All counts from the signal.
+// FailoverRun is one run of Failover. All times are measured from the signal that stops the node.
 type FailoverRun struct {
-	Subject  string  `json:"subject"`     // "kill, static"
-	Resumed  float64 `json:"resumed_s"`   // until all devices were subscribed elsewhere
-	Pushed   float64 `json:"pushed_s"`    // until every publisher had a push acknowledged that it began after the signal
-	All      float64 `json:"all_keys_s"`  // until every key had one
-	Delivery float64 `json:"caught_up_s"` // until every device had all that was acknowledged by then
-	Moves    int     `json:"moves"`       // connections that ended or were refused
-	Refused  int     `json:"refused"`     // pushes, which were made again
-	Unknown  int     `json:"unknown"`     // pushes whose answer was cut off; the store told whether they were taken
-	Tally    Tally   `json:"tally"`
+	Subject string  `json:"subject"`   // for example "kill, static"
+	Resumed float64 `json:"resumed_s"` // until all clients were subscribed on other nodes
+	// until every publisher got an acknowledgement for a push begun after the signal
+	Pushed float64 `json:"pushed_s"`
+	All    float64 `json:"all_keys_s"` // until every key had such a push
+	// until every client had received all acknowledged messages
+	Delivery float64 `json:"caught_up_s"`
+	Moves    int     `json:"moves"`   // connections that ended or were refused
+	Refused  int     `json:"refused"` // refused pushes, which were retried
+	// pushes with an unknown outcome, resolved by reading the store
+	Unknown int   `json:"unknown"`
+	Tally   Tally `json:"tally"`
 }
 
-// WriteTable writes the report for people.
+// WriteTable writes the report as a human-readable table.
 func (r *FailoverReport) WriteTable(w io.Writer) error {
 	fmt.Fprintf(w, "%s on the node that ends, %s at another; the session timeout is %g s\n",
 		plural(r.Connections, "device"), plural(r.Publishers, "publisher"), r.Session)

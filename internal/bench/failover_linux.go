@@ -9,12 +9,13 @@ import (
 	"time"
 )
 
-// failoverLook is how often it is looked whether something has come to its end.
+// failoverLook is the interval for polling conditions and retrying pushes.
 const failoverLook = 10 * time.Millisecond
 
-// Failover measures how long a cluster takes to go on without one of its nodes. All devices are on a node that owns all of
-// their keys; publishers push to these keys at another one, without a pause. Then the node is killed, or asked to end. Each registry is
-// measured in turn. The report comes also with ErrFailed.
+// Failover measures how long a cluster takes to recover from the loss of a node. All clients are
+// connected to the node that owns their keys, and publishers push to these keys continuously on
+// another node. Then the first node is killed or asked to shut down. Each registry is measured in
+// turn. The report is also returned if the error wraps ErrFailed.
 func Failover(ctx context.Context, cfg FailoverConfig) (*FailoverReport, error) {
 	report := &FailoverReport{Connections: cfg.Connections, Publishers: cfg.Publishers, Session: cfg.Session.Seconds()}
 	for i := range max(1, cfg.Runs) {
@@ -39,7 +40,7 @@ type failover struct {
 	registry, end string
 	*trial
 	pushing []*persistent
-	began   time.Time // the signal
+	began   time.Time // when the signal was sent
 }
 
 func (f *failover) run(ctx context.Context, which string) (run FailoverRun, err error) {
@@ -64,7 +65,8 @@ func (f *failover) run(ctx context.Context, which string) (run FailoverRun, err 
 	return run, err
 }
 
-// begin starts the cluster, and a crowd whose connections all go to the node that is to end, and then to the others.
+// begin starts the cluster and a crowd. Its clients first connect to the node that will be stopped,
+// and later to the other nodes.
 func (f *failover) begin(ctx context.Context, s *cluster) error {
 	const hour, stored = 3600, 100_000
 	server, err := s.start(ctx, needs{stored: stored})
@@ -83,7 +85,7 @@ func (f *failover) begin(ctx context.Context, s *cluster) error {
 	return nil
 }
 
-// measure lets publishers push, ends the node, and waits until all is as it was.
+// measure starts the publishers, stops the node, and waits until the cluster has recovered.
 func (f *failover) measure(ctx context.Context) (run FailoverRun, err error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
@@ -97,7 +99,7 @@ func (f *failover) measure(ctx context.Context) (run FailoverRun, err error) {
 	if err := f.signal(); err != nil {
 		return run, err
 	}
-	left := false // all devices have to leave before they can be back
+	left := false // Clients must disconnect before they count as resumed.
 	seconds := func(at *float64, done bool) {
 		if done && *at == 0 {
 			*at = time.Since(f.began).Seconds()
@@ -119,7 +121,7 @@ func (f *failover) measure(ctx context.Context) (run FailoverRun, err error) {
 	return f.count(context.WithoutCancel(ctx), run)
 }
 
-// count ends the run: it waits for what was pushed, and counts.
+// count waits until the pushed messages have arrived, and completes run with the final counts.
 func (f *failover) count(ctx context.Context, run FailoverRun) (FailoverRun, error) {
 	whole := 0
 	for _, p := range f.pushing {
@@ -144,7 +146,7 @@ func (f *failover) count(ctx context.Context, run FailoverRun) (FailoverRun, err
 	return run, err
 }
 
-// signal ends the node that owns all keys.
+// signal stops the node that owns all keys.
 func (f *failover) signal() error {
 	s := syscall.SIGKILL
 	if f.end == "term" {
@@ -153,7 +155,7 @@ func (f *failover) signal() error {
 	return syscall.Kill(f.server.nodes[0].PID, s)
 }
 
-// wait looks until done.
+// wait polls until done returns true.
 func (f *failover) wait(ctx context.Context, done func() bool) error {
 	ctx, cancel := context.WithTimeoutCause(ctx, failoverAtMost+2*f.cfg.Session, errStalled)
 	defer cancel()
@@ -172,7 +174,8 @@ func (f *failover) wait(ctx context.Context, done func() bool) error {
 	return nil
 }
 
-// failoverAtMost is how long a cluster may take, beside its session timeout.
+// failoverAtMost limits how long a cluster may take to recover, in addition to the time allowed for
+// session timeouts.
 const failoverAtMost = time.Minute
 
 // publishOn starts the publishers, each with keys of its own.
@@ -189,7 +192,8 @@ func (f *failover) publishOn(ctx context.Context) *sync.WaitGroup {
 	return pushing
 }
 
-// least is how many pushes that were begun after a time each key had acknowledged at least: 0 or 1.
+// least returns 1 if every key has an acknowledged push that began after the given time, and 0
+// otherwise.
 func (f *failover) least(after time.Time) int {
 	for _, p := range f.pushing {
 		for _, k := range p.keys {
@@ -201,7 +205,7 @@ func (f *failover) least(after time.Time) int {
 	return 1
 }
 
-// again tells whether every publisher had a push acknowledged that was begun after the signal.
+// again reports whether every publisher has an acknowledged push that began after the signal.
 func (f *failover) again() bool {
 	for _, p := range f.pushing {
 		if p.last.Load() < f.began.UnixNano() {

@@ -9,17 +9,18 @@ import (
 	"gopush/internal/wire"
 )
 
-// floor is bench/floor.c, which says what it understands: the least that a broadcast can cost.
-// Its subscribers hear the frames that a node sends over TCP, whatever their keys are.
+// floor is the baseline server in bench/floor.c, which shows the minimum cost of a broadcast. That
+// file describes its protocol. Its subscribers receive the same frames that a node sends over TCP,
+// regardless of their keys.
 type floor struct {
-	program string // "": the one beside gopush
+	program string // "" means the program next to the gopush binary
 }
 
 const floorName = "floor"
 
 func (*floor) name() string { return floorName }
 
-// keyless tells whether s is the floor: whatever is pushed goes to all.
+// keyless reports whether s is the baseline server, which sends every message to all subscribers.
 func keyless(s subject) bool { return s.name() == floorName }
 
 func (f *floor) start(ctx context.Context, _ needs) (*process, error) {
@@ -37,7 +38,7 @@ func (*floor) dialect(*Target) dialect { return legacyRESP{} }
 
 func (*floor) backend(*Target, int) backend { return &floorBackend{} }
 
-// floorBackend makes the frames that a node makes of the same payloads.
+// floorBackend encodes payloads into the frames that a node would send.
 type floorBackend struct {
 	mid int64
 }
@@ -55,7 +56,7 @@ func (b *floorBackend) pushes(dst []byte, batch []push) (out []byte, answers int
 	return dst, 1
 }
 
-// answer takes the byte that says that all was sent to all.
+// answer consumes the byte that confirms that the batch was sent to all subscribers.
 func (*floorBackend) answer(buf []byte) (n int, answered bool, err error) {
 	return min(1, len(buf)), len(buf) > 0, nil
 }

@@ -2,26 +2,27 @@ package bench
 
 import "sync"
 
-// gate hands messages out to publishers, by number from 0, as the window has room for them.
+// gate hands out message numbers, starting at 0, to publishers. It limits the number of messages in
+// flight to a window.
 type gate struct {
 	mu      sync.Mutex
 	opened  *sync.Cond
-	end     int // messages to be handed out
-	next    int // number of the next one
-	through int // messages that have come everywhere
-	window  int // that may be under way; 0: any number
+	end     int // total number of messages
+	next    int // number of the next message
+	through int // messages that have reached all their subscribers
+	window  int // maximum number of messages in flight; 0 means no limit
 	closed  bool
 }
 
-// newGate makes a gate for messages, of which at most window are under way; 0: any number.
+// newGate returns a gate for the given number of messages. A window of 0 means no limit.
 func newGate(messages, window int) *gate {
 	g := &gate{end: messages, window: window}
 	g.opened = sync.NewCond(&g.mu)
 	return g
 }
 
-// take waits until least messages may be pushed, or all that are left if they are fewer, and
-// takes those and at most most. n is 0 when there are no more or the gate was closed.
+// take waits until the window has room for least messages, or for all remaining ones if they are
+// fewer. It then reserves up to most messages. n is 0 if no messages remain or the gate is closed.
 func (g *gate) take(least, most int) (first, n int) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -33,7 +34,7 @@ func (g *gate) take(least, most int) (first, n int) {
 	}
 	first, n = g.next, min(most, g.room(), g.end-g.next)
 	g.next += n
-	g.opened.Signal() // there may be room for another
+	g.opened.Signal() // The window may have room for another publisher.
 	return first, n
 }
 
@@ -44,7 +45,7 @@ func (g *gate) room() int {
 	return g.through + g.window - g.next
 }
 
-// came says how many messages have come everywhere, in all.
+// came records the total number of messages that have reached all their subscribers.
 func (g *gate) came(through int) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -61,7 +62,7 @@ func (g *gate) handedOut() int {
 	return g.next
 }
 
-// close makes every take answer at once.
+// close makes all current and future calls of take return immediately.
 func (g *gate) close() {
 	g.mu.Lock()
 	defer g.mu.Unlock()

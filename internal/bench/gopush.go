@@ -9,7 +9,7 @@ import (
 	"strconv"
 )
 
-// gopush is a node of this repository, a new one in a directory of its own for each run.
+// gopush is a subject of a single gopush node. Each run starts a new node in its own directory.
 type gopush struct {
 	binary   string
 	protocol Protocol
@@ -96,8 +96,8 @@ func (g *gopush) backend(t *Target, expire int) backend {
 	return &v1{host: t.Admin, expire: strconv.Itoa(expire)}
 }
 
-// v1 pushes by docs/reference/http.md: a single message goes to /v1/push/KEY, several
-// in one call to /v1/push.
+// v1 pushes with the API in docs/reference/http.md. A single message goes to /v1/push/KEY, and a
+// batch goes to /v1/push in one request.
 type v1 struct {
 	httpAnswers
 	host   string
@@ -125,7 +125,7 @@ func (v *v1) pushes(dst []byte, batch []push) (out []byte, answers int) {
 	return appendPost(dst, v.host, "/v1/push", v.body), 1
 }
 
-// appendPost appends a request over HTTP/1.1.
+// appendPost appends an HTTP/1.1 POST request to dst.
 func appendPost(dst []byte, host, target string, body []byte) []byte {
 	dst = append(append(append(dst, "POST "...), target...), " HTTP/1.1\r\nHost: "...)
 	dst = append(append(dst, host...), "\r\nContent-Length: "...)
@@ -133,8 +133,8 @@ func appendPost(dst []byte, host, target string, body []byte) []byte {
 	return append(append(dst, "\r\n\r\n"...), body...)
 }
 
-// httpAnswers reads answers over HTTP/1.1 of which only the status counts, and the length, which
-// must be there.
+// httpAnswers parses HTTP/1.1 responses to pushes and checks them for errors. Each response must
+// have a Content-Length.
 type httpAnswers struct{}
 
 func (httpAnswers) answer(buf []byte) (n int, answered bool, err error) {
@@ -158,10 +158,10 @@ func (httpAnswers) answer(buf []byte) (n int, answered bool, err error) {
 	return end, true, nil
 }
 
-// failedItem tells whether body is the answer to a batch of which an item failed.
+// failedItem reports whether body is the response to a batch in which an item failed.
 func failedItem(body []byte) bool { return bytes.Contains(body, []byte(`"error":`)) }
 
-// contentLength returns the value of that header field, however it is written.
+// contentLength returns the value of the Content-Length header, ignoring the case of its name.
 func contentLength(head []byte) (int, error) {
 	for line := range bytes.Lines(head) {
 		name, value, found := bytes.Cut(line, []byte(":"))

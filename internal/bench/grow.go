@@ -6,13 +6,14 @@ import (
 	"time"
 )
 
-// GrowConfig says how a store is filled.
+// GrowConfig configures Grow.
 type GrowConfig struct {
 	Config
-	Keys   []int         // numbers of keys, growing: at each, all is measured
-	PerKey int           // messages of each key
-	Size   int           // of a payload in bytes, at least MinPayload
-	During time.Duration // for how long an idle node, messages that expire, and large ones are measured, each
+	Keys   []int // increasing numbers of keys at which to measure
+	PerKey int   // messages per key
+	Size   int   // payload size in bytes, at least MinPayload
+	// duration of each of the phases: idle node, expiring messages, large messages
+	During time.Duration
 }
 
 // GrowReport is what Grow measured.
@@ -22,24 +23,25 @@ type GrowReport struct {
 	Steps  []GrowStep `json:"steps"`
 }
 
-// GrowStep is what a node with so many keys needs. Times are in milliseconds.
+// GrowStep holds the results for one number of keys. Times are in milliseconds.
 type GrowStep struct {
 	Keys            int     `json:"keys"`
 	PushesPerSecond float64 `json:"pushes_per_second"`
 	Disk            float64 `json:"disk_bytes"`
 	RSS             float64 `json:"rss_bytes"`
-	Idle            float64 `json:"idle_cpu_percent"` // of a core
-	Read            Latency `json:"read"`             // the last messages of a key
+	Idle            float64 `json:"idle_cpu_percent"` // percent of a core
+	Read            Latency `json:"read"`             // time to read the last messages of a key
 	Count           float64 `json:"dbsize_ms"`
-	Delete          float64 `json:"del_ms"`  // 16,000 keys in one command, the longest of some
+	Delete          float64 `json:"del_ms"`  // longest time to delete 16,000 keys with one command
 	Scan            float64 `json:"scan_ms"` // SCAN 0 COUNT 10 after the deletions
 	Expired         float64 `json:"expired_left"`
-	Small           Latency `json:"small_beside_large"` // pushes while another backend stores 1 MiB messages without a pause
-	Restart         float64 `json:"restart_ms"`         // after SIGKILL
-	Lost            int     `json:"lost"`               // messages that the restarted node does not have
+	// latency of small pushes while another backend continuously stores 1 MiB messages
+	Small   Latency `json:"small_beside_large"`
+	Restart float64 `json:"restart_ms"` // after SIGKILL
+	Lost    int     `json:"lost"`       // messages that the restarted node does not have
 }
 
-// WriteTable writes the report for people.
+// WriteTable writes the report as a human-readable table.
 func (r *GrowReport) WriteTable(w io.Writer) error {
 	fmt.Fprintf(w, "%s of %d bytes on each key\n", plural(r.PerKey, "message"), r.Size)
 	const mib = 1 << 20

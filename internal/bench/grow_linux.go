@@ -17,13 +17,14 @@ import (
 
 const (
 	growPublishers = 8
-	growBatch      = 64     // pushes in a write
+	growBatch      = 64     // pushes per write
 	growDeleted    = 16_000 // keys in one DEL
-	growSettle     = 6      // times During, at most, until a node that was loaded is idle
+	growSettle     = 6      // maximum wait for the node to become idle, in multiples of During
 )
 
-// Grow fills the store of a node and measures at each step whether anything takes longer because of how much is stored. The report comes also with
-// ErrFailed: then the node did not have all messages after it was killed and started again.
+// Grow fills the store of a node in steps and measures whether operations become slower as the
+// store grows. If messages are missing after the node was killed and restarted, Grow returns the
+// report with an error that wraps ErrFailed.
 func Grow(ctx context.Context, cfg GrowConfig) (report *GrowReport, err error) {
 	dir, err := os.MkdirTemp("", "gopush-bench-")
 	if err != nil {
@@ -54,14 +55,15 @@ type growing struct {
 	GrowConfig
 	dir  string
 	node *process
-	keys int // that were filled
+	keys int // number of keys filled so far
 }
 
 // start starts the node. If that fails, g.node remains the previous process, which can be stopped again.
 func (g *growing) start(ctx context.Context) error {
 	const free = "127.0.0.1:0"
 	node, err := start(ctx, "ops", g.Binary, "serve", "--public", free, "--admin", free, "--ops", free,
-		"--data", filepath.Join(g.dir, "data"), "--log-level", "warn", "--store-timeout", "1m", "--max-stored-per-key", "1000000") // what expires must not go because of the limit
+		// The limit must not remove the messages whose expiry is measured.
+		"--data", filepath.Join(g.dir, "data"), "--log-level", "warn", "--store-timeout", "1m", "--max-stored-per-key", "1000000")
 	if err != nil {
 		return err
 	}
@@ -97,7 +99,7 @@ func (g *growing) step(ctx context.Context, keys int) (step GrowStep, err error)
 
 func growKey(i int) string { return fmt.Sprintf("user%07d", i) }
 
-// publisher connects one that ends with ctx.
+// publisher connects a publisher that is closed when ctx ends.
 func (g *growing) publisher(ctx context.Context, b backend) (*publisher, error) {
 	p, err := newPublisher(g.node.Admin, b, growBatch)
 	if err == nil {
@@ -106,7 +108,8 @@ func (g *growing) publisher(ctx context.Context, b backend) (*publisher, error) 
 	return p, err
 }
 
-// pushAll has publishers push so many times to each of the keys name(first) to name(end-1).
+// pushAll pushes times messages to each of the keys name(first) to name(end-1), using several
+// publishers.
 func (g *growing) pushAll(ctx context.Context, b func() backend, name func(int) string, first, end, times int) error {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
@@ -123,7 +126,7 @@ func (g *growing) pushAll(ctx context.Context, b func() backend, name func(int) 
 	return context.Cause(ctx)
 }
 
-// pushTo pushes to some keys in turn, so many times, and then to the next ones.
+// pushTo pushes times messages to each key in a range, one batch of keys after the other.
 func (g *growing) pushTo(ctx context.Context, b backend, name func(int) string, first, end, times int) error {
 	p, err := g.publisher(ctx, b)
 	if err != nil {
@@ -169,7 +172,8 @@ func (g *growing) fill(ctx context.Context, step *GrowStep) error {
 	return nil
 }
 
-// idle waits until what the load has left to do is done, and then measures what a node uses that has nothing to do.
+// idle waits until the node has finished the background work caused by the load, and then measures
+// the resource use of the idle node.
 func (g *growing) idle(ctx context.Context, step *GrowStep) error {
 	const busy = 2 // percent
 	for began, used := time.Now(), 100.0; used > busy && time.Since(began) < growSettle*g.During; {
@@ -210,7 +214,7 @@ func sizeOfFiles(dir string) (sum int64) {
 				sum += info.Size()
 			}
 		}
-		return nil // what the node has removed meanwhile
+		return nil // Ignore files that the node has removed meanwhile.
 	})
 	return sum
 }
@@ -242,7 +246,7 @@ func (g *growing) read(ctx context.Context, step *GrowStep) error {
 	return err
 }
 
-// time returns how many milliseconds the answer to a command takes, which has to be a number, at least want.
+// time returns how many milliseconds a command takes. The reply must be a number of at least want.
 func (p *publisher) time(command []byte, want int) (ms float64, err error) {
 	began := time.Now()
 	err = p.ask(command, func(buf []byte) (int, error) {
@@ -259,9 +263,11 @@ func milliseconds(since time.Time) float64 {
 	return float64(time.Since(since)) / float64(time.Millisecond)
 }
 
-// remove makes as many keys as half of those that there are, deletes them, and looks for the first keys that are left.
+// remove adds about half as many keys as already exist and deletes them. It then measures a SCAN
+// for the first remaining keys.
 func (g *growing) remove(ctx context.Context, step *GrowStep) error {
-	name := func(i int) string { return fmt.Sprintf("former%07d", i) } // before the others in the order of a listing
+	// These names sort before all other keys.
+	name := func(i int) string { return fmt.Sprintf("former%07d", i) }
 	deleted := max(g.keys/2/growDeleted, 1) * growDeleted
 	if err := g.pushAll(ctx, streams, name, 0, deleted, 1); err != nil {
 		return err
@@ -288,7 +294,7 @@ func (g *growing) remove(ctx context.Context, step *GrowStep) error {
 	return err
 }
 
-// scanned takes the reply to SCAN.
+// scanned parses the reply to SCAN.
 func scanned(buf []byte) (int, error) {
 	r := reply{buf: buf}
 	r.array(2)
@@ -299,8 +305,8 @@ func scanned(buf []byte) (int, error) {
 	return r.taken()
 }
 
-// expire pushes messages that expire after two seconds to a thousand keys, as fast as it can, and counts those that are left a second after the last one
-// has expired.
+// expire pushes messages with a lifetime of two seconds to 1,000 keys, as fast as possible. One
+// second after the last message has expired, it counts the remaining messages.
 func (g *growing) expire(ctx context.Context, step *GrowStep) error {
 	const keys = 1000
 	name := func(i int) string { return fmt.Sprintf("short%04d", i) }
@@ -325,7 +331,7 @@ func (g *growing) expire(ctx context.Context, step *GrowStep) error {
 	return err
 }
 
-// lengths returns how many messages so many keys have together.
+// lengths returns the total number of messages in the keys name(0) to name(keys-1).
 func (p *publisher) lengths(name func(int) string, keys int) (sum int, err error) {
 	const page = 1000
 	for first := 0; first < keys; first += page {

@@ -4,5 +4,5 @@ package bench
 
 import "context"
 
-// Grow measures a store that grows; here it answers that it cannot.
+// Grow measures a growing store. On this system it returns an error.
 func Grow(context.Context, GrowConfig) (*GrowReport, error) { return nil, errSystem }

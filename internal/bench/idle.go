@@ -6,11 +6,11 @@ import (
 	"time"
 )
 
-// IdleConfig says how memory for each idle connection is measured.
+// IdleConfig configures Idle.
 type IdleConfig struct {
 	Config
-	Steps []int         // numbers of connections, growing, at least two
-	Calm  time.Duration // memory that has not changed for so long is settled; 0: 5 s
+	Steps []int         // increasing numbers of connections; at least two
+	Calm  time.Duration // memory counts as stable after this time without change; 0 means 5 s
 }
 
 // IdleReport is what Idle measured.
@@ -20,15 +20,15 @@ type IdleReport struct {
 	Tally Tally     `json:"tally"`
 }
 
-// IdleRun is one run of Idle: a connection is subscribed to a key of its own and silent.
+// IdleRun is one run of Idle. Each connection subscribes to its own key and then stays silent.
 type IdleRun struct {
 	Subject       string  `json:"subject"`
-	RSS           []int64 `json:"rss_bytes"`            // of the node, settled, after each step
+	RSS           []int64 `json:"rss_bytes"`            // stable resident memory of the node after each step
 	PerConnection float64 `json:"bytes_per_connection"` // slope from the first step to the last
 	Tally         Tally   `json:"tally"`
 }
 
-// WriteTable writes the report for people.
+// WriteTable writes the report as a human-readable table.
 func (r *IdleReport) WriteTable(w io.Writer) error {
 	columns := []column[IdleRun]{{"bytes/connection", "%.0f", func(run IdleRun) float64 { return run.PerConnection }}}
 	for i, n := range r.Steps {

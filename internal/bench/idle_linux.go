@@ -8,16 +8,17 @@ import (
 )
 
 const (
-	// A node gives memory back within 10 s of a burst of connects (package comet); after that its memory is taken as it is.
+	// A node returns memory to the system within 10 s after a burst of connections. After
+	// settleAtMost, the current value is used even if it is still changing.
 	settleAtMost = 12 * time.Second
-	settleChange = 64 << 10 // bytes that are no change
+	settleChange = 64 << 10 // changes up to this many bytes are ignored
 
 	defaultCalm = 5 * time.Second
 )
 
-// Idle measures what an idle connection costs a server in resident memory: the slope between the
-// first and the last of the steps. At the end each connection gets one message, so that it is
-// known that all were there. The report comes also with ErrFailed.
+// Idle measures the resident memory that a server needs per idle connection, as the slope between
+// the first and the last step. At the end, each connection receives a message, which proves that it
+// was subscribed. The report is also returned if the error wraps ErrFailed.
 func Idle(ctx context.Context, cfg IdleConfig) (*IdleReport, error) {
 	runs, err := inTurn(ctx, &cfg.Config, cfg.run)
 	if err != nil {
@@ -54,7 +55,7 @@ func (cfg *IdleConfig) run(ctx context.Context, s subject, which string) (run Id
 	return run, err
 }
 
-// slope is what one more connection costs, from the first step to the last.
+// slope returns the memory per additional connection between the first and the last step.
 func slope(steps []int, rss []int64) float64 {
 	last := len(steps) - 1
 	return float64(rss[last]-rss[0]) / float64(steps[last]-steps[0])

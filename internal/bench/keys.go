@@ -9,11 +9,11 @@ import (
 // KeysConfig describes stored pushes over HTTP to random keys that have no subscribers.
 type KeysConfig struct {
 	Config
-	Keys     int           // from which each push chooses one at random
+	Keys     int           // number of keys; each push chooses one at random
 	InFlight int           // connections, each with one request in flight
-	Size     int           // of a payload in bytes, at least MinPayload
-	Duration time.Duration // of the measured part of a run; a fifth as much warms the server up
-	Pause    time.Duration // of a connection after each reply, to measure an idle server
+	Size     int           // payload size in bytes, at least MinPayload
+	Duration time.Duration // measured part of a run; the warm-up takes another fifth of it
+	Pause    time.Duration // pause of each connection after a reply, to measure an idle server
 }
 
 // KeysReport is what Keys measured.
@@ -35,14 +35,15 @@ type KeysRun struct {
 	AllocsPerPush   float64 `json:"allocs_per_push"`       // 0 unless the subject is gopush
 	Acknowledged    int     `json:"acknowledged"`          // pushes, including the warm-up
 	KeysUsed        int     `json:"keys_used"`             // keys that got at least one of them
-	RedisPerKey     float64 `json:"redis_bytes_per_key"`   // growth of used_memory by KeysUsed
-	RoundTrip       float64 `json:"round_trip_us"`         // of a PING to the idle store
-	Delay           float64 `json:"delay_us"`              // that the proxy added under load, on average
-	Answered        Latency `json:"answered"`
-	Tally           Tally   `json:"tally"` // messages in Redis, compared with acknowledged pushes
+	// growth of used_memory divided by KeysUsed
+	RedisPerKey float64 `json:"redis_bytes_per_key"`
+	RoundTrip   float64 `json:"round_trip_us"` // of a PING to the idle store
+	Delay       float64 `json:"delay_us"`      // mean delay that the proxy added under load
+	Answered    Latency `json:"answered"`
+	Tally       Tally   `json:"tally"` // messages in Redis, compared with acknowledged pushes
 }
 
-// WriteTable writes the report for people.
+// WriteTable writes the report as a human-readable table.
 func (r *KeysReport) WriteTable(w io.Writer) error {
 	fmt.Fprintf(w, "pushes of %d bytes to %s at random, %d in flight, stored in Redis\n", r.Size, plural(r.Keys, "key"), r.InFlight)
 	columns := []column[KeysRun]{

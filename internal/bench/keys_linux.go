@@ -12,7 +12,8 @@ import (
 )
 
 // Keys measures stored pushes over HTTP to many keys without subscribers, with Redis as the store.
-// Afterwards it counts the messages of each key in Redis. The report comes also with ErrFailed.
+// Afterwards it counts the messages of each key in Redis. The report is also returned if the error
+// wraps ErrFailed.
 func Keys(ctx context.Context, cfg KeysConfig) (*KeysReport, error) {
 	cfg.Store = InRedis
 	runs, err := inTurn(ctx, &cfg.Config, cfg.run)

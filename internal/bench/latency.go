@@ -6,7 +6,7 @@ import (
 	"github.com/HdrHistogram/hdrhistogram-go"
 )
 
-// Latency says how long something took, in microseconds.
+// Latency holds percentiles of a duration, in microseconds.
 type Latency struct {
 	P50  float64 `json:"p50_us"`
 	P99  float64 `json:"p99_us"`
@@ -14,12 +14,13 @@ type Latency struct {
 	Max  float64 `json:"max_us"`
 }
 
-// newHistogram holds durations from a microsecond to a minute with three digits.
+// newHistogram returns a histogram for durations from a microsecond to a minute, with three
+// significant digits.
 func newHistogram() *hdrhistogram.Histogram {
 	return hdrhistogram.New(int64(time.Microsecond), int64(time.Minute), 3)
 }
 
-// record notes d; more than a minute is a minute.
+// record adds d to h. Longer durations than a minute are recorded as one minute.
 func record(h *hdrhistogram.Histogram, d time.Duration) {
 	h.RecordValue(int64(min(d, time.Minute)))
 }

@@ -8,23 +8,26 @@ import (
 	"time"
 )
 
-// LoadConfig says what is pushed and who subscribes.
+// LoadConfig configures the publishers and subscribers of Load.
 type LoadConfig struct {
 	Config
-	Shared      bool          // all connections subscribe to one key, else each to one of its own
-	Connections int           // at least one
-	Publishers  int           // at least one, at most as many as keys: each has keys of its own
-	Pipelined   bool          // publishers write on before they are answered
-	Batch       int           // messages that a publisher writes in one call, at least one
-	Messages    int           // of each run
-	Size        int           // of a payload in bytes, at least MinPayload
-	Expire      int           // seconds that messages are kept; 0: they are live only
-	Random      bool          // keys come at random, else in turn
-	Window      int           // messages that may be on their way at a time; 0: any number
-	Rate        float64       // messages a second, each due at its time; 0: as the window has room
-	Churn       float64       // connections that leave a second, to resume; 0: all stay
-	Away        time.Duration // that those are away
-	Stalled     int           // of the connections, so many subscribe and never read; all is measured without any, and then so; needs Shared, and a node
+	Shared      bool // all connections subscribe to one key; otherwise each has its own
+	Connections int  // at least one
+	Publishers  int  // from 1 to the number of keys, because each publisher has its own keys
+	Pipelined   bool // publishers do not wait for replies before they write again
+	Batch       int  // messages that a publisher writes in one call, at least one
+	Messages    int  // messages per run
+	Size        int  // payload size in bytes, at least MinPayload
+	Expire      int  // lifetime of messages in seconds; 0 means unstored
+	Random      bool // keys are chosen at random instead of in turn
+	Window      int  // maximum number of messages in flight; 0 means no limit
+	// messages per second, on a fixed schedule; 0 means as fast as Window allows
+	Rate  float64
+	Churn float64       // connections per second that disconnect and later resume; 0 means none
+	Away  time.Duration // how long those connections stay offline
+	// Stalled is how many of the connections subscribe but never read. Each run is made first
+	// without and then with stalled connections. This requires Shared and a gopush node.
+	Stalled int
 }
 
 // LoadReport is what Load measured.
@@ -49,24 +52,35 @@ type LoadReport struct {
 
 // LoadRun is one run of Load.
 type LoadRun struct {
-	Subject           string  `json:"subject"`
-	CPUPerDelivery    float64 `json:"cpu_us_per_delivery"`    // of the server, the push included
-	ByFloor           float64 `json:"cpu_by_floor,omitempty"` // that, by the same of the floor's run before it
+	Subject        string  `json:"subject"`
+	CPUPerDelivery float64 `json:"cpu_us_per_delivery"` // server CPU, including the push
+	// CPUPerDelivery divided by that of the preceding baseline run
+	ByFloor           float64 `json:"cpu_by_floor,omitempty"`
 	MessagesPerSecond float64 `json:"messages_per_second"`
 	Deliveries        int     `json:"deliveries"` // messages times connections
 	DeliveriesPerSec  float64 `json:"deliveries_per_second"`
-	MessagesPerRead   float64 `json:"messages_per_read"`                   // above 1 the server joins, or the receiver lags
-	BytesPerMessage   float64 `json:"bytes_per_message"`                   // read at a subscriber
-	Returned          int     `json:"returned"`                            // connections that came back
-	Cost              Cost    `json:"cost"`                                // of the server; of a cluster, of all nodes together, without redis-server
-	OwnerCPU          float64 `json:"owner_cpu_us_per_delivery,omitempty"` // of a cluster: of the node that owns all keys, by the deliveries to its own subscribers
-	RelayCPU          float64 `json:"relay_cpu_us_per_delivery,omitempty"` // the same of the other nodes, on average
-	NodeRSS           float64 `json:"node_resident_bytes,omitempty"`       // of the node that has the most
-	Latency           Latency `json:"latency"`                             // until read at a subscriber that was there; with Rate since the message was due
-	Resumed           Latency `json:"resumed"`                             // of messages that were missed, since their subscriber was due to come back
-	Tally             Tally   `json:"tally"`                               // of the whole run, with what was pushed before and after it was measured
-	ReadBack          Tally   `json:"read_back"`                           // of what was stored, by subscribers that had seen nothing
-	Answered          Latency `json:"answered"`                            // from a publisher's write until all of it was answered
+	// above 1 if the server batches writes or the receiver lags
+	MessagesPerRead float64 `json:"messages_per_read"`
+	BytesPerMessage float64 `json:"bytes_per_message"` // read at a subscriber
+	Returned        int     `json:"returned"`          // connections that resumed
+	// for a cluster, the sum of all nodes without redis-server
+	Cost Cost `json:"cost"`
+	// CPU of the cluster node that owns all keys, per delivery to its own subscribers
+	OwnerCPU float64 `json:"owner_cpu_us_per_delivery,omitempty"`
+	// the same for the other nodes, on average
+	RelayCPU float64 `json:"relay_cpu_us_per_delivery,omitempty"`
+	// largest resident memory of any node
+	NodeRSS float64 `json:"node_resident_bytes,omitempty"`
+	// time from the push (with Rate, from its due time) until a connected subscriber read it
+	Latency Latency `json:"latency"`
+	// time from a subscriber's scheduled reconnect until it read a missed message
+	Resumed Latency `json:"resumed"`
+	// covers the whole run, including the warm-up and the final messages
+	Tally Tally `json:"tally"`
+	// covers the stored messages, read again from the beginning
+	ReadBack Tally `json:"read_back"`
+	// time from a publisher's write until the last reply to it
+	Answered Latency `json:"answered"`
 }
 
 func (cfg *LoadConfig) keys() int {
@@ -91,7 +105,7 @@ func (cfg *LoadConfig) report(runs []LoadRun) *LoadReport {
 	return r
 }
 
-// compare notes the CPU of each run by that of the run of the floor before it.
+// compare sets ByFloor of each run, relative to the preceding baseline run.
 func compare(runs []LoadRun) {
 	base := 0.0
 	for i := range runs {
@@ -104,7 +118,7 @@ func compare(runs []LoadRun) {
 	}
 }
 
-// WriteTable writes the report for people.
+// WriteTable writes the report as a human-readable table.
 func (r *LoadReport) WriteTable(w io.Writer) error {
 	fmt.Fprintln(w, r.title())
 	err := writeTable(w, func(run LoadRun) string { return run.Subject }, r.Runs, r.columns())
@@ -118,13 +132,14 @@ func (r *LoadReport) WriteTable(w io.Writer) error {
 	return writeTally(w, "read back from the store", r.ReadBack)
 }
 
-// writeChange tells how stalled connections change the latency of the others: in medians of the runs.
+// writeChange writes how stalled connections change the p99 latency of the other connections. It
+// compares the medians of the runs.
 func (r *LoadReport) writeChange(w io.Writer) {
 	if r.Stalled == 0 {
 		return
 	}
 	var without, beside []float64
-	for i, run := range r.Runs { // in turn
+	for i, run := range r.Runs { // Runs without and with stalled connections alternate.
 		if i%2 == 0 {
 			without = append(without, run.Latency.P99)
 		} else {
@@ -137,7 +152,8 @@ func (r *LoadReport) writeChange(w io.Writer) {
 	fmt.Fprintf(w, "p99 of the others: %.0f µs without, %.0f µs beside %s: %+.1f %%\n", a, b, plural(r.Stalled, "stalled connection"), 100*(b-a)/a)
 }
 
-// title is "2,000 connections on one key, 1 publisher, 200 messages of 128 bytes, …".
+// title returns a description such as "2000 connections on one key, 1 publisher, 200 messages of
+// 128 bytes".
 func (r *LoadReport) title() string {
 	keys := "on one key"
 	if r.Keys > 1 {
@@ -165,7 +181,7 @@ func (r *LoadReport) title() string {
 	return strings.Join(parts, ", ")
 }
 
-// clusterColumns are what is known of the nodes of a cluster.
+// clusterColumns returns the additional columns for a cluster.
 func clusterColumns() []column[LoadRun] {
 	return []column[LoadRun]{
 		{"owner µs/delivery", "%.2f", func(run LoadRun) float64 { return run.OwnerCPU }},

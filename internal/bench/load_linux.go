@@ -6,10 +6,11 @@ import (
 	"fmt"
 )
 
-// Load measures what messages cost a server: a broadcast to all connections or messages to keys
-// of which each has one, as fast as a window allows or at a rate, while all stay or while some
-// leave and resume. Each subject is measured in turn. What was stored is read back at the end of
-// a run. The report comes also with ErrFailed.
+// Load measures what delivering messages costs a server. Messages are either broadcast to all
+// connections or pushed to one key per connection. They are sent at a fixed rate or as fast as a
+// window allows, and some clients may disconnect and resume meanwhile. Each subject is measured in
+// turn, and stored messages are read back after each run. The report is also returned if the error
+// wraps ErrFailed.
 func Load(ctx context.Context, cfg LoadConfig) (*LoadReport, error) {
 	measure := func(ctx context.Context) ([]LoadRun, error) { return inTurn(ctx, &cfg.Config, cfg.run) }
 	if cfg.Stalled > 0 {
@@ -59,20 +60,20 @@ func (cfg *LoadConfig) layout() layout {
 		batch: cfg.Batch, size: cfg.Size, expire: cfg.Expire,
 	}
 	if cfg.Expire > 0 {
-		l.stored = cfg.all() // if they were all of one key, none is trimmed
+		l.stored = cfg.all() // Nothing is trimmed, even if all messages go to one key.
 	}
 	return l
 }
 
-// all is how many messages are pushed in a run: those that are measured, others before them, and
-// at the end one to each key.
+// all returns the number of messages in a run: the warm-up, the measured messages, and one final
+// message per key.
 func (cfg *LoadConfig) all() int { return cfg.warmUp() + cfg.Messages + cfg.keys() }
 
-// warmUp is how many messages go before those that are measured: they make what is made once for
-// each key, connection and publisher.
+// warmUp returns the number of messages pushed before the measurement. They trigger the one-time
+// setup of each key, connection and publisher.
 func (cfg *LoadConfig) warmUp() int { return max(cfg.keys(), 3*cfg.Batch) }
 
-// line is the line of progress.
+// line returns the progress message.
 func (cfg *LoadConfig) line(what string, r report) string {
 	whole := cfg.all()
 	if cfg.Shared {
@@ -90,8 +91,8 @@ type load struct {
 	*trial
 }
 
-// measure warms up, measures, and counts what came. That it stalled is part of the result: what
-// is lost is counted.
+// measure warms up, measures, and counts the received messages. If delivery stalls, the missing
+// messages are counted as lost in the result.
 func (l *load) measure(ctx context.Context) (run LoadRun, err error) {
 	if err := l.publish(ctx, schedule{messages: l.cfg.warmUp(), window: l.cfg.Window}); err != nil {
 		return run, fmt.Errorf("the first messages: %w", err)
@@ -122,7 +123,7 @@ func (l *load) measure(ctx context.Context) (run LoadRun, err error) {
 	return run, err
 }
 
-// tare begins the measurement.
+// tare resets the statistics after the warm-up and starts the churn, if configured.
 func (l *load) tare(ctx context.Context) error {
 	if err := l.crowd.do(ctx, order{Do: tare}); err != nil {
 		return err
@@ -136,9 +137,9 @@ func (l *load) tare(ctx context.Context) error {
 	return l.crowd.do(ctx, order{Do: churn, Rate: l.cfg.Churn, Away: l.cfg.Away})
 }
 
-// finish counts what came to whom. All connections get a last message first, behind which nothing
-// can be on its way. stalled is the error of the measurement, if it stalled: then it is known
-// already that something is missing.
+// finish returns the final tally. It first sends a last message to every connection, so that no
+// earlier message can still be in flight. It skips that step if stalled, the error of the
+// measurement, is not nil, because messages are then known to be missing.
 func (l *load) finish(ctx context.Context, stalled error) (Tally, error) {
 	if l.cfg.Churn > 0 {
 		for _, o := range []order{{Do: churn}, {Do: comeBack}} {
@@ -157,7 +158,8 @@ func (l *load) finish(ctx context.Context, stalled error) (Tally, error) {
 	return all.tally, err
 }
 
-// result is what a run comes to whose processes used costs, the owner of all keys first.
+// result computes the figures of a run. costs has one entry per process, starting with the owner of
+// all keys.
 func (l *load) result(costs []Cost, all outcome, deliveries int) LoadRun {
 	messages, n, cost := float64(l.cfg.Messages), float64(deliveries), Cost{}
 	for _, c := range costs {
@@ -181,7 +183,8 @@ func (l *load) result(costs []Cost, all outcome, deliveries int) LoadRun {
 	return run
 }
 
-// spread notes what each node of a cluster used, of which each has as many subscribers.
+// spread sets the per-node figures of a cluster. It assumes that all nodes have the same number of
+// subscribers.
 func (r *LoadRun) spread(costs []Cost) {
 	if len(costs) == 1 {
 		return
@@ -197,7 +200,8 @@ func (r *LoadRun) spread(costs []Cost) {
 	}
 }
 
-// readBack lets all subscribers come again as if they had seen nothing, and counts what is there.
+// readBack makes all subscribers resume from the beginning, and counts the stored messages that
+// they receive.
 func (l *load) readBack(ctx context.Context) (Tally, error) {
 	for _, do := range []verb{forget, comeBack} {
 		if err := l.crowd.do(ctx, order{Do: do}); err != nil {

@@ -40,8 +40,8 @@ func (g *goroutine) close() error {
 	return nil
 }
 
-// child is a worker in a process of its own, "gopush bench worker": a plan and orders go to its
-// standard input, reports come from its standard output.
+// child is a worker in a child process, "gopush bench worker". It reads a plan and orders from its
+// standard input and writes reports to its standard output.
 type child struct {
 	process *exec.Cmd
 	orders  io.Closer
@@ -65,7 +65,8 @@ func newChild(ctx context.Context, binary string, p plan, tell func(report)) (me
 	return c, nil
 }
 
-// readReports tells all that a worker reports, and at its end that it has ended.
+// readReports passes each report of a worker to tell. When the input ends, it passes a final report
+// with an error.
 func readReports(from io.Reader, tell func(report)) {
 	decoder := gob.NewDecoder(from)
 	for {
@@ -91,8 +92,8 @@ func (c *child) close() error {
 	return c.process.Wait()
 }
 
-// Work is a worker of a measurement in another process: it takes orders from in, reports to out,
-// and returns at the end of in.
+// Work runs a worker for a measurement that another process controls. It reads orders from in,
+// writes reports to out, and returns when in ends.
 func Work(ctx context.Context, in io.Reader, out io.Writer) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
@@ -110,7 +111,7 @@ func Work(ctx context.Context, in io.Reader, out io.Writer) error {
 	working.Go(func() { w.run(ctx) })
 	for {
 		var o order
-		if err := decoder.Decode(&o); err != nil { // the end
+		if err := decoder.Decode(&o); err != nil { // end of input
 			break
 		}
 		w.order(o)

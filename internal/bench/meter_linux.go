@@ -22,10 +22,10 @@ func (t *Target) rss() (int64, error) {
 	return kib << 10, err
 }
 
-// cpu returns the CPU time that the process has used, user and system, all threads that it has
-// and had. It is the sum that proc(5) shows in ticks, in nanoseconds.
+// cpu returns the user and system time of the process, including threads that have ended. This is
+// the sum that proc(5) shows in ticks, but with nanosecond resolution.
 func (t *Target) cpu() (time.Duration, error) {
-	const cpuClockSched = 2 // clock_getcpuclockid(3) makes the id of a clock so
+	const cpuClockSched = 2 // The clock ID is built as in clock_getcpuclockid(3).
 	var used unix.Timespec
 	if err := unix.ClockGettime(int32(^t.PID<<3|cpuClockSched), &used); err != nil {
 		return 0, fmt.Errorf("CPU of process %d: %w (is it there?)", t.PID, err)
@@ -33,7 +33,7 @@ func (t *Target) cpu() (time.Duration, error) {
 	return time.Duration(used.Nano()), nil
 }
 
-// switches returns how often the threads that the process has were switched.
+// switches returns the number of context switches of the current threads of the process.
 func (t *Target) switches() (sum int64, err error) {
 	tasks, err := filepath.Glob(fmt.Sprintf("/proc/%d/task/*/status", t.PID))
 	if err != nil {
@@ -42,7 +42,7 @@ func (t *Target) switches() (sum int64, err error) {
 	for _, task := range tasks {
 		for _, field := range []string{"voluntary_ctxt_switches:", "nonvoluntary_ctxt_switches:"} {
 			n, err := procField(task, field)
-			if err != nil && !errors.Is(err, fs.ErrNotExist) { // threads end
+			if err != nil && !errors.Is(err, fs.ErrNotExist) { // A thread may have ended.
 				return 0, err
 			}
 			sum += n
@@ -51,7 +51,7 @@ func (t *Target) switches() (sum int64, err error) {
 	return sum, nil
 }
 
-// procField returns the number behind name in a file of /proc.
+// procField returns the number that follows name in a file in /proc.
 func procField(file, name string) (int64, error) {
 	text, err := os.ReadFile(file)
 	if err != nil {
@@ -65,8 +65,8 @@ func procField(file, name string) (int64, error) {
 	return 0, fmt.Errorf("measure the server: no %s in %s", name, file)
 }
 
-// mallocs returns how many objects the node has allocated since it started; 0 for what is no
-// node and has no ops address.
+// mallocs returns how many objects the node has allocated since it started, or 0 for a server
+// without an ops address.
 func (t *Target) mallocs() (objects float64, err error) {
 	if t.Ops == "" {
 		return 0, nil
@@ -79,16 +79,16 @@ func (t *Target) mallocs() (objects float64, err error) {
 // meter measures what a server uses from newMeter to read.
 type meter struct {
 	began time.Time
-	each  []*gauge // of each of its processes
+	each  []*gauge // one per process
 }
 
-// gauge is what one process has used before.
+// gauge holds the counters of one process at the start of a measurement.
 type gauge struct {
 	target   Target
 	cpu      time.Duration
 	switches int64
-	mallocs  float64 // before
-	looking  float64 // what asking for it allocates itself
+	mallocs  float64 // allocations at the start
+	looking  float64 // allocations caused by one request for the counter
 }
 
 func newMeter(p *process) (*meter, error) {
@@ -129,7 +129,7 @@ func (m *meter) readEach() (all []Cost, err error) {
 
 func newGauge(t Target) (*gauge, error) {
 	m := &gauge{target: t}
-	for range 3 { // the first makes what is made once, the others tell what each costs
+	for range 3 { // The first request has one-time costs. The others show the cost per request.
 		mallocs, err := t.mallocs()
 		if err != nil {
 			return nil, err
@@ -165,7 +165,7 @@ func (m *gauge) read() (c Cost, err error) {
 	return c, err
 }
 
-// getJSON reads the answer to a GET into v.
+// getJSON sends a GET request and decodes the response into v.
 func getJSON(url string, v any) error {
 	client := http.Client{Timeout: patience}
 	defer client.CloseIdleConnections()

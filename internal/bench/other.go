@@ -10,26 +10,27 @@ import (
 
 var errSystem = errors.New("measuring needs epoll and /proc: run it on Linux, beside the node")
 
-// Load measures what messages cost; here it answers that it cannot.
+// Load measures what messages cost. On this system it returns an error.
 func Load(context.Context, LoadConfig) (*LoadReport, error) { return nil, errSystem }
 
-// Connect measures what a new connection costs; here it answers that it cannot.
+// Connect measures what a new connection costs. On this system it returns an error.
 func Connect(context.Context, ConnectConfig) (*ConnectReport, error) { return nil, errSystem }
 
-// Idle measures what an idle connection costs in memory; here it answers that it cannot.
+// Idle measures the memory per idle connection. On this system it returns an error.
 func Idle(context.Context, IdleConfig) (*IdleReport, error) { return nil, errSystem }
 
-// Resume measures devices that come back; here it answers that it cannot.
+// Resume measures clients that resume. On this system it returns an error.
 func Resume(context.Context, ResumeConfig) (*ResumeReport, error) { return nil, errSystem }
 
-// Stored measures what storing messages costs; here it answers that it cannot.
+// Stored measures what storing messages costs. On this system it returns an error.
 func Stored(context.Context, StoreConfig) (*StoreReport, error) { return nil, errSystem }
 
-// Keys measures stored pushes to many keys; here it answers that it cannot.
+// Keys measures stored pushes to many keys. On this system it returns an error.
 func Keys(context.Context, KeysConfig) (*KeysReport, error) { return nil, errSystem }
 
-// Failover measures how long a cluster takes without one of its nodes; here it answers that it cannot.
+// Failover measures how a cluster recovers from the loss of a node. On this system it returns an
+// error.
 func Failover(context.Context, FailoverConfig) (*FailoverReport, error) { return nil, errSystem }
 
-// Work is a worker of a measurement; here it answers that it cannot.
+// Work runs a worker for a measurement. On this system it returns an error.
 func Work(context.Context, io.Reader, io.Writer) error { return errSystem }

@@ -4,19 +4,20 @@ import "github.com/HdrHistogram/hdrhistogram-go"
 
 // outcome is what subscribers have counted. The histograms hold nanoseconds.
 type outcome struct {
-	tally      Tally
-	reads      int                     // system calls that brought something
-	bytes      int                     // that they brought
-	latency    *hdrhistogram.Histogram // of messages to connections that were there: until read
-	resumed    *hdrhistogram.Histogram // of messages from before: since the connection was due to come back
-	subscribed *hdrhistogram.Histogram // of subscriptions: since the connection was due
+	tally   Tally
+	reads   int                     // read calls that returned data
+	bytes   int                     // bytes read
+	latency *hdrhistogram.Histogram // from push to read, for subscribers that were connected
+	// from the scheduled reconnect to the read of a missed message
+	resumed    *hdrhistogram.Histogram
+	subscribed *hdrhistogram.Histogram // from the scheduled connect until subscribed
 }
 
 func newOutcome() outcome {
 	return outcome{latency: newHistogram(), resumed: newHistogram(), subscribed: newHistogram()}
 }
 
-// tare makes all zero but the tally.
+// tare resets everything except the tally.
 func (o *outcome) tare() {
 	o.reads, o.bytes = 0, 0
 	o.latency.Reset()
@@ -24,7 +25,7 @@ func (o *outcome) tare() {
 	o.subscribed.Reset()
 }
 
-// snapshot is an outcome on its way through a pipe.
+// snapshot is an outcome in a form that can be sent through a pipe.
 type snapshot struct {
 	Tally                        Tally
 	Reads, Bytes                 int

@@ -7,12 +7,13 @@ import (
 	"time"
 )
 
-// A payload is a JSON string of the size asked for, which every dialect shows as it is:
+// A payload is a JSON string of the requested size, which every protocol delivers unchanged:
 //
-//	"SEQUENCE KEY SIZE SENT xxxx…"    ten digits, seven, seven, nineteen
+//	"SEQUENCE KEY SIZE SENT xxxx…"    with 10, 7, 7 and 19 digits
 //
-// KEY is the number of the key that it is pushed to, and SIZE that of the payload in bytes: what comes to somebody else,
-// or in part, is found out. SENT is when the message was sent, or was due, in nanoseconds of a clock.
+// KEY is the number of the key and SIZE is the payload size in bytes. They reveal misrouted and
+// truncated messages. SENT is the time at which the message was sent or was due, in nanoseconds of
+// the monotonic clock.
 const (
 	seqDigits  = 10
 	keyDigits  = 7
@@ -28,7 +29,8 @@ const (
 	MinPayload = restAt + len(`"`)
 )
 
-// newPayload makes a payload of size bytes, at least MinPayload, that is to be stamped.
+// newPayload returns a payload of size bytes, which must be at least MinPayload. Call stamp to fill
+// in its fields.
 func newPayload(size int) []byte {
 	p := bytes.Repeat([]byte{'x'}, size)
 	p[0], p[size-1] = '"', '"'
@@ -44,7 +46,7 @@ func stamp(payload []byte, key int, seq int64, sent time.Duration) {
 	putDigits(payload[timeAt:][:timeDigits], int64(sent))
 }
 
-// putDigits fills dst with n.
+// putDigits writes n to dst in decimal, with leading zeros.
 func putDigits(dst []byte, n int64) {
 	for i := len(dst) - 1; i >= 0; i-- {
 		dst[i] = byte('0' + n%10)
@@ -52,7 +54,7 @@ func putDigits(dst []byte, n int64) {
 	}
 }
 
-// arrival is what a message says of itself.
+// arrival holds the fields of a received message.
 type arrival struct {
 	seq  int64
 	key  int // number of the key that it was pushed to
@@ -60,7 +62,7 @@ type arrival struct {
 	mid  int64 // 0 where the protocol has none
 }
 
-// errMessage is a message that no measurement pushed in that form.
+// errMessage means that a received message does not match what the measurement pushed.
 var errMessage = errors.New("not a message of this measurement")
 
 // parsePayload reads a payload that was stamped. It does not allocate unless it fails.
@@ -78,8 +80,8 @@ func parsePayload(payload []byte) (a arrival, err error) {
 	return arrival{seq: seq, key: int(key), sent: time.Duration(sent)}, nil
 }
 
-// parseJSON reads {"msg":PAYLOAD,"mid":MID,"gid":0} with a string as PAYLOAD, as
-// docs/reference/protocol.md, "Keys, IDs and payloads", has it. It does not allocate unless it fails.
+// parseJSON parses {"msg":PAYLOAD,"mid":MID,"gid":0}, where PAYLOAD is a string. See
+// docs/reference/protocol.md, "Keys, IDs and payloads". It does not allocate unless it fails.
 func parseJSON(text []byte) (payload []byte, mid int64, err error) {
 	const head, middle, tail = `{"msg":`, `,"mid":`, `,"gid":0`
 	if !bytes.HasPrefix(text, []byte(head+`"`)) {
@@ -96,7 +98,7 @@ func parseJSON(text []byte) (payload []byte, mid int64, err error) {
 	return payload, mid, nil
 }
 
-// digits reads a decimal number of at most 19 digits; false if text is none.
+// digits parses a decimal number of at most 19 digits and reports whether text is such a number.
 func digits(text []byte) (n int64, ok bool) {
 	for _, c := range text {
 		if c < '0' || c > '9' {

@@ -14,28 +14,29 @@ import (
 	"time"
 )
 
-// peer is another server that does what gopush does; the files peer_NAME.go say how. It runs as
-// it comes but for three things: its limits are raised, it does not log connections, and, unless
-// it is asked to, it does not write to disk, since a node does neither under the same loads.
+// peer is a third-party server that gopush is compared with. The files peer_NAME.go define the
+// peers. A peer runs with its default settings, except that its limits are raised, it does not log
+// connections, and it writes to disk only if the run asks for that. A node neither logs nor writes
+// to disk under the same loads.
 type peer struct {
 	label      string
-	program    string   // beside gopush, in PATH, or in /usr/sbin
-	args       []string // before the name of its configuration file
-	config     string   // what stands there: PORT and DIR are a free port, and a directory of its own
-	disk       string   // what is added there for a store on disk; "": it has none
-	worker     bool     // its only child does the work, and is what is measured
+	program    string   // searched next to gopush, in PATH, and in /usr/sbin
+	args       []string // arguments that precede the name of the configuration file
+	config     string   // configuration; PORT and DIR are replaced by a free port and a new directory
+	disk       string   // additional configuration for a store on disk; "" if unsupported
+	worker     bool     // the server's only child process does the work and is measured
 	subscriber func(t *Target) dialect
 	publisher  func(t *Target) backend
 }
 
-// peerConnections is what a peer that has a limit of connections is given.
+// peerConnections is the connection limit for peers that need one.
 const peerConnections = "50000"
 
 func (p *peer) name() string { return p.label }
 
 func (p *peer) dialect(t *Target) dialect { return p.subscriber(t) }
 
-// backend leaves expire out: what a peer stores it keeps until it ends.
+// backend ignores the lifetime of messages. A peer keeps stored messages until it exits.
 func (p *peer) backend(t *Target, _ int) backend { return p.publisher(t) }
 
 func (p *peer) start(ctx context.Context, need needs) (*process, error) {
@@ -67,8 +68,8 @@ func (p *peer) start(ctx context.Context, need needs) (*process, error) {
 	return started, nil
 }
 
-// startIn starts p with dir for all that it writes, and returns when it takes connections. template is its
-// configuration, with PORT and DIR still in it.
+// startIn starts p with all its files in dir, and returns when it accepts connections. template is
+// the configuration before PORT and DIR are replaced.
 func (p *peer) startIn(ctx context.Context, dir, program, template string) (*process, error) {
 	port, err := freePort()
 	if err != nil {
@@ -99,10 +100,12 @@ func (p *peer) startIn(ctx context.Context, dir, program, template string) (*pro
 	return &process{Target: target, stop: stop, ended: ended}, nil
 }
 
-// withDescriptors starts a program with all descriptors that a process can have here.
+// withDescriptors is a shell script that runs a program with the highest allowed limit of file
+// descriptors.
 const withDescriptors = `ulimit -n "$(ulimit -H -n)" && exec "$0" "$@"`
 
-// ready tells whether t takes connections, and finds the process that does the work.
+// ready reports whether t accepts connections. If p.worker is set, it also sets t.PID to the child
+// process.
 func (p *peer) ready(t *Target) bool {
 	c, err := net.Dial("tcp", t.Public)
 	if err != nil {
@@ -115,7 +118,7 @@ func (p *peer) ready(t *Target) bool {
 	return err == nil
 }
 
-// findProgram looks where this repository builds programs, in PATH, and where Debian has servers.
+// findProgram looks for a program next to the running binary, in PATH, and in /usr/sbin.
 func findProgram(name string) (string, error) {
 	own, err := os.Executable()
 	if err != nil {
@@ -131,8 +134,8 @@ func findProgram(name string) (string, error) {
 
 func loopback(port int) string { return net.JoinHostPort("127.0.0.1", strconv.Itoa(port)) }
 
-// freePort returns a port that nobody uses, below those that connections get by themselves: one
-// of these could be gone until the server asks for it.
+// freePort returns an unused port below the ephemeral range. An outgoing connection could take an
+// ephemeral port before the server binds it.
 func freePort() (int, error) {
 	const lowest, ports, tries = 10_000, 20_000, 100
 	for range tries {
@@ -159,7 +162,7 @@ func until(ended <-chan struct{}, ready func() bool) error {
 	return nil
 }
 
-// onlyChild returns the process that pid has started, or pid with the error.
+// onlyChild returns the ID of the only child process of pid. On error it returns pid itself.
 func onlyChild(pid int) (int, error) {
 	text, err := os.ReadFile(fmt.Sprintf("/proc/%d/task/%[1]d/children", pid))
 	if err != nil {

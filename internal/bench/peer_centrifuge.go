@@ -6,7 +6,8 @@ import (
 	"strconv"
 )
 
-// reference is the server of tools/centrifuge, which is built with the library that defines the Centrifuge protocol.
+// reference is the server in tools/centrifuge. It is built on the library that defines the
+// Centrifuge protocol.
 type reference struct{}
 
 func (reference) name() string { return "centrifuge" }
@@ -42,7 +43,7 @@ func (reference) backend(t *Target, expire int) backend {
 	return &referencePublisher{host: t.Admin, expire: strconv.Itoa(expire)}
 }
 
-// referencePublisher posts each message of a batch: there is no call for several.
+// referencePublisher sends one request per message, because the server has no batch API.
 type referencePublisher struct {
 	httpAnswers
 	host   string

@@ -12,7 +12,7 @@ func mosquitto() *peer {
 		label:   "mosquitto",
 		program: "mosquitto",
 		args:    []string{"-c"},
-		// It drops what waits for a connection beyond max_queued_messages.
+		// Mosquitto drops messages beyond max_queued_messages per connection.
 		config: `
 listener PORT 127.0.0.1
 allow_anonymous true
@@ -58,11 +58,12 @@ func appendMQTTConnect(dst []byte, client string) []byte {
 	return appendMQTT(dst, mqttConnect, mqttString("MQTT"), []byte{level, cleanSession, 0, 0}, mqttString(client))
 }
 
-// clientName returns a name that no other client has: a server ends the older of two.
+// clientName returns a unique client name. If two clients share a name, the broker disconnects the
+// older one.
 func clientName() string { return rand.Text()[:12] }
 
 type mqttSubscriber struct {
-	name    string // what the names of its clients begin with
+	name    string // prefix of the client names
 	clients int
 }
 

@@ -6,13 +6,13 @@ import (
 	"strconv"
 )
 
-// nats is nats-server: its own protocol of lines, without JetStream.
+// nats returns nats-server as a peer, with its line protocol and without JetStream.
 func nats() *peer {
 	return &peer{
 		label:   "nats",
 		program: "nats-server",
 		args:    []string{"-c"},
-		// Nobody answers pings: a measurement ends before the second.
+		// The clients do not answer pings. A measurement ends before the second ping.
 		config: `
 listen: "127.0.0.1:PORT"
 ping_interval: "1h"
@@ -26,7 +26,7 @@ const natsConnect = `CONNECT {"verbose":false,"pedantic":false,"protocol":1}` + 
 
 type natsSubscriber struct{}
 
-// hello asks for a PONG: it comes when the subscription stands.
+// hello subscribes and sends a PING. The PONG confirms that the subscription is active.
 func (natsSubscriber) hello(key string) []byte {
 	return []byte(natsConnect + "SUB " + key + " 1\r\nPING\r\n")
 }
@@ -49,7 +49,8 @@ func (natsSubscriber) next(buf []byte) (it item, n int, err error) {
 	return item{}, 0, fmt.Errorf("subscription refused with %.80q", line)
 }
 
-// natsDelivery takes a message, line being "MSG KEY 1 SIZE", with the payload from at on.
+// natsDelivery parses a message. line is its header, "MSG KEY 1 SIZE", and the payload starts at
+// buf[at].
 func natsDelivery(buf, line []byte, at int) (it item, n int, err error) {
 	size, err := strconv.Atoi(string(line[bytes.LastIndexByte(line, ' ')+1:]))
 	if err != nil {

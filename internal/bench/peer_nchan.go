@@ -1,8 +1,8 @@
 package bench
 
-// nchan is nginx with the module nchan: subscribers over WebSocket, publishers over HTTP, kept
-// alive. A subscriber reads messages from the buffer of the channel, so that it has to hold what
-// one may lag behind.
+// nchan returns nginx with the nchan module as a peer. Subscribers use WebSocket, and publishers
+// use HTTP with keep-alive. Subscribers read from the channel's buffer, so the buffer must hold as
+// many messages as a subscriber may lag behind.
 func nchan() *peer {
 	return &peer{
 		label:   "nchan",
@@ -48,7 +48,8 @@ type nchanSubscriber struct{ webSocket }
 
 func (s *nchanSubscriber) hello(key string) []byte { return s.handshake("/sub?key=" + key) }
 
-// next takes the upgrade for the subscription: nchan says no more.
+// next treats the WebSocket upgrade as the confirmation of the subscription, because nchan sends no
+// other.
 func (s *nchanSubscriber) next(buf []byte) (it item, n int, err error) {
 	text, upgrade, n, err := s.text(buf)
 	switch {
@@ -60,7 +61,7 @@ func (s *nchanSubscriber) next(buf []byte) (it item, n int, err error) {
 	return item{kind: delivery, payload: text}, n, nil
 }
 
-// nchanPublisher posts each message of a batch: there is no call for several.
+// nchanPublisher sends one request per message, because nchan has no batch API.
 type nchanPublisher struct {
 	httpAnswers
 	host string

@@ -43,8 +43,8 @@ type redisSubscriber struct{}
 
 func (redisSubscriber) hello(key string) []byte { return appendCommand(nil, 2, "SUBSCRIBE", key) }
 
-// What a subscriber hears: the latter goes on with the key and the number of subscriptions, a
-// line for the length of the key, one for it, one for the number.
+// Prefixes of the replies that a subscriber receives. redisSubscribed is followed by three lines:
+// the length of the key, the key, and the number of subscriptions.
 const (
 	redisMessage    = "*3\r\n$7\r\nmessage\r\n"
 	redisSubscribed = "*3\r\n$9\r\nsubscribe\r\n"
@@ -62,7 +62,7 @@ func (redisSubscriber) next(buf []byte) (it item, n int, err error) {
 	return item{}, 0, nil
 }
 
-// redisDelivery takes a message: the key and the payload follow.
+// redisDelivery parses a message, in which the key and the payload follow the prefix.
 func redisDelivery(buf []byte) (it item, n int, err error) {
 	n = len(redisMessage)
 	for range 2 {
@@ -95,7 +95,8 @@ func (redisPublisher) answer(buf []byte) (n int, answered bool, err error) {
 	return n, n > 0, nil
 }
 
-// appendCommand appends a command of n arguments, its name among them, of which the last may be left to be appended.
+// appendCommand appends a command of n elements, including its name. If args has fewer than n
+// elements, the caller must append the rest.
 func appendCommand(dst []byte, n int, args ...string) []byte {
 	dst = resp.AppendArray(dst, n)
 	for _, arg := range args {

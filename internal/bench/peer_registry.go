@@ -5,7 +5,8 @@ import (
 	"fmt"
 )
 
-// startRegistry starts a registry for a cluster and returns what cluster.registry is then; "" for static, which is no process.
+// startRegistry starts a registry for a cluster and returns the value for cluster.registry. For
+// "static" it starts nothing and returns "".
 func startRegistry(ctx context.Context, kind string) (setting string, stop func(), err error) {
 	var p *peer
 	switch kind {
@@ -25,7 +26,8 @@ func startRegistry(ctx context.Context, kind string) (setting string, stop func(
 	return kind + "://" + server.Public + "/bench", server.stop, nil
 }
 
-// zooKeeper is Debian's package; its jar names the others that it needs. Its shortest session is two ticks.
+// zooKeeper returns the ZooKeeper server of Debian's package, whose jar file lists its own
+// dependencies. The shortest possible session is two ticks.
 func zooKeeper() *peer {
 	return &peer{
 		label: "zookeeper", program: "java",

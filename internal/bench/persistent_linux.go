@@ -11,8 +11,9 @@ import (
 	"time"
 )
 
-// persistent is a publisher that makes every push until it is acknowledged, one after the other, in turn to its keys: what a node refused it pushes again, and
-// where the answer was cut off it asks whether the message is stored.
+// persistent is a publisher that retries each push until it is acknowledged. It pushes to its keys
+// in turn, one message at a time. If the outcome of a push is unknown, it first checks whether the
+// message was stored.
 type persistent struct {
 	admin   string
 	http    *http.Client
@@ -21,7 +22,7 @@ type persistent struct {
 	payload []byte
 
 	last             atomic.Int64 // Unix time in ns at which the last acknowledged push was begun
-	refused, unknown int          // valid when run has returned, as err
+	refused, unknown int          // Like err, these may be read only after run has returned.
 	err              error
 }
 
@@ -40,7 +41,7 @@ func newPersistent(admin string, size int, c clock) *persistent {
 	}
 }
 
-// run pushes until ctx ends; the last push is carried to its end.
+// run pushes until ctx ends. It completes the push that is in progress at that time.
 func (p *persistent) run(ctx context.Context) {
 	defer p.http.CloseIdleConnections()
 	for i := 0; ctx.Err() == nil; i++ {
@@ -74,7 +75,7 @@ func (p *persistent) carry(ctx context.Context, k *pushedKey) error {
 	}
 }
 
-// once makes one attempt, and finds out whether the message was taken.
+// once makes one attempt to push and reports whether the message was stored.
 func (p *persistent) once(ctx context.Context, k *pushedKey) (taken bool, err error) {
 	status, body, err := p.call(ctx, http.MethodPost, "/v1/push/"+k.name+"?expire=3600", p.payload)
 	switch {
@@ -88,7 +89,9 @@ func (p *persistent) once(ctx context.Context, k *pushedKey) (taken bool, err er
 	return p.stored(ctx, k)
 }
 
-// stored asks whether the message is there whose push was not answered. Nobody else pushes to the key, and what was under way has ended with its node.
+// stored reports whether the message of a push with an unknown outcome was stored. The result is
+// reliable because no other publisher uses the key, and a write in progress has ended with its
+// node.
 func (p *persistent) stored(ctx context.Context, k *pushedKey) (bool, error) {
 	status, body, err := p.call(ctx, http.MethodGet, "/v1/keys/"+k.name+"/messages?reverse=1&limit=1", nil)
 	if err != nil || status != http.StatusOK {
@@ -104,7 +107,7 @@ func (p *persistent) stored(ctx context.Context, k *pushedKey) (bool, error) {
 	return a.seq == *k.sent+1, err
 }
 
-// call makes one call. An error says that there is no answer.
+// call sends one HTTP request. An error means that there was no complete response.
 func (p *persistent) call(ctx context.Context, method, path string, body []byte) (status int, answer []byte, err error) {
 	req, err := http.NewRequestWithContext(ctx, method, "http://"+p.admin+path, bytes.NewReader(body))
 	if err != nil {

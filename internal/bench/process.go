@@ -12,16 +12,17 @@ import (
 	"time"
 )
 
-// process is what is measured: a node, the nodes of a cluster, or the floor, and how to end it if it is ours.
+// process is a running server under measurement: a node, a cluster, a peer or the baseline.
 type process struct {
 	Target          // where publishers push
-	nodes  []Target // of a cluster: all of them, first the one that owns all keys
+	nodes  []Target // all nodes of a cluster, starting with the owner of all keys
 	spread bool     // all nodes own keys, not only the first
 	stop   func()
-	ended  <-chan struct{} // closed when the process has ended; nil: it is not ours
+	// closed when the process has exited; nil if the measurement did not start it
+	ended <-chan struct{}
 }
 
-// all are the targets that there are.
+// all returns the nodes of a cluster, or the single target.
 func (p *process) all() []Target {
 	if len(p.nodes) > 0 {
 		return p.nodes
@@ -29,7 +30,8 @@ func (p *process) all() []Target {
 	return []Target{p.Target}
 }
 
-// gone tells whether the process has ended by itself. Its connections break a moment before that is known.
+// gone reports whether the process has exited by itself. It waits briefly, because connections
+// break shortly before the exit is noticed.
 func (p *process) gone() bool {
 	select {
 	case <-p.ended:
@@ -42,7 +44,7 @@ func (p *process) gone() bool {
 // startLimit is how long a server may take to start. A node may have to replay its log first.
 const startLimit = time.Minute
 
-// start runs binary and returns when it has printed the address of the last kind.
+// start runs binary and returns once it has printed the address of the listener named by last.
 func start(ctx context.Context, last, binary string, args ...string) (*process, error) {
 	cmd := exec.Command(binary, args...)
 	said := &addresses{last: last, complete: make(chan struct{})}
@@ -65,8 +67,8 @@ func start(ctx context.Context, last, binary string, args ...string) (*process, 
 	return &process{Target: target, stop: stop, ended: ended}, nil
 }
 
-// launch starts cmd. ended is closed when its process has ended; stop asks it to, and waits. So
-// does the end of ctx, without waiting.
+// launch starts cmd. ended is closed when the process has exited. stop sends SIGTERM and waits for
+// the exit. SIGTERM is also sent when ctx ends.
 func launch(ctx context.Context, cmd *exec.Cmd) (ended <-chan struct{}, stop func(), err error) {
 	if err := cmd.Start(); err != nil {
 		return nil, nil, err
@@ -92,10 +94,10 @@ func launch(ctx context.Context, cmd *exec.Cmd) (ended <-chan struct{}, stop fun
 	return end, stop, nil
 }
 
-// addresses takes from what a process prints, "  public  127.0.0.1:6969 …", where it listens.
+// addresses extracts listener addresses from output lines such as "  public 127.0.0.1:6969 …".
 type addresses struct {
-	last     string        // the kind that is printed last
-	complete chan struct{} // closed when it was
+	last     string        // the listener that is printed last
+	complete chan struct{} // closed once that listener has been printed
 
 	mu   sync.Mutex
 	text []byte
@@ -115,7 +117,7 @@ func (a *addresses) Write(p []byte) (int, error) {
 	return len(p), nil
 }
 
-// of returns the address of a kind, if its line is complete. a.mu is held.
+// of returns the address of a listener if its line is complete. The caller must hold a.mu.
 func (a *addresses) of(kind string) (string, bool) {
 	for line := range bytes.Lines(a.text) {
 		fields := strings.Fields(string(line))
@@ -126,7 +128,7 @@ func (a *addresses) of(kind string) (string, bool) {
 	return "", false
 }
 
-// target returns all addresses; ok is false if the last is not there.
+// target returns all addresses. ok is false if the last one has not been printed yet.
 func (a *addresses) target() (t Target, ok bool) {
 	a.mu.Lock()
 	defer a.mu.Unlock()

@@ -10,19 +10,19 @@ import (
 	"github.com/HdrHistogram/hdrhistogram-go"
 )
 
-// publisher pushes over one connection what its backend makes of it. It is a client of as few
-// instructions as it can be, since it shares the machine with the server that it measures.
+// publisher sends pushes over one connection, encoded by its backend. It uses as little CPU as
+// possible, because it shares the machine with the measured server.
 type publisher struct {
 	backend
 	conn     net.Conn
-	batch    int                     // pushes in a call
+	batch    int                     // pushes per request
 	out      []byte                  // scratch
-	buf      []byte                  // of what is read
-	in       []byte                  // of buf: not yet taken
-	answered *hdrhistogram.Histogram // from before a write to the last answer to it
+	buf      []byte                  // read buffer
+	in       []byte                  // unparsed part of buf
+	answered *hdrhistogram.Histogram // time from the start of a write to its last reply
 }
 
-// newPublisher connects to admin, to push so many messages in a call.
+// newPublisher connects a publisher to admin. It sends up to batch messages per request.
 func newPublisher(admin string, b backend, batch int) (*publisher, error) {
 	conn, err := net.DialTimeout("tcp", admin, patience)
 	if err != nil {
@@ -35,10 +35,10 @@ func newPublisher(admin string, b backend, batch int) (*publisher, error) {
 	return &publisher{backend: b, conn: conn, batch: batch, answered: newHistogram()}, nil
 }
 
-// close ends the connection, and with an error whatever is being pushed.
+// close closes the connection. A push in progress fails.
 func (p *publisher) close() { p.conn.Close() }
 
-// push pushes all in one write and returns when all of it was answered, if the protocol answers.
+// push sends the messages in one write and waits for all replies, if the protocol has replies.
 func (p *publisher) push(all []push) error {
 	began := time.Now()
 	answers, err := p.write(all)
@@ -48,7 +48,8 @@ func (p *publisher) push(all []push) error {
 	return p.await(written{answers, began})
 }
 
-// write pushes all in one write, in calls of a batch each, and returns how many answers will come.
+// write sends the messages in one write, with one request per batch, and returns the number of
+// replies to expect.
 func (p *publisher) write(all []push) (answers int, err error) {
 	p.out = p.out[:0]
 	for batch := range slices.Chunk(all, p.batch) {
@@ -62,13 +63,13 @@ func (p *publisher) write(all []push) (answers int, err error) {
 	return answers, nil
 }
 
-// written is a write whose answers are to come.
+// written is a write whose replies have not been read yet.
 type written struct {
 	answers int
 	at      time.Time
 }
 
-// await reads the answers to w, the oldest write of which none were read.
+// await reads the replies to w, which must be the oldest write with unread replies.
 func (p *publisher) await(w written) error {
 	for left := w.answers; left > 0; {
 		n, answered, err := p.answer(p.in)
@@ -90,7 +91,7 @@ func (p *publisher) await(w written) error {
 	return nil
 }
 
-// read reads more behind what is left of in.
+// read appends more data from the connection to p.in.
 func (p *publisher) read() error {
 	kept := copy(p.buf, p.in)
 	if kept == len(p.buf) {
@@ -104,12 +105,12 @@ func (p *publisher) read() error {
 // pipeline is a publisher that does not wait for answers before it writes more.
 type pipeline struct {
 	*publisher
-	owed    chan written // bounded: one who never answers is not written to forever
+	owed    chan written // bounded, so that writing stops if the server never replies
 	reading sync.WaitGroup
 }
 
-// pipelined begins a pipeline over p. failed is told when an answer is bad or does not come, on
-// its goroutine.
+// pipelined starts a pipeline over p. The goroutine that reads replies calls failed if a reply is
+// an error or cannot be read.
 func (p *publisher) pipelined(failed func(error)) *pipeline {
 	const underWay = 1024
 	l := &pipeline{publisher: p, owed: make(chan written, underWay)}
@@ -127,7 +128,7 @@ func (p *publisher) pipelined(failed func(error)) *pipeline {
 	return l
 }
 
-// push writes all at once.
+// push sends the messages in one write without waiting for replies.
 func (l *pipeline) push(all []push) error {
 	began := time.Now()
 	answers, err := l.write(all)
@@ -137,7 +138,7 @@ func (l *pipeline) push(all []push) error {
 	return err
 }
 
-// end waits until all is answered.
+// end waits for all outstanding replies.
 func (l *pipeline) end() {
 	close(l.owed)
 	l.reading.Wait()

@@ -9,15 +9,15 @@ import (
 	"github.com/HdrHistogram/hdrhistogram-go"
 )
 
-// schedule is which messages are pushed when.
+// schedule says how many messages are pushed and how fast.
 type schedule struct {
 	messages int
-	window   int     // that may be on their way at a time; 0: any number
-	rate     float64 // a second, each due at its time; 0: as the window has room
+	window   int     // maximum number of messages in flight; 0 means no limit
+	rate     float64 // messages per second; 0 means as fast as the window allows
 }
 
-// publish pushes messages and waits until they have come everywhere and all is answered. It ends
-// with errStalled when nothing comes any more; then publishers are not to be used again.
+// publish pushes messages and waits until all are delivered and acknowledged. It returns errStalled
+// if progress stops. After that, the publishers must not be used again.
 func (t *trial) publish(ctx context.Context, s schedule) error {
 	g := newGate(s.messages, s.window)
 	base := t.crowd.follow(g.came)
@@ -26,13 +26,14 @@ func (t *trial) publish(ctx context.Context, s schedule) error {
 	})
 }
 
-// pushOnly pushes messages that nobody is there for and waits until all is answered.
+// pushOnly pushes messages without waiting for their delivery, and returns when all are
+// acknowledged.
 func (t *trial) pushOnly(ctx context.Context, s schedule) error {
 	return t.push(ctx, newGate(s.messages, 0), s.rate, func(context.Context) error { return nil })
 }
 
-// push lets all pushers push what g hands out. It returns when come has returned and they have
-// ended, or with its error, or that of a pusher.
+// push runs all pushers on the messages that g hands out. It returns when come has returned and the
+// pushers have finished, or with the first error of come or a pusher.
 func (t *trial) push(ctx context.Context, g *gate, rate float64, come func(context.Context) error) error {
 	if err := t.connect(); err != nil {
 		return err
@@ -80,7 +81,7 @@ func (t *trial) pushAll(ctx context.Context, cancel context.CancelCauseFunc, g *
 	return ended
 }
 
-// hangUp ends what publishers wait for.
+// hangUp closes the publishers' connections, which unblocks them.
 func (t *trial) hangUp() {
 	for _, p := range t.pushers {
 		if p.conn != nil {
@@ -89,7 +90,7 @@ func (t *trial) hangUp() {
 	}
 }
 
-// answered is how long answers took, of all publishers.
+// answered returns the reply times of all publishers.
 func (t *trial) answered() *hdrhistogram.Histogram {
 	all := newHistogram()
 	for _, p := range t.pushers {

@@ -10,11 +10,11 @@ import (
 type pace struct {
 	clock
 	began time.Duration
-	rate  float64 // messages a second; 0: whenever
+	rate  float64 // messages per second; 0 means no limit
 }
 
-// due waits until message number i is due and returns when that was; without a rate that is now.
-// The latency of a message that was pushed too late so has the delay in it.
+// due waits until message i is due and returns its due time, or the current time if there is no
+// rate. The latency of a message that is pushed late therefore includes the delay.
 func (p pace) due(ctx context.Context, i int) time.Duration {
 	if p.rate == 0 {
 		return p.now()
@@ -28,18 +28,18 @@ func (p pace) due(ctx context.Context, i int) time.Duration {
 type pusher struct {
 	conn      *publisher // nil: not connected yet
 	pipelined bool
-	keys      []int // numbers of them
+	keys      []int // key numbers
 	names     []string
-	sent      []int64    // by number of key, shared by all pushers
-	at        int        // of keys, in turn
-	random    *rand.Rand // nil: in turn
-	batch     []push     // of as many as can be written at once, with payloads
+	sent      []int64    // message counts by key number, shared by all pushers
+	at        int        // index of the next key in keys
+	random    *rand.Rand // nil if keys are used in turn
+	batch     []push     // preallocated pushes for the largest write
 }
 
-// atOnce is how many messages a pipelined publisher writes at once, if there is room for so many.
+// atOnce is the number of messages per write of a pipelined publisher, if the window allows it.
 const atOnce = 256
 
-// newPusher makes number i of those of l. It owns keys i, i + publishers, ….
+// newPusher returns pusher i of l. It owns the keys i, i+publishers, and so on.
 func newPusher(l *layout, i int, sent []int64, keyOf func(int) string) *pusher {
 	p := &pusher{pipelined: l.pipelined, sent: sent}
 	for key := i; key < l.keys; key += l.publishers {
@@ -83,7 +83,7 @@ func (p *pusher) run(ctx context.Context, failed func(error), g *gate, pace pace
 	}
 }
 
-// stamp makes batch messages to the next keys.
+// stamp assigns the next keys to the messages in batch and stamps their payloads.
 func (p *pusher) stamp(batch []push, due time.Duration) {
 	for i := range batch {
 		key := p.next()
@@ -93,7 +93,7 @@ func (p *pusher) stamp(batch []push, due time.Duration) {
 	}
 }
 
-// next chooses one of keys.
+// next returns the index in p.keys of the next key to push to.
 func (p *pusher) next() int {
 	if p.random != nil {
 		return p.random.IntN(len(p.keys))

@@ -7,11 +7,11 @@ import (
 	"text/tabwriter"
 )
 
-// column is one figure of a run of type R as tables show it: the median of the runs of a
-// subject, and behind it the least and the greatest.
+// column is a table column with one figure from runs of type R. Each cell shows the median of a
+// subject's runs, followed by the minimum and the maximum.
 type column[R any] struct {
 	name   string
-	format string // of the figure, as "%.2f"
+	format string // for example "%.2f"
 	value  func(R) float64
 }
 
@@ -51,7 +51,7 @@ func (c column[R]) of(runs []R) string {
 	return spread(c.format, values)
 }
 
-// spread is "median (min–max)" of values, of which there is at least one.
+// spread formats values as "median (min–max)". There must be at least one value.
 func spread(format string, values []float64) string {
 	if len(values) == 1 {
 		return fmt.Sprintf(format, values[0])
@@ -74,7 +74,7 @@ func plural(n int, what string) string {
 	return fmt.Sprintf("%d %ss", n, what)
 }
 
-// latencies are the columns of what took so long.
+// latencies returns the p50, p99 and maximum columns of a latency.
 func latencies[R any](what string, of func(R) Latency) []column[R] {
 	return []column[R]{
 		{what + " p50 ms", "%.2f", func(run R) float64 { return of(run).P50 / 1000 }},

@@ -5,12 +5,12 @@ import (
 	"io"
 )
 
-// ResumeConfig says how devices that come back are measured.
+// ResumeConfig configures Resume.
 type ResumeConfig struct {
 	Config
-	Connections int // devices, each with a key of its own
-	Backlog     int // messages that wait for each of them
-	Size        int // of a payload in bytes, at least MinPayload
+	Connections int // clients, each with its own key
+	Backlog     int // missed messages per client
+	Size        int // payload size in bytes, at least MinPayload
 }
 
 // ResumeReport is what Resume measured.
@@ -22,21 +22,21 @@ type ResumeReport struct {
 	Tally       Tally       `json:"tally"`
 }
 
-// ResumeRun is one run of Resume. All counts from the moment at which all devices are to come
-// back.
+// ResumeRun is one run of Resume. All times are measured from the moment at which the clients are
+// told to reconnect.
 type ResumeRun struct {
 	Subject           string  `json:"subject"`
-	Seconds           float64 `json:"seconds"` // until all have all
+	Seconds           float64 `json:"seconds"` // until all clients have received all messages
 	CPUPerDevice      float64 `json:"cpu_us_per_device"`
 	CPUPerMessage     float64 `json:"cpu_us_per_message"`
 	MessagesPerSecond float64 `json:"messages_per_second"`
-	Subscribed        Latency `json:"subscribed"` // until a device is subscribed
-	Resumed           Latency `json:"resumed"`    // until a message that waited has come
+	Subscribed        Latency `json:"subscribed"` // until a client is subscribed
+	Resumed           Latency `json:"resumed"`    // until a missed message has arrived
 	Cost              Cost    `json:"cost"`
 	Tally             Tally   `json:"tally"`
 }
 
-// WriteTable writes the report for people.
+// WriteTable writes the report as a human-readable table.
 func (r *ResumeReport) WriteTable(w io.Writer) error {
 	fmt.Fprintf(w, "%s come back at once, %s of %d bytes wait for each\n",
 		plural(r.Connections, "device"), plural(r.Backlog, "message"), r.Size)

@@ -6,8 +6,9 @@ import (
 	"fmt"
 )
 
-// Resume measures how devices get what they missed that come back all at once: each has seen one
-// message, left, and has a backlog of stored ones. The report comes also with ErrFailed.
+// Resume measures clients that all resume at the same time. Each client has received one message,
+// has disconnected, and has missed a backlog of stored messages. The report is also returned if the
+// error wraps ErrFailed.
 func Resume(ctx context.Context, cfg ResumeConfig) (*ResumeReport, error) {
 	runs, err := inTurn(ctx, &cfg.Config, cfg.run)
 	if err != nil {
@@ -44,7 +45,7 @@ func (cfg *ResumeConfig) run(ctx context.Context, s subject, which string) (run 
 	return run, err
 }
 
-// miss lets all devices see one message, leave, and miss the backlog.
+// miss delivers one message to each client, disconnects the clients, and pushes the backlog.
 func (cfg *ResumeConfig) miss(ctx context.Context, t *trial) error {
 	if err := t.crowd.grow(ctx, cfg.Connections, 0); err != nil {
 		return err
@@ -61,7 +62,7 @@ func (cfg *ResumeConfig) miss(ctx context.Context, t *trial) error {
 	return t.crowd.do(ctx, order{Do: tare})
 }
 
-// measure lets all come back. It ends with errStalled if they do not get all.
+// measure reconnects all clients. It returns errStalled if they do not receive the whole backlog.
 func (cfg *ResumeConfig) measure(ctx context.Context, t *trial) (run ResumeRun, err error) {
 	messages := cfg.Connections * cfg.Backlog
 	t.store.pauseDelay(false)

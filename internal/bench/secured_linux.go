@@ -11,13 +11,14 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// A connection over TLS has a goroutine while it shakes hands, which waits for its socket; then crypto/tls reads what epoll tells of, and
-// gets a temporary error when that was all.
+// A TLS connection has its own goroutine during the handshake, which blocks on the socket.
+// Afterwards, crypto/tls reads when epoll reports input, and gets a temporary error once the socket
+// has no more data.
 
 // line is the connection below crypto/tls.
 type line struct {
 	fd    int
-	waits bool // for the socket: while it shakes hands
+	waits bool // reads block; true during the handshake
 }
 
 // shaken is a connection whose handshake has ended.
@@ -26,7 +27,7 @@ type shaken struct {
 	err error
 }
 
-// wouldWait is what a read gets when there is nothing more.
+// wouldWait is the error of a read when no data is available.
 type wouldWait struct{}
 
 func (wouldWait) Error() string   { return "nothing has come" }
@@ -89,7 +90,8 @@ func (l *line) SetDeadline(time.Time) error      { return nil }
 func (l *line) SetReadDeadline(time.Time) error  { return nil }
 func (l *line) SetWriteDeadline(time.Time) error { return nil }
 
-// shake has connection i, which is connected now, shake hands and say what it says first. It is not watched meanwhile.
+// shake starts a goroutine that performs the TLS handshake of connection i and sends its hello. The
+// socket is removed from epoll meanwhile.
 func (s *swarm) shake(i int) error {
 	c := &s.subscribers[i]
 	if err := unix.EpollCtl(s.epoll, unix.EPOLL_CTL_DEL, c.fd, nil); err != nil {
@@ -108,7 +110,7 @@ func (s *swarm) shake(i int) error {
 	return nil
 }
 
-// shook watches the connections whose handshakes have ended.
+// shook adds the connections whose handshakes have finished to epoll again.
 func (s *swarm) shook() error {
 	for {
 		select {
@@ -132,7 +134,8 @@ func (s *swarm) shook() error {
 	}
 }
 
-// read reads what has come to c: with TLS a record, which may not be the last.
+// read reads available data. With TLS it reads one record, and more reports whether others may
+// follow.
 func (c *subscriber) read(buf []byte) (n int, more bool, err error) {
 	if c.secure == nil {
 		n, err = unix.Read(c.fd, buf)

@@ -16,7 +16,7 @@ type sharedStore struct {
 	*process
 	proxy     *delayProxy   // nil without a delay
 	address   string        // where the subject connects
-	roundTrip time.Duration // of a PING to address, before the subject was started
+	roundTrip time.Duration // time of a PING to address, measured before the subject started
 }
 
 // startSharedStore starts a store whose round trips take longer by delay.

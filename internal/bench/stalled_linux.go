@@ -17,7 +17,8 @@ import (
 	"time"
 )
 
-// besideStalled measures all runs twice in turn: with none of the connections stalled, and with some. Those are not counted.
+// besideStalled makes each run twice, first without and then with stalled connections. The stalled
+// connections are not included in the counts.
 func (cfg *LoadConfig) besideStalled(ctx context.Context) (all []LoadRun, err error) {
 	for range cfg.Runs {
 		for _, n := range []int{0, cfg.Stalled} {
@@ -33,14 +34,16 @@ func (cfg *LoadConfig) besideStalled(ctx context.Context) (all []LoadRun, err er
 	return all, nil
 }
 
-// What fills the way to a stalled subscriber: so much at a time, until the server has to keep some of it.
+// Limits for filling the socket buffers of a stalled subscriber until the server must queue
+// messages.
 const (
 	stalledBuffer  = 4 << 10
 	stalledPayload = 64 << 10
-	stalledPushes  = 1000 // at most
+	stalledPushes  = 1000 // maximum number of pushes
 )
 
-// stall has n connections subscribe to the key that all have, and read nothing more. When it returns messages wait for each at the server.
+// stall subscribes n connections to the shared key and then stops reading from them. When it
+// returns, the server has queued messages for each of them.
 func (t *trial) stall(ctx context.Context, n int) (closeAll func(), err error) {
 	var conns []net.Conn
 	closeAll = func() {
@@ -115,7 +118,7 @@ func awaitSubscribed(c net.Conn, said dialect, key string) error {
 	}
 }
 
-// fillUp pushes to key until messages wait for n connections.
+// fillUp pushes to key until the server has queued messages for n connections.
 func (t *trial) fillUp(ctx context.Context, key string, n int) error {
 	payload := bytes.Repeat([]byte("1"), stalledPayload)
 	waits := float64(n) * stalledQueue
@@ -135,10 +138,11 @@ func (t *trial) fillUp(ctx context.Context, key string, n int) error {
 	return errors.New("stalled subscribers take all that is pushed")
 }
 
-// stalledQueue is the least that a node holds for a connection for which something waits, in bytes.
+// stalledQueue is the minimum number of bytes that a node holds for a connection with queued
+// messages.
 const stalledQueue = 100
 
-// held is how much the node holds for connections.
+// held returns the number of bytes that the node holds for connections.
 func (t *trial) held(ctx context.Context) (held float64, err error) {
 	err = ask(ctx, http.MethodGet, "http://"+t.server.Ops+"/metrics", nil, func(line string) {
 		if value, ok := strings.CutPrefix(line, "gopush_memory_bytes "); ok {
@@ -148,7 +152,7 @@ func (t *trial) held(ctx context.Context) (held float64, err error) {
 	return held, err
 }
 
-// ask asks over HTTP and gives each line of the answer to line.
+// ask sends an HTTP request and passes each line of the response to line, unless line is nil.
 func ask(ctx context.Context, method, target string, body io.Reader, line func(string)) error {
 	ctx, cancel := context.WithTimeout(ctx, 10*time.Second)
 	defer cancel()

@@ -6,14 +6,15 @@ import (
 	"io"
 )
 
-// StoreConfig says what is stored.
+// StoreConfig configures Stored.
 type StoreConfig struct {
 	Config
 	Keys       int // at least as many as publishers: each has keys of its own
 	Publishers int // connections, at least one
-	Batch      int // pushes that a publisher has under way: it writes so many at once and waits for all answers, at least one
-	Messages   int // of each run
-	Size       int // of a payload in bytes, at least MinPayload
+	// pushes per write, at least one; a publisher waits for all replies before it writes again
+	Batch    int
+	Messages int // messages per run
+	Size     int // payload size in bytes, at least MinPayload
 }
 
 // StoreReport is what Stored measured.
@@ -33,12 +34,14 @@ type StoreRun struct {
 	Subject         string  `json:"subject"`
 	PushesPerSecond float64 `json:"pushes_per_second"`
 	CPUPerPush      float64 `json:"cpu_us_per_push"`
-	Answered        Latency `json:"answered"` // from a publisher's write until all of it was answered
-	Cost            Cost    `json:"cost"`
-	Tally           Tally   `json:"tally"` // of what was read at the end, beside all that was pushed
+	// time from a publisher's write until the last reply to it
+	Answered Latency `json:"answered"`
+	Cost     Cost    `json:"cost"`
+	// compares the messages read at the end with those pushed
+	Tally Tally `json:"tally"`
 }
 
-// WriteTable writes the report for people.
+// WriteTable writes the report as a human-readable table.
 func (r *StoreReport) WriteTable(w io.Writer) error {
 	fmt.Fprintf(w, "%s of %d bytes to %s, %d under way (%s, %d each), store: %s\n", plural(r.Messages, "message"), r.Size,
 		plural(r.Keys, "key"), r.Publishers*r.Batch, plural(r.Publishers, "publisher"), r.Batch, cmp.Or(r.Store, AsItComes))

@@ -7,8 +7,9 @@ import (
 	"time"
 )
 
-// Stored measures what it costs to store messages that nobody is there for, until each is answered. At the end
-// all are counted and read back, each as a key has it. The report comes also with ErrFailed.
+// Stored measures what it costs to store and acknowledge messages for keys without subscribers. At
+// the end, it counts and reads back the messages of every key. The report is also returned if the
+// error wraps ErrFailed.
 func Stored(ctx context.Context, cfg StoreConfig) (*StoreReport, error) {
 	runs, err := inTurn(ctx, &cfg.Config, cfg.run)
 	if err != nil {
@@ -28,7 +29,8 @@ func (cfg *StoreConfig) run(ctx context.Context, s subject, which string) (run S
 	const hour = 3600
 	t, err := cfg.trial(ctx, s, layout{
 		keys: cfg.Keys, publishers: cfg.Publishers, batch: cfg.Batch, size: cfg.Size,
-		expire: hour, stored: cfg.Keys + cfg.Messages, // if all were of one key, none is trimmed
+		// Nothing is trimmed, even if all messages go to one key.
+		expire: hour, stored: cfg.Keys + cfg.Messages,
 	})
 	if err != nil {
 		return run, err
@@ -37,7 +39,8 @@ func (cfg *StoreConfig) run(ctx context.Context, s subject, which string) (run S
 	if _, ok := s.backend(&t.server.Target, hour).(reader); !ok {
 		return run, errors.New("what it has stored is not read with XLEN and XRANGE: only protocol \"streams\" is")
 	}
-	if err := t.pushOnly(ctx, schedule{messages: cfg.Keys}); err != nil { // what is made once for each key
+	// Trigger the one-time setup of each key.
+	if err := t.pushOnly(ctx, schedule{messages: cfg.Keys}); err != nil {
 		return run, fmt.Errorf("the first messages: %w", err)
 	}
 	cfg.progress(which + ": storing")
@@ -73,7 +76,8 @@ func (cfg *StoreConfig) measure(ctx context.Context, t *trial) (run StoreRun, er
 	}, err
 }
 
-// readStored reads all that every key has, over a connection of its own, and counts it beside what was pushed.
+// readStored reads the messages of every key over a new connection and compares them with the
+// pushed messages.
 func (t *trial) readStored(ctx context.Context) (tally Tally, err error) {
 	at := &t.server.Target
 	conn, err := newPublisher(at.Admin, t.subject.backend(at, t.layout.expire), 1)
@@ -90,7 +94,8 @@ func (t *trial) readStored(ctx context.Context) (tally Tally, err error) {
 	return tally, nil
 }
 
-// readKey reads what is stored for a key, to which so many messages were sent, page by page.
+// readKey reads the stored messages of a key page by page. sent is the number of messages pushed to
+// the key.
 func (p *publisher) readKey(name string, key int, sent int64, tally *Tally) error {
 	const page = 200
 	r := p.backend.(reader)
@@ -125,7 +130,7 @@ func (p *publisher) readKey(name string, key int, sent int64, tally *Tally) erro
 	return nil
 }
 
-// takeAll notes messages that were read of a key.
+// takeAll records messages that were read from a key.
 func (k *track) takeAll(messages []item, key int, tally *Tally) error {
 	for _, m := range messages {
 		a, err := parsePayload(m.payload)
@@ -141,7 +146,8 @@ func (k *track) takeAll(messages []item, key int, tally *Tally) error {
 	return nil
 }
 
-// ask sends a question and lets take take the answer; n is 0 while it is not complete.
+// ask sends a request and calls take until it has parsed the reply. take must return 0 while the
+// reply is incomplete.
 func (p *publisher) ask(question []byte, take func(buf []byte) (n int, err error)) error {
 	if err := p.conn.SetDeadline(time.Now().Add(patience)); err != nil {
 		return err

@@ -8,13 +8,15 @@ import (
 	"gopush/internal/wire/resp"
 )
 
-// streamReader is a subscriber that has one XREAD without an end on its way, and sends the next behind the last message it
-// has seen. The first one is for all that there is: a message cannot come between its being subscribed and its reading.
+// streamReader is a subscriber that always has one blocking XREAD outstanding, starting after the
+// last message it has seen. The first XREAD starts at the beginning of the stream, so no message
+// can be missed between subscribing and reading.
 type streamReader struct{}
 
 func (s streamReader) hello(key string) []byte { return s.resume(key, 0) }
 
-// resume sends a PING before, for an answer that comes at once.
+// resume sends a PING before the XREAD. The immediate reply serves as the confirmation of the
+// subscription.
 func (s streamReader) resume(key string, mid int64) []byte {
 	return s.ask(appendCommand(nil, 1, "PING"), key, mid)
 }
@@ -57,7 +59,7 @@ func (streamWriter) pushes(dst []byte, batch []push) (out []byte, answers int) {
 	return dst, len(batch)
 }
 
-// answer takes the id of a message.
+// answer parses the reply to XADD, which is a message ID.
 func (streamWriter) answer(buf []byte) (n int, answered bool, err error) {
 	r := reply{buf: buf}
 	r.bulk()
@@ -87,15 +89,15 @@ func (streamWriter) paged(buf []byte) (messages []item, n int, err error) {
 	return r.messages()
 }
 
-// midStep is how many IDs a millisecond has, as message.FormatID writes them.
+// midStep is the number of message IDs per millisecond, as in message.FormatID.
 const midStep = 10_000
 
-// appendID appends an id as an argument, with prefix before it.
+// appendID appends prefix and the message ID as one argument.
 func appendID(dst []byte, prefix string, mid int64) []byte {
 	return resp.AppendBulk(dst, fmt.Sprintf("%s%d-%d", prefix, mid/midStep, mid%midStep))
 }
 
-// parseID reads an id.
+// parseID parses a stream ID of the form MS-SEQ.
 func parseID(id []byte) (mid int64, err error) {
 	before, after, _ := bytes.Cut(id, []byte("-"))
 	ms, ok1 := digits(before)
@@ -106,12 +108,13 @@ func parseID(id []byte) (mid int64, err error) {
 	return ms*midStep + seq, nil
 }
 
-// reply takes a reply apart, from its start. Behind what is not complete, or not what was asked for, all is empty.
+// reply parses a RESP reply from its start. Once the input is incomplete or unexpected, its methods
+// return zero values.
 type reply struct {
 	buf []byte
-	at  int   // what was taken of it
-	cut bool  // it is not complete
-	err error // why it is refused
+	at  int   // bytes consumed
+	cut bool  // the reply is incomplete
+	err error // why the reply is invalid
 }
 
 // taken returns how long the reply was; 0 if it is not complete.
@@ -122,7 +125,7 @@ func (r *reply) taken() (n int, err error) {
 	return r.at, nil
 }
 
-// messages takes messages with their ids to the end of the reply, and returns what taken does.
+// messages parses the array of messages that ends the reply. n and err are the results of taken.
 func (r *reply) messages() (all []item, n int, err error) {
 	count := r.head('*')
 	all = make([]item, 0, min(count, len(r.buf)))
@@ -145,7 +148,7 @@ func (r *reply) messages() (all []item, n int, err error) {
 	return all, n, err
 }
 
-// array takes the head of an array that has to have so many elements.
+// array parses an array header, which must announce the given number of elements.
 func (r *reply) array(elements int) {
 	begin := r.at
 	if n := r.head('*'); n != elements && !r.cut && r.err == nil {
@@ -153,7 +156,7 @@ func (r *reply) array(elements int) {
 	}
 }
 
-// bulk takes a bulk string.
+// bulk parses a bulk string.
 func (r *reply) bulk() []byte {
 	length := r.head('$')
 	end := r.at + length + len("\r\n")
@@ -166,7 +169,7 @@ func (r *reply) bulk() []byte {
 	return text
 }
 
-// head takes a line that is kind and a number.
+// head parses a line that consists of the type byte kind and a number.
 func (r *reply) head(kind byte) int {
 	length := bytes.IndexByte(r.buf[r.at:], '\n')
 	if r.cut || r.err != nil || length < 0 {

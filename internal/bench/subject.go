@@ -5,24 +5,25 @@ import (
 	"fmt"
 )
 
-// subject is a server that can be measured: how it is started, and what its subscribers and its
-// publishers say. All else is the same for every subject, so that figures can be compared.
+// subject is a server that can be measured. It defines how the server is started and which
+// protocols subscribers and publishers use. All other code is shared, so that results are
+// comparable.
 type subject interface {
-	// name is what tables call it and what Config.Subjects asks for: "gopush tcp".
+	// name returns the name used in tables and in Config.Subjects, such as "gopush tcp".
 	name() string
-	// start starts it on free loopback ports and returns when it takes connections.
+	// start starts the server on free loopback ports and returns when it accepts connections.
 	start(ctx context.Context, need needs) (*process, error)
-	// dialect returns what the subscribers of t say and hear.
+	// dialect returns the protocol for subscribers of t.
 	dialect(t *Target) dialect
-	// backend returns what one publisher to t says and hears. Messages are kept for expire
-	// seconds, 0: not at all.
+	// backend returns the protocol for one publisher to t. Messages are stored for expire seconds;
+	// 0 means unstored.
 	backend(t *Target, expire int) backend
 }
 
-// needs is what a run asks of the server.
+// needs holds the server settings that a run requires.
 type needs struct {
-	stored int    // messages kept for a key; 0: it does not matter
-	store  Store  // where
+	stored int    // messages to keep per key; 0 keeps the default
+	store  Store  // where messages are stored
 	redis  string // address of the store InRedis, which the caller has started
 }
 
@@ -32,30 +33,33 @@ type redisUser interface {
 	streamOf(key string) string
 }
 
-// dialect is the subscriber's side of a protocol. It keeps nothing of a connection: one serves all.
+// dialect is the subscriber's side of a protocol. It has no per-connection state, so one value
+// serves all connections.
 type dialect interface {
 	// hello returns what a subscriber of key sends when it is connected.
 	hello(key string) []byte
-	// next takes one item from the start of buf, which it may change. n is 0 if it is not
-	// complete; err says why the server, or what it sent, is refused.
+	// next parses one item at the start of buf, and may modify buf. n is 0 if the item is
+	// incomplete. It returns an error if the server refused the subscription or sent invalid data.
 	next(buf []byte) (it item, n int, err error)
 }
 
 // resumer is a dialect in which a subscriber can ask for what it has missed.
 type resumer interface {
-	// resume returns what a subscriber of key sends that has seen messages up to mid; 0: none.
+	// resume returns the request to subscribe to key after message ID mid. If mid is 0, the
+	// subscriber has seen no message.
 	resume(key string, mid int64) []byte
 }
 
-// asker is a resumer whose subscribers hear nothing but answers: after each that has messages they
-// ask again.
+// asker is a resumer whose subscribers receive messages only in replies. They send a new request
+// after each reply that contains messages.
 type asker interface {
 	resumer
-	// ask appends what a subscriber of key sends that has seen messages up to mid; 0: none.
+	// ask appends the request for the messages of key after message ID mid, which may be 0.
 	ask(dst []byte, key string, mid int64) []byte
 }
 
-// talker is a dialect in which a subscriber says more than its hello, or what it resumes with: it sends that only when it has heard that the connection is opened.
+// talker is a dialect in which a subscriber must first open the connection, and must answer pings.
+// It sends its hello or resume request only after the server has confirmed the connection.
 type talker interface {
 	// open returns what a subscriber sends when it is connected.
 	open() []byte
@@ -63,46 +67,46 @@ type talker interface {
 	pong() []byte
 }
 
-// item is what a subscriber hears.
+// item is a message or reply that a subscriber receives.
 type item struct {
 	kind    itemKind
-	payload []byte // of a message, as it was pushed; part of the buffer it was read from
-	mid     int64  // of a message; 0 where the protocol has none
-	more    []item // what came behind this one in the same answer or frame
+	payload []byte // payload of a message as pushed; points into the read buffer
+	mid     int64  // message ID; 0 if the protocol has none
+	more    []item // further items in the same reply or frame
 }
 
 type itemKind uint8
 
 const (
-	nothing    itemKind = iota // means nothing to a measurement
+	nothing    itemKind = iota // irrelevant to the measurement
 	opened                     // the server waits for the hello of a talker
-	pinged                     // has to be answered by a talker
-	subscribed                 // from now on messages come
-	delivery                   // is a message
+	pinged                     // a ping that a talker must answer
+	subscribed                 // the subscription is active
+	delivery                   // a message
 )
 
 // backend is the publisher's side of a protocol, for one connection.
 type backend interface {
-	// hello returns what a publisher sends first; nil: nothing.
+	// hello returns the bytes that a publisher sends first, or nil.
 	hello() []byte
-	// pushes appends what pushes all of batch, and says how many answers will come to it; 0
-	// where the protocol has none.
+	// pushes appends the requests for batch to dst. It also returns the number of replies to
+	// expect, which is 0 if the protocol has none.
 	pushes(dst []byte, batch []push) (out []byte, answers int)
-	// answer takes one item from the start of buf. n is 0 if it is not complete; answered is
-	// false for what answers no push; err is what a push was refused with.
+	// answer parses one reply at the start of buf. n is 0 if the reply is incomplete. answered
+	// reports whether it is the reply to a push. err is set if the push was refused.
 	answer(buf []byte) (n int, answered bool, err error)
 }
 
 // reader is a backend that can also read what is stored.
 type reader interface {
 	backend
-	// count appends a question for the number of messages that key has.
+	// count appends a request for the number of messages of key.
 	count(dst []byte, key string) []byte
-	// counted takes the answer from the start of buf. n is 0 if it is not complete.
+	// counted parses the reply to count at the start of buf. n is 0 if it is incomplete.
 	counted(buf []byte) (count, n int, err error)
-	// page appends a question for at most limit messages of key above mid, oldest first.
+	// page appends a request for at most limit messages of key above mid, oldest first.
 	page(dst []byte, key string, mid int64, limit int) []byte
-	// paged takes the answer from the start of buf. n is 0 if it is not complete.
+	// paged parses the reply to page at the start of buf. n is 0 if it is incomplete.
 	paged(buf []byte) (messages []item, n int, err error)
 }
 
@@ -112,8 +116,8 @@ type push struct {
 	payload []byte
 }
 
-// subject returns the one with the given name: that of Target, unless it is the floor, if there
-// is a Target.
+// subject returns the subject with the given name. If c.Target is set, every subject except the
+// baseline uses that running server.
 func (c *Config) subject(name string) (subject, error) {
 	for _, s := range []subject{
 		&gopush{binary: c.Binary, protocol: TCP},
@@ -155,7 +159,7 @@ func (c *Config) subject(name string) (subject, error) {
 	return nil, fmt.Errorf("there is no subject %q to measure", name)
 }
 
-// running is a subject that somebody else has started.
+// running is a subject whose server was started outside the measurement.
 type running struct {
 	subject
 	at Target

@@ -15,29 +15,30 @@ import (
 )
 
 const (
-	maxConnecting = 256     // connections that are being opened at a time
+	maxConnecting = 256     // maximum number of connections being opened at a time
 	perSource     = 10_000  // connections from one loopback address, well below the ephemeral ports
-	readBytes     = 1 << 16 // read at a time
+	readBytes     = 1 << 16 // size of the read buffer
 
-	wakeUp = -1 // the number that epoll knows the eventfd by
+	wakeUp = -1 // identifies the eventfd in epoll events
 )
 
-// plan is what a swarm is told of its run. It goes over a pipe to workers in other processes.
+// plan describes a run to a swarm. It is sent through a pipe to workers in other processes.
 type plan struct {
-	Subject string // whose dialect is spoken
+	Subject string // name of the subject, which determines the protocol
 	Target  Target
 	Shared  bool     // all connections subscribe to one key
-	Key     string   // that key, or what the keys of all connections begin with
-	Servers []string // public addresses: connection number i is made to the i-th of them, in turn
-	Later   []string // where a connection that a server ends comes back to, in turn; none: it does not
-	Owners  []string // names of the nodes of a cluster of which the first owns all keys; none: it does not matter
-	Part    int      // the connections of this swarm are numbers Part, Part + Parts, …
-	Parts   int      // of all
+	Key     string   // the shared key, or the prefix of all keys
+	Servers []string // public addresses, assigned to connections in turn
+	// addresses for reconnecting after a server closes a connection; empty means no reconnect
+	Later  []string
+	Owners []string // node names of a cluster whose first node must own all keys; may be empty
+	Part   int      // the connections of this swarm are numbers Part, Part + Parts, …
+	Parts  int      // number of swarms
 
-	ring *ring.Ring // of Owners; nil: not made yet
+	ring *ring.Ring // ring of Owners, built on first use
 }
 
-// keyOf is the key of connection number i of all swarms.
+// keyOf returns the key of connection i, where i counts the connections of all swarms.
 func (p *plan) keyOf(i int) string {
 	if p.Shared {
 		return p.owned(p.Key)
@@ -45,7 +46,8 @@ func (p *plan) keyOf(i int) string {
 	return p.owned(fmt.Sprintf("%s-%06d", p.Key, i))
 }
 
-// owned is key, or the first of key.1, key.2, … that the first of Owners owns.
+// owned returns the first of key, key.1, key.2, … that belongs to Owners[0]. Without Owners it
+// returns key.
 func (p *plan) owned(key string) string {
 	if len(p.Owners) == 0 {
 		return key
@@ -60,7 +62,7 @@ func (p *plan) owned(key string) string {
 	return name
 }
 
-// number is that of connection i of this swarm among those of all swarms.
+// number converts the index i within this swarm to the connection's number among all swarms.
 func (p *plan) number(i int) int { return p.Part + i*p.Parts }
 
 // swarm is many subscribers on one epoll set. One goroutine does all of their work.
@@ -68,44 +70,44 @@ type swarm struct {
 	plan
 	clock
 	epoll       int
-	wake        *os.File         // an eventfd in it
-	servers     []netip.AddrPort // Servers
-	later       []netip.AddrPort // Later
+	wake        *os.File         // eventfd that interrupts epoll_wait
+	servers     []netip.AddrPort // resolved from Servers
+	later       []netip.AddrPort // resolved from Later
 	dialect     dialect
-	asker       asker        // the dialect, if it is one
-	talker      talker       // likewise
-	subscribers []subscriber // by the number that epoll knows them by
+	asker       asker        // the dialect if it implements asker, or nil
+	talker      talker       // the dialect if it implements talker, or nil
+	subscribers []subscriber // indexed by the number in their epoll events
 	absent      []absence    // connections to be opened, in the order they are due
 	opening     int          // connections that are not subscribed yet
 
-	came    []int // Shared: by sequence number, how many connections have it
-	through int   // messages that have come to all that had to get them
-	arrived int   // messages that came for the first time, at all connections
-	secure  bool  // TLS is spoken
+	came    []int // with Shared, how many connections have received each sequence number
+	through int   // messages that have reached all their subscribers
+	arrived int   // deliveries to all connections, without duplicates
+	secure  bool  // connections use TLS
 	shaken  chan shaken
-	moves   int // connections that a server ended or refused, and that came back at another
+	moves   int // reconnects after a server closed or refused a connection
 	outcome
 
-	buf    []byte // of what is read
-	out    []byte // of what is asked
+	buf    []byte // read buffer
+	out    []byte // request buffer
 	events []unix.EpollEvent
 }
 
 // absence is a connection to be opened.
 type absence struct {
 	i   int
-	due time.Duration // when; what it waits longer counts as latency; 0: at once
+	due time.Duration // when to open it; any further wait counts as latency; 0 means immediately
 }
 
 type subscriber struct {
 	fd         int           // -1: closed
-	returns    bool          // it was here before: it resumes
-	moved      int           // how often it lost its server, where there are later ones
+	returns    bool          // the client has been subscribed before, so it resumes
+	moved      int           // number of reconnects to the servers in Later
 	hello      []byte        // to be sent as soon as the socket is connected; nil: sent
 	secure     *tls.Conn     // nil: plain, or not connected yet
-	due        time.Duration // when it had to be opened
-	subscribed time.Duration // when it was; 0: it is not
-	part       []byte        // of an item that came in part
+	due        time.Duration // when the connection was scheduled to open
+	subscribed time.Duration // when it was subscribed; 0 if it is not subscribed
+	part       []byte        // start of an incomplete item
 	track
 }
 
@@ -141,7 +143,7 @@ func newSwarm(p plan) (*swarm, error) {
 	}, nil
 }
 
-// resolve returns addresses as sockets take them.
+// resolve resolves addrs to IPv4 addresses.
 func resolve(addrs []string) (all []netip.AddrPort, err error) {
 	for _, text := range addrs {
 		addr, err := net.ResolveTCPAddr("tcp4", text)
@@ -154,7 +156,8 @@ func resolve(addrs []string) (all []netip.AddrPort, err error) {
 	return all, nil
 }
 
-// serverOf is where connection i connects to: its own server, and the later ones when it has lost that.
+// serverOf returns the address for connection i: its initial server, or one from Later once it has
+// lost that server.
 func (s *swarm) serverOf(i int) netip.AddrPort {
 	if moved := s.subscribers[i].moved; moved > 0 {
 		return s.later[(s.number(i)+moved)%len(s.later)]
@@ -178,7 +181,7 @@ func newEpoll() (epoll int, wake *os.File, err error) {
 	return epoll, os.NewFile(uintptr(fd), "eventfd"), nil
 }
 
-// awake ends the pump that is waiting, or the next one, from any goroutine.
+// awake interrupts the current or next call of pump. Any goroutine may call it.
 func (s *swarm) awake() { s.wake.Write([]byte{1, 0, 0, 0, 0, 0, 0, 0}) }
 
 // close closes all connections.
@@ -190,8 +193,8 @@ func (s *swarm) close() {
 	unix.Close(s.epoll)
 }
 
-// hangUp closes a connection by reset: a swarm must not leave thousands of ports behind that
-// nobody can use for a minute.
+// hangUp closes a connection with a TCP reset. A normal close would leave thousands of ports in
+// TIME_WAIT for a minute.
 func (s *swarm) hangUp(c *subscriber) {
 	if c.fd < 0 {
 		return
@@ -204,7 +207,8 @@ func (s *swarm) hangUp(c *subscriber) {
 	c.fd, c.subscribed, c.part, c.hello, c.secure = -1, 0, nil, nil, nil
 }
 
-// grow adds connections until there are n, at most rate a second; 0: as fast as they can.
+// grow schedules new connections until there are n, at most rate per second. A rate of 0 means no
+// limit.
 func (s *swarm) grow(n int, rate float64) {
 	began, have := s.now(), len(s.subscribers)
 	for i := have; i < n; i++ {
@@ -236,11 +240,10 @@ func (s *swarm) fill() error {
 	return nil
 }
 
-// complete tells whether every connection that has to be there is subscribed, or was closed by
-// the server.
+// complete reports whether every scheduled connection is subscribed or was closed by the server.
 func (s *swarm) complete() bool { return s.opening == 0 && len(s.absent) == 0 }
 
-// open opens connection i. If it has been there before it resumes.
+// open opens connection i. A client that has been subscribed before resumes.
 func (s *swarm) open(i int, due time.Duration) error {
 	fd, err := unix.Socket(unix.AF_INET, unix.SOCK_STREAM|unix.SOCK_NONBLOCK|unix.SOCK_CLOEXEC, 0)
 	if err != nil {
@@ -266,7 +269,8 @@ func (s *swarm) open(i int, due time.Duration) error {
 	return unix.EpollCtl(s.epoll, unix.EPOLL_CTL_ADD, fd, &event)
 }
 
-// helloOf is what connection i subscribes with: after its first time, it resumes.
+// helloOf returns the subscribe request of connection i, or its resume request if it has been
+// subscribed before.
 func (s *swarm) helloOf(i int) []byte {
 	c, key := &s.subscribers[i], s.keyOf(s.number(i))
 	if r, ok := s.dialect.(resumer); ok && c.returns {
@@ -275,8 +279,8 @@ func (s *swarm) helloOf(i int) []byte {
 	return s.dialect.hello(key)
 }
 
-// bind gives connection i a loopback address of its own range, 127.0.0.1, 127.0.0.2, …, so that
-// ports do not run short; the port is chosen by connect.
+// bind binds connection i to one of the source addresses 127.0.0.1, 127.0.0.2, …, so that ports do
+// not run out. The port is chosen later, by connect.
 func (s *swarm) bind(fd, i int, server netip.AddrPort) error {
 	if !server.Addr().IsLoopback() {
 		return nil

@@ -10,7 +10,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// pump waits for at most timeout, reads what has come, and returns from how many connections.
+// pump waits for at most timeout, serves the connections that are ready, and returns the number of
+// events.
 func (s *swarm) pump(timeout time.Duration) (n int, err error) {
 	n, err = unix.EpollWait(s.epoll, s.events, int(timeout.Milliseconds()))
 	if errors.Is(err, unix.EINTR) {
@@ -32,12 +33,12 @@ func (s *swarm) pump(timeout time.Duration) (n int, err error) {
 	return n, nil
 }
 
-// serve does what connection i is ready for. A connection that the server ends is counted; one
-// that says what it must not is an error.
+// serve handles the epoll events of connection i. A close by the server is counted in the tally.
+// Invalid data is an error.
 func (s *swarm) serve(i int, ready uint32) error {
 	c := &s.subscribers[i]
 	if c.fd < 0 {
-		return nil // it left while this was on its way
+		return nil // The connection was closed after the event was reported.
 	}
 	if c.hello != nil && ready&unix.EPOLLOUT != 0 {
 		if s.secure {
@@ -54,7 +55,7 @@ func (s *swarm) serve(i int, ready uint32) error {
 	return nil
 }
 
-// take takes some of what has come to connection i, and tells whether there may be more.
+// take reads once from connection i and reports whether more data may be available.
 func (s *swarm) take(i int, c *subscriber) (more bool, err error) {
 	n, more, err := c.read(s.buf)
 	switch {
@@ -74,7 +75,7 @@ func (s *swarm) take(i int, c *subscriber) (more bool, err error) {
 	s.bytes += n
 	if err := s.feed(i, s.buf[:n]); err != nil {
 		if len(s.later) > 0 && c.subscribed == 0 {
-			s.move(i) // refused: elsewhere it may not be
+			s.move(i) // Another server may accept the subscription.
 			return false, nil
 		}
 		return false, fmt.Errorf("connection %d: %w", s.number(i)+1, err)
@@ -82,7 +83,8 @@ func (s *swarm) take(i int, c *subscriber) (more bool, err error) {
 	return more, nil
 }
 
-// move has connection i, which its server has ended or refused, come back at another one: at once, or a moment later where it was not subscribed.
+// move reconnects connection i to another server after its server has closed or refused it. If the
+// connection was not subscribed, it waits briefly first.
 func (s *swarm) move(i int) {
 	const again = 50 * time.Millisecond
 	c := &s.subscribers[i]
@@ -96,7 +98,8 @@ func (s *swarm) move(i int) {
 	s.absent = append(s.absent, lost)
 }
 
-// greet sends the hello of connection i, which is connected now, and asks for input only.
+// greet sends the hello of the newly established connection i, and then tells epoll to report only
+// input.
 func (s *swarm) greet(i int) error {
 	c := &s.subscribers[i]
 	if n, err := unix.Write(c.fd, c.hello); n != len(c.hello) {
@@ -110,7 +113,7 @@ func (s *swarm) greet(i int) error {
 	return unix.EpollCtl(s.epoll, unix.EPOLL_CTL_MOD, c.fd, &unix.EpollEvent{Events: unix.EPOLLIN, Fd: int32(i)})
 }
 
-// feed takes all that is complete of what the server has sent to connection i.
+// feed handles the complete items in data from connection i and keeps the incomplete rest.
 func (s *swarm) feed(i int, data []byte) error {
 	c := &s.subscribers[i]
 	if len(c.part) > 0 {
@@ -135,7 +138,7 @@ func (s *swarm) feed(i int, data []byte) error {
 	return nil
 }
 
-// item takes an item that connection i has read at now, and what came with it.
+// item handles an item that connection i read at time now, and the further items of the same reply.
 func (s *swarm) item(i int, it item, now time.Duration) error {
 	if err := s.hear(i, it, now); err != nil {
 		return err
@@ -151,7 +154,7 @@ func (s *swarm) item(i int, it item, now time.Duration) error {
 	return nil
 }
 
-// hear takes one item that connection i has read at now.
+// hear handles a single item that connection i read at time now.
 func (s *swarm) hear(i int, it item, now time.Duration) error {
 	c := &s.subscribers[i]
 	switch it.kind {
@@ -171,7 +174,7 @@ func (s *swarm) hear(i int, it item, now time.Duration) error {
 	return nil
 }
 
-// message takes a message that connection i has read at now.
+// message checks and counts a message that connection i read at time now.
 func (s *swarm) message(i int, it item, now time.Duration) error {
 	a, err := parsePayload(it.payload)
 	if err != nil {
@@ -187,7 +190,7 @@ func (s *swarm) message(i int, it item, now time.Duration) error {
 	return nil
 }
 
-// askAgain lets connection i ask for what comes behind all that it has seen, if it has to ask.
+// askAgain requests the next messages for connection i, if the protocol needs such requests.
 func (s *swarm) askAgain(i int) error {
 	if s.asker == nil {
 		return nil
@@ -196,15 +199,16 @@ func (s *swarm) askAgain(i int) error {
 	return s.say(i, s.out)
 }
 
-// say has connection i send text, which is short.
+// say writes text, which must be short, to connection i.
 func (s *swarm) say(i int, text []byte) error {
 	if n, err := unix.Write(s.subscribers[i].fd, text); n != len(text) && !errors.Is(err, unix.EPIPE) && !errors.Is(err, unix.ECONNRESET) {
-		return fmt.Errorf("answer the server: %w", err) // one whose end was closed is seen when it is read
+		// A closed connection is detected by the next read instead.
+		return fmt.Errorf("answer the server: %w", err)
 	}
 	return nil
 }
 
-// took notes a message that came to c for the first time.
+// took records a message that c has received for the first time.
 func (s *swarm) took(c *subscriber, a arrival, now time.Duration) {
 	s.arrived++
 	if a.sent < c.subscribed {
@@ -225,8 +229,8 @@ func (s *swarm) took(c *subscriber, a arrival, now time.Duration) {
 	}
 }
 
-// end counts what never came of the messages that each connection had to get: last has their
-// number for each key, or one number for the one key. nil: nothing had to come.
+// end counts the messages that each connection has lost. last holds the number of messages pushed
+// to each key. If last is nil, end does nothing.
 func (s *swarm) end(last []int64) {
 	if last == nil {
 		return
@@ -251,7 +255,7 @@ func (s *swarm) leave() {
 	}
 }
 
-// comeBack lets all connections that are closed come back now.
+// comeBack schedules all closed connections to reconnect now.
 func (s *swarm) comeBack() {
 	now := s.now()
 	s.absent = nil
@@ -262,7 +266,7 @@ func (s *swarm) comeBack() {
 	}
 }
 
-// forget makes all connections as if they had seen nothing, and all counts zero. They are closed.
+// forget closes all connections, clears their positions, and resets all counts.
 func (s *swarm) forget() {
 	s.leave()
 	for i := range s.subscribers {

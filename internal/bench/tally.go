@@ -2,17 +2,18 @@ package bench
 
 import "fmt"
 
-// Tally is what all subscribers of a measurement got, beside what they had to get.
+// Tally compares the messages that the subscribers received with those they should have received.
 type Tally struct {
-	Received   int `json:"received"`     // messages, doubled ones included
-	Lost       int `json:"lost"`         // never came
-	Doubled    int `json:"doubled"`      // came again
-	OutOfOrder int `json:"out_of_order"` // came after a later one, or with a mid that did not grow
-	Closed     int `json:"closed"`       // connections that ended by themselves
+	Received int `json:"received"` // messages, including duplicates
+	Lost     int `json:"lost"`     // never arrived
+	Doubled  int `json:"doubled"`  // duplicates
+	// arrived after a later message, or with an ID that did not increase
+	OutOfOrder int `json:"out_of_order"`
+	Closed     int `json:"closed"` // connections that closed unexpectedly
 }
 
-// Err is nil if everything came exactly once and in order and every connection stayed, else an
-// ErrFailed with the counts.
+// Err returns nil if every message arrived exactly once and in order, and no connection closed
+// unexpectedly. Otherwise it returns an error with the counts that wraps ErrFailed.
 func (t Tally) Err() error {
 	if t.Lost+t.Doubled+t.OutOfOrder+t.Closed == 0 {
 		return nil
@@ -29,20 +30,20 @@ func (t *Tally) add(u Tally) {
 	t.Closed += u.Closed
 }
 
-// track is how far one subscriber has come in the sequence 1, 2, 3, … that it has to get.
+// track follows one subscriber's progress through the expected sequence 1, 2, 3, ….
 type track struct {
 	last    int64              // highest sequence number seen
-	mid     int64              // highest mid seen; 0 where the protocol has none
-	missing map[int64]struct{} // below last, not seen; nil while there is none
+	mid     int64              // highest message ID seen; 0 if the protocol has none
+	missing map[int64]struct{} // sequence numbers below last that have not arrived; may be nil
 }
 
-// take notes a message and tells whether it is one that had not come before.
+// take records a message and reports whether it arrived for the first time.
 func (t *track) take(a arrival, tally *Tally) bool {
 	tally.Received++
 	_, missed := t.missing[a.seq]
 	if a.seq <= t.last && !missed {
 		tally.Doubled++
-		t.mid = max(t.mid, a.mid) // who asks for what is above it must not get it again
+		t.mid = max(t.mid, a.mid) // The next request must not fetch this duplicate again.
 		return false
 	}
 	if missed || a.mid > 0 && a.mid <= t.mid {
@@ -54,7 +55,7 @@ func (t *track) take(a arrival, tally *Tally) bool {
 	return true
 }
 
-// miss notes all between the last one and seq as missing.
+// miss marks the sequence numbers between t.last and seq as missing.
 func (t *track) miss(seq int64) {
 	for skipped := t.last + 1; skipped < seq; skipped++ {
 		if t.missing == nil {
@@ -64,7 +65,7 @@ func (t *track) miss(seq int64) {
 	}
 }
 
-// end counts what never came of the messages up to last.
+// end counts the messages up to last that never arrived as lost.
 func (t *track) end(last int64, tally *Tally) {
 	tally.Lost += len(t.missing) + int(max(0, last-t.last))
 }

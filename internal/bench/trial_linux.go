@@ -22,19 +22,19 @@ type trial struct {
 
 // layout says who subscribes and publishes in a trial.
 type layout struct {
-	connections int  // at most
-	shared      bool // all connections have one key, else each one of its own
+	connections int  // maximum number of connections
+	shared      bool // all connections use one key; otherwise each has its own
 	keys        int
-	publishers  int  // with keys of their own
-	pipelined   bool // they write on before they are answered
-	random      bool // they choose keys at random, else in turn
-	batch       int  // messages in a call
-	size        int  // of payloads
-	expire      int  // seconds that messages are kept; 0: live only
-	stored      int  // messages that are kept for a key, at most
+	publishers  int  // each publisher has its own keys
+	pipelined   bool // publishers do not wait for replies before they write again
+	random      bool // publishers choose keys at random instead of in turn
+	batch       int  // messages per request
+	size        int  // payload size in bytes
+	expire      int  // lifetime of messages in seconds; 0 means unstored
+	stored      int  // maximum number of stored messages per key
 
-	servers []string // where connections are made to, in turn; nil: to all nodes
-	later   []string // and where they come back to when their server is gone; nil: nowhere
+	servers []string // addresses to connect to, in turn; nil means all nodes
+	later   []string // addresses to reconnect to after losing the server; nil means no reconnect
 }
 
 // trial starts a subject and a crowd without connections yet.
@@ -99,7 +99,8 @@ func (t *trial) populate(ctx context.Context, c *Config) (err error) {
 	return nil
 }
 
-// connect connects the pushers that are not: a server closes what says nothing for long.
+// connect connects the pushers that have no connection yet. They connect only when needed, because
+// a server closes connections that stay idle for long.
 func (t *trial) connect() (err error) {
 	at := &t.server.Target
 	for _, p := range t.pushers {
@@ -113,13 +114,14 @@ func (t *trial) connect() (err error) {
 	return nil
 }
 
-// uniqueKey returns four characters that keys of other runs at the same server hardly begin with.
+// uniqueKey returns four random characters as a key prefix, so that runs against the same server
+// are unlikely to share keys.
 func uniqueKey() string {
 	const digits, most = 36, 36 * 36 * 36 * 36
 	return strconv.FormatInt(most/digits+rand.Int64N(most-most/digits), digits)
 }
 
-// end ends all of it. If the server had ended before, err says so.
+// end closes the trial. If the run failed and the server had already exited, it adds that to *err.
 func (t *trial) end(ctx context.Context, err *error) {
 	if *err != nil && ctx.Err() == nil && t.server.gone() {
 		*err = fmt.Errorf("the server ended during the run: %w", *err)

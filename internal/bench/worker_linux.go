@@ -9,55 +9,56 @@ import (
 type verb uint8
 
 const (
-	grow     verb = iota // have Connections, at most Rate new ones a second; done when all are subscribed
-	leave                // close all connections
-	comeBack             // open all that are closed, to resume; done when all are subscribed
-	churn                // from now on Rate connections a second leave for the time Away
-	forget               // close all, and have seen nothing
-	tare                 // measure from now on
-	end                  // count what never came; answered with an outcome
+	// open up to Connections, at most Rate per second; done when all are subscribed
+	grow     verb = iota
+	leave         // close all connections
+	comeBack      // reopen closed connections and resume; done when all are subscribed
+	churn         // from now on, disconnect Rate connections per second, each for the time Away
+	forget        // close all connections and clear their positions
+	tare          // reset the statistics to start the measurement
+	end           // count lost messages and report the outcome
 )
 
-// order is what the coordinator of a run tells a worker. It goes over a pipe, too.
+// order is a command from the crowd to a worker. It may be sent through a pipe.
 type order struct {
 	Number      int // 1, 2, 3, …
 	Do          verb
-	Connections int     // of this worker
-	Rate        float64 // of this worker
+	Connections int     // for this worker alone
+	Rate        float64 // for this worker alone
 	Away        time.Duration
-	Last        []int64 // messages that had to come, for each key
+	Last        []int64 // number of messages pushed to each key
 }
 
-// report is what a worker tells its coordinator when it has changed.
+// report is the state of a worker, which it sends to the crowd after changes.
 type report struct {
-	Done       int // number of the last order that was carried out
-	Subscribed int // connections that are there
-	Arrived    int // messages that came for the first time, at all connections
-	Through    int // messages that came to all connections that had to get them
-	Moves      int // connections that a server ended or refused, and that came back at another
+	Done       int // number of the last completed order
+	Subscribed int // subscribed connections
+	Arrived    int // deliveries to all connections, without duplicates
+	Through    int // messages that have reached all their subscribers
+	Moves      int // reconnects after a server closed or refused a connection
 	Err        string
-	Outcome    *snapshot // of the order end
+	Outcome    *snapshot // result of the order end
 }
 
-// tellEvery is how often a worker reports what is not urgent.
+// tellEvery is the interval at which a worker reports changes that are not urgent.
 const tellEvery = 100 * time.Millisecond
 
-// worker is a swarm with somebody who tells it what to do. Its goroutine is the one of run.
+// worker executes orders on a swarm. All work happens on the goroutine that calls run.
 type worker struct {
 	swarm  *swarm
 	orders chan order // bounded: the coordinator waits for each order to be done
 	tell   func(report)
 
 	doing  order
-	told   report        // the last one
-	toldAt time.Duration // when
+	told   report        // last report sent
+	toldAt time.Duration // when it was sent
 	leaving
 }
 
-// leaving is churn: which connections leave when.
+// leaving is the schedule on which connections disconnect during churn.
 type leaving struct {
-	every time.Duration // 0: none
-	due   time.Duration // when the next leaves
+	every time.Duration // interval between disconnects; 0 means no churn
+	due   time.Duration // time of the next disconnect
 	away  time.Duration
 	next  int
 }
@@ -90,7 +91,8 @@ func (w *worker) run(ctx context.Context) {
 	}
 }
 
-// turn does what there is to do now, after waiting for something for a moment.
+// turn runs one iteration of the worker's loop. It does the work that is due and then waits briefly
+// for input.
 func (w *worker) turn() error {
 	select {
 	case o := <-w.orders:
@@ -106,7 +108,7 @@ func (w *worker) turn() error {
 	return err
 }
 
-// patience is how long to wait for input, so that what is due is not late.
+// patience returns how long to wait for input without delaying scheduled work.
 func (w *worker) patience() time.Duration {
 	const atMost, short = 100 * time.Millisecond, time.Millisecond
 	if w.every > 0 || len(w.swarm.absent) > 0 {
@@ -115,7 +117,7 @@ func (w *worker) patience() time.Duration {
 	return atMost
 }
 
-// begin begins to carry out o.
+// begin starts to execute o.
 func (w *worker) begin(o order) {
 	s := w.swarm
 	switch o.Do {
@@ -140,12 +142,12 @@ func (w *worker) begin(o order) {
 	w.doing = o
 }
 
-// done tells whether the order that was begun is carried out.
+// done reports whether the current order is complete.
 func (w *worker) done() bool {
 	return w.doing.Do != grow && w.doing.Do != comeBack || w.swarm.complete()
 }
 
-// churn lets those connections leave that are due to.
+// churn closes the connections that are due to disconnect and schedules their reconnects.
 func (w *worker) churn() {
 	s := w.swarm
 	for w.every > 0 && w.due <= s.now() {
@@ -159,7 +161,8 @@ func (w *worker) churn() {
 	}
 }
 
-// report tells the coordinator how things stand, if it has to know.
+// report sends the current state to the crowd if it has changed. Changes that are not urgent are
+// sent at most every tellEvery.
 func (w *worker) report() {
 	s := w.swarm
 	now := report{
