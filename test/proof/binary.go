@@ -10,16 +10,17 @@ import (
 	"sync"
 )
 
-// Binaries are builds of gopush, each made once.
+// Binaries builds and caches gopush binaries, one per set of build tags.
 type Binaries struct {
 	race bool
 
-	mu    sync.Mutex // held while one is built
-	dir   string     // "": none was
+	mu    sync.Mutex // held during a build
+	dir   string     // "" until the first build
 	built map[string]bool
 }
 
-// NewBinaries returns a place for builds, which with race have the race detector: what that finds fails a run.
+// NewBinaries returns an empty cache of builds. If race is set, the binaries use the race detector,
+// and a detected race fails the run.
 func NewBinaries(race bool) *Binaries { return &Binaries{race: race, built: map[string]bool{}} }
 
 // Build returns the binary with these build tags ("proof").

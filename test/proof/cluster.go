@@ -9,14 +9,15 @@ import (
 	"strings"
 )
 
-// clusterSecret is what the nodes of a run show each other.
+// clusterSecret is the secret with which the nodes of a run authenticate to each other.
 const clusterSecret = "secret of the nodes of a proof"
 
-// sessionTimeout of registries: who is silent for so long is out.
+// sessionTimeout is the time after which a silent node is removed from the cluster.
 const sessionTimeout = "2s"
 
-// Cluster returns a topology of three nodes that share a redis-server, which syncs each append before it answers, and know each other from a
-// registry: "static", or "etcd", which is started. Flags are those of all nodes.
+// Cluster returns a topology of three nodes that share a redis-server with an append-only file.
+// registry is "static" or "etcd"; for "etcd", the topology includes an etcd server. flags are
+// passed to all nodes.
 func Cluster(binary, dir, registry string, flags ...string) (*Topology, error) {
 	t := &Topology{Name: "three nodes, Redis, " + registry}
 	var hosts [5]string
@@ -50,7 +51,8 @@ func staticRegistry(hosts []string) string {
 	return "static:" + strings.Join(nodes, ",")
 }
 
-// NewMember returns a node of a cluster at host, which keeps its log in dir. Registry is the setting cluster.registry, store the setting redis.address.
+// NewMember returns a cluster node at host that keeps its log in dir. registry and store are the
+// values of cluster.registry and redis.address.
 func NewMember(binary, name, host, dir, registry, store string, flags ...string) *Node {
 	return newNode(binary, name, host, dir, append([]string{
 		"--node", name, "--store", "redis", "--redis.address", store,
@@ -58,14 +60,16 @@ func NewMember(binary, name, host, dir, registry, store string, flags ...string)
 	}, flags...)...)
 }
 
-// NewRedis returns a redis-server at host, port 6379, with its files in dir: what it has answered is there again when it is started again.
+// NewRedis returns a redis-server at host, port 6379, with its files in dir. Acknowledged writes
+// survive a restart of the process.
 func NewRedis(name, host, dir string, args ...string) *Process {
 	file := name + ".aof"
 	return &Process{
 		Name: name, Log: filepath.Join(dir, name+".log"),
 		Command: func() *exec.Cmd {
 			return exec.Command("redis-server", append([]string{
-				"--bind", host, "--port", "6379", "--dir", dir, "--appendonly", "yes", "--appendfsync", "no", // kill -9 of a process loses nothing that it has written
+				// Written data survives kill -9 without an fsync.
+				"--bind", host, "--port", "6379", "--dir", dir, "--appendonly", "yes", "--appendfsync", "no",
 				"--appendfilename", file, "--appenddirname", name, "--save", "", "--protected-mode", "no",
 			}, args...)...)
 		},

@@ -7,7 +7,7 @@ import (
 	"sync"
 )
 
-// dialects are all ways to listen.
+// dialects returns the subscriber protocols that do not have noticesOnly set.
 func dialects() []*dialect {
 	return []*dialect{
 		{name: "legacy RESP", resumes: true, told: true, listen: listenRESP},
@@ -24,7 +24,7 @@ func noticeDialects() []*dialect {
 	return append(centrifugeDialects(), &dialect{name: "EventSource", noticesOnly: true, listen: listenEventSource})
 }
 
-// ways are all ways to push.
+// ways returns the protocols that pushers use.
 func ways() []*way {
 	return []*way{
 		{name: "HTTP v1", idem: true, push: pushV1},
@@ -34,14 +34,15 @@ func ways() []*way {
 	}
 }
 
-// draw returns what somebody of the run draws from.
+// draw returns the random number generator for one actor of the run. It depends only on the seed
+// and on the actor's kind and number.
 func (r *run) draw(what string, number int) *rand.Rand {
 	h := fnv.New64a()
 	h.Write([]byte(what))
 	return rand.New(rand.NewPCG(r.cfg.Seed^h.Sum64(), uint64(number)))
 }
 
-// gather makes the devices: of each dialect as many as the load says, spread over the keys.
+// gather creates the configured number of devices for each protocol and spreads them over the keys.
 func (r *run) gather() {
 	keys := r.loadKeys()
 	for _, how := range dialects() {
@@ -82,7 +83,8 @@ func (r *run) addDevice(how *dialect, key *keyLog) *device {
 // loadKeys returns the keys of the random load. The other keys are rare or belong to scenarios.
 func (r *run) loadKeys() []*keyLog { return r.ledger.keys[:r.cfg.Load.Keys] }
 
-// start has all devices come and go until ctx ends. The returned function waits for their end.
+// start runs the devices, which connect and disconnect until ctx ends. The returned function waits
+// for them to finish.
 func (r *run) start(ctx context.Context) (wait func()) {
 	for _, d := range r.devices[:r.roaming] {
 		r.listening.Go(func() { d.run(ctx) })
@@ -90,7 +92,7 @@ func (r *run) start(ctx context.Context) (wait func()) {
 	return r.listening.Wait
 }
 
-// push has all pushers push until ctx ends.
+// push runs all pushers until ctx ends.
 func (r *run) push(ctx context.Context) {
 	var all sync.WaitGroup
 	for i, how := range ways() {

@@ -11,7 +11,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// ExhaustDescriptors leaves a node no descriptors but those that it has, or a few more.
+// ExhaustDescriptors returns a kind of fault that limits a node's file descriptors to the number it
+// has open, or a few more.
 func ExhaustDescriptors() Kind {
 	return Kind{
 		Name: "descriptors exhausted", Shortest: 200 * time.Millisecond, Longest: 5 * time.Second,
@@ -21,7 +22,7 @@ func ExhaustDescriptors() Kind {
 	}
 }
 
-// exhausted is a process that may open nothing more.
+// exhausted is a fault that lowers the file descriptor limit of a process.
 type exhausted struct {
 	p     *Process
 	spare int
@@ -38,7 +39,7 @@ func (e *exhausted) Inject(context.Context) error {
 	open, err := os.ReadDir(fmt.Sprintf("/proc/%d/fd", e.pid))
 	if err != nil {
 		e.pid = 0
-		return nil // it has ended
+		return nil // The process has exited.
 	}
 	if err := unix.Prlimit(e.pid, unix.RLIMIT_NOFILE, nil, &e.was); err != nil {
 		return e.unlessEnded(err)
@@ -55,7 +56,7 @@ func (e *exhausted) Heal(context.Context) error {
 	return e.unlessEnded(unix.Prlimit(e.pid, unix.RLIMIT_NOFILE, &e.was, nil))
 }
 
-// unlessEnded is err, but where the process has ended.
+// unlessEnded returns err, or nil if the process has exited.
 func (e *exhausted) unlessEnded(err error) error {
 	if errors.Is(err, unix.ESRCH) || e.p.PID() != e.pid {
 		return nil

@@ -8,7 +8,8 @@ import (
 	"math/rand/v2"
 )
 
-// ExhaustDescriptors is a fault that cannot be injected here: only Linux changes the limits of another process.
+// ExhaustDescriptors returns a kind of fault whose injection fails on this system. Only Linux can
+// change the limits of another process.
 func ExhaustDescriptors() Kind {
 	return Kind{Name: "descriptors exhausted", New: func(*Topology, *rand.Rand) Fault { return notHere{} }}
 }

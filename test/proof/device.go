@@ -10,14 +10,15 @@ import (
 	"time"
 )
 
-// device listens to one key: it comes, reads, lags, goes, stays away, and comes back to any node.
+// device is a simulated client that subscribes to one key. It connects, reads, sometimes lags,
+// disconnects, and later resumes on any node. Each connection is called a visit.
 type device struct {
 	r      *run
 	number int
 	how    *dialect
 	key    *keyLog
-	draw   *rand.Rand // the device's goroutine's
-	slack  bool       // it stops reading now and then
+	draw   *rand.Rand // owned by the device's goroutine
+	slack  bool       // the device sometimes stops reading
 
 	// The following fields are also owned by the device's goroutine.
 	second      *keyLog                   // Another key on the same connection, whose messages are ignored, or nil.
@@ -29,23 +30,23 @@ type device struct {
 
 	mu     sync.Mutex
 	events []event
-	has    map[int]bool // numbers of the messages that it got
-	last   int64        // the highest mid of them
-	visit  int          // number of its connection
-	node   string       // of the connection
+	has    map[int]bool // numbers of the received messages
+	last   int64        // highest message ID received
+	visit  int          // number of the current connection
+	node   string       // node of the current connection
 	why    error        // why the last connection ended
 	open   bool         // a connection is subscribed
 
 	leaving bool // The visit is over, but its connection may still be open. It is guarded by mu.
 }
 
-// dialect is a way to listen.
+// dialect is a protocol with which devices subscribe.
 type dialect struct {
 	name    string
-	resumes bool // by mid or id, and is told of gaps: what is stored, reaches it
-	told    bool // of gaps
-	group   bool // what it has not acknowledged may come again
-	stored  bool // it gets stored messages only
+	resumes bool // resumes from a message ID, and so receives all stored messages
+	told    bool // receives gap notices
+	group   bool // unacknowledged messages may be delivered again
+	stored  bool // receives only stored messages
 	listen  func(ctx context.Context, d *device, n *Node) error
 
 	// noticesOnly means that the client starts with new messages, keeps its position by itself, and
@@ -53,15 +54,16 @@ type dialect struct {
 	noticesOnly bool
 }
 
-// reads reports whether what it gets is read from the store, not posted.
+// reads reports whether the protocol reads messages from the store instead of receiving them as
+// they are emitted.
 func (d *dialect) reads() bool { return d.stored || d.group }
 
-// What happened to a device.
+// The kinds of event in the history of a device.
 const (
 	opened   = 'o' // a connection was subscribed
-	got      = 'm' // a message came
-	gap      = 'g' // it was told that messages are gone; mid is the first that can still be had
-	answered = 'a' // a message was acknowledged, and that was answered
+	got      = 'm' // a message arrived
+	gap      = 'g' // a gap notice arrived; mid is the first message that is still available
+	answered = 'a' // the server confirmed the acknowledgement of a message
 	closed   = 'c' // the connection ended
 	loaded   = 's' // the app loaded a state that includes all messages up to mid
 )
@@ -69,18 +71,19 @@ const (
 type event struct {
 	what   byte
 	visit  int32
-	number int32 // of a message
+	number int32 // message number
 	at     time.Duration
-	mid    int64 // 0: the dialect does not tell
-	prev   int64 // -1: the dialect does not tell
-	again  bool  // of opened: the client has been connected before, and does not repeat what it told of gaps
+	mid    int64 // 0 if the protocol does not send it
+	prev   int64 // -1 if the protocol does not send it
+	// for opened: the client has been connected before and does not repeat earlier gap notices
+	again bool
 }
 
 func (d *device) String() string {
 	return fmt.Sprintf("device %d (%s of %q)", d.number, d.how.name, d.key.name)
 }
 
-// run comes and goes until ctx ends.
+// run connects and disconnects repeatedly until ctx ends.
 func (d *device) run(ctx context.Context) {
 	for ctx.Err() == nil {
 		d.rest(ctx, d.away())
@@ -121,7 +124,8 @@ func (d *device) giveUp(format string, args ...any) error {
 	return err
 }
 
-// away is how long the device is not there. When the load has ended it comes back at once.
+// away returns how long the device stays offline. After the load has ended, it reconnects almost
+// immediately.
 func (d *device) away() time.Duration {
 	if d.r.settling() {
 		return 20 * time.Millisecond
@@ -138,7 +142,7 @@ func (d *device) away() time.Duration {
 	return upTo(d.draw, 100*time.Millisecond)
 }
 
-// rest waits until the device comes back: when the load has ended that is at once.
+// rest waits for the time away. The end of the load cuts the wait short.
 func (d *device) rest(ctx context.Context, away time.Duration) {
 	if d.r.settling() {
 		pause(ctx, away)
@@ -152,7 +156,8 @@ func (d *device) rest(ctx context.Context, away time.Duration) {
 	}
 }
 
-// stay is how long a visit lasts: when the load has ended, as long as the connection.
+// stay returns a context that ends when the visit is over. After the load has ended, visits have no
+// time limit.
 func (d *device) stay(ctx context.Context) (context.Context, context.CancelFunc) {
 	if d.r.settling() {
 		return context.WithCancel(ctx)
@@ -188,7 +193,7 @@ func (d *device) isStaying() bool {
 	return d.open && !d.leaving
 }
 
-// subscribed notes that a connection to a node is.
+// subscribed records that a connection to n has subscribed.
 func (d *device) subscribed(n *Node) { d.connected(n, false) }
 
 // subscribedOnce calls subscribed, unless the current connection has already subscribed.
@@ -205,7 +210,8 @@ func (d *device) isOpen() bool {
 	return d.open
 }
 
-// connected is subscribed, again by a client that remembers what it told.
+// connected records that a connection to n has subscribed. If again is set, the client remembers
+// the gap notices that it has already reported.
 func (d *device) connected(n *Node, again bool) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -224,13 +230,14 @@ func (d *device) left(why error) {
 	}
 }
 
-// note appends an event. d.mu is held.
+// note appends an event. The caller must hold d.mu.
 func (d *device) note(e event) {
 	e.visit, e.at = int32(d.visit), d.r.ledger.now()
 	d.events = append(d.events, e)
 }
 
-// take notes a message: its text, or what was pushed if the dialect shows that.
+// take records a received message. If exact is set, text is the payload exactly as it was pushed.
+// Otherwise it is the decoded string.
 func (d *device) take(text string, exact bool, mid, prev int64) {
 	number := d.recognize(text, exact, mid)
 	d.mu.Lock()
@@ -242,7 +249,8 @@ func (d *device) take(text string, exact bool, mid, prev int64) {
 	d.lag()
 }
 
-// recognize returns which push a message is of, and finds what is wrong with its payload; -1: none.
+// recognize returns the number of the push that a message belongs to. If the payload is wrong, it
+// records a finding and returns -1.
 func (d *device) recognize(text string, exact bool, mid int64) int {
 	bare := text
 	if exact && len(text) > 1 && text[0] == '"' {
@@ -262,7 +270,7 @@ func (d *device) recognize(text string, exact bool, mid int64) int {
 	return -1
 }
 
-// gone notes that the device was told of a gap, up to from.
+// gone records a gap notice. from is the first message ID that is still available.
 func (d *device) gone(from int64) {
 	d.mu.Lock()
 	d.note(event{what: gap, mid: from})
@@ -277,7 +285,7 @@ func (d *device) loadedState(mid int64) {
 	d.note(event{what: loaded, mid: mid})
 }
 
-// acknowledged notes that messages are.
+// acknowledged records that the server confirmed the acknowledgement of these messages.
 func (d *device) acknowledged(mids []int64) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -286,14 +294,14 @@ func (d *device) acknowledged(mids []int64) {
 	}
 }
 
-// lag has the device not read for a while.
+// lag occasionally pauses a device that has slack set, for up to three seconds.
 func (d *device) lag() {
 	if d.slack && !d.r.settling() && d.draw.IntN(300) == 0 {
 		time.Sleep(upTo(d.draw, 3*time.Second))
 	}
 }
 
-// after returns the mid to resume after.
+// after returns the message ID after which the device resumes.
 func (d *device) after() int64 {
 	d.mu.Lock()
 	defer d.mu.Unlock()

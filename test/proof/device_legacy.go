@@ -11,10 +11,12 @@ import (
 	"strings"
 )
 
-// heartbeat of devices, in seconds: what they promise. They beat more often.
+// heartbeat is the heartbeat interval that devices announce, in seconds. They send heartbeats more
+// often than that.
 const heartbeat = "600"
 
-// listenRESP is "sub KEY HEARTBEAT TOKEN VERSION MID". docs/reference/protocol.md, "Subscribe over TCP".
+// listenRESP subscribes with "sub KEY HEARTBEAT TOKEN VERSION MID". See docs/reference/protocol.md,
+// "Subscribe over TCP".
 func listenRESP(ctx context.Context, d *device, n *Node) error {
 	c, err := d.r.cfg.Topology.connect(ctx, n.Public, d.draw)
 	if err != nil {
@@ -41,7 +43,8 @@ func (c *line) legacyText() (string, error) {
 	return c.bytes(size, len("\r\n"))
 }
 
-// listenWebSocket is GET /sub. docs/reference/protocol.md, "Subscribe over WebSocket".
+// listenWebSocket subscribes with GET /sub. See docs/reference/protocol.md, "Subscribe over
+// WebSocket".
 func listenWebSocket(ctx context.Context, d *device, n *Node) error {
 	c, err := d.r.cfg.Topology.connect(ctx, n.Public, d.draw)
 	if err != nil {
@@ -94,7 +97,7 @@ func (c *line) frame() (string, error) {
 	return "", io.ErrUnexpectedEOF
 }
 
-// readLegacy takes the texts of a legacy dialect to their end.
+// readLegacy handles replies and messages of the subscriber protocol until the connection ends.
 func (d *device) readLegacy(n *Node, c *line, next func() (string, error)) error {
 	for first := true; ; {
 		if err := c.await(); err != nil {
@@ -126,7 +129,7 @@ func (d *device) readLegacy(n *Node, c *line, next func() (string, error)) error
 	}
 }
 
-// takeLegacy takes a message as JSON. docs/reference/protocol.md, "Keys, IDs and payloads".
+// takeLegacy records a message in JSON. See docs/reference/protocol.md, "Keys, IDs and payloads".
 func (d *device) takeLegacy(text string) error {
 	var m struct {
 		Msg  string

@@ -10,7 +10,8 @@ import (
 	"gopush/internal/message"
 )
 
-// listenSubscribe is SUBSCRIBE in RESP3 with ids: all that is pushed while the connection lasts.
+// listenSubscribe uses SUBSCRIBE in RESP3, with message IDs. It receives the messages that are
+// pushed while the connection lasts.
 func listenSubscribe(ctx context.Context, d *device, n *Node) error {
 	c, err := d.r.cfg.Topology.connect(ctx, n.Public, d.draw)
 	if err != nil {
@@ -51,7 +52,7 @@ func listenSubscribe(ctx context.Context, d *device, n *Node) error {
 	}
 }
 
-// listenXRead is XREAD BLOCK: stored messages after the last one.
+// listenXRead uses XREAD BLOCK to read the stored messages after the device's last message.
 func listenXRead(ctx context.Context, d *device, n *Node) error {
 	c, err := d.r.cfg.Topology.connect(ctx, n.Public, d.draw)
 	if err != nil {
@@ -78,10 +79,10 @@ func listenXRead(ctx context.Context, d *device, n *Node) error {
 type entry struct {
 	mid  int64
 	text string
-	gone bool // it is pending, and not stored any more
+	gone bool // the message is pending but no longer stored
 }
 
-// entries are those of a reply to an XREAD or XREADGROUP of one stream.
+// entries returns the messages in a reply to XREAD or XREADGROUP for one stream.
 func entries(v value) (all []entry, err error) {
 	if v.null {
 		return nil, nil
@@ -107,8 +108,9 @@ func entries(v value) (all []entry, err error) {
 	return all, nil
 }
 
-// listenGroup has a consumer group of its own, which is its cursor: what is pending comes first, then what is new, and all is acknowledged,
-// now and then late or never on this connection.
+// listenGroup reads with a consumer group that belongs to this device alone. It reads pending
+// messages first and then new ones. It acknowledges them, but sometimes disconnects before doing
+// so.
 func listenGroup(ctx context.Context, d *device, n *Node) error {
 	c, err := d.r.cfg.Topology.connect(ctx, n.Public, d.draw)
 	if err != nil {
@@ -139,7 +141,7 @@ var errForgot = errors.New("the device went before it had acknowledged")
 // group delivers it again.
 var errNotPending = errors.New("XACK reported that a delivered message was not pending")
 
-// ordered finds what an XREADGROUP brought out of its order.
+// ordered records a finding for each message of an XREADGROUP reply that is out of order.
 func (d *device) ordered(from string, messages []entry) {
 	for i, m := range messages[1:] {
 		if before := messages[i].mid; m.mid <= before {
@@ -148,7 +150,8 @@ func (d *device) ordered(from string, messages []entry) {
 	}
 }
 
-// takeEntries takes and acknowledges what an XREADGROUP brought, and returns where to go on.
+// takeEntries records and acknowledges the messages of an XREADGROUP reply. It returns the ID
+// argument for the next XREADGROUP.
 func (d *device) takeEntries(c *line, group, from string, v value) (next string, err error) {
 	messages, err := entries(v)
 	if err != nil {
@@ -178,7 +181,7 @@ func (d *device) takeEntries(c *line, group, from string, v value) (next string,
 	}
 	d.acknowledged(mids)
 	if from != ">" {
-		from = "0" // what is acknowledged is pending no more
+		from = "0" // Acknowledged messages have left the pending list.
 	}
 	return from, nil
 }

@@ -9,7 +9,8 @@ import (
 	"gopush/internal/message"
 )
 
-// listenSDK is the Go SDK, which connects to all nodes in turn by itself until the visit ends.
+// listenSDK subscribes with the Go package, which reconnects to all nodes in turn until the visit
+// ends.
 func listenSDK(ctx context.Context, d *device, n *Node) error {
 	addrs := n.Public
 	for _, other := range d.r.cfg.Topology.Nodes {

@@ -6,37 +6,41 @@ import (
 	"time"
 )
 
-// Fault is one thing that is wrong with a topology for a while. It is injected once and healed once, by one goroutine; other faults may be in
-// force at the same time, of the same process too.
+// Fault is a temporary failure in a topology. One goroutine injects it once and heals it once.
+// Other faults may be active at the same time, even in the same process.
 type Fault interface {
-	// Name says what is done to what, for people: "kill -9 of n2".
+	// Name returns a human-readable description, such as "kill -9 of n2".
 	Name() string
-	// Inject returns when the fault is in force.
+	// Inject returns when the fault is active.
 	Inject(ctx context.Context) error
-	// Heal returns when what was broken works again, or will by itself. It is called also when Inject has failed.
+	// Heal returns when the broken part works again or will recover by itself. It is called even if
+	// Inject failed.
 	Heal(ctx context.Context) error
 }
 
-// Kind is a sort of fault, which is what is counted: "kill -9".
+// Kind is a type of fault, such as "kill -9". Reports count faults by kind.
 type Kind struct {
 	Name string
-	// Weight is how often it is drawn beside the others; 0 is 1.
+	// Weight is how often this kind is chosen, relative to the others. 0 means 1.
 	Weight int
-	// Shortest and Longest bound how long it is in force; both may be 0, for what is over when it has happened.
+	// Shortest and Longest limit how long the fault is active. Both may be 0 for an instantaneous
+	// fault.
 	Shortest, Longest time.Duration
-	// New makes one for a topology that has been started. All that it chooses it draws, so that a seed replays it.
+	// New returns a fault for a running topology. It must make all choices with draw, so that a
+	// seed reproduces the fault.
 	New func(t *Topology, draw *rand.Rand) Fault
 }
 
 // step is one fault of a schedule.
 type step struct {
-	after time.Duration // the end of the one before, or the begin of the schedule
+	after time.Duration // delay after the previous fault, or after the start of the schedule
 	lasts time.Duration
 	kind  *Kind
-	seed  uint64 // of what the fault draws
+	seed  uint64 // seed for the fault's random choices
 }
 
-// schedule returns the faults of one lane, enough of them to fill the duration. It depends on its arguments alone.
+// schedule returns enough faults to fill the duration of one lane, which is a sequence of faults
+// that do not overlap. The result depends only on the arguments.
 func schedule(seed uint64, kinds []Kind, duration, pause time.Duration) (steps []step) {
 	draw := rand.New(rand.NewPCG(seed, 0))
 	var weights []*Kind
@@ -60,7 +64,7 @@ func schedule(seed uint64, kinds []Kind, duration, pause time.Duration) (steps [
 	return steps
 }
 
-// upTo draws a time below limit, which is above 0.
+// upTo returns a random duration below limit, which must be positive.
 func upTo(draw *rand.Rand, limit time.Duration) time.Duration {
 	return time.Duration(draw.Int64N(int64(limit)))
 }

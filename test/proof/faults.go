@@ -6,7 +6,7 @@ import (
 	"time"
 )
 
-// KillNode ends a node as kill -9 does, and starts it again after a while.
+// KillNode kills a node with SIGKILL and restarts it after a while.
 func KillNode() Kind {
 	return Kind{
 		Name: "kill -9 of a node", Shortest: 50 * time.Millisecond, Longest: 4 * time.Second,
@@ -14,7 +14,7 @@ func KillNode() Kind {
 	}
 }
 
-// HaltNode has a node stand still, past every timeout or less.
+// HaltNode pauses a node with SIGSTOP, sometimes for longer than every timeout.
 func HaltNode() Kind {
 	return Kind{
 		Name: "SIGSTOP of a node", Shortest: 200 * time.Millisecond, Longest: 8 * time.Second,
@@ -22,7 +22,7 @@ func HaltNode() Kind {
 	}
 }
 
-// RestartNode ends a node as SIGTERM does, and starts it again.
+// RestartNode stops a node with SIGTERM and restarts it.
 func RestartNode() Kind {
 	return Kind{
 		Name: "SIGTERM of a node", Longest: time.Second,
@@ -30,7 +30,8 @@ func RestartNode() Kind {
 	}
 }
 
-// KillStore ends the server that nodes store in, and starts it again. What it has answered is in its file.
+// KillStore kills a server of the shared store and restarts it. Its acknowledged writes survive in
+// its file.
 func KillStore() Kind {
 	return Kind{
 		Name: "kill -9 of the store", Shortest: 50 * time.Millisecond, Longest: 4 * time.Second,
@@ -38,7 +39,7 @@ func KillStore() Kind {
 	}
 }
 
-// HaltStore has the server that nodes store in stand still.
+// HaltStore pauses a server of the shared store with SIGSTOP.
 func HaltStore() Kind {
 	return Kind{
 		Name: "SIGSTOP of the store", Shortest: 200 * time.Millisecond, Longest: 6 * time.Second,
@@ -46,7 +47,7 @@ func HaltStore() Kind {
 	}
 }
 
-// KillRegistry ends the registry, and starts it again.
+// KillRegistry kills the registry and restarts it.
 func KillRegistry() Kind {
 	return Kind{
 		Name: "kill -9 of the registry", Shortest: 50 * time.Millisecond, Longest: 6 * time.Second,
@@ -58,7 +59,7 @@ func anyNode(t *Topology, draw *rand.Rand) *Process { return t.Nodes[draw.IntN(l
 
 func anyOf(all []*Process, draw *rand.Rand) *Process { return all[draw.IntN(len(all))] }
 
-// killed is a process that is killed, and started again.
+// killed is a fault that kills and restarts a process.
 type killed struct{ p *Process }
 
 func (k *killed) Name() string { return "kill -9 of " + k.p.Name }
@@ -70,7 +71,7 @@ func (k *killed) Inject(context.Context) error {
 
 func (k *killed) Heal(ctx context.Context) error { return k.p.Start(ctx) }
 
-// halted is a process that stands still.
+// halted is a fault that pauses a process.
 type halted struct{ p *Process }
 
 func (h *halted) Name() string { return "SIGSTOP of " + h.p.Name }
@@ -79,7 +80,7 @@ func (h *halted) Inject(context.Context) error { return h.p.Halt() }
 
 func (h *halted) Heal(context.Context) error { return h.p.Proceed() }
 
-// terminated is a process that is told to end, and started again.
+// terminated is a fault that sends SIGTERM to a process and restarts it.
 type terminated struct{ p *Process }
 
 func (d *terminated) Name() string { return "SIGTERM of " + d.p.Name }

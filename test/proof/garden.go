@@ -9,7 +9,8 @@ import (
 	"time"
 )
 
-// garden removes messages of the keys that are fleeting, until ctx ends: trims them to a few, as backends do whose devices need no more.
+// garden trims or empties the keys that have fleeting set, until ctx ends. It imitates backends
+// that remove messages which their clients no longer need.
 func (r *run) garden(ctx context.Context) {
 	draw := r.draw("gardener", 0)
 	var fleeting []*keyLog
@@ -25,7 +26,7 @@ func (r *run) garden(ctx context.Context) {
 	}
 }
 
-// remove trims a key, or empties it. Whether that was done is no matter: it may have been.
+// remove trims or empties a key. It ignores errors, because the checks allow for either outcome.
 func (r *run) remove(ctx context.Context, n *Node, key *keyLog, draw *rand.Rand) {
 	ctx, cancel := context.WithTimeout(ctx, attemptTime)
 	defer cancel()

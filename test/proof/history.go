@@ -15,10 +15,10 @@ import (
 // kept is a message as it is read back from the store.
 type kept struct {
 	mid    int64
-	number int // of the push; -1: there is none
+	number int // number of the push, or -1 if no push matches
 }
 
-// history reads all that is stored for a key from the first node, page by page.
+// history reads all stored messages of a key from the first node, page by page.
 func (r *run) history(ctx context.Context, client *http.Client, key *keyLog) (all []kept, err error) {
 	n := r.cfg.Topology.Nodes[0]
 	for after := "0"; after != ""; {
@@ -26,7 +26,7 @@ func (r *run) history(ctx context.Context, client *http.Client, key *keyLog) (al
 			Messages []struct {
 				ID      string
 				Payload json.RawMessage
-				Base64  []byte // instead, where the payload is not JSON
+				Base64  []byte // set instead of Payload if the payload is not JSON
 			}
 			Next string
 		}
@@ -54,7 +54,8 @@ func (r *run) history(ctx context.Context, client *http.Client, key *keyLog) (al
 	return all, nil
 }
 
-// recognize returns which push a stored message is of, and finds what is wrong with its payload; -1: none.
+// recognize returns the number of the push that a stored message belongs to. If no push has this
+// payload, it records a finding and returns -1.
 func (r *run) recognize(key *keyLog, mid int64, text string) int {
 	_, number, _ := numberIn(strings.Trim(text, `"`))
 	if p := key.pushed(number); p != nil && text == p.sent() {
@@ -64,7 +65,7 @@ func (r *run) recognize(key *keyLog, mid int64, text string) int {
 	return -1
 }
 
-// do makes a call of the admin API and reads the answer into out, if that is not nil.
+// do sends a request to the admin API and decodes the response into out, unless out is nil.
 func (r *run) do(req *http.Request, out any) error { return r.doWith(r.http, req, out) }
 
 // doWith is like do, but uses the given client.

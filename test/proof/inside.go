@@ -12,9 +12,10 @@ import (
 	"time"
 )
 
-// BreakInside has the nodes of t, which is not started, take faults from inside. Their binary is built with the tag "proof" (CONTRIBUTING.md,
-// "Breaking a node from inside"). Sockets are in dir, the name of which has to be short. With losesPower all that a node has not synced is
-// gone when it is killed.
+// BreakInside enables fault injection inside the nodes of t. It must be called before t is started,
+// and the binary must be built with the tag "proof" (CONTRIBUTING.md, "Breaking a node from
+// inside"). The control sockets are created in dir, so its path must be short. If losesPower is
+// set, a killed node loses all data that it has not synced.
 func (t *Topology) BreakInside(dir string, losesPower bool) {
 	for _, n := range t.Nodes {
 		n.FaultSocket = filepath.Join(dir, n.Name+".faults")
@@ -25,14 +26,15 @@ func (t *Topology) BreakInside(dir string, losesPower bool) {
 	}
 }
 
-// Break has the nodes of t, which is not started, break a promise of package promise. Their binary is built with the tag "proof".
+// Break makes the nodes of t violate the named guarantee of package promise. It must be called
+// before t is started, and the binary must be built with the tag "proof".
 func (t *Topology) Break(promise string) {
 	for _, n := range t.Nodes {
 		n.setenv("PROOF_BREAKS=" + promise)
 	}
 }
 
-// setenv has the process started with a variable more.
+// setenv adds a variable to the environment in which the node is started.
 func (n *Node) setenv(variable string) {
 	command := n.Command
 	n.Command = func() *exec.Cmd {
@@ -42,10 +44,11 @@ func (n *Node) setenv(variable string) {
 	}
 }
 
-// errOrder is what a node says of an order that it does not obey.
+// errOrder means that a node has rejected a fault command.
 var errOrder = errors.New("the order was refused")
 
-// Order has the node do what breaks it, or mends it. Where it has ended, or ends meanwhile, there is nothing to break.
+// Order sends the node a command that injects or heals a fault. It returns nil if the node is not
+// running or exits meanwhile.
 func (n *Node) Order(ctx context.Context, order string) error {
 	for {
 		err := orderOnce(ctx, n.FaultSocket, order)
@@ -65,7 +68,8 @@ func onlyRefusal(err error) error {
 	return nil
 }
 
-// orderOnce sends an order, and waits for its answer for no longer than a node needs that is not halted.
+// orderOnce sends a fault command and waits for the reply. The timeout is long enough for a node
+// that is not paused.
 func orderOnce(ctx context.Context, socket, order string) error {
 	ctx, cancel := context.WithTimeout(ctx, 5*time.Second)
 	defer cancel()

@@ -9,7 +9,7 @@ import (
 
 // The kinds below are for topologies with BreakInside.
 
-// FailDisk has the operations of a node on its files fail, of one kind or more.
+// FailDisk makes one or more kinds of file operations fail in a node.
 func FailDisk() Kind {
 	return Kind{
 		Name: "disk errors", Shortest: 50 * time.Millisecond, Longest: 3 * time.Second,
@@ -20,7 +20,7 @@ func FailDisk() Kind {
 	}
 }
 
-// FillDisk has the disk of a node be full.
+// FillDisk simulates a full disk in a node.
 func FillDisk() Kind {
 	return Kind{
 		Name: "disk full", Shortest: 50 * time.Millisecond, Longest: 4 * time.Second,
@@ -30,7 +30,7 @@ func FillDisk() Kind {
 	}
 }
 
-// SlowDisk has each sync of a node take long, up to twice store_timeout.
+// SlowDisk delays each sync of a node, by up to twice store_timeout.
 func SlowDisk() Kind {
 	return Kind{
 		Name: "slow syncs", Shortest: 200 * time.Millisecond, Longest: 5 * time.Second,
@@ -41,7 +41,7 @@ func SlowDisk() Kind {
 	}
 }
 
-// StallDisk has a node wait for its disk, past every timeout or less.
+// StallDisk makes the disk of a node hang, sometimes for longer than every timeout.
 func StallDisk() Kind {
 	return Kind{
 		Name: "disk stalled", Shortest: 100 * time.Millisecond, Longest: 5 * time.Second,
@@ -51,8 +51,9 @@ func StallDisk() Kind {
 	}
 }
 
-// SetClock sets the clock of a node forward or back, and then right again: by up to an hour back, and forward by up to most, which is less than what
-// is pushed is kept.
+// SetClock moves the clock of a node and later corrects it. The clock moves back by up to about an
+// hour, or forward by up to about most, which must be less than the lifetime of the pushed
+// messages.
 func SetClock(most time.Duration) Kind {
 	return Kind{
 		Name: "clock set", Shortest: 100 * time.Millisecond, Longest: 10 * time.Second,
@@ -67,7 +68,8 @@ func SetClock(most time.Duration) Kind {
 	}
 }
 
-// LosePower takes the power from a node and its disk, and starts it again. Of what was not synced some is left, or all, or nothing.
+// LosePower simulates a power loss of a node and its disk, and restarts the node. Some, all or none
+// of the unsynced data survives.
 func LosePower() Kind {
 	return Kind{
 		Name: "power loss", Shortest: 10 * time.Millisecond, Longest: 2 * time.Second,
@@ -77,7 +79,7 @@ func LosePower() Kind {
 	}
 }
 
-// order is a fault that a node is told of.
+// order is a fault that is injected and healed by commands to the node.
 type order struct {
 	n                  *Node
 	name, begin, ended string
@@ -87,7 +89,7 @@ func ordered(t *Topology, draw *rand.Rand, name, begin, ended string) Fault {
 	return &order{breakable(t, draw), name, begin, ended}
 }
 
-// breakable is any node with BreakInside.
+// breakable returns a random node of a topology that uses BreakInside.
 func breakable(t *Topology, draw *rand.Rand) *Node { return t.Nodes[draw.IntN(len(t.Nodes))] }
 
 func (o *order) Name() string { return o.name + " of " + o.n.Name }
@@ -96,7 +98,7 @@ func (o *order) Inject(ctx context.Context) error { return o.n.Order(ctx, o.begi
 
 func (o *order) Heal(ctx context.Context) error { return o.n.Order(ctx, o.ended) }
 
-// powerLoss is a node that loses its power.
+// powerLoss is a fault that simulates a power loss of a node.
 type powerLoss struct {
 	n       *Node
 	percent int
@@ -106,10 +108,10 @@ func (p *powerLoss) Name() string {
 	return fmt.Sprintf("power loss of %s, with %d %% of what is not synced left", p.n.Name, p.percent)
 }
 
-// Inject takes the power. A node that ends while it is told so has not answered.
+// Inject cuts the power. The node may exit before it replies to the command.
 func (p *powerLoss) Inject(ctx context.Context) error {
 	err := p.n.Order(ctx, fmt.Sprintf("power %d", p.percent))
-	p.n.Kill() // it has ended, or does so now
+	p.n.Kill() // Make sure that the node has exited.
 	return err
 }
 

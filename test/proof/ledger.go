@@ -7,53 +7,56 @@ import (
 	"time"
 )
 
-// Ledger is what everybody wrote down in a run. Times are counted from its begin.
+// Ledger records the pushes, faults and findings of a run. Times are measured from the start of the
+// run.
 type Ledger struct {
 	began time.Time
-	keys  []*keyLog // set at the begin, never changed
+	keys  []*keyLog // set at the start, never changed
 
 	mu       sync.Mutex
 	faults   []injected
-	findings []Finding // what was plainly wrong when it was seen
+	findings []Finding // violations that were detected immediately, during the run
 }
 
-// injected is a fault that was in force.
+// injected records a fault that was injected.
 type injected struct {
 	kind, name string
-	from, to   time.Duration // to is 0 while it is
+	from, to   time.Duration // to is 0 while the fault is active
 }
 
-// keyLog is what was pushed to one key, and removed from it.
+// keyLog records the pushes to one key.
 type keyLog struct {
 	index int
 	name  string
-	// fleeting tells that messages are removed from it, and expire within the run: a device may miss them, and is to be told.
+	// fleeting means that messages of the key are removed or expire during the run. A device may
+	// miss them, but must then get a gap notice.
 	fleeting bool
 
 	mu     sync.Mutex
 	pushes []*push // by number
 }
 
-// push is one payload, and what its pusher knows of it. The pusher owns it until the load has ended.
+// push is one payload and what its pusher knows about the outcome. The pusher owns it until the
+// load has ended.
 type push struct {
 	key      *keyLog
 	number   int
 	text     string
 	way      *way
-	stored   bool // else live only
-	expire   int  // seconds; 0: live only
+	stored   bool // false for an unstored message
+	expire   int  // lifetime in seconds; 0 means unstored
 	idem     string
 	begun    time.Duration // before the first attempt
 	done     time.Duration // after the acknowledgement
 	attempts int
-	doubts   int // attempts of which nobody knows whether they have stored it
+	doubts   int // attempts with an unknown outcome
 	acked    bool
-	mid      int64   // that was acknowledged; 0: the way does not tell
-	repeats  int     // acknowledgements of it after the first
-	others   []int64 // mids of these that were not mid
+	mid      int64   // acknowledged message ID; 0 if the protocol does not return it
+	repeats  int     // number of acknowledgements after the first
+	others   []int64 // IDs in those acknowledgements that differ from mid
 }
 
-// sent is what was pushed, byte for byte.
+// sent returns the exact bytes that were pushed.
 func (p *push) sent() string {
 	if p.way.quoted {
 		return `"` + p.text + `"`
@@ -61,7 +64,7 @@ func (p *push) sent() string {
 	return p.text
 }
 
-// copies is how often the payload may be stored at most.
+// copies returns the maximum number of times that the payload may be stored.
 func (p *push) copies() int {
 	if p.idem != "" {
 		return 1
@@ -91,14 +94,14 @@ func (l *Ledger) fault(kind, name string) int {
 	return len(l.faults) - 1
 }
 
-// healed notes that a fault is no more.
+// healed records that a fault has been healed.
 func (l *Ledger) healed(number int) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.faults[number].to = l.now()
 }
 
-// find notes what is wrong whatever comes later.
+// find records a violation that no later event can explain.
 func (l *Ledger) find(kind Breach, format string, args ...any) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -115,7 +118,7 @@ func (k *keyLog) add(seed uint64, padding int) *push {
 	return p
 }
 
-// pushed returns the push of a number; nil: there is none.
+// pushed returns the push with the given number, or nil if there is none.
 func (k *keyLog) pushed(number int) *push {
 	k.mu.Lock()
 	defer k.mu.Unlock()

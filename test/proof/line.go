@@ -14,18 +14,19 @@ import (
 
 const (
 	dialTime = 3 * time.Second
-	beatTime = 3 * time.Second  // who hears nothing for so long asks
-	deadTime = 15 * time.Second // and gives the connection up after so long
+	beatTime = 3 * time.Second  // silence after which the client sends a heartbeat
+	deadTime = 15 * time.Second // silence after which the client gives up the connection
 )
 
 // line is a device's or a pusher's end of a connection. One goroutine reads.
 type line struct {
 	net.Conn
 	r    *bufio.Reader
-	beat string // asks the other end whether it is there; "": there is no such word
+	beat string // heartbeat request; "" if the protocol has none
 }
 
-// connect dials addr. When ctx ends the connection does, in one of the ways in which connections end.
+// connect dials addr. When ctx ends, the connection is closed, at random either normally or with a
+// TCP reset.
 func (t *Topology) connect(ctx context.Context, addr string, draw *rand.Rand) (*line, error) {
 	timed, cancel := context.WithTimeout(ctx, dialTime)
 	defer cancel()
@@ -50,14 +51,14 @@ func (c *line) say(text string) error {
 	return err
 }
 
-// await waits for the first byte of what comes next. It asks now and then whether the other end is there, and fails if that says nothing
-// for long.
+// await waits until data is available. It sends heartbeats meanwhile, and fails if the server stays
+// silent for deadTime.
 func (c *line) await() error {
 	for silent := time.Duration(0); ; silent += beatTime {
 		c.SetReadDeadline(time.Now().Add(beatTime))
 		_, err := c.r.Peek(1)
 		if err == nil {
-			c.SetReadDeadline(time.Now().Add(deadTime)) // for the rest of it
+			c.SetReadDeadline(time.Now().Add(deadTime)) // deadline for the rest of the reply
 			return nil
 		}
 		if !errors.Is(err, os.ErrDeadlineExceeded) || silent >= deadTime {
@@ -69,13 +70,13 @@ func (c *line) await() error {
 	}
 }
 
-// text reads one line without its end.
+// text reads one line and strips the line ending.
 func (c *line) text() (string, error) {
 	text, err := c.r.ReadString('\n')
 	return strings.TrimSuffix(text, "\r\n"), err
 }
 
-// bytes reads n bytes and skips what follows them.
+// bytes reads n bytes and discards the next skip bytes.
 func (c *line) bytes(n, skip int) (string, error) {
 	b := make([]byte, n+skip)
 	_, err := io.ReadFull(c.r, b)

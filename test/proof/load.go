@@ -2,14 +2,15 @@ package proof
 
 import "time"
 
-// Load says who pushes and who listens. Its zero value is the load of a run in CI.
+// Load configures the pushers and devices of a run. The zero value is the load used in CI.
 type Load struct {
-	Keys    int // 0: 12
-	Devices int // of each dialect; 0: 20
-	Pushers int // of each way to push; 0: 2
-	// Pace is the longest pause of a pusher between two pushes; 0: 40 ms.
+	Keys    int // 0 means 12
+	Devices int // per subscriber protocol; 0 means 20
+	Pushers int // per push protocol; 0 means 2
+	// Pace is the longest pause of a pusher between two pushes. 0 means 40 ms.
 	Pace time.Duration
-	// Visit is how long most connections of devices last at most, others seven times as long; 0: 3 s.
+	// Visit is the maximum duration of most device connections. The others last up to seven times
+	// as long. 0 means 3 s.
 	Visit time.Duration
 	// RareKeys is the number of additional keys that are seldom pushed to and mostly have no
 	// subscriber. They have their own pushers and devices.

@@ -12,7 +12,8 @@ import (
 // healTime is how long a fault may take to be healed.
 const healTime = 2 * startTime
 
-// nemesis injects the faults of a run, each lane one after the other, until ctx ends, and heals each.
+// nemesis injects and heals the faults of a run until ctx ends. The lanes run concurrently, and
+// each lane has one fault at a time.
 func (r *run) nemesis(ctx context.Context) error {
 	errs := make([]error, r.cfg.Lanes)
 	var lanes sync.WaitGroup
@@ -37,7 +38,8 @@ func (r *run) lane(ctx context.Context, steps []step) error {
 	return nil
 }
 
-// step has one fault in force for its time. It is healed also when ctx ends.
+// step injects one fault, waits for its duration, and heals it. The fault is healed even if ctx
+// ends.
 func (r *run) step(ctx context.Context, s step) error {
 	f := s.kind.New(r.cfg.Topology, rand.New(rand.NewPCG(s.seed, 0)))
 	heal, cancel := context.WithTimeout(context.WithoutCancel(ctx), s.lasts+healTime)

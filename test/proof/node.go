@@ -15,7 +15,7 @@ import (
 	"time"
 )
 
-// nodeFlags are those of every node, besides where it listens and stores.
+// nodeFlags returns the flags that all nodes share, apart from addresses and the store.
 func nodeFlags() []string {
 	return []string{
 		"--min-free-bytes", "0", "--max-stored-per-key", "100000",
@@ -23,7 +23,8 @@ func nodeFlags() []string {
 	}
 }
 
-// newNode returns a node called name at host, which is not started. Its log, and its store if it has one of its own, are in dir.
+// newNode returns a node at host that is not started yet. Its log and its embedded store, if it has
+// one, are in dir.
 func newNode(binary, name, host, dir string, flags ...string) *Node {
 	at := func(port int) string { return fmt.Sprintf("%s:%d", host, port) }
 	n := &Node{Binary: binary, Public: at(6969), Admin: at(6970), Ops: at(6971)}
@@ -32,7 +33,7 @@ func newNode(binary, name, host, dir string, flags ...string) *Node {
 		Name: name, Log: filepath.Join(dir, name+".log"),
 		Command: func() *exec.Cmd {
 			cmd := exec.Command(binary, append(args, flags...)...)
-			cmd.Dir = dir // what it leaves there is not among sources
+			cmd.Dir = dir // Keep the node's files out of the source tree.
 			return cmd
 		},
 		Ready: n.ready,
@@ -40,14 +41,15 @@ func newNode(binary, name, host, dir string, flags ...string) *Node {
 	return n
 }
 
-// ready asks the node whether it is, and whether it can reach all that it needs.
+// ready returns nil if the node is ready and can reach all its dependencies.
 func (n *Node) ready(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, 2*time.Second)
 	defer cancel()
 	return AllWell(ctx, http.DefaultClient, n.Ops)
 }
 
-// AllWell returns nil where the node with this ops address is ready and names no problem, else what it says.
+// AllWell returns nil if the node with this ops address is ready and reports no problem. Otherwise,
+// the error contains the node's response.
 func AllWell(ctx context.Context, client *http.Client, ops string) error {
 	body, err := get(ctx, client, "http://"+ops+"/readyz")
 	if err == nil && body != "ok\n" {
@@ -56,7 +58,8 @@ func AllWell(ctx context.Context, client *http.Client, ops string) error {
 	return err
 }
 
-// Get returns nil where the answer to url is 200, else what it says. The connection is not kept.
+// Get returns nil if a GET of url has the status 200. Otherwise, the error contains the response.
+// The connection is not reused.
 func Get(ctx context.Context, client *http.Client, url string) error {
 	_, err := get(ctx, client, url)
 	return err
@@ -80,7 +83,7 @@ func get(ctx context.Context, client *http.Client, url string) (answer string, e
 	return "", errors.New(strings.TrimSpace(resp.Status + " " + string(body)))
 }
 
-// freeHost returns a loopback address of this machine that nobody uses, where it has so many.
+// freeHost returns an unused loopback address. It works only on Linux, which has many of them.
 func freeHost() (string, error) {
 	if runtime.GOOS != "linux" {
 		return "", errors.New("processes get a loopback address each, which only Linux has")

@@ -7,8 +7,9 @@ import (
 	"strings"
 )
 
-// payloadOf returns the text of the number-th push to a key: it names itself, and follows from its arguments, so that a changed byte is
-// seen. It has nothing that JSON or HTTP would write in another way.
+// payloadOf returns the payload of the push with the given number to a key. The payload begins with
+// the key and the number and depends only on the arguments, so any changed byte is detected. It
+// contains no character that JSON or HTTP would escape.
 func payloadOf(seed uint64, key, number int) string {
 	draw := rand.New(rand.NewPCG(seed, uint64(key)<<32+uint64(number)))
 	size := draw.IntN(60)
@@ -25,7 +26,7 @@ func payloadOf(seed uint64, key, number int) string {
 	return string(b)
 }
 
-// numberIn returns which push a payload says it is of, and of which key.
+// numberIn returns the key and the push number with which a payload begins.
 func numberIn(text string) (key, number int, ok bool) {
 	first, rest, ok1 := strings.Cut(text, ":")
 	second, _, ok2 := strings.Cut(rest, ":")

@@ -8,13 +8,17 @@ import (
 )
 
 const (
-	probeTime  = 5 * time.Second  // a round has at most
-	probeLeast = 30 * time.Second // and all of them at least: who is connected to nobody finds that out within that
+	probeTime = 5 * time.Second // time limit of each wait in a round of probes
+	// minimum time allowed for all rounds; enough for a client to notice a dead connection
+	probeLeast = 30 * time.Second
 )
 
-// probe pushes to every key, when everything works again and all devices are there, until what a round pushed has come to each of them: live-only messages
-// to those that are posted what is pushed, stored ones to all. A connection that is open and gets nothing is found so; what is
-// stored would come with the next one.
+// probe detects connections that are open but receive nothing. Checking stored messages alone would
+// miss them, because the next connection would catch up.
+//
+// It runs after all faults are healed and the devices have reconnected. It pushes to every key in
+// rounds, until all devices have received the messages of one round. Devices that read only from
+// the store need not receive the unstored message.
 func (r *run) probe(ctx context.Context, deadline time.Duration) {
 	r.probing.Store(true)
 	p := r.newPusher(-1, ways()[0])
@@ -33,14 +37,14 @@ func (r *run) probe(ctx context.Context, deadline time.Duration) {
 	}
 }
 
-// lately tells what happened to the device last.
+// lately describes the most recent events of the device.
 func (d *device) lately() string {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	return fmt.Sprintf("its connection %d to %s, before which one ended with %v: %s", d.visit, d.node, d.why, story(d.events[max(0, len(d.events)-12):]))
 }
 
-// awaitOpen waits until all devices are connected, or for long enough.
+// awaitOpen waits until all devices are connected, for at most probeTime.
 func (r *run) awaitOpen(ctx context.Context) {
 	away := func(d *device) bool { return !d.isStaying() }
 	for until := r.ledger.now() + probeTime; slices.ContainsFunc(r.devices, away) && r.ledger.now() < until && ctx.Err() == nil; {
@@ -48,7 +52,8 @@ func (r *run) awaitOpen(ctx context.Context) {
 	}
 }
 
-// pushProbes pushes a stored message and a live-only one to each key that has a device. It returns them by key.
+// pushProbes pushes one stored and one unstored message to each key that has a device. It returns
+// the pushes by key.
 func (r *run) pushProbes(ctx context.Context, p *pusher) [][]*push {
 	sent := make([][]*push, len(r.ledger.keys))
 	for _, key := range r.subscribedKeys() {
@@ -61,7 +66,7 @@ func (r *run) pushProbes(ctx context.Context, p *pusher) [][]*push {
 	return sent
 }
 
-// awaitProbes returns the devices to which not all of it came in time.
+// awaitProbes returns the devices that did not receive their probes in time.
 func (r *run) awaitProbes(ctx context.Context, sent [][]*push) (deaf []*device) {
 	for until := r.ledger.now() + probeTime; ; pause(ctx, 20*time.Millisecond) {
 		deaf = slices.DeleteFunc(slices.Clone(r.devices), func(d *device) bool { return d.heard(sent[d.key.index]) })
@@ -71,7 +76,8 @@ func (r *run) awaitProbes(ctx context.Context, sent [][]*push) (deaf []*device) 
 	}
 }
 
-// heard reports whether the device got all of this that it is posted.
+// heard reports whether the device has received all acknowledged pushes in sent that its protocol
+// delivers.
 func (d *device) heard(sent []*push) bool {
 	d.mu.Lock()
 	defer d.mu.Unlock()

@@ -13,25 +13,25 @@ import (
 // startTime is how long a process may take to be ready.
 const startTime = 60 * time.Second
 
-// restartPause is how long a process stays away that has ended while it started.
+// restartPause is the delay before restarting a process that exited during startup.
 const restartPause = 200 * time.Millisecond
 
-// Process is a program that can be killed, halted, and started again with the same command. Its methods may be called by several
-// faults at a time, in any order.
+// Process is a program that can be killed, paused, and restarted with the same command. Several
+// faults may call its methods concurrently and in any order.
 type Process struct {
 	Name    string                      // "n1", "store", "registry"
-	Command func() *exec.Cmd            // the program, its arguments and where it runs; its output is set by Start
-	Ready   func(context.Context) error // asks once whether it is; nil: it is at once
+	Command func() *exec.Cmd            // returns the command to run; Start redirects its output
+	Ready   func(context.Context) error // checks readiness once; nil means always ready
 	Log     string                      // file that its output is appended to
 
 	mu     sync.Mutex
-	cmd    *exec.Cmd     // nil: it was never started
-	ended  chan struct{} // closed when cmd has
+	cmd    *exec.Cmd     // nil until the first start
+	ended  chan struct{} // closed when cmd has exited
 	halted bool
 }
 
-// Start starts the process unless it runs, and waits until it is ready. One that ends meanwhile is started again, as a supervisor does: what it needs
-// may be away.
+// Start starts the process unless it is running, and waits until it is ready. Like a supervisor, it
+// restarts a process that exits meanwhile, because a dependency may be temporarily unreachable.
 func (p *Process) Start(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, startTime)
 	defer cancel()
@@ -61,7 +61,7 @@ func (p *Process) launch() error {
 	if err != nil {
 		return err
 	}
-	defer log.Close() // the process has its own
+	defer log.Close() // The child process has its own descriptor.
 	cmd, ended := p.Command(), make(chan struct{})
 	cmd.Stdout, cmd.Stderr = log, log
 	withParent(cmd)
@@ -69,7 +69,7 @@ func (p *Process) launch() error {
 		return err
 	}
 	p.cmd, p.ended, p.halted = cmd, ended, false
-	go func() { // until the process has ended, which Kill waits for
+	go func() { // ends when the process exits, which Kill waits for
 		cmd.Wait()
 		close(ended)
 	}()
@@ -95,14 +95,14 @@ func (p *Process) AwaitReady(ctx context.Context) error {
 	return nil
 }
 
-// Running reports whether the process is there, halted or not.
+// Running reports whether the process exists, even if it is paused.
 func (p *Process) Running() bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return p.running()
 }
 
-// PID returns the number of the process; 0: it does not run.
+// PID returns the process ID, or 0 if the process is not running.
 func (p *Process) PID() int {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -124,7 +124,8 @@ func (p *Process) running() bool {
 	}
 }
 
-// Kill ends the process at once, as kill -9 does, and waits for its end. It is no matter whether it runs.
+// Kill sends SIGKILL and waits until the process has exited. It does nothing if the process is not
+// running.
 func (p *Process) Kill() {
 	p.mu.Lock()
 	cmd, ended := p.cmd, p.ended
@@ -136,7 +137,7 @@ func (p *Process) Kill() {
 	<-ended
 }
 
-// Terminate asks the process to end, as SIGTERM does, and waits for it, at longest until ctx ends.
+// Terminate sends SIGTERM and waits until the process has exited or ctx ends.
 func (p *Process) Terminate(ctx context.Context) error {
 	p.mu.Lock()
 	cmd, ended := p.cmd, p.ended
@@ -155,7 +156,7 @@ func (p *Process) Terminate(ctx context.Context) error {
 	}
 }
 
-// Halt stops the process as a machine that hangs does; its connections stay.
+// Halt pauses the process to simulate a hanging machine. Its connections stay open.
 func (p *Process) Halt() error {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -166,7 +167,7 @@ func (p *Process) Halt() error {
 	return halt(p.cmd.Process)
 }
 
-// Proceed has a process go on that was halted.
+// Proceed continues a process that Halt has paused.
 func (p *Process) Proceed() error {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -177,7 +178,8 @@ func (p *Process) Proceed() error {
 	return proceed(p.cmd.Process)
 }
 
-// Bug returns what the process has said if it has met a bug of ours; else "".
+// Bug returns the first part of a data race report, panic or fatal error in the process's log, or
+// "" if there is none.
 func (p *Process) Bug() string {
 	said, err := os.ReadFile(p.Log)
 	if err != nil {
@@ -191,7 +193,7 @@ func (p *Process) Bug() string {
 	return ""
 }
 
-// tail returns the end of what the process has said.
+// tail returns the end of the process's log.
 func (p *Process) tail() string {
 	said, _ := os.ReadFile(p.Log)
 	return string(said[max(0, len(said)-4<<10):])

@@ -5,7 +5,7 @@ import (
 	"syscall"
 )
 
-// withParent has a process end when ours does, however that ends.
+// withParent makes the kernel kill the child process when this process exits for any reason.
 func withParent(cmd *exec.Cmd) {
 	if cmd.SysProcAttr == nil {
 		cmd.SysProcAttr = &syscall.SysProcAttr{}

@@ -9,7 +9,7 @@ import (
 
 func terminate(p *os.Process) error { return p.Kill() }
 
-// halt says that this system has no such thing.
+// halt returns an error, because this system cannot pause processes.
 func halt(*os.Process) error { return errors.New("processes cannot be stopped for a while here") }
 
 func proceed(*os.Process) error { return nil }

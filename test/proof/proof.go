@@ -1,13 +1,17 @@
-// Package proof checks what a push service promises while things break. A run has a topology (nodes and what they need), a load
-// (devices in every dialect, pushers in every way), and faults that a schedule injects; all of them follow from one seed.
+// Package proof checks the guarantees of gopush while faults are injected. A run has a topology
+// (the nodes and the servers they need), a load, and a schedule of faults. The load consists of
+// simulated subscribers, called devices, and of pushers, in every protocol.
 //
-//	pushers ──> nodes ──> devices        every push, acknowledgement, delivery and gap
-//	   │          ^          │           is written down in the Ledger, and when all
-//	   │        faults       │           faults are healed and all devices are back,
-//	   └──────> Ledger <─────┘           Verify holds them against docs/guarantees.md
+//	pushers ──> nodes ──> devices
+//	   │          ^          │
+//	   │        faults       │
+//	   └──────> Ledger <─────┘
 //
-// A run is a function of its Config: the same seed has the same keys, devices, pushers and faults at the same times. What the machine
-// makes of it, it does not decide.
+// Every push, acknowledgement, delivery and gap notice is recorded. When all faults are healed and
+// all devices have reconnected, the records are checked against docs/guarantees.md.
+//
+// The same Config and seed produce the same keys, devices, pushers and fault schedule. The actual
+// order of events still depends on the machine.
 package proof
 
 import (
@@ -16,27 +20,28 @@ import (
 	"time"
 )
 
-// Config says what a run is. Topology is needed; everything else has a default.
+// Config describes a run. Topology is required, and all other fields have defaults.
 type Config struct {
 	Seed     uint64
-	Topology *Topology     // not started; the run starts it, and ends it
-	Load     Load          // who pushes and who listens
-	Faults   []Kind        // what may break; none: nothing does
-	Duration time.Duration // of the load; 0 is 20 s. Settling comes after it
-	Pause    time.Duration // between two faults, on average; 0 is 1 s
-	Lanes    int           // how many faults may be in force at a time; 0 is 1
+	Topology *Topology     // must not be started; the run starts and stops it
+	Load     Load          // pushers and devices
+	Faults   []Kind        // kinds of faults to inject; may be empty
+	Duration time.Duration // duration of the load, without the settling after it; 0 means 20 s
+	Pause    time.Duration // mean time between two faults; 0 means 1 s
+	Lanes    int           // maximum number of simultaneous faults; 0 means 1
 	// Scenarios are played during the load, each on a key of its own. Their starts are spread over
 	// Duration, and the load does not end before they are complete.
 	Scenarios []Scenario
-	// SettleFor is how long devices have at most, when everything works again, to get what they are owed; 0 is 90 s: who has lost a connection
-	// without noticing finds that out within the SDK's 45 s.
+	// SettleFor is how long devices may take to catch up after all faults are healed. 0 means 90 s,
+	// which covers the 45 s that the Go package needs to notice a dead connection.
 	SettleFor time.Duration
-	Log       io.Writer // gets a line for each fault and each stage; nil: nobody does
+	Log       io.Writer // receives a line for each fault and each phase; may be nil
 }
 
-// Run starts the topology, has the load and the faults go on for a while, heals everything, waits until every device has what it is
-// owed, and returns what was found. The error tells that the run could not be made: a process that did not start, a fault
-// that was not healed. What is wrong with the service is in the report.
+// Run starts the topology and applies the load and the faults. It then heals all faults, waits
+// until the devices have caught up, and checks the guarantees. Violations are listed in the report.
+// An error means that the run itself failed, for example because a process did not start or a fault
+// could not be healed.
 func Run(ctx context.Context, cfg Config) (*Report, error) {
 	cfg.Duration, cfg.Load = orElse(cfg.Duration, 20*time.Second), cfg.Load.filled()
 	return newRun(cfg).run(ctx)

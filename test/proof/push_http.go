@@ -14,7 +14,7 @@ import (
 	"gopush/internal/message"
 )
 
-// pushV1 is POST /v1/push/{key}. docs/reference/http.md.
+// pushV1 pushes with POST /v1/push/{key}. See docs/reference/http.md.
 func pushV1(ctx context.Context, p *pusher, n *Node, key *keyLog, m *push) (mid int64, err error) {
 	target := fmt.Sprintf("http://%s/v1/push/%s?expire=%d", n.Admin, url.PathEscape(key.name), m.expire)
 	status, body, err := p.post(ctx, target, m)
@@ -27,7 +27,7 @@ func pushV1(ctx context.Context, p *pusher, n *Node, key *keyLog, m *push) (mid 
 	return receipt(body, m)
 }
 
-// receipt reads what was answered to a push.
+// receipt parses the response to a successful push and returns the message ID.
 func receipt(body []byte, m *push) (mid int64, err error) {
 	var got struct {
 		ID     string
@@ -42,7 +42,8 @@ func receipt(body []byte, m *push) (mid int64, err error) {
 	return message.ParseID(got.ID)
 }
 
-// refusedV1 tells what an error of the v1 API means.
+// refusedV1 classifies an error response of the v1 API as errRefused, errMistake or an unknown
+// outcome.
 func refusedV1(status int, body []byte) error {
 	var got struct{ Error struct{ Code string } }
 	text := fmt.Sprintf("%d %.200s", status, body)
@@ -58,7 +59,8 @@ func refusedV1(status int, body []byte) error {
 	return errMistake{text}
 }
 
-// pushLegacy is POST /1/admin/push/private, which tells no mid. docs/reference/gopush-cluster.md.
+// pushLegacy pushes with POST /1/admin/push/private, which returns no message ID. See
+// docs/reference/gopush-cluster.md.
 func pushLegacy(ctx context.Context, p *pusher, n *Node, key *keyLog, m *push) (mid int64, err error) {
 	target := fmt.Sprintf("http://%s/1/admin/push/private?key=%s&expire=%d", n.Admin, url.QueryEscape(key.name), m.expire)
 	status, body, err := p.post(ctx, target, m)
@@ -88,7 +90,8 @@ func (p *pusher) post(ctx context.Context, target string, m *push) (status int, 
 	if err != nil {
 		return 0, nil, err
 	}
-	req.GetBody = nil // the transport tries nothing again: we do, and count
+	// Prevent retries by the transport. The pusher retries and counts the attempts.
+	req.GetBody = nil
 	if m.idem != "" {
 		req.Header.Set("Idempotency-Key", m.idem)
 	}

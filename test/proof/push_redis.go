@@ -8,7 +8,8 @@ import (
 	"gopush/internal/message"
 )
 
-// pushXAdd is XADD with EXPIRE; a live-only message is a PUBLISH. docs/reference/redis.md.
+// pushXAdd pushes with XADD and EXPIRE, or with PUBLISH if the message is unstored. See
+// docs/reference/redis.md.
 func pushXAdd(ctx context.Context, p *pusher, n *Node, key *keyLog, m *push) (mid int64, err error) {
 	if !m.stored {
 		return pushPublish(ctx, p, n, key, m)
@@ -24,13 +25,13 @@ func pushXAdd(ctx context.Context, p *pusher, n *Node, key *keyLog, m *push) (mi
 	return message.ParseID(v.text)
 }
 
-// pushPublish is PUBLISH, which tells no mid. docs/reference/redis.md.
+// pushPublish pushes with PUBLISH, which returns no message ID. See docs/reference/redis.md.
 func pushPublish(ctx context.Context, p *pusher, n *Node, key *keyLog, m *push) (mid int64, err error) {
 	_, err = p.ask(ctx, n, "PUBLISH", key.name, m.sent())
 	return 0, err
 }
 
-// ask sends a command over the connection to a node, which is made when there is none, and kept while it works.
+// ask sends a command to a node. It opens a connection if needed, and reuses it until it fails.
 func (p *pusher) ask(ctx context.Context, n *Node, args ...string) (value, error) {
 	c, err := p.line(ctx, n)
 	if err != nil {
@@ -51,7 +52,7 @@ func (p *pusher) ask(ctx context.Context, n *Node, args ...string) (value, error
 	return v, err
 }
 
-// refusedRedis tells what an error reply means.
+// refusedRedis classifies an error reply as errRefused, errMistake or an unknown outcome.
 func refusedRedis(text string) error {
 	switch {
 	case strings.HasPrefix(text, "ERR nothing was done"):

@@ -10,33 +10,33 @@ import (
 	"time"
 )
 
-// pusher pushes to all keys, one push after the other, and tries again what was not acknowledged.
+// pusher pushes messages one at a time, and retries pushes that are not acknowledged.
 type pusher struct {
 	r      *run
 	number int
 	how    *way
 	draw   *rand.Rand
 	http   *http.Client
-	lines  map[*Node]*line // that are open, of ways that keep one
-	known  []*push         // that were acknowledged and have an idempotency key; some of all
+	lines  map[*Node]*line // open connections, for the Redis protocol
+	known  []*push         // a sample of the acknowledged pushes that have an idempotency key
 
 	nextKey  func() *keyLog // It chooses the key of the next push.
 	maxKnown int            // It limits the length of known.
 	pace     time.Duration  // It is the longest pause between two pushes.
 }
 
-// way is a way to push.
+// way is a protocol with which pushers push.
 type way struct {
 	name     string
 	quoted   bool // the payload is a JSON string
-	liveOnly bool // nothing that it pushes is stored
-	idem     bool // it takes an idempotency key
-	// push makes one attempt. It returns the mid, 0 if the way does not tell. An error that is an errRefused means that nothing was
-	// stored; any other, that it may or may not be.
+	liveOnly bool // all messages are unstored
+	idem     bool // the protocol supports idempotency keys
+	// push makes one attempt and returns the message ID, or 0 if the protocol does not return it.
+	// An errRefused means that nothing was stored. After other errors, the outcome is unknown.
 	push func(ctx context.Context, p *pusher, n *Node, key *keyLog, m *push) (mid int64, err error)
 }
 
-// errRefused is an error after which certainly nothing was stored.
+// errRefused is an error that guarantees that nothing was stored.
 type errRefused struct{ why string }
 
 func (e errRefused) Error() string { return e.why }
@@ -63,7 +63,7 @@ func (r *run) newPusher(number int, how *way) *pusher {
 
 func anyKey(keys []*keyLog, draw *rand.Rand) *keyLog { return keys[draw.IntN(len(keys))] }
 
-// run pushes until ctx ends, and then gives up what is under way.
+// run pushes until ctx ends, and then abandons the push in progress.
 func (p *pusher) run(ctx context.Context) {
 	defer p.close()
 	for ctx.Err() == nil {
@@ -75,10 +75,10 @@ func (p *pusher) run(ctx context.Context) {
 	}
 }
 
-// maxKnown is how many pushes a pusher knows that it may repeat: new ones and old ones.
+// maxKnown is the number of recent and older pushes that a pusher remembers for repeating.
 const maxKnown = 100
 
-// know keeps a push that may be repeated, in the place of any other.
+// know remembers a push for repeating. If the list is full, it replaces a random entry.
 func (p *pusher) know(m *push) {
 	if len(p.known) < p.maxKnown {
 		p.known = append(p.known, m)
@@ -87,7 +87,8 @@ func (p *pusher) know(m *push) {
 	p.known[p.draw.IntN(p.maxKnown)] = m
 }
 
-// repeat pushes once more what was acknowledged, as who has forgotten that: it is answered with the first mid, and not stored again.
+// repeat sends an acknowledged push again, like a backend that has lost the acknowledgement. The
+// node must return the original message ID and must not store the message again.
 func (p *pusher) repeat(ctx context.Context, m *push) {
 	m.attempts++
 	mid, err := p.send(ctx, m)
@@ -116,7 +117,7 @@ func (p *pusher) one(ctx context.Context) {
 	}
 }
 
-// new returns a push that is kept for so many seconds; 0: it is live only.
+// new returns a push with a lifetime of expire seconds. 0 means unstored.
 func (p *pusher) new(key *keyLog, expire int) *push { return p.newPadded(key, expire, 0) }
 
 // newPadded is like new, but it makes the payload longer by padding bytes.
@@ -130,7 +131,7 @@ func (p *pusher) newPadded(key *keyLog, expire, padding int) *push {
 	return m
 }
 
-// insist pushes until that is acknowledged, or given up.
+// insist retries a push until it is acknowledged or the pusher gives it up.
 func (p *pusher) insist(ctx context.Context, m *push) {
 	for ctx.Err() == nil {
 		if p.attempt(ctx, m) || m.doubts > 0 && !p.again(m) {
@@ -140,12 +141,12 @@ func (p *pusher) insist(ctx context.Context, m *push) {
 	}
 }
 
-// again reports whether to push once more what may be stored.
+// again reports whether to retry a push whose outcome is unknown.
 func (p *pusher) again(m *push) bool {
 	return m.idem != "" || m.stored && p.draw.IntN(2) == 0
 }
 
-// expire is for how many seconds to keep the next message; 0: it is live only.
+// expire returns the lifetime of the next message in seconds, or 0 for an unstored message.
 func (p *pusher) expire(key *keyLog) int {
 	switch {
 	case p.how.liveOnly, p.draw.IntN(5) == 0:
@@ -170,7 +171,8 @@ func (p *pusher) attempt(ctx context.Context, m *push) (acknowledged bool) {
 	return err == nil
 }
 
-// send sends m to any node, and finds what no pusher should be told.
+// send sends m to a random node. It records a finding if the node returns an error that no pusher
+// should get.
 func (p *pusher) send(ctx context.Context, m *push) (mid int64, err error) {
 	nodes := p.r.cfg.Topology.Nodes
 	n := nodes[p.draw.IntN(len(nodes))]

@@ -10,7 +10,7 @@ import (
 	"time"
 )
 
-// redisServes returns nil when a redis-server has loaded what it has and answers.
+// redisServes returns nil if a redis-server has loaded its data and answers a PING.
 func redisServes(ctx context.Context, addr string) error {
 	ctx, cancel := context.WithTimeout(ctx, 2*time.Second)
 	defer cancel()

@@ -7,51 +7,54 @@ import (
 	"strings"
 )
 
-// Breach is a way in which a promise can be broken.
+// Breach is a kind of violation of the guarantees.
 type Breach string
 
 // All breaches.
 const (
-	Lost        Breach = "lost"        // an acknowledged stored message is not there, or did not reach a device
-	Doubled     Breach = "doubled"     // a message came twice, or is stored twice
-	Disordered  Breach = "disordered"  // a mid that does not increase, or a push that was passed by a later one
-	SilentGap   Breach = "silent gap"  // a device missed messages and was not told
-	FalseGap    Breach = "false gap"   // a device was told of a gap where there was none
-	Wrong       Breach = "wrong"       // a payload, key or prev is not what it has to be
-	Redelivered Breach = "redelivered" // a message came again that was acknowledged by the consumer group
-	Refused     Breach = "refused"     // a push or a client was refused for a reason that it did not give
-	Deaf        Breach = "deaf"        // a device is connected, and is not given what is pushed
-	Vanished    Breach = "vanished"    // excused: who reads what is stored saw a message that was not acknowledged, and is gone
+	// an acknowledged stored message is missing in the store or at a device
+	Lost    Breach = "lost"
+	Doubled Breach = "doubled" // a message was delivered twice or stored twice
+	// message IDs did not increase, or a later push overtook an earlier one
+	Disordered  Breach = "disordered"
+	SilentGap   Breach = "silent gap"  // a device missed messages without a gap notice
+	FalseGap    Breach = "false gap"   // a device got a gap notice although there was no gap
+	Wrong       Breach = "wrong"       // a payload, key or prev is incorrect
+	Redelivered Breach = "redelivered" // a consumer group delivered an acknowledged message again
+	Refused     Breach = "refused"     // a valid push or client was refused
+	Deaf        Breach = "deaf"        // a connected device does not receive new messages
+	// allowed: an unacknowledged message was read from the store and later disappeared
+	Vanished Breach = "vanished"
 )
 
-// Finding is a breach, with all that is known of it: key, mid, device, connection.
+// Finding is one violation with its details, such as the key, message ID, device and connection.
 type Finding struct {
 	Breach Breach `json:"breach"`
 	Text   string `json:"text"`
 }
 
-// Report is what a run has found. It is written as JSON, and reports of several runs add up.
+// Report is the result of a run. It can be written as JSON, and a Summary combines several reports.
 type Report struct {
 	Seed     uint64  `json:"seed"`
 	Topology string  `json:"topology"`
-	Seconds  float64 `json:"seconds"` // of load and faults
+	Seconds  float64 `json:"seconds"` // duration of the load and the faults
 
-	Faults       map[string]int `json:"faults"`       // by kind: how often it was injected
-	Pushes       map[string]int `json:"pushes"`       // by way: payloads
-	Attempts     map[string]int `json:"attempts"`     // by way: of which each may take several
-	Acknowledged map[string]int `json:"acknowledged"` // by way
-	Connections  map[string]int `json:"connections"`  // by dialect
-	Deliveries   map[string]int `json:"deliveries"`   // by dialect
-	GapsTold     map[string]int `json:"gaps_told"`    // by dialect
-	Stored       int            `json:"stored"`       // messages in the end
-	Checks       map[string]int `json:"checks"`       // by what is compared: how often
+	Faults       map[string]int `json:"faults"`       // injections, by kind of fault
+	Pushes       map[string]int `json:"pushes"`       // distinct payloads, by push protocol
+	Attempts     map[string]int `json:"attempts"`     // attempts including retries, by push protocol
+	Acknowledged map[string]int `json:"acknowledged"` // by push protocol
+	Connections  map[string]int `json:"connections"`  // by subscriber protocol
+	Deliveries   map[string]int `json:"deliveries"`   // by subscriber protocol
+	GapsTold     map[string]int `json:"gaps_told"`    // gap notices, by subscriber protocol
+	Stored       int            `json:"stored"`       // messages in the store at the end
+	Checks       map[string]int `json:"checks"`       // number of comparisons, by kind
 
-	Breaches map[Breach]int `json:"breaches"` // all that were found
-	Excused  map[Breach]int `json:"excused"`  // of these kinds, what the topology allows
-	Findings []Finding      `json:"findings"` // the first of each breach
+	Breaches map[Breach]int `json:"breaches"` // all violations, by kind
+	Excused  map[Breach]int `json:"excused"`  // violations that the topology allows, by kind
+	Findings []Finding      `json:"findings"` // details of the first violations of each kind
 }
 
-// maxFindings is how many of each breach are told of in full.
+// maxFindings is the number of violations of each kind that are reported in detail.
 const maxFindings = 20
 
 // find adds a finding.
@@ -72,7 +75,7 @@ func newReport() *Report {
 	}
 }
 
-// String is the report for people.
+// String formats the report as human-readable text.
 func (r *Report) String() string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "%s, seed %d: %.0f s of load\n", r.Topology, r.Seed, r.Seconds)

@@ -17,14 +17,14 @@ func command(args ...string) string {
 	return b.String()
 }
 
-// value is a reply of Redis. What it is told by kind: the first byte of its wire form.
+// value is a Redis reply. kind is the type byte with which the reply begins.
 type value struct {
 	kind byte
-	text string  // of a string, an error, a number
-	list []value // of an array, a push, a map (keys and values in turn)
+	text string  // for a string, an error or a number
+	list []value // for an array, a push or a map, in which keys and values alternate
 	null bool
 
-	id string // of the attribute in front of it
+	id string // the attribute "id" that preceded the reply
 }
 
 // replyError is an error reply of Redis.
@@ -78,7 +78,7 @@ func (c *line) value() (v value, err error) {
 	return v, c.elements(&v, size)
 }
 
-// elements reads what a list of so many consists of.
+// elements reads the elements of an array, push or map of the given size.
 func (c *line) elements(v *value, size int) error {
 	if v.kind == '%' || v.kind == '|' {
 		size *= 2
@@ -93,7 +93,7 @@ func (c *line) elements(v *value, size int) error {
 	return nil
 }
 
-// ask sends a command and reads its reply, of which an error is one.
+// ask sends a command and reads its reply. An error reply is returned as a replyError.
 func (c *line) ask(args ...string) (value, error) {
 	if err := c.say(command(args...)); err != nil {
 		return value{}, err
@@ -105,7 +105,7 @@ func (c *line) ask(args ...string) (value, error) {
 	return v, err
 }
 
-// greet shows an API key to an admin listener.
+// greet sends an API key to an admin listener, unless key is empty.
 func (c *line) greet(key string) error {
 	if key == "" {
 		return nil

@@ -68,7 +68,7 @@ func (r *run) run(ctx context.Context) (report *Report, err error) {
 	return r.verify(histories, loadEnded), nil
 }
 
-// load has the load and the faults go on for the duration.
+// load runs the random load, the faults and the scenarios until all are finished.
 func (r *run) load(ctx context.Context) error {
 	defer close(r.over)
 	played := make(chan error, 1)

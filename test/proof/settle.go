@@ -9,8 +9,8 @@ import (
 	"time"
 )
 
-// settle waits until everything works again and every device that resumes has all that is stored for its key, and returns
-// what that is, by key.
+// settle waits until all nodes are ready and every resuming device has received all stored messages
+// of its key. It returns the stored messages by key.
 func (r *run) settle(ctx context.Context) (histories [][]kept, err error) {
 	ctx, cancel := context.WithTimeout(ctx, r.cfg.SettleFor+startTime+probeLeast+probeTime)
 	defer cancel()
@@ -31,7 +31,7 @@ func (r *run) settle(ctx context.Context) (histories [][]kept, err error) {
 	}
 }
 
-// probed returns what is stored when it was probed that all devices are given what is pushed.
+// probed runs the probes and then returns the stored messages by key.
 func (r *run) probed(ctx context.Context, deadline time.Duration) (histories [][]kept, err error) {
 	r.probe(ctx, deadline)
 	r.logf("probed")
@@ -44,7 +44,7 @@ func (r *run) probed(ctx context.Context, deadline time.Duration) (histories [][
 // historyReaders is the number of keys whose messages are read at the same time.
 const historyReaders = 32
 
-// histories reads all that is stored for keys. The result is indexed like the keys of the ledger.
+// histories reads the stored messages of keys. The result is indexed like the keys of the ledger.
 func (r *run) histories(ctx context.Context, keys []*keyLog) ([][]kept, error) {
 	all, errs := make([][]kept, len(r.ledger.keys)), make([]error, historyReaders)
 	client := r.newClient()
@@ -75,7 +75,7 @@ func (r *run) pushedKeys() []*keyLog {
 	return slices.DeleteFunc(slices.Clone(r.ledger.keys), func(k *keyLog) bool { return k.pushed(0) == nil })
 }
 
-// complete reports whether all devices that resume have what is stored.
+// complete reports whether all resuming devices have received all stored messages.
 func (r *run) complete(histories [][]kept) bool {
 	for _, d := range r.devices {
 		if d.how.resumes && d.lacks(histories[d.key.index]) {
@@ -85,7 +85,8 @@ func (r *run) complete(histories [][]kept) bool {
 	return true
 }
 
-// allTold reports whether all devices that are told of gaps have seen the last messages of their key, or know that they are gone.
+// allTold reports whether every device that gets gap notices has received the last messages of its
+// key, or a notice for them.
 func (r *run) allTold() bool {
 	acked := r.ackedMids()
 	for _, d := range r.devices {
@@ -96,13 +97,14 @@ func (r *run) allTold() bool {
 	return true
 }
 
-// mark is the mid of an acknowledged stored message, and when it was acknowledged.
+// mark is the ID of a stored message and the time of its acknowledgement.
 type mark struct {
 	mid  int64
 	done time.Duration
 }
 
-// ackedMids returns the acknowledged stored messages of each key, as far as anybody knows their mids.
+// ackedMids returns the acknowledged stored messages of each key whose IDs are known to a pusher or
+// a device.
 func (r *run) ackedMids() [][]mark {
 	acked := make([][]mark, len(r.ledger.keys))
 	for i, key := range r.ledger.keys {
@@ -126,7 +128,7 @@ func (r *run) ackedMids() [][]mark {
 	return acked
 }
 
-// ignorant reports whether one of these messages is still to come to the device, or news that it is gone.
+// ignorant reports whether the device still needs one of these messages, or a gap notice for it.
 func (d *device) ignorant(acked []mark) bool {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -134,7 +136,8 @@ func (d *device) ignorant(acked []mark) bool {
 	return slices.ContainsFunc(acked, func(m mark) bool { return m.mid > d.last && !told.covers(m.mid, m.done) })
 }
 
-// lastGap returns the gap that was told last over the last connection; the zero event: none was.
+// lastGap returns the last gap notice of the latest connection, or the zero event if there is none.
+// For a client that remembers notices, earlier connections count too.
 func lastGap(events []event) event {
 	for _, e := range slices.Backward(events) {
 		switch e.what {
@@ -149,13 +152,15 @@ func lastGap(events []event) event {
 	return event{}
 }
 
-// covers reports whether a gap tells of a message that is gone: one below its end, or one that had been acknowledged by then, as a gap is told once at a
-// resume, whatever is gone at the new end besides. docs/reference/protocol.md, "Resume".
+// covers reports whether the gap notice e accounts for a missing message. That is the case if the
+// message's ID is within the gap, or if the message was acknowledged before the notice. The latter
+// counts because a resume has only one notice, even if newer messages are missing as well. See
+// docs/reference/protocol.md, "Resume".
 func (e event) covers(mid int64, done time.Duration) bool {
 	return e.what == gap && (e.mid == 0 || mid <= e.mid || done <= e.at)
 }
 
-// lacks reports whether a stored message is still to come to the device.
+// lacks reports whether the device has yet to receive one of the stored messages.
 func (d *device) lacks(history []kept) bool {
 	d.mu.Lock()
 	defer d.mu.Unlock()

@@ -2,7 +2,8 @@ package proof
 
 import "path/filepath"
 
-// Single returns a topology of one node with the embedded store in dir. Flags are the node's own.
+// Single returns a topology of one node with the embedded store in dir. flags are passed to the
+// node.
 func Single(binary, dir string, flags ...string) (*Topology, error) {
 	host, err := freeHost()
 	if err != nil {

@@ -10,12 +10,14 @@ import (
 	"strings"
 )
 
-// Summary is what several runs have found. It is written as JSON, and its tables are in docs/reliability.md.
+// Summary holds the reports of several runs. It is written as JSON, and its tables appear in
+// docs/reliability.md.
 type Summary struct {
 	Reports []*Report `json:"reports"`
 }
 
-// ReadSummary reads what WriteFile wrote; an empty summary where there is no such file.
+// ReadSummary reads a file written by WriteFile. If the file does not exist, it returns an empty
+// summary.
 func ReadSummary(file string) (*Summary, error) {
 	s := &Summary{}
 	text, err := os.ReadFile(file)

@@ -9,23 +9,26 @@ import (
 	"sync"
 )
 
-// Topology is what a run has under test: nodes, and the servers that they need. Who makes one says in the commands of its processes
-// where they run: on this machine's loopback, or in network namespaces of their own.
+// Topology is the system under test: the nodes and the servers that they need. The commands of the
+// processes determine whether they run on loopback addresses or in their own network namespaces.
 type Topology struct {
 	Name     string // "one node, embedded store"
 	Nodes    []*Node
-	Store    []*Process // that nodes share, and what it is made of; none: it is within the node
-	Registry []*Process // none: it is static, or there is one node
+	Store    []*Process // servers of the shared store; empty for the embedded store
+	Registry []*Process // empty for a static registry or a single node
 
-	// Dial connects devices and pushers to a node; nil: as net.Dialer does.
+	// Dial connects devices and pushers to a node. If it is nil, net.Dialer is used.
 	Dial func(ctx context.Context, network, addr string) (net.Conn, error)
-	// APIKey is what pushers show admin listeners ("Authorization: Bearer", AUTH), which beyond loopback want it; "": nothing.
+	// APIKey is the API key that pushers send, with "Authorization: Bearer" or AUTH. Admin
+	// listeners require one unless they are on loopback. It may be empty.
 	APIKey string
-	// MayLose says why acknowledged messages may be lost here, which then is counted and is no failure; empty: they may not.
+	// MayLose is the reason why this topology may lose acknowledged messages. If it is set, losses
+	// are counted but do not fail the run.
 	MayLose string
-	// MayVanish says why a message that was not acknowledged may be read, by who reads what is stored, and be gone later; empty: it may not.
+	// MayVanish is the reason why an unacknowledged message may be read from the store and later
+	// disappear. If it is empty, that is not allowed.
 	MayVanish string
-	// Close lets go of what is not a process, after all of them have ended; nil: there is nothing.
+	// Close releases other resources after all processes have exited. It may be nil.
 	Close func() error
 }
 
@@ -34,15 +37,15 @@ type Node struct {
 	*Process
 	Binary             string // path of the program
 	Public, Admin, Ops string // addresses, the same after every restart
-	Data               string // directory of the embedded store; "" where nodes share one
-	FaultSocket        string // where a binary with the build tag "proof" takes faults; "" where it is another one
+	Data               string // directory of the embedded store; "" if the store is shared
+	FaultSocket        string // socket for fault commands; "" unless BreakInside was called
 
 	// IsReleased means that the node runs the released version in a cluster of two versions. That
 	// version has known faults with Centrifuge and EventSource clients, so these use other nodes.
 	IsReleased bool
 }
 
-// processes are all of t, in the order in which they are started.
+// processes returns all processes of t in the order in which they are started.
 func (t *Topology) processes() []*Process {
 	all := slices.Concat(t.Store, t.Registry)
 	for _, n := range t.Nodes {
@@ -67,7 +70,8 @@ func (t *Topology) start(ctx context.Context) error {
 	return errors.Join(errs...)
 }
 
-// stop kills all processes, and returns what they should not have said.
+// stop kills all processes. The error includes any data races, panics and fatal errors in their
+// logs.
 func (t *Topology) stop() error {
 	var errs []error
 	for _, p := range slices.Backward(t.processes()) {
@@ -90,7 +94,7 @@ func (t *Topology) dial(ctx context.Context, addr string) (net.Conn, error) {
 	return new(net.Dialer).DialContext(ctx, "tcp", addr)
 }
 
-// dialSoon is dial that does not wait for long.
+// dialSoon is like dial, but gives up after dialTime.
 func (t *Topology) dialSoon(ctx context.Context, addr string) (net.Conn, error) {
 	ctx, cancel := context.WithTimeout(ctx, dialTime)
 	defer cancel()

@@ -7,7 +7,8 @@ import (
 	"time"
 )
 
-// verify holds what was written down against the promises. Nobody writes any more.
+// verify checks the records of the run against the guarantees. All pushers and devices must have
+// stopped.
 func (r *run) verify(histories [][]kept, loadEnded time.Duration) *Report {
 	report := newReport()
 	report.Seed, report.Topology, report.Seconds = r.cfg.Seed, r.cfg.Topology.Name, loadEnded.Seconds()
@@ -30,7 +31,7 @@ func (r *run) verify(histories [][]kept, loadEnded time.Duration) *Report {
 	return report
 }
 
-// count counts what there was.
+// count adds the numbers of faults, pushes and device events to the report.
 func (r *run) count(report *Report) {
 	for _, f := range r.ledger.faults {
 		report.Faults[f.kind]++
@@ -64,17 +65,17 @@ type check struct {
 	report  *Report
 	key     *keyLog
 	history []kept
-	stored  map[int64]bool     // mids of history
-	seen    map[int64]*witness // by mid: every message that anybody saw
-	mids    []int64            // of seen, sorted
-	kept    []int64            // of seen, sorted: those of pushes that were to be stored
+	stored  map[int64]bool     // the message IDs in history
+	seen    map[int64]*witness // every message that was observed anywhere, by ID
+	mids    []int64            // the IDs in seen, sorted
+	kept    []int64            // the subset of mids that belongs to stored pushes
 }
 
-// witness is what is known of the message of a mid.
+// witness holds what is known about the message with one ID.
 type witness struct {
 	number int
-	prev   int64  // -1: nobody was told
-	who    string // who said so first
+	prev   int64  // -1 if unknown
+	who    string // the first observer of the message
 }
 
 func newCheck(r *run, report *Report, key *keyLog, history []kept) *check {
@@ -85,7 +86,9 @@ func newCheck(r *run, report *Report, key *keyLog, history []kept) *check {
 		c.saw(k.mid, k.number, -1, "the store")
 	}
 	for _, p := range key.pushes {
-		if p.acked && p.mid > 0 && (p.stored || len(r.cfg.Topology.Nodes) == 1) { // what nobody subscribes to where it is pushed has its mid from a node that may not own the key
+		// In a cluster, an unstored message without subscribers may get its ID from a node that
+		// does not own the key.
+		if p.acked && p.mid > 0 && (p.stored || len(r.cfg.Topology.Nodes) == 1) {
 			c.saw(p.mid, p.number, -1, "the acknowledgement by "+p.way.name)
 		}
 	}
@@ -117,7 +120,9 @@ func (c *check) witnesses(d *device) {
 	}
 }
 
-// vanished reports whether a message is known to nobody but those who read what is stored, among whom it was for a moment. It was not acknowledged with that mid.
+// vanished reports whether the message of e was only briefly in the store. That is the case if only
+// readers of the store have seen it, and its push had an unknown outcome and was not acknowledged
+// with that ID.
 func (c *check) vanished(e event) bool {
 	if c.r.cfg.Topology.MayVanish == "" || c.seen[e.mid] != nil || e.number < 0 {
 		return false
@@ -126,7 +131,8 @@ func (c *check) vanished(e event) bool {
 	return p.doubts > 0 && p.mid != e.mid
 }
 
-// saw notes that somebody knows the message of a mid, which is the same for all.
+// saw records an observation of the message with ID mid, and checks that it agrees with earlier
+// observations.
 func (c *check) saw(mid int64, number int, prev int64, who string) {
 	c.report.Checks["mids that two know"]++
 	w := c.seen[mid]
@@ -156,7 +162,7 @@ func (c *check) find(b Breach, format string, args ...any) {
 // excuse counts a breach that the topology allows.
 func (c *check) excuse(b Breach) { c.report.Excused[b]++ }
 
-// name tells of a push all that its pusher knows.
+// name describes a push and its outcome, for use in findings.
 func (c *check) name(number int) string {
 	if number < 0 {
 		return "a push that nobody made"
@@ -173,7 +179,7 @@ func (c *check) name(number int) string {
 		number, p.way.name, kind, p.begun.Seconds(), p.attempts, p.doubts, what)
 }
 
-// around tells which faults were in force about then.
+// around describes the faults that were active during or shortly around the given period.
 func (c *check) around(from, to time.Duration) (names []string) {
 	for _, f := range c.r.ledger.faults {
 		if f.from <= to+time.Second && f.to+2*time.Second >= from {

@@ -28,12 +28,13 @@ func (c *check) device(d *device) {
 	}
 }
 
-// increasing checks that each message came once, in order, on all connections of a device.
+// increasing checks that a device received its messages in order and without duplicates, across its
+// connections.
 func (c *check) increasing(d *device) {
 	var last event
 	for _, e := range d.events {
 		if e.what == opened && !d.how.resumes && !d.how.noticesOnly {
-			last = event{} // another node may be behind
+			last = event{} // The new node may lag behind the previous one.
 		}
 		if e.what == loaded {
 			last = e // The state replaces all that the client has received.
@@ -53,7 +54,7 @@ func (c *check) increasing(d *device) {
 	}
 }
 
-// whole checks that a device that resumes has all that is stored.
+// whole checks that a resuming device has received all stored messages.
 func (c *check) whole(d *device) {
 	for _, k := range c.history {
 		c.report.Checks["devices with the store"]++
@@ -64,7 +65,8 @@ func (c *check) whole(d *device) {
 	}
 }
 
-// group checks that what was acknowledged did not come again, and nothing twice over one connection.
+// group checks that a consumer group did not redeliver an acknowledged message, and did not deliver
+// a message twice on one connection.
 func (c *check) group(d *device) {
 	done, here := map[int64]event{}, map[int64]bool{}
 	for _, e := range d.events {
@@ -86,7 +88,8 @@ func (c *check) group(d *device) {
 	}
 }
 
-// holes checks that a live connection got all that was released between the first and the last message that it got.
+// holes checks that each connection of a device that does not resume received every message emitted
+// between its first and its last message.
 func (c *check) holes(d *device) {
 	var here []event
 	for _, e := range append(slices.Clone(d.events), event{what: opened}) {
@@ -100,8 +103,10 @@ func (c *check) holes(d *device) {
 	}
 }
 
-// liveHoles checks that a connection that resumed got all that was released after the first live-only message that it got: that is above its
-// barrier, so all after it was posted to it. Where another node owns the key a link may have lost live-only messages; who does not read may have, too.
+// liveHoles checks that a resumed connection received every message emitted after its first
+// unstored message. That message is above the connection's start ID, so all later ones were sent to
+// it. The check is skipped in a cluster and for devices that stop reading, because both may lose
+// unstored messages.
 func (c *check) liveHoles(d *device) {
 	if d.how.stored || d.slack || len(c.r.cfg.Topology.Nodes) > 1 {
 		return
@@ -137,8 +142,9 @@ func (c *check) hole(d *device, here []event) {
 	}
 }
 
-// mayMiss reports whether a connection may be without a message: one that is live only, which a link between nodes may have lost; or one that was kept for a
-// shorter time than it took to acknowledge it, so that it may have been gone before anybody knew that it was stored.
+// mayMiss reports whether a connection may miss a message. In a cluster, a link between nodes may
+// lose an unstored message. A stored message may be missed if its push took longer than its
+// lifetime, because it may have expired before it was known to be stored.
 func (c *check) mayMiss(number int) bool {
 	if number < 0 {
 		return false
@@ -150,12 +156,13 @@ func (c *check) mayMiss(number int) bool {
 	return p.done-p.begun > time.Duration(p.expire)*time.Second
 }
 
-// gaps checks what a device was told that it missed against what it missed.
+// gaps compares the gap notices of a device with the messages that it missed.
 func (c *check) gaps(d *device) {
-	var last, resumed int64 // mids: of the last message, and that of the resume if no message came since
+	// ID of the last message; resume position, or -1 once a message has followed
+	var last, resumed int64
 	resumed = -1
-	var since time.Duration // of the resume
-	told := int64(-1)       // the highest mid that it was told of a gap up to since the last message
+	var since time.Duration // time of the resume
+	told := int64(-1)       // highest ID in a gap notice since the last message, or -1
 	for _, e := range d.events {
 		switch e.what {
 		case opened:
@@ -177,7 +184,7 @@ func (c *check) gaps(d *device) {
 	c.toldInTheEnd(d, last)
 }
 
-// toldRight checks that a gap can be.
+// toldRight checks that a gap notice is justified.
 func (c *check) toldRight(d *device, e event, last int64) {
 	if e.mid > 0 && e.mid <= last {
 		c.find(Wrong, "%v: was told over connection %d at %.3f s of a gap up to %d, and has got %d", d, e.visit, e.at.Seconds(), e.mid, last)
@@ -187,8 +194,9 @@ func (c *check) toldRight(d *device, e event, last int64) {
 	}
 }
 
-// told checks that what is missing between two messages of a device was announced: in front of the first one after a resume by a gap, else
-// by its prev. docs/reference/protocol.md, "Resume".
+// told checks that messages missing between two deliveries were reported. Before the first message
+// after a resume, this requires a gap notice. Otherwise, the message's prev must reveal the gap.
+// See docs/reference/protocol.md, "Resume".
 func (c *check) told(d *device, e event, last, resumed, told int64, since time.Duration) {
 	c.report.Checks["devices with what is missing"]++
 	missed := c.keptBetween(last, e.mid)
@@ -202,13 +210,14 @@ func (c *check) told(d *device, e event, last, resumed, told int64, since time.D
 	case e.prev <= last:
 		c.find(SilentGap, "%v: mid %d over connection %d has prev %d, the last that came is %d, and %d did not come: %s", d, e.mid, e.visit, e.prev, last, missed, c.name(c.seen[missed].number))
 	case resumed >= 0 && told < 0 && c.key.pushes[c.seen[missed].number].done > since:
-		// Whether it is stored was not known when the device resumed: the prev tells.
+		// The push was not yet acknowledged when the device resumed, so prev is sufficient.
 	case resumed >= 0 && told < 0:
 		c.find(SilentGap, "%v: resumed over connection %d after %d, got mid %d, and was not told that %d is gone: %s; %s", d, e.visit, resumed, e.mid, missed, c.name(c.seen[missed].number), c.story(d, e))
 	}
 }
 
-// toldInTheEnd checks that a device knows of what is missing behind its last message.
+// toldInTheEnd checks that a device got a gap notice for the messages missing after its last
+// message.
 func (c *check) toldInTheEnd(d *device, last int64) {
 	missed := c.keptBetween(last, 1<<62)
 	if missed == 0 || lastGap(d.events).covers(missed, c.key.pushes[c.seen[missed].number].done) {
@@ -218,7 +227,8 @@ func (c *check) toldInTheEnd(d *device, last int64) {
 		d, last, d.visit, missed, c.name(c.seen[missed].number), story(d.events[max(0, len(d.events)-12):]))
 }
 
-// keptBetween returns the highest mid between two of a message that was stored and acknowledged; 0: there is none.
+// keptBetween returns the highest ID between low and high, exclusive, of an acknowledged stored
+// message. It returns 0 if there is none.
 func (c *check) keptBetween(low, high int64) int64 {
 	i, _ := slices.BinarySearch(c.kept, high)
 	for i--; i >= 0 && c.kept[i] > low; i-- {
@@ -229,13 +239,13 @@ func (c *check) keptBetween(low, high int64) int64 {
 	return 0
 }
 
-// story tells what happened to a device about an event.
+// story describes the device's events and the faults around the event at.
 func (c *check) story(d *device, at event) string {
 	i := slices.Index(d.events, at)
 	return fmt.Sprintf("about then: %s; faults: %q", story(d.events[max(0, i-6):min(len(d.events), i+4)]), c.around(at.at, at.at))
 }
 
-// passed tells what happened about when the first message above mid came.
+// passed describes the events around the first delivery with an ID above mid.
 func (c *check) passed(d *device, mid int64) string {
 	i := slices.IndexFunc(d.events, func(e event) bool { return e.what == got && e.mid > mid })
 	if i < 0 {
@@ -244,7 +254,7 @@ func (c *check) passed(d *device, mid int64) string {
 	return c.story(d, d.events[i])
 }
 
-// story tells of events: what happened, over which connection, with which mid, when.
+// story formats events, each with its kind, connection, message ID and time.
 func story(events []event) string {
 	var b strings.Builder
 	for _, e := range events {

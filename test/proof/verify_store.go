@@ -6,9 +6,10 @@ import (
 	"slices"
 )
 
-// store checks what is stored against what was acknowledged: nothing missing, nothing more often than it was pushed, in order.
+// store compares the stored messages with the pushes. No acknowledged message may be missing, no
+// message may be stored more often than it was pushed, and the IDs must increase.
 func (c *check) store() {
-	copies := map[int][]int64{} // by number: the mids of a push, wherever it was seen
+	copies := map[int][]int64{} // all IDs under which each push was observed, by push number
 	for _, mid := range c.mids {
 		if n := c.seen[mid].number; n >= 0 {
 			copies[n] = append(copies[n], mid)
@@ -30,7 +31,7 @@ func (c *check) store() {
 	}
 }
 
-// push checks one push, of which there are messages with these mids.
+// push checks one push. mids are the IDs under which it was observed.
 func (c *check) push(p *push, mids []int64, stored bool) {
 	c.report.Checks["pushes with the store"]++
 	if c.r.ledger.mayBeRolledBack(p) {
@@ -57,7 +58,7 @@ func (c *check) push(p *push, mids []int64, stored bool) {
 	}
 }
 
-// prevs checks that each message tells the mid of the stored one before it.
+// prevs checks that the prev of each message is the ID of the previous stored message.
 func (c *check) prevs() {
 	for _, mid := range c.mids {
 		w := c.seen[mid]
@@ -83,8 +84,8 @@ func (c *check) prevs() {
 	}
 }
 
-// order checks that a push that began when another one was acknowledged has a higher mid. Of live-only messages that holds where one node has the
-// key all the time.
+// order checks that a push has a higher ID than all pushes that were acknowledged before it began.
+// Unstored messages are checked only with a single node, where the owner of a key never changes.
 func (c *check) order() {
 	var acked []*push
 	for _, p := range c.key.pushes {
@@ -94,7 +95,7 @@ func (c *check) order() {
 	}
 	byEnd := slices.SortedFunc(slices.Values(acked), func(a, b *push) int { return cmp.Compare(a.done, b.done) })
 	slices.SortFunc(acked, func(a, b *push) int { return cmp.Compare(a.begun, b.begun) })
-	var highest *push // of those that were acknowledged when p began
+	var highest *push // the push with the highest ID among those acknowledged before p began
 	for _, p := range acked {
 		for ; len(byEnd) > 0 && byEnd[0].done < p.begun; byEnd = byEnd[1:] {
 			if highest == nil || byEnd[0].mid > highest.mid {

@@ -1,14 +1,15 @@
-// Package lab is a network of hosts on one machine, as tests break it: each host is a Linux network namespace with an
-// address of its own, all of them behind one switch. What runs on a host has the host's address and ports, and reaches the
-// others, and nothing else.
+// Package lab simulates a network of hosts on one machine, so that tests can break it. Each host is
+// a Linux network namespace with its own address, and all hosts are connected to one switch. A
+// process on a host uses the host's address and ports, and can reach only the other hosts.
 //
 //	host n1 10.77.0.1 ──┐                        ┌── host store 10.77.0.4
 //	host n2 10.77.0.2 ──┼── switch (a namespace) ┼── host registry 10.77.0.5
-//	host n3 10.77.0.3 ──┘                        └── host devices 10.77.0.6 ── sockets of the test itself
+//	host n3 10.77.0.3 ──┘                        └── host devices 10.77.0.6 ── test's sockets
 //
-// From any host to any other packets can be cut off, be lost at random, or come late, each way by itself and connections that are
-// open included. The namespaces have no names: when the last process in them has ended, or was killed, the kernel removes them
-// with all that is in them, and nothing of the machine's own network was touched.
+// Packets between any two hosts can be blocked, dropped at random, or delayed. This works for each
+// direction separately and also affects open connections. The namespaces have no names, so the
+// kernel removes them with all their contents when their last process exits or is killed. The
+// machine's own network is not changed.
 //
-// It takes Linux, root, iproute2 and nftables.
+// The package requires Linux, root, iproute2 and nftables.
 package lab

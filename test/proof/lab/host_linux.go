@@ -18,7 +18,7 @@ type Host struct {
 	space *namespace
 }
 
-// plugIn makes the host, the nth, and connects it to the switch.
+// plugIn creates the namespace of the nth host and connects it to the switch.
 func (h *Host) plugIn(n int) (err error) {
 	h.IP = fmt.Sprintf("%s.%d", network, n)
 	if h.space, err = unshare(h.lab.home); err != nil {
@@ -41,10 +41,11 @@ func (h *Host) close() {
 	}
 }
 
-// Addr is a port of the host as others reach it.
+// Addr returns the address at which other hosts reach a port of this host.
 func (h *Host) Addr(port int) string { return fmt.Sprintf("%s:%d", h.IP, port) }
 
-// DialContext connects from the host, as net.Dialer's does. The address is one of a Lab's, without names to look up.
+// DialContext is like net.Dialer.DialContext, but connects from the host. addr must be an IP
+// address and a port, because a Lab has no name resolution.
 func (h *Host) DialContext(ctx context.Context, network, addr string) (c net.Conn, err error) {
 	if host, _, err := net.SplitHostPort(addr); err != nil || net.ParseIP(host) == nil {
 		return nil, fmt.Errorf("dial %q from %s: want IP:PORT", addr, h.Name)
@@ -57,7 +58,7 @@ func (h *Host) DialContext(ctx context.Context, network, addr string) (c net.Con
 	return c, err
 }
 
-// Listen listens on a port of the host, also for the test itself; 0: a free one.
+// Listen opens a TCP listener on the host for the test process. Port 0 selects a free port.
 func (h *Host) Listen(port int) (l net.Listener, err error) {
 	err = h.space.do(func() (err error) {
 		l, err = net.Listen("tcp", h.Addr(port))
@@ -75,12 +76,12 @@ func (h *Host) ListenPacket(port int) (p net.PacketConn, err error) {
 	return p, err
 }
 
-// Command returns the command of a process on the host, which whoever starts it ends.
+// Command returns a command that runs on the host. A caller that starts it must also stop it.
 func (h *Host) Command(name string, args ...string) *exec.Cmd {
 	return exec.Command("nsenter", append([]string{"--net=" + h.space.path(), name}, args...)...)
 }
 
-// obey has the host drop and delay what rules say.
+// obey configures the host to drop and delay packets according to rules.
 func (h *Host) obey(rules []*Rule) error {
 	var drop, route strings.Builder
 	for _, r := range rules {

@@ -12,21 +12,21 @@ import (
 )
 
 const (
-	network  = "10.77.0" // of all hosts; nobody else sees it
+	network  = "10.77.0" // address prefix of all hosts; not visible outside the lab
 	mostHost = 250
 )
 
-// Lab is hosts that reach each other.
+// Lab is a network of hosts that can reach each other.
 type Lab struct {
 	home  *os.File   // the namespace of the process
-	wire  *namespace // has the switch
-	late  *latecomer // carries what is to come late
-	mu    sync.Mutex // of the fields below, held while programs of a few milliseconds run
+	wire  *namespace // the namespace of the switch
+	late  *latecomer // delays packets
+	mu    sync.Mutex // guards the fields below; held while ip or nft runs, for a few milliseconds
 	hosts []*Host
-	rules []*Rule // that hold, in the order in which they were imposed
+	rules []*Rule // active rules, in the order in which they were added
 }
 
-// New returns a network without hosts. The error says what is missing.
+// New returns a network without hosts. If a prerequisite is missing, the error names it.
 func New() (*Lab, error) {
 	if err := Missing(); err != nil {
 		return nil, err
@@ -46,7 +46,8 @@ func New() (*Lab, error) {
 	return l, nil
 }
 
-// Missing is why there can be no Lab here; nil: there can be one, as far as is known without making one.
+// Missing returns an error if a prerequisite of a Lab is missing. Even if it returns nil, New can
+// still fail.
 func Missing() error {
 	var missing []string
 	for program, of := range map[string]string{"ip": "iproute2", "nft": "nftables", "nsenter": "util-linux"} {
@@ -81,7 +82,7 @@ func (l *Lab) Host(name string) (*Host, error) {
 	return h, nil
 }
 
-// Close ends the network. What still runs on a host goes on, unplugged.
+// Close removes the network. Processes on its hosts keep running, but are disconnected.
 func (l *Lab) Close() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -95,14 +96,14 @@ func (l *Lab) Close() {
 	l.home.Close()
 }
 
-// Hosts returns all hosts, in the order in which they came.
+// Hosts returns all hosts in the order in which they were added.
 func (l *Lab) Hosts() []*Host {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return slices.Clone(l.hosts)
 }
 
-// change imposes and lifts rules, and has the hosts that they are about obey those that hold then.
+// change adds and removes rules, and reconfigures the affected hosts.
 func (l *Lab) change(ctx context.Context, impose, lift []*Rule) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()

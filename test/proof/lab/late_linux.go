@@ -13,12 +13,14 @@ import (
 
 const (
 	lateDevice = "late0"
-	lateRoom   = 4096 // packets on their way from one host to another; more are lost, as a router does
+	// maximum delayed packets from one host to another; more are dropped, as by a router
+	lateRoom   = 4096
 	mostPacket = 64 << 10
 )
 
-// latecomer carries packets that are to come late. The kernel of a host routes them to a device of the test instead of the switch;
-// the test holds them back, and gives them to the other host's device.
+// latecomer delays packets. A host routes the packets to be delayed to a TUN device instead of the
+// switch. The test process reads them, holds them, and writes them to the TUN device of the
+// destination host.
 //
 //	from: route TO/32 ──> late0 ──> read, way: wait ──> late0 of TO
 type latecomer struct {
@@ -29,13 +31,14 @@ type latecomer struct {
 	ways  map[[2]netip.Addr]*way // from, to
 }
 
-// way is what is late between two hosts. It stays when it is not used any more.
+// way is the queue of delayed packets from one host to another. It is kept after the delay has
+// ended.
 type way struct {
 	late time.Duration // guarded by latecomer.mu
 	held chan packet
 }
 
-// packet is one that is on its way.
+// packet is a delayed packet.
 type packet struct {
 	bytes []byte
 	due   time.Time
@@ -45,7 +48,7 @@ func newLatecomer() *latecomer {
 	return &latecomer{files: map[netip.Addr]*os.File{}, ways: map[[2]netip.Addr]*way{}}
 }
 
-// add gives a host the device.
+// add creates the TUN device of a host and starts reading from it.
 func (l *latecomer) add(h *Host) error {
 	var file *os.File
 	err := h.space.do(func() (err error) {
@@ -62,7 +65,7 @@ func (l *latecomer) add(h *Host) error {
 	return h.space.ip("link set " + lateDevice + " up")
 }
 
-// openDevice makes a device of the thread's namespace whose packets are read and written here.
+// openDevice creates a TUN device in the namespace of the current thread.
 func openDevice(name string) (*os.File, error) {
 	fd, err := unix.Open("/dev/net/tun", unix.O_RDWR|unix.O_NONBLOCK|unix.O_CLOEXEC, 0)
 	if err != nil {
@@ -80,10 +83,10 @@ func openDevice(name string) (*os.File, error) {
 	return os.NewFile(uintptr(fd), name), nil
 }
 
-// change tells what set changed.
+// change says whether packets were delayed before a call of set, and whether they are now.
 type change struct{ was, is bool }
 
-// set notes how late packets are to come; 0: in time.
+// set sets the delay of packets from one host to another. 0 means no delay.
 func (l *latecomer) set(from, to *Host, late time.Duration) change {
 	addrs := [2]netip.Addr{netip.MustParseAddr(from.IP), netip.MustParseAddr(to.IP)}
 	l.mu.Lock()
@@ -102,7 +105,7 @@ func (l *latecomer) set(from, to *Host, late time.Duration) change {
 	return change{was: before > 0, is: late > 0}
 }
 
-// read takes what a host sends late, until its device is closed.
+// read queues the packets from a host's TUN device until the device is closed.
 func (l *latecomer) read(file *os.File, from netip.Addr) {
 	buffer := make([]byte, mostPacket)
 	for {
@@ -114,7 +117,8 @@ func (l *latecomer) read(file *os.File, from netip.Addr) {
 	}
 }
 
-// hold puts a packet on its way, if there is one with room.
+// hold queues a packet for delayed delivery. It drops the packet if there is no queue or the queue
+// is full.
 func (l *latecomer) hold(from netip.Addr, bytes []byte) {
 	if len(bytes) < 20 || bytes[0]>>4 != 4 { // RFC 791 section 3.1
 		return
@@ -131,15 +135,15 @@ func (l *latecomer) hold(from netip.Addr, bytes []byte) {
 	}
 }
 
-// deliver hands packets over when they are due, in the order in which they came.
+// deliver writes the queued packets to the destination in order, each at its due time.
 func (w *way) deliver(to *os.File) {
 	for p := range w.held {
 		time.Sleep(time.Until(p.due))
-		_, _ = to.Write(p.bytes) // what a closed device does not take is lost
+		_, _ = to.Write(p.bytes) // If the device is closed, the packet is lost.
 	}
 }
 
-// close ends all that add and set started.
+// close closes the devices and waits for the goroutines that add and set have started.
 func (l *latecomer) close() {
 	l.mu.Lock()
 	for _, file := range l.files {

@@ -14,13 +14,14 @@ import (
 // thisThread is the network namespace of the thread that opens it.
 const thisThread = "/proc/thread-self/ns/net"
 
-// namespace is a network namespace without a name. It is there until it is closed and all that began in it has ended.
+// namespace is an unnamed network namespace. It exists until it is closed and all its processes and
+// sockets are gone.
 type namespace struct {
 	file *os.File // set when it is made, never changed
 	home *os.File // the namespace of the process
 }
 
-// unshare makes a namespace in which nothing is.
+// unshare creates an empty network namespace.
 func unshare(home *os.File) (*namespace, error) {
 	n := &namespace{home: home}
 	err := away(home, func() (err error) {
@@ -40,8 +41,8 @@ func mayNot(err error) string {
 	return ""
 }
 
-// do runs f on a thread that is in the namespace: sockets that f makes and processes that it starts are there, too. f may
-// block, and starts no goroutine that does so.
+// do runs f on a thread in the namespace. Sockets and processes that f creates belong to the
+// namespace. f may block, but must not leave that work to other goroutines.
 func (n *namespace) do(f func() error) error {
 	return away(n.home, func() error {
 		if err := unix.Setns(int(n.file.Fd()), unix.CLONE_NEWNET); err != nil {
@@ -51,7 +52,8 @@ func (n *namespace) do(f func() error) error {
 	})
 }
 
-// away runs f, which takes its thread to another namespace, and brings the thread home. A thread that cannot come home is not used any more.
+// away runs f, which may move its thread to another namespace, and then moves the thread back to
+// home. If that fails, the thread stays locked so that no other goroutine uses it.
 func away(home *os.File, f func() error) error {
 	runtime.LockOSThread()
 	result := f()
@@ -62,7 +64,7 @@ func away(home *os.File, f func() error) error {
 	return result
 }
 
-// run has a program that reads commands carry them out in the namespace.
+// run runs program in the namespace, with commands as its standard input.
 func (n *namespace) run(commands string, program string, args ...string) error {
 	cmd := exec.Command(program, args...)
 	cmd.Stdin = strings.NewReader(commands)
@@ -78,15 +80,15 @@ func (n *namespace) run(commands string, program string, args ...string) error {
 	return nil
 }
 
-// ip carries out commands of iproute2, one a line.
+// ip runs iproute2 commands, one per line.
 func (n *namespace) ip(commands string) error { return n.run(commands, "ip", "-batch", "-") }
 
-// nft replaces what nftables has of the namespace by rules, all at once.
+// nft atomically replaces the lab's nftables rules in the namespace.
 func (n *namespace) nft(rules string) error {
 	return n.run("table inet lab\ndelete table inet lab\n"+rules, "nft", "-f", "-")
 }
 
-// path names the namespace to programs that this process starts.
+// path returns a path by which child processes can refer to the namespace.
 func (n *namespace) path() string { return fmt.Sprintf("/proc/%d/fd/%d", os.Getpid(), n.file.Fd()) }
 
 func (n *namespace) close() { n.file.Close() }

@@ -9,11 +9,12 @@ import (
 	"time"
 )
 
-// Rule is what happens to the packets that one host sends another. The zero value of what follows To changes nothing.
+// Rule describes what happens to the packets from one host to another. If Drop and Late are zero,
+// the rule has no effect.
 type Rule struct {
 	From, To *Host
-	Drop     float64       // the share of them that is lost, at random; 1: all are
-	Late     time.Duration // how much later they come, in order
+	Drop     float64       // fraction of packets dropped at random; 1 drops all
+	Late     time.Duration // delay of the packets, which keep their order
 }
 
 func (r *Rule) String() string {
@@ -30,7 +31,7 @@ func (r *Rule) String() string {
 	return fmt.Sprintf("%s→%s %s", r.From.Name, r.To.Name, cmp.Or(strings.Join(what, ", "), "as it is"))
 }
 
-// drop is a line of nftables' language.
+// drop returns the nftables rule that drops the packets, or "" if none are dropped.
 func (r *Rule) drop() string {
 	const parts = 1 << 16
 	switch {
@@ -42,7 +43,7 @@ func (r *Rule) drop() string {
 	return fmt.Sprintf("ip saddr %s numgen random mod %d < %d counter drop\n", r.From.IP, parts, int(math.Round(r.Drop*parts)))
 }
 
-// lateness is how late packets are by all of rules.
+// lateness returns the total delay that rules impose on packets from one host to another.
 func lateness(rules []*Rule, from, to *Host) (late time.Duration) {
 	for _, r := range rules {
 		if r.From == from && r.To == to {
@@ -52,19 +53,20 @@ func lateness(rules []*Rule, from, to *Host) (late time.Duration) {
 	return late
 }
 
-// Fault is rules that hold from Inject until Heal. Faults that are about the same hosts add up.
+// Fault is a set of rules that are active from Inject until Heal. The effects of faults on the same
+// hosts add up.
 type Fault struct {
 	lab   *Lab
 	name  string
 	rules []*Rule
 }
 
-// Fault returns a fault of a kind (for counting: "cut", "loss").
+// Fault returns a fault with the given rules. name is its kind, such as "cut" or "loss".
 func (l *Lab) Fault(name string, rules ...*Rule) *Fault {
 	return &Fault{lab: l, name: name, rules: rules}
 }
 
-// Name is the kind of fault and what it does.
+// Name returns the kind of the fault and a description of its rules.
 func (f *Fault) Name() string {
 	what := make([]string, len(f.rules))
 	for i, r := range f.rules {
@@ -79,7 +81,7 @@ func (f *Fault) Inject(ctx context.Context) error { return f.lab.change(ctx, f.r
 // Heal lifts the rules.
 func (f *Fault) Heal(ctx context.Context) error { return f.lab.change(ctx, nil, f.rules) }
 
-// Each returns rules for packets between each of as and each of bs, both ways.
+// Each returns copies of what for both directions between each host in as and each host in bs.
 func Each(as, bs []*Host, what Rule) (rules []*Rule) {
 	for _, a := range as {
 		for _, b := range bs {
@@ -91,7 +93,7 @@ func Each(as, bs []*Host, what Rule) (rules []*Rule) {
 	return rules
 }
 
-// OneWay returns rules for what each of from sends each of to.
+// OneWay returns copies of what for packets from each host in from to each host in to.
 func OneWay(from, to []*Host, what Rule) (rules []*Rule) {
 	for _, a := range from {
 		for _, b := range to {

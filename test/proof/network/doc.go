@@ -1,7 +1,8 @@
-// Package network is clusters for a proof whose nodes, registry, stores, devices and pushers are hosts of a lab.Lab each, and what may happen to
-// the network between them: cuts, one-way cuts, loss and delay between any two, and what follows from that: a node that others take for dead,
-// two owners of a key, a Redis Cluster that fails over.
+// Package network builds clusters for package proof in which the nodes, the registry, the stores,
+// the devices and the pushers each run on their own host of a lab.Lab. It provides network faults
+// between them: cuts, one-way cuts, packet loss and delay. These lead to situations such as a live
+// node that others consider dead, two owners of one key, or a failover in a Redis Cluster.
 //
-//	devices ──┐      ┌── n1 ──┬── n2 ──┬── n3 ──┐        ┌── registry: etcd or ZooKeeper
-//	pushers ──┴──────┴────────┴────────┴────────┴────────┴── store: a Redis, a Redis Cluster, or servers with Sentinels
+//	devices ──┐      ┌── n1 ──┬── n2 ──┬── n3 ──┐    ┌── registry: etcd or ZooKeeper
+//	pushers ──┴──────┴────────┴────────┴────────┴────┴── store: Redis, Cluster or Sentinel
 package network

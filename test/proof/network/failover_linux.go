@@ -10,8 +10,8 @@ import (
 	"gopush/test/proof/lab"
 )
 
-// Failovers are faults of the master of a shard, most of them for so long that a replica takes its place.
-// There are none if the store has no replicas.
+// Failovers returns faults that affect the master of a shard. Most last long enough for a replica
+// to take over. The result is nil if the store has no replicas.
 func (n *Network) Failovers() []proof.Kind {
 	if n.setup.Replicas == 0 {
 		return nil
@@ -39,7 +39,8 @@ func (n *Network) Failovers() []proof.Kind {
 	}
 }
 
-// failover is a fault of whoever is master of a shard when it is injected.
+// failover returns a kind of fault that affects the server that is master of a random shard at the
+// time of injection.
 func (n *Network) failover(name string, of func(n *Network, master int) proof.Fault) proof.Kind {
 	return proof.Kind{
 		Name: name, Shortest: 500 * time.Millisecond, Longest: longest,
@@ -54,7 +55,7 @@ type failover struct {
 	name  string
 	shard int
 	of    func(n *Network, master int) proof.Fault
-	fault proof.Fault // nil: it was not injected
+	fault proof.Fault // nil until injected
 }
 
 // Name implements proof.Fault.
@@ -70,7 +71,7 @@ func (f *failover) Inject(ctx context.Context) error {
 	return f.fault.Inject(ctx)
 }
 
-// Heal implements proof.Fault. It returns when the cluster is whole again.
+// Heal implements proof.Fault. It returns when the store has fully recovered.
 func (f *failover) Heal(ctx context.Context) error {
 	if f.fault == nil {
 		return nil
@@ -81,14 +82,14 @@ func (f *failover) Heal(ctx context.Context) error {
 	return f.n.awaitStore(ctx)
 }
 
-// ended is a process that is killed, and started again.
+// ended is a fault that kills and restarts a process.
 type ended struct{ *proof.Process }
 
 func (e *ended) Name() string                   { return "kill -9 of " + e.Process.Name }
 func (e *ended) Inject(context.Context) error   { e.Kill(); return nil }
 func (e *ended) Heal(ctx context.Context) error { return e.Start(ctx) }
 
-// stopped is a process that stands still.
+// stopped is a fault that pauses a process.
 type stopped struct{ *proof.Process }
 
 func (s *stopped) Name() string                 { return "SIGSTOP of " + s.Process.Name }

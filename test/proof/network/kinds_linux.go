@@ -10,13 +10,13 @@ import (
 	"gopush/test/proof/lab"
 )
 
-// How long faults of the network are in force: from less than any timeout to more than all of them.
+// Network faults last from less than the shortest timeout to more than the longest one.
 const (
 	shortest = 200 * time.Millisecond
 	longest  = 8 * time.Second
 )
 
-// Kinds are all sorts of faults that may befall the network, but those of Failovers.
+// Kinds returns all kinds of network faults except those of Failovers.
 func (n *Network) Kinds() (kinds []proof.Kind) {
 	for _, between := range n.betweens() {
 		kinds = append(kinds, n.kindsOf(between)...)
@@ -24,7 +24,7 @@ func (n *Network) Kinds() (kinds []proof.Kind) {
 	return append(kinds, n.alone())
 }
 
-// between is where the network is broken: some hosts and some others, which New of a kind draws.
+// between is a place where the network can break. draw chooses the hosts on both sides.
 type between struct {
 	name string
 	draw func(*rand.Rand) (some, others []*lab.Host)
@@ -43,7 +43,7 @@ func (n *Network) betweens() []between {
 	return all
 }
 
-// drawNodes returns one node, and one other or both.
+// drawNodes returns a random node and one or both of the other nodes.
 func (n *Network) drawNodes(draw *rand.Rand) (some, rest []*lab.Host) {
 	i := draw.IntN(len(n.nodes))
 	rest = others(n.nodes, i)
@@ -58,7 +58,7 @@ func one(hosts []*lab.Host, draw *rand.Rand) []*lab.Host {
 	return hosts[i : i+1]
 }
 
-// kindsOf are what may be wrong between some hosts and others.
+// kindsOf returns the kinds of faults between the two sides of b.
 func (n *Network) kindsOf(b between) []proof.Kind {
 	kind := func(name string, rules func(some, others []*lab.Host, draw *rand.Rand) []*lab.Rule) proof.Kind {
 		name += " between " + b.name
@@ -89,7 +89,8 @@ func (n *Network) kindsOf(b between) []proof.Kind {
 	}
 }
 
-// alone has a node reach devices and pushers only: neither others nor the registry nor the store.
+// alone returns a kind of fault that cuts a node off from the other nodes, the registry and the
+// store. Devices and pushers can still reach it.
 func (n *Network) alone() proof.Kind {
 	const name = "node alone with its devices"
 	return proof.Kind{
@@ -102,7 +103,7 @@ func (n *Network) alone() proof.Kind {
 	}
 }
 
-// fault returns a fault of the network that is healed when the store is whole again.
+// fault returns a network fault whose Heal also waits for the store to recover.
 func (n *Network) fault(name string, rules []*lab.Rule) proof.Fault {
 	return &cut{Fault: n.lab.Fault(name, rules...), n: n}
 }
@@ -112,7 +113,8 @@ type cut struct {
 	n *Network
 }
 
-// Heal returns when what was cut off is there again: a Redis Cluster keeps its promises when one thing is broken at a time.
+// Heal removes the rules and waits for the store to recover. A Redis Cluster keeps its guarantees
+// only if one thing is broken at a time.
 func (c *cut) Heal(ctx context.Context) error {
 	if err := c.Fault.Heal(ctx); err != nil {
 		return err
@@ -120,7 +122,7 @@ func (c *cut) Heal(ctx context.Context) error {
 	return c.n.awaitStore(ctx)
 }
 
-// awaitStore waits until the store has all its servers.
+// awaitStore waits until all servers of the store are ready.
 func (n *Network) awaitStore(ctx context.Context) error {
 	for _, p := range n.Store {
 		if err := p.AwaitReady(ctx); err != nil {

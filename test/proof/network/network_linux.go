@@ -23,15 +23,16 @@ const (
 	zooKeeperPort = 2181
 )
 
-// Setup says what a cluster is made of. Its zero value, with a Binary and a Dir, has a static registry and one Redis.
+// Setup describes a cluster. Binary and Dir are required. By default, the cluster has a static
+// registry and one Redis server.
 type Setup struct {
-	Binary   string   // gopush
-	Dir      string   // of logs and of what servers keep
-	Registry Registry // "": Static
-	Shards   int      // of a Redis Cluster, three at least; 0: one Redis
-	Replicas int      // of each shard
+	Binary   string   // path of gopush
+	Dir      string   // directory for logs and server data
+	Registry Registry // "" means Static
+	Shards   int      // shards of a Redis Cluster, at least three; 0 means no Redis Cluster
+	Replicas int      // replicas per shard
 	Wait     int      // redis.wait_replicas
-	Flags    []string // of all nodes
+	Flags    []string // flags for all nodes
 
 	// Sentinels is the number of Sentinels that watch one master and its Replicas. Shards is 0 then.
 	Sentinels int
@@ -58,14 +59,15 @@ type Network struct {
 	setup            Setup
 	lab              *lab.Lab
 	devices, pushers *lab.Host
-	operator         *lab.Host // asks whether processes are ready, and is never cut off
+	operator         *lab.Host // host for readiness checks, which is never cut off
 	nodes            []*lab.Host
-	store            []*lab.Host // of a Redis Cluster: the first of each shard, then the second of each …; Sentinels are last
-	registry         []*lab.Host // none: static
-	servers          serverGroup // nil: one Redis
+	// for a Redis Cluster, the first server of each shard, then the second, …; Sentinels come last
+	store    []*lab.Host
+	registry []*lab.Host // empty for a static registry
+	servers  serverGroup // nil for a single Redis server
 }
 
-// New returns a cluster that is not started. Its Topology.Close lets go of the lab.
+// New returns a cluster that is not started yet. Its Topology.Close closes the lab.
 func New(setup Setup) (*Network, error) {
 	l, err := lab.New()
 	if err != nil {
@@ -162,7 +164,7 @@ func (n *Network) name() string {
 	return fmt.Sprintf("network of three nodes, %s, %s", n.setup.Registry, store)
 }
 
-// mayLose is why acknowledged messages may be lost.
+// mayLose returns the value for Topology.MayLose.
 func (n *Network) mayLose() string {
 	if n.setup.Wait < n.setup.Replicas {
 		return "Redis answers before its replicas have what it answers, and one of them takes its place"
@@ -170,7 +172,7 @@ func (n *Network) mayLose() string {
 	return ""
 }
 
-// mayVanish is why what was not acknowledged may be read and be gone later.
+// mayVanish returns the value for Topology.MayVanish.
 func (n *Network) mayVanish() string {
 	if n.setup.Replicas > 0 {
 		return "who reads what is stored reads what a Redis has, which its replicas may not have"

@@ -26,7 +26,7 @@ type sentinels struct {
 	allStarted atomic.Bool
 }
 
-// dataServers returns the number of servers that are no Sentinels.
+// dataServers returns the number of servers that are not Sentinels.
 func (s *sentinels) dataServers() int { return 1 + s.n.setup.Replicas }
 
 // configure gives the ith server a configuration file. The server writes its current role to that

@@ -19,7 +19,8 @@ import (
 // askTime is how long a server may take to say whether it is ready.
 const askTime = 2 * time.Second
 
-// place has a process run on a host. ready is asked whether it is, from the operator's.
+// place makes p run on host h. ready becomes its readiness check, and should connect from the
+// operator host.
 func (n *Network) place(p *proof.Process, h *lab.Host, ready func(context.Context) error) {
 	inner := p.Command
 	p.Command = func() *exec.Cmd {
@@ -35,22 +36,23 @@ func (n *Network) place(p *proof.Process, h *lab.Host, ready func(context.Contex
 	}
 }
 
-// readyz asks a node at its ops address.
+// readyz returns a readiness check for the node with this ops address.
 func (n *Network) readyz(ops string) func(context.Context) error {
 	return func(ctx context.Context) error { return proof.AllWell(ctx, n.client(), ops) }
 }
 
-// get is proof.Get from where an operator is.
+// get calls proof.Get from the operator host.
 func (n *Network) get(ctx context.Context, url string) error {
 	return proof.Get(ctx, n.client(), url)
 }
 
-// client is one that is where an operator is.
+// client returns an HTTP client that connects from the operator host.
 func (n *Network) client() *http.Client {
 	return &http.Client{Transport: &http.Transport{DialContext: n.operator.DialContext}}
 }
 
-// addRegistry adds what nodes know each other from, and returns the setting for it.
+// addRegistry adds the registry's process, if there is one, and returns the value for
+// cluster.registry.
 func (n *Network) addRegistry() (setting string) {
 	switch n.setup.Registry {
 	case Etcd:
@@ -73,7 +75,7 @@ func (n *Network) addRegistry() (setting string) {
 	return "static:" + strings.Join(members, ",")
 }
 
-// newZooKeeper returns a ZooKeeper of Debian's at a host, with its data in dir.
+// newZooKeeper returns a process that runs Debian's ZooKeeper on h, with its data in dir.
 func newZooKeeper(h *lab.Host, dir string) *proof.Process {
 	const classes = "/usr/share/java/zookeeper.jar:/usr/share/java/slf4j-simple.jar"
 	file := filepath.Join(dir, h.Name+".cfg")
@@ -82,7 +84,7 @@ func newZooKeeper(h *lab.Host, dir string) *proof.Process {
 		Command: func() *exec.Cmd {
 			settings := fmt.Sprintf("dataDir=%s\nclientPort=%d\nclientPortAddress=%s\ntickTime=100\nmaxSessionTimeout=60000\n"+
 				"maxClientCnxns=0\nadmin.enableServer=false\n4lw.commands.whitelist=*\n", filepath.Join(dir, h.Name), zooKeeperPort, h.IP)
-			_ = os.WriteFile(file, []byte(settings), 0o600) // without it the server says so
+			_ = os.WriteFile(file, []byte(settings), 0o600) // The server reports a missing file.
 			return exec.Command("java", "-Xshare:auto", "-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-Xmx96m", "-XX:-UsePerfData",
 				"-Dorg.slf4j.simpleLogger.defaultLogLevel=warn", "-cp", classes, "org.apache.zookeeper.server.ZooKeeperServerMain", file)
 		},
@@ -100,14 +102,14 @@ func (n *Network) zooKeeperServes(addr string) func(context.Context) error {
 	}
 }
 
-// ask sends a text to a server that closes after its answer.
+// ask sends text to a server and reads the reply until the server closes the connection.
 func (n *Network) ask(ctx context.Context, addr, text string) (answer string, err error) {
 	var c net.Conn
 	if c, err = n.operator.DialContext(ctx, "tcp", addr); err != nil {
 		return "", err
 	}
 	defer c.Close()
-	_ = c.SetDeadline(time.Now().Add(askTime)) // what fails for it tells
+	_ = c.SetDeadline(time.Now().Add(askTime)) // The write and the read report any problem.
 	if _, err := io.WriteString(c, text); err != nil {
 		return "", err
 	}

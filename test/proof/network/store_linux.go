@@ -14,7 +14,7 @@ import (
 
 const (
 	slots     = 16384  // of every Redis Cluster
-	failAfter = "1000" // ms without an answer after which a server of a Redis Cluster is taken for dead
+	failAfter = "1000" // milliseconds without a reply after which a Redis server is considered dead
 )
 
 // A serverGroup is a store that consists of several servers and can fail over.
@@ -25,8 +25,8 @@ type serverGroup interface {
 	master(ctx context.Context, shard int) (int, error)
 }
 
-// addStore adds a Redis, the servers of a Redis Cluster, or servers with their Sentinels. What they
-// have answered is on disk.
+// addStore adds a single Redis server, a Redis Cluster, or servers with Sentinels. All of them sync
+// each write before they reply.
 func (n *Network) addStore() {
 	switch {
 	case n.setup.Shards > 0:
@@ -49,7 +49,7 @@ func (n *Network) addStore() {
 	}
 }
 
-// redis returns a client of the ith server, which tries nothing twice.
+// redis returns a client for the ith server that does not retry commands.
 func (n *Network) redis(i int) *redis.Client {
 	return redis.NewClient(&redis.Options{
 		Addr: n.store[i].Addr(redisPort), Dialer: n.operator.DialContext, MaxRetries: -1, PoolSize: 1,
@@ -57,7 +57,8 @@ func (n *Network) redis(i int) *redis.Client {
 	})
 }
 
-// redisServes reports whether the ith server can be used: one of a Redis Cluster when it has all that its shard has.
+// redisServes returns nil if the ith server can be used. In a Redis Cluster, this requires that all
+// replicas are up to date.
 func (n *Network) redisServes(ctx context.Context, i int) error {
 	c := n.redis(i)
 	defer c.Close()
@@ -67,7 +68,7 @@ func (n *Network) redisServes(ctx context.Context, i int) error {
 	return n.servers.serve(ctx, i)
 }
 
-// shards is a Redis Cluster. The ith server is of shard i mod Setup.Shards.
+// shards is a Redis Cluster. The ith server belongs to shard i mod Setup.Shards.
 type shards struct {
 	n *Network
 
@@ -75,7 +76,7 @@ type shards struct {
 	formed bool
 }
 
-// serve is redisServes for a server that answers. The last one that is started for the first time makes a cluster of all.
+// serve implements serverGroup. When the last server is first started, serve forms the cluster.
 func (s *shards) serve(ctx context.Context, i int) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -93,7 +94,8 @@ func (s *shards) serve(ctx context.Context, i int) error {
 	return err
 }
 
-// form does of what makes a cluster what can be done now. It is called until nothing is left.
+// form performs the steps of cluster creation that are possible now. It is called repeatedly until
+// the cluster is complete.
 func (s *shards) form(ctx context.Context) error {
 	count := s.n.setup.Shards
 	for i := range s.n.store {
@@ -113,11 +115,14 @@ func (s *shards) form(ctx context.Context) error {
 	return nil
 }
 
-// meet gives the ith server, which knows no other, its slots if it is to be a master, and has it meet the first.
+// meet assigns slots to the ith server if it is to be a master, and introduces it to the first
+// server. The ith server must not know other servers yet.
 func (s *shards) meet(ctx context.Context, c *redis.Client, i int) error {
 	if count := s.n.setup.Shards; i < count {
-		_ = c.Do(ctx, "CLUSTER", "ADDSLOTSRANGE", i*slots/count, (i+1)*slots/count-1).Err() // it may have them
-		_ = c.Do(ctx, "CLUSTER", "SET-CONFIG-EPOCH", i+1).Err()                             // it may have one
+		// fails if an earlier call assigned the slots
+		_ = c.Do(ctx, "CLUSTER", "ADDSLOTSRANGE", i*slots/count, (i+1)*slots/count-1).Err()
+		// fails if an earlier call set the epoch
+		_ = c.Do(ctx, "CLUSTER", "SET-CONFIG-EPOCH", i+1).Err()
 	}
 	if i == 0 {
 		return nil
@@ -125,7 +130,7 @@ func (s *shards) meet(ctx context.Context, c *redis.Client, i int) error {
 	return c.Do(ctx, "CLUSTER", "MEET", s.n.store[0].IP, redisPort).Err()
 }
 
-// replicate has a server be a replica of the ith.
+// replicate makes the server of c a replica of the ith server.
 func (s *shards) replicate(ctx context.Context, c *redis.Client, i int) error {
 	master := s.n.redis(i)
 	defer master.Close()
@@ -139,7 +144,8 @@ func (s *shards) replicate(ctx context.Context, c *redis.Client, i int) error {
 	return c.Do(ctx, "CLUSTER", "REPLICATE", id).Err()
 }
 
-// whole returns nil when all servers see a complete cluster, and each shard has a master whose replicas have all that it has had.
+// whole returns nil if all servers see a complete cluster, and each shard has a master whose
+// replicas have finished synchronizing.
 func (s *shards) whole(ctx context.Context) error {
 	masters := 0
 	for i, h := range s.n.store {
@@ -170,7 +176,7 @@ func (s *shards) whole(ctx context.Context) error {
 	return nil
 }
 
-// replication is what a server says of it.
+// replication returns the fields of INFO replication.
 func replication(ctx context.Context, c *redis.Client) (map[string]string, error) {
 	info, err := c.Info(ctx, "replication").Result()
 	fields := map[string]string{}
@@ -181,7 +187,7 @@ func replication(ctx context.Context, c *redis.Client) (map[string]string, error
 	return fields, err
 }
 
-// master returns which server is the master of a shard, that is, of those that say so the one that was made it last.
+// master returns the index of the first server of a shard that reports the role master.
 func (s *shards) master(ctx context.Context, shard int) (at int, err error) {
 	for i := shard; i < len(s.n.store); i += s.n.setup.Shards {
 		c := s.n.redis(i)
@@ -194,7 +200,7 @@ func (s *shards) master(ctx context.Context, shard int) (at int, err error) {
 	return 0, fmt.Errorf("shard %d has no master", shard)
 }
 
-// others are all servers but the ith.
+// others returns all hosts except the ith.
 func others(all []*lab.Host, i int) (rest []*lab.Host) {
 	for at, h := range all {
 		if at != i {
