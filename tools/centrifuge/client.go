@@ -16,7 +16,7 @@ import (
 // patience is how long anything may take on a busy machine.
 const patience = 15 * time.Second
 
-// request is what a test asks for; test/centrifuge_client_test.go says what each field means.
+// request is a command from a test. Its fields are documented in test/centrifuge_client_test.go.
 type request struct {
 	Do, URL                      string
 	Channel, Method, Data, Token string
@@ -44,7 +44,7 @@ type event struct {
 	Publications  []event `json:"publications,omitempty"`
 }
 
-// driver is a client and what it says.
+// driver controls a Centrifuge client and prints its events.
 type driver struct {
 	protobuf bool
 	client   *centrifuge.Client
@@ -53,7 +53,7 @@ type driver struct {
 	out *json.Encoder
 }
 
-// runClient does what standard input asks for until that ends.
+// runClient executes requests from standard input until the input ends.
 func runClient(protobuf bool) error {
 	d := &driver{protobuf: protobuf, out: json.NewEncoder(os.Stdout)}
 	d.tell(event{Event: "ready"})
@@ -96,7 +96,7 @@ func (d *driver) do(r request) error {
 	return d.ask(ctx, r)
 }
 
-// ask does a request that the server answers.
+// ask executes a request that has a reply from the server, and prints the result.
 func (d *driver) ask(ctx context.Context, r request) error {
 	var done event
 	var err error
@@ -152,7 +152,7 @@ func (d *driver) connect(r request) error {
 		d.tell(event{Event: "disconnected", Code: e.Code, Reason: e.Reason})
 	})
 	d.client.OnError(func(e centrifuge.ErrorEvent) { d.fail("", e.Error) })
-	// Of the subscriptions that the server makes:
+	// The following handlers are for server-side subscriptions.
 	d.client.OnSubscribed(func(e centrifuge.ServerSubscribedEvent) {
 		d.subscribed(e.Channel, e.WasRecovering, e.Recovered, e.StreamPosition)
 	})
@@ -201,7 +201,7 @@ func (d *driver) published(channel string, p centrifuge.Publication) {
 	d.tell(event{Event: "publication", Channel: channel, Data: string(p.Data), position: position{Offset: p.Offset}})
 }
 
-// nextToken takes one of tokens. The client is not authorized if none is left.
+// nextToken removes and returns the first of tokens. If none is left, it returns ErrUnauthorized.
 func (d *driver) nextToken(tokens *[]string, channel string) (string, error) {
 	d.tell(event{Event: "token", Channel: channel})
 	if len(*tokens) == 0 {
@@ -217,7 +217,8 @@ func (d *driver) fail(channel string, err error) {
 	d.tell(event{Event: "error", Channel: channel, Code: code, Reason: why})
 }
 
-// reason returns the server's code for err, or 1 if err comes from the client; 0 for nil.
+// reason returns the server's error code and message for err. The code is 1 for an error of the
+// client itself, and 0 if err is nil.
 func reason(err error) (code uint32, why string) {
 	if err == nil {
 		return 0, ""
@@ -231,5 +232,5 @@ func reason(err error) (code uint32, why string) {
 func (d *driver) tell(e event) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	_ = d.out.Encode(e) // whoever reads it may have ended
+	_ = d.out.Encode(e) // The reading process may have exited.
 }

@@ -1,7 +1,8 @@
-// Command centrifuge has what the tests compare gopush with, and one of the clients that they use: a server that is built with the library of the Centrifuge
-// protocol, and a client of its Go SDK.
+// Command centrifuge provides two programs for tests. "centrifuge serve" is a server built on the
+// Centrifuge library, with which gopush is compared. "centrifuge client" is a client that uses the
+// Centrifuge Go SDK.
 //
-//	test ── HTTP, POST /push/KEY ──> centrifuge serve ── Centrifuge protocol ──> centrifuge client ── JSON lines ──> test
+//	test ── POST /push/KEY ──> serve ── Centrifuge protocol ──> client ── JSON lines ──> test
 package main
 
 import (

@@ -18,7 +18,8 @@ import (
 // mostStored is how many messages a key keeps.
 const mostStored = 100_000
 
-// mostQueued is how many bytes wait for a client. All that a client missed is one reply: if that is too long, the client never gets it.
+// mostQueued is the maximum number of bytes queued for a client. All missed messages are sent in
+// one reply, and a reply above this limit never reaches the client.
 const mostQueued = 64 << 20
 
 // slowAfter is how long a write may take. A client that reads nothing for so long is disconnected.
@@ -70,7 +71,8 @@ func useRedis(node *centrifuge.Node, addr string) error {
 	return nil
 }
 
-// handler has the routes that gopush has on its public listener, and the push.
+// handler serves the same Centrifuge routes as the public listener of gopush, and a route for
+// pushes.
 func handler(node *centrifuge.Node, history int) http.Handler {
 	mux := http.NewServeMux()
 	anywhere := func(*http.Request) bool { return true }
@@ -122,11 +124,12 @@ func forPages(h http.Handler) http.Handler {
 	})
 }
 
-// access is who may do what. Without a secret, everybody may do everything but publish. With one, clients need a connection token, and a subscription token
-// for channels that begin with $. Clients may publish to channels that begin with "chat:".
+// access decides what clients may do. If there is a secret, clients need a connection token, and a
+// subscription token for channels that begin with $. Otherwise they need no tokens. Clients may
+// publish only to channels that begin with "chat:".
 type access struct{ secret []byte }
 
-// guard has node ask a.
+// guard installs the handlers with which node enforces these rules.
 func (a access) guard(node *centrifuge.Node) {
 	node.OnConnecting(func(_ context.Context, e centrifuge.ConnectEvent) (centrifuge.ConnectReply, error) {
 		c, err := a.connect(e.Token)
@@ -161,7 +164,7 @@ func (a access) guard(node *centrifuge.Node) {
 	})
 }
 
-// connect returns what a connection token says.
+// connect verifies a connection token and returns its claims.
 func (a access) connect(token string) (claims, error) {
 	if len(a.secret) == 0 {
 		return claims{}, nil
@@ -169,7 +172,8 @@ func (a access) connect(token string) (claims, error) {
 	return verify(a.secret, token)
 }
 
-// subscribe returns when the subscription of a user ends, in Unix time; 0: never.
+// subscribe checks whether user may subscribe to channel. It returns the Unix time at which the
+// subscription expires, or 0 if it does not expire.
 func (a access) subscribe(user, channel, token string) (expires int64, err error) {
 	if len(a.secret) == 0 || !strings.HasPrefix(channel, "$") {
 		return 0, nil

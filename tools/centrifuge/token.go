@@ -11,15 +11,16 @@ import (
 	"github.com/centrifugal/centrifuge"
 )
 
-// claims are what a token says.
+// claims holds the claims of a token.
 type claims struct {
 	User     string   `json:"sub"`
 	Channel  string   `json:"channel"`
-	Channels []string `json:"channels"` // what the server subscribes a connection to
-	Expires  int64    `json:"exp"`      // Unix time; 0: never
+	Channels []string `json:"channels"` // server-side subscriptions
+	Expires  int64    `json:"exp"`      // Unix time; 0 means no expiry
 }
 
-// verify returns what a JWT says that is signed with secret, by HS256. Its errors are those that clients get.
+// verify checks the HS256 signature and the expiry of a JWT and returns its claims. Its errors can
+// be sent to clients.
 func verify(secret []byte, token string) (c claims, err error) {
 	signed, signature, _ := cutLast(token, ".")
 	_, payload, _ := strings.Cut(signed, ".")

@@ -9,7 +9,8 @@ import (
 	"path/filepath"
 )
 
-// archive writes the binary and what belongs to it as a tar.gz, or as a zip, which other systems than Linux open by themselves.
+// archive writes an archive with the binary and its accompanying files. It is a tar.gz for Linux,
+// and a zip for other systems, which can open that format without extra tools.
 func (r *release) archive(t target, binary string) error {
 	files, err := r.shared()
 	if err != nil {

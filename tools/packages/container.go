@@ -9,7 +9,8 @@ import (
 	"golang.org/x/crypto/x509roots/fallback/bundle"
 )
 
-// container writes the folder of the image, which has a binary for each processor.
+// container adds the binary for t and the other build files to the folder for the container image.
+// The folder has one binary per architecture.
 func (r *release) container(t target, binary string) error {
 	folder := filepath.Join(r.out, "container")
 	if err := copyFile(filepath.Join(folder, "gopush-"+t.arch), binary, 0o755); err != nil {
@@ -24,13 +25,15 @@ func (r *release) container(t target, binary string) error {
 	return writeFile(filepath.Join(folder, "ca-certificates.crt"), certificates(), 0o644)
 }
 
-// certificates returns Mozilla's certificate authorities, of the version that tools/go.mod names: those of this machine may be older. It
-// leaves out those that are trusted for old certificates only, which the file cannot say.
+// certificates returns Mozilla's root certificates in the version that tools/go.mod pins, because
+// those of the build machine may be older. It omits roots that are trusted only for old
+// certificates, since a PEM file cannot express that constraint.
 func certificates() []byte {
 	var file bytes.Buffer
 	for root := range bundle.Roots() {
 		if root.Constraint == nil {
-			_ = pem.Encode(&file, &pem.Block{Type: "CERTIFICATE", Bytes: root.Certificate}) // a buffer takes everything
+			// Writing to a buffer cannot fail.
+			_ = pem.Encode(&file, &pem.Block{Type: "CERTIFICATE", Bytes: root.Certificate})
 		}
 	}
 	return file.Bytes()

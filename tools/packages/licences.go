@@ -11,7 +11,8 @@ import (
 
 var licenceFile = regexp.MustCompile(`(?i)^(licen[cs]e|copying|notice|patents)[\w.-]*$`)
 
-// licences returns the notices that must be handed on with the binary: ours, and those of the modules that are linked into it.
+// licences returns the licence notices that must be distributed with the binary, for gopush and for
+// all linked modules.
 func (r *release) licences(t target) ([]byte, error) {
 	linked, err := outputWith([]string{"CGO_ENABLED=0", "GOOS=" + t.os, "GOARCH=" + t.arch, "GOFLAGS="}, r.source,
 		"go", "list", "-deps", "-f", "{{with .Module}}{{if not .Main}}{{.Path}} {{.Version}} {{.Dir}}{{end}}{{end}}", "./cmd/gopush")
@@ -54,7 +55,7 @@ func appendLicences(text *bytes.Buffer, module string) error {
 		}
 		found = true
 		if bytes.Contains(notice, []byte("TERMS AND CONDITIONS FOR USE, REPRODUCTION, AND DISTRIBUTION")) {
-			notice = []byte("Apache License 2.0") // once is enough
+			notice = []byte("Apache License 2.0") // Do not repeat the full text for each module.
 		}
 		fmt.Fprintf(text, "\n%s\n", bytes.TrimSpace(notice))
 	}

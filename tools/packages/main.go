@@ -1,11 +1,13 @@
-// Command packages builds what a release consists of: packages for Debian and Red Hat, archives, and a folder from which podman
-// builds an image. "make packages" runs it in the root of the repository.
+// Command packages builds the files of a release: packages for Debian and Red Hat, archives, and a
+// folder from which podman builds an image. "make packages" runs it in the root of the repository.
 //
-//	packages FOLDER          all of them, from the last commit
-//	packages FOLDER BINARY   for tests: those for Linux on this machine's processor, of this binary, with the files as they are
+//	packages FOLDER          build everything from the last commit
+//	packages FOLDER BINARY   for tests: package BINARY for Linux on this architecture,
+//	                         with the files of the working tree
 //
-// A release is built from a clone of its commit, so that no other file gets in, and every time in it is that of the commit: with one
-// version of Go, two builds of a commit are equal byte for byte.
+// A release is built from a clone of its commit, so that it includes no other files. All timestamps
+// are set to the time of the commit. With the same version of Go, two builds of a commit are
+// therefore identical.
 package main
 
 import (

@@ -11,7 +11,7 @@ import (
 	"strings"
 )
 
-// shared are the files of packaging/ that every archive has too.
+// shared lists the files in packaging/ that go into both packages and archives.
 const shared = "*.toml redis-user.conf alerts.yml dashboard.json"
 
 // packages writes the deb and the rpm with a binary for t.
@@ -37,7 +37,7 @@ func (r *release) packages(t target, binary string) error {
 	return nil
 }
 
-// stage returns a folder with the files that the packages have otherwise than the repository.
+// stage returns a folder with the files that are generated or modified for the packages.
 func (r *release) stage(t target) (string, error) {
 	stage := filepath.Join(r.temp, "stage")
 	unit, err := os.ReadFile(filepath.Join(r.source, "packaging", "gopush.service"))
@@ -75,7 +75,7 @@ func (r *release) stage(t target) (string, error) {
 	return stage, nil
 }
 
-// shared returns the paths of the files that packages and archives have.
+// shared returns the paths of the files that go into both packages and archives.
 func (r *release) shared() (files []string, err error) {
 	for pattern := range strings.FieldsSeq(shared) {
 		found, err := filepath.Glob(filepath.Join(r.source, "packaging", pattern))
@@ -84,11 +84,13 @@ func (r *release) shared() (files []string, err error) {
 		}
 		files = append(files, found...)
 	}
-	configuration := func(path string) bool { return filepath.Base(path) == "gopush.toml" } // it is in /etc/gopush
+	// This file is installed in /etc/gopush instead.
+	configuration := func(path string) bool { return filepath.Base(path) == "gopush.toml" }
 	return slices.DeleteFunc(files, configuration), nil
 }
 
-// writeFile writes a file with this mode, whatever the umask is: the user of the image needs its certificates.
+// writeFile writes a file with exactly this mode, regardless of the umask. The user in the
+// container image must be able to read the certificates.
 func writeFile(path string, text []byte, mode os.FileMode) error {
 	if err := os.MkdirAll(filepath.Dir(path), 0o755); err != nil {
 		return err

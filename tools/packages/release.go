@@ -16,12 +16,12 @@ import (
 // release is a commit that is being packed.
 type release struct {
 	source  string // folder with the files of the commit
-	temp    string // folder for what is made on the way
+	temp    string // folder for intermediate files
 	out     string // folder for the results
 	version string // as "gopush version" prints it, such as 1.2.3
 
-	made       time.Time // of the commit
-	maintainer string    // who made the commit
+	made       time.Time // time of the commit
+	maintainer string    // name and email address of the committer
 }
 
 // target is a system that binaries are built for.
@@ -67,7 +67,7 @@ func (r *release) all() error {
 	return nil
 }
 
-// linux packs a binary in the ways that only Linux has.
+// linux builds the deb, the rpm and the container folder for a binary.
 func (r *release) linux(t target, binary string) error {
 	if err := r.packages(t, binary); err != nil {
 		return err
@@ -117,7 +117,8 @@ func (r *release) describe(binary string) error {
 	return err
 }
 
-// build returns the path of the binary for t. Settings of the developer's Go do not change it.
+// build builds the binary for t and returns its path. It overrides the developer's Go settings, so
+// that they do not affect the result.
 func (r *release) build(t target) (string, error) {
 	binary := filepath.Join(r.temp, t.os+"-"+t.arch, "gopush")
 	if t.os == "windows" {
@@ -128,10 +129,10 @@ func (r *release) build(t target) (string, error) {
 	return binary, err
 }
 
-// output runs a command in a folder to its end and returns what it printed, without the last line break.
+// output runs a command in dir and returns its standard output without surrounding white space.
 func output(dir string, command ...string) (string, error) { return outputWith(nil, dir, command...) }
 
-// outputWith is output with more variables.
+// outputWith is like output, but adds env to the environment.
 func outputWith(env []string, dir string, command ...string) (string, error) {
 	cmd := exec.Command(command[0], command[1:]...)
 	cmd.Dir, cmd.Env = dir, append(os.Environ(), env...)

@@ -14,14 +14,14 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// machine is where and with what a run was made.
+// machine describes the hardware and the software versions of a run.
 type machine struct {
 	Date     string   `json:"date"`
 	System   string   `json:"system"`
 	CPU      string   `json:"cpu"`
 	Memory   string   `json:"memory"`
 	Limit    string   `json:"limit"`
-	Load     string   `json:"load"` // average of the minute before the run
+	Load     string   `json:"load"` // one-minute load average before the run
 	Versions []string `json:"versions"`
 }
 
@@ -71,7 +71,8 @@ func versions(root, other string) (all []string) {
 	return all
 }
 
-// version finds pattern, or its first group, in what a command says, whatever its exit status is.
+// version runs command and returns the match of pattern in its output, or the captured group if
+// pattern has one. It ignores the exit status.
 func version(pattern, command string) string {
 	args := strings.Fields(command)
 	out, _ := exec.Command(args[0], args[1:]...).CombinedOutput()

@@ -51,7 +51,7 @@ func (b bar) hue() color.Color {
 func (s *section) draw(dir string, outcomes map[string]*outcome) error {
 	const width, line, around = 18 * vg.Centimeter, 16, 80
 	bars := s.bars(outcomes)
-	slices.Reverse(bars) // the axis goes up
+	slices.Reverse(bars) // The Y axis points upwards.
 	p := plot.New()
 	p.Title.Text = s.plot
 	p.X.Label.Text, p.X.Min = s.metrics[0].title, 0
@@ -109,8 +109,8 @@ func (b bar) add(p *plot.Plot, i, digits int) error {
 	return nil
 }
 
-// write writes canvas to file, with fonts of the same widths for those who have not that of the
-// library.
+// write writes canvas to file. It adds fallback fonts with the same metrics, for viewers that lack
+// the plot library's font.
 func write(file string, canvas *vgsvg.Canvas) error {
 	var svg bytes.Buffer
 	if _, err := canvas.WriteTo(&svg); err != nil {

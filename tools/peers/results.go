@@ -10,8 +10,8 @@ import (
 	"slices"
 )
 
-// figures are the numbers of one run by their names in the JSON of "gopush bench", those of inner
-// objects with a dot: "latency.p99_us".
+// figures holds the numbers of one run, keyed by their names in the JSON of "gopush bench". Names
+// in nested objects are joined with a dot, as in "latency.p99_us".
 type figures map[string]float64
 
 // flatten adds all numbers of a decoded JSON object to f. Lists are left out.
@@ -26,12 +26,12 @@ func (f figures) flatten(prefix string, object map[string]any) {
 	}
 }
 
-// series is what one subject did under one workload, round by round.
+// series holds the results of one subject under one workload, for all rounds.
 type series struct {
 	Subject string    `json:"subject"`
 	Command string    `json:"command"`
-	Runs    []figures `json:"runs"`             // one for each round; null: it failed
-	Errors  []string  `json:"errors,omitempty"` // of the rounds that failed
+	Runs    []figures `json:"runs"`             // one per round; null if the round failed
+	Errors  []string  `json:"errors,omitempty"` // errors of the failed rounds
 }
 
 // add notes one more run.
@@ -52,16 +52,16 @@ func (s *series) values(name string) (all []float64) {
 	return all
 }
 
-// outcome is what one workload came to: a file of bench/results. The zero value is that of one
-// that was not measured.
+// outcome holds the results of one workload, as saved in a file in bench/results. The zero value
+// means that the workload was not measured.
 type outcome struct {
 	Taken   string   `json:"taken"` // date and time, UTC
-	Args    string   `json:"args"`  // of gopush bench
+	Args    string   `json:"args"`  // arguments of gopush bench
 	Machine machine  `json:"machine"`
 	Series  []series `json:"series"`
 }
 
-// of returns the series of a subject; an empty one if it was not measured.
+// of returns the series of a subject, or an empty series if the subject was not measured.
 func (o *outcome) of(subject string) *series {
 	for i := range o.Series {
 		if o.Series[i].Subject == subject {
@@ -71,7 +71,7 @@ func (o *outcome) of(subject string) *series {
 	return &series{Subject: subject}
 }
 
-// ratios returns a figure of one subject by that of another in the same round.
+// ratios returns, for each round, the named figure of subject divided by that of the subject by.
 func (o *outcome) ratios(subject, by, name string) (all []float64) {
 	over, under := o.of(subject), o.of(by)
 	for i := range min(len(over.Runs), len(under.Runs)) {
@@ -95,7 +95,7 @@ func save(dir, name string, v any) error {
 	return os.WriteFile(filepath.Join(dir, name+".json"), append(text, '\n'), 0o644)
 }
 
-// load reads what save wrote. A file that is not there leaves v as it is.
+// load reads a file written by save. If the file does not exist, v is unchanged.
 func load(dir, name string, v any) error {
 	text, err := os.ReadFile(filepath.Join(dir, name+".json"))
 	if errors.Is(err, fs.ErrNotExist) {
@@ -110,7 +110,7 @@ func load(dir, name string, v any) error {
 	return nil
 }
 
-// median is the middle one of values, or the mean of the middle two; there is at least one.
+// median returns the median of values, which must not be empty.
 func median(values []float64) float64 {
 	sorted := slices.Sorted(slices.Values(values))
 	n := len(sorted)

@@ -18,7 +18,7 @@ import (
 	"time"
 )
 
-// runAtMost ends a run that hangs; the slowest takes a minute.
+// runAtMost is the time limit of a run. The slowest run normally takes a minute.
 const runAtMost = 4 * time.Minute
 
 // idleAtOnce is the number of servers whose idle memory is measured at the same time. Such a run
@@ -100,7 +100,7 @@ func (r *runner) measure(ctx context.Context, w workload, report func(what strin
 	return o, nil
 }
 
-// said is a figure of one run, or why there is none.
+// said formats the metric of one run, or the error if the run failed.
 func (m metric) said(f figures, err error) string {
 	if err != nil {
 		return "failed: " + err.Error()
@@ -108,7 +108,7 @@ func (m metric) said(f figures, err error) string {
 	return m.title + " = " + number(f[m.name]/m.per, m.digits)
 }
 
-// bench runs one measurement. Messages that were lost are part of what it returns, no error.
+// bench runs one measurement. Lost messages are reported in the figures, not as an error.
 func (r *runner) bench(ctx context.Context, w workload, s subject) (figures, error) {
 	ctx, cancel := context.WithTimeout(ctx, runAtMost)
 	defer cancel()
@@ -128,7 +128,7 @@ func (r *runner) bench(ctx context.Context, w workload, s subject) (figures, err
 	return nil, errors.New(lastLine(stderr.String(), err))
 }
 
-// read takes the figures out of a report: those of its only run, and what was counted.
+// read extracts the figures and the tally from a report, which must have exactly one run.
 func read(report []byte) (figures, error) {
 	var decoded struct {
 		Runs  []map[string]any `json:"runs"`
@@ -146,7 +146,7 @@ func read(report []byte) (figures, error) {
 	return f, nil
 }
 
-// lastLine is what a command that failed said last.
+// lastLine returns the last line of stderr, or the text of err if stderr is empty.
 func lastLine(stderr string, err error) string {
 	lines := strings.Split(strings.TrimSpace(stderr), "\n")
 	if last := lines[len(lines)-1]; last != "" {

@@ -98,7 +98,7 @@ func (m metric) of(s *series) []float64 {
 	return values
 }
 
-// spread is "median (least–greatest)" of values, or one number if these do not differ.
+// spread formats values as "median (min–max)", or as one number if they do not differ.
 func spread(values []float64, digits int) string {
 	if len(values) == 0 {
 		return "–"
@@ -111,7 +111,7 @@ func spread(values []float64, digits int) string {
 	return fmt.Sprintf("%s (%s–%s)", middle, least, greatest)
 }
 
-// number is v with so many digits behind the point, and commas between thousands.
+// number formats v with the given number of decimal places and with thousands separators.
 func number(v float64, digits int) string {
 	whole, rest, _ := strings.Cut(fmt.Sprintf("%.*f", digits, v), ".")
 	for i := len(whole) - 3; i > 0 && whole[i-1] != '-'; i -= 3 {
