@@ -15,10 +15,10 @@ import (
 	"gopush/internal/testenv"
 )
 
-// short is patience for tests in which something is meant to be missing.
+// short is the value of Config.Patience in tests that expect missing messages.
 const short = 300 * time.Millisecond
 
-// load is what tests begin with: 10 messages to 3 connections, two on their way at a time.
+// load returns the base configuration of the tests: 10 messages, 3 connections and a window of 2.
 func load(f *fake) bench.LoadConfig {
 	return bench.LoadConfig{
 		Config:      bench.Config{Subjects: []string{"gopush tcp"}, Target: &f.Target, Runs: 1},
@@ -35,11 +35,11 @@ func broadcast(ctx context.Context, f *fake, more func(*bench.LoadConfig)) (*ben
 	return bench.Load(ctx, cfg)
 }
 
-// A broadcast is 10 messages to 3 connections, after 3 that warm up; if nothing is missing then, one
-// more ends it.
+// The broadcast sends 3 warm-up messages and 10 measured messages to 3 connections. If none is
+// missing, one final message follows.
 func TestBroadcastCountsWhatEachConnectionGets(t *testing.T) {
 	t.Parallel()
-	var held []byte // back, to be sent after the next message
+	var held []byte // a frame that is held back and sent again later
 	tests := []struct {
 		name   string
 		change func(i, n int, frame []byte) []byte
@@ -195,7 +195,8 @@ func TestBroadcastReadsBytesHoweverTheyAreCut(t *testing.T) {
 					return frame
 				}
 				out := append(kept[i], frame...)
-				cut := len(out) - (12-n)*7 // each leaves less for the next, the last nothing
+				// Each write holds back fewer bytes, and the last one none.
+				cut := len(out) - (12-n)*7
 				kept[i] = bytes.Clone(out[cut:])
 				return out[:cut]
 			}
@@ -257,7 +258,7 @@ func TestTheFloorKnowsNoKeys(t *testing.T) {
 	}
 }
 
-// compiledFloor is the program made of bench/floor.c.
+// compiledFloor compiles bench/floor.c and returns the path of the program.
 func compiledFloor(t *testing.T) string {
 	t.Helper()
 	compiler := testenv.Program(t, "cc")

@@ -24,7 +24,7 @@ type strict struct {
 	conns []*subscribed
 }
 
-// subscribed is a subscriber, and what was read of it.
+// subscribed is a subscriber's connection with its unparsed input.
 type subscribed struct {
 	net.Conn
 	r    *bufio.Reader
@@ -71,7 +71,7 @@ func (s *strict) subscribe(w http.ResponseWriter, r *http.Request) {
 	s.conns = append(s.conns, c)
 }
 
-// next returns the next text that c sends; "" if it ends. s.mu is held.
+// next returns the next text that c sends, or "" if the connection ends. The caller must hold s.mu.
 func (s *strict) next(c *subscribed) string {
 	for {
 		msg, n, _, err := s.parser.Next(c.read, nil, false)

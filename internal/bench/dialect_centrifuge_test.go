@@ -7,7 +7,7 @@ import (
 	"gopush/internal/wire/ws"
 )
 
-// frames puts each text into a frame of a server, behind the answer to a handshake.
+// frames returns a handshake response followed by one server frame for each text.
 func frames(texts ...string) string {
 	out := []byte("HTTP/1.1 101 Switching Protocols\r\nUpgrade: websocket\r\n\r\n")
 	for _, text := range texts {

@@ -2,7 +2,7 @@ package bench
 
 import "testing"
 
-// Events and lines are understood however they are cut.
+// Events and JSON lines are parsed correctly even if they arrive one byte at a time.
 func TestStreamsAreReadInPieces(t *testing.T) {
 	t.Parallel()
 	const begin = "HTTP/1.1 200 OK\r\nX: y\r\n\r\n"

@@ -21,23 +21,23 @@ import (
 	"gopush/internal/wire/ws"
 )
 
-// fake is a node of a few lines that can be told to do wrong.
+// fake is a minimal node that tests can make misbehave.
 type fake struct {
 	bench.Target
 	t *testing.T
 
-	// change returns what subscriber number i gets instead of message number n of its key, both
-	// from 0. nil closes the connection.
+	// change returns the bytes that subscriber i gets instead of message n of its key. Both numbers
+	// start at 0. A nil result closes the connection.
 	change func(i, n int, frame []byte) []byte
-	// resume returns what a subscriber that resumes gets instead of stored message number n of
-	// its key, from 0.
+	// resume returns the bytes that a resuming subscriber gets instead of stored message n of its
+	// key. n starts at 0.
 	resume func(n int, frame []byte) []byte
 
-	tls *tls.Config // for subscribers that begin with a handshake
+	tls *tls.Config // for subscribers that use TLS
 
-	// slow is how long a push takes before anything happens.
+	// slow is the delay before a push is applied.
 	slow time.Duration
-	// mute tells which pushes of a key are carried out and never answered.
+	// mute reports whether push n of a key is applied but never answered.
 	mute func(n int) bool
 
 	mu          sync.Mutex
@@ -93,7 +93,7 @@ func (f *fake) accept(listener net.Listener) {
 			return
 		}
 		r := bufio.NewReader(c)
-		if first, _ := r.Peek(1); string(first) == "\x16" { // of a TLS handshake
+		if first, _ := r.Peek(1); string(first) == "\x16" { // first byte of a TLS handshake
 			c = tls.Server(peeked{c, r}, f.tls)
 			r = bufio.NewReader(c)
 		}
@@ -105,7 +105,7 @@ func (f *fake) accept(listener net.Listener) {
 	}
 }
 
-// peeked is a connection of which some was read.
+// peeked is a connection whose first bytes have already been read into a buffer.
 type peeked struct {
 	net.Conn
 	r *bufio.Reader
@@ -113,7 +113,7 @@ type peeked struct {
 
 func (p peeked) Read(b []byte) (int, error) { return p.r.Read(b) }
 
-// subscribe reads *N, and a length and a text for each of "sub KEY HEARTBEAT TOKEN VERSION [MID]".
+// subscribe reads the RESP command "sub KEY HEARTBEAT TOKEN VERSION [MID]" and subscribes c.
 func (f *fake) subscribe(c net.Conn, r *bufio.Reader) {
 	var args []string
 	for n := 1; len(args) < n; {
@@ -150,7 +150,8 @@ func (f *fake) upgrade(c net.Conn, r *bufio.Reader) {
 	f.add(req.URL.Query().Get("key"), req.URL.Query().Get("mid"), c, wire.Bare)
 }
 
-// add subscribes c. With a mid it takes the place of who was there and gets what is stored.
+// add subscribes c. If mid is set, c replaces the key's other subscribers and receives the stored
+// messages after mid.
 func (f *fake) add(key, mid string, c net.Conn, v wire.Variant) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -205,7 +206,7 @@ func (f *fake) pushBatch(w http.ResponseWriter, r *http.Request) {
 	io.WriteString(w, "{}")
 }
 
-// push carries out a push and returns its number among those of its key, from 0.
+// push applies a push and returns its number within its key, starting at 0.
 func (f *fake) push(key string, payload []byte, stored bool) (n int) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -229,7 +230,7 @@ func (f *fake) push(key string, payload []byte, stored bool) (n int) {
 // frameOf returns m as subscribers get it.
 func frameOf(v wire.Variant, m *message.Message) []byte { return inFrame(v, v.Append(nil, "", m)) }
 
-// inFrame returns text in a frame, over WebSocket.
+// inFrame wraps text in a WebSocket frame if v is the WebSocket variant.
 func inFrame(v wire.Variant, text []byte) []byte {
 	if v&wire.Bare == 0 {
 		return text

@@ -7,12 +7,12 @@ import (
 	"gopush/internal/testenv"
 )
 
-// programs are the peers by their names, with the program of each.
+// programs maps the name of each peer to its program.
 var programs = map[string]string{
 	"redis": "redis-server", "redis streams": "redis-server", "nats": "nats-server", "mosquitto": "mosquitto", "nchan": "nginx", "centrifuge": "centrifuge",
 }
 
-// nchanModule is what makes nginx the peer nchan. Many machines have nginx without it.
+// nchanModule is the nginx module that the peer nchan needs. Many machines have nginx without it.
 const nchanModule = "/usr/lib/nginx/modules/ngx_nchan_module.so"
 
 // withPeers runs test for each peer.

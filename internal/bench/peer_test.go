@@ -10,7 +10,8 @@ import (
 // peerTarget is where the requests of these tests go.
 func peerTarget() *Target { return &Target{Public: "h:1", Admin: "h:1"} }
 
-// What each server sends to a subscriber of "k": the answer to its hello, then the message "m1".
+// Each case has the bytes that a server sends to a subscriber of "k": the reply to its hello,
+// followed by the message "m1".
 func TestPeersSubscribersHearMessages(t *testing.T) {
 	t.Parallel()
 	tests := []struct {
@@ -61,7 +62,7 @@ func TestPeersSubscribersHearMessages(t *testing.T) {
 	}
 }
 
-// alike compares texts; a star in want is any byte.
+// alike reports whether got equals want, where a * in want matches any byte.
 func alike(got, want string) bool {
 	if len(got) != len(want) {
 		return false
@@ -74,7 +75,7 @@ func alike(got, want string) bool {
 	return true
 }
 
-// heard feeds stream to d, so many bytes at a time, and returns what it meant.
+// heard feeds stream to d in pieces of step bytes and returns a description of the parsed items.
 func heard(t *testing.T, d dialect, stream string, step int) string {
 	t.Helper()
 	var items []string
@@ -139,7 +140,7 @@ func TestPeersPublishersWriteABatchAtOnce(t *testing.T) {
 	batch := []push{{"k", []byte("m1")}, {"j", []byte("m22")}}
 	for _, tt := range []struct {
 		peer               *peer
-		hello, out, answer string // answer is that to both
+		hello, out, answer string // answer holds the replies to both pushes
 	}{
 		{
 			redis(), "",
@@ -176,7 +177,7 @@ func TestPeersPublishersWriteABatchAtOnce(t *testing.T) {
 	}
 }
 
-// answersIn counts the answers of a stream that comes byte by byte.
+// answersIn feeds stream to b one byte at a time and counts the replies.
 func answersIn(t *testing.T, b backend, stream string) (count int) {
 	t.Helper()
 	var buf []byte

@@ -10,7 +10,8 @@ import (
 	"gopush/internal/bench"
 )
 
-// resumes are what a server may do to the backlog of each of three devices, and what they count.
+// resumes returns test cases in which the server alters the backlog of three clients, with the
+// expected tallies.
 func resumes() []struct {
 	name   string
 	resume func(n int, frame []byte) []byte
@@ -60,7 +61,7 @@ func resumes() []struct {
 	}
 }
 
-// A device has seen one message, has a backlog of four, and gets one at the end.
+// Each client receives one message before it disconnects, a backlog of four, and one final message.
 func TestResumeCountsTheBacklog(t *testing.T) {
 	t.Parallel()
 	for _, subject := range []string{"gopush tcp", "gopush ws"} {
@@ -85,7 +86,8 @@ func TestResumeCountsTheBacklog(t *testing.T) {
 	}
 }
 
-// mixed is 40 messages to 3 connections of which every 5 ms one leaves for a moment.
+// mixed returns a load of 40 messages to 3 connections. Every 5 ms, one of them disconnects
+// briefly.
 func mixed(f *fake) bench.LoadConfig {
 	cfg := load(f)
 	cfg.Window, cfg.Messages, cfg.Rate, cfg.Expire = 0, 40, 400, 60
@@ -136,7 +138,7 @@ func TestMixedCountsClosedConnections(t *testing.T) {
 		return frame
 	}
 	cfg := mixed(f)
-	cfg.Churn, cfg.Patience = 0.001, short // the first one leaves, and no other
+	cfg.Churn, cfg.Patience = 0.001, short // Only the first client disconnects.
 	report, err := bench.Load(t.Context(), cfg)
 	if report == nil || report.Tally.Closed == 0 || !errors.Is(err, bench.ErrFailed) {
 		t.Errorf("Load counted %+v (%v), want connections that were closed", report, err)

@@ -25,7 +25,7 @@ import (
 
 const (
 	roundTripKeys = 1024                   // each has three messages, a consumer group and a token
-	roundTripRun  = 100 * time.Millisecond // for how long one iteration starts requests
+	roundTripRun  = 100 * time.Millisecond // how long one iteration keeps starting requests
 )
 
 // A storePath is a kind of request that reaches the shared store. In the request, KEY stands for a

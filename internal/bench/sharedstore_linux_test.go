@@ -26,7 +26,7 @@ func TestCountInRedisFindsEachLostAndDuplicatedMessage(t *testing.T) {
 	defer conn.close()
 	var pushes []push
 	var want []stream
-	for i := range 1200 { // more than one batch of questions
+	for i := range 1200 { // more than one batch of XLEN commands
 		pushes = append(pushes, push{key: keyName(i), payload: []byte("m")})
 		want = append(want, stream{name: keyName(i), messages: 1})
 	}

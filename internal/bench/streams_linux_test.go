@@ -16,18 +16,18 @@ import (
 	"gopush/internal/testenv"
 )
 
-// streams is a server of a few lines with XADD, XREAD, XRANGE and XLEN, which can be told to do wrong.
+// streams is a minimal server with XADD, XREAD, XRANGE and XLEN that tests can make misbehave.
 type streams struct {
 	bench.Target
 	t *testing.T
 
-	// keep returns what is kept instead of message number n of a key, from 0.
+	// keep returns the payloads to store instead of message n of a key. n starts at 0.
 	keep func(n int, payload string) []string
-	// beyond is by how much XLEN is wrong.
+	// beyond is added to the result of XLEN.
 	beyond int
 
 	mu     sync.Mutex
-	more   *sync.Cond // broadcast when something was added, and at the end
+	more   *sync.Cond // signaled after each XADD and at shutdown
 	ended  bool
 	added  map[string]int
 	stored map[string][]string
@@ -67,7 +67,7 @@ func newStreams(t *testing.T) *streams {
 	return s
 }
 
-// serve answers commands, one after the other, until the client has gone.
+// serve answers commands until the client disconnects.
 func (s *streams) serve(c net.Conn) {
 	defer c.Close()
 	for r := bufio.NewReader(c); ; {
@@ -121,7 +121,8 @@ func (s *streams) answer(args []string) string {
 	return "-ERR unknown command\r\n"
 }
 
-// after is the number of the message behind that with the id: number n has n+1-0.
+// after returns the index of the message that follows id. The messages have the IDs 1-0, 2-0, and
+// so on.
 func after(id string) (n int) {
 	fmt.Sscanf(strings.TrimPrefix(id, "("), "%d-0", &n)
 	return n
@@ -139,7 +140,8 @@ func (s *streams) entries(key string, from, limit int) string {
 	return b.String()
 }
 
-// wrongs are what a server may do to the messages of each key, and what is counted of three keys with five each.
+// wrongs returns test cases in which the server alters the messages of each key, with the expected
+// tallies for three keys with five messages each.
 func wrongs() map[string]struct {
 	keep func(n int, payload string) []string
 	want bench.Tally
@@ -196,7 +198,8 @@ func wrongs() map[string]struct {
 	}
 }
 
-// store is what the tests of Stored begin with: a message to each of 3 keys, then 12.
+// store returns the base configuration for tests of Stored: one warm-up message for each of 3 keys,
+// and then 12 measured messages.
 func store(s *streams) bench.StoreConfig {
 	return bench.StoreConfig{
 		Config: bench.Config{Subjects: []string{"gopush streams"}, Target: &s.Target, Runs: 1},
@@ -225,7 +228,7 @@ func TestStoredCountsWhatEachKeyHas(t *testing.T) {
 func TestStoredReadsPageByPage(t *testing.T) {
 	t.Parallel()
 	cfg := store(newStreams(t))
-	cfg.Messages = 1200 // 401 of each key: two pages are full
+	cfg.Messages = 1200 // 401 messages per key fill more than two pages.
 	report, err := bench.Stored(t.Context(), cfg)
 	if want := (bench.Tally{Received: 1203}); err != nil || report.Tally != want {
 		t.Errorf("Stored counted %+v, %v; want %+v", report, err, want)
@@ -256,7 +259,8 @@ func TestStoredSaysWhatItCannotMeasure(t *testing.T) {
 	}
 }
 
-// Readers get each message while they wait, and all of them again when they come as if they had seen nothing.
+// Blocked readers receive each new message, and receive all messages again when they restart from
+// the beginning.
 func TestReadersThatWaitCountWhatComes(t *testing.T) {
 	t.Parallel()
 	for name, tt := range wrongs() {
@@ -272,7 +276,7 @@ func TestReadersThatWaitCountWhatComes(t *testing.T) {
 				t.Fatal(err)
 			}
 			want := tt.want
-			if name == "one is lost" { // then no last message to each follows
+			if name == "one is lost" { // The run stalls, so the final messages are not pushed.
 				want.Received = 9
 			}
 			for what, got := range map[string]bench.Tally{"came": report.Tally, "was read back": report.ReadBack} {

@@ -6,17 +6,17 @@ import (
 	"testing"
 )
 
-// xread is what a reader of "k" asks.
+// xread returns the XREAD command for the messages of "k" after id.
 func xread(id string) string {
 	return fmt.Sprintf("*6\r\n$5\r\nXREAD\r\n$5\r\nBLOCK\r\n$1\r\n0\r\n$7\r\nSTREAMS\r\n$1\r\nk\r\n$%d\r\n%s\r\n", len(id), id)
 }
 
-// entry is a message as streams show it.
+// entry returns a stream entry in RESP.
 func entry(id, payload string) string {
 	return fmt.Sprintf("*2\r\n$%d\r\n%s\r\n*2\r\n$3\r\nmsg\r\n$%d\r\n%s\r\n", len(id), id, len(payload), payload)
 }
 
-// said has payloads and ids of messages.
+// said formats the payloads and IDs of messages.
 func said(messages []item) string {
 	var all []string
 	for _, m := range messages {

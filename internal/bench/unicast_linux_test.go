@@ -12,11 +12,11 @@ import (
 	"gopush/internal/bench"
 )
 
-// Messages to 3 keys: 3 that warm up, 10 that are measured, 3 that end it.
+// The load sends 3 warm-up messages, 10 measured messages and 3 final messages to 3 keys.
 func TestUnicastCountsForEachKey(t *testing.T) {
 	t.Parallel()
 	all := func(_, _ int, frame []byte) []byte { return frame }
-	var held [][]byte // back, of each key, to be sent after the next message
+	var held [][]byte // frames held back, one per key, to be sent after the next message
 	tests := []struct {
 		name   string
 		more   func(*bench.LoadConfig)
@@ -29,7 +29,7 @@ func TestUnicastCountsForEachKey(t *testing.T) {
 		{"pipelined", func(c *bench.LoadConfig) { c.Pipelined, c.Window = true, 8 }, all, bench.Tally{Received: 16}},
 		{"at a rate", func(c *bench.LoadConfig) { c.Window, c.Rate = 0, 1000 }, all, bench.Tally{Received: 16}},
 		{"over WebSocket", func(c *bench.LoadConfig) { c.Subjects = []string{"gopush ws"} }, all, bench.Tally{Received: 16}},
-		// Batches of two leave 3, 1, of the measured, as they have to come before more are pushed.
+		// With batches of two, the warm-up has 6 messages instead of 3.
 		{"two in a call", func(c *bench.LoadConfig) { c.Batch = 2 }, all, bench.Tally{Received: 19}},
 		{
 			"the second message of each key is lost",
@@ -107,7 +107,7 @@ func TestUnicastCountsForEachKey(t *testing.T) {
 func TestLatencyCountsFromWhenAMessageWasDue(t *testing.T) {
 	t.Parallel()
 	f := newFake(t)
-	f.slow = 20 * time.Millisecond // for a push: at 1,000 a second the last of 10 is 170 ms late
+	f.slow = 20 * time.Millisecond // At 1,000 pushes per second, the last of 10 is 170 ms late.
 	cfg := load(f)
 	cfg.Window, cfg.Rate = 0, 1000
 	report, err := bench.Load(t.Context(), cfg)
@@ -174,7 +174,7 @@ func TestLoadTellsOfPushesThatWereNotAnswered(t *testing.T) {
 	}
 }
 
-// What is for somebody else, or was cut, is no message of the measurement.
+// A message for another key, or with the wrong size, is an error.
 func TestLoadTellsOfMessagesThatAreNotTheSubscribers(t *testing.T) {
 	t.Parallel()
 	for _, tt := range []struct{ what, from, to, want string }{

@@ -8,7 +8,8 @@ import (
 	"gopush/test/proof"
 )
 
-// Each build that breaks one promise on purpose is caught, by a breach of that promise.
+// Each build violates one guarantee on purpose. The checker must report a violation of that
+// guarantee.
 func TestBrokenBuildsAreCaught(t *testing.T) {
 	t.Parallel()
 	testenv.Slow(t)
@@ -21,11 +22,11 @@ func TestBrokenBuildsAreCaught(t *testing.T) {
 		return topology, err
 	}
 	for _, b := range []struct {
-		promise  string // PROOF_BREAKS
+		promise  string // value of PROOF_BREAKS
 		topology func(dir, binary string) (*proof.Topology, error)
 		faults   []proof.Kind
-		length   time.Duration  // of a run
-		breaches []proof.Breach // one of them
+		length   time.Duration  // duration of a run
+		breaches []proof.Breach // the checker must find one of these
 	}{
 		{"once", single, nil, 4 * time.Second, []proof.Breach{proof.Doubled, proof.Disordered}},
 		{"gaps", single, nil, 4 * time.Second, []proof.Breach{proof.SilentGap}},

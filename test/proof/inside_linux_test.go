@@ -10,7 +10,7 @@ import (
 	"gopush/test/proof"
 )
 
-// What is broken inside a node is broken and mended, in whatever state the node is.
+// Faults inside a node can be injected and healed whether or not the node is running.
 func TestBreakInside(t *testing.T) {
 	t.Parallel()
 	testenv.Slow(t)

@@ -12,7 +12,7 @@ import (
 	"gopush/test/proof/network"
 )
 
-// networks are runs on hosts of a lab, whose network is broken.
+// networks returns the runs that use a lab and inject network faults.
 func networks() (all []trial) {
 	for _, n := range []struct {
 		name   string
@@ -87,7 +87,7 @@ func ownerFaults(n *network.Network) []proof.Kind {
 	})...)
 }
 
-// anything is what may happen to the network, and to the processes in it.
+// anything returns the network faults together with faults of the processes.
 func anything(n *network.Network) []proof.Kind {
 	kinds := append(n.Kinds(), proof.KillNode(), proof.HaltNode(), proof.KillStore())
 	if len(n.Registry) > 0 {

@@ -2,5 +2,5 @@
 
 package proof_test
 
-// networks are none: they need network namespaces.
+// networks returns nil, because those runs need Linux network namespaces.
 func networks() []trial { return nil }

@@ -24,23 +24,23 @@ var (
 	other  = flag.String("proof.binary", "", "absolute path of a gopush binary to check instead of a build of this tree")
 )
 
-// trial is a sort of run.
+// trial is a kind of run.
 type trial struct {
 	name  string
-	tags  []string // of the binary
-	long  bool     // it is made where hours are given, or it is asked for
-	needs error    // why it cannot be made here; nil: it can
+	tags  []string // build tags of the binary
+	long  bool     // runs only if -proof.hours is set or -proof.only selects it
+	needs error    // why the run is not possible on this machine, or nil
 
 	// brief halves the load's duration if neither hours nor a name are given, as in CI.
 	brief bool
 	// scenarioEvery is the time between the starts of two scenarios. The default is 4 s.
 	scenarioEvery time.Duration
 
-	programs []string // that the run starts, besides gopush
+	programs []string // programs that the run starts besides gopush
 	start    func(t *testing.T, binary, dir string) (proof.Config, error)
 }
 
-// trials are all sorts of runs.
+// trials returns all kinds of runs.
 func trials() []trial {
 	return append([]trial{
 		{name: "one node", start: func(_ *testing.T, binary, dir string) (proof.Config, error) {
@@ -81,7 +81,8 @@ func trials() []trial {
 	}, networks()...)
 }
 
-// The promises hold while things break: docs/guarantees.md. A seed that fails is run again with -proof.seed and -proof.only.
+// TestProof checks that the guarantees in docs/guarantees.md hold while faults are injected. To
+// repeat a failed run, use -proof.seed and -proof.only.
 func TestProof(t *testing.T) {
 	t.Parallel()
 	chosen := slices.DeleteFunc(trials(), func(tr trial) bool {
@@ -99,7 +100,8 @@ func TestProof(t *testing.T) {
 	}
 }
 
-// run makes one run, in which no promise may be broken. What a failed one leaves is kept.
+// run makes one run and fails the test if a guarantee is violated. The files of a failed run are
+// kept.
 func (tr trial) run(t *testing.T, seed uint64) {
 	testenv.Slow(t)
 	testenv.Need(t, "root and network namespaces", func() error { return tr.needs })
@@ -123,7 +125,7 @@ func (tr trial) run(t *testing.T, seed uint64) {
 	record(t, report)
 }
 
-// run makes a run.
+// run calls proof.Run with a timeout, and fails the test if the run cannot be completed.
 func run(t *testing.T, cfg proof.Config) *proof.Report {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), cfg.Duration+10*time.Minute)
@@ -168,10 +170,10 @@ func keptDir(t *testing.T) string {
 	return dir
 }
 
-// binaries are those that were built already, by their tags.
+// binaries caches the builds of gopush for all tests.
 var binaries = proof.NewBinaries(raceEnabled)
 
-// TestMain removes what was built.
+// TestMain runs the tests and then removes the built binaries.
 func TestMain(m *testing.M) {
 	code := m.Run()
 	binaries.Close()
@@ -194,7 +196,7 @@ func build(t *testing.T, tags ...string) string {
 	return binary
 }
 
-// The tables of docs/reliability.md are those of the results that stand beside it.
+// The tables in docs/reliability.md must match testdata/results.json.
 func TestTablesAreThoseOfTheResults(t *testing.T) {
 	t.Parallel()
 	s, err := proof.ReadSummary(filepath.Join("testdata", "results.json"))

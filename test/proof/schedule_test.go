@@ -6,7 +6,7 @@ import (
 	"time"
 )
 
-// A seed replays the faults of a run, and another seed has others.
+// The same seed produces the same faults, and a different seed produces different ones.
 func TestScheduleFollowsFromItsSeed(t *testing.T) {
 	t.Parallel()
 	kinds := []Kind{KillNode(), HaltNode(), RestartNode()}

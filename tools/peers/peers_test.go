@@ -10,8 +10,9 @@ import (
 	"testing"
 )
 
-// repository is a directory with a page that has the marks, and a gopush that measures every
-// subject in an instant; redis loses messages, a store loses some, and nats does not start.
+// repository returns a directory with a page that has the marks, and a fake gopush that prints
+// results immediately. In these results, Redis and one store lose messages, and NATS does not
+// start.
 func repository(t *testing.T) string {
 	t.Helper()
 	root := t.TempDir()

@@ -18,7 +18,8 @@ import (
 	"gopush/test/proof/lab"
 )
 
-// patience bounds what must happen; moment is how long tests look that something does not.
+// patience is the time limit for expected events. moment is how long tests wait to confirm that an
+// event does not happen.
 const (
 	patience = 20 * time.Second
 	moment   = 150 * time.Millisecond
@@ -43,7 +44,7 @@ func newLab(t *testing.T, names ...string) (l *lab.Lab, hosts []*lab.Host) {
 	return l, hosts
 }
 
-// inject has a fault in force until heal is called.
+// inject injects f and returns a function that heals it.
 func inject(t *testing.T, f *lab.Fault) (heal func()) {
 	t.Helper()
 	if err := f.Inject(t.Context()); err != nil {
@@ -78,7 +79,8 @@ func connect(t *testing.T, from, to *lab.Host) (a, b net.Conn) {
 	return a, b
 }
 
-// arrives reports whether what is written at one end comes at the other within some time.
+// arrives writes text to from, unless text is empty, and reports whether any data arrives at to in
+// time.
 func arrives(t *testing.T, from, to net.Conn, text string, within time.Duration) bool {
 	t.Helper()
 	if text != "" {
@@ -191,7 +193,7 @@ func TestSomeIsLost(t *testing.T) {
 	l, hosts := newLab(t, "n1", "n2")
 	one, two := packets(t, hosts[0]), packets(t, hosts[1])
 	inject(t, l.Fault("loss", lab.OneWay(hosts[:1], hosts[1:], lab.Rule{Drop: 0.5})...))
-	const sent = 400 // the chance of less than 100 or more than 300 is below 1e-22
+	const sent = 400 // The chance that fewer than 100 or more than 300 arrive is below 1e-22.
 	if n := datagrams(t, one, two, sent); n < sent/4 || n > sent*3/4 {
 		t.Errorf("%d of %d came though each is lost with 50 %%", n, sent)
 	}
@@ -207,7 +209,7 @@ func packets(t *testing.T, h *lab.Host) net.PacketConn {
 	return p
 }
 
-// datagrams returns how many of n come. They are sent one after the other, so that none is lost for want of room.
+// datagrams sends n datagrams and returns how many of them arrive.
 func datagrams(t *testing.T, from, to net.PacketConn, n int) (came int) {
 	t.Helper()
 	for range n {
@@ -256,7 +258,7 @@ func TestNothingIsLeftWhenTheTestIsKilled(t *testing.T) {
 		beKilled(t)
 	}
 	t.Parallel()
-	newLab(t) // or skip
+	newLab(t) // Skip the test if no lab can be created.
 	cmd := exec.Command(os.Args[0], "-test.run", "^"+t.Name()+"$", "-test.v")
 	cmd.Env = append(os.Environ(), "GOPUSH_LAB_TEST=1")
 	out, err := cmd.StdoutPipe()
@@ -283,7 +285,8 @@ func TestNothingIsLeftWhenTheTestIsKilled(t *testing.T) {
 	}
 }
 
-// beKilled makes a lab with a process on a host, says which namespace that is in, and waits for the end.
+// beKilled creates a lab with a process on a host, prints the namespace of that process, and waits
+// to be killed.
 func beKilled(t *testing.T) {
 	_, hosts := newLab(t, "n1")
 	cmd := hosts[0].Command("sh", "-c", "stat -L -c 'namespace %i' /proc/self/ns/net; exec sleep 1000")
@@ -295,7 +298,7 @@ func beKilled(t *testing.T) {
 	t.Fatal(cmd.Wait())
 }
 
-// namespaceIsThere reports whether some process is in a network namespace.
+// namespaceIsThere reports whether any process is in the network namespace with this inode.
 func namespaceIsThere(inode uint64) bool {
 	processes, _ := os.ReadDir("/proc")
 	for _, p := range processes {
