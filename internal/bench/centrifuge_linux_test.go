@@ -15,7 +15,8 @@ import (
 	"gopush/internal/wire/ws"
 )
 
-// strict is a Centrifuge server that sends each message only to a subscriber that has answered a ping.
+// strict is a Centrifuge server that sends each message only to a subscriber that has answered a
+// ping.
 type strict struct {
 	t      *testing.T
 	parser ws.Parser

@@ -58,7 +58,8 @@ type growing struct {
 	keys int // number of keys filled so far
 }
 
-// start starts the node. If that fails, g.node remains the previous process, which can be stopped again.
+// start starts the node. If that fails, g.node remains the previous process, which can be stopped
+// again.
 func (g *growing) start(ctx context.Context) error {
 	const free = "127.0.0.1:0"
 	node, err := start(ctx, "ops", g.Binary, "serve", "--public", free, "--admin", free, "--ops", free,
@@ -357,7 +358,8 @@ func (p *publisher) lengths(name func(int) string, keys int) (sum int, err error
 	return sum, nil
 }
 
-// large measures small pushes, one after the other, while another publisher stores messages of 1 MiB without a pause.
+// large measures consecutive small pushes while another publisher continuously stores 1 MiB
+// messages.
 func (g *growing) large(ctx context.Context, step *GrowStep) error {
 	ctx, cancel := context.WithTimeout(ctx, g.During)
 	defer cancel()

@@ -8,12 +8,12 @@ import (
 )
 
 const (
-	// silenceLimit is how long a Centrifuge SDK waits for data: the server's ping interval and 10 s.
-	// The Server-Sent Events client uses it, too.
+	// silenceLimit is how long a Centrifuge SDK waits for data: the server's ping interval plus 10
+	// s. The Server-Sent Events client uses it, too.
 	silenceLimit = 35 * time.Second
 
-	// receiveBuffer is the size of a link's socket buffer. With a fixed size, the kernel cannot hide
-	// from the server that the client reads slowly.
+	// receiveBuffer is the size of a link's socket buffer. With a fixed size, the kernel cannot
+	// hide from the server that the client reads slowly.
 	receiveBuffer = 200 << 10
 
 	// slowRate is the speed, in bytes per second, of the slow link of a device that comes and goes.

@@ -205,8 +205,8 @@ func (c *check) told(d *device, e event, last, resumed, told int64, since time.D
 	}
 	switch {
 	case (told >= 0 || last == 0) && c.r.ledger.mayBeRolledBack(c.key.pushes[c.seen[missed].number]):
-		// A restored store may not know the key at all. It then cannot name the message in prev, and
-		// it has no notice for a client that asks for all stored messages.
+		// A restored store may not know the key at all. It then cannot name the message in prev,
+		// and it has no notice for a client that asks for all stored messages.
 	case e.prev <= last:
 		c.find(SilentGap, "%v: mid %d over connection %d has prev %d, the last that came is %d, and %d did not come: %s", d, e.mid, e.visit, e.prev, last, missed, c.name(c.seen[missed].number))
 	case resumed >= 0 && told < 0 && c.key.pushes[c.seen[missed].number].done > since:

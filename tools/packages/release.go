@@ -97,8 +97,8 @@ func (r *release) clone() error {
 	return err
 }
 
-// describe reads the version from a binary that runs on this machine, and the time and the committer
-// from the last commit.
+// describe reads the version from a binary that runs on this machine, and the time and the
+// committer from the last commit.
 func (r *release) describe(binary string) error {
 	printed, err := output(".", binary, "version")
 	if err != nil {

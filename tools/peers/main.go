@@ -1,7 +1,7 @@
 // Command peers measures gopush and other servers under the same loads on one machine, and writes
 // the tables of docs/benchmarks.md and the plots in docs/plots.
 //
-//	plan.go ── workloads ──> run ── gopush bench … --json ──> bench/results/*.json ──> render ──> tables, plots
+//	plan.go ──> run ── gopush bench --json ──> bench/results/*.json ──> render ──> tables, plots
 //
 // "make bench-peers" runs all steps, and "make bench-render" only the last one. The command depends
 // on the flags and the output of "gopush bench", but imports no package of the product.

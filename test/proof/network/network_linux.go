@@ -34,7 +34,8 @@ type Setup struct {
 	Wait     int      // redis.wait_replicas
 	Flags    []string // flags for all nodes
 
-	// Sentinels is the number of Sentinels that watch one master and its Replicas. Shards is 0 then.
+	// Sentinels is the number of Sentinels that watch one master and its Replicas. If it is set,
+	// Shards must be 0.
 	Sentinels int
 	// StoreDelay is added to every round trip between a node and the store.
 	StoreDelay time.Duration

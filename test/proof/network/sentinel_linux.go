@@ -72,7 +72,8 @@ func (s *sentinels) serve(ctx context.Context, i int) error {
 	return err
 }
 
-// checkData returns nil if one of the first count servers is the master and the others replicate it.
+// checkData returns nil if one of the first count servers is the master and the others replicate
+// it.
 func (s *sentinels) checkData(ctx context.Context, count int) error {
 	for i, h := range s.n.store[:count] {
 		c := s.n.redis(i)
@@ -90,7 +91,8 @@ func (s *sentinels) checkData(ctx context.Context, count int) error {
 	return nil
 }
 
-// checkSentinel returns nil if the ith server knows the master, its replicas and the other Sentinels.
+// checkSentinel returns nil if the ith server knows the master, its replicas and the other
+// Sentinels.
 func (s *sentinels) checkSentinel(ctx context.Context, i int, masterIP string) error {
 	c := s.n.redis(i)
 	defer c.Close()
