@@ -49,7 +49,7 @@ type Config struct {
 	Store     Store         // where a stored message must be before its push is acknowledged
 	Delay     time.Duration // added to each round trip to the store if Store is InRedis
 	Runs      int           // number of runs per subject; at least one is made
-	Processes int           // number of subscriber processes; 0 derives it from the limit of open files
+	Processes int           // number of subscriber processes; 0 derives it from the file limit
 	// time without any message after which missing ones count as lost; 0 means 10 s
 	Patience time.Duration
 	Progress func(string) // receives short progress messages; may be nil
@@ -93,7 +93,7 @@ const (
 	WSS        Protocol = "wss"        // WebSocket over TLS
 	Events     Protocol = "sse"        // Server-Sent Events
 	Lines      Protocol = "lines"      // the same messages as JSON lines
-	Centrifuge Protocol = "centrifuge" // the protocol of the Centrifuge SDKs, in JSON over WebSocket
+	Centrifuge Protocol = "centrifuge" // the Centrifuge protocol, in JSON over WebSocket
 	Redis      Protocol = "redis"      // SUBSCRIBE and PUBLISH, RESP2
 	Streams    Protocol = "streams"    // XREAD BLOCK and XADD, RESP2; every message is stored
 )

@@ -11,7 +11,7 @@ type FailoverConfig struct {
 	Config
 	Registries  []string      // "static", "zookeeper" and "etcd", in turn
 	Ends        []string      // ways to stop the node, measured in turn: "kill" and "term"
-	Connections int           // clients on the stopped node, each with its own key, which that node owns
+	Connections int           // clients on the node to stop, each with a key that this node owns
 	Publishers  int           // publishers on another node, each with one push in flight
 	Size        int           // payload size in bytes, at least MinPayload
 	Session     time.Duration // time after which a silent node is removed from the cluster

@@ -22,7 +22,7 @@ type peer struct {
 	label      string
 	program    string   // searched next to gopush, in PATH, and in /usr/sbin
 	args       []string // arguments that precede the name of the configuration file
-	config     string   // configuration; PORT and DIR are replaced by a free port and a new directory
+	config     string   // configuration; PORT and DIR stand for a free port and a new directory
 	disk       string   // additional configuration for a store on disk; "" if unsupported
 	worker     bool     // the server's only child process does the work and is measured
 	subscriber func(t *Target) dialect

@@ -5,7 +5,7 @@ import (
 	"time"
 )
 
-// verb is what a worker is told to do.
+// verb is the action that an order requests.
 type verb uint8
 
 const (

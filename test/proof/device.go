@@ -21,12 +21,12 @@ type device struct {
 	slack  bool       // the device sometimes stops reading
 
 	// The following fields are also owned by the device's goroutine.
-	second      *keyLog                   // Another key on the same connection, whose messages are ignored, or nil.
-	isRare      bool                      // The device has a rare key and is offline most of the time.
-	rate        int                       // The speed of the link in bytes per second, or 0 for no limit.
-	stall       *stall                    // The place where a scenario stops the device, or nil.
-	positions   map[string]streamPosition // The positions of a Centrifuge client, by channel.
-	lastEventID string                    // The position of an EventSource.
+	second      *keyLog                   // another key on the connection, which is ignored; or nil
+	isRare      bool                      // the device has a rare key and is mostly offline
+	rate        int                       // link speed in bytes per second; 0 means no limit
+	stall       *stall                    // where a scenario stops the device, or nil
+	positions   map[string]streamPosition // positions of a Centrifuge client, by channel
+	lastEventID string                    // position of an EventSource
 
 	mu     sync.Mutex
 	events []event
