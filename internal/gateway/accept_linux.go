@@ -87,9 +87,9 @@ func (e *epoll) resume() {
 	}
 }
 
-// accept accepts up to maxAccepts connections and gives each to the loop with the fewest. If
-// accepting fails for lack of descriptors or memory, the listener is suspended until the next tick.
-// New connections then wait in the kernel, and the loop does not spin.
+// accept accepts up to maxAccepts connections and gives each to the loop with the fewest
+// connections. If accepting fails for lack of descriptors or memory, the listener is suspended
+// until the next tick. New connections then wait in the kernel, and the loop does not spin.
 func (e *epoll) accept(l *loop, s *epollListener) {
 	if s == nil {
 		return // The listener was closed after epoll reported the event.
@@ -143,7 +143,8 @@ func (s *epollListener) place(l *loop, fd int, from unix.Sockaddr) {
 	})
 }
 
-// begin adds the socket fd to l as a connection with origin o and initial state first.
+// begin adds the socket fd to l as a connection with origin o. The argument "first" is the
+// connection's initial state.
 func (s *epollListener) begin(l *loop, fd int, o origin, first state) {
 	if c := l.addEpoll(s.Listener, fd); c != nil {
 		if c.state = first; first == sniffing {

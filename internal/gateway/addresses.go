@@ -20,9 +20,9 @@ type addresses struct {
 // rate-limited.
 const maxRecent = 1 << 16
 
-// enter counts a new connection from k, or returns the reason for refusing it. The argument most
-// limits the open connections of k, and rate limits its new connections per second. For both, 0
-// means no limit.
+// enter counts a new connection from the address k and returns 0, or returns the reason for
+// refusing the connection. The argument "most" limits the open connections of k, and "rate" limits
+// its new connections per second. For both, 0 means no limit.
 func (a *addresses) enter(k fair.Address, most, rate int, now time.Time) Reason {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -42,8 +42,8 @@ func (a *addresses) enter(k fair.Address, most, rate int, now time.Time) Reason 
 	return 0
 }
 
-// came counts a connection from k in the current second. It returns false if k has already reached
-// rate.
+// came counts a connection from the address k in the current second. It returns false if k has
+// already made "rate" connections in this second.
 func (a *addresses) came(k fair.Address, rate uint32) bool {
 	if a.recent == nil {
 		a.recent = make(map[fair.Address]uint32)
@@ -58,7 +58,8 @@ func (a *addresses) came(k fair.Address, rate uint32) bool {
 	return true
 }
 
-// leave records that a connection which enter counted has been closed.
+// leave records that a connection from the address k has been closed. The connection must have been
+// counted by enter.
 func (a *addresses) leave(k fair.Address) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -66,7 +67,7 @@ func (a *addresses) leave(k fair.Address) {
 		return
 	}
 	if delete(a.open, k); len(a.open) == 0 {
-		a.open = nil // maps do not shrink
+		a.open = nil // Drop the map, because Go maps never shrink.
 	}
 }
 

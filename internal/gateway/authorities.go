@@ -14,9 +14,10 @@ type peerCertificates struct {
 	chain []*x509.Certificate
 }
 
-// EndUntrusted closes the connections of ln whose client certificate chain is rejected by trusts,
-// and returns their number. It closes only connections that event loops serve. The function trusts
-// may be slow, because it does not run on a loop.
+// EndUntrusted calls the function "trusts" with the client certificate chain of each TLS connection
+// of ln. It closes the connections for which the function returns false, and returns their number.
+// Only connections that event loops serve are checked. The function may be slow, because it does
+// not run on a loop.
 func (g *Gateway) EndUntrusted(ctx context.Context, ln *Listener, trusts func(chain []*x509.Certificate) bool) (closed int) {
 	for _, l := range g.loops {
 		all, ok := ask(ctx, l, func(l *loop, found chan<- []peerCertificates) { l.findCertificates(ln, found) })
@@ -35,8 +36,8 @@ func (g *Gateway) EndUntrusted(ctx context.Context, ln *Listener, trusts func(ch
 	return closed
 }
 
-// findCertificates collects the certificate chains of the clients of ln and sends them to found.
-// This may take several turns.
+// findCertificates collects the certificate chains of the clients of ln and sends them on the
+// channel "found". This may take several turns of the loop.
 func (l *loop) findCertificates(ln *Listener, found chan<- []peerCertificates) {
 	var all []peerCertificates
 	l.through(func(c *conn) int {

@@ -22,8 +22,8 @@ func (a *Away) hint() time.Duration {
 	return max(time.Until(a.Until), 0) + rand.N(max(a.Spread, 1))
 }
 
-// TurnAway makes the gateway reject new subscribers with a retry time from a. If a is nil, the
-// gateway accepts them again. Existing subscribers stay connected.
+// TurnAway makes the gateway reject new subscribers. The argument a determines their retry time. If
+// a is nil, the gateway accepts new subscribers again. Existing subscribers stay connected.
 func (g *Gateway) TurnAway(a *Away) { g.away.Store(a) }
 
 // unwelcome returns the retry time and the reason if clients from an address cannot subscribe now.

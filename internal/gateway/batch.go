@@ -15,10 +15,10 @@ import (
 // A connection has at most one entry in the batch, and while it has one, its output queue is empty.
 // Further output for the connection is appended to a copy of that entry, up to maxCopied bytes.
 
-// maxBatch is the maximum number of sends in a batch. It is limited to the writes of one turn,
-// because a batch keeps a processor in the kernel for some milliseconds. A broadcast to 10,000
-// subscribers cost 0.96 times the baseline in C with batches of 64, 0.90 with 256, and 0.87 with
-// 512.
+// maxBatch is the maximum number of sends in a batch. It equals the number of writes allowed in one
+// turn of the loop. It is no larger because a batch keeps a processor in the kernel for some
+// milliseconds. Compared with a baseline program in C, a broadcast to 10,000 subscribers cost 0.96
+// times as much with batches of 64, 0.90 with 256, and 0.87 with 512.
 const maxBatch = slice
 
 // maxCopied is the maximum number of bytes that are merged into one connection's batch entry. If
@@ -28,12 +28,13 @@ const maxCopied = 16 << 10
 // sending is one send of a batch.
 type sending struct {
 	bytes []byte // must not be changed until it has been sent
-	// owner of bytes, which may reuse them after the send; nil if they never change
+	// frames owns the buffer of the field bytes and may reuse it after the send. It is nil if the
+	// buffer never changes.
 	frames   *frames
 	conn     uint32 // index of the connection in the loop
 	fd       int32
-	copied   bool  // bytes is a private copy
-	messages int32 // number of messages that end in bytes
+	copied   bool  // the field bytes is a private copy
+	messages int32 // number of messages whose last byte is in this send
 	result   int32 // bytes written, or a negated errno; set by sendAll
 	after    int64 // see chunk.after
 }
@@ -54,8 +55,9 @@ func (s *sending) outcome() (n int, err error) {
 // current batch, and the caller must not change them afterwards. If c has ended, they are
 // discarded.
 //
-// The argument messages is the number of messages that end in b. If it is 0, b does not count
-// towards the limits on pending output, and the caller must limit it.
+// The argument "messages" is the number of messages whose last byte is in b. If that number is 0, b
+// does not count towards the limits on pending output, and the caller must limit such output
+// itself.
 func (l *loop) send(c *conn, b []byte, messages int) { l.sendFrames(c, b, messages, nil) }
 
 // sendFrames is like send for bytes that belong to f. If they have to be queued, f is marked as
@@ -115,8 +117,8 @@ func (l *loop) copied(c *conn, b []byte, messages int) bool {
 	return true
 }
 
-// settle sends the batch if it has an entry for c, so that whatever is done next happens after that
-// write. If the write fails, c has ended when settle returns.
+// settle sends the batch if the batch has an entry for c, so that the caller's next action on c
+// happens after that write. If the write fails, c has ended when settle returns.
 func (l *loop) settle(c *conn) {
 	if c.flags&batched != 0 {
 		l.sendBatch()
@@ -162,8 +164,9 @@ func (l *loop) reached(c *conn) int64 {
 	return c.first.seen
 }
 
-// setBefore records that c has all messages of s up to the ID before, not counting the ones that
-// are about to be sent. The caller must reset l.before to 0 after sending them.
+// setBefore is called before messages of the subscription s are sent to c. The argument "before" is
+// the ID of the last message of s that c already has. The caller must reset l.before to 0 after
+// sending.
 func (l *loop) setBefore(c *conn, s *subscription, before int64) {
 	l.before = max(before, beforeAll)
 	if s != &c.first {
@@ -174,7 +177,7 @@ func (l *loop) setBefore(c *conn, s *subscription, before int64) {
 // beforeAll is a message ID below those of all messages.
 const beforeAll = 1
 
-// wait appends piece to c's output queue. If f is not nil, it owns the bytes of piece.
+// wait appends a chunk to c's output queue. If f is not nil, f owns the chunk's bytes.
 func (l *loop) wait(c *conn, piece chunk, f *frames) {
 	if c.out == nil {
 		c.out = &queue{moved: l.seconds()}

@@ -5,14 +5,15 @@ import (
 	"net"
 )
 
-// begun is a connection from which some bytes have already been read. Read returns them first.
+// begun is a connection from which some bytes have already been read. Its Read method returns those
+// bytes first.
 type begun struct {
 	net.Conn
 	unread []byte // owned by the reader
 }
 
-// Begun returns a connection whose Read returns the bytes of unread and then reads from conn. It
-// takes ownership of unread.
+// Begun returns a connection whose Read method first returns the bytes in the slice "unread" and
+// then reads from conn. Begun takes ownership of the slice.
 func Begun(conn net.Conn, unread []byte) net.Conn { return &begun{conn, unread} }
 
 func (c *begun) Read(p []byte) (int, error) {

@@ -13,29 +13,30 @@ import (
 type calls struct {
 	answers    []byte          // answers being built; sendBatch does not reset them
 	leaving    frames          // answers that are in the batch
-	posted     channel.SinkSet // sinks that pushes have posted to and that need a flush
+	posted     channel.SinkSet // event loops that were given new messages and need a flush
 	ready      []id            // connections to continue before the turn ends
 	later      []id            // connections whose next request waits for a later turn, in order
-	effort     int             // effort spent in this turn
+	effort     int             // work that requests have caused in this turn; see effortATurn
 	spare      []*call
 	inProgress int             // number of calls in progress on all connections
 	stopped    bool            // no new calls are started
 	idle       chan<- struct{} // notified when no call is in progress; may be nil
 
 	crowd     []id // connections that wait for space in the inboxes
-	admitting bool // a pool worker is waiting for that space
+	admitting bool // a pool worker is waiting for space in the inboxes
 }
 
-// Effort measures the work that requests cause, because a few bytes can ask for a lot of it. A loop
-// starts no further requests in a turn once it has spent effortATurn, so that its other connections
-// are served too.
+// Effort is a unit for the work that requests cause. Counting bytes would not do, because a short
+// request can cause much work. Once the effort in one turn reaches effortATurn, the loop starts no
+// further requests in that turn, so that its other connections are served too.
 const (
 	effortATurn  = 256 * effortOfPush
 	effortOfPush = 8
-	effortOfName = 4  // for subscribing to or unsubscribing from one name
-	effortBytes  = 64 // bytes of immediate answers per unit of effort
+	effortOfName = 4  // effort of subscribing to, or unsubscribing from, one key or pattern
+	effortBytes  = 64 // this many bytes of immediate answers cost one unit of effort
 
-	// bytes by which a WebSocket message exceeds its last frame, per unit of effort
+	// A WebSocket message can be larger than its last frame, for example after decompression. Each
+	// effortInflatedBytes of the difference cost one unit of effort.
 	effortInflatedBytes = 256
 )
 
@@ -47,23 +48,24 @@ const (
 
 // call is a request in progress.
 type call struct {
-	loop *loop // set by newCall and never changed, like told and came
+	loop *loop // set by newCall and never changed, like the fields "told" and "came"
 	conn id
-	// builds the answer; if nil, the answer is reply, which may be empty
+	// answer builds the answer. If it is nil, the field reply is the answer, which may be empty.
 	answer func(dst []byte, receipts []message.Receipt, last bool) []byte
 	pushes int
 	bytes  int   // size of the request
 	room   int64 // bytes reserved for the reply in Gateway.replies; 0 for a short reply
 	alone  bool  // no other request of the connection starts while this call runs
 	again  bool  // the request is read again after this call, and answered then
-	done   bool  // receipts or reply has been set
+	done   bool  // the result is available in the field receipts or reply
 
-	receipts []message.Receipt // owned by the loop once done is set, like reply and then
+	// The loop owns the fields "receipts", "reply" and "then" once the field "done" is set.
+	receipts []message.Receipt
 	reply    []byte
 	then     func(Session)           // called by the loop when the call is done; may be nil
 	one      [1]message.Push         // storage for a request with a single push
 	work     work                    // runs when all earlier calls have been answered
-	short    shortWork               // tried before work; nil if there is none or it has been tried
+	short    shortWork               // tried before the field work; nil if there is none or it has been tried
 	busy     []byte                  // the reply if the pool's queue is full
 	told     func([]message.Receipt) // the method value call.tell, allocated once
 	came     func(*loop)             // the method value call.take, allocated once
@@ -72,10 +74,11 @@ type call struct {
 // work builds a reply on a goroutine that may block. See Step.Work.
 type work func(ctx context.Context, dst []byte) (reply []byte, then func(Session))
 
-// shortWork is Step.Short.
+// shortWork is the type of Step.Short, a quick attempt to build a reply with little memory.
 type shortWork func(ctx context.Context, dst []byte) (reply []byte, ok bool)
 
-// newCall returns an unused call. Its told function may be passed to other goroutines.
+// newCall returns an unused call. The function in the field call.told may be passed to other
+// goroutines.
 func (l *loop) newCall() *call {
 	if n := len(l.calls.spare); n > 0 {
 		call := l.calls.spare[n-1]
@@ -90,7 +93,7 @@ func (l *loop) newCall() *call {
 // calledAgain returns the value to which c is reset for reuse.
 func calledAgain(c *call) call { return call{loop: c.loop, told: c.told, came: c.came} }
 
-// giveBack keeps call for reuse. Its told function must not be called afterwards.
+// giveBack keeps a call for reuse. The function call.told must not be called afterwards.
 func (l *loop) giveBack(call *call) {
 	*call = calledAgain(call)
 	if len(l.calls.spare) < maxSpareCalls {
@@ -98,8 +101,8 @@ func (l *loop) giveBack(call *call) {
 	}
 }
 
-// putInProgress appends call to the calls of c. It is answered when it and all earlier calls are
-// done.
+// putInProgress adds a call to the end of c's calls in progress. The call is answered when it and
+// all earlier calls are done.
 func (l *loop) putInProgress(c *conn, call *call) {
 	p := c.startProgress()
 	p.calls = append(p.calls, call)
@@ -122,7 +125,7 @@ func (call *call) take(l *loop) {
 	case c == nil:
 		call.append(nil, true) // The answer is discarded, but building it updates counters.
 		l.end(call)
-	case !c.hasEnded(): // If c has ended, abandon ends the call.
+	case !c.hasEnded(): // If c has ended, loop.abandon releases the call.
 		l.came(c, call)
 	}
 }
@@ -149,8 +152,8 @@ func (call *call) append(dst []byte, last bool) []byte {
 	return call.answer(dst, call.receipts, last)
 }
 
-// abandon ends those calls of a closed connection that were only waiting for earlier calls, either
-// to be answered or to start. The calls that are still running are ended by take.
+// abandon releases the calls of a closed connection that were only waiting for earlier calls,
+// either to be answered or to start. A call that is still running is released later, by call.take.
 func (l *loop) abandon(p *progress) {
 	for _, call := range p.calls {
 		if call.done || call.work != nil {
@@ -168,8 +171,8 @@ func (l *loop) end(call *call) {
 	l.tellIdle()
 }
 
-// endPushes stops the loop from starting pushes. It notifies idle when all calls in progress have
-// been answered.
+// endPushes stops the loop from starting pushes. It signals the channel "idle" when all calls in
+// progress have been answered.
 func (l *loop) endPushes(idle chan<- struct{}) {
 	l.calls.stopped, l.calls.idle = true, idle
 	l.tellIdle()
@@ -190,11 +193,11 @@ func (l *loop) goesOn(c *conn, p *progress) {
 	}
 }
 
-// newTurn resets the effort, so that requests can start again.
+// newTurn resets the count of work done in this turn, so that requests can start again.
 func (l *loop) newTurn() { l.calls.effort = 0 }
 
-// waitsForTurn reports whether the effort of this turn is used up. If so, it schedules c for a
-// later turn.
+// waitsForTurn reports whether requests have already caused as much work as one turn allows
+// (effortATurn). If so, it schedules c for a later turn.
 func (l *loop) waitsForTurn(c *conn) bool {
 	if l.calls.effort < effortATurn {
 		return false
@@ -233,7 +236,8 @@ func (l *loop) proceed(c *conn, p *progress) {
 		p.unsent = unsentAnswers{}
 	}
 	from := len(l.calls.answers)
-	// A long reply is always the last, because no request starts during a read.
+	// A long reply is always the last of the finished calls, because no other request starts while
+	// a call reads from the store.
 	n, long := 0, []byte(nil)
 	for ; n < len(p.calls) && p.calls[n].done; n++ {
 		call := p.calls[n]
@@ -320,7 +324,7 @@ func (l *loop) beginWork(c *conn, do *Step, n int) {
 	}
 }
 
-// beginHead starts the work of the oldest call in the pool.
+// beginHead submits the work of the oldest call in p to the worker pool.
 func (l *loop) beginHead(p *progress) {
 	call := p.calls[0]
 	if call.short != nil {
@@ -338,8 +342,9 @@ func (l *loop) beginHead(p *progress) {
 	}, func(l *loop) { l.refuseCall(p, call) })
 }
 
-// beginShort tries the short form of the first call's work, and begins the work itself if that
-// gives no answer. The small reservation is released before the call waits for the large one.
+// beginShort runs call.short, a quick attempt that needs little memory. If the attempt gives no
+// answer, beginShort starts call.work. The memory reserved for the attempt is released before the
+// call waits for the larger reservation that call.work needs.
 func (l *loop) beginShort(p *progress, call *call) {
 	short, work, room := call.short, call.work, call.room
 	call.short, call.work, call.room = nil, nil, roomFor(ShortReply)
@@ -367,8 +372,9 @@ func (l *loop) refuseCall(p *progress, call *call) {
 	call.take(l)
 }
 
-// sendAnswers sends l.calls.answers[from:] to c. Their size is bounded by the limits on requests in
-// progress, and by mayBegin, which holds back further requests while answers are unsent.
+// sendAnswers sends l.calls.answers[from:] to c. Two things bound the size of the answers: the
+// limits on requests in progress, and mayBegin, which holds back further requests while answers are
+// unsent.
 func (l *loop) sendAnswers(c *conn, from int) {
 	answers, leaving := l.calls.answers[from:], &l.calls.leaving
 	switch {
@@ -389,8 +395,9 @@ func (l *loop) sendAnswers(c *conn, from int) {
 	}
 }
 
-// countsFor returns how many pending messages a queued answer for c counts as. A connection with
-// the listens flag is read even while output is pending, so only this count limits its answers.
+// countsFor returns how much a queued answer adds to c's count of pending messages. A connection
+// with the flag "listens" is read even while it has pending output. Its answers must therefore
+// count as messages, or nothing would limit them.
 func (*loop) countsFor(c *conn) int {
 	if c.flags&listens != 0 {
 		return 1
@@ -398,9 +405,9 @@ func (*loop) countsFor(c *conn) int {
 	return 0
 }
 
-// flushPosted flushes the sinks that requests have posted messages to. It may do work of other
-// loops while it holds the lock of this one. That cannot deadlock, because a loop never waits for
-// another loop's lock.
+// flushPosted triggers delivery on the event loops to which requests have posted messages. It may
+// do the work of other loops while it holds the lock of l. That cannot deadlock, because a loop
+// never waits for another loop's lock.
 func (l *loop) flushPosted() {
 	if posted := l.calls.posted; posted != 0 {
 		l.calls.posted = 0

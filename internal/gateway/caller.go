@@ -8,7 +8,7 @@ import (
 )
 
 // TrustLocal sets the rule that decides which callers of ln need no API key. Without a rule, all
-// callers need one.
+// callers need an API key.
 func (ln *Listener) TrustLocal(rule *trust.Rule) { ln.local.Store(rule) }
 
 // caller returns the trust information about the peer of c. All protocols get it from here and do
@@ -29,6 +29,7 @@ func (l *loop) judge(c *conn) trust.Caller {
 	return rule.Judge(trust.Connection{Listener: at.AddrPort().Addr(), Peer: peer.Addr(), Forwarded: l.origins[c.index].forwarded})
 }
 
-// Address returns the address that the client shares its limits with: its IPv4 address or its IPv6
-// /64 network. Behind a trusted proxy, it is the address that the proxy has forwarded.
+// Address returns the address under which the client counts towards per-address limits: its IPv4
+// address or its IPv6 /64 network. Behind a trusted proxy, the address is the one that the proxy
+// has forwarded.
 func (s Session) Address() fair.Address { return s.l.address(s.c) }

@@ -6,19 +6,19 @@ import (
 )
 
 // chore is a task that involves many connections. It runs in portions, one per turn of the loop, so
-// that other connections are served in between. Each call handles at most budget connections, where
-// budget is at least 1, and reports whether any are left.
+// that other connections are served in between. The argument "budget", which is at least 1, limits
+// how many connections one call handles. The call reports whether any connections are left.
 type chore func(budget int) (more bool)
 
-// begin runs the chore c for its first publisherWrites connections immediately, and leaves the rest
-// to later turns.
+// begin starts the chore c. It runs the first portion, of up to publisherWrites connections,
+// immediately, and leaves the rest to later turns.
 func (l *loop) begin(c chore) {
 	if c(publisherWrites) {
 		l.chores = append(l.chores, c)
 	}
 }
 
-// work continues each chore with an equal share of budget.
+// work runs the next portion of each chore. The chores share the budget equally.
 func (l *loop) work(budget int) {
 	chores := l.chores
 	l.chores = nil // A chore may begin other chores.
@@ -50,8 +50,8 @@ func (l *loop) through(f func(*conn) (used int), done func()) {
 	})
 }
 
-// ask runs do on l and waits for its answer, which may come some turns later. If ctx ends first, ok
-// is false.
+// ask runs the function "do" on the loop l and waits for the answer that the function sends. The
+// answer may come some turns later. If ctx ends first, ok is false.
 func ask[T any](ctx context.Context, l *loop, do func(l *loop, answer chan<- T)) (answer T, ok bool) {
 	answers := make(chan T, 1)
 	l.do(func(l *loop) { do(l, answers) })

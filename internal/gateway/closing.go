@@ -8,10 +8,12 @@ import (
 	"gopush/internal/wire/ws"
 )
 
-// Timeouts for closing a connection. The peer has flushTimeout to read more of the remaining
-// output, and then lingerTimeout to close its side. Many clients read no answer until they have
-// sent the whole request. The wait is therefore extended while input arrives, up to lingerMost, so
-// that a client can see why its oversized request was refused.
+// Timeouts for closing a connection. While output remains, the peer must read some of it within
+// flushTimeout. After that, the peer must close its side within lingerTimeout.
+//
+// Many clients read no answer until they have sent the whole request. The second wait is therefore
+// extended while input arrives, up to lingerMost, so that a client can see why its oversized
+// request was refused.
 const (
 	flushTimeout  = 5 * time.Second
 	lingerTimeout = 2 * time.Second
@@ -95,7 +97,8 @@ func (l *loop) finish(c *conn, why Reason) {
 
 // linger shuts down the writing side of c and waits briefly for the peer to close.
 func (l *loop) linger(c *conn) {
-	// The TLS close alert was queued. linger is called again when it has been written.
+	// If the TLS close alert had to be queued, linger is called again once the alert has been
+	// written.
 	if l.goodbye(c); c.out != nil {
 		c.state = flushing
 		l.wheel.set(&l.conns, c, l.in(flushTimeout))
@@ -107,17 +110,17 @@ func (l *loop) linger(c *conn) {
 	l.wheel.set(&l.conns, c, l.in(lingerTimeout))
 }
 
-// ignore handles discarded input of a lingering connection. It extends the deadline, up to
-// lingerMost, so that the peer can still read the last output.
+// ignore is called when input of a lingering connection is discarded. It extends the connection's
+// deadline, up to lingerMost, so that the peer can still read the last output.
 func (l *loop) ignore(c *conn) {
 	if l.seconds()-c.heard < uint32(lingerMost/tick) {
 		l.wheel.set(&l.conns, c, l.in(lingerTimeout))
 	}
 }
 
-// kick closes the connections of the subscriber set ref. If tags is not empty, it instead ends only
-// the subscriptions whose token has one of these tags. It sends the number of affected connections
-// to closed.
+// kick closes the connections in the subscriber set with index ref. If tags is not empty, kick
+// instead ends only the subscriptions whose token has one of these tags. It sends the number of
+// affected connections on the channel "closed".
 func (l *loop) kick(ch *channel.Channel, ref uint32, tags []uint64, closed chan<- int) {
 	l.closeThose(ch, ref, func(c *conn) bool {
 		s := l.subscriptionIn(c, ref)
@@ -133,8 +136,8 @@ func (l *loop) kick(ch *channel.Channel, ref uint32, tags []uint64, closed chan<
 	}, func(n int) { closed <- n })
 }
 
-// closeThose calls end for each connection of the subscriber set ref. It then calls done with the
-// number of connections for which end returned true.
+// closeThose calls the function "end" for each connection in the subscriber set with index ref. It
+// then calls "done" with the number of connections for which "end" returned true.
 func (l *loop) closeThose(ch *channel.Channel, ref uint32, end func(*conn) bool, done func(n int)) {
 	at, last, closed := uint32(1), l.conns.top, 0
 	l.begin(func(budget int) bool {
@@ -152,9 +155,9 @@ func (l *loop) closeThose(ch *channel.Channel, ref uint32, end func(*conn) bool,
 	})
 }
 
-// drainAll delivers the messages that have already been posted, then dismisses every connection,
-// and notifies left when all are closed. From now on the loop drops new messages and refuses new
-// subscriptions.
+// drainAll delivers the messages that have already been posted and then disconnects every client.
+// It signals the channel "left" when all connections are closed. After the call, the loop drops new
+// messages and refuses new subscriptions.
 func (l *loop) drainAll(left chan<- struct{}) {
 	l.draining, l.leaving, l.calls.stopped = true, left, true
 	l.begin(func(int) bool {

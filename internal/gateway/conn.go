@@ -3,8 +3,8 @@ package gateway
 import "gopush/internal/wire/ws"
 
 // conn is one connection of a loop. It is kept small because there are very many connections and
-// nearly all are idle. State that few connections need at a time is behind the pointers out and
-// aux. All fields are owned by the loop.
+// nearly all are idle. State that few connections need at a time is behind the pointer fields "out"
+// and "aux". All fields are owned by the loop.
 type conn struct {
 	id               // identifies the connection within the loop
 	fd         int32 // socket of the epoll engine; -1 if aux.net does the I/O
@@ -13,7 +13,7 @@ type conn struct {
 	protocol   uint8  // the protocol's number; 0: not known yet
 	why        Reason // why it is being closed; 0 if it is not
 	flags      flags
-	place      uint16  // index in the loop's batch, if the flag batched is set
+	place      uint16  // index in the loop's batch, if the flag "batched" is set
 	look       uint32  // second at which its tokens must be checked again; 0 means never
 	heard      uint32  // second at which its client sent the last request
 	period     uint32  // for use by the protocol; see Session.SetPeriod
@@ -69,19 +69,20 @@ const (
 
 	isBinary // messages are sent as binary frames
 
-	// The flags that affect framing. They are above the low 8 bits, where a variant has the number
-	// of its encoding.
+	// framing combines the flags that affect how messages are framed. They must be above the low 8
+	// bits, because the type variant stores the number of an encoding in those bits.
 	framing = isWebSocket | deflates | isBinary
 )
 
-// kindShift is the bit position in flags of the Kind of the connection's listener.
+// kindShift is the position of the bits in conn.flags that hold the Kind of the connection's
+// listener.
 const kindShift = 14
 
 func (c *conn) kind() Kind { return Kind(c.flags >> kindShift) }
 
 // aux holds the state that only a few connections need at a time.
 type aux struct {
-	net      *netConn     // does the I/O with the net.Conn engine
+	net      *netConn     // does the I/O if the connection uses the net.Conn engine
 	part     *ws.Assembly // the fragments of a WebSocket message so far
 	resume   *resume      // list of the subscriptions that are catching up
 	progress *progress    // its requests in progress

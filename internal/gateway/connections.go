@@ -56,7 +56,7 @@ type Search struct {
 	Speaks  string       // see Connection.Speaks; "" matches any
 	Slow    bool         // only connections with pending output
 	Newest  bool         // rank by connection time instead of by pending bytes
-	After   Place        // only connections after this place; zero starts at the beginning
+	After   Place        // only connections that sort after this position; zero starts at the beginning
 	Limit   int          // maximum number of results, at most MaxFound
 }
 
@@ -122,7 +122,7 @@ const (
 	maxIndex   = 1<<(loopShift-indexShift) - 1
 )
 
-// numberOf returns Place.Number of the connection with id in the nth loop.
+// numberOf returns the Place.Number of a connection, given the index of its loop and its id.
 func numberOf(nth int, id id) uint64 {
 	return uint64(nth)<<loopShift | uint64(id.index)<<indexShift | uint64(id.gen)
 }
@@ -131,7 +131,7 @@ func parseNumber(number uint64) (nth int, _ id) {
 	return int(number >> loopShift), id{index: uint32(number >> indexShift & maxIndex), gen: uint32(number)}
 }
 
-// merge sorts the results of all loops and returns the first limit connections.
+// merge sorts the results of all loops and returns the first ones, up to the given limit.
 func merge(found [][]Connection, limit int) []Connection {
 	all := slices.Concat(found...)
 	slices.SortFunc(all, func(a, b Connection) int { return a.Compare(b.Place) })

@@ -43,8 +43,8 @@ type scan struct {
 	err   error
 }
 
-// join adds search to the next scan, and returns that scan and the index of search in it. It
-// returns nil if the scan already has maxSearches.
+// join adds a search to the next scan. It returns that scan and the index of the search in
+// sc.searches. It returns nil if the scan already has maxSearches searches.
 func (s *scans) join(search Search) (sc *scan, nth int) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -112,7 +112,8 @@ type scanPart struct {
 	listeners []*Listener
 	next      uint32 // the next connection to look at
 	heavy     []uint32
-	// all searches want slow connections, so only those in heavy, which use memory, are visited
+	// isHeavy is set if all searches ask for slow connections. The scan then visits only the
+	// connections that use memory, which the field heavy lists.
 	isHeavy bool
 	begun   bool
 	results []scanResult
@@ -134,8 +135,8 @@ func newScanPart(sc *scan, nth int, listeners []*Listener) *scanPart {
 	return p
 }
 
-// work continues the scan for scanSlice and reports whether there is more to do. When the part is
-// finished, it sends p to done.
+// work continues the scan for the duration scanSlice and reports whether there is more to do. When
+// p is finished, work sends p on the channel "done".
 func (p *scanPart) work(l *loop, done chan<- *scanPart) (more bool) {
 	if p.scan.givenUp.Load() {
 		return false
@@ -244,7 +245,8 @@ func (l *loop) speech(c *conn) string {
 	return l.g.naming(l.protocolOf(c), c.flags&isWebSocket != 0)
 }
 
-// describe describes the next few connections that were found, and reports whether there were any.
+// describe builds the Connection values for the next few matches, and reports whether any matches
+// were left.
 func (p *scanPart) describe(l *loop) bool {
 	for i := range p.results {
 		r := &p.results[i]

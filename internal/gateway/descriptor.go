@@ -17,8 +17,9 @@ type spareDescriptor struct {
 	file *os.File // guarded by Mutex; nil if the descriptor could not be reserved
 }
 
-// copying calls duplicate, which creates a second descriptor for a socket, and then closes first,
-// the original. If the process is out of descriptors, copying frees the reserve and tries again.
+// copying calls the function "duplicate", which creates a second descriptor for a socket. It then
+// closes the original descriptor, the argument "first". If the process is out of descriptors,
+// copying frees the reserved one and tries again.
 func (s *spareDescriptor) copying(first io.Closer, duplicate func() error) error {
 	err := duplicate()
 	if errors.Is(err, syscall.EMFILE) {

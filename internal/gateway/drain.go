@@ -17,27 +17,28 @@ import (
 // DrainPlan configures how Drain disconnects subscribers.
 type DrainPlan struct {
 	Rate     int           // maximum number of disconnects in any second
-	Deadline time.Time     // the rate is raised if necessary to finish by then; zero means none
+	Deadline time.Time     // the rate is raised if necessary to finish by then; zero means no deadline
 	Hint     time.Duration // retry time in the disconnect notice
 
-	// Progress, if not nil, is called on the goroutine of Drain whenever left or rate has changed.
-	// left is the number of subscribers still to be disconnected, and rate is disconnects per
-	// second.
+	// Progress, if not nil, is called on the goroutine of Drain whenever its arguments have
+	// changed. The argument "left" is the number of subscribers still to be disconnected, and
+	// "rate" is the number of disconnects per second.
 	Progress func(left, rate int)
 }
 
 const (
 	paceTicks = 20 // maximum number of rounds of disconnects per second
-	// paceSlack slows the pace below the rate, because notices that are delayed in transit reach
-	// the clients closer together.
+	// paceSlack is the factor by which disconnects run slower than the allowed rate. The margin is
+	// needed because notices that are delayed in transit reach the clients closer together.
 	paceSlack = 1.1
-	// paceHaste raises the pace above what the deadline requires, because timers and loops run
-	// late.
+	// paceHaste is the factor by which disconnects run faster than the deadline requires. The
+	// margin is needed because timers and loops run late.
 	paceHaste = 1.2
 )
 
-// Drain sends every subscriber a disconnect notice in its protocol, at the pace of plan. That
-// includes clients that connect meanwhile. It returns when all have been notified or ctx ends.
+// Drain sends every subscriber a disconnect notice in the subscriber's protocol, at the rate that
+// the plan sets. That includes clients that connect meanwhile. Drain returns when all have been
+// notified or ctx ends.
 func (g *Gateway) Drain(ctx context.Context, plan DrainPlan) {
 	p := &pacer{g: g, plan: plan, rate: max(plan.Rate, 1), left: make([]int, len(g.loops))}
 	for p.count(ctx) > 0 {
@@ -128,8 +129,8 @@ func (p *pacer) needed() int {
 	return int(float64(p.sum())*paceHaste/rest.Seconds()) + 1
 }
 
-// share distributes batch disconnects among the loops that have most subscribers left, and
-// subtracts them from p.left.
+// share divides a number of disconnects, "batch", among the loops that have the most subscribers
+// left. It returns the number for each loop, and subtracts these numbers from p.left.
 func (p *pacer) share(batch int) (quotas []int) {
 	quotas = make([]int, len(p.left))
 	for batch > 0 {
@@ -150,8 +151,8 @@ func (p *pacer) share(batch int) (quotas []int) {
 	return quotas
 }
 
-// countSubscribers sends the number of connections that a drain must disconnect to found. It also
-// resets the position of the drain to the first connection.
+// countSubscribers counts the connections that a drain must disconnect, and sends the count on the
+// channel "found". It also makes the drain start over at the loop's first connection.
 func (l *loop) countSubscribers(found chan<- int) {
 	l.drainAt = 1
 	n := 0
@@ -163,7 +164,7 @@ func (l *loop) countSubscribers(found chan<- int) {
 	}, func() { found <- n })
 }
 
-// tellSome disconnects up to quota subscribers and then signals told.
+// tellSome disconnects up to "quota" subscribers and then signals the channel "told".
 func (l *loop) tellSome(quota int, hint time.Duration, told chan<- struct{}) {
 	l.begin(func(budget int) bool {
 		for looks := looksATurn; l.drainAt <= l.conns.top && looks > 0 && quota > 0 && budget > 0; looks-- {
@@ -189,17 +190,18 @@ func (l *loop) isClient(c *conn) bool {
 	return c.state == open && (p == nil || p.why == 0) && (c.kind() == Public || c.subscribes())
 }
 
-// tellToGo sends c its pending messages and a disconnect notice, with the retry time hint if the
-// protocol supports one.
+// tellToGo sends c its pending messages and a disconnect notice. If the protocol supports retry
+// times, the notice contains the duration "hint".
 func (l *loop) tellToGo(c *conn, hint time.Duration) {
 	l.g.Stats.Told.Add(1)
 	l.catchUp(c)
 	l.dismiss(c, Draining, hint)
 }
 
-// catchUp sends c the messages that fan-out passes have not delivered to it yet, because nothing
-// can follow the disconnect notice. It skips subscriptions that are still reading missed messages.
-// The client gets the rest of those when it resumes.
+// catchUp sends c the messages that fan-out passes have not delivered to it yet. They must be sent
+// now, because nothing can follow the disconnect notice. Subscriptions that are still reading
+// missed messages from the store are skipped. The client gets their remaining messages when it
+// resumes.
 func (l *loop) catchUp(c *conn) {
 	for s := range c.subscriptions() {
 		if w := l.groups.at(s.ref).walk; w != nil && s.how&lively != 0 && c.resumeOf(s.ref) == nil {

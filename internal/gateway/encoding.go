@@ -12,7 +12,8 @@ import (
 // Encoding is the format in which subscribers receive messages. All subscriptions with an equal
 // Encoding share the encoded bytes of a message.
 type Encoding interface {
-	// Append appends a message. name is the key, or the pattern, that is subscribed to.
+	// Append appends the encoded message m to dst. The argument "name" is the key or pattern of the
+	// subscription.
 	Append(dst []byte, name string, m *message.Message) []byte
 }
 
@@ -53,7 +54,7 @@ func (r *registry[T]) find(v T) uint8 {
 	return 0
 }
 
-// at returns the value with a number.
+// at returns the value to which the registry has assigned the given number.
 func (r *registry[T]) at(number uint8) T { return (*r.list.Load())[number-1] }
 
 // variant identifies the exact bytes of a message on the wire. It combines the number of an

@@ -15,11 +15,11 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// The epoll engine: a loop watches its sockets itself and reads and writes them without
-// waiting. An idle connection has no goroutine, no buffer and no timer.
+// With the epoll engine, a loop watches its sockets itself, and reads and writes them without
+// blocking. An idle connection has no goroutine, no buffer and no timer.
 //
-// The loop's goroutine is parked in Go's own poller on the epoll descriptor, which costs half
-// the context switches of a thread blocked in epoll_wait.
+// The loop's goroutine waits for the epoll descriptor in Go's own poller. That needs half as many
+// context switches as a thread that blocks in epoll_wait.
 
 const haveEpoll = true
 
@@ -35,9 +35,9 @@ type epoll struct {
 	raw  syscall.RawConn // raw access to file
 	fd   int             // the same descriptor
 
-	rung    atomic.Bool // bell has been written to and not read yet
-	ringing sync.Mutex  // prevents writing to bell while it is being closed
-	bell    int         // eventfd that wake writes to; -1 after it is closed
+	rung    atomic.Bool // the eventfd has been written to and not read yet
+	ringing sync.Mutex  // prevents writing to the eventfd while it is being closed
+	bell    int         // eventfd that wakes the loop; -1 after it is closed
 
 	events [maxEvents]unix.EpollEvent
 	found  int // number of valid entries in events
@@ -49,11 +49,11 @@ type epoll struct {
 	ticked  bool               // a tick has passed since the last dispatch
 	look    func(uintptr) bool // calls poll; the callback for raw.Read
 
-	ring  *ring // if nil, each send is a system call
+	ring  *ring // io_uring for sending; if nil, each send is a system call
 	log   *slog.Logger
-	rings *atomic.Int64 // counts the rings of all loops
+	rings *atomic.Int64 // number of loops that use an io_uring; shared by all loops
 
-	listeners map[uint32]*epollListener // by epollListener.event
+	listeners map[uint32]*epollListener // the map key is epollListener.event
 	iovecs    [][]byte                  // scratch space for writeOut
 }
 
@@ -87,7 +87,7 @@ func newPoller(cfg *Config, rings *atomic.Int64) (poller, error) {
 }
 
 // control calls epoll_ctl. Events for fd will carry id, which normally identifies a connection. If
-// id.index is 0, id.gen is the number of a listener, or 0 for the bell.
+// id.index is 0, id.gen is the number of a listener, or 0 for the eventfd e.bell.
 func (e *epoll) control(op, fd int, events uint32, id id) error {
 	return unix.EpollCtl(e.fd, op, fd, &unix.EpollEvent{Events: events, Fd: int32(id.index), Pad: int32(id.gen)})
 }
@@ -144,9 +144,10 @@ func (e *epoll) wake() {
 	}
 }
 
-// silence reads the eventfd and only then clears rung. In the opposite order, the read could
-// consume a new wake-up while rung stays set, and no goroutine would ever wake the loop again. A
-// wake call that finds rung still set is not lost, because the loop checks its inbox afterwards.
+// silence reads the eventfd and only then clears e.rung. In the opposite order, the read could
+// consume a new wake-up while e.rung stays set, and no goroutine would ever wake the loop again. A
+// call of wake that finds e.rung still set is not lost, because the loop checks its inbox
+// afterwards.
 func (e *epoll) silence() {
 	var count [8]byte
 	unix.Read(e.bell, count[:])
@@ -170,8 +171,8 @@ func (e *epoll) openRing(engine Engine) (err error) {
 	return nil
 }
 
-// end closes the descriptors. It closes the bell under its lock, so that wake cannot write to a
-// descriptor number that has been reused.
+// end closes the descriptors. It holds e.ringing while it closes the eventfd, so that wake cannot
+// write to a descriptor number that has been reused.
 func (e *epoll) end() {
 	e.file.Close()
 	if e.ring != nil {
@@ -236,7 +237,8 @@ func readAtOnce(c *conn) int {
 	return readBuffer
 }
 
-// sendAll uses the io_uring if there is one and there are several sends.
+// sendAll performs the sends of a batch. It uses the io_uring if the loop has one and the batch has
+// several sends.
 func (e *epoll) sendAll(sends []sending) {
 	if e.ring != nil && len(sends) > 1 {
 		n, err := e.ring.send(sends)
@@ -258,7 +260,8 @@ func (e *epoll) ringFailed(err error) {
 	e.rings.Add(-1)
 }
 
-// flush asks epoll to report when the socket is writable, because it did not accept c.out.
+// flush asks epoll to report when c's socket becomes writable, so that the output queue c.out can
+// be written then.
 func (e *epoll) flush(l *loop, c *conn) {
 	if c.flags&watched == 0 {
 		c.flags |= watched
@@ -336,8 +339,8 @@ const (
 )
 
 // endVanished makes the kernel close the connection if sent data stays unacknowledged for
-// vanishedAfter. The option fails for multipath TCP, where it cannot be set on the listening socket
-// either. Such connections rely on heartbeats and timeouts.
+// vanishedAfter seconds. Setting this socket option fails for multipath TCP, on the listening
+// socket too. Such connections rely on heartbeats and timeouts.
 func endVanished(fd int) {
 	_ = unix.SetsockoptInt(fd, unix.IPPROTO_TCP, unix.TCP_USER_TIMEOUT, vanishedAfter*1000)
 }

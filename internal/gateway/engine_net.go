@@ -13,13 +13,14 @@ import (
 	"gopush/internal/wire/proxy"
 )
 
-// The net.Conn engine: for systems without epoll. A goroutine reads each
-// connection and hands what it read to the loop, one piece at a time; another writes while
-// there is something to write. Both end when the connection is closed.
+// The net.Conn engine is for systems without epoll. For each connection, one goroutine reads and
+// passes the data to the loop, one piece at a time. A second goroutine runs while there is output
+// to write. Both end when the connection is closed.
 
 const (
-	netReadBuffer = 4 << 10   // bytes that the reader of a connection reads at a time
-	netWrite      = 256 << 10 // bytes that its writer writes before it reports progress to the loop
+	netReadBuffer = 4 << 10 // bytes that the reader of a connection reads at a time
+	// bytes that a writer goroutine writes before it reports progress to the loop
+	netWrite = 256 << 10
 )
 
 // acceptRetry is the pause after a failed accept. It avoids a busy loop while the listener keeps
@@ -159,7 +160,8 @@ func (g *Gateway) awaitIntroduction(ctx context.Context, kind Kind, nc net.Conn)
 	}
 }
 
-// adoptNew adds nc to the loop with the fewest connections, with origin o and initial state first.
+// adoptNew adds nc, with origin o, to the loop with the fewest connections. The argument "first" is
+// the connection's initial state.
 func (g *Gateway) adoptNew(ln *Listener, nc net.Conn, o origin, first state) {
 	g.placing.Add(1)
 	g.wg.Add(1)
@@ -204,7 +206,7 @@ func (l *loop) addNet(from *Listener, nc net.Conn) *conn {
 	c := l.add(from, -1)
 	n := &netConn{nc: nc, id: c.id, taken: make(chan bool, 1)}
 	c.more().net = n
-	l.g.wg.Add(1) // done when nc is closed or handed over
+	l.g.wg.Add(1) // Done is called when nc is closed or handed over.
 	if l.closed {
 		l.close(c, Shutdown)
 		return nil
@@ -309,8 +311,8 @@ func (l *loop) wroteNet(n *netConn, k int, err error) {
 	}
 }
 
-// shutdown, like close, does its work on another goroutine, because sending the TLS close alert may
-// block.
+// shutdown closes the writing side of the connection. Like netConn.close, it uses another
+// goroutine, because sending the TLS close alert may block.
 func (n *netConn) shutdown(l *loop, _ *conn) {
 	if half, ok := n.nc.(interface{ CloseWrite() error }); ok {
 		l.g.wg.Go(func() { half.CloseWrite() })
@@ -326,8 +328,8 @@ func (n *netConn) close(l *loop, _ *conn) {
 	}()
 }
 
-// detach must be called while the reader waits for the loop. The reader then exits without reading
-// again.
+// detach gives up the connection without closing it. It must be called while the reader goroutine
+// waits for the loop. The reader then exits without reading again.
 func (n *netConn) detach(l *loop, _ *conn) (net.Conn, error) {
 	n.ended = true
 	n.release()

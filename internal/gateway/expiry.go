@@ -9,8 +9,8 @@ import (
 )
 
 // Tokens are checked again from time to time, because they can expire, or be revoked without this
-// node being notified. A token's pass says when the next check is due. The timing wheel keeps that
-// second for each connection, next to its deadline.
+// node being notified. Each successful check returns a message.Pass, which says when the next check
+// is due. The timing wheel keeps that time for each connection, next to the connection's deadline.
 //
 //	wheel ─> lookAtTokens ─> pool: Extend ─┬─ valid: schedule the next check
 //	                                       ├─ invalid: notify the client, end the subscription
@@ -24,7 +24,8 @@ const (
 	lookAgain = 5 * time.Second // delay after a check that failed
 )
 
-// looksAtOnce returns maxLooks, scaled up in proportion if the pool is larger than poolWorkers.
+// looksAtOnce returns how many token checks a loop may run at once. That is maxLooks, scaled up in
+// proportion if the pool has more than poolWorkers workers.
 func (g *Gateway) looksAtOnce() int { return max(maxLooks, maxLooks*g.pool.most/poolWorkers) }
 
 // expiring tracks the connections of a loop whose tokens are due for a check.
@@ -33,8 +34,8 @@ type expiring struct {
 	looks int  // number of checks in progress
 }
 
-// keepPass attaches pass to s, a subscription of c, so that s ends when the token expires or is
-// revoked.
+// keepPass stores the result of a token check in s, a subscription of c, so that s ends when the
+// token expires or is revoked.
 func (l *loop) keepPass(c *conn, s *subscription, pass message.Pass) {
 	if s.tag = pass.Tag(); pass.Again == 0 {
 		l.forgetHash(c, s)
@@ -101,8 +102,8 @@ func (l *loop) beginLook(c *conn) {
 	}
 }
 
-// tokensOf returns a check for each of c's tokens that can expire. Checking all of them is cheaper
-// than storing a due time for each.
+// tokensOf returns a check for each of c's tokens that can expire. Checking all of them together is
+// cheaper than storing a due time for each token.
 func (l *loop) tokensOf(c *conn) (all []look) {
 	for s := range c.subscriptions() {
 		if hash, ok := l.hashOf(c, s); ok {

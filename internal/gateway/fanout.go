@@ -11,7 +11,7 @@ import (
 // group is a subscriber set: the connections of one loop that subscribe to one channel.
 type group struct {
 	channel *channel.Channel // nil if the group is unused
-	one     uint32           // index of the only connection if many is nil; 0 if there is none
+	one     uint32           // index of the only connection if the field "many" is nil; 0 if there is none
 	many    *members         // all connections, when there are several
 	walk    *walk            // the fan-out pass; nil if no messages are pending
 }
@@ -20,8 +20,9 @@ type group struct {
 // connections in memory order. Messages that are posted meanwhile are sent together in the next
 // pass, with one write per connection.
 //
-// A connection that subscribes during a pass needs none of its messages, whether or not the pass
-// has reached it, because its start ID covers them.
+// It does not matter whether a pass visits a connection that subscribes while the pass runs. A
+// subscriber gets only messages above its start ID, and the messages of the pass are not above that
+// ID.
 type walk struct {
 	now    []*message.Message // messages of the current pass
 	later  []*message.Message // messages for the next pass
@@ -30,13 +31,13 @@ type walk struct {
 	frames []*frames          // the current messages, encoded for each variant that was needed
 }
 
-// frames are messages encoded for one variant, one after the other in one buffer.
+// frames holds consecutive messages in one buffer, all with the same encoding and framing.
 type frames struct {
 	variant variant
 	prefix  Prefixed // nil unless the encoding has a prefix for each connection
 	bytes   []byte
 	starts  []int // where the frame of each message begins
-	held    *held // accounts for bytes while output queues refer to them; otherwise nil
+	held    *held // memory accounting for the buffer while output queues refer to it; otherwise nil
 }
 
 // hold records that an output queue refers to f.bytes, so that the buffer is not reused.
@@ -58,8 +59,8 @@ const (
 
 func (g *group) empty() bool { return g.one == 0 && g.many == nil }
 
-// next returns the lowest connection index in g that is at least from. It returns 0 if there is
-// none or g is nil.
+// next returns the lowest connection index in g that is not below the index "from". It returns 0 if
+// there is no such index or g is nil.
 func (g *group) next(from uint32) uint32 {
 	switch {
 	case g == nil:
@@ -122,8 +123,8 @@ func (l *loop) newWalk() *walk {
 	return new(walk)
 }
 
-// walk continues the fan-out passes, in rotation, for about budget writes. It reports whether any
-// passes are unfinished.
+// walk continues the fan-out passes in rotation, until it has made about as many writes as the
+// budget allows. It reports whether any passes are unfinished.
 func (l *loop) walk(budget int) (more bool) {
 	l.rise()
 	for budget > 0 && len(l.walks) > 0 {
@@ -159,7 +160,8 @@ func (l *loop) round(budget int) int {
 	return budget
 }
 
-// step delivers to at most budget connections of g. It returns their number, but at least 1.
+// step delivers the current messages to the next connections of g, as many as the budget allows. It
+// returns the number of connections visited, but at least 1.
 func (l *loop) step(ref uint32, g *group, budget int) (n int) {
 	w := g.walk
 	if w.at == 0 {
@@ -225,8 +227,8 @@ func (w *walk) framesOf(v variant) *frames {
 	return f
 }
 
-// reset empties f after its frames have been sent or queued. It keeps the buffer for reuse unless a
-// queue refers to it or its capacity exceeds most bytes.
+// reset empties f after its frames have been sent or queued. It keeps the buffer for reuse, unless
+// an output queue refers to the buffer or its capacity in bytes exceeds the argument "most".
 func (f *frames) reset(most int) {
 	if f.held != nil || cap(f.bytes) > most {
 		f.bytes, f.held = nil, nil
@@ -234,8 +236,9 @@ func (f *frames) reset(most int) {
 	f.bytes, f.starts = f.bytes[:0], f.starts[:0]
 }
 
-// endWalk ends the fan-out pass of g, which is recycled once the batch has been sent. It frees g if
-// g is empty.
+// endWalk ends the fan-out pass of the subscriber set g. The pass is kept until the current batch
+// has been sent, because the batch may refer to its buffers, and is then reused. If g has no
+// subscribers left, endWalk frees g.
 func (l *loop) endWalk(ref uint32, g *group) {
 	l.ended = append(l.ended, g.walk)
 	g.walk = nil
@@ -259,8 +262,8 @@ func (l *loop) recycle() {
 // maxSpareWalks limits the fan-out passes that are kept for reuse after a burst to many keys.
 const maxSpareWalks = 256
 
-// group returns the subscriber set ref if it still belongs to the channel c. It returns nil if all
-// subscribers have left.
+// group returns the subscriber set with index ref if that set still belongs to the channel c. It
+// returns nil if all subscribers have left.
 func (l *loop) group(c *channel.Channel, ref uint32) *group {
 	if g := l.groups.find(ref); g != nil && g.channel == c {
 		return g
@@ -268,8 +271,9 @@ func (l *loop) group(c *channel.Channel, ref uint32) *group {
 	return nil
 }
 
-// freeGroup frees the subscriber set ref. The lower of ref and l.fresh becomes the reserved index,
-// so that the reservation does not keep a high chunk of the slab allocated.
+// freeGroup frees the subscriber set g, which has index ref. The loop always keeps one index,
+// l.fresh, reserved for its next set. Of ref and l.fresh, freeGroup keeps the lower one, so that
+// the reservation does not keep a high chunk of the slab allocated.
 func (l *loop) freeGroup(ref uint32, g *group) {
 	*g = group{}
 	l.groups.give(max(ref, l.fresh))
@@ -311,8 +315,8 @@ func (l *loop) deliverSince(c *conn, s *subscription, g *group, w *walk) {
 	l.before = 0
 }
 
-// sendWalk sends w.now[first:] to c. The connection already has all stored messages up to the ID
-// before.
+// sendWalk sends w.now[first:] to c. The argument "before" is the message ID up to which c already
+// has all stored messages.
 func (l *loop) sendWalk(c *conn, s *subscription, g *group, w *walk, first int, before int64) {
 	f := w.framesOf(c.variantOf(s))
 	if len(f.starts) == 0 {

@@ -13,13 +13,14 @@ import (
 )
 
 // Some protocols can report a gap only in the answer to a subscription, and their clients expect
-// the missed messages in that answer. They set Join.Check. The gateway then reads the first page of
-// missed messages before the client subscribes:
+// the missed messages in that answer. These protocols set Join.Check. The gateway then reads the
+// first page of missed messages before the client subscribes:
 //
 //	token ─> first page ─> subscribe ─> Protocol.Joined, with Gone and Missed ─> further pages
 //
-// An answer that reports a gap covers all messages that were pushed before it, because the app
-// reloads its state after the answer. The loss of a later message is a new gap.
+// After an answer that reports a gap, the client application reloads its state. So no further gap
+// is reported for messages that were pushed before that answer. The loss of a later message is a
+// new gap.
 
 const (
 	// maxAnswered limits the encoded size of Join.Missed for all keys of a request, because some
@@ -34,10 +35,10 @@ const (
 // firstPage is what the gateway knows of the first missed messages of a Join.
 type firstPage struct {
 	isRead   bool
-	isLong   bool              // a short read was not enough
-	hasMore  bool              // more stored messages exist than the field messages holds
+	isLong   bool              // the backlog is too long for Backlogs.ResumeShort
+	hasMore  bool              // the store has missed messages beyond those in the next field
 	messages []message.Message // nil if they are too large for the answer
-	start    int64             // an ID below the page and above all lost messages before it
+	start    int64             // an ID below the page's first message and above all earlier lost messages
 	upto     int64             // Page.Upto
 	since    int64             // Page.Since
 }
@@ -46,7 +47,8 @@ func needsFirstPage(j Join) bool { return j.Why == 0 && j.Check && !j.first.isRe
 
 func needsLongRead(j Join) bool { return j.first.isLong && needsFirstPage(j) }
 
-// readFirstPages reads the first page of each join that needs one, and then continues with joins.
+// readFirstPages reads the first page of missed messages for each Join that needs one. It then
+// continues subscribing c by calling loop.checked.
 func (l *loop) readFirstPages(c *conn, joins []Join) {
 	c.startProgress().busy = true
 	from := l.address(c)
@@ -72,8 +74,9 @@ func (l *loop) readFirstPages(c *conn, joins []Join) {
 	})
 }
 
-// dropFirstPages forgets the pages that have messages, so that they are read again. A request must
-// not keep messages while it waits for memory, because nothing would account for them.
+// dropFirstPages discards the pages that contain messages, so that they are read again. A request
+// must not keep messages while it waits for memory, because the memory accounting would not count
+// them.
 func dropFirstPages(joins []Join) {
 	for i := range joins {
 		if len(joins[i].first.messages) > 0 {
@@ -82,8 +85,8 @@ func dropFirstPages(joins []Join) {
 	}
 }
 
-// readFirstPages reads several pages at once if memory is free. The caller has reserved memory for
-// one read.
+// readFirstPages reads the first page for each Join that needs one. The caller has reserved memory
+// for one read. If more memory is free, several pages are read concurrently.
 func (g *Gateway) readFirstPages(from fair.Address, joins []Join, short bool) {
 	var next, answered atomic.Int64
 	read := func() {
@@ -106,8 +109,8 @@ func (g *Gateway) readFirstPages(from fair.Address, joins []Join, short bool) {
 }
 
 // readFirstPage reads the first page of missed messages for j. It sets j.Gone and j.first on
-// success, and j.Why on failure. The counter answered holds the encoded size of the messages that
-// the other joins of the request keep for the answer.
+// success, and j.Why on failure. All joins of a request share the counter "answered". It holds the
+// encoded size of the messages that they keep for the answer.
 func (g *Gateway) readFirstPage(from fair.Address, j *Join, answered *atomic.Int64, short bool) {
 	page, err := g.readPage(j.Key, j.After, true, short)
 	if errors.Is(err, channel.ErrNotShort) {
@@ -158,12 +161,13 @@ func (l *loop) resumeChecked(c *conn, s *subscription, j *Join) {
 	}
 	j.Missed, j.More = j.first.messages, j.first.hasMore
 	if l.settle(c); len(j.Missed) > 0 && (c.out != nil || !l.resumesMayUse(sizeOf(j.Missed))) {
-		j.Missed, j.More = nil, true // They are read again when the client can take them.
+		j.Missed, j.More = nil, true // The messages are read again when the client can take them.
 	}
 	r.isAnswered, r.isLong = !j.More, j.More && j.first.isLong
 }
 
-// skipAnswered moves the subscriptions of c past the messages that the answer to joins contains.
+// skipAnswered advances the subscriptions of c past the messages in Join.Missed, because the answer
+// to the subscribe request already contains them.
 func (l *loop) skipAnswered(c *conn, joins []Join) {
 	for j := range slices.Values(joins) {
 		if len(j.Missed) == 0 {

@@ -56,10 +56,11 @@ type Keys interface {
 	// is pushed on. If so, a subscriber gets everything that is pushed after Subscribe or Follow
 	// returns. Near does not block.
 	//
-	// If Near returns false, Approach makes the node start receiving. If no client then subscribes,
-	// that lasts only for a while. Approach may block, and it starts the process even if ctx has
-	// ended. It returns a *message.WrongNode if clients must not subscribe on this node. Any other
-	// error says why the node is not receiving yet. It will then start later, without a gap.
+	// If Near returns false, Approach makes the node start receiving the key's messages. If no
+	// client then subscribes, the node stops again after a while. Approach may block, and it takes
+	// effect even if ctx has ended. It returns a *message.WrongNode if clients must not subscribe
+	// on this node. Any other error says why the node is not receiving yet. The node will then
+	// start later, without a gap.
 	Near(key string) bool
 	Approach(ctx context.Context, key string) error
 
@@ -72,8 +73,8 @@ type Keys interface {
 	Admit()
 }
 
-// Backlogs reads short backlogs from a shared store. *channel.Hub implements it, and describes the
-// methods.
+// Backlogs reads short backlogs (the messages that a subscriber has missed) from a shared store.
+// *channel.Hub implements the interface and documents the methods.
 type Backlogs interface {
 	Info(ctx context.Context, key string) (message.KeyInfo, error)
 	ResumeShort(ctx context.Context, key string, mid int64, first bool) (channel.Page, error)
@@ -86,18 +87,22 @@ type Limits struct {
 	MaxKeyBytes     int
 	MaxCommandBytes [numKinds]int
 	MaxHeadBytes    int
-	// pending output of one connection; above it, the connection is closed as slow
+	// MaxPendingBytes and MaxPendingMessages limit the unsent output of one connection. Above them,
+	// the connection is treated as slow.
 	MaxPendingBytes    int
 	MaxPendingMessages int
-	// bytes for all connections; above it, the largest are closed; 0 means no limit
+	// MaxMemory limits the bytes that all connections use together; 0 means no limit. Above it, the
+	// connections that use the most are closed.
 	MaxMemory        int64
 	MaxArguments     int // arguments of a Redis command
 	MaxSubscriptions int // per Redis connection; 0 means no limit
-	// in total, including HTTP; above it, public listeners refuse connections
+	// MaxConnections limits all connections, including those that net/http serves. Above it, public
+	// listeners refuse connections.
 	MaxConnections int
 
 	MaxMessageBytes int // payload size of a message; if 0, only Keys checks the size
-	// size of a WebSocket message in which a client may publish; 0 if clients may not publish
+	// MaxPublishFrame is the maximum size of a WebSocket message with which a client publishes. It
+	// is 0 if clients may not publish.
 	MaxPublishFrame int
 
 	SlowConsumers []SlowConsumers // policies by key prefix; the default is SlowClose
@@ -126,7 +131,8 @@ type Limits struct {
 type Config struct {
 	Keys   Keys
 	Limits Limits
-	// number of event loops, below channel.MaxSinks; 0 means half the cores, at least one
+	// Loops is the number of event loops, and must be below channel.MaxSinks. If it is 0, there are
+	// half as many loops as processor cores, but at least one.
 	Loops  int
 	Engine Engine
 
@@ -140,7 +146,8 @@ type Config struct {
 	Backlogs Backlogs
 
 	// MaxHandshakes limits the concurrent TLS handshakes on the listeners of one kind; 0 means
-	// 4096. At the limit, a new handshake replaces the oldest one of the address that has most.
+	// 4096. At the limit, a new handshake replaces the oldest handshake of the client address that
+	// has the most.
 	MaxHandshakes int
 
 	// Authorize checks the token that a subscriber of key has sent. It may block. The tag of the
@@ -153,15 +160,16 @@ type Config struct {
 	// none (see Join.Secret). If it is nil, all such tokens are refused.
 	AuthorizeToken func(ctx context.Context, key, token string) (message.Pass, error)
 
-	// Extend checks a connection's token again after pass.Again has elapsed. It may block. idle is
-	// the time since the client last sent something, rounded up to a second. An error that wraps
-	// message.ErrUnknownKey or message.ErrToken ends the subscription. After any other error,
-	// Extend is called again. It is required if Authorize returns passes with Again set.
+	// Extend checks a connection's token again after pass.Again has elapsed. It may block. The
+	// argument "idle" is the time since the client last sent something, rounded up to a second. An
+	// error that wraps message.ErrUnknownKey or message.ErrToken ends the subscription. After any
+	// other error, Extend is called again. Extend must be set if Authorize returns passes with
+	// Again set.
 	Extend func(ctx context.Context, key string, pass message.Pass, idle time.Duration) (message.Pass, error)
 
-	// Revocations returns the number of revocations so far. The number must increase after a
-	// revocation takes effect and before connections are kicked for it. It is required if Authorize
-	// is set.
+	// Revocations returns how many token revocations there have been so far. The number must
+	// increase after a revocation takes effect and before the affected connections are closed.
+	// Revocations must be set if Authorize is set.
 	Revocations func() uint64
 
 	// Origins reports whether a WebSocket handshake with this Origin header is allowed from this
@@ -172,7 +180,8 @@ type Config struct {
 	Records      *records.Store // keeps the history of connections; may be nil
 	StoreTimeout time.Duration  // timeout for store calls, such as reading missed messages
 	ReadTimeout  time.Duration  // time for a push request to arrive completely; 0 means 1 minute
-	// time allowed between push requests, and for reading more of their answers; 0 means 2 minutes
+	// IdleTimeout is how long a client may pause between push requests, or in reading their
+	// answers; 0 means 2 minutes.
 	IdleTimeout time.Duration
 	Log         *slog.Logger // nil disables logging
 }
@@ -317,7 +326,8 @@ func (g *Gateway) Dismiss(ctx context.Context) {
 	g.await(ctx, func(l *loop, left chan<- struct{}) { l.drainAll(left) })
 }
 
-// await runs do on every loop, and returns when each has signaled done or ctx ends.
+// await runs the function "do" on every loop. It returns when each loop has signaled the channel
+// "done", or when ctx ends.
 func (g *Gateway) await(ctx context.Context, do func(l *loop, done chan<- struct{})) {
 	done := make(chan struct{}, len(g.loops))
 	for _, l := range g.loops {
@@ -332,7 +342,7 @@ func (g *Gateway) await(ctx context.Context, do func(l *loop, done chan<- struct
 	}
 }
 
-// Connections returns how many connections are open, those with net/http included.
+// Connections returns the number of open connections, including those that net/http serves.
 func (g *Gateway) Connections() int { return int(g.open.Load()) }
 
 func (g *Gateway) closeLoops() {

@@ -21,8 +21,10 @@ type handed struct {
 	g      *Gateway
 	origin origin // counts towards the limits of its address until the connection is closed
 	caller trust.Caller
-	socket net.Conn // the connection below TLS; set by handOver and never changed, like seat
-	seat   *seat    // entry in Gateway.unproven
+	// socket is the connection below TLS. handOver sets this field and the next, and they never
+	// change.
+	socket net.Conn
+	seat   *seat // entry in Gateway.unproven
 	ended  sync.Once
 	head   headMeter
 
@@ -150,8 +152,8 @@ func requestPeer(r *http.Request) netip.Addr {
 	return unmapped(a).Addr()
 }
 
-// takeBack hijacks the connection from net/http, moves it to a loop, and calls begin there. If o is
-// not zero, it replaces the origin of the connection.
+// takeBack hijacks the connection from net/http, moves it to a loop, and calls the function "begin"
+// on that loop. If o is not zero, o replaces the origin of the connection.
 func (ln *Listener) takeBack(w http.ResponseWriter, o origin, begin func(*loop, *conn)) error {
 	hijacker, ok := w.(http.Hijacker)
 	if !ok {
@@ -169,7 +171,7 @@ func (ln *Listener) takeBack(w http.ResponseWriter, o origin, begin func(*loop, 
 		}
 		unread = append(unread, bytes.Clone(h.unread)...)
 		nc = h.Conn // The connection still counts as open.
-		h.Prove()   // It either subscribes or is closed soon.
+		h.Prove()   // The client will soon either subscribe or be disconnected.
 		if o == (origin{}) {
 			o = h.origin
 		} else {
@@ -183,7 +185,8 @@ func (ln *Listener) takeBack(w http.ResponseWriter, o origin, begin func(*loop, 
 	return nil
 }
 
-// adopt adds nc to a loop and calls begin there. nc must already be counted as open.
+// adopt adds nc to a loop and calls the function "begin" on that loop. The connection must already
+// be counted as open.
 func (g *Gateway) adopt(from *Listener, nc net.Conn, o origin, begin func(*loop, *conn)) {
 	l, s := g.lightest(), secureOf(nc)
 	if s != nil {

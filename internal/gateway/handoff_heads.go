@@ -9,12 +9,14 @@ import (
 )
 
 // net/http has one fixed limit for request headers, and no limit for the headers of all connections
-// together. So the connections that it gets apply max_head_bytes and max_memory_bytes themselves.
+// together. So the connections that are handed over to net/http enforce max_head_bytes and
+// max_memory_bytes themselves.
 
 const (
 	// headLineWeight is about how many bytes net/http needs for a header field besides its text.
 	headLineWeight = 100
-	// smallHeadWeight is the weight up to which headers are part of the usual cost of a connection.
+	// smallHeadWeight is the memory, in bytes, up to which request headers count as part of the
+	// usual cost of a connection and are not tracked.
 	smallHeadWeight = 8 << 10
 	// headLinger is how long a client may go on sending after its headers were refused. Closing
 	// earlier would reset the connection, and the client might not see the response.
@@ -22,7 +24,7 @@ const (
 )
 
 // headMeter measures the headers of the current request of a connection that net/http serves. The
-// field reading is shared between goroutines. Only the connection's goroutine uses the other
+// field "reading" is shared between goroutines. Only the connection's goroutine uses the other
 // fields.
 type headMeter struct {
 	reading atomic.Bool // net/http is reading the headers
@@ -30,7 +32,7 @@ type headMeter struct {
 	size    int   // bytes read
 	weight  int   // bytes of memory
 	counted int   // the part of weight that is in Gateway.largeHeadBytes
-	seat    *seat // in Gateway.largeHeads
+	seat    *seat // the connection's entry in Gateway.largeHeads
 }
 
 // SetHTTPState must be called from http.Server.ConnState. net/http reports StateActive when it has
@@ -62,9 +64,10 @@ func (c *handed) Read(p []byte) (int, error) {
 	return n, err
 }
 
-// weighHead counts part, a piece of the request headers, towards the memory that connections use.
-// If large headers use more than their share of the memory budget, weighHead finds the client
-// address with the most requests that have large headers, and closes the oldest of these requests.
+// weighHead counts a piece of the request headers towards the memory that connections use. If large
+// headers exceed their share of the memory budget, weighHead closes one connection. It finds the
+// client address that has the most requests with large headers, and closes the connection of the
+// oldest such request.
 func (c *handed) weighHead(part []byte) {
 	h, g := &c.head, c.g
 	h.size += len(part)

@@ -36,7 +36,7 @@ type handshake struct {
 	id     id // the connection
 	from   fair.Address
 	others *replaceable // all handshakes in progress on listeners of the same kind
-	place  *seat        // entry in others
+	place  *seat        // this handshake's entry in the field "others"
 	// output to send when the goroutine next waits; owned by the goroutine, then by the loop
 	out []byte
 
@@ -201,8 +201,8 @@ func (h *handshake) calculate() {
 // rest releases the CPU slot.
 func (h *handshake) rest() { h.loop.g.calculating.Give(h.from, 1) }
 
-// sendHandshake sends out and resumes reading the connection, because its handshake needs more
-// input.
+// sendHandshake sends the output of a TLS handshake to the connection. It also resumes reading from
+// the connection, because the handshake needs more input.
 func (l *loop) sendHandshake(id id, out []byte) {
 	c := l.find(id)
 	if c == nil || c.state != handshaking {

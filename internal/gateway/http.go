@@ -186,8 +186,8 @@ func (l *loop) forwarded(c *conn, r *http.Request) bool {
 	return true
 }
 
-// acceptWS checks a WebSocket handshake and returns the reply or a refusal. The function from
-// returns the caller that sent r.
+// acceptWS checks the WebSocket handshake r and returns the reply or a refusal. The argument "from"
+// is a function that returns the trust information about the client that sent r.
 func (g *Gateway) acceptWS(r *http.Request, p WebSocket, from func() trust.Caller) (reply []byte, deflate bool, refused *Refusal) {
 	if !g.allowsPage(r, from) {
 		return nil, false, errOrigin
