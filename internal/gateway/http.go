@@ -133,8 +133,8 @@ type WebSocket interface {
 	MaxMessage(limits *Limits) int
 }
 
-// ServeWebSocket makes ln serve the protocol p to WebSocket clients at path. It must be called
-// before ln has connections.
+// ServeWebSocket makes ln serve the protocol p to WebSocket clients at the given URL path. It must
+// be called before ln has connections.
 func (ln *Listener) ServeWebSocket(path string, p WebSocket) {
 	all := map[string]WebSocket{path: p}
 	if before := ln.webSockets.Load(); before != nil {
@@ -165,9 +165,9 @@ func (l *loop) upgraded(c *conn, p WebSocket, reply []byte, deflate bool, r *htt
 	l.arrange(c, nil)
 }
 
-// forwarded sets the origin of c from the headers of the handshake r, if a trusted proxy sent it.
-// It returns false if it has refused c because of these headers or the limits of the forwarded
-// address.
+// forwarded sets the client address of c from the headers of the handshake r, if a trusted proxy
+// sent r. It returns false if it has refused c, either because these headers are invalid or because
+// the forwarded address is over its limits.
 func (l *loop) forwarded(c *conn, r *http.Request) bool {
 	if len(l.g.limits.Load().TrustedProxies) == 0 {
 		return true
@@ -200,7 +200,8 @@ func (g *Gateway) acceptWS(r *http.Request, p WebSocket, from func() trust.Calle
 }
 
 // allowsPage reports whether the web page that sent r may subscribe. A request without an Origin
-// header is always allowed. The function from returns the caller that sent r.
+// header is always allowed. The argument "from" is a function that returns the trust information
+// about the client that sent r.
 func (g *Gateway) allowsPage(r *http.Request, from func() trust.Caller) bool {
 	origin := r.Header.Get("Origin")
 	return origin == "" || g.cfg.Origins == nil || g.cfg.Origins(origin, from().Behind(r.Header))

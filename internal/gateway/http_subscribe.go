@@ -12,9 +12,9 @@ import (
 	"gopush/internal/wire/proxy"
 )
 
-// Subscribe takes over the connection of a request that net/http has read, and subscribes it as
-// joins specify. The connection uses the protocol p from then on, and p.Joined writes the start of
-// the response. Session.State will return state.
+// Subscribe takes over the connection of a request that net/http has read, and makes the
+// subscriptions listed in "joins". The connection uses the protocol p from then on, and p.Joined
+// writes the start of the response. Session.State will return the argument "state".
 //
 // On success, the connection belongs to the gateway. Otherwise the error is a *Refusal, or means
 // that the client has disconnected.
@@ -51,8 +51,9 @@ func (g *Gateway) clientOf(r *http.Request) netip.AddrPort {
 	return peer
 }
 
-// Open is like Subscribe, but does not subscribe. It sends head as the start of the response, and
-// passes first to p as the client's first request. It returns the same errors as Subscribe.
+// Open takes over a connection like Subscribe, but makes no subscriptions. It sends the bytes in
+// "head" as the start of the response, and passes the bytes in "first" to p as the client's first
+// request. It returns the same errors as Subscribe.
 func (ln *Listener) Open(w http.ResponseWriter, r *http.Request, p Protocol, state any, head, first []byte) error {
 	return ln.begin(w, r, func(from fair.Address) error {
 		if hint, why := ln.g.unwelcome(from); why != 0 {
@@ -68,8 +69,8 @@ func (ln *Listener) Open(w http.ResponseWriter, r *http.Request, p Protocol, sta
 	})
 }
 
-// begin moves the connection of r from net/http to a loop, and calls the function begin there. It
-// does so only if the client may connect and check returns nil.
+// begin moves the connection of r from net/http to a loop, and calls the function argument "begin"
+// on that loop. It does so only if the client may connect and the function "check" returns nil.
 func (ln *Listener) begin(w http.ResponseWriter, r *http.Request, check func(from fair.Address) error, begin func(*loop, *conn)) error {
 	o, err := ln.judge(r)
 	if err == nil {
@@ -103,7 +104,8 @@ func StreamHead(h http.Header, contentType string) []byte {
 	return b.Bytes()
 }
 
-// judge returns the origin of r, or an error if its client may not connect.
+// judge returns the client address information (origin) of r, or an error if the client may not
+// connect.
 func (ln *Listener) judge(r *http.Request) (o origin, err error) {
 	if err := ln.g.CheckOrigin(r); err != nil {
 		return o, err
@@ -115,8 +117,8 @@ func (ln *Listener) judge(r *http.Request) (o origin, err error) {
 	return o, nil
 }
 
-// addressOf returns the address whose share of limited resources the client of r uses. o is the
-// origin of r.
+// addressOf returns the address under which the client of r counts towards per-address limits. The
+// argument o is the origin that Listener.judge returned for r.
 func (ln *Listener) addressOf(r *http.Request, o *origin) fair.Address {
 	if o.client != (fair.Address{}) {
 		return o.client
@@ -134,8 +136,8 @@ func (l *loop) beginWith(c *conn, p Protocol, state any, joins []Join) {
 	l.arrange(c, nil)
 }
 
-// checkAll checks the tokens of joins and makes the node receive their keys. It blocks until that
-// is done or ctx ends.
+// checkAll checks the token of each Join, and makes the node start receiving the messages of each
+// key. It blocks until that is done or ctx ends.
 func (g *Gateway) checkAll(ctx context.Context, from fair.Address, joins []Join) ([]Join, error) {
 	if hint, why := g.unwelcome(from); why != 0 {
 		return nil, comeBack(hint, why)
@@ -177,9 +179,10 @@ func refusalOfAny(joins []Join) error {
 	return nil
 }
 
-// Feed passes b to a connection as input that its client sent by another route. number is the
-// connection's Session.Number. The function isClient gets the connection's Session.State and must
-// confirm that it belongs to that client. Feed reports whether it found such a connection.
+// Feed passes b to a connection as input, although the client sent b by another route. The argument
+// "number" is the connection's Session.Number. The function isClient gets the connection's
+// Session.State and must confirm that the connection belongs to the sender of b. Feed reports
+// whether it found such a connection.
 func (g *Gateway) Feed(ctx context.Context, number uint64, isClient func(state any) bool, b []byte) (found bool) {
 	nth, id := parseNumber(number)
 	if nth >= len(g.loops) {

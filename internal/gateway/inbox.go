@@ -30,7 +30,7 @@ type inbox struct {
 	spare []item // the slice that was drained last, for the next turn; guarded by mu
 
 	waiting atomic.Int64 // number of items; written under mu, read by anyone
-	bytes   atomic.Int64 // cost of the messages that are not delivered yet
+	bytes   atomic.Int64 // size of the undelivered messages, as computed by the function cost
 
 	timing timing // samples delivery latency; owned by the holder of the loop's lock
 }
@@ -49,7 +49,7 @@ func (b *inbox) putMessage(c *channel.Channel, ref uint32, m *message.Message) {
 	b.put(item{channel: c, ref: ref, message: m})
 }
 
-// take returns all items and empties the inbox. They are the caller's until giveBack.
+// take returns all items and empties the inbox. The caller owns the slice until it calls giveBack.
 func (b *inbox) take() []item {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -59,7 +59,7 @@ func (b *inbox) take() []item {
 	return items
 }
 
-// giveBack returns the slice that take gave, to be filled again.
+// giveBack keeps a slice that inbox.take has returned, so that the inbox can reuse it.
 func (b *inbox) giveBack(items []item) {
 	clear(items)
 	b.mu.Lock()
@@ -72,8 +72,8 @@ func (b *inbox) giveBack(items []item) {
 // maxSpareItems is the largest capacity of a slice that is kept for reuse after a burst.
 const maxSpareItems = 4096
 
-// delivered subtracts bytes from the size of the inbox, and wakes waiting publishers if it is no
-// longer full.
+// delivered subtracts the given number of bytes from the size of the inbox. It wakes waiting
+// publishers if the inbox is no longer full.
 func (b *inbox) delivered(bytes int64) {
 	if now := b.bytes.Add(-bytes); now <= inboxBytes && now+bytes > inboxBytes {
 		b.mu.Lock()
@@ -85,7 +85,7 @@ func (b *inbox) delivered(bytes int64) {
 // crowded reports whether the undelivered messages exceed inboxBytes.
 func (b *inbox) crowded() bool { return b.bytes.Load() > inboxBytes }
 
-// admit blocks while the inbox is crowded.
+// admit blocks while the undelivered messages exceed inboxBytes.
 func (b *inbox) admit() {
 	if !b.crowded() {
 		return

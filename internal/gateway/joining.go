@@ -9,34 +9,38 @@ import (
 )
 
 // When very many clients connect at once, as after a restart, connection setup is limited to the
-// rate that the node can serve without hurting existing subscribers. All connections are accepted,
-// but while max_joining is reached, new ones wait and their addresses take turns. If the wait would
-// be long because the store is slow, clients are rejected with a retry time instead.
+// rate that the node can serve without hurting existing subscribers. All connections are accepted.
+// While max_joining setup jobs are in progress, new connections wait, and their addresses take
+// turns. If the wait would be long because the store is slow, clients are rejected with a retry
+// time instead.
 //
 //	accept ─> first bytes ─> queue, by address ─> handshake, token check, catch-up ─> live
 //	                                              (at most max_joining at once)
 //
-// A single address may use all of max_joining. An extra quarter is reserved for addresses that use
-// less than a quarter, so that an address that floods the node does not delay the others. A client
-// that connects and sends nothing does not count.
+// A single address may use all of max_joining. So that such an address does not delay the others,
+// the limit may be exceeded by a quarter, but only by addresses that use less than a quarter of it.
+// A client that connects and sends nothing does not count.
 
 // joining counts the connection setup jobs in progress on all loops.
 type joining struct {
 	mu       sync.Mutex
-	most     int                  // max_joining, or 0 for no limit; mu guards this and the rest
+	most     int                  // max_joining, or 0 for no limit; mu guards this and all following fields
 	of       map[fair.Address]int // jobs in progress for each address
 	underWay int                  // total number of jobs in progress
-	taken    int                  // like underWay, but each address counts only up to most
+	taken    int                  // like underWay, but each address counts only up to max_joining jobs
 	ended    int64
 
-	since  time.Time // start of the measuring interval, when ended had the value before
+	// The field "since" is the start of the current measuring interval. The field "before" is the
+	// number of jobs that had ended by then.
+	since  time.Time
 	before int64
 	rate   float64 // jobs finished per second; 0 if unknown
 }
 
 const (
 	joinsEvery = 200 * time.Millisecond // shortest interval over which the rate is measured
-	// a longer interval is discarded, because the node was not overloaded during it
+	// joinsForget is the longest measuring interval that is used. A longer interval is discarded,
+	// because the node was not overloaded during it.
 	joinsForget = 2 * time.Second
 	maxJoinHint = 30 * time.Second
 )
@@ -186,8 +190,8 @@ func (l *loop) letArrive() {
 				l.read(c, true)
 			}
 			l.input(c, nil)
-			// Resume reading only now. The input may have caused a handover, and no read may be in
-			// progress then.
+			// Resume reading only now. Processing the input may have handed the connection over to
+			// net/http, and no read may be in progress during a handover.
 			if c.inProgress() == nil {
 				l.read(c, true)
 			}
@@ -201,19 +205,20 @@ func (l *loop) letArrive() {
 // joined is the result of a pool job for a client: a function that the loop must run.
 type joined struct {
 	then   func(*loop)
-	effort int // cost of running then
+	effort int // cost of running the function, in the unit of effortJoinsATurn
 }
 
-// Effort measures the loop's work for connection setup. The budget of one turn, effortJoinsATurn,
-// corresponds to a few hundred microseconds.
+// Effort is a unit for the work that a loop does for connection setup. The budget of one turn,
+// effortJoinsATurn, corresponds to a few hundred microseconds.
 const (
 	effortToJoin     = 4
 	effortJoinBytes  = 1 << 10 // bytes of missed messages per unit of effort
 	effortJoinsATurn = 64
 )
 
-// admit runs work in the pool as part of c's connection setup. The loop runs the result in a turn
-// that has effort left. admit returns false if the pool's queue is full.
+// admit runs the function "work" in the worker pool as part of c's connection setup. That function
+// returns a callback, which the loop runs in a turn whose budget (effortJoinsATurn) is not used up.
+// admit returns false if the pool's queue is full.
 func (l *loop) admit(c *conn, work func() joined) bool {
 	from := l.address(c)
 	l.g.joining.begin(from)
@@ -228,8 +233,8 @@ func (l *loop) admit(c *conn, work func() joined) bool {
 	return queued
 }
 
-// letIn runs queued results of pool jobs until about budget effort is spent. Client addresses take
-// turns.
+// letIn runs the callbacks of finished pool jobs until their total effort reaches the budget.
+// Client addresses take turns.
 func (l *loop) letIn(budget int) {
 	for budget > 0 {
 		next, ok := l.joins.Next()

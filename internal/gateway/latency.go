@@ -33,7 +33,8 @@ func (t *timing) choose(m *message.Message) {
 	}
 }
 
-// end measures the message that was chosen, if any. Its bytes have been sent.
+// end records in s the latency of the message that timing.choose selected, if any. It must be
+// called after the message has been sent.
 func (t *timing) end(s *Latencies) {
 	if t.now != 0 {
 		s.add(time.Since(message.MidTime(t.now)))
@@ -66,13 +67,13 @@ type Latencies struct {
 }
 
 func (s *Latencies) add(took time.Duration) {
-	took = max(took, 0) // clocks of nodes differ, and a clock may be set back
+	took = max(took, 0) // The clocks of nodes differ, and a clock may be set back.
 	bucket, _ := slices.BinarySearch(latencyBounds[:], (took + time.Microsecond - 1).Microseconds())
 	s.counts[bucket].Add(1)
 	s.sum.Add(int64(took))
 }
 
-// Counts appends the number of messages in each bucket.
+// Counts appends the number of messages in each bucket to dst and returns the result.
 func (s *Latencies) Counts(dst []int64) []int64 {
 	for i := range s.counts {
 		dst = append(dst, s.counts[i].Load())

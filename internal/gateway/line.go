@@ -39,8 +39,9 @@ func (l *loop) standInLine(c *conn, wt *waiting) {
 	}
 }
 
-// leaveLine removes wt from its queues. If wt was querying the store and more is true, messages may
-// be left, so the next read in the queue queries the store.
+// leaveLine removes the blocking read wt from its queues. The argument "more" says that the store
+// may have further messages. If it is true and wt was querying the store, the next read in the
+// queue queries the store.
 func (l *loop) leaveLine(c *conn, wt *waiting, more bool) {
 	for s := range c.subscriptions() {
 		if s.how&follows == 0 {
@@ -73,12 +74,13 @@ func (l *loop) lookFirst(ln *line) {
 	if wt.state == blocked {
 		l.look(l.remembered(wt.conn), wt)
 	} else {
-		wt.news = true // It is already querying for another of its keys, and will query again.
+		// The read is already querying for another of its keys, and will query again.
+		wt.news = true
 	}
 }
 
-// storedInLine notifies the queue of wt's consumer group at the subscriber set ref that the message
-// with the ID mid was stored.
+// storedInLine reports a newly stored message, with the ID mid, to a queue of blocking reads. The
+// queue is the one for wt's consumer group and the subscriber set with index ref.
 func (l *loop) storedInLine(ref uint32, wt *waiting, mid int64) {
 	ln := l.lines[lineName{ref, wt.Group}]
 	if ln == nil || mid <= ln.upto {

@@ -33,7 +33,8 @@ type Listener struct {
 	closed bool       // guarded by mu
 }
 
-// maxListeners follows from the size of conn.from, which is one byte.
+// maxListeners is the maximum number of listeners. A connection stores its listener's number in one
+// byte, conn.from.
 const maxListeners = 256
 
 // ListenConfig returns the options for a socket that is given to ListenOn.
@@ -41,9 +42,9 @@ func ListenConfig(kind Kind) *net.ListenConfig {
 	lc := new(net.ListenConfig)
 	if kind == Public {
 		lc.Control = limitUnsent
-		// Go listens with multipath TCP by default, and plain TCP connections do not inherit the
-		// limit on unsent bytes from such a socket. Clients that offer multipath TCP fall back to
-		// TCP.
+		// By default, Go listens with multipath TCP. Plain TCP connections that are accepted from
+		// such a socket do not inherit its limit on unsent bytes, so multipath TCP is turned off.
+		// Clients that offer it fall back to TCP.
 		lc.SetMultipathTCP(false)
 	}
 	return lc

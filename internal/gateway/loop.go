@@ -17,10 +17,11 @@ import (
 	"gopush/internal/wire/ws"
 )
 
-// Budgets for one turn. They bound how long other work has to wait.
+// Limits on the work in one turn (iteration) of a loop. They bound how long other work has to wait.
 const (
 	readBuffer = 64 << 10
-	// bytes read from a connection that pushes, whose requests cause much more work per byte
+	// pushBuffer is how many bytes are read at a time from a connection that pushes. It is smaller
+	// than readBuffer because pushes cause much more work per byte.
 	pushBuffer      = 16 << 10
 	slice           = 512 // fan-out writes before the loop polls its sockets again
 	publisherRounds = 2   // times that a publisher drains the inbox before it wakes the loop
@@ -43,8 +44,8 @@ type loop struct {
 
 	mu    sync.Mutex // guards all below, and every connection
 	conns slab[conn]
-	// id.gen of the newest connection; starts at a random value, so that numbers from before a
-	// restart are not reused
+	// added is the id.gen of the newest connection. It starts at a random value, so that connection
+	// numbers from before a restart are not reused.
 	added      uint32
 	over       []uint32 // connections that have ended and are not removed yet
 	groups     slab[group]
@@ -62,15 +63,17 @@ type loop struct {
 	chores     []chore
 	joins      fair.Queue[joined] // results of pool jobs that wait for a turn
 	delivered  int64              // deliveries not yet added to Stats
-	before     int64              // client's position before the current send, or 0; see reached
-	wheel      wheel
-	tokens     tokenHashes
-	expiring   expiring
-	scales     scales
+	// ID of the client's last message before the current send, or 0; see loop.reached
+	before   int64
+	wheel    wheel
+	tokens   tokenHashes
+	expiring expiring
+	scales   scales
 	// by connection index; only for connections that have a non-zero origin
 	origins map[uint32]origin
 	hungry  hungry
-	// since when long replies have found no free memory; zero if the last one found some
+	// shortSince is the time since which long replies have been waiting for memory. It is zero if
+	// the last long reply found enough memory.
 	shortSince time.Time
 	arrived    fair.Queue[id] // connections that wait for admission
 	buf        []byte         // read buffer
@@ -92,16 +95,16 @@ type loop struct {
 }
 
 // poller waits for the events of a loop: activity on the sockets that it watches, if any, and calls
-// of wake. It is also the engine of those sockets.
+// of its wake method. It also does the I/O on those sockets.
 type poller interface {
 	engine
-	// wait returns when there is an event or at the next tick. If block is false, it returns
-	// immediately.
+	// wait returns when there is an event or at the next tick. If the argument "block" is false, it
+	// returns immediately.
 	wait(block bool)
 	// sendAll performs the sends and sets their results. It does not check that the sockets are
 	// ones that it watches.
 	sendAll(sends []sending)
-	// dispatch handles what wait found. The caller holds the loop's lock.
+	// dispatch handles the events that the wait method has found. The caller holds the loop's lock.
 	dispatch(*loop)
 	// wake interrupts the current or the next call of wait. Any goroutine may call it.
 	wake()
@@ -127,8 +130,8 @@ func newLoop(g *Gateway) (*loop, error) {
 	return l, err
 }
 
-// run runs turns until ctx ends and all work posted before that is done. All connections must be
-// closed before ctx ends.
+// run runs the event loop until ctx ends and all work posted before that is done. All connections
+// must be closed before ctx ends.
 func (l *loop) run(ctx context.Context) {
 	defer context.AfterFunc(ctx, l.poll.wake)()
 	busy := false
@@ -141,11 +144,12 @@ func (l *loop) run(ctx context.Context) {
 	}
 }
 
-// turn does a bounded amount of each kind of pending work, and reports whether any is left. It
-// checks the inbox after unlocking, which goroutines that failed to take the lock rely on.
+// turn is one iteration of the loop. It does a bounded amount of each kind of pending work, and
+// reports whether any is left. It checks the inbox again after unlocking, because a goroutine that
+// failed to take the lock leaves its items for the lock holder.
 func (l *loop) turn() (busy bool) {
-	// Deadlines are compared with this time, because input that arrives later is only read in the
-	// next turn.
+	// Compare deadlines with the time at the start of the turn. Input that arrives later is only
+	// read in the next turn, so a later time could close a client that was on time.
 	looked := l.seconds()
 	l.mu.Lock()
 	l.newTurn()
@@ -174,7 +178,7 @@ func (l *loop) hasMore() bool {
 // seconds returns the whole seconds since the loop was created. Deadlines use this clock.
 func (l *loop) seconds() uint32 { return uint32(time.Since(l.start) / tick) }
 
-// in returns the value of the seconds clock after d, rounded up.
+// in returns the value that loop.seconds will have after the duration d, rounded up.
 func (l *loop) in(d time.Duration) uint32 {
 	return uint32((time.Since(l.start) + d + tick - 1) / tick)
 }
@@ -222,8 +226,8 @@ func (l *loop) Flush() {
 	l.poll.wake()
 }
 
-// help does some of the loop's work and reports whether more is left. The caller must hold the
-// lock, and help unlocks it.
+// help does some of the loop's work on the caller's goroutine and reports whether more is left. The
+// caller must hold l.mu, which help unlocks.
 func (l *loop) help() (more bool) {
 	defer crash()
 	l.drain()
@@ -234,8 +238,8 @@ func (l *loop) help() (more bool) {
 }
 
 // crash, when deferred, terminates the process if the caller panics. Publishers run on goroutines
-// of net/http, which recovers panics. The loop would then stay locked forever with no sign of the
-// cause.
+// of net/http, which recovers panics. Without crash, the loop would stay locked forever with no
+// sign of the cause.
 func crash() {
 	if v := recover(); v != nil {
 		stack := debug.Stack()
@@ -276,7 +280,7 @@ func (l *loop) drain() {
 	l.flushPosted()
 }
 
-// find returns the connection with id, or nil if it has ended.
+// find returns the connection with the given id, or nil if that connection has ended.
 func (l *loop) find(id id) *conn {
 	if c := l.living(id.index); c != nil && c.gen == id.gen {
 		return c
@@ -315,8 +319,8 @@ func (l *loop) closeAll() {
 	l.each(func(c *conn) { l.close(c, Shutdown) })
 }
 
-// add creates a connection for the listener from, in the state sniffing and with its first
-// deadline.
+// add creates a connection that came from the given listener. The connection starts in the state
+// "sniffing", with FirstPacketTimeout as its deadline.
 func (l *loop) add(from *Listener, fd int32) *conn {
 	index := l.conns.take()
 	c := l.conns.at(index)
@@ -342,8 +346,8 @@ func (l *loop) close(c *conn, why Reason) {
 	l.retire(c)
 }
 
-// retire marks c as ended. The loop removes c before the turn ends, so running code can still use
-// it until then.
+// retire marks c as ended. The loop removes c only later, at the latest when the turn ends, so the
+// running code can still use c.
 func (l *loop) retire(c *conn) {
 	if c.hasEnded() {
 		return
@@ -376,7 +380,7 @@ func (l *loop) closeSocket(c *conn) {
 	case c.why == Slow:
 		bytes, messages := c.out.waits()
 		l.g.cfg.Log.Info("closed a slow connection", "peer", l.peer(c), "key", l.keyOf(c), "pending_bytes", bytes, "pending_messages", messages)
-	// Otherwise finish has already logged the close.
+	// In the states flushing and lingering, loop.finish has already logged the close.
 	case c.state != flushing && c.state != lingering:
 		l.debugClose(c, c.why)
 	}
@@ -452,7 +456,7 @@ func (l *loop) closeSilent(c *conn) {
 	case handshaking:
 		l.close(c, HandshakeFailed)
 	case queued:
-		// The delay is the node's fault, not the client's.
+		// The client waits for admission, which is the node's fault, so extend the deadline.
 		l.wheel.set(&l.conns, c, l.in(l.g.limits.Load().FirstPacketTimeout))
 	case arriving:
 		l.close(c, l.tooLate(c))

@@ -28,7 +28,7 @@ const (
 // Service is a protocol that a listener offers, with the function that recognizes its clients.
 type Service struct {
 	Protocol Protocol
-	Match    func(first []byte) Match // first is all input received so far
+	Match    func(first []byte) Match // Match is called with all input received so far.
 
 	// Requests means that Match is called for the HTTP requests of an admin listener, once their
 	// headers are complete. After a match, the connection uses Protocol until Protocol hands it
@@ -36,8 +36,8 @@ type Service struct {
 	Requests bool
 
 	// Hijack, if not nil, takes over the connection, which then no longer belongs to the gateway.
-	// unread is the input read so far, and from is the same trust information that protocols get.
-	// Hijack must not block.
+	// The argument "unread" is the input read so far. The argument "from" is the trust information
+	// about the client, as in Session.Caller. Hijack must not block.
 	Hijack func(conn net.Conn, unread []byte, from trust.Caller)
 	Count  *atomic.Int64 // counts the hijacked connections
 }
@@ -84,7 +84,7 @@ func (l *loop) match(c *conn, b []byte) {
 	l.finish(c, BadCommand)
 }
 
-// begins switches c to the protocol of s, or lets s hijack it.
+// begins switches c to the protocol of the service s, or passes c to s.Hijack if that is set.
 func (l *loop) begins(c *conn, s Service, b []byte) {
 	if s.Hijack == nil {
 		l.speak(c, s.Protocol)
@@ -116,8 +116,8 @@ func (l *loop) matchRequest(c *conn, b []byte) bool {
 	return false
 }
 
-// MatchCommand returns a Service.Match function for connections whose first command is the RESP
-// command name. It ignores case.
+// MatchCommand returns a Service.Match function that recognizes connections whose first command is
+// the RESP command with the given name. Case is ignored.
 func MatchCommand(name string) func(first []byte) Match {
 	const longestCount = len("*1000000000\r\n")
 	want := fmt.Appendf(nil, "$%d\r\n%s\r\n", len(name), name)

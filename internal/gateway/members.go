@@ -11,8 +11,8 @@ import (
 type members struct {
 	blocks []block // sorted by number; none is empty
 	size   int
-	// earliest start of the next fan-out pass; kept here because small subscriber sets do not need
-	// it
+	// rested is the earliest start of the subscriber set's next fan-out pass. It is stored here,
+	// not in the type group, because sets with a single subscriber do not need it.
 	rested time.Time
 }
 
@@ -24,7 +24,8 @@ type block struct {
 
 const blockSize = 256
 
-// search returns the position of the block with number, or the position at which to insert it.
+// search returns the position in m.blocks of the block with the given number, or the position at
+// which to insert that block.
 func (m *members) search(number uint32) (at int, found bool) {
 	low, high := 0, len(m.blocks)
 	for low < high {
@@ -37,7 +38,8 @@ func (m *members) search(number uint32) (at int, found bool) {
 	return low, low < len(m.blocks) && m.blocks[low].number == number
 }
 
-// place splits an index: the number of its block, the word and the bit in it.
+// place returns where an index is stored: the number of its block, the word in that block, and the
+// bit in that word.
 func place(index uint32) (number, word, bit uint32) {
 	return index / blockSize, index % blockSize / 64, index % 64
 }
@@ -71,7 +73,7 @@ func (m *members) remove(index uint32) {
 // minBlocks is the capacity up to which the slice of blocks is not worth shrinking.
 const minBlocks = 16
 
-// next returns the lowest member that is at least from, or 0 if there is none.
+// next returns the lowest member that is not below the index "from", or 0 if there is none.
 func (m *members) next(from uint32) uint32 {
 	number, word, bit := place(from)
 	at, found := m.search(number)

@@ -11,34 +11,34 @@ import (
 	"gopush/internal/wire/proxy"
 )
 
-// The origin of a connection is the address of its peer. If the peer is in trusted_proxies, it is
-// the client address that the proxy reports:
+// The origin of a connection is the address of its peer. If the peer is in trusted_proxies, the
+// origin is the client address that the proxy reports:
 //
 //	accept ─┬─ from a trusted proxy ─> PROXY header ─┐
 //	        └─ from any other peer ──────────────────┴─> limits of the address ─> first bytes
 //
 //	WebSocket handshake from a trusted proxy ─> X-Forwarded-For or Forwarded ─> limits
 //
-// A loop stores the origin only for connections that are forwarded, unproven, or counted towards
-// the limits of their address.
+// A loop stores the origin only for connections that are forwarded, that have not sent a credential
+// yet (unproven.go), or that count towards the limits of their address.
 
 // origin records where a connection comes from.
 type origin struct {
 	// the forwarded address; invalid if the connection is direct or the address is unknown
 	addr      netip.AddrPort
 	forwarded bool         // a proxy forwards the connection for a client
-	counted   bool         // Gateway.addresses counts the connection under client
+	counted   bool         // Gateway.addresses counts the connection under the address in the next field
 	client    fair.Address // kept while the connection is counted or unproven
 	seat      *seat        // entry in Gateway.unproven; nil if the connection is proven
 }
 
-// trustsProxy reports whether the peer at a is trusted to report client addresses.
+// trustsProxy reports whether a peer with the given address is trusted to report client addresses.
 func (l *Limits) trustsProxy(a netip.Addr) bool {
 	return slices.ContainsFunc(l.TrustedProxies, func(p netip.Prefix) bool { return p.Contains(a) })
 }
 
-// receive applies the connection limits to a connection that was just accepted from the address
-// from. It returns the origin and the initial state, and reports whether the connection is
+// receive applies the connection limits to a connection that was just accepted from the given
+// address. It returns the origin and the initial state, and reports whether the connection is
 // admitted.
 func (g *Gateway) receive(kind Kind, from netip.AddrPort) (o origin, s state, ok bool) {
 	limits := g.limits.Load()
@@ -61,9 +61,9 @@ func (g *Gateway) receive(kind Kind, from netip.AddrPort) (o origin, s state, ok
 	return o, sniffing, ok
 }
 
-// countAddress counts a connection from a towards the per-address limits, or returns the reason for
-// refusing it. The limits do not apply to loopback addresses, to trusted proxies, which serve many
-// clients, or to admin and ops listeners.
+// countAddress counts a connection from the given address towards the per-address limits, or
+// returns the reason for refusing the connection. The limits do not apply to loopback addresses, to
+// trusted proxies, which serve many clients, or to admin and ops listeners.
 func (g *Gateway) countAddress(o *origin, kind Kind, a netip.Addr) Reason {
 	o.client = fair.AddressOf(a)
 	limits := g.limits.Load()
@@ -102,15 +102,15 @@ func (l *loop) setOrigin(c *conn, o origin) {
 	l.origins[c.index] = o
 }
 
-// takeOrigin removes the origin of c from the loop and returns it. It stays counted until discount
-// is called.
+// takeOrigin removes the origin of c from the loop and returns it. The connection still counts
+// towards the limits of its address until Gateway.discount is called.
 func (l *loop) takeOrigin(c *conn) origin {
 	if len(l.origins) == 0 {
 		return origin{}
 	}
 	o := l.origins[c.index]
 	if delete(l.origins, c.index); len(l.origins) == 0 {
-		l.origins = nil // maps do not shrink
+		l.origins = nil // Drop the map, because Go maps never shrink.
 	}
 	return o
 }
@@ -185,8 +185,9 @@ func (g *Gateway) originOf(kind Kind, h *proxy.Header) (o origin, why Reason) {
 	return o, g.countAddress(&o, kind, h.Source.Addr())
 }
 
-// forwardedFor returns the origin that the headers of r report, or a refusal. It returns the zero
-// origin unless peer, the sender of r, is a trusted proxy that forwarded the request.
+// forwardedFor returns the origin that the headers of r report, or a refusal. The argument "peer"
+// is the sender of r. The origin is zero unless the sender is a trusted proxy that forwarded the
+// request.
 func (g *Gateway) forwardedFor(r *http.Request, peer netip.Addr) (o origin, refused *Refusal) {
 	limits := g.limits.Load()
 	if !limits.trustsProxy(peer) {

@@ -19,14 +19,14 @@ type queue struct {
 	shared int // bytes that other queues may refer to as well
 }
 
-// chunk is a piece of output, with the number of messages that end in it. If messages is 0, the
-// chunk does not count towards the limits on pending output, because its producer has its own
-// limit.
+// chunk is a piece of output, with the number of messages whose last byte is in it. If that number
+// is 0, the chunk does not count towards the limits on pending output, because the code that
+// produced the chunk has its own limit.
 type chunk struct {
 	bytes    []byte
 	messages int32
 	own      uint32 // bytes of memory that only this chunk uses
-	of       *held  // the shared buffer that contains bytes; nil if they are not shared
+	of       *held  // the shared buffer that contains the bytes; nil if they are not shared
 	after    int64  // ID of the last message that precedes this chunk
 }
 
@@ -42,7 +42,7 @@ func (q *queue) put(s *scales, c chunk) {
 	}
 }
 
-// letGo subtracts what is left of c from the totals of q.
+// letGo subtracts the unwritten part of the chunk c from the totals of q.
 func (q *queue) letGo(s *scales, c *chunk) {
 	q.messages -= int(c.messages)
 	if c.messages > 0 {
@@ -54,8 +54,8 @@ func (q *queue) letGo(s *scales, c *chunk) {
 	}
 }
 
-// lend returns up to most bytes from the front of q for a writer goroutine. The chunks that contain
-// them no longer count as pending.
+// lend returns bytes from the front of q for a writer goroutine. The argument "most" limits their
+// number. The chunks that contain these bytes no longer count as pending.
 func (q *queue) lend(most int) (bufs net.Buffers) {
 	for i := 0; i < len(q.chunks) && most > 0; i++ {
 		c := &q.chunks[i]
@@ -129,7 +129,7 @@ func (q *queue) rest() (all []byte) {
 // engine does the I/O of connections. The two implementations, epoll and netConn, differ only in
 // how they read, write and wake the loop.
 type engine interface {
-	// read pauses or resumes reading c, according to its flag paused.
+	// read pauses or resumes reading from c, depending on whether c has the flag "paused".
 	read(c *conn)
 	// flush writes c.out, now or when the socket is writable, and reports progress to loop.written.
 	flush(l *loop, c *conn)
@@ -157,8 +157,8 @@ func (l *loop) engine(c *conn) engine {
 	return l.poll
 }
 
-// overfull reports whether adding bytes and messages to c's queue would exceed the limits on
-// pending output. A queue without pending messages accepts any single message.
+// overfull reports whether adding the given numbers of bytes and messages to c's queue would exceed
+// the limits on pending output. A queue without pending messages accepts any single message.
 func (l *loop) overfull(c *conn, bytes, messages int) bool {
 	limits := l.g.limits.Load()
 	return messages > 0 && c.out.messages > 0 &&

@@ -8,22 +8,23 @@ import (
 	"gopush/internal/message"
 )
 
-// A page of missed messages has at least one message, however large that is, and its size is only
-// known after the read. So each read reserves enough for the largest possible page from the memory
-// budget of replies. After the read it keeps only the page's real size, until the loop has taken
-// the page.
+// A page of missed messages has at least one message, however large that message is. The size of a
+// page is only known after the read. So each read reserves enough for the largest possible page
+// from the memory budget of replies. After the read, the reservation shrinks to the page's real
+// size, until the loop has taken the page.
 //
-// That reservation allows few reads at once, which is slow if each waits for a network. So a shared
-// store is first asked for a short backlog, which has a strict size limit
+// Such large reservations allow only a few reads at once, which is slow if each read waits for the
+// network. So a shared store is first asked for a short backlog: a read with a strict size limit
 // (channel.Hub.ResumeShort).
 
-// maxShort is an upper bound for the bytes of a short backlog, and of the messages in an answer.
+// maxShort is an upper bound, in bytes, for a short backlog and for the missed messages in the
+// answer to a subscription.
 const maxShort = maxAnswered / maxEscaped
 
-// readPages waits until it can reserve memory, and then runs the function read in the pool on
-// behalf of c. That function returns the size of the messages that it keeps. Afterwards the loop
-// calls the function then, unless c has been closed. The argument done is false if the pool was too
-// busy to run read.
+// readPages reads missed messages on behalf of c. It waits until the number of bytes in "reserved"
+// is free, and then runs the function "read" in the worker pool. That function returns the size of
+// the messages that it keeps. Afterwards the loop calls the function "then", unless c has been
+// closed. Its argument "done" is false if the pool was too busy to run "read".
 func (l *loop) readPages(c *conn, reserved int64, read func() (size int), then func(c *conn, done bool)) {
 	g, id, from := l.g, c.id, l.address(c)
 	finish := func(size int, done bool) {
@@ -56,8 +57,9 @@ func (g *Gateway) roomForPage(short bool) int64 {
 	return roomFor(max(g.limits.Load().MaxMessageBytes, maxShort))
 }
 
-// readPage reads the stored messages of key after position. It may block for StoreTimeout. If short
-// is set, it may return channel.ErrNotShort.
+// readPage reads a page of the key's stored messages whose IDs are above the given position. It may
+// block for StoreTimeout. If "short" is true, it makes a read with a strict size limit, which may
+// fail with channel.ErrNotShort.
 func (g *Gateway) readPage(key string, position int64, first, short bool) (channel.Page, error) {
 	ctx, cancel := context.WithTimeout(context.Background(), g.cfg.StoreTimeout)
 	defer cancel()

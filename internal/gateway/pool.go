@@ -9,7 +9,8 @@ import (
 
 const (
 	poolWorkers = 96 // maximum number of concurrent jobs, for all loops together
-	// maximum number of queued jobs; further clients are disconnected and must retry
+	// poolQueue is the maximum number of queued jobs. Further clients are disconnected and must
+	// retry.
 	poolQueue = 1 << 16
 
 	// networkWorkers replaces poolWorkers if the store is reached over a network. Workers then
@@ -17,8 +18,9 @@ const (
 	// of 5 ms, one address can make 100,000 calls a second, which is more than Redis can answer.
 	networkWorkers = 768
 
-	// networkLinger is how long such workers wait for another job. A new goroutine has to grow its
-	// stack, which costs about as much as the rest of a read.
+	// networkLinger is how long an idle worker waits for another job if the store is reached over a
+	// network. Reusing a worker pays off, because growing the stack of a new goroutine costs about
+	// as much as the rest of a read.
 	networkLinger = 100 * time.Millisecond
 )
 
@@ -39,15 +41,16 @@ type pool struct {
 	idle    []chan func() // one channel per idle worker, the most recent one last; guarded by mu
 	reaping bool          // a timer will end the idle workers; guarded by mu
 
-	// for each address, its jobs that are running or in jobs; guarded by mu
+	// shares counts, for each address, its jobs that are running or queued in p.jobs. It is guarded
+	// by mu.
 	shares map[fair.Address]int
 	later  fair.Queue[func()] // jobs of addresses that have used up their share; guarded by mu
 }
 
 func newPool(most int) *pool { return &pool{most: most} }
 
-// share returns how many workers one address may use. The other workers are left for other
-// addresses, so that these never wait behind its slow jobs.
+// share returns how many workers one address may use. The remaining workers are left for other
+// addresses, so that slow jobs of one address never delay the others.
 func (p *pool) share() int { return max(p.most*2/3, 1) }
 
 // run queues job for a worker, and starts a worker if necessary. It returns false if the queue is
@@ -76,8 +79,8 @@ func (p *pool) add(job func()) bool {
 	return true
 }
 
-// runFor is like run for a job of a client at the address from. The job waits while that address
-// uses its full share of the workers.
+// runFor is like pool.run for a job of a client with the given address. The job waits while that
+// address uses its full share of the workers.
 func (p *pool) runFor(from fair.Address, job func()) bool {
 	shared := func() {
 		job()
@@ -112,7 +115,7 @@ func (p *pool) ended(from fair.Address) {
 		return
 	}
 	if delete(p.shares, from); len(p.shares) == 0 {
-		p.shares = nil // maps do not shrink
+		p.shares = nil // Drop the map, because Go maps never shrink.
 	}
 }
 
@@ -127,8 +130,8 @@ func (p *pool) work() {
 	}
 }
 
-// next returns the next job, or nil for a worker to end. If no job is queued and wake is not nil,
-// the worker lingers, and may receive a job from wake.
+// next returns a worker's next job, or nil if the worker must exit. If no job is queued and the
+// channel "wake" is not nil, next waits for a while to receive a job on that channel.
 func (p *pool) next(wake chan func()) func() {
 	p.mu.Lock()
 	if len(p.jobs) > 0 {
@@ -153,7 +156,7 @@ func (p *pool) next(wake chan func()) func() {
 	return <-wake
 }
 
-// endIdle ends the workers that linger.
+// endIdle makes the idle workers exit.
 func (p *pool) endIdle() {
 	p.mu.Lock()
 	defer p.mu.Unlock()

@@ -20,24 +20,25 @@ import (
 // methods, which therefore must not block and must not retain their arguments. On a WebSocket, the
 // bytes that one call appends are sent as one message.
 type Protocol interface {
-	// Read handles the request at the start of in and returns its length. It describes any
-	// remaining work in do. If it returns 0 and requests nothing in do, it is called again when
-	// more input has arrived.
+	// Read handles the request at the start of the input "in" and returns the request's length. It
+	// describes any remaining work in the Step. If Read returns 0 and asks for nothing in the Step,
+	// it is called again when more input has arrived.
 	Read(s Session, in []byte, do *Step) (used int)
 	// Joined appends the answer to Step.Join to dst. The messages of the keys follow that answer.
-	// If stays is false, the connection is closed.
+	// If the result "stays" is false, the connection is closed.
 	Joined(s Session, dst []byte, joins []Join) (answer []byte, stays bool)
-	// Gap notifies the client that messages have expired or been deleted. It is called for every
-	// gap, except for those that the answer to a Join with Check has covered. If stays is false,
-	// the connection is closed.
+	// Gap appends to dst a notice that messages have expired or been deleted. It is called for
+	// every gap, except for gaps already reported in the answer to a subscription with Join.Check.
+	// If the result "stays" is false, the connection is closed.
 	Gap(s Session, dst []byte, gap Gap) (notice []byte, stays bool)
-	// Ended notifies the client that the gateway has ended its subscription to key. The other
-	// subscriptions continue, unless stays is false.
+	// Ended appends to dst a notice that the gateway has ended the client's subscription to key. If
+	// the result "stays" is true, the other subscriptions continue. Otherwise the connection is
+	// closed.
 	Ended(s Session, dst []byte, key string, why Reason) (notice []byte, stays bool)
 	// Due is called when the time set with Session.SetDue has elapsed.
 	Due(s Session, do *Step)
-	// Bye appends the disconnect notice to dst. retry is the time after which the client may
-	// reconnect, or 0 if unknown. On a WebSocket, a close frame follows the notice.
+	// Bye appends the disconnect notice to dst. The argument "retry" is the time after which the
+	// client may reconnect, or 0 if unknown. On a WebSocket, a close frame follows the notice.
 	Bye(s Session, dst []byte, why Reason, retry time.Duration) []byte
 }
 
@@ -56,27 +57,28 @@ type Step struct {
 	Reply []byte // the protocol appends its immediate answer here
 
 	Push []message.Push
-	// Answer appends the answer to Push. If it is nil, no answer is sent. The argument last is true
-	// if the connection is closed after this answer.
+	// Answer appends the answer for the pushes in the field Push. If Answer is nil, no answer is
+	// sent. The argument "last" is true if the connection is closed after this answer.
 	Answer func(dst []byte, receipts []message.Receipt, last bool) []byte
 
-	// Work runs on a goroutine and may block. It appends the answer to dst. If the result then is
-	// not nil, the event loop calls it afterwards. If Read returned 0, Read then gets the same
-	// request again.
+	// Work runs on a goroutine and may block. It appends the answer to dst. If it also returns a
+	// function, the event loop calls that function afterwards. If Read returned 0 for this request,
+	// Read gets the same request again after Work has finished.
 	Work     func(ctx context.Context, dst []byte) (answer []byte, then func(Session))
 	MaxReply int    // maximum payload bytes in the answer of Work; 0 for a short answer
 	Busy     []byte // the answer if too many jobs are queued to run Work
 
-	// Short is tried before Work, with a small reservation of memory, so that many more can run at
-	// once. It may read at most ShortReply bytes of payload, and must change nothing. It reports
-	// whether it has appended the answer. If it has not, Work is called. Short may be nil.
+	// Short is tried before Work. It needs only a small reservation of memory, so many more calls
+	// can run at once. It may read at most ShortReply bytes of payload, and must have no side
+	// effects. It reports whether it has appended the answer. If it has not, Work is called. Short
+	// may be nil.
 	Short func(ctx context.Context, dst []byte) (answer []byte, ok bool)
 
 	Join []Join
 	Wait *Wait
 
-	// Later, when Read returns 0, makes the gateway pass the request to Read again once the
-	// requests in progress are answered.
+	// Later postpones the request. If it is set and Read returns 0, the gateway passes the request
+	// to Read again once the requests in progress are answered.
 	Later    bool
 	HandOver bool // hand this request and the rest of the connection over to net/http
 

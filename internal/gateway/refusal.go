@@ -50,7 +50,7 @@ func tooMany(why Reason) *Refusal {
 	return &Refusal{http.StatusTooManyRequests, why.String(), "too many connections from this address: " + why.String(), addressRetry, why}
 }
 
-// comeBack returns a refusal with the retry time hint.
+// comeBack returns a refusal that tells the client to try again after the duration "hint".
 func comeBack(hint time.Duration, why Reason) *Refusal {
 	return &Refusal{http.StatusServiceUnavailable, why.String(), fmt.Sprintf("the node is %v, retry-after-ms=%d", why, hint.Milliseconds()), hint, why}
 }

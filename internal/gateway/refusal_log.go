@@ -53,7 +53,7 @@ func (g *Gateway) logRefusal(why Reason, peer string, attrs ...any) {
 func (g *Gateway) LogRefusedOrigin(r *http.Request) { g.logRefusedOrigin(r, r.RemoteAddr) }
 
 func (g *Gateway) logRefusedOrigin(r *http.Request, peer string) {
-	const longest = 200 // the client chooses the header
+	const longest = 200 // The client chooses the header, so limit its length in the log.
 	origin := r.Header.Get("Origin")
 	g.logRefusal(OriginRefused, peer, "origin", origin[:min(len(origin), longest)])
 }

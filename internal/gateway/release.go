@@ -9,11 +9,12 @@ import (
 
 // A tls.Conn never frees the buffers that held its handshake and its largest record. They account
 // for 4 KiB of the 9 KiB that an idle connection would cost, and for 33 KiB once a client has sent
-// a large record. crypto/tls has no API to release them, so the gateway finds the unexported fields
-// by name and resets them. That is safe for an empty buffer between calls. If a future crypto/tls
-// lacks these fields, nothing is released and a test fails.
+// a large record. Package crypto/tls has no API to release them, so the gateway finds the
+// unexported fields by name and resets them. That is safe if the buffer is empty and no method of
+// the tls.Conn is running. If a future crypto/tls lacks these fields, nothing is released and a
+// test fails.
 
-// tlsBuffers holds the offsets of these buffers within a tls.Conn.
+// tlsBuffers holds the offsets of the input and handshake buffers within a tls.Conn.
 type tlsBuffers struct {
 	offsets []uintptr
 }

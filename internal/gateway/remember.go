@@ -12,7 +12,7 @@ import (
 )
 
 // The gateway reports to package records when a client subscribes, is refused, or stops
-// subscribing, so that operators can find out later why it did not get a message. Nothing is
+// subscribing. Operators can then find out later why a client did not get a message. Nothing is
 // recorded per message.
 
 // remembered is a set of flags that track what has been reported to package records about a
@@ -20,11 +20,12 @@ import (
 type remembered uint8
 
 const (
-	// the connection has an entry of its own, which several keys share
+	// isShared means that package records has one entry for the connection itself, which the
+	// connection's keys share.
 	isShared   remembered = 1 << iota
 	hasOthers             // it has subscriptions that are not recorded individually
 	hasSkipped            // unstored messages were dropped, and that is not reported yet
-	isWatching            // the client is a watching administrator; see Join.Watch
+	isWatching            // the client is an administrator who only observes a key; see Join.Watch
 	// maximum number of a connection's keys that are recorded individually
 	maxRecorded = records.MaxPositions
 )
@@ -38,7 +39,7 @@ func (l *loop) recordOf(c *conn) records.Connection {
 	return records.Connection{ID: l.recordID(c), Address: l.peerAddr(c), Proxied: o.forwarded, Speaks: l.speech(c)}
 }
 
-// debugRefusals logs which of joins were refused.
+// debugRefusals logs each refused subscription at the debug level.
 func (l *loop) debugRefusals(c *conn, joins []Join) {
 	log := l.g.cfg.Log
 	for i := range joins {
@@ -82,8 +83,8 @@ func (l *loop) reportJoins(c *conn, joins []Join) {
 	}
 }
 
-// reportJoin reports the successful subscription j of c to package records. before is the number of
-// subscriptions that c already had.
+// reportJoin reports the successful subscription j of c to package records. The argument "before"
+// is the number of subscriptions that c already had.
 func (l *loop) reportJoin(c *conn, known *records.Connection, j *Join, before int) {
 	r, s := l.g.cfg.Records, l.subscriptionTo(c, subscriptionName{j.Key, j.Way == Pattern})
 	if s == nil || s.how&recorded != 0 {
@@ -112,9 +113,11 @@ func (l *loop) reportJoin(c *conn, known *records.Connection, j *Join, before in
 }
 
 // reportEnd reports the end of all of c's subscriptions to package records, unless that has been
-// done. why is 0 if c stays open. lost is the number of bytes for c that were discarded without
-// being queued. reportEnd must be called before the disconnect notice is sent, so that the
-// unacknowledged bytes are only messages.
+// done. The reason is 0 if c stays open. The argument "lost" is the number of bytes for c that were
+// discarded without being queued.
+//
+// reportEnd must be called before the disconnect notice is sent, so that the count of
+// unacknowledged bytes does not include the notice.
 func (l *loop) reportEnd(c *conn, why Reason, lost int) {
 	if l.g.cfg.Records == nil || c.first.how&recorded == 0 && c.remembered&isShared == 0 {
 		return
@@ -215,15 +218,16 @@ func (q *queue) length() (n int) {
 	return n
 }
 
-// closeWithout closes c immediately, and records that lost bytes of output were discarded.
+// closeWithout closes c immediately. The argument "lost" is the number of output bytes that were
+// discarded without being queued, and is reported to package records.
 func (l *loop) closeWithout(c *conn, why Reason, lost int) {
 	l.reportEnd(c, why, lost)
 	l.close(c, why)
 }
 
-// ReportRefusal tells package records that the client was refused because of its token. keys are
-// the keys that the token names. If keys is empty, it is not known which keys the client wanted.
-// ReportRefusal also logs err at the debug level.
+// ReportRefusal tells package records that the client was refused because of its token, and logs
+// err at the debug level. The slice "keys" lists the keys that the token names. It is empty if the
+// keys that the client wanted are not known.
 func (s Session) ReportRefusal(keys []string, token string, why Reason, err error) {
 	if log := s.l.g.cfg.Log; log.Enabled(context.Background(), slog.LevelDebug) {
 		log.Debug("token refused", "reason", why.String(), "peer", s.l.peer(s.c), "err", err)

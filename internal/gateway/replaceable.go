@@ -8,8 +8,8 @@ import (
 )
 
 // replaceable is a set of connections, from all loops, that are waiting for their peers and may be
-// closed in favor of new ones. The one that is closed is the oldest connection of the address that
-// has most.
+// closed in favor of new ones. To make room, the set picks the client address with the most
+// connections and closes its oldest connection.
 type replaceable struct {
 	most   int          // size at which adding a connection closes another, or 0; set by New
 	gaveUp atomic.Int64 // number of connections closed in favor of others
@@ -21,8 +21,8 @@ type replaceable struct {
 // seat is the entry of a connection in a replaceable.
 type seat = fair.Place[func()]
 
-// enter adds a connection from an address. The function closes must close that connection. The
-// caller must later pass the returned seat to leave.
+// enter adds a connection from the given address. The function argument must close that connection.
+// The caller must later pass the returned entry to r.leave.
 func (r *replaceable) enter(from fair.Address, closes func()) *seat {
 	if r.most > 0 {
 		r.makeRoom(r.most - 1)
@@ -42,7 +42,8 @@ func (r *replaceable) leave(s *seat) {
 	r.in.Remove(s)
 }
 
-// makeRoom closes one connection if r has more than few, and reports whether it did.
+// makeRoom closes one connection if the number of connections in r exceeds the argument "few". It
+// reports whether it closed one.
 func (r *replaceable) makeRoom(few int) bool {
 	r.mu.Lock()
 	if r.in.Len() <= few {

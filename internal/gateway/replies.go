@@ -20,7 +20,7 @@ import (
 
 const (
 	repliesShare = 4         // replies may use 1/repliesShare of max_memory_bytes
-	longReply    = 16 << 10  // bytes; a longer reply waits for a turn with effort left
+	longReply    = 16 << 10  // bytes; a longer reply is queued, and only a few are sent per turn
 	maxAnswers   = 256 << 10 // bytes of short replies at which the batch is sent
 
 	replyPatience = 3 * time.Second // how long replies wait while memory is short
@@ -41,9 +41,9 @@ type waitingReply struct {
 	begin func()
 }
 
-// begin reserves size bytes of the budget most and then calls f. It calls f immediately if the
-// bytes are free and no other reply is queued. Otherwise it queues f, and client addresses take
-// turns. The caller must return the bytes with end.
+// begin reserves "size" bytes and then calls f. The argument "most" is the total budget in bytes.
+// If the bytes are free and no other reply is queued, f is called immediately. Otherwise f is
+// queued, and client addresses take turns. The caller must release the bytes with r.end.
 func (r *replies) begin(from fair.Address, size, most int64, f func()) {
 	r.mu.Lock()
 	if r.line.Len() > 0 || !r.take(size, most) {
@@ -54,16 +54,16 @@ func (r *replies) begin(from fair.Address, size, most int64, f func()) {
 	f()
 }
 
-// tryBegin is like begin, but does not wait. It reports whether it has reserved size bytes.
+// tryBegin is like r.begin, but does not wait. It reports whether it has reserved the bytes.
 func (r *replies) tryBegin(size, most int64) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return r.line.Len() == 0 && r.take(size, most)
 }
 
-// take reserves size bytes and reports whether it did. It fails if the limit on concurrent reads is
-// reached, or if the total would exceed most. The size is not checked if nothing is reserved yet.
-// The caller must hold mu.
+// take reserves "size" bytes and reports whether it did. It fails if the limit on concurrent reads
+// is reached, or if the reserved total would exceed the budget "most". The size is not checked if
+// nothing is reserved yet. The caller must hold r.mu.
 func (r *replies) take(size, most int64) bool {
 	if r.taken > 0 && r.taken+size > most || r.running > 0 && r.running == r.readers {
 		return false
@@ -80,8 +80,8 @@ func (r *replies) end(size, most int64) {
 	}
 }
 
-// release returns size bytes to the memory budget, and lowers the number of running reads by
-// readers. It then starts the waiting reads that now fit.
+// release returns "size" bytes to the memory budget. The argument "readers" is the number of reads
+// that have finished. release then starts the waiting reads that now fit.
 func (r *replies) release(readers int, size, most int64) {
 	var ready []waitingReply
 	r.mu.Lock()
@@ -97,8 +97,8 @@ func (r *replies) release(readers int, size, most int64) {
 	}
 }
 
-// roomFor returns the bytes to reserve for a reply with up to payload bytes. The payload is in
-// memory twice while it is being encoded.
+// roomFor returns the bytes to reserve for a reply with the given maximum payload size. The payload
+// is in memory twice while it is being encoded.
 func roomFor(payload int) int64 { return 2 * int64(payload) }
 
 // roomForReplies returns the memory budget for all replies, in bytes.
@@ -113,14 +113,14 @@ type errand struct {
 	atomic.Pointer[func(context.Context) joined]
 }
 
-// fetch reserves size bytes for a reply, runs work in the pool, and then runs its result on the
-// loop. A size of 0 means a short reply that needs no reservation. p is the request state of the
-// connection conn.
+// fetch reserves "size" bytes for a reply and runs the function "work" in the worker pool. The loop
+// then runs the callback that "work" returns. A size of 0 means a short reply that needs no
+// reservation. The argument p is the request state of the connection.
 //
-// The loop calls refused instead if the pool's queue is full, or if the connection has ended before
-// the read. Such a read must not run, because messages that are assigned to one consumer of a group
-// are not available to the others. Both callbacks arrive through the inbox, and must release the
-// reservation.
+// If the pool's queue is full, or if the connection has ended before the read, the loop calls the
+// function "refused" instead. A read for an ended connection must not run: it could assign messages
+// to that consumer, and the other consumers of its group would not get them. Both callbacks arrive
+// through the inbox, and must release the reservation.
 func (l *loop) fetch(conn id, p *progress, size int64, work func(context.Context) joined, refused func(*loop)) {
 	var from fair.Address
 	if c := l.find(conn); c != nil {
@@ -153,8 +153,8 @@ func (l *loop) fetch(conn id, p *progress, size int64, work func(context.Context
 	}
 }
 
-// hand passes done, the result of a job for a client at from, to the loop. A long reply waits for a
-// turn with effort left.
+// hand passes the result of a pool job to the loop. A short reply is handled immediately. A long
+// reply is queued under the client's address, so that only a few are sent per turn.
 func (l *loop) hand(from fair.Address, done joined) {
 	if done.effort < longReply/effortJoinBytes {
 		l.do(done.then)
@@ -163,8 +163,8 @@ func (l *loop) hand(from fair.Address, done joined) {
 	}
 }
 
-// queueLong continues with a long reply when the connections leave memory for it. Otherwise replies
-// could be made faster than their clients read them, and these clients would be closed. If memory
+// queueLong sends a long reply once the memory budget has space for it. Without this wait, replies
+// could be built faster than their clients read them, and these clients would be closed. If memory
 // stays short for replyPatience, replies stop waiting, and the largest connections are closed.
 func (l *loop) queueLong(from fair.Address, done joined) {
 	l.joins.Add(from, joined{func(l *loop) {

@@ -12,8 +12,9 @@ import (
 //	input ─> requests ─> Protocol.Read ─┬─ answered at once ───────┬─> answers, in order,
 //	                                    └─ a call, answered later ─┘   in one write
 
-// Limits on the requests in progress on one connection, which one more request may exceed. At a
-// limit, the connection starts no more requests and is not read until it is down to half.
+// Limits on the requests in progress on one connection. The last request that starts may exceed
+// them. When a limit is reached, the connection starts no more requests and is not read until its
+// load is down to half of the limits.
 const (
 	maxPushesInProgress = 1024
 	maxBytesInProgress  = 256 << 10  // total size of the requests
@@ -21,7 +22,7 @@ const (
 )
 
 // progress is the state of a connection's requests in progress. Most connections have no such
-// requests, and then no progress.
+// requests, and then this struct is not allocated.
 type progress struct {
 	calls  []*call // in the order of their requests
 	pushes int     // number of pushes in calls
@@ -31,7 +32,7 @@ type progress struct {
 	crowded   bool // waits for space in the inboxes
 	busy      bool // a request is running that no other may overlap
 	ready     bool // scheduled to continue before the turn ends
-	waits     bool // the next request waits for a turn with effort left
+	waits     bool // the next request waits because this turn's work limit is reached
 	partial   bool // the next request is incomplete
 	handsOver bool // the next request is for net/http
 	ended     bool // the peer has closed its side
@@ -49,12 +50,13 @@ type progress struct {
 // Scan is where a protocol saves how far it has parsed an incomplete request.
 type Scan struct{ Offset, Left int }
 
-// longRequest is the request size, in bytes, from which keeping a Scan is worthwhile.
+// longRequest is the smallest request size, in bytes, for which saving the parsing progress in a
+// Scan is worthwhile.
 const longRequest = 1 << 10
 
-// Scan returns the saved parsing progress for the incomplete request at the start of in. The
-// progress is zero until the protocol updates it. Scan returns nil if the request is new or short;
-// the protocol then parses the request from the start.
+// Scan returns the saved parsing progress for the incomplete request at the start of the input
+// "in". The progress is zero until the protocol updates it. Scan returns nil if the request is new
+// or short; the protocol then parses the request from the start.
 func (s Session) Scan(in []byte) *Scan {
 	if len(in) < longRequest || !s.IsPartial() {
 		return nil
@@ -62,7 +64,7 @@ func (s Session) Scan(in []byte) *Scan {
 	return &s.c.aux.progress.scan
 }
 
-// inProgress returns what c has in progress, or nil.
+// inProgress returns the state of c's requests in progress, or nil if c has no such state.
 func (c *conn) inProgress() *progress {
 	if c.aux == nil {
 		return nil
@@ -109,7 +111,8 @@ const (
 	later                  // try the same request again when the work that it waits for is done
 )
 
-// requests is like serve for input without WebSocket framing.
+// requests handles the requests in b that may start now, and returns the number of bytes consumed.
+// The input must not contain WebSocket framing.
 func (l *loop) requests(c *conn, b []byte) (used int) {
 	from, next := len(l.calls.answers), goOn
 	// Run at least once, because a WebSocket message may be empty.
@@ -176,8 +179,8 @@ func (l *loop) carryOut(c *conn, do *Step, n, from int) {
 	*do = Step{}
 }
 
-// mayBegin reports whether the next request of c may start now. If not, c is continued
-// automatically when it may.
+// mayBegin reports whether the next request of c may start now. If not, the loop continues c by
+// itself once the request may start.
 func (l *loop) mayBegin(c *conn) bool {
 	if c.state != open || c.hasEnded() {
 		return false
@@ -210,16 +213,16 @@ func (l *loop) whyEnd(c *conn, p *progress) Reason {
 	return p.why
 }
 
-// arrange decides whether c is closed, handed over, paused or read further. rest is the input that
-// has not been consumed.
+// arrange decides whether c is closed, handed over to net/http, paused or read further. The
+// argument "rest" is the input that has not been consumed.
 func (l *loop) arrange(c *conn, rest []byte) {
 	p := c.inProgress()
 	if p == nil || c.state != open || len(p.calls) == 0 && l.leaves(c, p, rest) {
 		return
 	}
 	if l.weigh(c); c.flags&mayHandOver != 0 {
-		// Pause reading while a buffered request could start. That request may cause a handover,
-		// and no read may be in progress then.
+		// Pause reading while a buffered request could start. That request may hand the connection
+		// over to net/http, and no read may be in progress during a handover.
 		l.read(c, !p.ended && (len(rest) == 0 || p.partial) && l.mayBegin(c) && !l.waitsForRoom(c))
 	} else {
 		// Keep reading while requests wait, to notice when the peer disconnects.
@@ -262,7 +265,7 @@ func (l *loop) leaves(c *conn, p *progress, rest []byte) bool {
 }
 
 // behindPost returns b without the line endings that some clients send after the body of a POST.
-// net/http skips the same number of bytes, but only if it has read the POST itself.
+// Package net/http also skips up to four such bytes, but only if it has read the POST itself.
 func behindPost(b []byte) []byte {
 	for n := 0; n < 4 && len(b) > 0 && (b[0] == '\r' || b[0] == '\n'); n++ {
 		b = b[1:]
@@ -270,7 +273,7 @@ func behindPost(b []byte) []byte {
 	return b
 }
 
-// read resumes reading c if on is true, and pauses it otherwise.
+// read resumes reading from c if the argument is true, and pauses reading otherwise.
 func (l *loop) read(c *conn, on bool) {
 	if on != (c.flags&paused == 0) && !c.hasEnded() {
 		c.flags ^= paused

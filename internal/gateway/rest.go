@@ -3,9 +3,9 @@ package gateway
 import "time"
 
 // After a long fan-out pass, the subscriber set pauses for a fraction of the time that the pass
-// took. Messages that clients push in response to the ones just delivered are then sent in one
-// write with those that arrived during the pass. Under load, that halves the number of writes per
-// message. A message that arrives after an idle period never waits.
+// took. Clients often push in response to a message. The pause lets these responses go out in one
+// write with the messages that arrived during the pass. Under load, that halves the number of
+// writes per message. A message that arrives after an idle period never waits.
 
 const (
 	restShare = 8                    // the pause is 1/restShare of the duration of the pass
@@ -13,7 +13,7 @@ const (
 	restMost  = 5 * time.Millisecond // longest pause
 )
 
-// restAfter returns the pause after a fan-out pass of the duration took.
+// restAfter returns how long to pause after a fan-out pass of the given duration.
 func restAfter(took time.Duration) time.Duration {
 	if took < restFrom {
 		return 0
@@ -31,7 +31,7 @@ func (l *loop) setOut(ref uint32, g *group) {
 	l.resting = append(l.resting, ref)
 }
 
-// wakeAt makes sure that the loop runs a turn no later than at.
+// wakeAt makes sure that the loop runs a turn no later than the given time.
 func (l *loop) wakeAt(at time.Time) {
 	if now := time.Now(); l.alarmAt.Before(now) || at.Before(l.alarmAt) {
 		l.alarmAt = at

@@ -15,23 +15,24 @@ import (
 // resume is the state of a subscription that is catching up, that is, reading missed messages from
 // the store.
 //
-// The connection is already subscribed, and new messages are buffered in held, within limits. The
-// store is read page by page, each page after the previous one has been written. If several
-// subscriptions of a connection are catching up, they take turns, one page each.
+// The connection is already subscribed, and new messages are buffered in the field "held", within
+// limits. The store is read page by page, each page after the previous one has been written. If
+// several subscriptions of a connection are catching up, they take turns, one page each.
 //
-// The subscription becomes live when the store has been read up to the last emitted message, and no
-// stored message after that was dropped from held. The buffered messages then follow the last page
-// without a gap. The client always sees IDs in order, because pages and buffered messages are
-// merged, and a message that is in both is sent once.
+// The subscription switches to live delivery when two conditions hold: the store has been read up
+// to the last emitted message, and no later stored message was dropped from the buffer. The
+// buffered messages then follow the last page without a gap. The client always sees IDs in order,
+// because pages and buffered messages are merged, and a message that is in both is sent once.
 type resume struct {
 	ref      uint32  // the subscriber set
 	next     *resume // the next catch-up of the same connection, in the order of their turns
 	position int64   // all stored messages up to this ID have been queued or no longer exist
-	// ID of the last stored message dropped from held; it must be read from the store
+	// lost is the ID of the last stored message that was dropped from the buffer. That message must
+	// be read from the store.
 	lost     int64
 	held     []*message.Message // buffered new messages, sorted by ID
-	newest   int64              // ID of the last message ever added to held
-	bytes    int                // payload size of held
+	newest   int64              // ID of the last message ever added to the buffer
+	bytes    int                // payload size of the buffered messages
 	reading  bool               // a page is being read
 	begun    bool               // the first page has been read
 	since    int64              // Page.Since of the last page
@@ -42,8 +43,8 @@ type resume struct {
 	page     int                // encoded size of the last page, used as the estimate for the next
 	behind   bool               // a live subscription switched to catch-up for being slow
 
-	isLong     bool // a short read was not enough, and is not tried again
-	isAnswered bool // the answer to the subscription had all messages that were stored at its time
+	isLong     bool // the backlog is too long for Backlogs.ResumeShort, which is not tried again
+	isAnswered bool // the answer to the subscription contained all messages stored until then
 }
 
 // Limits on the new messages that are buffered for one connection during catch-up. Above them, the
@@ -54,9 +55,9 @@ const (
 	heldBytes    = 256 << 10
 )
 
-// resumeAt starts the catch-up of s, a new subscription of c, after the ID position. If no message
-// can have had that ID yet, the catch-up starts with a gap notice, and the client gets the messages
-// that are pushed from now on.
+// resumeAt starts the catch-up of s, a new subscription of c. The catch-up reads the messages whose
+// IDs are above the given position. If no message can have had that ID yet, the client gets a gap
+// notice and then the messages that are pushed from now on.
 func (l *loop) resumeAt(c *conn, s *subscription, position int64) *resume {
 	r := &resume{ref: s.ref, position: position}
 	if position > max(s.seen, l.g.cfg.Keys.Furthest()) {
@@ -114,14 +115,17 @@ func (l *loop) readMissed(c *conn) {
 	}
 }
 
-// isCurrent reports whether nothing was stored between the first page of r and its subscription.
+// isCurrent reports whether r has nothing left to read. That is so if the answer to the
+// subscription contained all missed messages, and nothing was stored between reading them and
+// subscribing.
 func (l *loop) isCurrent(r *resume) bool {
 	backlogs := l.g.cfg.Backlogs
 	return r.isAnswered && backlogs != nil && backlogs.IsCurrent(l.groups.at(r.ref).channel.Key(), r.position)
 }
 
-// skipRead continues r with an empty last page. It does so later, because the answer to the
-// subscription may not have been sent yet. The step is so short that all addresses share one queue.
+// skipRead finishes the catch-up r without reading the store, by giving it an empty last page. This
+// step is queued, because the answer to the subscription may not have been sent yet. The step is so
+// short that it needs no fair queuing, so it is not queued under the client's address.
 func (l *loop) skipRead(c *conn, r *resume) {
 	r.reading, r.isAnswered = true, false
 	id := c.id
@@ -160,8 +164,9 @@ func (l *loop) readPage(c *conn, r *resume) {
 	})
 }
 
-// maxAhead is how many bytes may be pending for a connection with several subscriptions when its
-// next page is read. Live subscriptions may keep its queue from ever being empty.
+// maxAhead applies to connections with several subscriptions. Their next page may be read while
+// fewer than this many bytes of output are pending. Waiting for an empty queue could take forever,
+// because live subscriptions may keep filling it.
 const maxAhead = 64 << 10
 
 // readsOn reports whether c has little enough pending output to read its next page.
@@ -179,7 +184,7 @@ func (l *loop) missed(c *conn, r *resume, page channel.Page, err error) {
 		return
 	}
 	if !l.hasRoomFor(c, r, &page) {
-		l.waitForRoom(c, r) // The page is read again then.
+		l.waitForRoom(c, r) // The page is read again when memory is free.
 		return
 	}
 	s := l.subscriptionIn(c, r.ref)
@@ -202,7 +207,7 @@ func (l *loop) missed(c *conn, r *resume, page channel.Page, err error) {
 	}
 	if r.page = l.g.capPage(cap(out)); len(out) > 0 {
 		l.setBefore(c, s, before)
-		l.send(c, out, 0) // The size is bounded by the page and by the limits on held.
+		l.send(c, out, 0) // The page size and the limits on buffered messages bound this output.
 		l.before = 0
 	}
 	if c.resuming() != nil && (promise.Live.IsKept() || !live) {
@@ -211,8 +216,9 @@ func (l *loop) missed(c *conn, r *resume, page channel.Page, err error) {
 	}
 }
 
-// appendPage appends the messages of page, merged with the buffered messages between them. stays is
-// false if the protocol wants c closed because of a gap.
+// appendPage encodes the messages of a page, merged with the buffered messages between them, and
+// appends them to the output. The result "stays" is false if the protocol wants c closed because of
+// a gap.
 func (l *loop) appendPage(out []byte, c *conn, s *subscription, r *resume, page *channel.Page) (_ []byte, stays bool) {
 	stays = true
 	hasGap := r.startsWithGap(page)
@@ -278,8 +284,9 @@ func (l *loop) holdPosted(c *conn, r *resume) {
 	}
 }
 
-// hold buffers messages until the missed messages before them have been read. It skips messages
-// that it has already seen, because the fan-out pass repeats those that holdPosted added.
+// hold buffers new messages until the missed messages before them have been read. It skips messages
+// that were buffered before, because the fan-out pass delivers again the messages that holdPosted
+// has added.
 func (l *loop) hold(c *conn, r *resume, messages []*message.Message) {
 	for _, m := range messages {
 		if m.Mid > r.newest {
@@ -297,8 +304,8 @@ func (l *loop) hold(c *conn, r *resume, messages []*message.Message) {
 	}
 }
 
-// held returns the catch-up of c with the most buffered messages, and the totals of all its
-// catch-ups.
+// held returns the catch-up of c that has the most buffered messages. It also returns the number
+// and the payload size of the buffered messages of all of c's catch-ups.
 func (c *conn) held() (most *resume, messages, bytes int) {
 	for r := c.resuming(); r != nil; r = r.next {
 		messages += len(r.held)

@@ -27,7 +27,8 @@ type ring struct {
 	sqes      []sqe   // the length is a power of two
 	cqes      []cqe   // the length is a power of two
 
-	// forces the buffers onto the heap, because a stack may move while the kernel reads from it
+	// sending holds the current sends. Storing them here forces their buffers onto the heap, which
+	// is necessary because a stack may move while the kernel reads from it.
 	sending []sending
 }
 
@@ -87,7 +88,8 @@ const (
 // errRing means that the kernel's io_uring lacks a required feature or behavior.
 var errRing = errors.New("io_uring does not do what it should")
 
-// openRing creates and tests a ring for size sends at a time. size must be a power of two.
+// openRing creates and tests a ring. The size is the maximum number of sends at a time, and must be
+// a power of two.
 func openRing(size uint32) (*ring, error) {
 	var p ringParams
 	fd, _, errno := unix.Syscall(unix.SYS_IO_URING_SETUP, uintptr(size), uintptr(unsafe.Pointer(&p)), 0)

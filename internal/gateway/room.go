@@ -11,12 +11,15 @@ import (
 
 // A catch-up reads a page only if the memory budget allows it. The last quarter of max_memory_bytes
 // is reserved for live messages. Catch-ups that find no memory are queued, and their addresses take
-// turns. If one address uses nearly all of the memory, its connections are closed immediately in
-// favor of other addresses. If there is no such address, and no queued catch-up has got memory for
+// turns.
+//
+// If one address uses nearly all of the memory, its connections are closed immediately in favor of
+// other addresses. Otherwise, if no queued catch-up has obtained memory for the duration
 // hungerLimit, the largest connections are closed until memory is free.
 
 const (
-	// minimum bytes reserved for a page being read; package channel reads 64 KiB of payload
+	// pageReserve is the minimum number of bytes reserved for a page that is being read. Package
+	// channel reads 64 KiB of payload for a page.
 	pageReserve  = 80 << 10
 	hungerLook   = 20 * time.Millisecond
 	hungerLimit  = 5 * time.Second
@@ -26,7 +29,7 @@ const (
 // hungry is the queue of catch-ups that are waiting for memory.
 type hungry struct {
 	line  fair.Queue[id]
-	since time.Time // since when no queued catch-up has got memory
+	since time.Time // when the queue last made progress, or stopped being empty
 }
 
 // size returns the bytes of memory that r uses, including the reservation for a page being read.
@@ -41,7 +44,8 @@ func (r *resume) size() (n int) {
 // nextPage returns the estimated size of r's next page in bytes.
 func (r *resume) nextPage() int { return max(r.page, pageReserve) }
 
-// roomForResumes returns the total memory use of connections up to which another page may be read.
+// roomForResumes returns the memory budget for catch-ups, in bytes. Another page may be read only
+// if the memory use of all connections stays within it.
 func (g *Gateway) roomForResumes() int64 {
 	most := g.maxMemory()
 	return most - most/resumesShare
@@ -50,13 +54,14 @@ func (g *Gateway) roomForResumes() int64 {
 // hasRoom reports whether the memory budget allows reading the next page of r.
 func (l *loop) hasRoom(r *resume) bool { return l.resumesMayUse(r.nextPage()) }
 
-// resumesMayUse reports whether resumes may use size more bytes.
+// resumesMayUse reports whether the memory budget allows catch-ups to use the given number of
+// additional bytes.
 func (l *loop) resumesMayUse(size int) bool {
 	held := l.g.Held() - l.scales.held.Load() + l.scales.total
 	return held+int64(size) <= l.g.roomForResumes() || held == 0
 }
 
-// hasRoomFor reports whether the memory budget allows c to keep page, which has just been read. The
+// hasRoomFor reports whether the memory budget allows c to keep a page that has just been read. The
 // size of a page is known only after the read. If the page is larger than the memory that r had
 // reserved, r reserves the larger size from now on.
 func (l *loop) hasRoomFor(c *conn, r *resume, page *channel.Page) bool {
@@ -69,8 +74,8 @@ func (l *loop) hasRoomFor(c *conn, r *resume, page *channel.Page) bool {
 	return l.hasRoom(r)
 }
 
-// capPage limits size to half of the memory budget for resumes, so that a resume does not wait
-// forever for memory.
+// capPage limits a page size to half of the memory budget for catch-ups, so that a catch-up with a
+// huge page does not wait forever for memory.
 func (g *Gateway) capPage(size int) int { return int(min(int64(size), g.roomForResumes()/2)) }
 
 // waitForRoom queues the catch-up r of c until there is memory for its next page.
@@ -87,9 +92,9 @@ func (l *loop) waitForRoom(c *conn, r *resume) {
 	}
 }
 
-// resumeHungry continues up to budget queued catch-ups for which there is memory. If none has got
-// memory for hungerLimit, it closes connections to free some. It reports whether there is more to
-// do in the next turn.
+// resumeHungry continues the queued catch-ups for which there is memory. The budget limits their
+// number. If no catch-up has obtained memory for the duration hungerLimit, resumeHungry closes
+// connections to free some. It reports whether there is more to do in the next turn.
 func (l *loop) resumeHungry(budget int) (more bool) {
 	h := &l.hungry
 	fed := 0
@@ -108,7 +113,8 @@ func (l *loop) resumeHungry(budget int) (more bool) {
 	case fed > 0:
 		h.since = time.Now()
 	case time.Since(h.since) <= hungerLimit:
-	// Close only that address's connections. The other clients do read their output.
+	// One address uses nearly all memory, so close only its connections. The other clients do read
+	// their output.
 	case l.g.hoarder.Load().exists():
 		l.g.hoarder.Load().giveUp(pageReserve, func() {})
 	default:
@@ -118,11 +124,11 @@ func (l *loop) resumeHungry(budget int) (more bool) {
 	return more
 }
 
-// feed continues a catch-up that has been taken from the queue.
+// feed continues a catch-up that has been taken from the queue of catch-ups waiting for memory.
 func (l *loop) feed(id id) {
 	l.g.Stats.Hungry.Add(-1)
 	if c := l.waits(id); c != nil {
-		// Otherwise the page is read when the output has been written.
+		// If c has pending output, the page is read when that output has been written.
 		if c.aux.resume.hungry = false; c.out == nil {
 			l.readPage(c, c.aux.resume)
 		}
@@ -130,9 +136,11 @@ func (l *loop) feed(id id) {
 }
 
 // nextHungry takes the next catch-up from the queue if there is memory for it, and reports whether
-// it did. If there is none because one address uses nearly all memory, it takes a catch-up of
-// another address instead and returns false. That catch-up continues once connections of the first
-// address have been closed.
+// it did.
+//
+// If memory is short because one address uses nearly all of it, nextHungry instead takes a catch-up
+// of another address and returns false. That catch-up continues by itself once connections of the
+// first address have been closed.
 func (l *loop) nextHungry() (next id, ok bool) {
 	first, ok := l.hungry.line.First()
 	if !ok {
@@ -167,8 +175,8 @@ type hoarder struct {
 
 func (h *hoarder) exists() bool { return h != nil && h.loop != nil }
 
-// giveUp asynchronously closes connections of h until size bytes are freed, and then calls done,
-// which must not block.
+// giveUp asynchronously closes connections of the address h until "size" bytes are freed. It then
+// calls the function "done", which must not block.
 func (h *hoarder) giveUp(size int, done func()) {
 	h.loop.inbox.put(item{do: func(l *loop) {
 		l.closeHeaviestOf(h.from, size)
@@ -180,7 +188,8 @@ func (h *hoarder) giveUp(size int, done func()) {
 
 const (
 	hoarderLasts = 100 * time.Millisecond // how long the result of lookForHoarder is valid
-	// number of largest connections examined; a hoarder has three quarters of them
+	// heaviestLooked is how many of the largest connections are examined. An address that has three
+	// quarters of them is taken to use nearly all of the memory.
 	heaviestLooked = 32
 )
 
@@ -217,7 +226,7 @@ func (l *loop) lookForHoarder() {
 	l.g.hoarder.Store(h)
 }
 
-// closeHeaviestOf closes the largest connections of the address from until size bytes are freed.
+// closeHeaviestOf closes the largest connections of the given address until "size" bytes are freed.
 func (l *loop) closeHeaviestOf(from fair.Address, size int) {
 	for size > 0 {
 		var heaviest *conn
@@ -239,8 +248,8 @@ func (l *loop) closeHeaviestOf(from fair.Address, size int) {
 	}
 }
 
-// eachHeavy calls f for the proven connections that use memory, largest first, until f returns
-// false.
+// eachHeavy calls f for the connections that use memory, largest first, until f returns false. It
+// skips connections that have neither sent a credential nor subscribed.
 func (l *loop) eachHeavy(f func(c *conn, from fair.Address) (more bool)) {
 	for class := l.scales.top(with); class > 0; class-- {
 		for _, index := range l.scales.classes[class] {

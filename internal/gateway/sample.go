@@ -8,10 +8,10 @@ import (
 	"gopush/internal/fair"
 )
 
-// When max_connections is reached and the connections are proven, an address with many connections
-// loses one in favor of an address with few. Connections are not counted per address for this,
-// since that would cost memory for each connection. Instead, the counts are estimated from a random
-// sample while the node is full.
+// When max_connections is reached and no connection without a credential can be closed (see
+// unproven.go), an address with many connections loses one in favor of an address with few.
+// Connections are not counted per address for this, since that would cost memory for each
+// connection. Instead, the counts are estimated from a random sample while the node is full.
 
 const (
 	sampleSize  = 128
@@ -33,8 +33,8 @@ type samples struct {
 	taking atomic.Bool
 }
 
-// takesFrom returns the address that must lose a connection in favor of newcomer, and reports
-// whether there is one.
+// takesFrom returns the address that must lose a connection in favor of a new connection from the
+// given address. It reports whether any address must lose one.
 func (s *sample) takesFrom(newcomer fair.Address) (fair.Address, bool) {
 	if s == nil {
 		return fair.Address{}, false
@@ -43,8 +43,8 @@ func (s *sample) takesFrom(newcomer fair.Address) (fair.Address, bool) {
 	return s.most, many >= sampleSize/manyOfAll && 2*s.counts[newcomer] < many
 }
 
-// makeRoomFor closes a connection of an address that has many, in favor of newcomer. It reports
-// whether there is such an address.
+// makeRoomFor makes room for a new connection from the given address, by closing a connection of an
+// address that has many. It reports whether there is such an address.
 func (g *Gateway) makeRoomFor(newcomer fair.Address) bool {
 	last := g.samples.last.Load()
 	if (last == nil || time.Since(last.taken) > sampleEvery) && g.samples.taking.CompareAndSwap(false, true) {
@@ -77,8 +77,8 @@ func (l *loop) takeSample() {
 	l.g.samples.taking.Store(false)
 }
 
-// closeOneOf closes a random connection of the address from, if it finds one within triesToFind
-// picks.
+// closeOneOf closes a random connection of the given address, if it finds one within triesToFind
+// random picks.
 func (l *loop) closeOneOf(from fair.Address) {
 	for range triesToFind {
 		if c := l.anyPublic(); c != nil && l.address(c) == from {

@@ -37,7 +37,8 @@ func (l *loop) refusePlain(c *conn, b []byte) {
 	l.handshakeFailed(c, errNoTLS)
 }
 
-// answerPlain is refusePlain for a connection of the engine "net", whose handshake failed with err.
+// answerPlain is like refusePlain for a connection of the engine "net". The argument is the error
+// with which the TLS handshake failed.
 func answerPlain(err error) {
 	if plain, ok := errors.AsType[tls.RecordHeaderError](err); ok && plain.Conn != nil {
 		// Errors do not matter, because the connection is closed next.

@@ -13,10 +13,11 @@ import (
 //	socket ─> decrypt ─> unread ─> tls.Conn.Read ─> input
 //	send ─> seal ─> tls.Conn.Write ─> loop.sealed ─> batch ─> socket
 //
-// crypto/tls gets the available input record by record. When the input is used up, it gets a
-// temporary error, and the read can be continued later, even in the middle of a record. A handshake
-// cannot be continued that way, so it has a goroutine (handshake.go). A connection that is handed
-// over keeps its TLS state, and from then on blocks on its socket like any net.Conn.
+// Package crypto/tls gets the available input record by record. When the input is used up,
+// crypto/tls gets a temporary error, and the read can be continued later, even in the middle of a
+// record. A handshake cannot be continued that way, so it has a goroutine (handshake.go). A
+// connection that is handed over keeps its TLS state, and from then on blocks on its socket like
+// any net.Conn.
 
 // secure is the net.Conn underneath a tls.Conn. It is owned by the handshake's goroutine during the
 // handshake, then by the loop, and by the receiver of the connection after detach.
@@ -24,7 +25,7 @@ type secure struct {
 	conn    *tls.Conn
 	records tlsRecords // position of crypto/tls in the stream of records
 	unread  []byte     // ciphertext that has not been passed to crypto/tls yet
-	out     *loop      // the loop whose sealed buffer receives the output of crypto/tls
+	out     *loop      // crypto/tls writes its output to this loop's ciphertext buffer, loop.sealed
 	shaking *handshake // nil after the handshake
 	ended   bool       // the peer has closed its side
 	behind  bool       // input may be left to decrypt, here or within crypto/tls
@@ -127,8 +128,8 @@ func (s *secure) deadline(set func(net.Conn, time.Time) error, t time.Time) erro
 	return set(s.away.Conn, t)
 }
 
-// secureOf returns the secure underneath nc if nc is a TLS connection that was detached from a
-// loop, and nil otherwise.
+// secureOf returns the TLS state of nc if nc is a TLS connection that was detached from a loop, and
+// nil otherwise.
 func secureOf(nc net.Conn) *secure {
 	if conn, ok := nc.(*tls.Conn); ok {
 		s, _ := conn.NetConn().(*secure)
@@ -148,8 +149,8 @@ func socketOf(nc net.Conn) net.Conn {
 	return nc
 }
 
-// detach switches s to blocking I/O on socket, and returns the TLS connection. unsent is ciphertext
-// that has not been written yet.
+// detach switches s to blocking I/O on the given socket, and returns the TLS connection. The
+// argument "unsent" is ciphertext that has not been written yet.
 func (s *secure) detach(socket net.Conn, unsent []byte) net.Conn {
 	s.unread = bytes.Clone(s.unread)
 	s.away = &away{socket, unsent}
@@ -224,7 +225,7 @@ func (l *loop) decrypt(c *conn, b []byte) {
 			l.input(c, l.opened[:n])
 		}
 		if c.hasEnded() {
-			return // s may have been handed over.
+			return // The connection, and with it s, may have been handed over to another goroutine.
 		}
 		if err != nil {
 			s.behind = false
@@ -284,7 +285,7 @@ const (
 	maxSpareSealed = 2 * maxSealed
 )
 
-// seal is send for a connection that speaks TLS.
+// seal encrypts b and sends it to c. It is the form of loop.send for TLS connections.
 func (l *loop) seal(c *conn, b []byte, messages int) {
 	if len(l.sealed.bytes) >= maxSealed {
 		l.sendBatch()
@@ -350,7 +351,8 @@ func (l *loop) goodbye(c *conn) {
 		return
 	}
 	from := len(l.sealed.bytes)
-	_ = c.aux.secure.conn.CloseWrite() // Only the bytes that it writes matter.
+	// Only the bytes that CloseWrite produces matter, not its error.
+	_ = c.aux.secure.conn.CloseWrite()
 	l.sendSealed(c, from)
 	l.settle(c)
 }

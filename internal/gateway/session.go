@@ -24,7 +24,7 @@ func (s Session) State() any {
 	return s.c.aux.state
 }
 
-// SetState stores protocol-specific state with the connection. state must be a pointer or nil.
+// SetState stores protocol-specific state with the connection. The value must be a pointer or nil.
 func (s Session) SetState(state any) {
 	s.c.more().state = state
 	s.c.tidy()
@@ -84,7 +84,7 @@ func (s Session) SetDue(d time.Duration) {
 }
 
 // Prove records that the client has sent a valid credential. When max_connections is reached,
-// connections without one are closed first.
+// connections without a credential are closed first.
 func (s Session) Prove() { s.l.prove(s.c) }
 
 // IsProven reports whether Prove was called, or the client has subscribed.
@@ -127,8 +127,8 @@ func (s Session) IsPartial() bool {
 	return p != nil && p.partial
 }
 
-// HasRoom reports whether another push may start. If not, Read must set Step.Later, and gets the
-// request again when the inboxes have space.
+// HasRoom reports whether the inboxes of the event loops have space for another push. If not,
+// Protocol.Read must set Step.Later. Read then gets the request again when there is space.
 func (s Session) HasRoom() bool { return !s.l.waitsForRoom(s.c) }
 
 // Unread returns for how long the client has read none of its pending output, or 0 if no output is
@@ -153,7 +153,8 @@ func (s Session) Names(way Way) (names []string) {
 	return names
 }
 
-// Unsubscribe ends the subscription to name in the given way, and reports whether there was one.
+// Unsubscribe ends the client's subscription of the given kind to a key or pattern, and reports
+// whether there was such a subscription.
 func (s Session) Unsubscribe(name string, way Way) bool {
 	s.l.calls.effort += effortOfName
 	sub := s.l.subscriptionTo(s.c, subscriptionName{name, way == Pattern})
@@ -169,15 +170,15 @@ func (s Session) Unsubscribe(name string, way Way) bool {
 	return true
 }
 
-// Admit replaces the token of the client's subscription to key. The subscription then expires with
-// pass.
+// Admit replaces the token of the client's subscription to key. The argument "pass" is the result
+// of checking the new token, and determines when the subscription expires.
 func (s Session) Admit(key string, pass message.Pass) {
 	if sub := s.l.subscriptionTo(s.c, subscriptionName{name: key}); sub != nil {
 		s.l.keepPass(s.c, sub, pass)
 	}
 }
 
-// Subscribes reports whether the client subscribes to name in that way.
+// Subscribes reports whether the client has a subscription of the given kind to a key or pattern.
 func (s Session) Subscribes(name string, way Way) bool {
 	sub := s.l.subscriptionTo(s.c, subscriptionName{name, way == Pattern})
 	return sub != nil && sub.how&how(way) != 0
@@ -195,8 +196,9 @@ func (s Session) UnsubscribeAll() {
 	s.l.unsubscribe(s.c)
 }
 
-// Encode changes the encoding of all subscriptions. It calls encoding for each name, with all the
-// ways in which the client subscribes to that name.
+// Encode changes the encoding of all subscriptions. For each key or pattern, it calls the function
+// "encoding" to get the new Encoding. The function's argument combines all the kinds of
+// subscription that the client has to that key or pattern.
 func (s Session) Encode(encoding func(ways Way) Encoding) {
 	for sub := range s.c.subscriptions() {
 		if ways := sub.how &^ (marks | follows); ways != 0 {
@@ -205,8 +207,8 @@ func (s Session) Encode(encoding func(ways Way) Encoding) {
 	}
 }
 
-// Positions sets at[Join.Ref] to the position of each subscription. All messages up to that ID have
-// been sent or are not meant for the client.
+// Positions stores the position of each subscription in the given slice, at the index Join.Ref. A
+// position is a message ID: all messages up to it have been sent or are not meant for the client.
 func (s Session) Positions(at []int64) {
 	for sub := range s.c.subscriptions() {
 		at[sub.nth] = sub.seen
@@ -222,7 +224,7 @@ func (s Session) Position() int64 {
 	return s.c.first.seen
 }
 
-// IsWaiting reports whether a Wait is in progress.
+// IsWaiting reports whether a blocking read (Step.Wait) is in progress.
 func (s Session) IsWaiting() bool {
 	w := s.c.waits()
 	return w != nil && w.state != follower

@@ -7,7 +7,7 @@ type slab[T any] struct {
 	chunks []*[slabChunk]T // nil for a released chunk
 	used   []uint16        // number of used entries in each chunk
 	empty  uint32          // the chunk that became empty last; it may be in use again
-	spare  members         // free indexes up to top
+	spare  members         // the free indexes that are not above s.top
 	top    uint32          // the highest index ever allocated
 }
 
@@ -60,5 +60,7 @@ func (s *slab[T]) give(i uint32) {
 	if s.used[s.empty] == 0 && s.empty != chunk {
 		s.chunks[s.empty] = nil
 	}
-	s.empty = chunk // Keep this chunk, so that use at a chunk boundary does not allocate each time.
+	// Keep this chunk, so that taking and freeing an index at a chunk boundary does not allocate a
+	// chunk each time.
+	s.empty = chunk
 }

@@ -64,8 +64,8 @@ const sizeOfLatest = 64
 
 func (q *latest) size() int { return q.bytes + sizeOfLatest*len(q.of) }
 
-// sendSlowly applies the policy p to w.now[first:] for a connection with pending output. c already
-// has all stored messages up to the ID before.
+// sendSlowly applies the policy p to w.now[first:] for a connection with pending output. The
+// argument "before" is the message ID up to which c already has all stored messages.
 func (l *loop) sendSlowly(c *conn, s *subscription, p SlowPolicy, w *walk, f *frames, first int, before int64) {
 	newest := len(w.now) - 1
 	if p == SlowLatest {
@@ -106,9 +106,9 @@ func (f *frames) frame(i int) []byte {
 	return f.bytes[f.starts[i]:]
 }
 
-// fallBehind switches s to catch-up because the first of messages does not fit into c's queue. That
-// message and the following ones are then read from the store. If s subscribes to a pattern, which
-// cannot be read from the store, c is closed instead.
+// fallBehind switches s to catch-up because messages[0] does not fit into c's queue. That message
+// and the following ones are then read from the store. If s subscribes to a pattern, which cannot
+// be read from the store, c is closed instead.
 func (l *loop) fallBehind(c *conn, s *subscription, before int64, messages []*message.Message) {
 	if c.state != open || s.how&pattern != 0 {
 		l.close(c, Slow)
@@ -140,9 +140,9 @@ func (l *loop) keepLatest(c *conn, ref uint32, v variant, m *message.Message) bo
 	return true
 }
 
-// forgetLatest discards the message that keepLatest kept for the subscriber set ref, because a
-// newer one has arrived or the subscription has ended. If dropped is true, it counts as a dropped
-// message.
+// forgetLatest discards the message that keepLatest kept for the subscriber set with index ref,
+// because a newer message has arrived or the subscription has ended. If the argument "dropped" is
+// true, the message is counted as dropped.
 func (l *loop) forgetLatest(c *conn, ref uint32, dropped bool) {
 	if c.aux == nil || c.aux.latest == nil {
 		return

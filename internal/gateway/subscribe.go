@@ -30,33 +30,34 @@ type Join struct {
 	Resume bool  // the client gets all stored messages with an ID above After
 	After  int64 // see Resume
 	Relay  bool  // the subscription stays when another node owns the key, even with relay = off
-	Check  bool  // with Resume: Gone and Missed are known when Joined is called
-	Now    bool  // After is an ID for the present moment, so no earlier message can be missing
-	Watch  bool  // an administrator is watching; package records ignores it
+	Check  bool  // with Resume: set Gone and Missed before Protocol.Joined is called
+	Now    bool  // After stands for the present moment, so no earlier message can be missing
+	Watch  bool  // the client is an administrator who only observes; it is not recorded
 
 	// The following fields hold the result when Protocol.Joined is called.
 	Why   Reason        // why the subscription was refused; 0 if it succeeded
 	Err   error         // details for Why; may be nil
 	Retry time.Duration // time until the client may try again; 0 if unknown
-	Again bool          // the client had subscribed in that way already
-	Gone  bool          // with Check: messages after After are gone
+	Again bool          // the client already had this kind of subscription to Key
+	Gone  bool          // with Check: some messages with IDs above After no longer exist
 	From  int64         // all messages after this ID are sent
 
-	// With Check, Missed has the first stored messages after From, and the answer must contain
-	// them. More reports whether other stored messages follow the answer.
+	// If Check is set, Missed holds the first stored messages with IDs above From, and the answer
+	// must contain them. More reports whether other stored messages follow the answer.
 	Missed []message.Message
 	More   bool
 
 	first    firstPage
 	pass     message.Pass
-	admitted bool // the token is valid and pass belongs to it, or no token is needed
+	admitted bool // the token is valid and j.pass is its result, or no token is needed
 	checked  bool // all checks have been made
-	// 1 plus Config.Revocations at the time of the token check; 0 if the protocol checked the token
+	// found is 1 plus the value of Config.Revocations at the time of the token check. It is 0 if
+	// the protocol checked the token.
 	found uint64
 }
 
-// Admit tells the gateway to skip the token check, because the protocol has already checked the
-// token and got pass, or because no token is needed.
+// Admit tells the gateway to skip the token check, because no token is needed or the protocol has
+// already checked it. The argument is the result of the protocol's check.
 func (j *Join) Admit(pass message.Pass) { j.pass, j.admitted = pass, true }
 
 // Received tells the gateway that the node already receives the messages of the key, or soon will,
@@ -75,7 +76,8 @@ func (l *loop) subscribe(c *conn, joins []Join) {
 	l.checkFirst(c, joins)
 }
 
-// checkFirst starts any checks and reads that joins still need. If there are none, it subscribes c.
+// checkFirst starts any token checks and store reads that the requested subscriptions still need.
+// If none are needed, it subscribes c.
 func (l *loop) checkFirst(c *conn, joins []Join) {
 	switch {
 	case !l.areChecked(joins):
@@ -87,7 +89,8 @@ func (l *loop) checkFirst(c *conn, joins []Join) {
 	}
 }
 
-// checkInPool checks the tokens and keys of joins, which may block, and then continues with them.
+// checkInPool runs the checks of the requested subscriptions in the worker pool, because they may
+// block. The loop then continues with loop.checked.
 func (l *loop) checkInPool(c *conn, joins []Join) {
 	c.startProgress().busy = true
 	id, from := c.id, l.address(c)
@@ -105,7 +108,7 @@ func (l *loop) checkInPool(c *conn, joins []Join) {
 	}
 }
 
-// checked continues with joins after their checks or reads have finished.
+// checked continues subscribing c after the token checks or store reads have finished.
 func (l *loop) checked(c *conn, joins []Join) {
 	c.startProgress().busy = false
 	from := len(l.calls.answers)
@@ -114,7 +117,7 @@ func (l *loop) checked(c *conn, joins []Join) {
 	l.goesOn(c, c.startProgress())
 }
 
-// areChecked reports whether joins need no further checks.
+// areChecked reports whether the requested subscriptions need no further checks.
 func (l *loop) areChecked(joins []Join) bool {
 	found := 1 + l.g.revocations()
 	for i := range joins {
@@ -137,7 +140,7 @@ func (l *loop) refuseAll(c *conn, joins []Join, why Reason, retry time.Duration)
 	l.answerJoins(c, joins)
 }
 
-// enterAll subscribes c to the checked joins that were not refused, and answers the client.
+// enterAll makes the requested subscriptions that have passed their checks, and answers the client.
 func (l *loop) enterAll(c *conn, joins []Join) {
 	if l.draining {
 		l.refuseAll(c, joins, Shutdown, 0)
@@ -215,7 +218,8 @@ func (l *loop) answerJoins(c *conn, joins []Join) {
 // checked if other requests use the same workers.
 const maxChecks = 32
 
-// check makes all checks that joins need. Each step may block for up to store_timeout.
+// check makes all checks that the requested subscriptions need. Each step may block for up to
+// store_timeout.
 func (g *Gateway) check(from fair.Address, joins []Join) {
 	if len(joins) == 1 {
 		g.checkOne(from, &joins[0])
@@ -246,8 +250,9 @@ func (g *Gateway) checkOne(from fair.Address, j *Join) {
 	err := g.authorize(j)
 	if err == nil && j.Way != Pattern && !g.cfg.Keys.Near(j.Key) {
 		if err = g.approach(j.Key); err == nil && j.found != 0 && 1+g.revocations() != j.found {
-			// Check again here instead of in another round, so that the number of rounds stays
-			// small however long approach takes.
+			// A token was revoked while Gateway.approach was running, so check this token again.
+			// Doing so here, instead of in another pool job, keeps the number of jobs small however
+			// long Gateway.approach takes.
 			err = g.authorize(j)
 		}
 	}

@@ -8,12 +8,12 @@ import (
 )
 
 // A connection is a member of the subscriber set of each key or pattern that it subscribes to. It
-// is a member only once, even if it has several reasons: a Redis client may subscribe to a key in
-// two ways, and also follow the key for a blocking read. The first subscription is stored in the
-// conn itself, since most connections have no other.
+// is a member only once, even if it has several reasons. For example, a Redis client may have two
+// kinds of subscription to a key (see Way), and also follow the key for a blocking read. The first
+// subscription is stored in the conn itself, since most connections have no other.
 
-// Way is a kind of subscription to a name. A client may use several at once, and still gets each
-// message once.
+// Way is a kind of subscription to a key or pattern. A client may use several kinds at once, and
+// still gets each message once.
 type Way uint8
 
 const (
@@ -24,16 +24,18 @@ const (
 
 // subscription is a connection's membership in a subscriber set.
 type subscription struct {
-	// messages up to this ID have been queued or are not for this client; unused for patterns
+	// seen is the message ID up to which all messages have been queued or are not meant for this
+	// client. It is unused for patterns.
 	seen     int64
-	tag      uint64 // tag of the token; 0 without a token
+	tag      uint64 // first 8 bytes of the token's hash; 0 without a token
 	ref      uint32 // the subscriber set; 0 if the subscription is unused
 	nth      uint16 // Join.Ref, or the index in Wait.Keys if the connection follows the key
 	how      how
 	encoding uint8 // the number of its Encoding
 }
 
-// how is the set of reasons for a subscription: the Way bits and follows, plus some marks.
+// how is a bit set of the reasons for a subscription: the Way bits and the bit "follows". It also
+// holds the flags in "marks", which are not reasons.
 type how uint8
 
 const (
@@ -56,16 +58,19 @@ type subscriptionName struct {
 // subscriptions holds all subscriptions of a connection except the first.
 type subscriptions struct {
 	list []subscription // never empty
-	// for each entry of list, the part of its token's hash after the tag; nil if no token expires
+	// rests holds, for each entry of the list, the bytes of its token's hash that follow the tag.
+	// It is nil if no token expires.
 	rests [][hashRest]byte
-	index map[subscriptionName]int // positions in list; nil up to fewSubscriptions
-	named int                      // total length of the names in bytes
+	// positions in the list; nil unless the list is longer than fewSubscriptions
+	index map[subscriptionName]int
+	named int // total length of the names in bytes
 }
 
 // fewSubscriptions is the number of subscriptions up to which a linear search is used.
 const fewSubscriptions = 16
 
-// holds returns the bytes of memory that s counts for. Up to fewSubscriptions count as 0.
+// holds returns the bytes that s counts towards the memory limit. A list with at most
+// fewSubscriptions entries counts as 0.
 func (s *subscriptions) holds() int {
 	if len(s.list) <= fewSubscriptions {
 		return 0
@@ -150,7 +155,7 @@ func (l *loop) subscriptionIn(c *conn, ref uint32) *subscription {
 	return nil
 }
 
-// put adds a subscription.
+// put adds the subscription s to c and returns a pointer to the stored copy.
 func (l *loop) put(c *conn, s subscription) *subscription {
 	if c.first.ref == 0 {
 		c.first = s
@@ -206,8 +211,8 @@ func (l *loop) takeOut(c *conn, s *subscription) {
 	}
 }
 
-// join adds the reason h to c's subscription to name, creating the subscription if necessary. last
-// and known are the results of channel.Hub.Follow.
+// join adds the reason h to c's subscription to the given key or pattern, and creates the
+// subscription if necessary. The results "last" and "known" come from channel.Hub.Follow.
 func (l *loop) join(c *conn, name subscriptionName, h how) (s *subscription, last int64, known bool, err error) {
 	s = l.subscriptionTo(c, name)
 	if s != nil && s.how&sameKind(h) != 0 {
@@ -229,7 +234,8 @@ func (l *loop) join(c *conn, name subscriptionName, h how) (s *subscription, las
 	return s, last, known, nil
 }
 
-// sameKind returns the reasons that share one hub subscription with h.
+// sameKind returns the reasons for which the loop subscribes at the channel.Hub only once, together
+// with h. Live and Shard belong together, and every other reason stands alone.
 func sameKind(h how) how {
 	if h&lively != 0 {
 		return lively
@@ -237,7 +243,8 @@ func sameKind(h how) how {
 	return h
 }
 
-// askHub subscribes the loop to name at the hub, in the manner that h requires.
+// askHub subscribes the loop to a key or pattern at the channel.Hub, with the method that the
+// reason h requires.
 func (l *loop) askHub(name string, h how) (ch *channel.Channel, ref uint32, barrier, last int64, known bool, err error) {
 	keys := l.g.cfg.Keys
 	switch {
@@ -298,8 +305,9 @@ func (l *loop) unsubscribe(c *conn) {
 	c.tidy()
 }
 
-// enter adds c to the subscriber set ref that the hub returned. If c is the loop's first subscriber
-// of the channel, ref is l.fresh, and another set is reserved in its place.
+// enter adds c to the subscriber set with the index ref, which the channel.Hub returned. If c is
+// the loop's first subscriber of the channel, that index is the reserved one, l.fresh, and enter
+// reserves another.
 func (l *loop) enter(c *conn, ch *channel.Channel, ref uint32) {
 	g := l.groups.at(ref)
 	if ref == l.fresh {

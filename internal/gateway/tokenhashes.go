@@ -2,9 +2,9 @@ package gateway
 
 import "encoding/binary"
 
-// tokenHashes stores, by connection index, the token hash of each first subscription, except for
-// the part that is already in the subscription's tag. It is separate from conn because only nodes
-// that require tokens need it.
+// tokenHashes stores, by connection index, the token hash of each connection's first subscription.
+// It omits the first bytes of the hash, which are already in subscription.tag. It is separate from
+// conn because only nodes that require tokens need it.
 type tokenHashes struct {
 	chunks []*[slabChunk][hashRest]byte // nil for a chunk without used entries
 	used   []uint16                     // number of used entries in each chunk
@@ -15,7 +15,8 @@ const (
 	hashRest = 32 - hashTag
 )
 
-// remember stores the token hash of c's first subscription, whose tag must match hash.
+// remember stores the token hash of c's first subscription. The subscription's tag must equal the
+// first bytes of the hash.
 func (t *tokenHashes) remember(c *conn, hash [32]byte) {
 	t.forget(c)
 	chunk := int(c.index / slabChunk)
@@ -53,7 +54,8 @@ func (t *tokenHashes) forget(c *conn) {
 	}
 }
 
-// keepHash stores the token hash of the subscription s of c. The tag of s must match hash.
+// keepHash stores the token hash of the subscription s of c. The tag of s must equal the first
+// bytes of the hash.
 func (l *loop) keepHash(c *conn, s *subscription, hash [32]byte) {
 	if s == &c.first {
 		l.tokens.remember(c, hash)
@@ -75,7 +77,8 @@ func (l *loop) forgetHash(c *conn, s *subscription) {
 	}
 }
 
-// hashOf returns the hash of the token of one of c's subscriptions, if it expires.
+// hashOf returns the token hash of the subscription s of c. The result ok is false if s has no
+// token that expires.
 func (l *loop) hashOf(c *conn, s *subscription) (hash [32]byte, ok bool) {
 	if s == &c.first {
 		if c.flags&expires == 0 {

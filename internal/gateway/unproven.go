@@ -7,21 +7,22 @@ import (
 )
 
 // A connection is unproven until it sends a credential, or subscribes on a node that requires none.
-// When max_connections is reached, each new connection, on any listener, replaces an unproven one:
-// the oldest of the address that has most. A well-behaved client is proven long before that could
-// affect it.
+// When max_connections is reached, each new connection, on any listener, replaces an unproven one.
+// The gateway picks the address with the most unproven connections and closes the oldest of them. A
+// well-behaved client is proven long before that could affect it.
 //
 //	accept ─> unproven ─┬─ subscribes, sends an API key or token, or may push ─> proven
 //	                    └─ closed in favor of a newer connection
 
 // fewUnproven is the number of unproven connections that are always tolerated. On a node full of
-// proven connections, it keeps clients that connect at the same time from replacing each other.
+// proven connections, this allowance keeps clients that connect at the same time from replacing
+// each other.
 const fewUnproven = 32
 
-// maxBetween limits the connections in transition: those about to be closed in favor of others, and
-// those that are accepted but not in a loop yet, and so cannot be replaced. Each holds a descriptor
-// while it waits for a loop or goroutine to be scheduled. Without a limit, a burst of connections
-// would use up all descriptors.
+// maxBetween limits the connections in transition. These are connections that are about to be
+// closed in favor of others, and accepted connections that cannot be replaced because they are not
+// in a loop yet. Each holds a descriptor while it waits for a loop or goroutine to be scheduled.
+// Without a limit, a burst of connections would use up all descriptors.
 const maxBetween = 32
 
 // acceptPause is how long accepting pauses when maxBetween is reached.
@@ -88,7 +89,7 @@ func (l *loop) prove(c *conn) {
 // Prove removes c from the unproven connections, because its peer has sent a valid credential.
 func (c *handed) Prove() { c.g.unproven.leave(c.seat) }
 
-// address returns the client address whose share of limited resources c uses.
+// address returns the client address under which c counts towards per-address limits.
 func (l *loop) address(c *conn) fair.Address {
 	if o, ok := l.origins[c.index]; ok && o.client != (fair.Address{}) {
 		return o.client

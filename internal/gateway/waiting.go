@@ -10,8 +10,8 @@ import (
 	"gopush/internal/message"
 )
 
-// A blocking read waits for stored messages. It follows its keys much like a subscriber, and has no
-// goroutine or timer of its own.
+// A blocking read waits for stored messages. It follows its keys, which means that it is notified
+// of their new messages much like a subscriber. It has no goroutine or timer of its own.
 //
 //	follow the keys ─> query the store ─┬─ found: reply
 //	                    ^               └─ nothing: blocked ─┬─ a message is stored: reply with it
@@ -23,18 +23,20 @@ import (
 // Wait describes a blocking read, which waits for stored messages of some keys.
 type Wait struct {
 	Keys   []string       // without duplicates
-	Passes []message.Pass // the token pass for each key; nil if no tokens are needed
+	Passes []message.Pass // the result of the token check for each key; nil if no tokens are needed
 	// After holds, for each key, the ID after which messages are wanted. An entry may be
 	// message.LastMid until Try has resolved it. After is nil for a consumer group.
 	After []int64
 	Group string        // consumer group, in which only one reader gets each message; "" for none
 	Block time.Duration // timeout; 0 means none
 
-	// Try queries the store, and appends the answer if there already is one. It may block. after is
-	// a copy of After, in which Try must replace message.LastMid with the actual ID.
+	// Try queries the store, and appends the answer if there already is one. It may block. The
+	// argument "after" is a copy of the field After. In that copy, Try must replace message.LastMid
+	// with the actual ID.
 	Try func(ctx context.Context, dst []byte, after []int64) (answer []byte, found bool)
-	// Short is tried before Try, as Step.Short is before Step.Work. If ok is false, it has changed
-	// nothing but after, and Try is called. Short may be nil.
+	// Short is tried before Try and needs less memory, like Step.Short. If Short returns false for
+	// ok, it must have changed nothing except the slice "after", and Try is called. Short may be
+	// nil.
 	Short func(ctx context.Context, dst []byte, after []int64) (answer []byte, found, ok bool)
 	// Append appends an answer that consists of the given stored messages of Keys[key]. There is at
 	// least one message, all are above After[key], and none is missing in between. If Append is
@@ -44,8 +46,8 @@ type Wait struct {
 	None   []byte                             // the answer on timeout
 	Mute   bool                               // no answer is sent
 
-	// RepeatsKey means that the request names a key twice. After has only the first position, and
-	// Try may find messages after the other one.
+	// RepeatsKey means that the request names a key twice, with two positions. The field After has
+	// only the first position, so Try may find further messages that follow the second position.
 	RepeatsKey bool
 
 	Size     int // approximate memory use of the Wait in bytes
@@ -62,8 +64,8 @@ type waiting struct {
 	state waitState
 	positions
 	news bool // a message was stored since the last query of the store, or since the reply
-	// the timeout came during a query, which must finish because it may assign messages to the
-	// consumer
+	// late is set if the timeout elapsed during a query of the store. The query must finish first,
+	// because it may assign messages to the consumer.
 	late bool
 
 	until time.Time // the deadline; zero if there is none
@@ -78,7 +80,8 @@ const (
 	blocked
 )
 
-// holds returns the bytes of memory that wt counts for. A size up to fewWaiting counts as 0.
+// holds returns the bytes that wt counts towards the memory limit. A size up to fewWaiting counts
+// as 0.
 func (wt *waiting) holds() int {
 	if wt.Size <= fewWaiting {
 		return 0
@@ -151,9 +154,10 @@ func (l *loop) waitsAgain(c *conn, w *Wait) bool {
 // its connections yet.
 func (l *loop) hasUndelivered() bool { return l.inbox.waiting.Load() > 0 || l.delivering() }
 
-// follow subscribes c to the stored messages of wt's keys. uptodate reports whether it is certain
-// that none of the wanted messages is stored yet. isBehind reports whether Wait.Try has to be
-// called, whatever the last IDs of the keys are.
+// follow subscribes c to the stored messages of wt's keys. The result "uptodate" reports whether it
+// is certain that none of the wanted messages is stored yet. The result isBehind reports whether
+// Wait.Try has to be called in any case, so that asking the store only for the keys' last IDs would
+// not help.
 func (l *loop) follow(c *conn, wt *waiting) (uptodate, isBehind bool, err error) {
 	uptodate = wt.Append != nil && !wt.RepeatsKey
 	isBehind = !uptodate
@@ -198,7 +202,8 @@ func (l *loop) endFollowing(c *conn) {
 // look sends nothing, because the caller may be in the middle of a batch.
 func (l *loop) look(c *conn, wt *waiting) { l.lookWith(c, wt, wt.Short != nil) }
 
-// lookWith is look with Wait.Short if short is true, and otherwise with Wait.Try.
+// lookWith is like loop.look. It queries the store with Wait.Short if the argument "short" is true,
+// and with Wait.Try otherwise.
 func (l *loop) lookWith(c *conn, wt *waiting, short bool) {
 	l.become(wt, looking)
 	wt.news = false
@@ -285,7 +290,7 @@ func (l *loop) block(wt *waiting) {
 }
 
 // stored notifies the blocking read of c of new messages. They were posted to the subscriber set
-// ref, which belongs to the nth key of the read.
+// with index ref, which belongs to the key Wait.Keys[nth].
 func (l *loop) stored(c *conn, ref uint32, nth int, messages []*message.Message) {
 	wt := c.aux.wait
 	after := int64(0)
@@ -317,9 +322,11 @@ func storedAfter(dst, messages []*message.Message, mid int64) []*message.Message
 	return dst
 }
 
-// chained reports whether messages are all that was stored after the ID mid, judging by their Prev
-// fields. A message is missing if it turned out to be stored only after an unstored message with a
-// higher ID had been emitted. Such a message is never posted.
+// chained reports whether the given messages are all the messages that were stored after the ID
+// mid, judging by their Prev fields.
+//
+// A stored message can be missing, because it is not always posted to the loops. That happens if
+// its write is confirmed only after an unstored message with a higher ID has been emitted.
 func chained(messages []*message.Message, mid int64) bool {
 	for _, m := range messages {
 		if m.Prev > mid {
@@ -340,8 +347,9 @@ func (l *loop) answerFound(c *conn, wt *waiting, nth int) {
 	}
 }
 
-// answerWait ends the blocking read of c with reply, which is copied unless it is long. found is
-// true if the reply contains messages. c keeps following the keys.
+// answerWait ends the blocking read of c and sends the reply, which is copied unless it is long.
+// The argument "found" is true if the reply contains messages. The connection keeps following the
+// keys.
 func (l *loop) answerWait(c *conn, wt *waiting, reply []byte, found bool) {
 	l.noDeadline(wt)
 	wt.late = false
@@ -383,8 +391,8 @@ func (l *loop) noDeadline(wt *waiting) {
 	}
 }
 
-// endWaits answers up to budget blocking reads that have timed out, and reports whether more are
-// due.
+// endWaits answers the blocking reads that have timed out. The budget limits their number. It
+// reports whether more are due.
 func (l *loop) endWaits(budget int) (more bool) {
 	for ; len(l.deadlines) > 0; budget-- {
 		wt := l.deadlines[0]

@@ -21,17 +21,18 @@ import (
 // owned by the loop.
 type positions struct {
 	after []int64 // an entry is message.LastMid until the store has answered
-	// since holds, for each key whose end is requested from the store, the last ID that this node
-	// knew when the read began. The other entries are settled. since is nil if the store was not
-	// asked for any key.
+	// since is used for the keys whose end is requested from the store. For each of them, it holds
+	// the last ID that this node knew when the read began. The other entries have the value
+	// "settled". The slice is nil if the store was not asked for any key.
 	since []int64
 }
 
 // settled is the value in positions.since for a key whose position is certain.
 const settled = -1
 
-// begin records that the read of the ith key starts at the end of the stream. If known is true,
-// that end is last. Otherwise the store has to be asked, and posted messages above last are new.
+// begin records that the read of the ith key starts at the end of the stream. If "known" is true,
+// the ID "last" is that end. Otherwise the store has to be asked, and posted messages with IDs
+// above "last" are new.
 func (p *positions) begin(i int, last int64, known bool) {
 	if known {
 		p.after[i] = last
@@ -43,8 +44,8 @@ func (p *positions) begin(i int, last int64, known bool) {
 	p.since[i] = last
 }
 
-// of returns the position of the ith key. If it is not certain yet, the posted messages may settle
-// it.
+// of returns the position of the ith key. If the position is not certain yet, the first new stored
+// message among the posted ones determines it.
 func (p *positions) of(i int, posted []*message.Message) int64 {
 	if p.since == nil || p.since[i] == settled {
 		return p.after[i]

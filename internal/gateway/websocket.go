@@ -36,7 +36,8 @@ func (l *loop) message(c *conn, payload []byte) {
 	}
 }
 
-// keepPart stores the fragments of an incomplete message with c, or releases them if part is nil.
+// keepPart stores the fragments of an incomplete message with c. If the argument "part" is nil, it
+// releases the stored fragments.
 func (l *loop) keepPart(c *conn, part *ws.Assembly) {
 	if part != nil {
 		c.more().part = part
@@ -48,13 +49,14 @@ func (l *loop) keepPart(c *conn, part *ws.Assembly) {
 	}
 }
 
-// Batching is a WebSocket protocol whose clients put many requests into one message, and take the
-// close code 1009 as final. They get that code only if a single request is too large. If too many
-// requests came together, Closing chooses the code.
+// Batching is a WebSocket protocol whose clients put many requests into one message, and do not
+// reconnect after the close code 1009 (message too big). So they get that code only if a single
+// request is too large. If a message is too large because it has too many requests, the Closing
+// method chooses the code.
 type Batching interface {
 	WebSocket
-	// IsOneRequest reports whether a message is too large because of a single request. start is the
-	// beginning of the message, up to about MaxMessage bytes.
+	// IsOneRequest reports whether a message is too large because of a single request. The argument
+	// "start" is the beginning of the message, up to about MaxMessage bytes.
 	IsOneRequest(s Session, start []byte) bool
 }
 
@@ -72,8 +74,9 @@ func (l *loop) countUnsentAnswers(c *conn, n int) {
 	}
 }
 
-// hasManyUnsentAnswers reports whether the requests of c have to wait until its queue is empty. A
-// batch can ask for more answers than the queue holds, and its client would be closed as slow.
+// hasManyUnsentAnswers reports whether the requests of c have to wait until its output queue is
+// empty. One WebSocket message can ask for more answers than the queue holds. Without this wait,
+// the client would be closed as slow.
 func (l *loop) hasManyUnsentAnswers(c *conn) bool {
 	p, limits := c.inProgress(), l.g.limits.Load()
 	return p != nil && (p.unsent.count > limits.MaxPendingMessages/2 || p.unsent.bytes > limits.MaxPendingBytes/2)
@@ -115,7 +118,7 @@ func echoCode(code int) int {
 	return code
 }
 
-// closeWS sends a close frame, if none was sent, and closes.
+// closeWS sends a WebSocket close frame, unless one was already sent, and closes c gracefully.
 func (l *loop) closeWS(c *conn, code int, reason string, why Reason) {
 	l.reportEnd(c, why, 0)
 	if c.flags&saidBye == 0 {
@@ -132,7 +135,7 @@ func closeCode(why Reason) int {
 		return ws.CloseNormal
 	case Shutdown, Draining:
 		return ws.CloseGoingAway
-	// Slow is not listed, because a full queue has no space for a close frame.
+	// The reason Slow is not listed, because a full queue has no space for a close frame.
 	case ResumeFailed, AuthFailed, Busy:
 		return ws.CloseTryLater
 	case TooLong:

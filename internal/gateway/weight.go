@@ -29,14 +29,17 @@ type scales struct {
 	without int64 // bytes that connections without a credential use
 	classes [2 * numClasses][]uint32
 	filled  [2 * numClasses / 64]uint64 // bit set of the classes that have connections
-	// check the limit even if total is unchanged, because shedding is unfinished or the limit
-	// changed
+	// look forces a check of the memory limit even if the total is unchanged. It is set if more
+	// connections remain to be closed, or if the limit has changed.
 	look bool
 
-	// These fields are published for other loops, and are as of the last turn.
+	// The following fields are copies that other loops may read. scales.publish updates them once
+	// per turn.
 	held        atomic.Int64
 	heldWithout atomic.Int64
-	heaviest    [2]atomic.Int32 // highest class in use, indexed by with and without; 0 if none
+	// heaviest holds the highest size class in use, or 0 if there is none. Index 0 is for
+	// connections with a credential, and index 1 for connections without one.
+	heaviest [2]atomic.Int32
 }
 
 // withoutShare limits connections without a credential to 1/withoutShare of the memory budget when
@@ -64,7 +67,7 @@ func classOf(n int) uint8 {
 }
 
 // held accounts for a buffer that connections of a loop share. The buffer counts once, for as long
-// as any of them refers to it.
+// as any of these connections refers to it.
 type held struct {
 	size int // bytes
 	refs int
@@ -194,14 +197,15 @@ func (l *loop) unweigh(c *conn) {
 	}
 }
 
-// The values of the parameter whose: connections with a credential, and connections without.
+// These constants select a kind of connection in the parameters named "whose": connections with a
+// credential, or connections without one.
 const (
 	with    = 0
 	without = 1
 )
 
-// top returns the highest size class in use among the connections that whose selects, or 0 if there
-// is none.
+// top returns the highest size class in use, or 0 if there is none. The argument selects the
+// connections with a credential or those without one.
 func (s *scales) top(whose int) int32 {
 	const words = numClasses / 64
 	for i, word := range slices.Backward(s.filled[whose*words : (whose+1)*words]) {
@@ -229,8 +233,8 @@ func (s *scales) publish() (changed bool) {
 	return changed
 }
 
-// firstToGo returns the kind of connections, with or without a credential, to close first in order
-// to get the total down to most bytes.
+// firstToGo returns which kind of connection to close first: those with a credential or those
+// without one. The argument "most" is the total memory use to get down to, in bytes.
 func (g *Gateway) firstToGo(most int64) (whose int) {
 	var sum int64
 	for _, l := range g.loops {
@@ -279,17 +283,19 @@ func (l *loop) keepWithin(budget int) (more bool) {
 const growthStep = 1 << 20
 
 // keepGrowing enforces the memory limit in the middle of a turn, after growth by more than
-// growthStep. Readers of the net engine post more input as soon as the loop has taken the previous
-// piece, so a turn may not end while they keep reading.
+// growthStep. Checking at the end of the turn is not enough with the net engine. Its reader
+// goroutines post more input as soon as the loop has taken the previous piece, so a turn can last
+// as long as they keep reading.
 func (l *loop) keepGrowing() {
 	if l.scales.total-l.scales.held.Load() > growthStep {
 		l.keepWithin(slice)
 	}
 }
 
-// shed closes up to budget of the largest connections, until the total no longer exceeds the
-// argument most. If another loop has a larger connection, shed continues on that loop. It reports
-// whether this loop must continue in its next turn.
+// shed closes the largest connections until the total memory use is at most the number of bytes in
+// "most". The budget limits how many it closes in one call. If another loop has a larger
+// connection, shed continues on that loop. It reports whether this loop must continue in its next
+// turn.
 func (l *loop) shed(most int64, budget int) (more bool) {
 	for l.scales.publish(); l.g.Held() > most; l.scales.publish() {
 		whose := l.g.firstToGo(most)
@@ -315,7 +321,8 @@ func (l *loop) shed(most int64, budget int) (more bool) {
 	return false
 }
 
-// heaviest returns the loop with the largest connection among those that whose selects.
+// heaviest returns the loop that has the largest connection. The argument selects the connections
+// with a credential or those without one.
 func (g *Gateway) heaviest(whose int) *loop {
 	return slices.MaxFunc(g.loops, func(a, b *loop) int {
 		return int(a.scales.heaviest[whose].Load() - b.scales.heaviest[whose].Load())

@@ -36,7 +36,7 @@ func (w *wheel) set(conns *slab[conn], c *conn, deadline uint32) {
 // remove clears the deadline of c.
 func (w *wheel) remove(conns *slab[conn], c *conn) { w.set(conns, c, 0) }
 
-// setLook schedules the check of c's tokens for the second at. If at is 0, it cancels the check.
+// setLook schedules the check of c's tokens for the given second. A value of 0 cancels the check.
 func (w *wheel) setLook(conns *slab[conn], c *conn, at uint32) {
 	c.look = at
 	w.place(conns, c)
@@ -92,8 +92,9 @@ func (w *wheel) takeOut(conns *slab[conn], c *conn) {
 	c.slotTime = 0
 }
 
-// advance moves the wheel to now. It takes each connection that is due out of the wheel and calls
-// expired for it. It visits at most budget connections, and reports whether any are left.
+// advance moves the wheel to the second "now". It takes each connection that is due out of the
+// wheel and passes it to the function "expired". The budget limits how many connections it visits.
+// It reports whether any are left.
 func (w *wheel) advance(conns *slab[conn], now uint32, budget int, expired func(*conn)) (more bool) {
 	for {
 		for slot := &w.slots[w.now%wheelSlots]; *slot != 0; budget-- {
