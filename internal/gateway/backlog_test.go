@@ -16,8 +16,9 @@ import (
 // gated is a store whose calls block until the test releases them.
 type gated struct {
 	*memory.Store
-	beforeRange chan struct{} // if not nil, each read first receives from it
-	// if not nil, each append stores its entries and then blocks until it is closed
+	beforeRange chan struct{} // if not nil, each read first waits for a value from this channel
+	// If afterAppend is not nil, each append stores its entries and then blocks until the channel
+	// is closed.
 	afterAppend chan struct{}
 	appended    chan struct{} // signaled, without blocking, when an append has stored its entries
 	ranged      chan struct{} // signaled, without blocking, after each read
@@ -66,8 +67,8 @@ func expect(t *testing.T, what string, got []string, want ...string) {
 	}
 }
 
-// An unstored message between two stored ones reaches a client that resumes after these are stored
-// but before they are emitted.
+// An unstored message is pushed between two stored ones. A client resumes after the stored messages
+// have been written, but before any of the three is emitted. The client must get all three.
 func TestALiveMessageAmongStoredOnesReachesADeviceThatResumes(t *testing.T) {
 	engines(t, func(t *testing.T, engine gateway.Engine) {
 		s := &gated{Store: memory.New(memory.Config{}), appended: make(chan struct{}, 1), ranged: make(chan struct{}, 1)}
@@ -90,7 +91,7 @@ func TestALiveMessageAmongStoredOnesReachesADeviceThatResumes(t *testing.T) {
 		}
 		defer d.Close()
 		<-s.ranged
-		// All three are in this append, unless the first was taken before the others arrived.
+		// The blocked append covers all three pushes, unless it began before the last two arrived.
 		close(s.afterAppend)
 		<-pushed
 		expect(t, "the device", texts(t, d, 4), "first", "stored", "live", "stored too")

@@ -16,14 +16,14 @@ type void struct {
 	poller
 	bell   chan struct{}
 	writes int64          // number of writes so far; owned by the loop
-	wanted atomic.Int64   // the value of writes to wait for
-	came   chan time.Time // receives the time at which writes reached wanted
+	wanted atomic.Int64   // the number of writes to wait for
+	came   chan time.Time // receives the time at which the wanted number of writes was reached
 }
 
 func newVoid() *void { return &void{bell: make(chan struct{}, 1), came: make(chan time.Time, 1)} }
 
-// expect returns a channel that receives the time at which n more writes have been done. A single
-// goroutine must call it for all writes, before it causes them.
+// expect returns a channel that receives the time at which n more writes have been done. All writes
+// must be announced with expect before they happen, and only one goroutine may call it.
 func (v *void) expect(n int) <-chan time.Time {
 	v.wanted.Add(int64(n))
 	return v.came

@@ -9,8 +9,8 @@ import (
 	"gopush/internal/trust"
 )
 
-// Every receiver of a connection also gets its trust.Caller, so that it makes no trust decision of
-// its own. A protocol gets it from its Session, and a hijacker gets it with the socket.
+// Code that receives a connection also gets the trust.Caller, so that it makes no trust decision of
+// its own. A protocol gets the Caller from its Session, and Service.Hijack gets it with the socket.
 func TestEveryConnectionComesWithItsCaller(t *testing.T) {
 	t.Parallel()
 	caller := reflect.TypeFor[trust.Caller]()

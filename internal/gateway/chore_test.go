@@ -65,8 +65,8 @@ func TestManyAreClosedInSlices(t *testing.T) {
 	})
 }
 
-// Connections join, leave and reuse slots while their key is being kicked. All that were there at
-// the start are closed, and the kick ends.
+// Connections join, leave and reuse slots while the subscribers of their key are being
+// disconnected. All connections that existed at the start must be closed, and the kick must end.
 func TestAKickEndsWhileConnectionsComeAndGo(t *testing.T) {
 	t.Parallel()
 	const connections = 100
@@ -95,7 +95,8 @@ func TestAKickEndsWhileConnectionsComeAndGo(t *testing.T) {
 	}
 }
 
-// A loop that drains delivers what was posted before, and takes no more subscribers.
+// A draining loop delivers the messages that were posted before the drain, and accepts no more
+// subscribers.
 func TestADrainComesAfterWhatWasPosted(t *testing.T) {
 	t.Parallel()
 	const connections = 2 * slice

@@ -21,7 +21,7 @@
 //     resumes, it gets all that are stored.
 //   - A slow, silent or hostile client uses a limited amount of memory and delays no other client.
 //   - A connection belongs to one loop for life. Only the goroutine that holds the loop's lock
-//     accesses it.
+//     accesses the connection.
 //
 // The package does not know about stores, clusters or credentials. Functions in [Config] check
 // tokens, and the packages in internal/protocol define the formats of requests and messages.
@@ -56,15 +56,15 @@
 //
 // A loop waits for its epoll descriptor in Go's own poller. Compared with a thread that blocks in
 // epoll_wait, that needs half the context switches and 5 to 25 % less CPU time. System calls that
-// never block are made as raw calls. If the Go scheduler were notified of them, it would take the
-// processor from a loop that is about to return and wake another thread to use it, which costs 15 %
-// of a push to one subscriber.
+// never block are made as raw calls. If the Go scheduler were notified of these calls, it would
+// take the processor from a loop whose call is about to return, and wake another thread. That costs
+// 15 % of a push to one subscriber.
 //
 // A publishing goroutine puts the message into the loop's inbox and then tries to take the loop's
-// lock. If it succeeds, it delivers the messages itself, so that a single push wakes no thread.
-// That saves 30 % of CPU time and latency. If it fails, the holder of the lock checks the inbox
-// again after unlocking. If there are more than a few subscribers, the loop does the work. An inbox
-// is limited in bytes. While it is full, HTTP publishers wait, and loops stop reading from
+// lock. If it gets the lock, it delivers the messages itself, so that a single push wakes no
+// thread. That saves 30 % of CPU time and latency. If it fails, the holder of the lock checks the
+// inbox again after unlocking. If there are more than a few subscribers, the loop does the work. An
+// inbox is limited in bytes. While it is full, HTTP publishers wait, and loops stop reading from
 // connections that publish.
 //
 // # Sending
@@ -77,22 +77,24 @@
 //
 // After a pass of 1 ms or more, the subscriber set pauses for an eighth of that time, at most 5 ms.
 // Messages that clients push in response to the one just delivered are then sent together. With 8
-// messages in progress, one write contains nearly all of them instead of half.
+// messages in progress, one write then contains nearly all 8, instead of half of them without the
+// pause.
 //
 // The writes of a turn form batches of at most 512. With io_uring a batch needs one system call,
 // and otherwise one sendto per write. Sends never block, so each has finished when the call
-// returns. No buffer has to live longer, and nothing is ever cancelled. A second message for the
-// same connection is appended to a copy of the first, unless it is large. A send through io_uring
-// took 0.8 to 0.9 times as long as send() in C, and a sendto from Go 1.0 to 1.1 times.
+// returns. So no buffer has to outlive the call, and no send is ever cancelled. If a batch gets a
+// second message for the same connection, the two are copied into one write, unless they are large.
+// A send through io_uring took 0.8 to 0.9 times as long as send() in C, and a sendto from Go 1.0 to
+// 1.1 times.
 //
 // # Requests
 //
 // The requests of a connection start, and are answered, in order. Pushes run concurrently. Work for
 // the pool waits for earlier pushes and delays later requests, but only on its own connection. A
-// connection is not read while it has 1,024 pushes or 256 KiB of requests in progress. Unless it is
-// a subscriber, it is also not read while the client does not read its answers. A turn starts at
-// most 256 pushes plus one request, so that a short request that causes much work delays no other
-// client. Requests in progress are applied even if the client disconnects or the node stops.
+// connection is not read while it has 1,024 pushes or 256 KiB of requests in progress. A connection
+// that is not a subscriber is also not read while its client leaves answers unread. A turn starts
+// at most 256 pushes plus one request, so that a short request that causes much work delays no
+// other client. Requests in progress are applied even if the client disconnects or the node stops.
 //
 // Plain pushes over HTTP have their own protocol implementation, because net/http alone takes
 // longer than the push and its delivery together. The request must be in the strictest form of
@@ -143,49 +145,50 @@
 //
 // # Tokens
 //
-// A subscription ends when its token expires. A valid token yields a pass (message.Pass), which
+// A subscription ends when its token expires. Checking a valid token returns a message.Pass, which
 // says when the token must be checked again: after half of its lifetime, and at its end. Package
-// auth defines what counts as a use of a token. The timing wheel keeps the time of the next check
-// for each connection next to its deadline, so no timer or list of tokens is needed. Each loop runs
-// at most 16 checks at a time. While the store does not answer, no client is disconnected. When a
-// token has expired, the client gets the reply -a, or an error as the reply to a blocking Redis
-// command. A Redis subscriber is disconnected without a notice, as Redis itself does, because some
-// client libraries crash on an error that answers no command. A connection with a token uses 24
-// more bytes, for the rest of the token's hash.
+// auth defines what counts as a use of a token. Each loop has a timing wheel for the deadlines of
+// its connections. The wheel also keeps the time of each connection's next check, so no timer or
+// list of tokens is needed. Each loop runs at most 16 checks at a time. While the store does not
+// answer, no client is disconnected. When a token has expired, the client gets the reply -a, or an
+// error as the reply to a blocking Redis command. A Redis subscriber is disconnected without a
+// notice, as Redis itself does, because some client libraries crash on an error that answers no
+// command. A connection with a token uses 24 more bytes, for the rest of the token's hash.
 //
 // # Memory
 //
 // The memory use of a connection is the allocated size of its pending output, partial input,
 // requests in progress and catch-up pages. Frames that are pending for several connections count
 // once. If the total exceeds max_memory_bytes, the connections that use most are closed, whichever
-// loop they are on. No connection is closed while another one uses a quarter more. Only connections
-// that use memory are tracked, in size classes, so that the largest is found immediately. Each loop
-// publishes its total and its highest class once per turn.
+// loop they are on. No connection is closed while another one uses over 25 % more memory. Only
+// connections that use memory are tracked, in size classes, so that the largest is found
+// immediately. Once per turn, each loop makes its total and its highest size class visible to the
+// other loops.
 //
 // Catch-ups leave a quarter of the memory budget free, and wait for memory before they read a page.
-// If none of them gets any for 5 s, the largest connections are closed. Replies of read commands
-// and pages may use a quarter of the budget while they are being read (pages.go). With an embedded
-// store, twice as many commands read at once as there are processors. Request bodies in net/http
-// have an additional quarter, and each counts with twice its length. The process uses at most twice
-// the limit, since the garbage collector leaves as much garbage as there is live memory. Idle
-// connections, the caches of the store, and the inboxes (8 MiB of payload per loop) come on top of
-// that.
+// If no catch-up obtains memory for 5 s, the largest connections are closed. Replies of read
+// commands and pages may use a quarter of the budget while they are being read (pages.go). With an
+// embedded store, twice as many commands read at once as there are processors. Request bodies in
+// net/http have an additional quarter, and each body counts as twice its length. The process uses
+// at most twice the limit, since the garbage collector leaves as much garbage as there is live
+// memory. Idle connections, the caches of the store, and the inboxes (8 MiB of payload per loop)
+// come on top of that.
 //
 // # Draining
 //
 // One goroutine paces all loops. It allows a few disconnects, waits until the loops have made them,
 // and then pauses. It does not make up for a pause that was too long, and its pace is a tenth below
-// the limit, so that no second has more than drain_rate disconnects even if some notices are
-// delayed in transit. If drain_timeout would not suffice, it counts the remaining subscribers and
+// the limit. So no second has more than drain_rate disconnects, even if some notices are delayed in
+// transit. If drain_timeout would not suffice, the goroutine counts the remaining subscribers and
 // speeds up. A subscriber first gets its pending messages and then the retry time. In a cluster the
 // client may retry immediately, since the pace is chosen so that the other nodes can take the
-// clients. A single node gives all clients the same delay until it runs again, so that they return
-// at the pace at which they left.
+// clients. A node without a cluster gives all clients the same delay, which lasts until the node
+// runs again. The clients therefore return at the pace at which they left.
 //
 // # Slow clients
 //
 // When pending output exceeds max_pending_bytes or max_pending_messages, the setting slow_consumers
-// decides what happens. An empty queue accepts any single message. With the policy latest, the
+// decides what happens. An empty queue accepts any single message. With the policy "latest", the
 // newest unstored message of a key is kept outside the queue and is encoded when it is sent.
 // Nothing is ever removed from a queue, because part of it may already be written or encrypted.
 // Policies apply from the moment a socket accepts fewer bytes than it was given. If a stored
@@ -195,16 +198,16 @@
 // # TLS
 //
 // Package crypto/tls runs between the socket and the session, without a goroutine. It reads the
-// ciphertext that the loop has received. When that is used up, it gets a temporary net.Error. It
-// does not remember such an error, so the next read continues, even within a record. Output is
-// encrypted into a buffer of the loop and sent with the batch, so pending output is ciphertext. A
-// turn decrypts at most 16 KiB per connection. An idle connection has no buffers, because those of
-// crypto/tls are released through its unexported fields (release.go).
+// ciphertext that the loop has received. When the ciphertext is used up, crypto/tls gets a
+// temporary net.Error. It does not remember such an error, so the next read continues, even within
+// a record. Output is encrypted into a buffer of the loop and sent with the batch, so pending
+// output is ciphertext. A turn decrypts at most 16 KiB per connection. An idle connection has no
+// buffers, because those of crypto/tls are released through its unexported fields (release.go).
 //
 // Only the handshake cannot be interrupted, so it has a goroutine, with at most 4,096 at a time.
 // The goroutine starts when the client's first record is complete, so clients that send nothing
-// cost none. Only as many handshakes compute at once as there are processors, so that they do not
-// delay the loops.
+// cost no goroutine. Only as many handshakes compute at once as there are processors, so that they
+// do not delay the loops.
 //
 // # Size of an idle connection
 //

@@ -9,8 +9,8 @@ import (
 	"gopush/internal/wire/ws"
 )
 
-// A WebSocket gets each message as one frame, which is compressed if compression was negotiated and
-// makes it shorter.
+// A WebSocket client gets each message as one frame. The frame is compressed if compression was
+// negotiated and makes the message shorter.
 func TestMessagesOfAWebSocketAreFrames(t *testing.T) {
 	t.Parallel()
 	l, _ := newBenchLoop(t)

@@ -14,7 +14,8 @@ import (
 )
 
 // With the net.Conn engine, every write takes a while. Bytes that are being written must not count
-// as pending, or every second message would get a fast reader closed as slow.
+// as pending. Otherwise a fast reader would be closed as slow whenever a second message arrives
+// during a write.
 func TestWhatIsBeingWrittenDoesNotWait(t *testing.T) {
 	t.Parallel()
 	g, hub, ln := newTestGateway(t, EngineNet)

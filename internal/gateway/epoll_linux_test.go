@@ -13,7 +13,8 @@ import (
 	"gopush/internal/wire/http1"
 )
 
-// However wake and silence interleave, a later call of wake is not lost.
+// However calls of epoll.wake and epoll.silence interleave, a later call of epoll.wake still wakes
+// the loop.
 func TestABellThatWasSilencedRingsAgain(t *testing.T) {
 	t.Parallel()
 	p, err := newPoller(new(Config), new(atomic.Int64))
@@ -41,8 +42,8 @@ func TestABellThatWasSilencedRingsAgain(t *testing.T) {
 	}
 }
 
-// A large burst of pushes from one connection is spread over several turns, so that others are
-// served in between.
+// A large burst of pushes from one connection is spread over several turns of the loop, so that
+// other connections are served in between.
 func TestOneTurnReadsALittleOfWhoPushes(t *testing.T) {
 	t.Parallel()
 	g, _, _ := newTestGateway(t, EngineEpoll)

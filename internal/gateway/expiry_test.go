@@ -48,14 +48,14 @@ func (f *tokenLoop) register(key string, lifetime time.Duration) {
 	}
 }
 
-// tokenClient is a connection with a copy of its descriptor, by which its output can be found after
-// it is closed.
+// tokenClient is a connection with a copy of its descriptor. The test uses the copy to find the
+// connection's output after the connection is closed.
 type tokenClient struct {
 	*conn
 	fd int32
 }
 
-// connect adds a client that sends lines, and discards the answers.
+// connect adds a client that sends the given commands. The answers are discarded.
 func (f *tokenLoop) connect(lines ...string) tokenClient {
 	f.t.Helper()
 	c := f.dial()
@@ -70,7 +70,7 @@ func (f *tokenLoop) connect(lines ...string) tokenClient {
 	return tokenClient{c, c.fd}
 }
 
-// pass lets time pass, second by second.
+// pass advances the clocks by d, one second at a time, and runs the loop after each second.
 func (f *tokenLoop) pass(d time.Duration) {
 	for ; d > 0; d -= time.Second {
 		f.now, f.start = f.now.Add(time.Second), f.start.Add(-time.Second)

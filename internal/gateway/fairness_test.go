@@ -36,8 +36,9 @@ func TestASlowConnectionDelaysNoOther(t *testing.T) {
 	}
 }
 
-// A broadcast to very many subscribers is sent in portions. The loop polls its sockets after each,
-// the publisher does only a few writes, and a message of another key does not wait for the end.
+// A broadcast to very many subscribers is sent in portions, and the loop polls its sockets after
+// each portion. The publisher does only a few writes itself. A message of another key does not wait
+// for the end of the broadcast.
 func TestABroadcastGoesOutInSlices(t *testing.T) {
 	t.Parallel()
 	const connections = 5000

@@ -81,7 +81,8 @@ type fakeKey struct {
 	ref     uint32
 	count   int
 	last    int64 // ID of the last message
-	// by message ID: true if stored, false if unstored; deleted messages have no entry
+	// needed maps each message ID to true if the message is stored, and to false if it is unstored.
+	// Deleted messages have no entry.
 	needed map[int64]bool
 	stored []message.Message // the messages that Resume can read
 }
@@ -212,8 +213,8 @@ func (f *fanout) took(fd int32, b []byte) {
 	}
 }
 
-// missing returns the first ID below upto that r should have received but has not, or 0 if there is
-// none.
+// missing returns the first message ID that r should have received but has not, or 0 if there is
+// none. It considers only IDs below the argument "upto".
 func (f *fanout) missing(r *reader, upto int64) int64 {
 	dropped := f.loop.g.Stats.DroppedLive.Load()+f.loop.g.Stats.DroppedSlow.Load() > 0
 	for mid := r.seen + message.MidStep; mid < upto; mid += message.MidStep {
@@ -225,7 +226,8 @@ func (f *fanout) missing(r *reader, upto int64) int64 {
 	return 0
 }
 
-// join adds a connection; with mid >= 0 it resumes.
+// join adds a connection that subscribes to key. If mid is not negative, the connection resumes
+// after that message ID.
 func (f *fanout) join(key string, mid int64) {
 	f.fds++
 	c := f.loop.add(&Listener{}, f.fds)

@@ -50,7 +50,7 @@ func TestWhoResumesMissesNothing(t *testing.T) {
 		k := f.keys.keys["o"]
 		post := func(t *rapid.T) { f.keys.post("o", rapid.Bool().Draw(t, "stored")) }
 		read := func(*rapid.T) { f.read() }
-		burst := 10 // messages; a burst larger than the catch-up buffer loses unstored ones
+		burst := 10 // messages; if a burst exceeds the catch-up buffer, unstored messages are lost
 		if rapid.Bool().Draw(t, "bursts overflow") {
 			burst = heldMessages * 3 / 2
 		}
@@ -82,7 +82,7 @@ func (f *fanout) burst(t *rapid.T, most int) {
 	}
 }
 
-// with adds the actions on connections and on the loop that all model tests share.
+// with adds to the given map the actions that all model tests share, and returns the map.
 func (f *fanout) with(actions map[string]func(*rapid.T)) map[string]func(*rapid.T) {
 	to := func(what func(c *conn)) func(*rapid.T) {
 		return func(t *rapid.T) {
@@ -123,7 +123,8 @@ func TestDeliveringToManyAllocatesForTheMessageOnly(t *testing.T) {
 	}
 }
 
-// While the last page is being read, more messages are posted than the catch-up buffer holds.
+// While the last page is being read, more messages are posted than the catch-up buffer holds. The
+// client must still get all of them, from the store.
 func TestWhatOverflowsWhileAPageIsReadIsReadAgain(t *testing.T) {
 	t.Parallel()
 	f := newFanout(t.Fatalf, "o")

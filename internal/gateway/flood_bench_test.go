@@ -27,7 +27,7 @@ func takeFlood(*http1.Request) ([]message.Push, func([]byte, []message.Receipt, 
 	return pushes, func(dst []byte, _ []message.Receipt, _ bool) []byte { return append(dst, floodAnswer...) }
 }
 
-// flood pushes n times without waiting, and returns when all is answered.
+// flood sends n pushes without waiting for their answers, and returns when all have been answered.
 func flood(addr string, n int) error {
 	c, err := net.Dial("tcp", addr)
 	if err != nil {

@@ -83,7 +83,8 @@ type device struct {
 	r *bufio.Reader
 }
 
-// subscribe connects a subscriber of key; with mid >= 0 it resumes.
+// subscribe connects a subscriber of key. If mid is not negative, the subscriber resumes after that
+// message ID.
 func subscribe(addr, key string, mid int64) (*device, error) {
 	return subscribeOver(net.Dialer{}, addr, key, mid)
 }
@@ -119,8 +120,8 @@ func subscribeOver(dialer net.Dialer, addr, key string, mid int64) (*device, err
 
 var errNoMessage = errors.New("no error")
 
-// next returns the ID, previous ID and text of the next message. gap reports whether a gap notice
-// preceded it.
+// next returns the ID, previous ID and text of the next message. The result "gap" reports whether a
+// gap notice preceded the message.
 func (d *device) next() (mid, prev int64, text string, gap bool, err error) {
 	head, err := d.r.ReadString('\n')
 	if strings.HasPrefix(head, "+g ") {
@@ -145,7 +146,7 @@ func (d *device) next() (mid, prev int64, text string, gap bool, err error) {
 	return m.Mid, m.Prev, m.Msg, gap, nil
 }
 
-// engines runs test over all engines, and over TLS.
+// engines runs the given test with each I/O engine, and once over TLS.
 func engines(t *testing.T, test func(*testing.T, gateway.Engine)) {
 	for name, engine := range map[string]gateway.Engine{"io_uring": gateway.EngineRing, "epoll": gateway.EngineEpoll, "net": gateway.EngineNet, "tls": overTLS} {
 		t.Run(name, func(t *testing.T) {

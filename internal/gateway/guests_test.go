@@ -30,7 +30,7 @@ type guest struct {
 }
 
 // startHost starts a gateway whose admin listener hijacks links and RPC connections. The listener
-// uses TLS if secure is not nil.
+// uses TLS if a TLS configuration is given.
 func startHost(t *testing.T, engine gateway.Engine, secure *tls.Config) (g *redisGateway, links, rpc chan guest) {
 	t.Helper()
 	g = startRedis(t, engine)
@@ -65,7 +65,7 @@ func isRPC(b []byte) gateway.Match {
 	return gateway.No
 }
 
-// hosts runs test over all engines, and TLS.
+// hosts runs the given test with each I/O engine, and with TLS.
 func hosts(t *testing.T, test func(t *testing.T, engine gateway.Engine, secure *tls.Config)) {
 	engines(t, func(t *testing.T, engine gateway.Engine) { test(t, engine, nil) })
 	t.Run("tls", func(t *testing.T) {
@@ -89,7 +89,7 @@ func selfSigned(t testing.TB) *tls.Config {
 	return &tls.Config{Certificates: []tls.Certificate{{Certificate: [][]byte{cert}, PrivateKey: key}}}
 }
 
-// dialHost connects, with TLS if secure.
+// dialHost connects to addr. It uses TLS if the argument "secure" is true.
 func dialHost(t *testing.T, addr string, secure bool) net.Conn {
 	t.Helper()
 	c, err := net.Dial("tcp", addr)
@@ -104,8 +104,8 @@ func dialHost(t *testing.T, addr string, secure bool) net.Conn {
 	return c
 }
 
-// wantGuest checks that a connection is hijacked, that its receiver gets all of text, and that the
-// receiver can write to peer.
+// wantGuest checks that a connection is hijacked, that the hijacker can read the whole text from
+// it, and that the peer gets what the hijacker writes.
 func wantGuest(t *testing.T, guests chan guest, peer net.Conn, text string) {
 	t.Helper()
 	var g guest

@@ -31,7 +31,7 @@ func newBenchLoop(tb testing.TB) (*loop, *channel.Hub) {
 	return g.loops[0], hub
 }
 
-// dial adds a connection whose first input is hello.
+// dial adds a connection and passes it the given bytes as its first input.
 func (l *loop) dial(hello []byte) *conn {
 	l.newTurn()
 	c := l.add(&Listener{}, 7)
@@ -46,7 +46,7 @@ func upgradeRequest(key string) []byte {
 		"Sec-WebSocket-Version: 13\r\nSec-WebSocket-Key: dGhlIHNhbXBsZSBub25jZQ==\r\n\r\n", key)
 }
 
-// greetings build the subscription request of each protocol.
+// greetings holds, for each protocol, a function that builds a subscription request.
 var greetings = map[string]func(key string) []byte{"resp": subCommand, "ws": upgradeRequest}
 
 // beats holds the heartbeat of each protocol.
@@ -66,7 +66,7 @@ func BenchmarkSubscribe(b *testing.B) {
 	}
 }
 
-// A heartbeat comes and is answered.
+// The loop receives a heartbeat and answers it.
 func BenchmarkHeartbeat(b *testing.B) {
 	for name, beat := range beats {
 		b.Run(name, func(b *testing.B) {
@@ -102,7 +102,7 @@ func BenchmarkInbox(b *testing.B) {
 	}
 }
 
-// pass puts a message in and takes it out.
+// pass puts a message into the inbox and takes it out again.
 func (b *inbox) pass(m *message.Message) {
 	b.putMessage(nil, 1, m)
 	b.giveBack(b.take())
@@ -155,7 +155,8 @@ func BenchmarkResume(b *testing.B) {
 			b.ReportAllocs()
 			for b.Loop() {
 				c := l.dial(hello)
-				l.g.pool.next(nil)() // reads, and posts the page
+				// Run the pool job, which reads the page and passes it to the loop.
+				l.g.pool.next(nil)()
 				if c.resuming() != nil {
 					b.Fatal("the device is not live")
 				}

@@ -18,8 +18,8 @@ import (
 	"gopush/internal/message"
 )
 
-// comer connects over RESP, or over WebSocket if web is true, and subscribes to "k". It returns
-// "in" on success, and otherwise the answer with the retry time.
+// comer connects and subscribes to the key "k". It uses WebSocket if the argument "web" is true,
+// and RESP otherwise. It returns "in" on success, and otherwise the answer with the retry time.
 func comer(addr string, web bool) (answer string, err error) {
 	c, err := net.DialTimeout("tcp", addr, patience)
 	if err != nil {
@@ -47,8 +47,8 @@ func comer(addr string, web bool) (answer string, err error) {
 	return resp.Status + " " + resp.Header.Get("Retry-After"), nil
 }
 
-// checkSlowly makes each token check take a while, and records the highest number of concurrent
-// checks in worst.
+// checkSlowly makes each token check take a while. It records the highest number of concurrent
+// checks in the counter "worst".
 func checkSlowly(cfg *gateway.Config, worst *atomic.Int64) {
 	var checking atomic.Int64
 	cfg.Limits.FirstPacketTimeout = patience // Avoid timeouts on a slow machine.
@@ -63,8 +63,8 @@ func checkSlowly(cfg *gateway.Config, worst *atomic.Int64) {
 	}
 }
 
-// storm starts comers clients that retry until they are admitted. It returns the number of
-// rejections with a retry time over WebSocket and over RESP.
+// storm starts the given number of clients, which retry until they are admitted. It returns how
+// many rejections with a retry time there were over WebSocket and over RESP.
 func storm(t *testing.T, addr string, comers int) (webs, resps int64) {
 	t.Helper()
 	var coming sync.WaitGroup
@@ -97,7 +97,7 @@ func storm(t *testing.T, addr string, comers int) (webs, resps int64) {
 	return told[0].Load(), told[1].Load()
 }
 
-// When connection setup is slow, no more clients than max_joining go through it at once. The others
+// When connection setup is slow, at most max_joining clients are being set up at once. The others
 // wait.
 func TestAStormWaitsToJoin(t *testing.T) {
 	t.Parallel()

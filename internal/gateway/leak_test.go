@@ -105,7 +105,8 @@ func TestNothingIsLeftOfConnections(t *testing.T) {
 	}
 }
 
-// visitAll runs a gateway until all visits have been made, many at once, while messages are pushed.
+// visitAll runs a gateway and tries all client behaviors from the function visits against it. Many
+// clients run at once, while messages are pushed.
 func visitAll(t *testing.T, engine Engine, secure *tls.Config) {
 	g, hub, ln := newTestGateway(t, engine)
 	if secure != nil {
@@ -165,11 +166,11 @@ func pushUntil(hub *channel.Hub, stop chan struct{}) {
 		hub.Publish(context.Background(), []message.Push{{
 			Key: fmt.Sprint("k", i%3), Payload: make([]byte, rand.IntN(2000)), Expire: time.Duration(i%2) * time.Minute,
 		}})
-		time.Sleep(100 * time.Microsecond) // the visitors need the processor, too
+		time.Sleep(100 * time.Microsecond) // Leave processor time for the clients.
 	}
 }
 
-// checkEmpty checks that a loop without connections has no state left of them.
+// checkEmpty checks that a loop keeps no state of connections after all have been closed.
 func checkEmpty(t *testing.T, l *loop) {
 	t.Helper()
 	eventually(t, "messages to deliver", func() (int, bool) {
@@ -226,7 +227,7 @@ func openFiles(t *testing.T) int {
 	return len(all)
 }
 
-// eventually polls done until it returns true, and fails the test after a timeout.
+// eventually polls the function "done" until it returns true, and fails the test after a timeout.
 func eventually(t *testing.T, what string, done func() (int, bool)) {
 	t.Helper()
 	deadline := time.Now().Add(15 * time.Second)

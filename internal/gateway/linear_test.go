@@ -66,8 +66,9 @@ func TestWaitingRequestsAreNotCopiedAgainAndAgain(t *testing.T) {
 	}
 }
 
-// The test puts an empty line into the part of the head that the gateway has seen, so it fails if
-// that part is searched again.
+// Request headers that arrive byte by byte are searched for their end only once. The test puts an
+// empty line into the part that the gateway has already searched. If the gateway searched that part
+// again, it would take the headers as complete.
 func TestTricklingHeadIsSearchedOnce(t *testing.T) {
 	t.Parallel()
 	p, field := newPublisher(t), "Accept: a\r\n"

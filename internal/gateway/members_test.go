@@ -8,7 +8,7 @@ import (
 	"pgregory.net/rapid"
 )
 
-// After any sequence of additions and removals, next visits the members in ascending order.
+// After any sequence of additions and removals, members.next visits the members in ascending order.
 func TestMembersAreGoneThroughInOrder(t *testing.T) {
 	t.Parallel()
 	rapid.Check(t, func(t *rapid.T) {

@@ -48,7 +48,7 @@ func BenchmarkMillion(b *testing.B) {
 // An idle connection with a key of its own uses no more heap than the package comment promises.
 // That includes its slot in the loop, its channel, its key and its map entry.
 func TestAnIdleConnectionCostsLittleHeap(t *testing.T) {
-	const n = 30_000 // maps grow by doubling, and this is just after a growth step
+	const n = 30_000 // Maps grow by doubling, and this number is just after a growth step.
 	s := newCrowd(t, n, func(i int) string { return fmt.Sprintf("user%07d", i) })
 	if got := s.heapPerConn(); got > 271 {
 		t.Errorf("each of %d connections takes %.0f bytes of heap, want at most 271", n, got)
@@ -102,7 +102,8 @@ func subCommand(key string) []byte {
 	return fmt.Appendf(nil, "*5\r\n$3\r\nsub\r\n$%d\r\n%s\r\n$5\r\n86400\r\n$0\r\n\r\n$1\r\n1\r\n", len(key), key)
 }
 
-// runBoth runs a hub and a gateway until stop, which waits for their end.
+// runBoth runs a hub and a gateway. The returned function stops both and waits until they have
+// ended.
 func runBoth(hub *channel.Hub, g *Gateway) (stop func()) {
 	ctx, cancel := context.WithCancel(context.Background())
 	var running sync.WaitGroup
@@ -189,8 +190,8 @@ func liveHeap() uint64 {
 	return m.HeapAlloc
 }
 
-// collectAlways disables automatic garbage collection and instead collects continuously until stop
-// is called.
+// collectAlways disables automatic garbage collection and instead collects continuously until the
+// returned function is called.
 func collectAlways() (stop func()) {
 	percent := debug.SetGCPercent(-1)
 	ctx, cancel := context.WithCancel(context.Background())
@@ -219,7 +220,8 @@ func readGC() gcCost {
 	return gcCost{samples[0].Value.Float64(), samples[1].Value.Float64Histogram()}
 }
 
-// longest returns the longest pause since before, in seconds, rounded up.
+// longest returns the longest garbage collection pause between an earlier reading and c, in
+// seconds, rounded up.
 func (c gcCost) longest(before gcCost) (seconds float64) {
 	for i, n := range c.pauses.Counts {
 		if n > before.pauses.Counts[i] {

@@ -17,8 +17,8 @@ import (
 	"gopush/internal/redis"
 )
 
-// far is a hub for which every key except "near" is remote. Approach sends the key to asked and
-// returns the next value from answer.
+// far is a hub for which every key except "near" is remote. Its Approach method sends the key on
+// the channel "asked" and returns the next value from the channel "answer".
 type far struct {
 	*channel.Hub
 	asked      chan string
@@ -62,7 +62,7 @@ func send(t *testing.T, addr, text string) net.Conn {
 	return c
 }
 
-// wantText checks that the next bytes from c are want.
+// wantText checks that the next bytes from c equal the given string.
 func wantText(t *testing.T, c net.Conn, want string) {
 	t.Helper()
 	got := make([]byte, len(want))

@@ -17,13 +17,14 @@ import (
 )
 
 // An address that exhausts a shared resource must not delay other addresses. In these tests, the
-// clients that exhaust it connect from crowded, and the others from 127.0.0.1.
+// clients that exhaust the resource connect from 127.0.0.2, and the others from 127.0.0.1.
 const (
 	crowded      = "127.0.0.2"
 	atMostLonger = time.Second // the extra delay that other clients may see
 )
 
-// subscription is the command that subscribes to key with token, after the message mid.
+// subscription returns the command that subscribes to key with the given token, and resumes after
+// the message ID mid.
 func subscription(key, token string, mid int) string {
 	args := []string{"sub", key, "60", token, "1", fmt.Sprint(mid)}
 	text := fmt.Sprintf("*%d\r\n", len(args))
@@ -33,7 +34,7 @@ func subscription(key, token string, mid int) string {
 	return text
 }
 
-// awaitCount waits until count returns at least want.
+// awaitCount waits until the function "count" returns at least the wanted value.
 func awaitCount(t *testing.T, what string, want int64, count func() int64) {
 	t.Helper()
 	for end := time.Now().Add(patience); count() < want; time.Sleep(time.Millisecond) {
@@ -77,8 +78,8 @@ func TestOneAddressThatJoinsKeepsNoOtherWaiting(t *testing.T) {
 }
 
 // Clients of one address request a backlog and do not read it, which uses up the memory for
-// catch-ups. Other clients must still get their backlogs.
-// Not parallel, so that the crowd's reads finish in time.
+// catch-ups. Other clients must still get their backlogs. The test does not run in parallel, so
+// that the store reads for the first address finish in time.
 func TestOneAddressThatDoesNotReadKeepsNoOtherWaiting(t *testing.T) {
 	g := start(t, gateway.EngineAuto, func(cfg *gateway.Config) {
 		cfg.Limits.MaxMemory, cfg.Limits.MaxPendingBytes = 4<<20, 4<<20
@@ -119,8 +120,8 @@ func TestOneAddressThatDoesNotReadKeepsNoOtherWaiting(t *testing.T) {
 }
 
 // catchUp returns the shortest time, of several tries, that a client needs to get its missed
-// messages. A busy machine slows down some tries, whereas an address that hoards memory slows down
-// all.
+// messages. The minimum is used because a busy machine slows down only some tries, whereas an
+// address that uses up the memory slows down all of them.
 func (g *server) catchUp(t *testing.T, missed int) time.Duration {
 	t.Helper()
 	best := patience
@@ -139,8 +140,9 @@ func (g *server) catchUp(t *testing.T, missed int) time.Duration {
 		switch {
 		case errors.Is(err, os.ErrDeadlineExceeded):
 			t.Fatal(err)
-		// Otherwise the client was closed, because a page that is larger than estimated can briefly
-		// make it the largest connection.
+		// Other errors mean that the client was closed, and the try does not count. That can happen
+		// because a page that is larger than estimated briefly makes the client the largest
+		// connection.
 		case err == nil:
 			best = min(best, time.Since(began))
 		}

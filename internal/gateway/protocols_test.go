@@ -86,8 +86,8 @@ func (ln *Listener) ServePushes(pushers Pushers) {
 	ln.ServeFirst(Service{Protocol: p, Match: p.Match, Requests: true})
 }
 
-// subscribeTo subscribes c to key with the subscriber protocol. If after is not negative, c resumes
-// after that ID.
+// subscribeTo subscribes c to key with the subscriber protocol. If the argument "after" is not
+// negative, c resumes after that message ID.
 func (l *loop) subscribeTo(c *conn, key string, after int64) {
 	words := []string{"sub", key, "60", "", "1"}
 	if after >= 0 {

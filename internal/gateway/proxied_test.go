@@ -26,8 +26,8 @@ func trusting(t *testing.T, engine gateway.Engine, set func(*gateway.Limits)) *s
 	})
 }
 
-// bare runs test with all engines but without the TLS relay, because a PROXY header must precede
-// TLS.
+// bare runs the given test with each I/O engine. It omits the TLS relay, because a PROXY header
+// must precede TLS.
 func bare(t *testing.T, test func(*testing.T, gateway.Engine)) {
 	for name, engine := range map[string]gateway.Engine{"io_uring": gateway.EngineRing, "epoll": gateway.EngineEpoll, "net": gateway.EngineNet} {
 		t.Run(name, func(t *testing.T) {
@@ -181,7 +181,7 @@ func TestStrangersDoNotSayWhereTheyComeFrom(t *testing.T) {
 	})
 }
 
-// via connects a subscriber with a PROXY header that names source as the client.
+// via connects a subscriber and sends a PROXY header with the given source as the client address.
 func via(addr, source string) (*device, error) {
 	c, err := net.Dial("tcp", addr)
 	if err != nil {

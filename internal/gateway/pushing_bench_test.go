@@ -12,12 +12,13 @@ import (
 	"gopush/internal/web"
 )
 
-// chinese128 is as long as payload128, and text that is not ASCII.
+// chinese128 is a payload with non-ASCII text that has the same length as payload128.
 var chinese128 = []byte(`{"from":"李雷","text":"` + strings.Repeat("今天天气很好", 5) + `","n":123456}`)
 
-// publishing adds a publisher and a subscriber of the same key to one loop. It returns a function
-// that feeds the publisher one read with pipelined unstored pushes of payload, and runs the loop
-// until they are delivered.
+// publishing adds a publisher and a subscriber of the same key to one loop, and returns a function.
+// That function passes unstored pushes of the payload to the publisher's connection in a single
+// read, and runs the loop until they are delivered. The argument "pipelined" is the number of
+// pushes.
 func publishing(tb testing.TB, payload []byte, pipelined int) func() {
 	tb.Helper()
 	l, hub := newBenchLoop(tb)
@@ -30,7 +31,7 @@ func publishing(tb testing.TB, payload []byte, pipelined int) func() {
 	ln.ServePushes(h.Pushes)
 	l.g.listeners = append(l.g.listeners, ln)
 	l.dial(subCommand("user0000001"))
-	// This loads the key.
+	// This push makes the hub load the key before the measurement.
 	hub.Publish(tb.Context(), []message.Push{{Key: "user0000001", Payload: payload128}})
 	c := l.add(ln, 8)
 	one := fmt.Appendf(nil, "POST /v1/push/user0000001?expire=0 HTTP/1.1\r\nHost: 127.0.0.1:6970\r\nUser-Agent: Go-http-client/1.1\r\n"+
@@ -46,7 +47,7 @@ func publishing(tb testing.TB, payload []byte, pipelined int) func() {
 	}
 }
 
-// A push comes over HTTP, is answered and delivered.
+// The loop receives a push over HTTP, answers it and delivers the message.
 func BenchmarkPush(b *testing.B) {
 	for text, payload := range map[string][]byte{"ASCII": payload128, "Chinese": chinese128} {
 		for _, pipelined := range []int{1, 16} {

@@ -124,7 +124,7 @@ func request(path string, body int) string {
 
 func (p *publisher) conn() *conn { return p.loop.find(p.id) }
 
-// turn does what a loop does between two waits.
+// turn runs one iteration of the loop, without polling for events.
 func (p *publisher) turn() {
 	p.loop.mu.Lock()
 	defer p.loop.mu.Unlock()
@@ -184,8 +184,8 @@ func (p *publisher) settle() {
 	}
 }
 
-// requests returns random requests and the expected answers. If other is true, it appends requests
-// for net/http.
+// requests returns random requests and the expected answers. If the argument is true, it appends
+// requests that must go to net/http.
 func requests(other bool) (sent, answers string) {
 	for i := range rand.IntN(200) {
 		path := fmt.Sprint("/", i)
@@ -295,7 +295,7 @@ func (p *publisher) checkEnd(t *testing.T, other bool, fed string) {
 	}
 }
 
-// A request may come in any two pieces.
+// Requests are answered correctly wherever their bytes are split into two reads.
 func TestARequestThatPushesIsCutAnywhere(t *testing.T) {
 	t.Parallel()
 	sent, want := request("/1", 10)+request("/2", 0)+request("/3", 5), "/1\n/2\n/3\n"
@@ -366,7 +366,7 @@ func TestPushesOutliveTheirConnection(t *testing.T) {
 	p, idle := newPublisher(t), make(chan struct{}, 1)
 	p.keys.late = func() bool { return true }
 	p.feed(request("/1", 10) + request("/2", 10) + request("/3", 10))
-	p.answer(1) // Its answer waits for that of the first request.
+	p.answer(1) // The answer to the second request waits for the answer to the first.
 	p.turn()
 	p.loop.hangUp(p.conn(), Failed)
 	if p.loop.endPushes(idle); len(idle) != 0 {
@@ -440,7 +440,8 @@ func TestADripDoesNotKeepAConnection(t *testing.T) {
 	}
 }
 
-// A few bytes can ask for very many pushes: a turn begins only some of them, and the rest follows.
+// A few bytes of input can ask for very many pushes. One turn of the loop starts only some of them,
+// and later turns start the rest.
 func TestATurnBeginsOnlySomePushes(t *testing.T) {
 	t.Parallel()
 	p := newPublisher(t)
@@ -461,7 +462,8 @@ func TestATurnBeginsOnlySomePushes(t *testing.T) {
 }
 
 // The inboxes are full when a buffered request is due, but have space again when the loop decides
-// whether to keep reading. It must not read, because the buffered request may be for net/http.
+// whether to keep reading. The loop must not read, because the buffered request may have to be
+// handed over to net/http.
 func TestNothingIsReadBehindWhatWaits(t *testing.T) {
 	t.Parallel()
 	p := newPublisher(t)
@@ -477,8 +479,8 @@ func TestNothingIsReadBehindWhatWaits(t *testing.T) {
 	}
 }
 
-// greedyEngine makes one connection request more than a turn's effort in every turn. In the first
-// turn, a second connection requests one push.
+// greedyEngine simulates two connections. In every turn of the loop, the first requests more pushes
+// than a turn may start. The second requests one push, in the first turn.
 type greedyEngine struct {
 	*pushEngine
 	greedy, modest *conn

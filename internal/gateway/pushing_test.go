@@ -19,7 +19,7 @@ import (
 	"gopush/internal/web"
 )
 
-// failing is a store that cannot store for some keys.
+// failing is a store whose appends report errors for the keys "away" and "late".
 type failing struct{ *memory.Store }
 
 func (f failing) Append(ctx context.Context, entries []channel.Entry) []error {
@@ -149,8 +149,8 @@ func lastRequests() []string {
 	}
 }
 
-// Any mix of plain, other and incomplete requests gets the same answers and pushes the same
-// messages, whether the loops or net/http serve the plain ones.
+// Any mix of plain pushes, other requests and incomplete requests gets the same answers and pushes
+// the same messages, whether the loops or net/http serve the plain pushes.
 func TestLoopsAnswerAsNetHTTPDoes(t *testing.T) {
 	engines(t, func(t *testing.T, engine gateway.Engine) {
 		loops, plain := startAdmin(t, engine, true, nil), startAdmin(t, engine, false, nil)
@@ -181,7 +181,7 @@ func TestLoopsAnswerAsNetHTTPDoes(t *testing.T) {
 	})
 }
 
-// cut cuts b into pieces.
+// cut splits b into pieces of random length.
 func cut(b string) (pieces []string) {
 	for len(b) > 0 {
 		n := min(len(b), 1+rand.IntN(1+rand.IntN(2000)))

@@ -16,9 +16,9 @@ import (
 	"gopush/internal/gateway"
 )
 
-// everything is a RESP3 client that randomly combines all its features and checks what it receives.
-// One publisher pushes the numbered messages of a key in order, and the even ones are stored. So a
-// subscriber must see consecutive numbers.
+// everything is a RESP3 client that randomly combines subscriptions, blocking reads and pipelines,
+// and checks what it receives. One publisher pushes the numbered messages of a key in order, so a
+// subscriber must see consecutive numbers. The messages with even numbers are stored.
 type everything struct {
 	net.Conn
 	r    *bufio.Reader
@@ -112,7 +112,7 @@ func (e *everything) reply() (value, error) {
 	}
 }
 
-// delivered checks a message.
+// delivered checks that a received message belongs to a subscription and has the next number.
 func (e *everything) delivered(parts []value) error {
 	kind, key, text := parts[0].text, parts[len(parts)-2].text, parts[len(parts)-1].text
 	n, err := strconv.Atoi(text)
@@ -127,7 +127,7 @@ func (e *everything) delivered(parts []value) error {
 	return nil
 }
 
-// step does something at random.
+// step runs a random command and checks the result.
 func (e *everything) step() error {
 	key := randomKey(e.rand)
 	switch e.rand.IntN(9) {
@@ -180,7 +180,7 @@ func (e *everything) readOn(key string) error {
 	return e.entries(v)
 }
 
-// readMany waits for several keys.
+// readMany makes a blocking XREAD of all keys.
 func (e *everything) readMany() error {
 	words := []string{"XREAD", "BLOCK", "5", "STREAMS"}
 	var ids []string
@@ -200,7 +200,7 @@ func (e *everything) readMany() error {
 	return e.entries(v)
 }
 
-// entries checks what XREAD gave.
+// entries checks that a reply to XREAD has the next stored messages of each key.
 func (e *everything) entries(v value) error {
 	if v.kind == '_' {
 		return nil
@@ -225,7 +225,7 @@ func (e *everything) entries(v value) error {
 	return nil
 }
 
-// echoes sends a pipeline.
+// echoes sends a pipeline of commands and checks the order of the replies.
 func (e *everything) echoes() error {
 	var b strings.Builder
 	n := 1 + e.rand.IntN(20)
@@ -292,8 +292,8 @@ func pushNumbers(c *redisClient, key string) {
 	}
 }
 
-// doEverything runs random commands until done is closed. Unless stays is true, it often
-// disconnects or kills its connection and opens a new one.
+// doEverything runs random commands until the channel "done" is closed. Unless the argument "stays"
+// is true, it often disconnects or kills its connection and opens a new one.
 func doEverything(t *testing.T, g *redisGateway, done <-chan struct{}, seed uint64, stays bool) {
 	for round := uint64(0); ; round++ {
 		e, err := dialEverything(g.addr, seed<<32|round)

@@ -100,7 +100,8 @@ func (c *redisClient) send(words ...string) {
 	}
 }
 
-// reply reads one reply and writes it as text: elements in brackets, null as nil.
+// reply reads one reply and returns it as text. The elements of an array are in brackets, and a
+// null is "nil".
 func (c *redisClient) reply() string {
 	c.t.Helper()
 	line, err := c.r.ReadString('\n')
@@ -140,7 +141,7 @@ func (c *redisClient) bulk(n int) string {
 	return string(b[:n])
 }
 
-// want reads as many replies as are given and compares them.
+// want checks that the next replies equal the given ones.
 func (c *redisClient) want(replies ...string) {
 	c.t.Helper()
 	for _, want := range replies {
@@ -258,7 +259,7 @@ func TestSubscriptionsOfAConnectionHaveALimit(t *testing.T) {
 	})
 }
 
-// want1 sends a command and compares its reply.
+// want1 sends a command and checks that it gets the given reply.
 func (c *redisClient) want1(reply string, words ...string) {
 	c.t.Helper()
 	if got := c.do(words...); got != reply {

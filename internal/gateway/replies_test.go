@@ -32,7 +32,8 @@ func TestNothingIsReadForWhoHasGone(t *testing.T) {
 	}
 }
 
-// Replies start in order while the memory budget allows it, and one can always start.
+// Replies start in order while the memory budget allows it. If no memory is reserved, a reply of
+// any size may start.
 func TestRoomForReplies(t *testing.T) {
 	t.Parallel()
 	const most = 10
@@ -61,8 +62,7 @@ func TestRoomForReplies(t *testing.T) {
 	}
 }
 
-// A reply for another address waits for only one queued reply of the first address, however many
-// are queued.
+// One address has many replies queued. A reply for a second address waits for only one of them.
 func TestRepliesTakeTurns(t *testing.T) {
 	t.Parallel()
 	var r replies
@@ -82,7 +82,7 @@ func TestRepliesTakeTurns(t *testing.T) {
 	}
 }
 
-// A long reply keeps its place among short ones.
+// A long reply and the short replies around it are sent in the order of their requests.
 func TestALongReplyStaysInOrder(t *testing.T) {
 	t.Parallel()
 	f := newRedisLoop(t)

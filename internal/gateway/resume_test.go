@@ -56,7 +56,8 @@ func TestResumeHasNoGapAndNoDouble(t *testing.T) {
 // follow receives messages until "end". It reconnects and resumes at random points.
 func follow(addr string, mid int64) (seen []string, err error) {
 	stored := mid
-	patience := []int{3, 30, 300}[rand.IntN(3)] // messages that a connection lasts at most
+	// maximum number of messages before the client reconnects
+	patience := []int{3, 30, 300}[rand.IntN(3)]
 	for {
 		d, err := subscribe(addr, "k", mid)
 		if err != nil {

@@ -10,7 +10,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// newTestEpoll returns the poller of engine, or skips the test where the kernel has none.
+// newTestEpoll returns a poller for the given engine. It skips the test if the engine is io_uring
+// and the kernel does not allow it.
 func newTestEpoll(t *testing.T, engine Engine) *epoll {
 	t.Helper()
 	p, err := newPoller(&Config{Engine: engine, Log: slog.New(slog.DiscardHandler)}, new(atomic.Int64))
@@ -54,7 +55,8 @@ func TestABatchIsAnsweredSocketBySocket(t *testing.T) {
 			for sendOne(int32(ours[2]), big) > 0 {
 				continue
 			}
-			// Do not close it here, or the cleanup could close a reused descriptor number.
+			// Shut the socket down instead of closing it, or the cleanup could close a reused
+			// descriptor number.
 			unix.Shutdown(peers[3], unix.SHUT_RDWR)
 			small := []byte("small")
 			sends := []sending{

@@ -14,8 +14,9 @@ import (
 	"gopush/internal/trust"
 )
 
-// concurrentClients is more than the workers for a local store, and more than the reads for which
-// startDistant leaves memory if each reserves enough for a large message.
+// concurrentClients exceeds two limits that must not apply to a shared store. One is the number of
+// workers for a local store. The other is the number of reads that fit into the memory budget of
+// startDistant if each reserves enough for a large message.
 const concurrentClients = 200
 
 // gate holds calls until concurrentClients of them are in progress.

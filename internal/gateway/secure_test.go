@@ -29,7 +29,7 @@ func startTLS(t *testing.T, set func(*gateway.Config)) (g *server, addr string) 
 	return g, ln.Addr().String()
 }
 
-// versions runs test with each supported version of TLS.
+// versions runs the given test with each supported version of TLS.
 func versions(t *testing.T, test func(t *testing.T, client *tls.Config)) {
 	for name, version := range map[string]uint16{"1.2": tls.VersionTLS12, "1.3": tls.VersionTLS13} {
 		t.Run(name, func(t *testing.T) {
@@ -39,7 +39,7 @@ func versions(t *testing.T, test func(t *testing.T, client *tls.Config)) {
 	}
 }
 
-// pieces is a connection that writes size bytes at a time.
+// pieces is a connection that splits each write into pieces of a fixed size.
 type pieces struct {
 	net.Conn
 	size int
@@ -71,7 +71,8 @@ const subK = "*5\r\n$3\r\nsub\r\n$1\r\nk\r\n$2\r\n60\r\n$0\r\n\r\n$1\r\n1\r\n"
 func TestTLSThatComesInPieces(t *testing.T) {
 	g, addr := startTLS(t, nil)
 	versions(t, func(t *testing.T, client *tls.Config) {
-		key := t.Name()[len(t.Name())-1:] // versions are tested at the same time
+		// Use one key per TLS version, because the versions run in parallel.
+		key := t.Name()[len(t.Name())-1:]
 		for _, size := range []int{1, 2, 5, 6, 37, 1 << 20} {
 			c := tls.Client(pieces{dialTCP(t, addr), size}, client)
 			// one record per byte

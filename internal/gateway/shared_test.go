@@ -43,7 +43,7 @@ func (s *stalling) Write(p []byte) (int, error) {
 	return s.Conn.Write(p)
 }
 
-// The maximum number of stalled handshakes locks out no one: neither other addresses, nor the same
+// Stalled handshakes that reach the limit lock out no one: neither other addresses, nor the same
 // address, nor backends.
 func TestStalledHandshakesKeepNobodyOut(t *testing.T) {
 	t.Parallel()
@@ -91,7 +91,7 @@ func TestBackendsShowTheirKeyInTime(t *testing.T) {
 		}))
 		c := dialFrom(t, "127.0.0.1", addr)
 		go func() {
-			for range 100 { // 10 s, unless it is closed before
+			for range 100 { // This takes 10 s, unless the connection is closed earlier.
 				if _, err := io.WriteString(c, "PING\r\n*1\r\n$4\r\n"); err != nil {
 					return
 				}

@@ -13,8 +13,8 @@ import (
 	"gopush/internal/store/memory"
 )
 
-// newTestGateway returns a gateway over a hub with a memory store, and a listener of it.
-// Neither runs.
+// newTestGateway returns a gateway, its hub with a memory store, and a public listener. It starts
+// neither the gateway nor the hub.
 func newTestGateway(t *testing.T, engine Engine) (*Gateway, *channel.Hub, *Listener) {
 	t.Helper()
 	hub, err := channel.Open(t.Context(), channel.Config{Store: memory.New(memory.Config{}), Node: "n"})
@@ -46,7 +46,7 @@ func socketPair(t *testing.T) (ours, peers net.Conn) {
 	return socketPairs(t)()
 }
 
-// socketPairs returns what makes both ends of a TCP connection, as often as it is called.
+// socketPairs returns a function that creates a TCP connection and returns both of its ends.
 func socketPairs(t *testing.T) (pair func() (ours, peers net.Conn)) {
 	t.Helper()
 	ln, err := net.Listen("tcp", "127.0.0.1:0")
@@ -66,7 +66,8 @@ func socketPairs(t *testing.T) (pair func() (ours, peers net.Conn)) {
 	}
 }
 
-// A handshake may finish, or net/http may hand a connection back, after the loops have ended.
+// A handshake may finish, or net/http may hand a connection back, after the loops have ended. Such
+// a connection must be closed.
 func TestAConnectionThatComesAfterTheEndIsClosed(t *testing.T) {
 	t.Parallel()
 	for name, engine := range map[string]Engine{"epoll": EngineEpoll, "net": EngineNet} {

@@ -55,7 +55,7 @@ func TestASlabGivesTheLowestFreeIndex(t *testing.T) {
 				if idle > 1 {
 					t.Fatalf("%d chunks are kept of which nothing is in use, want at most 1", idle)
 				}
-				used := -1 // index 0
+				used := -1 // Index 0 is reserved and does not count.
 				for _, is := range model {
 					if is {
 						used++

@@ -9,8 +9,8 @@ import (
 )
 
 // In this model test, connections read or stall at random. None may get a message twice or out of
-// order, miss a stored message, or be closed as slow. With the policy latest, each must end with
-// the newest message.
+// order, miss a stored message, or be closed as slow. With the policy SlowLatest, each must end
+// with the newest message.
 func TestSlowConnectionsMissNothingThatIsStored(t *testing.T) {
 	t.Parallel()
 	for name, policy := range map[string]SlowPolicy{"drop": SlowDrop, "latest": SlowLatest} {

@@ -11,8 +11,8 @@ import (
 	"gopush/internal/gateway"
 )
 
-// sparing starts a gateway with the policy drop for the key prefix "d", latest for "l", and close
-// for "lc".
+// sparing starts a gateway with three policies for slow clients: SlowDrop for the key prefix "d",
+// SlowLatest for "l", and SlowClose for "lc".
 func sparing(t *testing.T, engine gateway.Engine) *server {
 	return start(t, engine, func(cfg *gateway.Config) {
 		cfg.Limits.MaxPendingBytes = slowPending
@@ -21,13 +21,13 @@ func sparing(t *testing.T, engine gateway.Engine) *server {
 }
 
 // slowMessages is a number of 32 KiB messages that exceeds slowPending plus the socket buffers of a
-// narrow client.
+// client that uses gateway.Narrow.
 const slowMessages = 2 * (gateway.NarrowTakes + slowPending) / (32 << 10) / 3 * 3
 
 const slowPending = 256 << 10
 
-// A subscriber stops reading for a while. Unless the policy of its key is close, it stays connected
-// and gets all stored messages, once and in order. With the policy latest, it also ends with the
+// A subscriber stops reading for a while. Unless the policy of its key is SlowClose, it stays
+// connected and gets all stored messages, once and in order. With SlowLatest, it also ends with the
 // newest message.
 func TestWhatASlowReaderSees(t *testing.T) {
 	engines(t, func(t *testing.T, engine gateway.Engine) {
@@ -99,8 +99,8 @@ func seesSlowly(t *testing.T, g *server, key string) {
 	}
 }
 
-// A Redis client stops reading for a while. With the policy latest, it then gets the newest message
-// of each of its keys. With the policy drop, it gets stored messages from the store when it reads
+// A Redis client stops reading for a while. With the policy SlowLatest, it then gets the newest
+// message of each of its keys. With SlowDrop, it gets stored messages from the store when it reads
 // again.
 func TestWhatASlowRedisClientSees(t *testing.T) {
 	engines(t, func(t *testing.T, engine gateway.Engine) {

@@ -118,7 +118,7 @@ func (s *storm) dial(narrow bool) (visitor, bool) {
 
 const slowly = "reads slowly"
 
-// acts returns the client behaviors of visits and some more.
+// acts returns the client behaviors from the function visits, and some more.
 func (s *storm) acts() map[string]func(visitor, string) {
 	acts := visits()
 	acts["reads"] = func(c visitor, key string) { s.follow(c, key, 0) }
@@ -176,7 +176,7 @@ func (s *storm) follow(c visitor, key string, pause time.Duration) {
 			if m.Mid <= last {
 				s.t.Errorf("%s: %d came after %d", key, m.Mid, last)
 			}
-			// For trimmed keys, the client detects gaps by prev.
+			// For trimmed keys, the client may have to detect a gap from the message's Prev field.
 			if m.Prev > last && !told && key[1] != '2' {
 				s.t.Errorf("%s after %d: %d came, before which was %d, after %d", key, after, m.Mid, m.Prev, last)
 			}
@@ -185,8 +185,8 @@ func (s *storm) follow(c visitor, key string, pause time.Duration) {
 	}
 }
 
-// drains repeatedly drains the gateway, reopens it and changes its memory limit, until stop is
-// closed.
+// drains repeatedly drains the gateway, reopens it and changes its memory limit, until the channel
+// "stop" is closed.
 func (s *storm) drains(stop chan struct{}) {
 	for {
 		ctx, cancel := context.WithTimeout(context.Background(), rand.N(100*time.Millisecond))
@@ -205,7 +205,7 @@ func (s *storm) drains(stop chan struct{}) {
 	}
 }
 
-// pushes pushes messages of all sizes and trims some, until stop is closed.
+// pushes pushes messages of all sizes and trims some keys, until the channel "stop" is closed.
 func (s *storm) pushes(stop chan struct{}) {
 	for i := 0; ; i++ {
 		select {
@@ -230,7 +230,7 @@ func (s *storm) pushes(stop chan struct{}) {
 	}
 }
 
-// accounts checks the memory accounting repeatedly, until stop is closed.
+// accounts checks the memory accounting repeatedly, until the channel "stop" is closed.
 func (s *storm) accounts(stop chan struct{}) {
 	for wrong := false; !wrong; time.Sleep(5 * time.Millisecond) {
 		select {
@@ -296,7 +296,8 @@ func TestWhateverComesTogether(t *testing.T) {
 	}
 }
 
-// hasSeenAll reports whether each bound has been reached.
+// hasSeenAll reports whether the test has caused each of these events: a disconnect by a drain, a
+// switch to catch-up, a close for lack of memory, and a rejection by a busy node.
 func (s *storm) hasSeenAll() bool {
 	return s.Stats.Told.Load() > 0 && s.Stats.FellBehind.Load() > 0 && s.Stats.Closed[Memory].Load() > 0 && s.Stats.Closed[Busy].Load() > 0
 }

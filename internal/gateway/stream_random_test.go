@@ -11,7 +11,7 @@ import (
 	"gopush/internal/message"
 )
 
-// modelStream is what a test knows of a stream.
+// modelStream is the test's model of a connection that subscribes to several keys.
 type modelStream struct {
 	c     *conn
 	id    id

@@ -36,8 +36,8 @@ func (plain) Append(dst []byte, key string, m *message.Message) []byte {
 	return fmt.Appendf(dst, "M %s %d %s\n", key, m.Mid, m.Payload)
 }
 
-// positioned is like plain, but prefixes each message with the positions, which it keeps in the
-// session's state.
+// positioned is like the encoding "plain", but prefixes each message with the positions of all
+// subscriptions. It keeps the positions in the session's state.
 type positioned struct{ plain }
 
 func (positioned) AppendPrefix(dst []byte, s Session) []byte {
@@ -46,7 +46,7 @@ func (positioned) AppendPrefix(dst []byte, s Session) []byte {
 	return fmt.Appendf(dst, "P %v\n", *at)
 }
 
-// subscribeAll subscribes c to joins, each resuming after its Join.After.
+// subscribeAll makes the given subscriptions for c. Each resumes after its Join.After.
 func (l *loop) subscribeAll(c *conn, e Encoding, joins ...Join) {
 	at := make([]int64, len(joins))
 	for i := range joins {
@@ -100,7 +100,7 @@ func TestNobodyGoesForWhatAnEndedConnectionHeld(t *testing.T) {
 	f.keepWithin(slice)
 	f.send(b, make([]byte, 30<<10), 1) // The total is now 320 KiB.
 	f.close(a, PeerClosed)             // It drops to 200 KiB when a is removed.
-	f.keepWithin(slice)                // as turn does
+	f.keepWithin(slice)                // loop.turn ends with this call.
 	f.forgetEnded()
 	f.mu.Unlock()
 	if f.find(b.id) == nil || b.state == free {

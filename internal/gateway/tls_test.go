@@ -13,11 +13,12 @@ import (
 	"gopush/internal/gateway"
 )
 
-// overTLS is a pseudo engine for start and engines that makes the gateway use TLS. Tests then
+// overTLS is a pseudo engine that makes the test helpers start a gateway with TLS. Tests then
 // connect without TLS to a relay, which splits the TLS records at random.
 const overTLS gateway.Engine = 1 << 7
 
-// listenAs listens for peers of kind and returns where a test connects.
+// listenAs starts a listener of the given kind. It also returns the address that a test must
+// connect to.
 func listenAs(t testing.TB, g *gateway.Gateway, engine gateway.Engine, kind gateway.Kind) (ln *gateway.Listener, addr string) {
 	t.Helper()
 	var secure *tls.Config
@@ -59,7 +60,7 @@ func relayTLS(t testing.TB, addr string, secure *tls.Config) string {
 	return ln.Addr().String()
 }
 
-// relay moves bytes both ways until both have ended.
+// relay copies bytes between c and a TLS connection to addr, until both directions have ended.
 func relay(c *net.TCPConn, addr string, secure *tls.Config) {
 	defer c.Close()
 	c.SetWriteBuffer(16 << 10) // A small buffer keeps unread output pending in the gateway.
@@ -94,7 +95,7 @@ func relay(c *net.TCPConn, addr string, secure *tls.Config) {
 	back.Wait()
 }
 
-// chopped is a connection that sends in pieces.
+// chopped is a connection that splits each write into pieces of random size.
 type chopped struct{ net.Conn }
 
 func (c chopped) Write(p []byte) (n int, err error) {

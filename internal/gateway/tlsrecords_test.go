@@ -7,8 +7,8 @@ import (
 	"testing"
 )
 
-// However a stream of records is split, take never crosses the end of a header or record, and loses
-// nothing.
+// However a stream of records is split, tlsRecords.take never crosses the end of a header or
+// record, and loses nothing.
 func TestRecordsAreGivenAwayOneByOne(t *testing.T) {
 	t.Parallel()
 	for range 200 {

@@ -10,8 +10,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Every accepted socket has TCP_USER_TIMEOUT set. The kernel then detects a dead peer with
-// unacknowledged data as quickly as an idle one.
+// Every accepted socket has TCP_USER_TIMEOUT set. The kernel then detects a dead peer as quickly
+// when data is unacknowledged as when the connection is idle.
 func TestEveryAcceptedSocketHasAUserTimeout(t *testing.T) {
 	t.Parallel()
 	for _, engine := range []Engine{EngineEpoll, EngineNet} {
@@ -39,7 +39,7 @@ func TestEveryAcceptedSocketHasAUserTimeout(t *testing.T) {
 }
 
 // acceptedFrom returns the descriptor of this process's socket whose peer has the given port. It
-// calls turn until that socket has been accepted.
+// calls the function "turn" until that socket has been accepted.
 func acceptedFrom(t *testing.T, port int, turn func()) int {
 	t.Helper()
 	for deadline := time.Now().Add(20 * time.Second); time.Now().Before(deadline); turn() {

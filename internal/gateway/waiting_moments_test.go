@@ -15,8 +15,8 @@ import (
 	"gopush/internal/store/memory"
 )
 
-// momentStore is a store that calls the function at before and after each read, and after each
-// append. At these moments a test can push a message or let a blocking read query the store.
+// momentStore is a store that calls a hook before and after each read, and after each append. At
+// these moments a test can push a message or let a blocking read query the store.
 type momentStore struct {
 	*memory.Store
 	at func()
@@ -70,8 +70,8 @@ func newMoments(t *testing.T, seed uint64, keys int) *moments {
 	return m
 }
 
-// pass counts a moment, and pushes the message if it is the chosen one. During the push, it may let
-// the blocking read query the store.
+// pass is the hook of momentStore. It counts down to the chosen moment and then pushes the message.
+// If it is called during that push, it may let the blocking read query the store.
 func (m *moments) pass() {
 	switch {
 	case m.left == 0:
@@ -163,8 +163,9 @@ func (m *moments) pushAtSomeMoment(c *conn, what string) {
 	m.got[c.fd].Reset()
 }
 
-// A message that is pushed after a client counts as blocked reaches it, and no older message does.
-// That holds for any moment and any of the streams, whatever the node knows about them.
+// Once a client counts as blocked, it gets the next message that is pushed, and no older message.
+// That holds for any moment of the push and any of the streams, whether or not the node knows their
+// last IDs.
 func TestABlockedReadGetsWhatIsPushedAtAnyMoment(t *testing.T) {
 	t.Parallel()
 	for seed := range uint64(400) {

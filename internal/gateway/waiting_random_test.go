@@ -10,7 +10,7 @@ import (
 type randomWaits struct {
 	*redisLoop
 	rand   *rand.Rand
-	narrow bool // all wait for one group of one key
+	narrow bool // all connections wait on the same consumer group of one key
 	conns  []*conn
 }
 

@@ -80,7 +80,7 @@ func (f *redisLoop) dial() *conn {
 	return f.add(f.ln, fd)
 }
 
-// turn does what a loop does between two waits.
+// turn runs iterations of the loop, without polling for events, until no work is left.
 func (f *redisLoop) turn() {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -140,7 +140,7 @@ func (f *redisLoop) want(c *conn, want string) {
 	got.Reset()
 }
 
-// push stores a message.
+// push stores a message and returns its ID.
 func (f *redisLoop) push(key, payload string) string {
 	r := f.hub.Publish(context.Background(), []message.Push{{Key: key, Payload: []byte(payload), Expire: time.Hour}})[0]
 	if r.Err != nil {
@@ -181,8 +181,9 @@ func TestAReadAfterOneThatWasLateWaits(t *testing.T) {
 	f.want(c, fmt.Sprintf("*1\r\n*2\r\n$1\r\nk\r\n*1\r\n*2\r\n$%d\r\n%s\r\n*2\r\n$3\r\nmsg\r\n$1\r\nx\r\n", len(id), id))
 }
 
-// Another node stores a message whose ID is below that of an unstored one, so it is never posted. A
-// blocking read gets it as soon as the Prev field of the next message reveals it.
+// Another node stores a message whose ID is below that of an unstored message, so the stored
+// message is never posted to the loops. A blocking read must get it as soon as the Prev field of
+// the next message reveals it.
 func TestAWaitingReadGetsWhatWasStoredUnseen(t *testing.T) {
 	t.Parallel()
 	f := newRedisLoop(t)
@@ -331,8 +332,8 @@ func TestACommandThatCannotBeCheckedIsAnsweredOnce(t *testing.T) {
 	}
 }
 
-// A check may find that a token is revoked before the revocation has kicked its connection. The
-// subscriber must then be closed, so that it gets no more messages of the key.
+// A check may find that a token is revoked before the revocation has closed the token's
+// connections. The subscriber must then be closed, so that it gets no more messages of the key.
 func TestWhoseTokenIsNoGoodAnyMoreIsClosed(t *testing.T) {
 	t.Parallel()
 	now, good := time.Now(), true

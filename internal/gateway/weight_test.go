@@ -221,8 +221,8 @@ func TestResumesWaitForRoom(t *testing.T) {
 	}
 }
 
-// Shedding continues over several turns until the limit is met, even if nothing else changes
-// between turns.
+// Loops keep closing connections over several turns until the memory limit is met, even if nothing
+// else changes between turns.
 func TestTheBoundIsKeptOverTurns(t *testing.T) {
 	t.Parallel()
 	a, b := newFanout(t.Fatalf, "k"), newFanout(t.Fatalf, "k")
@@ -268,13 +268,14 @@ func TestTheBoundIsKeptOverTurns(t *testing.T) {
 	}
 }
 
-// Connections without a credential are closed first if they use much memory, and stay open if other
-// connections use it.
+// Connections without a credential are closed first if they use much memory. They stay open if
+// other connections are the ones that use much memory.
 func TestMemoryOfConnectionsWithoutACredential(t *testing.T) {
 	t.Parallel()
 	for _, tt := range []struct {
 		name string
-		// bytes that the subscriber uses, and that each of four unproven connections uses
+		// These are the bytes that the subscriber uses, and the bytes that each of four connections
+		// without a credential uses.
 		subscriber, without int
 		stays               bool
 	}{

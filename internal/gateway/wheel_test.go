@@ -100,8 +100,8 @@ func TestADeadlineThatMovesOnTouchesNoSlot(t *testing.T) {
 	}
 }
 
-// The callback expired may set a new deadline, and is not called for that connection again until
-// then.
+// The callback of wheel.advance may set a new deadline. It is not called for that connection again
+// until the new deadline.
 func TestExpiredMaySetAgain(t *testing.T) {
 	t.Parallel()
 	var w wheel
@@ -123,7 +123,7 @@ func TestExpiredMaySetAgain(t *testing.T) {
 	}
 }
 
-// The callback expired may remove other connections, including the next one in the slot.
+// The callback of wheel.advance may remove other connections, including the next one in the slot.
 func TestExpiredMayRemoveOthers(t *testing.T) {
 	t.Parallel()
 	var w wheel
@@ -145,8 +145,8 @@ func TestExpiredMayRemoveOthers(t *testing.T) {
 	}
 }
 
-// If very many connections expire in the same second, one call of advance handles at most budget of
-// them.
+// If very many connections expire in the same second, one call of wheel.advance handles only as
+// many as its budget allows.
 func TestManyExpireInSlices(t *testing.T) {
 	t.Parallel()
 	const connections, budget = 1000, 300
