@@ -65,7 +65,7 @@ type call struct {
 	then     func(Session)           // called by the loop when the call is done; may be nil
 	one      [1]message.Push         // storage for a request with a single push
 	work     work                    // runs when all earlier calls have been answered
-	short    shortWork               // tried before the field work; nil if there is none or it has been tried
+	short    shortWork               // tried before call.work; nil if absent or already tried
 	busy     []byte                  // the reply if the pool's queue is full
 	told     func([]message.Receipt) // the method value call.tell, allocated once
 	came     func(*loop)             // the method value call.take, allocated once

@@ -56,7 +56,7 @@ type Search struct {
 	Speaks  string       // see Connection.Speaks; "" matches any
 	Slow    bool         // only connections with pending output
 	Newest  bool         // rank by connection time instead of by pending bytes
-	After   Place        // only connections that sort after this position; zero starts at the beginning
+	After   Place        // results start after this position; zero means from the beginning
 	Limit   int          // maximum number of results, at most MaxFound
 }
 

@@ -17,7 +17,7 @@ import (
 // DrainPlan configures how Drain disconnects subscribers.
 type DrainPlan struct {
 	Rate     int           // maximum number of disconnects in any second
-	Deadline time.Time     // the rate is raised if necessary to finish by then; zero means no deadline
+	Deadline time.Time     // the rate is raised if necessary to finish by then; zero if unlimited
 	Hint     time.Duration // retry time in the disconnect notice
 
 	// Progress, if not nil, is called on the goroutine of Drain whenever its arguments have

@@ -11,7 +11,7 @@ import (
 // group is a subscriber set: the connections of one loop that subscribe to one channel.
 type group struct {
 	channel *channel.Channel // nil if the group is unused
-	one     uint32           // index of the only connection if the field "many" is nil; 0 if there is none
+	one     uint32           // index of the only connection if group.many is nil; 0 if empty
 	many    *members         // all connections, when there are several
 	walk    *walk            // the fan-out pass; nil if no messages are pending
 }

@@ -38,7 +38,7 @@ type firstPage struct {
 	isLong   bool              // the backlog is too long for Backlogs.ResumeShort
 	hasMore  bool              // the store has missed messages beyond those in the next field
 	messages []message.Message // nil if they are too large for the answer
-	start    int64             // an ID below the page's first message and above all earlier lost messages
+	start    int64             // an ID below the page's messages and above earlier lost ones
 	upto     int64             // Page.Upto
 	since    int64             // Page.Since
 }

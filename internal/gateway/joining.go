@@ -24,10 +24,10 @@ import (
 // joining counts the connection setup jobs in progress on all loops.
 type joining struct {
 	mu       sync.Mutex
-	most     int                  // max_joining, or 0 for no limit; mu guards this and all following fields
+	most     int                  // max_joining; 0 means no limit. mu guards all fields.
 	of       map[fair.Address]int // jobs in progress for each address
 	underWay int                  // total number of jobs in progress
-	taken    int                  // like underWay, but each address counts only up to max_joining jobs
+	taken    int                  // like underWay, but at most max_joining for each address
 	ended    int64
 
 	// The field "since" is the start of the current measuring interval. The field "before" is the

@@ -27,7 +27,7 @@ type origin struct {
 	// the forwarded address; invalid if the connection is direct or the address is unknown
 	addr      netip.AddrPort
 	forwarded bool         // a proxy forwards the connection for a client
-	counted   bool         // Gateway.addresses counts the connection under the address in the next field
+	counted   bool         // the connection is counted in Gateway.addresses
 	client    fair.Address // kept while the connection is counted or unproven
 	seat      *seat        // entry in Gateway.unproven; nil if the connection is proven
 }

@@ -73,7 +73,7 @@ const (
 	PeerClosed         Reason = iota + 1 // the peer closed or half-closed
 	Failed                               // reading or writing failed: reset, unreachable
 	Slow                                 // max_pending_bytes or max_pending_messages exceeded
-	Memory                               // max_memory_bytes exceeded, and this connection was among the largest
+	Memory                               // max_memory_bytes exceeded; this connection used the most
 	HeartbeatTimeout                     // silent for heartbeat + 5 s
 	FirstPacketTimeout                   // no whole first command within first_packet_timeout
 	BadCommand                           // malformed or unknown command, bad argument
