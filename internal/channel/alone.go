@@ -2,8 +2,8 @@ package channel
 
 import "context"
 
-// The methods in this file answer for a single node. Package cluster has the same methods for
-// several nodes, where they may block and fail.
+// The methods in this file are the single-node versions of methods of package cluster. The cluster
+// versions may block and fail; these do neither.
 
 // Near reports whether this node receives every new message of the key. On a single node it always
 // does.

@@ -59,8 +59,8 @@ func (b *batch) begin(channels int, now time.Time) {
 	b.since, b.bytes = now, 0
 }
 
-// end drops the references to the messages. If kept is true, the store may still use the entries,
-// so their slice is not reused.
+// end drops b's references to the messages. If the argument kept is true, the store may still use
+// the entries, so their slice is not reused.
 func (b *batch) end(kept bool) {
 	clear(b.works)
 	b.works = b.works[:0]
@@ -74,8 +74,8 @@ func (b *batch) end(kept bool) {
 // work is the part of a batch that belongs to one channel.
 type work struct {
 	place
-	// pushes are taken from the channel's queue. After build, they are the stored pushes and the
-	// unstored pushes that follow the first of them.
+	// pushes are the pushes taken from the channel's queue. After build, the slice holds only the
+	// pushes to be stored and the unstored pushes that come after the first stored one.
 	pushes  []*pending
 	entries []Entry // one for each stored push, in order; a part of batch.entries
 	results []error // one for each entry
@@ -100,8 +100,8 @@ func (h *Hub) runAppender(b *batch) {
 	}
 }
 
-// turn stores and emits the pushes that wait in channels. It returns false if the append was
-// overdue and another appender has taken over b.
+// turn processes one batch: it stores and emits the pushes that wait in the given channels. It
+// returns false if the append took too long and another appender has taken over b.
 func (h *Hub) turn(b *batch, channels []*Channel) bool {
 	b.begin(len(channels), h.clock.now())
 	for i, c := range channels {
@@ -144,7 +144,8 @@ func (h *Hub) finish(b *batch, results []error) {
 	}
 }
 
-// resolveConflicts reads all the keys at the same time: after a failover, every key may conflict.
+// resolveConflicts calls resolveConflict for each key to which another node has appended. The calls
+// run concurrently, because after a failover every key may have a conflict.
 func (h *Hub) resolveConflicts(conflicts []place) {
 	var readers sync.WaitGroup
 	for _, at := range conflicts {
@@ -184,7 +185,8 @@ func (h *Hub) overdue(b *batch, ctx context.Context) {
 	if mine {
 		b.storing = nil
 		h.givenUp.Add(1)
-		h.appenders.Add(1) // safe, because the blocked appender is still counted
+		// This Add cannot race with Wait, because the blocked appender is still counted.
+		h.appenders.Add(1)
 	}
 	b.mu.Unlock()
 	if !mine {

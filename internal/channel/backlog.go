@@ -12,11 +12,12 @@ import (
 // such a backlog in one round trip, and the caller knows beforehand how much memory that takes.
 // Longer backlogs are read page by page with Resume.
 
-// backlogMessages is the most messages of a short backlog. Its payload has at most pageBytes.
+// backlogMessages is the maximum number of messages in a short backlog. Their total payload is
+// limited to pageBytes.
 const backlogMessages = 256
 
-// ErrNotShort means that one small read of the store is not enough. The caller has to read in the
-// general way.
+// ErrNotShort means that a backlog cannot be fetched with one small read of the store. The caller
+// has to read it page by page instead.
 var ErrNotShort = errors.New("the backlog cannot be read at once")
 
 // Backlog is a snapshot of a key's record and of its messages after some ID.
@@ -114,38 +115,44 @@ func (h *Hub) snapshotOf(key string) snapshot {
 	return snapshot{}
 }
 
-// knowsLast reports whether stored is the last stored message that has been emitted, and whether
-// all later messages will be emitted.
+// knowsLast reports whether the channel is up to date: s.stored is the ID of the last stored
+// message that it has emitted, and it will emit all later messages.
 func (s snapshot) knowsLast() bool {
 	isFed := s.state&(relayed|placed) == relayed|placed
 	return s.stored <= s.released && (s.state.certain() || isFed && (s.state&^relayed).certain())
 }
 
-// standingBy is like standing, but does not call the store. The store has just answered that stored
-// is the key's last ID, and before was taken before that call. standingBy reports whether the
-// answer covers all stored messages up to upto.
+// standingBy returns the same IDs as Hub.standing, but without calling the store. The argument
+// stored is the key's last ID, which the caller has just read from the store. The argument before
+// is a snapshot of the channel from before that read. ok reports whether the read included every
+// stored message with an ID of at most upto.
 func (h *Hub) standingBy(key string, stored int64, before snapshot) (upto, last int64, ok bool) {
 	upto, last, known := h.released(key, stored)
 	switch {
-	case !known: // A relay has its position, but does not know the last stored message.
+	// The channel is a relay that knows its high-water mark, but not the last stored ID.
+	case !known:
 		isUnchanged := before.state&placed != 0 && before.released == upto
 		return upto, stored, isUnchanged && stored <= upto && h.noteLast(key, upto, stored)
-	case last > stored: // Messages were emitted during the call. Subscribers have been posted them.
+	// Newer messages were emitted while the store was being read. Subscribers receive those
+	// directly, so the page only has to reach the snapshot taken before the read.
+	case last > stored:
 		return before.released, before.stored, before.knowsLast() && before.stored <= stored
 	}
 	return upto, last, true
 }
 
-// IsCurrent reports whether a subscriber of key that has all stored messages up to mid will be
-// posted all later ones. It does not call the store, and returns false if it would have to.
+// IsCurrent reports whether a subscriber of key that has all stored messages up to the ID mid will
+// receive all later messages without reading the store. IsCurrent itself never calls the store, and
+// returns false if only the store could tell.
 func (h *Hub) IsCurrent(key string, mid int64) bool {
 	s := h.snapshotOf(key)
 	return s.knowsLast() && s.stored <= mid && h.elsewhere(key) == (s.state&relayed != 0)
 }
 
-// pin adds a listener that receives no messages to the channel of key. The channel then sees all
-// pushes during a read of the store, so it can keep the last ID that the read returns. A client
-// that subscribes after the read finds that ID, and needs no second read.
+// pin keeps the channel of key alive during a read of the store, by adding a listener that receives
+// no messages. The channel thus sees all pushes made during the read, and can safely cache the last
+// ID that the read returns. A client that subscribes afterwards uses the cached ID and needs no
+// second read.
 func (h *Hub) pin(key string) place {
 	at := h.lock(key)
 	defer at.bucket.mu.Unlock()

@@ -59,7 +59,8 @@ func (b *batcher[Q, A]) run() {
 	}
 }
 
-// take returns the next batch. If it returns nil, the caller must end.
+// take returns the next batch of requests. If it returns nil, the calling goroutine is no longer
+// counted in b.callers and must exit.
 func (b *batcher[Q, A]) take() []*request[Q, A] {
 	b.mu.Lock()
 	defer b.mu.Unlock()

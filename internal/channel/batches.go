@@ -43,7 +43,8 @@ func (h *Hub) Infos(ctx context.Context, keys []string) ([]message.KeyInfo, erro
 	return infos, nil
 }
 
-// infoBatch is Batches.InfoBatch for any store.
+// infoBatch reads the records of many keys. It uses one batch call if the store implements Batches,
+// and otherwise one call per key.
 func (h *Hub) infoBatch(ctx context.Context, keys []string) []Result[Info] {
 	if b, ok := h.cfg.Store.(Batches); ok {
 		return b.InfoBatch(ctx, keys)

@@ -10,7 +10,8 @@ import (
 type bucket struct {
 	mu       sync.Mutex
 	channels map[uint64]*Channel // by hash of the key; guarded by mu
-	// peak is the largest size of channels since the map was allocated. It is guarded by mu.
+	// peak is the largest number of entries that the channels map has had since it was allocated.
+	// It is guarded by mu.
 	peak   int
 	kept   [keptChannels]kept // ring of recently used channels; guarded by mu
 	oldest int                // index of the entry of kept that is replaced next; guarded by mu
@@ -61,8 +62,9 @@ func (b *bucket) open(hash uint64, key string) *Channel {
 	return c
 }
 
-// forget does nothing if c is in use. Otherwise it drops c or, if c knows its last stored ID, keeps
-// it for a while in the state of a freshly loaded channel.
+// forget releases the channel c, unless it is still in use. If c knows its last stored ID, the
+// bucket caches it for a while, reset as if it had just been loaded from the store. Otherwise c is
+// removed from the bucket.
 func (b *bucket) forget(hash uint64, c *Channel) {
 	if !c.unused() {
 		return
@@ -80,7 +82,8 @@ func (b *bucket) forget(hash uint64, c *Channel) {
 	}
 }
 
-// keep adds c to the kept channels. The oldest one leaves them, and is dropped if it is unused.
+// keep adds c to the bucket's cache of recently used channels. This evicts the oldest cached
+// channel, which is removed from the bucket if it is unused.
 func (b *bucket) keep(hash uint64, c *Channel) {
 	c.state |= staying
 	gone := b.kept[b.oldest]
@@ -94,7 +97,8 @@ func (b *bucket) keep(hash uint64, c *Channel) {
 	}
 }
 
-// remember raises b.last to the high-water mark of c if the store does not know that ID.
+// remember raises b.last to the high-water mark of c (the ID of its last emitted message) if that
+// mark is above the last stored ID. The store has no record of such an ID.
 func (b *bucket) remember(c *Channel) {
 	if c.released > c.stored {
 		b.last = max(b.last, c.released)

@@ -9,8 +9,9 @@ import (
 	"gopush/internal/message"
 )
 
-// build moves pushes from the queue of w's channel into b and assigns their IDs in order. It emits
-// the unstored messages that follow no stored one.
+// build moves pushes from the queue of w's channel into b and assigns their IDs in order. Unstored
+// messages that come before the first stored one need not wait for the append, so build emits them
+// immediately.
 func (h *Hub) build(b *batch, w *work) (touched SinkSet) {
 	w.bucket.mu.Lock()
 	defer w.bucket.mu.Unlock()
@@ -39,9 +40,12 @@ func (h *Hub) takePushes(b *batch, w *work) {
 	}
 }
 
-// buildEntries assigns IDs to the pushes of w and adds the stored ones to b. It removes from w the
-// pushes that fail, and the unstored pushes before the first entry, which it emits. If a push needs
-// a claim, or an unstored push needs a higher ID limit, that push and all later ones are requeued.
+// buildEntries assigns IDs to the pushes of w, and adds an entry to b for each push to be stored.
+// Unstored pushes that come before the first entry are emitted immediately. These pushes, and those
+// that fail, are removed from w.
+//
+// A push goes back into the channel's queue, together with all later pushes, if the key must be
+// claimed first, or if the push is unstored and needs a higher ID limit.
 func (h *Hub) buildEntries(b *batch, w *work) (touched SinkSet) {
 	now := h.clock.now() // not earlier than the arrival of any push in w
 	w.channel.trustStore()
@@ -121,7 +125,8 @@ func (h *Hub) storable(c *Channel, p *pending, now time.Time) bool {
 	switch {
 	case p.skipped():
 		return false
-	case c.state&(loaded|unowned) == 0: // an unowned key is appended to unclaimed, or loaded first
+	// An unowned key passes this check: it is either appended to without a claim, or loaded first.
+	case c.state&(loaded|unowned) == 0:
 		p.fail(fmt.Errorf("%w: the key's last message could not be read", ErrUnavailable))
 		return false
 	case now.Sub(p.since) > h.cfg.StoreTimeout-h.cfg.StoreTimeout/appendShare:

@@ -28,9 +28,9 @@ type busy struct {
 	begun  int64             // time of the last halving, in units of busyTime since 1970
 }
 
-// count records a push. If the key has no slot, the push is subtracted from the least busy key
-// instead. If that key has less than one push left, the new key takes its slot. A key with frequent
-// pushes thus gets a slot regardless of the other traffic.
+// count records a push. If the key has no slot, one push is subtracted from the count of the least
+// busy key instead. Once that count is below one push, the new key takes over the slot. A key with
+// frequent pushes thus gets a slot regardless of the other traffic.
 func (b *busy) count(id uint64, key string, now time.Time) {
 	b.age(now)
 	least := 0
@@ -64,7 +64,8 @@ func (b *busy) age(now time.Time) {
 	b.begun = begun
 }
 
-// BusyKey is a key and the number of its pushes per second that this node orders.
+// BusyKey is a key and its rate in pushes per second. Only pushes that this node orders are
+// counted.
 type BusyKey struct {
 	Key  string
 	Rate float64

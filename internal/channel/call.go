@@ -10,9 +10,9 @@ import (
 // A call tracks the pushes of one Start or Publish.
 type call struct {
 	hub      *Hub
-	from     SinkSet                 // flushed after receipts that complete asynchronously
+	from     SinkSet                 // sinks to flush when a receipt is completed asynchronously
 	done     func([]message.Receipt) // called on asynchronous completion; may be nil
-	late     sync.WaitGroup          // done on asynchronous completion
+	late     sync.WaitGroup          // lets Publish wait for asynchronous completion
 	receipts []message.Receipt       // one for each push; each written once, with a bucket locked
 	pending  []pending
 	storing  bool         // some pushes were queued; used only by the starting goroutine
@@ -52,8 +52,8 @@ func (c *call) started() bool {
 	return all
 }
 
-// answered records one more receipt, and completes the call if it was the last. A bucket may be
-// locked.
+// answered records that one more push has its receipt, and completes the call if no receipt is
+// missing. The caller may hold the lock of a bucket.
 func (c *call) answered() {
 	if c.left.Add(-1) > 0 {
 		return

@@ -15,13 +15,14 @@ type Sink interface {
 	// called with the bucket locked, in ID order for each channel, so it must neither block nor
 	// call the hub. The sink can use ch to check that ref has not been reused for another channel.
 	Post(ch *Channel, ref uint32, m *message.Message)
-	// Kick queues the closing of subscribers of ch: all of them if tags is empty, otherwise those
-	// whose token has one of the tags. The sink later sends their number to closed, which is
-	// buffered. Kick is called under the same rules as Post.
+	// Kick asks the sink to close subscribers of ch: all of them if tags is empty, otherwise those
+	// whose token has one of the tags. The sink later sends the number of closed connections on the
+	// buffered channel named closed. Kick is called under the same rules as Post.
 	Kick(ch *Channel, ref uint32, tags []uint64, closed chan<- int)
-	// Tear queues the closing of the subscribers of ch, because they have missed a stored message.
-	// They resume, and get the message or a gap notice. Blocking reads stay, because they read the
-	// store themselves when the next message arrives. Tear is called under the same rules as Post.
+	// Tear asks the sink to disconnect the subscribers of ch, because they have missed a stored
+	// message. They then resume, and get the message or a gap notice. Connections in a blocking
+	// read stay open, because they read the store themselves when the next message arrives. Tear is
+	// called under the same rules as Post.
 	Tear(ch *Channel, ref uint32)
 	// Flush starts the delivery of the queued messages. It is called without locks, after one or
 	// more calls of Post.
@@ -40,7 +41,7 @@ type Channel struct {
 	next *Channel // next channel in the bucket with the same hash
 
 	released int64 // high-water mark: at least the ID of the last emitted message
-	stored   int64 // ID of the last stored message; valid if loaded is set
+	stored   int64 // ID of the last stored message; valid if the state has the loaded bit
 	extra    *extra
 
 	slot  // subscribers of the first sink; unused if count is 0
@@ -55,14 +56,14 @@ type state uint16
 
 const (
 	loaded    state = 1 << iota // Channel.stored is valid
-	scheduled                   // a loader or an appender has the channel, or has it in its queue
+	scheduled                   // a loader or an appender is working on the channel, or has it queued
 	used                        // a message has been emitted
 	staying                     // the channel is in bucket.kept
-	doubtful                    // an append has an unknown outcome; read the store before the next
+	doubtful                    // an append has an unknown outcome; read the store before appending again
 	relayed                     // another node orders the key, and its messages arrive through Feed
-	placed                      // with relayed: Channel.released is a position in the owner's order
+	placed                      // the relay has a position: Channel.released is valid in the owner's order
 	behind                      // the store may have messages that were not emitted here
-	fedAnew                     // with relayed: the new feed has had no stored message yet
+	fedAnew                     // the relay's feed has restarted, and has delivered no stored message yet
 	unowned                     // the key has not been claimed, so another node may be ordering it
 	unclaimed                   // an append without a claim is in progress; see unclaimed.go
 )
@@ -73,7 +74,8 @@ func (s state) certain() bool { return s&(loaded|doubtful|relayed|behind) == loa
 // minting reports whether the channel can assign IDs without asking the store.
 func (s state) minting() bool { return s.certain() && s&unowned == 0 }
 
-// withoutPlace is a mask that clears all knowledge about emitted and stored messages.
+// withoutPlace is a mask that clears the state bits that describe which messages of the key have
+// been emitted and stored.
 const withoutPlace = ^(loaded | used | doubtful | placed | behind)
 
 // A slot describes a channel's subscribers in one sink.
@@ -91,11 +93,14 @@ type extra struct {
 	followers int // blocking reads; included in the counts of the slots
 	pins      int // reads of the store that count as listeners, and are in no slot
 	links     int // other nodes that follow the key; included in the counts of the slots
-	afar      int // subscribers on those nodes; included in the counts of the slots
+	afar      int // subscribers on the following nodes; included in the counts of the slots
 
-	doubt message.Span // range of the IDs with an unknown outcome; valid while doubtful is set
+	// range of the IDs with an unknown outcome; valid while the doubtful bit is set
+	doubt message.Span
 
-	ended chan struct{} // closed when the unclaimed append ends; nil if no resume waits for that
+	// ended is closed when the append without a claim finishes. It is nil if no resume is waiting
+	// for that append.
+	ended chan struct{}
 
 	held  []*message.Message // messages of the feed that cannot be emitted yet, in ID order
 	bytes int                // payload size of held
@@ -186,8 +191,8 @@ func (c *Channel) find(sink SinkID) *slot {
 	return nil
 }
 
-// join adds a listener in sink and returns the sink's ref for c. If the listener is the sink's
-// first, spare becomes the ref.
+// join adds a listener to the given sink, and returns ref, the number by which that sink refers to
+// c. If the sink had no listener of c yet, the argument spare becomes that number.
 func (c *Channel) join(sink SinkID, spare uint32) (ref uint32) {
 	s := c.find(sink)
 	switch {

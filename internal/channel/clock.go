@@ -11,24 +11,25 @@ import (
 	"gopush/internal/message"
 )
 
-// While the floor is ahead of the clock, IDs begin creepFirst above the floor, advance at
-// 1/creepShare of the speed of the clock, and stop at creepMost above the floor. See crept.
+// The floor (the lower bound for message IDs) can be ahead of the clock, for example after a
+// restart. During that time, IDs start at floor+creepFirst, advance at 1/creepShare of the speed of
+// the clock, and stop at floor+creepMost. See clock.crept.
 const (
 	creepFirst = int64(5 * time.Millisecond / message.MidTick)
 	creepShare = 64
 	creepMost  = int64(35 * time.Millisecond / message.MidTick)
 )
 
-// A new ID limit is limitAhead ahead of the clock. It is renewed when the clock comes within
-// limitRenew of it.
+// The ID limit is the highest ID that the node may assign. A new limit lies limitAhead in the
+// future. It is renewed when less than limitRenew remains.
 const (
 	limitAhead   = 10 * time.Second
 	limitRenew   = 5 * time.Second
 	limitReserve = time.Second // range below the limit for keys that are ahead of the clock
 	limitRetry   = time.Second // pause after a failed renewal
 
-	// A cluster uses shorter distances, because in each new epoch the other nodes begin above this
-	// node's limit.
+	// A cluster uses shorter distances. In each new epoch, the other nodes start assigning IDs
+	// above this node's limit, so a distant limit would push their IDs far ahead of the clock.
 	sharedAhead   = 2 * time.Second
 	sharedRenew   = time.Second
 	sharedReserve = 250 * time.Millisecond
@@ -91,9 +92,9 @@ func newClock(ctx context.Context, cfg Config) (*clock, error) {
 	case cfg.Owns == nil:
 		return k, k.advance(ctx, 0)
 	}
-	// The first limit is not ahead of the clock, because other nodes begin above it. It still
-	// leaves some IDs for the first pushes if the store becomes unreachable. A node that cannot
-	// write now starts without a limit.
+	// In a cluster, the first limit is not set ahead of the clock, because other nodes start their
+	// IDs above it. This limit still leaves some IDs for the first pushes if the store becomes
+	// unreachable. If the write fails, the node starts without a limit.
 	_ = k.move(ctx, max(limit, message.MidAt(k.now())), 0, 0)
 	return k, nil
 }
@@ -110,12 +111,13 @@ func (k *clock) reach(ctx context.Context, mid int64) error {
 	return k.advance(ctx, mid)
 }
 
-// reaches reports whether IDs up to mid may be assigned, and the limit need not be raised to keep
-// up with now.
+// reaches reports whether IDs up to mid may be assigned at the time now without raising the limit
+// first.
 func (k *clock) reaches(now time.Time, mid int64) bool { return mid <= k.limit.Load() && !k.late(now) }
 
-// late reports whether the limit would keep IDs behind now, and the last renewal did not fail. This
-// happens after a period without pushes. A caller that may block should then call reach first.
+// late reports whether the limit is so old that new IDs would fall behind the time now. This
+// happens after a period without pushes. A caller that may block should then call reach first. late
+// returns false if the last renewal of the limit failed.
 func (k *clock) late(now time.Time) bool {
 	return !k.stuck.Load() && message.MidAt(now) > k.limit.Load()-k.reserve
 }
@@ -125,7 +127,8 @@ func (k *clock) advance(ctx context.Context, mid int64) error {
 	return k.move(ctx, max(message.MidAt(k.now()), k.floor.Load(), mid), k.renewAt, k.ahead)
 }
 
-// move sets the limit to least+ahead, unless it is already at least least+enough.
+// move sets the ID limit to least+ahead. It does nothing if the limit is already least+enough or
+// higher.
 func (k *clock) move(ctx context.Context, least, enough, ahead int64) error {
 	if err := k.lock(ctx); err != nil {
 		return err
@@ -165,9 +168,10 @@ func (k *clock) set(ctx context.Context, limit int64) error {
 // midsOf converts d to a difference of message IDs.
 func midsOf(d time.Duration) int64 { return int64(d / message.MidTick) }
 
-// time converts now to an ID. The result stays below the limit by a reserve for keys that are
-// ahead. If the limit cannot be raised because the store fails, IDs fall behind the clock instead
-// of passing the limit: their order matters more than their time.
+// time converts the time now to a message ID. The result stays k.reserve below the ID limit, which
+// leaves IDs for keys that are ahead of the clock. If the limit cannot be raised because the store
+// fails, IDs fall behind the clock instead of passing the limit: their order matters more than
+// their time.
 func (k *clock) time(now time.Time) int64 {
 	return max(k.crept(now), min(message.MidAt(now), k.limited()-k.reserve))
 }
@@ -181,9 +185,10 @@ func (k *clock) rise(floor int64) {
 	k.floor.Store(max(k.floor.Load(), floor))
 }
 
-// crept returns the lowest ID to assign while the floor is ahead of the clock. It starts somewhat
-// above the floor and advances slowly. This leaves free IDs between consecutive messages, which
-// unstored messages need while the later message is in doubt.
+// crept returns the lowest ID to assign while the floor (the lower bound for IDs) is ahead of the
+// clock. The result starts somewhat above the floor and advances slowly, which leaves unused IDs
+// between consecutive messages. Those IDs are needed when an append has an unknown outcome, because
+// unstored messages must then get IDs below that append's.
 func (k *clock) crept(now time.Time) int64 {
 	floor := k.floor.Load()
 	if floor == 0 {
@@ -198,9 +203,9 @@ func (k *clock) limited() int64 {
 	return cmp.Or(k.limit.Load(), math.MaxInt64)
 }
 
-// furthest returns the highest ID that the clock may have reached. Normally that is the current
-// time, capped by the limit. While the floor is ahead of the clock, or barely behind it, it is the
-// limit.
+// furthest returns the highest ID that the clock may have assigned. Normally that is the current
+// time as an ID, capped by the ID limit. While the floor is ahead of the current time, or barely
+// behind it, furthest returns the limit itself.
 func (k *clock) furthest() int64 {
 	now := message.MidAt(k.now())
 	if now < k.floor.Load()+creepMost {
@@ -209,7 +214,8 @@ func (k *clock) furthest() int64 {
 	return min(now, k.limited())
 }
 
-// next returns the ID that follows last at the time now. ok is false if that ID exceeds the limit.
+// next returns the ID to assign at the time now, given that the previous ID was last. ok is false
+// if the new ID exceeds the limit.
 func (k *clock) next(now time.Time, last int64) (mid int64, ok bool) {
 	mid = align(max(k.time(now), last+message.MidStep)) // k.time is above the floor
 	limit := k.limit.Load()

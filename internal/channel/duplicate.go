@@ -8,10 +8,12 @@ import (
 )
 
 // A push whose idempotency key was stored before is acknowledged with the original ID, and nothing
-// is emitted. Only the store detects duplicates, because it also knows the pushes with an unknown
-// outcome and those of other owners. The entries after a duplicate refer to an ID that does not
-// exist, so they are built again. Duplicates among them keep their place in the queue, and are not
-// sent to the store again.
+// is emitted. Only the store detects duplicates, because only the store also knows about pushes
+// with an unknown outcome and pushes made on other nodes.
+//
+// A duplicate is not stored, so the entries after it in the same append have a prev that does not
+// exist. Those entries are built again. If some of them are duplicates too, they keep their place
+// in the queue, but are not sent to the store again.
 
 // checkIdemKey rejects an idempotency key that is too long or belongs to an unstored message.
 func checkIdemKey(p *message.Push) error {
@@ -42,9 +44,9 @@ func (p *pending) answerDuplicate() {
 	p.call.answered()
 }
 
-// requeueFrom requeues w.pushes[i:], and marks those that the store reported as duplicates. The
-// caller has already taken the result of push i. first is the original ID if that push is a
-// duplicate, or 0 if it must be appended again.
+// requeueFrom requeues w.pushes[i:], and marks the pushes that the store reported as duplicates.
+// The caller has already consumed the result of push i. If that push is a duplicate, the argument
+// first is the ID of the original message. If it must be appended again, first is 0.
 func (w *work) requeueFrom(i int, first int64) {
 	pushes := w.pushes[i:]
 	if first > 0 {

@@ -35,8 +35,10 @@ import (
 // lease at each change, and a registry that all nodes can reach.
 
 const (
-	// beginShare is the most epochs that a node begins per store_timeout. Nodes that disagree thus
-	// take turns, and IDs do not run ahead of the clock.
+	// beginShare limits how often a node begins a new epoch: at most beginShare times per
+	// store_timeout. Two nodes that both believe they own a key take it from each other by
+	// beginning epochs. The limit gives each of them time to work. It also keeps IDs from running
+	// ahead of the clock, because every new epoch raises their lower bound.
 	beginShare = 8
 	// ownAgain is the interval at which claims are repeated, so that the store does not forget
 	// them.
@@ -44,8 +46,9 @@ const (
 	// lateMost is how long an append may still reach the store after it was abandoned or its
 	// process ended. TCP retransmits for about 15 minutes.
 	lateMost = 20 * time.Minute
-	// epochAhead is the minimum distance between the floor of an epoch and its first limit. It is
-	// small, so that new epochs do not drive IDs ahead of the clock.
+	// epochAhead is the minimum distance between the floor of an epoch (the lower bound of its IDs)
+	// and the first ID limit in it. The distance is small, so that new epochs do not drive IDs
+	// ahead of the clock.
 	epochAhead = 50 * time.Millisecond
 )
 
@@ -73,8 +76,8 @@ func newEpoch(store Epochs, timeout time.Duration) *epoch {
 	return e
 }
 
-// setIn stores limit durably and then allows IDs up to it. If the epoch in is over, the node enters
-// the current one. The caller holds mu.
+// setIn durably stores limit as the node's ID limit in the given epoch, and then allows IDs up to
+// it. If that epoch is over, the node enters the current epoch instead. The caller holds k.mu.
 func (k *clock) setIn(ctx context.Context, in Epoch, limit int64) error {
 	for {
 		is, err := k.epoch.store.SetLimitIn(ctx, in.Number, k.node, limit)
@@ -94,24 +97,26 @@ func (k *clock) setIn(ctx context.Context, in Epoch, limit int64) error {
 	}
 }
 
-// firstLimit returns the limit with which this node enters the epoch in.
+// firstLimit returns the ID limit with which this node enters the given epoch.
 func (k *clock) firstLimit(in Epoch) int64 {
 	floor := max(in.Floor, k.floor.Load()) // at the start, the node's floor can be the higher one
 	return max(k.limit.Load(), floor+midsOf(epochAhead), message.MidAt(k.now())+k.ahead)
 }
 
-// lost reports whether the store had lost this node's limit when the epoch in began. Other nodes
-// could then assign IDs in that epoch that are not above this node's. The caller holds mu.
+// lost reports whether the store had lost this node's ID limit when the given epoch began. The
+// floor of that epoch is then too low, so other nodes could assign IDs that are not above those of
+// this node. The caller holds k.mu.
 func (k *clock) lost(in Epoch) bool {
 	return in.Number != k.epoch.owner.Load().Epoch && in.Floor < k.limit.Load()
 }
 
-// enter moves the node into the epoch in and allows IDs up to limit. The floor rises first and the
-// limit last, so that no ID is assigned until all old claims are invalid. The caller holds mu.
+// enter moves the node into the given epoch and allows IDs up to limit. It raises the floor first
+// and the limit last, so that no ID is assigned until all old claims are invalid. The caller holds
+// k.mu.
 func (k *clock) enter(in Epoch, limit int64) {
 	if before := k.epoch.owner.Load(); in.Number != before.Epoch {
-		// An append in epoch 0 is refused for any claimed key. That is needed until the old claims
-		// have been invalidated.
+		// Use epoch 0 until the old claims have been invalidated. The store refuses an append in
+		// epoch 0 for any claimed key.
 		k.epoch.owner.Store(&Owner{Name: before.Name})
 		k.rise(in.Floor)
 		k.epoch.disown()
@@ -124,8 +129,9 @@ func (k *clock) enter(in Epoch, limit int64) {
 // limit does not help.
 func (k *clock) entering() bool { return k.epoch != nil && k.epoch.owner.Load().Epoch == 0 }
 
-// doubt records that an append of owner has an unknown outcome. Later claims use a higher
-// generation, which locks that append out. owner is nil if the store has no epochs.
+// doubt records that an append made as the given owner has an unknown outcome. Later claims use a
+// higher generation, so that the store refuses that append if it arrives late. owner is nil if the
+// store has no epochs.
 func (k *clock) doubt(owner *Owner) {
 	if owner == nil {
 		return
@@ -143,9 +149,10 @@ func (k *clock) doubt(owner *Owner) {
 // unquiet records that an abandoned append may still be on its way to the store.
 func (k *clock) unquiet() { k.epoch.quiet.Store(message.MidAt(k.now().Add(lateMost))) }
 
-// leave is called when a claim was refused because of an owner in the epoch owned. If this node is
-// in an earlier epoch, leave catches up with the store. If it is in that same epoch, leave begins a
-// new one. The caller then repeats the claim, which may be refused again.
+// leave moves this node to a newer epoch after the store has refused a claim. The argument owned is
+// the epoch of the key's registered owner. If this node is in an earlier epoch than that, it enters
+// the store's current epoch. If it is in the same epoch, it begins a new one. The caller then
+// repeats the claim, which may be refused again.
 func (k *clock) leave(ctx context.Context, owned int64) error {
 	if err := k.lock(ctx); err != nil {
 		return err
@@ -167,8 +174,8 @@ func (k *clock) leave(ctx context.Context, owned int64) error {
 	return k.begin(ctx, owned)
 }
 
-// begin begins an epoch after known, and enters it. It first waits if this node has begun one
-// recently. The caller holds mu.
+// begin begins a new epoch with a number greater than the argument known, and enters it. If this
+// node has recently begun another epoch, it waits first; see beginShare. The caller holds k.mu.
 func (k *clock) begin(ctx context.Context, known int64) error {
 	wait := time.NewTimer(k.epoch.every - time.Since(k.epoch.begun))
 	defer wait.Stop()
@@ -202,7 +209,8 @@ func (h *Hub) own(ctx context.Context, key string) (*Owner, Info, error) {
 		case errors.As(err, &owned):
 			err = h.clock.leave(ctx, owned.Epoch)
 		}
-		// The error is not wrapped: an unknown outcome of the claim is not one of the push.
+		// Do not wrap err. If it is ErrUnknown, that refers to the claim, and must not make the
+		// outcome of the push look unknown.
 		if err != nil {
 			return nil, Info{}, fmt.Errorf("%w: whether this node owns the key could not be settled: %v", ErrUnavailable, err)
 		}
@@ -223,8 +231,9 @@ func (h *Hub) disown() {
 	}
 }
 
-// ownFor claims the channel's key and returns its last stored ID. The caller must then read the
-// messages that other nodes have stored up to last. If that fails, they are read later.
+// ownFor claims the channel's key, and returns the key's last stored ID as last. The caller must
+// then read the messages that other nodes have stored up to that ID. If that read fails, it is
+// retried later.
 func (h *Hub) ownFor(ctx context.Context, at place) (owner *Owner, last int64, err error) {
 	owner, info, err := h.own(ctx, at.channel.key)
 	if err != nil {
@@ -240,9 +249,12 @@ func (h *Hub) ownFor(ctx context.Context, at place) (owner *Owner, last int64, e
 	return owner, info.Last, nil
 }
 
-// owned completes the claim of owner by clearing the bit unowned. It returns errUnread if the
-// messages up to last have not been read. The bit stays set if the epoch has changed or the channel
-// is behind again. The bucket is locked.
+// owned is the final step of claiming a key: it clears the channel's unowned bit, so that pushes
+// may get IDs. The arguments owner and last are the results of ownFor.
+//
+// It returns errUnread if the channel has not yet read the stored messages up to the ID last. It
+// returns nil, but leaves the bit set, if the epoch has changed since the claim or if the store may
+// again have unread messages. The bucket is locked.
 func (h *Hub) owned(c *Channel, owner *Owner, last int64) error {
 	if c.state&loaded == 0 || c.stored < last {
 		return errUnread
@@ -278,9 +290,10 @@ func (h *Hub) doubts(c *Channel) bool {
 	return h.clock.epoch != nil && c.state&(doubtful|relayed) == doubtful
 }
 
-// final reports whether no abandoned append of this node to c can take effect any more, so that the
-// next read of the store is conclusive. owner is the new claim of the key, or nil. For a relay, the
-// claim of the key's next owner locks such appends out. The bucket is locked.
+// final reports whether the next read of the store is conclusive for c, because no append that this
+// node has abandoned can take effect any more. The argument owner is the identity under which the
+// key has just been claimed, or nil. A new claim makes the store refuse abandoned appends. If c is
+// a relay, the claim by the key's next owner has that effect. The bucket is locked.
 func (h *Hub) final(c *Channel, owner *Owner) bool {
 	if h.clock.epoch == nil {
 		return h.givenUp.Load() == 0 // a blocked append may still succeed

@@ -2,13 +2,14 @@ package channel
 
 import "gopush/internal/message"
 
-// Follow registers a blocking read of key by a connection of sink. The sink is posted all stored
-// messages that are emitted from now on, and perhaps unstored ones, which it must skip. The
-// connection is not counted as a subscriber. ref and spare are as in Subscribe.
+// Follow registers a blocking read of key by a connection of sink. The sink receives all stored
+// messages that are emitted from now on. It may also receive unstored messages, which it must skip.
+// The connection is not counted as a subscriber. ref and spare have the same meaning as in
+// Subscribe.
 //
-// If known is true, last is the key's last stored ID. Otherwise last is the newest ID that this
-// node has seen, or 0, and the caller must ask the store. Messages above last will be posted,
-// unless another node has stored them.
+// If the result known is true, the result last is the key's last stored ID. Otherwise last is only
+// the newest ID that this node has seen, or 0, and the caller must ask the store. Messages with a
+// higher ID will be posted to the sink, unless another node has stored them.
 func (h *Hub) Follow(sink SinkID, key string, spare uint32) (c *Channel, ref uint32, last int64, known bool, err error) {
 	if err := message.CheckKey(key, int(h.maxKey.Load())); err != nil {
 		return nil, 0, 0, false, err

@@ -7,26 +7,29 @@ import (
 )
 
 // A store may lose the record of a key together with all its messages, for example when a full
-// Redis evicts it. Messages that another node stored before are then lost, and no prev reveals the
-// gap. So if another node may have written to the key and the record that the channel knew is lost,
-// the subscribers are disconnected. They resume and get a gap notice. They stay connected if this
-// node ordered the key all the time or had an unbroken feed, because then they missed nothing.
+// Redis evicts it. Messages that another node stored before are then lost, and no later message
+// reveals the gap through its prev (the ID of the previous stored message).
+//
+// The hub therefore disconnects the subscribers if the record is lost and another node may have
+// written to the key. They resume and get a gap notice. Subscribers stay connected if this node
+// ordered the key all the time, or received the owner's messages without interruption, because then
+// they missed nothing.
 
 // remembered is how long every store keeps the last ID of a key, minus a margin for clock
 // differences.
 const remembered = 29 * 24 * time.Hour
 
-// forgotten reports whether the store has lost the record of the last stored message that c knows.
-// since is Info.Since. last is the prev of the store's first message above that one or, if there is
-// none, the key's last ID. The result is false for a key that never had a stored message. The
-// bucket is locked.
+// forgotten reports whether the store has lost its record of the last stored message that c knows.
+// The argument since is the key's Info.Since. The argument last is the Prev of the first message in
+// the store that is newer than c.stored or, if there is no such message, the key's last ID. The
+// result is false for a key that never had a stored message. The bucket is locked.
 func (h *Hub) forgotten(c *Channel, since, last int64) bool {
 	return c.state&loaded != 0 && last < c.stored && c.stored < since && c.stored > message.MidAt(h.clock.now().Add(-remembered))
 }
 
 // forget reports whether the store has lost the record of the channel's key. If so, it resets the
-// channel's last stored ID to that of the store. found are the stored messages above the ID that
-// the channel knew.
+// channel's last stored ID to match the store. The slice found holds the stored messages that are
+// newer than the last one the channel knew.
 func (h *Hub) forget(at place, info Info, found []message.Message) bool {
 	at.bucket.mu.Lock()
 	defer at.bucket.mu.Unlock()

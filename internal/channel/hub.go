@@ -80,7 +80,8 @@ type Hub struct {
 	strays    strays         // keys that this node appended to although another node owns them
 	turns     sync.Pool      // buffers (*turnHere) for Config.Instant
 
-	// These are Store.Info and Epochs.Own, in batches if the store allows it. Open sets them.
+	// info and claim call Store.Info and Epochs.Own, in batches if the store allows it. Open sets
+	// them.
 	info  func(ctx context.Context, key string) (Info, error)
 	claim func(ctx context.Context, c Claim) (Info, error)
 
@@ -154,12 +155,13 @@ func (h *Hub) Run(ctx context.Context) {
 	wg.Wait()
 }
 
-// Subscribe subscribes a connection of sink to key. It never waits for the store. barrier is the
-// start ID: all messages above it will be posted, and all others are already in the store or were
-// unstored.
+// Subscribe subscribes a connection of sink to key. It never waits for the store. The result
+// barrier is the start ID: all messages with a higher ID will be posted to the sink. All other
+// messages are already in the store, or were unstored.
 //
-// ref is the number under which messages of key are posted to the sink. If this is the sink's first
-// subscriber of key, ref is spare; otherwise it is the number already in use.
+// The result ref is the number that identifies the key when its messages are posted to the sink.
+// For the sink's first subscriber of the key, ref is the argument spare. For later subscribers, it
+// is the number already in use.
 func (h *Hub) Subscribe(sink SinkID, key string, spare uint32) (c *Channel, ref uint32, barrier int64, err error) {
 	hash := h.hash(key)
 	b := h.bucketOf(hash)
@@ -201,9 +203,10 @@ func (h *Hub) Kick(ctx context.Context, key string, tags ...uint64) (int, error)
 	})
 }
 
-// closeSubscribed calls closes for each sink with subscribers of key, and returns the total number
-// of connections that the sinks have closed. closes reports whether the sink will send its number
-// to closed. It is called with the bucket locked, and must not block.
+// closeSubscribed calls the function closes for each sink with subscribers of key, and returns the
+// total number of connections that the sinks have closed. The function reports whether the sink
+// will send its count on the Go channel that it is given. It is called with the bucket locked, and
+// must not block.
 func (h *Hub) closeSubscribed(ctx context.Context, key string, closes func(sink Sink, c *Channel, ref uint32, closed chan<- int) bool) (int, error) {
 	hash := h.hash(key)
 	b := h.bucketOf(hash)

@@ -1,7 +1,8 @@
 package channel
 
-// Listening returns the number of subscribers of key, including those on other nodes as reported by
-// Weigh. listeners also includes blocking reads, other nodes that follow the key, and pins.
+// Listening returns two counts for key. subscribers includes the subscribers on other nodes, as
+// reported by Weigh. listeners additionally includes blocking reads, other nodes that follow the
+// key, and reads of the store that keep the channel alive (see pin).
 func (h *Hub) Listening(key string) (subscribers, listeners int) {
 	at := h.lock(key)
 	defer at.bucket.mu.Unlock()

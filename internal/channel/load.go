@@ -20,8 +20,8 @@ import (
 // calls are batched, so a loader costs a goroutine and, if it has to read messages, one page.
 const maxSharedLoaders = 512
 
-// runLoaders loads the channels that wait for it, until the hub is closed. It starts loaders when
-// they are needed, so an idle node has none.
+// runLoaders loads the channels in the queue h.loading until the hub is closed. It starts loader
+// goroutines on demand, so an idle node has none.
 func (h *Hub) runLoaders() {
 	most := max(2, runtime.GOMAXPROCS(0)) // a local store is limited by the CPU
 	if h.clock.epoch != nil {
@@ -100,7 +100,9 @@ func (h *Hub) prepare(at place) (err error) {
 	at.bucket.mu.Lock()
 	switch {
 	case owner == nil && !at.channel.wantsOwner():
-		err = nil // the claim was only needed to settle a doubt, so the pushes can go on
+		// The claim only served to resolve an append with an unknown outcome, so the pushes can go
+		// on without it.
+		err = nil
 	case owner == nil:
 	case unread != nil:
 		err = errUnread
@@ -129,9 +131,9 @@ func (h *Hub) reserveIDs(ctx context.Context, at place) error {
 	return nil
 }
 
-// untilTimeout returns a context that ends store_timeout after the arrival of the channel's oldest
-// waiting push, or after now if there is none. So no unstored message is delayed longer than that,
-// however many channels wait for a loader while the store stalls.
+// untilTimeout returns a context that ends store_timeout after the channel's oldest waiting push
+// arrived, or store_timeout from now if no push waits. An unstored message is thus never delayed
+// for longer than that, however many channels wait for a loader while the store stalls.
 func (h *Hub) untilTimeout(at place) (context.Context, context.CancelFunc) {
 	since := h.clock.now()
 	at.bucket.mu.Lock()
@@ -142,8 +144,8 @@ func (h *Hub) untilTimeout(at place) (context.Context, context.CancelFunc) {
 	return h.timeout(since)
 }
 
-// timeout returns a context that ends store_timeout after since. A store that never blocks needs no
-// timer.
+// timeout returns a context that ends store_timeout after the given time. If the store never
+// blocks, the context has no deadline, which saves a timer.
 func (h *Hub) timeout(since time.Time) (context.Context, context.CancelFunc) {
 	if h.cfg.Instant {
 		return context.Background(), func() {}
@@ -151,8 +153,8 @@ func (h *Hub) timeout(since time.Time) (context.Context, context.CancelFunc) {
 	return context.WithTimeout(context.Background(), h.cfg.StoreTimeout-h.clock.now().Sub(since))
 }
 
-// readsOn reports whether the store must be read from the high-water mark, because other nodes may
-// have stored messages that the listeners have not seen. The bucket is locked.
+// readsOn reports whether c needs a call of readOn, because other nodes may have stored messages
+// that its listeners have not seen. The bucket is locked.
 func (h *Hub) readsOn(c *Channel) bool {
 	shared := h.cfg.Owns != nil && c.listeners() > 0
 	return c.state&behind != 0 || c.state&loaded == 0 && (shared || c.state&relayed != 0)
@@ -175,8 +177,9 @@ func (h *Hub) learn(ctx context.Context, at place, state state, from int64, fina
 	return h.learned(at.channel, info.Last)
 }
 
-// learned records that last is the key's last stored ID. If listeners may have missed messages, it
-// marks the channel as behind instead and returns true. The bucket is locked.
+// learned records that the store has reported last as the key's last ID. If listeners may have
+// missed messages, it sets the channel's behind bit instead and returns true; the missed messages
+// must then be read with readOn. The bucket is locked.
 func (h *Hub) learned(c *Channel, last int64) (readsOn bool) {
 	switch {
 	case c.state&loaded == 0 || last <= c.stored:
@@ -195,8 +198,8 @@ func (h *Hub) learned(c *Channel, last int64) (readsOn bool) {
 	return false
 }
 
-// know marks c as loaded with the last stored ID last. No listener may still need the messages up
-// to last. The bucket is locked.
+// know sets the last stored ID of c and marks c as loaded. Messages up to that ID will not be
+// emitted, so the caller must ensure that no listener still needs them. The bucket is locked.
 func (c *Channel) know(last int64) {
 	c.stored = last
 	c.released = max(c.released, last)
@@ -204,18 +207,19 @@ func (c *Channel) know(last int64) {
 	c.trustStore()
 }
 
-// trustStore resets the high-water mark to the last stored ID if c has emitted nothing and has no
-// subscribers. Until then the mark is only the bucket's upper bound, and no start ID depends on it.
+// trustStore resets the high-water mark to the last stored ID if c is loaded, has emitted nothing
+// and has no subscribers. The mark of such a channel is only an estimate that was copied from
+// bucket.last. Lowering it is safe, because no subscriber has received it as its start ID.
 func (c *Channel) trustStore() {
 	if c.state&(loaded|used) == loaded && c.subscribers() == 0 {
 		c.released = c.stored
 	}
 }
 
-// catchUp emits the stored messages after the ID from. They were appended by another owner, or by
-// this node with an unknown outcome. If some of them no longer exist, the subscribers are
-// disconnected and get a gap notice when they resume. final is the result of Hub.final from before
-// the read.
+// catchUp emits the stored messages whose ID is greater than the argument from. They were appended
+// by another owner, or by this node in an append with an unknown outcome. If some of them no longer
+// exist, the subscribers are disconnected, and get a gap notice when they resume. The argument
+// final is what Hub.final returned before the read.
 func (h *Hub) catchUp(ctx context.Context, at place, from int64, final bool) error {
 	c := at.channel
 	at.bucket.mu.Lock()
@@ -239,13 +243,15 @@ func (h *Hub) catchUp(ctx context.Context, at place, from int64, final bool) err
 			h.Flush(h.takeLast(at, info, from, final))
 			return nil
 		}
-		last = info.Last // it may have been stored after the read, so read again
+		// That message may have been stored after the page was read, so read again.
+		last = info.Last
 	}
 }
 
-// releaseAll emits messages that were read from the store. If gone is true, subscribers have missed
-// other messages, and are disconnected first. If ours is true, the messages are also posted to
-// patterns.
+// releaseAll emits the messages in found, which were read from the store. The argument gone means
+// that the subscribers have missed other messages; they are then disconnected first. The argument
+// ours means that this node appended the messages; they are then also posted to pattern
+// subscribers.
 func (h *Hub) releaseAll(at place, found []message.Message, ours, gone bool) (touched SinkSet) {
 	c := at.channel
 	at.bucket.mu.Lock()
@@ -259,21 +265,24 @@ func (h *Hub) releaseAll(at place, found []message.Message, ours, gone bool) (to
 	return touched
 }
 
-// lacks reports whether subscribers miss a stored message between from, the last ID that the
-// channel knew, and the end of found. first is true for the first page of a read.
+// lacks reports whether the subscribers would miss a stored message if the page found were emitted.
+// The argument from is the last ID that the channel knew before this page. The argument first is
+// true for the first page of a read.
 func (at place) lacks(found []message.Message, from int64, first bool) bool {
 	return holed(found, from) || first && at.passed(found)
 }
 
-// passed reports whether found, which is new to the channel, begins at or below the high-water
-// mark. Such a message was stored late, and the subscribers have missed it.
+// passed reports whether the first of the given messages, which are new to the channel, has an ID
+// at or below the high-water mark. Such a message was stored late, and the subscribers have missed
+// it.
 func (at place) passed(found []message.Message) bool {
 	at.bucket.mu.Lock()
 	defer at.bucket.mu.Unlock()
 	return len(found) > 0 && found[0].Mid <= at.channel.released
 }
 
-// holed reports whether the chain of prev from the ID from through found has a gap.
+// holed reports whether a message is missing before or between the given messages, which should
+// directly follow the ID named from. A gap shows as a Prev that is higher than the preceding ID.
 func holed(found []message.Message, from int64) bool {
 	for i := range found {
 		if found[i].Prev > from {
@@ -284,7 +293,8 @@ func holed(found []message.Message, from int64) bool {
 	return false
 }
 
-// stored reads one page of the messages of key with an ID above after, for emitting.
+// stored reads one page of the messages of key whose ID is greater than the argument after. The
+// messages are meant to be emitted, so it uses RangeFirm if the store has that method.
 func (h *Hub) stored(ctx context.Context, key string, after int64) ([]message.Message, error) {
 	if s, ok := h.cfg.Store.(Firm); ok {
 		return s.RangeFirm(ctx, key, after+1, pageBytes)
@@ -292,8 +302,8 @@ func (h *Hub) stored(ctx context.Context, key string, after int64) ([]message.Me
 	return h.cfg.Store.Range(ctx, key, after+1, math.MaxInt64, false, 0, pageBytes)
 }
 
-// releaseAgain emits m, which was read from the store, and posts it to patterns if ours is true.
-// The bucket is locked.
+// releaseAgain emits m, which was read from the store. If the argument ours is true, it also posts
+// m to pattern subscribers. The bucket is locked.
 func (h *Hub) releaseAgain(c *Channel, m *message.Message, ours bool) (touched SinkSet) {
 	if ours {
 		touched, _ = h.release(c, m)
@@ -303,11 +313,15 @@ func (h *Hub) releaseAgain(c *Channel, m *message.Message, ours bool) (touched S
 	return touched
 }
 
-// takeLast ends a catchUp by adopting info.Last as the last stored ID. found is the ID of the last
-// message that was read. If info.Last is higher, the newest messages no longer exist, and the
-// subscribers are disconnected so that Resume reports the gap. info.Last can also be lower, because
-// a failing store may lose an unacknowledged message or forget the key. If final is true, the
-// channel is no longer in doubt.
+// takeLast ends a catchUp by adopting info.Last as the channel's last stored ID. The argument found
+// is the ID of the last message that was read.
+//
+// If info.Last is higher than that ID, the newest messages no longer exist. The subscribers are
+// then disconnected, so that Resume reports the gap. info.Last can also be lower, because a failing
+// store may lose an unacknowledged message or forget the key.
+//
+// If the argument final is true, the read was conclusive, and the channel's doubtful bit is
+// cleared.
 func (h *Hub) takeLast(at place, info Info, found int64, final bool) (touched SinkSet) {
 	at.bucket.mu.Lock()
 	defer at.bucket.mu.Unlock()
@@ -323,9 +337,9 @@ func (h *Hub) takeLast(at place, info Info, found int64, final bool) (touched Si
 	return touched
 }
 
-// releaseFirst emits the unstored pushes at the head of the channel's queue. why is the error of
-// the preceding prepare, if any. A push that needs a claim or a higher ID limit keeps waiting if
-// why is nil, and otherwise fails. The bucket is locked.
+// releaseFirst emits the unstored pushes at the head of the channel's queue. The argument why is
+// the error of the preceding call of prepare, if any. A push that needs a claim or a higher ID
+// limit keeps waiting if there was no such error, and otherwise fails. The bucket is locked.
 func (h *Hub) releaseFirst(at place, why error) (touched SinkSet) {
 	now := h.clock.now() // not earlier than the arrival of any waiting push
 	for c := at.channel; c.waits() && c.extra.queue[0].push.Expire == 0; {

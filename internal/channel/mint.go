@@ -25,8 +25,9 @@ import (
 // raised above it first, and bucket.forget records it.
 
 const (
-	maxAhead  = time.Hour // how far an explicit ID may be ahead of the clock
-	exactMids = 1 << 53   // above it only multiples of message.MidStep are exact in a double
+	maxAhead = time.Hour // how far an explicit ID may be ahead of the clock
+	// above this ID, a float64 represents only multiples of message.MidStep exactly
+	exactMids = 1 << 53
 )
 
 // newest returns an upper bound for all IDs of the key that c knows.
@@ -57,9 +58,9 @@ func (h *Hub) mint(b *bucket, newest int64, p *pending, now time.Time) error {
 	return nil
 }
 
-// mintLive assigns an ID to the unstored push p. If c has no subscribers, it uses mintUnseen, so
-// that the message neither blocks a later explicit ID nor needs a limit ahead of the clock. The
-// bucket is locked.
+// mintLive assigns an ID to the unstored push p. If c has no subscribers, the ID comes from
+// mintUnseen and ignores the key's own IDs. The message then does not block a later push with an
+// explicit ID, and needs no ID limit ahead of the clock. The bucket is locked.
 func (h *Hub) mintLive(b *bucket, c *Channel, newest int64, p *pending, now time.Time) error {
 	if c.subscribers() > 0 {
 		p.unseen = false
@@ -75,8 +76,8 @@ func (h *Hub) mintLive(b *bucket, c *Channel, newest int64, p *pending, now time
 	return nil
 }
 
-// mintHeard assigns an ID to an unstored push that has subscribers. If an append is in doubt, the
-// ID is below that append's. The bucket is locked.
+// mintHeard assigns an ID to an unstored push whose key has subscribers. If an append to the key
+// has an unknown outcome, the new ID is below the IDs of that append. The bucket is locked.
 func (h *Hub) mintHeard(b *bucket, c *Channel, newest int64, p *pending, now time.Time) error {
 	if doubt := c.doubt(); doubt > 0 && newest == c.newest() {
 		return h.mintBelow(doubt, max(newest, h.clock.floor.Load()), p)
@@ -89,15 +90,16 @@ func (h *Hub) mintHeard(b *bucket, c *Channel, newest int64, p *pending, now tim
 func (h *Hub) mintOwned(b *bucket, c *Channel, newest int64, p *pending, now time.Time) error {
 	err := h.mint(b, newest, p, now)
 	if errors.Is(err, errLimit) && h.clock.entering() {
-		c.state |= unowned // disown is about to do this for all channels
+		c.state |= unowned // Hub.disown is about to set this bit in all channels.
 		return errUnowned
 	}
 	return err
 }
 
-// mintBelow assigns the ID after newest to the unstored push p, or returns errDoubt if that ID is
-// not below doubt. The message in doubt may turn out to be stored, and a subscriber that had seen a
-// higher ID would never get it.
+// mintBelow assigns the unstored push p the ID that follows newest. The argument doubt is the ID of
+// a message whose append has an unknown outcome. If the new ID would not be lower than that,
+// mintBelow returns errDoubt: the message may turn out to be stored, and a subscriber that had seen
+// a higher ID would never get it.
 func (h *Hub) mintBelow(doubt, newest int64, p *pending) error {
 	if align(newest+message.MidStep) >= doubt {
 		return errDoubt
@@ -105,8 +107,9 @@ func (h *Hub) mintBelow(doubt, newest int64, p *pending) error {
 	return h.mintAhead(newest, p)
 }
 
-// overtake hides from subscribers the waiting unstored pushes whose IDs are not below mid, the
-// explicit ID of a later push. The key had no subscribers when they got their IDs.
+// overtake is called when a later push has got the explicit ID mid. Waiting unstored pushes with
+// the same or a higher ID would now be out of order, so overtake hides them from the key's
+// subscribers. This is safe, because the key had no subscribers when those pushes got their IDs.
 func overtake(waiting []*pending, mid int64) {
 	for _, p := range waiting {
 		if p.push.Expire == 0 && p.mid >= mid {
@@ -161,8 +164,8 @@ func (at place) mostMid(now time.Time) int64 {
 }
 
 // mintUnseen assigns an ID to an unstored message whose key has no subscribers, and reports whether
-// it succeeded. If no pattern matches either, nobody sees the message, so it succeeds even at the
-// limit by reusing an ID. The bucket is locked.
+// it succeeded. At the ID limit, it fails only if a pattern matches the key. Otherwise nobody sees
+// the message, so the bucket's last ID can be reused. The bucket is locked.
 func (h *Hub) mintUnseen(b *bucket, p *pending, now time.Time) bool {
 	mid, ok := h.clock.next(now, b.last)
 	if ok {

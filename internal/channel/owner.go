@@ -9,12 +9,13 @@ import (
 	"gopush/internal/message"
 )
 
-// Reown updates all channels after the answers of Config.Owns have changed. Keys that this node now
+// Reown updates all channels after the results of Config.Owns have changed. Keys that this node now
 // owns are read from the store before anything else is emitted. Keys that it no longer owns become
 // relays if they have listeners.
 //
-// relays lists all keys that are relays now. left lists the keys that this node may have appended
-// to and no longer owns. The caller must tell their owners to read the store (Look).
+// The first result lists all keys that are now relays. The second lists the keys that this node may
+// have appended to and no longer owns. The caller must tell the new owners of those keys to read
+// the store; see Look.
 func (h *Hub) Reown() (relays, left []string) {
 	for i := range h.buckets {
 		relays, left = h.reown(&h.buckets[i], relays, left)
@@ -39,7 +40,8 @@ func (h *Hub) reown(b *bucket, relays, left []string) (_, _ []string) {
 			case elsewhere && c.listeners() > 0:
 				c.relay()
 			case !elsewhere && c.state&relayed != 0:
-				// as a relay, the channel may have cleared doubtful without a claim
+				// While it was a relay, the channel may have cleared its doubtful bit without
+				// claiming the key. So require a new claim.
 				c.state = c.state&^(relayed|placed) | b.fresh
 				h.fallBehind(c)
 			}
@@ -68,9 +70,10 @@ func (at place) unknow() {
 	at.bucket.forget(at.hash, c)
 }
 
-// heard sets the start ID for the first subscriber of c, so that it gets no message that was
-// emitted earlier. In a cluster, a start ID that is too high would hide messages that another node
-// stores. So a channel that has not been loaded starts no later than Moment.
+// heard prepares c for a new listener. For the first listener, it sets the high-water mark, which
+// becomes the start ID, so that the listener gets no message that was emitted earlier. In a
+// cluster, a start ID that is too high would hide messages that another node stores. The start ID
+// of a channel that has not been loaded is therefore at most Hub.Moment.
 func (h *Hub) heard(b *bucket, c *Channel) {
 	switch {
 	case h.elsewhere(c.key):
@@ -85,8 +88,9 @@ func (h *Hub) heard(b *bucket, c *Channel) {
 }
 
 // FollowFor subscribes another node to key through sink. mid is that node's high-water mark, and
-// later messages get IDs above it. All messages above released will be posted. The node itself is
-// not counted as a subscriber; Weigh reports how many subscribers it has. ref and spare are as in
+// later messages get higher IDs. The result named released is this node's high-water mark: all
+// messages with a higher ID will be posted. The other node is not itself counted as a subscriber;
+// use Weigh to report how many subscribers it has. ref and spare have the same meaning as in
 // Subscribe.
 //
 // FollowFor may block until ctx ends while it reads the store. Each call must be undone by one

@@ -135,8 +135,8 @@ func (p *patterns) recount(c *Channel) {
 }
 
 // FeedPattern posts m, which another node has emitted, to the local subscribers of the pattern
-// text. It skips the sink but, which stands for the other nodes, because they get the message
-// directly.
+// given by text. The argument named but is the sink that leads to the other nodes. That sink is
+// skipped, because those nodes get the message directly.
 func (h *Hub) FeedPattern(text string, m *message.Message, but SinkID) (touched SinkSet) {
 	all := h.patterns.all()
 	i := slices.IndexFunc(all, func(p pattern) bool { return p.channel.key == text })

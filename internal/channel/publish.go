@@ -14,7 +14,8 @@ var errLimit = fmt.Errorf("%w: the mid limit could not be renewed", ErrUnavailab
 // errUnowned is the error of a push whose key has not been claimed.
 var errUnowned = fmt.Errorf("%w: the node does not own the key", ErrUnavailable)
 
-// errDoubt is the error of an unstored push whose ID could hide a message that is in doubt.
+// errDoubt is the error of an unstored push that cannot get an ID below that of an earlier message
+// whose append has an unknown outcome. A higher ID could make subscribers miss that message.
 var errDoubt = fmt.Errorf("%w: the store does not say whether a message before it is stored", ErrUnavailable)
 
 // pending is a push in progress.
@@ -25,9 +26,11 @@ type pending struct {
 	after   *pending         // previous push of the same call to the same key, or nil
 	since   time.Time        // arrival time
 	mid     int64            // message ID; 0 until it is assigned
-	unseen  bool             // unstored with an ID that is out of order, so only patterns get it
-	repeats bool             // duplicate of the message mid; is acknowledged in its turn
-	fenced  int32            // how often the push was requeued, for example after ErrOrder
+	// the push is unstored and its ID is out of order, so only pattern subscribers get it
+	unseen bool
+	// the push is a duplicate of the message with the ID mid, and is acknowledged in queue order
+	repeats bool
+	fenced  int32 // how often the push was requeued, for example after ErrOrder
 }
 
 // Publish executes the pushes and returns one receipt for each, in order. It returns when every
@@ -47,15 +50,17 @@ func (h *Hub) Publish(ctx context.Context, pushes []message.Push) []message.Rece
 	return c.receipts
 }
 
-// Start is like Publish for an event loop, which must not block. from is the loop's sink.
+// Start is like Publish, but for an event loop, which must not block. The argument from is the
+// loop's own sink.
 //
-// If all pushes complete at once, Start returns the receipts and never calls done. Otherwise it
-// returns nil, and done is called once with the receipts, after which the sink from is flushed.
-// done may run on any goroutine, before Start returns, and with a lock held. It must neither block
-// nor call the hub.
+// If all pushes complete at once, Start returns the receipts and never calls the function done.
+// Otherwise Start returns nil. It later calls done once with the receipts, and then flushes the
+// loop's sink. done may run on any goroutine, even before Start returns, and with a lock held. It
+// must neither block nor call the hub.
 //
-// The caller must check Crowded before Start, and pass posted to Flush after one or more calls.
-// Storing begins only with that Flush. The pushes must not be modified until the receipts arrive.
+// The caller must check Crowded before Start. After one or more calls, it must pass the returned
+// SinkSet to Flush; storing begins only then. The pushes must not be modified until the receipts
+// arrive.
 func (h *Hub) Start(from SinkID, pushes []message.Push, done func([]message.Receipt)) (receipts []message.Receipt, posted SinkSet) {
 	c := h.newCall(len(pushes), 1<<from, done)
 	posted = h.start(c, pushes)
@@ -210,8 +215,9 @@ func (h *Hub) release(c *Channel, m *message.Message) (touched SinkSet, subscrib
 }
 
 // releaseFound emits m to the subscribers of its key, and reports whether it did. It skips a
-// message that is not above the high-water mark. It does not post to patterns, because for messages
-// from a feed or from the store, the node that took the push has done that. The bucket is locked.
+// message whose ID is not above the high-water mark. It does not post to pattern subscribers: if m
+// comes from the key's owner or from the store, the node that accepted the push has already done
+// so. The bucket is locked.
 func (h *Hub) releaseFound(c *Channel, m *message.Message) (touched SinkSet, released bool) {
 	if m.Stored() {
 		c.stored = max(c.stored, m.Mid)

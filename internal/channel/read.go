@@ -10,7 +10,8 @@ import (
 // pageBytes is how many bytes of payload are read from the store at a time for one reader.
 const pageBytes = 64 << 10
 
-// pageMessages is the most messages on a Page. A small message needs more memory than its payload.
+// pageMessages is the maximum number of messages on a Page. It is needed besides pageBytes, because
+// each message takes memory in addition to its payload.
 const pageMessages = 1024
 
 // Page is a part of the messages that a resuming subscriber has missed.
@@ -20,17 +21,19 @@ type Page struct {
 	Upto int64
 	Last bool // the page reaches the last stored message up to Upto
 	Gap  bool // some messages after the requested position no longer exist
-	// From is set with Gap. It is the first ID that is still available or, if there is none, the
-	// key's last ID.
+	// From is meaningful if Gap is true. It is the first ID that is still available or, if no
+	// message is available, the key's last ID.
 	From  int64
 	Since int64 // Since is the key's Info.Since. It grows when the store loses the key's record.
 }
 
 // Resume returns one page of the stored messages of key with an ID above mid. The caller subscribes
-// first, and then calls Resume with the last ID of each page until a page is Last. Together with
-// the messages posted in the meantime, it then has all messages; see "Resume" in the package
-// comment. first must be true if mid is the position that the client sent, which may be older than
-// the store's records.
+// first. It then calls Resume repeatedly, passing the last ID of the previous page, until Page.Last
+// is true. The pages and the messages posted in the meantime together contain all messages; see
+// "Resume" in the package comment.
+//
+// The argument first must be true if mid is the position that the client sent, because that
+// position may be older than the store's records.
 func (h *Hub) Resume(ctx context.Context, key string, mid int64, first bool) (Page, error) {
 	if h.elsewhere(key) {
 		if err := h.Load(ctx, key); err != nil {
@@ -53,8 +56,8 @@ func (h *Hub) Resume(ctx context.Context, key string, mid int64, first bool) (Pa
 	return h.finishPage(ctx, key, mid, last, first, newPage(found, mid, upto, last, since))
 }
 
-// newPage returns the page of the messages that were found after mid and up to upto. The last
-// stored message that is not above upto has the ID last.
+// newPage builds a Page from the messages that were found with mid < ID <= upto. The argument last
+// is the ID of the last stored message whose ID is at most upto.
 func newPage(found []message.Message, mid, upto, last, since int64) Page {
 	p := Page{Messages: found, Upto: upto, Last: len(found) == 0 || found[len(found)-1].Mid >= last, From: last, Since: since}
 	if len(found) > 0 {
@@ -65,7 +68,8 @@ func newPage(found []message.Message, mid, upto, last, since int64) Page {
 	return p
 }
 
-// finishPage looks for the gaps that only a first page can show, and counts the page.
+// finishPage completes the page p and updates the statistics. On the first page of a resume, it
+// also checks for gaps with findGap.
 func (h *Hub) finishPage(ctx context.Context, key string, mid, last int64, first bool, p Page) (_ Page, err error) {
 	if first {
 		h.Stats.Resumes.Add(1)
@@ -77,13 +81,16 @@ func (h *Hub) finishPage(ctx context.Context, key string, mid, last int64, first
 	return p, err
 }
 
-// released returns upto, an ID up to which all messages of key have been posted to subscribers, and
-// last, the last stored ID that is not above upto. Messages of an append in progress are above upto
-// even if they are already durable, because earlier unstored messages may still have to be posted.
+// released returns two IDs that tell a resume how far to read. All messages of key with an ID of at
+// most upto have been posted to subscribers. last is the highest stored ID among them. If known is
+// false, last is not valid, and the caller must ask the store.
 //
-// stored is the key's last ID as just read from the store. If known is false, last is not valid and
-// the caller must ask the store. A channel that is not loaded may adopt stored, so that it can
-// later detect messages that resumed subscribers have missed.
+// Messages of an append in progress count as not yet posted, even if they are already durable,
+// because earlier unstored messages may still have to be posted before them.
+//
+// The argument stored is the key's last ID, as just read from the store. A channel that is not
+// loaded may adopt this ID, so that it can later detect messages that resumed subscribers have
+// missed.
 func (h *Hub) released(key string, stored int64) (upto, last int64, known bool) {
 	hash := h.hash(key)
 	b := h.bucketOf(hash)
@@ -97,17 +104,18 @@ func (h *Hub) released(key string, stored int64) (upto, last int64, known bool) 
 		return c.released, min(c.stored, c.released), c.state&loaded != 0
 	case c.state&loaded != 0: // the channel may know more than the store's answer
 		stored = max(stored, c.stored)
-	case c.state&unclaimed != 0 && stored > c.released: // it may be the append's own message
+	// The store's last ID may belong to the append that is still in progress.
+	case c.state&unclaimed != 0 && stored > c.released:
 		return c.released, 0, false
 	case c.state&behind == 0 && (h.cfg.Owns == nil || stored <= c.released):
 		c.know(stored)
 	}
-	// not b.last, because an explicit ID below it may still be assigned
+	// Do not use b.last as the bound here, because a push may still get an explicit ID below it.
 	return max(stored, c.released), stored, true
 }
 
-// standing is like released, but makes all the store calls that are needed. It also returns the
-// key's Info.Since.
+// standing returns the same IDs as Hub.released, but makes whatever store calls are needed to
+// determine them. It also returns the key's Info.Since.
 func (h *Hub) standing(ctx context.Context, key string) (upto, last, since int64, err error) {
 	for {
 		info, err := h.confirmedInfo(ctx, key)
@@ -129,10 +137,12 @@ func (h *Hub) standing(ctx context.Context, key string) (upto, last, since int64
 	}
 }
 
-// lastUpto returns the ID of the last stored message of key that is not above upto, even if that
-// message no longer exists. known is false if the first message above upto no longer exists,
-// because only its prev has the answer. The key's record is read again, since an answer from before
-// upto was determined may be too old.
+// lastUpto returns the highest ID, not exceeding upto, that was ever stored for key, even if that
+// message no longer exists. If the key has newer messages, the ID is taken from the Prev of the
+// first of them. If that message no longer exists, the result known is false.
+//
+// lastUpto reads the key's record again, because a record read before upto was determined may be
+// outdated.
 func (h *Hub) lastUpto(ctx context.Context, key string, upto int64) (last int64, known bool, err error) {
 	info, err := h.info(ctx, key)
 	if err != nil || info.Last <= upto {
@@ -145,8 +155,9 @@ func (h *Hub) lastUpto(ctx context.Context, key string, upto int64) (last int64,
 	return above[0].Prev, true, nil
 }
 
-// noteLast records last as the channel's last stored ID that is not above upto. It returns false if
-// the channel has advanced or was loaded in the meantime.
+// noteLast sets the channel's last stored ID to the argument last, which was determined for the
+// high-water mark upto. It returns false if the mark has moved or the channel was loaded in the
+// meantime.
 func (h *Hub) noteLast(key string, upto, last int64) bool {
 	at := h.lock(key)
 	defer at.bucket.mu.Unlock()
@@ -159,10 +170,10 @@ func (h *Hub) noteLast(key string, upto, last int64) bool {
 	return true
 }
 
-// tear is called for a relay if the first stored message above its high-water mark upto no longer
-// exists. It marks the channel as behind, so that a loader disconnects the subscribers before it
-// emits later messages. It returns false if the channel has advanced in the meantime or is no
-// relay.
+// tear handles a relay whose next stored message, the first after the high-water mark upto, no
+// longer exists. It sets the channel's behind bit, so that a loader disconnects the subscribers
+// before it emits later messages. It returns false if the mark has moved in the meantime, or if the
+// channel is not a relay.
 func (h *Hub) tear(key string, upto int64) bool {
 	at := h.lock(key)
 	c := at.bucket.find(at.hash, key)
@@ -209,7 +220,8 @@ func (h *Hub) Position() int64 {
 	case h.clock.late(now) && h.storeHealthy():
 		position = message.MidAt(now)
 	default:
-		// other nodes may not have entered the epoch whose floor is ahead of the clock
+		// The floor of a new epoch can put this node's IDs ahead of the clock. Other nodes may not
+		// have entered that epoch yet, and still assign lower IDs.
 		position = min(position, message.MidAt(now))
 	}
 	return align(position) - message.MidStep
@@ -227,8 +239,9 @@ func (h *Hub) SharedPosition() int64 {
 }
 
 // Furthest returns an upper bound for the IDs that this node has assigned to unstored messages. If
-// IDs have fallen behind the clock, it is more than one step above Position, because some IDs lie
-// in the reserve below the limit.
+// IDs have fallen behind the clock, this bound is more than one message.MidStep above Position. The
+// reason is that some IDs then lie in the reserved range just below the ID limit, which Position
+// excludes.
 func (h *Hub) Furthest() int64 { return h.clock.furthest() }
 
 func (h *Hub) storeHealthy() bool {

@@ -35,8 +35,8 @@ func (q *readyQueue) again(c *Channel) {
 	q.filled.Signal()
 }
 
-// take waits for channels and returns up to most of them in dst. It returns none if the queue is
-// closed and empty.
+// take waits until the queue has channels, and returns them in dst, limited in number by the
+// argument most. It returns none if the queue is closed and empty.
 func (q *readyQueue) take(dst []*Channel, most int) []*Channel {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -57,7 +57,8 @@ func (q *readyQueue) takeNow(dst []*Channel, most int) []*Channel {
 	return q.pop(dst, most)
 }
 
-// pop moves the first channels of the queue, at most most, to dst[:0]. q.mu is held.
+// pop moves channels from the front of the queue to dst[:0], limited in number by the argument
+// most. The caller holds q.mu.
 func (q *readyQueue) pop(dst []*Channel, most int) []*Channel {
 	n := min(len(q.queue), most)
 	dst = append(dst[:0], q.queue[:n]...)

@@ -5,9 +5,10 @@ import (
 	"time"
 )
 
-// recent is the set of keys that this node has recently appended to as their owner. The node may
-// have lost such a key before it learned of the change, and the channel may have been forgotten by
-// then.
+// recent is the set of keys that this node has recently appended to as their owner. Such a key may
+// already have had a new owner without this node knowing. Reown then reports the key, so that the
+// new owner reads the store. The channels cannot provide this list, because they may have been
+// dropped by then.
 type recent struct {
 	mu     sync.Mutex
 	keys   map[string]struct{} // keys of the current period; guarded by mu
@@ -17,8 +18,8 @@ type recent struct {
 
 const (
 	recentPeriod = 15 * time.Second
-	// recentKeys is the most keys per period. For further keys, the new owner finds a missed
-	// message only at the next push.
+	// recentKeys is the maximum number of keys recorded per period. If a key is not recorded, its
+	// new owner finds a missed message only at the next push.
 	recentKeys = 1 << 16
 )
 

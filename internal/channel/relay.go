@@ -34,7 +34,8 @@ const maxSkew = time.Second // how far the clocks of nodes may differ
 func (h *Hub) elsewhere(key string) bool { return h.cfg.Owns != nil && !h.cfg.Owns(key) }
 
 // becomeRelay makes c a relay without waiting for Reown. If this node may have appended to the key,
-// it is added to the strays, so that the new owner reads the store. The bucket is locked.
+// the key is added to h.strays, so that its new owner is told to read the store. The bucket is
+// locked.
 func (h *Hub) becomeRelay(c *Channel) {
 	if c.state&relayed == 0 && c.state&(loaded|used) != 0 {
 		h.strays.add(c.key)
@@ -61,8 +62,9 @@ func (c *Channel) relay() {
 // differences of up to a second.
 func (h *Hub) Moment() int64 { return message.MidAt(h.clock.now().Add(-maxSkew)) }
 
-// heardAfar makes c a relay for a new listener. If the relay has no position yet, it starts at
-// Moment. Messages that are stored before the feed begins are read from the store once it has a
+// heardAfar prepares c for a new listener when another node owns the key: it makes c a relay. If
+// the relay has no position (no valid high-water mark) yet, it starts at Hub.Moment. Messages that
+// are stored before the owner starts sending are read from the store later, when the relay gets its
 // position. The bucket is locked.
 func (h *Hub) heardAfar(c *Channel) {
 	if h.becomeRelay(c); c.state&placed == 0 && c.listeners() == 0 {
@@ -81,7 +83,8 @@ func (h *Hub) place(c *Channel, mid int64) {
 	switch {
 	case c.listeners() > 0 && mid > c.released:
 		h.fallBehind(c)
-	// listeners have seen this node's own messages, so the mark must not move back
+	// The listeners have seen messages that this node emitted itself, so the high-water mark must
+	// not move back.
 	case c.listeners() > 0 && c.state&used != 0:
 	default:
 		c.released = mid
@@ -147,8 +150,9 @@ func (h *Hub) Placed(key string) bool {
 	return c != nil && c.state.certain()
 }
 
-// Load reads the last ID of key from the store, unless the key is Placed. The start ID of the next
-// subscriber then hides no message that another node has stored or will store.
+// Load reads the last ID of key from the store, unless Placed already reports true for the key.
+// Afterwards, a new subscriber gets a start ID that does not make it skip any message that another
+// node has stored or will store.
 func (h *Hub) Load(ctx context.Context, key string) error {
 	if h.Placed(key) {
 		return nil
@@ -189,9 +193,9 @@ func (h *Hub) loadAs(c *Channel, last int64) {
 	}
 }
 
-// Followed tells the hub that the feed of key begins. upto is the owner's high-water mark, and Feed
-// will deliver the messages above it. Earlier messages that this node has not emitted are read from
-// the store.
+// Followed tells the hub that the owner of key starts sending the key's messages to this node. upto
+// is the owner's high-water mark, and Feed will deliver the messages with higher IDs. Earlier
+// messages that this node has not emitted are read from the store.
 func (h *Hub) Followed(key string, upto int64) {
 	at := h.lock(key)
 	c := at.bucket.find(at.hash, key)
@@ -251,7 +255,8 @@ func (h *Hub) Feed(m *message.Message) (touched SinkSet) {
 		return toStore
 	case c.state&fedAnew != 0 && m.Stored() && m.Mid > c.released:
 		c.state &^= fedAnew
-		// The store may have lost the key before the new owner read it.
+		// A Prev below the last stored ID that this relay knows suggests that the store lost the
+		// key before the new owner read it. Check the store before emitting m.
 		if c.state&loaded != 0 && m.Prev < c.stored {
 			c.hold(m)
 			h.fallBehind(c)
@@ -261,8 +266,9 @@ func (h *Hub) Feed(m *message.Message) (touched SinkSet) {
 	return h.releaseFed(c, m)
 }
 
-// fedAsOwner handles a fed message for a key that this node owns, which means that another node
-// also considers itself the owner. If listeners need the message, it is read from the store.
+// fedAsOwner handles a message that arrived through Feed for a key that this node owns. This
+// happens if another node also considers itself the owner. If listeners need the message, it is
+// read from the store.
 func (h *Hub) fedAsOwner(c *Channel, m *message.Message) SinkSet {
 	if m.Mid <= c.newest() || !m.Stored() || c.listeners() == 0 {
 		return 0
@@ -276,8 +282,8 @@ func (h *Hub) releaseFed(c *Channel, m *message.Message) (touched SinkSet) {
 	if m.Mid <= c.released {
 		return 0
 	}
-	// The subscribers have missed the previous message. It was stored late, or after the store was
-	// read.
+	// If the condition holds, the subscribers have missed the stored message before m. That message
+	// was stored late, or after this node had read the store.
 	if m.Prev > c.released || c.state&loaded != 0 && m.Prev > c.stored {
 		touched = h.tearOff(c)
 	}
@@ -304,7 +310,8 @@ func (c *Channel) hold(m *message.Message) {
 	}
 }
 
-// releaseHeld emits the held messages with an ID less than below. The bucket is locked.
+// releaseHeld emits the messages that were held back from the feed, as far as their IDs are less
+// than the argument below. The bucket is locked.
 func (h *Hub) releaseHeld(c *Channel, below int64) (touched SinkSet) {
 	x := c.extra
 	if x == nil {
@@ -322,9 +329,12 @@ func (h *Hub) releaseHeld(c *Channel, below int64) (touched SinkSet) {
 	return touched
 }
 
-// readOn emits the stored messages above the high-water mark, merged with the held messages. The
-// channel stays behind until readOn succeeds. final is the result of Hub.final from before the
-// read.
+// readOn brings a channel up to date with the store. It reads the stored messages that the channel
+// has not emitted yet, and emits them in ID order, merged with the owner's messages that were held
+// back in the meantime. The channel's behind bit is cleared only if readOn succeeds.
+//
+// The argument final is what Hub.final returned before the read. If it is true, a successful read
+// also resolves any append with an unknown outcome.
 func (h *Hub) readOn(ctx context.Context, at place, final bool) error {
 	h.Stats.CatchingUp.Add(1)
 	defer h.Stats.CatchingUp.Add(-1)
@@ -372,8 +382,8 @@ func (c *Channel) known() int64 {
 	return c.released
 }
 
-// readPage emits a page that was read from the store. If gone is true, the subscribers have missed
-// messages, and are disconnected first.
+// readPage emits a page of messages that was read from the store. The argument gone means that the
+// subscribers have missed messages; they are then disconnected first.
 func (h *Hub) readPage(at place, found []message.Message, gone bool) (touched SinkSet) {
 	at.bucket.mu.Lock()
 	defer at.bucket.mu.Unlock()
@@ -389,9 +399,10 @@ func (h *Hub) readPage(at place, found []message.Message, gone bool) (touched Si
 	return touched
 }
 
-// readEnd finishes a pass over the store: it clears the bit behind and emits the held messages. If
-// another pass was requested in the meantime, it returns again instead. last is the key's last ID
-// at the start of the pass, and gone is as in readPage.
+// readEnd finishes a pass over the store: it clears the channel's behind bit and emits the messages
+// that were held back. If another pass was requested in the meantime, it does neither, and its
+// second result is true. The argument last is the key's last ID at the start of the pass. The
+// argument gone has the same meaning as in readPage.
 func (h *Hub) readEnd(at place, last int64, gone, final bool) (touched SinkSet, again bool) {
 	at.bucket.mu.Lock()
 	defer at.bucket.mu.Unlock()
@@ -437,15 +448,16 @@ func (h *Hub) Look(key string) {
 	case c == nil:
 	case c.listeners() == 0 && c.idle() && c.state&relayed == 0:
 		at.unknow()
-	default: // work in progress may already have read the store
+	// A loader or an appender may already have read the store too early, so request another read.
+	default:
 		h.fallBehind(c)
 	}
 	at.bucket.mu.Unlock()
 	h.loading.wake()
 }
 
-// lookLater schedules another read for c after a pause, because the last read failed or did not
-// settle an append in doubt. The bucket is locked.
+// lookLater schedules another read of the store for c after a pause. It is called if the last read
+// failed, or could not resolve an append with an unknown outcome. The bucket is locked.
 func (h *Hub) lookLater(c *Channel) {
 	switch {
 	case c.listeners() == 0 && c.state&behind == 0: // the next push will read the store

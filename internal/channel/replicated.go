@@ -16,9 +16,9 @@ type Replicated interface {
 	AwaitReplicas(ctx context.Context, key string) error
 }
 
-// failoverTime is the age from which a message is delivered without asking the replicas. A master
-// that lost its replicas so long ago would have been replaced by now. Without this bound, no client
-// could resume while a replica is missing.
+// failoverTime is the age from which a message is delivered without waiting for the replicas. If
+// the master had lost its replicas that long ago, a failover would already have replaced it.
+// Without this bound, no client could resume while a replica is missing.
 const failoverTime = time.Minute
 
 // confirmLast returns nil if subscribers may get the messages of key up to last, an ID that the
@@ -32,7 +32,8 @@ func (h *Hub) confirmLast(ctx context.Context, key string, last int64) error {
 	return store.AwaitReplicas(ctx, key)
 }
 
-// confirmedInfo is like Store.Info, but the last ID may be used as the position of subscribers.
+// confirmedInfo is like Store.Info, but also calls confirmLast, so that the returned Info.Last is
+// safe to use as the position of subscribers.
 func (h *Hub) confirmedInfo(ctx context.Context, key string) (Info, error) {
 	info, err := h.info(ctx, key)
 	if err == nil {

@@ -5,8 +5,9 @@ import "context"
 // Away is implemented by a Sink that can disconnect clients of the subscriber protocol when their
 // key moves to another node.
 type Away interface {
-	// SendAway closes those connections of ref that use the subscriber protocol, and sends their
-	// number to closed. It is called with the bucket locked, and must not block.
+	// SendAway closes those subscribers of ch that use the subscriber protocol. ref is the sink's
+	// number for ch. The count of closed connections is sent on the Go channel named closed.
+	// SendAway is called with the bucket locked, and must not block.
 	SendAway(ch *Channel, ref uint32, closed chan<- int)
 }
 

@@ -20,7 +20,9 @@ func (h *Hub) settle(w *work) (touched SinkSet, conflict bool) {
 		h.endUnclaimed(w)
 	}
 	touched, conflict = h.settlePushes(w)
-	if conflict && !w.unclaimed { // after an unclaimed append, a loader claims and reads the key
+	// An append made without claiming the key needs no resolveConflict. Its pushes go to a loader
+	// instead, which claims the key and reads the other node's messages.
+	if conflict && !w.unclaimed {
 		return touched, true
 	}
 	return touched | h.reschedule(w.place), false
@@ -62,8 +64,9 @@ func (h *Hub) reschedule(at place) (touched SinkSet) {
 	return touched
 }
 
-// free clears the bit scheduled of a channel without waiting pushes. It emits held messages, and
-// schedules a retry if the store still has to be read. The bucket is locked.
+// free ends the work of a loader or an appender on a channel that has no waiting pushes, and clears
+// the channel's scheduled bit. It emits the messages that were held back, and schedules a retry if
+// the store still has to be read. The bucket is locked.
 func (h *Hub) free(at place) (touched SinkSet) {
 	c := at.channel
 	c.state &^= scheduled
@@ -78,10 +81,11 @@ func (h *Hub) free(at place) (touched SinkSet) {
 	return touched
 }
 
-// settlePushes applies the results of the append to the pushes of w, in order. fenced reports that
-// another node has appended to the key; the pushes from that point on are requeued. Pushes that
-// follow a duplicate are requeued, too. So are unstored pushes behind a message in doubt, because
-// that message must be emitted first if it turns out to be stored.
+// settlePushes applies the results of the append to the pushes of w, in order. The result fenced
+// reports whether another node has appended to the key; the pushes from that point on are then
+// requeued. Pushes that follow a duplicate are requeued, too. So are unstored pushes that follow a
+// message with an unknown outcome, because that message must be emitted first if it turns out to be
+// stored.
 func (h *Hub) settlePushes(w *work) (touched SinkSet, fenced bool) {
 	var broken error    // error of the first failed entry, on which the later entries depend
 	repeated := false   // an entry was a duplicate, so the later entries have a wrong prev
@@ -90,7 +94,7 @@ func (h *Hub) settlePushes(w *work) (touched SinkSet, fenced bool) {
 	for i, p := range w.pushes {
 		touched |= p.call.from
 		if p.push.Expire == 0 {
-			if w.channel.doubt() > 0 { // an earlier message is still in doubt
+			if w.channel.doubt() > 0 { // an earlier message still has an unknown outcome
 				back = append(back, p)
 			} else {
 				touched |= h.releaseLive(w.channel, p)
@@ -107,7 +111,8 @@ func (h *Hub) settlePushes(w *work) (touched SinkSet, fenced bool) {
 		case err == nil:
 			touched |= h.settleStored(w, p, e)
 		case first > w.channel.stored && broken == nil && p.fenced < maxFenced:
-			// the original is new to the channel, so emit it before acknowledging
+			// The push is a duplicate of a message that this channel has not seen. Emit that
+			// message before acknowledging the push.
 			w.requeueFrom(i, first)
 			return touched, true
 		case first > 0:
@@ -165,8 +170,9 @@ func (h *Hub) settleStored(w *work, p *pending, e *Entry) (touched SinkSet) {
 	return touched
 }
 
-// settleFailed fails a push whose entry failed with err. broken is the error of the first failed
-// entry, or nil if this is the first. settleFailed returns the new value of broken.
+// settleFailed fails a push whose entry failed with err. The argument broken is the error of the
+// key's first failed entry in this append, or nil if no earlier entry failed. settleFailed returns
+// the value to pass as broken for the next entry.
 func (c *Channel) settleFailed(p *pending, err, broken error) error {
 	maybe := errors.Is(err, ErrUnknown)
 	err = firstError(err, broken)
@@ -174,8 +180,9 @@ func (c *Channel) settleFailed(p *pending, err, broken error) error {
 	return cmp.Or(broken, err)
 }
 
-// firstError returns the error to report for an entry. If the entry failed only because an earlier
-// one did, that is the earlier entry's error, broken.
+// firstError returns the error to report for an entry that failed with err. If the entry failed
+// only because an earlier entry did, the result is the earlier entry's error, which is passed as
+// broken.
 func firstError(err, broken error) error {
 	if errors.Is(err, ErrOrder) && broken != nil {
 		return broken
@@ -196,8 +203,8 @@ func (c *Channel) fallIntoDoubt(mid int64) {
 	c.state |= doubtful
 }
 
-// doubt returns a lower bound for the IDs that are in doubt and above the key's newest known ID. It
-// returns 0 if there are none.
+// doubt returns a lower bound for the IDs of messages whose append has an unknown outcome. Only IDs
+// above the key's newest known ID count. It returns 0 if there are none.
 func (c *Channel) doubt() int64 {
 	if c.state&doubtful == 0 || c.extra.doubt.Last <= c.newest() {
 		return 0
@@ -205,8 +212,8 @@ func (c *Channel) doubt() int64 {
 	return max(c.extra.doubt.First, c.newest()+1)
 }
 
-// failStored fails a stored push with err. If maybe is true, the message may be in the store, so
-// the push is never reported as skipped, even if an earlier push failed.
+// failStored fails a stored push with err. The argument maybe means that the message may be in the
+// store. The push is then never reported as skipped, even if an earlier push failed.
 func (c *Channel) failStored(p *pending, err error, maybe bool) {
 	if errors.Is(err, ErrUnknown) {
 		c.fallIntoDoubt(p.mid)

@@ -146,9 +146,12 @@ type Store interface {
 	// owns the slice and the payloads. An unknown key has no messages, which is not an error.
 	Range(ctx context.Context, key string, from, to int64, reverse bool, limit, maxBytes int) ([]message.Message, error)
 
-	// Info returns the record of key, without reading its messages. For an unknown key, only Since
-	// is set. It is then an ID that is not below the creation of the store, nor below the last ID
-	// of any record that the store has dropped.
+	// Info returns the record of key, without reading its messages.
+	//
+	// For an unknown key, all fields except Since are zero. The store may have had messages for
+	// that key and lost them, so Since must cover them. It must be at least the store's creation
+	// time, converted to a message ID, and at least the last ID of every record that the store has
+	// dropped.
 	Info(ctx context.Context, key string) (Info, error)
 
 	// Delete removes the messages of key that have the IDs mids, and returns how many it removed.
@@ -165,9 +168,9 @@ type Store interface {
 	DeleteKeys(ctx context.Context, keys []string) (existed int, err error)
 
 	// Keys returns a page of about limit keys that begin with prefix, in an order that the store
-	// chooses, and the cursor for the next call. The first call passes an empty cursor, and an
-	// empty next marks the last page. Only keys that exist (Info.Exists) are returned, so any page
-	// may be short or empty.
+	// chooses, and the cursor for the next call. The first call passes an empty cursor, and the
+	// last page returns an empty cursor. Only keys that exist (Info.Exists) are returned, so any
+	// page may be short or empty.
 	Keys(ctx context.Context, prefix, cursor string, limit int) (keys []string, next string, err error)
 	// CountKeys returns how many keys exist. It may have to list them all, and stops if ctx ends.
 	CountKeys(ctx context.Context) (int, error)
@@ -179,8 +182,8 @@ type Store interface {
 // can lose unacknowledged messages in a failover. A store on a failed disk may have additional
 // messages when it is opened again.
 type Firm interface {
-	// RangeFirm is like Range from the ID from to the last message, oldest first. The hub uses it
-	// for messages that it will emit, so they must be as durable as an acknowledged append. If the
+	// RangeFirm is like Range for all messages with ID >= from, oldest first. The hub uses it for
+	// messages that it will emit, so they must be as durable as an acknowledged append. If the
 	// store cannot guarantee that, the error is ErrUnavailable.
 	RangeFirm(ctx context.Context, key string, from int64, maxBytes int) ([]message.Message, error)
 }
@@ -200,8 +203,9 @@ type Limits interface {
 type Owner struct {
 	Name  string // Name is unique to the process, and contains no space.
 	Epoch int64  // Epoch is the number of the epoch, which is positive.
-	// Generation starts at 0 in each epoch, and grows after an append with an unknown outcome. A
-	// claim of a key locks out the earlier generations of the same process.
+	// Generation starts at 0 in each epoch, and grows after an append with an unknown outcome. Once
+	// a key is claimed, the store refuses appends to it from earlier generations of the same
+	// process.
 	Generation int64
 }
 
@@ -209,7 +213,8 @@ type Owner struct {
 // keys.
 type Epoch struct {
 	Number int64 // Number is positive, and higher in each later epoch.
-	// Floor is a message ID. No limit of an earlier epoch is above it, or ever will be.
+	// Floor is the lower bound for the message IDs of this epoch. No ID limit of an earlier epoch
+	// is above it, or ever will be.
 	Floor int64
 }
 
@@ -236,18 +241,19 @@ func (o *Owned) Unwrap() error { return ErrUnavailable }
 // [AnyPrev].
 type Epochs interface {
 	Limits
-	// BeginEpoch begins a new epoch and returns it. Its number is above known and above that of
-	// every earlier epoch. Its Floor is at least the previous Floor and every stored limit.
+	// BeginEpoch begins a new epoch and returns it. Its number is greater than the argument known
+	// and than the number of every earlier epoch. Its Floor is at least the previous Floor, and at
+	// least every stored limit.
 	BeginEpoch(ctx context.Context, known int64) (Epoch, error)
-	// SetLimitIn is like SetMidLimit for a node that is in the given epoch, and returns the current
-	// epoch. If the current epoch is later than the given one, the limit is not set. If it is
-	// earlier, the store has lost data. It then sets the limit and begins an epoch after the given
-	// one, with a Floor that is not below limit.
+	// SetLimitIn is like SetMidLimit for a node that is in the given epoch, and returns the store's
+	// current epoch. If the current epoch is later than the given one, the limit is not set. If the
+	// current epoch is earlier, the store has lost data. The store then sets the limit, and begins
+	// an epoch after the given one whose Floor is at least that limit.
 	SetLimitIn(ctx context.Context, epoch int64, node string, limit int64) (Epoch, error)
 	// Own durably registers owner as the owner of key and, in the same atomic step, reads the key's
-	// Info. It fails with *Owned if the registered owner locks this one out. The store may forget a
-	// claim after a week. If the same claim is repeated in the second half of that week, the week
-	// must begin again.
+	// Info. It fails with *Owned if the registered owner takes precedence; see [Owned]. The store
+	// may forget a claim after a week. If the same claim is repeated in the second half of that
+	// week, the store must keep it for another full week.
 	Own(ctx context.Context, key string, owner Owner) (Info, error)
 }
 
@@ -292,9 +298,10 @@ type Batches interface {
 // get more than max_devices_per_key groups, or a group more consumers than that. This includes
 // consumers that a read or claim creates implicitly.
 type Groups interface {
-	// CreateGroup creates a group at the position last. message.LastMid stands for the key's last
-	// ID. If the key does not exist, it is created if create is true; otherwise the error is
-	// message.ErrNoKey. If the group exists, the error is message.ErrGroupExists.
+	// CreateGroup creates a group whose position is the message ID given as last. message.LastMid
+	// stands for the key's last ID. If the key does not exist, it is created if the argument create
+	// is true; otherwise the error is message.ErrNoKey. If the group exists, the error is
+	// message.ErrGroupExists.
 	CreateGroup(ctx context.Context, key, group string, last int64, create bool) error
 	// SetGroup sets the position of a group to last. message.LastMid stands for the key's last ID.
 	SetGroup(ctx context.Context, key, group string, last int64) error
@@ -310,9 +317,9 @@ type Groups interface {
 	// ReadGroup, Claim or AutoClaim delivers nothing, it neither creates the consumer nor updates
 	// the time at which the consumer was last seen.
 	ReadGroup(ctx context.Context, r message.GroupRead) ([]message.Message, error)
-	// ReadPending delivers the consumer's pending messages with an ID above after again, oldest
-	// first. As in Redis, this increments their delivery counts. A message that no longer exists is
-	// returned with Gone set, and its count stays. count and maxBytes are limits as in
+	// ReadPending redelivers the consumer's pending messages with ID > after, oldest first. As in
+	// Redis, this increments their delivery counts. A message that no longer exists is returned
+	// with Gone set, and its delivery count is unchanged. count and maxBytes are limits as in
 	// message.GroupRead.
 	ReadPending(ctx context.Context, key, group, consumer string, after int64, count, maxBytes int) ([]message.Delivery, error)
 	// Ack removes the pending entries with the IDs mids, and returns how many it removed. An
@@ -326,10 +333,11 @@ type Groups interface {
 	// Claim transfers the pending entries with the IDs mids to c.Consumer, under the conditions in
 	// c, and returns their messages. It removes the entries whose messages no longer exist.
 	Claim(ctx context.Context, c message.Claim, mids []int64) ([]message.Message, error)
-	// AutoClaim is like Claim for at most count pending entries, beginning at the ID from. It
-	// examines at most 10*count entries. gone lists the entries that it removed because their
-	// messages no longer exist; they count towards count. next is the from of the next call, or 0
-	// at the end. c.Count, c.Force and c.Last are ignored.
+	// AutoClaim is like Claim for at most count pending entries with ID >= from. It examines at
+	// most 10*count entries. The result gone lists the entries that it removed because their
+	// messages no longer exist; they are included in the limit of count entries. The result next is
+	// the ID at which the next call should start, or 0 at the end. c.Count, c.Force and c.Last are
+	// ignored.
 	AutoClaim(ctx context.Context, c message.Claim, from int64, count int) (claimed []message.Message, gone []int64, next int64, err error)
 
 	// GroupsOf returns the groups of key, sorted by name.

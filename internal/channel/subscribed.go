@@ -5,9 +5,9 @@ import (
 	"strings"
 )
 
-// SubscribedAfter returns, in sorted order, the first limit keys that begin with prefix, sort after
-// the key after, and have subscribers on this node. It scans all channels, locking one bucket at a
-// time.
+// SubscribedAfter returns, in sorted order, up to limit keys that have subscribers on this node. It
+// returns the lowest keys that begin with prefix and are greater than the argument after. It scans
+// all channels, locking one bucket at a time.
 func (h *Hub) SubscribedAfter(prefix, after string, limit int) (first []string) {
 	last := "" // upper bound for the keys of the result; empty until one is known
 	cut := func() {

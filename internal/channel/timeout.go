@@ -9,8 +9,8 @@ import (
 // store_timeout/timeoutShare too early.
 const timeoutShare = 8
 
-// grace sets the time, store_timeout/grace, that an append has to return after its context has
-// ended. After that time it is abandoned.
+// grace is the divisor that gives the grace period, store_timeout/grace. An append that has not
+// returned this long after its context has ended is abandoned.
 const grace = 32
 
 // timeout reuses one context for consecutive appends, because a new timer for each append would
@@ -21,9 +21,10 @@ type timeout struct {
 	over   *time.Timer // fires one grace period after ctx has ended
 }
 
-// deadline returns the deadline for an append whose oldest push arrived at since, and how much
-// earlier its context may end. The grace period after the deadline ends when that push has waited
-// for store_timeout. The deadline is zero if the store never blocks.
+// deadline returns the deadline for an append whose oldest push arrived at the given time. slack is
+// how much earlier the append's context may end. The deadline is chosen so that the grace period
+// after it ends when that push has waited for store_timeout. The deadline is zero if the store
+// never blocks.
 func (h *Hub) deadline(since time.Time) (deadline time.Time, slack time.Duration) {
 	if h.cfg.Instant {
 		return time.Time{}, 0
@@ -32,8 +33,9 @@ func (h *Hub) deadline(since time.Time) (deadline time.Time, slack time.Duration
 	return time.Now().Add(left), h.cfg.StoreTimeout / timeoutShare
 }
 
-// until returns a context that ends at deadline, or up to slack earlier. Unless the context has
-// been replaced or released by then, over is called with it when grace has passed after its end.
+// until returns a context that ends at deadline, or up to slack earlier. One grace period after the
+// context has ended, the callback named over is called with it, unless the context has been
+// replaced or released by then.
 func (t *timeout) until(deadline time.Time, slack, grace time.Duration, over func(context.Context)) context.Context {
 	if deadline.IsZero() {
 		return context.Background()

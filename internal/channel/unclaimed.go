@@ -8,14 +8,19 @@ import (
 )
 
 // Most pushes go to keys that nobody listens to. With a shared store, such a push takes one round
-// trip: the node neither claims the key nor reads its last ID first. It assigns an ID from the
-// clock and appends with AnyPrev, and the store links the message to the key's last one.
+// trip: the node neither claims the key (registers as its owner) nor reads its last ID first. It
+// assigns an ID from the clock and appends with AnyPrev, and the store links the message to the
+// key's last one.
 //
-// The claim can be left out because it exists for unstored messages, which the store does not see.
-// The store still refuses the append if another node has claimed the key in this epoch or a later
-// one, or if the ID is not above the key's last. The node then claims the key and tries again. IDs
-// of earlier epochs' unstored messages are below the floor of this epoch. An earlier append of this
-// node whose outcome is unknown has a lower ID, so it is either stored first or refused.
+// A claim is only needed to order unstored messages, which the store does not see. Leaving it out
+// is safe for these reasons:
+//   - The store still refuses the append if another node has claimed the key in this epoch or a
+//     later one, or if the ID is not above the key's last ID. The node then claims the key and
+//     tries again.
+//   - Unstored messages of earlier epochs have IDs below the floor of this epoch, so the new ID is
+//     above them.
+//   - If an earlier append of this node has an unknown outcome, its ID is lower than the new one.
+//     So it is either stored first or refused.
 
 // canAppendUnclaimed reports whether the pushes that wait in c can be appended without a claim.
 // The bucket is locked.
@@ -30,9 +35,10 @@ func (p *pending) needsClaim() bool {
 	return !p.stored() || p.push.Mids != (message.Span{}) || p.fenced > 0
 }
 
-// endUnclaimed updates the channel with the outcome of w, an unclaimed append. A client may have
-// subscribed during the append. If it could miss a message, the channel is marked as behind, and a
-// loader emits the messages from the store. The bucket is locked.
+// endUnclaimed updates the channel with the outcome of w, an append made without claiming the key.
+// A client may have subscribed during the append. If that client could miss a message, the
+// channel's behind bit is set, and a loader emits the messages from the store. The bucket is
+// locked.
 func (h *Hub) endUnclaimed(w *work) {
 	c := w.channel
 	c.state &^= unclaimed
