@@ -57,9 +57,10 @@ func (s *Store) appendSome(ctx context.Context, entries []channel.Entry) []error
 	return results
 }
 
-// append adds e to the commit. The result is non-nil if e is not stored: its idempotency key was
-// stored before, an earlier entry of the key was refused, or e does not follow the key's last
-// message. A non-nil err fails the whole operation.
+// append adds e to the commit. The first return value is the entry's result. It is non-nil if e is
+// not stored, which has three causes: its idempotency key was stored before, an earlier entry of
+// the key was not stored (the argument refused is then non-nil), or e does not follow the key's
+// last message. The second return value is an error that fails the whole operation.
 func (s *Store) append(c *commit, e *channel.Entry, refused error) (result, err error) {
 	if len(e.IdemKey) == 0 || !promise.Idempotency.IsKept() {
 		return s.put(c, e, refused)
@@ -78,7 +79,8 @@ func (s *Store) append(c *commit, e *channel.Entry, refused error) (result, err 
 	return nil, c.know(e, id, s.window.Load())
 }
 
-// put adds e to the commit without checking its idempotency key. The results are those of append.
+// put adds e to the commit without checking its idempotency key. It returns the same two errors as
+// Store.append.
 func (s *Store) put(c *commit, e *channel.Entry, refused error) (result, err error) {
 	if refused != nil {
 		return refused, nil
@@ -100,7 +102,9 @@ func (s *Store) put(c *commit, e *channel.Entry, refused error) (result, err err
 	r.count++
 	r.added++
 	r.exists = 1
-	if e.Mid < message.MidAt(c.now.Add(-usedStep)) { // the ID is old, so a caller chose it
+	// A record is kept for 30 days after the time of its last ID. A caller may choose an old ID, so
+	// in that case the time of the append is recorded too.
+	if e.Mid < message.MidAt(c.now.Add(-usedStep)) {
 		r.used = c.now.UnixMilli()
 	}
 	r.earliest = min(r.earliest, e.Expires.UnixMilli())
@@ -112,8 +116,8 @@ func (s *Store) put(c *commit, e *channel.Entry, refused error) (result, err err
 	return nil, c.dropBelow(r, e)
 }
 
-// room returns how many messages a key may hold, given the store's limit and the number that an
-// entry asks to keep. In the arguments and the result, 0 means no limit.
+// room returns how many messages a key may hold: the lower of the store's limit, maxStored, and the
+// entry's Trim.Keep. In the arguments and the result, 0 means no limit.
 func room(maxStored, keep int64) int64 {
 	if maxStored <= 0 || keep > 0 && keep < maxStored {
 		return max(keep, 0)

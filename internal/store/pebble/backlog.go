@@ -8,11 +8,13 @@ import (
 )
 
 const (
-	// chunksPerMemTable sets the size of a full chunk as a fraction of a memtable. Pebble would
-	// write a separate table for a chunk of one key that is larger than half of a memtable.
+	// chunksPerMemTable limits a chunk to 1/chunksPerMemTable of a memtable. A larger chunk could
+	// consist of writes to one key that exceed half of a memtable, and pebble would write a
+	// separate table for those.
 	chunksPerMemTable = 4
 
-	// writeOverhead is about what pebble reserves in a memtable for a write, beside its bytes.
+	// writeOverhead is the approximate number of bytes that pebble reserves in a memtable for each
+	// write, in addition to the write's own size.
 	writeOverhead = 200
 )
 
@@ -20,24 +22,25 @@ const (
 //
 // Inserting a message into a memtable is the most expensive step of a commit, because messages of
 // different keys belong at distant places of its skip list. The backlog collects the writes of many
-// commits in a chunk. Another goroutine then inserts them in the order of their keys, which takes
-// a fraction of the time, while the next commit waits for the disk.
+// commits in a chunk. Another goroutine then inserts them in the order of their keys, which takes a
+// fraction of the time, while the next commit waits for the disk.
 //
-// Code that reads messages from pebble must call drain first, and after it has read the records
-// that it relies on. All other data never passes through the backlog.
+// Code that reads messages from pebble must do so in this order: read the key records that it
+// relies on, call drain, and then read the messages. Data other than messages never passes through
+// the backlog.
 //
-// The backlog has at most two chunks that are full. A commit that would start a third one waits.
+// The backlog has at most two full chunks. A commit that would start a third one waits.
 type backlog struct {
 	db     *pebbledb.DB
 	fail   func(error)  // called if the insertion of a chunk fails
 	limit  int          // the size of a full chunk
-	writer *chunkWriter // used by one attempt at a time
+	writer *chunkWriter // used for one insertion at a time
 
 	mu      sync.Mutex // guards all below
 	open    chunk      // collects writes
-	size    int        // bytes that open will need in a memtable
+	size    int        // bytes that the open chunk will need in a memtable
 	spare   chunk      // an empty buffer for the next chunk
-	started *attempt   // the last chunk that was closed; nil if there was none
+	started *attempt   // insertion of the most recently closed chunk; nil if there was none
 }
 
 // newBacklog returns the backlog of db, whose memtables have memTableBytes.
@@ -51,7 +54,7 @@ type attempt struct {
 	err  error // of this chunk or an earlier one; valid after done is closed
 }
 
-// wait waits until the attempt and all earlier ones have ended. A nil attempt has ended.
+// wait waits until this insertion and all earlier ones have ended. If a is nil, it returns at once.
 func (a *attempt) wait(ctx context.Context) error {
 	if a == nil {
 		return nil
@@ -91,9 +94,10 @@ func (b *backlog) apply(batch *pebbledb.Batch) error {
 	return b.applyOthers(batch)
 }
 
-// classify counts the writes of messages in batch, and reports whether they may be applied apart
-// from the other writes. That is so if batch has only what appends write: single messages, records
-// and idempotency keys. Readers rely on the atomicity of all other batches.
+// classify counts the message writes in batch, and reports whether they may be applied separately
+// from the other writes. That is allowed if batch contains only the kinds of writes that appends
+// make: single messages, records and idempotency keys. Readers rely on the atomicity of all other
+// batches.
 func classify(batch *pebbledb.Batch) (messages int, canSplit bool) {
 	canSplit = true
 	for r := batch.Reader(); len(r) > 0; {
@@ -112,8 +116,9 @@ func classify(batch *pebbledb.Batch) (messages int, canSplit bool) {
 	return messages, canSplit
 }
 
-// add adds the writes of messages in batch to the open chunk. If that fills the chunk, add starts
-// its insertion and returns the previous attempt, for which the caller must wait.
+// add copies the message writes of batch to the open chunk. If that fills the chunk, add starts
+// inserting it into pebble. It then returns the insertion of the previous chunk, which the caller
+// must wait for.
 func (b *backlog) add(batch *pebbledb.Batch) *attempt {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -133,7 +138,7 @@ func (b *backlog) add(batch *pebbledb.Batch) *attempt {
 	return previous
 }
 
-// applyOthers applies the writes in batch that add has left out.
+// applyOthers applies all writes in batch except those of messages.
 func (b *backlog) applyOthers(batch *pebbledb.Batch) error {
 	others := b.db.NewBatch()
 	defer others.Close()
@@ -147,12 +152,13 @@ func (b *backlog) applyOthers(batch *pebbledb.Batch) error {
 	return b.db.Apply(others, pebbledb.NoSync)
 }
 
-// drain returns when pebble has all writes that were applied before the call, or when ctx ends.
+// drain waits until pebble has the writes of all earlier calls of backlog.apply, or until ctx ends.
 func (b *backlog) drain(ctx context.Context) error {
 	b.mu.Lock()
 	last, isEmpty := b.started, len(b.open) == 0
 	b.mu.Unlock()
-	// Waiting first keeps readers from closing one small chunk after another while pebble stalls.
+	// Wait for the running insertion before closing the open chunk. Otherwise, while pebble stalls,
+	// each reader would close another small chunk.
 	if err := last.wait(ctx); err != nil || isEmpty {
 		return err
 	}

@@ -70,7 +70,7 @@ func (s *Store) newlyLow() func() error {
 type moment struct {
 	in   *instance
 	head backupHead
-	hot  []record // records that are missing or outdated in snapshot
+	hot  []record // key records that are missing or outdated in the pebble snapshot
 	size uint64   // estimated size of all tables
 
 	mu       sync.Mutex         // held while snapshot is used
@@ -146,8 +146,8 @@ func (m *moment) look(now time.Time) error {
 	})
 }
 
-// read calls do for each entry of the snapshot, starting at from, until do returns false. The
-// arguments of do are valid only during the call.
+// read calls the callback for each entry of the snapshot, starting at the given name, until the
+// callback returns false. The callback's arguments are valid only during the call.
 func (m *moment) read(from []byte, do func(name, value []byte) (more bool, err error)) (err error) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -187,7 +187,9 @@ func (m *moment) copyTo(ctx context.Context, out *entryWriter, isLow func() erro
 			return err
 		}
 	}
-	for i := range m.hot { // written last, so that they replace outdated records on restore
+	// The records that were only in memory are written last, so that a restore overwrites their
+	// outdated versions.
+	for i := range m.hot {
 		out.add(recordKey(m.hot[i].key), m.hot[i].encode(nil))
 	}
 	if err := out.flush(); err != nil {

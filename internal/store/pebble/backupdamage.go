@@ -14,10 +14,12 @@ import (
 // This file finds out what happened to a backup that cannot be read. The errors never quote the
 // input, apart from an error code, because a wrong file may contain secrets.
 
-// sampleBytes is how much input is read after a mistake to find its cause.
+// sampleBytes is how many further bytes are read from a backup once it has turned out to be
+// invalid. They are examined to find out what damaged it.
 const sampleBytes = 4 << 10
 
-// changedAsText returns the error for a backup that a program has converted.
+// changedAsText returns the error for a backup that a program has damaged by treating it as text.
+// The argument describes the change.
 func changedAsText(how string) error {
 	return fmt.Errorf("the backup is damaged: a program treated it as text, and %s; copy the original again as binary data, "+
 		"without ssh -t, docker -t, FTP's ASCII mode or PowerShell's > and |, or make a new one with gopush backup FILE", how)
@@ -67,7 +69,8 @@ var (
 	errorCode = regexp.MustCompile(`^[a-z_]{1,32}$`)
 )
 
-// explainStart returns why input that begins with start, and not with backupMagic, is no backup.
+// explainStart returns an error that explains why the input does not begin with backupMagic. The
+// argument holds the first bytes of the input.
 func explainStart(start []byte) error {
 	if err := explainPrefix(start); err != nil {
 		return err
@@ -89,7 +92,9 @@ func explainStart(start []byte) error {
 	return fmt.Errorf("a later version of gopush wrote this backup (layout %.9s), or its first line is damaged: restore it with the version that wrote it", line[1])
 }
 
-// withoutEncoding returns the ASCII characters of start, and how a program has encoded them.
+// withoutEncoding undoes a conversion of the input to UTF-16, UTF-32, or UTF-8 with a byte-order
+// mark, far enough to recover ASCII text. It also returns a description of the conversion, which is
+// empty if it found none.
 func withoutEncoding(start []byte) (text []byte, how string) {
 	if text, ok := bytes.CutPrefix(start, []byte("\xef\xbb\xbf")); ok {
 		return text, "put a UTF-8 byte-order mark before it"
@@ -141,7 +146,7 @@ func isText(b []byte) bool {
 	return false
 }
 
-// withSample returns a copy of read, which holds the bytes that were read last, followed by up to
+// withSample returns a copy of its argument, the bytes that were read last, followed by up to
 // sampleBytes of further input.
 func (r *blockReader) withSample(read []byte) []byte {
 	// An error only makes the sample shorter, so it is ignored.
@@ -149,16 +154,17 @@ func (r *blockReader) withSample(read []byte) []byte {
 	return append(bytes.Clone(read), more...)
 }
 
-// explainBlock examines a block that has a wrong checksum or is incomplete. read holds the bytes of
-// the block that have been read so far. If explainBlock finds the cause of the damage, it returns
-// an error that names the cause. Otherwise it returns err.
+// explainBlock examines a block that has a wrong checksum or is incomplete. The first argument
+// holds the bytes of the block that have been read so far. If explainBlock finds the cause of the
+// damage, it returns an error that names the cause. Otherwise it returns err.
 func (r *blockReader) explainBlock(read []byte, err error) error {
 	block := r.withSample(read)
 	if len(block) < blockHeader {
 		return err
 	}
 	if r.number == 0 {
-		// The first block has zeros in its header, and timestamps, which are no valid UTF-8.
+		// An intact first block has zero bytes in its header, and contains timestamps that are not
+		// valid UTF-8. If either is missing, a program has treated the backup as text.
 		const reachesTimes = blockHeader + 16
 		switch {
 		case len(block) < reachesTimes:
@@ -204,7 +210,7 @@ func explainLength(contents []byte, length int, err error) error {
 	return fmt.Errorf("the backup is damaged: %d bytes are missing in its middle", missing)
 }
 
-// explainRest returns the error for a backup that is followed by rest.
+// explainRest returns the error for a backup that has the given extra bytes after its last block.
 func explainRest(rest []byte) error {
 	if len(bytes.Trim(rest, "\r\n")) == 0 {
 		return fmt.Errorf("the backup is damaged: a program treated it as text, and added a line end after its end; remove the last %d bytes", len(rest))

@@ -231,7 +231,7 @@ func (w *entryWriter) end() error {
 type entryReader struct {
 	blocks  *blockReader
 	in      *bufio.Reader // buffers this entryReader's own Read method
-	left    []byte        // unread rest of the current data block
+	left    []byte        // unread part of the current data block
 	ended   bool
 	entries int64 // number of entries read so far
 	want    int64 // total number of entries, according to the end block
@@ -270,7 +270,8 @@ func (r *entryReader) Read(p []byte) (int, error) {
 	return n, nil
 }
 
-// next appends the next entry to name and value. The error is io.EOF after the last one.
+// next reads the next entry, and appends its name and value to the given slices. The error is
+// io.EOF after the last entry.
 func (r *entryReader) next(name, value []byte) (_, _ []byte, err error) {
 	switch _, err := r.in.Peek(1); {
 	case err == io.EOF && r.entries == r.want:

@@ -73,7 +73,8 @@ func (in *instance) candidates(ctx context.Context, g *group, cl *message.Claim,
 				return nil, unavailable(err)
 			}
 		}
-		if taken[mid] { // the first claim of a repeated ID resets its idle time
+		// If an ID is listed twice, its first claim has already reset the idle time.
+		if taken[mid] {
 			p.delivered = cmp.Or(cl.Delivered, now).UnixMilli()
 		}
 		before := len(found.all)
@@ -96,8 +97,9 @@ type candidates struct {
 	bytes int
 }
 
-// add adds the message mid, whose pending entry is p, if it is idle long enough or no longer
-// exists. It returns false if the message would exceed the byte limit of the claim.
+// add adds the message with the ID mid and the pending entry p to the candidates, if it has been
+// idle long enough or no longer exists. It returns false if the message would exceed the byte limit
+// of the claim.
 func (f *candidates) add(ctx context.Context, mid int64, p *pending) (fits bool, err error) {
 	m, err := f.in.message(ctx, f.g.key, mid, f.now.UnixMilli())
 	if err != nil {
@@ -185,8 +187,8 @@ func (s *Store) AutoClaim(ctx context.Context, cl message.Claim, from int64, cou
 	return found.claimed, found.gone, next, nil
 }
 
-// autoCandidates returns up to count candidates, starting at the ID from. It also returns the ID at
-// which the next call should continue, or 0 at the end.
+// autoCandidates returns up to count candidates with ID >= from. It also returns the ID at which
+// the next call should continue, or 0 at the end.
 func (in *instance) autoCandidates(ctx context.Context, g *group, cl *message.Claim, from int64, count int, now time.Time) (all []candidate, next int64, err error) {
 	if err := in.warm(g.consumerKey(cl.Consumer)); err != nil {
 		return nil, 0, err

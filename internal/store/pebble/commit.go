@@ -13,7 +13,8 @@ import (
 	"gopush/internal/channel"
 )
 
-// A batch takes operations until it reaches one of these limits. It takes at least one.
+// Operations are added to a batch until it reaches one of these limits. A batch has at least one
+// operation.
 const (
 	batchEntries = 1024
 	batchBytes   = 1 << 20
@@ -42,8 +43,9 @@ type op struct {
 // take reports whether the caller is the first to take o, and so may commit or cancel it.
 func (o *op) take() bool { return o.taken.CompareAndSwap(false, true) }
 
-// do passes o to the committer and waits for the result. It returns nil when o is durable (or, if
-// lazy, written), channel.ErrUnavailable if nothing was written, and otherwise channel.ErrUnknown.
+// do passes o to the committer goroutine and waits for the result. It returns nil when o is durable
+// or, if o.lazy is set, when it has been written. It returns channel.ErrUnavailable if nothing was
+// written, and otherwise channel.ErrUnknown.
 func (s *Store) do(ctx context.Context, o *op) error {
 	if began, err := s.ask(ctx, o); !began {
 		return err
@@ -76,10 +78,13 @@ func (s *Store) ask(ctx context.Context, o *op) (began bool, err error) {
 	return true, nil
 }
 
-// doHere is like do, with two differences. First, once the commit has started, it waits for the
-// result even if ctx ends. Otherwise the caller could read the key too early and conclude that the
-// write was lost. Second, if no commit is in progress, it commits on the calling goroutine. Handing
-// o to the committer and back costs two goroutine switches, and often thread switches.
+// doHere is like Store.do, with two differences.
+//
+// Once the commit has started, doHere waits for the result even if ctx ends. Otherwise the caller
+// could read the key too early and conclude that the write was lost.
+//
+// If no commit is in progress, doHere commits on the calling goroutine. This saves handing o to the
+// committer and back, which costs two goroutine switches and often thread switches.
 func (s *Store) doHere(ctx context.Context, o *op) error {
 	select {
 	case s.turn <- struct{}{}:
@@ -269,18 +274,18 @@ type commit struct {
 	in      *instance
 	batch   *pebbledb.Batch    // replaced by an indexed batch on the first read
 	cache   map[string]*record // Store.cache
-	changed []*record          // records to write, unless forget removes them later
+	changed []*record          // records to write, unless commit.forget removes them first
 	forgot  map[string]bool    // keys whose records the batch removes
-	later   *pebbledb.Batch    // records for the journal only, not yet for pebble; may be nil
-	hot     []*record          // the records in later
+	later   *pebbledb.Batch    // batch of records that go only to the journal for now; may be nil
+	hot     []*record          // the records in c.later; see hotRecords
 	written map[string][]byte  // values set by put and delete, by name; nil means deleted
-	ranged  bool               // the batch has a range deletion, which written does not reflect
+	ranged  bool               // the batch has a range deletion, which c.written does not reflect
 	durable bool               // the commit needs an fsync
-	counted *counted           // the page of the key count done by this commit, or nil
+	counted *counted           // the page of keys that this commit has counted, or nil; see keyCount
 	ends    bool               // start a new journal after this commit, even if it is not full
 
 	generations []generation // generations of idempotency keys after this commit
-	turned      bool         // generations has changed
+	turned      bool         // c.generations has changed
 	now         time.Time
 }
 
@@ -304,7 +309,8 @@ func (c *commit) read() (pebbledb.Reader, error) {
 	return c.batch, nil
 }
 
-// get returns a copy of the value that name has after the writes so far, or nil.
+// get returns a copy of the value of the named entry, taking the commit's own writes into account.
+// It returns nil if there is no such entry.
 func (c *commit) get(name []byte) ([]byte, error) {
 	from, err := c.read()
 	if err != nil {
@@ -313,8 +319,9 @@ func (c *commit) get(name []byte) ([]byte, error) {
 	return get(from, name)
 }
 
-// lookup is like get, but avoids indexing the batch. It works only for names that are written
-// solely by put, delete and deleteAllOf. The caller must not modify the value.
+// lookup is like commit.get, but avoids indexing the batch. It works only for entries that are
+// written solely through the methods put, delete and deleteAllOf. The caller must not modify the
+// value.
 func (c *commit) lookup(name []byte) ([]byte, error) {
 	if c.ranged {
 		return c.get(name)
@@ -351,7 +358,7 @@ func (c *commit) deleteAllOf(prefix []byte) error {
 }
 
 // record returns the record of key, or a new one if there is none. A caller that modifies the
-// record must call change.
+// record must pass it to c.change.
 func (c *commit) record(key string) (*record, error) {
 	if r := c.cache[key]; r != nil {
 		return r, nil
@@ -374,7 +381,7 @@ func (c *commit) storedRecord(key string) (*record, error) {
 		return nil, nil
 	}
 	if hot, found := c.in.hot.get(key); found {
-		r := hot // only this copy is allocated
+		r := hot // Copy the record here, so that a heap allocation happens only if it was found.
 		r.existed = r.exists
 		return &r, nil
 	}
@@ -405,7 +412,7 @@ func (c *commit) change(r *record) {
 	}
 }
 
-// putRecord writes r if it was changed and has not been removed by forget.
+// putRecord writes r if it was changed and has not been removed by c.forget.
 func (c *commit) putRecord(r *record) error {
 	if !r.changed {
 		return nil
@@ -431,7 +438,7 @@ func setRecord(batch *pebbledb.Batch, r *record) error {
 	return o.Finish()
 }
 
-// forget removes r.
+// forget deletes the record r from the database and the cache.
 func (c *commit) forget(r *record) error {
 	c.change(r)
 	delete(c.cache, r.key)

@@ -33,7 +33,8 @@ func (s *Store) CountKeys(ctx context.Context) (int, error) {
 			return 0, err
 		}
 		complete := in.count.complete.Load()
-		n := in.count.n.Load() // load after complete, because add stores n first
+		// Load n after the complete flag, because keyCount.add stores n first.
+		n := in.count.n.Load()
 		in.using.RUnlock()
 		if complete {
 			return int(n), nil

@@ -8,9 +8,9 @@ import (
 	"gopush/internal/message"
 )
 
-// ReadGroup implements channel.Groups. It reads the messages first and records their delivery in a
-// commit afterwards. If other consumers have taken some of them in between, it delivers the
-// following messages that it has read. If none are left, it retries and reads further ahead.
+// ReadGroup implements channel.Groups. It first reads the messages, and then records their delivery
+// in a commit. Other consumers may have taken some of the messages in between. ReadGroup then
+// delivers the remaining ones. If none remain, it tries again and reads more messages in advance.
 func (s *Store) ReadGroup(ctx context.Context, q message.GroupRead) ([]message.Message, error) {
 	for ahead := 1; ; ahead = min(2*ahead, maxAhead) {
 		found, err := s.tryReadGroup(ctx, &q, ahead)
@@ -56,7 +56,7 @@ func (s *Store) tryReadGroup(ctx context.Context, q *message.GroupRead, ahead in
 	})
 }
 
-// choose returns the messages with an ID above after, limited by count and maxBytes.
+// choose returns the messages with ID > after, limited by count and maxBytes.
 func choose(messages []message.Message, after int64, count, maxBytes int) []message.Message {
 	first, bytes := 0, 0
 	for i := range messages {
@@ -96,7 +96,8 @@ func (s *Store) deliver(c *commit, r *record, g *group, q *message.GroupRead, me
 	return c.forgetPending(r, g, s.maxStored.Load())
 }
 
-// countRead updates g.read after the n messages that follow the ID after were delivered.
+// countRead updates g.read, the number of entries that the group has read, after a delivery of n
+// messages. The argument after is the group's position before that delivery.
 func (r *record) countRead(g *group, after, n int64) {
 	switch {
 	case g.last >= r.last:
@@ -109,7 +110,7 @@ func (r *record) countRead(g *group, after, n int64) {
 }
 
 // forgetPending removes pending entries whose messages no longer exist, oldest first, until the
-// group has no more than most entries.
+// number of the group's entries is within the limit given by the argument most.
 func (c *commit) forgetPending(r *record, g *group, most int64) error {
 	excess := g.pending - most
 	if most <= 0 || excess <= 0 {
@@ -162,7 +163,7 @@ func (s *Store) ReadPending(ctx context.Context, key, name, consumer string, aft
 	})
 }
 
-// pendingWith returns the consumer's pending messages with an ID above after.
+// pendingWith returns the consumer's pending messages with ID > after.
 func (in *instance) pendingWith(ctx context.Context, g *group, consumer string, after int64, count, maxBytes int, now int64) (found []message.Delivery, err error) {
 	if err := in.warm(g.consumerKey(consumer)); err != nil {
 		return nil, err

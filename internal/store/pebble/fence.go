@@ -32,8 +32,9 @@ type fence struct {
 	failed   chan struct{} // closed by the first failure
 	released chan struct{} // closed by release
 
-	syncing sync.Mutex // syncing is held to replace journal, and to sync it outside of a commit.
-	journal vfs.File   // synced before a table is created; may be nil; guarded by syncing
+	// syncing is held to replace f.journal, and to sync that file outside of a commit.
+	syncing sync.Mutex
+	journal vfs.File // synced before a table is created; may be nil; guarded by syncing
 
 	mu      sync.Mutex // guards all below
 	err     error      // the first failure
@@ -99,15 +100,16 @@ func (f *fence) stall(stalled bool) {
 	f.releaseIf(stalled && f.err != nil)
 }
 
-// releaseIf releases the fence if yes is true. The caller holds f.mu.
+// releaseIf releases the fence if its argument is true. The caller holds f.mu.
 func (f *fence) releaseIf(yes bool) {
 	if yes && f.readable() {
 		close(f.released)
 	}
 }
 
-// write calls do, which modifies the named file, unless an earlier write has failed. If do fails,
-// write fences the instance off. It always returns nil, to hide errors from pebble.
+// write calls the given function, which modifies the named file, unless an earlier write has
+// failed. If the function fails, write marks the instance as failed, so that no later write reaches
+// the disk. It always returns nil, to hide errors from pebble.
 func (f *fence) write(name string, do func() error) error {
 	if f.cause() == nil {
 		err := do()
@@ -131,7 +133,8 @@ func (f *fence) hold(name string) {
 	}
 }
 
-// open opens a file for writing by calling do. After a failure it returns a void file.
+// open opens a file for writing by calling the given function. After a failure, it returns a file
+// that discards all writes.
 func (f *fence) open(name string, do func() (vfs.File, error)) (vfs.File, error) {
 	var file vfs.File
 	f.write(name, func() (err error) {
@@ -172,7 +175,8 @@ func (f *fence) order(name string) {
 	_ = f.write(name, func() error { return syncDir(f.FS, f.PathDir(name)) })
 }
 
-// syncJournal syncs the current journal. The cause method reports a failure.
+// syncJournal syncs the current journal. The caller must check f.cause to learn whether that
+// failed.
 func (f *fence) syncJournal() {
 	f.syncing.Lock()
 	defer f.syncing.Unlock()

@@ -14,8 +14,8 @@ type fencedFile struct {
 	f    *fence
 	name string // empty for a directory
 
-	using   sync.Mutex // held during writes to a table, to exclude drop
-	dropped bool       // guarded by using
+	using   sync.Mutex // held during writes to a table, so that drop cannot run at the same time
+	dropped bool       // guarded by w.using
 }
 
 func (w *fencedFile) write(do func() error) error {

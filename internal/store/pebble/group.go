@@ -21,15 +21,15 @@ type group struct {
 	read      int64 // see message.Group
 	pending   int64 // number of pending entries
 	consumers int64
-	low       int64 // lower bound of the pending IDs; never in a new group
+	low       int64 // lower bound of the pending IDs; the constant never in a new group
 	top       int64 // upper bound of the pending IDs
-	used      int64 // time of the last use in Unix ms, up to usedStep too early
+	used      int64 // time of the last use in Unix ms; may be up to usedStep out of date
 
 	changed bool // modified since it was read; not stored
 }
 
-// usedStep is the precision with which the last use of a group is recorded. To compensate, the
-// record of its key is kept that much longer.
+// usedStep is the precision with which the last use of a group is recorded. The recorded time can
+// be that much too early, so the record of the group's key is kept that much longer.
 const usedStep = time.Hour
 
 func (g *group) encode() []byte {
@@ -47,7 +47,8 @@ func (g *group) decode(b []byte) error {
 
 func groupKey(key, name string) []byte { return append(appendKeyed(nil, groupPrefix, key), name...) }
 
-// ofGroup returns the common beginning of the names of a group's entries of the kind prefix.
+// ofGroup returns the name prefix that all consumer entries, or all pending entries, of a group
+// share. The argument prefix selects the kind of entry.
 func ofGroup(prefix byte, key, name string) []byte {
 	b := make([]byte, 0, keyedLen(key)+binary.MaxVarintLen16+len(name)+midLen)
 	b = binary.AppendUvarint(appendKeyed(b, prefix, key), uint64(len(name)))
@@ -113,7 +114,8 @@ func (in *instance) missing(key string) error {
 	return message.ErrNoGroup
 }
 
-// readGroup loads a group and calls read with it. It returns an error if the group does not exist.
+// readGroup loads a group and passes it to the given function. It returns an error if the group
+// does not exist.
 func (s *Store) readGroup(ctx context.Context, key, name string, read func(*instance, *group) error) error {
 	in, err := s.reader(ctx)
 	if err != nil {
@@ -169,9 +171,9 @@ func refuses(err error) bool {
 	return false
 }
 
-// doRefusable is like do, but o.apply may refuse the operation without failing the batch. In that
-// case o.apply must return an error that refuses recognizes, and must not have added anything to
-// the commit.
+// doRefusable is like Store.do, but o.apply may reject the operation without failing the batch. To
+// do so, o.apply must return an error for which refuses(err) is true, and must not have added
+// anything to the commit.
 func (s *Store) doRefusable(ctx context.Context, o *op) error {
 	var refusal error
 	apply := o.apply
@@ -185,7 +187,7 @@ func (s *Store) doRefusable(ctx context.Context, o *op) error {
 		return err
 	}
 	if err := s.do(ctx, o); err != nil {
-		return err // the committer may still be writing refusal, so do not read it
+		return err // The committer may still be writing the variable refusal, so do not read it.
 	}
 	return refusal
 }
@@ -221,7 +223,7 @@ func fromGroup[T any](ctx context.Context, s *Store, key, name string, o *op, f 
 	return found, nil
 }
 
-// group is like instance.group.
+// group is like instance.group, but also sees the writes of this commit.
 func (c *commit) group(key, name string) (*group, error) {
 	value, err := c.lookup(groupKey(key, name))
 	if err != nil {
@@ -284,8 +286,8 @@ func (c *commit) pendingAt(g *group, mid int64) (*pending, error) {
 	return &p, err
 }
 
-// putPending stores p as the pending entry of g for mid. The argument was says whether such an
-// entry exists already.
+// putPending stores p as the pending entry of g for the message ID mid. The last argument must be
+// true if such an entry exists already.
 func (c *commit) putPending(g *group, mid int64, p *pending, was bool) error {
 	if !was {
 		if g.pending == 0 {

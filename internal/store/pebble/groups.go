@@ -41,7 +41,8 @@ func (s *Store) full(n int64) bool {
 	return most > 0 && n >= most
 }
 
-// position returns last, or the ID of the key's last message if last is message.LastMid.
+// position returns the given ID, except that it replaces message.LastMid by the ID of the key's
+// last message.
 func (r *record) position(last int64) int64 {
 	if last == message.LastMid {
 		return r.last

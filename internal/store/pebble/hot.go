@@ -8,7 +8,7 @@ import (
 	pebbledb "github.com/cockroachdb/pebble/v2"
 )
 
-// maxHot is the maximum number of hot records.
+// maxHot is the maximum number of records in hotRecords.
 const maxHot = 2048
 
 // hotRecords holds records that are in the journal but are missing or outdated in pebble. Every
@@ -28,9 +28,9 @@ func (h *hotRecords) get(key string) (record, bool) {
 	return r, found
 }
 
-// take reports whether the record of key is hot already or there is room for it. The argument
-// others is the number of records that the commit has taken so far. Only the goroutine that commits
-// may call take.
+// take reports whether the record of key can be kept in h, because it is there already or there is
+// room for it. The second argument is the number of records that the current commit is already
+// going to add. Only the goroutine that commits may call take.
 func (h *hotRecords) take(key string, others int) bool {
 	_, found := h.of[key]
 	return found || len(h.of)+others < maxHot
@@ -56,7 +56,7 @@ func (h *hotRecords) put(changed []*record, forgotten map[string]bool) {
 	}
 }
 
-// writeBack moves all hot records into db, without writing them to the journal again. Only the
+// writeBack moves all records of h into db, without writing them to the journal again. Only the
 // goroutine that commits may call it.
 func (h *hotRecords) writeBack(db *pebbledb.DB) error {
 	batch := db.NewBatch()
@@ -75,7 +75,7 @@ func (h *hotRecords) writeBack(db *pebbledb.DB) error {
 	return nil
 }
 
-// after returns the hot records of the keys after cursor, sorted by key.
+// after returns the records in h whose keys sort after cursor, in key order.
 func (h *hotRecords) after(cursor string) (all []record) {
 	h.mu.RLock()
 	for key, r := range h.of {
@@ -88,7 +88,8 @@ func (h *hotRecords) after(cursor string) (all []record) {
 	return all
 }
 
-// recordIterator iterates over the hot records and those in pebble, in key order.
+// recordIterator iterates over the records of all keys in key order. It merges the records in
+// memory (hotRecords) with those in pebble.
 type recordIterator struct {
 	*pebbledb.Iterator
 	hot    []record // remaining hot records
@@ -100,7 +101,8 @@ type recordIterator struct {
 // recordsAfter returns an iterator over the records of the keys after cursor. Call next to get the
 // first record.
 func (in *instance) recordsAfter(cursor string) (*recordIterator, error) {
-	hot := in.hot.after(cursor) // read first, so that a record that moves to pebble is not missed
+	// Read the records in memory first, so that one that moves to pebble meanwhile is not missed.
+	hot := in.hot.after(cursor)
 	iter, err := in.after(recordPrefix, cursor)
 	if err != nil {
 		return nil, err

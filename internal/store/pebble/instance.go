@@ -27,11 +27,11 @@ type instance struct {
 	known    generations
 	count    keyCount
 	removed  atomic.Int64 // estimated bytes removed since the reclaimer last ran
-	unmerged int64        // removed bytes that the reclaimer left uncompacted; owned by it
+	unmerged int64        // removed bytes that have not been compacted yet; used only by the reclaimer
 	created  int64        // creation time of the store, as a message ID
 
 	using  sync.RWMutex // read-locked by readers, write-locked by shut
-	closed bool         // guarded by using
+	closed bool         // guarded by in.using
 }
 
 // indexBlock is large enough that a table has a single index block instead of a two-level index,
@@ -39,10 +39,10 @@ type instance struct {
 const indexBlock = 256 << 10
 
 // mergeDepth is the number of overlapping level-0 tables at which pebble compacts them into the
-// lower levels. Such a compaction rewrites much data: with pebble's default of 2, more than twice
-// as much as with 8, which costs almost 50 % more CPU time per message. The price of a greater
-// depth is slower reads. Looking up the missing record of a new key takes 13 µs, compared with 8 µs
-// at depth 4. Reading a page of messages takes about the same time.
+// lower levels. Such a compaction rewrites much data. Pebble's default of 2 rewrites more than
+// twice as much as a depth of 8, and costs almost 50 % more CPU time per message. The price of a
+// greater depth is slower reads. Looking up the missing record of a new key takes 13 µs, compared
+// with 8 µs at depth 4. Reading a page of messages takes about the same time at both depths.
 //
 // Writers stall when compaction falls behind and the depth reaches stopDepth.
 const (
@@ -59,14 +59,15 @@ const maxCompactions = 2
 // current memtable is flushed even though it is not full.
 const journalTables = 4
 
-// openInstance opens or creates the database in cfg.Dir. The caller has locked the directory with
-// lock.
+// openInstance opens or creates the database in cfg.Dir. The caller must hold the directory's lock
+// and pass it in.
 func openInstance(cfg *Config, lock *pebbledb.Lock) (*instance, error) {
 	if _, err := cfg.FS.Stat(cfg.FS.PathJoin(cfg.Dir, restoring)); err == nil {
 		return nil, fmt.Errorf("open the store in %s: a restore into it did not end: empty it, and restore again", cfg.Dir)
 	}
 	in := &instance{fence: newFence(cfg.FS, journalTables*int64(cfg.MemTableBytes))}
-	in.removed.Store(never / 2) // make the reclaimer check once for garbage of an earlier process
+	// A huge initial value makes the reclaimer check once for garbage that an earlier process left.
+	in.removed.Store(never / 2)
 	opts := in.options(cfg)
 	opts.Lock = lock
 	// Pebble charges its memtables to the cache, so add room for them.

@@ -110,8 +110,8 @@ func neededJournals(db *pebbledb.DB) (uint64, error) {
 	return uint64(n), err
 }
 
-// need records in db that replay starts at journal j.number. The entry takes effect when it is
-// flushed, together with all earlier writes.
+// need records in db that a replay must start at journal j.number. The entry takes effect when it
+// is flushed to a table, together with all earlier writes.
 func (j *journal) need(db *pebbledb.DB) error {
 	return db.Set(journalKey(), binary.AppendVarint(nil, int64(j.number)), pebbledb.NoSync)
 }
@@ -188,7 +188,8 @@ func putRecorded(record []byte, db *pebbledb.DB) error {
 // entry is complete, has a name, and is of a kind that this package writes. Pebble does not check
 // this, and panics or hangs on a malformed batch.
 func isBatch(b []byte) bool {
-	const header, longest = 8 + 4, 5 // size of sequence number and count; maximum size of a length
+	// A batch header holds a sequence number and a count. A length takes at most 5 bytes.
+	const header, longest = 8 + 4, 5
 	if len(b) < header {
 		return false
 	}
@@ -215,8 +216,9 @@ func isBatch(b []byte) bool {
 	return len(b) == 0 && entries == 0
 }
 
-// readRecord reads the next record of a journal that has left bytes remaining, and reports whether
-// the record is valid. An empty record marks the end of the journal.
+// readRecord reads the next record of a journal, and reports whether the record is valid. The
+// argument left is the number of unread bytes in the file. An empty record marks the end of the
+// journal.
 func readRecord(in io.Reader, left int64, number uint64) (record []byte, ok bool, err error) {
 	var header [recordHeader]byte
 	if left < recordHeader {
@@ -292,8 +294,8 @@ func (j *journal) removeFree() (err error) {
 	return err
 }
 
-// write appends one record with the given batches, or the end mark if there are none. The fence's
-// cause method reports a failure.
+// write appends one record with the given batches, or the end mark if there are none. The caller
+// must check j.disk.cause to learn whether that failed.
 func (j *journal) write(durable bool, batches ...[]byte) {
 	b := append(j.buf[:0], make([]byte, recordHeader)...)
 	for _, batch := range batches {
@@ -311,12 +313,12 @@ func (j *journal) write(durable bool, batches ...[]byte) {
 	}
 }
 
-// isDue reports whether a new journal should be started: the current one is full, or ends is set
-// and it is not empty.
+// isDue reports whether a new journal should be started. That is the case if the current one is
+// full. If the argument is true, it is enough that the current one is not empty.
 func (j *journal) isDue(ends bool) bool { return j.size >= j.limit || ends && j.size > 0 }
 
-// turn ends the journal and starts the next one. All writes in the journal must already be in db or
-// in hot.
+// turn ends the current journal and starts the next one. All writes in the journal must already be
+// in db or in the given hotRecords.
 func (j *journal) turn(db *pebbledb.DB, hot *hotRecords, ends bool) error {
 	j.write(true)
 	if err := hot.writeBack(db); err != nil {
@@ -336,7 +338,9 @@ func (j *journal) turn(db *pebbledb.DB, hot *hotRecords, ends bool) error {
 	if err := j.file.Close(); err != nil {
 		return err
 	}
-	if ends { // do not reuse a file, so that the next journal starts small
+	// The journal was ended early to free disk space. Do not reuse an old file, so that the next
+	// journal starts small.
+	if ends {
 		if err := j.removeFree(); err != nil {
 			return err
 		}

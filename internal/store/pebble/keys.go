@@ -29,10 +29,11 @@ import (
 // consumer's name in a pending entry.
 const (
 	formatVersion = 4
-	// oldestFormat is the oldest format that Open upgrades. Formats up to 3 have no idempotency
-	// keys, and a version that writes them would never remove such keys. Formats up to 2 use
-	// pebble's own log, which is replayed. Format 1 has no groups, and its records lack the fields
-	// for them.
+	// oldestFormat is the oldest format that Open upgrades. The older formats differ as follows:
+	//   - Formats up to 3 have no idempotency keys. The gopush versions that write these formats
+	//     would never remove such keys.
+	//   - Formats up to 2 use pebble's own write-ahead log, which is replayed at Open.
+	//   - Format 1 has no groups, and its records lack the fields for them.
 	oldestFormat = 1
 
 	consumerPrefix = 'c'
@@ -101,23 +102,28 @@ func midOf(messageKey []byte) int64 {
 
 // record is the stored metadata of a key.
 type record struct {
-	key      string
-	first    int64 // ID of the oldest stored message; 0 if there is none
-	last     int64 // ID of the newest message ever stored
-	count    int64 // number of stored messages, including expired ones
-	added    int64 // number of messages ever stored
-	since    int64 // see channel.Info
-	earliest int64 // Unix ms before which no stored message expires; never if count is 0
+	key   string
+	first int64 // ID of the oldest stored message; 0 if there is none
+	last  int64 // ID of the newest message ever stored
+	count int64 // number of stored messages, including expired ones
+	added int64 // number of messages ever stored
+	since int64 // see channel.Info
+	// no stored message expires before this time, in Unix ms; the constant never if count is 0
+	earliest int64
 	exists   int64 // 1 if the key exists; see channel.Info
 	groups   int64 // number of consumer groups
-	// used is the time, in Unix ms, when a group of the key was last used, up to usedStep too
-	// early. It is also set when a message is appended whose ID is more than usedStep old.
+	// used is the time, in Unix ms, when a consumer group of the key was last used. It keeps the
+	// sweeper from removing the record of a key that is still in use. It is updated only once per
+	// usedStep, so it can be that much out of date.
+	//
+	// An append also sets this field if the message ID is more than usedStep in the past. The last
+	// ID alone would then make the key look unused.
 	used int64
 
 	// The remaining fields are not stored.
 	oldest  []slot // cache of the oldest stored messages
 	changed bool   // the current commit must write the record
-	existed int64  // value of exists before the current commit
+	existed int64  // value of r.exists before the current commit
 }
 
 // slot describes a stored message without its payload.
@@ -146,7 +152,8 @@ func (r *record) decode(b []byte) error {
 	return err
 }
 
-// readVarints reads a varint into each of to, and returns what follows.
+// readVarints decodes consecutive varints from b into the given variables, and returns the rest of
+// b.
 func readVarints(b []byte, to ...*int64) ([]byte, error) {
 	for _, v := range to {
 		n := 0

@@ -28,7 +28,8 @@ type generation struct {
 // maxKnown is the approximate size of the entry for an idempotency key, without the message key.
 const maxKnown = 64
 
-// takes reports whether an idempotency key stored at now belongs in g.
+// takes reports whether an idempotency key that is stored at the given time, in Unix ms, belongs in
+// g.
 func (g *generation) takes(now, window int64) bool {
 	return g.window == window && g.began-window <= now && now < g.began+window
 }
@@ -53,8 +54,9 @@ func (g *generation) name(key string, id channel.IdemName) []byte {
 type generations struct {
 	// all is sorted oldest first and is used by the goroutine that commits. The slice is replaced,
 	// never modified.
-	all  []generation
-	next atomic.Int64 // Unix ms at which the first generation expires; never if there is none
+	all []generation
+	// Unix ms at which the first generation expires; the constant never if there is none
+	next atomic.Int64
 }
 
 func (g *generations) set(all []generation) {
@@ -94,8 +96,8 @@ func findGenerations(db *pebbledb.DB) (all []generation, err error) {
 // SetIdempotencyWindow changes Config.IdempotencyWindow for messages stored from now on.
 func (s *Store) SetIdempotencyWindow(d time.Duration) { s.window.Store(d.Milliseconds()) }
 
-// firstOf returns the message ID that was stored with the idempotency key id of key, or 0 if the
-// idempotency key is new or has expired.
+// firstOf looks up the hashed idempotency key id for the given key. It returns the ID of the
+// message that was stored with it, or 0 if the idempotency key is new or has expired.
 func (c *commit) firstOf(key string, id channel.IdemName) (mid int64, err error) {
 	now := c.now.UnixMilli()
 	for i := range slices.Backward(c.generations) {
@@ -117,7 +119,8 @@ func (c *commit) firstOf(key string, id channel.IdemName) (mid int64, err error)
 	return 0, nil
 }
 
-// know stores id, the new idempotency key of e, for window milliseconds.
+// know stores id, the hashed idempotency key of e. The argument window is its lifetime in
+// milliseconds.
 func (c *commit) know(e *channel.Entry, id channel.IdemName, window int64) error {
 	g, err := c.generation(window)
 	if err != nil {

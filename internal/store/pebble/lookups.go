@@ -9,12 +9,12 @@ import (
 // their records again.
 const maxLookups = 4096
 
-// lookups holds the records that Info has recently read from pebble. A node calls Info before it
-// appends to a key that it does not know, so the commit finds the record here and does not have to
-// search the tables a second time.
+// lookups caches the records that Info has recently read from pebble. A node calls Info before it
+// appends to a key that it does not know. The commit then finds the record here, and does not have
+// to search the tables a second time.
 //
-// A reader calls begin before it reads, and a commit calls invalidate after it has written. A
-// result that a commit may have outdated is therefore never found.
+// A reader calls lookups.begin before it reads, and a commit calls lookups.invalidate after it has
+// written. So the cache never returns a record that a commit may have changed since it was read.
 type lookups struct {
 	mu    sync.Mutex
 	byKey map[string]*lookup
@@ -61,7 +61,7 @@ func (l *lookups) invalidate(changed []*record) {
 	}
 }
 
-// lookUp is like record, but keeps the result for the next commit that needs it.
+// lookUp is like instance.record, but caches the result for the next commit that needs it.
 func (in *instance) lookUp(key string) (r record, found bool, err error) {
 	if r, found := in.hot.get(key); found {
 		return r, true, nil

@@ -85,7 +85,7 @@ type Store struct {
 	err  error // result of Close; set by the committer
 
 	db    atomic.Pointer[instance] // nil while the database is closed; set by the committer
-	why   atomic.Pointer[error]    // why db is nil
+	why   atomic.Pointer[error]    // the reason why s.db is nil
 	low   atomic.Pointer[error]    // non-nil while disk space is low; see checkSpace
 	short shortLived               // expiry times of new messages, for the sweeper
 
@@ -94,9 +94,9 @@ type Store struct {
 	maxDevices atomic.Int64 // groups per key, and consumers per group; 0: no limit
 	window     atomic.Int64 // lifetime of idempotency keys, in ms
 
-	cache   map[string]*record // records of recently written keys; guarded by turn
-	backoff time.Duration      // delay before the next attempt to reopen; guarded by turn
-	unseen  int                // bytes written since spend checked free space; guarded by turn
+	cache   map[string]*record // records of recently written keys; guarded by s.turn
+	backoff time.Duration      // delay before the next attempt to reopen; guarded by s.turn
+	unseen  int                // bytes written since Store.spend last checked the free space; guarded by s.turn
 }
 
 var errClosed = errors.New("the store is closed")

@@ -37,9 +37,9 @@ func (p private) Lock(name string) (io.Closer, error) {
 	return lock, err
 }
 
-// hide removes the permissions of other users from a file, unless opening it failed with err.
-// Errors are ignored, because the directory is restricted too, and some file systems have no
-// permissions.
+// hide removes the permissions of other users from the named file. err is the result of opening the
+// file; if it is not nil, hide does nothing. A failure to change the permissions is ignored,
+// because the directory is restricted too, and some file systems have no permissions.
 func hide(name string, err error) {
 	if err == nil {
 		_ = os.Chmod(name, privateFile)

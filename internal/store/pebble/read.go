@@ -42,9 +42,9 @@ func (s *Store) Range(ctx context.Context, key string, from, to int64, reverse b
 	return got, nil
 }
 
-// RangeFirm implements channel.Firm. It refuses to read from a failed instance, because the journal
-// may hold unacknowledged messages that appear when the store is reopened. A write fails before its
-// Append returns, so a call made after that Append sees the failure.
+// RangeFirm implements channel.Firm. It refuses to read after a disk failure, because the journal
+// may then hold unacknowledged messages that appear only when the store is reopened. A failed write
+// is recorded before its Append returns, so every later call of RangeFirm sees the failure.
 func (s *Store) RangeFirm(ctx context.Context, key string, from int64, maxBytes int) ([]message.Message, error) {
 	if in := s.db.Load(); in != nil && in.cause() != nil {
 		return nil, unavailable(in.cause())
@@ -141,7 +141,7 @@ func (in *instance) message(ctx context.Context, key string, mid, now int64) (*m
 	return &m, err
 }
 
-// warm reads the entry name into the block cache, so that the committer finds it without waiting
+// warm reads the named entry into the block cache, so that the committer finds it without waiting
 // for the disk.
 func (in *instance) warm(name []byte) error {
 	_, closer, err := in.db.Get(name)
@@ -234,8 +234,8 @@ func before(prefix string) string {
 	return prefix[:last] + string([]byte{prefix[last] - 1, 0xff})
 }
 
-// after returns an iterator over the entries of the kind prefix that belong to keys after cursor.
-// An empty cursor selects all keys.
+// after returns an iterator over the entries of one kind, which is selected by prefix, for the keys
+// that sort after cursor. An empty cursor selects all keys.
 func (in *instance) after(prefix byte, cursor string) (*pebbledb.Iterator, error) {
 	lower := []byte{prefix}
 	if cursor != "" {

@@ -18,8 +18,9 @@ const (
 // instance writes about as much as a memtable holds.
 const probeBytes = 1 << 20
 
-// recover replaces the failed instance in. It returns false if the store was closed meanwhile. The
-// failed instance keeps serving reads until a test write to the disk succeeds.
+// recover replaces the given failed instance with a new one. It returns false if the store was
+// closed meanwhile. The failed instance keeps serving reads until a test write to the disk
+// succeeds.
 func (s *Store) recover(in *instance) bool {
 	s.cfg.Log.Error("store failed", "dir", s.cfg.Dir, "error", in.cause())
 	for {
@@ -68,7 +69,7 @@ func (s *Store) reopen() error {
 			s.cfg.Log.Debug("failed store closed", "error", err)
 		}
 	}
-	clear(s.cache) // the cache may contain lazy writes that were lost
+	clear(s.cache) // The cache may contain writes that were never synced and are now lost.
 	in, err := openInstance(&s.cfg, s.lock)
 	if err != nil {
 		s.why.Store(&err)
@@ -78,7 +79,7 @@ func (s *Store) reopen() error {
 	return nil
 }
 
-// retire hides the instance from readers and writers, which get the error why from now on.
+// retire hides the instance from readers and writers, which get the given error from now on.
 func (s *Store) retire(why error) {
 	s.why.Store(&why)
 	s.db.Store(nil)

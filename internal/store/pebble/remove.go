@@ -9,7 +9,7 @@ import (
 )
 
 const (
-	lookahead  = 128  // slots read at once
+	lookahead  = 128  // number of a key's oldest messages that commit.look reads at once
 	maxRemoved = 1024 // messages removed in one op
 	maxDeleted = 256  // keys deleted in one op
 )
@@ -58,8 +58,8 @@ func (s *Store) DeleteKeys(ctx context.Context, keys []string) (int, error) {
 	return total, nil
 }
 
-// deleteKeys deletes as many leading keys as one op may. It returns how many keys it has finished,
-// and how many of those existed.
+// deleteKeys deletes keys from the start of the slice, as many as fit in one op. It returns how
+// many keys it has finished, and how many of those existed.
 func (c *commit) deleteKeys(keys []string) (done, existed int, err error) {
 	for removed := int64(0); done < min(len(keys), maxDeleted) && removed < maxRemoved; done++ {
 		r, err := c.record(keys[done])
@@ -116,9 +116,9 @@ func (c *commit) endKey(key string) error {
 	return c.destroyGroups(r)
 }
 
-// trim removes the oldest messages of key while there are more than keep or their IDs are below
-// minMid. It returns the number of unexpired messages that it removed, and whether it must be
-// called again.
+// trim removes the oldest messages of key until their number is within the limit named keep and no
+// ID is below minMid. A negative limit allows any number. It returns the number of unexpired
+// messages that it removed, and whether it must be called again.
 func (c *commit) trim(key string, keep int, minMid int64) (living int, more bool, err error) {
 	r, err := c.record(key)
 	if err != nil {
@@ -206,7 +206,7 @@ func (c *commit) remove(r *record, mids []int64) (living int, err error) {
 	return living, c.settle(r)
 }
 
-// purge removes expired messages of r's key, as many as one op may.
+// purge removes up to maxRemoved expired messages of r's key.
 func (c *commit) purge(r *record) error {
 	from, err := c.read()
 	if err != nil {
@@ -250,7 +250,8 @@ func (c *commit) look(r *record) error {
 		return err
 	}
 	from := pebbledb.Reader(c.in.db)
-	if r.changed { // otherwise the batch has no writes to this key and need not be indexed
+	// If r is unchanged, the batch has no writes to this key, so it need not be indexed and read.
+	if r.changed {
 		var err error
 		if from, err = c.read(); err != nil {
 			return err
@@ -285,11 +286,12 @@ type expired struct {
 	bytes    int64 // total size of the messages in mids
 	next     int64 // ID of the oldest message not in mids; 0 if there is none
 	all      bool  // mids contains all expired messages
-	earliest int64 // earliest expiry of the other messages; never if there are none
+	earliest int64 // earliest expiry of the other messages; the constant never if there are none
 }
 
-// findExpired collects up to most expired messages. It advances iter from its current position
-// while the names start with prefix. The argument ok says whether iter is at a valid position.
+// findExpired collects expired messages, limited in number by the argument most. It advances iter
+// from its current position while the names start with prefix. The argument ok says whether iter is
+// at a valid position.
 func findExpired(iter *pebbledb.Iterator, ok bool, prefix []byte, now int64, most int) (expired, error) {
 	found := expired{earliest: never}
 	for ; ok && bytes.HasPrefix(iter.Key(), prefix); ok = iter.Next() {

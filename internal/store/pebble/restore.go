@@ -62,8 +62,9 @@ func Restore(cfg Config, from io.Reader, progress func(percent int)) (done Resto
 	return Restored{message.MidTime(head.taken), r.entries}, err
 }
 
-// horizon returns a message ID above all IDs that clients may hold if the backup is restored at
-// now. It assumes that the limit for IDs has advanced with the clock since the backup.
+// horizon returns a message ID above all IDs that clients may hold if the backup is restored at the
+// given time. It assumes that the original node's ID limit has advanced with the clock since the
+// backup.
 func (h *backupHead) horizon(now time.Time) (int64, error) {
 	margin := int64(restoreMargin / message.MidTick)
 	at := message.MidAt(now)
@@ -196,7 +197,8 @@ func isEntry(name []byte) bool {
 
 // lose changes r to show that messages up to mid were stored and no longer exist.
 func (r *record) lose(mid int64) {
-	// Callers choose the IDs of this key, and may continue with low ones.
+	// A last ID below r.since means that callers choose the IDs of this key. They may continue with
+	// low IDs, so r.last must not be raised. Raising r.since reports the loss instead.
 	if 0 < r.last && r.last < r.since {
 		r.since = mid
 		return

@@ -35,8 +35,10 @@ func (s *Store) checkSpace() {
 	}
 }
 
-// looksPerReserve is how many times free space is checked while MinFreeBytes bytes are written.
-// Compactions need that reserve, so a completely full disk would stay full.
+// looksPerReserve sets how often writes trigger a check of the free disk space: once every
+// MinFreeBytes/looksPerReserve bytes. Writes thus stop before they use up the reserve of
+// MinFreeBytes. The reserve matters because freeing space takes a compaction, which itself needs
+// free space. A completely full disk would stay full.
 const looksPerReserve = 32
 
 // spend counts written bytes and checks the free space after enough of them. The periodic check
@@ -49,8 +51,8 @@ func (s *Store) spend(bytes int) {
 }
 
 // Removed data occupies disk space until pebble compacts its tables with those that hold the
-// tombstones. Pebble does that only as new data is written. If writes stop, because the disk is
-// full or there are no pushes, the reclaimer does it:
+// tombstones. Pebble compacts only as new data is written. Writes may stop, because the disk is
+// full or there are no pushes. A background goroutine, the reclaimer, then starts the compaction:
 //
 //	enough was removed ─> flush memtables, end journals ─> much garbage? ─> compact range by range
 const (
@@ -58,9 +60,9 @@ const (
 	// space is low.
 	reclaimLeast = 32 << 20
 
-	// The reclaimer compacts if at least 1/garbageShare of the table data is garbage, since it has
-	// to rewrite all remaining data. It relies on pebble's estimate, which is sometimes only half
-	// of the true amount.
+	// The reclaimer compacts only if at least 1/garbageShare of the table data is garbage, because
+	// a compaction has to rewrite all remaining data. It relies on pebble's estimate of the
+	// garbage, which is sometimes only half of the true amount.
 	garbageShare    = 6
 	garbageShareLow = 32 // replaces garbageShare while disk space is low
 
@@ -166,9 +168,9 @@ func (s *Store) endJournals(ctx context.Context) error {
 	return err
 }
 
-// compactIfWorthwhile compacts all tables if they contain enough garbage. The argument removed is
-// the number of bytes removed since the last such compaction. The result known is false if pebble
-// has not finished estimating the garbage.
+// compactIfWorthwhile compacts all tables if they contain enough garbage. The last argument is the
+// number of bytes removed since the last such compaction. The first result is false if pebble has
+// not finished estimating the garbage. The second reports whether a compaction was run.
 func (s *Store) compactIfWorthwhile(ctx context.Context, in *instance, removed int64) (known, merged bool, err error) {
 	m := in.db.Metrics()
 	if !m.Table.InitialStatsCollectionComplete || m.Table.PendingStatsCollectionCount > 0 {

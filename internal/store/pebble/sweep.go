@@ -9,9 +9,10 @@ import (
 	"gopush/internal/message"
 )
 
-// sweepPage is the number of records or tokens examined for one op, and sweepRemoved is roughly the
-// most messages that the op removes. The values are high enough for the sweeper to keep up although
-// its ops queue behind appends, and low enough to delay appends by a few milliseconds at most.
+// sweepPage is the number of records or tokens that the sweeper examines for one write operation.
+// sweepRemoved is the approximate maximum number of messages that this operation removes. The
+// values are high enough for the sweeper to keep up, although its operations queue behind appends.
+// They are low enough to delay appends by a few milliseconds at most.
 const (
 	sweepPage    = 4000
 	sweepRemoved = 4096
@@ -33,7 +34,7 @@ func (s *Store) Sweep(ctx context.Context) error {
 // sweep is the progress of one scan of the store. A scan covers the records first, and then the
 // tokens.
 type sweep struct {
-	tokens bool   // the records are done
+	tokens bool   // the scan has finished the records and is now in the tokens
 	cursor string // last key examined; empty at the start
 	next   int64  // Unix ms before which none of the remaining messages expires
 	most   int64  // messages to keep per key; 0: no limit
@@ -48,9 +49,9 @@ func (l looked) pays() bool { return worthwhile*l.found >= l.seen && l.found > 0
 
 // page is the result of one step of a scan. Its op removes the data that the step found.
 type page struct {
-	cursor string // last key that is finished
+	cursor string // last key that has been examined completely
 	end    bool   // this is the last page
-	next   int64  // see sweep
+	next   int64  // see sweep.next
 	seen   int    // number of records or tokens examined
 	size   int    // size of op, in entries
 	op     func(*commit) error
@@ -107,8 +108,9 @@ type due struct {
 	expired
 }
 
-// dueKeys scans one page of keys after cursor for data to remove: expired data and, unless most is
-// 0, all but the newest most messages of each key.
+// dueKeys scans one page of the keys after cursor for data to remove. That is all expired data and,
+// if a key has more messages than the argument most allows, its oldest messages. A limit of 0 means
+// no limit.
 func (in *instance) dueKeys(ctx context.Context, cursor string, most int64, now time.Time) (page, error) {
 	p := page{cursor: cursor, next: never}
 	iter, err := in.recordsAfter(cursor)
@@ -119,7 +121,8 @@ func (in *instance) dueKeys(ctx context.Context, cursor string, most int64, now 
 	if err := in.backlog.drain(ctx); err != nil {
 		return p, err
 	}
-	// This iterator is opened after the one for records, so it sees every message that they count.
+	// Open this iterator after the one for records, so that it sees every message that those
+	// records count.
 	messages, err := all(in.db, []byte{messagePrefix})
 	if err != nil {
 		return p, err
@@ -153,8 +156,8 @@ func (in *instance) dueKeys(ctx context.Context, cursor string, most int64, now 
 	return p, iter.problem()
 }
 
-// due returns the data to remove from r's key now, or nil. The iterator messages covers the
-// messages of all keys.
+// due returns the data to remove from r's key now, or nil. The given iterator covers the messages
+// of all keys.
 func (r *record) due(messages *pebbledb.Iterator, most int64, now time.Time) (*due, error) {
 	d := &due{key: r.key, last: r.last, removed: r.added - r.count}
 	switch {
@@ -238,8 +241,9 @@ func (c *commit) removeExpired(r *record, d *due) error {
 	return c.settle(r)
 }
 
-// oldTokens scans one page of tokens of the keys after cursor for tokens that expired more than
-// remember ago. The tokens of one key are never split across pages.
+// oldTokens scans one page of the tokens of the keys after cursor. It looks for tokens that expired
+// more than 30 days ago (the constant remember). The tokens of one key are never split across
+// pages.
 func (in *instance) oldTokens(cursor string, now time.Time) (page, error) {
 	p := page{cursor: cursor, next: never}
 	iter, err := in.after(tokenPrefix, cursor)

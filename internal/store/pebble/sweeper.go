@@ -6,27 +6,29 @@ import (
 	"time"
 )
 
-// The sweeper normally works for 1/leastShare of each tick. While the scan is productive, it works
-// for up to 1/mostShare. A scan is productive ("pays") if it removes at least one item per
-// worthwhile examined records.
+// The sweeper normally works for 1/leastShare of each tick. While its scan is productive, it works
+// for up to 1/mostShare of each tick. A scan is productive if removed items * worthwhile >=
+// examined records; see looked.pays.
 const (
 	leastShare = 10
 	mostShare  = 2
 	worthwhile = 8
 )
 
-// After a scan, the sweeper pauses until the next message expires, but for at most maxRest. After
-// an unproductive scan, it also pauses for restPerRecord per examined record. Examining a record
-// takes about a microsecond, so if only a few messages expire, the sweeper uses less than 0.5 % of
-// a core regardless of the number of keys. While disk space is low, that pause is divided by
-// lowHurry.
+// After a scan, the sweeper pauses until the next message expires, but for at most maxRest.
+//
+// After an unproductive scan, the pause also lasts at least restPerRecord for each examined record.
+// Examining a record takes about a microsecond. So if only a few messages expire, the sweeper uses
+// less than 0.5 % of a core, regardless of the number of keys. While disk space is low, this
+// minimum pause is divided by lowHurry.
 const (
 	maxRest       = time.Hour
 	restPerRecord = 300 * time.Microsecond
 	lowHurry      = 16
 )
 
-// Messages that are appended during a scan speed up the sweeper if they expire within soon.
+// soon is the time within which a message must expire to count as short-lived. Short-lived messages
+// that are appended during a scan make the sweeper work faster.
 const soon = time.Minute
 
 // runSweeper checks the free space and removes expired data and old records, until the store is
@@ -82,8 +84,8 @@ func (w *sweeper) work(ctx context.Context) error {
 	return err
 }
 
-// walk continues the scan until it is done or the time end is reached. Before the first scan, it
-// counts the keys.
+// walk continues the scan until it is complete or the given time is reached. Before the first scan,
+// it counts the keys.
 func (w *sweeper) walk(ctx context.Context, end time.Time) (done bool, err error) {
 	for !done && err == nil && time.Now().Before(end) {
 		if w.store.hasCounted() {
@@ -153,11 +155,11 @@ func (w *sweeper) mayPay() bool {
 }
 
 // shortLived summarizes the expiry times of the messages appended since the last scan began. The
-// goroutine that commits writes first and n.
+// fields first and n are written by the goroutine that commits.
 type shortLived struct {
 	first atomic.Int64 // earliest expiry, in Unix ms
-	until atomic.Int64 // in Unix ms
-	n     atomic.Int64 // number of messages that expire before until
+	until atomic.Int64 // messages that expire before this time, in Unix ms, are short-lived
+	n     atomic.Int64 // number of short-lived messages
 }
 
 func (s *shortLived) reset(until time.Time) {

@@ -187,8 +187,8 @@ func (s *Store) SetMidLimit(ctx context.Context, node string, limit int64) error
 }
 
 // setLimit raises the ID limit of a node. It deletes lower limits of other nodes, because only the
-// highest one matters. Otherwise entries would accumulate for every name that the node ever had,
-// and containers get new names.
+// highest limit matters. Otherwise an entry would remain for every name that the node ever had, and
+// a node in a container often gets a new name.
 func (c *commit) setLimit(node string, limit int64) error {
 	from, err := c.read()
 	if err != nil {
