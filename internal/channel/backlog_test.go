@@ -19,7 +19,7 @@ import (
 // backlogStore adds channel.Backlogs to the memory store.
 type backlogStore struct {
 	*memory.Store
-	calls     atomic.Int64           // of BacklogBatch and Info
+	calls     atomic.Int64           // number of calls of BacklogBatch and Info
 	afterRead atomic.Pointer[func()] // is called once, before the next backlog is returned
 }
 
@@ -113,8 +113,9 @@ func TestClientIsCurrentUntilAMessageIsStored(t *testing.T) {
 	}
 }
 
-// The hub must not take an old answer of the store for the key's last ID, even if so many other
-// keys were used during the read that it would have forgotten the key.
+// The hub must not cache an outdated last ID if a push happens while it reads the store. This holds
+// even if so many other keys are used during the read that the key's channel would normally be
+// dropped.
 func TestPushDuringShortResumeIsNotForgotten(t *testing.T) {
 	t.Parallel()
 	store := newBacklogStore()

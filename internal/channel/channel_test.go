@@ -26,7 +26,7 @@ type sink struct {
 	mu     sync.Mutex
 	posted map[*channel.Channel][]message.Message
 	kicked []string
-	after  []int // for each entry of kicked, how many messages had been posted
+	after  []int // for each entry of s.kicked, the number of messages posted before it
 	gone   bool  // posted messages are discarded
 
 	flushed func() // called by Flush, unless nil
@@ -65,7 +65,7 @@ func (s *sink) of(c *channel.Channel) []message.Message {
 	return slices.Clone(s.posted[c])
 }
 
-// open returns a running hub over store with n sinks.
+// open returns a running hub that uses the given store and has n sinks.
 func open(t testing.TB, store channel.Store, n int, set func(*channel.Config)) (*channel.Hub, []*sink) {
 	t.Helper()
 	cfg := channel.Config{Store: store, Node: "n"}
@@ -150,7 +150,8 @@ func messagesArePostedInMidOrder(t *testing.T, instant bool) {
 	}
 }
 
-// checkChain checks that IDs increase from mid, and that each prev is the last stored ID.
+// checkChain checks that the IDs of the messages increase, starting above mid, and that each Prev
+// is the ID of the preceding stored message.
 func checkChain(t *testing.T, got []message.Message, mid int64) {
 	t.Helper()
 	checkChainFrom(t, got, mid, 0)
@@ -611,7 +612,7 @@ func TestAStoreMayLoseWhatItDidNotAcknowledge(t *testing.T) {
 	}
 }
 
-// losing is a store that shows a message which it has not stored.
+// losing is a store whose reads return a message that it has not stored.
 type losing struct {
 	failing
 	seen []message.Message

@@ -15,8 +15,8 @@ import (
 	"gopush/internal/store/memory"
 )
 
-// leaving is a store that stores the message "unknown", reports an unknown outcome, and is then
-// unreachable until away is cleared.
+// leaving is a store that stores the message "unknown" and reports an unknown outcome for it. It is
+// then unreachable until the test clears its away flag.
 type leaving struct {
 	*memory.Store
 	away atomic.Bool
@@ -55,9 +55,10 @@ func (s *leaving) Range(ctx context.Context, key string, from, to int64, reverse
 	return s.Store.Range(ctx, key, from, to, reverse, limit, maxBytes)
 }
 
-// While the store is unreachable, unstored messages continue with IDs below that of the message in
-// doubt. If that message was stored, it is emitted after them. With higher IDs they would hide it
-// from subscribers, although a retry of its push would report it as stored.
+// An append has an unknown outcome, and the store is then unreachable. Unstored messages are still
+// delivered, with IDs below that of the append's message. If that message was stored, it is emitted
+// after them. With higher IDs they would hide it from subscribers, although a retry of its push
+// would report it as stored.
 func TestLiveMessagesLeaveRoomForTheUnknownOne(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -96,7 +97,8 @@ func TestLiveMessagesLeaveRoomForTheUnknownOne(t *testing.T) {
 	})
 }
 
-// If no ID is left below the message in doubt, an unstored push fails instead of hiding it.
+// If no ID is left below a message with an unknown outcome, an unstored push fails. A higher ID
+// would hide that message from subscribers.
 func TestALiveMessageFailsRatherThanHideTheUnknownOne(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -104,7 +106,8 @@ func TestALiveMessageFailsRatherThanHideTheUnknownOne(t *testing.T) {
 		h, sinks := open(t, s, 1, nil)
 		c, _, _ := subscribe(t, h, sinks[0], "k", 1)
 		publish(t, h, push("k", "first", time.Minute))
-		// the clock stands still, so this gets the very next ID
+		// The clock stands still, so this push gets the very next ID and leaves no unused ID below
+		// it.
 		publish(t, h, push("k", "unknown", time.Minute))
 		if r := publish(t, h, push("k", "live", 0))[0]; !errors.Is(r.Err, channel.ErrUnavailable) {
 			t.Errorf("a live-only push for which there is no room: %+v, want ErrUnavailable", r)
@@ -160,8 +163,8 @@ type exclusive struct {
 	channel.Limits
 }
 
-// An abandoned append may still succeed until its call returns. Until then, the absence of its
-// message proves nothing, and unstored messages keep getting lower IDs.
+// An abandoned append may still succeed until its call returns. Until then, a read that does not
+// find its message proves nothing, so unstored messages keep getting IDs below that message's.
 func TestLiveMessagesLeaveRoomForWhatIsStillBeingStored(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {

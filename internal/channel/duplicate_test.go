@@ -22,8 +22,8 @@ func idem(idemKey, key, payload string) message.Push {
 	return message.Push{Key: key, Payload: []byte(payload), Expire: time.Minute, IdemKey: []byte(idemKey)}
 }
 
-// told formats receipts. Each becomes its error, or the index of its ID in firsts, followed by
-// "again" for a duplicate.
+// told formats receipts for comparison. A failed receipt is shown as its error. Any other receipt
+// is shown as the index of its ID in the slice firsts, followed by "again" for a duplicate.
 func told(receipts []message.Receipt, firsts ...int64) string {
 	var all []string
 	for _, r := range receipts {
@@ -308,7 +308,8 @@ func pushUntilAcknowledged(t *testing.T, hubs []*channel.Hub, pusher, call int, 
 				t.Errorf("receipt %+v", r)
 			}
 		}
-		if rand.IntN(3) > 0 { // otherwise the receipts count as lost, and all pushes are repeated
+		// In one of three cases, act as if the receipts were lost, and repeat all pushes.
+		if rand.IntN(3) > 0 {
 			pushes = left
 		}
 		if tries > 1000 {

@@ -101,9 +101,10 @@ func ahead(key, payload string, by time.Duration) message.Push {
 	return p
 }
 
-// A node regains a key for which its last append is in doubt. As long as it cannot read what
-// another node stored in the meantime, its unstored messages must not hide that message, even
-// though there are free IDs below the one in doubt.
+// A node becomes the owner of a key again, and its last append to that key has an unknown outcome.
+// Another node has stored a message in the meantime, which this node cannot read. The node's
+// unstored messages must not hide that message from subscribers, even though unused IDs are left
+// below the ID of its own append.
 func TestALivePushPassesNothingThatCannotBeRead(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -273,7 +274,8 @@ func TestARenewalThatHangsHoldsUpNobody(t *testing.T) {
 	})
 }
 
-// An unstored message stays within the ID limit even if its ID is chosen below an append in doubt.
+// An unstored message stays within the ID limit, even if its ID is chosen to be below that of an
+// append with an unknown outcome.
 func TestALivePushBelowTheUnknownOneStaysBelowTheLimit(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -293,7 +295,7 @@ func TestALivePushBelowTheUnknownOneStaysBelowTheLimit(t *testing.T) {
 	})
 }
 
-// limitless is like leaving, but also refuses to set ID limits while it is unreachable.
+// limitless is like the leaving store, but also refuses to set ID limits while it is unreachable.
 type limitless struct{ *leaving }
 
 func (s limitless) SetLimitIn(ctx context.Context, epoch int64, node string, limit int64) (channel.Epoch, error) {

@@ -139,7 +139,8 @@ func (s *sink) wantOpen(t *testing.T) {
 	}
 }
 
-// fedMember returns two nodes on one store. a owns the key "k", and b relays it to a subscriber.
+// fedMember returns two nodes that share one store. Node a owns the key "k", and node b relays it
+// to a subscriber.
 func fedMember(t *testing.T) (store *evicting, a, b *member, c *channel.Channel) {
 	t.Helper()
 	store = &evicting{Store: memory.New(memory.Config{})}

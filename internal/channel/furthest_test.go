@@ -15,7 +15,7 @@ func TestWhatIsPushedIsNotBeyond(t *testing.T) {
 	clock, store := newClock(), memory.New(memory.Config{})
 	before, _ := open(t, store, 1, clock.set)
 	publish(t, before, push("k", "before", 0))
-	// The floor of this hub is the limit of the first one.
+	// The IDs of this second hub start above the ID limit of the first hub.
 	h, sinks := open(t, store, 1, func(c *channel.Config) { clock.set(c) })
 	subscribe(t, h, sinks[0], "k", 1)
 	for i := range 100 {

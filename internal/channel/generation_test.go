@@ -12,8 +12,8 @@ import (
 	"gopush/internal/message"
 )
 
-// tardy is a shared store that returns ErrUnknown for an append of the message "late", and applies
-// that append only when land is called.
+// tardy is a shared store that returns ErrUnknown for an append of the message "late". It applies
+// that append only when the test calls its land method.
 type tardy struct {
 	*picky
 	kept atomic.Pointer[[]channel.Entry]
@@ -49,9 +49,9 @@ func liveAboveLate(t *testing.T, a *channel.Hub, s *tardy) {
 	}
 }
 
-// Once the hub has read a key and not found an abandoned append, that append can no longer be
-// stored below later messages. This holds with a constant subscriber, and also if the channel is
-// forgotten in between.
+// Once the hub has read a key and not found the message of an abandoned append, the store must
+// refuse that append. Otherwise the message would be stored after later ones had been emitted. This
+// holds if a subscriber stays connected, and also if the channel is dropped in between.
 func TestAnAppendThatIsCarriedOutLate(t *testing.T) {
 	t.Parallel()
 	for name, listens := range map[string]bool{"heard": true, "forgotten": false} {
@@ -84,8 +84,8 @@ func TestAnAppendThatIsCarriedOutLate(t *testing.T) {
 	}
 }
 
-// While the store is unreachable, a key with an append in doubt stays claimed, and unstored
-// messages continue with lower IDs.
+// While the store is unreachable, a key whose last append has an unknown outcome stays claimed.
+// Unstored messages are still delivered, with IDs below that append's.
 func TestAKeyInDoubtStaysOwnedWhileTheStoreIsAway(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -113,7 +113,8 @@ func TestAKeyInDoubtStaysOwnedWhileTheStoreIsAway(t *testing.T) {
 	})
 }
 
-// An unused channel that is reset must still lock out its abandoned append.
+// Resetting an unused channel must not allow the store to accept an append that was abandoned
+// earlier.
 func TestDoubtOutlivesTheUseOfAKey(t *testing.T) {
 	t.Parallel()
 	for name, change := range map[string]func(*channel.Hub){
@@ -177,7 +178,7 @@ func TestDoubtOutlivesAnotherOwner(t *testing.T) {
 	}
 }
 
-// partly is like tardy, but Own and Info fail for the key k while gone is set.
+// partly is like the tardy store, but Own and Info fail for the key "k" while its gone flag is set.
 type partly struct {
 	*tardy
 	gone atomic.Bool
@@ -245,7 +246,8 @@ func alone(t *testing.T, store channel.Store) (*channel.Hub, *sink) {
 	return h, sinks[0]
 }
 
-// A single node also locks out abandoned appends, both its own and those of its previous process.
+// A single node also makes the store refuse abandoned appends, both its own and those of its
+// previous process.
 func TestANodeAloneIsNotOvertaken(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -353,8 +355,8 @@ func TestAnExpiredMessageInDoubt(t *testing.T) {
 	})
 }
 
-// landsLate applies the abandoned append, makes the store reachable again, and checks that the
-// subscriber of c has then been posted want.
+// landsLate applies the abandoned append and makes the store reachable again. It then checks that
+// the subscriber of c has received the wanted messages.
 func (s *tardy) landsLate(t *testing.T, sink *sink, c *channel.Channel, want string) {
 	t.Helper()
 	if err := s.land(t); err != nil {
@@ -367,8 +369,8 @@ func (s *tardy) landsLate(t *testing.T, sink *sink, c *channel.Channel, want str
 	}
 }
 
-// A second append in doubt is tracked independently of an earlier one that a later stored message
-// has settled.
+// Two appends have an unknown outcome, and a stored message between them resolves the first. The
+// second must be tracked independently of the first.
 func TestASecondDoubt(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -392,8 +394,8 @@ func TestASecondDoubt(t *testing.T) {
 	})
 }
 
-// A duplicate does not settle an append in doubt, because it stores nothing. An unstored message
-// that follows it must still get a lower ID.
+// A duplicate push stores nothing, so it does not resolve an earlier append with an unknown
+// outcome. An unstored message that follows the duplicate must still get an ID below that append's.
 func TestADoubtOutlivesADuplicate(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {

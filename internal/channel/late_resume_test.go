@@ -13,8 +13,9 @@ import (
 	"gopush/internal/store/memory"
 )
 
-// halting is like tardy, with gates. If a gate is set, the next Own blocks before it runs, or the
-// next Info blocks before it returns, until the gate is closed.
+// halting is like the tardy store, but the test can pause its calls with gates, which are Go
+// channels. One gate blocks the next Own before it runs, and the other blocks the next Info before
+// it returns. Closing a gate lets the call continue.
 type halting struct {
 	*tardy
 	own, info atomic.Pointer[chan struct{}]
@@ -36,8 +37,8 @@ func (s *halting) Info(ctx context.Context, key string) (channel.Info, error) {
 	return s.tardy.Info(ctx, key)
 }
 
-// startsAgain returns a restarted single node. Its previous process stored a message of k with the
-// ID first, and then abandoned an append.
+// startsAgain returns a restarted single node. Its previous process stored one message of the key
+// "k", and then abandoned an append. The last result is the ID of the stored message.
 func startsAgain(t *testing.T, store channel.Store) (a *channel.Hub, sink *sink, first int64) {
 	t.Helper()
 	before, _ := alone(t, store)
@@ -107,7 +108,7 @@ func TestWhoResumedAtARelayIsTold(t *testing.T) {
 				before, _ := owner(t, s, "a")
 				first := publish(t, before, push("k", "1", time.Hour))[0].Mid
 				giveUp(t, before, time.Hour)
-				time.Sleep(1500 * time.Millisecond) // a restarts after this pause
+				time.Sleep(1500 * time.Millisecond) // node a restarts after this pause
 				var bOwns atomic.Bool
 				a, atA := open(t, s, 2, func(c *channel.Config) {
 					c.Node, c.StoreTimeout, c.Owns = "a", time.Second, func(string) bool { return !bOwns.Load() }
@@ -212,7 +213,7 @@ func TestALiveMessageOfANodeThatHasStartedHidesNothing(t *testing.T) {
 		a.Unsubscribe(sink.id, c) // the client has seen the unstored message and disconnects
 		s.away.Store(false)
 		if err := s.land(t); err != nil || live.Err != nil {
-			return // refusing either one is correct
+			return // it is correct to refuse either the late append or the unstored push
 		}
 		m.Payload = []byte("again")
 		if r := publish(t, a, m)[0]; !r.Duplicate {

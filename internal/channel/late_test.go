@@ -21,8 +21,8 @@ import (
 
 var lateRuns = flag.Int("late", 96, "how many runs TestAStoreThatIsLate has for each number of nodes")
 
-// lossy is a store behind an unreliable network. While bad is set, calls are executed late or
-// never, and replies are lost. A caller gives up when its context ends.
+// lossy is a store behind an unreliable network. While its bad flag is set, calls are executed late
+// or never, and replies are lost. A caller gives up when its context ends.
 type lossy struct {
 	*kept
 	calm bool // calls for limits and epochs never fail, so that more pushes succeed
@@ -39,15 +39,16 @@ func (s *lossy) set(bad bool) {
 	s.bad = bad
 }
 
-// upTo returns a random duration below most.
+// upTo returns a random duration that is shorter than its argument.
 func (s *lossy) upTo(most time.Duration) time.Duration {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return time.Duration(s.random.Int64N(int64(most)))
 }
 
-// fate draws the outcome of a call. done is the delay until it is executed, or negative for never.
-// told is the delay until the caller gets the reply or an error.
+// fate chooses the outcome of a call at random. The first result is the delay until the call is
+// executed, and is negative if it never is. The second is the delay until the caller gets the reply
+// or an error.
 func (s *lossy) fate() (done, told time.Duration) {
 	s.mu.Lock()
 	bad, dead, dice := s.bad, s.dead, s.random.IntN(10)
@@ -67,8 +68,8 @@ func (s *lossy) fate() (done, told time.Duration) {
 	return -1, s.upTo(3 * time.Second)
 }
 
-// call runs f as fate decides, possibly after call has returned. It fails if the caller gets no
-// reply.
+// call runs f with the delays that s.fate chooses, so f may run after call has returned. It fails
+// if the caller gets no reply.
 func (s *lossy) call(ctx context.Context, f func()) error {
 	done, told := s.fate()
 	if told == 0 {
@@ -89,7 +90,7 @@ func (s *lossy) call(ctx context.Context, f func()) error {
 	}
 }
 
-// ask is like call for a function with a result.
+// ask is like lossy.call, but for a function with a result.
 func ask[T any](ctx context.Context, s *lossy, f func(ctx context.Context) (T, error)) (T, error) {
 	type answer struct {
 		value T
@@ -247,7 +248,8 @@ func pushLate(t *testing.T, numNodes int, seed uint64) {
 	}
 }
 
-// start starts a process of the node. If heard is true, it gets a permanent subscriber of k.
+// start starts a process of the node. If the last argument is true, the process gets a permanent
+// subscriber of the key "k".
 func (n *lateNode) start(t *testing.T, store *lossy, heard bool) {
 	p := &process{store: store}
 	if n.isAlone {
@@ -297,8 +299,9 @@ func (p *process) crash() *lossy {
 	return next
 }
 
-// pushTo pushes to random nodes for about 20 seconds, with random pauses of up to pause. Each
-// message is unstored, or stored for a second or an hour. A stored push is tried up to four times.
+// pushTo pushes to random nodes for about 20 seconds, with random pauses no longer than the
+// argument pause. Each message is unstored, or stored for a second or an hour. A stored push is
+// tried up to four times.
 func pushTo(t *testing.T, nodes []lateNode, upTo func(time.Duration) time.Duration, pusher int, pause time.Duration) {
 	for i := range int(40 * time.Second / pause) {
 		time.Sleep(upTo(pause))
@@ -390,8 +393,8 @@ func (d *visitor) resume(t *testing.T, h *channel.Hub) bool {
 	}
 }
 
-// check compares the messages posted to p's subscriber with all stored IDs, and with stay, the IDs
-// that have not expired.
+// check compares the messages posted to p's subscriber with two lists: the IDs of all stored
+// messages, and the IDs of those that have not expired.
 func (p *process) check(t *testing.T, stored, stay []int64) {
 	t.Helper()
 	slices.Sort(stored)

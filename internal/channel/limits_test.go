@@ -9,7 +9,7 @@ import (
 	"gopush/internal/store/memory"
 )
 
-// noLimits is a store whose ID limit cannot be renewed while fail is set.
+// noLimits is a store whose ID limit cannot be renewed while its fail flag is set.
 type noLimits struct {
 	*memory.Store
 	fail  atomic.Bool

@@ -113,7 +113,8 @@ func TestAMidBelowWhatASubscriberMayHaveSeenIsRefused(t *testing.T) {
 	}
 }
 
-// A key that is an hour ahead affects neither the IDs of other keys nor the IDs after a restart.
+// A key whose IDs are an hour ahead of the clock affects neither the IDs of other keys nor the IDs
+// after a restart.
 func TestAMidAheadOfTheClockIsItsKeysOwn(t *testing.T) {
 	t.Parallel()
 	clock := newClock()
@@ -171,8 +172,8 @@ func TestALiveMidAheadOfTheClockIsNotGivenAgain(t *testing.T) {
 	}
 }
 
-// While the ID limit cannot be raised, an unstored push to a key that is ahead of it fails instead
-// of waiting forever.
+// If the IDs of a key are above the ID limit and the limit cannot be raised, an unstored push to
+// that key fails instead of waiting forever.
 func TestALiveMidAheadOfTheLimitFails(t *testing.T) {
 	t.Parallel()
 	clock := newClock()
@@ -225,8 +226,8 @@ func TestExplicitMidsAreReleasedInOrder(t *testing.T) {
 	checkChain(t, got, barrier)
 }
 
-// Pushes of one call are built together, and those that follow an ID ahead of the clock get higher
-// IDs.
+// The pushes of one call get their IDs together. If one of them asks for an ID ahead of the clock,
+// the pushes after it get still higher IDs.
 func TestWhatFollowsAMidAheadIsAboveIt(t *testing.T) {
 	t.Parallel()
 	clock := newClock()

@@ -34,7 +34,7 @@ type model struct {
 type modelKey struct {
 	stored []int64 // IDs of the stored messages
 	held   int64   // newest ID that any subscriber has received
-	heard  int64   // like held, but only since the current channel was created; 0 if none
+	heard  int64   // like k.held, but only since the current channel was created; 0 if none
 }
 
 func (k *modelKey) last() int64 {
@@ -44,7 +44,8 @@ func (k *modelKey) last() int64 {
 	return k.stored[len(k.stored)-1]
 }
 
-// modelReader is a subscriber of a key, a follower of a key, or a subscriber of all keys.
+// modelReader is a subscriber of a key, a blocking read of a key, or a pattern subscriber of all
+// keys.
 type modelReader struct {
 	key      string // empty for all keys
 	follower bool
@@ -216,8 +217,8 @@ func (m *model) check(t *rapid.T) {
 	}
 }
 
-// span draws the range of IDs that a push asks for: near zero, the key's IDs, the clock, or an hour
-// ahead of it.
+// span chooses a random range of IDs for a push to ask for. The range lies near zero, near the
+// key's IDs, near the clock, or an hour ahead of the clock.
 func (m *model) span(t *rapid.T, k *modelKey) message.Span {
 	base := rapid.SampledFrom([]int64{0, k.last(), k.held, m.clock.mid(), m.clock.mid() + 35_999_990_000}).Draw(t, "base")
 	first := max(1, base+rapid.Int64Range(-20_000, 20_000).Draw(t, "offset"))

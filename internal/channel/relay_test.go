@@ -117,7 +117,7 @@ type feeder struct {
 
 type fed struct {
 	message *message.Message
-	upto    int64 // if message is nil, the feed of key begins after this ID
+	upto    int64 // if the entry has no message, the feed of the key begins after this ID
 	key     string
 }
 
@@ -167,8 +167,8 @@ func (f *feeder) run(ctx context.Context) {
 	}
 }
 
-// feed makes to the receiver of f, starting with the next call of begin. A nil receiver breaks the
-// link.
+// feed sets the member that receives the messages of f, starting with the next call of f.begin. A
+// nil member breaks the link.
 func (f *feeder) feed(to *member) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -189,7 +189,8 @@ func members(t *testing.T, store *shared, names ...string) []*member {
 	return membersWith(t, store, func(*member) {}, names...)
 }
 
-// membersWith is like members, and calls attach for each member so that it can attach more sinks.
+// membersWith is like the function members, but calls the given function for each member, so that
+// the test can attach more sinks.
 func membersWith(t *testing.T, store *shared, attach func(*member), names ...string) []*member {
 	t.Helper()
 	all := make([]*member, len(names))
@@ -246,7 +247,7 @@ func (m *member) subscribe(t *testing.T, key string) *channel.Channel {
 	return c
 }
 
-// follow makes m a relay of key that owner feeds.
+// follow makes m a relay of key, which receives the key's messages from the given owner.
 func (m *member) follow(t *testing.T, owner *member, key string) {
 	t.Helper()
 	released := m.Relay(key)
@@ -312,8 +313,8 @@ func (m *member) placed(t *testing.T, key string) {
 	}
 }
 
-// cutOff returns the owner of "k" and a relay whose link broke after its subscriber of c had
-// received "1".
+// cutOff returns the owner of the key "k", a relay, and the relay's channel. The link between the
+// two nodes broke after the relay's subscriber had received the message "1".
 func cutOff(t *testing.T, store *shared) (owner, relay *member, c *channel.Channel) {
 	t.Helper()
 	all := members(t, store, "a", "b")
@@ -369,8 +370,8 @@ func TestARelayThatFindsAHoleInWhatItMissedTellsItsSubscribers(t *testing.T) {
 	b.sink.wantClosedAfter(t, 1)
 }
 
-// After a relay has read the key's record, a message is stored and deleted without being fed. The
-// next message is fed before the relay has finished reading the store.
+// After a relay has read the key's record, a message is stored and deleted without being sent to
+// the relay. The next message reaches the relay before it has finished reading the store.
 func TestARelayThatHoldsWhatFollowsAHoleTellsItsSubscribers(t *testing.T) {
 	t.Parallel()
 	store := &shared{Store: memory.New(memory.Config{})}
@@ -453,7 +454,7 @@ func TestAResumeAtARelayEndsWhereTheFeedBegins(t *testing.T) {
 	a, b := all[0], all[1]
 	first := a.pushAgo(t, "k", "1", time.Minute)
 	a.pushAgo(t, "k", "2", 30*time.Second)
-	c := b.subscribe(t, "k") // the owner is not followed yet
+	c := b.subscribe(t, "k") // the relay does not receive the owner's messages yet
 	page, err := b.Resume(t.Context(), "k", first.Mid, true)
 	if err != nil || page.Gap || !page.Last {
 		t.Fatalf("page %+v, %v", page, err)
@@ -477,7 +478,8 @@ func TestAResumeAtARelayEndsWhereTheFeedBegins(t *testing.T) {
 	}
 }
 
-// tellsAllIsGone checks that a resume of key after mid reports a gap up to last.
+// tellsAllIsGone checks that a resume of key after the ID mid reports a gap that extends to the
+// given last ID.
 func (m *member) tellsAllIsGone(t *testing.T, key string, mid, last int64) {
 	t.Helper()
 	page, err := m.Resume(t.Context(), key, mid, true)
@@ -503,8 +505,9 @@ func TestAResumeAtARelayTellsThatAllIsGone(t *testing.T) {
 	}
 }
 
-// A client resumes at a relay that has not been fed anything, while the next message is stored but
-// not yet emitted. The resume must report the gap before that message, because the feed will not.
+// A client resumes at a relay that has received nothing from the owner, while the next message is
+// stored but not yet emitted. The resume must report the gap before that message, because nothing
+// that the owner sends will report it.
 func TestAResumeAtARelayTellsWhatIsGoneBeforeTheNextMessage(t *testing.T) {
 	t.Parallel()
 	for name, left := range map[string]bool{"all": false, "the last": true} {
@@ -622,7 +625,8 @@ func TestASubscriberOfAKeyThatIsNotLoadedMissesNothing(t *testing.T) {
 	}
 }
 
-// A client subscribes to a relay that has its position from neither the owner nor the store.
+// A client subscribes to a relay that has not learned its high-water mark, either from the owner or
+// from the store.
 func TestWhoSubscribesToARelayWithoutAPlaceMissesNothing(t *testing.T) {
 	t.Parallel()
 	for name, begin := range map[string]func(a, b *member){
@@ -679,8 +683,9 @@ func TestWhoSubscribesWhileTheStoreIsAskedMissesNothing(t *testing.T) {
 	}
 }
 
-// The ring has changed, and a client subscribes before Reown reaches the key. The key must still be
-// reported, because the new owner may not know this node's last message.
+// The owner of a key has changed, and a client subscribes before Reown reaches that key. The hub
+// must still report the key, so that the new owner reads the store: it may not know this node's
+// last message.
 func TestAKeyThatIsSubscribedToAsItLeavesIsAStray(t *testing.T) {
 	t.Parallel()
 	all := members(t, &shared{Store: memory.New(memory.Config{})}, "a", "b")
@@ -729,7 +734,7 @@ func TestWhoFollowsAfterALookIsToldOfTheStray(t *testing.T) {
 	}
 }
 
-// limited is like shared, and refuses to set ID limits while it is unreachable.
+// limited is like the shared store, but also refuses to set ID limits while it is unreachable.
 type limited struct{ *shared }
 
 func (s limited) SetLimitIn(ctx context.Context, epoch int64, node string, limit int64) (channel.Epoch, error) {
@@ -859,8 +864,8 @@ func (r *reign) settle(t *testing.T) {
 	}
 }
 
-// change causes a random event. A store outage that is drawn happens only with the probability
-// 1/away.
+// change causes a random event. If the chosen event is a store outage, it happens only with the
+// probability 1/away.
 func (r *reign) change(t *testing.T, random *rand.Rand, away int) {
 	t.Helper()
 	switch random.IntN(5) {
@@ -960,8 +965,8 @@ func throughChanges(t *testing.T, random *rand.Rand) {
 	t.Logf("%d messages", len(acknowledged))
 }
 
-// If a stored message was not fed, the prev of the next fed message reveals that, and the relay
-// first reads the missing message from the store.
+// If the owner did not send a stored message to the relay, the Prev of the next message reveals
+// that. The relay then first reads the missing message from the store.
 func TestARelayReadsWhatItWasNotFed(t *testing.T) {
 	t.Parallel()
 	a, b, c := cutOff(t, &shared{Store: memory.New(memory.Config{})})
@@ -974,8 +979,8 @@ func TestARelayReadsWhatItWasNotFed(t *testing.T) {
 	}
 }
 
-// A stale owner stores messages for more keys than it keeps channels for. All those keys are
-// reported for the new owner.
+// A node that does not know yet that it has lost its keys stores messages for more keys than it
+// caches channels for. It must still report all those keys, so that the new owner reads them.
 func TestWhatAStaleOwnerStoredIsReportedThoughItsChannelIsGone(t *testing.T) {
 	t.Parallel()
 	const keys = 10_000

@@ -16,7 +16,7 @@ import (
 // late records the asynchronous result of a Start.
 type late struct {
 	receipts chan []message.Receipt
-	flushed  chan bool // signals that the sink was flushed after done
+	flushed  chan bool // signals that the sink was flushed after the callback of Start had run
 	told     atomic.Bool
 }
 
@@ -54,7 +54,7 @@ func TestStartAnswersAtOnceWhatNeedNotWait(t *testing.T) {
 	}
 }
 
-// held is a store whose appends block until may is closed.
+// held is a store whose appends block until the test closes its may channel.
 type held struct {
 	*memory.Store
 	may chan struct{}
@@ -81,7 +81,7 @@ func TestStartTellsLaterWhatHasToWait(t *testing.T) {
 			h, sinks := open(t, store, 1, nil)
 			l := newLate(sinks[0])
 			got, posted := h.Start(sinks[0].id, row.pushes, l.done)
-			close(store.may) // only now, or Start might complete synchronously
+			close(store.may) // Unblock the store only now, or Start might complete synchronously.
 			if got != nil {
 				t.Fatalf("Start = %+v at once", got)
 			}

@@ -138,8 +138,8 @@ func (d *device) got(m *message.Message) {
 	d.events = append(d.events, deviceEvent{mid: m.Mid, prev: m.Prev})
 }
 
-// check looks for messages that d missed without a gap notice. acknowledged maps each stored ID to
-// the time of its acknowledgement.
+// check looks for messages that d missed without a gap notice. The map has the time at which each
+// stored ID was acknowledged.
 func (d *device) check(t *testing.T, acknowledged map[int64]time.Time) {
 	mids := slices.Sorted(maps.Keys(acknowledged))
 	last, resumed := int64(0), (*deviceEvent)(nil)

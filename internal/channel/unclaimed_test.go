@@ -155,8 +155,8 @@ func resumeAfterAnswer(t *testing.T, h *channel.Hub, answered time.Time) {
 	}
 }
 
-// An unstored message is in no store, so only the claim of its node shows that later IDs have to be
-// above it.
+// The store has no record of an unstored message. Only the claim of the node that emitted it tells
+// other nodes that their IDs have to be higher.
 func TestUnclaimedAppendStaysAboveUnstoredMessagesOfAnotherNode(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {

@@ -9,14 +9,15 @@ import (
 	"gopush/internal/store/memory"
 )
 
-// A relay that cannot follow the owner stores pushes itself. Its next first subscriber must not
-// make it forget what it has emitted, or a client that resumes during a push gets no gap notice.
+// A relay that cannot reach the key's owner stores pushes itself. When it later gets a new first
+// subscriber, it must not forget what it has emitted. Otherwise a client that resumes during a push
+// gets no gap notice.
 func TestARelayWithoutAnOwnerReportsAGapDuringAPush(t *testing.T) {
 	t.Parallel()
 	var relay *member
 	var after atomic.Int64
 	pages := make(chan channel.Page, 1)
-	// resumeIf returns a hook of the store that resumes once, after the hook has been armed.
+	// resumeIf returns a store hook that resumes a client once, after the given flag has been set.
 	resumeIf := func(armed *atomic.Bool) func() {
 		return func() {
 			if armed.Swap(false) {
@@ -42,7 +43,8 @@ func TestARelayWithoutAnOwnerReportsAGapDuringAPush(t *testing.T) {
 		return r.Mid
 	}
 
-	// A resume during the first push loads the channel without giving it a place in the order.
+	// A resume during the first push makes the channel learn its last stored ID, but gives it no
+	// position in the owner's order.
 	c := relay.subscribe(t, "k")
 	whileOwning.Store(true)
 	after.Store(push())

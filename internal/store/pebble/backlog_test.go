@@ -67,8 +67,9 @@ func (r *rounds) check(t *testing.T, when string, s channel.Store, maxStored int
 	}
 }
 
-// TestAcknowledgedMessagesAreReadable checks messages that may not have reached a memtable yet. The
-// numbers of rounds end at different fillings of the backlog, and span several journals.
+// TestAcknowledgedMessagesAreReadable checks that messages can be read even if they have not
+// reached a memtable yet. The numbers of rounds are chosen so that the backlog is filled to
+// different levels, and so that the writes span several journals.
 func TestAcknowledgedMessagesAreReadable(t *testing.T) {
 	t.Parallel()
 	const maxStored = 100

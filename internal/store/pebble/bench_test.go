@@ -46,7 +46,7 @@ func BenchmarkAppend(b *testing.B) {
 	}
 }
 
-// publish appends messages until the shared counter left is used up.
+// publish appends messages until the shared counter of remaining messages is used up.
 func publish(b *testing.B, s *pebble.Store, left *atomic.Int64, p, keys, messages int) {
 	entries, last, payload := make([]channel.Entry, keys*messages), make([]int64, keys), make([]byte, 128)
 	for left.Add(-int64(len(entries))) > -int64(len(entries)) {

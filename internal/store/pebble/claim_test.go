@@ -10,8 +10,8 @@ import (
 	"gopush/internal/store/pebble"
 )
 
-// TestClaimCountsRepeatedIDOnce checks that an ID which is repeated, and not claimed again because
-// it is no longer idle, does not use up MaxBytes.
+// TestClaimCountsRepeatedIDOnce checks that an ID that is listed twice counts only once towards
+// MaxBytes. It is not claimed a second time, because it is no longer idle.
 func TestClaimCountsRepeatedIDOnce(t *testing.T) {
 	t.Parallel()
 	s, r := mustOpen(t, pebble.Config{Dir: "data", FS: vfs.NewMem()}), newRounds("key", 1)

@@ -81,7 +81,7 @@ func (d *device) step(s *pebble.Store) error {
 	return d.ack(ctx, s, found)
 }
 
-// ack acknowledges a random subset of found in one call.
+// ack acknowledges a random subset of the given messages in one call.
 func (d *device) ack(ctx context.Context, s channel.Groups, found []message.Message) error {
 	var mids []int64
 	d.mu.Lock()
@@ -124,8 +124,9 @@ func (d *device) known() known {
 	return known{slices.Clone(d.stored), maps.Clone(d.tried)}
 }
 
-// check compares the messages that s delivers with two snapshots of d. The operations in before
-// were certainly complete when the state of s was captured, and those in after may have been.
+// check compares the messages that s delivers with two snapshots of d. The operations in the first
+// snapshot were certainly complete when the state of s was captured. Those in the second may have
+// been.
 func (d *device) check(t *testing.T, when string, s *pebble.Store, before, after known) {
 	t.Helper()
 	delivered := d.drain(t, when, s)
@@ -261,8 +262,9 @@ func TestCursorFaults(t *testing.T) {
 	}
 }
 
-// testCursorFault creates the groups, and then makes many operations fail, starting with the nth.
-// It reports whether the workload reached that operation.
+// testCursorFault creates the groups, and then makes consecutive file operations fail, starting
+// with the nth. The last argument is their number. It reports whether the workload reached the nth
+// operation.
 func testCursorFault(t *testing.T, f *faults, n, many int64) bool {
 	disk := vfs.NewMem()
 	s, err := pebble.Open(pebble.Config{Dir: "data", FS: errorfs.Wrap(disk, f), MemTableBytes: 64 << 10})
@@ -314,7 +316,7 @@ func testCursorFault(t *testing.T, f *faults, n, many int64) bool {
 func TestManyCursors(t *testing.T) {
 	testenv.Program(t, "cc") // Without cgo, the caches of Pebble are part of the heap.
 	skipWithRaceDetector(t)
-	const keys, few, many = 500, 2, 12 // few and many are groups per key
+	const keys, few, many = 500, 2, 12 // The constants few and many are numbers of groups per key.
 	s := mustOpen(t, pebble.Config{Dir: t.TempDir(), CacheBytes: 1 << 20, MemTableBytes: 256 << 10})
 	e := channel.Entry{Message: message.Message{Mid: 4, Expires: message.Never}}
 	for k := range keys {

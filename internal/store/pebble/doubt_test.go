@@ -66,7 +66,7 @@ func listenTo(t *testing.T, s channel.Store, timeout time.Duration) (*channel.Hu
 	return hub, heard
 }
 
-// gated blocks each sync until it is released, while shut is set.
+// gated blocks each sync until the test releases it, as long as its shut flag is set.
 type gated struct {
 	shut   atomic.Bool
 	syncs  chan struct{} // gets a value for each blocked sync
@@ -132,7 +132,8 @@ func TestWhatTheCommitterStillStoresIsNotPassed(t *testing.T) {
 	var pushing sync.WaitGroup
 	pushing.Go(func() { second = push(doubted) })
 	<-s.began
-	// let the append queue up; if it is late, it commits directly, with the same result
+	// Give the append time to queue up. If it comes too late for that, it commits directly, with
+	// the same result.
 	time.Sleep(100 * time.Millisecond)
 	g.letsGo <- struct{}{}
 	<-g.syncs

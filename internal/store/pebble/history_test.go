@@ -44,7 +44,7 @@ func newHistory(maxStored int) *history {
 // payload is large enough that a few messages fill a memtable.
 var payload = []byte(strings.Repeat("payload ", 256))
 
-// work runs one writer per key. Each appends rounds messages, as a channel would.
+// work runs one writer per key. Each writer appends one message per round, as a channel would.
 func (h *history) work(t *testing.T, s channel.Store, rounds int) {
 	var wg sync.WaitGroup
 	for i := range h.keys {

@@ -135,7 +135,8 @@ func TestADamagedJournal(t *testing.T) {
 	}
 }
 
-// Records are up to date before and after a crash, with more keys than fit into the hot records.
+// Records are up to date before and after a crash, even with more keys than the store keeps records
+// for in memory (hotRecords).
 func TestRecordsOfManyKeys(t *testing.T) {
 	skipWithRaceDetector(t)
 	t.Parallel()

@@ -8,7 +8,7 @@ const (
 	defaultLosses = 200
 	lossesInARow  = 20
 	cursorCrashes = 30
-	faultGrowth   = 10 // after operation n, fail operation n + 1 + this percentage of n
+	faultGrowth   = 10 // After operation n, the next one to fail is n + 1 + n*faultGrowth/100.
 )
 
 func skipWithRaceDetector(*testing.T) {}

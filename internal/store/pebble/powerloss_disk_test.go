@@ -35,10 +35,10 @@ type power struct {
 
 	ops  atomic.Int64
 	lost chan struct{} // closed at the power failure
-	left *vfs.MemFS    // the disk after the failure; valid once lost is closed
+	left *vfs.MemFS    // the disk after the failure; valid once p.lost is closed
 }
 
-// cut returns the disk that loses its power.
+// cut returns the file system on which the power failure is simulated.
 func (p *power) cut() vfs.FS { return errorfs.Wrap(p.disk, errorfs.InjectorFunc(p.operation)) }
 
 func (p *power) operation(op errorfs.Op) error {
@@ -87,7 +87,8 @@ func (p *power) gone() bool {
 	}
 }
 
-// removeSome makes some unsynced removals survive. Cloning a MemFS undoes all of them.
+// removeSome applies some of the unsynced file removals to the cloned disk, because cloning a MemFS
+// undoes all of them.
 func (p *power) removeSome() {
 	there, _ := p.disk.List(dataDir) // empty if the directory does not exist yet
 	left, _ := p.left.List(dataDir)

@@ -26,7 +26,7 @@ type witness struct {
 	keys         []*knownKey
 	acknowledged atomic.Int64 // number of acknowledged operations
 	highest      atomic.Int64 // highest ID assigned from the clock
-	floor        int64        // value of highest at the last power failure
+	floor        int64        // value of k.highest at the last power failure
 	sink         channel.SinkID
 
 	gate sync.RWMutex // write-locked during a power failure
@@ -55,7 +55,7 @@ type keyState struct {
 	key      *knownKey
 	messages []knownMessage // oldest first
 	last     int64          // last stored ID; -1 if unknown
-	least    int64          // lower bound for last, if that is unknown
+	least    int64          // lower bound for the last stored ID, if that ID is unknown
 	seen     int64          // highest ID of an unstored message that a subscriber has received
 	groups   map[string]*knownGroup
 	tokens   map[[32]byte]time.Duration // lifetime by token hash
@@ -135,7 +135,7 @@ func (k *witness) begin() {
 	}
 }
 
-// freeze calls do while no results are being recorded, and then stops recording.
+// freeze calls the given function while no results are being recorded, and then stops recording.
 func (k *witness) freeze(do func()) {
 	k.gate.Lock()
 	defer k.gate.Unlock()
@@ -143,8 +143,8 @@ func (k *witness) freeze(do func()) {
 	k.lost = true
 }
 
-// starts records that the operation a is in progress on key. After the power failure it only
-// returns false.
+// starts records that the given operation is in progress on key. After the power failure, it
+// records nothing and returns false.
 func (k *witness) starts(key *knownKey, a *act) bool {
 	k.gate.RLock()
 	defer k.gate.RUnlock()
@@ -154,8 +154,8 @@ func (k *witness) starts(key *knownKey, a *act) bool {
 	return !k.lost
 }
 
-// ended applies the result of an operation to the model. After the power failure it only returns
-// false.
+// ended applies the result of an operation to the model. After the power failure, it applies
+// nothing and returns false.
 func (k *witness) ended(key *knownKey, done func(*keyState)) bool {
 	k.gate.RLock()
 	defer k.gate.RUnlock()
@@ -371,7 +371,7 @@ func (key *knownKey) check(t *testing.T, clock *steppedClock, f found) {
 	all := key.candidates()
 	for i := range all {
 		if key.doing != nil && key.doing.push != nil {
-			// try the most pushes first, since expired messages match any state
+			// Try the state with the most pushes first, because expired messages match any state.
 			i = len(all) - 1 - i
 		}
 		c := all[i]
@@ -389,7 +389,7 @@ func (key *knownKey) check(t *testing.T, clock *steppedClock, f found) {
 	t.Errorf("%s, with %s under way when the power was lost, has what was not done, or has not what was acknowledged:\n%s", key.name, name, strings.Join(why, "\n"))
 }
 
-// wasShown returns an error if a push in progress other than the first n was emitted.
+// wasShown returns an error if any of the pushes in progress, apart from the first n, was emitted.
 func (key *knownKey) wasShown(n int) error {
 	for _, m := range key.shown {
 		if key.doing == nil {

@@ -102,7 +102,8 @@ func (r *repeating) run(last bool) {
 	}
 	s, err := pebble.Open(pebble.Config{
 		Dir: dataDir, FS: p.cut(), MemTableBytes: 64 << 10, Tick: 5 * time.Millisecond, Now: r.clock.now,
-		// The clock moves less than this over all runs, so retries stay within the window.
+		// The clock advances by less than a minute over all runs, so retries stay within the
+		// window.
 		IdempotencyWindow: time.Minute,
 	})
 	if err != nil {

@@ -202,7 +202,7 @@ func (m *machine) last() {
 // steppedClock is a fake clock that jumps forward and back.
 type steppedClock struct {
 	at      atomic.Int64 // in Unix ns
-	highest atomic.Int64 // highest value of at so far
+	highest atomic.Int64 // highest time that the clock has shown so far
 }
 
 func newSteppedClock() *steppedClock {

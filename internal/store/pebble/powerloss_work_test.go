@@ -34,7 +34,7 @@ type act struct {
 	push []pushed        // the pushes, in order
 	may  func(*keyState) // the possible effect if the outcome is unknown; nil for pushes
 
-	unknown []pushed // the pushes with an unknown outcome; set by do
+	unknown []pushed // the pushes with an unknown outcome; set by a.do
 	do      func() (func(*keyState), error)
 }
 
@@ -65,7 +65,8 @@ func (w *worker) run(lost <-chan struct{}, rounds int) {
 	}
 }
 
-// settle waits until the store has recovered, and determines the outcome of the failed operation a.
+// settle waits until the store has recovered, and then determines the outcome of the given failed
+// operation.
 func (w *worker) settle(k *knownKey, a *act, why error, lost <-chan struct{}) {
 	if a.push != nil && len(a.unknown) > 0 || a.push == nil && errors.Is(why, message.ErrUnknown) {
 		w.k.starts(k, &act{name: a.name, push: a.unknown, may: a.may})
@@ -87,7 +88,7 @@ func (w *worker) settle(k *knownKey, a *act, why error, lost <-chan struct{}) {
 	}
 }
 
-// choose decides what is done next.
+// choose returns a random next operation for k.
 func (w *worker) choose(k *knownKey) *act {
 	if k.expiring && len(k.state.messages) > powerCap-maxBurst {
 		return w.deleteAll(k) // the model cannot predict which expiring messages the limit drops
@@ -196,7 +197,8 @@ func (w *worker) pushLive(k *knownKey) *act {
 	return a
 }
 
-// simple returns an act that applies what to the model if do succeeds.
+// simple returns an operation that runs the last argument. If that succeeds, the other function is
+// applied to the model.
 func simple(name string, what func(*keyState), do func() error) *act {
 	return &act{name: name, may: what, do: func() (func(*keyState), error) {
 		err := do()

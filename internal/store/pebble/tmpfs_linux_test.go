@@ -40,7 +40,7 @@ func TestFullTmpfs(t *testing.T) {
 	if err := s.Healthy(); !errors.Is(err, syscall.ENOSPC) {
 		t.Errorf("Healthy on a full disk = %v, want ENOSPC", err)
 	}
-	// reads fail if a commit was stalled on a full memtable
+	// Reads may fail here, if a commit was stalled on a full memtable when the disk became full.
 	if _, err := s.Info(t.Context(), h.keys[0].name); err == nil {
 		h.check(t, "on a full disk", s)
 	}
