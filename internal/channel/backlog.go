@@ -129,7 +129,8 @@ func (s snapshot) knowsLast() bool {
 func (h *Hub) standingBy(key string, stored int64, before snapshot) (upto, last int64, ok bool) {
 	upto, last, known := h.released(key, stored)
 	switch {
-	// The channel is a relay that knows its high-water mark, but not the last stored ID.
+	// The channel knows its high-water mark, but not the last stored ID. This is typical of a
+	// relay.
 	case !known:
 		isUnchanged := before.state&placed != 0 && before.released == upto
 		return upto, stored, isUnchanged && stored <= upto && h.noteLast(key, upto, stored)
