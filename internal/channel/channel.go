@@ -56,14 +56,14 @@ type state uint16
 
 const (
 	loaded    state = 1 << iota // Channel.stored is valid
-	scheduled                   // a loader or an appender is working on the channel, or has it queued
+	scheduled                   // a loader or an appender works on the channel or has it queued
 	used                        // a message has been emitted
 	staying                     // the channel is in bucket.kept
-	doubtful                    // an append has an unknown outcome; read the store before appending again
+	doubtful                    // an append has an unknown outcome; read the store before the next one
 	relayed                     // another node orders the key, and its messages arrive through Feed
-	placed                      // the relay has a position: Channel.released is valid in the owner's order
+	placed                      // the relay's Channel.released is a position in the owner's order
 	behind                      // the store may have messages that were not emitted here
-	fedAnew                     // the relay's feed has restarted, and has delivered no stored message yet
+	fedAnew                     // the relay's feed has restarted, and had no stored message yet
 	unowned                     // the key has not been claimed, so another node may be ordering it
 	unclaimed                   // an append without a claim is in progress; see unclaimed.go
 )

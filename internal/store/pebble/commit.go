@@ -281,7 +281,7 @@ type commit struct {
 	written map[string][]byte  // values set by put and delete, by name; nil means deleted
 	ranged  bool               // the batch has a range deletion, which c.written does not reflect
 	durable bool               // the commit needs an fsync
-	counted *counted           // the page of keys that this commit has counted, or nil; see keyCount
+	counted *counted           // the page of keys that this commit has counted, or nil
 	ends    bool               // start a new journal after this commit, even if it is not full
 
 	generations []generation // generations of idempotency keys after this commit

@@ -27,7 +27,7 @@ type instance struct {
 	known    generations
 	count    keyCount
 	removed  atomic.Int64 // estimated bytes removed since the reclaimer last ran
-	unmerged int64        // removed bytes that have not been compacted yet; used only by the reclaimer
+	unmerged int64        // removed bytes not compacted yet; used only by the reclaimer
 	created  int64        // creation time of the store, as a message ID
 
 	using  sync.RWMutex // read-locked by readers, write-locked by shut

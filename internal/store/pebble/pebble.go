@@ -96,7 +96,7 @@ type Store struct {
 
 	cache   map[string]*record // records of recently written keys; guarded by s.turn
 	backoff time.Duration      // delay before the next attempt to reopen; guarded by s.turn
-	unseen  int                // bytes written since Store.spend last checked the free space; guarded by s.turn
+	unseen  int                // bytes written since Store.spend checked free space; guarded by s.turn
 }
 
 var errClosed = errors.New("the store is closed")
