@@ -28,15 +28,15 @@ import (
 const (
 	companyBeats = 1 // time for nodes that start together to find each other
 	silentBeats  = 3 // a node that does not answer for this long counts as dead
-	// replaces silentBeats if the registry lists the silent nodes as alive, because this node may
-	// be the one that is cut off
+	// listedBeats replaces silentBeats if the registry lists the silent nodes as alive, because
+	// this node may be the one that is cut off.
 	listedBeats  = 30
 	refusedBeats = 3 // a node gives up its keys after being refused for this long
-	// replaces refusedBeats for the node that gives up its keys last; by then it knows which other
-	// nodes still own keys
+	// lastBeats replaces refusedBeats for the node that gives up its keys last. By then it knows
+	// which other nodes still own keys.
 	lastBeats = 6
-	// a node that was kept out may own keys once the nodes that refused it have been gone for this
-	// long
+	// A node that was kept out may own keys once the nodes that refused it have been gone for
+	// returnBeats.
 	returnBeats = 10
 )
 
@@ -163,7 +163,7 @@ func (c *Cluster) Join(ctx context.Context) error {
 		if err := c.cfg.Registry.Leave(ctx); err != nil {
 			return fmt.Errorf("join the cluster: %w", err)
 		}
-		// wait a full beat, so that the nodes that won own keys by then
+		// Wait a full beat, so that the winning nodes have time to take the keys.
 		if err := c.pause(ctx, time.Hour); err != nil {
 			return fmt.Errorf("join the cluster: %w", err)
 		}

@@ -31,7 +31,8 @@ func (s *said) has(text string) bool {
 	return strings.Contains(s.b.String(), text)
 }
 
-// saying has a node log to s and say more of itself.
+// saying returns an option that makes a node log to s and adds the common settings to its Hello.
+// more, if not nil, modifies the Hello further.
 func saying(s *said, more func(*link.Hello)) func(*cluster.Config) {
 	return func(cfg *cluster.Config) {
 		cfg.Log = slog.New(slog.NewTextHandler(s, nil))
@@ -47,7 +48,8 @@ func saying(s *said, more func(*link.Hello)) func(*cluster.Config) {
 	}
 }
 
-// joinLater starts a node that is to be refused: what it joins with ends with the test.
+// joinLater starts a node and calls Join in the background, because the node may be refused. The
+// call is cancelled when the test ends.
 func (b *board) joinLater(t *testing.T, name string, set func(*cluster.Config)) *node {
 	t.Helper()
 	n := b.startIdle(t, listen(t), slow{memory.New(memory.Config{})}, name, set)
@@ -58,13 +60,13 @@ func (b *board) joinLater(t *testing.T, name string, set func(*cluster.Config)) 
 	return n
 }
 
-// A node that does not belong to the cluster stays outside: it is never registered, owns nothing, and both sides say what differs. When that is so no
-// more it joins by itself.
+// A misconfigured node is never registered and owns no keys, and both sides log what differs. Once
+// the difference is corrected, the node joins automatically.
 func TestNodeThatDoesNotBelongStaysOutside(t *testing.T) {
 	t.Parallel()
 	for _, row := range []struct {
 		what  string
-		wrong func(*cluster.Config, *link.Hello) // called for each hello, and once without
+		wrong func(*cluster.Config, *link.Hello) // called for each Hello, with a nil Config
 		want  string
 	}{
 		{"another store", func(_ *cluster.Config, h *link.Hello) { h.Store = "S2" }, "redis.address leads to different stores: node "},
@@ -106,7 +108,8 @@ func TestNodeThatDoesNotBelongStaysOutside(t *testing.T) {
 	}
 }
 
-// Nodes that start at the same time: the one that is alone with its store is out, whatever its name is, and never stores a push.
+// When nodes start together, the only node with a different store is kept out, whatever its name,
+// and never stores a push.
 func TestMajorityWinsWhereAllStart(t *testing.T) {
 	t.Parallel()
 	for _, wrong := range []string{"n0", "n9"} {
@@ -116,7 +119,8 @@ func TestMajorityWinsWhereAllStart(t *testing.T) {
 			start := func(name, store string) *node {
 				return b.joinLater(t, name, func(cfg *cluster.Config) {
 					saying(log, func(h *link.Hello) { h.Store = store })(cfg)
-					cfg.Links.Beat = 2 * time.Second // nodes that start within a beat start together
+					// nodes that start within one beat count as starting together
+					cfg.Links.Beat = 2 * time.Second
 				})
 			}
 			n, good := start(wrong, "S2"), []*node{start("n1", "S1"), start("n2", "S1")}
@@ -129,7 +133,8 @@ func TestMajorityWinsWhereAllStart(t *testing.T) {
 	}
 }
 
-// A node whose store turns out to be another one when it can be reached gives its keys up.
+// A node gives up its keys if its store, once reachable, turns out to differ from that of the other
+// nodes.
 func TestNodeLeavesWhenItsStoreTurnsOutToBeAnother(t *testing.T) {
 	t.Parallel()
 	b, store := new(board), slow{memory.New(memory.Config{})}
@@ -162,20 +167,22 @@ func TestNodeLeavesWhenItsStoreTurnsOutToBeAnother(t *testing.T) {
 	}
 }
 
-// What a node is asked to store for others while it is not admitted is refused with a word that it can be tried again.
+// A node that is not admitted rejects forwarded pushes with a retryable error.
 func TestNodeOutsideStoresNothingForOthers(t *testing.T) {
 	t.Parallel()
 	b, store := new(board), slow{memory.New(memory.Config{})}
 	idle := b.startIdle(t, listen(t), store, "n1", nil)
 	n := b.startIdle(t, listen(t), store, "n2", nil)
-	b.change(func() { b.nodes = append(b.nodes, idle.registry.self) }) // as a node of the previous version sees it that knows of no admission
+	// list n1 without admission, as a node of the previous version would see it
+	b.change(func() { b.nodes = append(b.nodes, idle.registry.self) })
 	await(t, "a link", func() bool { l := n.links.To("n1"); return l != nil && l.Up() && n.Ring() != nil })
 	if r := n.push(t, "k", "x", time.Minute); r.Err == nil || !strings.Contains(r.Err.Error(), "not admitted") {
 		t.Errorf("push = %v", r.Err)
 	}
 }
 
-// Limits are changed node by node: nodes whose limits differ stay linked, and both warn.
+// Operators change limits one node at a time, so nodes with different limits stay linked, and both
+// log a warning.
 func TestLimitsThatDifferAreLogged(t *testing.T) {
 	t.Parallel()
 	b, store := new(board), slow{memory.New(memory.Config{})}

@@ -16,8 +16,9 @@ import (
 	"gopush/internal/store/memory"
 )
 
-// Whatever becomes of links, nodes, the registry and the store: each device sees every stored message that was acknowledged, in one order, each once.
-// Those that resume see all that there is; the others what is pushed once they have subscribed, until they are closed.
+// Under random failures of links, nodes, the registry and the store, each client receives every
+// acknowledged stored message exactly once and in the same order. Clients that resume receive all
+// messages. The others receive those pushed between their subscription and their disconnect.
 func TestDevicesSeeAllThroughWhateverHappens(t *testing.T) {
 	t.Parallel()
 	for i := range 2 {
@@ -37,19 +38,19 @@ func TestDevicesSeeAllThroughWhateverHappens(t *testing.T) {
 	}
 }
 
-// chaos is a cluster to which everything happens, with devices and who pushes to them.
+// chaos is a cluster under random failures, with clients and publishers.
 type chaos struct {
 	t     *testing.T
 	began time.Time
 	board *board
 	store *fickle
 	keys  []string
-	order atomic.Int64 // of pushes and subscriptions, as they begin
+	order atomic.Int64 // sequence that orders the starts of pushes and subscriptions
 
 	mu      sync.Mutex
-	nodes   []*chaosNode // that live
+	nodes   []*chaosNode // the running nodes
 	acked   []acked
-	history []string // what happened
+	history []string // the injected failures
 	failed  int
 }
 
@@ -57,10 +58,10 @@ type chaos struct {
 type acked struct {
 	key   string
 	mid   int64
-	begun int64 // of chaos.order
+	begun int64 // value of chaos.order when the push began
 }
 
-// chaosNode is a node with devices.
+// chaosNode is a node with simulated clients.
 type chaosNode struct {
 	*node
 	devices *devices
@@ -107,14 +108,14 @@ func (x *chaos) push(i int) {
 	x.acked = append(x.acked, acked{key, r.Mid, begun})
 }
 
-// pushes returns those that were acknowledged.
+// pushes returns the acknowledged pushes.
 func (x *chaos) pushes() []acked {
 	x.mu.Lock()
 	defer x.mu.Unlock()
 	return slices.Clone(x.acked)
 }
 
-// disturb does something to the nodes.
+// disturb injects one random failure.
 func (x *chaos) disturb(stop <-chan struct{}) {
 	n, other := x.any(), x.any()
 	pause := func(most int) {
@@ -159,7 +160,7 @@ func (x *chaos) disturb(stop <-chan struct{}) {
 	}
 }
 
-// restart kills n and starts another process under its name, before or after.
+// restart kills n and starts another process with its name, either before or after the kill.
 func (x *chaos) restart(n *chaosNode, pause func(int)) {
 	x.mu.Lock()
 	if len(x.nodes) < 3 || !slices.Contains(x.nodes, n) {
@@ -185,7 +186,8 @@ func (x *chaos) restart(n *chaosNode, pause func(int)) {
 	x.nodes = append(x.nodes, next)
 }
 
-// run has everything happen for a while, and then waits until all devices have seen all.
+// run injects failures for the given time, and then waits until all clients have received all
+// messages.
 func (x *chaos) run(took time.Duration) {
 	stop, end := make(chan struct{}), make(chan struct{})
 	var pushing, watching sync.WaitGroup
@@ -231,8 +233,8 @@ func isClosed(c <-chan struct{}) bool {
 	}
 }
 
-// settle waits until all nodes are linked and all devices have seen the last push of their key, for a while. What they have not
-// seen then they tell at the end.
+// settle waits until all nodes are linked, and then up to ten seconds until all clients have
+// received the last push of their key. The clients report missing messages when they stop.
 func (x *chaos) settle(all []*device) {
 	var nodes []*node
 	for _, n := range x.nodes {
@@ -253,8 +255,9 @@ func (x *chaos) settle(all []*device) {
 	}
 }
 
-// longAgo is a clock that a store is made by an hour ago: a device may begin a second before now, and a store that was made after that tells it of a gap, since it
-// has no record that far back.
+// longAgo returns a clock whose first reading is an hour ago, so that the store seems to have been
+// created then. A client may start one second in the past, and a store created after that would
+// report a gap.
 func longAgo() func() time.Time {
 	var asked atomic.Bool
 	return func() time.Time {

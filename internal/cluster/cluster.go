@@ -20,7 +20,7 @@ type Config struct {
 	// change.
 	Self   func() link.Hello
 	Links  link.Config // the cluster sets Keys, Handler and Self itself
-	Refuse bool        // Refuse (relay = off) redirects subscribers of another node's key to that node.
+	Refuse bool        // set by relay = off: redirect subscribers to their key's owner
 
 	// StoreTimeout limits the wait for raising message IDs and for a relay to start.
 	StoreTimeout time.Duration

@@ -20,20 +20,20 @@ import (
 	"gopush/internal/store/memory"
 )
 
-// board is a registry of processes in one process: what is on it is known to all at once, but to those that are kept from
-// looking.
+// board is an in-process registry. Changes are visible to all nodes immediately, except to nodes
+// that are set to be blind.
 type board struct {
 	mu      sync.Mutex
 	nodes   []cluster.Node
 	watched []*registry
 }
 
-// registry is how one node looks at the board.
+// registry is one node's view of the board. It implements cluster.Registry.
 type registry struct {
 	*board
 	self cluster.Node
 
-	changed chan struct{} // room for one
+	changed chan struct{} // capacity 1
 	blind   bool          // guarded by the board's mu
 }
 
@@ -67,7 +67,7 @@ func (r *registry) Join(context.Context) error {
 
 func (r *registry) Leave(context.Context) error { r.gone(); return nil }
 
-// gone takes the node off the board.
+// gone removes the node from the board.
 func (r *registry) gone() {
 	r.change(func() {
 		r.nodes = slices.DeleteFunc(r.nodes, func(n cluster.Node) bool { return n.Admin[0] == r.self.Admin[0] })
@@ -76,7 +76,7 @@ func (r *registry) gone() {
 
 func (r *registry) Healthy() error { return nil }
 
-// see has r look at the board, or not.
+// see sets whether r receives changes of the board.
 func (r *registry) see(can bool) { r.change(func() { r.blind = !can }) }
 
 func (b *board) change(f func()) {
@@ -92,7 +92,7 @@ func (b *board) change(f func()) {
 	}
 }
 
-// slow is a store of several hubs: a hub waits for it as for one over a network.
+// slow is a store that several hubs share. They treat it like a store on the network.
 type slow struct{ *memory.Store }
 
 // node is a node of a cluster in one process, linked over TCP.
@@ -121,7 +121,7 @@ func listen(t *testing.T) net.Listener {
 	return ln
 }
 
-// startAt is start for a node whose address is known before it runs.
+// startAt is like start, but uses an existing listener.
 func (b *board) startAt(t *testing.T, ln net.Listener, store channel.Store, name string, set func(*cluster.Config), more ...*devices) *node {
 	t.Helper()
 	n := b.startIdle(t, ln, store, name, set, more...)
@@ -131,7 +131,7 @@ func (b *board) startAt(t *testing.T, ln net.Listener, store channel.Store, name
 	return n
 }
 
-// startIdle is startAt for a node that does not join yet.
+// startIdle is like startAt, but does not call Join.
 func (b *board) startIdle(t *testing.T, ln net.Listener, store channel.Store, name string, set func(*cluster.Config), more ...*devices) *node {
 	t.Helper()
 	n := &node{
@@ -141,7 +141,7 @@ func (b *board) startIdle(t *testing.T, ln net.Listener, store channel.Store, na
 	b.mu.Lock()
 	b.watched = append(b.watched, n.registry)
 	b.mu.Unlock()
-	b.change(func() {}) // it looks for the first time
+	b.change(func() {}) // trigger the first report
 	cfg := cluster.Config{
 		Registry: n.registry, StoreTimeout: time.Second,
 		Self: func() link.Hello {
@@ -181,7 +181,7 @@ func (b *board) startIdle(t *testing.T, ln net.Listener, store channel.Store, na
 	return n
 }
 
-// cluster3 is three nodes that know and reach each other.
+// cluster3 starts three nodes and waits until they are linked.
 func cluster3(t *testing.T) (*board, slow, []*node) {
 	t.Helper()
 	b, store := new(board), slow{memory.New(memory.Config{MaxStoredPerKey: 100_000})}
@@ -278,13 +278,13 @@ func textOf(messages []message.Message) (s string) {
 	return s
 }
 
-// sees waits until n's subscriber of key was posted what reads text.
+// sees waits until the concatenated payloads that n's subscriber of key has received equal text.
 func (n *node) sees(t *testing.T, key, text string) {
 	t.Helper()
 	await(t, fmt.Sprintf("%s sees %q of %s, but %q", n.name, text, key, textOf(n.sink.of(key))), func() bool { return textOf(n.sink.of(key)) == text })
 }
 
-// keys returns one key of each node.
+// keysOf returns, for each node, a key that it owns.
 func keysOf(nodes []*node) []string {
 	keys := make([]string, len(nodes))
 	for i, n := range nodes {
@@ -416,7 +416,7 @@ func TestANodeThatLeavesRelaysOn(t *testing.T) {
 	nodes[2].sees(t, key, "1012")
 }
 
-// While a node has not heard that another one has come, both believe that they own a key.
+// Until a node learns that another one has joined, both believe that they own the same key.
 func TestTwoOwners(t *testing.T) {
 	t.Parallel()
 	b, store := new(board), slow{memory.New(memory.Config{MaxStoredPerKey: 100_000})}
@@ -474,7 +474,8 @@ func TestTwoOwners(t *testing.T) {
 	}
 }
 
-// A process under a name that another one serves under stands by: it owns nothing, relays, and takes over.
+// A second process with the name of a serving node stands by. It owns no keys and relays, and it
+// takes over when the first one dies.
 func TestAProcessThatStandsByTakesOver(t *testing.T) {
 	t.Parallel()
 	b, store := new(board), slow{memory.New(memory.Config{})}
@@ -542,7 +543,7 @@ func TestWithoutRelayingSubscribersAreSentToTheOwner(t *testing.T) {
 
 func asWrongNode(err error, wrong **message.WrongNode) bool { return errors.As(err, wrong) }
 
-// far is a store that takes its time, as one over a network under load.
+// far is a store with random delays, like a store on the network under load.
 type far struct{ *memory.Store }
 
 func (s far) pause() { time.Sleep(time.Duration(rand.IntN(3)) * time.Millisecond) }
@@ -565,14 +566,15 @@ func (s far) Info(ctx context.Context, key string) (channel.Info, error) {
 	return s.Store.Info(ctx, key)
 }
 
-// One node has not heard that another has come; a third, which relays, has.
+// One node has not yet learned that a new node has joined, but a third node, which relays the keys,
+// has.
 func TestARelayOfTwoOwners(t *testing.T) {
 	t.Parallel()
 	b, store := new(board), far{memory.New(memory.Config{MaxStoredPerKey: 100_000})}
 	nodes := []*node{b.start(t, store, "n1", nil), b.start(t, store, "n2", nil)}
 	await(t, "all links", func() bool { return linked(nodes) })
 	all := []*node{nodes[0], nodes[1]}
-	// Keys that n1 owns without n3, and n3 with it.
+	// Find keys that move from n1 to n3 when n3 joins.
 	with := ring.New([]ring.Node{{Name: "n1", Weight: 1}, {Name: "n2", Weight: 1}, {Name: "n3", Weight: 1}})
 	var keys []string
 	for k := 0; len(keys) < 3; k++ {

@@ -14,7 +14,8 @@ import (
 	"gopush/internal/store/memory"
 )
 
-// fickle is a shared store that is away now and then: what is appended then fails, or nobody knows.
+// fickle is a shared store that can be made unavailable. Appends then fail or have an unknown
+// outcome.
 type fickle struct {
 	*memory.Store
 	away atomic.Bool
@@ -70,7 +71,7 @@ func (f *fickle) SetLimitIn(ctx context.Context, epoch int64, node string, limit
 	return f.Store.SetLimitIn(ctx, epoch, node, limit)
 }
 
-// devices is the sink of a node's devices.
+// devices is the sink for a node's simulated clients.
 type devices struct {
 	id channel.SinkID
 
@@ -101,7 +102,7 @@ func (s *devices) Flush()        {}
 func (s *devices) Admit()        {}
 func (s *devices) Crowded() bool { return false }
 
-// session is a device while it is connected.
+// session is one connection of a simulated client.
 type session struct {
 	device  *device
 	node    *chaosNode
@@ -142,7 +143,7 @@ func (d *session) post(m *message.Message) {
 	}
 }
 
-// deliver has the device see m. mu is held.
+// deliver passes m to the client. The caller must hold d.mu.
 func (d *session) deliver(m *message.Message, how string) {
 	if m.Mid <= d.seen {
 		return
@@ -154,7 +155,8 @@ func (d *session) deliver(m *message.Message, how string) {
 	d.device.see(m.Mid)
 }
 
-// device subscribes to a key again and again, at any node, and resumes where it was, or begins anew.
+// device is a simulated client. It repeatedly subscribes to a key on a random node, and either
+// resumes or starts afresh.
 type device struct {
 	chaos   *chaos
 	key     string
@@ -162,8 +164,8 @@ type device struct {
 	name    string
 
 	mu   sync.Mutex
-	seen int64          // the last of got, or the barrier
-	got  map[int64]bool // by mid; of one that does not resume those of its session
+	seen int64          // the last received ID, or the start ID
+	got  map[int64]bool // received IDs; reset for each session if it does not resume
 }
 
 func (d *device) fail(format string, args ...any) {
@@ -180,7 +182,7 @@ func (d *device) see(mid int64) {
 	d.got[mid] = true
 }
 
-// run connects d until stop is closed; then the last session goes on until the end is.
+// run reconnects d repeatedly until stop is closed. The last session continues until end is closed.
 func (d *device) run(stop, end <-chan struct{}) {
 	for {
 		s, begun, ok := d.connect()
@@ -228,9 +230,9 @@ func (d *device) connect() (*session, int64, bool) {
 	if !n.Near(d.key) {
 		ctx, cancel := context.WithTimeout(d.chaos.t.Context(), 300*time.Millisecond)
 		defer cancel()
-		_ = n.Approach(ctx, d.key) // who cannot in time subscribes all the same
+		_ = n.Approach(ctx, d.key) // subscribe even if Approach times out
 	}
-	if rand.IntN(3) == 0 { // the ring may change between
+	if rand.IntN(3) == 0 { // give the ring time to change before Subscribe
 		time.Sleep(time.Duration(rand.IntN(60)) * time.Millisecond)
 	}
 	s := &session{device: d, node: n, closed: make(chan struct{})}
@@ -267,7 +269,7 @@ func (d *device) connect() (*session, int64, bool) {
 	return s, begun, true
 }
 
-// resume has the device see what it missed.
+// resume delivers the missed messages to the client, and reports whether it succeeded.
 func (d *session) resume() bool {
 	position, first := d.seen, true
 	for {
@@ -301,7 +303,8 @@ func (d *session) resume() bool {
 	}
 }
 
-// leave ends a session. last: it was whole, to the end.
+// leave ends a session. If last is set, the session lasted until the end of the test, and the
+// received messages are checked.
 func (d *device) leave(s *session, begun int64, last bool) {
 	n := s.node
 	s.close()
@@ -314,7 +317,8 @@ func (d *device) leave(s *session, begun int64, last bool) {
 	}
 }
 
-// check tells of what d has not seen though it was to, in a session that begun.
+// check reports acknowledged messages that d should have received but did not. begun is the value
+// of chaos.order when its last session began.
 func (d *device) check(begun int64) {
 	d.mu.Lock()
 	defer d.mu.Unlock()

@@ -15,11 +15,12 @@ import (
 	"gopush/internal/store/memory"
 )
 
-// wire is what a node dials others over. It can be cut, and frozen: then nothing comes through, and nobody is told.
+// wire is a node's dialer with fault injection. A cut closes connections, and a freeze silently
+// discards their data.
 type wire struct {
 	mu     sync.Mutex
 	to     map[string]bool // addresses that cannot be reached
-	frozen map[string]bool // addresses to and from which nothing comes through
+	frozen map[string]bool // addresses whose traffic is discarded in both directions
 	conns  []*wireConn
 }
 
@@ -52,7 +53,7 @@ func (w *wire) dial(ctx context.Context, addr string) (net.Conn, error) {
 	return c, nil
 }
 
-// cut breaks what goes to n, until mend.
+// cut closes the connections to n and fails new ones, until mend is called.
 func (w *wire) cut(n *node) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -64,7 +65,7 @@ func (w *wire) cut(n *node) {
 	}
 }
 
-// freeze has nothing come through to n and from it, until mend.
+// freeze discards the traffic to and from n and fails new connections, until mend is called.
 func (w *wire) freeze(n *node) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -105,7 +106,7 @@ func (c *wireConn) Read(b []byte) (int, error) {
 
 func (n *node) addr() string { return n.listener.Addr().String() }
 
-// wants is sees with an end: it fails if text is not what n's subscriber of key was posted within five seconds.
+// wants is like sees, with a timeout of five seconds.
 func (n *node) wants(t *testing.T, key, text string) {
 	t.Helper()
 	for deadline := time.Now().Add(5 * time.Second); textOf(n.sink.of(key)) != text; time.Sleep(5 * time.Millisecond) {
@@ -115,7 +116,7 @@ func (n *node) wants(t *testing.T, key, text string) {
 	}
 }
 
-// wired is three nodes, the first of which dials over the wire.
+// wired starts three nodes, the first of which dials through the returned wire.
 func wired(t *testing.T) (*board, slow, []*node, *wire) {
 	t.Helper()
 	w := newWire()
@@ -132,7 +133,8 @@ func (n *node) carry(t *testing.T, key, payload string) {
 	}
 }
 
-// A push that another node forwarded is carried out here though a third one owns its key, while the link to that one is down.
+// A node applies a forwarded push for a key that another node owns, while the link to that owner is
+// down.
 func TestAStrayIsReportedWhenTheLinkIsUpAgain(t *testing.T) {
 	t.Parallel()
 	_, _, nodes, w := wired(t)
@@ -147,7 +149,7 @@ func TestAStrayIsReportedWhenTheLinkIsUpAgain(t *testing.T) {
 	nodes[2].wants(t, key, "12")
 }
 
-// A node that has not heard of its successor stores a message, hears of it, and has no link to it yet.
+// A node stores a message before it learns of the key's new owner, to which it has no link yet.
 func TestWhatTheOldOwnerStoredReachesTheSubscribersOfANewNode(t *testing.T) {
 	t.Parallel()
 	b, store := new(board), slow{memory.New(memory.Config{MaxStoredPerKey: 100_000})}
@@ -169,7 +171,8 @@ func TestWhatTheOldOwnerStoredReachesTheSubscribersOfANewNode(t *testing.T) {
 	third.wants(t, key, "1")
 }
 
-// A node stores a message, and tells the owner that it knows of to look. But that one is none any more.
+// A node stores a message and notifies the owner in its outdated ring, but that node no longer owns
+// the key.
 func TestAStrayIsReportedToTheOwnerThatTheNodeHearsOfLater(t *testing.T) {
 	t.Parallel()
 	b, store := new(board), slow{memory.New(memory.Config{})}
@@ -192,7 +195,8 @@ func TestAStrayIsReportedToTheOwnerThatTheNodeHearsOfLater(t *testing.T) {
 	third.wants(t, key, "1")
 }
 
-// The owner hangs while somebody subscribes here: what it stores from then on comes late, but comes.
+// The owner hangs while a client subscribes on another node. The messages that the owner stores
+// from then on arrive late, but are not lost.
 func TestWhoSubscribesWhileTheOwnerHangsMissesNothing(t *testing.T) {
 	t.Parallel()
 	_, _, nodes, w := wired(t)
@@ -227,7 +231,7 @@ func TestKickSaysWhichNodesItDidNotReach(t *testing.T) {
 	}
 }
 
-// A ring that changes under subscriptions leaves no relay of a key that the node owns.
+// After the ring changes during subscriptions, a node has no relays left for keys that it owns.
 func TestNoNodeRelaysItsOwnKeysAfterTheRingHasChanged(t *testing.T) {
 	t.Parallel()
 	_, _, nodes := cluster3(t)
@@ -269,7 +273,8 @@ func TestNoNodeRelaysItsOwnKeysAfterTheRingHasChanged(t *testing.T) {
 	}
 }
 
-// What a follow that raced with a ring change asks of the hub.
+// A follow that races with a ring change can call Hub.Relay for a key that this node owns. The call
+// must have no effect.
 func TestRelayOfAKeyThatThisNodeOwnsIsNone(t *testing.T) {
 	t.Parallel()
 	_, _, nodes := cluster3(t)
@@ -285,7 +290,8 @@ func TestRelayOfAKeyThatThisNodeOwnsIsNone(t *testing.T) {
 	}
 }
 
-// statics is three nodes with static registries, the first of which dials over the wire.
+// statics starts three nodes with static registries, the first of which dials through the returned
+// wire.
 func statics(t *testing.T) ([]*node, *wire) {
 	t.Helper()
 	w := newWire()
@@ -326,8 +332,8 @@ func TestAStaticNodeThatWasSilentComesBack(t *testing.T) {
 	}
 }
 
-// A key is near its owner, then another node comes to own it, then a connection that was told so subscribes: it misses nothing that is pushed from then on,
-// however late the new owner feeds it.
+// The key moves to another node between Near returning true and the call to Subscribe. The
+// subscriber must still receive every later message, however late the new owner starts to send.
 func TestWhoSubscribesAsTheKeyLeavesMissesNothing(t *testing.T) {
 	t.Parallel()
 	w := newWire()
@@ -338,7 +344,7 @@ func TestWhoSubscribesAsTheKeyLeavesMissesNothing(t *testing.T) {
 	if err := nodes[0].Approach(t.Context(), key); err != nil || !nodes[0].Near(key) {
 		t.Fatal("not near its owner", err)
 	}
-	nodes[0].registry.gone() // it relays from now on
+	nodes[0].registry.gone() // n1 relays from now on
 	await(t, "the other node owns it", func() bool { return nodes[1].Owns(key) && !nodes[0].Owns(key) })
 	w.freeze(nodes[1])
 	if _, _, _, err := nodes[0].Subscribe(nodes[0].sink.id, key, 1); err != nil {

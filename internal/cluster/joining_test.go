@@ -14,13 +14,15 @@ import (
 	"gopush/internal/store/memory"
 )
 
-// The registry still lists a node whose machine has died. One that joins meanwhile is sent pushes as soon as it is registered, and takes them.
+// The registry still lists a node whose machine has died. A node that joins meanwhile receives
+// pushes as soon as it is registered, and must accept them.
 func TestNodeThatJoinsTakesPushesAtOnce(t *testing.T) {
 	t.Parallel()
 	b, store := new(board), slow{memory.New(memory.Config{})}
 	nodes := []*node{b.start(t, store, "n1", nil), b.start(t, store, "n2", nil)}
 	await(t, "all links", func() bool { return linked(nodes) })
-	dead := cluster.Node{Name: "n3", Weight: 1, Admin: []string{listen(t).Addr().String()}} // where nobody answers
+	// the listener never answers
+	dead := cluster.Node{Name: "n3", Weight: 1, Admin: []string{listen(t).Addr().String()}}
 	b.change(func() { b.nodes = append(b.nodes, dead) })
 	await(t, "the dead node is listed", func() bool { return len(nodes[0].Nodes()) == 3 })
 
@@ -46,7 +48,8 @@ func (away) Healthy() error { return errors.New("the registry is away") }
 
 func (away) Leave(ctx context.Context) error { <-ctx.Done(); return ctx.Err() }
 
-// While the registry is away nobody can take over keys, so a node that the others refuse keeps its own.
+// While the registry is unreachable, no node can take over keys, so a node keeps its keys even if
+// the others refuse it.
 func TestNodeThatIsRefusedKeepsItsKeysWhileTheRegistryIsAway(t *testing.T) {
 	t.Parallel()
 	b, store, log := new(board), slow{memory.New(memory.Config{})}, new(said)
@@ -74,7 +77,7 @@ func TestNodeThatIsRefusedKeepsItsKeysWhileTheRegistryIsAway(t *testing.T) {
 		}
 		return true
 	})
-	for range 20 { // more beats than a refusal is borne
+	for range 20 { // longer than a node normally tolerates a refusal
 		if r := n.push(t, key, "x", time.Minute); r.Err != nil || !n.Joined() {
 			t.Fatalf("push = %v, it owns keys: %v", r.Err, n.Joined())
 		}

@@ -8,8 +8,9 @@ import (
 	"gopush/internal/store/memory"
 )
 
-// The only node that owns keys is restarted, while one with another store waits to own some. The first comes back to its keys, whichever has the lower name. When it
-// is gone for good, the other one takes over.
+// The only node that owns keys is restarted while a node with a different store is waiting to join.
+// The restarted node gets its keys back, whichever has the lower name. The waiting node takes over
+// only when the first one stays down.
 func TestNodeThatWasKeptOutLetsTheOthersComeBack(t *testing.T) {
 	t.Parallel()
 	for _, wrong := range []string{"n0", "n9"} {
@@ -39,7 +40,7 @@ func TestNodeThatWasKeptOutLetsTheOthersComeBack(t *testing.T) {
 	}
 }
 
-// refusalBy returns how the node of a name refuses n, and whether it owns keys.
+// refusalBy returns why the named node refuses n, and whether that node owns keys.
 func refusalBy(n *node, name string) (why error, joined bool) {
 	l := n.links.To(name)
 	if l == nil {

@@ -13,7 +13,7 @@ import (
 	"gopush/internal/store/memory"
 )
 
-// original is a comet process of gopush-cluster, as the registry tells of it.
+// original returns the registry entry of a comet process of gopush-cluster.
 func original(name string) cluster.Node {
 	return cluster.Node{Name: name, Weight: 1, Admin: []string{"127.0.0.1:1"}, TCP: []string{"127.0.0.1:2"}, Legacy: true}
 }
@@ -24,7 +24,7 @@ func (b *board) unregister(name string) {
 	b.change(func() { b.nodes = slices.DeleteFunc(b.nodes, func(n cluster.Node) bool { return n.Name == name }) })
 }
 
-// TestOriginalCometsOrderAndStoreNothing: gopush nodes own all keys among themselves, and dial nobody else.
+// The gopush nodes divide all keys among themselves, and never dial comet processes.
 func TestOriginalCometsOrderAndStoreNothing(t *testing.T) {
 	t.Parallel()
 	b, store := new(board), slow{memory.New(memory.Config{MaxStoredPerKey: 100})}
@@ -54,10 +54,10 @@ func TestOriginalCometsOrderAndStoreNothing(t *testing.T) {
 		t.Fatal(err)
 	}
 	await(t, "nobody is there", func() bool { return len(nodes[0].Nodes()) == 2 })
-	pushToAll(t, nodes[:1], 4) // by processes that have not noticed yet
+	pushToAll(t, nodes[:1], 4) // as from processes that have not yet noticed that n1 has left
 }
 
-// pushToAll pushes to many keys at each of nodes, and wants all stored.
+// pushToAll pushes to many keys on each of nodes, and checks that all messages are stored.
 func pushToAll(t *testing.T, nodes []*node, round int) {
 	t.Helper()
 	for i := range 100 {
@@ -70,7 +70,8 @@ func pushToAll(t *testing.T, nodes []*node, round int) {
 	}
 }
 
-// TestSubscribersOfAnOriginalCometAreSentThere: a web process of gopush-cluster pushes there, by the ring of all.
+// Subscribers of a comet process's key are redirected to it, because web processes of
+// gopush-cluster push by the ring of all nodes.
 func TestSubscribersOfAnOriginalCometAreSentThere(t *testing.T) {
 	t.Parallel()
 	b, store := new(board), slow{memory.New(memory.Config{MaxStoredPerKey: 100})}
@@ -103,7 +104,8 @@ func TestSubscribersOfAnOriginalCometAreSentThere(t *testing.T) {
 	}
 }
 
-// TestSubscribersAreClosedWhenTheirKeyMovesToAnOriginalComet, and those of other keys stay.
+// Subscribers are closed when their key moves to a comet process. Subscribers of other keys stay
+// connected.
 func TestSubscribersAreClosedWhenTheirKeyMovesToAnOriginalComet(t *testing.T) {
 	t.Parallel()
 	b, store := new(board), slow{memory.New(memory.Config{MaxStoredPerKey: 100})}
@@ -140,7 +142,8 @@ func (s *sink) closedOf(key string) int {
 	return s.closed[key]
 }
 
-// TestAPushWaitsForANodeThatHasJustJoined: a web process of gopush-cluster may know that it is registered before it does.
+// A web process of gopush-cluster may see a node's registration before the node itself does, so its
+// push must wait.
 func TestAPushWaitsForANodeThatHasJustJoined(t *testing.T) {
 	t.Parallel()
 	b := new(board)

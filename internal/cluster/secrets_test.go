@@ -9,7 +9,7 @@ import (
 	"gopush/internal/store/memory"
 )
 
-// keepJoined has n own keys whenever the others admit it, as a process does.
+// keepJoined makes n join again whenever it has been refused, as a real process does.
 func keepJoined(t *testing.T, n *node) {
 	ctx, cancel := context.WithCancel(context.Background())
 	ended := make(chan struct{})
@@ -24,7 +24,8 @@ func keepJoined(t *testing.T, n *node) {
 	t.Cleanup(func() { cancel(); <-ended })
 }
 
-// Every node of a running cluster is given a secret of its own. No two of them take each other then, and one serves on alone, without a break.
+// Every node of a running cluster gets a different secret, so that all refuse each other. One node
+// must continue to serve without interruption.
 func TestOneNodeServesOnWhenAllSecretsDiffer(t *testing.T) {
 	t.Parallel()
 	b, store, log := new(board), slow{memory.New(memory.Config{})}, new(said)

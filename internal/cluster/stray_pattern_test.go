@@ -6,7 +6,8 @@ import (
 	"time"
 )
 
-// A pattern's subscriber sees what a node stored of a key that it does not own once.
+// A pattern's subscriber receives a message exactly once, even if a node stored it without owning
+// the key.
 func TestAPatternSeesAStrayOnce(t *testing.T) {
 	t.Parallel()
 	_, _, nodes := cluster3(t)
@@ -27,7 +28,8 @@ func TestAPatternSeesAStrayOnce(t *testing.T) {
 		s := textOf(nodes[0].sink.of("key*"))
 		return strings.Contains(s, "1") && strings.Contains(s, "2")
 	})
-	if got := textOf(nodes[0].sink.of("key*")); got != "12" && got != "21" { // two nodes post them, over a link each
+	// the messages come from two nodes over separate links
+	if got := textOf(nodes[0].sink.of("key*")); got != "12" && got != "21" {
 		t.Errorf("the pattern's subscriber sees %q, want 1 and 2", got)
 	}
 }

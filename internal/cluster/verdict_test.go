@@ -61,7 +61,8 @@ func TestVerdict(t *testing.T) {
 	}
 }
 
-// Whatever nodes start together, each with one of two secrets: those of one side join, and those of the other do not.
+// Nodes start together, each with one of two secrets. For every assignment, all nodes with one
+// secret join and all others do not.
 func TestVerdictsAgree(t *testing.T) {
 	t.Parallel()
 	for sides := range 1 << 5 {

@@ -38,7 +38,7 @@ func TestAddressesAsText(t *testing.T) {
 	}
 }
 
-// However many items an address has, that of another one is next but one.
+// However many items one address has queued, every other address gets a turn before its next item.
 func TestAddressesTakeTurns(t *testing.T) {
 	t.Parallel()
 	var q fair.Queue[int]
@@ -57,7 +57,7 @@ func TestAddressesTakeTurns(t *testing.T) {
 	}
 }
 
-// Items that are not kept are gone, and the others come in their order.
+// Keep removes the rejected items and preserves the order of the others.
 func TestAQueueKeepsSome(t *testing.T) {
 	t.Parallel()
 	var q fair.Queue[int]
@@ -73,7 +73,8 @@ func TestAQueueKeepsSome(t *testing.T) {
 	}
 }
 
-// The address that has most gives up its oldest. Where all have as many it is the oldest of all.
+// GiveUp removes the oldest item of the address with the most items. In a tie, it removes the
+// oldest item of those addresses.
 func TestTheAddressThatHasMostGivesUp(t *testing.T) {
 	t.Parallel()
 	rapid.Check(t, func(t *rapid.T) {
@@ -128,7 +129,8 @@ func TestTheAddressThatHasMostGivesUp(t *testing.T) {
 	})
 }
 
-// An address may have all the room there is, and keep it: others find some at once, large or small.
+// Even if one address takes and keeps the whole budget, large and small requests of other addresses
+// succeed immediately.
 func TestOneAddressDoesNotTakeTheRoomOfOthers(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -165,7 +167,8 @@ func TestOneAddressDoesNotTakeTheRoomOfOthers(t *testing.T) {
 	})
 }
 
-// Room that was given back is there again, whatever became of those that waited for it.
+// The whole budget is available again after everything is returned, even if waiting requests were
+// cancelled.
 func TestRoomIsThereAgain(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {

@@ -18,8 +18,8 @@ type RangeQuery struct {
 // Excerpt is the result of a RangeQuery.
 type Excerpt struct {
 	Messages []Message // the first messages of the range, without omissions
-	// Complete means that the range has no further messages. If it is false, there may be more, even
-	// if no limit was reached.
+	// Complete means that the range has no further messages. If it is false, there may be more,
+	// even if no limit was reached.
 	Complete bool
 }
 

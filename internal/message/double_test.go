@@ -7,7 +7,8 @@ import (
 	"gopush/internal/message"
 )
 
-// From 2027-01-31 on, JavaScript writes every tenth number of a message with a 0 at its end: 18014398509481992 as 18014398509481990.
+// From 2027-01-31 on, JavaScript prints some message IDs rounded to a final 0, such as
+// 18014398509481992 as 18014398509481990.
 func TestParseMidAsJavaScriptWritesIt(t *testing.T) {
 	t.Parallel()
 	for _, first := range []int64{17979642194297236, 1<<54 - 400, 1 << 54, 1<<55 - 400} {

@@ -21,7 +21,7 @@ func TestAppendFields(t *testing.T) {
 	}
 }
 
-// parseFields returns what AppendFields was given for payload.
+// parseFields is the inverse of AppendFields.
 func parseFields(payload []byte) (fields [][]byte, err error) {
 	err = message.EachField(payload, func(name, value []byte) { fields = append(fields, name, value) })
 	return fields, err
@@ -88,7 +88,7 @@ func TestFieldsAreAnObject(t *testing.T) {
 	tests := []struct {
 		name    string
 		payload []byte
-		msg     string // and the payload as text
+		msg     string // also the result of AppendPayload
 		old     string
 	}{
 		{"one", fieldsOf("a", "1"), `{"a":"1"}`, `"{\"a\":\"1\"}"`},
@@ -128,7 +128,7 @@ func TestAppendPayloadOfBytesIsThePayload(t *testing.T) {
 	}
 }
 
-// FuzzFields: the object is JSON that says what encoding/json has for each name and value.
+// The object is valid JSON, and encodes each name and value as encoding/json does.
 func FuzzFields(f *testing.F) {
 	f.Add("a", "1", "b", "2")
 	f.Add("\"\xff", "\\", "", "\u2028\r\n\x00")

@@ -69,7 +69,7 @@ func wantJSON(t *testing.T, m *message.Message, old, prev bool, want string) {
 	}
 }
 
-// What is appended is valid, and says what encoding/json reads from the payload.
+// checkJSON checks that the output of AppendJSON is valid and agrees with encoding/json.
 func checkJSON(t interface{ Fatalf(string, ...any) }, payload []byte) {
 	for _, old := range []bool{false, true} {
 		m := message.Message{Mid: 4, Prev: 8, Payload: payload}
@@ -90,7 +90,7 @@ func checkJSON(t interface{ Fatalf(string, ...any) }, payload []byte) {
 	}
 }
 
-// reference does with encoding/json, slowly, what AppendJSON does with a payload.
+// reference is a slow implementation of AppendJSON's payload encoding, based on encoding/json.
 func reference(payload []byte, old bool) string {
 	var buf bytes.Buffer
 	if !old && json.Compact(&buf, payload) == nil {
@@ -102,7 +102,8 @@ func reference(payload []byte, old bool) string {
 		return "cannot happen"
 	}
 	quoted := strings.TrimSuffix(buf.String(), "\n")
-	even := strings.ReplaceAll(quoted, `\\`, "\x00") // so that an escape begins at each backslash left
+	// every remaining backslash now begins an escape
+	even := strings.ReplaceAll(quoted, `\\`, "\x00")
 	even = strings.NewReplacer(`\ufffd`, "\ufffd", `\u2028`, "\u2028", `\u2029`, "\u2029").Replace(even)
 	return strings.ReplaceAll(even, "\x00", `\\`)
 }
@@ -132,7 +133,8 @@ func TestAppendJSONDoesNotAllocate(t *testing.T) {
 		m := message.Message{Mid: 17000000000000004, Payload: []byte(payload)}
 		for _, old := range []bool{false, true} {
 			allocs := 1.0
-			for try := 0; try < 5 && allocs > 0; try++ { // what the runtime allocates meanwhile is counted too
+			// retry, because allocations of the runtime are counted too
+			for try := 0; try < 5 && allocs > 0; try++ {
 				allocs = testing.AllocsPerRun(100, func() { dst = m.AppendJSON(dst[:0], old, true) })
 			}
 			if allocs > 0 {

@@ -9,7 +9,7 @@ import (
 	"gopush/internal/message"
 )
 
-// The rows are what redis-server 7.0.15 says.
+// The expected results come from redis-server 7.0.15.
 func TestMatch(t *testing.T) {
 	t.Parallel()
 	tests := []struct {
@@ -74,7 +74,7 @@ func TestMatch(t *testing.T) {
 	}
 }
 
-// matches is what a star means, the slow way: it tries all that may follow one.
+// matches is a slow reference implementation, which tries every possible match of a star.
 func matches(pattern, key string) bool {
 	switch {
 	case pattern == "":

@@ -6,12 +6,13 @@ import (
 	"gopush/internal/message"
 )
 
-// An ID is read in both forms everywhere; a short number has always been milliseconds in one place and an ID in the other.
+// ParseID and ParseMid accept both forms of an ID. A short number means milliseconds to ParseID and
+// a whole ID to ParseMid.
 func TestIDsAreReadInBothForms(t *testing.T) {
 	t.Parallel()
 	for _, tt := range []struct {
 		in      string
-		id, mid int64 // by ParseID and ParseMid; -1: refused
+		id, mid int64 // results of ParseID and ParseMid; -1 means an error
 	}{
 		{"1797964219429-7236", 17979642194297236, 17979642194297236},
 		{"17979642194297236", 17979642194297236, 17979642194297236},

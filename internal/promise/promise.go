@@ -7,11 +7,11 @@ package promise
 type Promise string
 
 const (
-	Once        Promise = "once"        // a message from both the store and the event loop is sent once
+	Once        Promise = "once"        // a message in both the store and the loop is sent once
 	Gaps        Promise = "gaps"        // a client that resumes gets a notice of missing messages
 	Live        Promise = "live"        // a client that has caught up receives new messages
-	Order       Promise = "order"       // Redis appends only for a key's owner, after the last message
+	Order       Promise = "order"       // Redis appends only for the owner, after the last message
 	Idempotency Promise = "idempotency" // a push that is repeated is stored once
 	Memory      Promise = "memory"      // a repeated push is stored once, even after a restart
-	Sync        Promise = "sync"        // a message is on the disk when it is acknowledged
+	Sync        Promise = "sync"        // an acknowledged message is on the disk
 )

@@ -16,24 +16,27 @@ import (
 	"gopush/internal/ring"
 )
 
-// goldenKeys are the keys of TestOwnersAreThoseOfGopushCluster; w5 and w67 are above the last point of its first rings.
+// goldenKeys returns the keys for TestOwnersAreThoseOfGopushCluster. The hashes of w5 and w67 are
+// above the last point of that test's first rings.
 func goldenKeys() []string {
 	return []string{
 		"a", "hello", "Terry-Mao", "user:1001", "user:1002", "room/42", "ключ", "键", "🔑", "with space", strings.Repeat("x", 255), "w5", "w67",
 	}
 }
 
-// TestOwnersAreThoseOfGopushCluster holds the ring to what these lines of Python say:
+// TestOwnersAreThoseOfGopushCluster compares the ring with the results of this Python code:
 //
 //	def point(s): return int.from_bytes(hashlib.sha1(s.encode()).digest()[16:], 'big')
-//	def ring(nodes): return sorted((point(f"{n}:{i}"), n) for n, w in nodes.items() for i in range(1, 255*w+1))
+//	def ring(nodes):
+//	    return sorted((point(f"{n}:{i}"), n)
+//	                  for n, w in nodes.items() for i in range(1, 255*w+1))
 //	def owner(ring, key): return ring[bisect.bisect_left(ring, (point(key), "")) % len(ring)][1]
 func TestOwnersAreThoseOfGopushCluster(t *testing.T) {
 	t.Parallel()
 	for _, tt := range []struct {
 		nodes  []ring.Node
 		owners string
-		hashes map[string]float64 // how many of the 2^32 each node owns
+		hashes map[string]float64 // how many of the 2^32 hashes each node owns
 	}{
 		{
 			[]ring.Node{{"node1", 1}},
@@ -78,7 +81,8 @@ func TestOwnersAreThoseOfGopushCluster(t *testing.T) {
 	}
 }
 
-// TestPointOfTwoNodesIsThatOfTheFirstName: n472:147 and n527:162 have one hash, and k470 and k987 lie right before it.
+// The points n472:147 and n527:162 have the same hash, and the keys k470 and k987 lie just before
+// it.
 func TestPointOfTwoNodesIsThatOfTheFirstName(t *testing.T) {
 	t.Parallel()
 	for _, nodes := range [][]ring.Node{{{"n472", 1}, {"n527", 1}}, {{"n527", 1}, {"n472", 1}}} {
@@ -137,7 +141,7 @@ func TestRingKeepsNothingOfItsCaller(t *testing.T) {
 	}
 }
 
-// drawNodes returns 1 to most nodes of different names, of weight 1 to heaviest.
+// drawNodes returns between 1 and most nodes with distinct names and weights from 1 to heaviest.
 func drawNodes(t *rapid.T, most, heaviest int) []ring.Node {
 	node := rapid.Custom(func(t *rapid.T) ring.Node {
 		return ring.Node{Name: rapid.StringN(1, 8, -1).Draw(t, "name"), Weight: rapid.IntRange(1, heaviest).Draw(t, "weight")}
@@ -149,7 +153,8 @@ func drawKeys(t *rapid.T) []string {
 	return rapid.SliceOfN(rapid.StringN(1, 40, -1), 1, 50).Draw(t, "keys")
 }
 
-// modelOwner looks at every point of every node: the owner's is the nearest that is not before the key's.
+// modelOwner finds the owner by brute force: the node with the nearest point at or after the key's
+// hash.
 func modelOwner(nodes []ring.Node, key string) (owner string) {
 	point := func(s string) uint32 { sum := sha1.Sum([]byte(s)); return binary.BigEndian.Uint32(sum[16:]) }
 	nearest := uint32(math.MaxUint32)
@@ -177,7 +182,7 @@ func TestOwnerIsThatOfTheModelWhateverTheOrderOfNodes(t *testing.T) {
 	})
 }
 
-// TestNodeThatComesOrGoesMovesItsShareAndNoOtherKey: what a ring without the node and one with it differ in is what the node has.
+// Rings with and without a node differ only in the keys of that node.
 func TestNodeThatComesOrGoesMovesItsShareAndNoOtherKey(t *testing.T) {
 	t.Parallel()
 	rapid.Check(t, func(t *rapid.T) {
@@ -198,14 +203,15 @@ func TestNodeThatComesOrGoesMovesItsShareAndNoOtherKey(t *testing.T) {
 	})
 }
 
-// TestSharesAreNearTheWeights: no node of any name has less than 0.6 or more than 1.4 of its fair share. A share of weight 1
-// deviates by a sixteenth (255 points) in two thirds of all cases, so by more than 0.4 in less than one of ten million.
+// With arbitrary names, every node has between 0.6 and 1.4 times its fair share. For weight 1 (255
+// points), the standard deviation is a sixteenth, so fewer than one in ten million shares deviate
+// by more than 0.4.
 func TestSharesAreNearTheWeights(t *testing.T) {
 	t.Parallel()
 	rapid.Check(t, func(t *rapid.T) { wantBalance(t, drawNodes(t, 16, 4), 0.4) })
 }
 
-// TestSharesOfNodesAsPeopleNameThem: no node has less than 0.75 or more than 1.25 of its fair share.
+// With typical names, every node has between 0.75 and 1.25 times its fair share.
 func TestSharesOfNodesAsPeopleNameThem(t *testing.T) {
 	t.Parallel()
 	for _, format := range []string{"n%d", "node%d", "node-%d", "gopush-%d", "comet%d.example.com", "10.0.0.%d"} {
@@ -219,7 +225,8 @@ func TestSharesOfNodesAsPeopleNameThem(t *testing.T) {
 	}
 }
 
-// wantBalance wants each node's share within its fair share ± bound of that, and all together 1.
+// wantBalance checks that each node's share deviates from its fair share by at most the fraction
+// bound, and that the shares add up to 1.
 func wantBalance(t interface {
 	Helper()
 	Errorf(string, ...any)

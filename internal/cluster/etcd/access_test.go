@@ -15,7 +15,8 @@ import (
 	"gopush/internal/cluster/registrytest"
 )
 
-// joins runs the registry of a node with access, and returns the error of joining within wait.
+// joins runs a node's registry with the given credentials, and returns the result of Join with the
+// timeout wait.
 func joins(t *testing.T, addr string, access registry.Access, wait time.Duration) (*etcd.Registry, error) {
 	t.Helper()
 	r, err := etcd.New(etcd.Config{
@@ -30,7 +31,8 @@ func joins(t *testing.T, addr string, access registry.Access, wait time.Duration
 
 const long = 30 * time.Second
 
-// An etcd that wants a user gets it, again when it does not know the token any more; one with a wrong password is not there for the node, and why is told.
+// The registry logs in to etcd, and logs in again when its token becomes invalid. With a wrong
+// password, etcd counts as unreachable, and Healthy gives the reason.
 func TestUserAndPassword(t *testing.T) {
 	t.Parallel()
 	server := registrytest.StartEtcd(t)
@@ -55,14 +57,14 @@ func TestUserAndPassword(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	server.Stop() // it knows no tokens when it comes again
+	server.Stop() // a restart invalidates all tokens
 	server.Start()
 	if err := r.Leave(within(t)); err != nil {
 		t.Errorf("leaving after etcd was restarted: %v", err)
 	}
 }
 
-// An etcd that wants certificates gets that of the node, and has one that the node believes.
+// The registry sends its client certificate to etcd and verifies the server's certificate.
 func TestCertificates(t *testing.T) {
 	t.Parallel()
 	ours, other := registrytest.NewCertificate(t), registrytest.NewCertificate(t)
@@ -79,7 +81,7 @@ func TestCertificates(t *testing.T) {
 	}
 }
 
-// second is the error of a call.
+// second returns the error of a call with two results.
 func second[T any](_ T, err error) error { return err }
 
 func within(t *testing.T) context.Context {

@@ -31,7 +31,7 @@ func open(t testing.TB, addrs []string, prefix string, n cluster.Node) cluster.R
 	return r
 }
 
-// client returns a client of a test.
+// client returns an etcd client that is closed when the test ends.
 func client(t testing.TB, addr string) *clientv3.Client {
 	t.Helper()
 	c, err := clientv3.New(clientv3.Config{Endpoints: []string{addr}, Logger: zap.NewNop()})
@@ -42,7 +42,7 @@ func client(t testing.TB, addr string) *clientv3.Client {
 	return c
 }
 
-// litter leaves keys that are no processes.
+// litter creates keys that are not valid entries of processes.
 func litter(t testing.TB, addr, prefix, node string) {
 	t.Helper()
 	c, ctx := client(t, addr), context.Background()
@@ -68,7 +68,7 @@ func put(t testing.TB, c *clientv3.Client, key, value string, opts ...clientv3.O
 	}
 }
 
-// TestWhatWasCompactedIsSeen: what a watch would have to tell is gone when its connection is there again.
+// A change is seen even if its watch event was compacted while the connection was down.
 func TestWhatWasCompactedIsSeen(t *testing.T) {
 	t.Parallel()
 	server := registrytest.StartEtcd(t)

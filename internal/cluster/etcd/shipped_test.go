@@ -9,7 +9,8 @@ import (
 	"gopush/internal/cluster/registrytest"
 )
 
-// TestAShippedEtcdRaisesTheTimeout that it is asked for to 2 s, which holds then.
+// An etcd with default settings raises the requested timeout to 2 s, and the registry uses that
+// value.
 func TestAShippedEtcdRaisesTheTimeout(t *testing.T) {
 	t.Parallel()
 	registrytest.Shipped(t, registrytest.Kind{

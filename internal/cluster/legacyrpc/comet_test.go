@@ -98,7 +98,7 @@ func TestPushPrivatesToManyKeys(t *testing.T) {
 	}
 }
 
-// failing has every push, read and deletion fail.
+// failing makes every push, read, deletion and kick fail with err.
 type failing struct {
 	legacyrpc.Keys
 	err error

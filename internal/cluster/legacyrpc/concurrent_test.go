@@ -46,7 +46,7 @@ func TestManyCallAtOnce(t *testing.T) {
 	callers.Wait()
 }
 
-// counted counts how many pushes are under way, and has them wait until as many are as may be.
+// counted counts the pushes in progress, and blocks them until their number reaches most.
 type counted struct {
 	legacyrpc.Keys
 	most     int64
@@ -111,7 +111,8 @@ func TestCloseAnswersWhatIsUnderWay(t *testing.T) {
 	n.waitPushed(t)
 	closed := make(chan struct{})
 	go func() { n.server.Close(); close(closed) }()
-	if err := idle.Call("CometRPC.Ping", 0, new(int)); err == nil { // ends when Close has begun
+	// pings fail once Close has begun
+	if err := idle.Call("CometRPC.Ping", 0, new(int)); err == nil {
 		for idle.Call("CometRPC.Ping", 0, new(int)) == nil {
 		}
 	}

@@ -12,16 +12,18 @@ import (
 	"gopush/internal/cluster/legacyrpc"
 )
 
-// first is what the client of net/rpc of Go 1.26 writes first, in a process that has not used gob before.
+// first is the first message of a net/rpc client in Go 1.26, in a process that has not used gob
+// before.
 const first = "\x2e\x7f\x03\x01\x01\x07Request\x01\xff\x80\x00\x01\x02\x01\rServiceMethod\x01\x0c\x00\x01\x03Seq\x01\x06\x00\x00\x00"
 
-// firstWithID is first as a process writes it that gave the type another id: "\x2f\xff\x81\x03…" for 65, as in the days of gopush-cluster.
+// firstWithID returns first with another type ID. For 65, which gopush-cluster uses, it begins with
+// "\x2f\xff\x81\x03".
 func firstWithID(id uint64) string {
 	body := uintOf(id*2-1) + "\x03\x01\x01\x07Request\x01" + uintOf(id*2) + first[16:]
 	return uintOf(uint64(len(body))) + body
 }
 
-// uintOf is n as gob writes it.
+// uintOf returns the gob encoding of n.
 func uintOf(n uint64) string {
 	if n < 0x80 {
 		return string([]byte{byte(n)})
@@ -63,7 +65,7 @@ func TestFirstKnowsARealClient(t *testing.T) {
 	wantFirst(t, string(b[:n]))
 }
 
-// wantFirst wants b to be recognised, and no part of it before 16 bytes to be something else.
+// wantFirst checks that First recognizes b within 16 bytes, and rejects no prefix of b.
 func wantFirst(t *testing.T, b string) {
 	t.Helper()
 	for n := range len(b) + 1 {

@@ -18,7 +18,7 @@ import (
 	"gopush/internal/trust"
 )
 
-// gobOf is values in gob, one after the other.
+// gobOf returns the gob encoding of a sequence of values.
 func gobOf(values ...any) string {
 	var b bytes.Buffer
 	e := gob.NewEncoder(&b)
@@ -30,7 +30,7 @@ func gobOf(values ...any) string {
 	return b.String()
 }
 
-// header is the header of a call.
+// header returns the header of a call of method.
 func header(method string) rpc.Request { return rpc.Request{ServiceMethod: method, Seq: 1} }
 
 type (
@@ -38,7 +38,7 @@ type (
 	nest[T any] struct{ Within T }
 )
 
-// definitions has so many types within one.
+// definitions returns a value whose type contains n distinct struct types.
 func definitions(n int) any {
 	fields := make([]reflect.StructField, n)
 	for i := range fields {
@@ -100,7 +100,7 @@ func TestHostileBytesCloseTheirConnection(t *testing.T) {
 			c.(*net.TCPConn).CloseWrite()
 			n.wantEnd(t, tt.want)
 			var ret int
-			call(t, n.dial(t), "CometRPC.Ping", 0, &ret, "") // others are served on
+			call(t, n.dial(t), "CometRPC.Ping", 0, &ret, "") // other connections are still served
 		})
 	}
 }
@@ -173,7 +173,7 @@ func TestWhoDoesNotReadIsClosed(t *testing.T) {
 	t.Parallel()
 	n := start(t, func(cfg *legacyrpc.Config, _ *node) { cfg.StallTimeout = 50 * time.Millisecond })
 	n.Hub.Publish(t.Context(), []message.Push{{Key: "k", Payload: bytes.Repeat([]byte("1"), maxMessageBytes), Expire: time.Minute}})
-	near, far := net.Pipe() // which holds nothing
+	near, far := net.Pipe() // unbuffered
 	defer far.Close()
 	go io.WriteString(far, gobOf(header("MessageRPC.GetPrivate"), MessageGetPrivateArgs{Key: "k"}))
 	n.server.Serve(near, local())
@@ -195,7 +195,7 @@ func TestAPanicClosesItsConnection(t *testing.T) {
 	call(t, n.dial(t), "CometRPC.Ping", 0, new(int), "")
 }
 
-// from is a connection that comes from somewhere.
+// from is a connection with a given remote address.
 type from struct {
 	net.Conn
 	addr net.Addr
@@ -244,7 +244,7 @@ func TestConnectionsAreBounded(t *testing.T) {
 	n.wantEnd(t, legacyrpc.TooMany)
 }
 
-// FuzzServe: whatever comes, Serve ends when the peer has gone, and the next connection is served.
+// For any input, Serve returns once the peer has closed the connection.
 func FuzzServe(f *testing.F) {
 	f.Add([]byte(gobOf(header("CometRPC.PushPrivates"), CometPushPrivatesArgs{Keys: []string{"a", "b"}, Msg: []byte("1"), Expire: 5})))
 	f.Add([]byte(gobOf(header("CometRPC.Migrate"), CometMigrateArgs{Nodes: map[string]int{"a": 1}}, header("MessageRPC.GetPrivate"), MessageGetPrivateArgs{Key: "a"})))

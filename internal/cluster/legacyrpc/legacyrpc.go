@@ -76,7 +76,8 @@ type Config struct {
 	// run alongside gopush. It may be nil if there are none.
 	MessageProcesses func() []string
 
-	// Comets means that comet processes of gopush-cluster can deliver stored messages; see message.Seen.
+	// Comets means that comet processes of gopush-cluster can deliver stored messages. See
+	// message.Seen.
 	Comets bool
 
 	MaxConnections int           // limit of concurrent connections; 0 means 256

@@ -74,7 +74,8 @@ func TestGetPrivateAnswersJSONWhateverWasPushed(t *testing.T) {
 	}
 }
 
-// historyOf starts a node whose GetPrivate answers 1 MiB, with so many messages of 64 KiB stored for k.
+// historyOf starts a node with a MaxHistory of 1 MiB, and stores the given number of 64 KiB
+// messages for the key k.
 func historyOf(t *testing.T, messages int) *node {
 	t.Helper()
 	n := start(t, func(cfg *legacyrpc.Config, _ *node) { cfg.MaxHistory = 1 << 20 })
@@ -87,7 +88,7 @@ func historyOf(t *testing.T, messages int) *node {
 func TestGetPrivateOfManyPages(t *testing.T) {
 	t.Parallel()
 	c := historyOf(t, 15).dial(t)
-	for range 6 { // more than all answers may hold, if one went on holding
+	for range 6 { // would exceed the total limit if replies did not release their memory
 		msgs, mids := stored(t, c, "k", 0)
 		if len(msgs) != 15 || !slices.IsSorted(mids) || len(msgs[14]) != maxMessageBytes {
 			t.Fatalf("%d messages, want 15", len(msgs))
@@ -114,10 +115,10 @@ func TestAnswersOfGetPrivateAreBoundedTogether(t *testing.T) {
 	var serving sync.WaitGroup
 	var peers []net.Conn
 	for range 4 {
-		near, far := net.Pipe() // which holds nothing
+		near, far := net.Pipe() // unbuffered
 		serving.Go(func() { n.server.Serve(near, local()) })
 		io.WriteString(far, ask)
-		far.Read(make([]byte, 1)) // its answer is there
+		far.Read(make([]byte, 1)) // wait until the reply is being written
 		peers = append(peers, far)
 	}
 	c := n.dial(t)
@@ -141,9 +142,9 @@ func TestSavePrivate(t *testing.T) {
 		call(t, c, "MessageRPC.SavePrivate", &MessageSavePrivateArgs{Key: "k", Msg: []byte(msg), MsgId: mid, Expire: 60}, &ret, failure)
 	}
 	save("1", now, "")
-	save("2", now+5, "")  // of gopush-cluster: no multiple of 4
-	save("3", now+1, "")  // below the last one
-	save("4", now+12, "") // not above it
+	save("2", now+5, "")  // not a multiple of 4, as in gopush-cluster
+	save("3", now+1, "")  // below the last ID
+	save("4", now+12, "") // not above the last ID
 	save("5", 0, "")
 	msgs, mids := stored(t, c, "k", 0)
 	if !slices.Equal(msgs, []string{"1", "2", "3", "4", "5"}) || mids[0] != now || mids[1] != now+8 {
@@ -163,7 +164,8 @@ func TestSavePrivate(t *testing.T) {
 	}
 	for _, ahead := range []int64{message.MidAt(time.Now().Add(2 * time.Hour)), math.MaxInt64} {
 		args := &MessageSavePrivateArgs{Key: "k", Msg: []byte("1"), MsgId: ahead, Expire: 60}
-		call(t, c, "MessageRPC.SavePrivate", args, &ret, "") // by a process whose clock is wrong
+		// as from a process whose clock is wrong
+		call(t, c, "MessageRPC.SavePrivate", args, &ret, "")
 	}
 	if msgs, mids := stored(t, c, "k", 0); len(msgs) != 7 || mids[6] >= message.MidAt(time.Now().Add(time.Hour)) {
 		t.Errorf("stored: %q %d, want seven, with mids of now", msgs, mids)

@@ -64,7 +64,7 @@ type (
 	}
 )
 
-// node is a node's keys and tokens in memory, a server over them, and a listener that hands it connections.
+// node is a Server with a listener and in-memory keys and tokens.
 type node struct {
 	*channel.Hub
 	tokens   *auth.Tokens
@@ -75,10 +75,10 @@ type node struct {
 	mu     sync.Mutex
 	pushed []message.Push
 	kicked []string
-	held   chan struct{} // not nil: pushes wait for it
+	held   chan struct{} // if not nil, pushes wait until it is closed
 }
 
-// Publish keeps what is pushed.
+// Publish records the pushes and passes them to the hub.
 func (n *node) Publish(ctx context.Context, pushes []message.Push) []message.Receipt {
 	n.mu.Lock()
 	n.pushed = append(n.pushed, pushes...)
@@ -90,7 +90,7 @@ func (n *node) Publish(ctx context.Context, pushes []message.Push) []message.Rec
 	return n.Hub.Publish(ctx, pushes)
 }
 
-// Kick keeps the keys.
+// Kick records the key.
 func (n *node) Kick(_ context.Context, key string, _ ...uint64) (int, error) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -100,7 +100,7 @@ func (n *node) Kick(_ context.Context, key string, _ ...uint64) (int, error) {
 
 const maxMessageBytes = 1 << 16
 
-// start runs a node whose listener is on loopback; change, if not nil, is done to its configuration first.
+// start runs a node that listens on loopback. change, if not nil, modifies its configuration first.
 func start(t *testing.T, change func(*legacyrpc.Config, *node)) *node {
 	t.Helper()
 	n := newNode(t, change)
@@ -181,7 +181,8 @@ func (n *node) dial(t *testing.T) *rpc.Client {
 	return c
 }
 
-// call has method carried out, and wants it to fail with the text failure, "" for none.
+// call calls method and checks that its error text is failure, or that it succeeds if failure is
+// "".
 func call(t *testing.T, c *rpc.Client, method string, args, reply any, failure string) {
 	t.Helper()
 	got := ""
@@ -193,7 +194,7 @@ func call(t *testing.T, c *rpc.Client, method string, args, reply any, failure s
 	}
 }
 
-// stored returns what MessageRPC.GetPrivate answers.
+// stored returns the payloads and IDs from MessageRPC.GetPrivate.
 func stored(t *testing.T, c *rpc.Client, key string, after int64) (msgs []string, mids []int64) {
 	t.Helper()
 	reply := MessageGetResp{}
@@ -241,7 +242,7 @@ func (n *node) ends(t *testing.T) (ends map[string]float64, text string) {
 	return ends, text
 }
 
-// local returns a program of this machine.
+// local returns a caller on the same machine.
 func local() trust.Caller {
 	here := netip.MustParseAddr("127.0.0.1")
 	return new(trust.Rule).Judge(trust.Connection{Listener: here, Peer: here})

@@ -30,7 +30,7 @@ func (p *MessageProcess) SavePrivate(args *MessageSavePrivateArgs, _ *int) error
 	return nil
 }
 
-// GetPrivate answers messages after a mid.
+// GetPrivate returns the messages after an ID.
 func (p *MessageProcess) GetPrivate(args *MessageGetPrivateArgs, reply *MessageGetResp) error {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -42,7 +42,7 @@ func (p *MessageProcess) GetPrivate(args *MessageGetPrivateArgs, reply *MessageG
 	return nil
 }
 
-// DelPrivate removes what is stored for a key.
+// DelPrivate deletes the messages of a key.
 func (p *MessageProcess) DelPrivate(key string, _ *int) error {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -50,7 +50,8 @@ func (p *MessageProcess) DelPrivate(key string, _ *int) error {
 	return nil
 }
 
-// startOriginal serves a message process of gopush-cluster, and returns its address. disconnect closes its connections, as a restart does.
+// startOriginal starts a simulated message process of gopush-cluster and returns its address.
+// disconnect closes its connections, as a restart would.
 func startOriginal(t *testing.T) (addr string, disconnect, stop func()) {
 	t.Helper()
 	server := rpc.NewServer()
@@ -87,7 +88,7 @@ func startOriginal(t *testing.T) (addr string, disconnect, stop func()) {
 	return ln.Addr().String(), disconnect, stop
 }
 
-// TestBesideAMessageProcess: what it has stored is found through gopush, and what gopush stores is found through it.
+// Messages that a message process has stored can be read through gopush, and the other way round.
 func TestBesideAMessageProcess(t *testing.T) {
 	t.Parallel()
 	addr, _, stop := startOriginal(t)
@@ -105,7 +106,7 @@ func TestBesideAMessageProcess(t *testing.T) {
 			return []string{"127.0.0.1:1", addr}
 		}
 	}).dial(t)
-	before := message.MidAt(time.Now()) - 3 // as its comet processes have them: no multiple of 4
+	before := message.MidAt(time.Now()) - 3 // not a multiple of 4, like the IDs of comet processes
 	var ret int
 	call(t, original, "MessageRPC.SavePrivate", &MessageSavePrivateArgs{Key: "k", Msg: []byte(`"before"`), MsgId: before, Expire: 60}, &ret, "")
 	call(t, c, "CometRPC.PushPrivate", &CometPushPrivateArgs{Key: "k", Msg: []byte(`"one"`), Expire: 60}, &ret, "")
@@ -127,7 +128,7 @@ func TestBesideAMessageProcess(t *testing.T) {
 		}
 	}
 
-	stop() // as one that was killed, which the registry still lists
+	stop() // like a killed process that the registry still lists
 	call(t, c, "CometRPC.PushPrivate", &CometPushPrivateArgs{Key: "k", Msg: []byte(`"three"`), Expire: 60}, &ret, "")
 	call(t, c, "MessageRPC.GetPrivate", &MessageGetPrivateArgs{Key: "k"}, &MessageGetResp{}, "store unavailable")
 	unlisted.Store(true)
@@ -136,7 +137,7 @@ func TestBesideAMessageProcess(t *testing.T) {
 	}
 }
 
-// TestAMessageProcessThatWasRestarted is asked again: what it has stored is found, and what is pushed is stored there.
+// After a message process restarts, gopush reconnects and continues to copy messages to it.
 func TestAMessageProcessThatWasRestarted(t *testing.T) {
 	t.Parallel()
 	addr, disconnect, _ := startOriginal(t)
@@ -158,7 +159,8 @@ func TestAMessageProcessThatWasRestarted(t *testing.T) {
 	}
 }
 
-// TestAClientThatSawALiveMessageGetsItOnce: a comet process of gopush-cluster delivers it with a mid that is no multiple of 4, by which it cannot be stored.
+// A comet process of gopush-cluster delivers a message with an ID that is not a multiple of 4, so
+// gopush stores it under a higher ID. A client that resumes must not get it again.
 func TestAClientThatSawALiveMessageGetsItOnce(t *testing.T) {
 	t.Parallel()
 	c := start(t, nil).dial(t)
@@ -172,7 +174,8 @@ func TestAClientThatSawALiveMessageGetsItOnce(t *testing.T) {
 	}
 }
 
-// TestPlainTextIsPushed, and web processes of gopush-cluster, which take only JSON, read it as a JSON string.
+// Plain text can be pushed. Web processes of gopush-cluster accept only JSON, so they read it as a
+// JSON string.
 func TestPlainTextIsPushed(t *testing.T) {
 	t.Parallel()
 	c := start(t, nil).dial(t)
@@ -184,7 +187,8 @@ func TestPlainTextIsPushed(t *testing.T) {
 	}
 }
 
-// TestALivePushForAnotherCometIsRefused: its subscribers are not here. What is to be stored is stored, and found by them.
+// An unstored push is rejected if the key's subscribers belong to a comet process. A stored push is
+// accepted, because they can read it later.
 func TestALivePushForAnotherCometIsRefused(t *testing.T) {
 	t.Parallel()
 	c := start(t, func(cfg *legacyrpc.Config, _ *node) {

@@ -8,7 +8,8 @@ import (
 	"gopush/internal/message"
 )
 
-// BenchmarkForward is a live push that another node carries out, with 512 under way; both ends are in this process.
+// BenchmarkForward measures forwarding of unstored pushes, with 512 in progress. Both ends run in
+// this process.
 func BenchmarkForward(b *testing.B) {
 	for _, size := range []int{1, 16} {
 		b.Run(fmt.Sprintf("calls of %d", size), func(b *testing.B) {
@@ -40,7 +41,8 @@ func BenchmarkForward(b *testing.B) {
 	}
 }
 
-// BenchmarkRelay is a live message that another node follows; both ends are in this process.
+// BenchmarkRelay measures relaying of unstored messages to a following node. Both ends run in this
+// process.
 func BenchmarkRelay(b *testing.B) {
 	one, two, to := pair(b, nil)
 	to.Follow("k", 0)
@@ -68,7 +70,7 @@ func BenchmarkRelay(b *testing.B) {
 	end(sent)
 }
 
-// BenchmarkForwardAlone is a live push that waits for the one before it.
+// BenchmarkForwardAlone measures forwarding of unstored pushes, one at a time.
 func BenchmarkForwardAlone(b *testing.B) {
 	_, _, to := pair(b, nil)
 	told := make(chan struct{}, 1)

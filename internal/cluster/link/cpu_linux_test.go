@@ -5,7 +5,8 @@ import (
 	"testing"
 )
 
-// reportCPU reports what the process has computed for each of n, once it is called again.
+// reportCPU starts to measure the CPU time of the process. The returned function reports the time
+// for each of n operations.
 func reportCPU(b *testing.B) (end func(n int)) {
 	before := cpu(b)
 	return func(n int) { b.ReportMetric(float64(cpu(b)-before)/float64(n), "cpu-ns/op") }

@@ -14,7 +14,8 @@ import (
 	"gopush/internal/message"
 )
 
-// Commands of a client reach the node that has its session, whatever bytes they have, and however many come at the same time.
+// A client's commands reach the node that holds its session, with arbitrary bytes and under high
+// concurrency.
 func TestFeedClient(t *testing.T) {
 	t.Parallel()
 	_, two, to := pair(t, nil)
@@ -44,7 +45,8 @@ func TestFeedClient(t *testing.T) {
 	feeding.Wait()
 }
 
-// Clients of a node that hangs are not waited for, however many there are, and it is asked other things meanwhile.
+// FeedClient times out if the peer hangs, however many calls are waiting, and other requests are
+// still answered meanwhile.
 func TestFeedClientHasADeadline(t *testing.T) {
 	t.Parallel()
 	one, _, to := pair(t, nil)
@@ -72,7 +74,8 @@ func TestFeedClientHasADeadline(t *testing.T) {
 	}
 }
 
-// A node that does not announce that it takes commands of clients is not sent any: it would end the link.
+// FEED is not sent to a node that does not announce the feature, because that node would close the
+// link.
 func TestFeedClientOfTheReleasedVersion(t *testing.T) {
 	t.Parallel()
 	one, s := linkedToStranger(t)

@@ -13,7 +13,7 @@ import (
 	"gopush/internal/message"
 )
 
-// idleSink is a sink of subscribers who do not care.
+// idleSink is a sink that discards all messages.
 type idleSink struct{}
 
 func (idleSink) Post(*channel.Channel, uint32, *message.Message) {}
@@ -52,13 +52,14 @@ func TestFollowBringsAllThatIsReleased(t *testing.T) {
 		t.Errorf("prev of the third is %d, want %d", got[2].Prev, receipts[1].Mid)
 	}
 	to.Unfollow("k")
-	if _, err := to.Stats(t.Context()); err != nil { // the unfollow was before
+	// the answer shows that the peer has read the unfollow
+	if _, err := to.Stats(t.Context()); err != nil {
 		t.Fatal(err)
 	}
 	waitFor(t, "nobody follows", func() bool { return two.keys.Subscribers("k") == 0 })
 }
 
-// waitFor waits for something that nobody tells of.
+// waitFor polls ok until it returns true, and fails the test after 20 s.
 func waitFor(t testing.TB, what string, ok func() bool) {
 	t.Helper()
 	for end := time.Now().Add(20 * time.Second); !ok(); time.Sleep(time.Millisecond) {
@@ -85,7 +86,7 @@ func TestFollowTellsWhyNot(t *testing.T) {
 	}
 	to.FollowPattern("one more")
 	one.handler.event(t, "pfollowed one more max_patterns reached: 128")
-	to.Follow("k", 0) // the link is as good as before
+	to.Follow("k", 0) // the link still works
 	one.handler.event(t, "followed k")
 	if n := two.keys.Subscribers("elsewhere"); n != 0 {
 		t.Errorf("%d follow what was refused", n)
@@ -114,7 +115,7 @@ func TestCountsAreSummedOverLinks(t *testing.T) {
 	three.links.SetPeers([]link.Peer{{Name: "n2", Addrs: []string{two.addr}}})
 	three.handler.event(t, "up n2 n2")
 	third := three.links.To("n2")
-	to.Count("k", 5) // nobody follows: passed over
+	to.Count("k", 5) // ignored, because the key is not followed
 	to.Follow("k", 0)
 	one.handler.event(t, "followed k")
 	third.Follow("k", 0)
@@ -160,11 +161,13 @@ func TestDropHasFollowersAskAgain(t *testing.T) {
 	one.handler.event(t, "followed k")
 }
 
-// What is posted while a follow waits for the store is held, and comes after its answer.
+// Messages that are posted while a follow waits for the store are held, and sent after the follow
+// is confirmed.
 func TestFollowHoldsWhatIsReleasedMeanwhile(t *testing.T) {
 	t.Parallel()
 	one, two, to := pair(t, nil)
-	if _, _, _, err := two.keys.Subscribe(two.keys.own, "k", 1); err != nil { // so that what is live has a channel
+	// creates the channel, which unstored messages need
+	if _, _, _, err := two.keys.Subscribe(two.keys.own, "k", 1); err != nil {
 		t.Fatal(err)
 	}
 	asked, answer := make(chan string), make(chan struct{})
@@ -177,7 +180,7 @@ func TestFollowHoldsWhatIsReleasedMeanwhile(t *testing.T) {
 	<-asked
 	to.Follow("other", 0) // does not wait for k
 	<-asked
-	to.Unfollow("k") // waits for its follow, and so do these
+	to.Unfollow("k") // this command and the next wait for the first follow of k
 	to.Follow("k", 0)
 	close(answer)
 	<-asked
@@ -188,7 +191,8 @@ func TestFollowHoldsWhatIsReleasedMeanwhile(t *testing.T) {
 	waitFor(t, "two subscribe", func() bool { return two.keys.Subscribers("k") == 2 })
 }
 
-// Many follow and unfollow many keys while they are pushed to: each message after the last answer comes, once and in order.
+// Two nodes follow and unfollow many keys concurrently with pushes. After the last follow is
+// confirmed, every message arrives once and in order.
 func TestFollowsRace(t *testing.T) {
 	t.Parallel()
 	one, two, to := pair(t, nil)
@@ -210,7 +214,7 @@ func TestFollowsRace(t *testing.T) {
 			}
 		})
 	}
-	var asked [2]int // follows of each
+	var asked [2]int // number of follows sent by each node
 	for i, l := range []*link.Link{to, three.links.To("n2")} {
 		follow := func(key int) {
 			asked[i]++
@@ -234,7 +238,8 @@ func TestFollowsRace(t *testing.T) {
 		})
 	}
 	followers.Wait()
-	for i, n := range []*node{one, three} { // a key that has two subscribers may have one of them twice until then
+	// until all follows are answered, a count of two may include one node twice
+	for i, n := range []*node{one, three} {
 		n.handler.wait(t, "all answers", func() bool { return n.handler.answered == asked[i] })
 	}
 	if _, err := to.Stats(t.Context()); err != nil {
@@ -267,7 +272,7 @@ func TestFollowsRace(t *testing.T) {
 	}
 }
 
-// A follower that does not read loses keys, not its link, and is told of each.
+// A follower that does not read loses individual follows but not its link, and is notified of each.
 func TestTooMuchDropsTheKeyAndTells(t *testing.T) {
 	t.Parallel()
 	small := func(cfg *link.Config) { cfg.MaxQueueBytes = 1 << 20 }
@@ -286,7 +291,7 @@ func TestTooMuchDropsTheKeyAndTells(t *testing.T) {
 		}
 	}
 	one.handler.mu.Unlock()
-	two.links.Announce() // the reader of one blocks
+	two.links.Announce() // blocks the reader of the first node
 	payload := make([]byte, 100<<10)
 	waitFor(t, "the key was dropped", func() bool {
 		two.push(t, message.Push{Key: "hot", Payload: payload})

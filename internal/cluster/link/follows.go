@@ -8,8 +8,8 @@ import (
 	"gopush/internal/channel"
 )
 
-// maxWorkers limits the groups that are worked on at once. A follow may wait for a round trip to the
-// store, and the channels combine concurrent reads into batches.
+// maxWorkers limits the groups that are worked on at once. A follow may wait for a round trip to
+// the store, and the channels combine concurrent reads into batches.
 const maxWorkers = 512
 
 // op is an operation on a group.

@@ -124,7 +124,8 @@ func TestPublishKeepsTheOrderOfCalls(t *testing.T) {
 		})
 	}
 	wg.Wait()
-	// A live-only push that nobody subscribes to touches no channel: only stored ones have an order among each other.
+	// An unstored push without subscribers uses no channel, so only the stored pushes are ordered
+	// here.
 	for i := 3; i < calls; i += 3 {
 		if mids[i] <= mids[i-3] {
 			t.Fatalf("call %d got mid %d, call %d before it %d", i, mids[i], i-3, mids[i-3])
@@ -132,10 +133,12 @@ func TestPublishKeepsTheOrderOfCalls(t *testing.T) {
 	}
 }
 
-// What is started together is written together, when the sink is flushed; who was told is flushed after that.
+// Pushes queued by Start are written together when the sink is flushed. Handler.Flush is called
+// after their callbacks.
 func TestStartIsWrittenWhenTheSinkIsFlushed(t *testing.T) {
 	t.Parallel()
-	one, _, to := pair(t, func(cfg *link.Config) { cfg.Beat = time.Hour }) // a beat would write it, too
+	// a heartbeat would also flush the queue
+	one, _, to := pair(t, func(cfg *link.Config) { cfg.Beat = time.Hour })
 	told := make(chan error, 10)
 	for range 10 {
 		to.Start([]message.Push{{Key: "k"}}, func(r []message.Receipt) { told <- r[0].Err })

@@ -42,10 +42,11 @@ func TestWrongSecretsAreRefused(t *testing.T) {
 	if two.links.Stats.Refused[link.BadSecret].Load() == 0 || one.links.Stats.Refused[link.BadSecret].Load() == 0 {
 		t.Error("a wrong secret was not counted at both ends")
 	}
-	one.handler.event(t, "missed n2 1") // it counts as one that cannot be reached
+	one.handler.event(t, "missed n2 1") // a refusing node counts as unreachable
 }
 
-// A node with another secret tries again each second, and whoever reaches the listener may try as often as it likes.
+// Repeated refusals are logged once. A node with a wrong secret retries every second, and any
+// program that reaches the listener may retry at any rate.
 func TestWhoIsRefusedAgainAndAgainIsLoggedOnce(t *testing.T) {
 	t.Parallel()
 	var lines atomic.Int64
@@ -62,7 +63,7 @@ func TestWhoIsRefusedAgainAndAgainIsLoggedOnce(t *testing.T) {
 	}
 }
 
-// A node without cluster.registry answers as Redis does, and repeats the random bytes that it was sent.
+// A node without cluster.registry answers like Redis, with an error that contains the random nonce.
 func TestANodeWithoutARegistryIsNamedAsSuch(t *testing.T) {
 	t.Parallel()
 	n := start(t, "n1", func(cfg *link.Config) {
@@ -81,7 +82,7 @@ func TestANodeWithoutARegistryIsNamedAsSuch(t *testing.T) {
 	waitFor(t, want, func() bool { return n.links.To("n2").Err().Error() == want })
 }
 
-// counter counts what is written to it.
+// counter counts the calls of Write.
 type counter struct{ n *atomic.Int64 }
 
 func (c counter) Write(b []byte) (int, error) {
@@ -89,7 +90,7 @@ func (c counter) Write(b []byte) (int, error) {
 	return len(b), nil
 }
 
-// stranger is a connection to a node without a link behind it.
+// stranger is a raw connection on which the test speaks the link protocol itself.
 type stranger struct {
 	net.Conn
 	buf  []byte
@@ -107,7 +108,8 @@ func dial(t testing.TB, n *node) *stranger {
 	return &stranger{Conn: conn}
 }
 
-// linkedToStranger starts a node that has a link to n2, which announces no more than the released version.
+// linkedToStranger starts a node with a link to a simulated peer n2, which announces no features,
+// like the released version.
 func linkedToStranger(t *testing.T) (*node, *stranger) {
 	t.Helper()
 	accepted := make(chan *stranger, 100)
@@ -134,7 +136,7 @@ func (s *stranger) say(words ...string) {
 	s.Write(b)
 }
 
-// all returns what comes until the connection is closed.
+// all reads until the connection is closed, and returns the data.
 func (s *stranger) all(t testing.TB) string {
 	t.Helper()
 	b, err := io.ReadAll(s)
@@ -246,7 +248,7 @@ func TestLinksOverTLS(t *testing.T) {
 	waitFor(t, "a certificate of nobody's is refused", func() bool { return strings.Contains(strict.links.To("n2").Err().Error(), "certificate") })
 }
 
-// certificate makes one for 127.0.0.1, and a pool that trusts it.
+// certificate returns a certificate for 127.0.0.1 and a pool that trusts it.
 func certificate(t *testing.T) (tls.Certificate, *x509.CertPool) {
 	t.Helper()
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
@@ -292,13 +294,13 @@ func TestGreetings(t *testing.T) {
 	joined.Store(true)
 	two.links.Announce()
 	one.handler.event(t, "greeted n2 true")
-	one.links.Announce() // nobody has to be told
+	one.links.Announce() // no node has dialled n1, so no handler is called
 	if _, err := one.links.To("n2").Stats(t.Context()); err != nil {
 		t.Error(err)
 	}
 }
 
-// A larger max_message_bytes than the peer's is as good as an equal one.
+// A link keeps working if the nodes have different values of max_message_bytes.
 func TestLimitsMayDiffer(t *testing.T) {
 	t.Parallel()
 	one := start(t, "n1", func(cfg *link.Config) { cfg.MaxMessageBytes = 4 << 20 })

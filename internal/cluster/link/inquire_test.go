@@ -14,7 +14,7 @@ func (k *local) Inquire(_ context.Context, topic, query string) ([]string, error
 	return all, nil
 }
 
-// Answers are larger than a frame.
+// An answer may be larger than a frame.
 func TestInquire(t *testing.T) {
 	t.Parallel()
 	_, _, to := pair(t, nil)
@@ -24,7 +24,8 @@ func TestInquire(t *testing.T) {
 	}
 }
 
-// A node that does not announce that it answers operators is not asked: it would end the link.
+// INQUIRE is not sent to a node that does not announce the feature, because that node would close
+// the link.
 func TestInquireAtTheReleasedVersion(t *testing.T) {
 	t.Parallel()
 	one, s := linkedToStranger(t)

@@ -44,7 +44,7 @@ type Config struct {
 	// Roots returns the trusted CAs for peers' certificates, and is called for each connection. If
 	// it is nil, TLS.RootCAs is used.
 	Roots func() *x509.CertPool
-	// the default is plain TCP
+	// Dial opens connections to peers. The default is plain TCP.
 	Dial func(ctx context.Context, addr string) (net.Conn, error)
 	// MaxMessageBytes defaults to 1 MiB. A message from a peer that exceeds it by more than 64 KiB
 	// ends the link.

@@ -17,7 +17,7 @@ import (
 
 const secret = "a secret of the cluster"
 
-// local is a node's channels, as its links reach them.
+// local implements link.Keys with a hub, and records the calls.
 type local struct {
 	*channel.Hub
 
@@ -26,10 +26,10 @@ type local struct {
 	looked  []string
 	revoked []string
 	fed     []string               // commands of clients
-	before  func(key string) error // what a follow does first; nil: nothing
+	before  func(key string) error // if not nil, called at the start of each follow
 	mute    bool                   // pushes are never answered
-	own     channel.SinkID         // of subscribers of its own, who do not care
-	links   channel.SinkID         // of the links
+	own     channel.SinkID         // sink of local subscribers, which discards messages
+	links   channel.SinkID         // sink of the links
 }
 
 func (k *local) Attach(s channel.Sink) channel.SinkID {
@@ -47,7 +47,7 @@ func (k *local) Start(from channel.SinkID, pushes []message.Push, done func([]me
 	return k.Hub.Start(from, pushes, done)
 }
 
-// silence has pushes never answered, or answered again.
+// silence sets whether pushes are left unanswered.
 func (k *local) silence(mute bool) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
@@ -122,19 +122,19 @@ func (k *local) FeedClient(ctx context.Context, session, commands []byte) bool {
 
 func (k *local) Stats() link.NodeStats { return link.NodeStats{Connections: 3, Keys: 2} }
 
-// handler keeps what it is told.
+// handler implements link.Handler and records the calls.
 type handler struct {
 	mu     sync.Mutex
 	told   sync.Cond
-	events []string                      // all but messages
-	got    map[string][]*message.Message // messages of keys
-	count  int                           // of them
-	by     map[string]int                // messages by pattern
+	events []string                      // all events except messages
+	got    map[string][]*message.Message // messages by key
+	count  int                           // number of messages of followed keys
+	by     map[string]int                // number of messages by pattern
 	since  int                           // messages since the last flush
-	on     func(event string)            // nil: nothing
-	forget bool                          // messages and follows are counted only
+	on     func(event string)            // if not nil, called for each event
+	forget bool                          // only count messages and follows, without recording them
 
-	answered int // follows
+	answered int // number of confirmed follows
 	flushes  int
 }
 
@@ -211,13 +211,13 @@ func (h *handler) Flush() {
 	h.told.Broadcast()
 }
 
-// wait waits until ok, which is called with mu locked.
+// wait waits until ok returns true. ok is called with h.mu held.
 func (h *handler) wait(t testing.TB, what string, ok func() bool) {
 	t.Helper()
 	late := time.AfterFunc(20*time.Second, func() {
 		h.mu.Lock()
 		defer h.mu.Unlock()
-		what = "" // it is late
+		what = "" // signals the timeout
 		h.told.Broadcast()
 	})
 	defer late.Stop()
@@ -232,7 +232,7 @@ func (h *handler) wait(t testing.TB, what string, ok func() bool) {
 	}
 }
 
-// event waits for an event, and forgets it and all before it.
+// event waits for an event, and then discards it and all earlier events.
 func (h *handler) event(t testing.TB, want string) {
 	t.Helper()
 	h.wait(t, want, func() bool {
@@ -244,7 +244,7 @@ func (h *handler) event(t testing.TB, want string) {
 	})
 }
 
-// mids returns the mids of the messages of key that came.
+// mids returns the IDs of the received messages of key.
 func (h *handler) mids(key string) (mids []int64) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -254,7 +254,7 @@ func (h *handler) mids(key string) (mids []int64) {
 	return mids
 }
 
-// node is one of a test's.
+// node is a node in a test.
 type node struct {
 	keys    *local
 	links   *link.Links
@@ -262,7 +262,7 @@ type node struct {
 	addr    string
 }
 
-// start runs a node until the test ends. change changes its config; nil: it stays.
+// start runs a node until the test ends. change, if not nil, modifies its configuration.
 func start(t testing.TB, name string, change func(*link.Config)) *node {
 	t.Helper()
 	hub, err := channel.Open(t.Context(), channel.Config{Store: memory.New(memory.Config{}), Instant: true, Node: name})
@@ -329,7 +329,7 @@ func publish(t testing.TB, l *link.Link, pushes ...message.Push) []message.Recei
 	}
 }
 
-// push publishes at a node itself.
+// push publishes directly on the node, without a link.
 func (n *node) push(t testing.TB, pushes ...message.Push) []message.Receipt {
 	t.Helper()
 	receipts := n.keys.Publish(t.Context(), pushes)

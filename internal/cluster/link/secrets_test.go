@@ -66,7 +66,8 @@ func allUp(nodes []*node) bool {
 	return true
 }
 
-// The secret is changed node by node. No link breaks, whatever is pushed is answered, and nobody warns.
+// While the secret is changed one node at a time, no link breaks, every push is acknowledged, and
+// no warning is logged.
 func TestSecretIsChangedWhileLinksStayUp(t *testing.T) {
 	t.Parallel()
 	said := new(lines)
@@ -83,7 +84,7 @@ func TestSecretIsChangedWhileLinksStayUp(t *testing.T) {
 			}
 		}
 	}
-	time.Sleep(500 * time.Millisecond) // a proof that is missing ends a link after 300 ms
+	time.Sleep(500 * time.Millisecond) // a missing proof would end a link after 300 ms
 	for _, n := range nodes {
 		if lost := n.links.Stats.Lost.Load(); lost != 0 {
 			t.Errorf("%d links were lost", lost)
@@ -97,7 +98,8 @@ func TestSecretIsChangedWhileLinksStayUp(t *testing.T) {
 	}
 }
 
-// In the middle of a change a node that starts knows both secrets, others only the old one. It links with them, and nobody warns.
+// During a change of secrets, a starting node knows both secrets and its peer knows only one. They
+// link without a warning.
 func TestNodeThatStartsDuringAChangeOfSecrets(t *testing.T) {
 	t.Parallel()
 	for name, peerKnows := range map[string]string{"the old secret": secret, "the new secret": newSecret} {
@@ -121,7 +123,7 @@ func TestNodeThatStartsDuringAChangeOfSecrets(t *testing.T) {
 	}
 }
 
-// A node that does not know the new secret is cut off as soon as the old one is accepted no more.
+// A node that does not know the new secret is cut off as soon as the old one is no longer accepted.
 func TestNodeThatKeepsTheOldSecretIsCutOff(t *testing.T) {
 	t.Parallel()
 	said := new(lines)
@@ -137,7 +139,8 @@ func TestNodeThatKeepsTheOldSecretIsCutOff(t *testing.T) {
 	waitFor(t, "a refusal is logged", func() bool { return strings.Contains(said.String(), "link refused") })
 }
 
-// A node of the previous version is asked for no proof that it does not know of: its link ends, and it makes another one.
+// A node of the previous version does not support RENEW. Its link is closed instead, and it must
+// perform a new handshake.
 func TestPreviousVersionLinksAnewAfterAChangeOfSecrets(t *testing.T) {
 	t.Parallel()
 	n := start(t, "n1", func(cfg *link.Config) { cfg.Secret, cfg.Old = []byte(newSecret), []byte(secret) })
@@ -157,7 +160,7 @@ func TestPreviousVersionLinksAnewAfterAChangeOfSecrets(t *testing.T) {
 	}
 }
 
-// The nodes that keep the cluster's keys are right about its secret, however many have another one.
+// Trusted reports a different secret only if the refusing nodes own keys, however many refuse.
 func TestNodesThatOwnNothingAreNotBelieved(t *testing.T) {
 	t.Parallel()
 	for _, owns := range []bool{false, true} {

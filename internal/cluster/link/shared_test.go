@@ -11,7 +11,8 @@ import (
 	"gopush/internal/testenv"
 )
 
-// Handshakes that one address leaves half open, more than there may be, keep no node out.
+// An address that leaves more handshakes half open than the limit allows does not prevent other
+// nodes from linking.
 func TestHalfOpenHandshakesKeepNoNodeOut(t *testing.T) {
 	t.Parallel()
 	linked := func(to *node, name string) time.Duration {
@@ -39,7 +40,7 @@ func TestHalfOpenHandshakesKeepNoNodeOut(t *testing.T) {
 	}
 }
 
-// A node tells which nodes it has no link to, and why.
+// Missing reports the peers without a link, and the reason.
 func TestMissingLinksAreTold(t *testing.T) {
 	t.Parallel()
 	n := start(t, "n1", nil)

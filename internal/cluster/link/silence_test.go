@@ -14,11 +14,11 @@ import (
 	"gopush/internal/message"
 )
 
-// proxy passes bytes between a link's ends, until it stops or cuts.
+// proxy forwards the bytes of a link, and can stall or cut it.
 type proxy struct {
 	addr    string
-	stopped atomic.Bool  // nothing is passed on, and nothing closed
-	left    atomic.Int64 // bytes from the dialling end until the connection is cut; negative: any number
+	stopped atomic.Bool  // discard all data, but keep the connections open
+	left    atomic.Int64 // bytes from the dialling end before a cut; negative for no limit
 
 	mu    sync.Mutex
 	conns []net.Conn
@@ -94,7 +94,8 @@ func (p *proxy) cut() {
 	p.conns = nil
 }
 
-// A call is answered once, whenever its link is cut: with an error of the link, or as what it did.
+// Whenever the link is cut, each call is answered exactly once, with either its result or a link
+// error.
 func TestCutAtAnyInstantAnswersEachCallOnce(t *testing.T) {
 	t.Parallel()
 	one, two := start(t, "n1", nil), start(t, "n2", nil)
@@ -140,7 +141,7 @@ func TestCutAtAnyInstantAnswersEachCallOnce(t *testing.T) {
 	if failed[0] == 0 || failed[1] == 0 {
 		t.Errorf("%d calls were not written and %d not answered: no cut was among calls", failed[0], failed[1])
 	}
-	// What was not written was not carried out.
+	// Pushes that failed as unavailable must not have been applied.
 	one.handler.event(t, "up n2 n2")
 	publish(t, to, message.Push{Key: "k"})
 	if stored, most := two.keys.Hub.Stats.Stored.Load(), int64(rounds*calls-failed[0]); stored > most {
@@ -157,7 +158,7 @@ func TestBothEndsFindASilentPeer(t *testing.T) {
 	one.handler.event(t, "up n2 n2")
 	one.links.To("n2").Follow("k", 0)
 	one.handler.event(t, "followed k")
-	time.Sleep(500 * time.Millisecond) // beats keep it
+	time.Sleep(500 * time.Millisecond) // heartbeats keep the idle link alive
 	if !one.links.To("n2").Up() || two.keys.Subscribers("k") != 1 {
 		t.Fatal("an idle link broke")
 	}
@@ -173,7 +174,7 @@ func TestBothEndsFindASilentPeer(t *testing.T) {
 	if d := time.Since(began); d > 2*time.Second {
 		t.Errorf("found at the other end after %v, want 300 ms", d)
 	}
-	one.handler.event(t, "missed n2 4") // it goes on while the peer cannot be reached
+	one.handler.event(t, "missed n2 4") // the count continues while the peer is unreachable
 	p.stopped.Store(false)
 	p.cut()
 	one.handler.event(t, "up n2 n2")
@@ -214,7 +215,7 @@ func TestTooMuchUnderWayIsRefusedAtOnce(t *testing.T) {
 	}
 }
 
-// What a link holds ends with it, at both ends, however it ends.
+// However a link ends, both ends release its resources.
 func TestPeersComeAndGo(t *testing.T) {
 	t.Parallel()
 	one, two, to := pair(t, nil)
@@ -233,7 +234,8 @@ func TestPeersComeAndGo(t *testing.T) {
 	one.links.SetPeers([]link.Peer{{Name: "n2", Addrs: []string{"127.0.0.1:1", two.addr}}})
 	waitFor(t, "up again", one.links.To("n2").Up)
 	p := through(t, two.addr)
-	one.links.SetPeers([]link.Peer{{Name: "n2", Addrs: []string{p.addr}}}) // it has moved
+	// the peer has a new address
+	one.links.SetPeers([]link.Peer{{Name: "n2", Addrs: []string{p.addr}}})
 	waitFor(t, "linked at the other address", func() bool {
 		p.mu.Lock()
 		defer p.mu.Unlock()

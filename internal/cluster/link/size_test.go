@@ -6,7 +6,7 @@ import (
 	"testing"
 )
 
-// heap returns the bytes that live.
+// heap returns the size of the live heap in bytes.
 func heap() int64 {
 	runtime.GC()
 	runtime.GC()
@@ -15,7 +15,7 @@ func heap() int64 {
 	return int64(m.HeapAlloc)
 }
 
-// A followed key costs its owner little more than one with a subscriber.
+// A followed key uses little more memory on its owner than a key with a local subscriber.
 func TestAFollowedKeyIsSmall(t *testing.T) {
 	one, two, to := pair(t, nil)
 	const keys = 100_000

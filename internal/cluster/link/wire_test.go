@@ -18,7 +18,7 @@ import (
 	"gopush/internal/wire/resp"
 )
 
-// prove is the MAC of the handshake, as the package comment describes it.
+// prove computes the MAC of the handshake, as the package comment describes it.
 func prove(parts ...string) string {
 	h := hmac.New(sha256.New, []byte(secret))
 	for _, p := range parts {
@@ -30,7 +30,7 @@ func prove(parts ...string) string {
 
 var nonce = strings.Repeat("n", 32)
 
-// linked is a connection to n that has shaken hands as the dialling end.
+// linked dials n and completes the handshake.
 func linked(t testing.TB, n *node) *stranger {
 	t.Helper()
 	s := dial(t, n)
@@ -50,7 +50,8 @@ func (s *stranger) greet(t testing.TB) {
 	}
 }
 
-// A listener has read what tells a link from other connections, or more.
+// Accept continues with the bytes that the listener has already read to detect the protocol,
+// however many they are.
 func TestAcceptGoesOnWithWhatWasRead(t *testing.T) {
 	t.Parallel()
 	n := start(t, "n1", nil)
@@ -70,7 +71,7 @@ func TestAcceptGoesOnWithWhatWasRead(t *testing.T) {
 	}
 }
 
-// next returns the next push that is no beat, its words separated by spaces.
+// next returns the next frame that is not a heartbeat, with its words joined by spaces.
 func (s *stranger) next(t testing.TB) string {
 	t.Helper()
 	for {
@@ -84,7 +85,7 @@ func TestWhatIsSaidOnALink(t *testing.T) {
 	t.Parallel()
 	const mid = `\d{17}`
 	tests := []struct {
-		name, say string // words of commands, which ; separates; _ is an empty one
+		name, say string // commands separated by semicolons; _ is an empty word
 		want      []string
 	}{
 		{"live only", "PUSH k p", []string{"receipts 0 0 " + mid + " 0 0"}},
@@ -143,7 +144,7 @@ func TestWhatIsSaidOnALink(t *testing.T) {
 	}
 }
 
-// The end that dials does not believe who cannot prove the secret, whatever he says.
+// The dialling end rejects a peer that cannot prove the secret, whatever that peer sends.
 func TestWhoDialsIsNotFooled(t *testing.T) {
 	t.Parallel()
 	for name, welcome := range map[string][]string{
@@ -213,7 +214,7 @@ func (s *stranger) push(words ...string) {
 	s.Write(b)
 }
 
-// accept shakes hands as the accepting end, by the name n2.
+// accept performs the handshake as the accepting end, under the name n2.
 func (s *stranger) accept(t testing.TB) {
 	d := s.command(t)
 	if d == nil {
@@ -227,7 +228,7 @@ func (s *stranger) accept(t testing.TB) {
 	s.push("welcome", prove("gopush link", "1", "accepts", d[2], d[3], "n2", nonce, hello), hello)
 }
 
-// Whatever comes to the accepting end, at most its link ends.
+// Arbitrary input to the accepting end does nothing worse than end its link.
 func FuzzAccepted(f *testing.F) {
 	for _, seed := range []string{
 		"*3\r\n$4\r\nPUSH\r\n$1\r\nk\r\n$1\r\np\r\n", "*2\r\n$8\r\nUNFOLLOW\r\n$1\r\nk\r\n", "*3\r\n$6\r\nFOLLOW\r\n$1\r\nk\r\n$1\r\n0\r\n*3\r\n$5\r\nCOUNT\r\n$1\r\nk\r\n$1\r\n7\r\n",
@@ -250,7 +251,7 @@ func FuzzAccepted(f *testing.F) {
 	})
 }
 
-// Whatever comes to the dialling end, at most its link ends.
+// Arbitrary input to the dialling end does nothing worse than end its link.
 func FuzzDialled(f *testing.F) {
 	for _, seed := range []string{
 		">8\r\n$7\r\nmessage\r\n$1\r\nk\r\n$1\r\n4\r\n$1\r\n0\r\n$1\r\n0\r\n$1\r\n0\r\n$1\r\n0\r\n$1\r\np\r\n", ">3\r\n$8\r\nfollowed\r\n$1\r\nk\r\n$1\r\n4\r\n",

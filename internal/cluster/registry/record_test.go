@@ -21,7 +21,7 @@ func TestWhatIsWrittenDownIsRead(t *testing.T) {
 		id := registry.NewID()
 		data := registry.Encode(n, id)
 		got, err := registry.Decode(n.Name, data)
-		n.Self = false // of that nothing is written
+		n.Self = false // Self is not encoded
 		if diff := cmp.Diff(registry.Process{Node: n, ID: id}, got); err != nil || diff != "" {
 			t.Errorf("Decode(%s) = %v (-want +got):\n%s", data, err, diff)
 		}
@@ -31,7 +31,7 @@ func TestWhatIsWrittenDownIsRead(t *testing.T) {
 	}
 }
 
-// TestWhatIsWrittenDown is what processes of gopush-cluster read: lists are there when they are empty.
+// Entries have the format that gopush-cluster reads, in which empty lists are present as [].
 func TestWhatIsWrittenDown(t *testing.T) {
 	t.Parallel()
 	for _, row := range []struct{ got, want string }{

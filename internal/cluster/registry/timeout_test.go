@@ -10,7 +10,7 @@ import (
 	"gopush/internal/cluster/registry"
 )
 
-// TestTheGrantedTimeoutIsInForce, and the log says it, once.
+// The granted timeout replaces the requested one, and is logged once.
 func TestTheGrantedTimeoutIsInForce(t *testing.T) {
 	t.Parallel()
 	var log bytes.Buffer
@@ -20,7 +20,7 @@ func TestTheGrantedTimeoutIsInForce(t *testing.T) {
 	}
 	for range 2 {
 		timeout.Grant(4 * time.Second)
-		timeout.Grant(0) // by a server that has ended the session
+		timeout.Grant(0) // as from a server that has ended the session
 	}
 	if got := timeout.Get(); got != 4*time.Second {
 		t.Errorf("after 4s were granted: %v", got)

@@ -9,7 +9,8 @@ import (
 	"gopush/internal/cluster/registry"
 )
 
-// viewed is a view whose session timeout is 10 s, and what it told last: names, with ! for this process.
+// viewed is a View with a session timeout of 10 s. told holds its last report as a list of names,
+// where ! marks this process.
 type viewed struct {
 	registry.View
 	t     *testing.T
@@ -40,7 +41,8 @@ func (v *viewed) at(second float64) time.Time {
 	return v.start.Add(time.Duration(second * float64(time.Second)))
 }
 
-// show shows names at a time, and wants that to be told, "nothing" for none, and the same to be shown again after some seconds.
+// show calls Show with names at the given second. It checks that want is reported ("nothing" for no
+// report), and that Show asks to be called after again seconds.
 func (v *viewed) show(second float64, names, want string, again float64) {
 	v.t.Helper()
 	v.told = "nothing"
@@ -70,29 +72,29 @@ func TestWhoWasThereBeforeARegistryWentAwayHasASessionTimeoutToCome(t *testing.T
 	t.Parallel()
 	v := newViewed(t)
 	v.Away(v.at(0))
-	v.Back(v.at(100)) // nobody was told of yet: nobody is held
+	v.Back(v.at(100)) // nothing was reported yet, so no node is kept
 	v.show(100, "a! b c", "a! b c", 0)
 	v.show(101, "b c", "b c", 0)
 	v.show(102, "a! b c", "a! b c", 0)
 
 	v.Away(v.at(110))
-	v.Away(v.at(119)) // still
+	v.Away(v.at(119)) // the outage continues
 	v.Back(v.at(120))
 	v.show(120, "", "nothing", 10)
 	v.show(121, "d", "a! b c d", 9)
 	v.show(122, "b d", "nothing", 8)
-	v.show(123, "a b c d", "a b c d", 0)   // another process came first under the name a
-	v.show(124, "a! b d", "a! b c d", 6)   // and made room
-	v.show(130, "a! b d", "a! b d", 0)     // c did not come
-	v.show(131, "a! b c d", "a! b c d", 0) // later it did
+	v.show(123, "a b c d", "a b c d", 0)   // another process has registered first under the name a
+	v.show(124, "a! b d", "a! b c d", 6)   // that process has left
+	v.show(130, "a! b d", "a! b d", 0)     // c has not registered again in time
+	v.show(131, "a! b c d", "a! b c d", 0) // c registers later
 
 	v.Away(v.at(200))
-	v.Back(v.at(201)) // too short for a session to have ended
+	v.Back(v.at(201)) // too short for a session to expire
 	v.show(201, "a!", "a!", 0)
 
 	v.Away(v.at(300))
-	v.Back(v.at(301))   // too short as well,
-	v.Forgot(v.at(301)) // and yet
+	v.Back(v.at(301))   // also too short
+	v.Forgot(v.at(301)) // but the registry has lost its data
 	v.show(301, "b", "a! b", 10)
 	v.show(312, "b", "b", 0)
 }

@@ -16,7 +16,8 @@ import (
 
 var _ cluster.Registry = (*static.Registry)(nil)
 
-// open returns the registry of a node of a list, and what it tells; it runs until the test ends.
+// open runs the static registry of self until the test ends, and returns it with a channel of its
+// reports.
 func open(t *testing.T, setting string, self cluster.Node) (*static.Registry, <-chan []cluster.Node) {
 	t.Helper()
 	parsed, err := registry.Parse(setting)
@@ -77,7 +78,8 @@ func TestWhoIsThereIsWhatLinksSay(t *testing.T) {
 	} {
 		step.do()
 		got := names(<-told)
-		for ; got != step.want; got = names(<-told) { // of two changes the first may have been told by itself
+		// the first of two changes may be reported separately
+		for ; got != step.want; got = names(<-told) {
 			t.Logf("%s: told of %q first", step.what, got)
 		}
 	}

@@ -16,7 +16,8 @@ import (
 	"gopush/internal/cluster/zookeeper"
 )
 
-// joins runs the registry of a node with access, and returns the error of joining within wait.
+// joins runs a node's registry with the given credentials, and returns the result of Join with the
+// timeout wait.
 func joins(t *testing.T, addr, name string, access registry.Access, wait time.Duration) (*zookeeper.Registry, error) {
 	t.Helper()
 	r, err := zookeeper.New(zookeeper.Config{
@@ -31,8 +32,9 @@ func joins(t *testing.T, addr, name string, access registry.Access, wait time.Du
 
 const long = 30 * time.Second
 
-// What a node with a user registers is that user's: strangers read it, as web processes of gopush-cluster do, and change nothing. A node
-// with another password cannot register, and says why.
+// With a configured user, that user owns the znodes. Anonymous clients, such as web processes of
+// gopush-cluster, can read them but not change the registration. A node with a wrong password
+// cannot register, and reports why.
 func TestWhatAUserRegistersIsItsOwn(t *testing.T) {
 	t.Parallel()
 	server := registrytest.StartZooKeeper(t)
@@ -71,7 +73,8 @@ func TestWhatAUserRegistersIsItsOwn(t *testing.T) {
 	}
 }
 
-// ZooKeeper behind TLS is reached where its certificate is believed, with the node's where that is asked for.
+// The registry reaches ZooKeeper over TLS if it trusts the server's certificate and sends the
+// required client certificate.
 func TestTLS(t *testing.T) {
 	t.Parallel()
 	server, ours, other := registrytest.StartZooKeeper(t), registrytest.NewCertificate(t), registrytest.NewCertificate(t)
@@ -86,7 +89,7 @@ func TestTLS(t *testing.T) {
 	}
 }
 
-// secure is an address that speaks TLS for the one at to.
+// secure starts a TLS proxy for the address to, and returns the proxy's address.
 func secure(t *testing.T, to string, config *tls.Config) string {
 	t.Helper()
 	ln, err := tls.Listen("tcp", "127.0.0.1:0", config)
@@ -106,7 +109,7 @@ func secure(t *testing.T, to string, config *tls.Config) string {
 	return ln.Addr().String()
 }
 
-// join carries what c and the server at to say, until one of them ends.
+// join copies data between c and the server at to, until one of them closes.
 func join(c net.Conn, to string) {
 	defer c.Close()
 	server, err := net.Dial("tcp", to)
@@ -121,10 +124,11 @@ func join(c net.Conn, to string) {
 	io.Copy(c, server)
 }
 
-// second is the error of a call.
+// second returns the error of a call with two results.
 func second[T any](_ T, err error) error { return err }
 
-// Web processes of gopush-cluster, which cannot log in, write what they know of a node into it, under a lock of theirs that is beside the nodes.
+// Web processes of gopush-cluster cannot log in, but must be able to write to a node's znode and to
+// create their lock next to the directory of nodes.
 func TestWebProcessesMayDoWhatTheyMust(t *testing.T) {
 	t.Parallel()
 	server := registrytest.StartZooKeeper(t)

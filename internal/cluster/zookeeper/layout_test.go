@@ -16,7 +16,7 @@ import (
 	"gopush/internal/cluster/zookeeper"
 )
 
-// process is a registry that runs, and what it was told last.
+// process is a running registry with a channel of its reports.
 type process struct {
 	*zookeeper.Registry
 	told chan []cluster.Node
@@ -41,7 +41,7 @@ func startWith(t *testing.T, r *zookeeper.Registry) *process {
 	return p
 }
 
-// wantTold waits until these nodes are told of.
+// wantTold waits until the registry reports exactly these nodes.
 func (p *process) wantTold(t *testing.T, want ...cluster.Node) {
 	t.Helper()
 	var got []cluster.Node
@@ -57,7 +57,7 @@ func (p *process) wantTold(t *testing.T, want ...cluster.Node) {
 	}
 }
 
-// webNode and webMessage are what a web process of gopush-cluster reads, with its own names.
+// webNode and webMessage are the entries as a web process of gopush-cluster declares them.
 type webNode struct {
 	RpcAddr []string `json:"rpc"` //nolint:revive,staticcheck // as there
 	TcpAddr []string `json:"tcp"` //nolint:revive,staticcheck // as there
@@ -70,7 +70,8 @@ type webMessage struct {
 	Weight int      `json:"weight"`
 }
 
-// TestLayoutIsThatOfGopushCluster reads as its web processes do, and writes as its comets.
+// TestLayoutIsThatOfGopushCluster reads the znodes like a web process of gopush-cluster, and writes
+// them like a comet process.
 func TestLayoutIsThatOfGopushCluster(t *testing.T) {
 	t.Parallel()
 	server := registrytest.StartZooKeeper(t)
@@ -96,7 +97,8 @@ func TestLayoutIsThatOfGopushCluster(t *testing.T) {
 		ours.Self = true
 		p.wantTold(t, cluster.Node{Name: "comet", Admin: []string{"10.0.0.2:6970"}, TCP: []string{"10.0.0.2:6969", "10.0.0.2:7969"}, Legacy: true}, ours)
 
-		if _, err := conn.Set(node, []byte(`{"rpc":["10.0.0.1:6970"],"weight":9}`), -1); err != nil { // as its web processes do
+		// as web processes do
+		if _, err := conn.Set(node, []byte(`{"rpc":["10.0.0.1:6970"],"weight":9}`), -1); err != nil {
 			t.Fatal(err)
 		}
 		if err := p.Leave(p.ctx); err != nil {
@@ -109,7 +111,8 @@ func TestLayoutIsThatOfGopushCluster(t *testing.T) {
 	}
 }
 
-// wantChild wants one child, ephemeral, named as a sequence is, that says want beside what only we read.
+// wantChild checks that parent has one ephemeral, sequential child whose content is want, apart
+// from gopush's own fields.
 func wantChild[T any](t *testing.T, conn *zk.Conn, parent string, want T) {
 	t.Helper()
 	children, _, err := conn.Children(parent)
@@ -148,7 +151,8 @@ func wantNone(t *testing.T, conn *zk.Conn, path string) {
 	}
 }
 
-// TestNodesWithoutProcessesAreRemoved, since gopush-cluster's web processes count them for ever.
+// Nodes without processes are removed, because gopush-cluster's web processes would count them
+// forever.
 func TestNodesWithoutProcessesAreRemoved(t *testing.T) {
 	t.Parallel()
 	server := registrytest.StartZooKeeper(t)
@@ -163,7 +167,7 @@ func TestNodesWithoutProcessesAreRemoved(t *testing.T) {
 	}
 }
 
-// TestRegisteredMeansRegistered: what somebody else removes is put there again.
+// A registration that another client deletes is created again.
 func TestRegisteredMeansRegistered(t *testing.T) {
 	t.Parallel()
 	server := registrytest.StartZooKeeper(t)
@@ -197,7 +201,7 @@ func TestRegisteredMeansRegistered(t *testing.T) {
 	}
 }
 
-// TestNamesThatMakeNoPathAreRefused before anything is connected to.
+// New rejects names that are invalid in a path, before it connects.
 func TestNamesThatMakeNoPathAreRefused(t *testing.T) {
 	t.Parallel()
 	for _, name := range []string{"", "a/b", "..", "a b", "a\x00"} {

@@ -10,7 +10,7 @@ import (
 	"gopush/internal/cluster/registrytest"
 )
 
-// wantChildren waits until a path has so many children, and returns them.
+// wantChildren waits until path has count children, and returns them.
 func wantChildren(t *testing.T, conn *zk.Conn, path string, count int) []string {
 	t.Helper()
 	late := time.After(time.Minute)
@@ -30,7 +30,8 @@ func wantChildren(t *testing.T, conn *zk.Conn, path string, count int) []string 
 	}
 }
 
-// TestAStandbyAnswersNoMessageRPC until it serves: it owns no keys, so it cannot store.
+// A standby process is not registered for MessageRPC until it serves, because it owns no keys and
+// cannot store messages.
 func TestAStandbyAnswersNoMessageRPC(t *testing.T) {
 	t.Parallel()
 	server := registrytest.StartZooKeeper(t)
@@ -67,7 +68,7 @@ func TestAStandbyAnswersNoMessageRPC(t *testing.T) {
 	}
 }
 
-// TestMessageProcessesOfGopushClusterAreKnown, and ours are not among them.
+// MessageProcesses returns the message processes of gopush-cluster, but not gopush's own.
 func TestMessageProcessesOfGopushClusterAreKnown(t *testing.T) {
 	t.Parallel()
 	server := registrytest.StartZooKeeper(t)
@@ -93,7 +94,7 @@ func TestMessageProcessesOfGopushClusterAreKnown(t *testing.T) {
 	}
 }
 
-// TestANodeComesWithItsProcess: whoever sees the node sees a process of it, also while it leaves.
+// A node's znode is never visible without a process, not even while the process joins or leaves.
 func TestANodeComesWithItsProcess(t *testing.T) {
 	t.Parallel()
 	server := registrytest.StartZooKeeper(t)
@@ -102,7 +103,7 @@ func TestANodeComesWithItsProcess(t *testing.T) {
 	p := start(t, server.Addr, "", cluster.Node{Name: "n1", Weight: 1, Admin: []string{"10.0.0.1:6970"}})
 	ended := make(chan error, 1)
 	go func() {
-		for range 30 { // what it is told has room
+		for range 30 { // few enough rounds for the reports to fit into p.told
 			if err := p.Join(p.ctx); err != nil {
 				ended <- err
 				return
@@ -130,7 +131,8 @@ func TestANodeComesWithItsProcess(t *testing.T) {
 	}
 }
 
-// TestTheNodeOfAKilledProcessIsGoneSoon: until then web processes of gopush-cluster name it to clients.
+// The znode of a killed node is removed quickly, because web processes of gopush-cluster send
+// clients to it until then.
 func TestTheNodeOfAKilledProcessIsGoneSoon(t *testing.T) {
 	t.Parallel()
 	server := registrytest.StartZooKeeper(t)
@@ -138,7 +140,7 @@ func TestTheNodeOfAKilledProcessIsGoneSoon(t *testing.T) {
 	create(t, dying, "/gopush-cluster-comet/dead/", `{"rpc":["10.0.0.2:6970"],"weight":1}`, zk.FlagEphemeral|zk.FlagSequence)
 	p := start(t, server.Addr, "", cluster.Node{Name: "n1", Weight: 1, Admin: []string{"10.0.0.1:6970"}})
 	p.wantTold(t, cluster.Node{Name: "dead", Weight: 1, Admin: []string{"10.0.0.2:6970"}, Legacy: true})
-	dying.Close() // which ends its session
+	dying.Close() // ends its session
 	began := time.Now()
 	wantNone(t, conn, "/gopush-cluster-comet/dead")
 	if took := time.Since(began); took > 15*time.Second {

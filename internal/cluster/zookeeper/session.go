@@ -23,10 +23,10 @@ const (
 	retry = 500 * time.Millisecond
 	// moment is how long requests in progress may take at shutdown.
 	moment = time.Second
-	// A session is replaced after the servers have refused it this many times in a row, over at
-	// least refusedFor session timeouts. Servers refuse a session forever if they have lost data
-	// that this process has seen. The minimum duration is needed because they also refuse it
-	// temporarily while they start or have no quorum.
+	// refusals is how many times in a row the servers must refuse a session before it is replaced.
+	// They refuse it forever if they have lost data that this process has seen. They also refuse it
+	// temporarily while they start or have no quorum, so the refusals must last for at least
+	// refusedFor session timeouts.
 	refusals   = 5
 	refusedFor = 5
 )

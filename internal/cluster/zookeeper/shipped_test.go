@@ -8,7 +8,8 @@ import (
 	"gopush/internal/cluster/registrytest"
 )
 
-// TestAShippedZooKeeperRaisesTheTimeout that it is asked for to 4 s, which holds then.
+// A ZooKeeper with default settings raises the requested timeout to 4 s, and the registry uses that
+// value.
 func TestAShippedZooKeeperRaisesTheTimeout(t *testing.T) {
 	t.Parallel()
 	registrytest.Shipped(t, registrytest.Kind{

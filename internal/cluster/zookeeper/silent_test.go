@@ -8,8 +8,8 @@ import (
 	"gopush/internal/cluster/registrytest"
 )
 
-// TestSilentServersDoNotCostTheSession: of four servers two accept and say nothing, then also the one in use. The fourth
-// is found before the session ends.
+// Two of four servers accept connections but never answer, and then the server in use goes silent
+// too. The client must find the fourth before its session expires.
 func TestSilentServersDoNotCostTheSession(t *testing.T) {
 	t.Parallel()
 	const timeout = 6 * time.Second

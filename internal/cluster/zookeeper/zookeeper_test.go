@@ -39,7 +39,7 @@ func openWith(t testing.TB, addrs []string, prefix string, timeout time.Duration
 	return r
 }
 
-// litter leaves children that are no processes, and nodes that have none.
+// litter creates znodes that are not valid entries of processes, and nodes without processes.
 func litter(t testing.TB, addr, prefix, node string) {
 	t.Helper()
 	conn := client(t, addr)
@@ -53,7 +53,7 @@ func litter(t testing.TB, addr, prefix, node string) {
 	create(t, conn, root+"/with blank/0000000001", `{"rpc":["10.9.9.9:6970"],"weight":1}`, 0)
 }
 
-// client returns a connection of a test.
+// client returns a ZooKeeper connection that is closed when the test ends.
 func client(t testing.TB, addr string) *zk.Conn {
 	t.Helper()
 	conn, _, err := zk.Connect([]string{addr}, 30*time.Second, zk.WithLogInfo(false))
@@ -64,7 +64,7 @@ func client(t testing.TB, addr string) *zk.Conn {
 	return conn
 }
 
-// create creates a znode and all that it is below.
+// create creates a znode and any missing parents.
 func create(t testing.TB, conn *zk.Conn, path, data string, flags int32) string {
 	t.Helper()
 	for i := range path {
