@@ -9,8 +9,8 @@ import (
 	"time"
 )
 
-// A node owns keys only after it is admitted: it has links with the other nodes, they agree on the
-// common settings, and they can reach it.
+// A node owns keys only after it is admitted to the cluster. It is admitted when it has links with
+// the other nodes, has the same common settings as they do, and can be reached by them.
 //
 //	asks the other nodes <─────────────────────────────────┐
 //	  │ the nodes that own keys accept it                  │
@@ -20,42 +20,42 @@ import (
 //	  v                                                    │
 //	owns keys ─── refused later ───────────────────────────┘
 //
-// If some nodes already own keys, their acceptance is enough, and the node owns keys as soon as it
-// is registered. A static registry also lists nodes that own no keys, so with it all nodes are
-// asked in the first step.
+// If some nodes already own keys, their acceptance is enough, and the new node owns keys as soon as
+// it is registered. A static registry also lists the nodes that own no keys. With a static
+// registry, the new node therefore asks all nodes in the first step.
 
 // Timeouts of admission, in beats (the heartbeat interval of the links).
 const (
 	companyBeats = 1 // time for nodes that start together to find each other
 	silentBeats  = 3 // a node that does not answer for this long counts as dead
-	// listedBeats replaces silentBeats if the registry lists the silent nodes as alive, because
-	// this node may be the one that is cut off.
+	// listedBeats replaces silentBeats if no node accepts this one and the registry lists the
+	// silent nodes as alive. The wait is longer because this node may be the one that is cut off.
 	listedBeats  = 30
 	refusedBeats = 3 // a node gives up its keys after being refused for this long
-	// lastBeats replaces refusedBeats for the node that gives up its keys last. By then it knows
-	// which other nodes still own keys.
+	// lastBeats replaces refusedBeats for the node that gives up its keys last (see givesUpLast).
+	// After the longer wait, that node knows which other nodes still own keys.
 	lastBeats = 6
-	// A node that was kept out may own keys once the nodes that refused it have been gone for
-	// returnBeats.
+	// returnBeats is how long a refused node waits after the nodes that refused it have
+	// disappeared. Only then may it own keys.
 	returnBeats = 10
 )
 
 // admission is the state of this node's admission to the cluster.
 type admission struct {
-	showing sync.Mutex    // held while the list of nodes is passed to see
+	showing sync.Mutex    // held while the list of nodes is passed to Cluster.see
 	told    chan struct{} // closed when the registry first reports the nodes
 
 	mu        sync.Mutex        // guards the fields below
 	listed    []Node            // the registry's last report; nil before the first
 	outside   error             // why this node may not own keys; nil if it may, or if undecided
 	unreached map[string]string // the last error in reaching each node, by node name
-	// when a node that owns keys last refused this one; zero if that has not happened since this
-	// node owned keys
+	// keptOut is the last time that a node that owns keys refused this node. It is reset to zero
+	// when this node starts to own keys, or after returnBeats without a refusal.
 	keptOut time.Time
 }
 
-// show updates the view with the nodes that the registry reports. It leaves out this node until it
-// is admitted.
+// show updates the view with the nodes that the registry reports. This node is left out of the view
+// until it is admitted to the cluster.
 func (c *Cluster) show(ctx context.Context, nodes []Node) {
 	c.admission.showing.Lock()
 	defer c.admission.showing.Unlock()
@@ -78,7 +78,8 @@ func (c *Cluster) showAgain(ctx context.Context) {
 	}
 }
 
-// showListed passes the last reported nodes to see. The caller must hold admission.showing.
+// showListed updates the view with the nodes that the registry reported last. The caller must hold
+// admission.showing.
 func (c *Cluster) showListed(ctx context.Context) {
 	nodes := c.listed()
 	if !c.joined.Load() {
@@ -101,8 +102,9 @@ func (c *Cluster) Outside() error {
 	return c.admission.outside
 }
 
-// setOutside records why this node may not own keys. It logs the reason if it has changed, and
-// calls Config.Outside if the kind of reason has changed.
+// setOutside records the reason why this node may not own keys; nil means that it may. A new reason
+// is logged. Config.Outside is called if the reason changes from one of three kinds to another:
+// nil, ErrNotReached, or a refusal.
 func (c *Cluster) setOutside(ctx context.Context, why error) {
 	c.admission.mu.Lock()
 	before := c.admission.outside
@@ -163,7 +165,8 @@ func (c *Cluster) Join(ctx context.Context) error {
 		if err := c.cfg.Registry.Leave(ctx); err != nil {
 			return fmt.Errorf("join the cluster: %w", err)
 		}
-		// Wait a full beat, so that the winning nodes have time to take the keys.
+		// Wait for a full heartbeat interval, so that the nodes that were admitted instead of this
+		// one own keys before it asks again.
 		if err := c.pause(ctx, time.Hour); err != nil {
 			return fmt.Errorf("join the cluster: %w", err)
 		}
@@ -202,8 +205,8 @@ func (c *Cluster) awaitVerdict(ctx context.Context, onlyJoined bool) error {
 	}
 }
 
-// hasOwner reports whether a node that owns keys is linked with this one. If so, its verdict is
-// final, and nodes that register at the same time are not asked.
+// hasOwner reports whether this node is linked with a node that owns keys. If so, the acceptance by
+// that node is final, and this node need not ask the nodes that register at the same time.
 func (c *Cluster) hasOwner() bool {
 	return slices.ContainsFunc(c.refusals(), func(o opinion) bool { return o.joined && o.stance == accepts })
 }
@@ -225,8 +228,8 @@ func (c *Cluster) passes(ctx context.Context) bool {
 	return false
 }
 
-// pause waits before the other nodes are asked again. The delay grows with lasted, the time already
-// spent waiting, up to one beat.
+// pause waits before the other nodes are asked again. The argument "lasted" is the time already
+// spent waiting. The delay grows with that time, up to one heartbeat interval.
 func (c *Cluster) pause(ctx context.Context, lasted time.Duration) error {
 	timer := time.NewTimer(min(c.beat(), c.beat()/20+lasted/4))
 	defer timer.Stop()
@@ -244,8 +247,8 @@ func (c *Cluster) beat() time.Duration {
 	return c.cfg.Links.Beat
 }
 
-// consult asks the other nodes and returns their verdict, which is nil if they admit this node.
-// decided reports whether the verdict is final.
+// consult asks the other nodes whether they admit this node. It returns nil if they do, and
+// otherwise the reason why not. The boolean result reports whether this outcome is final.
 func (c *Cluster) consult(ctx context.Context, waited time.Duration, onlyJoined bool) (why error, decided bool) {
 	others := c.opinions(ctx, onlyJoined)
 	c.noteOwners()
@@ -320,8 +323,8 @@ func (c *Cluster) others() (others []Node) {
 	return others
 }
 
-// opinionOf asks the named node whether it accepts this one. If registered is set, the named node
-// is assumed to own keys unless it is known to own none.
+// opinionOf asks the named node whether it accepts this node. If the argument "registered" is true,
+// the named node is assumed to own keys unless it is known to own none.
 func (c *Cluster) opinionOf(ctx context.Context, name string, registered bool) opinion {
 	o := opinion{name: name}
 	l := c.links.To(name)
@@ -340,15 +343,17 @@ func (c *Cluster) opinionOf(ctx context.Context, name string, registered bool) o
 		}
 		return o
 	}
-	// a registered node is serving, and this node would only take keys from it
+	// Expired certificates normally make the other node count as absent. A registered node is an
+	// exception: it is serving, and this node would only take keys away from it.
 	if l.Expired() && !registered {
 		o.stance = absent
 		return o
 	}
 	if why, joined := l.Refused(); why != nil {
 		if l.RefusedFromOutside() && !c.isKeptOut() {
-			// That node is waiting for the nodes that kept it out to return, and this node may be
-			// one of them after a restart.
+			// The refusing node was itself kept out of the cluster, and is waiting for the nodes
+			// that kept it out to return. This node may be one of those nodes after a restart, so
+			// the refusal is ignored.
 			o.stance = absent
 			return o
 		}
@@ -395,7 +400,8 @@ func (c *Cluster) Stay(ctx context.Context) error {
 		c.held.Store(true)
 		c.joined.Store(false)
 		leaving, cancel := context.WithTimeout(ctx, silentBeats*c.beat())
-		// the entry is removed once the registry is reachable again
+		// If Leave fails, the registry entry is removed later, when the registry is reachable
+		// again.
 		if err := c.cfg.Registry.Leave(leaving); err != nil {
 			c.cfg.Log.Warn("not taken out of the registry", "err", err)
 		}
@@ -407,8 +413,8 @@ func (c *Cluster) Stay(ctx context.Context) error {
 	}
 }
 
-// refusals returns the opinions of the other nodes as the state of the links shows them, without
-// sending requests.
+// refusals returns, for each other node, whether it accepts or refuses this node. It derives the
+// result from the state of the links and sends no requests.
 func (c *Cluster) refusals() (all []opinion) {
 	for _, n := range c.others() {
 		o := opinion{name: n.Name}

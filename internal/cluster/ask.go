@@ -54,8 +54,8 @@ func (c *Cluster) unreached() error {
 	return errors.Join(errs...)
 }
 
-// askAll calls ask concurrently for each link that is up, and returns the answers and the joined
-// errors.
+// askAll calls the given function concurrently for each link that is up. It returns the successful
+// results, and all errors joined into one.
 func askAll[T any](c *Cluster, ask func(*link.Link) (T, error)) ([]T, error) {
 	var mu sync.Mutex
 	var answers []T
@@ -115,8 +115,9 @@ func (c *Cluster) FindSubscribed(ctx context.Context, pattern string, limit int)
 	return keys, err
 }
 
-// CountPatterns returns the number of distinct patterns with subscribers on any node. The local hub
-// knows them all, because each node follows its patterns at every other node.
+// CountPatterns returns the number of distinct patterns that have subscribers on any node. No other
+// node needs to be asked: each node subscribes to its clients' patterns at every other node, so the
+// local hub knows all patterns.
 func (c *Cluster) CountPatterns(ctx context.Context) (int, error) { return c.hub.CountPatterns(ctx) }
 
 // Info is like channel.Hub.Info, but counts the subscribers of all nodes.

@@ -18,17 +18,20 @@ type Config struct {
 	Registry Registry
 	// Self describes this node to other nodes. The cluster sets Joined itself. Name must never
 	// change.
-	Self   func() link.Hello
-	Links  link.Config // the cluster sets Keys, Handler and Self itself
-	Refuse bool        // set by relay = off: redirect subscribers to their key's owner
+	Self  func() link.Hello
+	Links link.Config // the cluster sets Keys, Handler and Self itself
+	// Refuse disables relaying (relay = off). A client that subscribes to a key of another node is
+	// then redirected to that node.
+	Refuse bool
 
-	// StoreTimeout limits the wait for raising message IDs and for a relay to start.
+	// StoreTimeout limits the waits that depend on the store, such as the wait for a relay to
+	// start. The default is 2 s.
 	StoreTimeout time.Duration
 	// Revoked, if not nil, is called when tokens were revoked on another node.
 	Revoked func(key string, tags []uint64)
-	// Outside, if not nil, is called with the reason when the other nodes do not admit this node,
-	// and with nil when they do. It is called again if the reason changes between ErrNotReached and
-	// a refusal. It may block until ctx ends.
+	// Outside, if not nil, is called with the reason when the other nodes do not admit this node to
+	// the cluster, and with nil when they admit it later. It is also called when the reason changes
+	// from ErrNotReached to a refusal, or back. It may block until ctx ends.
 	Outside func(ctx context.Context, why error)
 	// Stats returns the statistics that other nodes show to their operators.
 	Stats func() link.NodeStats
@@ -40,22 +43,24 @@ type Config struct {
 	Log *slog.Logger // nil disables logging
 }
 
-// Pulse is a registry with a static list of nodes. It learns from the links which nodes are alive.
+// Pulse is implemented by a registry with a static list of nodes. Such a registry has no server, so
+// the cluster tells it which nodes are alive, based on the state of the links.
 type Pulse interface {
 	Heard(n Node)       // Heard records that n is alive and has joined.
 	Silent(name string) // Silent records that the named node does not answer or has left.
-	// Listed returns all other nodes in the list. The cluster keeps dialling them, because it would
-	// otherwise never notice that one has returned.
+	// Listed returns all other nodes in the list. The cluster keeps dialling all of them, even dead
+	// ones, because it would otherwise never notice that a node has returned.
 	Listed() []Node
 
 	// Weight returns the weight of this node in its own list.
 	Weight() int
 
-	// Place returns this node's addresses in the list. The cluster checks them, because nothing
-	// else prevents two processes from using the same name.
+	// Place returns this node's addresses in the list. The cluster checks which process answers at
+	// these addresses, because nothing else prevents two processes from using the same node name.
 	Place() []string
-	// Taken records with a non-nil err that another process serves under this node's name, and
-	// returns the previous value. This node stands by until Taken is called with nil.
+	// Taken records whether another process serves under this node's name: a non-nil err means that
+	// one does. This node then stands by until Taken is called with nil. Taken returns the error of
+	// the previous call.
 	Taken(err error) (was error)
 }
 
@@ -66,7 +71,7 @@ type Cluster struct {
 	cfg     Config
 	hub     *channel.Hub      // set by Serve; only Owns may be called before that
 	links   *link.Links       // set by Serve
-	answers map[string]Answer // by topic; see Inform
+	answers map[string]Answer // handlers of operators' queries, by topic; see Inform
 	sink    channel.SinkID
 
 	view    atomic.Pointer[view]  // never nil
@@ -139,8 +144,9 @@ func (c *Cluster) Run(ctx context.Context) {
 	running.Wait()
 }
 
-// Leave gives up this node's keys. It returns when the other nodes have stopped forwarding pushes
-// to it, which is the sign that they have noticed. The node continues to relay.
+// Leave gives up this node's keys. It then waits until the other nodes stop forwarding pushes to
+// this node, which shows that they have noticed the change. This node continues to relay messages
+// to its own subscribers.
 func (c *Cluster) Leave(ctx context.Context) error {
 	c.joined.Store(false)
 	c.setInside()
@@ -150,11 +156,15 @@ func (c *Cluster) Leave(ctx context.Context) error {
 	return err
 }
 
-// A node that has not yet noticed that this node has left keeps forwarding pushes to it.
+// After this node has left, other nodes keep forwarding pushes to it until they notice the change.
+// These constants control how long Leave waits for them.
 const (
-	// if no push is forwarded for this long, all nodes have noticed or have nothing to push
-	quiet     = 200 * time.Millisecond
-	quietMost = 2 * time.Second // after this long, all nodes have noticed
+	// quiet is how long no forwarded push must arrive. After that time, each other node has either
+	// noticed that this node has left, or has nothing to push.
+	quiet = 200 * time.Millisecond
+	// quietMost is the longest that Leave waits. By then, all other nodes are assumed to have
+	// noticed that this node has left.
+	quietMost = 2 * time.Second
 )
 
 // awaitQuiet waits until other nodes stop forwarding pushes to this one, for at most quietMost.

@@ -12,9 +12,9 @@ import (
 	"gopush/internal/cluster/link"
 )
 
-// differsBeats is the number of consecutive beats for which the common settings of two nodes must
-// differ before their link is closed. The delay is needed because one node learns of a changed
-// setting or store before the other.
+// differsBeats is the number of consecutive heartbeat intervals for which the common settings of
+// two nodes must differ before their link is closed. The delay is needed because two nodes never
+// learn of a changed setting or store at exactly the same time.
 const differsBeats = 3
 
 // common checks the settings that must be equal on all nodes. It is used by a single goroutine.

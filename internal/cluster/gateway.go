@@ -7,14 +7,15 @@ import (
 	"gopush/internal/message"
 )
 
-// Gateway is the Cluster with the behaviour that subscriber connections need.
+// Gateway wraps a Cluster for use by subscriber connections. It overrides the methods that must
+// take comet processes of gopush-cluster or the clocks of other nodes into account.
 type Gateway struct{ *Cluster }
 
 // maxAhead is how far the message IDs of another node may be ahead of this node's clock.
 const maxAhead = time.Minute
 
-// Furthest returns a message ID that no node has exceeded. It covers all nodes, because subscribers
-// may resume with IDs that other nodes assigned.
+// Furthest returns an upper bound for the message IDs that any node has assigned so far. The bound
+// must cover all nodes, because a subscriber may resume with an ID that another node assigned.
 func (g Gateway) Furthest() int64 {
 	return max(g.hub.Furthest(), message.MidAt(g.cfg.Now().Add(maxAhead)))
 }

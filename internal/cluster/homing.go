@@ -7,11 +7,11 @@ import (
 	"gopush/internal/channel"
 )
 
-// A web process of gopush-cluster sends each push to the key's home: its node in the ring of all
-// registered nodes. If the home is a comet process of gopush-cluster, subscribers on this node
-// would miss unstored messages, because a comet process forwards nothing. This node therefore
-// closes those subscribers, as comet processes do, and the clients find the right node with
-// /server/get.
+// The home of a key is the node to which the ring of all registered nodes assigns the key. A web
+// process of gopush-cluster sends each push to the key's home. If the home is a comet process of
+// gopush-cluster, subscribers on this node would miss unstored messages, because a comet process
+// forwards nothing. This node therefore disconnects those subscribers, as a comet process would.
+// The clients then find the right node with /server/get.
 
 // Subscribers are closed at a limited rate, because their clients reconnect immediately, and most
 // of them to the same node.
@@ -20,7 +20,7 @@ const (
 	homingPause = 100 * time.Millisecond
 )
 
-// homing signals that the nodes have changed. Its capacity is 1.
+// homing is a channel that wakes sendHome when the nodes have changed. Its capacity is 1.
 type homing chan struct{}
 
 func (h homing) wake() {
@@ -45,8 +45,8 @@ func (c *Cluster) AtLegacy(ctx context.Context, key string) bool {
 	return c.view.Load().atLegacy(key)
 }
 
-// sendHome closes the subscribers that belong to comet processes of gopush-cluster after each
-// change of the nodes. It runs until ctx ends.
+// sendHome runs until ctx ends. After each change of the nodes, it disconnects the subscribers of
+// keys that are now assigned to a comet process of gopush-cluster.
 func (c *Cluster) sendHome(ctx context.Context) {
 	for {
 		select {

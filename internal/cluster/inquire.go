@@ -15,10 +15,10 @@ type Answer func(ctx context.Context, query string) ([]string, error)
 // before Run.
 func (c *Cluster) Inform(topic string, answer Answer) { c.answers[topic] = answer }
 
-// Inquire sends a query about topic to all other nodes, or only to node if it is not empty, and
-// waits until they answer or ctx ends. It calls answered with each node's answer, one call at a
-// time. It returns the names of the nodes that did not answer or for which answered returned an
-// error.
+// Inquire sends a query about topic to the named node, or to all other nodes if the name is empty.
+// It waits until the nodes answer or ctx ends. Each answer is passed to the callback "answered",
+// one call at a time. Inquire returns the names of the nodes that did not answer or whose answer
+// the callback rejected with an error.
 func (c *Cluster) Inquire(ctx context.Context, node, topic, query string, answered func([]string) error) (missing []string) {
 	var mu sync.Mutex
 	var asking sync.WaitGroup

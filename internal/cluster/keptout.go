@@ -2,12 +2,14 @@ package cluster
 
 import "time"
 
-// A node that was kept out must not take over while the nodes that own keys restart. Otherwise a
-// node whose settings are known to differ would keep them out. It therefore waits until they have
-// been gone for returnBeats, and meanwhile its refusals of other nodes do not count.
+// A node is kept out if nodes that own keys refuse it. Such a node must not take over while those
+// nodes restart: it would then own the keys, and would refuse the restarted nodes because its
+// settings differ. It therefore waits until they have been gone for returnBeats. During this wait,
+// other nodes ignore its refusals.
 
-// noteOwners updates admission.keptOut, depending on whether nodes still keep this one out. Such
-// nodes own keys, or owned keys and are now stopping.
+// noteOwners sets admission.keptOut to the current time if other nodes still keep this node out.
+// That includes nodes that have given up their keys because they are stopping. It clears the field
+// after returnBeats without such a refusal.
 func (c *Cluster) noteOwners() {
 	owner, other := false, false
 	for _, l := range c.links.All() {
@@ -33,8 +35,8 @@ func (c *Cluster) forgetOwners() {
 	c.admission.keptOut = time.Time{}
 }
 
-// isKeptOut reports whether nodes that own keys keep this node out, or did so recently and may
-// return.
+// isKeptOut reports whether nodes that own keys refuse this node, or refused it so recently that
+// they may only be restarting.
 func (c *Cluster) isKeptOut() bool {
 	c.admission.mu.Lock()
 	defer c.admission.mu.Unlock()

@@ -10,32 +10,36 @@ import (
 	"gopush/internal/cluster/link"
 )
 
-// With a static registry, each node builds its ring from its own list and its own links. Nodes with
-// different rings lose unstored messages and delay stored ones, but lists must be able to differ
-// while they are changed node by node. Three rules keep the rings equal:
+// With a static registry, each node builds its ring from its own list and its own links. If the
+// rings of two nodes differ, unstored messages are lost and stored ones are delayed. Yet the lists
+// must be allowed to differ, because operators change them one node at a time. Three rules keep the
+// rings equal:
 //
 //   - A node refuses links from nodes that are not in its list (link.Config.Lists).
 //   - A node joins only when it has links in both directions with all nodes that own keys. It
-//     learns of those that it does not list from their attempts to dial, and from Hello.Owners.
-//   - The weight of a node is the one in its own list (Hello.ListWeight).
+//     learns of owners that are missing from its list when they try to dial it, and from
+//     Hello.Owners.
+//   - All nodes use the weight that a node has in its own list (Hello.ListWeight).
 //
 // Nodes of earlier versions send neither Hello.Owners nor Hello.ListWeight, accept all links, and
-// take all weights from their own list. If such a node does not list this node, the only sign is
-// that it never dials this node.
+// take all weights from their own list. If this node is missing from the list of such an older
+// node, the only sign is that the older node never dials this node.
 
-// How long a joining node waits, in beats.
+// These constants limit how long a joining node waits, in heartbeat intervals.
 const (
-	callerBeats = 2 // for all running nodes to dial it
-	settleBeats = 5 // for the others to drop a dead node and to announce that
+	callerBeats = 2 // time for all running nodes to dial the joining node
+	settleBeats = 5 // time for the other nodes to drop a dead node and announce the change
 )
 
 // maxOwnersBytes limits Hello.Owners, because a Hello must fit into a handshake frame of 8 KiB.
 const maxOwnersBytes = 4 << 10
 
-// errOwnerUnlinked is why a node with a static list does not join while a link is missing.
+// errOwnerUnlinked means that a node with a static list cannot join, because it has no link with
+// one of the nodes that own keys.
 var errOwnerUnlinked = fmt.Errorf("%w: check the network, and the addresses in cluster.registry on both", ErrNotReached)
 
-// describeList adds to h what other nodes need to know about a static list.
+// describeList adds this node's weight and the names of the nodes in its ring to h. It does nothing
+// unless the registry is a static list.
 func (c *Cluster) describeList(h *link.Hello) {
 	p, ok := c.cfg.Registry.(Pulse)
 	if !ok {
@@ -81,9 +85,9 @@ func (c *Cluster) otherOwners() []string {
 	return slices.Sorted(maps.Keys(owners))
 }
 
-// listVerdict checks whether this node would have the same ring as the nodes that own keys. If so,
-// why is nil; otherwise why gives the reason. decided is false while waiting for more beats may
-// still change the result.
+// listVerdict checks whether this node would have the same ring as the nodes that own keys. It
+// returns nil if so, and otherwise an error with the reason. The boolean result is false if waiting
+// longer may still change the outcome.
 func (c *Cluster) listVerdict(others []opinion, beats int) (why error, decided bool) {
 	if _, ok := c.cfg.Registry.(Pulse); !ok {
 		return nil, true
@@ -122,10 +126,10 @@ func errUnlistedOwner(name, self string) error {
 	return fmt.Errorf("%w, and owns keys: add it to the list, or stop it", link.NotListed(name, self))
 }
 
-// unlistedOwner is called on a node that owns keys. It returns an error if this node must give up
-// its keys because a node that is not in its list also owns keys. That happens when two nodes start
-// at once or a split network heals. If neither node lists the other, neither dials the other, and
-// the node with the higher name gives up its keys.
+// unlistedOwner returns an error if this node must give up its keys because a node that is not in
+// its static list also owns keys. That happens when two nodes start at once or a network partition
+// heals. If neither node lists the other, neither dials the other; the node whose name sorts last
+// then gives up its keys. unlistedOwner is called only while this node owns keys.
 func (c *Cluster) unlistedOwner() error {
 	self, dialling := c.cfg.Self().Name, c.links.Unlisted()
 	for _, name := range c.otherOwners() {
@@ -136,12 +140,12 @@ func (c *Cluster) unlistedOwner() error {
 	return nil
 }
 
-// isRefused reports whether why means that other nodes refuse this one. Such a node must not
-// forward pushes, because it may be linked with only a part of the ring.
+// isRefused reports whether the given error means that other nodes refuse this node. A refused node
+// must not forward pushes, because it may be linked with only some of the nodes in the ring.
 func isRefused(why error) bool { return why != nil && !errors.Is(why, ErrNotReached) }
 
-// List returns the static list of this node in a form that is equal for equal lists. It returns ""
-// for other registries.
+// List returns this node's static list in a canonical form, so that the lists of different nodes
+// can be compared as strings. It returns "" for other registries.
 func (c *Cluster) List() string {
 	p, ok := c.cfg.Registry.(Pulse)
 	if !ok {

@@ -14,10 +14,12 @@ import (
 type Stats struct {
 	RingChanges atomic.Int64 // how often the nodes changed
 	Strays      atomic.Int64 // keys that this node appended to without owning them
-	StraysLost  atomic.Int64 // Strays whose owner was not notified, as the queue was full
-	Relays      atomic.Int64 // keys that are relayed now
-	Refollowed  atomic.Int64 // follows repeated for a new owner or a new link
-	Refused     atomic.Int64 // follows that the owner refused
+	// keys in Strays whose owner was not notified because the queue was full
+	StraysLost atomic.Int64
+	Relays     atomic.Int64 // keys that are relayed now
+	// repeated requests for a key's messages, after a change of owner or link
+	Refollowed atomic.Int64
+	Refused    atomic.Int64 // requests for a key's messages that the owner refused
 
 	lag lags
 }
@@ -88,7 +90,8 @@ type worstLag struct {
 	when time.Time
 }
 
-// came records the lag of the message with ID mid, which arrived from the named node at now.
+// came records the delay of a relayed message. The arguments are the name of the sending node, the
+// message ID, and the time of arrival.
 func (s *lags) came(name string, mid int64, now time.Time) {
 	lag := max(0, now.Sub(message.MidTime(mid)))
 	if s.seconds != nil {

@@ -21,8 +21,8 @@ func (o own) Attach(s channel.Sink) channel.SinkID {
 	return o.cluster.sink
 }
 
-// Start implements link.Keys. A node that is not admitted rejects forwarded pushes, because the
-// other nodes might not find what it stores.
+// Start implements link.Keys. It rejects forwarded pushes while this node is not admitted to the
+// cluster, because this node might store the messages where the other nodes cannot find them.
 func (o own) Start(from channel.SinkID, pushes []message.Push, done func([]message.Receipt)) ([]message.Receipt, channel.SinkSet) {
 	if o.cluster.held.Load() {
 		return failed(len(pushes), o.cluster.errHeld()), 0

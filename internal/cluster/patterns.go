@@ -7,7 +7,8 @@ import (
 	"gopush/internal/cluster/link"
 )
 
-// patterns holds the patterns with local subscribers. They are followed at all other nodes.
+// patterns holds the patterns that have local subscribers. This node follows each of them at all
+// other nodes, which means that those nodes send it the matching messages.
 type patterns struct {
 	mu       sync.Mutex
 	followed map[string]*followedPattern // guarded by mu

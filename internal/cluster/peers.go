@@ -18,7 +18,8 @@ type peers struct{ *Cluster }
 // as dead.
 const misses = 3
 
-// Up implements link.Handler. It follows all patterns, and the relayed keys that the peer owns.
+// Up implements link.Handler. Over the new link, it requests the messages of all locally subscribed
+// patterns, and of the relayed keys that the peer owns.
 func (c peers) Up(l *link.Link, h link.Hello) {
 	c.cfg.Log.Info("link up", "node", l.Name())
 	c.heard(h)

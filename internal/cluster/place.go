@@ -7,8 +7,9 @@ import (
 )
 
 // A node is registered shortly before it owns keys, so that gopush nodes that started at the same
-// time can refuse it. Web processes of gopush-cluster do not know this, and send it pushes and
-// clients as soon as it is registered. Those requests wait until the node is in the ring.
+// time have a chance to refuse it. Web processes of gopush-cluster do not know about this delay.
+// They send pushes and clients to the node as soon as it is registered, so those requests must wait
+// until the node is in the ring.
 
 // placePause is the polling interval of awaitPlace.
 const placePause = 10 * time.Millisecond
@@ -25,7 +26,8 @@ func (c *Cluster) awaitPlace(ctx context.Context) {
 	}
 }
 
-// hasPlace reports whether this node owns keys, or other nodes do and this node is not registered.
+// hasPlace reports whether this node can route requests. That is the case if it owns keys, or if
+// other nodes own keys and this node is not registered.
 func (c *Cluster) hasPlace() bool {
 	v := c.view.Load()
 	return v.self != "" || v.ring != nil && !slices.ContainsFunc(c.listed(), func(n Node) bool { return n.Self })

@@ -43,8 +43,8 @@ func (v *view) ownsAll(pushes []message.Push) bool {
 	return true
 }
 
-// start sends each push to the owner of its key. If told is set, from is a valid sink and is
-// flushed after done is called.
+// start sends each push to the owner of its key. If the argument "told" is true, the argument
+// "from" identifies the caller's sink, and that sink is flushed after the callback has run.
 func (c *Cluster) start(from channel.SinkID, told bool, pushes []message.Push, done func([]message.Receipt)) ([]message.Receipt, channel.SinkSet) {
 	if why := c.refusal.Load(); why != nil {
 		return failed(len(pushes), fmt.Errorf("%w: the cluster does not admit this node: %v", message.ErrUnreachable, *why)), 0
@@ -74,7 +74,7 @@ func unlinked(owner string) error {
 // startPart starts the pushes of one owner, either locally or over its link.
 func (c *Cluster) startPart(v *view, from channel.SinkID, told bool, p *part) (posted channel.SinkSet) {
 	if p.owner == v.self && v.self != "" {
-		// the hub flushes the sink from
+		// The hub itself flushes the caller's sink after the callback.
 		receipts, posted := c.hub.Start(from, p.pushes, func(r []message.Receipt) { p.take(r) })
 		if receipts != nil {
 			p.takeNow(receipts)
@@ -138,14 +138,15 @@ func (g *gathering) split(v *view, pushes []message.Push) []*part {
 	return parts
 }
 
-// takeNow records the receipts of p while parts are still being started. It never calls done.
+// takeNow records receipts of p that are available immediately, while Cluster.start is still
+// running. It never calls the done callback.
 func (p *part) takeNow(receipts []message.Receipt) {
 	p.fill(receipts)
 	p.left.Add(-1)
 }
 
-// take records the receipts of p. If they were the last ones missing, it calls done and returns
-// true. It may be called with a lock held.
+// take records the receipts of p. If no other part is still waiting for receipts, it calls the done
+// callback and returns true. It may be called with a lock held.
 func (p *part) take(receipts []message.Receipt) (last bool) {
 	p.fill(receipts)
 	if p.left.Add(-1) > 0 {

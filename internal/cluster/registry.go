@@ -19,16 +19,16 @@ type Node struct {
 
 // Registry tracks the nodes of the cluster and registers this node.
 //
-// A Registry converges: within a bounded time after the registry becomes reachable, the last
-// reported nodes are the registered ones. This holds even if sessions are lost, servers restart, or
-// watches fire late, twice or not at all. While the registry is unreachable, the last report stays
-// valid. A node whose process has ended is removed when its session expires. A node that calls
-// Leave is removed immediately.
+// Within a bounded time after the registry becomes reachable, the nodes that it reports are exactly
+// the registered ones. This holds even if sessions are lost, servers restart, or watches fire late,
+// twice or not at all. While the registry is unreachable, the last report stays valid. A node whose
+// process has ended is removed when its session expires. A node that calls Leave is removed
+// immediately.
 type Registry interface {
-	// Run watches the registry until ctx ends. It calls see with the serving nodes, sorted by name
-	// and without duplicates, as soon as they are known and after each change. It never reports the
-	// same nodes twice in a row. Calls of see do not overlap. see owns the slice and must not block
-	// for long.
+	// Run watches the registry until ctx ends. It passes the serving nodes to the callback as soon
+	// as they are known, and again after each change. The nodes are sorted by name and contain no
+	// duplicates. Run never reports the same nodes twice in a row, and calls of the callback do not
+	// overlap. The callback owns the slice and must not block for long.
 	Run(ctx context.Context, see func([]Node))
 	// Join registers this node, and returns when it is registered. The node is registered again
 	// after a lost session, until Leave is called. Run must be running.

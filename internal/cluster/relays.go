@@ -9,8 +9,9 @@ import (
 	"gopush/internal/cluster/link"
 )
 
-// A relay exists for each key that another node owns and that has local listeners, or recently had
-// some. The owner sends the key's messages to the local channel.
+// A relay receives the messages of a key from the node that owns the key, and passes them to the
+// local channel. A relay exists while the key has local listeners, and for a short time afterwards.
+// To follow a key is to ask its owner for these messages.
 //
 //	want ─> asked ─ Handler.Followed ─> live ─ link down, dropped, new owner ─> asked again
 
@@ -33,10 +34,11 @@ type relayShard struct {
 
 // relay is the state of one relayed key. It is guarded by the lock of its shard.
 type relay struct {
-	owner string        // the node at which the key is followed; "" if none
-	live  bool          // the owner is sending the key's messages
-	ready chan struct{} // closed when the follow succeeds or fails; nil without waiters
-	since time.Time     // last use without listeners; zero while there are listeners
+	owner string // the node at which the key is followed; "" if none
+	live  bool   // the owner is sending the key's messages
+	// closed when the owner confirms or the request fails; nil if no goroutine waits
+	ready chan struct{}
+	since time.Time // when the relay was last used without listeners; zero while it has listeners
 }
 
 func (rs *relays) init() {
@@ -62,7 +64,8 @@ func (rs *relays) each(f func(s *relayShard, key string, r *relay)) {
 	}
 }
 
-// settled wakes the goroutines that wait for r to become live.
+// settled wakes the goroutines that wait for the owner to confirm the relay, whether or not the
+// owner has done so.
 func (r *relay) settled() {
 	if r.ready != nil {
 		close(r.ready)
@@ -70,8 +73,9 @@ func (r *relay) settled() {
 	}
 }
 
-// want starts or updates the relay of key, which another node owns. It returns a channel that is
-// closed when the follow has succeeded or failed, or nil if there is nothing to wait for.
+// want starts or updates the relay of a key that another node owns. It returns a channel that is
+// closed when the owner has confirmed the relay or the request has failed. It returns nil if there
+// is nothing to wait for.
 func (c *Cluster) want(key string) <-chan struct{} {
 	s := c.relays.of(key)
 	s.mu.Lock()
@@ -108,8 +112,8 @@ func (c *Cluster) want(key string) <-chan struct{} {
 	return r.ready
 }
 
-// ask follows key at owner over l. If l is nil or down, the key is followed when the link comes up.
-// The caller must hold the shard's lock.
+// ask requests the messages of key from the given owner, over the link l. If l is nil or down, the
+// request is sent when the link comes up. The caller must hold the shard's lock.
 func (c *Cluster) ask(r *relay, key, owner string, l *link.Link) {
 	if r.owner != "" {
 		c.Stats.Refollowed.Add(1)
@@ -126,7 +130,7 @@ func (c *Cluster) ask(r *relay, key, owner string, l *link.Link) {
 	}
 }
 
-// follow relays keys from their current owners.
+// follow starts or updates the relay of each given key, unless this node owns the key.
 func (c *Cluster) follow(keys []string) {
 	for _, key := range keys {
 		if !c.Owns(key) {
@@ -135,7 +139,8 @@ func (c *Cluster) follow(keys []string) {
 	}
 }
 
-// followAll follows again all relayed keys of the peer of l, after the link has come up.
+// followAll repeats the request for messages for every relayed key that the peer of l owns. It is
+// called when the link has come up.
 func (c *Cluster) followAll(l *link.Link) {
 	name := l.Name()
 	c.relays.each(func(_ *relayShard, key string, r *relay) {
@@ -145,7 +150,8 @@ func (c *Cluster) followAll(l *link.Link) {
 	})
 }
 
-// unfed marks all relays from the named node as not live. It is called when the link goes down.
+// unfed records that the named node no longer sends the messages of any relayed key. It is called
+// when the link to that node goes down.
 func (c *Cluster) unfed(name string) {
 	c.relays.each(func(_ *relayShard, _ string, r *relay) {
 		if r.owner == name {
@@ -196,8 +202,8 @@ func (c *Cluster) endRelays(ctx context.Context) {
 	}
 }
 
-// followed handles the named node's confirmation that it will send all messages of key with an ID
-// above released.
+// followed handles the named node's confirmation of a relay. The argument "released" is the last
+// message ID that the node had emitted for key. The node will send all messages with a higher ID.
 func (c *Cluster) followed(name, key string, released int64) {
 	s := c.relays.of(key)
 	s.mu.Lock()

@@ -11,13 +11,13 @@ import (
 // broken before the notification was written.
 const keepStrays = 5 * time.Second
 
-// maxStrays limits the keys that are remembered while their owners cannot be notified. For further
-// keys, the owner finds the messages at the next push to the key, or subscribers get them when they
-// resume.
+// maxStrays limits the number of keys that are remembered while their owners cannot be notified.
+// Beyond the limit, owners are not notified. They then find the stored messages at the next push to
+// the key, or subscribers get the messages when they resume.
 const maxStrays = 1 << 16
 
-// strays holds the keys that this node appended to without owning them, until their owners have
-// been notified.
+// strays holds the keys for which this node stored messages although another node owns them. A key
+// is kept until its owner has been notified.
 type strays struct {
 	mu   sync.Mutex
 	keys map[string]told
@@ -30,8 +30,9 @@ type told struct {
 	at    time.Time
 }
 
-// report asks the owners of keys to read the messages that this node appended from the store.
-// Unreachable owners are asked when their link comes up.
+// report notifies the owners of the given keys that this node has stored messages for them, so that
+// the owners read these messages from the store. An unreachable owner is notified when its link
+// comes up.
 func (c *Cluster) report(keys []string) {
 	if len(keys) == 0 {
 		return
@@ -48,16 +49,16 @@ func (c *Cluster) report(keys []string) {
 	c.tellOwners("")
 }
 
-// reportAgain sends the pending notifications. It also repeats those for the named node, whose link
-// has just come up.
+// reportAgain sends the pending notifications to the owners of keys. It also repeats the recent
+// notifications to the named node, whose link has just come up.
 func (c *Cluster) reportAgain(name string) {
 	c.strays.mu.Lock()
 	defer c.strays.mu.Unlock()
 	c.tellOwners(name)
 }
 
-// tellOwners sends the pending notifications, and repeats those for the node named again. The
-// caller must hold strays.mu.
+// tellOwners sends the pending notifications to the owners of keys. If the argument is the name of
+// a node, the notifications already sent to that node are repeated. The caller must hold strays.mu.
 func (c *Cluster) tellOwners(again string) {
 	v, now := c.view.Load(), time.Now()
 	of := map[string][]string{}

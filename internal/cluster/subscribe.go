@@ -32,10 +32,10 @@ func (c *Cluster) Near(key string) bool {
 	return true
 }
 
-// Approach makes this node receive the new messages of key, if that is possible before ctx ends. It
-// may block until then. It returns a *message.WrongNode if another node owns key and relaying is
-// off. After any other error the caller may still subscribe, but until Near is true, stored
-// messages arrive late and unstored ones are lost.
+// Approach makes this node start receiving the new messages of key. It may block until ctx ends. It
+// returns a *message.WrongNode if another node owns key and relaying is off. After any other error,
+// the caller may still subscribe. However, until Near returns true, stored messages then arrive
+// late and unstored ones are lost.
 func (c *Cluster) Approach(ctx context.Context, key string) error {
 	if c.Owns(key) {
 		return c.hub.Load(ctx, key)
@@ -47,8 +47,8 @@ func (c *Cluster) Approach(ctx context.Context, key string) error {
 		select {
 		case <-ready:
 		case <-ctx.Done():
-			// Future messages will have IDs above the last one that is stored now, no matter when
-			// the owner starts to send them.
+			// The owner has not confirmed the relay in time, so start from the last stored message.
+			// All future messages have higher IDs, no matter when the owner starts to send them.
 			after, cancel := context.WithTimeout(context.WithoutCancel(ctx), c.cfg.StoreTimeout)
 			defer cancel()
 			return cmp.Or(c.hub.Load(after, key), ctx.Err())

@@ -8,11 +8,12 @@ import (
 	"gopush/internal/cluster/link"
 )
 
-// ErrNotReached means that a node is not admitted because the other nodes cannot reach it or it
-// cannot reach them, although they do not refuse it.
+// ErrNotReached means that a node is not admitted to the cluster because connections between it and
+// the other nodes fail in at least one direction. The other nodes do not refuse the node.
 var ErrNotReached = errors.New("nodes do not reach each other")
 
-// stance is the state of the relation between another node and this one.
+// stance describes whether another node accepts this node, and whether the two can reach each
+// other.
 type stance uint8
 
 const (
@@ -36,13 +37,13 @@ type opinion struct {
 // linked reports whether the two nodes accept each other as members of the same cluster.
 func (o opinion) linked() bool { return o.stance == accepts || o.stance == unreached }
 
-// verdict returns nil if the node self may own keys, and otherwise the reason why not. joined means
-// that self already owns keys. The rules are:
+// verdict returns nil if this node may own keys, and otherwise the reason why not. The argument
+// "self" is this node's name, and "joined" is true if it already owns keys. The rules are:
 //
 //   - If any node owns keys, the opinions of nodes without keys are ignored.
 //   - A node without keys is kept out if any node that owns keys refuses it.
-//   - Otherwise the larger side wins: self and the nodes that accept it, against the nodes that
-//     refuse it. In a tie, the side with the lowest name wins.
+//   - Otherwise the larger side wins. One side is this node and the nodes that accept it; the other
+//     side is the nodes that refuse it. In a tie, the side with the name that sorts first wins.
 //   - A node without keys is also kept out if more nodes fail to reach it than reach it, or if the
 //     nodes that it cannot reach outnumber itself and its linked nodes.
 func verdict(self string, joined bool, others []opinion) error {
@@ -53,7 +54,8 @@ func verdict(self string, joined bool, others []opinion) error {
 	return reach(others)
 }
 
-// withASay returns the nodes whose opinion counts.
+// withASay returns the opinions that count for admission. If this node or any responding node owns
+// keys, only the opinions of nodes that own keys count. Otherwise all opinions count.
 func withASay(joined bool, others []opinion) (all []opinion) {
 	for _, o := range others {
 		joined = joined || o.joined && o.stance != silent && o.stance != absent
@@ -66,7 +68,8 @@ func withASay(joined bool, others []opinion) (all []opinion) {
 	return all
 }
 
-// refusal returns the reason for refusing self if the nodes that refuse it win, and otherwise nil.
+// refusal weighs the nodes that refuse this node against those that accept it, by the rules of
+// verdict. It returns the reason for the refusal if the refusing side wins, and otherwise nil.
 func refusal(self string, joined bool, others []opinion) error {
 	var why error
 	against, lowestAgainst := 0, ""
@@ -97,17 +100,18 @@ func refusal(self string, joined bool, others []opinion) error {
 	return why
 }
 
-// givesUpLast reports whether the node self, which owns keys and is refused because of why, should
-// wait for the refusing nodes to give up their keys first. This keeps one node serving when all
-// nodes refuse each other, for example because each was given a different secret. A node with a
-// different store does not wait, because the other nodes would not find what it stores meanwhile.
+// givesUpLast reports whether this node, which owns keys but is refused, should wait for the
+// refusing nodes to give up their keys first. Waiting keeps one node serving when all nodes refuse
+// each other, for example because each was given a different secret. The node whose name sorts
+// first is the one that waits. A node that is refused for different settings, such as another
+// store, never waits, because the other nodes would not find the messages that it stores meanwhile.
 func givesUpLast(self string, why error, others []opinion) bool {
 	isLower := func(o opinion) bool { return o.joined && o.stance == refuses && o.name < self }
 	return !errors.Is(why, link.ErrDiffers) && !slices.ContainsFunc(others, isLower)
 }
 
-// reach returns an error if too many nodes cannot reach this node, or it cannot reach too many of
-// them.
+// reach returns an error that wraps ErrNotReached if too many other nodes cannot reach this node,
+// or if this node cannot reach too many of them. See verdict for the thresholds.
 func reach(others []opinion) error {
 	count := map[stance]int{}
 	why := map[stance]error{}

@@ -11,18 +11,18 @@ import (
 
 // view is an immutable snapshot of the nodes and of the assignment of keys to them.
 //
-// It has two rings. The ring homes contains all registered nodes, including comet processes of
-// gopush-cluster; web processes of gopush-cluster route clients and pushes by it. Comet processes
-// cannot order or store messages for gopush, so the field ring holds a second ring with only the
-// gopush nodes, which determines the owner of a key. Without comet processes, the two rings are the
-// same.
+// A view has two hash rings. The field "homes" is the ring of all registered nodes, including comet
+// processes of gopush-cluster. Web processes of gopush-cluster route clients and pushes by that
+// ring. The field "ring" is the ring of only the gopush nodes, and determines the owner of a key.
+// It is needed because comet processes cannot order or store messages for gopush. Without comet
+// processes, the two rings are the same.
 type view struct {
 	nodes []Node                // all registered nodes, including comet processes
-	homes *ring.Ring            // ring of nodes; nil if none is known
+	homes *ring.Ring            // ring of all registered nodes; nil if no node is known
 	peers []Node                // the gopush nodes
-	ring  *ring.Ring            // ring of peers; nil if none is known
-	self  string                // this node's name, if it is one of peers
-	links map[string]*link.Link // to the other peers
+	ring  *ring.Ring            // ring of the gopush nodes; nil if none is known
+	self  string                // this node's name if it is in the ring, otherwise ""
+	links map[string]*link.Link // links to the other gopush nodes, by name
 }
 
 // owner returns the name of the gopush node that orders and stores the messages of key, or "" if no
@@ -82,12 +82,14 @@ func (c *Cluster) tellOwning(v *view) {
 	}
 }
 
-// see updates the view to contain nodes. An empty list is ignored, and the previous view stays.
+// see replaces the view with one that contains the given nodes. An empty list is ignored, and the
+// previous view stays.
 func (c *Cluster) see(ctx context.Context, nodes []Node) {
 	c.seeing.Lock()
 	defer c.seeing.Unlock()
 	if len(nodes) == 0 {
-		// otherwise an empty list is normal: this node was the last, or is the first
+		// Warn only if this node has joined. Otherwise an empty list is normal, because this node
+		// was the last to leave or is the first to start.
 		if c.joined.Load() {
 			c.cfg.Log.Warn("the registry knows no node: what was known of them holds", "nodes", names(c.Nodes()))
 		}
@@ -125,8 +127,9 @@ func (c *Cluster) replace(before, v *view) {
 func (c *Cluster) newView(before *view, nodes []Node) *view {
 	v := &view{nodes: slices.Clone(nodes), links: map[string]*link.Link{}}
 	v.peers = slices.DeleteFunc(slices.Clone(nodes), func(n Node) bool { return n.Legacy })
-	// This node was the last gopush node. Processes of gopush-cluster that have not noticed its
-	// departure still send it messages to store.
+	// If no gopush node is left, this node was the last one. Keep it as the owner, because
+	// processes of gopush-cluster that have not noticed its departure still send it messages to
+	// store.
 	if len(v.peers) == 0 {
 		v.peers = before.peers
 	}
@@ -145,7 +148,7 @@ func (c *Cluster) newView(before *view, nodes []Node) *view {
 	return v
 }
 
-// rings returns the rings of v's nodes and of its peers.
+// rings returns the hash ring of all registered nodes and the hash ring of only the gopush nodes.
 func (v *view) rings() (homes, owners *ring.Ring) {
 	homes = ring.New(weighted(v.nodes))
 	switch {
@@ -157,8 +160,9 @@ func (v *view) rings() (homes, owners *ring.Ring) {
 	return homes, ring.New(weighted(v.peers))
 }
 
-// peersOf returns the nodes to link with: all nodes in lists and in a static registry's list,
-// except this one. If a name occurs twice, the first entry provides the addresses.
+// peersOf returns the nodes to which this node needs links: those in the given lists and those in
+// the list of a static registry, except this node. If a name occurs twice, the first entry provides
+// the addresses.
 func (c *Cluster) peersOf(lists ...[]Node) (peers []link.Peer) {
 	if p, ok := c.cfg.Registry.(Pulse); ok {
 		lists = append(lists, p.Listed())
@@ -176,12 +180,13 @@ func (c *Cluster) peersOf(lists ...[]Node) (peers []link.Peer) {
 // meanwhile, so that no push fails because its new owner is not linked yet.
 const meetTime = time.Second
 
-// refusedEvery is how often meet checks for nodes that refuse this one, so that it can stop waiting
-// for them. This node cannot register while meet waits, and nodes that start together would not
-// find each other in time.
+// refusedEvery is how often Cluster.meet checks whether a new node refuses this node, in which case
+// it stops waiting for that link. It must stop early because this node cannot register during the
+// wait. Nodes that start together would otherwise not find each other in time.
 const refusedEvery = meetTime / 50
 
-// meet waits up to meetTime for the links to the nodes that are in v but not in before.
+// meet waits up to meetTime for the links to the nodes that are in the new view v but not in the
+// previous view.
 func (c *Cluster) meet(ctx context.Context, before, v *view) {
 	late, look := time.NewTimer(meetTime), time.NewTicker(refusedEvery)
 	defer late.Stop()
@@ -208,8 +213,9 @@ func (c *Cluster) meet(ctx context.Context, before, v *view) {
 	}
 }
 
-// logChange logs the differences between two views. When a process takes over from another one with
-// the same name, the list of nodes does not change.
+// logChange logs how the nodes differ between two views. It separately logs whether this process
+// has started or stopped owning keys, because the list of nodes stays the same when a process takes
+// over from another one with the same name.
 func (c *Cluster) logChange(before, v *view) {
 	if !slices.Equal(weighted(v.nodes), weighted(before.nodes)) {
 		c.cfg.Log.Info("the nodes of the cluster changed", "now", names(v.nodes), "before", names(before.nodes))
@@ -222,7 +228,8 @@ func (c *Cluster) logChange(before, v *view) {
 	}
 }
 
-// sameRing reports whether every key has the same owner and home in v as in before.
+// sameRing reports whether v assigns every key to the same nodes as the given earlier view does, in
+// both rings.
 func (v *view) sameRing(before *view) bool {
 	return v.self == before.self && slices.Equal(weighted(v.nodes), weighted(before.nodes)) && slices.Equal(weighted(v.peers), weighted(before.peers))
 }

@@ -25,7 +25,7 @@ type accepted struct {
 
 	in     input           // this group of fields is owned by the reader
 	call   []message.Push  // pushes of a call that is not complete yet
-	held   int             // size of call in bytes
+	held   int             // approximate memory size of those pushes, in bytes
 	calls  uint64          // number of calls received
 	posted channel.SinkSet // sinks that need a flush
 	asks   sync.WaitGroup  // requests in progress
@@ -39,9 +39,10 @@ type accepted struct {
 	gone   bool // the link has broken and follows nothing; guarded by sink.mu
 }
 
-// maxAsks bounds the questions of a link that are being answered: more fail. Each request of a
-// backend that revokes a token, kicks or counts subscribers asks one question, so the bound must be
-// above the number of requests that backends have in flight.
+// maxAsks limits the requests from one link that are being answered at the same time. Further
+// requests fail. Each backend request that revokes a token, kicks subscribers or counts them causes
+// one request on the link. The limit must therefore exceed the number of requests that backends
+// have in progress.
 const maxAsks = 4096
 
 // followed identifies a key or pattern that a link follows.
@@ -102,14 +103,15 @@ func (ls *Links) turnAway(ctx context.Context, in *input, err error) {
 	ls.cfg.Log.Warn("link refused; the next ones from there are only counted", facts...)
 }
 
-// servesAlone reports whether this node owns keys and has no working link. Such a node keeps out
-// the nodes that it refuses, even if their settings are the correct ones.
+// servesAlone reports whether this node owns keys and has no working link. Such a node prevents the
+// nodes that it refuses from joining, even if their settings are the correct ones.
 func (ls *Links) servesAlone() bool {
 	return ls.cfg.Self().Joined && !slices.ContainsFunc(ls.All(), (*Link).Up)
 }
 
-// proves waits one beat, and reports whether the named node has established a link since its secret
-// was refused. While the cluster's secret is being changed, nodes know two secrets and try both.
+// proves waits for one heartbeat interval, and then reports whether the named node has established
+// a link since the time when its secret was refused. That is normal while the cluster's secret is
+// being changed, because nodes then know two secrets and try both.
 func (ls *Links) proves(ctx context.Context, name string, refused time.Time) bool {
 	late := time.NewTimer(ls.cfg.Beat)
 	defer late.Stop()
@@ -135,8 +137,8 @@ func (ls *Links) add(a *accepted) {
 	ls.nudge(a.peer.Name)
 }
 
-// list adds a to ls.accepted. It closes any older link from the same process, because that process
-// has abandoned it.
+// list adds the link to ls.accepted. It closes any older link from the same peer process, because a
+// process dials again only after it has abandoned its previous link.
 func (ls *Links) list(a *accepted) {
 	ls.mu.Lock()
 	defer ls.mu.Unlock()
@@ -196,7 +198,8 @@ func (a *accepted) parse() error {
 	}
 }
 
-// flush flushes the messages that pushes have posted, and the queued receipts.
+// flush flushes the sinks to which the peer's pushes have posted messages, and sends the queued
+// receipts to the peer.
 func (a *accepted) flush() {
 	if a.posted != 0 {
 		a.links.cfg.Keys.Flush(a.posted)
@@ -280,8 +283,9 @@ func (a *accepted) greeted(text string) bool {
 // errReplaced ends a link when the same process has established a newer one.
 var errReplaced = errors.New("the node has made another link")
 
-// answerFollow replies to a follow with err, or else with released, the ID above which all messages
-// will be sent.
+// answerFollow replies to the peer's request to follow a key or pattern. If err is not nil, the
+// reply is a refusal. Otherwise the reply for a key contains the message ID in the argument
+// "released": all messages with a higher ID will be sent.
 func (a *accepted) answerFollow(f followed, released int64, err error) {
 	switch {
 	case !f.pattern && err == nil:
@@ -295,15 +299,16 @@ func (a *accepted) answerFollow(f followed, released int64, err error) {
 	}
 }
 
-// loses schedules a notice to the peer that its follow of f was dropped.
+// loses schedules a notice that tells the peer that it no longer receives the messages of the key
+// or pattern f.
 func (a *accepted) loses(f followed) {
 	a.queue.mu.Lock()
 	a.lost = append(a.lost, f)
 	a.queue.unlock()
 }
 
-// taking queues the notices of dropped follows once the queue is less than half full. The caller
-// must hold queue.mu.
+// taking queues the pending notices about keys and patterns that the peer no longer follows, as
+// long as the queue is less than half full. The caller must hold queue.mu.
 func (a *accepted) taking() {
 	for len(a.lost) > 0 && a.queue.size < a.links.cfg.MaxQueueBytes/2 {
 		f := a.lost[0]

@@ -10,18 +10,18 @@ import (
 	"gopush/internal/wire/resp"
 )
 
-// Follow asks the peer for all messages of key that it emits from now on. mid is the last ID that
-// this node emitted. The reply arrives through Handler.Followed or Handler.Refused. Following a key
-// twice is allowed and gets a second reply.
+// Follow asks the peer to send all messages of key that it emits from now on. The argument mid is
+// the last message ID of key that this node has emitted. The reply arrives through Handler.Followed
+// or Handler.Refused. Following a key twice is allowed, and the peer replies each time.
 func (l *Link) Follow(key string, mid int64) { l.tell("FOLLOW", key, strconv.FormatInt(mid, 10)) }
 
 // Unfollow cancels Follow. Messages that were already sent still arrive.
 func (l *Link) Unfollow(key string) { l.tell("UNFOLLOW", key) }
 
 // Count reports to the peer how many local connections subscribe to a followed key. The peer adds
-// them to its own subscriber count. Count may be called on every change, because it overwrites a
-// count that has not been written yet. Each follow starts with a count of 0, so the caller must
-// call Count again after each Handler.Followed.
+// the number to its own subscriber count. It is cheap to call Count on every change, because a new
+// number overwrites one that is still queued. The peer resets the number to 0 when a follow starts,
+// so the caller must call Count again after each Handler.Followed.
 func (l *Link) Count(key string, n int) { l.count("COUNT", key, n) }
 
 // FollowPattern asks the peer for the messages of all keys that it owns and that match pattern. The
@@ -77,16 +77,17 @@ func (d *dialled) tell(name string, words []string) {
 		return
 	}
 	if len(words) > 0 {
-		// a later count must be queued after this command
+		// Do not let a later count overwrite one that was queued before this command, because the
+		// peer must receive the new count after the command.
 		delete(d.counts, counted{name[0] == 'P', words[0]})
 	}
 	d.queue.addWords(command, append([]string{name}, words...)...)
 	d.queue.unlock()
 }
 
-// lock locks queue.mu for a command that cannot be rejected, and reports whether it did. If the
-// queue is too large, it closes the connection instead; the commands are then repeated on the next
-// connection.
+// lock locks queue.mu so that the caller can queue a command that must not be skipped, and reports
+// whether it took the lock. If the queue is too large, it closes the connection instead. The
+// cluster then repeats its commands on the next connection.
 func (d *dialled) lock() bool {
 	d.queue.mu.Lock()
 	if d.queue.size <= 3*d.link.links.cfg.MaxQueueBytes {

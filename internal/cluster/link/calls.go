@@ -16,15 +16,15 @@ type call struct {
 	since    time.Time
 }
 
-// calls holds the queued and sent calls in the order of their numbers. Both ends number the calls
-// by counting them.
+// calls holds the Publish calls that are queued or wait for receipts, ordered by call number. A
+// push does not carry its call number: both ends derive the number by counting calls.
 type calls struct {
 	list  []call // entries before head are unused
 	head  int
 	first uint64 // number of list[head]
 	next  uint64 // number of the next call
 	taken uint64 // calls with lower numbers were handed to the writer
-	bytes int    // total cost of the calls
+	bytes int    // total size of the calls, as the function cost computes it
 }
 
 // callBytes is the approximate memory overhead of a push that waits for its receipt.
@@ -95,8 +95,9 @@ func (l *Link) Publish(pushes []message.Push, done func([]message.Receipt)) {
 	}
 }
 
-// Start is like Publish, but only queues the pushes. They are written together with other queued
-// pushes when the caller flushes the sink that Links attached to Keys.
+// Start is like Publish, but only queues the pushes and does not wake the writer. The caller must
+// then flush the sink that New attached to Config.Keys. That flush writes all queued pushes
+// together.
 func (l *Link) Start(pushes []message.Push, done func([]message.Receipt)) {
 	if d := l.start(pushes, done); d != nil {
 		l.links.sink.soil(&d.queue)
@@ -227,7 +228,7 @@ func parseReceipt(r *message.Receipt, args [][]byte) bool {
 }
 
 // failLate fails the calls that have had no answer for twice StoreTimeout. It checks at most
-// perBeat times per beat.
+// perBeat times per heartbeat interval.
 func (d *dialled) failLate() {
 	now := time.Now()
 	if now.Sub(d.looked) < d.in.beat/perBeat {
@@ -250,8 +251,8 @@ func (d *dialled) failLate() {
 	}
 }
 
-// fail fails all pending calls and requests after the connection has ended with err. Later ones are
-// rejected.
+// fail fails all pending calls and requests after the connection has ended with err. It also makes
+// the connection reject any further calls and requests.
 func (d *dialled) fail(err error) {
 	d.queue.mu.Lock()
 	d.closed = err

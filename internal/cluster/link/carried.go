@@ -33,7 +33,8 @@ func (a *accepted) push(args [][]byte) error {
 	return nil
 }
 
-// carried is a call from the peer whose pushes are being applied.
+// carried is a Publish call that the peer has forwarded to this node, and whose pushes are being
+// applied.
 type carried struct {
 	to     *accepted
 	number uint64
@@ -41,7 +42,8 @@ type carried struct {
 	one    [1]message.Push // avoids an allocation for the usual call with one push
 }
 
-// start passes a call to the channels. If they are overloaded, it first waits for capacity.
+// start passes the pushes of a forwarded call to this node's channels. If the channels are
+// overloaded, it first waits until they have capacity.
 func (a *accepted) start(c *carried) {
 	keys := a.links.cfg.Keys
 	if keys.Crowded() {

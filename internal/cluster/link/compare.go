@@ -26,10 +26,10 @@ func (h Hello) knows(feature string) bool { return slices.Contains(h.Features, f
 // be equal on all nodes.
 var ErrDiffers = errors.New("settings differ that must be the same on all nodes of a cluster")
 
-// Differ returns an error that wraps ErrDiffers if a and b cannot be in the same cluster: one node
-// would not find what the other stores, or would accept clients that the other rejects. A value is
-// not compared if a node omits it, because the node does not know it yet or runs the previous
-// version.
+// Differ returns an error that wraps ErrDiffers if the nodes a and b cannot be in the same cluster.
+// That is the case if one node would not find the messages that the other stores, or would accept
+// clients that the other rejects. A setting is not compared if either node omits it. A node omits a
+// setting if it does not know the value yet or runs the previous version.
 func Differ(a, b Hello) error {
 	var all []string
 	differs := func(setting, ofA, ofB string) {
@@ -52,8 +52,8 @@ func Differ(a, b Hello) error {
 	return fmt.Errorf("%w: %s", ErrDiffers, strings.Join(all, "; "))
 }
 
-// Suffixes of the refusal text from a node that owns no keys. The previous version does not send
-// them.
+// A node that owns no keys appends one of these suffixes to the error text when it refuses a link.
+// Nodes of the previous version do not send them.
 const (
 	ownsNothing = " (the node that refuses owns no keys)"
 	isKeptOut   = " (the node that refuses is kept out of the cluster)"

@@ -30,12 +30,13 @@ type dialled struct {
 	queue queue
 	why   reason
 
-	calls  calls              // this group of fields is guarded by queue.mu
-	asks   map[string]*ask    // by the ID on the wire
-	asked  uint64             // number of requests sent
-	counts map[counted][]byte // the digits of each queued COUNT, for overwriting
-	closed error              // once set, calls and requests are rejected
-	going  error              // if set, close with this error once no push is pending
+	calls calls           // this group of fields is guarded by queue.mu
+	asks  map[string]*ask // by the ID on the wire
+	asked uint64          // number of requests sent, which is also the last request ID
+	// the bytes of the number in each queued COUNT, so that a newer count can overwrite them
+	counts map[counted][]byte
+	closed error // once set, calls and requests are rejected
+	going  error // if not nil, the connection is closed with this error once no push is pending
 }
 
 // reason holds the first error that was reported for the end of a connection.
@@ -79,7 +80,9 @@ func (d *dialled) setPeer(h hello) {
 // largest returns the size of the largest payload allowed on the link.
 func (d *dialled) largest() int { return int(max(d.most.Load(), d.link.links.maxBytes.Load())) }
 
-// taking is called before the writer takes the queued data. The caller must hold queue.mu.
+// taking is called just before the writer takes the queued data. It records that the queued calls
+// may now reach the peer, and that the queued counts can no longer be overwritten. The caller must
+// hold queue.mu.
 func (d *dialled) taking() {
 	d.calls.taken = d.calls.next
 	clear(d.counts)
@@ -91,8 +94,9 @@ func (d *dialled) close(err error) {
 	d.conn.Close()
 }
 
-// closeAnswered closes the connection as soon as no push waits for its receipt. That is immediately
-// if none is pending, and at the latest when all have timed out.
+// closeAnswered closes the connection as soon as no push waits for its receipt. If no push is
+// pending, it closes the connection immediately. Otherwise the connection is closed at the latest
+// when all pending pushes have timed out.
 func (d *dialled) closeAnswered(err error) {
 	d.queue.mu.Lock()
 	d.going = err
@@ -123,8 +127,9 @@ func (d *dialled) run(ctx context.Context) error {
 	return converse(ctx, ls, &d.queue, &d.in, &d.why, beatFrame(command, "BEAT"), d.read)
 }
 
-// converse runs the writer of q and calls read, until one of them fails or ctx ends. It then writes
-// the remaining data for at most one second, and returns the reason for the end.
+// converse runs the writer of q and the given read function until one of them fails or ctx ends. It
+// then allows up to one second for writing the remaining data, and returns the reason why the
+// connection ended.
 func converse(ctx context.Context, ls *Links, q *queue, in *input, why *reason, beat []byte, read func() error) error {
 	var wg sync.WaitGroup
 	wg.Go(func() {

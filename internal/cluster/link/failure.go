@@ -18,7 +18,8 @@ type failure struct {
 func (f *failure) Error() string { return f.text }
 func (f *failure) Unwrap() error { return f.is }
 
-// fails returns a failure with the formatted text that wraps is.
+// fails returns an error whose text is built from format and args. The error wraps the first
+// argument, so that errors.Is finds that argument although its text is not included.
 func fails(is error, format string, args ...any) error {
 	return &failure{fmt.Sprintf(format, args...), is}
 }

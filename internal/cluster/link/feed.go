@@ -15,15 +15,16 @@ const (
 	// maxFeeds limits concurrent calls of FeedClient per link; further calls wait. Older nodes
 	// answer only 32 requests at once.
 	maxFeeds = 16
-	// feedTime limits each of three steps: waiting for a slot, crossing the link, and reaching the
-	// client. SDKs give up after 5 s.
+	// feedTime limits each of the three steps of FeedClient: waiting until fewer than maxFeeds
+	// calls are in progress, crossing the link, and delivering the commands to the client's
+	// connection. The total must stay below the 5 s after which client SDKs give up.
 	feedTime = time.Second
 )
 
-// FeedClient forwards commands that arrived at this node from a client that is connected to the
-// peer. It reports whether the peer has the client's session. It returns an error if the peer is
-// unreachable, does not answer within three seconds, or does not support the feature. Errors never
-// contain the session, which is the client's secret.
+// FeedClient forwards a client's commands to the peer. It is used when the client is connected to
+// the peer but has sent the commands to this node. It reports whether the peer has the client's
+// session. It returns an error if the peer is unreachable, does not answer within three seconds, or
+// does not support the feature. Errors never contain the session, which is the client's secret.
 func (l *Link) FeedClient(ctx context.Context, session, commands []byte) (found bool, err error) {
 	if len(commands) > MaxFeed {
 		return false, fmt.Errorf("%w: commands of %d bytes, the limit is %d", message.ErrTooLarge, len(commands), MaxFeed)
@@ -39,7 +40,8 @@ func (l *Link) FeedClient(ctx context.Context, session, commands []byte) (found 
 	if h, _ := l.Hello(); !h.knows(canFeed) {
 		return false, fmt.Errorf("node %s takes no commands of clients from other nodes", l.name)
 	}
-	// keep the slot while the peer works on the request, even if the client has left
+	// Ignore the cancellation of ctx. The call must count towards maxFeeds as long as the peer
+	// works on it, even if the client has left.
 	ctx, cancel = context.WithTimeout(context.WithoutCancel(ctx), 2*feedTime)
 	defer cancel()
 	n, err := l.askNumbers(ctx, 1, "FEED", string(session), string(commands))

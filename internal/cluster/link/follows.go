@@ -8,11 +8,12 @@ import (
 	"gopush/internal/channel"
 )
 
-// maxWorkers limits the groups that are worked on at once. A follow may wait for a round trip to
-// the store, and the channels combine concurrent reads into batches.
+// maxWorkers limits the number of groups whose operations run at the same time. The limit is high
+// because following a key may wait for a round trip to the store, and the channels combine
+// concurrent reads into batches.
 const maxWorkers = 512
 
-// op is an operation on a group.
+// op is an operation on a group, which is the set of links that follow one key or pattern.
 type op struct {
 	link   *accepted
 	what   opKind
@@ -72,7 +73,9 @@ func (s *sink) ask(f followed, o op) {
 	}
 }
 
-// refuseEmpty replies with an error if o is a follow that has no group, as for the empty key.
+// refuseEmpty handles an operation for which no group exists or can be created, for example because
+// the key is empty. If the operation is a follow request, it replies with an error. Other
+// operations are ignored.
 func (s *sink) refuseEmpty(f followed, o op) {
 	if o.what == opFollow {
 		o.link.answerFollow(f, 0, fmt.Errorf("there is no empty key"))
@@ -148,8 +151,9 @@ func (s *sink) rest(ref uint32, g *group) {
 	}
 }
 
-// perform performs o. The caller owns g.work, so other goroutines can only post to the group or
-// drop its members meanwhile.
+// perform executes the operation o on the group g. The caller must have set g.work, which excludes
+// other operations. Meanwhile, other goroutines can only post messages to the group or drop its
+// members.
 func (s *sink) perform(ctx context.Context, ref uint32, g *group, o op) {
 	switch o.what {
 	case opFollow:
@@ -218,10 +222,12 @@ func (s *sink) unsubscribe(ch *channel.Channel) {
 	}
 }
 
-// join adds a to the group, unless again says that it is already a member. It confirms the follow,
-// and then sends the messages that were emitted meanwhile. It reports whether a is now a member.
-// That is not the case if the link has broken, or if the follow was dropped meanwhile and the peer
-// must repeat it.
+// join completes a follow request. It adds the link to the group, confirms the request, and then
+// sends the messages that were emitted during the setup. If the argument "again" is true, the link
+// was already a member, and join only confirms the request.
+//
+// join reports whether the link is now a member. It returns false if the link has broken, or if the
+// follow was dropped during the setup and the peer must repeat it.
 func (s *sink) join(g *group, a *accepted, ch *channel.Channel, released int64, again bool) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -237,7 +243,7 @@ func (s *sink) join(g *group, a *accepted, ch *channel.Channel, released int64, 
 	}
 	a.answerFollow(followed{g.name, g.pattern}, released, nil)
 	if again {
-		return true // as a member, a has already received the held messages
+		return true // the link was already a member, so it has received the held messages
 	}
 	g.members = append(g.members, member{link: uint32(a.number)})
 	at := &g.members[len(g.members)-1]
@@ -264,7 +270,8 @@ func (s *sink) unfollow(g *group, o op) {
 	s.release(g, ch, int64(n))
 }
 
-// release removes the subscription and the subscriber count of a former member from the channel.
+// release cleans up after a link has left the group. It updates the channel's count of remote
+// subscribers, and undoes the subscription that was made for the link.
 func (s *sink) release(g *group, ch *channel.Channel, count int64) {
 	if count > 0 {
 		s.weigh(g, ch)
@@ -272,7 +279,7 @@ func (s *sink) release(g *group, ch *channel.Channel, count int64) {
 	s.unsubscribe(ch)
 }
 
-// count records the number of subscribers on a member's node.
+// count records how many subscribers the peer of o.link has for the group's key or pattern.
 func (s *sink) count(g *group, o op) {
 	s.mu.Lock()
 	i := g.find(o.link.number)

@@ -79,7 +79,8 @@ func number(b []byte) (v int64, ok bool) {
 	return v, len(digits) > 0
 }
 
-// numbers parses words into values, and reports whether all of them were numbers.
+// numbers parses the leading words as decimal numbers, one for each pointer in values. It reports
+// whether all of these words were valid numbers.
 func numbers(words [][]byte, values ...*int64) bool {
 	for i, v := range values {
 		n, ok := number(words[i])

@@ -9,8 +9,8 @@ import (
 
 // group is the set of links that follow one key or pattern.
 type group struct {
-	name    string           // "": the group is not in use
-	channel *channel.Channel // nil: not known yet
+	name    string           // the key or pattern; "" if the group is not in use
+	channel *channel.Channel // the channel of the key or pattern; nil if not known yet
 	members []member
 	work    *work // running and queued operations; nil if the group is idle
 	pattern bool
@@ -107,11 +107,11 @@ type work struct {
 	joiner *accepted          // the link whose follow is being set up; may be nil
 	held   []*message.Message // messages emitted during the setup
 	bytes  int                // payload bytes in held
-	lost   bool               // held overflowed or the key was dropped; the peer must follow again
+	lost   bool               // too many messages were held, or the key was dropped; the peer must follow again
 }
 
-// maxHeld limits the messages that are held while a follow is being set up. If it is exceeded, the
-// peer must follow again.
+// maxHeld limits the number of messages that are buffered for a peer while its request to follow a
+// key or pattern is being processed. If the limit is exceeded, the peer must repeat the request.
 const maxHeld = 4096
 
 // hold keeps m for the link whose follow is being set up.
@@ -124,10 +124,11 @@ func (w *work) hold(m *message.Message, mostBytes int) {
 	}
 }
 
-// begin starts to hold emitted messages for a.
+// begin starts to buffer emitted messages for the given link, whose follow is being set up.
 func (w *work) begin(a *accepted) { w.joiner, w.held, w.bytes, w.lost = a, nil, 0, false }
 
-// end stops holding messages. It returns those emitted since begin, and whether any were lost.
+// end stops buffering messages. It returns the messages emitted since the call to begin, and
+// reports whether any were lost.
 func (w *work) end() (held []*message.Message, lost bool) {
 	held, lost = w.held, w.lost
 	w.joiner, w.held, w.bytes, w.lost = nil, nil, 0, false

@@ -8,27 +8,28 @@ import (
 )
 
 // Handler receives the events of the links to this node's peers. The name argument is the peer's
-// name. The goroutine that reads a link calls the methods in the order of arrival, so calls for
-// different peers are concurrent. The methods must not block for long: meanwhile nothing from the
-// peer is read, including its answers, and a silent peer is not detected.
+// name. The goroutine that reads a link calls the methods in the order in which the events arrive.
+// Calls for different peers are concurrent. The methods must not block for long: while one runs,
+// nothing is read from the peer, not even answers, and a silent peer is not detected.
 type Handler interface {
-	// Up is called when a link comes up. Nothing is followed on it yet. Down is called before the
-	// next Up.
+	// Up is called when a link comes up. The new link follows no keys or patterns yet. Two calls of
+	// Up for the same peer always have a call of Down between them.
 	Up(l *Link, h Hello)
-	// Down is called when a link that was up goes down. All its follows have ended. Links dials the
-	// node again if it is still a peer.
+	// Down is called when a link that was up goes down. The link no longer follows any key or
+	// pattern. The node is dialled again if it is still a peer.
 	Down(name string, err error)
-	// Missed is called when nothing has arrived for n beats. After three beats the link is down.
-	// Missed continues to be called, with a growing n, for each beat in which the peer is
-	// unreachable, so a handler that counts missed beats need not check Link.Up.
+	// Missed is called when nothing has arrived from the peer for n heartbeat intervals. After
+	// three intervals, the link is down. While the peer stays unreachable, Missed is still called
+	// once per interval with a growing n, so the handler need not check Link.Up.
 	Missed(name string, n int)
 	// Greeted is called when the peer's Hello has changed.
 	Greeted(name string, h Hello)
 	// Left is called when the peer is leaving. It owns no keys from now on.
 	Left(name string)
 
-	// Followed confirms Link.Follow. released is the last ID that the peer had emitted for key. All
-	// messages above it will be sent.
+	// Followed is called when the peer confirms Link.Follow. The argument "released" is the last
+	// message ID that the peer had emitted for key. The peer will send all messages with a higher
+	// ID.
 	Followed(name, key string, released int64)
 	// Refused is called when the peer rejects Link.Follow. If the peer's error wrapped an error of
 	// package message or channel, err wraps it too.
@@ -56,7 +57,7 @@ type Handler interface {
 }
 
 // Keys handles the requests of other nodes. It acts only on this node and never forwards a request.
-// All following nodes together are a single sink of this node's channels.
+// This node's channels see all nodes that follow keys as a single channel.Sink.
 type Keys interface {
 	Attach(s channel.Sink) channel.SinkID
 
@@ -67,14 +68,19 @@ type Keys interface {
 	Crowded() bool
 	Admit()
 
-	// FollowFor subscribes sink to key for another node, whose last emitted ID is mid. All messages
-	// above released will be posted, possibly before FollowFor returns. Earlier messages are
-	// already in the store, or were unstored. FollowFor may block to read the store, until ctx
-	// ends. ref and spare are as in channel.Hub.Subscribe. The error may wrap an error of package
-	// message or channel.
+	// FollowFor subscribes sink to key on behalf of another node. The argument mid is the last
+	// message ID of key that the other node has emitted. The argument "spare" and the result "ref"
+	// are as in channel.Hub.Subscribe.
 	//
-	// Each call must be undone by one UnfollowFor. A follow does not count as a subscriber; Weigh
-	// sets the number of subscribers behind it.
+	// The result "released" is a message ID. All messages with a higher ID will be posted to sink,
+	// possibly before FollowFor returns. All earlier messages are already in the store, or were
+	// unstored.
+	//
+	// FollowFor may block until ctx ends, in order to read the store. Its error may wrap an error
+	// of package message or channel.
+	//
+	// Each call must be undone by one call of UnfollowFor. The subscription does not count as a
+	// subscriber; use Weigh to set the number of subscribers on the other nodes.
 	FollowFor(ctx context.Context, sink channel.SinkID, key string, mid int64, spare uint32) (c *channel.Channel, ref uint32, released int64, err error)
 	// UnfollowFor undoes one call of FollowFor.
 	UnfollowFor(sink channel.SinkID, c *channel.Channel)
@@ -82,8 +88,8 @@ type Keys interface {
 	// each node that follows the pattern.
 	SubscribePattern(sink channel.SinkID, pattern string, spare uint32) (c *channel.Channel, ref uint32, err error)
 	UnsubscribePattern(sink channel.SinkID, c *channel.Channel)
-	// Weigh sets the total number of connections on other nodes that subscribe to c through sink. c
-	// is the channel of a key or a pattern.
+	// Weigh sets the total number of connections on other nodes that subscribe through sink to the
+	// channel c, which may belong to a key or a pattern.
 	Weigh(sink channel.SinkID, c *channel.Channel, n int)
 
 	// Kick closes this node's own connections that subscribe to key, and returns their number. See

@@ -75,7 +75,8 @@ func (ls *Links) selfAs(visitor bool) []byte {
 	return text
 }
 
-// news returns this node's encoded Hello, and reports whether it has changed since the handshake.
+// news returns this node's encoded Hello, and reports whether it differs from the Hello that was
+// sent in the connection's handshake.
 func (ls *Links) news(in *input) (text string, changed bool) {
 	now := ls.self()
 	return string(now), !bytes.Equal(now, in.said)
@@ -231,7 +232,8 @@ func refused(is error, code, format string, args ...any) *refusalError {
 	return &refusalError{is: is, code: code, text: fmt.Sprintf(format, args...)}
 }
 
-// refuse is like refused, but adds a suffix that tells the peer if this node owns no keys.
+// refuse is like the function refused. If this node owns no keys, it also appends a suffix to the
+// error text that tells the peer so.
 func (ls *Links) refuse(is error, code, format string, args ...any) *refusalError {
 	r := refused(is, code, format, args...)
 	switch self := ls.cfg.Self(); {
@@ -243,7 +245,7 @@ func (ls *Links) refuse(is error, code, format string, args ...any) *refusalErro
 	return r
 }
 
-// to notes which node is refused.
+// to records the name of the refused node in r, and returns r.
 func (r *refusalError) to(peer string) *refusalError {
 	r.peer = peer
 	return r
@@ -280,8 +282,8 @@ func (in *input) say(kind byte, words ...string) error {
 	return err
 }
 
-// due reads one frame, which must arrive completely before the deadline. The frame must begin with
-// word and have n elements in total, or any number if n is 0.
+// due reads the next handshake frame, which must arrive completely before the deadline. The frame's
+// first element must equal the given word. The frame must have n elements in total, unless n is 0.
 func (in *input) due(word string, n int) ([][]byte, error) {
 	for {
 		if err := in.refusedBy(); err != nil {
@@ -340,7 +342,8 @@ func (in *input) refusedBy() error {
 	case "DIFFERS":
 		return &exclusion{&failure{rest, ErrDiffers}, joined, keptOut}
 	}
-	// the text contains our nonce, so each attempt would be logged as a new error
+	// The server's error text repeats this node's nonce and so differs each time. Replace it with a
+	// fixed text, or each attempt would be logged as a new error.
 	if strings.HasPrefix(rest, "unknown command") {
 		return fmt.Errorf("%w: this server is in no cluster: %s", errHandshake, noRegistryHint)
 	}

@@ -12,10 +12,11 @@ import (
 )
 
 const (
-	readBytes   = 64 << 10 // normal size of the read buffer
-	minRead     = 16 << 10 // a smaller buffer came from the caller of Accept and is replaced
-	missedBeats = 3        // a link is down after this many beats without input
-	perBeat     = 4        // periodic checks per beat
+	readBytes = 64 << 10 // normal size of the read buffer
+	// a buffer below this size, which can only come from the caller of Accept, is replaced
+	minRead     = 16 << 10
+	missedBeats = 3 // a link is down after this many beats without input
+	perBeat     = 4 // periodic checks per beat
 )
 
 var (
@@ -40,8 +41,8 @@ type input struct {
 	args       [][]byte
 	deadline   time.Time // current read deadline of conn
 	said       []byte    // the Hello that this node sent in the handshake
-	visits     bool      // this end only checks which process answers
-	bond       bond      // what the handshake proved
+	visits     bool      // the connection only checks which process answers, and will not become a link
+	bond       bond      // the parties and the secret that the handshake established
 	quiet      int       // consecutive reads that timed out, each after beat/perBeat
 }
 
@@ -58,9 +59,12 @@ func (in *input) next() ([][]byte, error) {
 	return args, nil
 }
 
-// fill reads the available input, and waits at most beat/perBeat for it. The error is errEnded,
-// wraps errSilent, or comes from the connection. Missed beats are counted by reads that time out,
-// not by the clock, because this process may have been suspended.
+// fill reads the available input into the buffer, and waits at most beat/perBeat for some to
+// arrive. It returns errEnded if the peer has closed the connection, an error that wraps errSilent
+// if the peer has been silent for too long, or the connection's error.
+//
+// Silence is measured by counting reads that time out. The clock would be misleading, because this
+// process may have been suspended.
 func (in *input) fill() error {
 	in.makeRoom()
 	now := time.Now()

@@ -2,9 +2,13 @@ package link
 
 import "sync"
 
-// jobs is a FIFO queue of the groups that have queued operations. Above maxJobs, a link that adds a
-// job is not read until the queue shrinks. Jobs from other sources are bounded by the number of
-// follows.
+// jobs is a FIFO queue of the numbers of those groups that have operations waiting for a worker. A
+// group is the set of links that follow one key or pattern.
+//
+// Adding a job never blocks. To bound the queue, the goroutine that reads a link calls admit after
+// it adds a job, and so stops reading while the queue holds more than maxJobs. Other goroutines add
+// a job only when they remove a link from a group, so the number of existing follows bounds their
+// jobs.
 type jobs struct {
 	mu     sync.Mutex
 	filled sync.Cond

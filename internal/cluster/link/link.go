@@ -27,8 +27,9 @@ const Command = "GOPUSH.LINK"
 type Config struct {
 	Keys    Keys    // handles the requests of other nodes
 	Handler Handler // receives the events of dialled links
-	Secret  []byte  // cluster.secret. Without it every link is refused. See SetSecrets
-	Old     []byte  // cluster.old_secret, which is also accepted; may be nil
+	// Secret is the setting cluster.secret. Without it, every link is refused. See SetSecrets.
+	Secret []byte
+	Old    []byte // cluster.old_secret, which is also accepted; may be nil
 	// Self describes this node to other nodes. Name and Instance must never change. Call Announce
 	// after other changes.
 	Self func() Hello
@@ -44,12 +45,13 @@ type Config struct {
 	// Roots returns the trusted CAs for peers' certificates, and is called for each connection. If
 	// it is nil, TLS.RootCAs is used.
 	Roots func() *x509.CertPool
-	// Dial opens connections to peers. The default is plain TCP.
+	// Dial connects to a peer's address. The default uses plain TCP.
 	Dial func(ctx context.Context, addr string) (net.Conn, error)
-	// MaxMessageBytes defaults to 1 MiB. A message from a peer that exceeds it by more than 64 KiB
-	// ends the link.
+	// MaxMessageBytes is the maximum payload size, 1 MiB by default. The link is closed if a
+	// message from a peer exceeds the maximum by more than 64 KiB.
 	MaxMessageBytes int
-	// StoreTimeout defaults to 2 s. A push fails if its answer takes twice as long.
+	// StoreTimeout is the timeout of the store, 2 s by default. A forwarded push fails if the peer
+	// does not answer within twice this time.
 	StoreTimeout time.Duration
 	// MaxQueueBytes limits the queue of one link in each direction. The default is 64 MiB.
 	MaxQueueBytes int
@@ -73,9 +75,9 @@ type Hello struct {
 	Admin    []string `json:"admin,omitempty"` // HOST:PORT addresses, as in cluster.Node
 	TCP      []string `json:"tcp,omitempty"`
 	WS       []string `json:"ws,omitempty"`
-	Joined   bool     `json:"joined"` // ready to own keys, and has not left
-	// KeptOut means that nodes that own keys refuse this node. It is sent only as part of a
-	// refusal.
+	Joined   bool     `json:"joined"` // the node is ready to own keys and has not left
+	// KeptOut means that the sender is refused by nodes that own keys. It is not part of the JSON;
+	// a peer learns it only from the error text when the sender refuses a link.
 	KeptOut bool `json:"-"`
 
 	// Auth is the auth setting. It is empty for a node of the previous version, which also omits
@@ -89,8 +91,8 @@ type Hello struct {
 
 	// Only nodes with a static registry set the next two fields. Nodes of earlier versions never
 	// set them.
-	ListWeight int      `json:"list_weight,omitempty"` // its weight in its own list
-	Owners     []string `json:"owners,omitempty"`      // the nodes in its ring
+	ListWeight int      `json:"list_weight,omitempty"` // the sender's weight in its own static list
+	Owners     []string `json:"owners,omitempty"`      // names of the nodes in the sender's ring
 
 	// Features lists the supported extensions of the protocol. Links sets it.
 	Features []string `json:"features,omitempty"`
@@ -115,8 +117,8 @@ type Links struct {
 	sink     *sink  // set by New, never changed
 	chunks   chunks
 	maxBytes atomic.Int64  // max_message_bytes, may be reloaded
-	linked   atomic.Bool   // some link was up since the start
-	changed  chan struct{} // signals Run to check peers and coming; capacity 1
+	linked   atomic.Bool   // at least one link has been up since the start
+	changed  chan struct{} // wakes Run to start new peers and accepted connections; capacity 1
 	refusals refusals
 	unlisted unlisted
 	secrets  secrets
@@ -221,9 +223,9 @@ func (ls *Links) look() {
 }
 
 // SetPeers sets the nodes to which links are maintained. A peer is dialled again if its Addrs no
-// longer contain the address of its current connection. A peer may have this node's name, if
-// another process serves under that name while this one stands by. SetPeers does not retain the
-// slices.
+// longer contain the address of its current connection. A peer may have the same name as this node:
+// that happens when another process serves under the name while this process stands by. SetPeers
+// does not retain the slices.
 func (ls *Links) SetPeers(peers []Peer) {
 	ls.mu.Lock()
 	defer ls.mu.Unlock()
@@ -276,9 +278,10 @@ func (ls *Links) All() []*Link {
 	return slices.SortedFunc(maps.Values(ls.peers), func(a, b *Link) int { return cmp.Compare(a.name, b.name) })
 }
 
-// Accept serves conn in the background. unread holds the bytes already read from conn, which begin
-// a GOPUSH.LINK command. Links takes ownership of both. If too many handshakes are in progress,
-// Accept closes the oldest one of the address that has the most.
+// Accept serves conn in the background. The argument "unread" holds the bytes already read from
+// conn, which are the start of a GOPUSH.LINK command. Links takes ownership of the connection and
+// the bytes. If too many handshakes are in progress, Accept finds the remote address with the most
+// handshakes and closes the oldest of them.
 func (ls *Links) Accept(conn net.Conn, unread []byte) {
 	ls.mu.Lock()
 	taken := !ls.ended

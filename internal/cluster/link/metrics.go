@@ -16,8 +16,9 @@ type Stats struct {
 	Refused [numRefusals]atomic.Int64 // failed handshakes, by reason
 	Broken  [numBreaks]atomic.Int64   // dialled and accepted links that ended, by reason
 
-	Forwarded     atomic.Int64 // pushes sent to peers
-	ForwardFailed atomic.Int64 // pushes that failed because of the link, sent or not
+	Forwarded atomic.Int64 // pushes sent to peers
+	// pushes that failed because of the link, before or after they were sent
+	ForwardFailed atomic.Int64
 	Carried       atomic.Int64 // pushes received from peers
 	Relayed       atomic.Int64 // messages queued for following nodes
 	Received      atomic.Int64 // messages received for followed keys and patterns
@@ -32,7 +33,7 @@ const (
 	BadSecret Refusal = iota
 	BadVersion
 	BadHandshake // malformed, timed out, or answered by the wrong node
-	Different    // ErrDiffers
+	Different    // the settings of the nodes differ; see ErrDiffers
 	numRefusals
 )
 
@@ -41,7 +42,7 @@ type Break uint8
 
 // Values of Break.
 const (
-	Closed    Break = iota // by either end, or the network
+	Closed    Break = iota // closed by either end or by the network
 	Silent                 // no input for three beats
 	Malformed              // an invalid frame arrived
 	Overfull               // the queue of commands exceeded its limit

@@ -17,7 +17,7 @@ import (
 const (
 	firstPause = 50 * time.Millisecond // first delay before redialling; doubles each time
 	maxPause   = time.Second
-	dialTime   = 3 * time.Second // for each address
+	dialTime   = 3 * time.Second // timeout for dialling one address
 )
 
 // Link is the dialling end of the link to a peer, which sends requests. Its methods are safe for
@@ -28,7 +28,7 @@ type Link struct {
 	name    string // set at creation, never changes
 	links   *Links // set at creation, never changes
 	running bool   // guarded by links.mu
-	left    bool   // the peer had left when the link went down; owned by run
+	left    bool   // the peer had announced that it leaves when the link went down; owned by Link.run
 
 	current atomic.Pointer[dialled] // nil: the link is down
 	changed chan struct{}           // signals that addrs or removed has changed; capacity 1
@@ -187,7 +187,8 @@ type absence struct {
 	misses int
 }
 
-// wait waits for d or until ctx ends. It returns true early if the peer was changed or has dialled
+// wait waits for the duration d or until ctx ends, and counts missed heartbeats meanwhile. It
+// returns early, with true, if the peer was removed, its addresses have changed, or it has dialled
 // this node.
 func (a *absence) wait(ctx context.Context, d time.Duration) (changed bool) {
 	timer := time.NewTimer(d)
@@ -282,8 +283,9 @@ func (l *Link) dialWith(ctx context.Context, addr string, secret []byte) reached
 	return reached{d, h, ofCertificate(err)}
 }
 
-// ofCertificate wraps err in errUntrusted if it means that the peer rejected this node's
-// certificate, or the lack of one. With TLS 1.3, that error arrives only after the TLS handshake.
+// ofCertificate adds errUntrusted to err if err means that the peer rejected this node's
+// certificate or required one that was not sent. With TLS 1.3, that error arrives only after the
+// TLS handshake.
 func ofCertificate(err error) error {
 	if op, ok := errors.AsType[*net.OpError](err); ok && op.Op == "remote error" {
 		return fmt.Errorf("%w: it does not accept this one's certificate (cluster.tls_cert): %w", errUntrusted, err)
@@ -318,7 +320,8 @@ func (ls *Links) dial(ctx context.Context, addr string) (net.Conn, error) {
 	return secured, nil
 }
 
-// serve runs the link until it breaks, and returns the number of beats missed at that time.
+// serve runs the link until it breaks. It returns the number of consecutive heartbeats that the
+// peer had missed by then.
 func (l *Link) serve(ctx context.Context, d *dialled, h hello) (misses int) {
 	ls := l.links
 	d.setPeer(h)

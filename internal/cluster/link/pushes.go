@@ -5,8 +5,8 @@ import (
 	"gopush/internal/wire/resp"
 )
 
-// addPush queues one push. more means that the next push belongs to the same call. The caller must
-// hold queue.mu.
+// addPush queues one push. The argument "more" is true if the next push belongs to the same call.
+// The caller must hold queue.mu.
 func (d *dialled) addPush(p *message.Push, more bool) {
 	n := optional(p, more)
 	b := d.queue.room(len(p.Key) + frameBytes)

@@ -35,18 +35,18 @@ func (c *chunks) put(b []byte) { c.pool.Put((*[chunkBytes]byte)(b[:chunkBytes]))
 // queue holds the data to be written to a connection. A single writer takes everything that was
 // added during its previous write. The queue has no limit of its own; callers enforce theirs.
 type queue struct {
-	chunks *chunks       // set at creation and never changed, like wake and taking
+	chunks *chunks       // chunks, wake and taking are set at creation and never change.
 	wake   chan struct{} // capacity 1
-	taking func()        // called with mu held before the writer takes data; may add more
+	taking func()        // called with mu held before the writer takes data; may queue more data
 
 	mu     sync.Mutex
 	tail   chunk   // being filled
 	full   []chunk // completed chunks, which precede tail
 	size   int     // bytes that wait or are being written
-	asleep bool    // the writer waits for wake
+	asleep bool    // the writer is waiting for a signal on the wake channel
 	ending bool    // the writer returns once the queue is empty
 
-	dirty bool // it is in sink.dirty; guarded by sink.flushing
+	dirty bool // the queue is listed in sink.dirty; guarded by sink.flushing
 }
 
 func (q *queue) init(c *chunks, taking func()) {
@@ -54,7 +54,7 @@ func (q *queue) init(c *chunks, taking func()) {
 }
 
 // room returns a buffer to which a frame of about n bytes can be appended. The caller must hold mu,
-// and pass the result to keep.
+// and must pass the extended buffer to queue.keep.
 func (q *queue) room(n int) []byte {
 	if len(q.tail.bytes)+n > cap(q.tail.bytes) {
 		q.turn()
@@ -67,15 +67,18 @@ func (q *queue) room(n int) []byte {
 	return q.tail.bytes
 }
 
-// keep queues the bytes that were appended to the buffer from room. The caller must hold mu.
+// keep queues the bytes that the caller has appended to the buffer returned by queue.room. The
+// caller must hold mu.
 func (q *queue) keep(b []byte) {
 	q.size += len(b) - len(q.tail.bytes)
-	// append reallocates b if the frame is longer than estimated
+	// If the frame was longer than estimated, append has reallocated b. The new buffer must not be
+	// returned to the pool.
 	q.tail.own = q.tail.own && cap(b) == chunkBytes
 	q.tail.bytes = b
 }
 
-// turn moves the tail chunk to full. The caller must hold mu.
+// turn moves the chunk that is being filled to the list of completed chunks. The caller must hold
+// mu.
 func (q *queue) turn() {
 	if len(q.tail.bytes) > 0 {
 		q.full = append(q.full, q.tail)
@@ -152,8 +155,8 @@ func (q *queue) end() {
 	q.unlock()
 }
 
-// take waits for queued data and appends it to dst. It appends nothing if the queue has ended. If
-// the queue stays empty for two ticks, take queues the heartbeat frame beat.
+// take waits for queued data and appends it to dst. It appends nothing if the queue has ended and
+// is empty. If the queue stays empty for two ticks, take queues the given heartbeat frame.
 func (q *queue) take(dst []chunk, tick <-chan time.Time, beat []byte) []chunk {
 	quiet := false
 	q.mu.Lock()
@@ -234,7 +237,8 @@ func (q *queue) write(conn net.Conn, beat time.Duration, frame []byte) error {
 	}
 }
 
-// portion returns how many chunks are to be written at once, at least one, and their bytes.
+// portion returns how many of the leading chunks to combine in one write, and their total size in
+// bytes. It always includes at least one chunk.
 func portion(batch []chunk) (n, bytes int) {
 	for n < len(batch) && (n == 0 || bytes+len(batch[n].bytes) <= writeBytes) {
 		bytes += len(batch[n].bytes)
@@ -243,8 +247,9 @@ func portion(batch []chunk) (n, bytes int) {
 	return n, bytes
 }
 
-// writeChunks writes portion to conn. It sets no deadline: a peer that still sends data is alive
-// and may just be slow, and the reader closes the connection to a silent peer.
+// writeChunks writes the given chunks to conn. It sets no write deadline. A peer that still sends
+// data is alive and may just be slow. If the peer is silent, the reading goroutine closes the
+// connection, which ends the write.
 func writeChunks(conn net.Conn, view *net.Buffers, portion []chunk) error {
 	if len(portion) == 1 {
 		_, err := conn.Write(portion[0].bytes)

@@ -8,8 +8,9 @@ import (
 	"syscall"
 )
 
-// Reached asks the peer whether it can reach this node. how is the peer's error, or "" if it can.
-// asked is false if the peer runs the previous version, which does not support the request.
+// Reached asks the peer whether it can reach this node. The string result is the peer's error text,
+// or "" if the peer can reach this node. The boolean result is false if the peer was not asked
+// because it runs the previous version, which does not support the request.
 func (l *Link) Reached(ctx context.Context) (how string, asked bool, err error) {
 	if h, _ := l.Hello(); !h.knows(canReach) {
 		return "", false, nil
@@ -56,7 +57,8 @@ func (ls *Links) Hears(name string) (hears bool) {
 	return hears
 }
 
-// nudge dials the named peer immediately, because it has just established a link to this node.
+// nudge makes the link to the named peer redial immediately if it is down. It is called when that
+// peer has just established a link to this node, which shows that it is running.
 func (ls *Links) nudge(name string) {
 	if l := ls.To(name); l != nil && !l.Up() {
 		select {

@@ -25,7 +25,7 @@ type refusals struct {
 type refusedPeer struct {
 	host string
 	why  Refusal
-	text string // the differing settings, if the peer proved the secret
+	text string // the differing settings; set only if the peer has proved that it knows the secret
 }
 
 // forget removes peer, so that its next refusal is logged.

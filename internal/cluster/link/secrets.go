@@ -13,8 +13,8 @@ import (
 //
 //   - Every node gets the new secret and still accepts the old one. New links use a secret that
 //     both ends know.
-//   - Every node drops the old secret. On a link that was established with it, the peer must prove
-//     that it knows the new one.
+//   - Every node drops the old secret. If a link was established with the old secret, the peer must
+//     then prove that it knows the new secret.
 
 // secrets holds the secrets with which nodes prove that they belong to the cluster.
 type secrets struct {
@@ -97,7 +97,8 @@ func (b *bond) known() []byte {
 	return b.secret
 }
 
-// ask creates and returns the nonce for a new proof, which is pending from now on.
+// ask creates and returns a nonce with which the peer must prove its secret again, and records that
+// this proof is pending.
 func (b *bond) ask() []byte {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -112,13 +113,14 @@ func (b *bond) owes(nonce []byte) bool {
 	return b.due != nil && hmac.Equal(b.due, nonce)
 }
 
-// Roles in the MAC of a proof on an established link.
+// These strings identify the sender's role in the MAC when a secret is proved again on an
+// established link.
 const (
 	renewsDialling  = "dials, renewed"
 	renewsAccepting = "accepts, renewed"
 )
 
-// prove returns one MAC over the peer's nonce for each of secrets.
+// prove returns one MAC of the peer's nonce for each of the given secrets.
 func (b *bond) prove(role string, secrets [][]byte, nonce []byte) (macs []string) {
 	for _, secret := range secrets {
 		macs = append(macs, string(mac(secret, role, b.dials, b.accepts, nonce)))
@@ -126,8 +128,8 @@ func (b *bond) prove(role string, secrets [][]byte, nonce []byte) (macs []string
 	return macs
 }
 
-// check reports whether macs proves one of secrets, which then becomes the secret of the link. It
-// also returns true if no proof is pending.
+// check reports whether one of the peer's MACs was computed with one of the given secrets. If so,
+// that secret becomes the secret of the link. check also returns true if no proof is pending.
 func (b *bond) check(role string, secrets, macs [][]byte) bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -188,7 +190,8 @@ func (a *accepted) end(err error) {
 	a.in.conn.Close()
 }
 
-// asksProof sends a new proof to a peer that no longer accepts the link's secret.
+// asksProof handles the peer's request for a new proof, which the peer sends when it no longer
+// accepts the link's secret. It replies with a MAC for each secret that this node knows.
 func (d *dialled) asksProof(nonce []byte) {
 	ls := d.link.links
 	ls.secrets.remember(d.link.name, nil)

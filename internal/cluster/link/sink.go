@@ -9,11 +9,13 @@ import (
 	"gopush/internal/wire/resp"
 )
 
-// sink represents all accepted links to this node's channels. Each emitted message is posted to it
-// once, and it queues the message for every link that follows the key. Flushing the sink also
-// writes the pushes that Link.Start has queued for other nodes.
+// sink is the single channel.Sink through which this node's channels send messages to all accepted
+// links. A channel posts each emitted message to the sink once, and the sink queues the message for
+// every link that follows the key. Flushing the sink also writes the pushes that Link.Start has
+// queued for other nodes.
 //
-// The lock order is: a bucket of channels, sink.mu, queue.mu.
+// Locks must be taken in this order: the lock of a bucket of channels in the hub, sink.mu,
+// queue.mu.
 type sink struct {
 	links *Links         // set at creation, never changes
 	id    channel.SinkID // set by New
@@ -27,7 +29,7 @@ type sink struct {
 
 	flushing sync.Mutex
 	dirty    []*queue    // queues with new data whose writer has not been woken
-	soiled   atomic.Bool // dirty is not empty
+	soiled   atomic.Bool // true if the list of dirty queues is not empty
 }
 
 func newSink(ls *Links) *sink {
@@ -37,7 +39,7 @@ func newSink(ls *Links) *sink {
 	return s
 }
 
-// Post implements channel.Sink. It queues m for all links in the group ref.
+// Post implements channel.Sink. It queues m for all links in the group whose number is ref.
 func (s *sink) Post(ch *channel.Channel, ref uint32, m *message.Message) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -98,7 +100,8 @@ func (s *sink) write(g *group, to *member, payload []byte) bool {
 	return true
 }
 
-// writeTo queues s.frame and payload for a, without checking the limit. The caller must hold s.mu.
+// writeTo queues s.frame and payload for the given link, without checking the queue's size limit.
+// The caller must hold s.mu.
 func (s *sink) writeTo(a *accepted, payload []byte) {
 	a.queue.mu.Lock()
 	a.queue.add(s.frame, payload)
@@ -122,8 +125,8 @@ func (s *sink) Kick(_ *channel.Channel, _ uint32, _ []uint64, closed chan<- int)
 // field of the messages.
 func (s *sink) Tear(*channel.Channel, uint32) {}
 
-// Crowded implements channel.Sink. It always returns false, because a link with a full queue loses
-// its follows instead of slowing down pushes.
+// Crowded implements channel.Sink. It always returns false, so a slow peer never slows down pushes.
+// Instead, a link with a full queue stops following the affected keys.
 func (s *sink) Crowded() bool { return false }
 
 // Admit implements channel.Sink. It never blocks.
@@ -157,7 +160,7 @@ func (s *sink) Flush() {
 	s.soiled.Store(false)
 }
 
-// add gives a link a number.
+// add adds a link to s.to, and records its index in the link's number field.
 func (s *sink) add(a *accepted) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -171,8 +174,8 @@ func (s *sink) add(a *accepted) {
 	s.to = append(s.to, a)
 }
 
-// remove removes all follows of a link. It releases the lock after each slab of groups, so that
-// messages can be posted meanwhile.
+// remove removes a link from all groups. It briefly releases the lock after every slabGroups
+// groups, so that messages can be posted meanwhile.
 func (s *sink) remove(a *accepted) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -189,7 +192,7 @@ func (s *sink) remove(a *accepted) {
 	s.to[a.number] = nil
 }
 
-// leave removes a from a group if it is a member. The caller must hold s.mu.
+// leave removes the given link from the group g if the link is a member. The caller must hold s.mu.
 func (s *sink) leave(ref uint32, g *group, a *accepted) {
 	if i := g.find(a.number); i >= 0 {
 		n := g.members[i].count

@@ -10,9 +10,9 @@ import (
 )
 
 // Trusted returns an error if this node has no working link because secrets differ or certificates
-// are not trusted. A node that has had a link ignores a single such peer, which has probably just
-// started with a wrong secret. Refusals by nodes that own no keys are always ignored, because those
-// nodes are the ones outside the cluster.
+// are not trusted. If this node has had a link before and only one peer fails in this way, Trusted
+// returns nil, because that peer has probably just started with a wrong secret. Refusals by nodes
+// that own no keys are always ignored, because those nodes are outside the cluster themselves.
 func (ls *Links) Trusted() error {
 	var differs error
 	refusing := 0
@@ -36,8 +36,8 @@ func (ls *Links) Trusted() error {
 }
 
 // Expired reports whether the link is down because a certificate has expired or is not yet valid.
-// That usually affects all nodes at once, and says nothing about whether they belong to the same
-// cluster.
+// Such a failure usually affects all nodes at once, so it does not show whether two nodes belong to
+// the same cluster.
 func (l *Link) Expired() bool { return HasExpired(l.Err()) }
 
 // HasExpired reports whether err means that a certificate has expired or is not yet valid.
@@ -46,8 +46,9 @@ func HasExpired(err error) bool {
 	return ok && invalid.Reason == x509.Expired
 }
 
-// Namesake reports whether the node at addr, which should have this node's name, is this very
-// process. It returns an error if no node with this name completes a handshake there.
+// Namesake connects to addr, where a node with this node's name is expected, and reports whether
+// the process that answers is this process. It returns an error if no node with this name completes
+// a handshake there.
 func (ls *Links) Namesake(ctx context.Context, addr string) (itself bool, err error) {
 	self := ls.cfg.Self()
 	h, err := ls.visit(ctx, addr, self.Name)

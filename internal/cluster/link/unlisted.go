@@ -6,12 +6,13 @@ import (
 	"time"
 )
 
-// unlistedBeats is how long a refused node is remembered. A running node dials at least every
-// 1.5 seconds.
+// unlistedBeats is how many heartbeat intervals a node is remembered after it was refused for not
+// being in the static list. A running node dials at least every 1.5 seconds, so it is not
+// forgotten.
 const unlistedBeats = 3
 
-// unlisted remembers the nodes that proved that they know the cluster's secret, but that
-// Config.Lists refused.
+// unlisted remembers the nodes that know the cluster's secret but were refused because they are not
+// in this node's static list (Config.Lists).
 type unlisted struct {
 	mu    sync.Mutex
 	nodes map[string]unlistedNode // by name; at most maxRefused
@@ -36,8 +37,8 @@ func (ls *Links) checkListed(peer Hello) error {
 	return ls.refuse(ErrDiffers, "DIFFERS", "%s", NotListed(peer.Name, ls.cfg.Self().Name))
 }
 
-// NotListed returns an error that says that node is missing from the static list of the node named
-// owner. The error wraps ErrDiffers.
+// NotListed returns an error that says that the node named by the first argument is missing from
+// the static list of the node named by the second. The error wraps ErrDiffers.
 func NotListed(node, owner string) error {
 	return &failure{"cluster.registry differs: node " + printable(node) + " is not in the list of node " + printable(owner), ErrDiffers}
 }
