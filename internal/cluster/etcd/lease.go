@@ -26,9 +26,11 @@ func (s *session) grant(ctx context.Context) error {
 	return nil
 }
 
-// renew renews the lease if that is due. If a server does not answer, it immediately tries another
-// one. It does not use the etcd client's keep-alive, which waits for one server as long as the
-// connection seems open. If the server's machine has died, that takes longer than the session
+// renew renews the lease if a renewal is due. If a server does not answer, renew immediately tries
+// another one.
+//
+// The etcd client's own keep-alive is not used, because it waits for one server as long as the
+// connection seems open. If the server's machine has died, that wait is longer than the session
 // timeout.
 func (s *session) renew(ctx context.Context) (err error) {
 	if s.lease == 0 || time.Since(s.renewed) < s.r.timeout.Get()/5 {
@@ -48,8 +50,8 @@ func (s *session) renew(ctx context.Context) (err error) {
 	return err
 }
 
-// lost records that the lease has ended. If it ended before its timeout, other nodes have probably
-// lost their leases too.
+// lost records that the lease has ended. If the lease ended before its timeout, other nodes have
+// probably lost their leases too, so the view keeps the known nodes for a while.
 func (s *session) lost() {
 	s.r.c.Log.Info("lease in etcd lost: a new one begins")
 	s.lease = clientv3.NoLease

@@ -29,7 +29,8 @@ func (s *session) read(ctx context.Context) ([]entry, error) {
 	if err != nil {
 		return nil, err
 	}
-	// etcd has lost its data, and the watch would wait for a revision far in the future
+	// A lower revision means that etcd has lost its data. The watch must be restarted, because it
+	// would wait for a revision far in the future.
 	if got.Header.Revision < s.revision {
 		s.stopWatch()
 		s.view.Forgot(time.Now())

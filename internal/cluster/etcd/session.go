@@ -38,7 +38,7 @@ type session struct {
 	unwatch  context.CancelFunc
 }
 
-// run calls round whenever it is due, until ctx ends.
+// run calls session.round periodically and after each wake-up or watch event, until ctx ends.
 func (s *session) run(ctx context.Context) {
 	next := time.NewTimer(0)
 	defer next.Stop()
@@ -99,7 +99,8 @@ func (s *session) why(err error) error {
 	return fmt.Errorf("etcd at %s: %w", servers, err)
 }
 
-// settled returns all keys, after it has brought this process's registration into the wanted state.
+// settled writes or removes this process's etcd key as requested by Join or Leave, and then returns
+// all keys.
 func (s *session) settled(ctx context.Context) ([]entry, error) {
 	for {
 		keys, err := s.read(ctx)
@@ -114,8 +115,9 @@ func (s *session) settled(ctx context.Context) ([]entry, error) {
 	}
 }
 
-// fulfil takes one step towards the wanted registration, given the current keys. It reports whether
-// it changed anything, in which case the keys must be read again.
+// fulfil takes one step towards writing or removing this process's etcd key, as requested by Join
+// or Leave. It reports whether it changed anything, in which case the caller must read the keys
+// again.
 func (s *session) fulfil(ctx context.Context, keys []entry) (changed bool, err error) {
 	data, done := s.r.claim.Wanted()
 	if done == nil {
@@ -132,9 +134,10 @@ func (s *session) fulfil(ctx context.Context, keys []entry) (changed bool, err e
 	return changed, err
 }
 
-// have writes this process's key, unless it already exists with the current lease. A key with an
-// old lease is attached to the new one. It thus keeps its creation order, and other nodes never see
-// it disappear unless etcd has expired the old lease.
+// have writes this process's etcd key, unless the key already exists with the current lease. If the
+// key exists with an old lease, it is attached to the new lease instead of being created again. It
+// thus keeps its position in the creation order, and other nodes never see it disappear unless etcd
+// has expired the old lease.
 func (s *session) have(ctx context.Context, keys []entry, data []byte) (changed bool, err error) {
 	if s.lease == 0 {
 		if err := s.grant(ctx); err != nil {
@@ -200,7 +203,7 @@ func (s *session) close() {
 	s.giveBack()
 }
 
-// pause returns after a time, or when ctx ends.
+// pause waits for the duration d or until ctx ends.
 func pause(ctx context.Context, d time.Duration) {
 	timer := time.NewTimer(d)
 	defer timer.Stop()

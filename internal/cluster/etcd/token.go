@@ -11,8 +11,8 @@ import (
 )
 
 // token holds the token that etcd issues at login and requires on every call. The etcd client's own
-// authentication logs in again for each stream, and so for each lease renewal, which costs the
-// server a deliberately slow password hash.
+// authentication is not used, because it logs in again for each stream, and thus for each lease
+// renewal. Each login makes the server compute a deliberately slow password hash.
 type token struct{ text atomic.Value }
 
 // GetRequestMetadata implements credentials.PerRPCCredentials.

@@ -23,7 +23,7 @@ var (
 	errHistory  = errors.New("too many messages for one answer, read them with /1/msg/get of a node")
 	errBusy     = errors.New("too many messages are being read now, try again later")
 	errInternal = errors.New("internal error, the log of the node has it")
-	// not sent to the caller, whose reply lists the failed keys
+	// errPartly is not sent to the caller, because the reply already lists the keys that failed.
 	errPartly = errors.New("some keys failed")
 )
 
@@ -80,9 +80,9 @@ func (s *Server) checkKey(key string) error {
 	return message.CheckKey(key, s.cfg.Settings().MaxKeyBytes)
 }
 
-// pushOf returns a push of msg without a key. expire is in seconds and must fit in 32 bits. msg may
-// be any bytes, because backends of gopush-cluster also push plain text; clients that expect JSON
-// receive it as a JSON string.
+// pushOf returns a push with the payload msg and no key. The lifetime is given in seconds and must
+// fit in 32 bits. The payload may be any bytes, because backends of gopush-cluster also push plain
+// text. Clients that expect JSON receive plain text as a JSON string.
 func pushOf(msg json.RawMessage, expire uint) (message.Push, error) {
 	if expire > math.MaxUint32 || len(msg) == 0 {
 		return message.Push{}, errParam
@@ -131,8 +131,9 @@ func (s *Server) publish(ctx context.Context, keys []string, p message.Push) (fa
 	return s.publishLate(ctx, late, p, failed, why)
 }
 
-// publishLate repeats a push without a requested ID, for keys that rejected the ID in p. Such a key
-// already has a later message, or the ID is too far ahead of the clock.
+// publishLate repeats the push p for the keys that rejected the message ID that p requested, this
+// time without requesting an ID. A key rejects the ID if it already has a later message, or if the
+// ID is too far ahead of the clock.
 func (s *Server) publishLate(ctx context.Context, late []string, p message.Push, failed []string, why error) ([]string, error) {
 	p.Mids = message.Span{}
 	more, err := s.publish(ctx, late, p)

@@ -34,8 +34,8 @@ func newCodec(s *Server, conn net.Conn, from trust.Caller) *codec {
 	}
 }
 
-// ReadRequestHeader waits until the connection may start another call, and reads the call's header.
-// Each successful call is matched by one WriteResponse.
+// ReadRequestHeader waits until the connection may start another RPC, and reads the RPC's header.
+// Each time it succeeds, net/rpc later calls WriteResponse once.
 func (c *codec) ReadRequestHeader(r *rpc.Request) error {
 	c.gate.enter()
 	c.in.begins, c.in.most = true, maxHeaderBytes
@@ -90,8 +90,8 @@ func (c *codec) WriteResponse(r *rpc.Response, body any) error {
 }
 
 // encode returns a response in gob encoding. It uses a new encoder each time, because an encoder
-// retains the memory of its largest value. Type definitions that the peer already has are therefore
-// removed from the output.
+// retains the memory of its largest value. A new encoder repeats all type definitions, so encode
+// removes those that the peer already has.
 func (c *codec) encode(r *rpc.Response, body any) ([]byte, error) {
 	var b bytes.Buffer
 	e := gob.NewEncoder(&b)
@@ -104,8 +104,8 @@ func (c *codec) encode(r *rpc.Response, body any) ([]byte, error) {
 	return c.news(b.Bytes()), nil
 }
 
-// news removes the type definitions that were sent before from the gob messages in all. It modifies
-// all in place.
+// news takes a sequence of gob messages and returns it without the type definitions that were
+// already sent on this connection. It modifies the slice in place.
 func (c *codec) news(all []byte) []byte {
 	kept := all[:0]
 	for len(all) > 0 {

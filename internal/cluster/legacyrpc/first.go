@@ -2,8 +2,9 @@ package legacyrpc
 
 import "bytes"
 
-// requestName is the bytes that follow the type ID in gob's definition of net/rpc's Request: field
-// 3 of the wire type (a struct), its field 1 (the common type), and that one's field 1 (the name).
+// requestName holds the bytes that follow the type ID in gob's definition of net/rpc's Request.
+// They select field 3 of the wire type (a struct), field 1 of the struct (the common type), and
+// field 1 of the common type (the name), followed by the name itself.
 const requestName = "\x03\x01\x01\x07Request"
 
 // requestBytes is the length of the definition of net/rpc's Request, not counting the type ID,

@@ -42,8 +42,8 @@ type frames struct {
 	taken   int // total bytes of the messages read
 	grammar grammar
 	err     error // the error that ended reading
-	// why is err as a metrics label. It is BadValue while err is nil, because the connection can
-	// then only end by an error in gob.
+	// The field "why" holds the metrics label for err. It is BadValue while err is nil, because a
+	// connection that ends without a read error must have ended by an error in gob.
 	why Reason
 
 	stopped atomic.Bool
@@ -165,7 +165,8 @@ func (f *frames) body(size int) error {
 	return nil
 }
 
-// allow sets the read deadline to wait from now. It returns ErrStopped if stop was called.
+// allow sets the read deadline to the given duration from now. It returns ErrStopped if frames.stop
+// has been called.
 func (f *frames) allow(wait time.Duration) error {
 	if err := f.conn.SetReadDeadline(time.Now().Add(wait)); err != nil {
 		return err

@@ -2,8 +2,9 @@ package legacyrpc
 
 import "sync"
 
-// gate limits the calls in progress on a connection, and the total size of their requests. The size
-// is reset only when no call is in progress, so that it need not be tracked per call.
+// gate limits the number of calls in progress on a connection, and the total size of their
+// requests. The total is not reduced when a call ends, but reset when no call is in progress. This
+// avoids tracking the size of each call.
 type gate struct {
 	mu    sync.Mutex
 	left  sync.Cond // signalled when a call ends

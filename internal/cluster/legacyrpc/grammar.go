@@ -2,7 +2,7 @@ package legacyrpc
 
 // Type IDs in gob. Types that the sender defines start at firstUserID.
 const (
-	idString    = 6 // 1 to 6: bool, int, uint, float, bytes, string
+	idString    = 6 // the last of the basic types 1 to 6: bool, int, uint, float, bytes, string
 	firstUserID = 64
 	maxUserID   = 1 << 20
 )
@@ -68,7 +68,8 @@ func (g *grammar) depthOf(id int64) int {
 	if !defined {
 		return maxDepth + 1
 	}
-	g.depth[id] = maxDepth + 1 // a recursive reference finds this value
+	// mark the type as too deep for now, so that a recursive type is rejected
+	g.depth[id] = maxDepth + 1
 	depth := 0
 	for _, within := range holds {
 		depth = max(depth, g.depthOf(within))
@@ -103,7 +104,8 @@ func (s *scanner) wireType() (holds []int64) {
 // common parses the part that all definitions share: the type's name and ID.
 func (s *scanner) common() { s.each(s.skip, func() { s.int() }) }
 
-// each parses a struct, using one function from take for each field.
+// each parses a struct. It takes one parsing function per field, and calls those of the fields that
+// are present.
 func (s *scanner) each(take ...func()) {
 	s.fields(len(take), func(field int) { take[field-1]() })
 }

@@ -30,8 +30,9 @@ type Keys interface {
 	// Delete removes the stored messages with the given IDs, or all if none is given, and returns
 	// how many it removed.
 	Delete(ctx context.Context, key string, mids ...int64) (int, error)
-	// Kick closes the connections of key that were opened with the tokens of tags, or all if none
-	// is given, and returns their number.
+	// Kick closes the connections that subscribe to key, and returns their number. If tags are
+	// given, it closes only the connections that were opened with the tokens that the tags
+	// identify.
 	Kick(ctx context.Context, key string, tags ...uint64) (int, error)
 }
 
@@ -45,8 +46,8 @@ type Excerpts interface {
 type Tokens interface {
 	// Check returns message.ErrUnknownKey or message.ErrToken if the token is not valid.
 	Check(ctx context.Context, key, token string) (tag uint64, err error)
-	// Register makes token valid until it has been unused for lifetime. A lifetime of 0 means the
-	// default.
+	// Register makes the token valid for key until the token has been unused for the given
+	// lifetime. A lifetime of 0 means the default.
 	Register(ctx context.Context, key, token string, lifetime time.Duration) (string, time.Time, error)
 	// Revoke deletes the given tokens of key, or all if none is given.
 	Revoke(ctx context.Context, key string, tokens ...string) (tags []uint64, n int, err error)
@@ -76,8 +77,8 @@ type Config struct {
 	// run alongside gopush. It may be nil if there are none.
 	MessageProcesses func() []string
 
-	// Comets means that comet processes of gopush-cluster can deliver stored messages. See
-	// message.Seen.
+	// Comets is true if comet processes of gopush-cluster can deliver stored messages to clients.
+	// See message.Seen.
 	Comets bool
 
 	MaxConnections int           // limit of concurrent connections; 0 means 256
@@ -104,11 +105,12 @@ const (
 
 // Limits for one call.
 const (
-	// slack is the bytes that a request may have for its keys, in addition to max_message_bytes.
+	// slack is how many bytes a request may have beyond max_message_bytes, to leave room for its
+	// keys.
 	slack = 1 << 20
 	// pageBytes limits the payload of one read from the store, unless a single message is larger.
 	pageBytes = 256 << 10
-	// excerptMessages is the most messages on the first page from a shared store.
+	// excerptMessages is the maximum number of messages in the first read from a shared store.
 	excerptMessages = 128
 	// maxPushes is the maximum number of keys in one call of Keys.Publish.
 	maxPushes = 1000

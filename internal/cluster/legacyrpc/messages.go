@@ -45,9 +45,9 @@ func (m *messages) SavePrivates(args *MessageSavePrivatesArgs, reply *MessageSav
 	})
 }
 
-// spanOf returns the range of IDs for a message whose caller requests mid. The range contains the
-// first multiple of message.MidStep from mid on, because the IDs of gopush-cluster need not be
-// multiples. If mid is 0, any ID is allowed.
+// spanOf returns the range of IDs allowed for a message whose caller requests the ID mid. The IDs
+// of gopush are multiples of message.MidStep, but those of gopush-cluster need not be. The range
+// therefore includes the first multiple that is at least mid. If mid is 0, any ID is allowed.
 func (s *Server) spanOf(mid int64) message.Span {
 	if mid == 0 {
 		return message.Span{}
@@ -55,7 +55,7 @@ func (s *Server) spanOf(mid int64) message.Span {
 	if mid%message.MidStep != 0 {
 		s.roundedID.Store(true)
 	}
-	// avoids an overflow; the result is still far ahead of any clock
+	// Cap the ID to avoid an overflow. The capped ID is still far ahead of any clock.
 	mid = min(mid, math.MaxInt64-2*message.MidStep)
 	return message.Span{First: mid, Last: mid + message.MidStep - 1}
 }
@@ -87,8 +87,8 @@ func (m *messages) GetPrivate(args *MessageGetPrivateArgs, reply *MessageGetResp
 	})
 }
 
-// readAll fills reply with the messages of key with an ID above after, oldest first. It merges
-// those stored by gopush with those stored by gopush-cluster's message processes.
+// readAll fills reply with the messages of key whose ID is greater than the given ID, oldest first.
+// It merges the messages stored by gopush with those stored by gopush-cluster's message processes.
 func (s *Server) readAll(ctx context.Context, key string, after int64, reply *MessageGetResp) error {
 	others, err := s.originals.read(ctx, key, after)
 	if err != nil {

@@ -16,16 +16,18 @@ import (
 	"gopush/internal/message"
 )
 
-// originals is a client for the message processes of gopush-cluster that run alongside gopush. They
-// share a store that gopush cannot read directly. While any of them runs, gopush reads older
-// messages through it, and also sends it the messages that backends store through gopush. Web
-// processes of gopush-cluster thus find all messages even if gopush is removed again. To complete a
-// migration, the operator stops these processes once their messages have expired.
+// originals is a client for the message processes of gopush-cluster that run alongside gopush
+// during a migration. These processes share a store that gopush cannot read directly. While any of
+// them runs, gopush reads older messages through that process. gopush also sends the process a copy
+// of each message that backends store through gopush, so that web processes of gopush-cluster find
+// all messages even if gopush is removed again. To complete the migration, the operator stops the
+// message processes once their messages have expired.
 type originals struct {
-	addrs func() []string // returns their HOST:PORT addresses; may be nil
+	addrs func() []string // returns the HOST:PORT addresses of the processes; may be nil
 	log   *slog.Logger
 
-	silent atomic.Int64 // after a failure, save is skipped until this Unix time in nanoseconds
+	// after a failure, no messages are copied until this Unix time in nanoseconds
+	silent atomic.Int64
 
 	mu     sync.Mutex  // also held while dialling, because all calls share one connection
 	client *rpc.Client // nil if not connected; guarded by mu
@@ -35,8 +37,8 @@ type originals struct {
 const (
 	// originalTime is the timeout of a call to a message process.
 	originalTime = 2 * time.Second
-	// originalPause is how long save is skipped after a failure, so that pushes do not wait for a
-	// process that hangs.
+	// originalPause is how long no messages are copied after a failure, so that pushes do not wait
+	// for a message process that hangs.
 	originalPause = 5 * time.Second
 )
 
@@ -112,9 +114,10 @@ func call(ctx context.Context, client *rpc.Client, method string, args, reply an
 	}
 }
 
-// read returns the messages of key that the message processes of gopush-cluster have stored with an
-// ID above after, oldest first. It fails if no process answers, because a client would continue
-// after an incomplete list and never get the missing messages.
+// read returns the messages of key that the message processes of gopush-cluster have stored and
+// whose ID is greater than the given ID, oldest first. It returns an error if no process answers.
+// Returning an incomplete list would be worse, because the client would continue from its end and
+// never get the missing messages.
 func (o *originals) read(ctx context.Context, key string, after int64) ([]*Message, error) {
 	if !o.exist() {
 		return nil, nil
@@ -165,8 +168,9 @@ func (o *originals) remove(ctx context.Context, key string) error {
 	return o.do(ctx, "MessageRPC.DelPrivate", key, new(int))
 }
 
-// StoredBeside returns the messages of key with an ID above after that gopush-cluster's message
-// processes have stored, oldest first. They include the copies that gopush sent there.
+// StoredBeside returns the messages of key that gopush-cluster's message processes have stored and
+// whose ID is greater than the given ID, oldest first. The result includes the copies that gopush
+// sent to those processes.
 func (s *Server) StoredBeside(ctx context.Context, key string, after int64) ([]message.Message, error) {
 	stored, err := s.originals.read(ctx, key, after)
 	var found []message.Message

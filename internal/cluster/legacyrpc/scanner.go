@@ -4,8 +4,8 @@ package legacyrpc
 // and lengths are far smaller.
 const maxUintBytes = 4
 
-// scanner parses gob's primitive encodings from the start of a byte slice. After an error, bad or
-// short is set and all further values are zero.
+// scanner parses gob's primitive encodings from the start of a byte slice. After an error, one of
+// the fields "bad" and "short" is set, and all further values are parsed as zero.
 type scanner struct {
 	rest  []byte
 	short bool // the input is incomplete
@@ -70,8 +70,9 @@ func (s *scanner) skip() {
 	}
 }
 
-// fields parses a struct with up to most fields. For each field that is present, it calls take with
-// the field's number, counted from 1, and take must parse the value.
+// fields parses a struct whose maximum number of fields is given by the first argument. For each
+// field that is present, it calls the callback with the field's number, counted from 1. The
+// callback must parse the field's value.
 func (s *scanner) fields(most int, take func(field int)) {
 	for at := 0; ; {
 		delta := s.uint()

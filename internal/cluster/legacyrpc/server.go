@@ -17,13 +17,15 @@ type Server struct {
 	rpc       *rpc.Server  // set by New, never changed
 	histories atomic.Int64 // payload bytes held by all pending GetPrivate replies
 	originals originals
-	// a caller has requested an ID that needed rounding, as comet processes do
+	// roundedID is set once a caller has requested a message ID that is not a multiple of
+	// message.MidStep, as comet processes of gopush-cluster do.
 	roundedID atomic.Bool
 
 	mu     sync.Mutex
 	open   map[*codec]struct{}
 	closed bool
-	serves sync.WaitGroup // counts the entries of open; incremented under mu, only while not closed
+	// counts the open connections; incremented under mu, and only before Close
+	serves sync.WaitGroup
 }
 
 // New returns a Server. The caller must call Close to stop it.

@@ -6,13 +6,13 @@ import (
 	"sync"
 )
 
-// Claim is the wanted registration of a process. Any goroutine may set it with Want, and the
-// registry's goroutine applies it.
+// Claim holds the registry entry that a process wants to have. Any goroutine may set the entry with
+// Want, and the registry's goroutine then writes it to the server.
 type Claim struct {
 	mu    sync.Mutex
 	data  []byte        // the record to register; nil for none
 	asked bool          // a registration was requested at least once
-	done  chan struct{} // closed when data is applied; nil before the first request
+	done  chan struct{} // closed when the request has been applied; nil before the first request
 }
 
 // Want sets the record to register, or removes the registration if data is nil. The returned
@@ -41,7 +41,8 @@ func (c *Claim) Wanted() (data []byte, done chan struct{}) {
 	return c.data, c.done
 }
 
-// Fulfilled notifies the caller of Want that its request is applied. done must come from Wanted.
+// Fulfilled notifies the caller of Want that its request has been applied. The channel must be one
+// that Wanted returned.
 func (c *Claim) Fulfilled(done chan struct{}) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -59,8 +60,8 @@ func isClosed(done chan struct{}) bool {
 	}
 }
 
-// Await returns nil when done is closed. If ctx ends first, it returns the error of ctx, with the
-// reason if the registry is unreachable.
+// Await waits until the given channel is closed, and then returns nil. If ctx ends first, it
+// returns the error of ctx. If the registry is unreachable at that time, the error also says why.
 func (h *Health) Await(ctx context.Context, done <-chan struct{}) error {
 	select {
 	case <-done:

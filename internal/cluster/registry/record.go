@@ -42,24 +42,24 @@ func Encode(n cluster.Node, id string) []byte {
 	return marshal(record{RPC: present(n.Admin), TCP: present(n.TCP), WS: present(n.WS), Weight: max(n.Weight, 0), ID: id})
 }
 
-// The weight with which gopush registers as a message process is multiplied by preferred, up to
-// mostWeight. Processes of gopush-cluster choose a message process at random, by weight, for each
-// message that they store or read. The original message processes, usually of weight 1, do not know
-// what gopush has stored, so they should no longer be chosen. With this factor, they are chosen
-// once in 50 million times.
+// When gopush registers as a message process, its weight is multiplied by the constant "preferred"
+// and capped at mostWeight. Processes of gopush-cluster choose a message process at random, by
+// weight, for each message that they store or read. The original message processes do not know the
+// messages that gopush has stored, so they should no longer be chosen. With their usual weight of
+// 1, they are now chosen once in 50 million times.
 const (
 	preferred  = 50_000_000
 	mostWeight = 2_000_000_000 // fits the int of a 32-bit program
 )
 
-// EncodeMessage returns the registry entry for a process that serves MessageRPC at the addresses
-// rpc.
+// EncodeMessage returns the registry entry for a process that serves MessageRPC at the given
+// addresses.
 func EncodeMessage(rpc []string, weight int, id string) []byte {
 	weight = min(max(weight, 1), mostWeight/preferred) * preferred
 	return marshal(messageRecord{RPC: present(rpc), Weight: weight, ID: id})
 }
 
-// Decode parses a registry entry that was found under the node name.
+// Decode parses the registry entry of a process that is registered under the given node name.
 func Decode(name string, data []byte) (Process, error) {
 	var r record
 	if err := json.Unmarshal(data, &r); err != nil {

@@ -13,7 +13,7 @@ import (
 type Timeout struct {
 	log     *slog.Logger
 	asked   time.Duration
-	granted atomic.Int64 // 0: none yet
+	granted atomic.Int64 // the granted timeout in nanoseconds; 0 until a server grants one
 }
 
 // NewTimeout returns a Timeout with the value that is requested from the servers.

@@ -12,10 +12,12 @@ import (
 // View reports the serving nodes after each change. It never reports the same nodes twice in a row.
 //
 // During a long outage, a registry may have expired all sessions, and the nodes register again
-// shortly after it returns. View therefore keeps all previously known nodes for Hold after the
-// outage. A node that has not registered again by then is removed.
+// shortly after it returns. After such an outage, View therefore keeps reporting all previously
+// known nodes for the duration in the Hold field. A node that has not registered again by then is
+// removed.
 //
-// A View must be used by a single goroutine. It is ready for use once See and Hold are set.
+// A View must be used by a single goroutine. It is ready for use once the fields See and Hold are
+// set.
 type View struct {
 	See  func([]cluster.Node) // receives the nodes, sorted by name, and owns the slice
 	Hold time.Duration        // the session timeout
@@ -26,15 +28,15 @@ type View struct {
 	until  time.Time // no node is removed before this time
 }
 
-// Away records that the registry is unreachable at now.
+// Away records that the registry is unreachable at the given time.
 func (v *View) Away(now time.Time) {
 	if v.away.IsZero() {
 		v.away = now
 	}
 }
 
-// Back records that the registry is reachable again. An outage that was too short for a session to
-// expire has no effect.
+// Back records that the registry is reachable again. If the outage was long enough for a session to
+// expire, the known nodes are kept for the duration v.Hold.
 func (v *View) Back(now time.Time) {
 	if !v.away.IsZero() && v.spoken && now.Sub(v.away) > v.Hold/5 {
 		v.until = now.Add(v.Hold)
@@ -42,16 +44,17 @@ func (v *View) Back(now time.Time) {
 	v.away = time.Time{}
 }
 
-// Forgot records that the registry has lost its data or has ended sessions early. Known nodes are
-// then kept for Hold, however short the outage was.
+// Forgot records that the registry has lost its data or has ended sessions early. The known nodes
+// are then kept for the duration v.Hold, however short the outage was.
 func (v *View) Forgot(now time.Time) {
 	if v.spoken {
 		v.until = now.Add(v.Hold)
 	}
 }
 
-// Show reports the nodes that were read, which may be in any order but must be distinct. If missing
-// nodes are being kept, it returns the delay after which Show must be called again. Otherwise it
+// Show passes the nodes that were read from the registry to v.See, if they have changed. The nodes
+// may be in any order but must be distinct. If Show still includes nodes that are missing after an
+// outage, it returns the delay after which it must be called again to remove them. Otherwise it
 // returns 0.
 func (v *View) Show(now time.Time, nodes []cluster.Node) time.Duration {
 	nodes = slices.Clone(nodes)
@@ -70,8 +73,8 @@ func (v *View) Show(now time.Time, nodes []cluster.Node) time.Duration {
 	return v.until.Sub(now)
 }
 
-// withHeld adds the previously reported nodes that are missing from nodes, and returns how many it
-// added.
+// withHeld appends the previously reported nodes that are missing from the given list. It returns
+// the extended list and the number of nodes added.
 func (v *View) withHeld(nodes []cluster.Node) (_ []cluster.Node, held int) {
 	for _, old := range v.told {
 		if !slices.ContainsFunc(nodes, func(n cluster.Node) bool { return n.Name == old.Name }) {

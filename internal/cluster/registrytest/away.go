@@ -59,8 +59,8 @@ func serverForgets(t *testing.T, g *group) {
 	g.wantConstant(all[:2], since, "n1", "n2")
 }
 
-// outlast waits for the duration of an outage, and checks that the members in who got no report
-// meanwhile.
+// outlast waits for the duration of a long outage. It then checks that the given members have
+// received no report since the counts that the function marks returned.
 func (g *group) outlast(who []*member, since []int) {
 	g.t.Helper()
 	<-time.After(g.awayFor())

@@ -47,8 +47,9 @@ func newGroup(t *testing.T, k Kind, s *Server, name string) *group {
 	return &group{t: t, kind: k, server: s, prefix: prefix, changed: make(chan struct{}, 1)}
 }
 
-// open starts a process of the named node, without joining. If ways is given, the process gets that
-// many addresses of the server, each with its own proxy.
+// open starts a process of the named node, without joining. The optional second argument is the
+// number of server addresses that the process gets, 1 by default. Each address has its own proxy to
+// the same server.
 func (g *group) open(name string, ways ...int) *member {
 	g.t.Helper()
 	g.opened++
@@ -82,7 +83,7 @@ func (m *member) see(nodes []cluster.Node) {
 		m.g.t.Errorf("%s is told of %v twice in a row", m.node.Name, nodes)
 	}
 	m.told = append(m.told, slices.Clone(nodes))
-	clear(nodes) // see owns the slice, so the registry must tolerate this
+	clear(nodes) // the callback owns the slice, so the registry must tolerate this
 	select {
 	case m.g.changed <- struct{}{}:
 	default:
@@ -134,7 +135,8 @@ func (m *member) kill() {
 // serving lists the processes that are expected to serve under their node's name.
 type serving []*member
 
-// as returns the report that m should get when the processes in s serve.
+// as returns the list of nodes that the member m should be given when exactly the processes in s
+// serve.
 func (s serving) as(m *member) []cluster.Node {
 	nodes := []cluster.Node{}
 	for _, other := range s {
@@ -146,7 +148,7 @@ func (s serving) as(m *member) []cluster.Node {
 	return nodes
 }
 
-// wantSeen waits until all members in who see exactly the processes in s.
+// wantSeen waits until the last report of each given member lists exactly the processes in s.
 func (g *group) wantSeen(who []*member, s serving) {
 	g.t.Helper()
 	g.await(func() error {
@@ -160,7 +162,8 @@ func (g *group) wantSeen(who []*member, s serving) {
 	})
 }
 
-// wantHealth waits until all members in who report the given health.
+// wantHealth waits until the registry of each given member is healthy, or unhealthy if the second
+// argument is false.
 func (g *group) wantHealth(who []*member, healthy bool) {
 	g.t.Helper()
 	g.await(func() error {
@@ -173,7 +176,8 @@ func (g *group) wantHealth(who []*member, healthy bool) {
 	})
 }
 
-// await polls wrong until it returns nil, and fails the test after patience.
+// await polls the given function until it returns nil. If that takes too long (see patience), the
+// test fails with the function's last error.
 func (g *group) await(wrong func() error) {
 	g.t.Helper()
 	deadline := time.After(patience)
@@ -193,7 +197,7 @@ func (g *group) await(wrong func() error) {
 	}
 }
 
-// marks returns the number of reports that each member in who has got so far.
+// marks returns the number of reports that each given member has received so far.
 func marks(who []*member) (marks []int) {
 	for _, m := range who {
 		_, times := m.last()
@@ -202,7 +206,8 @@ func marks(who []*member) (marks []int) {
 	return marks
 }
 
-// wantConstant checks that every report to the members in who since marks contained all of names.
+// wantConstant checks that the named nodes were in every report that the given members have
+// received since the counts in marks were taken.
 func (g *group) wantConstant(who []*member, marks []int, names ...string) {
 	g.t.Helper()
 	for i, m := range who {
@@ -216,7 +221,8 @@ func (g *group) wantConstant(who []*member, marks []int, names ...string) {
 	}
 }
 
-// wantSilence checks that the members in who got no report since marks.
+// wantSilence checks that the given members have received no report since the counts in marks were
+// taken.
 func (g *group) wantSilence(who []*member, marks []int) {
 	g.t.Helper()
 	for i, m := range who {

@@ -8,7 +8,7 @@ import (
 	"gopush/internal/cluster"
 )
 
-// Joined runs r until the test ends, and returns the result of r.Join with the timeout wait.
+// Joined runs r until the test ends. It calls r.Join with the given timeout and returns the result.
 func Joined(t testing.TB, r cluster.Registry, wait time.Duration) error {
 	t.Helper()
 	ctx, cancel := context.WithCancel(context.Background())

@@ -23,7 +23,7 @@ type Proxy struct {
 	delay  time.Duration // delay of data from the server
 }
 
-// NewProxy returns a proxy for a server; it ends with the test.
+// NewProxy starts a proxy for the server at the address target. The proxy stops when the test ends.
 func NewProxy(t testing.TB, target string) *Proxy {
 	t.Helper()
 	l, err := net.Listen("tcp", "127.0.0.1:0")

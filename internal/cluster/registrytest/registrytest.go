@@ -14,8 +14,8 @@ type Kind struct {
 	// Open returns the registry of a process that reaches the servers at addrs. The registry must
 	// use Timeout as its session timeout, and read everything again every second.
 	Open func(t testing.TB, addrs []string, prefix string, n cluster.Node) cluster.Registry
-	// Litter creates invalid entries under prefix on the server, both under the name of node and
-	// elsewhere.
+	// Litter creates invalid entries on the server under the given prefix. Some of them are under
+	// the given node name, and some elsewhere.
 	Litter func(t testing.TB, addr, prefix, node string)
 	// Timeout is the session timeout.
 	Timeout time.Duration

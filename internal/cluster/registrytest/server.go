@@ -29,15 +29,15 @@ type Server struct {
 	process *process // nil while the server is stopped
 }
 
-// process is a run of a server.
+// process is one run of a server, from its start to its exit.
 type process struct {
 	cmd    *exec.Cmd
 	log    *bytes.Buffer // may be read only after exited is closed
 	exited chan struct{}
 }
 
-// launch starts a server on a free port. command returns the server's command for an address and a
-// data directory.
+// launch starts a server on a free port and waits until it is ready. The last argument builds the
+// server's command line from an address and a data directory.
 func launch(t testing.TB, ready func(addr string) bool, command func(addr, dir string) *exec.Cmd) *Server {
 	t.Helper()
 	s := &Server{Addr: testenv.FreeAddress(t), t: t, ready: ready, dir: t.TempDir()}
@@ -118,7 +118,7 @@ func (s *Server) kill() {
 	if s.process == nil {
 		return
 	}
-	_ = s.process.cmd.Process.Kill() // it may have ended
+	_ = s.process.cmd.Process.Kill() // an error only means that the process has already exited
 	<-s.process.exited
 	s.process = nil
 }

@@ -8,9 +8,10 @@ import (
 	"gopush/internal/testenv"
 )
 
-// Shipped tests a registry that requests a shorter session timeout than its servers grant by
-// default. granted is the timeout that they grant. The sessions must stay alive without new
-// reports, and a killed node must disappear only when its granted session can have expired.
+// Shipped tests a registry that requests a shorter session timeout than its servers allow by
+// default. The last argument is the timeout that the servers grant instead. The test checks that
+// the sessions stay alive and that no change of the nodes is reported. It also checks that a killed
+// node disappears only when a session with the granted timeout can have expired.
 func Shipped(t *testing.T, k Kind, granted time.Duration) {
 	t.Helper()
 	g := newGroup(t, k, k.Start(t), "/shipped")

@@ -54,7 +54,7 @@ func zooKeeperServes(addr string) bool {
 		return false
 	}
 	defer conn.Close()
-	// any error here leads to a missing answer
+	// Errors are ignored, because any of them leads to a missing answer.
 	_ = conn.SetDeadline(time.Now().Add(5 * time.Second))
 	_, _ = conn.Write([]byte("srvr"))
 	answer, _ := io.ReadAll(conn)

@@ -28,15 +28,18 @@ type Registry struct {
 	listed  map[string]cluster.Node // the list from the setting; never changed
 	changed chan struct{}           // wakes Run; capacity 1
 
-	mu     sync.Mutex
-	there  map[string]cluster.Node // the other nodes that are alive, as they describe themselves
-	joined bool                    // this node has joined; ignored while taken is set
-	taken  error                   // set while another process serves under this node's name
-	holder cluster.Node            // that process, as it describes itself
+	mu sync.Mutex
+	// the other nodes that are alive, with the data that they announced
+	there  map[string]cluster.Node
+	joined bool  // this node has joined; ignored while another process uses its name
+	taken  error // non-nil while another process serves under this node's name
+	// holder describes the other process that serves under this node's name. It is reported in
+	// place of this node while the field "taken" is non-nil.
+	holder cluster.Node
 }
 
-// New returns the registry for the node self. The list has the form that registry.Parse returns.
-// The weight of self is taken from the list.
+// New returns the registry for this node, which the first argument describes. The list has the form
+// that registry.Parse returns. This node's weight is taken from the list.
 func New(self cluster.Node, list []cluster.Node) (*Registry, error) {
 	r := &Registry{listed: map[string]cluster.Node{}, changed: make(chan struct{}, 1), there: map[string]cluster.Node{}}
 	for _, n := range list {
@@ -58,7 +61,8 @@ func New(self cluster.Node, list []cluster.Node) (*Registry, error) {
 	return r, nil
 }
 
-// Run reports the nodes that are alive to see, until ctx ends.
+// Run passes the nodes that are alive to the callback, at the start and after each change. It
+// returns when ctx ends.
 func (r *Registry) Run(ctx context.Context, see func([]cluster.Node)) {
 	view := &registry.View{See: see}
 	for {
@@ -99,8 +103,9 @@ func (r *Registry) Weight() int { return r.self.Weight }
 // Place returns this node's addresses in the list.
 func (r *Registry) Place() []string { return r.listed[r.self.Name].Admin }
 
-// Taken records with a non-nil err that another process serves under this node's name, and returns
-// the previous value. This node stands by until Taken is called with nil.
+// Taken records whether another process serves under this node's name: a non-nil err means that one
+// does. This node then stands by until Taken is called with nil. Taken returns the error of the
+// previous call.
 func (r *Registry) Taken(err error) (was error) {
 	r.change(func() {
 		if was, r.taken = r.taken, err; was == nil {
@@ -140,8 +145,8 @@ func (r *Registry) Silent(name string) {
 
 // Listed returns all other nodes in the list, sorted by name, whether they are alive or not.
 func (r *Registry) Listed() (all []cluster.Node) {
-	// With a varying order, the error about the first refusing node would change and be logged
-	// again each time.
+	// Sort the nodes. The error that names the first refusing node would otherwise vary between
+	// calls, and be logged again each time.
 	for _, name := range slices.Sorted(maps.Keys(r.listed)) {
 		if name != r.self.Name {
 			all = append(all, r.listed[name])
@@ -161,7 +166,7 @@ func (r *Registry) set(name string, n *cluster.Node) {
 	})
 }
 
-// change calls do with r.mu held, and then wakes Run.
+// change calls the given function with r.mu held, and then wakes Run.
 func (r *Registry) change(do func()) {
 	r.mu.Lock()
 	do()

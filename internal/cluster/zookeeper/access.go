@@ -18,17 +18,19 @@ func (s *session) logIn() error {
 	return err
 }
 
-// kind is a kind of znode that this process creates. Its value is the permissions of anonymous
-// clients when cluster.registry_username is set. Processes of gopush-cluster need them, because
-// they cannot log in.
+// kind is a kind of znode that this process creates. Its value is the set of permissions that
+// anonymous clients get on such a znode when cluster.registry_username is set. Processes of
+// gopush-cluster need these permissions, because they cannot log in.
 type kind int32
 
 const (
-	child kind = zk.PermRead // a process, or the directory of nodes or of message processes
-	// Web processes write their data about a node to the node's znode, and hold their lock until
-	// that succeeds.
+	// the znode of a process, or the directory of all nodes or message processes
+	child kind = zk.PermRead
+	// The znode of a node must be writable. Web processes of gopush-cluster write their data about
+	// the node to it, and hold their lock until that write succeeds.
 	node kind = zk.PermRead | zk.PermWrite
-	// Web processes create and delete their lock in the parent of the directories.
+	// The parent of the directories must allow creating and deleting children, because web
+	// processes of gopush-cluster keep their lock there.
 	above kind = zk.PermRead | zk.PermCreate | zk.PermDelete
 )
 

@@ -9,20 +9,20 @@ import (
 	"gopush/internal/cluster/registry"
 )
 
-// claim is the wanted registration of this process under dir, which is a persistent znode.
+// claim holds the entry that this process wants to have under the persistent znode at the path dir.
 type claim struct {
 	registry.Claim
 	dir string
 }
 
-// isWanted reports whether something is to be registered.
+// isWanted reports whether this process currently wants to have an entry under c.dir.
 func (c *claim) isWanted() bool {
 	data, _ := c.Wanted()
 	return data != nil
 }
 
-// fulfil brings the registration into the wanted state. If may is false, it removes the
-// registration instead.
+// fulfil creates or removes this process's znode as the claim c requests. If the argument "may" is
+// false, the process is not allowed to be registered now, and fulfil removes the znode in any case.
 func (s *session) fulfil(c *claim, may bool) error {
 	for {
 		if changed, err := s.approximate(c, may); err != nil || !changed {
@@ -57,9 +57,10 @@ func (s *session) approximate(c *claim, may bool) (changed bool, err error) {
 	return changed, err
 }
 
-// haveOne ensures that this session has exactly one child in d. A lost reply to an earlier attempt
-// is harmless, because the children were read again and duplicates are removed. The child of a lost
-// session is left to expire, since it keeps the node registered meanwhile.
+// haveOne ensures that this session has exactly one child in d. If the reply to an earlier attempt
+// was lost, the attempt may have created a child anyway. That is harmless, because the children
+// have been read again and haveOne removes duplicates. A child of a lost session is left to expire,
+// since it keeps the node registered meanwhile.
 func (s *session) haveOne(d *dir, mine []string, data []byte) (changed bool, err error) {
 	var live []string
 	for _, child := range mine {
@@ -88,9 +89,10 @@ func (s *session) haveNone(d *dir, mine []string) (changed bool, err error) {
 	return false, nil
 }
 
-// create creates a child of d. If d does not exist, it creates both in one transaction. Otherwise a
-// web process of gopush-cluster could find a node without a process, and would answer 1001 to
-// pushes for its keys until it checks again three seconds later.
+// create creates a child of d. If d does not exist, it creates d and the child in one transaction.
+// Otherwise a web process of gopush-cluster could find a node without a process. It would then
+// answer pushes for that node's keys with the error code 1001 until it checks again three seconds
+// later.
 func (s *session) create(d *dir, data []byte) error {
 	const flags = zk.FlagEphemeral | zk.FlagSequence
 	d.stale = true

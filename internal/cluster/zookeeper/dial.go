@@ -17,7 +17,7 @@ import (
 // dial, not just once.
 type dialer struct {
 	timeout *registry.Timeout
-	tls     *tls.Config // nil: none
+	tls     *tls.Config // nil disables TLS
 	health  *registry.Health
 
 	mu      sync.Mutex
@@ -25,10 +25,11 @@ type dialer struct {
 	next    int      // index of the server to try next
 	failed  int      // attempts since the last established session
 	conn    net.Conn // the most recent connection
-	over    bool     // further dials fail
+	over    bool     // if true, all further dials fail
 }
 
-// Init sets the servers, whose order differs from process to process.
+// Init sets the list of servers. The ZooKeeper client shuffles the list, so its order differs from
+// process to process.
 func (d *dialer) Init(servers []string) error {
 	d.servers = servers
 	return nil
@@ -105,10 +106,10 @@ func (d *dialer) cut() {
 	}
 }
 
-// impatient is a connection that shortens the wait for a session. The ZooKeeper client would wait
-// several session timeouts for a server that accepts the connection but never answers. The client
-// needs two thirds of the timeout to notice a silent server, so all other servers must be tried in
-// the remaining third.
+// impatient is a connection that shortens the wait for a session. Without it, the ZooKeeper client
+// would wait several session timeouts for a server that accepts the connection but never answers.
+// That is too long: the client needs two thirds of the session timeout to notice that its server is
+// silent, so it must try all other servers in the remaining third.
 //
 // impatient also extracts the granted session timeout, which the client does not expose.
 type impatient struct {

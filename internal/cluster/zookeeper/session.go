@@ -23,10 +23,10 @@ const (
 	retry = 500 * time.Millisecond
 	// moment is how long requests in progress may take at shutdown.
 	moment = time.Second
-	// refusals is how many times in a row the servers must refuse a session before it is replaced.
-	// They refuse it forever if they have lost data that this process has seen. They also refuse it
-	// temporarily while they start or have no quorum, so the refusals must last for at least
-	// refusedFor session timeouts.
+	// A session is replaced if the servers have refused it several times in a row (the constant
+	// "refusals"), over a period of at least refusedFor session timeouts. Servers refuse a session
+	// forever if they have lost data that this process has seen. The minimum period is needed
+	// because servers also refuse a session temporarily, while they start or have no quorum.
 	refusals   = 5
 	refusedFor = 5
 )
@@ -70,10 +70,11 @@ func (s *session) hurry() {
 	time.AfterFunc(moment, s.dialer.cut)
 }
 
-// close ends the session and waits for the client's goroutines. No requests may be made during or
-// after the call: version 1.0.4 of the client sends three responses to a request that it cannot
-// send while closing, into a channel with capacity for two. If that happens to one of its own
-// requests, the client hangs and is abandoned.
+// close ends the session and waits for the client's goroutines. The caller must make no requests
+// during or after the call, because of a bug in version 1.0.4 of the client. If the client cannot
+// send a request while it is closing, it writes three responses to a channel with capacity for two,
+// and blocks. If that happens to one of the client's internal requests, the client hangs, and close
+// abandons it after a timeout.
 func (s *session) close() {
 	s.dialer.closing()
 	s.conn.Close()
@@ -132,7 +133,8 @@ func (s *session) hopeless() bool {
 	return s.refused >= refusals && time.Since(s.first) >= refusedFor*s.r.timeout.Get()
 }
 
-// run calls round whenever it is due, until ctx ends or the session is refused permanently.
+// run calls session.round periodically and after each wake-up, until ctx ends or the servers refuse
+// the session permanently.
 func (s *session) run(ctx context.Context, view *registry.View) {
 	all := time.NewTimer(s.r.nextReread())
 	defer all.Stop()
@@ -181,8 +183,8 @@ func (s *session) round(view *registry.View) time.Duration {
 
 // settle corrects this process's registrations and reports the nodes. The process is registered for
 // MessageRPC only while it serves under its node's name, because otherwise it owns no keys and
-// cannot store messages. That registration is therefore added last, after the cluster has seen the
-// nodes, and removed first.
+// cannot store messages. The MessageRPC registration is therefore added last, after the nodes have
+// been reported to the cluster, and is removed first.
 func (s *session) settle(view *registry.View) (wait time.Duration, err error) {
 	if !s.serves || !s.r.node.isWanted() {
 		if err := s.fulfil(s.r.message, false); err != nil {
@@ -242,7 +244,7 @@ func (s *session) takeFired() {
 	s.renewed, s.expired = false, false
 }
 
-// pause returns after a time, or when ctx ends.
+// pause waits for the duration d or until ctx ends.
 func pause(ctx context.Context, d time.Duration) {
 	timer := time.NewTimer(d)
 	defer timer.Stop()

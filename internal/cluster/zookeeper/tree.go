@@ -18,10 +18,10 @@ type dir struct {
 	watched  bool             // a watch is set and has not fired
 	stale    bool             // children may have changed
 	czxid    int64            // distinguishes the znode from a later one with the same path
-	children []string         // ascending
+	children []string         // names of the children, in ascending order
 	data     map[string]entry // the children that were read, by name
 	changed  bool             // the znode has had children at some time
-	empty    time.Time        // since when it is known to have no children; zero if it has some
+	empty    time.Time        // when the znode was first seen without children; zero if it has some
 }
 
 // entry is the parsed content of a child znode.
@@ -108,7 +108,7 @@ func (s *session) read(d *dir, name string) (entry, bool, error) {
 	return c, true, nil
 }
 
-// mine returns the children of d that this process created, ascending.
+// mine returns the names of the children of d that this process created, in ascending order.
 func (s *session) mine(d *dir) (mine []string, err error) {
 	for _, name := range d.children {
 		c, there, err := s.read(d, name)

@@ -53,7 +53,7 @@ type Registry struct {
 	node    *claim
 	message *claim
 
-	processes atomic.Pointer[[]string] // see MessageProcesses; nil: not read yet
+	processes atomic.Pointer[[]string] // result of MessageProcesses; nil until first read
 }
 
 // New returns the registry for a node. It connects when Run is called.
@@ -88,9 +88,10 @@ func (r *Registry) Join(ctx context.Context) error {
 	return r.want(ctx, r.node, registry.Encode(r.c.Node, r.id))
 }
 
-// RegisterMessage registers this process as a server of MessageRPC at the addresses rpc
-// (HOST:PORT), and waits until that is done. Until Leave, the registration exists whenever the
-// process serves under its node's name. If ctx ends first, the registration is cancelled.
+// RegisterMessage registers this process as a server of MessageRPC at the given addresses
+// (HOST:PORT), and waits until it is registered. From then until Leave is called, the registration
+// exists whenever the process serves under its node's name. If ctx ends first, the registration is
+// cancelled.
 func (r *Registry) RegisterMessage(ctx context.Context, rpc []string, weight int) error {
 	return r.want(ctx, r.message, registry.EncodeMessage(rpc, weight, r.id))
 }
