@@ -24,8 +24,8 @@ type Config struct {
 	// then redirected to that node.
 	Refuse bool
 
-	// StoreTimeout limits the waits that depend on the store, such as the wait for a relay to
-	// start. The default is 2 s.
+	// StoreTimeout limits how long a request waits for the store, or for this node to enter the
+	// ring. It is also passed to the links. The default is 2 s.
 	StoreTimeout time.Duration
 	// Revoked, if not nil, is called when tokens were revoked on another node.
 	Revoked func(key string, tags []uint64)

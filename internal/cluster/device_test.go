@@ -165,7 +165,7 @@ type device struct {
 
 	mu   sync.Mutex
 	seen int64          // the last received ID, or the start ID
-	got  map[int64]bool // received IDs; reset for each session if it does not resume
+	got  map[int64]bool // received IDs; reset for each session if the client does not resume
 }
 
 func (d *device) fail(format string, args ...any) {
@@ -182,7 +182,8 @@ func (d *device) see(mid int64) {
 	d.got[mid] = true
 }
 
-// run reconnects d repeatedly until stop is closed. The last session continues until end is closed.
+// run reconnects the client repeatedly until the channel "stop" is closed. The last session then
+// continues until the channel "end" is closed.
 func (d *device) run(stop, end <-chan struct{}) {
 	for {
 		s, begun, ok := d.connect()
@@ -303,8 +304,8 @@ func (d *session) resume() bool {
 	}
 }
 
-// leave ends a session. If last is set, the session lasted until the end of the test, and the
-// received messages are checked.
+// leave ends a session. If the argument "last" is true, the session lasted until the end of the
+// test, and the received messages are checked.
 func (d *device) leave(s *session, begun int64, last bool) {
 	n := s.node
 	s.close()
@@ -317,8 +318,8 @@ func (d *device) leave(s *session, begun int64, last bool) {
 	}
 }
 
-// check reports acknowledged messages that d should have received but did not. begun is the value
-// of chaos.order when its last session began.
+// check fails the test for each acknowledged message that the client should have received but did
+// not. The argument is the value of chaos.order when the client's last session began.
 func (d *device) check(begun int64) {
 	d.mu.Lock()
 	defer d.mu.Unlock()

@@ -106,7 +106,7 @@ func (c *wireConn) Read(b []byte) (int, error) {
 
 func (n *node) addr() string { return n.listener.Addr().String() }
 
-// wants is like sees, with a timeout of five seconds.
+// wants is like node.sees, with a timeout of five seconds.
 func (n *node) wants(t *testing.T, key, text string) {
 	t.Helper()
 	for deadline := time.Now().Add(5 * time.Second); textOf(n.sink.of(key)) != text; time.Sleep(5 * time.Millisecond) {
@@ -133,8 +133,8 @@ func (n *node) carry(t *testing.T, key, payload string) {
 	}
 }
 
-// A node applies a forwarded push for a key that another node owns, while the link to that owner is
-// down.
+// A node stores a forwarded push for a key that another node owns, while the link to that owner is
+// down. The owner's subscriber must get the message once the link is up again.
 func TestAStrayIsReportedWhenTheLinkIsUpAgain(t *testing.T) {
 	t.Parallel()
 	_, _, nodes, w := wired(t)
@@ -149,7 +149,8 @@ func TestAStrayIsReportedWhenTheLinkIsUpAgain(t *testing.T) {
 	nodes[2].wants(t, key, "12")
 }
 
-// A node stores a message before it learns of the key's new owner, to which it has no link yet.
+// A node stores a message before it learns that the key has a new owner, to which it has no link
+// yet. The new owner's subscriber must still get the message.
 func TestWhatTheOldOwnerStoredReachesTheSubscribersOfANewNode(t *testing.T) {
 	t.Parallel()
 	b, store := new(board), slow{memory.New(memory.Config{MaxStoredPerKey: 100_000})}
@@ -171,8 +172,8 @@ func TestWhatTheOldOwnerStoredReachesTheSubscribersOfANewNode(t *testing.T) {
 	third.wants(t, key, "1")
 }
 
-// A node stores a message and notifies the owner in its outdated ring, but that node no longer owns
-// the key.
+// A node with an outdated ring stores a message and notifies the key's former owner. When it learns
+// of the new owner, it must notify that node too.
 func TestAStrayIsReportedToTheOwnerThatTheNodeHearsOfLater(t *testing.T) {
 	t.Parallel()
 	b, store := new(board), slow{memory.New(memory.Config{})}
@@ -273,8 +274,8 @@ func TestNoNodeRelaysItsOwnKeysAfterTheRingHasChanged(t *testing.T) {
 	}
 }
 
-// A follow that races with a ring change can call Hub.Relay for a key that this node owns. The call
-// must have no effect.
+// If the ring changes while a relay starts, Hub.Relay can be called for a key that this node owns.
+// The call must have no effect.
 func TestRelayOfAKeyThatThisNodeOwnsIsNone(t *testing.T) {
 	t.Parallel()
 	_, _, nodes := cluster3(t)
@@ -332,7 +333,7 @@ func TestAStaticNodeThatWasSilentComesBack(t *testing.T) {
 	}
 }
 
-// The key moves to another node between Near returning true and the call to Subscribe. The
+// The key moves to another node after Near has returned true and before Subscribe is called. The
 // subscriber must still receive every later message, however late the new owner starts to send.
 func TestWhoSubscribesAsTheKeyLeavesMissesNothing(t *testing.T) {
 	t.Parallel()

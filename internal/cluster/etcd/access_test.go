@@ -15,8 +15,8 @@ import (
 	"gopush/internal/cluster/registrytest"
 )
 
-// joins runs a node's registry with the given credentials, and returns the result of Join with the
-// timeout wait.
+// joins runs a node's registry with the given credentials. It calls Join with the given timeout,
+// and returns the registry and the result of Join.
 func joins(t *testing.T, addr string, access registry.Access, wait time.Duration) (*etcd.Registry, error) {
 	t.Helper()
 	r, err := etcd.New(etcd.Config{

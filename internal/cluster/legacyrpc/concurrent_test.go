@@ -46,7 +46,8 @@ func TestManyCallAtOnce(t *testing.T) {
 	callers.Wait()
 }
 
-// counted counts the pushes in progress, and blocks them until their number reaches most.
+// counted counts the pushes in progress. It blocks them until their number reaches the limit in the
+// field "most", and records whether the limit is ever exceeded.
 type counted struct {
 	legacyrpc.Keys
 	most     int64
@@ -111,7 +112,7 @@ func TestCloseAnswersWhatIsUnderWay(t *testing.T) {
 	n.waitPushed(t)
 	closed := make(chan struct{})
 	go func() { n.server.Close(); close(closed) }()
-	// pings fail once Close has begun
+	// Pings fail once Close has begun, so wait for one to fail.
 	if err := idle.Call("CometRPC.Ping", 0, new(int)); err == nil {
 		for idle.Call("CometRPC.Ping", 0, new(int)) == nil {
 		}

@@ -16,8 +16,8 @@ import (
 // before.
 const first = "\x2e\x7f\x03\x01\x01\x07Request\x01\xff\x80\x00\x01\x02\x01\rServiceMethod\x01\x0c\x00\x01\x03Seq\x01\x06\x00\x00\x00"
 
-// firstWithID returns first with another type ID. For 65, which gopush-cluster uses, it begins with
-// "\x2f\xff\x81\x03".
+// firstWithID returns a client's first message with the given gob type ID. For the ID 65, which
+// gopush-cluster uses, the message begins with "\x2f\xff\x81\x03".
 func firstWithID(id uint64) string {
 	body := uintOf(id*2-1) + "\x03\x01\x01\x07Request\x01" + uintOf(id*2) + first[16:]
 	return uintOf(uint64(len(body))) + body
@@ -65,7 +65,7 @@ func TestFirstKnowsARealClient(t *testing.T) {
 	wantFirst(t, string(b[:n]))
 }
 
-// wantFirst checks that First recognizes b within 16 bytes, and rejects no prefix of b.
+// wantFirst checks that legacyrpc.First recognizes b within 16 bytes, and rejects no prefix of b.
 func wantFirst(t *testing.T, b string) {
 	t.Helper()
 	for n := range len(b) + 1 {

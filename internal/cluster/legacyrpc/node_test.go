@@ -100,7 +100,8 @@ func (n *node) Kick(_ context.Context, key string, _ ...uint64) (int, error) {
 
 const maxMessageBytes = 1 << 16
 
-// start runs a node that listens on loopback. change, if not nil, modifies its configuration first.
+// start runs a node that listens on loopback. The given function, if not nil, modifies the node's
+// configuration first.
 func start(t *testing.T, change func(*legacyrpc.Config, *node)) *node {
 	t.Helper()
 	n := newNode(t, change)
@@ -181,8 +182,8 @@ func (n *node) dial(t *testing.T) *rpc.Client {
 	return c
 }
 
-// call calls method and checks that its error text is failure, or that it succeeds if failure is
-// "".
+// call calls an RPC method and checks the outcome. The last argument is the expected error text, or
+// "" if the call must succeed.
 func call(t *testing.T, c *rpc.Client, method string, args, reply any, failure string) {
 	t.Helper()
 	got := ""

@@ -17,8 +17,10 @@ import (
 // proxy forwards the bytes of a link, and can stall or cut it.
 type proxy struct {
 	addr    string
-	stopped atomic.Bool  // discard all data, but keep the connections open
-	left    atomic.Int64 // bytes from the dialling end before a cut; negative for no limit
+	stopped atomic.Bool // if true, all data is discarded, but the connections stay open
+	// The field "left" is how many more bytes the dialling end may send before the proxy cuts the
+	// connection. A negative value means no limit.
+	left atomic.Int64
 
 	mu    sync.Mutex
 	conns []net.Conn
@@ -94,8 +96,8 @@ func (p *proxy) cut() {
 	p.conns = nil
 }
 
-// Whenever the link is cut, each call is answered exactly once, with either its result or a link
-// error.
+// No matter when the link is cut, each call is answered exactly once, with either its result or a
+// link error.
 func TestCutAtAnyInstantAnswersEachCallOnce(t *testing.T) {
 	t.Parallel()
 	one, two := start(t, "n1", nil), start(t, "n2", nil)
@@ -215,7 +217,7 @@ func TestTooMuchUnderWayIsRefusedAtOnce(t *testing.T) {
 	}
 }
 
-// However a link ends, both ends release its resources.
+// No matter how a link ends, both ends release its resources.
 func TestPeersComeAndGo(t *testing.T) {
 	t.Parallel()
 	one, two, to := pair(t, nil)
@@ -234,7 +236,7 @@ func TestPeersComeAndGo(t *testing.T) {
 	one.links.SetPeers([]link.Peer{{Name: "n2", Addrs: []string{"127.0.0.1:1", two.addr}}})
 	waitFor(t, "up again", one.links.To("n2").Up)
 	p := through(t, two.addr)
-	// the peer has a new address
+	// The peer has a new address.
 	one.links.SetPeers([]link.Peer{{Name: "n2", Addrs: []string{p.addr}}})
 	waitFor(t, "linked at the other address", func() bool {
 		p.mu.Lock()

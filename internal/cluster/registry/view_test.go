@@ -9,8 +9,8 @@ import (
 	"gopush/internal/cluster/registry"
 )
 
-// viewed is a View with a session timeout of 10 s. told holds its last report as a list of names,
-// where ! marks this process.
+// viewed is a View with a session timeout of 10 s. The field "told" holds the last report as a list
+// of node names, in which ! marks this process.
 type viewed struct {
 	registry.View
 	t     *testing.T
@@ -41,8 +41,9 @@ func (v *viewed) at(second float64) time.Time {
 	return v.start.Add(time.Duration(second * float64(time.Second)))
 }
 
-// show calls Show with names at the given second. It checks that want is reported ("nothing" for no
-// report), and that Show asks to be called after again seconds.
+// show calls Show with the named nodes at the given second. It checks that the report equals the
+// argument "want", in which "nothing" stands for no report. It also checks that Show returns the
+// delay given by the last argument, in seconds.
 func (v *viewed) show(second float64, names, want string, again float64) {
 	v.t.Helper()
 	v.told = "nothing"
@@ -83,18 +84,18 @@ func TestWhoWasThereBeforeARegistryWentAwayHasASessionTimeoutToCome(t *testing.T
 	v.show(120, "", "nothing", 10)
 	v.show(121, "d", "a! b c d", 9)
 	v.show(122, "b d", "nothing", 8)
-	v.show(123, "a b c d", "a b c d", 0)   // another process has registered first under the name a
+	v.show(123, "a b c d", "a b c d", 0)   // another process has registered first as node "a"
 	v.show(124, "a! b d", "a! b c d", 6)   // that process has left
-	v.show(130, "a! b d", "a! b d", 0)     // c has not registered again in time
-	v.show(131, "a! b c d", "a! b c d", 0) // c registers later
+	v.show(130, "a! b d", "a! b d", 0)     // node "c" has not registered again in time
+	v.show(131, "a! b c d", "a! b c d", 0) // node "c" registers later
 
 	v.Away(v.at(200))
 	v.Back(v.at(201)) // too short for a session to expire
 	v.show(201, "a!", "a!", 0)
 
 	v.Away(v.at(300))
-	v.Back(v.at(301))   // also too short
-	v.Forgot(v.at(301)) // but the registry has lost its data
+	v.Back(v.at(301))   // this outage is also too short for a session to expire
+	v.Forgot(v.at(301)) // the registry has lost its data, so known nodes are kept anyway
 	v.show(301, "b", "a! b", 10)
 	v.show(312, "b", "b", 0)
 }

@@ -16,8 +16,8 @@ import (
 
 var _ cluster.Registry = (*static.Registry)(nil)
 
-// open runs the static registry of self until the test ends, and returns it with a channel of its
-// reports.
+// open runs the static registry of the given node until the test ends. It returns the registry and
+// a channel of its reports.
 func open(t *testing.T, setting string, self cluster.Node) (*static.Registry, <-chan []cluster.Node) {
 	t.Helper()
 	parsed, err := registry.Parse(setting)
@@ -78,7 +78,7 @@ func TestWhoIsThereIsWhatLinksSay(t *testing.T) {
 	} {
 		step.do()
 		got := names(<-told)
-		// the first of two changes may be reported separately
+		// If a step makes two changes, the first may be reported separately.
 		for ; got != step.want; got = names(<-told) {
 			t.Logf("%s: told of %q first", step.what, got)
 		}

@@ -16,8 +16,8 @@ import (
 	"gopush/internal/cluster/zookeeper"
 )
 
-// joins runs a node's registry with the given credentials, and returns the result of Join with the
-// timeout wait.
+// joins runs a node's registry with the given credentials. It calls Join with the given timeout,
+// and returns the registry and the result of Join.
 func joins(t *testing.T, addr, name string, access registry.Access, wait time.Duration) (*zookeeper.Registry, error) {
 	t.Helper()
 	r, err := zookeeper.New(zookeeper.Config{
@@ -89,7 +89,8 @@ func TestTLS(t *testing.T) {
 	}
 }
 
-// secure starts a TLS proxy for the address to, and returns the proxy's address.
+// secure starts a TLS proxy in front of the server at the given address, and returns the proxy's
+// address.
 func secure(t *testing.T, to string, config *tls.Config) string {
 	t.Helper()
 	ln, err := tls.Listen("tcp", "127.0.0.1:0", config)
@@ -109,7 +110,7 @@ func secure(t *testing.T, to string, config *tls.Config) string {
 	return ln.Addr().String()
 }
 
-// join copies data between c and the server at to, until one of them closes.
+// join copies data between c and the server at the given address, until either connection closes.
 func join(c net.Conn, to string) {
 	defer c.Close()
 	server, err := net.Dial("tcp", to)
