@@ -107,7 +107,7 @@ type work struct {
 	joiner *accepted          // the link whose follow is being set up; may be nil
 	held   []*message.Message // messages emitted during the setup
 	bytes  int                // payload bytes in held
-	lost   bool               // too many messages were held, or the key was dropped; the peer must follow again
+	lost   bool               // the buffer overflowed or the key was dropped; see maxHeld
 }
 
 // maxHeld limits the number of messages that are buffered for a peer while its request to follow a

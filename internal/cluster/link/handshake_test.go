@@ -146,7 +146,7 @@ func (s *stranger) all(t testing.TB) string {
 	return string(b)
 }
 
-// frame returns the next push.
+// frame returns the next frame that the accepting end sends.
 func (s *stranger) frame(t testing.TB) []string {
 	t.Helper()
 	for {
@@ -235,7 +235,9 @@ func TestLinksOverTLS(t *testing.T) {
 	strict.links.SetPeers([]link.Peer{{Name: "n2", Addrs: []string{listener.Addr().String()}}})
 	one.links.SetPeers([]link.Peer{{Name: "n2", Addrs: []string{listener.Addr().String()}}})
 	one.handler.event(t, "up n2 n2")
-	time.Sleep(300 * time.Millisecond) // A read times out after a quarter of a beat, which TLS must survive.
+	// A read times out after a quarter of the heartbeat interval. The TLS connection must survive
+	// that timeout.
+	time.Sleep(300 * time.Millisecond)
 	to := one.links.To("n2")
 	to.Follow("k", 0)
 	one.handler.event(t, "followed k")

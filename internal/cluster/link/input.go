@@ -41,7 +41,7 @@ type input struct {
 	args       [][]byte
 	deadline   time.Time // current read deadline of conn
 	said       []byte    // the Hello that this node sent in the handshake
-	visits     bool      // the connection only checks which process answers, and will not become a link
+	visits     bool      // true if the connection only checks which process answers
 	bond       bond      // the parties and the secret that the handshake established
 	quiet      int       // consecutive reads that timed out, each after beat/perBeat
 }

@@ -28,7 +28,7 @@ type Link struct {
 	name    string // set at creation, never changes
 	links   *Links // set at creation, never changes
 	running bool   // guarded by links.mu
-	left    bool   // the peer had announced that it leaves when the link went down; owned by Link.run
+	left    bool   // the link went down after the peer had left; owned by Link.run
 
 	current atomic.Pointer[dialled] // nil: the link is down
 	changed chan struct{}           // signals that addrs or removed has changed; capacity 1
