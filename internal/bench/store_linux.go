@@ -149,7 +149,8 @@ func (k *track) takeAll(messages []item, key int, tally *Tally) error {
 // ask sends a request and calls take until it has parsed the reply. take must return 0 while the
 // reply is incomplete.
 func (p *publisher) ask(question []byte, take func(buf []byte) (n int, err error)) error {
-	if err := p.conn.SetDeadline(time.Now().Add(patience)); err != nil {
+	// A slow answer is a result, so wait as long as the store timeout of the node in "bench grow".
+	if err := p.conn.SetDeadline(time.Now().Add(time.Minute)); err != nil {
 		return err
 	}
 	if _, err := p.conn.Write(question); err != nil {
