@@ -129,9 +129,12 @@ func (h *Hub) finish(b *batch, results []error) {
 	kept := slices.ContainsFunc(results, isUnknown) // the store may still use the entries
 	var touched SinkSet
 	var conflicts []place
+	entries := b.entries // the store has set Prev here; w.entries may be in an earlier array
 	for i := range b.works {
 		w := &b.works[i]
-		w.results, results = results[:len(w.entries)], results[len(w.entries):]
+		n := len(w.entries)
+		w.entries, entries = entries[:n], entries[n:]
+		w.results, results = results[:n], results[n:]
 		posted, conflict := h.settle(w)
 		if touched |= posted; conflict {
 			conflicts = append(conflicts, w.place)

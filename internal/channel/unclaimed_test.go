@@ -213,3 +213,37 @@ func TestNodeThatJoinsRightAfterARenewalCanStore(t *testing.T) {
 		mustStore(t, b, push("k", "x", time.Hour))
 	})
 }
+
+// The store sets Prev in the entries of the batch, whose slice may have grown after the entries of
+// the first keys were built.
+func TestEveryKeyOfAnUnclaimedBatchLearnsItsPrev(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		s := &gated{memory.New(memory.Config{}), make(chan func([]error) []error)}
+		earlier, _ := alone(t, s.Store)
+		pushes := make([]message.Push, 20)
+		for i := range pushes {
+			pushes[i] = push(fmt.Sprint(i), "x", time.Hour)
+		}
+		first := publish(t, earlier, pushes...)
+		h, sink := alone(t, s)
+		go publish(t, h, pushes...)
+		synctest.Wait()
+		channels := make([]*channel.Channel, len(pushes))
+		for i := range pushes {
+			channels[i], _, _ = subscribe(t, h, sink, pushes[i].Key, uint32(i+1))
+		}
+		for isWaiting := true; isWaiting; synctest.Wait() {
+			select {
+			case s.answer <- asItIs:
+			default:
+				isWaiting = false
+			}
+		}
+		for i, c := range channels {
+			if got := sink.of(c); len(got) != 1 || got[0].Prev != first[i].Mid {
+				t.Errorf("the subscriber of key %d got %+v, want one message with prev %d", i, got, first[i].Mid)
+			}
+		}
+	})
+}
