@@ -1,0 +1,177 @@
+package node
+
+import (
+	"maps"
+	"net"
+	"net/http"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+)
+
+// These tables record who may use each route. The columns are the methods of methodColumns, and
+// each cell names the callers that pass the access check:
+//
+//	open   every caller, even without an API key
+//	any    every API key
+//	read   API keys with the right read or admin
+//	push   API keys with the right push or admin
+//	admin  only API keys with the right admin
+//
+// Parentheses mean that the path does not have the method, so these callers get the status 405.
+const (
+	adminRights = `
+/                           open     open     (open)   (open)   (open)
+/console/{file}             open     open     (open)   (open)   (open)
+/1/admin/msg/del            (admin)  (admin)  admin    (admin)  (admin)
+/1/admin/push/mprivate      (push)   (push)   push     (push)   (push)
+/1/admin/push/private       (push)   (push)   push     (push)   (push)
+/admin/msg/clean            (admin)  (admin)  admin    (admin)  (admin)
+/admin/push                 (push)   (push)   push     (push)   (push)
+/v1/audit                   read     (read)   (admin)  (admin)  (admin)
+/v1/backup                  admin    (admin)  (admin)  (admin)  (admin)
+/v1/cluster                 read     (read)   (admin)  (admin)  (admin)
+/v1/cluster/owner           read     (read)   (admin)  (admin)  (admin)
+/v1/connections             read     (read)   (admin)  (admin)  (admin)
+/v1/connections/{id}        (admin)  (admin)  (admin)  (admin)  admin
+/v1/drain                   read     (read)   admin    (admin)  admin
+/v1/keys                    read     (read)   (admin)  (admin)  (admin)
+/v1/keys/{key}              read     (read)   (admin)  (admin)  (admin)
+/v1/keys/{key}/connections  read     (read)   (admin)  (admin)  admin
+/v1/keys/{key}/groups       read     (read)   (admin)  (admin)  (admin)
+/v1/keys/{key}/messages     admin    (admin)  (admin)  (admin)  admin
+/v1/keys/{key}/tokens       (admin)  (admin)  admin    (admin)  admin
+/v1/me                      any      (any)    (any)    (any)    (any)
+/v1/push                    (push)   (push)   push     (push)   (push)
+/v1/push/{key}              (push)   (push)   push     (push)   (push)
+/v1/stats                   read     (read)   (admin)  (admin)  (admin)
+/v1/stats/live              read     (read)   (admin)  (admin)  (admin)
+/v1/status                  read     (read)   (admin)  (admin)  (admin)
+/v1/sub/{key}               admin    (admin)  (admin)  (admin)  (admin)
+/v1/why                     read     (read)   (admin)  (admin)  (admin)
+`
+	opsRights = `
+/debug/pprof/               admin    (admin)  (admin)  (admin)  (admin)
+/debug/pprof/profile        admin    (admin)  (admin)  (admin)  (admin)
+/debug/pprof/symbol         admin    (admin)  admin    (admin)  (admin)
+/debug/pprof/trace          admin    (admin)  (admin)  (admin)  (admin)
+/debug/pprof/{profile}      admin    (admin)  (admin)  (admin)  (admin)
+/livez                      open     open     (open)   (open)   (open)
+/loglevel                   read     (read)   (admin)  admin    (admin)
+/metrics                    read     read     (admin)  (admin)  (admin)
+/readyz                     open     open     (open)   (open)   (open)
+/stat                       read     read     (admin)  (admin)  (admin)
+`
+)
+
+var methodColumns = []string{http.MethodGet, http.MethodHead, http.MethodPost, http.MethodPut, http.MethodDelete}
+
+// allowedCallers lists the callers that each word of the tables stands for. A caller is named
+// after the right of its API key, and "" has no API key.
+var allowedCallers = map[string][]string{
+	"open":  {"", "read", "push", "admin"},
+	"any":   {"read", "push", "admin"},
+	"read":  {"read", "admin"},
+	"push":  {"push", "admin"},
+	"admin": {"admin"},
+}
+
+func TestAPIKeyRightsOfEveryRoute(t *testing.T) {
+	t.Parallel()
+	n := runNodeWithAPIKeys(t)
+	wildcard := regexp.MustCompile(`\{\w+\}`)
+	for table, addr := range map[string]net.Addr{adminRights: n.Addrs().Admin[0], opsRights: n.Addrs().Ops[0]} {
+		rows := parseRights(table)
+		for _, path := range slices.Sorted(maps.Keys(rows)) {
+			// The parameter shortens the profiles. The v1 API refuses it after the access check, so
+			// that no request drains the node.
+			url := "http://" + addr.String() + wildcard.ReplaceAllString(path, "x") + "?seconds=1"
+			for i, method := range methodColumns {
+				checkRights(t, method, url, rows[path][i])
+			}
+		}
+	}
+}
+
+// A push without parameters does not go through net/http, but needs the same right.
+func TestAPIKeyRightsOfPushesInEventLoops(t *testing.T) {
+	t.Parallel()
+	n := runNodeWithAPIKeys(t)
+	checkRights(t, http.MethodPost, "http://"+n.Addrs().Admin[0].String()+"/v1/push/x", "push")
+}
+
+// parseRights returns the cells of a table of rights, by path.
+func parseRights(table string) map[string][]string {
+	rows := map[string][]string{}
+	for line := range strings.Lines(strings.TrimSpace(table)) {
+		cells := strings.Fields(line)
+		rows[cells[0]] = cells[1:]
+	}
+	return rows
+}
+
+// runNodeWithAPIKeys starts a node that has one API key for each right, and requires an API key
+// from local callers, too.
+func runNodeWithAPIKeys(t *testing.T) *Node {
+	t.Helper()
+	flags := []string{"--store=memory", "--api-keys-on-loopback=true"}
+	for right, flag := range map[string]string{"admin": "--api-keys-file=", "read": "--api-keys-read-file=", "push": "--api-keys-push-file="} {
+		file := filepath.Join(t.TempDir(), right)
+		if err := os.WriteFile(file, []byte(right+":"+secretFor(right)+"\n"), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		flags = append(flags, flag+file)
+	}
+	n, _ := runNode(t, flags...)
+	return n
+}
+
+func secretFor(right string) string { return "0123456789abcdef-" + right }
+
+// checkRights sends a request as each caller, and compares the statuses with a cell of the tables.
+func checkRights(t *testing.T, method, url, cell string) {
+	t.Helper()
+	word := strings.Trim(cell, "()")
+	for _, caller := range allowedCallers["open"] {
+		want := "allowed"
+		switch {
+		case !slices.Contains(allowedCallers[word], caller) && caller == "":
+			want = "401"
+		case !slices.Contains(allowedCallers[word], caller):
+			want = "403"
+		case word != cell:
+			want = "405"
+		}
+		if got := accessResult(t, method, url, caller); got != want {
+			t.Errorf("%s %s with the right %q: %s, want %s", method, url, caller, got, want)
+		}
+	}
+}
+
+// accessResult sends a request on a new connection. It returns "401", "403" or "405" if that is the
+// status of the response, and otherwise "allowed".
+func accessResult(t *testing.T, method, url, caller string) string {
+	t.Helper()
+	r, err := http.NewRequestWithContext(t.Context(), method, url, nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if caller != "" {
+		r.Header.Set("Authorization", "Bearer "+secretFor(caller))
+	}
+	transport := new(http.Transport)
+	defer transport.CloseIdleConnections()
+	response, err := transport.RoundTrip(r)
+	if err != nil {
+		t.Fatalf("%s %s: %v", method, url, err)
+	}
+	response.Body.Close()
+	switch response.StatusCode {
+	case http.StatusUnauthorized, http.StatusForbidden, http.StatusMethodNotAllowed:
+		return response.Status[:3]
+	}
+	return "allowed"
+}
