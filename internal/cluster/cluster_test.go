@@ -349,10 +349,13 @@ func TestPatternsSeeTheKeysOfAllNodes(t *testing.T) {
 	for _, key := range keys {
 		nodes[0].subscribe(t, key) // a relay does not post to patterns
 	}
-	await(t, "patterns are followed", func() bool {
-		n, err := nodes[2].CountPatterns(t.Context())
-		return n == 1 && err == nil && nodes[2].push(t, keys[2], "", 0).Subscribers == 3
-	})
+	// The pattern reaches each owner over a different link, so the test waits for all owners.
+	for _, key := range keys {
+		await(t, "the owner of "+key+" has the pattern of both nodes", func() bool {
+			n, err := nodes[2].CountPatterns(t.Context())
+			return n == 1 && err == nil && nodes[2].push(t, key, "", 0).Subscribers == 3
+		})
+	}
 	stored := func(n *node) (count int) {
 		for _, m := range n.sink.of("key*") {
 			if m.Stored() {
