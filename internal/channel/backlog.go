@@ -20,30 +20,6 @@ const backlogMessages = 256
 // has to read it page by page instead.
 var ErrNotShort = errors.New("the backlog cannot be read at once")
 
-// Backlog is a snapshot of a key's record and of its messages after some ID.
-type Backlog struct {
-	Last     int64             // Info.Last
-	Since    int64             // Info.Since
-	Messages []message.Message // all unexpired messages after the ID, oldest first; nil if TooLong
-	TooLong  bool              // the messages exceed a limit
-}
-
-// BacklogQuery asks for the messages of Key with an ID above After. If there are more than Limit,
-// or if they have more than MaxBytes of payload, the store transfers none of them and sets TooLong.
-// Expired messages may count towards both limits.
-type BacklogQuery struct {
-	Key             string
-	After           int64
-	Limit, MaxBytes int
-}
-
-// Backlogs is implemented by a remote store that reads many backlogs in one round trip.
-type Backlogs interface {
-	// BacklogBatch returns one result for each query, in order. A key may occur more than once, and
-	// a query that fails does not affect the others. The caller owns the messages.
-	BacklogBatch(ctx context.Context, queries []BacklogQuery) []Result[Backlog]
-}
-
 // newBacklogReader returns a batcher for the store of cfg, or nil if it does not implement
 // Backlogs.
 func newBacklogReader(cfg *Config) *batcher[BacklogQuery, Backlog] {
@@ -59,7 +35,7 @@ func (h *Hub) Backlog(ctx context.Context, key string, mid int64) (Backlog, erro
 	if h.backlogs == nil {
 		return Backlog{}, ErrNotShort
 	}
-	b, err := h.backlogs.do(ctx, BacklogQuery{key, mid, backlogMessages, pageBytes})
+	b, err := h.backlogs.do(ctx, BacklogQuery{Key: key, After: mid, Limit: backlogMessages, MaxBytes: pageBytes})
 	if err == nil && b.TooLong {
 		err = ErrNotShort
 	}

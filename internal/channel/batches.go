@@ -7,21 +7,6 @@ import (
 	"gopush/internal/message"
 )
 
-// BatchReader is a shared store that reads the messages of many keys in one round trip. The byte
-// limits are strict, so a caller can divide one memory budget among the keys and read them all at
-// once. It then reads what did not fit with the methods for one key. The keys of a batch are not
-// read at one instant. The caller bounds the size of a batch.
-type BatchReader interface {
-	// RangeBatch returns an excerpt for each query, in order. The caller owns the messages.
-	RangeBatch(ctx context.Context, queries []message.RangeQuery) ([]message.Excerpt, error)
-
-	// ReadGroupBatch does what Groups.ReadGroup does for each read, and returns the results in
-	// order. The reads name different keys. Each delivery is all or nothing: if the messages that a
-	// read asks for exceed its MaxBytes, including message.BatchOverhead, none of them is
-	// delivered.
-	ReadGroupBatch(ctx context.Context, reads []message.GroupRead) []message.GroupResult
-}
-
 // infoBatchKeys is the most keys that Infos passes to the store in one call.
 const infoBatchKeys = 1024
 

@@ -199,7 +199,7 @@ func (h *Hub) own(ctx context.Context, key string) (*Owner, Info, error) {
 		owner := e.owner.Load()
 		owned, info, err := (*Owned)(nil), Info{}, error(&Owned{})
 		if owner.Epoch > 0 {
-			if info, err = h.claim(ctx, Claim{key, *owner}); errors.As(err, &owned) {
+			if info, err = h.claim(ctx, Claim{Key: key, Owner: *owner}); errors.As(err, &owned) {
 				h.Stats.Disowned.Add(1)
 			}
 		}

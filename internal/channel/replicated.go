@@ -7,15 +7,6 @@ import (
 	"gopush/internal/message"
 )
 
-// Replicated is a store whose reads may return messages that its replicas do not have yet. A
-// failover would lose such a message, and a retry of its push would store it under a new ID.
-type Replicated interface {
-	// AwaitReplicas waits until all messages that earlier reads of key have returned are as safe as
-	// an acknowledged append. Its error wraps ErrUnavailable. If appends do not wait for replicas,
-	// it returns nil at once.
-	AwaitReplicas(ctx context.Context, key string) error
-}
-
 // failoverTime is the age from which a message is delivered without waiting for the replicas. If
 // the master had lost its replicas that long ago, a failover would already have replaced it.
 // Without this bound, no client could resume while a replica is missing.

@@ -1,0 +1,32 @@
+package store
+
+import (
+	"context"
+
+	"gopush/internal/message"
+)
+
+// DurableReader is implemented by a store whose contents can change without an append. A replicated
+// store can lose unacknowledged messages in a failover. A store on a failed disk may have
+// additional messages when it is opened again.
+type DurableReader interface {
+	// RangeFirm is like Range for all messages with ID >= from, oldest first. The hub uses it for
+	// messages that it will emit, so they must be as durable as an acknowledged append. If the
+	// store cannot guarantee that, the error is ErrUnavailable.
+	RangeFirm(ctx context.Context, key string, from int64, maxBytes int) ([]message.Message, error)
+}
+
+// Replicated is a store whose reads may return messages that its replicas do not have yet. A
+// failover would lose such a message, and a retry of its push would store it under a new ID.
+type Replicated interface {
+	// AwaitReplicas waits until all messages that earlier reads of key have returned are as safe as
+	// an acknowledged append. Its error wraps ErrUnavailable. If appends do not wait for replicas,
+	// it returns nil at once.
+	AwaitReplicas(ctx context.Context, key string) error
+}
+
+// Health is implemented by a store that can report why it refuses pushes.
+type Health interface {
+	// Healthy returns nil if the store accepts appends, and otherwise the reason why it does not.
+	Healthy() error
+}

@@ -1,0 +1,74 @@
+package store
+
+import (
+	"context"
+	"time"
+
+	"gopush/internal/message"
+)
+
+// Groups is implemented by a store that keeps the consumer groups of keys, with the semantics of
+// Redis 7.0. A group has a position (the ID of its last delivered message), consumers, and pending
+// entries for the messages that were delivered but not acknowledged. All methods must be safe for
+// concurrent use.
+//
+// Deliveries (ReadGroup, Claim, AutoClaim) may be lost in a crash, and the messages are then
+// delivered again. All other changes are durable when the method returns. Ack also makes the
+// delivery durable that it acknowledges.
+//
+// In a store with a disk, an unused group must cost no memory. If a group has more than
+// max_stored_per_key pending entries, the store drops the excess among those whose messages no
+// longer exist, oldest first.
+//
+// Unless stated otherwise, a method fails with message.ErrNoKey if the key does not exist, and with
+// message.ErrNoGroup if the group does not. It fails with message.ErrTooManyGroups if a key would
+// get more than max_devices_per_key groups, or a group more consumers than that. This includes
+// consumers that a read or claim creates implicitly.
+type Groups interface {
+	// CreateGroup creates a group whose position is the message ID given as last. message.LastMid
+	// stands for the key's last ID. If the key does not exist, it is created if the argument create
+	// is true; otherwise the error is message.ErrNoKey. If the group exists, the error is
+	// message.ErrGroupExists.
+	CreateGroup(ctx context.Context, key, group string, last int64, create bool) error
+	// SetGroup sets the position of a group to last. message.LastMid stands for the key's last ID.
+	SetGroup(ctx context.Context, key, group string, last int64) error
+	// DestroyGroup removes a group and reports whether it existed. The key must exist.
+	DestroyGroup(ctx context.Context, key, group string) (bool, error)
+	// CreateConsumer creates a consumer and reports whether it is new.
+	CreateConsumer(ctx context.Context, key, group, consumer string) (bool, error)
+	// DeleteConsumer removes a consumer and its pending entries, and returns their number.
+	DeleteConsumer(ctx context.Context, key, group, consumer string) (pending int, err error)
+
+	// ReadGroup delivers the unexpired messages after the group's position, oldest first, and
+	// advances the position. They become pending for r.Consumer, unless r.NoAck is set. If
+	// ReadGroup, Claim or AutoClaim delivers nothing, it neither creates the consumer nor updates
+	// the time at which the consumer was last seen.
+	ReadGroup(ctx context.Context, r message.GroupRead) ([]message.Message, error)
+	// ReadPending redelivers the consumer's pending messages with ID > after, oldest first. As in
+	// Redis, this increments their delivery counts. A message that no longer exists is returned
+	// with Gone set, and its delivery count is unchanged. count and maxBytes are limits as in
+	// message.GroupRead.
+	ReadPending(ctx context.Context, key, group, consumer string, after int64, count, maxBytes int) ([]message.Delivery, error)
+	// Ack removes the pending entries with the IDs mids, and returns how many it removed. An
+	// unknown key or group is not an error.
+	Ack(ctx context.Context, key, group string, mids ...int64) (int, error)
+
+	// Pending returns a summary of the group's pending entries.
+	Pending(ctx context.Context, key, group string) (message.PendingSummary, error)
+	// PendingRange returns the pending entries that match f, ordered by ID.
+	PendingRange(ctx context.Context, key, group string, f message.PendingFilter) ([]message.Pending, error)
+	// Claim transfers the pending entries with the IDs mids to c.Consumer, under the conditions in
+	// c, and returns their messages. It removes the entries whose messages no longer exist.
+	Claim(ctx context.Context, c message.Claim, mids []int64) ([]message.Message, error)
+	// AutoClaim is like Claim for at most count pending entries with ID >= from. It examines at
+	// most 10*count entries. The result gone lists the entries that it removed because their
+	// messages no longer exist; they are included in the limit of count entries. The result next is
+	// the ID at which the next call should start, or 0 at the end. c.Count, c.Force and c.Last are
+	// ignored.
+	AutoClaim(ctx context.Context, c message.Claim, from int64, count int) (claimed []message.Message, gone []int64, next int64, err error)
+
+	// GroupsOf returns the groups of key, sorted by name.
+	GroupsOf(ctx context.Context, key string) ([]message.Group, error)
+	// Consumers returns the consumers of a group, sorted by name.
+	Consumers(ctx context.Context, key, group string) ([]message.Consumer, error)
+}

@@ -1,0 +1,91 @@
+package store
+
+import (
+	"context"
+	"fmt"
+)
+
+// IDLimits is implemented by a store that keeps the ID limits of nodes. A node writes a limit
+// before it assigns IDs up to that limit, and begins above all limits after a restart. Every store
+// that is shared or outlives the process must implement IDLimits.
+type IDLimits interface {
+	// MidLimit returns the highest limit that any node has written, or 0 if there is none.
+	MidLimit(ctx context.Context) (int64, error)
+	// SetMidLimit stores the limit of node durably. It ignores a limit that is lower than the
+	// node's previous one.
+	SetMidLimit(ctx context.Context, node string, limit int64) error
+}
+
+// Owner identifies a process that orders the messages of keys during an epoch.
+type Owner struct {
+	Name  string // Name is unique to the process, and contains no space.
+	Epoch int64  // Epoch is the number of the epoch, which is positive.
+	// Generation starts at 0 in each epoch, and grows after an append with an unknown outcome. Once
+	// a key is claimed, the store refuses appends to it from earlier generations of the same
+	// process.
+	Generation int64
+}
+
+// Epoch is a period in which each key has at most one owner. A store has one current epoch for all
+// keys.
+type Epoch struct {
+	Number int64 // Number is positive, and higher in each later epoch.
+	// Floor is the lower bound for the message IDs of this epoch. No ID limit of an earlier epoch
+	// is above it, or ever will be.
+	Floor int64
+}
+
+// OwnedError is the error for an Owner that may not claim a key or append to it. That is the case
+// if the key's registered owner is another process in the same epoch, the same process in a later
+// generation, or any process in a later epoch. Epoch is the epoch of the registered owner.
+type OwnedError struct{ Epoch int64 }
+
+func (o *OwnedError) Error() string {
+	return fmt.Sprintf("another node owns the key, in epoch %d", o.Epoch)
+}
+
+// Unwrap returns ErrUnavailable, because nothing was stored.
+func (o *OwnedError) Unwrap() error { return ErrUnavailable }
+
+// Epochs is implemented by a store that several nodes share. It ensures that a key has one owner at
+// a time. The check of Prev is not enough for that, because the store does not see unstored
+// messages. Two rules keep the order when the owner changes:
+//
+//   - A limit can be raised only in the current epoch. So the IDs of the old owner are below those
+//     of the new owner, which begins above the epoch's Floor.
+//   - Append returns *OwnedError for all entries of a key, including duplicates, if their Owner is
+//     locked out as described at [OwnedError]. So the new owner knows all that the old one stored.
+//
+// A key without a registered owner accepts entries of any Owner. Append must also support
+// [AnyPrev].
+type Epochs interface {
+	IDLimits
+	// BeginEpoch begins a new epoch and returns it. Its number is greater than the argument known
+	// and than the number of every earlier epoch. Its Floor is at least the previous Floor, and at
+	// least every stored limit.
+	BeginEpoch(ctx context.Context, known int64) (Epoch, error)
+	// SetLimitIn is like SetMidLimit for a node that is in the given epoch, and returns the store's
+	// current epoch. If the current epoch is later than the given one, the limit is not set. If the
+	// current epoch is earlier, the store has lost data. The store then sets the limit, and begins
+	// an epoch after the given one whose Floor is at least that limit.
+	SetLimitIn(ctx context.Context, epoch int64, node string, limit int64) (Epoch, error)
+	// Own durably registers owner as the owner of key and, in the same atomic step, reads the key's
+	// Info. It fails with *OwnedError if the registered owner takes precedence; see [OwnedError]. The
+	// store may forget a claim after a week. If the same claim is repeated in the second half of that
+	// week, the store must keep it for another full week.
+	Own(ctx context.Context, key string, owner Owner) (Info, error)
+}
+
+// A Claim asks the store to make Owner the owner of Key.
+type Claim struct {
+	Key   string
+	Owner Owner
+}
+
+// Dated is a shared store that knows when it was created.
+type Dated interface {
+	// Created returns the time at which the store was created or last lost all its data. Message
+	// IDs are based on time, and the result is that time converted to a message ID. It is 0 if the
+	// time is not known. Created does not block.
+	Created() int64
+}

@@ -1,0 +1,195 @@
+package store
+
+import (
+	"context"
+	"crypto/sha256"
+	"errors"
+	"fmt"
+	"time"
+
+	"gopush/internal/message"
+)
+
+// Entry is a message to be appended to a store.
+//
+// The store must keep the message's Key, Mid, Prev, GID, Form, Expires and Payload. Mid is the
+// message ID, which the hub has assigned. Prev is the ID that the key's last stored message must
+// have, 0 for a new key, or [AnyPrev].
+type Entry struct {
+	message.Message
+	IdemKey []byte       // IdemKey is the idempotency key. It is empty if the push has none.
+	Trim    message.Trim // Trim is applied to the key after the entry, in the same commit.
+	// Owner is the process that appends; see [Epochs]. If it is nil, ownership is not checked. All
+	// entries of a key in one call have the same Owner.
+	Owner *Owner
+}
+
+// AnyPrev may be the Prev of a key's first entry in a call of Append, if the store implements
+// Epochs. The entry then follows the key's last message, whichever that is, provided that its ID is
+// higher; otherwise the result is ErrOrder. If the entry is stored, Append sets its Prev.
+const AnyPrev = -1
+
+// Info is the record that a store keeps for a key, apart from its messages.
+//
+// The record outlives the messages: a store keeps it for at least 30 days after the key's newest
+// message, its last append, and the last use of its groups. A store that runs out of space may drop
+// the record earlier, but must then raise Since.
+type Info struct {
+	// First is the ID of the oldest message that can still be read, or 0 if there is none. It may
+	// be the ID of a message that has expired but has not been removed yet.
+	First int64
+	// Last is the ID of the newest message ever stored, even if that message has expired or was
+	// deleted. It is 0 if the store has no record of the key.
+	Last int64
+	// Length is the number of messages, including expired ones that have not been removed yet.
+	Length int
+	Added  int64 // Added is the number of messages ever stored for the key.
+	// Since is the message ID after which the record is complete: it accounts for every message
+	// stored for the key with a higher ID. A client that resumes from a lower ID may have missed
+	// messages that the store no longer knows of, and gets a gap notice.
+	Since int64
+	// Exists reports whether a message was stored, or a group was created, since the key was last
+	// deleted as a whole.
+	Exists bool
+}
+
+// Errors of a store. A store may wrap them. ErrUnavailable and ErrUnknown are the errors of package
+// message, so that callers of the hub see a single set of errors.
+var (
+	// ErrOrder means that an entry was not stored because it does not follow the key's last stored
+	// message. Usually another node has appended to the key.
+	ErrOrder = errors.New("not the key's last mid")
+	// ErrUnavailable means that the operation failed and stored nothing.
+	ErrUnavailable = message.ErrUnavailable
+	// ErrUnknown means that the write may or may not have been applied.
+	ErrUnknown = message.ErrUnknown
+)
+
+// IdemHash is the form in which a store keeps an idempotency key: the first 16 bytes of its SHA-256
+// hash. A long idempotency key thus costs no more than a short one.
+type IdemHash [16]byte
+
+// IdemName returns the hash of e.IdemKey, which must not be empty.
+func (e *Entry) IdemName() IdemHash {
+	sum := sha256.Sum256(e.IdemKey)
+	return IdemHash(sum[:16])
+}
+
+// DefaultIdempotencyWindow is the default time for which a store remembers an idempotency key.
+const DefaultIdempotencyWindow = 24 * time.Hour
+
+// DuplicateError is the result of Append for an entry whose idempotency key was stored before. Mid
+// is the ID of the original message.
+type DuplicateError struct{ Mid int64 }
+
+func (d *DuplicateError) Error() string { return fmt.Sprintf("already stored as %d", d.Mid) }
+
+// Store keeps the messages of each key, ordered by ID, for clients that are offline. It also keeps
+// a record for each key; see [Info]. All methods must be safe for concurrent use.
+//
+// A change must be durable when its method returns without an error. A message must not be returned
+// after its Expires time, but the store may remove it later. If an append takes a key beyond
+// max_stored_per_key messages, the store removes expired messages first, and then the oldest.
+//
+// A method fails with an error that wraps [ErrUnavailable] if the store cannot be reached or is
+// closed. A write whose outcome is not known fails with [ErrUnknown]. Close may be called more than
+// once.
+//
+// A store can implement further interfaces, which are found by type assertion:
+//
+//   - [IDLimits] keeps message IDs increasing across restarts.
+//   - [Groups] provides consumer groups, and [Tokens] keeps the tokens of subscribers.
+//   - [Epochs] lets several nodes share the store. [Dated] tells them the age of its data.
+//   - [DurableReader] and [Replicated] are for stores whose reads can see messages that may still be lost.
+//   - [RecordBatcher], [BacklogBatcher] and [MessageBatcher] save round trips to a remote store.
+//   - [Health] reports why the store refuses pushes.
+//
+// Package store/storetest tests this contract, and also requires IDLimits, Groups and Tokens.
+// Package store/memory is the shortest implementation.
+type Store interface {
+	// Append stores entries durably and returns one error for each, in order:
+	//
+	//   - nil: the entry is stored.
+	//   - *DuplicateError: an entry with the same idempotency key was stored before.
+	//   - *OwnedError: the entry's Owner may not write to the key; see [Epochs].
+	//   - ErrOrder: Prev is not the ID of the key's last stored message (Info.Last), or Mid is not
+	//     above that ID.
+	//   - ErrUnavailable: the entry was not stored.
+	//   - ErrUnknown: the entry may or may not be stored.
+	//
+	// Checking Prev and storing the entry must be one atomic step. If the store has dropped the
+	// key's record, it accepts a Prev that the record may have had. The entry's IdemKey is stored
+	// in the same commit, and its Trim is applied in that commit, after the entry.
+	//
+	// One call may contain many keys, and a key that is refused does not affect the others. The
+	// entries of one key are in ID order, and each has the ID of the one before as its Prev. After
+	// an entry that was not stored, no later entry of its key in the call may be stored, even if
+	// its Prev happens to match a message of another writer.
+	//
+	// An entry is a duplicate if its IdemKey was stored for the same key within the idempotency
+	// window, or earlier in the same call. This check comes before the check of Prev, and does not
+	// depend on the results of earlier entries. It also applies if the original message has expired
+	// or was trimmed or deleted, even together with its whole key.
+	//
+	// If ctx ends, Append abandons writes that have not started. It may block beyond the deadline
+	// while a write is in progress, for example on a disk that hangs. A store that does not
+	// implement Epochs must not return while a write may still take effect unnoticed, because the
+	// hub trusts the reads that it makes after Append has returned.
+	//
+	// The store may use entries until Append returns, and indefinitely if any result is ErrUnknown.
+	// Neither the store nor the caller modifies the payloads.
+	Append(ctx context.Context, entries []Entry) []error
+
+	// Range returns the unexpired messages of key with from <= ID <= to, oldest first, or newest
+	// first if reverse is true. It returns at most limit messages and at most maxBytes of payload,
+	// where 0 means no limit. The first message is returned even if it exceeds maxBytes. The caller
+	// owns the slice and the payloads. An unknown key has no messages, which is not an error.
+	Range(ctx context.Context, key string, from, to int64, reverse bool, limit, maxBytes int) ([]message.Message, error)
+
+	// Info returns the record of key, without reading its messages.
+	//
+	// For an unknown key, all fields except Since are zero. The store may have had messages for
+	// that key and lost them, so Since must cover them. It must be at least the store's creation
+	// time, converted to a message ID, and at least the last ID of every record that the store has
+	// dropped.
+	Info(ctx context.Context, key string) (Info, error)
+
+	// Delete removes the messages of key that have the IDs mids, and returns how many it removed.
+	// Without mids, it deletes the key as a whole: all messages and groups are removed, and
+	// Info.Exists becomes false. In both cases Info.Last stays unchanged.
+	Delete(ctx context.Context, key string, mids ...int64) (int, error)
+
+	// Trim removes the oldest messages of key until at most keep are left and none has an ID below
+	// minMid. A negative keep allows any number. Trim returns how many messages it removed.
+	Trim(ctx context.Context, key string, keep int, minMid int64) (int, error)
+
+	// DeleteKeys deletes each key as a whole, as Delete does, and returns how many of the keys
+	// existed. The keys must be distinct.
+	DeleteKeys(ctx context.Context, keys []string) (existed int, err error)
+
+	// Keys returns a page of about limit keys that begin with prefix, in an order that the store
+	// chooses, and the cursor for the next call. The first call passes an empty cursor, and the
+	// last page returns an empty cursor. Only keys that exist (Info.Exists) are returned, so any
+	// page may be short or empty.
+	Keys(ctx context.Context, prefix, cursor string, limit int) (keys []string, next string, err error)
+	// CountKeys returns how many keys exist. It may have to list them all, and stops if ctx ends.
+	CountKeys(ctx context.Context) (int, error)
+
+	Close() error
+}
+
+// Traits describes the kind of a store. Code that depends on the kind asks the traits, and never
+// the store's name or type.
+type Traits struct {
+	// Shared means that the data is kept by a server that several nodes can use at once, and that
+	// every call is a round trip. Other processes may change the data at any time, so a node must
+	// not rely on what it has cached. A shared store must implement [Epochs].
+	Shared bool
+	// Durable means that the data outlives the process.
+	Durable bool
+	// Instant means that no method ever waits for a disk or a network. A push is then stored by the
+	// goroutine that has read it, which may be an event loop.
+	Instant bool
+	// Label is the name of the store in reports for operators.
+	Label string
+}
