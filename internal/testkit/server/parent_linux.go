@@ -1,12 +1,12 @@
-package proof
+package server
 
 import (
 	"os/exec"
 	"syscall"
 )
 
-// withParent makes the kernel kill the child process when this process exits for any reason.
-func withParent(cmd *exec.Cmd) {
+// killWithParent makes the kernel kill cmd when the test binary exits for any reason.
+func killWithParent(cmd *exec.Cmd) {
 	if cmd.SysProcAttr == nil {
 		cmd.SysProcAttr = &syscall.SysProcAttr{}
 	}

@@ -1,0 +1,185 @@
+package server
+
+import (
+	"cmp"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"runtime"
+	"strings"
+	"sync"
+	"testing"
+
+	"gopush/internal/testenv"
+)
+
+const (
+	releasedCommit     = "37447db"
+	firstReleaseCommit = "5edee43"
+)
+
+// Each binary is built, or found to be up to date, once per test process.
+var (
+	currentBinary      = sync.OnceValues(func() (string, error) { return buildPackage("", ".", "./cmd/gopush") })
+	faultBinary        = sync.OnceValues(func() (string, error) { return buildPackage("proof", ".", "./cmd/gopush") })
+	centrifugeBinary   = sync.OnceValues(func() (string, error) { return buildPackage("", "tools", "./centrifuge") })
+	packagesBinary     = sync.OnceValues(func() (string, error) { return buildPackage("", "tools", "./packages") })
+	releasedBinary     = sync.OnceValues(func() (string, error) { return buildCommit(releasedCommit) })
+	firstReleaseBinary = sync.OnceValues(func() (string, error) { return buildCommit(firstReleaseCommit) })
+)
+
+// Build is like Binary, but returns an error. It is for TestMain.
+func Build() (string, error) { return currentBinary() }
+
+// Binary builds gopush from the working tree and returns its path. The file is named gopush, and
+// lies below the repository's bin/test folder. All test packages share it, so do not modify it.
+func Binary(t testing.TB) string {
+	t.Helper()
+	return mustBuild(t, currentBinary)
+}
+
+// FaultBinary is like Binary, with the build tag "proof", which enables fault injection. See
+// CONTRIBUTING.md, "Breaking a node from inside".
+func FaultBinary(t testing.TB) string {
+	t.Helper()
+	return mustBuild(t, faultBinary)
+}
+
+// CentrifugeTool builds tools/centrifuge and returns its path. It is in the same folder as Binary,
+// where "gopush bench" looks for it.
+func CentrifugeTool(t testing.TB) string {
+	t.Helper()
+	return mustBuildTool(t, centrifugeBinary)
+}
+
+// PackagesTool builds tools/packages and returns its path.
+func PackagesTool(t testing.TB) string {
+	t.Helper()
+	return mustBuildTool(t, packagesBinary)
+}
+
+// Released returns the path of the latest released gopush, which it builds from the git history.
+// Nodes of this version must form a cluster with it, and each must open the data of the other.
+func Released(t testing.TB) string {
+	t.Helper()
+	needCommit(t, releasedCommit)
+	return mustBuild(t, releasedBinary)
+}
+
+// FirstRelease returns the path of the first released gopush, which it builds from the git history.
+// This version must open its data.
+func FirstRelease(t testing.TB) string {
+	t.Helper()
+	needCommit(t, firstReleaseCommit)
+	return mustBuild(t, firstReleaseBinary)
+}
+
+func needCommit(t testing.TB, commit string) {
+	t.Helper()
+	testenv.Need(t, "the git history", func() error {
+		_, err := runCommand("", "git", "cat-file", "-e", commit+"^{commit}")
+		return err
+	})
+}
+
+func mustBuildTool(t testing.TB, build func() (string, error)) string {
+	t.Helper()
+	// Building the tools module downloads other modules, so the quick run leaves the test out.
+	testenv.Need(t, "the tools module", func() error { return nil })
+	return mustBuild(t, build)
+}
+
+func mustBuild(t testing.TB, build func() (string, error)) string {
+	t.Helper()
+	binary, err := build()
+	if err != nil {
+		t.Fatal(err)
+	}
+	return binary
+}
+
+// buildPackage builds a main package of the module in the given folder of the repository. The build
+// tag may be empty.
+func buildPackage(tag, module, pkg string) (binary string, err error) {
+	root, err := repositoryRoot()
+	if err != nil {
+		return "", err
+	}
+	variant, args := cmp.Or(tag, "default"), []string{"-tags", tag}
+	if Race {
+		variant += "-race"
+	}
+	if Race && module == "." {
+		args = append(args, "-race")
+	}
+	binary = filepath.Join(root, "bin", "test", variant, filepath.Base(pkg)+executableSuffix())
+	return binary, goBuild(filepath.Join(root, module), binary, append(args, pkg)...)
+}
+
+// buildCommit builds gopush of a commit, unless an earlier run has done so.
+func buildCommit(commit string) (binary string, err error) {
+	root, err := repositoryRoot()
+	if err != nil {
+		return "", err
+	}
+	binary = filepath.Join(root, "bin", "gopush-"+commit+executableSuffix())
+	if _, err := os.Stat(binary); err == nil {
+		return binary, nil
+	}
+	source, err := os.MkdirTemp("", "gopush-"+commit)
+	if err != nil {
+		return "", err
+	}
+	defer os.RemoveAll(source)
+	if _, err := runCommand(root, "git", "archive", "-o", filepath.Join(source, "source.tar"), commit); err != nil {
+		return "", err
+	}
+	if _, err := runCommand(source, "tar", "-xf", "source.tar"); err != nil {
+		return "", err
+	}
+	// With -trimpath, the build cache does not depend on the name of the temporary folder.
+	return binary, goBuild(source, binary, "-trimpath", "./cmd/gopush")
+}
+
+// goBuild runs "go build" in dir, and atomically replaces binary with the result. The tests of
+// other packages may be building or running the same binary at the same time.
+func goBuild(dir, binary string, args ...string) error {
+	if err := os.MkdirAll(filepath.Dir(binary), 0o755); err != nil {
+		return err
+	}
+	temp := fmt.Sprintf("%s.%d", binary, os.Getpid())
+	defer os.Remove(temp)
+	// The go command skips the linker if its output file is up to date. Otherwise it creates a new
+	// file, so it never writes through this hard link. Without the link, the build only takes longer.
+	_ = os.Link(binary, temp)
+	// Omitting the debug information halves the link time.
+	if _, err := runCommand(dir, append([]string{"go", "build", "-ldflags", "-s -w", "-o", temp}, args...)...); err != nil {
+		return err
+	}
+	return os.Rename(temp, binary)
+}
+
+func executableSuffix() string {
+	if runtime.GOOS == "windows" {
+		return ".exe"
+	}
+	return ""
+}
+
+func repositoryRoot() (string, error) {
+	goMod, err := runCommand("", "go", "env", "GOMOD")
+	return filepath.Dir(goMod), err
+}
+
+// runCommand runs a command in dir and returns its standard output.
+func runCommand(dir string, argv ...string) (string, error) {
+	var stderr strings.Builder
+	cmd := exec.Command(argv[0], argv[1:]...)
+	cmd.Dir, cmd.Stderr = dir, &stderr
+	out, err := cmd.Output()
+	if err != nil {
+		return "", fmt.Errorf("%s: %w\n%s", cmd, err, &stderr)
+	}
+	return strings.TrimSpace(string(out)), nil
+}

@@ -1,0 +1,8 @@
+//go:build !linux
+
+package server
+
+import "os/exec"
+
+// killWithParent does nothing on this system, so a process outlives a test binary that is killed.
+func killWithParent(*exec.Cmd) {}
