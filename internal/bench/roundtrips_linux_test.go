@@ -9,8 +9,6 @@ import (
 	"net/http"
 	"net/rpc"
 	"os"
-	"os/exec"
-	"path/filepath"
 	"strconv"
 	"strings"
 	"sync"
@@ -19,8 +17,8 @@ import (
 	"time"
 
 	"gopush/internal/cluster/legacyrpc"
-	"gopush/internal/redis/redisserver"
 	"gopush/internal/testenv"
+	"gopush/internal/testkit/server"
 )
 
 const (
@@ -80,10 +78,7 @@ var storePaths = map[string][]storePath{
 func BenchmarkRoundTrips(b *testing.B) {
 	binary := os.Getenv("BENCH_BINARY")
 	if binary == "" {
-		binary = filepath.Join(b.TempDir(), "gopush")
-		if out, err := exec.Command("go", "build", "-o", binary, "gopush/cmd/gopush").CombinedOutput(); err != nil {
-			b.Fatalf("build gopush: %v\n%s", err, out)
-		}
+		binary = server.Binary(b)
 	}
 	for _, setup := range []string{"single", "replica", "nodes"} {
 		for _, delay := range []time.Duration{time.Millisecond, 5 * time.Millisecond} {
@@ -101,7 +96,7 @@ func BenchmarkRoundTrips(b *testing.B) {
 
 // startDistantNodes starts the servers of a setup, fills the keys, and returns the first node.
 func startDistantNodes(b *testing.B, binary, setup string, delay time.Duration) Target {
-	master := redisserver.Start(b)
+	master := server.StartRedis(b)
 	proxy, err := startDelayProxy(master.Addr, delay)
 	if err != nil {
 		b.Fatal(err)
@@ -110,7 +105,7 @@ func startDistantNodes(b *testing.B, binary, setup string, delay time.Duration) 
 	flags, admins := []string{"--auth", "token", "--legacy-rpc", "on", "--store-timeout", "20s"}, []string{testenv.FreeAddress(b)}
 	switch setup {
 	case "replica":
-		redisserver.StartReplica(b, master)
+		server.StartRedisReplica(b, master)
 		flags = append(flags, "--redis.wait-replicas", "1")
 	case "nodes":
 		admins = append(admins, testenv.FreeAddress(b))

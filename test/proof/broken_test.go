@@ -49,7 +49,7 @@ func TestBrokenBuildsAreCaught(t *testing.T) {
 // of the given breaches.
 func catch(t *testing.T, promise string, breaches []proof.Breach, setup func(dir, binary string) (proof.Config, error)) {
 	t.Helper()
-	binary := build(t, "proof")
+	binary := build(t, true)
 	const tries = 16
 	for i := range tries {
 		cfg, err := setup(keptDir(t), binary)

@@ -1,12 +1,10 @@
 package proof
 
 import (
-	"context"
 	"fmt"
-	"net/http"
-	"os/exec"
-	"path/filepath"
 	"strings"
+
+	"gopush/internal/testkit/server"
 )
 
 // clusterSecret is the secret with which the nodes of a run authenticate to each other.
@@ -28,12 +26,12 @@ func Cluster(binary, dir, registry string, flags ...string) (*Topology, error) {
 		}
 	}
 	store := NewRedis("store", hosts[3], dir)
-	t.Store = []*Process{store}
+	t.Store = []*server.Process{store}
 	setting := "etcd://" + hosts[4] + ":2379/proof"
 	if registry == "static" {
 		setting = staticRegistry(hosts[:3])
 	} else {
-		t.Registry = []*Process{NewEtcd("registry", hosts[4], dir)}
+		t.Registry = []*server.Process{NewEtcd("registry", hosts[4], dir)}
 	}
 	for i, host := range hosts[:3] {
 		t.Nodes = append(t.Nodes, NewMember(binary, nodeName(i), host, dir, setting, hosts[3]+":6379", flags...))
@@ -62,32 +60,13 @@ func NewMember(binary, name, host, dir, registry, store string, flags ...string)
 
 // NewRedis returns a redis-server at host, port 6379, with its files in dir. Acknowledged writes
 // survive a restart of the process.
-func NewRedis(name, host, dir string, args ...string) *Process {
-	file := name + ".aof"
-	return &Process{
-		Name: name, Log: filepath.Join(dir, name+".log"),
-		Command: func() *exec.Cmd {
-			return exec.Command("redis-server", append([]string{
-				// Written data survives kill -9 without an fsync.
-				"--bind", host, "--port", "6379", "--dir", dir, "--appendonly", "yes", "--appendfsync", "no",
-				"--appendfilename", file, "--appenddirname", name, "--save", "", "--protected-mode", "no",
-			}, args...)...)
-		},
-		Ready: func(ctx context.Context) error { return redisServes(ctx, host+":6379") },
-	}
+func NewRedis(name, host, dir string, args ...string) *server.Process {
+	// Written data survives kill -9 without an fsync.
+	return server.NewRedis(name, host+":6379", dir, append(args, "--appendonly", "yes", "--appendfsync", "no",
+		"--appendfilename", name+".aof", "--appenddirname", name, "--protected-mode", "no")...)
 }
 
 // NewEtcd returns an etcd at host, port 2379, with its data in dir.
-func NewEtcd(name, host, dir string) *Process {
-	url := fmt.Sprintf("http://%s:2379", host)
-	peer := fmt.Sprintf("http://%s:2380", host)
-	return &Process{
-		Name: name, Log: filepath.Join(dir, name+".log"),
-		Command: func() *exec.Cmd {
-			return exec.Command("etcd", "--data-dir", filepath.Join(dir, name), "--listen-client-urls", url, "--advertise-client-urls", url,
-				"--listen-peer-urls", peer, "--initial-advertise-peer-urls", peer, "--initial-cluster", "default="+peer,
-				"--heartbeat-interval", "50", "--election-timeout", "500", "--logger", "zap", "--log-outputs", "stderr", "--log-level", "error")
-		},
-		Ready: func(ctx context.Context) error { return Get(ctx, http.DefaultClient, url+"/health") },
-	}
+func NewEtcd(name, host, dir string) *server.Process {
+	return server.NewEtcd(name, host+":2379", dir, "--heartbeat-interval", "50", "--election-timeout", "500")
 }

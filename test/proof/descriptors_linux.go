@@ -9,6 +9,8 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"gopush/internal/testkit/server"
 )
 
 // ExhaustDescriptors returns a kind of fault that limits a node's file descriptors to the number it
@@ -24,7 +26,7 @@ func ExhaustDescriptors() Kind {
 
 // exhausted is a fault that lowers the file descriptor limit of a process.
 type exhausted struct {
-	p     *Process
+	p     *server.Process
 	spare int
 	pid   int
 	was   unix.Rlimit

@@ -4,6 +4,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"gopush/internal/testkit/server"
 )
 
 func TestVisitEndsOnlyBeforeTheProbes(t *testing.T) {
@@ -13,7 +15,7 @@ func TestVisitEndsOnlyBeforeTheProbes(t *testing.T) {
 		d := r.addDevice(dialects()[0], r.ledger.keys[0])
 		for _, isProbing := range []bool{false, true} {
 			visit, cancel := d.stay(t.Context())
-			d.subscribed(&Node{Process: &Process{}})
+			d.subscribed(&Node{Process: &server.Process{}})
 			r.probing.Store(isProbing)
 			time.Sleep(time.Hour)
 			if lasts := visit.Err() == nil; lasts != isProbing || d.isStaying() != isProbing {

@@ -4,6 +4,8 @@ import (
 	"context"
 	"math/rand/v2"
 	"time"
+
+	"gopush/internal/testkit/server"
 )
 
 // KillNode kills a node with SIGKILL and restarts it after a while.
@@ -55,12 +57,14 @@ func KillRegistry() Kind {
 	}
 }
 
-func anyNode(t *Topology, draw *rand.Rand) *Process { return t.Nodes[draw.IntN(len(t.Nodes))].Process }
+func anyNode(t *Topology, draw *rand.Rand) *server.Process {
+	return t.Nodes[draw.IntN(len(t.Nodes))].Process
+}
 
-func anyOf(all []*Process, draw *rand.Rand) *Process { return all[draw.IntN(len(all))] }
+func anyOf(all []*server.Process, draw *rand.Rand) *server.Process { return all[draw.IntN(len(all))] }
 
 // killed is a fault that kills and restarts a process.
-type killed struct{ p *Process }
+type killed struct{ p *server.Process }
 
 func (k *killed) Name() string { return "kill -9 of " + k.p.Name }
 
@@ -69,22 +73,22 @@ func (k *killed) Inject(context.Context) error {
 	return nil
 }
 
-func (k *killed) Heal(ctx context.Context) error { return k.p.Start(ctx) }
+func (k *killed) Heal(ctx context.Context) error { return k.p.StartWithRetries(ctx) }
 
 // halted is a fault that pauses a process.
-type halted struct{ p *Process }
+type halted struct{ p *server.Process }
 
 func (h *halted) Name() string { return "SIGSTOP of " + h.p.Name }
 
-func (h *halted) Inject(context.Context) error { return h.p.Halt() }
+func (h *halted) Inject(context.Context) error { return h.p.Pause() }
 
-func (h *halted) Heal(context.Context) error { return h.p.Proceed() }
+func (h *halted) Heal(context.Context) error { return h.p.Resume() }
 
 // terminated is a fault that sends SIGTERM to a process and restarts it.
-type terminated struct{ p *Process }
+type terminated struct{ p *server.Process }
 
 func (d *terminated) Name() string { return "SIGTERM of " + d.p.Name }
 
 func (d *terminated) Inject(ctx context.Context) error { return d.p.Terminate(ctx) }
 
-func (d *terminated) Heal(ctx context.Context) error { return d.p.Start(ctx) }
+func (d *terminated) Heal(ctx context.Context) error { return d.p.StartWithRetries(ctx) }

@@ -115,4 +115,4 @@ func (p *powerLoss) Inject(ctx context.Context) error {
 	return err
 }
 
-func (p *powerLoss) Heal(ctx context.Context) error { return p.n.Start(ctx) }
+func (p *powerLoss) Heal(ctx context.Context) error { return p.n.StartWithRetries(ctx) }

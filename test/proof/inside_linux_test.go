@@ -14,7 +14,7 @@ import (
 func TestBreakInside(t *testing.T) {
 	t.Parallel()
 	testenv.Slow(t)
-	topology, err := proof.Single(build(t, "proof"), t.TempDir())
+	topology, err := proof.Single(build(t, true), t.TempDir())
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -25,7 +25,7 @@ func TestBreakInside(t *testing.T) {
 	defer os.RemoveAll(sockets)
 	topology.BreakInside(sockets, true)
 	n := topology.Nodes[0]
-	if err := n.Start(t.Context()); err != nil {
+	if err := n.StartWithRetries(t.Context()); err != nil {
 		t.Fatal(err)
 	}
 	defer n.Kill()
@@ -44,7 +44,7 @@ func TestBreakInside(t *testing.T) {
 			if err := f.Heal(t.Context()); err != nil {
 				t.Errorf("%s: Heal: %v", f.Name(), err)
 			}
-			if err := n.Start(t.Context()); err != nil {
+			if err := n.StartWithRetries(t.Context()); err != nil {
 				t.Fatalf("after %s: %v", f.Name(), err)
 			}
 		}
@@ -52,7 +52,7 @@ func TestBreakInside(t *testing.T) {
 	if err := n.Order(t.Context(), "nonsense"); err == nil {
 		t.Error("nonsense was obeyed")
 	}
-	if bug := n.Bug(); bug != "" {
+	if bug := n.CrashReport(); bug != "" {
 		t.Error(bug)
 	}
 }

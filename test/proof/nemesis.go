@@ -9,6 +9,9 @@ import (
 	"time"
 )
 
+// startTime is how long a node may take to become ready.
+const startTime = 60 * time.Second
+
 // healTime is how long a fault may take to be healed.
 const healTime = 2 * startTime
 

@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"gopush/internal/testenv"
+	"gopush/internal/testkit/server"
 	"gopush/test/proof"
 	"gopush/test/proof/lab"
 	"gopush/test/proof/network"
@@ -54,7 +54,7 @@ func manyKeys() (all []trial) {
 		start := func(t *testing.T, binary, dir string) (proof.Config, error) {
 			n.setup.Binary, n.setup.Dir = binary, dir
 			if n.isMixed {
-				n.setup.Released = testenv.Released(t)
+				n.setup.Released = server.Released(t)
 			}
 			made, err := network.New(n.setup)
 			if err != nil {
@@ -67,7 +67,7 @@ func manyKeys() (all []trial) {
 			return proof.Config{Topology: made.Topology, Load: load, Pause: 3 * time.Second, Faults: ownerFaults(made)}, nil
 		}
 		all = append(all, trial{
-			name: "many keys, " + n.name, tags: []string{"proof"}, long: len(all) > 0, brief: true,
+			name: "many keys, " + n.name, withFaults: true, long: len(all) > 0, brief: true,
 			scenarioEvery: 20 * time.Second, needs: lab.Missing(), start: start,
 		})
 	}

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"math/rand/v2"
 	"net"
 	"net/http"
@@ -13,6 +12,8 @@ import (
 	"runtime"
 	"strings"
 	"time"
+
+	"gopush/internal/testkit/server"
 )
 
 // nodeFlags returns the flags that all nodes share, apart from addresses and the store.
@@ -29,7 +30,7 @@ func newNode(binary, name, host, dir string, flags ...string) *Node {
 	at := func(port int) string { return fmt.Sprintf("%s:%d", host, port) }
 	n := &Node{Binary: binary, Public: at(6969), Admin: at(6970), Ops: at(6971)}
 	args := append([]string{"serve", "--public", n.Public, "--admin", n.Admin, "--ops", n.Ops}, nodeFlags()...)
-	n.Process = &Process{
+	n.Process = &server.Process{
 		Name: name, Log: filepath.Join(dir, name+".log"),
 		Command: func() *exec.Cmd {
 			cmd := exec.Command(binary, append(args, flags...)...)
@@ -51,36 +52,11 @@ func (n *Node) ready(ctx context.Context) error {
 // AllWell returns nil if the node with this ops address is ready and reports no problem. Otherwise,
 // the error contains the node's response.
 func AllWell(ctx context.Context, client *http.Client, ops string) error {
-	body, err := get(ctx, client, "http://"+ops+"/readyz")
+	body, err := server.Get(ctx, client, "http://"+ops+"/readyz")
 	if err == nil && body != "ok\n" {
 		err = errors.New(strings.TrimSpace(body))
 	}
 	return err
-}
-
-// Get returns nil if a GET of url has the status 200. Otherwise, the error contains the response.
-// The connection is not reused.
-func Get(ctx context.Context, client *http.Client, url string) error {
-	_, err := get(ctx, client, url)
-	return err
-}
-
-func get(ctx context.Context, client *http.Client, url string) (answer string, err error) {
-	req, err := http.NewRequestWithContext(ctx, http.MethodGet, url, nil)
-	if err != nil {
-		return "", err
-	}
-	req.Close = true
-	resp, err := client.Do(req)
-	if err != nil {
-		return "", err
-	}
-	defer resp.Body.Close()
-	body, err := io.ReadAll(resp.Body)
-	if err != nil || resp.StatusCode == http.StatusOK {
-		return string(body), err
-	}
-	return "", errors.New(strings.TrimSpace(resp.Status + " " + string(body)))
 }
 
 // freeHost returns an unused loopback address. It works only on Linux, which has many of them.

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"gopush/internal/testenv"
+	"gopush/internal/testkit/server"
 	"gopush/test/proof"
 )
 
@@ -26,10 +27,10 @@ var (
 
 // trial is a kind of run.
 type trial struct {
-	name  string
-	tags  []string // build tags of the binary
-	long  bool     // runs only if -proof.hours is set or -proof.only selects it
-	needs error    // why the run is not possible on this machine, or nil
+	name       string
+	withFaults bool  // the binary is built with fault injection
+	long       bool  // runs only if -proof.hours is set or -proof.only selects it
+	needs      error // why the run is not possible on this machine, or nil
 
 	// brief halves the load's duration if neither hours nor a name are given, as in CI.
 	brief bool
@@ -66,7 +67,7 @@ func trials() []trial {
 				proof.KillNode(), proof.HaltNode(), proof.RestartNode(), proof.KillStore(), proof.HaltStore(),
 			}}, err
 		}},
-		{name: "one node broken from inside", tags: []string{"proof"}, start: func(_ *testing.T, binary, dir string) (proof.Config, error) {
+		{name: "one node broken from inside", withFaults: true, start: func(_ *testing.T, binary, dir string) (proof.Config, error) {
 			topology, err := proof.Single(binary, dir)
 			if err == nil {
 				topology.Name = "one node, embedded store, broken from inside"
@@ -108,7 +109,7 @@ func (tr trial) run(t *testing.T, seed uint64) {
 	for _, program := range tr.programs {
 		testenv.Program(t, program)
 	}
-	cfg, err := tr.start(t, build(t, tr.tags...), keptDir(t))
+	cfg, err := tr.start(t, build(t, tr.withFaults), keptDir(t))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -170,30 +171,20 @@ func keptDir(t *testing.T) string {
 	return dir
 }
 
-// binaries caches the builds of gopush for all tests.
-var binaries = proof.NewBinaries(raceEnabled)
-
-// TestMain runs the tests and then removes the built binaries.
-func TestMain(m *testing.M) {
-	code := m.Run()
-	binaries.Close()
-	os.Exit(code)
-}
-
-// build returns the binary to check: the one of -proof.binary, or else a build of this tree.
-func build(t *testing.T, tags ...string) string {
+// build returns the binary to check: the one of -proof.binary, or else a build of this tree. If
+// withFaults is set, the build has fault injection.
+func build(t *testing.T, withFaults bool) string {
 	t.Helper()
 	if *other != "" {
-		if len(tags) > 0 {
-			t.Skipf("-proof.binary does not apply: this test needs a build with the tags %q", tags)
+		if withFaults {
+			t.Skip("-proof.binary does not apply: this test needs a build with fault injection")
 		}
 		return *other
 	}
-	binary, err := binaries.Build(t.Context(), tags...)
-	if err != nil {
-		t.Fatal(err)
+	if withFaults {
+		return server.FaultBinary(t)
 	}
-	return binary
+	return server.Binary(t)
 }
 
 // The tables in docs/reliability.md must match testdata/results.json.

@@ -42,7 +42,7 @@ func (r restored) Heal(ctx context.Context) error {
 	if err := r.command(ctx, "restore", r.file(), "--data", r.n.Data); err != nil {
 		return err
 	}
-	return r.n.Start(ctx)
+	return r.n.StartWithRetries(ctx)
 }
 
 func (r restored) command(ctx context.Context, args ...string) error {

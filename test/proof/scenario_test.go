@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"gopush/internal/testenv"
+	"gopush/internal/testkit/server"
 	"gopush/test/proof"
 )
 
@@ -15,7 +15,7 @@ func TestScenariosLeaveNoUnreportedGap(t *testing.T) {
 	for _, scenario := range append(proof.AllScenarios(), proof.Restore(), proof.RestoreWithoutKey()) {
 		t.Run(scenario.Name, func(t *testing.T) {
 			t.Parallel()
-			if report := play(t, build(t), scenario); report.Broken() {
+			if report := play(t, build(t, false), scenario); report.Broken() {
 				t.Error(report)
 			}
 		})
@@ -25,7 +25,7 @@ func TestScenariosLeaveNoUnreportedGap(t *testing.T) {
 // The checker must find the known faults of commit 37447db, in each client that they affect.
 func TestCheckerFindsKnownUnreportedGaps(t *testing.T) {
 	t.Parallel()
-	binary := testenv.Released(t)
+	binary := server.Released(t)
 	for _, test := range []struct {
 		fault    string
 		scenario proof.Scenario

@@ -15,8 +15,8 @@ func (r *run) settle(ctx context.Context) (histories [][]kept, err error) {
 	ctx, cancel := context.WithTimeout(ctx, r.cfg.SettleFor+startTime+probeLeast+probeTime)
 	defer cancel()
 	for _, n := range r.cfg.Topology.Nodes {
-		if err := n.AwaitReady(ctx); err != nil {
-			return nil, fmt.Errorf("%s is not ready after all was healed: %w\n%s", n.Name, err, n.tail())
+		if err := n.WaitReady(ctx); err != nil {
+			return nil, fmt.Errorf("%s is not ready after all was healed: %w; its output is in %s", n.Name, err, n.Log)
 		}
 	}
 	r.logf("the load has ended")

@@ -7,6 +7,8 @@ import (
 	"net"
 	"slices"
 	"sync"
+
+	"gopush/internal/testkit/server"
 )
 
 // Topology is the system under test: the nodes and the servers that they need. The commands of the
@@ -14,8 +16,8 @@ import (
 type Topology struct {
 	Name     string // "one node, embedded store"
 	Nodes    []*Node
-	Store    []*Process // servers of the shared store; empty for the embedded store
-	Registry []*Process // empty for a static registry or a single node
+	Store    []*server.Process // servers of the shared store; empty for the embedded store
+	Registry []*server.Process // empty for a static registry or a single node
 
 	// Dial connects devices and pushers to a node. If it is nil, net.Dialer is used.
 	Dial func(ctx context.Context, network, addr string) (net.Conn, error)
@@ -34,7 +36,7 @@ type Topology struct {
 
 // Node is one gopush process.
 type Node struct {
-	*Process
+	*server.Process
 	Binary             string // path of the program
 	Public, Admin, Ops string // addresses, the same after every restart
 	Data               string // directory of the embedded store; "" if the store is shared
@@ -46,7 +48,7 @@ type Node struct {
 }
 
 // processes returns all processes of t in the order in which they are started.
-func (t *Topology) processes() []*Process {
+func (t *Topology) processes() []*server.Process {
 	all := slices.Concat(t.Store, t.Registry)
 	for _, n := range t.Nodes {
 		all = append(all, n.Process)
@@ -57,14 +59,14 @@ func (t *Topology) processes() []*Process {
 // start starts the servers, then all nodes at once: they wait for each other.
 func (t *Topology) start(ctx context.Context) error {
 	for _, p := range slices.Concat(t.Store, t.Registry) {
-		if err := p.Start(ctx); err != nil {
+		if err := p.StartWithRetries(ctx); err != nil {
 			return err
 		}
 	}
 	errs := make([]error, len(t.Nodes))
 	var starting sync.WaitGroup
 	for i, n := range t.Nodes {
-		starting.Go(func() { errs[i] = n.Start(ctx) })
+		starting.Go(func() { errs[i] = n.StartWithRetries(ctx) })
 	}
 	starting.Wait()
 	return errors.Join(errs...)
@@ -76,7 +78,7 @@ func (t *Topology) stop() error {
 	var errs []error
 	for _, p := range slices.Backward(t.processes()) {
 		p.Kill()
-		if bug := p.Bug(); bug != "" {
+		if bug := p.CrashReport(); bug != "" {
 			errs = append(errs, fmt.Errorf("%s has met a bug:\n%s", p.Name, bug))
 		}
 	}

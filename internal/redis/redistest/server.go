@@ -3,7 +3,7 @@ package redistest
 import (
 	"testing"
 
-	"gopush/internal/redis/redisserver"
+	"gopush/internal/testkit/server"
 )
 
 // Start starts a real redis-server on a free port, waits until it answers, and returns its address.
@@ -17,5 +17,5 @@ func Start(t testing.TB) string {
 // startConfigured is like Start, with an optional configuration file.
 func startConfigured(t testing.TB, file ...string) string {
 	t.Helper()
-	return redisserver.Start(t, append(file, "--databases", "1", "--stream-node-max-entries", "1")...).Addr
+	return server.StartRedis(t, append(file, "--databases", "1", "--stream-node-max-entries", "1")...).Addr
 }

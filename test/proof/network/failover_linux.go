@@ -6,6 +6,7 @@ import (
 	"math/rand/v2"
 	"time"
 
+	"gopush/internal/testkit/server"
 	"gopush/test/proof"
 	"gopush/test/proof/lab"
 )
@@ -83,15 +84,15 @@ func (f *failover) Heal(ctx context.Context) error {
 }
 
 // ended is a fault that kills and restarts a process.
-type ended struct{ *proof.Process }
+type ended struct{ *server.Process }
 
 func (e *ended) Name() string                   { return "kill -9 of " + e.Process.Name }
 func (e *ended) Inject(context.Context) error   { e.Kill(); return nil }
-func (e *ended) Heal(ctx context.Context) error { return e.Start(ctx) }
+func (e *ended) Heal(ctx context.Context) error { return e.StartWithRetries(ctx) }
 
 // stopped is a fault that pauses a process.
-type stopped struct{ *proof.Process }
+type stopped struct{ *server.Process }
 
 func (s *stopped) Name() string                 { return "SIGSTOP of " + s.Process.Name }
-func (s *stopped) Inject(context.Context) error { return s.Halt() }
-func (s *stopped) Heal(context.Context) error   { return s.Proceed() }
+func (s *stopped) Inject(context.Context) error { return s.Pause() }
+func (s *stopped) Heal(context.Context) error   { return s.Resume() }

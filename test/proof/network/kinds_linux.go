@@ -125,7 +125,7 @@ func (c *cut) Heal(ctx context.Context) error {
 // awaitStore waits until all servers of the store are ready.
 func (n *Network) awaitStore(ctx context.Context) error {
 	for _, p := range n.Store {
-		if err := p.AwaitReady(ctx); err != nil {
+		if err := p.WaitReady(ctx); err != nil {
 			return fmt.Errorf("the store is not whole again: %w", err)
 		}
 	}

@@ -13,7 +13,7 @@ import (
 
 	"github.com/redis/go-redis/v9"
 
-	"gopush/test/proof"
+	"gopush/internal/testkit/server"
 )
 
 // masterName is the name under which the Sentinels know the master.
@@ -31,10 +31,10 @@ func (s *sentinels) dataServers() int { return 1 + s.n.setup.Replicas }
 
 // configure gives the ith server a configuration file. The server writes its current role to that
 // file, so the role survives a restart.
-func (s *sentinels) configure(p *proof.Process, i int) {
+func (s *sentinels) configure(p *server.Process, i int) {
 	h, first := s.n.store[i], s.n.store[0].IP
 	file := filepath.Join(s.n.setup.Dir, h.Name+".conf")
-	settings, args := "", p.Command().Args[1:]
+	settings, program, args := "", p.Command().Args[0], p.Command().Args[1:]
 	switch {
 	case i >= s.dataServers():
 		settings = fmt.Sprintf("sentinel monitor %[1]s %s %d %d\n"+
@@ -49,7 +49,7 @@ func (s *sentinels) configure(p *proof.Process, i int) {
 	})
 	p.Command = func() *exec.Cmd {
 		write()
-		return exec.Command("redis-server", slices.Concat([]string{file}, args)...)
+		return exec.Command(program, slices.Concat([]string{file}, args)...)
 	}
 }
 
