@@ -21,6 +21,8 @@ import (
 //
 // The zero value keeps entries only in memory. A Journal is safe for concurrent use.
 type Journal struct {
+	// A goroutine that needs both locks takes writing first.
+
 	mu      sync.Mutex // guards the next three fields
 	node    string
 	entries []Entry // oldest first, at most keptActions
@@ -54,10 +56,10 @@ func (j *Journal) Open(dir, node string) error {
 	all := append(older, newest...)
 	slices.SortFunc(all, func(a, b Entry) int { return b.Compare(&a) })
 
-	j.mu.Lock()
-	defer j.mu.Unlock()
 	j.writing.Lock()
 	defer j.writing.Unlock()
+	j.mu.Lock()
+	defer j.mu.Unlock()
 	j.node, j.entries = node, slices.Clone(all[max(0, len(all)-keptActions):])
 	j.dir, j.lines, j.broken = dir, len(newest), true
 	return errors.Join(oldErr, err)

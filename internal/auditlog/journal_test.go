@@ -123,3 +123,24 @@ func TestJournalShortensEntries(t *testing.T) {
 		t.Errorf("kept are %d keys and %d more, a reason of %d bytes, a result of %d", len(e.Keys), e.More, len(e.Reason), len(e.Result))
 	}
 }
+
+// Open and Add both need the journal's two locks. If they took them in different orders, this test
+// would deadlock.
+func TestOpenAndAddMayRunConcurrently(t *testing.T) {
+	t.Parallel()
+	j := new(auditlog.Journal)
+	var wg sync.WaitGroup
+	for range 4 {
+		wg.Go(func() {
+			for range 10_000 {
+				if err := j.Open("", "n1"); err != nil {
+					t.Error(err)
+				}
+				if err := j.Add(auditlog.Action{What: "delete"}); err != nil {
+					t.Error(err)
+				}
+			}
+		})
+	}
+	wg.Wait()
+}
