@@ -35,6 +35,9 @@ func (k *APIKeys) With(secrets map[string]string, rights ...string) *APIKeys {
 		}
 	}
 	slices.SortFunc(more, func(a, b *APIKey) int { return strings.Compare(a.Name, b.Name) })
+	if k == nil {
+		return &APIKeys{more}
+	}
 	return &APIKeys{slices.Concat(k.keys, more)}
 }
 

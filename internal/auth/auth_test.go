@@ -65,3 +65,12 @@ func TestRightsOfAPIKeys(t *testing.T) {
 		}
 	}
 }
+
+func TestWithAcceptsNilAsEmptySet(t *testing.T) {
+	t.Parallel()
+	var empty *auth.APIKeys
+	keys := empty.With(map[string]string{"shop": "send"}, auth.Push)
+	if key := keys.Find("send"); keys.Len() != 1 || key == nil || key.Name != "shop" {
+		t.Errorf("With returned %d API keys, and Find = %v, want only shop", keys.Len(), key)
+	}
+}
