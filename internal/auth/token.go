@@ -24,7 +24,7 @@ const (
 	// MaxTokenBytes is the maximum length of a registered token.
 	MaxTokenBytes = 255
 
-	mintedBytes = 20 // 160 bits
+	mintedBytes = 20 // 159 of the bits are random; see mint
 	// A use renews a token only if more than 1/renewPart of its lifetime has passed since the last
 	// renewal.
 	renewPart = 16
@@ -86,7 +86,7 @@ func NewSharedTokens(store Store, now func() time.Time, tell func(key string, ta
 
 // Register durably stores token for key, and returns the token and its expiry. The token stays
 // valid until it has not been used for lifetime; 0 means DefaultLifetime. If token is empty,
-// Register generates a URL-safe token from 160 random bits. Registering an existing token renews it
+// Register generates a URL-safe token from 159 random bits. Registering an existing token renews it
 // and changes its lifetime.
 func (t *Tokens) Register(ctx context.Context, key, token string, lifetime time.Duration) (string, time.Time, error) {
 	if lifetime == 0 {

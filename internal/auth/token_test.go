@@ -5,10 +5,12 @@ import (
 	"encoding/base64"
 	"errors"
 	"fmt"
+	"math/bits"
 	"strings"
 	"sync"
 	"testing"
 	"time"
+	"unicode"
 
 	"gopush/internal/auth"
 	"gopush/internal/message"
@@ -304,5 +306,31 @@ func BenchmarkCheck(b *testing.B) {
 		if _, err := tokens.Check(b.Context(), "k", token); err != nil {
 			b.Fatal(err)
 		}
+	}
+}
+
+// The first bit of a generated token is always 0, so that the token begins with a letter. The other
+// 159 bits are random.
+func TestGeneratedTokensHave159RandomBits(t *testing.T) {
+	t.Parallel()
+	tokens, _, _ := open(t)
+	var everSet, everClear [20]byte
+	for range 100 { // The chance that any random bit never changes is below 2^-91.
+		token := register(t, tokens, "k", "", 0)
+		b, err := base64.RawURLEncoding.DecodeString(token)
+		if err != nil || len(b) != len(everSet) || !unicode.IsLetter(rune(token[0])) {
+			t.Fatalf("Register generated %q, want 20 bytes in base64 that begin with a letter", token)
+		}
+		for i := range b {
+			everSet[i] |= b[i]
+			everClear[i] |= ^b[i]
+		}
+	}
+	random := 0
+	for i := range everSet {
+		random += bits.OnesCount8(everSet[i] & everClear[i])
+	}
+	if random != 159 {
+		t.Errorf("%d bits of the generated tokens vary, want 159", random)
 	}
 }
