@@ -27,7 +27,7 @@ const (
 	logSuffix   = ".log"
 	tableSuffix = ".table"
 	halfSuffix  = ".half" // a table that is being written
-	version     = "1"     // format version, part of each file name; other versions are ignored
+	version     = "1"     // format version; each file name begins with it and a dash
 )
 
 // file is a log or a table.
@@ -55,6 +55,13 @@ func parseName(name string) (f file, ok bool) {
 	var err error
 	f.began, err = strconv.ParseInt(base, 10, 64)
 	return f, isOurs && err == nil && f.began >= 0
+}
+
+// isOtherVersion reports whether a file name begins with another format version and a dash.
+func isOtherVersion(name string) bool {
+	prefix, _, found := strings.Cut(name, "-")
+	_, err := strconv.ParseUint(prefix, 10, 32)
+	return found && err == nil && prefix != version
 }
 
 // appendBlock appends a block with entries.

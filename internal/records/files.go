@@ -31,6 +31,16 @@ type files struct {
 	all    []file   // the oldest first
 	log    vfs.File // the open log, which is the last element of all; may be nil
 	isFull bool     // writing fails, and a warning was logged
+
+	foreign []foreignFile // the oldest first
+}
+
+// foreignFile is a file of another format version, left by an upgrade or a rollback. This version
+// cannot read it, but keeps it within the usual limits in case the other version runs again.
+type foreignFile struct {
+	name     string
+	size     int64
+	modified time.Time // no record in the file is newer
 }
 
 func openFiles(cfg *Config) files {
@@ -70,8 +80,11 @@ func (f *files) open() (err error) {
 			f.all = append(f.all, found)
 		} else if strings.HasSuffix(name, halfSuffix) {
 			f.remove(name)
+		} else if isOtherVersion(name) {
+			f.addForeign(name)
 		}
 	}
+	slices.SortFunc(f.foreign, func(a, b foreignFile) int { return a.modified.Compare(b.modified) })
 	slices.SortFunc(f.all, func(a, b file) int { return cmp.Or(cmp.Compare(a.began, b.began), cmp.Compare(a.name(), b.name())) })
 	for i := 0; i < len(f.all); {
 		if f.take(i) {
@@ -82,6 +95,13 @@ func (f *files) open() (err error) {
 	}
 	f.prune()
 	return nil
+}
+
+// addForeign adds the named file to f.foreign, unless it is not a regular file.
+func (f *files) addForeign(name string) {
+	if info, err := f.in.Stat(f.path(name)); err == nil && info.Mode().IsRegular() {
+		f.foreign = append(f.foreign, foreignFile{name, info.Size(), info.ModTime()})
+	}
 }
 
 func (f *files) path(name string) string { return f.in.PathJoin(f.dir, name) }
@@ -231,12 +251,21 @@ func (f *files) endLog() {
 }
 
 // prune removes the oldest files while they are expired or the total size exceeds the limit.
+// Files of other format versions are removed first, because no query can use them.
 func (f *files) prune() {
 	total := int64(0)
 	for i := range f.all {
 		total += f.all[i].size
 	}
+	for i := range f.foreign {
+		total += f.foreign[i].size
+	}
 	oldest := f.cfg.Now().Add(-f.cfg.Keep).UnixMilli()
+	for len(f.foreign) > 0 && (f.foreign[0].modified.UnixMilli() < oldest || total > f.maxBytes) {
+		total -= f.foreign[0].size
+		f.remove(f.foreign[0].name)
+		f.foreign = f.foreign[1:]
+	}
 	for len(f.all) > 1 && (f.all[1].began < oldest || total > f.maxBytes) {
 		total -= f.all[0].size
 		f.remove(f.all[0].name())

@@ -417,3 +417,42 @@ func TestTheFolderMayBeOfNoUse(t *testing.T) {
 		}
 	}
 }
+
+// After a rollback, the files of the newer version are kept until they expire or their space is
+// needed. Files that do not belong to the store are never removed.
+func TestFilesOfOtherVersionsAreRemovedLikeOwnFiles(t *testing.T) {
+	t.Parallel()
+	const day = 24 * time.Hour
+	c, dir := newClock(), t.TempDir()
+	create := func(name string, age time.Duration) {
+		t.Helper()
+		path, modified := filepath.Join(dir, name), c.Now().Add(-age)
+		if err := os.WriteFile(path, make([]byte, 1<<20), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		if err := os.Chtimes(path, modified, modified); err != nil {
+			t.Fatal(err)
+		}
+	}
+	wantFiles := func(when string, want ...string) {
+		t.Helper()
+		got, err := fs.Glob(os.DirFS(dir), "[^1]*-*")
+		if diff := cmp.Diff(want, got); err != nil || diff != "" {
+			t.Errorf("files %s: %v (-want +got):\n%s", when, err, diff)
+		}
+	}
+	create("2-10.table", 8*day)
+	create("2-20.table", 6*day)
+	create("2-90.table", 2*day)
+	create("2-100.index", day)
+	create("my-notes.log", 100*day)
+
+	s := run(t, records.Config{Dir: dir, Now: c.Now, Keep: 7 * day})
+	wantFiles("after the start", "2-100.index", "2-20.table", "2-90.table", "my-notes.log")
+	c.pass(2 * day)
+	s.of("a") // A query makes the store remove expired files.
+	wantFiles("two days later", "2-100.index", "2-90.table", "my-notes.log")
+	s.close()
+	run(t, records.Config{Dir: dir, Now: c.Now, Keep: 7 * day, MaxBytes: 3 << 19})
+	wantFiles("with room for one of them", "2-100.index", "my-notes.log")
+}
