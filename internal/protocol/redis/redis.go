@@ -8,7 +8,6 @@
 package redis
 
 import (
-	"bytes"
 	"errors"
 	"sync/atomic"
 	"time"
@@ -70,8 +69,15 @@ type scratch struct {
 	push [1]message.Push
 }
 
-// maxSpareArgs is the largest capacity of the argument slice that is kept for the next command.
-const maxSpareArgs = 4096
+// scratchOf returns the buffers of the event loop that do belongs to.
+func scratchOf(do *gateway.Step) *scratch {
+	sc, _ := do.Scratch.(*scratch)
+	if sc == nil {
+		sc = new(scratch)
+		do.Scratch = sc
+	}
+	return sc
+}
 
 // Read executes one command, or starts a pipeline of commands.
 func (p *Protocol) Read(s gateway.Session, in []byte, do *gateway.Step) int {
@@ -86,43 +92,18 @@ func (p *Protocol) Read(s gateway.Session, in []byte, do *gateway.Step) int {
 		p.rest(s, c)
 		return n
 	}
-	sc, _ := do.Scratch.(*scratch)
-	if sc == nil {
-		sc = new(scratch)
-		do.Scratch = sc
-	}
-	limits := s.Limits()
-	most := limits.MaxCommandBytes[s.Kind()]
-	bounds := resp.Limits{MaxArgs: limits.MaxArguments, MaxArgBytes: most, MaxBytes: most}
-	if scan := s.Scan(in); scan != nil && (*resp.Progress)(scan).Incomplete(in, bounds) {
-		return 0
-	}
-	args, n, err := resp.ParseRequest(sc.args[:0], in, bounds, s.Kind() == gateway.Admin)
-	if sc.args = args; cap(args) > maxSpareArgs {
-		sc.args = nil
+	sc := scratchOf(do)
+	args, n := p.parseRequest(s, sc, in, do)
+	if len(args) == 0 {
+		return n
 	}
 	defer clear(args)
-	switch {
-	case err != nil:
-		do.Reply = p.server.Malformed(do.Reply, err)
-		do.Close = gateway.BadCommand
-		return len(in)
-	case n == 0:
-		if s.IsProven() && !s.IsPartial() {
-			s.SetDue(s.ReadTimeout())
-		}
-		return 0
-	case len(args) == 0:
-		return n
-	case isHead(args[0]):
-		do.Close = gateway.BadCommand
-		return len(in)
-	case redis.Pushes(args[0]) && !s.HasRoom(), !redis.Pushes(args[0]) && s.IsBusy():
+	if redis.Pushes(args[0]) && !s.HasRoom() || !redis.Pushes(args[0]) && s.IsBusy() {
 		do.Later = true
 		return 0
 	}
 	if pipeline := p.server.NewPipeline(c.Session, args, n); pipeline != nil {
-		if fill(pipeline, in[n:], bounds, s.Kind() == gateway.Admin); pipeline.Worthwhile() {
+		if fill(pipeline, in[n:], requestLimits(s), s.Kind() == gateway.Admin); pipeline.Worthwhile() {
 			p.runPipeline(c, pipeline, do)
 			return 0
 		}
@@ -154,14 +135,6 @@ func (p *Protocol) begin(s gateway.Session, do *gateway.Step) *client {
 	s.SetState(c)
 	s.KeepAlive()
 	return c
-}
-
-// isHead reports whether a command name shows that the input is an HTTP request or a PROXY header.
-// An HTTP request suggests a cross-protocol attack, and Redis also closes such connections without
-// a reply. A PROXY header at this point comes from an untrusted proxy, so the peer is not the real
-// client.
-func isHead(name []byte) bool {
-	return bytes.EqualFold(name, []byte("post")) || bytes.EqualFold(name, []byte("host:")) || bytes.Equal(name, []byte("PROXY"))
 }
 
 // rest sets the connection's deadline after a command.
