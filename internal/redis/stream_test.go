@@ -272,6 +272,27 @@ func TestRepliesHaveABound(t *testing.T) {
 	}
 }
 
+// XREAD reserves memory for COUNT messages of each key. If that product overflowed, it could wrap
+// around to a small number, and the reply would use far more memory than was reserved.
+func TestXREADWithHugeCountReservesFullReply(t *testing.T) {
+	t.Parallel()
+	c := newClient(t)
+	reserved := func(count int) int {
+		c.begin(args(fmt.Sprintf("XREAD COUNT %d STREAMS a b c d 0 0 0 0", count)))
+		return c.step.Most
+	}
+	full := c.limits.MaxReplyBytes[1]
+	if got := reserved(1); got <= 0 || got >= full {
+		t.Errorf("COUNT 1 reserves %d bytes, want more than 0 and less than %d", got, full)
+	}
+	// With four keys, the second count wraps around to a total of 4 messages.
+	for _, count := range []int{math.MaxInt / 4, math.MaxInt/2 + 2, math.MaxInt} {
+		if got := reserved(count); got != full {
+			t.Errorf("COUNT %d reserves %d bytes, want %d", count, got, full)
+		}
+	}
+}
+
 func TestOneMessageIsAlwaysReplied(t *testing.T) {
 	t.Parallel()
 	for _, line := range []string{
