@@ -11,6 +11,7 @@ import (
 	"gopush/internal/cluster"
 	"gopush/internal/cluster/link"
 	"gopush/internal/store/memory"
+	"gopush/internal/testenv"
 )
 
 // said collects the log of a node.
@@ -64,6 +65,7 @@ func (b *board) joinLater(t *testing.T, name string, set func(*cluster.Config)) 
 // the difference is corrected, the node joins automatically.
 func TestNodeThatDoesNotBelongStaysOutside(t *testing.T) {
 	t.Parallel()
+	unused := testenv.FreeAddress(t)
 	for _, row := range []struct {
 		what  string
 		wrong func(*cluster.Config, *link.Hello) // called for each Hello, with a nil Config
@@ -72,7 +74,7 @@ func TestNodeThatDoesNotBelongStaysOutside(t *testing.T) {
 		{"another store", func(_ *cluster.Config, h *link.Hello) { h.Store = "S2" }, "redis.address leads to different stores: node "},
 		{"another prefix", func(_ *cluster.Config, h *link.Hello) { h.Prefix = "mine:" }, `redis.prefix differs: node `},
 		{"another auth", func(_ *cluster.Config, h *link.Hello) { h.Auth = "token" }, "auth differs: node "},
-		{"an address that leads nowhere", func(_ *cluster.Config, h *link.Hello) { h.Admin = []string{"127.0.0.1:1"} }, "see "},
+		{"an address that leads nowhere", func(_ *cluster.Config, h *link.Hello) { h.Admin = []string{unused} }, "see "},
 	} {
 		t.Run(row.what, func(t *testing.T) {
 			t.Parallel()
@@ -158,7 +160,7 @@ func TestNodeLeavesWhenItsStoreTurnsOutToBeAnother(t *testing.T) {
 		if err == nil || !strings.Contains(err.Error(), "different stores") {
 			t.Errorf("Stay = %v", err)
 		}
-	case <-time.After(20 * time.Second):
+	case <-time.After(testTimeout):
 		t.Fatal("it stays")
 	}
 	await(t, "the others own its keys", func() bool { return len(nodes[0].Nodes()) == 2 && !late.Joined() })

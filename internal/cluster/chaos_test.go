@@ -81,6 +81,7 @@ func (x *chaos) start(name string) *chaosNode {
 	n := &chaosNode{devices: &devices{of: map[string][]*session{}}, wire: newWire(), dead: make(chan struct{})}
 	n.node = x.board.start(x.t, x.store, name, func(cfg *cluster.Config) {
 		n.wire.use(cfg)
+		cfg.Links.Beat = 100 * time.Millisecond // short enough for a freeze to break a link
 		cfg.Links.MaxQueueBytes = 64 << 10
 		cfg.StoreTimeout, cfg.Links.StoreTimeout = 300*time.Millisecond, 300*time.Millisecond
 	}, n.devices)
@@ -233,7 +234,7 @@ func isClosed(c <-chan struct{}) bool {
 	}
 }
 
-// settle waits until all nodes are linked, and then up to ten seconds until all clients have
+// settle waits until all nodes are linked, and then up to testTimeout until all clients have
 // received the last push of their key. The clients report missing messages when they stop.
 func (x *chaos) settle(all []*device) {
 	var nodes []*node
@@ -250,7 +251,7 @@ func (x *chaos) settle(all []*device) {
 		defer d.mu.Unlock()
 		return d.seen < last[d.key]
 	}
-	for deadline := time.Now().Add(10 * time.Second); slices.ContainsFunc(all, behind) && time.Now().Before(deadline); {
+	for deadline := time.Now().Add(testTimeout); slices.ContainsFunc(all, behind) && time.Now().Before(deadline); {
 		time.Sleep(5 * time.Millisecond)
 	}
 }

@@ -20,6 +20,16 @@ import (
 	"gopush/internal/store/memory"
 )
 
+// These durations are long enough for a heavily loaded machine. A test that passes never waits for
+// testTimeout or storeTimeout to expire.
+const (
+	testTimeout  = time.Minute      // how long a test waits for an expected event
+	storeTimeout = 16 * time.Second // the default store_timeout of test nodes
+	// heartbeat is the default heartbeat interval of test nodes. Admission allows other nodes a
+	// few of these intervals to answer.
+	heartbeat = 250 * time.Millisecond
+)
+
 // board is an in-process registry. Changes are visible to all nodes immediately, except to nodes
 // that are set to be blind.
 type board struct {
@@ -143,18 +153,18 @@ func (b *board) startIdle(t *testing.T, ln net.Listener, store channel.Store, na
 	b.mu.Unlock()
 	b.change(func() {}) // trigger the first report
 	cfg := cluster.Config{
-		Registry: n.registry, StoreTimeout: time.Second,
+		Registry: n.registry, StoreTimeout: storeTimeout,
 		Self: func() link.Hello {
 			return link.Hello{Name: name, Instance: name + ln.Addr().String(), Weight: 1, Admin: []string{ln.Addr().String()}}
 		},
-		Links: link.Config{Secret: []byte("secret"), Beat: 100 * time.Millisecond},
+		Links: link.Config{Secret: []byte("secret"), Beat: heartbeat},
 	}
 	if set != nil {
 		set(&cfg)
 	}
 	n.Cluster = cluster.New(cfg)
 	var err error
-	n.hub, err = channel.Open(t.Context(), channel.Config{Store: store, Node: name, Owns: n.Owns, StoreTimeout: time.Second})
+	n.hub, err = channel.Open(t.Context(), channel.Config{Store: store, Node: name, Owns: n.Owns, StoreTimeout: max(cfg.StoreTimeout, time.Second)})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -204,11 +214,18 @@ func linked(nodes []*node) bool {
 	return true
 }
 
+// hasLink reports whether the link from n to the named node is up. A node adds another one to its
+// ring without a link if establishing the link takes more than a second.
+func (n *node) hasLink(name string) bool {
+	l := n.links.To(name)
+	return l != nil && l.Up()
+}
+
 func await(t *testing.T, what string, is func() bool) {
 	t.Helper()
-	for deadline := time.Now().Add(20 * time.Second); !is(); time.Sleep(time.Millisecond) {
+	for deadline := time.Now().Add(testTimeout); !is(); time.Sleep(time.Millisecond) {
 		if time.Now().After(deadline) {
-			t.Fatalf("%s: not within 20 s", what)
+			t.Fatalf("timed out waiting until %s", what)
 		}
 	}
 }
@@ -281,7 +298,11 @@ func textOf(messages []message.Message) (s string) {
 // sees waits until the concatenated payloads that n's subscriber of key has received equal text.
 func (n *node) sees(t *testing.T, key, text string) {
 	t.Helper()
-	await(t, fmt.Sprintf("%s sees %q of %s, but %q", n.name, text, key, textOf(n.sink.of(key))), func() bool { return textOf(n.sink.of(key)) == text })
+	for deadline := time.Now().Add(testTimeout); textOf(n.sink.of(key)) != text; time.Sleep(time.Millisecond) {
+		if time.Now().After(deadline) {
+			t.Fatalf("the subscriber of %s at %s received %q, want %q", key, n.name, textOf(n.sink.of(key)), text)
+		}
+	}
 }
 
 // keysOf returns, for each node, a key that it owns.
@@ -573,8 +594,10 @@ func (s far) Info(ctx context.Context, key string) (channel.Info, error) {
 // has.
 func TestARelayOfTwoOwners(t *testing.T) {
 	t.Parallel()
+	// Two owners take turns at most eight times per store_timeout. Pushes may time out in this test.
+	takeTurnsOften := func(cfg *cluster.Config) { cfg.StoreTimeout = time.Second }
 	b, store := new(board), far{memory.New(memory.Config{MaxStoredPerKey: 100_000})}
-	nodes := []*node{b.start(t, store, "n1", nil), b.start(t, store, "n2", nil)}
+	nodes := []*node{b.start(t, store, "n1", takeTurnsOften), b.start(t, store, "n2", takeTurnsOften)}
 	await(t, "all links", func() bool { return linked(nodes) })
 	all := []*node{nodes[0], nodes[1]}
 	// Find keys that move from n1 to n3 when n3 joins.
@@ -617,7 +640,7 @@ func TestARelayOfTwoOwners(t *testing.T) {
 	begin(nodes[1])
 	time.Sleep(30 * time.Millisecond)
 	nodes[0].registry.see(false)
-	third := b.start(t, store, "n3", nil)
+	third := b.start(t, store, "n3", takeTurnsOften)
 	all = append(all, third)
 	await(t, "two nodes know the third", func() bool { return third.Joined() && len(nodes[1].Nodes()) == 3 })
 	begin(third)
@@ -628,7 +651,11 @@ func TestARelayOfTwoOwners(t *testing.T) {
 	stop()
 	pushers.Wait()
 	for _, key := range keys {
-		last := third.push(t, key, "last", time.Minute)
+		var last message.Receipt
+		await(t, "a last push is acknowledged", func() bool {
+			last = third.push(t, key, "last", time.Minute)
+			return last.Err == nil
+		})
 		for _, n := range nodes {
 			await(t, n.name+" sees the last", func() bool {
 				got := n.sink.of(key)

@@ -212,6 +212,7 @@ func (d *device) run(stop, end <-chan struct{}) {
 				case <-stop:
 					select {
 					case <-s.closed:
+					case <-s.node.dead: // the last injected failure may still be in progress
 					case <-end:
 						d.leave(s, begun, true)
 						return

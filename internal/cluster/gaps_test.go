@@ -106,16 +106,6 @@ func (c *wireConn) Read(b []byte) (int, error) {
 
 func (n *node) addr() string { return n.listener.Addr().String() }
 
-// wants is like node.sees, with a timeout of five seconds.
-func (n *node) wants(t *testing.T, key, text string) {
-	t.Helper()
-	for deadline := time.Now().Add(5 * time.Second); textOf(n.sink.of(key)) != text; time.Sleep(5 * time.Millisecond) {
-		if time.Now().After(deadline) {
-			t.Fatalf("%s sees %q of %s within 5 s, want %q", n.name, textOf(n.sink.of(key)), key, text)
-		}
-	}
-}
-
 // wired starts three nodes, the first of which dials through the returned wire.
 func wired(t *testing.T) (*board, slow, []*node, *wire) {
 	t.Helper()
@@ -146,7 +136,7 @@ func TestAStrayIsReportedWhenTheLinkIsUpAgain(t *testing.T) {
 	nodes[0].carry(t, key, "2")
 	w.mend(nodes[2])
 	await(t, "the link is up", func() bool { return nodes[0].links.To("n3").Up() })
-	nodes[2].wants(t, key, "12")
+	nodes[2].sees(t, key, "12")
 }
 
 // A node stores a message before it learns that the key has a new owner, to which it has no link
@@ -169,7 +159,7 @@ func TestWhatTheOldOwnerStoredReachesTheSubscribersOfANewNode(t *testing.T) {
 	nodes[0].push(t, key, "1", time.Minute)
 	nodes[0].registry.see(true)
 	await(t, "the first node knows the third", func() bool { l := nodes[0].links.To("n3"); return l != nil && l.Up() })
-	third.wants(t, key, "1")
+	third.sees(t, key, "1")
 }
 
 // A node with an outdated ring stores a message and notifies the key's former owner. When it learns
@@ -193,7 +183,7 @@ func TestAStrayIsReportedToTheOwnerThatTheNodeHearsOfLater(t *testing.T) {
 	nodes[0].carry(t, key, "1")
 	await(t, "the second node was told", func() bool { return nodes[0].Stats.Strays.Load() == 1 })
 	nodes[0].registry.see(true)
-	third.wants(t, key, "1")
+	third.sees(t, key, "1")
 }
 
 // The owner hangs while a client subscribes on another node. The messages that the owner stores
@@ -216,7 +206,7 @@ func TestWhoSubscribesWhileTheOwnerHangsMissesNothing(t *testing.T) {
 	w.mend(nodes[2])
 	await(t, "the link is up", func() bool { return nodes[0].links.To("n3").Up() })
 	nodes[2].push(t, key, "2", time.Minute)
-	nodes[0].wants(t, key, "12")
+	nodes[0].sees(t, key, "12")
 }
 
 func TestKickSaysWhichNodesItDidNotReach(t *testing.T) {
@@ -326,11 +316,7 @@ func TestAStaticNodeThatWasSilentComesBack(t *testing.T) {
 	w.cut(nodes[2])
 	await(t, "n1 does without n3", func() bool { return len(nodes[0].Nodes()) == 2 })
 	w.mend(nodes[2])
-	for deadline := time.Now().Add(5 * time.Second); len(nodes[0].Nodes()) != 3; time.Sleep(5 * time.Millisecond) {
-		if time.Now().After(deadline) {
-			t.Fatalf("5 s after the link was mended n1 knows %v", nodes[0].Nodes())
-		}
-	}
+	await(t, "n1 has n3 in its ring again", func() bool { return len(nodes[0].Nodes()) == 3 })
 }
 
 // The key moves to another node after Near has returned true and before Subscribe is called. The
@@ -360,5 +346,5 @@ func TestWhoSubscribesAsTheKeyLeavesMissesNothing(t *testing.T) {
 	w.mend(nodes[1])
 	await(t, "the link is up", func() bool { return nodes[0].links.To("n2").Up() })
 	nodes[1].push(t, key, "3", time.Minute)
-	nodes[0].wants(t, key, "0123")
+	nodes[0].sees(t, key, "0123")
 }

@@ -28,7 +28,7 @@ func TestNodeThatJoinsTakesPushesAtOnce(t *testing.T) {
 
 	n := b.joinLater(t, "n4", nil)
 	await(t, "the node is registered", func() bool {
-		return slices.ContainsFunc(nodes[0].Nodes(), func(o cluster.Node) bool { return o.Name == "n4" })
+		return nodes[0].hasLink("n4") && slices.ContainsFunc(nodes[0].Nodes(), func(o cluster.Node) bool { return o.Name == "n4" })
 	})
 	for key := range 1000 {
 		if owner, _ := nodes[0].Owner(fmt.Sprint("key", key)); owner.Name != "n4" {
@@ -81,7 +81,7 @@ func TestNodeThatIsRefusedKeepsItsKeysWhileTheRegistryIsAway(t *testing.T) {
 		if r := n.push(t, key, "x", time.Minute); r.Err != nil || !n.Joined() {
 			t.Fatalf("push = %v, it owns keys: %v", r.Err, n.Joined())
 		}
-		time.Sleep(50 * time.Millisecond)
+		time.Sleep(heartbeat / 2)
 	}
 	cancel()
 	if err := <-stayed; err != nil {

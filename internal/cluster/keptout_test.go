@@ -4,6 +4,7 @@ import (
 	"testing"
 	"time"
 
+	"gopush/internal/cluster"
 	"gopush/internal/cluster/link"
 	"gopush/internal/store/memory"
 )
@@ -18,13 +19,19 @@ func TestNodeThatWasKeptOutLetsTheOthersComeBack(t *testing.T) {
 			t.Parallel()
 			b, log := new(board), new(said)
 			store := slow{memory.New(memory.Config{})}
-			first := b.start(t, store, "n1", saying(log, nil))
-			n := b.joinLater(t, wrong, saying(log, func(h *link.Hello) { h.Store = "S2" }))
+			config := func(change func(*link.Hello)) func(*cluster.Config) {
+				return func(cfg *cluster.Config) {
+					saying(log, change)(cfg)
+					cfg.Links.Beat = 2 * heartbeat // each restart must end within ten beats
+				}
+			}
+			first := b.start(t, store, "n1", config(nil))
+			n := b.joinLater(t, wrong, config(func(h *link.Hello) { h.Store = "S2" }))
 			await(t, "it is kept out", func() bool { return n.Outside() != nil })
 			for range 2 {
 				first.registry.gone()
 				first.kill()
-				first = b.startAt(t, listen(t), store, "n1", saying(log, nil))
+				first = b.startAt(t, listen(t), store, "n1", config(nil))
 				if n.Joined() {
 					t.Fatal("the node that was kept out has taken over")
 				}

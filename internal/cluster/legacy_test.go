@@ -36,7 +36,7 @@ func TestOriginalCometsOrderAndStoreNothing(t *testing.T) {
 
 	nodes = append(nodes, b.start(t, store, "n2", nil))
 	await(t, "both see all", func() bool {
-		return len(nodes[0].Nodes()) == 4 && len(nodes[1].Nodes()) == 4 && nodes[0].links.To("n2") != nil
+		return len(nodes[0].Nodes()) == 4 && len(nodes[1].Nodes()) == 4 && nodes[0].hasLink("n2") && nodes[1].hasLink("n1")
 	})
 	pushToAll(t, nodes, 2)
 	for _, l := range nodes[0].links.All() {
@@ -150,7 +150,6 @@ func TestAPushWaitsForANodeThatHasJustJoined(t *testing.T) {
 	b.register(original("comet1"))
 	n := b.start(t, slow{memory.New(memory.Config{MaxStoredPerKey: 100})}, "n1", func(cfg *cluster.Config) {
 		cfg.Registry.(*registry).see(false)
-		cfg.StoreTimeout = 10 * time.Second
 	})
 	pushed := make(chan message.Receipt)
 	go func() { pushed <- n.push(t, "key", "x", time.Minute) }()

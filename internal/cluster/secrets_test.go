@@ -55,7 +55,7 @@ func TestOneNodeServesOnWhenAllSecretsDiffer(t *testing.T) {
 		}
 		return len(first.Nodes()) == 1
 	})
-	for end := time.Now().Add(2 * time.Second); time.Now().Before(end); time.Sleep(20 * time.Millisecond) { // 20 beats
+	for end := time.Now().Add(20 * heartbeat); time.Now().Before(end); time.Sleep(20 * time.Millisecond) {
 		serves()
 	}
 	for _, n := range nodes {

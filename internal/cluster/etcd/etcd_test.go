@@ -13,7 +13,9 @@ import (
 	"gopush/internal/cluster/registrytest"
 )
 
-const timeout = 2 * time.Second
+// timeout is the session timeout. The registries allow a request only a fraction of it, which must
+// be enough for a server on a heavily loaded machine.
+const timeout = 4 * time.Second
 
 func TestRegistry(t *testing.T) {
 	t.Parallel()

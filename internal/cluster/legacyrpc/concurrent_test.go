@@ -135,7 +135,7 @@ func TestCloseAnswersWhatIsUnderWay(t *testing.T) {
 
 func (n *node) waitPushed(t *testing.T) {
 	t.Helper()
-	for deadline := time.Now().Add(10 * time.Second); time.Now().Before(deadline); time.Sleep(time.Millisecond) {
+	for deadline := time.Now().Add(testTimeout); time.Now().Before(deadline); time.Sleep(time.Millisecond) {
 		n.mu.Lock()
 		some := len(n.pushed) > 0
 		n.mu.Unlock()

@@ -100,6 +100,9 @@ func (n *node) Kick(_ context.Context, key string, _ ...uint64) (int, error) {
 
 const maxMessageBytes = 1 << 16
 
+// testTimeout is how long a test waits for an expected event.
+const testTimeout = time.Minute
+
 // start runs a node that listens on loopback. The given function, if not nil, modifies the node's
 // configuration first.
 func start(t *testing.T, change func(*legacyrpc.Config, *node)) *node {
@@ -112,7 +115,7 @@ func start(t *testing.T, change func(*legacyrpc.Config, *node)) *node {
 func newNode(t *testing.T, change func(*legacyrpc.Config, *node)) *node {
 	t.Helper()
 	store := memory.New(memory.Config{MaxStoredPerKey: 10000})
-	hub, err := channel.Open(t.Context(), channel.Config{Store: store, Instant: true, Node: "n1", MaxMessageBytes: maxMessageBytes})
+	hub, err := channel.Open(t.Context(), channel.Config{Store: store, Instant: true, StoreTimeout: testTimeout, Node: "n1", MaxMessageBytes: maxMessageBytes})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -171,7 +174,7 @@ func (n *node) dialRaw(t *testing.T) net.Conn {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { conn.Close() })
-	conn.SetDeadline(time.Now().Add(20 * time.Second))
+	conn.SetDeadline(time.Now().Add(testTimeout))
 	return conn
 }
 
@@ -212,7 +215,7 @@ func stored(t *testing.T, c *rpc.Client, key string, after int64) (msgs []string
 // wantEnd waits until a connection has ended for that reason.
 func (n *node) wantEnd(t *testing.T, why legacyrpc.Reason) {
 	t.Helper()
-	for deadline := time.Now().Add(20 * time.Second); ; {
+	for deadline := time.Now().Add(testTimeout); ; {
 		ends, text := n.ends(t)
 		if ends[string(why)] > 0 {
 			return

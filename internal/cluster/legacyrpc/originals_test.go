@@ -13,6 +13,7 @@ import (
 
 	"gopush/internal/cluster/legacyrpc"
 	"gopush/internal/message"
+	"gopush/internal/testenv"
 )
 
 // MessageProcess is a message process of gopush-cluster, in memory.
@@ -98,12 +99,13 @@ func TestBesideAMessageProcess(t *testing.T) {
 	}
 	defer original.Close()
 	var unlisted atomic.Bool
+	unused := testenv.FreeAddress(t)
 	c := start(t, func(cfg *legacyrpc.Config, _ *node) {
 		cfg.MessageProcesses = func() []string {
 			if unlisted.Load() {
 				return nil
 			}
-			return []string{"127.0.0.1:1", addr}
+			return []string{unused, addr}
 		}
 	}).dial(t)
 	before := message.MidAt(time.Now()) - 3 // not a multiple of 4, like the IDs of comet processes

@@ -59,10 +59,10 @@ func TestFollowBringsAllThatIsReleased(t *testing.T) {
 	waitFor(t, "nobody follows", func() bool { return two.keys.Subscribers("k") == 0 })
 }
 
-// waitFor polls ok until it returns true, and fails the test after 20 s.
+// waitFor polls ok until it returns true, and fails the test after testTimeout.
 func waitFor(t testing.TB, what string, ok func() bool) {
 	t.Helper()
-	for end := time.Now().Add(20 * time.Second); !ok(); time.Sleep(time.Millisecond) {
+	for end := time.Now().Add(testTimeout); !ok(); time.Sleep(time.Millisecond) {
 		if time.Now().After(end) {
 			t.Fatalf("never so: %s", what)
 		}

@@ -13,6 +13,7 @@ import (
 	"gopush/internal/channel"
 	"gopush/internal/cluster/link"
 	"gopush/internal/message"
+	"gopush/internal/testenv"
 )
 
 func TestPublishCarriesAllThatAPushSays(t *testing.T) {
@@ -165,7 +166,7 @@ func TestStartIsWrittenWhenTheSinkIsFlushed(t *testing.T) {
 func TestPublishToWhoIsNotLinkedFailsAtOnce(t *testing.T) {
 	t.Parallel()
 	one := start(t, "n1", nil)
-	one.links.SetPeers([]link.Peer{{Name: "gone", Addrs: []string{"127.0.0.1:1"}}})
+	one.links.SetPeers([]link.Peer{{Name: "gone", Addrs: []string{testenv.FreeAddress(t)}}})
 	r := publish(t, one.links.To("gone"), message.Push{Key: "a"}, message.Push{Key: "b"})
 	for i := range r {
 		if !errors.Is(r[i].Err, message.ErrUnavailable) || !strings.Contains(r[i].Err.Error(), "node gone") {

@@ -16,6 +16,7 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"gopush/internal/cluster/link"
@@ -104,7 +105,7 @@ func dial(t testing.TB, n *node) *stranger {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { conn.Close() })
-	conn.SetDeadline(time.Now().Add(20 * time.Second))
+	conn.SetDeadline(time.Now().Add(testTimeout))
 	return &stranger{Conn: conn}
 }
 
@@ -122,7 +123,7 @@ func linkedToStranger(t *testing.T) (*node, *stranger) {
 	})
 	one.links.SetPeers([]link.Peer{{Name: "n2", Addrs: []string{"somewhere:1"}}})
 	s := <-accepted
-	s.SetDeadline(time.Now().Add(20 * time.Second))
+	s.SetDeadline(time.Now().Add(testTimeout))
 	s.accept(t)
 	one.handler.event(t, "up n2 n2")
 	return one, s
@@ -209,15 +210,17 @@ func TestHandshakesThatAreRefused(t *testing.T) {
 
 func TestHandshakeHasADeadline(t *testing.T) {
 	t.Parallel()
-	n := start(t, "n1", nil)
-	s := dial(t, n)
-	began := time.Now()
-	s.say(link.Command, "1", "n2", strings.Repeat("n", 32))
-	s.frame(t)
-	s.all(t)
-	if d := time.Since(began); d < 4*time.Second || d > 8*time.Second {
-		t.Errorf("closed after %v, want 5 s", d)
-	}
+	synctest.Test(t, func(t *testing.T) {
+		s := &stranger{Conn: startWithoutListener(t, "n1", nil).pipe()}
+		defer s.Close()
+		began := time.Now()
+		s.say(link.Command, "1", "n2", strings.Repeat("n", 32))
+		s.frame(t)
+		s.all(t)
+		if d := time.Since(began); d < 4*time.Second || d > 8*time.Second {
+			t.Errorf("closed after %v, want 5 s", d)
+		}
+	})
 }
 
 func TestLinksOverTLS(t *testing.T) {

@@ -17,6 +17,9 @@ import (
 
 const secret = "a secret of the cluster"
 
+// testTimeout is how long a test waits for an expected event.
+const testTimeout = time.Minute
+
 // local implements link.Keys with a hub, and records the calls.
 type local struct {
 	*channel.Hub
@@ -214,7 +217,7 @@ func (h *handler) Flush() {
 // wait waits until ok returns true. ok is called with h.mu held.
 func (h *handler) wait(t testing.TB, what string, ok func() bool) {
 	t.Helper()
-	late := time.AfterFunc(20*time.Second, func() {
+	late := time.AfterFunc(testTimeout, func() {
 		h.mu.Lock()
 		defer h.mu.Unlock()
 		what = "" // signals the timeout
@@ -262,34 +265,46 @@ type node struct {
 	addr    string
 }
 
-// start runs a node until the test ends. change, if not nil, modifies its configuration.
+// start runs a node that listens on TCP until the test ends. change, if not nil, modifies its
+// configuration.
 func start(t testing.TB, name string, change func(*link.Config)) *node {
 	t.Helper()
-	hub, err := channel.Open(t.Context(), channel.Config{Store: memory.New(memory.Config{}), Instant: true, Node: name})
+	n := startWithoutListener(t, name, change)
+	listener, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	n.addr = listener.Addr().String()
+	var wg sync.WaitGroup
+	wg.Go(func() { n.accept(listener) })
+	t.Cleanup(func() {
+		listener.Close()
+		wg.Wait()
+	})
+	return n
+}
+
+// startWithoutListener is like start, but the node gets connections only through Links.Accept.
+func startWithoutListener(t testing.TB, name string, change func(*link.Config)) *node {
+	t.Helper()
+	hub, err := channel.Open(t.Context(), channel.Config{Store: memory.New(memory.Config{}), Instant: true, Node: name, StoreTimeout: testTimeout})
 	if err != nil {
 		t.Fatal(err)
 	}
 	n := &node{keys: &local{Hub: hub, weights: map[string]int{}, own: hub.Attach(idleSink{})}, handler: newHandler()}
 	cfg := link.Config{
-		Keys: n.keys, Handler: n.handler, Secret: []byte(secret),
+		Keys: n.keys, Handler: n.handler, Secret: []byte(secret), StoreTimeout: testTimeout,
 		Self: func() link.Hello { return link.Hello{Name: name, Instance: name + "-1", Weight: 1} },
 	}
 	if change != nil {
 		change(&cfg)
 	}
 	n.links = link.New(cfg)
-	listener, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	n.addr = listener.Addr().String()
 	ctx, cancel := context.WithCancel(context.Background())
 	var wg sync.WaitGroup
 	wg.Go(func() { hub.Run(ctx) })
 	wg.Go(func() { n.links.Run(ctx) })
-	wg.Go(func() { n.accept(listener) })
 	t.Cleanup(func() {
-		listener.Close()
 		cancel()
 		wg.Wait()
 	})
@@ -323,7 +338,7 @@ func publish(t testing.TB, l *link.Link, pushes ...message.Push) []message.Recei
 	select {
 	case receipts := <-done:
 		return receipts
-	case <-time.After(20 * time.Second):
+	case <-time.After(testTimeout):
 		t.Fatalf("Publish to %s was never answered", l.Name())
 		return nil
 	}

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"gopush/internal/cluster/link"
@@ -40,12 +41,12 @@ func logged(to *lines) func(*link.Config) {
 	}
 }
 
-// mesh starts nodes that are linked with each other.
-func mesh(t *testing.T, change func(*link.Config), names ...string) (nodes []*node) {
+// mesh starts nodes on this network that are linked with each other.
+func (m *memoryNetwork) mesh(t *testing.T, change func(*link.Config), names ...string) (nodes []*node) {
 	t.Helper()
 	var peers []link.Peer
 	for _, name := range names {
-		n := start(t, name, change)
+		n := m.start(t, name, change)
 		nodes, peers = append(nodes, n), append(peers, link.Peer{Name: name, Addrs: []string{n.addr}})
 	}
 	for i, n := range nodes {
@@ -70,32 +71,35 @@ func allUp(nodes []*node) bool {
 // no warning is logged.
 func TestSecretIsChangedWhileLinksStayUp(t *testing.T) {
 	t.Parallel()
-	said := new(lines)
-	nodes := mesh(t, logged(said), "n1", "n2", "n3")
-	for _, step := range [][2]string{{newSecret, secret}, {newSecret, ""}} {
-		for _, n := range nodes {
-			n.links.SetSecrets([]byte(step[0]), []byte(step[1]))
-			for _, from := range nodes {
-				for _, l := range from.links.All() {
-					if r := publish(t, l, message.Push{Key: "k", Payload: []byte("x")}); r[0].Err != nil {
-						t.Errorf("push to %s while secrets are changed: %v", l.Name(), r[0].Err)
+	synctest.Test(t, func(t *testing.T) {
+		said := new(lines)
+		network := new(memoryNetwork)
+		nodes := network.mesh(t, logged(said), "n1", "n2", "n3")
+		for _, step := range [][2]string{{newSecret, secret}, {newSecret, ""}} {
+			for _, n := range nodes {
+				n.links.SetSecrets([]byte(step[0]), []byte(step[1]))
+				for _, from := range nodes {
+					for _, l := range from.links.All() {
+						if r := publish(t, l, message.Push{Key: "k", Payload: []byte("x")}); r[0].Err != nil {
+							t.Errorf("push to %s while secrets are changed: %v", l.Name(), r[0].Err)
+						}
 					}
 				}
 			}
 		}
-	}
-	time.Sleep(500 * time.Millisecond) // a missing proof would end a link after 300 ms
-	for _, n := range nodes {
-		if lost := n.links.Stats.Lost.Load(); lost != 0 {
-			t.Errorf("%d links were lost", lost)
+		time.Sleep(500 * time.Millisecond) // a missing proof would end a link after 300 ms
+		for _, n := range nodes {
+			if lost := n.links.Stats.Lost.Load(); lost != 0 {
+				t.Errorf("%d links were lost", lost)
+			}
 		}
-	}
-	late := start(t, "n4", func(cfg *link.Config) { cfg.Secret = []byte(newSecret) })
-	late.links.SetPeers([]link.Peer{{Name: "n1", Addrs: []string{nodes[0].addr}}})
-	late.handler.event(t, "up n1 n1")
-	if strings.Contains(said.String(), "level=WARN") {
-		t.Errorf("somebody warns:\n%s", said)
-	}
+		late := network.start(t, "n4", func(cfg *link.Config) { cfg.Secret = []byte(newSecret) })
+		late.links.SetPeers([]link.Peer{{Name: "n1", Addrs: []string{nodes[0].addr}}})
+		late.handler.event(t, "up n1 n1")
+		if strings.Contains(said.String(), "level=WARN") {
+			t.Errorf("somebody warns:\n%s", said)
+		}
+	})
 }
 
 // During a change of secrets, a starting node knows both secrets and its peer knows only one. They
@@ -105,20 +109,22 @@ func TestNodeThatStartsDuringAChangeOfSecrets(t *testing.T) {
 	for name, peerKnows := range map[string]string{"the old secret": secret, "the new secret": newSecret} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			said := new(lines)
-			peer := start(t, "n1", func(cfg *link.Config) { logged(said)(cfg); cfg.Secret = []byte(peerKnows) })
-			both := start(t, "n2", func(cfg *link.Config) {
-				logged(said)(cfg)
-				cfg.Secret, cfg.Old = []byte(newSecret), []byte(secret)
+			synctest.Test(t, func(t *testing.T) {
+				said, network := new(lines), new(memoryNetwork)
+				peer := network.start(t, "n1", func(cfg *link.Config) { logged(said)(cfg); cfg.Secret = []byte(peerKnows) })
+				both := network.start(t, "n2", func(cfg *link.Config) {
+					logged(said)(cfg)
+					cfg.Secret, cfg.Old = []byte(newSecret), []byte(secret)
+				})
+				both.links.SetPeers([]link.Peer{{Name: "n1", Addrs: []string{peer.addr}}})
+				both.handler.event(t, "up n1 n1")
+				peer.links.SetPeers([]link.Peer{{Name: "n2", Addrs: []string{both.addr}}})
+				peer.handler.event(t, "up n2 n2")
+				time.Sleep(300 * time.Millisecond) // a refusal is logged after 100 ms
+				if strings.Contains(said.String(), "level=WARN") {
+					t.Errorf("somebody warns:\n%s", said)
+				}
 			})
-			both.links.SetPeers([]link.Peer{{Name: "n1", Addrs: []string{peer.addr}}})
-			both.handler.event(t, "up n1 n1")
-			peer.links.SetPeers([]link.Peer{{Name: "n2", Addrs: []string{both.addr}}})
-			peer.handler.event(t, "up n2 n2")
-			time.Sleep(300 * time.Millisecond) // a refusal is logged after 100 ms
-			if strings.Contains(said.String(), "level=WARN") {
-				t.Errorf("somebody warns:\n%s", said)
-			}
 		})
 	}
 }
@@ -126,17 +132,19 @@ func TestNodeThatStartsDuringAChangeOfSecrets(t *testing.T) {
 // A node that does not know the new secret is cut off as soon as the old one is no longer accepted.
 func TestNodeThatKeepsTheOldSecretIsCutOff(t *testing.T) {
 	t.Parallel()
-	said := new(lines)
-	nodes := mesh(t, logged(said), "n1", "n2")
-	nodes[0].links.SetSecrets([]byte(newSecret), nil)
-	for i, n := range nodes {
-		other := []string{"n2", "n1"}[i]
-		waitFor(t, other+" is not linked, and it is said why", func() bool {
-			l := n.links.To(other)
-			return !l.Up() && strings.Contains(l.Err().Error(), "set the same cluster.secret on all nodes")
-		})
-	}
-	waitFor(t, "a refusal is logged", func() bool { return strings.Contains(said.String(), "link refused") })
+	synctest.Test(t, func(t *testing.T) {
+		said := new(lines)
+		nodes := new(memoryNetwork).mesh(t, logged(said), "n1", "n2")
+		nodes[0].links.SetSecrets([]byte(newSecret), nil)
+		for i, n := range nodes {
+			other := []string{"n2", "n1"}[i]
+			waitFor(t, other+" is not linked, and it is said why", func() bool {
+				l := n.links.To(other)
+				return !l.Up() && strings.Contains(l.Err().Error(), "set the same cluster.secret on all nodes")
+			})
+		}
+		waitFor(t, "a refusal is logged", func() bool { return strings.Contains(said.String(), "link refused") })
+	})
 }
 
 // A node of the previous version does not support RENEW. Its link is closed instead, and it must
@@ -163,25 +171,27 @@ func TestPreviousVersionLinksAnewAfterAChangeOfSecrets(t *testing.T) {
 // Trusted reports a different secret only if the refusing nodes own keys, however many refuse.
 func TestNodesThatOwnNothingAreNotBelieved(t *testing.T) {
 	t.Parallel()
-	for _, owns := range []bool{false, true} {
-		nodes := mesh(t, func(cfg *link.Config) {
-			self := cfg.Self()
-			self.Joined = owns
-			cfg.Self, cfg.Beat = func() link.Hello { return self }, 100*time.Millisecond
-		}, "n1", "n2", "n3")
-		for i, n := range nodes[1:] {
-			n.links.SetSecrets(fmt.Append([]byte(newSecret), i), nil)
-		}
-		waitFor(t, "both refuse n1", func() bool {
-			for _, l := range nodes[0].links.All() {
-				if why, joined := l.Refused(); why == nil || joined != owns {
-					return false
-				}
+	synctest.Test(t, func(t *testing.T) {
+		for _, owns := range []bool{false, true} {
+			nodes := new(memoryNetwork).mesh(t, func(cfg *link.Config) {
+				self := cfg.Self()
+				self.Joined = owns
+				cfg.Self, cfg.Beat = func() link.Hello { return self }, 100*time.Millisecond
+			}, "n1", "n2", "n3")
+			for i, n := range nodes[1:] {
+				n.links.SetSecrets(fmt.Append([]byte(newSecret), i), nil)
 			}
-			return true
-		})
-		if err := nodes[0].links.Trusted(); (err != nil) != owns {
-			t.Errorf("refused by two nodes, which own keys: %v; Trusted = %v", owns, err)
+			waitFor(t, "both refuse n1", func() bool {
+				for _, l := range nodes[0].links.All() {
+					if why, joined := l.Refused(); why == nil || joined != owns {
+						return false
+					}
+				}
+				return true
+			})
+			if err := nodes[0].links.Trusted(); (err != nil) != owns {
+				t.Errorf("refused by two nodes, which own keys: %v; Trusted = %v", owns, err)
+			}
 		}
-	}
+	})
 }

@@ -5,7 +5,6 @@ import (
 	"net"
 	"strings"
 	"testing"
-	"time"
 
 	"gopush/internal/cluster/link"
 	"gopush/internal/testenv"
@@ -15,15 +14,7 @@ import (
 // nodes from linking.
 func TestHalfOpenHandshakesKeepNoNodeOut(t *testing.T) {
 	t.Parallel()
-	linked := func(to *node, name string) time.Duration {
-		began := time.Now()
-		n := start(t, name, nil)
-		n.links.SetPeers([]link.Peer{{Name: "n1", Addrs: []string{to.addr}}})
-		waitFor(t, name+" is linked", func() bool { return n.links.To("n1").Up() })
-		return time.Since(began)
-	}
 	one := start(t, "n1", nil)
-	before := linked(one, "n2")
 	dialer := net.Dialer{LocalAddr: &net.TCPAddr{IP: net.IPv4(127, 0, 0, 2)}}
 	for range 300 {
 		c, err := dialer.Dial("tcp", one.addr)
@@ -35,8 +26,11 @@ func TestHalfOpenHandshakesKeepNoNodeOut(t *testing.T) {
 		s.say(link.Command, "1", "n3", nonce)
 		go io.Copy(io.Discard, c)
 	}
-	if with := linked(one, "n4"); with > before+time.Second {
-		t.Errorf("with half-open handshakes a node is linked after %v, without after %v", with, before)
+	two := start(t, "n2", nil)
+	two.links.SetPeers([]link.Peer{{Name: "n1", Addrs: []string{one.addr}}})
+	two.handler.event(t, "up n1 n1")
+	if failed := two.links.Stats.DialFailed.Load(); failed != 0 {
+		t.Errorf("with half-open handshakes, %d attempts to link failed, want 0", failed)
 	}
 }
 

@@ -1,6 +1,7 @@
 package link_test
 
 import (
+	"context"
 	"errors"
 	"io"
 	"math/rand/v2"
@@ -8,10 +9,12 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"gopush/internal/cluster/link"
 	"gopush/internal/message"
+	"gopush/internal/testenv"
 )
 
 // proxy forwards the bytes of a link, and can stall or cut it.
@@ -20,10 +23,31 @@ type proxy struct {
 	stopped atomic.Bool // if true, all data is discarded, but the connections stay open
 	// The field "left" is how many more bytes the dialling end may send before the proxy cuts the
 	// connection. A negative value means no limit.
-	left atomic.Int64
+	left    atomic.Int64
+	copying sync.WaitGroup
 
 	mu    sync.Mutex
 	conns []net.Conn
+}
+
+// newProxy returns a proxy without a listener. Its connections are closed when the test ends.
+func newProxy(t testing.TB) *proxy {
+	p := new(proxy)
+	p.left.Store(-1)
+	t.Cleanup(func() {
+		p.cut()
+		p.copying.Wait()
+	})
+	return p
+}
+
+// connect starts to forward bytes between the dialling end and the accepting end of a link.
+func (p *proxy) connect(dialling, accepting net.Conn) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.conns = append(p.conns, dialling, accepting)
+	p.copying.Go(func() { p.pass(accepting, dialling, true) })
+	p.copying.Go(func() { p.pass(dialling, accepting, false) })
 }
 
 // through starts a proxy to addr.
@@ -33,8 +57,8 @@ func through(t testing.TB, addr string) *proxy {
 	if err != nil {
 		t.Fatal(err)
 	}
-	p := &proxy{addr: listener.Addr().String()}
-	p.left.Store(-1)
+	p := newProxy(t)
+	p.addr = listener.Addr().String()
 	var wg sync.WaitGroup
 	wg.Go(func() {
 		for {
@@ -47,16 +71,11 @@ func through(t testing.TB, addr string) *proxy {
 				from.Close()
 				return
 			}
-			p.mu.Lock()
-			p.conns = append(p.conns, from, to)
-			p.mu.Unlock()
-			wg.Go(func() { p.pass(to, from, true) })
-			wg.Go(func() { p.pass(from, to, false) })
+			p.connect(from, to)
 		}
 	})
 	t.Cleanup(func() {
 		listener.Close()
-		p.cut()
 		wg.Wait()
 	})
 	return p
@@ -153,53 +172,64 @@ func TestCutAtAnyInstantAnswersEachCallOnce(t *testing.T) {
 
 func TestBothEndsFindASilentPeer(t *testing.T) {
 	t.Parallel()
-	quick := func(cfg *link.Config) { cfg.Beat = 100 * time.Millisecond }
-	one, two := start(t, "n1", quick), start(t, "n2", quick)
-	p := through(t, two.addr)
-	one.links.SetPeers([]link.Peer{{Name: "n2", Addrs: []string{p.addr}}})
-	one.handler.event(t, "up n2 n2")
-	one.links.To("n2").Follow("k", 0)
-	one.handler.event(t, "followed k")
-	time.Sleep(500 * time.Millisecond) // heartbeats keep the idle link alive
-	if !one.links.To("n2").Up() || two.keys.Subscribers("k") != 1 {
-		t.Fatal("an idle link broke")
-	}
-	p.stopped.Store(true)
-	began := time.Now()
-	for _, event := range []string{"missed n2 1", "missed n2 2", "missed n2 3", "down n2"} {
-		one.handler.event(t, event)
-	}
-	if d := time.Since(began); d > 2*time.Second {
-		t.Errorf("found after %v, want 300 ms", d)
-	}
-	waitFor(t, "the follow was taken back", func() bool { return two.keys.Subscribers("k") == 0 })
-	if d := time.Since(began); d > 2*time.Second {
-		t.Errorf("found at the other end after %v, want 300 ms", d)
-	}
-	one.handler.event(t, "missed n2 4") // the count continues while the peer is unreachable
-	p.stopped.Store(false)
-	p.cut()
-	one.handler.event(t, "up n2 n2")
-	for _, n := range []*node{one, two} {
-		if n.links.Stats.Broken[link.Silent].Load() == 0 {
-			t.Error("a silent link was not counted")
+	synctest.Test(t, func(t *testing.T) {
+		quick := func(cfg *link.Config) { cfg.Beat = 100 * time.Millisecond }
+		p, two := newProxy(t), startWithoutListener(t, "n2", quick)
+		one := startWithoutListener(t, "n1", func(cfg *link.Config) {
+			quick(cfg)
+			cfg.Dial = func(context.Context, string) (net.Conn, error) {
+				client, server := net.Pipe()
+				p.connect(server, two.pipe())
+				return client, nil
+			}
+		})
+		one.links.SetPeers([]link.Peer{{Name: "n2", Addrs: []string{"proxy:1"}}})
+		one.handler.event(t, "up n2 n2")
+		one.links.To("n2").Follow("k", 0)
+		one.handler.event(t, "followed k")
+		time.Sleep(500 * time.Millisecond) // heartbeats keep the idle link alive
+		if !one.links.To("n2").Up() || two.keys.Subscribers("k") != 1 {
+			t.Fatal("an idle link broke")
 		}
-	}
+		p.stopped.Store(true)
+		began := time.Now()
+		for _, event := range []string{"missed n2 1", "missed n2 2", "missed n2 3", "down n2"} {
+			one.handler.event(t, event)
+		}
+		if d := time.Since(began); d > 2*time.Second {
+			t.Errorf("found after %v, want 300 ms", d)
+		}
+		waitFor(t, "the follow was taken back", func() bool { return two.keys.Subscribers("k") == 0 })
+		if d := time.Since(began); d > 2*time.Second {
+			t.Errorf("found at the other end after %v, want 300 ms", d)
+		}
+		one.handler.event(t, "missed n2 4") // the count continues while the peer is unreachable
+		p.stopped.Store(false)
+		p.cut()
+		one.handler.event(t, "up n2 n2")
+		for _, n := range []*node{one, two} {
+			if n.links.Stats.Broken[link.Silent].Load() == 0 {
+				t.Error("a silent link was not counted")
+			}
+		}
+	})
 }
 
 func TestNoAnswerInTimeIsUnknown(t *testing.T) {
 	t.Parallel()
-	_, two, to := pair(t, func(cfg *link.Config) { cfg.StoreTimeout = 100 * time.Millisecond })
-	two.keys.silence(true)
-	began := time.Now()
-	r := publish(t, to, message.Push{Key: "k"}, message.Push{Key: "l"})
-	if d := time.Since(began); len(r) != 2 || !errors.Is(r[1].Err, message.ErrUnknown) || d < 200*time.Millisecond || d > 2*time.Second {
-		t.Errorf("after %v: %+v", d, r)
-	}
-	two.keys.silence(false)
-	if r := publish(t, to, message.Push{Key: "k"}); r[0].Err != nil || !to.Up() {
-		t.Errorf("the next: %+v", r)
-	}
+	synctest.Test(t, func(t *testing.T) {
+		_, two, to := memoryPair(t, func(cfg *link.Config) { cfg.StoreTimeout = 100 * time.Millisecond })
+		two.keys.silence(true)
+		began := time.Now()
+		r := publish(t, to, message.Push{Key: "k"}, message.Push{Key: "l"})
+		if d := time.Since(began); len(r) != 2 || !errors.Is(r[1].Err, message.ErrUnknown) || d < 200*time.Millisecond || d > 2*time.Second {
+			t.Errorf("after %v: %+v", d, r)
+		}
+		two.keys.silence(false)
+		if r := publish(t, to, message.Push{Key: "k"}); r[0].Err != nil || !to.Up() {
+			t.Errorf("the next: %+v", r)
+		}
+	})
 }
 
 func TestTooMuchUnderWayIsRefusedAtOnce(t *testing.T) {
@@ -233,7 +263,7 @@ func TestPeersComeAndGo(t *testing.T) {
 		one.links.SetPeers([]link.Peer{{Name: "n2", Addrs: []string{two.addr}}})
 		one.links.SetPeers(nil)
 	}
-	one.links.SetPeers([]link.Peer{{Name: "n2", Addrs: []string{"127.0.0.1:1", two.addr}}})
+	one.links.SetPeers([]link.Peer{{Name: "n2", Addrs: []string{testenv.FreeAddress(t), two.addr}}})
 	waitFor(t, "up again", one.links.To("n2").Up)
 	p := through(t, two.addr)
 	// The peer has a new address.
@@ -255,6 +285,8 @@ func TestStoppingClosesLinks(t *testing.T) {
 		two := start(t, "n2", nil)
 		one.links.SetPeers([]link.Peer{{Name: "n2", Addrs: []string{two.addr}}})
 		one.handler.event(t, "up n2 n2")
+		// The accepting end registers a link after it has sent its part of the handshake.
+		waitFor(t, "n2 has registered the link", func() bool { return two.links.Hears("n1") })
 		two.links.Leave()
 	})
 	one.handler.event(t, "left n2")

@@ -243,7 +243,7 @@ func FuzzAccepted(f *testing.F) {
 		defer ours.Close()
 		n.links.Accept(theirs, nil)
 		s := &stranger{Conn: ours}
-		s.SetDeadline(time.Now().Add(20 * time.Second))
+		s.SetDeadline(time.Now().Add(testTimeout))
 		s.greet(t)
 		go io.Copy(io.Discard, ours)
 		s.Write(b)

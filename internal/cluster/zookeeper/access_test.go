@@ -1,7 +1,9 @@
 package zookeeper_test
 
 import (
+	"context"
 	"crypto/tls"
+	"fmt"
 	"io"
 	"net"
 	"strings"
@@ -20,14 +22,21 @@ import (
 // and returns the registry and the result of Join.
 func joins(t *testing.T, addr, name string, access registry.Access, wait time.Duration) (*zookeeper.Registry, error) {
 	t.Helper()
+	r := newRegistryAs(t, addr, name, access)
+	return r, registrytest.Joined(t, r, wait)
+}
+
+// newRegistryAs returns the registry of a node that logs in with the given credentials.
+func newRegistryAs(t *testing.T, addr, name string, access registry.Access) *zookeeper.Registry {
+	t.Helper()
 	r, err := zookeeper.New(zookeeper.Config{
-		Servers: []string{addr}, Timeout: 2 * time.Second, Access: access, Log: registrytest.Logger(t),
+		Servers: []string{addr}, Timeout: timeout, Access: access, Log: registrytest.Logger(t),
 		Node: cluster.Node{Name: name, Weight: 1, Admin: []string{"127.0.0.1:6970"}},
 	})
 	if err != nil {
 		t.Fatal(err)
 	}
-	return r, registrytest.Joined(t, r, wait)
+	return r
 }
 
 const long = 30 * time.Second
@@ -42,7 +51,7 @@ func TestWhatAUserRegistersIsItsOwn(t *testing.T) {
 	if _, err := joins(t, server.Addr, "n1", access, long); err != nil {
 		t.Fatal(err)
 	}
-	stranger, _, err := zk.Connect([]string{server.Addr}, 5*time.Second, zk.WithLogInfo(false))
+	stranger, _, err := zk.Connect([]string{server.Addr}, long, zk.WithLogInfo(false))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -64,9 +73,19 @@ func TestWhatAUserRegistersIsItsOwn(t *testing.T) {
 			t.Errorf("a stranger may %s: %v, want %v", what, err, zk.ErrNoAuth)
 		}
 	}
-	r, err := joins(t, server.Addr, "n2", registry.Access{Username: "gopush", Password: "another-password"}, 2*time.Second)
-	if healthy := r.Healthy(); err == nil || healthy == nil || !strings.Contains(healthy.Error(), "cluster.registry_username") || strings.Contains(healthy.Error(), "password") {
-		t.Errorf("with another password: joined with %v, healthy %v, want errors that say where to look", err, healthy)
+	// The registry is unhealthy only while it tries to register, so check that before Join ends.
+	denied := startWith(t, newRegistryAs(t, server.Addr, "n2", registry.Access{Username: "gopush", Password: "another-password"}))
+	joining, cancel := context.WithCancel(denied.ctx)
+	joined := make(chan error, 1)
+	go func() { joined <- denied.Join(joining) }()
+	var health string
+	for !strings.Contains(health, "cluster.registry_username") && denied.ctx.Err() == nil {
+		time.Sleep(10 * time.Millisecond)
+		health = fmt.Sprint(denied.Healthy())
+	}
+	cancel()
+	if err := <-joined; err == nil || !strings.Contains(health, "cluster.registry_username") || strings.Contains(health, "password") {
+		t.Errorf("with another password: Join = %v, Healthy = %s, want errors that name the setting", err, health)
 	}
 	if _, err := joins(t, server.Addr, "n3", access, long); err != nil {
 		t.Errorf("another node of the user: %v", err)
@@ -134,7 +153,7 @@ func TestWebProcessesMayDoWhatTheyMust(t *testing.T) {
 	t.Parallel()
 	server := registrytest.StartZooKeeper(t)
 	r, err := zookeeper.New(zookeeper.Config{
-		Servers: []string{server.Addr}, Prefix: "/push/live", Timeout: 2 * time.Second, Access: registry.Access{Username: "gopush", Password: "its-password"},
+		Servers: []string{server.Addr}, Prefix: "/push/live", Timeout: timeout, Access: registry.Access{Username: "gopush", Password: "its-password"},
 		Node: cluster.Node{Name: "n1", Weight: 1, Admin: []string{"127.0.0.1:6970"}}, Log: registrytest.Logger(t),
 	})
 	if err != nil {
