@@ -13,6 +13,7 @@ import (
 	"gopush/internal/cluster/etcd"
 	"gopush/internal/cluster/registry"
 	"gopush/internal/cluster/registrytest"
+	"gopush/internal/testkit/server"
 )
 
 // joins runs a node's registry with the given credentials. It calls Join with the given timeout,
@@ -35,8 +36,8 @@ const long = 30 * time.Second
 // password, etcd counts as unreachable, and Healthy gives the reason.
 func TestUserAndPassword(t *testing.T) {
 	t.Parallel()
-	server := registrytest.StartEtcd(t)
-	c, ctx := client(t, server.Addr), t.Context()
+	srv := server.StartEtcd(t)
+	c, ctx := client(t, srv.Addr), t.Context()
 	for _, err := range []error{
 		second(c.UserAdd(ctx, "root", "root-password")), second(c.RoleAdd(ctx, "root")), second(c.UserGrantRole(ctx, "root", "root")),
 		second(c.UserAdd(ctx, "gopush", "its-password")), second(c.RoleAdd(ctx, "nodes")), second(c.UserGrantRole(ctx, "gopush", "nodes")),
@@ -48,17 +49,17 @@ func TestUserAndPassword(t *testing.T) {
 		}
 	}
 	for _, access := range []registry.Access{{}, {Username: "gopush", Password: "wrong"}} {
-		r, err := joins(t, server.Addr, access, timeout)
+		r, err := joins(t, srv.Addr, access, timeout)
 		if err == nil || r.Healthy() == nil || strings.Contains(r.Healthy().Error(), "wrong") {
 			t.Errorf("as %q: joined with %v, healthy %v, want errors without the password", access.Username, err, r.Healthy())
 		}
 	}
-	r, err := joins(t, server.Addr, registry.Access{Username: "gopush", Password: "its-password"}, long)
+	r, err := joins(t, srv.Addr, registry.Access{Username: "gopush", Password: "its-password"}, long)
 	if err != nil {
 		t.Fatal(err)
 	}
-	server.Stop() // a restart invalidates all tokens
-	server.Start()
+	srv.Kill() // a restart invalidates all tokens
+	srv.MustRestart()
 	if err := r.Leave(within(t)); err != nil {
 		t.Errorf("leaving after etcd was restarted: %v", err)
 	}
@@ -68,15 +69,15 @@ func TestUserAndPassword(t *testing.T) {
 func TestCertificates(t *testing.T) {
 	t.Parallel()
 	ours, other := registrytest.NewCertificate(t), registrytest.NewCertificate(t)
-	server := registrytest.StartSecuredEtcd(t, ours)
+	srv := server.StartTLSEtcd(t, ours.File, ours.KeyFile)
 	for name, config := range map[string]*tls.Config{
 		"no TLS": nil, "no certificate": {RootCAs: ours.Pool}, "another authority": {RootCAs: other.Pool, Certificates: []tls.Certificate{ours.Pair}},
 	} {
-		if r, err := joins(t, server.Addr, registry.Access{TLS: config}, timeout); err == nil || r.Healthy() == nil {
+		if r, err := joins(t, srv.Addr, registry.Access{TLS: config}, timeout); err == nil || r.Healthy() == nil {
 			t.Errorf("with %s: joined with %v, healthy %v, want errors", name, err, r.Healthy())
 		}
 	}
-	if _, err := joins(t, server.Addr, registry.Access{TLS: &tls.Config{RootCAs: ours.Pool, Certificates: []tls.Certificate{ours.Pair}}}, long); err != nil {
+	if _, err := joins(t, srv.Addr, registry.Access{TLS: &tls.Config{RootCAs: ours.Pool, Certificates: []tls.Certificate{ours.Pair}}}, long); err != nil {
 		t.Error(err)
 	}
 }

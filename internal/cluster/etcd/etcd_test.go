@@ -11,6 +11,7 @@ import (
 	"gopush/internal/cluster"
 	"gopush/internal/cluster/etcd"
 	"gopush/internal/cluster/registrytest"
+	"gopush/internal/testkit/server"
 )
 
 // timeout is the session timeout. The registries allow a request only a fraction of it, which must
@@ -19,7 +20,7 @@ const timeout = 4 * time.Second
 
 func TestRegistry(t *testing.T) {
 	t.Parallel()
-	registrytest.Run(t, registrytest.Kind{Start: registrytest.StartEtcd, Open: open, Litter: litter, Timeout: timeout})
+	registrytest.Run(t, registrytest.Kind{Start: server.StartEtcd, Open: open, Litter: litter, Timeout: timeout})
 }
 
 func open(t testing.TB, addrs []string, prefix string, n cluster.Node) cluster.Registry {
@@ -73,9 +74,9 @@ func put(t testing.TB, c *clientv3.Client, key, value string, opts ...clientv3.O
 // A change is seen even if its watch event was compacted while the connection was down.
 func TestWhatWasCompactedIsSeen(t *testing.T) {
 	t.Parallel()
-	server := registrytest.StartEtcd(t)
-	proxy := registrytest.NewProxy(t, server.Addr)
-	c, ctx := client(t, server.Addr), t.Context()
+	srv := server.StartEtcd(t)
+	proxy := registrytest.NewProxy(t, srv.Addr)
+	c, ctx := client(t, srv.Addr), t.Context()
 	told := make(chan []cluster.Node, 100)
 	r := open(t, []string{proxy.Addr}, "", cluster.Node{Name: "n0"})
 	running, stop := context.WithCancel(ctx)

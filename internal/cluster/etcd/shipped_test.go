@@ -7,6 +7,7 @@ import (
 	"gopush/internal/cluster"
 	"gopush/internal/cluster/etcd"
 	"gopush/internal/cluster/registrytest"
+	"gopush/internal/testkit/server"
 )
 
 // An etcd with default settings raises the requested timeout to 2 s, and the registry uses that
@@ -14,7 +15,7 @@ import (
 func TestAShippedEtcdRaisesTheTimeout(t *testing.T) {
 	t.Parallel()
 	registrytest.Shipped(t, registrytest.Kind{
-		Start: registrytest.StartShippedEtcd, Timeout: time.Second,
+		Start: server.StartDefaultEtcd, Timeout: time.Second,
 		Open: func(t testing.TB, addrs []string, prefix string, n cluster.Node) cluster.Registry {
 			r, err := etcd.New(etcd.Config{Servers: addrs, Prefix: prefix, Timeout: time.Second, Node: n, Log: registrytest.Logger(t)})
 			if err != nil {

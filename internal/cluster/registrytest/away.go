@@ -12,10 +12,10 @@ func serverAway(t *testing.T, g *group) {
 	all := append(g.joined("n1", "n2"), g.joined("n3")...)
 	g.wantSeen(all, all)
 	since := marks(all)
-	g.server.Stop()
+	g.server.Kill()
 	g.wantHealth(all, false)
 	g.outlast(all, since)
-	g.server.Start()
+	g.server.MustRestart()
 	g.wantHealth(all, true)
 	all = append(all, g.joined("n4")...)
 	g.wantSeen(all, all)
@@ -39,20 +39,20 @@ func serverHalts(t *testing.T, g *group) {
 
 func killWhileAway(t *testing.T, g *group) {
 	all := g.joined("n1", "n2", "n3")
-	g.server.Stop()
+	g.server.Kill()
 	all[0].kill()
 	g.outlast(all[1:], marks(all[1:]))
-	g.server.Start()
+	g.server.MustRestart()
 	g.wantSeen(all[1:], all[1:])
 }
 
 func serverForgets(t *testing.T, g *group) {
 	all := g.joined("n1", "n2")
 	since := marks(all)
-	g.server.Stop()
+	g.server.Kill()
 	g.server.Wipe()
 	g.wantHealth(all, false)
-	g.server.Start()
+	g.server.MustRestart()
 	g.wantHealth(all, true)
 	all = append(all, g.joined("n3")...)
 	g.wantSeen(all, all)

@@ -1,7 +1,6 @@
 package registrytest
 
 import (
-	"crypto/tls"
 	"net/http"
 	"os/exec"
 	"testing"
@@ -16,28 +15,6 @@ func StartEtcd(t testing.TB) *Server {
 	t.Helper()
 	testenv.Program(t, "etcd")
 	return launch(t, etcdServes, etcd)
-}
-
-// StartSecuredEtcd is like StartEtcd, with TLS. The server uses c as its certificate, and requires
-// client certificates signed by c.
-func StartSecuredEtcd(t testing.TB, c Certificate) *Server {
-	t.Helper()
-	testenv.Program(t, "etcd")
-	client := http.Client{Timeout: 5 * time.Second, Transport: &http.Transport{DisableKeepAlives: true, TLSClientConfig: &tls.Config{RootCAs: c.Pool, Certificates: []tls.Certificate{c.Pair}}}}
-	serves := func(addr string) bool {
-		answer, err := client.Get("https://" + addr + "/health")
-		if err != nil {
-			return false
-		}
-		defer answer.Body.Close()
-		return answer.StatusCode == http.StatusOK
-	}
-	return launch(t, serves, func(addr, dir string) *exec.Cmd {
-		cmd, url := etcd(addr, dir), "https://"+addr
-		cmd.Args = append(cmd.Args, "--listen-client-urls", url, "--advertise-client-urls", url,
-			"--cert-file", c.File, "--key-file", c.KeyFile, "--client-cert-auth", "--trusted-ca-file", c.File)
-		return cmd
-	})
 }
 
 // etcd is like shippedEtcd, but sets a shorter heartbeat interval and election timeout. The server

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"gopush/internal/cluster"
+	"gopush/internal/testkit/server"
 )
 
 // patience is how long a test waits for an expected event.
@@ -22,7 +23,7 @@ const patience = 60 * time.Second
 type group struct {
 	t       *testing.T
 	kind    Kind
-	server  *Server // may be nil
+	server  *server.Server // may be nil
 	prefix  string
 	opened  int
 	changed chan struct{} // signals that a member got a report; capacity 1
@@ -42,7 +43,7 @@ type member struct {
 	told [][]cluster.Node
 }
 
-func newGroup(t *testing.T, k Kind, s *Server, name string) *group {
+func newGroup(t *testing.T, k Kind, s *server.Server, name string) *group {
 	prefix := regexp.MustCompile(`[^a-z0-9/]+`).ReplaceAllString(strings.ToLower(name), "-")
 	return &group{t: t, kind: k, server: s, prefix: prefix, changed: make(chan struct{}, 1)}
 }

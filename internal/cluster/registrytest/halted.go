@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"gopush/internal/cluster"
+	"gopush/internal/testkit/server"
 )
 
 // processVariable names the environment variable that makes the test binary act as a node's
@@ -47,32 +48,25 @@ func processNode(name string) cluster.Node {
 // is migrated.
 func halted(t *testing.T, g *group) {
 	watcher := g.joined("n2")[0]
-	process := exec.Command(os.Args[0], "-test.run=^"+strings.SplitN(t.Name(), "/", 2)[0]+"$")
-	process.Env = append(os.Environ(), processVariable+"="+strings.Join([]string{g.server.Addr, g.prefix, "n1"}, " "))
-	stdin, err := process.StdinPipe()
+	cmd := exec.Command(os.Args[0], "-test.run=^"+strings.SplitN(t.Name(), "/", 2)[0]+"$")
+	cmd.Env = append(os.Environ(), processVariable+"="+strings.Join([]string{g.server.Addr, g.prefix, "n1"}, " "))
+	stdin, err := cmd.StdinPipe()
 	if err != nil {
 		t.Fatal(err)
 	}
-	endWithTest(process)
-	if err := process.Start(); err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() {
-		stdin.Close()
-		_ = process.Process.Kill()
-		_ = process.Wait()
-	})
+	process := server.Launch(t, cmd)
+	t.Cleanup(func() { stdin.Close() })
 	both := serving{&member{node: processNode("n1")}, watcher}
 	for range 2 {
 		g.wantSeen([]*member{watcher}, both)
-		if err := halt(process.Process); errors.Is(err, errors.ErrUnsupported) {
-			t.Skip("processes cannot be halted here")
+		if err := process.Pause(); errors.Is(err, errors.ErrUnsupported) {
+			t.Skip("processes cannot be paused on this system")
 		} else if err != nil {
 			t.Fatal(err)
 		}
 		g.wantSeen([]*member{watcher}, serving{watcher})
 		<-time.After(g.kind.Timeout / 2)
-		if err := resume(process.Process); err != nil {
+		if err := process.Resume(); err != nil {
 			t.Fatal(err)
 		}
 	}

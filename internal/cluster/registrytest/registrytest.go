@@ -1,3 +1,5 @@
+// Package registrytest contains the conformance tests that every registry runs against its real
+// servers, and a proxy that injects network faults between a registry and its server.
 package registrytest
 
 import (
@@ -5,12 +7,13 @@ import (
 	"time"
 
 	"gopush/internal/cluster"
+	"gopush/internal/testkit/server"
 )
 
 // Kind describes a server-based registry to test.
 type Kind struct {
 	// Start starts a server that only this test uses.
-	Start func(t testing.TB) *Server
+	Start func(t testing.TB) *server.Server
 	// Open returns the registry of a process that reaches the servers at addrs. The registry must
 	// use Timeout as its session timeout, and read everything again every second.
 	Open func(t testing.TB, addrs []string, prefix string, n cluster.Node) cluster.Registry
@@ -27,25 +30,25 @@ func Run(t *testing.T, k Kind) {
 	if beProcess(t, k) {
 		return
 	}
-	server := k.Start(t)
-	t.Run("while the server is there", func(t *testing.T) {
+	srv := k.Start(t)
+	t.Run("server is up", func(t *testing.T) {
 		for name, test := range map[string]func(*testing.T, *group){
-			"who joins is seen, who leaves is not":         joinAndLeave,
-			"who is killed leaves when its session ends":   kill,
-			"the first of one name serves":                 standBy,
-			"a lost session begins anew":                   lostSession,
-			"a broken connection changes nothing":          brokenConnection,
-			"another server goes on with a session":        anotherServer,
-			"a process that was halted comes again":        halted,
-			"what is seen late is seen":                    lateWatch,
-			"two clusters do not see each other":           twoPrefixes,
-			"what is no process is passed over":            litter,
-			"who gives up joining has not joined":          giveUpJoining,
-			"who comes and goes at random is there or not": comeAndGo,
+			"join and leave are reported":                 joinAndLeave,
+			"killed process is removed after its session": kill,
+			"first process with a name serves":            standBy,
+			"lost session is replaced":                    lostSession,
+			"broken connection changes nothing":           brokenConnection,
+			"session continues on another server":         anotherServer,
+			"paused process registers again":              halted,
+			"delayed changes are reported":                lateWatch,
+			"prefixes separate clusters":                  twoPrefixes,
+			"invalid entries are ignored":                 litter,
+			"cancelled join does not register":            giveUpJoining,
+			"random joins and leaves converge":            comeAndGo,
 		} {
 			t.Run(name, func(t *testing.T) {
 				t.Parallel()
-				test(t, newGroup(t, k, server, "/"+t.Name()))
+				test(t, newGroup(t, k, srv, "/"+t.Name()))
 			})
 		}
 	})
@@ -53,11 +56,11 @@ func Run(t *testing.T, k Kind) {
 		name string
 		test func(*testing.T, *group)
 	}{
-		{"a server that is away for long changes nothing", serverAway},
-		{"a server that halts for long changes nothing", serverHalts},
-		{"who is killed while the server is away leaves", killWhileAway},
-		{"a server that has lost all is told all", serverForgets},
+		{"long server outage changes nothing", serverAway},
+		{"long server pause changes nothing", serverHalts},
+		{"process killed during an outage is removed", killWhileAway},
+		{"nodes register again after data loss", serverForgets},
 	} {
-		t.Run(row.name, func(t *testing.T) { row.test(t, newGroup(t, k, server, "/"+t.Name())) })
+		t.Run(row.name, func(t *testing.T) { row.test(t, newGroup(t, k, srv, "/"+t.Name())) })
 	}
 }

@@ -1,6 +1,3 @@
-// Package registrytest contains the conformance tests that every registry runs against its real
-// servers. It also starts these servers for other tests. They listen on free loopback ports, keep
-// their data in the test's directories, and stop when the test ends.
 package registrytest
 
 import (

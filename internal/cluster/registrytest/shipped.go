@@ -1,11 +1,8 @@
 package registrytest
 
 import (
-	"os/exec"
 	"testing"
 	"time"
-
-	"gopush/internal/testenv"
 )
 
 // Shipped tests a registry that requests a shorter session timeout than its servers allow by
@@ -32,22 +29,4 @@ func Shipped(t *testing.T, k Kind, granted time.Duration) {
 	if took := time.Since(killed); took < granted/3 {
 		t.Errorf("the node was gone %v after its process had been killed, want no sooner than its session of %v can have ended", took, granted)
 	}
-}
-
-// StartShippedZooKeeper is like StartZooKeeper, with ZooKeeper's default timing. The server grants
-// session timeouts from 4 s to 40 s.
-func StartShippedZooKeeper(t testing.TB) *Server {
-	t.Helper()
-	needZooKeeper(t)
-	return launch(t, zooKeeperServes, func(addr, dir string) *exec.Cmd {
-		return zooKeeperWith(addr, dir, "tickTime=2000\ninitLimit=10\nsyncLimit=5\n")
-	})
-}
-
-// StartShippedEtcd is like StartEtcd, with etcd's default timing. The server grants leases of 2 s
-// or longer.
-func StartShippedEtcd(t testing.TB) *Server {
-	t.Helper()
-	testenv.Program(t, "etcd")
-	return launch(t, etcdServes, shippedEtcd)
 }

@@ -16,6 +16,7 @@ import (
 	"gopush/internal/cluster/registry"
 	"gopush/internal/cluster/registrytest"
 	"gopush/internal/cluster/zookeeper"
+	"gopush/internal/testkit/server"
 )
 
 // joins runs a node's registry with the given credentials. It calls Join with the given timeout,
@@ -46,12 +47,12 @@ const long = 30 * time.Second
 // cannot register, and reports why.
 func TestWhatAUserRegistersIsItsOwn(t *testing.T) {
 	t.Parallel()
-	server := registrytest.StartZooKeeper(t)
+	srv := server.StartZooKeeper(t)
 	access := registry.Access{Username: "gopush", Password: "its-password"}
-	if _, err := joins(t, server.Addr, "n1", access, long); err != nil {
+	if _, err := joins(t, srv.Addr, "n1", access, long); err != nil {
 		t.Fatal(err)
 	}
-	stranger, _, err := zk.Connect([]string{server.Addr}, long, zk.WithLogInfo(false))
+	stranger, _, err := zk.Connect([]string{srv.Addr}, long, zk.WithLogInfo(false))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -74,7 +75,7 @@ func TestWhatAUserRegistersIsItsOwn(t *testing.T) {
 		}
 	}
 	// The registry is unhealthy only while it tries to register, so check that before Join ends.
-	denied := startWith(t, newRegistryAs(t, server.Addr, "n2", registry.Access{Username: "gopush", Password: "another-password"}))
+	denied := startWith(t, newRegistryAs(t, srv.Addr, "n2", registry.Access{Username: "gopush", Password: "another-password"}))
 	joining, cancel := context.WithCancel(denied.ctx)
 	joined := make(chan error, 1)
 	go func() { joined <- denied.Join(joining) }()
@@ -87,7 +88,7 @@ func TestWhatAUserRegistersIsItsOwn(t *testing.T) {
 	if err := <-joined; err == nil || !strings.Contains(health, "cluster.registry_username") || strings.Contains(health, "password") {
 		t.Errorf("with another password: Join = %v, Healthy = %s, want errors that name the setting", err, health)
 	}
-	if _, err := joins(t, server.Addr, "n3", access, long); err != nil {
+	if _, err := joins(t, srv.Addr, "n3", access, long); err != nil {
 		t.Errorf("another node of the user: %v", err)
 	}
 }
@@ -96,8 +97,8 @@ func TestWhatAUserRegistersIsItsOwn(t *testing.T) {
 // required client certificate.
 func TestTLS(t *testing.T) {
 	t.Parallel()
-	server, ours, other := registrytest.StartZooKeeper(t), registrytest.NewCertificate(t), registrytest.NewCertificate(t)
-	addr := secure(t, server.Addr, &tls.Config{Certificates: []tls.Certificate{ours.Pair}, ClientAuth: tls.RequireAndVerifyClientCert, ClientCAs: ours.Pool})
+	srv, ours, other := server.StartZooKeeper(t), registrytest.NewCertificate(t), registrytest.NewCertificate(t)
+	addr := secure(t, srv.Addr, &tls.Config{Certificates: []tls.Certificate{ours.Pair}, ClientAuth: tls.RequireAndVerifyClientCert, ClientCAs: ours.Pool})
 	for name, config := range map[string]*tls.Config{"no TLS": nil, "no certificate": {RootCAs: ours.Pool}, "another authority": {RootCAs: other.Pool, Certificates: []tls.Certificate{ours.Pair}}} {
 		if r, err := joins(t, addr, "n1", registry.Access{TLS: config}, 2*time.Second); err == nil || r.Healthy() == nil {
 			t.Errorf("with %s: joined with %v, healthy %v, want errors", name, err, r.Healthy())
@@ -151,9 +152,9 @@ func second[T any](_ T, err error) error { return err }
 // create their lock next to the directory of nodes.
 func TestWebProcessesMayDoWhatTheyMust(t *testing.T) {
 	t.Parallel()
-	server := registrytest.StartZooKeeper(t)
+	srv := server.StartZooKeeper(t)
 	r, err := zookeeper.New(zookeeper.Config{
-		Servers: []string{server.Addr}, Prefix: "/push/live", Timeout: timeout, Access: registry.Access{Username: "gopush", Password: "its-password"},
+		Servers: []string{srv.Addr}, Prefix: "/push/live", Timeout: timeout, Access: registry.Access{Username: "gopush", Password: "its-password"},
 		Node: cluster.Node{Name: "n1", Weight: 1, Admin: []string{"127.0.0.1:6970"}}, Log: registrytest.Logger(t),
 	})
 	if err != nil {
@@ -162,7 +163,7 @@ func TestWebProcessesMayDoWhatTheyMust(t *testing.T) {
 	if err := registrytest.Joined(t, r, long); err != nil {
 		t.Fatal(err)
 	}
-	web := client(t, server.Addr)
+	web := client(t, srv.Addr)
 	const lock, node = "/push/live/gopush-migrate-lock", "/push/live/gopush-cluster-comet/n1"
 	for _, step := range []struct {
 		what string

@@ -14,6 +14,7 @@ import (
 	"gopush/internal/cluster"
 	"gopush/internal/cluster/registrytest"
 	"gopush/internal/cluster/zookeeper"
+	"gopush/internal/testkit/server"
 )
 
 // process is a running registry with a channel of its reports.
@@ -74,11 +75,11 @@ type webMessage struct {
 // them like a comet process.
 func TestLayoutIsThatOfGopushCluster(t *testing.T) {
 	t.Parallel()
-	server := registrytest.StartZooKeeper(t)
-	conn := client(t, server.Addr)
+	srv := server.StartZooKeeper(t)
+	conn := client(t, srv.Addr)
 	for _, prefix := range []string{"", "/push/live"} {
 		ours := cluster.Node{Name: "node1", Weight: 2, Admin: []string{"10.0.0.1:6970"}, TCP: []string{"10.0.0.1:6969"}, WS: []string{"10.0.0.1:6968"}}
-		p := start(t, server.Addr, prefix, ours)
+		p := start(t, srv.Addr, prefix, ours)
 		if err := p.Join(p.ctx); err != nil {
 			t.Fatal(err)
 		}
@@ -155,11 +156,11 @@ func wantNone(t *testing.T, conn *zk.Conn, path string) {
 // forever.
 func TestNodesWithoutProcessesAreRemoved(t *testing.T) {
 	t.Parallel()
-	server := registrytest.StartZooKeeper(t)
-	conn := client(t, server.Addr)
+	srv := server.StartZooKeeper(t)
+	conn := client(t, srv.Addr)
 	create(t, conn, "/gopush-cluster-comet/dead", "", 0)
 	create(t, conn, "/gopush-cluster-comet/alive/", `{"rpc":["10.0.0.2:6970"],"weight":1}`, zk.FlagEphemeral|zk.FlagSequence)
-	p := start(t, server.Addr, "", cluster.Node{Name: "node1", Weight: 1, Admin: []string{"10.0.0.1:6970"}})
+	p := start(t, srv.Addr, "", cluster.Node{Name: "node1", Weight: 1, Admin: []string{"10.0.0.1:6970"}})
 	p.wantTold(t, cluster.Node{Name: "alive", Weight: 1, Admin: []string{"10.0.0.2:6970"}, Legacy: true})
 	wantNone(t, conn, "/gopush-cluster-comet/dead")
 	if there, _, err := conn.Exists("/gopush-cluster-comet/alive"); err != nil || !there {
@@ -170,9 +171,9 @@ func TestNodesWithoutProcessesAreRemoved(t *testing.T) {
 // A registration that another client deletes is created again.
 func TestRegisteredMeansRegistered(t *testing.T) {
 	t.Parallel()
-	server := registrytest.StartZooKeeper(t)
-	conn := client(t, server.Addr)
-	p := start(t, server.Addr, "", cluster.Node{Name: "node1", Weight: 1, Admin: []string{"10.0.0.1:6970"}})
+	srv := server.StartZooKeeper(t)
+	conn := client(t, srv.Addr)
+	p := start(t, srv.Addr, "", cluster.Node{Name: "node1", Weight: 1, Admin: []string{"10.0.0.1:6970"}})
 	if err := p.Join(p.ctx); err != nil {
 		t.Fatal(err)
 	}

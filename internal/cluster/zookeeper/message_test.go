@@ -7,7 +7,7 @@ import (
 	"github.com/go-zookeeper/zk"
 
 	"gopush/internal/cluster"
-	"gopush/internal/cluster/registrytest"
+	"gopush/internal/testkit/server"
 )
 
 // wantChildren waits until path has count children, and returns them.
@@ -34,11 +34,11 @@ func wantChildren(t *testing.T, conn *zk.Conn, path string, count int) []string 
 // cannot store messages.
 func TestAStandbyAnswersNoMessageRPC(t *testing.T) {
 	t.Parallel()
-	server := registrytest.StartZooKeeper(t)
-	conn := client(t, server.Addr)
+	srv := server.StartZooKeeper(t)
+	conn := client(t, srv.Addr)
 	const messages = "/gopush-cluster-message"
-	first := start(t, server.Addr, "", cluster.Node{Name: "n1", Weight: 1, Admin: []string{"10.0.0.1:6970"}})
-	second := start(t, server.Addr, "", cluster.Node{Name: "n1", Weight: 1, Admin: []string{"10.0.0.2:6970"}})
+	first := start(t, srv.Addr, "", cluster.Node{Name: "n1", Weight: 1, Admin: []string{"10.0.0.1:6970"}})
+	second := start(t, srv.Addr, "", cluster.Node{Name: "n1", Weight: 1, Admin: []string{"10.0.0.2:6970"}})
 	registered := make(chan error, 2)
 	for _, p := range []*process{first, second} {
 		if err := p.Join(p.ctx); err != nil {
@@ -51,7 +51,7 @@ func TestAStandbyAnswersNoMessageRPC(t *testing.T) {
 			}
 		}
 	}
-	watcher := start(t, server.Addr, "", cluster.Node{Name: "n2", Weight: 1, Admin: []string{"10.0.0.3:6970"}})
+	watcher := start(t, srv.Addr, "", cluster.Node{Name: "n2", Weight: 1, Admin: []string{"10.0.0.3:6970"}})
 	if err := watcher.Join(watcher.ctx); err != nil {
 		t.Fatal(err)
 	}
@@ -71,10 +71,10 @@ func TestAStandbyAnswersNoMessageRPC(t *testing.T) {
 // MessageProcesses returns the message processes of gopush-cluster, but not gopush's own.
 func TestMessageProcessesOfGopushClusterAreKnown(t *testing.T) {
 	t.Parallel()
-	server := registrytest.StartZooKeeper(t)
-	conn := client(t, server.Addr)
+	srv := server.StartZooKeeper(t)
+	conn := client(t, srv.Addr)
 	child := create(t, conn, "/gopush-cluster-message/", `{"rpc":["tcp@10.0.0.9:8070"],"weight":5000}`, zk.FlagEphemeral|zk.FlagSequence)
-	p := start(t, server.Addr, "", cluster.Node{Name: "n1", Weight: 1, Admin: []string{"10.0.0.1:6970"}})
+	p := start(t, srv.Addr, "", cluster.Node{Name: "n1", Weight: 1, Admin: []string{"10.0.0.1:6970"}})
 	if err := p.Join(p.ctx); err != nil {
 		t.Fatal(err)
 	}
@@ -97,10 +97,10 @@ func TestMessageProcessesOfGopushClusterAreKnown(t *testing.T) {
 // A node's znode is never visible without a process, not even while the process joins or leaves.
 func TestANodeComesWithItsProcess(t *testing.T) {
 	t.Parallel()
-	server := registrytest.StartZooKeeper(t)
-	conn := client(t, server.Addr)
+	srv := server.StartZooKeeper(t)
+	conn := client(t, srv.Addr)
 	create(t, conn, "/gopush-cluster-comet/", "", zk.FlagEphemeral|zk.FlagSequence)
-	p := start(t, server.Addr, "", cluster.Node{Name: "n1", Weight: 1, Admin: []string{"10.0.0.1:6970"}})
+	p := start(t, srv.Addr, "", cluster.Node{Name: "n1", Weight: 1, Admin: []string{"10.0.0.1:6970"}})
 	ended := make(chan error, 1)
 	go func() {
 		for range 30 { // few enough rounds for the reports to fit into p.told
@@ -135,10 +135,10 @@ func TestANodeComesWithItsProcess(t *testing.T) {
 // clients to it until then.
 func TestTheNodeOfAKilledProcessIsGoneSoon(t *testing.T) {
 	t.Parallel()
-	server := registrytest.StartZooKeeper(t)
-	conn, dying := client(t, server.Addr), client(t, server.Addr)
+	srv := server.StartZooKeeper(t)
+	conn, dying := client(t, srv.Addr), client(t, srv.Addr)
 	create(t, dying, "/gopush-cluster-comet/dead/", `{"rpc":["10.0.0.2:6970"],"weight":1}`, zk.FlagEphemeral|zk.FlagSequence)
-	p := start(t, server.Addr, "", cluster.Node{Name: "n1", Weight: 1, Admin: []string{"10.0.0.1:6970"}})
+	p := start(t, srv.Addr, "", cluster.Node{Name: "n1", Weight: 1, Admin: []string{"10.0.0.1:6970"}})
 	p.wantTold(t, cluster.Node{Name: "dead", Weight: 1, Admin: []string{"10.0.0.2:6970"}, Legacy: true})
 	dying.Close() // ends its session
 	began := time.Now()

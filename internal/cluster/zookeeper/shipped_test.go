@@ -6,6 +6,7 @@ import (
 
 	"gopush/internal/cluster"
 	"gopush/internal/cluster/registrytest"
+	"gopush/internal/testkit/server"
 )
 
 // A ZooKeeper with default settings raises the requested timeout to 4 s, and the registry uses that
@@ -13,7 +14,7 @@ import (
 func TestAShippedZooKeeperRaisesTheTimeout(t *testing.T) {
 	t.Parallel()
 	registrytest.Shipped(t, registrytest.Kind{
-		Start: registrytest.StartShippedZooKeeper, Timeout: time.Second,
+		Start: server.StartDefaultZooKeeper, Timeout: time.Second,
 		Open: func(t testing.TB, addrs []string, prefix string, n cluster.Node) cluster.Registry {
 			return openWith(t, addrs, prefix, time.Second, n)
 		},

@@ -6,6 +6,7 @@ import (
 
 	"gopush/internal/cluster"
 	"gopush/internal/cluster/registrytest"
+	"gopush/internal/testkit/server"
 )
 
 // Two of four servers accept connections but never answer, and then the server in use goes silent
@@ -13,11 +14,11 @@ import (
 func TestSilentServersDoNotCostTheSession(t *testing.T) {
 	t.Parallel()
 	const timeout = 6 * time.Second
-	server := registrytest.StartZooKeeper(t)
+	srv := server.StartZooKeeper(t)
 	var ways []*registrytest.Proxy
 	var addrs []string
 	for range 4 {
-		ways = append(ways, registrytest.NewProxy(t, server.Addr))
+		ways = append(ways, registrytest.NewProxy(t, srv.Addr))
 		addrs = append(addrs, ways[len(ways)-1].Addr)
 	}
 	ways[2].Freeze()
@@ -26,9 +27,9 @@ func TestSilentServersDoNotCostTheSession(t *testing.T) {
 	if err := p.Join(p.ctx); err != nil {
 		t.Fatal(err)
 	}
-	watcher := start(t, server.Addr, "", cluster.Node{Name: "n2"})
+	watcher := start(t, srv.Addr, "", cluster.Node{Name: "n2"})
 	watcher.wantTold(t, cluster.Node{Name: "n1", Weight: 1, Admin: []string{"10.0.0.1:6970"}})
-	conn := client(t, server.Addr)
+	conn := client(t, srv.Addr)
 	before, _, err := conn.Children("/gopush-cluster-comet/n1")
 	if err != nil {
 		t.Fatal(err)

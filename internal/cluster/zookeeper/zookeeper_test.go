@@ -9,6 +9,7 @@ import (
 	"gopush/internal/cluster"
 	"gopush/internal/cluster/registrytest"
 	"gopush/internal/cluster/zookeeper"
+	"gopush/internal/testkit/server"
 )
 
 // timeout is the session timeout. The registries allow a request only a fraction of it, which must
@@ -17,7 +18,7 @@ const timeout = 4 * time.Second
 
 func TestRegistry(t *testing.T) {
 	t.Parallel()
-	registrytest.Run(t, registrytest.Kind{Start: registrytest.StartZooKeeper, Open: open, Litter: litter, Timeout: timeout})
+	registrytest.Run(t, registrytest.Kind{Start: server.StartZooKeeper, Open: open, Litter: litter, Timeout: timeout})
 }
 
 func open(t testing.TB, addrs []string, prefix string, n cluster.Node) cluster.Registry {
