@@ -26,72 +26,73 @@ import (
 
 // Timeouts of admission, in beats (the heartbeat interval of the links).
 const (
-	companyBeats = 1 // time for nodes that start together to find each other
-	silentBeats  = 3 // a node that does not answer for this long counts as dead
-	// listedBeats replaces silentBeats if no node accepts this one and the registry lists the
+	startTogetherBeats = 1 // time for nodes that start together to find each other
+	silentBeats        = 3 // a node that does not answer for this long counts as dead
+	// isolatedBeats replaces silentBeats if no node accepts this one and the registry lists the
 	// silent nodes as alive. The wait is longer because this node may be the one that is cut off.
-	listedBeats  = 30
-	refusedBeats = 3 // a node gives up its keys after being refused for this long
-	// lastBeats replaces refusedBeats for the node that gives up its keys last (see givesUpLast).
+	isolatedBeats = 30
+	refusedBeats  = 3 // a node gives up its keys after being refused for this long
+	// lastOwnerBeats replaces refusedBeats for the node that gives up its keys last (see givesUpLast).
 	// After the longer wait, that node knows which other nodes still own keys.
-	lastBeats = 6
-	// returnBeats is how long a refused node waits after the nodes that refused it have
+	lastOwnerBeats = 6
+	// takeoverBeats is how long a refused node waits after the nodes that refused it have
 	// disappeared. Only then may it own keys.
-	returnBeats = 10
+	takeoverBeats = 10
 )
 
 // admission is the state of this node's admission to the cluster.
 type admission struct {
-	showing sync.Mutex    // held while the list of nodes is passed to Cluster.see
-	told    chan struct{} // closed when the registry first reports the nodes
+	updateMu    sync.Mutex    // held while the list of nodes is passed to Cluster.see
+	firstReport chan struct{} // closed when the registry first reports the nodes
 
-	mu        sync.Mutex        // guards the fields below
-	listed    []Node            // the registry's last report; nil before the first
-	outside   error             // why this node may not own keys; nil if it may, or if undecided
-	unreached map[string]string // the last error in reaching each node, by node name
-	// keptOut is the last time that a node that owns keys refused this node. It is reset to zero
-	// when this node starts to own keys, or after returnBeats without a refusal.
-	keptOut time.Time
+	mu          sync.Mutex        // guards the fields below
+	registered  []Node            // the registry's last report; nil before the first
+	notAdmitted error             // why this node may not own keys; nil if it may, or if undecided
+	reachErrors map[string]string // the last error in reaching each node, by node name
+	// lastRefusal is the last time that a node that owns keys refused this node. It is reset to zero
+	// when this node starts to own keys, or after takeoverBeats without a refusal.
+	lastRefusal time.Time
 }
 
-// show updates the view with the nodes that the registry reports. This node is left out of the view
-// until it is admitted to the cluster.
-func (c *Cluster) show(ctx context.Context, nodes []Node) {
-	c.admission.showing.Lock()
-	defer c.admission.showing.Unlock()
+// handleRegistryReport updates the view with the nodes that the registry reports. This node is left
+// out of the view until it is admitted to the cluster.
+func (c *Cluster) handleRegistryReport(ctx context.Context, nodes []Node) {
+	c.admission.updateMu.Lock()
+	defer c.admission.updateMu.Unlock()
 	c.admission.mu.Lock()
-	first := c.admission.listed == nil
-	c.admission.listed = append([]Node{}, nodes...)
+	first := c.admission.registered == nil
+	c.admission.registered = append([]Node{}, nodes...)
 	c.admission.mu.Unlock()
 	if first {
-		close(c.admission.told)
+		close(c.admission.firstReport)
 	}
-	c.showListed(ctx)
+	c.rebuildViewLocked(ctx)
 }
 
-// showAgain rebuilds the view from the last reported nodes after this node's admission has changed.
-func (c *Cluster) showAgain(ctx context.Context) {
-	c.admission.showing.Lock()
-	defer c.admission.showing.Unlock()
-	if len(c.listed()) > 0 { // otherwise the registry has not reported this node yet
-		c.showListed(ctx)
+// rebuildView rebuilds the view from the last reported nodes after this node's admission has
+// changed.
+func (c *Cluster) rebuildView(ctx context.Context) {
+	c.admission.updateMu.Lock()
+	defer c.admission.updateMu.Unlock()
+	if len(c.registeredNodes()) > 0 { // otherwise the registry has not reported this node yet
+		c.rebuildViewLocked(ctx)
 	}
 }
 
-// showListed updates the view with the nodes that the registry reported last. The caller must hold
-// admission.showing.
-func (c *Cluster) showListed(ctx context.Context) {
-	nodes := c.listed()
+// rebuildViewLocked updates the view with the nodes that the registry reported last. The caller
+// must hold admission.updateMu.
+func (c *Cluster) rebuildViewLocked(ctx context.Context) {
+	nodes := c.registeredNodes()
 	if !c.joined.Load() {
 		nodes = slices.DeleteFunc(nodes, func(n Node) bool { return n.Self })
 	}
-	c.see(ctx, nodes)
+	c.updateView(ctx, nodes)
 }
 
-func (c *Cluster) listed() []Node {
+func (c *Cluster) registeredNodes() []Node {
 	c.admission.mu.Lock()
 	defer c.admission.mu.Unlock()
-	return slices.Clone(c.admission.listed)
+	return slices.Clone(c.admission.registered)
 }
 
 // Outside returns the reason why other nodes keep this node out of the cluster, or nil if they do
@@ -99,67 +100,68 @@ func (c *Cluster) listed() []Node {
 func (c *Cluster) Outside() error {
 	c.admission.mu.Lock()
 	defer c.admission.mu.Unlock()
-	return c.admission.outside
+	return c.admission.notAdmitted
 }
 
-// setOutside records the reason why this node may not own keys; nil means that it may. A new reason
-// is logged. Config.Outside is called if the reason changes from one of three kinds to another:
-// nil, ErrNotReached, or a refusal.
-func (c *Cluster) setOutside(ctx context.Context, why error) {
+// setAdmissionError records the reason why this node may not own keys; nil means that it may. A new
+// reason is logged. Config.Outside is called if the reason changes from one of three kinds to
+// another: nil, ErrNotReached, or a refusal.
+func (c *Cluster) setAdmissionError(ctx context.Context, reason error) {
 	c.admission.mu.Lock()
-	before := c.admission.outside
-	c.admission.outside = why
+	before := c.admission.notAdmitted
+	c.admission.notAdmitted = reason
 	c.admission.mu.Unlock()
-	if isRefused(why) {
-		c.refusal.Store(&why)
+	if isRefused(reason) {
+		c.refusal.Store(&reason)
 	} else {
 		c.refusal.Store(nil)
 	}
-	if why != nil && (before == nil || before.Error() != why.Error()) {
-		facts := []any{"err", why}
-		if !errors.Is(why, ErrNotReached) {
-			facts = append(facts, "fix", "correct what differs; if the other nodes are wrong, stop them: this node takes over 10 s later")
+	if reason != nil && (before == nil || before.Error() != reason.Error()) {
+		attrs := []any{"err", reason}
+		if !errors.Is(reason, ErrNotReached) {
+			attrs = append(attrs, "fix", "correct what differs; if the other nodes are wrong, stop them: this node takes over 10 s later")
 		}
-		c.cfg.Log.Error("this node owns no keys: the cluster does not admit it", facts...)
+		c.cfg.Log.Error("this node owns no keys: the cluster does not admit it", attrs...)
 	}
-	sameKind := (why == nil) == (before == nil) && errors.Is(why, ErrNotReached) == errors.Is(before, ErrNotReached)
+	sameKind := (reason == nil) == (before == nil) && errors.Is(reason, ErrNotReached) == errors.Is(before, ErrNotReached)
 	if !sameKind && c.cfg.Outside != nil {
-		c.cfg.Outside(ctx, why)
+		c.cfg.Outside(ctx, reason)
 	}
 }
 
-// setInside clears the reason why this node may not own keys. It is called when the node leaves.
-func (c *Cluster) setInside() {
+// clearAdmissionError clears the reason why this node may not own keys. It is called when the node
+// leaves.
+func (c *Cluster) clearAdmissionError() {
 	c.admission.mu.Lock()
 	defer c.admission.mu.Unlock()
-	c.admission.outside = nil
+	c.admission.notAdmitted = nil
 }
 
 // Join registers this node as an owner of keys, and returns when other nodes can see that. It waits
 // until the other nodes admit it or ctx ends.
 func (c *Cluster) Join(ctx context.Context) error {
-	c.lookForNamesake(ctx)
+	c.checkNameConflict(ctx)
 	select {
-	case <-c.admission.told:
+	case <-c.admission.firstReport:
 	case <-ctx.Done():
-		return fmt.Errorf("join the cluster: %w", orHealth(ctx.Err(), c.Healthy()))
+		return fmt.Errorf("join the cluster: %w", withCause(ctx.Err(), c.Healthy()))
 	}
-	_, listsAll := c.cfg.Registry.(Pulse)
+	_, isStatic := c.cfg.Registry.(Pulse)
 	for {
-		if err := c.awaitVerdict(ctx, !listsAll); err != nil {
+		if err := c.awaitAdmission(ctx, !isStatic); err != nil {
 			return err
 		}
-		admitted := listsAll || c.hasOwner()
+		admitted := isStatic || c.isAcceptedByOwner()
 		if admitted { // other nodes forward pushes to this node as soon as it is registered
-			c.held.Store(false)
+			c.rejectsForwarded.Store(false)
 			c.joined.Store(true)
 		}
 		if err := c.cfg.Registry.Join(ctx); err != nil {
-			c.held.Store(true)
+			c.rejectsForwarded.Store(true)
 			c.joined.Store(false)
 			return fmt.Errorf("join the cluster: %w", err)
 		}
-		if admitted || c.passes(ctx) {
+		if admitted || c.confirmAdmission(ctx) {
 			break
 		}
 		if err := c.cfg.Registry.Leave(ctx); err != nil {
@@ -167,71 +169,72 @@ func (c *Cluster) Join(ctx context.Context) error {
 		}
 		// Wait for a full heartbeat interval, so that the nodes that were admitted instead of this
 		// one own keys before it asks again.
-		if err := c.pause(ctx, time.Hour); err != nil {
+		if err := c.backOff(ctx, time.Hour); err != nil {
 			return fmt.Errorf("join the cluster: %w", err)
 		}
 	}
-	c.held.Store(false)
+	c.rejectsForwarded.Store(false)
 	c.joined.Store(true)
-	c.forgetOwners()
-	c.setOutside(ctx, nil)
-	c.showAgain(ctx)
+	c.clearLastRefusal()
+	c.setAdmissionError(ctx, nil)
+	c.rebuildView(ctx)
 	c.links.Announce()
 	return nil
 }
 
-func orHealth(err, why error) error {
-	if why != nil {
-		return fmt.Errorf("%w: %w", err, why)
+func withCause(err, reason error) error {
+	if reason != nil {
+		return fmt.Errorf("%w: %w", err, reason)
 	}
 	return err
 }
 
-// awaitVerdict waits until the other nodes admit this one, and returns an error if ctx ends first.
-// If onlyJoined is set, it asks only nodes that own keys, and does not wait for nodes that are
-// starting at the same time.
-func (c *Cluster) awaitVerdict(ctx context.Context, onlyJoined bool) error {
-	for began := time.Now(); ; {
-		why, decided := c.consult(ctx, time.Since(began), onlyJoined)
-		if decided && why == nil {
+// awaitAdmission waits until the other nodes admit this one, and returns an error if ctx ends
+// first. If onlyJoined is set, it asks only nodes that own keys, and does not wait for nodes that
+// are starting at the same time.
+func (c *Cluster) awaitAdmission(ctx context.Context, onlyJoined bool) error {
+	for started := time.Now(); ; {
+		reason, decided := c.checkAdmission(ctx, time.Since(started), onlyJoined)
+		if decided && reason == nil {
 			return nil
 		}
 		if decided {
-			c.setOutside(ctx, why)
+			c.setAdmissionError(ctx, reason)
 		}
-		if err := c.pause(ctx, time.Since(began)); err != nil {
-			return fmt.Errorf("join the cluster: %w", orHealth(err, why))
+		if err := c.backOff(ctx, time.Since(started)); err != nil {
+			return fmt.Errorf("join the cluster: %w", withCause(err, reason))
 		}
 	}
 }
 
-// hasOwner reports whether this node is linked with a node that owns keys. If so, the acceptance by
-// that node is final, and this node need not ask the nodes that register at the same time.
-func (c *Cluster) hasOwner() bool {
-	return slices.ContainsFunc(c.refusals(), func(o opinion) bool { return o.joined && o.stance == accepts })
+// isAcceptedByOwner reports whether this node is linked with a node that owns keys. If so, the
+// acceptance by that node is final, and this node need not ask the nodes that register at the same
+// time.
+func (c *Cluster) isAcceptedByOwner() bool {
+	return slices.ContainsFunc(c.votesFromLinks(), func(o vote) bool { return o.joined && o.status == voteAccept })
 }
 
-// passes reports whether the nodes that registered at the same time as this one admit it. This node
-// must be registered.
-func (c *Cluster) passes(ctx context.Context) bool {
-	for began := time.Now(); ctx.Err() == nil; {
-		if why, decided := c.consult(ctx, time.Since(began), false); decided {
-			if why != nil {
-				c.setOutside(ctx, why)
+// confirmAdmission reports whether the nodes that registered at the same time as this one admit it.
+// This node must be registered.
+func (c *Cluster) confirmAdmission(ctx context.Context) bool {
+	for started := time.Now(); ctx.Err() == nil; {
+		if reason, decided := c.checkAdmission(ctx, time.Since(started), false); decided {
+			if reason != nil {
+				c.setAdmissionError(ctx, reason)
 			}
-			return why == nil
+			return reason == nil
 		}
-		if c.pause(ctx, time.Since(began)) != nil {
+		if c.backOff(ctx, time.Since(started)) != nil {
 			break
 		}
 	}
 	return false
 }
 
-// pause waits before the other nodes are asked again. The argument "lasted" is the time already
+// backOff waits before the other nodes are asked again. The argument "lasted" is the time already
 // spent waiting. The delay grows with that time, up to one heartbeat interval.
-func (c *Cluster) pause(ctx context.Context, lasted time.Duration) error {
-	timer := time.NewTimer(min(c.beat(), c.beat()/20+lasted/4))
+func (c *Cluster) backOff(ctx context.Context, waited time.Duration) error {
+	timer := time.NewTimer(min(c.heartbeatInterval(), c.heartbeatInterval()/20+waited/4))
 	defer timer.Stop()
 	select {
 	case <-timer.C:
@@ -240,78 +243,78 @@ func (c *Cluster) pause(ctx context.Context, lasted time.Duration) error {
 	return ctx.Err()
 }
 
-func (c *Cluster) beat() time.Duration {
+func (c *Cluster) heartbeatInterval() time.Duration {
 	if c.cfg.Links.Beat == 0 {
 		return time.Second
 	}
 	return c.cfg.Links.Beat
 }
 
-// consult asks the other nodes whether they admit this node. It returns nil if they do, and
+// checkAdmission asks the other nodes whether they admit this node. It returns nil if they do, and
 // otherwise the reason why not. The boolean result reports whether this outcome is final.
-func (c *Cluster) consult(ctx context.Context, waited time.Duration, onlyJoined bool) (why error, decided bool) {
-	others := c.opinions(ctx, onlyJoined)
-	c.noteOwners()
-	beats := int(waited / c.beat())
-	if why = verdict(c.cfg.Self().Name, false, others); why != nil {
-		return why, beats >= companyBeats || slices.ContainsFunc(others, func(o opinion) bool { return o.joined && o.stance == refuses })
+func (c *Cluster) checkAdmission(ctx context.Context, waited time.Duration, onlyJoined bool) (reason error, decided bool) {
+	others := c.collectVotes(ctx, onlyJoined)
+	c.updateLastRefusal()
+	beats := int(waited / c.heartbeatInterval())
+	if reason = decideAdmission(c.cfg.Self().Name, false, others); reason != nil {
+		return reason, beats >= startTogetherBeats || slices.ContainsFunc(others, func(o vote) bool { return o.joined && o.status == voteRefuse })
 	}
-	if why, decided = c.listVerdict(others, beats); why != nil || !decided {
-		return why, decided
+	if reason, decided = c.checkStaticList(others, beats); reason != nil || !decided {
+		return reason, decided
 	}
-	isAccepted := slices.ContainsFunc(others, func(o opinion) bool { return o.joined && o.stance == accepts })
-	return nil, c.heardEnough(others, beats, onlyJoined) && (isAccepted || !c.isKeptOut())
+	isAccepted := slices.ContainsFunc(others, func(o vote) bool { return o.joined && o.status == voteAccept })
+	return nil, c.hasEnoughVotes(others, beats, onlyJoined) && (isAccepted || !c.isExcluded())
 }
 
-// heardEnough reports whether this node can stop waiting for answers from more nodes.
-func (c *Cluster) heardEnough(others []opinion, beats int, onlyJoined bool) bool {
-	count, owners := map[stance]int{}, 0
+// hasEnoughVotes reports whether this node can stop waiting for answers from more nodes.
+func (c *Cluster) hasEnoughVotes(others []vote, beats int, onlyJoined bool) bool {
+	count, owners := map[voteStatus]int{}, 0
 	for _, o := range others {
-		count[o.stance]++
-		if o.stance == accepts && o.joined {
+		count[o.status]++
+		if o.status == voteAccept && o.joined {
 			owners++
 		}
 	}
-	_, listsAll := c.cfg.Registry.(Pulse)
+	_, isStatic := c.cfg.Registry.(Pulse)
 	switch {
-	case count[silent] > 0 && count[accepts] == 0 && !listsAll:
-		return beats >= listedBeats
-	case count[silent] > count[accepts]:
+	case count[voteSilent] > 0 && count[voteAccept] == 0 && !isStatic:
+		return beats >= isolatedBeats
+	case count[voteSilent] > count[voteAccept]:
 		return beats >= silentBeats
-	case count[silent] > 0:
-		return beats >= companyBeats
+	case count[voteSilent] > 0:
+		return beats >= startTogetherBeats
 	case onlyJoined || owners > 0:
 		return true
-	case listsAll && len(others) > 0 && count[absent] == 0:
+	case isStatic && len(others) > 0 && count[voteAbsent] == 0:
 		return true // every node in the list is running
 	}
-	return beats >= companyBeats
+	return beats >= startTogetherBeats
 }
 
-// opinions asks all other nodes whether they accept this one. If onlyJoined is set, it omits nodes
-// that are known to own no keys.
-func (c *Cluster) opinions(ctx context.Context, onlyJoined bool) (all []opinion) {
-	ctx, cancel := context.WithTimeout(ctx, silentBeats*c.beat())
+// collectVotes asks all other nodes whether they accept this one. If onlyJoined is set, it omits
+// nodes that are known to own no keys.
+func (c *Cluster) collectVotes(ctx context.Context, onlyJoined bool) (all []vote) {
+	ctx, cancel := context.WithTimeout(ctx, silentBeats*c.heartbeatInterval())
 	defer cancel()
-	others := c.others()
-	all = make([]opinion, len(others))
-	var asking sync.WaitGroup
+	others := c.otherNodes()
+	all = make([]vote, len(others))
+	var wg sync.WaitGroup
 	for i, n := range others {
-		asking.Go(func() { all[i] = c.opinionOf(ctx, n.Name, onlyJoined) })
+		wg.Go(func() { all[i] = c.requestVote(ctx, n.Name, onlyJoined) })
 	}
-	asking.Wait()
+	wg.Wait()
 	if onlyJoined {
-		all = slices.DeleteFunc(all, func(o opinion) bool { return !o.joined && o.stance != silent && o.stance != absent })
+		all = slices.DeleteFunc(all, func(o vote) bool { return !o.joined && o.status != voteSilent && o.status != voteAbsent })
 	}
 	return all
 }
 
-// others returns the registered or statically listed gopush nodes whose name differs from this
+// otherNodes returns the registered or statically listed gopush nodes whose name differs from this
 // node's.
-func (c *Cluster) others() (others []Node) {
-	all := c.listed()
+func (c *Cluster) otherNodes() (others []Node) {
+	all := c.registeredNodes()
 	if p, ok := c.cfg.Registry.(Pulse); ok {
-		all = append(all, p.Listed()...)
+		all = append(all, p.ListedNodes()...)
 	}
 	self := c.cfg.Self().Name
 	for _, n := range all {
@@ -323,49 +326,49 @@ func (c *Cluster) others() (others []Node) {
 	return others
 }
 
-// opinionOf asks the named node whether it accepts this node. If the argument "registered" is true,
-// the named node is assumed to own keys unless it is known to own none.
-func (c *Cluster) opinionOf(ctx context.Context, name string, registered bool) opinion {
-	o := opinion{name: name}
+// requestVote asks the named node whether it accepts this node. If the argument "registered" is
+// true, the named node is assumed to own keys unless it is known to own none.
+func (c *Cluster) requestVote(ctx context.Context, name string, registered bool) vote {
+	o := vote{name: name}
 	l := c.links.To(name)
 	if l == nil {
 		return o
 	}
 	if l.Up() {
 		h, _ := l.Hello()
-		o.joined, o.old, o.stance = h.Joined, h.Auth == "", accepts
-		how, _, err := l.Reached(ctx)
+		o.joined, o.previousVersion, o.status = h.Joined, h.Auth == "", voteAccept
+		reachError, _, err := l.AskReachable(ctx)
 		switch {
 		case err != nil:
-			o.stance, o.why = silent, err
-		case how != "":
-			o.stance, o.why = unreached, fmt.Errorf("node %s: %s: see advertise_admin", name, how)
+			o.status, o.reason = voteSilent, err
+		case reachError != "":
+			o.status, o.reason = voteNoInboundRoute, fmt.Errorf("node %s: %s: see advertise_admin", name, reachError)
 		}
 		return o
 	}
 	// Expired certificates normally make the other node count as absent. A registered node is an
 	// exception: it is serving, and this node would only take keys away from it.
 	if l.Expired() && !registered {
-		o.stance = absent
+		o.status = voteAbsent
 		return o
 	}
-	if why, joined := l.Refused(); why != nil {
-		if l.RefusedFromOutside() && !c.isKeptOut() {
+	if reason, joined := l.Refused(); reason != nil {
+		if l.RefusedByExcludedNode() && !c.isExcluded() {
 			// The refusing node was itself kept out of the cluster, and is waiting for the nodes
 			// that kept it out to return. This node may be one of those nodes after a restart, so
 			// the refusal is ignored.
-			o.stance = absent
+			o.status = voteAbsent
 			return o
 		}
-		o.stance, o.why = refuses, fmt.Errorf("node %s: %w", name, why)
+		o.status, o.reason = voteRefuse, fmt.Errorf("node %s: %w", name, reason)
 		o.joined = joined || registered && l.Untrusted()
 		return o
 	}
 	switch {
 	case l.Absent():
-		o.stance = absent
-	case c.links.Hears(name):
-		o.stance, o.why = unreachable, fmt.Errorf("node %s: %w", name, l.Err())
+		o.status = voteAbsent
+	case c.links.HasLinkFrom(name):
+		o.status, o.reason = voteNoOutboundRoute, fmt.Errorf("node %s: %w", name, l.Err())
 	}
 	return o
 }
@@ -375,7 +378,7 @@ func (c *Cluster) opinionOf(ctx context.Context, name string, registered bool) o
 // Refusals do not count while the registry is unreachable, because no other node could take over
 // the keys.
 func (c *Cluster) Stay(ctx context.Context) error {
-	tick := time.NewTicker(c.beat())
+	tick := time.NewTicker(c.heartbeatInterval())
 	defer tick.Stop()
 	for refused, unlisted := 0, 0; ; {
 		select {
@@ -383,47 +386,47 @@ func (c *Cluster) Stay(ctx context.Context) error {
 			return nil
 		case <-tick.C:
 		}
-		others := c.refusals()
-		why := verdict(c.cfg.Self().Name, true, others)
-		if refused++; why == nil || c.cfg.Registry.Healthy() != nil {
+		others := c.votesFromLinks()
+		reason := decideAdmission(c.cfg.Self().Name, true, others)
+		if refused++; reason == nil || c.cfg.Registry.Healthy() != nil {
 			refused = 0
 		}
-		conflict := c.unlistedOwner()
+		conflict := c.checkUnlistedOwners()
 		if unlisted++; conflict == nil {
 			unlisted = 0
 		}
-		if unlisted > lastBeats+silentBeats { // the other node would have given up its keys by now
-			why = conflict
-		} else if refused < refusedBeats || refused < lastBeats && givesUpLast(c.cfg.Self().Name, why, others) {
+		if unlisted > lastOwnerBeats+silentBeats { // the other node would have given up its keys by now
+			reason = conflict
+		} else if refused < refusedBeats || refused < lastOwnerBeats && givesUpLast(c.cfg.Self().Name, reason, others) {
 			continue
 		}
-		c.held.Store(true)
+		c.rejectsForwarded.Store(true)
 		c.joined.Store(false)
-		leaving, cancel := context.WithTimeout(ctx, silentBeats*c.beat())
+		leaveCtx, cancel := context.WithTimeout(ctx, silentBeats*c.heartbeatInterval())
 		// If Leave fails, the registry entry is removed later, when the registry is reachable
 		// again.
-		if err := c.cfg.Registry.Leave(leaving); err != nil {
+		if err := c.cfg.Registry.Leave(leaveCtx); err != nil {
 			c.cfg.Log.Warn("not taken out of the registry", "err", err)
 		}
 		cancel()
 		c.links.Leave()
-		c.disown()
-		c.setOutside(ctx, why)
-		return why
+		c.removeSelfFromRing()
+		c.setAdmissionError(ctx, reason)
+		return reason
 	}
 }
 
-// refusals returns, for each other node, whether it accepts or refuses this node. It derives the
-// result from the state of the links and sends no requests.
-func (c *Cluster) refusals() (all []opinion) {
-	for _, n := range c.others() {
-		o := opinion{name: n.Name}
+// votesFromLinks returns, for each other node, whether it accepts or refuses this node. It derives
+// the result from the state of the links and sends no requests.
+func (c *Cluster) votesFromLinks() (all []vote) {
+	for _, n := range c.otherNodes() {
+		o := vote{name: n.Name}
 		if l := c.links.To(n.Name); l != nil && l.Up() {
 			h, _ := l.Hello()
-			o.joined, o.old, o.stance = h.Joined, h.Auth == "", accepts
+			o.joined, o.previousVersion, o.status = h.Joined, h.Auth == "", voteAccept
 		} else if l != nil {
-			if why, joined := l.Refused(); why != nil {
-				o.joined, o.stance, o.why = joined, refuses, fmt.Errorf("node %s: %w", n.Name, why)
+			if reason, joined := l.Refused(); reason != nil {
+				o.joined, o.status, o.reason = joined, voteRefuse, fmt.Errorf("node %s: %w", n.Name, reason)
 			}
 		}
 		all = append(all, o)
@@ -431,37 +434,38 @@ func (c *Cluster) refusals() (all []opinion) {
 	return all
 }
 
-// errHeld returns the error for requests that other nodes send while this node is not admitted.
-func (c *Cluster) errHeld() error {
-	return fmt.Errorf("%w: node %s is not admitted to the cluster", errAlone, c.cfg.Self().Name)
+// notAdmittedError returns the error for requests that other nodes send while this node is not
+// admitted.
+func (c *Cluster) notAdmittedError() error {
+	return fmt.Errorf("%w: node %s is not admitted to the cluster", errNoNodes, c.cfg.Self().Name)
 }
 
-// logUnreached logs that this node cannot reach a node that wants to join, unless the error is the
+// logReachError logs that this node cannot reach a node that wants to join, unless the error is the
 // same as the last time.
-func (c *Cluster) logUnreached(name string, err error) {
+func (c *Cluster) logReachError(name string, err error) {
 	text := ""
 	if err != nil {
 		text = err.Error()
 	}
 	c.admission.mu.Lock()
-	before := c.admission.unreached[name]
-	c.admission.unreached[name] = text
+	before := c.admission.reachErrors[name]
+	c.admission.reachErrors[name] = text
 	c.admission.mu.Unlock()
 	if text != "" && text != before {
 		c.cfg.Log.Warn("a node that is to join is not reached: see its advertise_admin", "node", name, "err", err)
 	}
 }
 
-// disown removes this node from the ring, even if no other node is known to own keys.
-func (c *Cluster) disown() {
-	c.seeing.Lock()
-	defer c.seeing.Unlock()
+// removeSelfFromRing removes this node from the ring, even if no other node is known to own keys.
+func (c *Cluster) removeSelfFromRing() {
+	c.viewMu.Lock()
+	defer c.viewMu.Unlock()
 	before := c.view.Load()
 	if before.self == "" {
 		return
 	}
 	isSelf := func(n Node) bool { return n.Self }
 	v := &view{nodes: slices.DeleteFunc(slices.Clone(before.nodes), isSelf), peers: slices.DeleteFunc(slices.Clone(before.peers), isSelf), links: before.links}
-	v.homes, v.ring = v.rings()
-	c.replace(before, v)
+	v.fullRing, v.ring = v.buildRings()
+	c.replaceView(before, v)
 }

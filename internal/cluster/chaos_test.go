@@ -19,13 +19,13 @@ import (
 // Under random failures of links, nodes, the registry and the store, each client receives every
 // acknowledged stored message exactly once and in the same order. Clients that resume receive all
 // messages. The others receive those pushed between their subscription and their disconnect.
-func TestDevicesSeeAllThroughWhateverHappens(t *testing.T) {
+func TestClientsReceiveAllMessagesUnderRandomFailures(t *testing.T) {
 	t.Parallel()
 	for i := range 2 {
 		t.Run(strconv.Itoa(i), func(t *testing.T) {
 			t.Parallel()
 			x := &chaos{
-				t: t, began: time.Now(), board: new(board), store: &fickle{Store: memory.New(memory.Config{MaxStoredPerKey: math.MaxInt32, Now: longAgo()})},
+				t: t, started: time.Now(), board: new(fakeRegistry), store: &flakyStore{Store: memory.New(memory.Config{MaxStoredPerKey: math.MaxInt32, Now: clockStartingHourAgo()})},
 			}
 			for k := range 4 {
 				x.keys = append(x.keys, fmt.Sprint("key", k))
@@ -40,32 +40,32 @@ func TestDevicesSeeAllThroughWhateverHappens(t *testing.T) {
 
 // chaos is a cluster under random failures, with clients and publishers.
 type chaos struct {
-	t     *testing.T
-	began time.Time
-	board *board
-	store *fickle
-	keys  []string
-	order atomic.Int64 // sequence that orders the starts of pushes and subscriptions
+	t       *testing.T
+	started time.Time
+	board   *fakeRegistry
+	store   *flakyStore
+	keys    []string
+	order   atomic.Int64 // sequence that orders the starts of pushes and subscriptions
 
 	mu      sync.Mutex
 	nodes   []*chaosNode // the running nodes
-	acked   []acked
+	acked   []ackedPush
 	history []string // the injected failures
 	failed  int
 }
 
-// acked is a push that was acknowledged.
-type acked struct {
-	key   string
-	mid   int64
-	begun int64 // value of chaos.order when the push began
+// ackedPush is a push that was acknowledged.
+type ackedPush struct {
+	key        string
+	id         int64
+	startOrder int64 // value of chaos.order when the push began
 }
 
 // chaosNode is a node with simulated clients.
 type chaosNode struct {
 	*node
-	devices *devices
-	wire    *wire
+	clients *clientSink
+	dialer  *faultyDialer
 	dead    chan struct{}
 }
 
@@ -73,22 +73,22 @@ func (x *chaos) fail(format string, args ...any) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
 	if x.failed++; x.failed <= 10 {
-		x.t.Errorf("%v: %s; before: %q", time.Since(x.began), fmt.Sprintf(format, args...), x.history[max(0, len(x.history)-6):])
+		x.t.Errorf("%v: %s; before: %q", time.Since(x.started), fmt.Sprintf(format, args...), x.history[max(0, len(x.history)-6):])
 	}
 }
 
 func (x *chaos) start(name string) *chaosNode {
-	n := &chaosNode{devices: &devices{of: map[string][]*session{}}, wire: newWire(), dead: make(chan struct{})}
+	n := &chaosNode{clients: &clientSink{sessions: map[string][]*chaosSession{}}, dialer: newFaultyDialer(), dead: make(chan struct{})}
 	n.node = x.board.start(x.t, x.store, name, func(cfg *cluster.Config) {
-		n.wire.use(cfg)
+		n.dialer.install(cfg)
 		cfg.Links.Beat = 100 * time.Millisecond // short enough for a freeze to break a link
 		cfg.Links.MaxQueueBytes = 64 << 10
 		cfg.StoreTimeout, cfg.Links.StoreTimeout = 300*time.Millisecond, 300*time.Millisecond
-	}, n.devices)
+	}, n.clients)
 	return n
 }
 
-func (x *chaos) any() *chaosNode {
+func (x *chaos) randomNode() *chaosNode {
 	x.mu.Lock()
 	defer x.mu.Unlock()
 	return x.nodes[rand.IntN(len(x.nodes))]
@@ -99,29 +99,29 @@ func (x *chaos) push(i int) {
 	if rand.IntN(8) == 0 {
 		payload = make([]byte, 4<<10)
 	}
-	begun := x.order.Add(1)
-	r := x.any().Publish(x.t.Context(), []message.Push{{Key: key, Payload: payload, Expire: time.Hour}})[0]
+	startOrder := x.order.Add(1)
+	r := x.randomNode().Publish(x.t.Context(), []message.Push{{Key: key, Payload: payload, Expire: time.Hour}})[0]
 	if r.Err != nil {
 		return
 	}
 	x.mu.Lock()
 	defer x.mu.Unlock()
-	x.acked = append(x.acked, acked{key, r.Mid, begun})
+	x.acked = append(x.acked, ackedPush{key, r.Mid, startOrder})
 }
 
-// pushes returns the acknowledged pushes.
-func (x *chaos) pushes() []acked {
+// ackedPushes returns the acknowledged pushes.
+func (x *chaos) ackedPushes() []ackedPush {
 	x.mu.Lock()
 	defer x.mu.Unlock()
 	return slices.Clone(x.acked)
 }
 
-// disturb injects one random failure.
-func (x *chaos) disturb(stop <-chan struct{}) {
-	n, other := x.any(), x.any()
-	pause := func(most int) {
+// injectFailure injects one random failure.
+func (x *chaos) injectFailure(stop <-chan struct{}) {
+	n, other := x.randomNode(), x.randomNode()
+	pause := func(maxMillis int) {
 		select {
-		case <-time.After(time.Duration(rand.IntN(most)) * time.Millisecond):
+		case <-time.After(time.Duration(rand.IntN(maxMillis)) * time.Millisecond):
 		case <-stop:
 		}
 	}
@@ -131,29 +131,29 @@ func (x *chaos) disturb(stop <-chan struct{}) {
 	x.mu.Unlock()
 	switch what {
 	case 0:
-		n.wire.cut(other.node)
+		n.dialer.cut(other.node)
 		pause(300)
-		n.wire.mend(other.node)
+		n.dialer.restore(other.node)
 	case 1:
-		n.wire.freeze(other.node)
+		n.dialer.freeze(other.node)
 		pause(600)
-		n.wire.mend(other.node)
+		n.dialer.restore(other.node)
 	case 2:
-		n.registry.see(false)
+		n.registry.setReporting(false)
 		pause(400)
-		other.registry.gone()
+		other.registry.remove()
 		pause(200)
 		other.Join(x.t.Context())
 		pause(200)
-		n.registry.see(true)
+		n.registry.setReporting(true)
 	case 3:
-		n.registry.gone()
+		n.registry.remove()
 		pause(200)
 		n.registry.Join(x.t.Context())
 	case 4:
-		x.store.away.Store(true)
+		x.store.unavailable.Store(true)
 		pause(300)
-		x.store.away.Store(false)
+		x.store.unavailable.Store(false)
 	case 5:
 		x.restart(n, pause)
 	case 6:
@@ -177,7 +177,7 @@ func (x *chaos) restart(n *chaosNode, pause func(int)) {
 	n.kill()
 	close(n.dead)
 	pause(200)
-	n.registry.gone()
+	n.registry.remove()
 	pause(200)
 	if next == nil {
 		next = x.start(n.name)
@@ -189,34 +189,34 @@ func (x *chaos) restart(n *chaosNode, pause func(int)) {
 
 // run injects failures for the given time, and then waits until all clients have received all
 // messages.
-func (x *chaos) run(took time.Duration) {
+func (x *chaos) run(duration time.Duration) {
 	stop, end := make(chan struct{}), make(chan struct{})
 	var pushing, watching sync.WaitGroup
-	var all []*device
+	var all []*chaosClient
 	for _, key := range x.keys {
 		for i := range 6 {
-			d := &device{chaos: x, key: key, resumes: i%2 == 0, name: strconv.Itoa(i), got: map[int64]bool{}}
+			d := &chaosClient{chaos: x, key: key, resumes: i%2 == 0, name: strconv.Itoa(i), received: map[int64]bool{}}
 			all = append(all, d)
 			watching.Go(func() { d.run(stop, end) })
 		}
 	}
 	for range 6 {
-		pushing.Go(func() { x.pushOn(stop) })
+		pushing.Go(func() { x.pushUntil(stop) })
 	}
 	pushing.Go(func() {
 		for !isClosed(stop) {
-			x.disturb(stop)
+			x.injectFailure(stop)
 		}
 	})
-	time.Sleep(took)
+	time.Sleep(duration)
 	close(stop)
 	pushing.Wait()
-	x.settle(all)
+	x.awaitDelivery(all)
 	close(end)
 	watching.Wait()
 }
 
-func (x *chaos) pushOn(stop <-chan struct{}) {
+func (x *chaos) pushUntil(stop <-chan struct{}) {
 	for i := 0; !isClosed(stop); i++ {
 		x.push(i)
 		if rand.IntN(4) == 0 {
@@ -234,32 +234,32 @@ func isClosed(c <-chan struct{}) bool {
 	}
 }
 
-// settle waits until all nodes are linked, and then up to testTimeout until all clients have
+// awaitDelivery waits until all nodes are linked, and then up to testTimeout until all clients have
 // received the last push of their key. The clients report missing messages when they stop.
-func (x *chaos) settle(all []*device) {
+func (x *chaos) awaitDelivery(all []*chaosClient) {
 	var nodes []*node
 	for _, n := range x.nodes {
 		nodes = append(nodes, n.node)
 	}
-	await(x.t, "all is well again", func() bool { return linked(nodes) })
+	waitFor(x.t, "all is well again", func() bool { return allLinked(nodes) })
 	last := map[string]int64{}
-	for _, a := range x.pushes() {
-		last[a.key] = max(last[a.key], a.mid)
+	for _, a := range x.ackedPushes() {
+		last[a.key] = max(last[a.key], a.id)
 	}
-	behind := func(d *device) bool {
+	behind := func(d *chaosClient) bool {
 		d.mu.Lock()
 		defer d.mu.Unlock()
-		return d.seen < last[d.key]
+		return d.lastID < last[d.key]
 	}
 	for deadline := time.Now().Add(testTimeout); slices.ContainsFunc(all, behind) && time.Now().Before(deadline); {
 		time.Sleep(5 * time.Millisecond)
 	}
 }
 
-// longAgo returns a clock whose first reading is an hour ago, so that the store seems to have been
-// created then. A client may start one second in the past, and a store created after that would
-// report a gap.
-func longAgo() func() time.Time {
+// clockStartingHourAgo returns a clock whose first reading is an hour ago, so that the store seems
+// to have been created then. A client may start one second in the past, and a store created after
+// that would report a gap.
+func clockStartingHourAgo() func() time.Time {
 	var asked atomic.Bool
 	return func() time.Time {
 		if !asked.Swap(true) {

@@ -32,7 +32,7 @@ type Config struct {
 	// Outside, if not nil, is called with the reason when the other nodes do not admit this node to
 	// the cluster, and with nil when they admit it later. It is also called when the reason changes
 	// from ErrNotReached to a refusal, or back. It may block until ctx ends.
-	Outside func(ctx context.Context, why error)
+	Outside func(ctx context.Context, reason error)
 	// Stats returns the statistics that other nodes show to their operators.
 	Stats func() link.NodeStats
 	// FeedClient delivers commands that arrived at another node to the local client with the given
@@ -46,46 +46,46 @@ type Config struct {
 // Pulse is implemented by a registry with a static list of nodes. Such a registry has no server, so
 // the cluster tells it which nodes are alive, based on the state of the links.
 type Pulse interface {
-	Heard(n Node)       // Heard records that n is alive and has joined.
-	Silent(name string) // Silent records that the named node does not answer or has left.
-	// Listed returns all other nodes in the list. The cluster keeps dialling all of them, even dead
-	// ones, because it would otherwise never notice that a node has returned.
-	Listed() []Node
+	MarkAlive(n Node)     // Heard records that n is alive and has joined.
+	MarkDead(name string) // Silent records that the named node does not answer or has left.
+	// ListedNodes returns all other nodes in the list. The cluster keeps dialling all of them, even
+	// dead ones, because it would otherwise never notice that a node has returned.
+	ListedNodes() []Node
 
 	// Weight returns the weight of this node in its own list.
 	Weight() int
 
-	// Place returns this node's addresses in the list. The cluster checks which process answers at
-	// these addresses, because nothing else prevents two processes from using the same node name.
-	Place() []string
-	// Taken records whether another process serves under this node's name: a non-nil err means that
-	// one does. This node then stands by until Taken is called with nil. Taken returns the error of
-	// the previous call.
-	Taken(err error) (was error)
+	// ListedAddrs returns this node's addresses in the list. The cluster checks which process answers
+	// at these addresses, because nothing else prevents two processes from using the same node name.
+	ListedAddrs() []string
+	// SetNameConflict records whether another process serves under this node's name: a non-nil err
+	// means that one does. This node then stands by until Taken is called with nil. Taken returns the
+	// error of the previous call.
+	SetNameConflict(err error) (was error)
 }
 
 // Cluster gives this node's connections access to the keys of all nodes.
 type Cluster struct {
 	Stats Stats
 
-	cfg     Config
-	hub     *channel.Hub      // set by Serve; only Owns may be called before that
-	links   *link.Links       // set by Serve
-	answers map[string]Answer // handlers of operators' queries, by topic; see Inform
-	sink    channel.SinkID
+	cfg             Config
+	hub             *channel.Hub      // set by Serve; only Owns may be called before that
+	links           *link.Links       // set by Serve
+	inquiryHandlers map[string]Answer // handlers of operators' queries, by topic; see Inform
+	sink            channel.SinkID
 
-	view    atomic.Pointer[view]  // never nil
-	joined  atomic.Bool           // true from admission until Leave
-	held    atomic.Bool           // true while not admitted; forwarded pushes are rejected
-	refusal atomic.Pointer[error] // why other nodes refuse this one; nil if they do not
-	seeing  sync.Mutex            // held while the view is updated
-	linked  chan struct{}         // signals that a link has come up; capacity 1
-	owning  chan struct{}         // closed when this node first owns keys
-	relays  relays
-	pattern patterns
-	strays  strays
-	homing  homing
-	touched atomic.Uint64 // set of sinks that received messages and need a flush
+	view             atomic.Pointer[view]  // never nil
+	joined           atomic.Bool           // true from admission until Leave
+	rejectsForwarded atomic.Bool           // true while not admitted; forwarded pushes are rejected
+	refusal          atomic.Pointer[error] // why other nodes refuse this one; nil if they do not
+	viewMu           sync.Mutex            // held while the view is updated
+	linkUp           chan struct{}         // signals that a link has come up; capacity 1
+	firstOwned       chan struct{}         // closed when this node first owns keys
+	relays           relayTable
+	patterns         patternSet
+	foreignWrites    foreignWrites
+	cometKeysChanged wakeSignal
+	dirtySinks       atomic.Uint64 // set of sinks that received messages and need a flush
 
 	admission admission
 }
@@ -102,13 +102,13 @@ func New(cfg Config) *Cluster {
 	if cfg.Now == nil {
 		cfg.Now = time.Now
 	}
-	c := &Cluster{cfg: cfg, answers: map[string]Answer{}, linked: make(chan struct{}, 1), owning: make(chan struct{}), homing: make(homing, 1)}
+	c := &Cluster{cfg: cfg, inquiryHandlers: map[string]Answer{}, linkUp: make(chan struct{}, 1), firstOwned: make(chan struct{}), cometKeysChanged: make(wakeSignal, 1)}
 	c.view.Store(&view{})
-	c.held.Store(true)
-	c.admission.told, c.admission.unreached = make(chan struct{}), map[string]string{}
+	c.rejectsForwarded.Store(true)
+	c.admission.firstReport, c.admission.reachErrors = make(chan struct{}), map[string]string{}
 	c.relays.init()
-	c.strays.keys = map[string]told{}
-	c.pattern.followed = map[string]*followedPattern{}
+	c.foreignWrites.keys = map[string]notification{}
+	c.patterns.followed = map[string]*followedPattern{}
 	return c
 }
 
@@ -117,31 +117,31 @@ func New(cfg Config) *Cluster {
 func (c *Cluster) Serve(hub *channel.Hub) *link.Links {
 	c.hub = hub
 	cfg := c.cfg.Links
-	cfg.Keys, cfg.Handler, cfg.Self, cfg.Log = own{hub, c}, peers{c}, c.hello, c.cfg.Log
-	cfg.StoreTimeout, cfg.Lists = c.cfg.StoreTimeout, c.lists
+	cfg.Keys, cfg.Handler, cfg.Self, cfg.Log = localKeys{hub, c}, linkHandler{c}, c.hello, c.cfg.Log
+	cfg.StoreTimeout, cfg.Lists = c.cfg.StoreTimeout, c.isListed
 	c.links = link.New(cfg)
 	return c.links
 }
 
 func (c *Cluster) hello() link.Hello {
 	h := c.cfg.Self()
-	h.Joined, h.KeptOut = c.joined.Load(), c.isKeptOut()
-	c.describeList(&h)
+	h.Joined, h.Excluded = c.joined.Load(), c.isExcluded()
+	c.addListToHello(&h)
 	return h
 }
 
 // Run runs the links, the registry and the cluster's background tasks until ctx ends.
 func (c *Cluster) Run(ctx context.Context) {
-	var running sync.WaitGroup
-	running.Go(func() { c.links.Run(ctx) })
-	c.links.SetPeers(c.peersOf())
-	running.Go(func() { c.cfg.Registry.Run(ctx, func(nodes []Node) { c.show(ctx, nodes) }) })
-	running.Go(func() { c.watchCommon(ctx) })
-	running.Go(func() { c.reportStrays(ctx) })
-	running.Go(func() { c.watchName(ctx) })
-	running.Go(func() { c.endRelays(ctx) })
-	running.Go(func() { c.sendHome(ctx) })
-	running.Wait()
+	var wg sync.WaitGroup
+	wg.Go(func() { c.links.Run(ctx) })
+	c.links.SetPeers(c.linkPeers())
+	wg.Go(func() { c.cfg.Registry.Run(ctx, func(nodes []Node) { c.handleRegistryReport(ctx, nodes) }) })
+	wg.Go(func() { c.watchSettings(ctx) })
+	wg.Go(func() { c.watchForeignWrites(ctx) })
+	wg.Go(func() { c.watchNameConflict(ctx) })
+	wg.Go(func() { c.removeIdleRelays(ctx) })
+	wg.Go(func() { c.evictCometSubscribers(ctx) })
+	wg.Wait()
 }
 
 // Leave gives up this node's keys. It then waits until the other nodes stop forwarding pushes to
@@ -149,32 +149,33 @@ func (c *Cluster) Run(ctx context.Context) {
 // to its own subscribers.
 func (c *Cluster) Leave(ctx context.Context) error {
 	c.joined.Store(false)
-	c.setInside()
+	c.clearAdmissionError()
 	err := c.cfg.Registry.Leave(ctx)
 	c.links.Leave()
-	c.awaitQuiet(ctx)
+	c.awaitForwardingEnd(ctx)
 	return err
 }
 
 // After this node has left, other nodes keep forwarding pushes to it until they notice the change.
 // These constants control how long Leave waits for them.
 const (
-	// quiet is how long no forwarded push must arrive. After that time, each other node has either
-	// noticed that this node has left, or has nothing to push.
-	quiet = 200 * time.Millisecond
-	// quietMost is the longest that Leave waits. By then, all other nodes are assumed to have
+	// forwardingIdleTime is how long no forwarded push must arrive. After that time, each other node
+	// has either noticed that this node has left, or has nothing to push.
+	forwardingIdleTime = 200 * time.Millisecond
+	// maxLeaveWait is the longest that Leave waits. By then, all other nodes are assumed to have
 	// noticed that this node has left.
-	quietMost = 2 * time.Second
+	maxLeaveWait = 2 * time.Second
 )
 
-// awaitQuiet waits until other nodes stop forwarding pushes to this one, for at most quietMost.
-func (c *Cluster) awaitQuiet(ctx context.Context) {
-	ctx, cancel := context.WithTimeout(ctx, quietMost)
+// awaitForwardingEnd waits until other nodes stop forwarding pushes to this one, for at most
+// maxLeaveWait.
+func (c *Cluster) awaitForwardingEnd(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(ctx, maxLeaveWait)
 	defer cancel()
-	tick := time.NewTicker(quiet)
+	tick := time.NewTicker(forwardingIdleTime)
 	defer tick.Stop()
-	for before := int64(-1); before != c.links.Stats.Carried.Load(); {
-		before = c.links.Stats.Carried.Load()
+	for before := int64(-1); before != c.links.Stats.ForwardedIn.Load(); {
+		before = c.links.Stats.ForwardedIn.Load()
 		if len(c.links.All()) == 0 {
 			return
 		}
@@ -196,5 +197,5 @@ func (c *Cluster) Trusted() error { return c.links.Trusted() }
 // Joined reports whether this node owns keys.
 func (c *Cluster) Joined() bool { return c.view.Load().self != "" }
 
-// errAlone is the error for pushes that arrive before this node knows any nodes.
-var errAlone = fmt.Errorf("%w: the nodes of the cluster are not known yet", message.ErrUnreachable)
+// errNoNodes is the error for pushes that arrive before this node knows any nodes.
+var errNoNodes = fmt.Errorf("%w: the nodes of the cluster are not known yet", message.ErrUnreachable)

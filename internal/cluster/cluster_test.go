@@ -30,24 +30,24 @@ const (
 	heartbeat = 250 * time.Millisecond
 )
 
-// board is an in-process registry. Changes are visible to all nodes immediately, except to nodes
-// that are set to be blind.
-type board struct {
-	mu      sync.Mutex
-	nodes   []cluster.Node
-	watched []*registry
+// fakeRegistry is an in-process registry. Changes are visible to all nodes immediately, except to
+// nodes that are set to be blind.
+type fakeRegistry struct {
+	mu    sync.Mutex
+	nodes []cluster.Node
+	views []*registryView
 }
 
-// registry is one node's view of the board. It implements cluster.Registry.
-type registry struct {
-	*board
+// registryView is one node's view of the board. It implements cluster.Registry.
+type registryView struct {
+	*fakeRegistry
 	self cluster.Node
 
 	changed chan struct{} // capacity 1
-	blind   bool          // guarded by the board's mu
+	paused  bool          // guarded by the board's mu
 }
 
-func (r *registry) Run(ctx context.Context, see func([]cluster.Node)) {
+func (r *registryView) Run(ctx context.Context, see func([]cluster.Node)) {
 	var known []cluster.Node
 	for first := true; ; first = false {
 		select {
@@ -56,7 +56,7 @@ func (r *registry) Run(ctx context.Context, see func([]cluster.Node)) {
 		case <-r.changed:
 		}
 		r.mu.Lock()
-		blind, nodes := r.blind, slices.Clone(r.nodes)
+		blind, nodes := r.paused, slices.Clone(r.nodes)
 		r.mu.Unlock()
 		nodes = slices.CompactFunc(nodes, func(a, b cluster.Node) bool { return a.Name == b.Name })
 		for i := range nodes {
@@ -70,31 +70,31 @@ func (r *registry) Run(ctx context.Context, see func([]cluster.Node)) {
 	}
 }
 
-func (r *registry) Join(context.Context) error {
+func (r *registryView) Join(context.Context) error {
 	r.change(func() { r.nodes = append(r.nodes, r.self) })
 	return nil
 }
 
-func (r *registry) Leave(context.Context) error { r.gone(); return nil }
+func (r *registryView) Leave(context.Context) error { r.remove(); return nil }
 
-// gone removes the node from the board.
-func (r *registry) gone() {
+// remove removes the node from the board.
+func (r *registryView) remove() {
 	r.change(func() {
 		r.nodes = slices.DeleteFunc(r.nodes, func(n cluster.Node) bool { return n.Admin[0] == r.self.Admin[0] })
 	})
 }
 
-func (r *registry) Healthy() error { return nil }
+func (r *registryView) Healthy() error { return nil }
 
-// see sets whether r receives changes of the board.
-func (r *registry) see(can bool) { r.change(func() { r.blind = !can }) }
+// setReporting sets whether r receives changes of the board.
+func (r *registryView) setReporting(enabled bool) { r.change(func() { r.paused = !enabled }) }
 
-func (b *board) change(f func()) {
+func (b *fakeRegistry) change(f func()) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	f()
 	slices.SortStableFunc(b.nodes, func(a, b cluster.Node) int { return strings.Compare(a.Name, b.Name) })
-	for _, r := range b.watched {
+	for _, r := range b.views {
 		select {
 		case r.changed <- struct{}{}:
 		default:
@@ -102,24 +102,24 @@ func (b *board) change(f func()) {
 	}
 }
 
-// slow is a store that several hubs share. They treat it like a store on the network.
-type slow struct{ *memory.Store }
+// sharedStore is a store that several hubs share. They treat it like a store on the network.
+type sharedStore struct{ *memory.Store }
 
 // node is a node of a cluster in one process, linked over TCP.
 type node struct {
 	*cluster.Cluster
 	hub      *channel.Hub
 	links    *link.Links
-	registry *registry
+	registry *registryView
 	sink     *sink
 	name     string
 	listener net.Listener
 	kill     func()
 }
 
-func (b *board) start(t *testing.T, store channel.Store, name string, set func(*cluster.Config), more ...*devices) *node {
+func (b *fakeRegistry) start(t *testing.T, store channel.Store, name string, configure func(*cluster.Config), clients ...*clientSink) *node {
 	t.Helper()
-	return b.startAt(t, listen(t), store, name, set, more...)
+	return b.startAt(t, listen(t), store, name, configure, clients...)
 }
 
 func listen(t *testing.T) net.Listener {
@@ -132,24 +132,24 @@ func listen(t *testing.T) net.Listener {
 }
 
 // startAt is like start, but uses an existing listener.
-func (b *board) startAt(t *testing.T, ln net.Listener, store channel.Store, name string, set func(*cluster.Config), more ...*devices) *node {
+func (b *fakeRegistry) startAt(t *testing.T, ln net.Listener, store channel.Store, name string, configure func(*cluster.Config), clients ...*clientSink) *node {
 	t.Helper()
-	n := b.startIdle(t, ln, store, name, set, more...)
+	n := b.startWithoutJoin(t, ln, store, name, configure, clients...)
 	if err := n.Join(t.Context()); err != nil {
 		t.Fatal(err)
 	}
 	return n
 }
 
-// startIdle is like startAt, but does not call Join.
-func (b *board) startIdle(t *testing.T, ln net.Listener, store channel.Store, name string, set func(*cluster.Config), more ...*devices) *node {
+// startWithoutJoin is like startAt, but does not call Join.
+func (b *fakeRegistry) startWithoutJoin(t *testing.T, ln net.Listener, store channel.Store, name string, configure func(*cluster.Config), clients ...*clientSink) *node {
 	t.Helper()
 	n := &node{
 		name: name, listener: ln, sink: newSink(),
-		registry: &registry{board: b, self: cluster.Node{Name: name, Weight: 1, Admin: []string{ln.Addr().String()}}, changed: make(chan struct{}, 1)},
+		registry: &registryView{fakeRegistry: b, self: cluster.Node{Name: name, Weight: 1, Admin: []string{ln.Addr().String()}}, changed: make(chan struct{}, 1)},
 	}
 	b.mu.Lock()
-	b.watched = append(b.watched, n.registry)
+	b.views = append(b.views, n.registry)
 	b.mu.Unlock()
 	b.change(func() {}) // trigger the first report
 	cfg := cluster.Config{
@@ -159,8 +159,8 @@ func (b *board) startIdle(t *testing.T, ln net.Listener, store channel.Store, na
 		},
 		Links: link.Config{Secret: []byte("secret"), Beat: heartbeat},
 	}
-	if set != nil {
-		set(&cfg)
+	if configure != nil {
+		configure(&cfg)
 	}
 	n.Cluster = cluster.New(cfg)
 	var err error
@@ -170,7 +170,7 @@ func (b *board) startIdle(t *testing.T, ln net.Listener, store channel.Store, na
 	}
 	n.links = n.Serve(n.hub)
 	n.sink.id = n.Attach(n.sink)
-	for _, d := range more {
+	for _, d := range clients {
 		d.id = n.Attach(d)
 	}
 	ctx, cancel := context.WithCancel(context.Background())
@@ -191,16 +191,16 @@ func (b *board) startIdle(t *testing.T, ln net.Listener, store channel.Store, na
 	return n
 }
 
-// cluster3 starts three nodes and waits until they are linked.
-func cluster3(t *testing.T) (*board, slow, []*node) {
+// startThreeNodes starts three nodes and waits until they are linked.
+func startThreeNodes(t *testing.T) (*fakeRegistry, sharedStore, []*node) {
 	t.Helper()
-	b, store := new(board), slow{memory.New(memory.Config{MaxStoredPerKey: 100_000})}
+	b, store := new(fakeRegistry), sharedStore{memory.New(memory.Config{MaxStoredPerKey: 100_000})}
 	nodes := []*node{b.start(t, store, "n1", nil), b.start(t, store, "n2", nil), b.start(t, store, "n3", nil)}
-	await(t, "all links", func() bool { return linked(nodes) })
+	waitFor(t, "all links", func() bool { return allLinked(nodes) })
 	return b, store, nodes
 }
 
-func linked(nodes []*node) bool {
+func allLinked(nodes []*node) bool {
 	for _, n := range nodes {
 		if len(n.Nodes()) != len(nodes) {
 			return false
@@ -221,9 +221,9 @@ func (n *node) hasLink(name string) bool {
 	return l != nil && l.Up()
 }
 
-func await(t *testing.T, what string, is func() bool) {
+func waitFor(t *testing.T, what string, cond func() bool) {
 	t.Helper()
-	for deadline := time.Now().Add(testTimeout); !is(); time.Sleep(time.Millisecond) {
+	for deadline := time.Now().Add(testTimeout); !cond(); time.Sleep(time.Millisecond) {
 		if time.Now().After(deadline) {
 			t.Fatalf("timed out waiting until %s", what)
 		}
@@ -262,7 +262,7 @@ func (s *sink) Flush()        {}
 func (s *sink) Admit()        {}
 func (s *sink) Crowded() bool { return false }
 
-func (s *sink) of(key string) []message.Message {
+func (s *sink) messages(key string) []message.Message {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return slices.Clone(s.posted[key])
@@ -288,25 +288,26 @@ func (n *node) push(t *testing.T, key, payload string, expire time.Duration) mes
 	return n.Publish(t.Context(), []message.Push{{Key: key, Payload: []byte(payload), Expire: expire}})[0]
 }
 
-func textOf(messages []message.Message) (s string) {
+func joinPayloads(messages []message.Message) (s string) {
 	for _, m := range messages {
 		s += string(m.Payload)
 	}
 	return s
 }
 
-// sees waits until the concatenated payloads that n's subscriber of key has received equal text.
-func (n *node) sees(t *testing.T, key, text string) {
+// wantPayloads waits until the concatenated payloads that n's subscriber of key has received equal
+// text.
+func (n *node) wantPayloads(t *testing.T, key, text string) {
 	t.Helper()
-	for deadline := time.Now().Add(testTimeout); textOf(n.sink.of(key)) != text; time.Sleep(time.Millisecond) {
+	for deadline := time.Now().Add(testTimeout); joinPayloads(n.sink.messages(key)) != text; time.Sleep(time.Millisecond) {
 		if time.Now().After(deadline) {
-			t.Fatalf("the subscriber of %s at %s received %q, want %q", key, n.name, textOf(n.sink.of(key)), text)
+			t.Fatalf("the subscriber of %s at %s received %q, want %q", key, n.name, joinPayloads(n.sink.messages(key)), text)
 		}
 	}
 }
 
-// keysOf returns, for each node, a key that it owns.
-func keysOf(nodes []*node) []string {
+// ownedKeys returns, for each node, a key that it owns.
+func ownedKeys(nodes []*node) []string {
 	keys := make([]string, len(nodes))
 	for i, n := range nodes {
 		for k := 0; keys[i] == ""; k++ {
@@ -318,10 +319,10 @@ func keysOf(nodes []*node) []string {
 	return keys
 }
 
-func TestAnyNodeTakesAnyPushAndAnySubscriber(t *testing.T) {
+func TestEveryNodeAcceptsPushesAndSubscribers(t *testing.T) {
 	t.Parallel()
-	_, _, nodes := cluster3(t)
-	for _, key := range keysOf(nodes) {
+	_, _, nodes := startThreeNodes(t)
+	for _, key := range ownedKeys(nodes) {
 		for _, n := range nodes {
 			n.subscribe(t, key)
 		}
@@ -335,50 +336,50 @@ func TestAnyNodeTakesAnyPushAndAnySubscriber(t *testing.T) {
 			want += fmt.Sprint(i, " ")
 		}
 		for _, n := range nodes {
-			n.sees(t, key, want)
+			n.wantPayloads(t, key, want)
 		}
-		await(t, "a live push counts the subscribers of all nodes", func() bool { return nodes[0].push(t, key, "", 0).Subscribers == 3 })
+		waitFor(t, "a live push counts the subscribers of all nodes", func() bool { return nodes[0].push(t, key, "", 0).Subscribers == 3 })
 		if counts, err := nodes[2].CountSubscribers(t.Context(), []string{key}); err != nil || counts[0] != 3 {
 			t.Errorf("%d subscribers, %v; want 3", counts[0], err)
 		}
 	}
 }
 
-func TestALivePushReachesWhoHasSubscribedElsewhere(t *testing.T) {
+func TestUnstoredPushReachesRemoteSubscriber(t *testing.T) {
 	t.Parallel()
-	_, _, nodes := cluster3(t)
+	_, _, nodes := startThreeNodes(t)
 	for i := range 100 {
 		key := fmt.Sprint("fresh", i)
 		nodes[i%3].subscribe(t, key)
 		if r := nodes[(i+1)%3].push(t, key, "x", 0); r.Err != nil {
 			t.Fatal(r.Err)
 		}
-		nodes[i%3].sees(t, key, "x")
+		nodes[i%3].wantPayloads(t, key, "x")
 	}
 }
 
-func TestPatternsSeeTheKeysOfAllNodes(t *testing.T) {
+func TestPatternsMatchKeysOfAllNodes(t *testing.T) {
 	t.Parallel()
-	_, _, nodes := cluster3(t)
+	_, _, nodes := startThreeNodes(t)
 	if _, _, err := nodes[0].SubscribePattern(nodes[0].sink.id, "key*", 1); err != nil {
 		t.Fatal(err)
 	}
 	if _, _, err := nodes[1].SubscribePattern(nodes[1].sink.id, "key*", 1); err != nil {
 		t.Fatal(err)
 	}
-	keys := keysOf(nodes)
+	keys := ownedKeys(nodes)
 	for _, key := range keys {
 		nodes[0].subscribe(t, key) // a relay does not post to patterns
 	}
 	// The pattern reaches each owner over a different link, so the test waits for all owners.
 	for _, key := range keys {
-		await(t, "the owner of "+key+" has the pattern of both nodes", func() bool {
+		waitFor(t, "the owner of "+key+" has the pattern of both nodes", func() bool {
 			n, err := nodes[2].CountPatterns(t.Context())
 			return n == 1 && err == nil && nodes[2].push(t, key, "", 0).Subscribers == 3
 		})
 	}
 	stored := func(n *node) (count int) {
-		for _, m := range n.sink.of("key*") {
+		for _, m := range n.sink.messages("key*") {
 			if m.Stored() {
 				count++
 			}
@@ -389,47 +390,47 @@ func TestPatternsSeeTheKeysOfAllNodes(t *testing.T) {
 		nodes[2].push(t, key, key, time.Minute)
 	}
 	for _, n := range nodes[:2] {
-		await(t, n.name+" sees all keys by its pattern", func() bool { return stored(n) >= 3 })
+		waitFor(t, n.name+" sees all keys by its pattern", func() bool { return stored(n) >= 3 })
 	}
 	if got := stored(nodes[1]); got != 3 {
 		t.Errorf("the pattern's subscriber was posted %d messages, want 3", got)
 	}
 }
 
-func TestSubscribersGoOnWhenTheOwnerLeaves(t *testing.T) {
+func TestSubscriptionsSurviveLossOfOwner(t *testing.T) {
 	t.Parallel()
-	_, _, nodes := cluster3(t)
-	keys := keysOf(nodes)
+	_, _, nodes := startThreeNodes(t)
+	keys := ownedKeys(nodes)
 	key := keys[2]
 	nodes[0].subscribe(t, key)
 	nodes[1].subscribe(t, key)
 	nodes[0].push(t, key, "1", time.Minute)
 	nodes[2].kill()
-	await(t, "the link is down", func() bool { return !nodes[0].links.To("n3").Up() })
+	waitFor(t, "the link is down", func() bool { return !nodes[0].links.To("n3").Up() })
 	if r := nodes[0].push(t, key, "lost?", time.Minute); !errors.Is(r.Err, message.ErrUnreachable) || !errors.Is(r.Err, message.ErrUnavailable) {
 		t.Fatalf("a push whose owner is gone was answered %+v", r)
 	}
-	nodes[2].registry.gone()
-	await(t, "the ring changes", func() bool { return len(nodes[0].Nodes()) == 2 && len(nodes[1].Nodes()) == 2 })
+	nodes[2].registry.remove()
+	waitFor(t, "the ring changes", func() bool { return len(nodes[0].Nodes()) == 2 && len(nodes[1].Nodes()) == 2 })
 	for i := range 10 {
 		if r := nodes[i%2].push(t, key, fmt.Sprint(i), time.Minute); r.Err != nil {
 			t.Fatal(r.Err)
 		}
 	}
-	nodes[0].sees(t, key, "10123456789")
-	nodes[1].sees(t, key, "10123456789")
+	nodes[0].wantPayloads(t, key, "10123456789")
+	nodes[1].wantPayloads(t, key, "10123456789")
 }
 
-func TestANodeThatLeavesRelaysOn(t *testing.T) {
+func TestNodeKeepsRelayingAfterLeave(t *testing.T) {
 	t.Parallel()
-	_, _, nodes := cluster3(t)
-	key := keysOf(nodes)[2]
+	_, _, nodes := startThreeNodes(t)
+	key := ownedKeys(nodes)[2]
 	nodes[2].subscribe(t, key)
 	nodes[0].push(t, key, "1", time.Minute)
 	if err := nodes[2].Leave(t.Context()); err != nil {
 		t.Fatal(err)
 	}
-	await(t, "the ring changes", func() bool {
+	waitFor(t, "the ring changes", func() bool {
 		return !slices.ContainsFunc(nodes, func(n *node) bool { return len(n.Nodes()) != 2 })
 	})
 	for i := range 3 {
@@ -437,19 +438,19 @@ func TestANodeThatLeavesRelaysOn(t *testing.T) {
 			t.Fatal(r.Err)
 		}
 	}
-	nodes[2].sees(t, key, "1012")
+	nodes[2].wantPayloads(t, key, "1012")
 }
 
 // Until a node learns that another one has joined, both believe that they own the same key.
-func TestTwoOwners(t *testing.T) {
+func TestTwoOwnersKeepMessagesInOrder(t *testing.T) {
 	t.Parallel()
-	b, store := new(board), slow{memory.New(memory.Config{MaxStoredPerKey: 100_000})}
+	b, store := new(fakeRegistry), sharedStore{memory.New(memory.Config{MaxStoredPerKey: 100_000})}
 	nodes := []*node{b.start(t, store, "n1", nil), b.start(t, store, "n2", nil)}
-	await(t, "all links", func() bool { return linked(nodes) })
-	nodes[0].registry.see(false)
-	nodes[1].registry.see(false)
+	waitFor(t, "all links", func() bool { return allLinked(nodes) })
+	nodes[0].registry.setReporting(false)
+	nodes[1].registry.setReporting(false)
 	third := b.start(t, store, "n3", nil)
-	await(t, "the third node is one", third.Joined)
+	waitFor(t, "the third node is one", third.Joined)
 	key := ""
 	for k := 0; key == ""; k++ {
 		if candidate := fmt.Sprint("key", k); third.Owns(candidate) && nodes[0].Owns(candidate) {
@@ -478,16 +479,16 @@ func TestTwoOwners(t *testing.T) {
 		})
 	}
 	pushers.Wait()
-	nodes[0].registry.see(true)
-	nodes[1].registry.see(true)
-	await(t, "all links", func() bool { return linked(nodes) })
+	nodes[0].registry.setReporting(true)
+	nodes[1].registry.setReporting(true)
+	waitFor(t, "all links", func() bool { return allLinked(nodes) })
 	if len(acknowledged) != 300 {
 		t.Errorf("%d pushes were acknowledged, want 300", len(acknowledged))
 	}
 	for _, n := range nodes {
-		await(t, n.name+" sees all", func() bool { return len(n.sink.of(key)) >= len(acknowledged) })
+		waitFor(t, n.name+" sees all", func() bool { return len(n.sink.messages(key)) >= len(acknowledged) })
 		before := int64(0)
-		for _, m := range n.sink.of(key) {
+		for _, m := range n.sink.messages(key) {
 			if m.Mid <= before {
 				t.Fatalf("%s was posted %d after %d", n.name, m.Mid, before)
 			}
@@ -500,18 +501,18 @@ func TestTwoOwners(t *testing.T) {
 
 // A second process with the name of a serving node stands by. It owns no keys and relays, and it
 // takes over when the first one dies.
-func TestAProcessThatStandsByTakesOver(t *testing.T) {
+func TestStandbyProcessTakesOver(t *testing.T) {
 	t.Parallel()
-	b, store := new(board), slow{memory.New(memory.Config{})}
+	b, store := new(fakeRegistry), sharedStore{memory.New(memory.Config{})}
 	first, other := b.start(t, store, "n1", nil), b.start(t, store, "n2", nil)
-	await(t, "both are linked", func() bool { return linked([]*node{first, other}) })
+	waitFor(t, "both are linked", func() bool { return allLinked([]*node{first, other}) })
 	second := b.start(t, store, "n1", nil)
-	await(t, "the process that stands by is linked", func() bool {
+	waitFor(t, "the process that stands by is linked", func() bool {
 		l := second.links.To("n1")
 		return l != nil && l.Up() && second.links.To("n2").Up()
 	})
-	key := keysOf([]*node{first, other})[0]
-	await(t, "the nodes are known to it", func() bool { _, known := second.Owner(key); return known })
+	key := ownedKeys([]*node{first, other})[0]
+	waitFor(t, "the nodes are known to it", func() bool { _, known := second.Owner(key); return known })
 	if second.Joined() || second.Owns(key) {
 		t.Fatal("the process that stands by owns keys")
 	}
@@ -522,22 +523,22 @@ func TestAProcessThatStandsByTakesOver(t *testing.T) {
 			t.Fatal(r.Err)
 		}
 	}
-	second.sees(t, key, "012")
+	second.wantPayloads(t, key, "012")
 	first.kill()
-	first.registry.gone()
-	await(t, "it takes over", second.Joined)
-	await(t, "it is known to", func() bool {
+	first.registry.remove()
+	waitFor(t, "it takes over", second.Joined)
+	waitFor(t, "it is known to", func() bool {
 		r := other.push(t, key, "3", time.Minute)
 		return r.Err == nil
 	})
 	for _, n := range []*node{second, other} {
-		await(t, n.name+" sees all", func() bool { return textOf(n.sink.of(key)) == "0123" })
+		waitFor(t, n.name+" sees all", func() bool { return joinPayloads(n.sink.messages(key)) == "0123" })
 	}
 }
 
 func TestKickReachesAllNodes(t *testing.T) {
 	t.Parallel()
-	_, _, nodes := cluster3(t)
+	_, _, nodes := startThreeNodes(t)
 	for _, n := range nodes {
 		n.subscribe(t, "k")
 	}
@@ -546,13 +547,13 @@ func TestKickReachesAllNodes(t *testing.T) {
 	}
 }
 
-func TestWithoutRelayingSubscribersAreSentToTheOwner(t *testing.T) {
+func TestSubscribersAreRedirectedWithoutRelaying(t *testing.T) {
 	t.Parallel()
-	b, store := new(board), slow{memory.New(memory.Config{})}
+	b, store := new(fakeRegistry), sharedStore{memory.New(memory.Config{})}
 	refuse := func(cfg *cluster.Config) { cfg.Refuse = true }
 	nodes := []*node{b.start(t, store, "n1", refuse), b.start(t, store, "n2", refuse)}
-	await(t, "all links", func() bool { return linked(nodes) })
-	key := keysOf(nodes)[1]
+	waitFor(t, "all links", func() bool { return allLinked(nodes) })
+	key := ownedKeys(nodes)[1]
 	if nodes[0].Near(key) {
 		t.Fatal("a key of another node is near")
 	}
@@ -567,38 +568,38 @@ func TestWithoutRelayingSubscribersAreSentToTheOwner(t *testing.T) {
 
 func asWrongNode(err error, wrong **message.WrongNode) bool { return errors.As(err, wrong) }
 
-// far is a store with random delays, like a store on the network under load.
-type far struct{ *memory.Store }
+// delayedStore is a store with random delays, like a store on the network under load.
+type delayedStore struct{ *memory.Store }
 
-func (s far) pause() { time.Sleep(time.Duration(rand.IntN(3)) * time.Millisecond) }
+func (s delayedStore) delay() { time.Sleep(time.Duration(rand.IntN(3)) * time.Millisecond) }
 
-func (s far) Append(ctx context.Context, entries []channel.Entry) []error {
-	s.pause()
-	defer s.pause()
+func (s delayedStore) Append(ctx context.Context, entries []channel.Entry) []error {
+	s.delay()
+	defer s.delay()
 	return s.Store.Append(ctx, entries)
 }
 
-func (s far) Range(ctx context.Context, key string, from, to int64, reverse bool, limit, maxBytes int) ([]message.Message, error) {
-	s.pause()
-	defer s.pause()
+func (s delayedStore) Range(ctx context.Context, key string, from, to int64, reverse bool, limit, maxBytes int) ([]message.Message, error) {
+	s.delay()
+	defer s.delay()
 	return s.Store.Range(ctx, key, from, to, reverse, limit, maxBytes)
 }
 
-func (s far) Info(ctx context.Context, key string) (channel.Info, error) {
-	s.pause()
-	defer s.pause()
+func (s delayedStore) Info(ctx context.Context, key string) (channel.Info, error) {
+	s.delay()
+	defer s.delay()
 	return s.Store.Info(ctx, key)
 }
 
 // One node has not yet learned that a new node has joined, but a third node, which relays the keys,
 // has.
-func TestARelayOfTwoOwners(t *testing.T) {
+func TestRelayReceivesMessagesOfTwoOwners(t *testing.T) {
 	t.Parallel()
 	// Two owners take turns at most eight times per store_timeout. Pushes may time out in this test.
 	takeTurnsOften := func(cfg *cluster.Config) { cfg.StoreTimeout = time.Second }
-	b, store := new(board), far{memory.New(memory.Config{MaxStoredPerKey: 100_000})}
+	b, store := new(fakeRegistry), delayedStore{memory.New(memory.Config{MaxStoredPerKey: 100_000})}
 	nodes := []*node{b.start(t, store, "n1", takeTurnsOften), b.start(t, store, "n2", takeTurnsOften)}
-	await(t, "all links", func() bool { return linked(nodes) })
+	waitFor(t, "all links", func() bool { return allLinked(nodes) })
 	all := []*node{nodes[0], nodes[1]}
 	// Find keys that move from n1 to n3 when n3 joins.
 	with := ring.New([]ring.Node{{Name: "n1", Weight: 1}, {Name: "n2", Weight: 1}, {Name: "n3", Weight: 1}})
@@ -639,35 +640,35 @@ func TestARelayOfTwoOwners(t *testing.T) {
 	begin(nodes[0])
 	begin(nodes[1])
 	time.Sleep(30 * time.Millisecond)
-	nodes[0].registry.see(false)
+	nodes[0].registry.setReporting(false)
 	third := b.start(t, store, "n3", takeTurnsOften)
 	all = append(all, third)
-	await(t, "two nodes know the third", func() bool { return third.Joined() && len(nodes[1].Nodes()) == 3 })
+	waitFor(t, "two nodes know the third", func() bool { return third.Joined() && len(nodes[1].Nodes()) == 3 })
 	begin(third)
 	time.Sleep(100 * time.Millisecond)
-	nodes[0].registry.see(true)
-	await(t, "all links", func() bool { return linked(all) })
+	nodes[0].registry.setReporting(true)
+	waitFor(t, "all links", func() bool { return allLinked(all) })
 	time.Sleep(30 * time.Millisecond)
 	stop()
 	pushers.Wait()
 	for _, key := range keys {
 		var last message.Receipt
-		await(t, "a last push is acknowledged", func() bool {
+		waitFor(t, "a last push is acknowledged", func() bool {
 			last = third.push(t, key, "last", time.Minute)
 			return last.Err == nil
 		})
 		for _, n := range nodes {
-			await(t, n.name+" sees the last", func() bool {
-				got := n.sink.of(key)
+			waitFor(t, n.name+" sees the last", func() bool {
+				got := n.sink.messages(key)
 				return len(got) > 0 && got[len(got)-1].Mid >= last.Mid
 			})
 			seen := map[int64]bool{}
-			for _, m := range n.sink.of(key) {
+			for _, m := range n.sink.messages(key) {
 				seen[m.Mid] = true
 			}
-			for mid, text := range acknowledged[key] {
-				if !seen[mid] {
-					t.Errorf("%s was not posted %s of %s, %d", n.name, text, key, mid)
+			for id, text := range acknowledged[key] {
+				if !seen[id] {
+					t.Errorf("%s was not posted %s of %s, %d", n.name, text, key, id)
 				}
 			}
 		}

@@ -23,17 +23,17 @@ func (g Gateway) Furthest() int64 {
 // Near is like Cluster.Near, but returns false if the subscribers of key belong to a comet process
 // of gopush-cluster.
 func (g Gateway) Near(key string) bool {
-	return !g.view.Load().atLegacy(key) && g.Cluster.Near(key)
+	return !g.view.Load().belongsToComet(key) && g.Cluster.Near(key)
 }
 
 // Approach is like Cluster.Approach, but returns a *message.WrongNode if the subscribers of key
 // belong to a comet process of gopush-cluster.
 func (g Gateway) Approach(ctx context.Context, key string) error {
-	g.awaitPlace(ctx)
+	g.awaitRoutable(ctx)
 	v := g.view.Load()
-	if v.atLegacy(key) {
-		home, _ := find(v.nodes, v.home(key))
-		return &message.WrongNode{Key: key, TCP: first(home.TCP), Admin: first(home.Admin)}
+	if v.belongsToComet(key) {
+		home, _ := findNode(v.nodes, v.subscriberNode(key))
+		return &message.WrongNode{Key: key, TCP: firstAddr(home.TCP), Admin: firstAddr(home.Admin)}
 	}
 	return g.Cluster.Approach(ctx, key)
 }

@@ -13,25 +13,25 @@ type Answer func(ctx context.Context, query string) ([]string, error)
 
 // Inform registers the function that answers other nodes' queries about topic. It must be called
 // before Run.
-func (c *Cluster) Inform(topic string, answer Answer) { c.answers[topic] = answer }
+func (c *Cluster) Inform(topic string, answer Answer) { c.inquiryHandlers[topic] = answer }
 
 // Inquire sends a query about topic to the named node, or to all other nodes if the name is empty.
 // It waits until the nodes answer or ctx ends. Each answer is passed to the callback "answered",
 // one call at a time. Inquire returns the names of the nodes that did not answer or whose answer
 // the callback rejected with an error.
-func (c *Cluster) Inquire(ctx context.Context, node, topic, query string, answered func([]string) error) (missing []string) {
+func (c *Cluster) Inquire(ctx context.Context, node, topic, query string, onAnswer func([]string) error) (missing []string) {
 	var mu sync.Mutex
-	var asking sync.WaitGroup
+	var wg sync.WaitGroup
 	for _, l := range c.links.All() {
 		if l.Name() == c.cfg.Self().Name || node != "" && l.Name() != node {
 			continue
 		}
-		asking.Go(func() {
+		wg.Go(func() {
 			texts, err := l.Inquire(ctx, topic, query)
 			mu.Lock()
 			defer mu.Unlock()
 			if err == nil {
-				err = answered(texts)
+				err = onAnswer(texts)
 			}
 			if err != nil {
 				c.cfg.Log.Debug("a node does not answer an operator", "node", l.Name(), "topic", topic, "err", err)
@@ -39,14 +39,14 @@ func (c *Cluster) Inquire(ctx context.Context, node, topic, query string, answer
 			}
 		})
 	}
-	asking.Wait()
+	wg.Wait()
 	slices.Sort(missing)
 	return missing
 }
 
 // Inquire implements link.Keys.
-func (o own) Inquire(ctx context.Context, topic, query string) ([]string, error) {
-	answer := o.cluster.answers[topic]
+func (o localKeys) Inquire(ctx context.Context, topic, query string) ([]string, error) {
+	answer := o.cluster.inquiryHandlers[topic]
 	if answer == nil {
 		return nil, fmt.Errorf("this version does not know the topic %q", topic)
 	}

@@ -12,16 +12,16 @@ import (
 
 // Stats holds the cluster's counters. It is safe for concurrent use.
 type Stats struct {
-	RingChanges atomic.Int64 // how often the nodes changed
-	Strays      atomic.Int64 // keys that this node appended to without owning them
+	RingChanges   atomic.Int64 // how often the nodes changed
+	ForeignWrites atomic.Int64 // keys that this node appended to without owning them
 	// keys in Strays whose owner was not notified because the queue was full
-	StraysLost atomic.Int64
-	Relays     atomic.Int64 // keys that are relayed now
+	ForeignWritesUnreported atomic.Int64
+	Relays                  atomic.Int64 // keys that are relayed now
 	// repeated requests for a key's messages, after a change of owner or link
 	Refollowed atomic.Int64
 	Refused    atomic.Int64 // requests for a key's messages that the owner refused
 
-	lag lags
+	lag lagStats
 }
 
 // Register registers the cluster's metrics with reg.
@@ -39,27 +39,27 @@ func (c *Cluster) Register(reg prometheus.Registerer) {
 		reg.MustRegister(prometheus.NewGaugeFunc(prometheus.GaugeOpts{Name: name, Help: help}, value))
 	}
 	counter("gopush_cluster_ring_changes_total", "Changes of the cluster's hash ring: a node joined, left or changed its weight.", &c.Stats.RingChanges)
-	counter("gopush_cluster_stale_forwards_total", "Keys for which this node stored messages although another node owned the key. This node then notifies the owner.", &c.Stats.Strays)
-	counter("gopush_cluster_stale_forwards_untold_total", "Keys in gopush_cluster_stale_forwards_total whose owner was not notified, because the queue of notifications was full.", &c.Stats.StraysLost)
+	counter("gopush_cluster_stale_forwards_total", "Keys for which this node stored messages although another node owned the key. This node then notifies the owner.", &c.Stats.ForeignWrites)
+	counter("gopush_cluster_stale_forwards_untold_total", "Keys in gopush_cluster_stale_forwards_total whose owner was not notified, because the queue of notifications was full.", &c.Stats.ForeignWritesUnreported)
 	counter("gopush_cluster_refollows_total", "Times this node subscribed again to a relayed key, at a new owner or over a new link.", &c.Stats.Refollowed)
 	counter("gopush_cluster_follows_refused_total", "Times the owner of a key refused this node's request to receive the key's messages for its subscribers.", &c.Stats.Refused)
 	gauge("gopush_cluster_nodes", "Nodes in the cluster's hash ring, as this node sees it.", func() float64 { return float64(len(c.Nodes())) })
-	gauge("gopush_cluster_owned_ratio", "Share of all keys that this node owns, 0 to 1.", c.share)
+	gauge("gopush_cluster_owned_ratio", "Share of all keys that this node owns, 0 to 1.", c.ownedShare)
 	gauge("gopush_cluster_registry_healthy", "1 while the registry can be reached, else 0.", func() float64 { return oneIf(c.Healthy() == nil) })
-	gauge("gopush_cluster_links_up", "Working links from this node to other nodes. In a healthy cluster, this is gopush_cluster_nodes - 1.", c.linksUp)
+	gauge("gopush_cluster_links_up", "Working links from this node to other nodes. In a healthy cluster, this is gopush_cluster_nodes - 1.", c.countLinksUp)
 	gauge("gopush_cluster_relays", "Keys that other nodes own and whose messages this node relays to its own subscribers.", func() float64 { return float64(c.Stats.Relays.Load()) })
 	gauge("gopush_cluster_relays_catching_up", "Relayed keys whose missed messages are being read from the store.", func() float64 { return float64(c.hub.Stats.CatchingUp.Load()) })
 }
 
-func oneIf(is bool) float64 {
-	if is {
+func oneIf(cond bool) float64 {
+	if cond {
 		return 1
 	}
 	return 0
 }
 
-// share returns the fraction of all keys that this node owns.
-func (c *Cluster) share() float64 {
+// ownedShare returns the fraction of all keys that this node owns.
+func (c *Cluster) ownedShare() float64 {
 	v := c.view.Load()
 	if v.self == "" {
 		return 0
@@ -67,18 +67,18 @@ func (c *Cluster) share() float64 {
 	return v.ring.Shares()[v.self]
 }
 
-func (c *Cluster) linksUp() (up float64) {
+func (c *Cluster) countLinksUp() (up float64) {
 	for _, l := range c.view.Load().links {
 		up += oneIf(l.Up())
 	}
 	return up
 }
 
-// lagFor is how long the largest lag of a node is remembered.
-const lagFor = 10 * time.Second
+// lagWindow is how long the largest lag of a node is remembered.
+const lagWindow = 10 * time.Second
 
-// lags records the delays of relayed messages.
-type lags struct {
+// lagStats records the delays of relayed messages.
+type lagStats struct {
 	seconds prometheus.Histogram // nil until Register is called
 
 	mu    sync.Mutex
@@ -90,16 +90,16 @@ type worstLag struct {
 	when time.Time
 }
 
-// came records the delay of a relayed message. The arguments are the name of the sending node, the
-// message ID, and the time of arrival.
-func (s *lags) came(name string, mid int64, now time.Time) {
-	lag := max(0, now.Sub(message.MidTime(mid)))
+// record records the delay of a relayed message. The arguments are the name of the sending node,
+// the message ID, and the time of arrival.
+func (s *lagStats) record(name string, id int64, now time.Time) {
+	lag := max(0, now.Sub(message.MidTime(id)))
 	if s.seconds != nil {
 		s.seconds.Observe(lag.Seconds())
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if w := s.worst[name]; lag >= w.lag || now.Sub(w.when) > lagFor {
+	if w := s.worst[name]; lag >= w.lag || now.Sub(w.when) > lagWindow {
 		if s.worst == nil {
 			s.worst = map[string]worstLag{}
 		}
@@ -112,7 +112,7 @@ func (c *Cluster) Lag(name string) time.Duration {
 	s := &c.Stats.lag
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if w := s.worst[name]; time.Since(w.when) <= lagFor {
+	if w := s.worst[name]; time.Since(w.when) <= lagWindow {
 		return w.lag
 	}
 	return 0

@@ -7,9 +7,9 @@ import (
 	"gopush/internal/cluster/link"
 )
 
-// patterns holds the patterns that have local subscribers. This node follows each of them at all
+// patternSet holds the patterns that have local subscribers. This node follows each of them at all
 // other nodes, which means that those nodes send it the matching messages.
-type patterns struct {
+type patternSet struct {
 	mu       sync.Mutex
 	followed map[string]*followedPattern // guarded by mu
 }
@@ -23,18 +23,18 @@ func (c *Cluster) SubscribePattern(sink channel.SinkID, pattern string, spare ui
 	if ch, ref, err = c.hub.SubscribePattern(sink, pattern, spare); err != nil {
 		return nil, 0, err
 	}
-	c.pattern.mu.Lock()
-	defer c.pattern.mu.Unlock()
-	p := c.pattern.followed[pattern]
+	c.patterns.mu.Lock()
+	defer c.patterns.mu.Unlock()
+	p := c.patterns.followed[pattern]
 	if p == nil {
 		p = new(followedPattern)
-		c.pattern.followed[pattern] = p
+		c.patterns.followed[pattern] = p
 		for _, l := range c.view.Load().links {
 			l.FollowPattern(pattern)
 		}
 	}
 	p.subscribers++
-	c.countPattern(pattern, p)
+	c.sendPatternCount(pattern, p)
 	return ch, ref, nil
 }
 
@@ -43,42 +43,42 @@ func (c *Cluster) SubscribePattern(sink channel.SinkID, pattern string, spare ui
 func (c *Cluster) UnsubscribePattern(sink channel.SinkID, ch *channel.Channel) {
 	pattern := ch.Key()
 	c.hub.UnsubscribePattern(sink, ch)
-	c.pattern.mu.Lock()
-	defer c.pattern.mu.Unlock()
-	p := c.pattern.followed[pattern]
+	c.patterns.mu.Lock()
+	defer c.patterns.mu.Unlock()
+	p := c.patterns.followed[pattern]
 	if p.subscribers--; p.subscribers > 0 {
-		c.countPattern(pattern, p)
+		c.sendPatternCount(pattern, p)
 		return
 	}
-	delete(c.pattern.followed, pattern)
+	delete(c.patterns.followed, pattern)
 	for _, l := range c.view.Load().links {
 		l.UnfollowPattern(pattern)
 	}
 }
 
-func (c *Cluster) countPattern(pattern string, p *followedPattern) {
+func (c *Cluster) sendPatternCount(pattern string, p *followedPattern) {
 	for _, l := range c.view.Load().links {
-		l.CountPattern(pattern, p.subscribers)
+		l.SetPatternSubscriberCount(pattern, p.subscribers)
 	}
 }
 
 // followPatterns follows all patterns over a link that has just come up.
 func (c *Cluster) followPatterns(l *link.Link) {
-	c.pattern.mu.Lock()
-	defer c.pattern.mu.Unlock()
-	for pattern, p := range c.pattern.followed {
+	c.patterns.mu.Lock()
+	defer c.patterns.mu.Unlock()
+	for pattern, p := range c.patterns.followed {
 		l.FollowPattern(pattern)
-		l.CountPattern(pattern, p.subscribers)
+		l.SetPatternSubscriberCount(pattern, p.subscribers)
 	}
 }
 
 // followPattern follows pattern again at the named node.
 func (c *Cluster) followPattern(name, pattern string) {
-	c.pattern.mu.Lock()
-	defer c.pattern.mu.Unlock()
-	l, p := c.view.Load().links[name], c.pattern.followed[pattern]
+	c.patterns.mu.Lock()
+	defer c.patterns.mu.Unlock()
+	l, p := c.view.Load().links[name], c.patterns.followed[pattern]
 	if l != nil && p != nil {
 		l.FollowPattern(pattern)
-		l.CountPattern(pattern, p.subscribers)
+		l.SetPatternSubscriberCount(pattern, p.subscribers)
 	}
 }

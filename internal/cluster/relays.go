@@ -16,13 +16,13 @@ import (
 //	want ─> asked ─ Handler.Followed ─> live ─ link down, dropped, new owner ─> asked again
 
 const (
-	relayShards = 64
-	linger      = 10 * time.Second // how long a relay without listeners is kept
-	followAgain = time.Second      // delay before a refused follow is retried
+	relayShards      = 64
+	relayIdleTimeout = 10 * time.Second // how long a relay without listeners is kept
+	followRetryDelay = time.Second      // delay before a refused follow is retried
 )
 
-// relays holds all relays of a node, sharded by key.
-type relays struct {
+// relayTable holds all relays of a node, sharded by key.
+type relayTable struct {
 	seed   maphash.Seed
 	shards [relayShards]relayShard
 }
@@ -37,23 +37,23 @@ type relay struct {
 	owner string // the node at which the key is followed; "" if none
 	live  bool   // the owner is sending the key's messages
 	// closed when the owner confirms or the request fails; nil if no goroutine waits
-	ready chan struct{}
-	since time.Time // when the relay was last used without listeners; zero while it has listeners
+	ready     chan struct{}
+	idleSince time.Time // when the relay was last used without listeners; zero while it has listeners
 }
 
-func (rs *relays) init() {
+func (rs *relayTable) init() {
 	rs.seed = maphash.MakeSeed()
 	for i := range rs.shards {
 		rs.shards[i].keys = map[string]*relay{}
 	}
 }
 
-func (rs *relays) of(key string) *relayShard {
+func (rs *relayTable) shard(key string) *relayShard {
 	return &rs.shards[maphash.String(rs.seed, key)%relayShards]
 }
 
 // each calls f for every relay, with the lock of the relay's shard held.
-func (rs *relays) each(f func(s *relayShard, key string, r *relay)) {
+func (rs *relayTable) each(f func(s *relayShard, key string, r *relay)) {
 	for i := range rs.shards {
 		s := &rs.shards[i]
 		s.mu.Lock()
@@ -64,26 +64,26 @@ func (rs *relays) each(f func(s *relayShard, key string, r *relay)) {
 	}
 }
 
-// settled wakes the goroutines that wait for the owner to confirm the relay, whether or not the
+// wakeWaiters wakes the goroutines that wait for the owner to confirm the relay, whether or not the
 // owner has done so.
-func (r *relay) settled() {
+func (r *relay) wakeWaiters() {
 	if r.ready != nil {
 		close(r.ready)
 		r.ready = nil
 	}
 }
 
-// want starts or updates the relay of a key that another node owns. It returns a channel that is
-// closed when the owner has confirmed the relay or the request has failed. It returns nil if there
-// is nothing to wait for.
-func (c *Cluster) want(key string) <-chan struct{} {
-	s := c.relays.of(key)
+// ensureRelay starts or updates the relay of a key that another node owns. It returns a channel
+// that is closed when the owner has confirmed the relay or the request has failed. It returns nil
+// if there is nothing to wait for.
+func (c *Cluster) ensureRelay(key string) <-chan struct{} {
+	s := c.relays.shard(key)
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	r, v := s.keys[key], c.view.Load()
 	if v.owns(key) { // the owner has changed since the caller checked
 		if r != nil {
-			c.end(v, s, key, r)
+			c.removeRelay(v, s, key, r)
 		}
 		return nil
 	}
@@ -92,16 +92,16 @@ func (c *Cluster) want(key string) <-chan struct{} {
 		s.keys[key] = r
 		c.Stats.Relays.Add(1)
 	}
-	r.since = time.Time{}
+	r.idleSince = time.Time{}
 	subscribers, listeners := c.hub.Listening(key)
 	if listeners == 0 {
-		r.since = time.Now()
+		r.idleSince = time.Now()
 	}
 	l := v.links[v.owner(key)]
 	if owner := v.owner(key); r.owner != owner {
-		c.ask(r, key, owner, l)
+		c.sendFollow(r, key, owner, l)
 	} else if r.live && l != nil {
-		l.Count(key, subscribers)
+		l.SetSubscriberCount(key, subscribers)
 	}
 	if r.live || l == nil || !l.Up() {
 		return nil
@@ -112,9 +112,9 @@ func (c *Cluster) want(key string) <-chan struct{} {
 	return r.ready
 }
 
-// ask requests the messages of key from the given owner, over the link l. If l is nil or down, the
-// request is sent when the link comes up. The caller must hold the shard's lock.
-func (c *Cluster) ask(r *relay, key, owner string, l *link.Link) {
+// sendFollow requests the messages of key from the given owner, over the link l. If l is nil or
+// down, the request is sent when the link comes up. The caller must hold the shard's lock.
+func (c *Cluster) sendFollow(r *relay, key, owner string, l *link.Link) {
 	if r.owner != "" {
 		c.Stats.Refollowed.Add(1)
 		if old := c.view.Load().links[r.owner]; old != nil && r.owner != owner {
@@ -122,90 +122,91 @@ func (c *Cluster) ask(r *relay, key, owner string, l *link.Link) {
 		}
 	}
 	r.owner, r.live = owner, false
-	released := c.hub.Relay(key)
+	lastEmitted := c.hub.Relay(key)
 	if l != nil && l.Up() {
-		l.Follow(key, released)
+		l.Follow(key, lastEmitted)
 	} else {
-		r.settled()
+		r.wakeWaiters()
 	}
 }
 
-// follow starts or updates the relay of each given key, unless this node owns the key.
-func (c *Cluster) follow(keys []string) {
+// relayKeys starts or updates the relay of each given key, unless this node owns the key.
+func (c *Cluster) relayKeys(keys []string) {
 	for _, key := range keys {
 		if !c.Owns(key) {
-			c.want(key)
+			c.ensureRelay(key)
 		}
 	}
 }
 
-// followAll repeats the request for messages for every relayed key that the peer of l owns. It is
+// refollowAll repeats the request for messages for every relayed key that the peer of l owns. It is
 // called when the link has come up.
-func (c *Cluster) followAll(l *link.Link) {
+func (c *Cluster) refollowAll(l *link.Link) {
 	name := l.Name()
 	c.relays.each(func(_ *relayShard, key string, r *relay) {
 		if r.owner == name {
-			c.ask(r, key, name, l)
+			c.sendFollow(r, key, name, l)
 		}
 	})
 }
 
-// unfed records that the named node no longer sends the messages of any relayed key. It is called
-// when the link to that node goes down.
-func (c *Cluster) unfed(name string) {
+// markRelaysDown records that the named node no longer sends the messages of any relayed key. It is
+// called when the link to that node goes down.
+func (c *Cluster) markRelaysDown(name string) {
 	c.relays.each(func(_ *relayShard, _ string, r *relay) {
 		if r.owner == name {
 			r.live = false
-			r.settled()
+			r.wakeWaiters()
 		}
 	})
 }
 
-// forgetOwned ends the relays of keys that this node owns now.
-func (c *Cluster) forgetOwned() {
+// removeOwnedRelays ends the relays of keys that this node owns now.
+func (c *Cluster) removeOwnedRelays() {
 	v := c.view.Load()
 	c.relays.each(func(s *relayShard, key string, r *relay) {
 		if v.owns(key) {
-			c.end(v, s, key, r)
+			c.removeRelay(v, s, key, r)
 		}
 	})
 }
 
-// end removes a relay. The caller must hold the shard's lock.
-func (c *Cluster) end(v *view, s *relayShard, key string, r *relay) {
+// removeRelay removes a relay. The caller must hold the shard's lock.
+func (c *Cluster) removeRelay(v *view, s *relayShard, key string, r *relay) {
 	if l := v.links[r.owner]; l != nil {
 		l.Unfollow(key)
 	}
-	r.settled()
+	r.wakeWaiters()
 	delete(s.keys, key)
 	c.Stats.Relays.Add(-1)
 }
 
-// endRelays periodically removes relays that have had no listeners for longer than linger. It runs
-// until ctx ends.
-func (c *Cluster) endRelays(ctx context.Context) {
-	tick := time.NewTicker(linger / 4)
+// removeIdleRelays periodically removes relays that have had no listeners for longer than linger.
+// It runs until ctx ends.
+func (c *Cluster) removeIdleRelays(ctx context.Context) {
+	tick := time.NewTicker(relayIdleTimeout / 4)
 	defer tick.Stop()
 	for {
 		select {
 		case <-ctx.Done():
 			return
 		case now := <-tick.C:
-			c.forgetStrays(now)
+			c.expireForeignWrites(now)
 			v := c.view.Load()
 			c.relays.each(func(s *relayShard, key string, r *relay) {
-				if !r.since.IsZero() && now.Sub(r.since) > linger && c.hub.Unrelay(key) {
-					c.end(v, s, key, r)
+				if !r.idleSince.IsZero() && now.Sub(r.idleSince) > relayIdleTimeout && c.hub.Unrelay(key) {
+					c.removeRelay(v, s, key, r)
 				}
 			})
 		}
 	}
 }
 
-// followed handles the named node's confirmation of a relay. The argument "released" is the last
-// message ID that the node had emitted for key. The node will send all messages with a higher ID.
-func (c *Cluster) followed(name, key string, released int64) {
-	s := c.relays.of(key)
+// handleFollowed handles the named node's confirmation of a relay. The argument "released" is the
+// last message ID that the node had emitted for key. The node will send all messages with a higher
+// ID.
+func (c *Cluster) handleFollowed(name, key string, lastEmitted int64) {
+	s := c.relays.shard(key)
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	r := s.keys[key]
@@ -213,34 +214,35 @@ func (c *Cluster) followed(name, key string, released int64) {
 		return
 	}
 	r.live = true
-	c.hub.Followed(key, released)
-	r.settled()
+	c.hub.Followed(key, lastEmitted)
+	r.wakeWaiters()
 	if l := c.view.Load().links[name]; l != nil {
 		if subscribers, _ := c.hub.Listening(key); subscribers > 0 {
-			l.Count(key, subscribers)
+			l.SetSubscriberCount(key, subscribers)
 		}
 	}
 }
 
-// dropped follows key again after the named node has stopped sending its messages.
-func (c *Cluster) dropped(name, key string) {
-	s := c.relays.of(key)
+// handleDropped follows key again after the named node has stopped sending its messages.
+func (c *Cluster) handleDropped(name, key string) {
+	s := c.relays.shard(key)
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if r := s.keys[key]; r != nil && r.owner == name {
-		c.ask(r, key, name, c.view.Load().links[name])
+		c.sendFollow(r, key, name, c.view.Load().links[name])
 	}
 }
 
-// refused handles the named node's refusal to send the messages of key, and schedules a retry.
-func (c *Cluster) refused(name, key string) {
+// handleRefused handles the named node's refusal to send the messages of key, and schedules a
+// retry.
+func (c *Cluster) handleRefused(name, key string) {
 	c.Stats.Refused.Add(1)
-	s := c.relays.of(key)
+	s := c.relays.shard(key)
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if r := s.keys[key]; r != nil && r.owner == name {
 		r.live = false
-		r.settled()
-		time.AfterFunc(followAgain, func() { c.dropped(name, key) })
+		r.wakeWaiters()
+		time.AfterFunc(followRetryDelay, func() { c.handleDropped(name, key) })
 	}
 }

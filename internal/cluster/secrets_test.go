@@ -26,16 +26,16 @@ func keepJoined(t *testing.T, n *node) {
 
 // Every node of a running cluster gets a different secret, so that all refuse each other. One node
 // must continue to serve without interruption.
-func TestOneNodeServesOnWhenAllSecretsDiffer(t *testing.T) {
+func TestOneNodeKeepsServingWhenAllSecretsDiffer(t *testing.T) {
 	t.Parallel()
-	b, store, log := new(board), slow{memory.New(memory.Config{})}, new(said)
+	b, store, log := new(fakeRegistry), sharedStore{memory.New(memory.Config{})}, new(logBuffer)
 	var nodes []*node
 	for _, name := range []string{"n1", "n2", "n3"} {
-		nodes = append(nodes, b.start(t, store, name, saying(log, nil)))
+		nodes = append(nodes, b.start(t, store, name, withLog(log, nil)))
 	}
-	await(t, "all links", func() bool { return linked(nodes) })
+	waitFor(t, "all links", func() bool { return allLinked(nodes) })
 	first, others := nodes[0], nodes[1:]
-	key := keysOf(nodes)[0]
+	key := ownedKeys(nodes)[0]
 	for _, n := range nodes {
 		keepJoined(t, n)
 		n.links.SetSecrets([]byte("secret of "+n.name), nil)
@@ -46,10 +46,10 @@ func TestOneNodeServesOnWhenAllSecretsDiffer(t *testing.T) {
 			t.Fatalf("%s owns keys: %v, push: %v", first.name, first.Joined(), r.Err)
 		}
 	}
-	await(t, "the others own no keys and say why", func() bool {
+	waitFor(t, "the others own no keys and say why", func() bool {
 		serves()
 		for _, n := range others {
-			if why := n.Outside(); n.Joined() || why == nil || !strings.Contains(why.Error(), "set the same cluster.secret on all nodes") {
+			if reason := n.Outside(); n.Joined() || reason == nil || !strings.Contains(reason.Error(), "set the same cluster.secret on all nodes") {
 				return false
 			}
 		}
@@ -61,5 +61,5 @@ func TestOneNodeServesOnWhenAllSecretsDiffer(t *testing.T) {
 	for _, n := range nodes {
 		n.links.SetSecrets([]byte("one secret"), nil)
 	}
-	await(t, "all own keys again", func() bool { return linked(nodes) && first.Joined() && others[0].Joined() && others[1].Joined() })
+	waitFor(t, "all own keys again", func() bool { return allLinked(nodes) && first.Joined() && others[0].Joined() && others[1].Joined() })
 }

@@ -19,15 +19,15 @@ func (c *Cluster) Near(key string) bool {
 	if c.cfg.Refuse {
 		return false
 	}
-	s := c.relays.of(key)
+	s := c.relays.shard(key)
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	r := s.keys[key]
 	if r == nil || !r.live || r.owner != v.owner(key) {
 		return false
 	}
-	if !r.since.IsZero() {
-		r.since = time.Now() // keep the relay until the connection has subscribed
+	if !r.idleSince.IsZero() {
+		r.idleSince = time.Now() // keep the relay until the connection has subscribed
 	}
 	return true
 }
@@ -41,34 +41,34 @@ func (c *Cluster) Approach(ctx context.Context, key string) error {
 		return c.hub.Load(ctx, key)
 	}
 	if c.cfg.Refuse {
-		return c.wrongNode(key)
+		return c.wrongNodeError(key)
 	}
-	if ready := c.want(key); ready != nil {
+	if ready := c.ensureRelay(key); ready != nil {
 		select {
 		case <-ready:
 		case <-ctx.Done():
 			// The owner has not confirmed the relay in time, so start from the last stored message.
 			// All future messages have higher IDs, no matter when the owner starts to send them.
-			after, cancel := context.WithTimeout(context.WithoutCancel(ctx), c.cfg.StoreTimeout)
+			loadCtx, cancel := context.WithTimeout(context.WithoutCancel(ctx), c.cfg.StoreTimeout)
 			defer cancel()
-			return cmp.Or(c.hub.Load(after, key), ctx.Err())
+			return cmp.Or(c.hub.Load(loadCtx, key), ctx.Err())
 		}
 	}
 	return c.hub.Load(ctx, key)
 }
 
-// wrongNode returns an error that names the gopush node that owns key. It never names a comet
+// wrongNodeError returns an error that names the gopush node that owns key. It never names a comet
 // process of gopush-cluster, because those do not support all protocols.
-func (c *Cluster) wrongNode(key string) error {
+func (c *Cluster) wrongNodeError(key string) error {
 	v := c.view.Load()
-	owner, ok := find(v.peers, v.owner(key))
+	owner, ok := findNode(v.peers, v.owner(key))
 	if !ok {
-		return errAlone
+		return errNoNodes
 	}
-	return &message.WrongNode{Key: key, TCP: first(owner.TCP), Admin: first(owner.Admin)}
+	return &message.WrongNode{Key: key, TCP: firstAddr(owner.TCP), Admin: firstAddr(owner.Admin)}
 }
 
-func first(addrs []string) string {
+func firstAddr(addrs []string) string {
 	if len(addrs) == 0 {
 		return ""
 	}
@@ -76,25 +76,25 @@ func first(addrs []string) string {
 }
 
 // Subscribe calls channel.Hub.Subscribe, and relays key if another node owns it.
-func (c *Cluster) Subscribe(sink channel.SinkID, key string, spare uint32) (ch *channel.Channel, ref uint32, barrier int64, err error) {
-	ch, ref, barrier, err = c.hub.Subscribe(sink, key, spare)
+func (c *Cluster) Subscribe(sink channel.SinkID, key string, spare uint32) (ch *channel.Channel, ref uint32, startID int64, err error) {
+	ch, ref, startID, err = c.hub.Subscribe(sink, key, spare)
 	if err == nil && !c.Owns(key) {
-		c.want(key)
+		c.ensureRelay(key)
 	}
-	return ch, ref, barrier, err
+	return ch, ref, startID, err
 }
 
 // Unsubscribe calls channel.Hub.Unsubscribe and updates the key's relay.
 func (c *Cluster) Unsubscribe(sink channel.SinkID, ch *channel.Channel) {
 	c.hub.Unsubscribe(sink, ch)
-	c.unlistened(ch.Key())
+	c.updateRelay(ch.Key())
 }
 
 // Follow calls channel.Hub.Follow, and relays key if another node owns it.
 func (c *Cluster) Follow(sink channel.SinkID, key string, spare uint32) (ch *channel.Channel, ref uint32, last int64, known bool, err error) {
 	ch, ref, last, known, err = c.hub.Follow(sink, key, spare)
 	if err == nil && !c.Owns(key) {
-		c.want(key)
+		c.ensureRelay(key)
 	}
 	return ch, ref, last, known, err
 }
@@ -102,19 +102,19 @@ func (c *Cluster) Follow(sink channel.SinkID, key string, spare uint32) (ch *cha
 // Unfollow calls channel.Hub.Unfollow and updates the key's relay.
 func (c *Cluster) Unfollow(sink channel.SinkID, ch *channel.Channel) {
 	c.hub.Unfollow(sink, ch)
-	c.unlistened(ch.Key())
+	c.updateRelay(ch.Key())
 }
 
-// unlistened updates the relay of key after a listener has left.
-func (c *Cluster) unlistened(key string) {
+// updateRelay updates the relay of key after a listener has left.
+func (c *Cluster) updateRelay(key string) {
 	if !c.Owns(key) {
-		c.want(key)
+		c.ensureRelay(key)
 	}
 }
 
 // Resume calls channel.Hub.Resume.
-func (c *Cluster) Resume(ctx context.Context, key string, mid int64, first bool) (channel.Page, error) {
-	return c.hub.Resume(ctx, key, mid, first)
+func (c *Cluster) Resume(ctx context.Context, key string, id int64, first bool) (channel.Page, error) {
+	return c.hub.Resume(ctx, key, id, first)
 }
 
 // Attach calls channel.Hub.Attach.

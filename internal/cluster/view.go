@@ -17,22 +17,23 @@ import (
 // It is needed because comet processes cannot order or store messages for gopush. Without comet
 // processes, the two rings are the same.
 type view struct {
-	nodes []Node                // all registered nodes, including comet processes
-	homes *ring.Ring            // ring of all registered nodes; nil if no node is known
-	peers []Node                // the gopush nodes
-	ring  *ring.Ring            // ring of the gopush nodes; nil if none is known
-	self  string                // this node's name if it is in the ring, otherwise ""
-	links map[string]*link.Link // links to the other gopush nodes, by name
+	nodes    []Node                // all registered nodes, including comet processes
+	fullRing *ring.Ring            // ring of all registered nodes; nil if no node is known
+	peers    []Node                // the gopush nodes
+	ring     *ring.Ring            // ring of the gopush nodes; nil if none is known
+	self     string                // this node's name if it is in the ring, otherwise ""
+	links    map[string]*link.Link // links to the other gopush nodes, by name
 }
 
 // owner returns the name of the gopush node that orders and stores the messages of key, or "" if no
 // node is known.
-func (v *view) owner(key string) string { return ownerIn(v.ring, key) }
+func (v *view) owner(key string) string { return ringOwner(v.ring, key) }
 
-// home returns the name of the node that subscribers of key belong to, or "" if no node is known.
-func (v *view) home(key string) string { return ownerIn(v.homes, key) }
+// subscriberNode returns the name of the node that subscribers of key belong to, or "" if no node
+// is known.
+func (v *view) subscriberNode(key string) string { return ringOwner(v.fullRing, key) }
 
-func ownerIn(r *ring.Ring, key string) string {
+func ringOwner(r *ring.Ring, key string) string {
 	if r == nil {
 		return ""
 	}
@@ -51,17 +52,17 @@ func (c *Cluster) Nodes() []Node { return c.view.Load().nodes }
 
 // Ring returns the ring that assigns the subscribers of each key to a node, or nil if no node is
 // known.
-func (c *Cluster) Ring() *ring.Ring { return c.view.Load().homes }
+func (c *Cluster) Ring() *ring.Ring { return c.view.Load().fullRing }
 
 // Owner returns the node that subscribers of key belong to, or false if no node is known. If the
 // cluster has only gopush nodes, that node also orders and stores the key's messages.
 func (c *Cluster) Owner(key string) (Node, bool) {
 	v := c.view.Load()
-	return find(v.nodes, v.home(key))
+	return findNode(v.nodes, v.subscriberNode(key))
 }
 
-// find returns the node of that name, and false if there is none.
-func find(nodes []Node, name string) (Node, bool) {
+// findNode returns the node of that name, and false if there is none.
+func findNode(nodes []Node, name string) (Node, bool) {
 	i := slices.IndexFunc(nodes, func(n Node) bool { return n.Name == name })
 	if i < 0 {
 		return Node{}, false
@@ -70,56 +71,56 @@ func find(nodes []Node, name string) (Node, bool) {
 }
 
 // Owning returns a channel that is closed when this node first owns keys.
-func (c *Cluster) Owning() <-chan struct{} { return c.owning }
+func (c *Cluster) Owning() <-chan struct{} { return c.firstOwned }
 
-func (c *Cluster) tellOwning(v *view) {
+func (c *Cluster) signalFirstOwned(v *view) {
 	select {
-	case <-c.owning:
+	case <-c.firstOwned:
 	default:
 		if v.self != "" {
-			close(c.owning)
+			close(c.firstOwned)
 		}
 	}
 }
 
-// see replaces the view with one that contains the given nodes. An empty list is ignored, and the
-// previous view stays.
-func (c *Cluster) see(ctx context.Context, nodes []Node) {
-	c.seeing.Lock()
-	defer c.seeing.Unlock()
+// updateView replaces the view with one that contains the given nodes. An empty list is ignored,
+// and the previous view stays.
+func (c *Cluster) updateView(ctx context.Context, nodes []Node) {
+	c.viewMu.Lock()
+	defer c.viewMu.Unlock()
 	if len(nodes) == 0 {
 		// Warn only if this node has joined. Otherwise an empty list is normal, because this node
 		// was the last to leave or is the first to start.
 		if c.joined.Load() {
-			c.cfg.Log.Warn("the registry knows no node: what was known of them holds", "nodes", names(c.Nodes()))
+			c.cfg.Log.Warn("the registry knows no node: what was known of them holds", "nodes", nodeNames(c.Nodes()))
 		}
 		return
 	}
 	before := c.view.Load()
 	v := c.newView(before, nodes)
-	c.meet(ctx, before, v)
-	if v.sameRing(before) { // only addresses can have changed
+	c.awaitNewLinks(ctx, before, v)
+	if v.hasSameRings(before) { // only addresses can have changed
 		c.view.Store(v)
-		c.links.SetPeers(c.peersOf(v.peers))
+		c.links.SetPeers(c.linkPeers(v.peers))
 		return
 	}
-	c.replace(before, v)
+	c.replaceView(before, v)
 }
 
-// replace installs v as the view when the owners of keys have changed. The caller must hold
-// c.seeing.
-func (c *Cluster) replace(before, v *view) {
+// replaceView installs v as the view when the owners of keys have changed. The caller must hold
+// c.viewMu.
+func (c *Cluster) replaceView(before, v *view) {
 	c.Stats.RingChanges.Add(1)
 	c.logChange(before, v)
 	c.view.Store(v)
-	c.tellOwning(v)
-	c.links.SetPeers(c.peersOf(v.peers))
+	c.signalFirstOwned(v)
+	c.links.SetPeers(c.linkPeers(v.peers))
 	relayed, left := c.hub.Reown()
-	c.follow(relayed)
-	c.report(left)
-	c.reportAgain("")
-	c.forgetOwned()
-	c.homing.wake()
+	c.relayKeys(relayed)
+	c.reportForeignWrites(left)
+	c.resendForeignWrites("")
+	c.removeOwnedRelays()
+	c.cometKeysChanged.wake()
 }
 
 // newView builds the view for nodes and starts dialling the new ones. Links to the nodes of the
@@ -138,8 +139,8 @@ func (c *Cluster) newView(before *view, nodes []Node) *view {
 			v.self = n.Name
 		}
 	}
-	v.homes, v.ring = v.rings()
-	c.links.SetPeers(c.peersOf(v.peers, before.peers))
+	v.fullRing, v.ring = v.buildRings()
+	c.links.SetPeers(c.linkPeers(v.peers, before.peers))
 	for _, n := range v.peers {
 		if l := c.links.To(n.Name); l != nil && !n.Self {
 			v.links[n.Name] = l
@@ -148,24 +149,25 @@ func (c *Cluster) newView(before *view, nodes []Node) *view {
 	return v
 }
 
-// rings returns the hash ring of all registered nodes and the hash ring of only the gopush nodes.
-func (v *view) rings() (homes, owners *ring.Ring) {
-	homes = ring.New(weighted(v.nodes))
+// buildRings returns the hash ring of all registered nodes and the hash ring of only the gopush
+// nodes.
+func (v *view) buildRings() (full, owners *ring.Ring) {
+	full = ring.New(ringNodes(v.nodes))
 	switch {
 	case len(v.peers) == 0:
-		return homes, nil
-	case slices.Equal(weighted(v.peers), weighted(v.nodes)):
-		return homes, homes
+		return full, nil
+	case slices.Equal(ringNodes(v.peers), ringNodes(v.nodes)):
+		return full, full
 	}
-	return homes, ring.New(weighted(v.peers))
+	return full, ring.New(ringNodes(v.peers))
 }
 
-// peersOf returns the nodes to which this node needs links: those in the given lists and those in
+// linkPeers returns the nodes to which this node needs links: those in the given lists and those in
 // the list of a static registry, except this node. If a name occurs twice, the first entry provides
 // the addresses.
-func (c *Cluster) peersOf(lists ...[]Node) (peers []link.Peer) {
+func (c *Cluster) linkPeers(lists ...[]Node) (peers []link.Peer) {
 	if p, ok := c.cfg.Registry.(Pulse); ok {
-		lists = append(lists, p.Listed())
+		lists = append(lists, p.ListedNodes())
 	}
 	for _, n := range slices.Concat(lists...) {
 		known := slices.ContainsFunc(peers, func(p link.Peer) bool { return p.Name == n.Name })
@@ -176,21 +178,21 @@ func (c *Cluster) peersOf(lists ...[]Node) (peers []link.Peer) {
 	return peers
 }
 
-// meetTime is how long to wait for the link to a new node. The previous view stays in use
+// newLinkTimeout is how long to wait for the link to a new node. The previous view stays in use
 // meanwhile, so that no push fails because its new owner is not linked yet.
-const meetTime = time.Second
+const newLinkTimeout = time.Second
 
-// refusedEvery is how often Cluster.meet checks whether a new node refuses this node, in which case
-// it stops waiting for that link. It must stop early because this node cannot register during the
-// wait. Nodes that start together would otherwise not find each other in time.
-const refusedEvery = meetTime / 50
+// refusalPollInterval is how often Cluster.awaitNewLinks checks whether a new node refuses this
+// node, in which case it stops waiting for that link. It must stop early because this node cannot
+// register during the wait. Nodes that start together would otherwise not find each other in time.
+const refusalPollInterval = newLinkTimeout / 50
 
-// meet waits up to meetTime for the links to the nodes that are in the new view v but not in the
-// previous view.
-func (c *Cluster) meet(ctx context.Context, before, v *view) {
-	late, look := time.NewTimer(meetTime), time.NewTicker(refusedEvery)
-	defer late.Stop()
-	defer look.Stop()
+// awaitNewLinks waits up to newLinkTimeout for the links to the nodes that are in the new view v
+// but not in the previous view.
+func (c *Cluster) awaitNewLinks(ctx context.Context, before, v *view) {
+	timeout, poll := time.NewTimer(newLinkTimeout), time.NewTicker(refusalPollInterval)
+	defer timeout.Stop()
+	defer poll.Stop()
 	for {
 		missing := false
 		for name, l := range v.links {
@@ -203,9 +205,9 @@ func (c *Cluster) meet(ctx context.Context, before, v *view) {
 			return
 		}
 		select {
-		case <-c.linked:
-		case <-look.C:
-		case <-late.C:
+		case <-c.linkUp:
+		case <-poll.C:
+		case <-timeout.C:
 			return
 		case <-ctx.Done():
 			return
@@ -217,8 +219,8 @@ func (c *Cluster) meet(ctx context.Context, before, v *view) {
 // has started or stopped owning keys, because the list of nodes stays the same when a process takes
 // over from another one with the same name.
 func (c *Cluster) logChange(before, v *view) {
-	if !slices.Equal(weighted(v.nodes), weighted(before.nodes)) {
-		c.cfg.Log.Info("the nodes of the cluster changed", "now", names(v.nodes), "before", names(before.nodes))
+	if !slices.Equal(ringNodes(v.nodes), ringNodes(before.nodes)) {
+		c.cfg.Log.Info("the nodes of the cluster changed", "now", nodeNames(v.nodes), "before", nodeNames(before.nodes))
 	}
 	switch {
 	case v.self != "" && before.self == "":
@@ -228,14 +230,14 @@ func (c *Cluster) logChange(before, v *view) {
 	}
 }
 
-// sameRing reports whether v assigns every key to the same nodes as the given earlier view does, in
-// both rings.
-func (v *view) sameRing(before *view) bool {
-	return v.self == before.self && slices.Equal(weighted(v.nodes), weighted(before.nodes)) && slices.Equal(weighted(v.peers), weighted(before.peers))
+// hasSameRings reports whether v assigns every key to the same nodes as the given earlier view
+// does, in both rings.
+func (v *view) hasSameRings(before *view) bool {
+	return v.self == before.self && slices.Equal(ringNodes(v.nodes), ringNodes(before.nodes)) && slices.Equal(ringNodes(v.peers), ringNodes(before.peers))
 }
 
-// weighted converts nodes to ring nodes.
-func weighted(nodes []Node) []ring.Node {
+// ringNodes converts nodes to ring nodes.
+func ringNodes(nodes []Node) []ring.Node {
 	list := make([]ring.Node, len(nodes))
 	for i, n := range nodes {
 		list[i] = ring.Node{Name: n.Name, Weight: n.Weight}
@@ -243,7 +245,7 @@ func weighted(nodes []Node) []ring.Node {
 	return list
 }
 
-func names(nodes []Node) []string {
+func nodeNames(nodes []Node) []string {
 	list := make([]string, len(nodes))
 	for i, n := range nodes {
 		list[i] = n.Name

@@ -14,29 +14,29 @@ const (
 	textNoChannel = "NOPERM this user has no permissions to access one of the channels used as arguments"
 )
 
-// allowed reports whether the session may run the command now. If not, allowed has either written
-// an error reply or scheduled a token check that must run first.
-func (c *call) allowed() bool {
+// checkAccess reports whether the session may run the command now. If not, allowed has either
+// written an error reply or scheduled a token check that must run first.
+func (c *call) checkAccess() bool {
 	rights := c.command.rights
 	switch {
-	case !rights.has(anybody) && !c.server.authenticated(c.session):
+	case !rights.has(beforeAuth) && !c.server.isAuthenticated(c.session):
 		c.error(textNoAuth)
 	case rights.has(adminOnly) && !c.session.is(admin):
-		c.errorf("NOPERM this user has no permissions to run the '%s' command: this is a public listener, use an admin listener (by default port 6970)", c.command.full)
-	case !c.has(c.command.right):
-	case !rights.has(unchecked) && !c.mayUseKeys():
-	case rights.has(growsGroups) && !c.mayGrowGroups():
-	case !rights.has(subscribed) && c.onlySubscribed():
-		c.errorf("ERR Can't execute '%s': only (P|S)SUBSCRIBE / (P|S)UNSUBSCRIBE / PING / QUIT / RESET are allowed in this context", c.command.full)
+		c.errorf("NOPERM this user has no permissions to run the '%s' command: this is a public listener, use an admin listener (by default port 6970)", c.command.fullName)
+	case !c.checkRight(c.command.right):
+	case !rights.has(skipKeyChecks) && !c.checkKeys():
+	case rights.has(growsGroups) && !c.checkGroupSpace():
+	case !rights.has(inSubscriberMode) && c.inSubscriberMode():
+		c.errorf("ERR Can't execute '%s': only (P|S)SUBSCRIBE / (P|S)UNSUBSCRIBE / PING / QUIT / RESET are allowed in this context", c.command.fullName)
 	default:
 		return true
 	}
 	return false
 }
 
-// mayGrowGroups reports whether the store has space for a command that adds to consumer groups. If
-// there is no space, it replies to the client with the error code that a full Redis uses.
-func (c *call) mayGrowGroups() bool {
+// checkGroupSpace reports whether the store has space for a command that adds to consumer groups.
+// If there is no space, it replies to the client with the error code that a full Redis uses.
+func (c *call) checkGroupSpace() bool {
 	admit := c.server.cfg.AdmitGroupWrite
 	if c.session.is(admin) || admit == nil || admit() == nil {
 		return true
@@ -45,35 +45,35 @@ func (c *call) mayGrowGroups() bool {
 	return false
 }
 
-// onlySubscribed reports whether the session is in RESP2 subscriber mode, in which ordinary replies
-// could not be distinguished from delivered messages.
-func (c *call) onlySubscribed() bool { return !c.three && c.session.Subscriptions != Subscriptions{} }
+// inSubscriberMode reports whether the session is in RESP2 subscriber mode, in which ordinary
+// replies could not be distinguished from delivered messages.
+func (c *call) inSubscriberMode() bool { return !c.resp3 && c.session.Subscriptions != Subscriptions{} }
 
-// authenticated reports whether c has sent a credential that is still valid, or needs none.
-func (s *Server) authenticated(c *Session) bool {
-	return !c.Anonymous() && (!c.is(apiKey) || s.keepsAPIKey(c))
+// isAuthenticated reports whether c has sent a credential that is still valid, or needs none.
+func (s *Server) isAuthenticated(c *Session) bool {
+	return !c.Anonymous() && (!c.is(apiKey) || s.recheckAPIKey(c))
 }
 
-// keepsAPIKey reports whether the API key that c sent is still valid and has not lost any rights.
+// recheckAPIKey reports whether the API key that c sent is still valid and has not lost any rights.
 // If not, it marks the session as revoked.
-func (s *Server) keepsAPIKey(c *Session) bool {
-	shown := &c.more.shown
+func (s *Server) recheckAPIKey(c *Session) bool {
+	presented := &c.extra.apiKey
 	if s.cfg.APIKeys == nil {
 		return true
 	}
 	generation := s.cfg.APIKeys()
-	if generation == shown.generation {
+	if generation == presented.generation {
 		return true
 	}
-	key := s.rightsOf(shown.hash)
+	key := s.findAPIKey(presented.hash)
 	// Losing a right also ends the session's subscriptions.
-	if s.cfg.APIKeyHash == nil || !s.cfg.APIKeyHash(shown.name, shown.hash) || lost(shown.key, key) {
+	if s.cfg.APIKeyHash == nil || !s.cfg.APIKeyHash(presented.name, presented.hash) || lostRight(presented.key, key) {
 		c.set(apiKey, false)
 		c.set(revoked, true)
-		*shown = shownKey{}
+		*presented = presentedAPIKey{}
 		return false
 	}
-	shown.generation, shown.key = generation, key
+	presented.generation, presented.key = generation, key
 	return true
 }
 
@@ -84,48 +84,48 @@ func (s *Server) EndRevoked(ctx context.Context) int {
 	return s.cfg.Clients.KillClients(ctx, func(client *Client) bool {
 		c := client.Session
 		if c.is(apiKey) {
-			return !s.keepsAPIKey(c)
+			return !s.recheckAPIKey(c)
 		}
-		return c.is(revoked) || c.is(admin) && c.from().Local() && c.from().NeedsKey()
+		return c.is(revoked) || c.is(admin) && c.caller().Local() && c.caller().NeedsKey()
 	})
 }
 
-// mayUseKeys reports whether all keys of the command are valid and accessible to the session. If
+// checkKeys reports whether all keys of the command are valid and accessible to the session. If
 // not, it has either written an error reply or scheduled a token check that must run first.
-func (c *call) mayUseKeys() bool {
-	var stale []opened
-	most := c.limits().MaxKeyBytes
-	for i, end, step := c.command.keysOf(c.args); i < end; i += step {
-		if !c.goodKey(c.args[i], most) || c.session.is(tokens) && !c.isOpen(c.args[i], &stale) {
+func (c *call) checkKeys() bool {
+	var stale []openedKey
+	maxBytes := c.limits().MaxKeyBytes
+	for i, end, step := c.command.keyRange(c.args); i < end; i += step {
+		if !c.checkKey(c.args[i], maxBytes) || c.session.is(needsTokens) && !c.checkOpened(c.args[i], &stale) {
 			return false
 		}
 	}
 	if len(stale) > 0 {
-		c.check(stale)
+		c.scheduleTokenCheck(stale)
 	}
 	return len(stale) == 0
 }
 
-// goodKey reports whether key is valid and has at most most bytes. If not, it writes an error
+// checkKey reports whether key is valid and has at most most bytes. If not, it writes an error
 // reply.
-func (c *call) goodKey(key []byte, most int) bool {
-	if plain(key, most) {
+func (c *call) checkKey(key []byte, maxBytes int) bool {
+	if isPrintableKey(key, maxBytes) {
 		return true
 	}
-	err := message.CheckKey(string(key), most)
+	err := message.CheckKey(string(key), maxBytes)
 	if err != nil {
-		c.failed(err)
+		c.errorReply(err)
 	}
 	return err == nil
 }
 
-// plain reports whether key consists of 1 to most printable ASCII characters. It is a fast path
-// that accepts most valid keys without an allocation.
-func plain(key []byte, most int) bool {
+// isPrintableKey reports whether key consists of 1 to most printable ASCII characters. It is a fast
+// path that accepts most valid keys without an allocation.
+func isPrintableKey(key []byte, maxBytes int) bool {
 	for _, b := range key {
 		if b < ' ' || b >= utf8.RuneSelf-1 {
 			return false
 		}
 	}
-	return 0 < len(key) && len(key) <= most
+	return 0 < len(key) && len(key) <= maxBytes
 }

@@ -22,11 +22,11 @@ const (
 
 func TestPublicConnectionsOpenKeysWithTokens(t *testing.T) {
 	t.Parallel()
-	c := newFake().withTokens(map[string]string{"k": "secret", "l": "other"}).connect(t, redis.Trust{})
+	c := newFakeNode().withTokens(map[string]string{"k": "secret", "l": "other"}).connect(t, redis.Trust{})
 	if !c.session.Anonymous() {
 		t.Error("a connection that showed no token is not anonymous")
 	}
-	c.wants(
+	c.wantReplies(
 		row{"PING", noAuth},
 		row{"SUBSCRIBE k", noAuth},
 		row{"PUBLISH k x", noAuth},
@@ -42,7 +42,7 @@ func TestPublicConnectionsOpenKeysWithTokens(t *testing.T) {
 	if !c.session.Anonymous() || c.session.RESP3() {
 		t.Error("a wrong token changed the session")
 	}
-	c.wants(
+	c.wantReplies(
 		row{"AUTH k secret", "+OK"},
 		row{"PING", "+PONG"},
 		row{"EXISTS k", ":0"},
@@ -58,18 +58,18 @@ func TestPublicConnectionsOpenKeysWithTokens(t *testing.T) {
 		row{"RESET", "+RESET"},
 		row{"PING", noAuth},
 	)
-	if got := c.tell("HELLO 3 AUTH k secret SETNAME me"); !strings.HasPrefix(got, "%7\r\n") || !c.session.RESP3() {
+	if got := c.send("HELLO 3 AUTH k secret SETNAME me"); !strings.HasPrefix(got, "%7\r\n") || !c.session.RESP3() {
 		t.Errorf("HELLO 3 with a token: %q, RESP3 %v", got, c.session.RESP3())
 	}
-	c.wants(row{"CLIENT GETNAME", "$2\r\nme"})
+	c.wantReplies(row{"CLIENT GETNAME", "$2\r\nme"})
 	if tag := c.session.Tag("k"); tag != 42 {
 		t.Errorf("Tag = %d, want that of the token", tag)
 	}
 }
 
-func TestPublicConnectionsDoNotPushNorSeeOthers(t *testing.T) {
+func TestPublicConnectionsCannotRunAdminCommands(t *testing.T) {
 	t.Parallel()
-	c := newFake().connect(t, redis.Trust{})
+	c := newFakeNode().connect(t, redis.Trust{})
 	for _, line := range []string{
 		"PUBLISH k x", "SPUBLISH k x", "DEL k", "UNLINK k", "SCAN 0", "DBSIZE", "PSUBSCRIBE *", "CLIENT LIST", "CLIENT KILL a",
 		"CONFIG GET save", "CONFIG SET save x", "PUBSUB CHANNELS", "PUBSUB SHARDCHANNELS", "PUBSUB NUMPAT",
@@ -79,11 +79,11 @@ func TestPublicConnectionsDoNotPushNorSeeOthers(t *testing.T) {
 		if name == "client" || name == "config" || name == "pubsub" {
 			name += "|" + words[1]
 		}
-		c.wants(row{line, fmt.Sprintf("-NOPERM this user has no permissions to run the '%s' command: this is a public listener, use an admin listener (by default port 6970)", name)})
+		c.wantReplies(row{line, fmt.Sprintf("-NOPERM this user has no permissions to run the '%s' command: this is a public listener, use an admin listener (by default port 6970)", name)})
 	}
-	c.wants(row{"AUTH any thing", "+OK"}, row{"EXISTS k", ":0"}, row{"INFO stats", "$0\r\n"})
+	c.wantReplies(row{"AUTH any thing", "+OK"}, row{"EXISTS k", ":0"}, row{"INFO stats", "$0\r\n"})
 	for _, secret := range []string{"6970", "n1", "connected_clients"} {
-		if got := c.tell("INFO"); strings.Contains(got, secret) {
+		if got := c.send("INFO"); strings.Contains(got, secret) {
 			t.Errorf("INFO tells a stranger %q: %s", secret, got)
 		}
 	}
@@ -91,62 +91,62 @@ func TestPublicConnectionsDoNotPushNorSeeOthers(t *testing.T) {
 
 func TestTokensAreCheckedAgain(t *testing.T) {
 	t.Parallel()
-	f := newFake().withTokens(map[string]string{"k": "secret", "l": "other"})
+	f := newFakeNode().withTokens(map[string]string{"k": "secret", "l": "other"})
 	c := f.connect(t, redis.Trust{})
-	c.wants(row{"AUTH k secret", "+OK"}, row{"AUTH l other", "+OK"}, row{"EXISTS k l", ":0"})
+	c.wantReplies(row{"AUTH k secret", "+OK"}, row{"AUTH l other", "+OK"}, row{"EXISTS k l", ":0"})
 	wantAsked := func(want int) {
 		t.Helper()
-		if f.asked != want {
-			t.Errorf("tokens were checked %d times, want %d", f.asked, want)
+		if f.authorizeCalls != want {
+			t.Errorf("tokens were checked %d times, want %d", f.authorizeCalls, want)
 		}
 	}
 	f.now = f.now.Add(59 * time.Second)
-	c.wants(row{"EXISTS k l", ":0"})
+	c.wantReplies(row{"EXISTS k l", ":0"})
 	wantAsked(2)
 	f.now = f.now.Add(time.Second)
-	c.wants(row{"EXISTS k", ":0"}, row{"EXISTS k", ":0"})
+	c.wantReplies(row{"EXISTS k", ":0"}, row{"EXISTS k", ":0"})
 	wantAsked(3)
 	f.revoked++
-	c.wants(row{"EXISTS k l", ":0"}, row{"EXISTS k l", ":0"})
+	c.wantReplies(row{"EXISTS k l", ":0"}, row{"EXISTS k l", ":0"})
 	wantAsked(5)
 
 	f.revoked++
-	f.unchecked = errNoStore
-	c.wants(row{"EXISTS k", "-ERR nothing was done, try again later: store unavailable"})
-	f.unchecked = nil
-	c.wants(row{"EXISTS k", ":0"})
+	f.authorizeErr = errNoStore
+	c.wantReplies(row{"EXISTS k", "-ERR nothing was done, try again later: store unavailable"})
+	f.authorizeErr = nil
+	c.wantReplies(row{"EXISTS k", ":0"})
 
 	f.revoked++
 	f.tokens["k"] = "changed"
-	c.wants(row{"EXISTS k", noKey}, row{"EXISTS l", ":0"})
+	c.wantReplies(row{"EXISTS k", noKey}, row{"EXISTS l", ":0"})
 	f.revoked++
 	delete(f.tokens, "l")
-	c.wants(row{"EXISTS l", noAuth})
+	c.wantReplies(row{"EXISTS l", noAuth})
 }
 
-func TestOneConnectionOpensSoManyKeys(t *testing.T) {
+func TestOpenKeysPerConnectionAreLimited(t *testing.T) {
 	t.Parallel()
 	tokens := map[string]string{}
 	for i := range 1025 {
 		tokens[fmt.Sprint("k", i)] = "t"
 	}
-	c := newFake().withTokens(tokens).connect(t, redis.Trust{})
+	c := newFakeNode().withTokens(tokens).connect(t, redis.Trust{})
 	for i := range 1024 {
-		c.wants(row{fmt.Sprintf("AUTH k%d t", i), "+OK"})
+		c.wantReplies(row{fmt.Sprintf("AUTH k%d t", i), "+OK"})
 	}
-	c.wants(
+	c.wantReplies(
 		row{"AUTH k1024 t", "-ERR too many keys opened on this connection: use another one"},
 		row{"AUTH k3 t", "+OK"},
 		row{"EXISTS k0 k500 k1023", ":0"},
 	)
 }
 
-func TestAdminsShowAPIKeys(t *testing.T) {
+func TestAdminsAuthenticateWithAPIKeys(t *testing.T) {
 	t.Parallel()
-	f := newFake()
+	f := newFakeNode()
 	f.secrets["ops"] = "s3cret"
 	c := f.connect(t, redis.Trust{Admin: true})
-	c.wants(
+	c.wantReplies(
 		row{"PING", noAuth},
 		row{"HELLO 3", "-NOAUTH HELLO must be called with the client already authenticated, otherwise the HELLO AUTH <user> <pass> option can " +
 			"be used to authenticate the client and select the RESP protocol version at the same time"},
@@ -160,23 +160,23 @@ func TestAdminsShowAPIKeys(t *testing.T) {
 		row{"PING", "+PONG"},
 	)
 	f.generation++
-	c.wants(row{"PING", noAuth}, row{"AUTH default s3cret", "+OK"}, row{"PING", "+PONG"})
+	c.wantReplies(row{"PING", noAuth}, row{"AUTH default s3cret", "+OK"}, row{"PING", "+PONG"})
 
-	f.admin(t).wants(row{"PING", "+PONG"}, row{"AUTH wrong", wrongPass}, row{"PING", "+PONG"}, row{"AUTH s3cret", "+OK"})
+	f.admin(t).wantReplies(row{"PING", "+PONG"}, row{"AUTH wrong", wrongPass}, row{"PING", "+PONG"}, row{"AUTH s3cret", "+OK"})
 }
 
 func TestAPIKeysAreCheckedAgainByHash(t *testing.T) {
 	t.Parallel()
-	f := newFake()
+	f := newFakeNode()
 	f.secrets["ops"] = "s3cret"
 	f.APIKeyHash = func(name string, hash [sha256.Size]byte) bool { return sha256.Sum256([]byte(f.secrets[name])) == hash }
 	c := f.connect(t, redis.Trust{Admin: true})
-	c.wants(row{"AUTH ops s3cret", "+OK"})
+	c.wantReplies(row{"AUTH ops s3cret", "+OK"})
 	f.generation++
-	c.wants(row{"PING", "+PONG"})
+	c.wantReplies(row{"PING", "+PONG"})
 	f.generation++
 	f.secrets["ops"] = "changed"
-	c.wants(row{"PING", noAuth})
+	c.wantReplies(row{"PING", noAuth})
 	if !c.session.Anonymous() {
 		t.Error("an admin whose API key is none any more is not anonymous")
 	}
@@ -186,7 +186,7 @@ func TestAPIKeysAreCheckedAgainByHash(t *testing.T) {
 // removed.
 func TestAdminsWithoutAPIKeyAreClosed(t *testing.T) {
 	t.Parallel()
-	f, clients := newFake(), &fakeClients{}
+	f, clients := newFakeNode(), &fakeClients{}
 	f.secrets["ops"], f.secrets["dev"] = "s3cret", "0ther"
 	f.APIKeyHash = func(name string, hash [sha256.Size]byte) bool { return sha256.Sum256([]byte(f.secrets[name])) == hash }
 	s := redis.New(f.Config)
@@ -200,11 +200,11 @@ func TestAdminsWithoutAPIKeyAreClosed(t *testing.T) {
 		{redis.Trust{Admin: true}, "AUTH dev 0ther"},
 		{redis.Trust{Admin: true}, "AUTH ops wrong"},
 		// A local program that sends an API key is checked against it.
-		{redis.Trust{Admin: true, From: local()}, "AUTH ops s3cret"},
+		{redis.Trust{Admin: true, From: localCaller()}, "AUTH ops s3cret"},
 		{redis.Trust{}, "PING"},
 	} {
 		p := connect(t, f, s, int64(i), c.trust)
-		p.tell(c.auth)
+		p.send(c.auth)
 		if i == 0 {
 			p0 = p
 		}
@@ -226,7 +226,7 @@ func TestAdminsWithoutAPIKeyAreClosed(t *testing.T) {
 	wantLeft("with the same keys", 0, 1, 2, 3, 4)
 	f.generation++
 	f.secrets["ops"] = "changed"
-	p0.wants(row{"PING", noAuth}) // refused even before the connection is closed
+	p0.wantReplies(row{"PING", noAuth}) // refused even before the connection is closed
 	wantLeft("without one of the keys", 1, 2, 4)
 }
 
@@ -234,20 +234,20 @@ func TestAdminsWithoutAPIKeyAreClosed(t *testing.T) {
 // ones must authenticate.
 func TestLocalProgramsMayNeedAnAPIKey(t *testing.T) {
 	t.Parallel()
-	f, clients, rule := newFake(), &fakeClients{}, new(trust.Rule)
+	f, clients, rule := newFakeNode(), &fakeClients{}, new(trust.Rule)
 	f.secrets["ops"] = "s3cret"
-	here := netip.MustParseAddr("127.0.0.1")
-	from := rule.Judge(trust.Connection{Listener: here, Peer: here})
+	loopback := netip.MustParseAddr("127.0.0.1")
+	from := rule.Judge(trust.Connection{Listener: loopback, Peer: loopback})
 	s := redis.New(f.Config)
 	s.SetClients(clients)
 	for i, first := range []string{"PING", "AUTH ops s3cret"} {
 		p := connect(t, f, s, int64(i), redis.Trust{Admin: true, From: from})
-		p.tell(first)
+		p.send(first)
 		clients.all = append(clients.all, redis.Client{ID: int64(i), Session: p.session})
 	}
 	rule.AskLocal(true)
 	late := connect(t, f, s, 2, redis.Trust{Admin: true, From: from})
-	late.wants(row{"PING", noAuth}, row{"AUTH ops s3cret", "+OK"}, row{"PING", "+PONG"}, row{"RESET", "+RESET"}, row{"PING", noAuth})
+	late.wantReplies(row{"PING", noAuth}, row{"AUTH ops s3cret", "+OK"}, row{"PING", "+PONG"}, row{"RESET", "+RESET"}, row{"PING", noAuth})
 	if closed := s.EndRevoked(t.Context()); closed != 1 || len(clients.all) != 1 || clients.all[0].ID != 1 {
 		t.Errorf("%d connections are closed, and %v left, want the one without a key to be closed", closed, clients.all)
 	}
@@ -255,7 +255,7 @@ func TestLocalProgramsMayNeedAnAPIKey(t *testing.T) {
 
 func TestKeysAreChecked(t *testing.T) {
 	t.Parallel()
-	newFake().admin(t).wants(
+	newFakeNode().admin(t).wantReplies(
 		row{`EXISTS ""`, "-ERR bad key: empty"},
 		row{"PUBLISH abcdefghijklmnopq x", "-ERR bad key: 17 bytes, max_key_bytes is 16"},
 		row{`SUBSCRIBE a "b\n"`, "-ERR bad key: control character U+000A"},

@@ -2,39 +2,39 @@ package redis
 
 // adminCommands returns the commands that concern the node itself.
 func adminCommands() []command {
-	group := func(summary, since string) about { return about{summary, since, "server"} }
+	group := func(summary, since string) commandDoc { return commandDoc{summary, since, "server"} }
 	const admins, aclAdmin = "admin noscript loading stale", "admin slow dangerous"
 	return []command{
 		{
 			name: "info", arity: -1, flags: "loading stale", categories: "slow dangerous",
-			about: group("Get information and statistics about the server", "1.0.0"), do: info,
+			docs: group("Get information and statistics about the server", "1.0.0"), run: info,
 		},
 		{
 			name: "time", arity: 1, flags: flagsFast, categories: "fast",
-			about: group("Return the current server time", "2.6.0"), do: timeNow,
+			docs: group("Return the current server time", "2.6.0"), run: timeNow,
 		},
 		{
 			name: "role", arity: 1, flags: "noscript loading stale fast", categories: "admin fast dangerous",
-			about: group("Return the role of the instance in the context of replication", "2.8.12"), do: role,
+			docs: group("Return the role of the instance in the context of replication", "2.8.12"), run: role,
 		},
 		{
-			name: "config", arity: -2, categories: "slow", about: group("A container for server configuration commands", "2.0.0"),
+			name: "config", arity: -2, categories: "slow", docs: group("A container for server configuration commands", "2.0.0"),
 			subcommands: []command{
 				{
 					name: "get", arity: -3, flags: admins, categories: aclAdmin, rights: adminOnly,
-					about: group("Get the values of configuration parameters", "2.0.0"), do: configGet,
+					docs: group("Get the values of configuration parameters", "2.0.0"), run: configGet,
 				},
 				{
-					name: "set", arity: -4, rights: adminOnly | unlisted,
-					do: refuse("CONFIG SET is not supported: settings come from the file, the environment and the flags that the node began with"),
+					name: "set", arity: -4, rights: adminOnly | hidden,
+					run: replyUnsupported("CONFIG SET is not supported: settings come from the file, the environment and the flags that the node began with"),
 				},
 				{
-					name: "rewrite", arity: 2, rights: adminOnly | unlisted,
-					do: refuse("CONFIG REWRITE is not supported: nothing was changed by CONFIG SET"),
+					name: "rewrite", arity: 2, rights: adminOnly | hidden,
+					run: replyUnsupported("CONFIG REWRITE is not supported: nothing was changed by CONFIG SET"),
 				},
 				{
-					name: "resetstat", arity: 2, rights: adminOnly | unlisted,
-					do: refuse("CONFIG RESETSTAT is not supported: counters only grow; take differences"),
+					name: "resetstat", arity: 2, rights: adminOnly | hidden,
+					run: replyUnsupported("CONFIG RESETSTAT is not supported: counters only grow; take differences"),
 				},
 				helpCommand("config", "slow", []string{
 					"GET <pattern>",

@@ -11,18 +11,18 @@ import (
 	"gopush/internal/redis"
 )
 
-// someClients sets up three connections: an unused one, a subscriber, and the returned peer.
-func someClients(t *testing.T) (*peer, *fakeClients) {
-	f, clients := newFake(), &fakeClients{}
+// setUpClients sets up three connections: an unused one, a subscriber, and the returned peer.
+func setUpClients(t *testing.T) (*peer, *fakeClients) {
+	f, clients := newFakeNode(), &fakeClients{}
 	f.secrets["ops"] = "s3cret"
 	s := redis.New(f.Config)
 	s.SetClients(clients)
-	me := connect(t, f, s, 9, redis.Trust{Admin: true, From: local()})
-	me.tell("AUTH ops s3cret")
-	me.tell("CLIENT SETNAME me")
+	me := connect(t, f, s, 9, redis.Trust{Admin: true, From: localCaller()})
+	me.send("AUTH ops s3cret")
+	me.send("CLIENT SETNAME me")
 	sub := connect(t, f, s, 3, redis.Trust{})
-	sub.tell("HELLO 3")
-	sub.tell("SUBSCRIBE a b")
+	sub.send("HELLO 3")
+	sub.send("SUBSCRIBE a b")
 	idle := connect(t, f, s, 5, redis.Trust{})
 	for i, c := range []*peer{me, sub, idle} {
 		clients.all = append(clients.all, redis.Client{
@@ -33,33 +33,33 @@ func someClients(t *testing.T) (*peer, *fakeClients) {
 	return me, clients
 }
 
-func line(id, addr, name, flags, sub, cmd, user, three string) string {
+func clientLine(id, addr, name, flags, sub, cmd, user, isRESP3 string) string {
 	return "id=" + id + " addr=10.0.0.1:" + addr + " laddr=10.0.0.9:6970 fd=-1 name=" + name + " age=90 idle=1 flags=" + flags + " db=0 sub=" + sub +
 		" psub=0 ssub=0 multi=-1 qbuf=0 qbuf-free=0 argv-mem=0 multi-mem=0 rbs=0 rbp=0 obl=0 oll=0 omem=0 tot-mem=0 events=r cmd=" + cmd +
-		" user=" + user + " redir=-1 resp=" + three + " lib-name= lib-ver=\n"
+		" user=" + user + " redir=-1 resp=" + isRESP3 + " lib-name= lib-ver=\n"
 }
 
 func TestClientList(t *testing.T) {
 	t.Parallel()
-	me, _ := someClients(t)
-	sub := line("3", "2", "", "P", "2", "subscribe", "default", "3")
-	idle := line("5", "3", "", "b", "0", "NULL", "default", "2")
-	self := line("9", "1", "me", "N", "0", "client|list", "ops", "2")
+	me, _ := setUpClients(t)
+	sub := clientLine("3", "2", "", "P", "2", "subscribe", "default", "3")
+	idle := clientLine("5", "3", "", "b", "0", "NULL", "default", "2")
+	self := clientLine("9", "1", "me", "N", "0", "client|list", "ops", "2")
 	tests := []struct{ line, want string }{
 		{"CLIENT LIST", sub + idle + self},
 		{"CLIENT LIST TYPE pubsub", sub},
 		{"CLIENT LIST TYPE NORMAL", idle + self},
 		{"CLIENT LIST TYPE replica", ""},
 		{"CLIENT LIST ID 5 3 77", sub + idle},
-		{"CLIENT INFO", line("9", "1", "me", "N", "0", "client|info", "ops", "2")},
+		{"CLIENT INFO", clientLine("9", "1", "me", "N", "0", "client|info", "ops", "2")},
 	}
 	for _, tt := range tests {
-		_, text, _ := strings.Cut(me.tell(tt.line), "\r\n")
+		_, text, _ := strings.Cut(me.send(tt.line), "\r\n")
 		if text != tt.want+"\r\n" {
 			t.Errorf("%s =\n%swant\n%s", tt.line, text, tt.want)
 		}
 	}
-	me.wants(
+	me.wantReplies(
 		row{"CLIENT LIST a b", "-ERR syntax error"},
 		row{"CLIENT LIST ID", "-ERR syntax error"},
 		row{"CLIENT LIST ID x", "-ERR Invalid client ID"},
@@ -92,8 +92,8 @@ func TestClientKill(t *testing.T) {
 		{"CLIENT KILL ID 1 FOO", "-ERR syntax error", 3},
 	}
 	for _, tt := range tests {
-		me, clients := someClients(t)
-		me.wants(row{tt.line, tt.want})
+		me, clients := setUpClients(t)
+		me.wantReplies(row{tt.line, tt.want})
 		if len(clients.all) != tt.left {
 			t.Errorf("%s left %d connections, want %d", tt.line, len(clients.all), tt.left)
 		}
@@ -102,8 +102,8 @@ func TestClientKill(t *testing.T) {
 
 func TestInfo(t *testing.T) {
 	t.Parallel()
-	c := newFake().admin(t)
-	all := c.tell("INFO")
+	c := newFakeNode().admin(t)
+	all := c.send("INFO")
 	for _, want := range []string{
 		"# Server\r\nredis_version:7.0.15\r\ngopush_version:1.2\r\n", "tcp_port:6970\r\n", "uptime_in_seconds:3600\r\n",
 		"\r\n\r\n# Clients\r\nconnected_clients:7\r\nblocked_clients:0\r\n", "used_memory:", "loading:0\r\n", "total_commands_processed:0\r\n", "role:master\r\n",
@@ -112,19 +112,19 @@ func TestInfo(t *testing.T) {
 			t.Errorf("INFO has no %q:\n%s", want, all)
 		}
 	}
-	c.wants(
+	c.wantReplies(
 		row{"INFO cluster", "$30\r\n# Cluster\r\ncluster_enabled:0\r\n"},
 		row{"INFO Keyspace CLUSTER", "$44\r\n# Cluster\r\ncluster_enabled:0\r\n\r\n# Keyspace\r\n"},
 		row{"INFO foo", "$0\r\n"},
 		row{"TIME", "*2\r\n$10\r\n1700000000\r\n$6\r\n123456"},
 	)
-	c.tell("HELLO 3")
-	c.wants(row{"INFO foo", "=4\r\ntxt:"})
+	c.send("HELLO 3")
+	c.wantReplies(row{"INFO foo", "=4\r\ntxt:"})
 }
 
 func TestConfig(t *testing.T) {
 	t.Parallel()
-	newFake().admin(t).wants(
+	newFakeNode().admin(t).wantReplies(
 		row{"CONFIG GET save", "*2\r\n$4\r\nsave\r\n$0\r\n"},
 		row{"CONFIG GET sav? APPENDONLY app*ly", "*4\r\n$10\r\nAPPENDONLY\r\n$3\r\nyes\r\n$4\r\nsave\r\n$0\r\n"},
 		row{"CONFIG GET x", "*0"},
@@ -135,8 +135,8 @@ func TestConfig(t *testing.T) {
 
 func TestCommand(t *testing.T) {
 	t.Parallel()
-	c := newFake().admin(t)
-	c.wants(
+	c := newFakeNode().admin(t)
+	c.wantReplies(
 		row{"COMMAND INFO echo client|kill nope multi", "*4\r\n" +
 			"*10\r\n$4\r\necho\r\n:2\r\n*3\r\n+loading\r\n+stale\r\n+fast\r\n:0\r\n:0\r\n:0\r\n*2\r\n+@fast\r\n+@connection\r\n*0\r\n*0\r\n*0\r\n" +
 			"*10\r\n$11\r\nclient|kill\r\n:-3\r\n*4\r\n+admin\r\n+noscript\r\n+loading\r\n+stale\r\n:0\r\n:0\r\n:0\r\n" +
@@ -157,28 +157,28 @@ func TestCommand(t *testing.T) {
 		row{"COMMAND LIST FILTERBY x", "-ERR syntax error"},
 		row{"COMMAND FOO", "-ERR unknown subcommand 'FOO'. Try COMMAND HELP."},
 	)
-	count := strings.TrimPrefix(c.tell("COMMAND COUNT"), ":")
+	count := strings.TrimPrefix(c.send("COMMAND COUNT"), ":")
 	for _, all := range []string{"COMMAND", "COMMAND INFO", "COMMAND LIST"} {
-		if got := c.tell(all); !strings.HasPrefix(got, "*"+count) {
+		if got := c.send(all); !strings.HasPrefix(got, "*"+count) {
 			t.Errorf("%s begins with %q, but COMMAND COUNT is %s", all, got[:10], count)
 		}
 	}
-	if docs := c.tell("COMMAND DOCS"); strings.Contains(docs, "\r\nmulti\r\n") || !strings.Contains(docs, "client|no-touch") {
+	if docs := c.send("COMMAND DOCS"); strings.Contains(docs, "\r\nmulti\r\n") || !strings.Contains(docs, "client|no-touch") {
 		t.Errorf("COMMAND DOCS has MULTI, or not CLIENT NO-TOUCH: %q", docs)
 	}
 }
 
 func TestErrorsAreCounted(t *testing.T) {
 	t.Parallel()
-	f := newFake().withTokens(nil)
+	f := newFakeNode().withTokens(nil)
 	s := redis.New(f.Config)
 	public := connect(t, f, s, 1, redis.Trust{})
-	public.tell("PING")
-	public.tell("AUTH k x")
-	admin := connect(t, f, s, 2, redis.Trust{Admin: true, From: local()})
-	admin.tell("PING")
-	admin.tell("foo")
-	admin.tell("HELLO 9")
+	public.send("PING")
+	public.send("AUTH k x")
+	admin := connect(t, f, s, 2, redis.Trust{Admin: true, From: localCaller()})
+	admin.send("PING")
+	admin.send("foo")
+	admin.send("HELLO 9")
 	for kind, want := range map[redis.ErrorKind]int64{redis.Err: 1, redis.NoAuth: 1, redis.WrongPass: 1, redis.NoProto: 1, redis.NoPerm: 0} {
 		if got := s.Stats.Errors[kind].Load(); got != want {
 			t.Errorf("%d errors of kind %s, want %d", got, kind, want)
@@ -203,9 +203,9 @@ func TestSessionsAreSmall(t *testing.T) {
 }
 
 func TestHotCommandsDoNotAllocate(t *testing.T) {
-	f := newFake()
+	f := newFakeNode()
 	s := redis.New(f.Config)
-	session := s.NewSession(1, redis.Trust{Admin: true, From: local()})
+	session := s.NewSession(1, redis.Trust{Admin: true, From: localCaller()})
 	step, dst := new(redis.Step), make([]byte, 0, 100)
 	key, payload := []byte("a longer key"), []byte("a payload of some length, as they are, longer than what fits a register")
 	for _, tt := range []struct {
@@ -225,8 +225,8 @@ func TestHotCommandsDoNotAllocate(t *testing.T) {
 }
 
 func BenchmarkPublish(b *testing.B) {
-	s := redis.New(newFake().Config)
-	session := s.NewSession(1, redis.Trust{Admin: true, From: local()})
+	s := redis.New(newFakeNode().Config)
+	session := s.NewSession(1, redis.Trust{Admin: true, From: localCaller()})
 	step, dst := new(redis.Step), make([]byte, 0, 100)
 	args := [][]byte{[]byte("PUBLISH"), []byte("user:1234567"), []byte("a payload")}
 	b.ReportAllocs()

@@ -13,9 +13,9 @@ func clientCommands() []command {
 	const flags, admins = "noscript loading stale", "admin noscript loading stale"
 	const aclAdmin = "admin slow dangerous connection"
 	const noPause = " is not supported: a node never holds commands back; to move its clients to other nodes, drain it"
-	group := func(summary, since string) about { return about{summary, since, "connection"} }
+	group := func(summary, since string) commandDoc { return commandDoc{summary, since, "connection"} }
 	slow := func(name string, arity int, summary, since string, do func(*call)) command {
-		return command{name: name, arity: arity, flags: flags, categories: aclSlow, about: group(summary, since), do: do}
+		return command{name: name, arity: arity, flags: flags, categories: aclSlow, docs: group(summary, since), run: do}
 	}
 	subcommands := []command{
 		slow("id", 2, "Returns the client ID for the current connection", "5.0.0", func(c *call) { c.int(c.session.id) }),
@@ -29,26 +29,26 @@ func clientCommands() []command {
 		slow("getredir", 2, "Get tracking notifications redirection client ID if any", "6.0.0", func(c *call) { c.int(-1) }),
 		{
 			name: "no-evict", arity: 3, flags: admins, categories: aclAdmin,
-			about: group("Set client eviction mode for the current connection", "7.0.0"), do: clientFlag(noEvict),
+			docs: group("Set client eviction mode for the current connection", "7.0.0"), run: clientFlag(noEvict),
 		},
 		{
 			name: "list", arity: -2, flags: admins, categories: aclAdmin, rights: adminOnly,
-			about: group("Get the list of client connections", "2.4.0"), do: clientList,
+			docs: group("Get the list of client connections", "2.4.0"), run: clientList,
 		},
 		{
 			name: "kill", arity: -3, flags: admins, categories: aclAdmin, rights: adminOnly,
-			about: group("Kill the connection of a client", "2.4.0"), do: clientKill,
+			docs: group("Kill the connection of a client", "2.4.0"), run: clientKill,
 		},
 		{
-			name: "tracking", arity: -3, rights: unlisted,
-			do: refuse("CLIENT TRACKING is not supported: gopush does not tell of keys that change; switch the client's own cache off, or SUBSCRIBE"),
+			name: "tracking", arity: -3, rights: hidden,
+			run: replyUnsupported("CLIENT TRACKING is not supported: gopush does not tell of keys that change; switch the client's own cache off, or SUBSCRIBE"),
 		},
 		{
-			name: "unblock", arity: -3, rights: unlisted,
-			do: refuse("CLIENT UNBLOCK is not supported: give the read that waits a time with BLOCK, or close its connection with CLIENT KILL ID"),
+			name: "unblock", arity: -3, rights: hidden,
+			run: replyUnsupported("CLIENT UNBLOCK is not supported: give the read that waits a time with BLOCK, or close its connection with CLIENT KILL ID"),
 		},
-		{name: "pause", arity: -3, rights: unlisted, do: refuse("CLIENT PAUSE" + noPause)},
-		{name: "unpause", arity: 2, rights: unlisted, do: refuse("CLIENT UNPAUSE" + noPause)},
+		{name: "pause", arity: -3, rights: hidden, run: replyUnsupported("CLIENT PAUSE" + noPause)},
+		{name: "unpause", arity: 2, rights: hidden, run: replyUnsupported("CLIENT UNPAUSE" + noPause)},
 		helpCommand("client", aclSlow, []string{
 			"CAPA <capability> [<capability> ...]",
 			"    Tell what the client can do. Capabilities are:",
@@ -97,37 +97,37 @@ func clientCommands() []command {
 	}
 	return []command{{
 		name: "client", arity: -2, categories: "slow",
-		about: group("A container for client connection commands", "2.4.0"), subcommands: subcommands,
+		docs: group("A container for client connection commands", "2.4.0"), subcommands: subcommands,
 	}}
 }
 
 func clientGetName(c *call) {
-	if c.session.more == nil || c.session.more.name == "" {
+	if c.session.extra == nil || c.session.extra.name == "" {
 		c.null()
 		return
 	}
-	c.text(c.session.more.name)
+	c.text(c.session.extra.name)
 }
 
 func clientSetName(c *call) {
-	if c.goodName(c.args[2], textName) {
-		c.session.rename(string(c.args[2]))
+	if c.checkName(c.args[2], textName) {
+		c.session.setName(string(c.args[2]))
 		c.ok()
 	}
 }
 
 func clientSetInfo(c *call) {
 	option, value := c.args[2], string(c.args[3])
-	name := is(option, "LIB-NAME")
+	name := equalFold(option, "LIB-NAME")
 	switch {
-	case !name && !is(option, "LIB-VER"):
+	case !name && !equalFold(option, "LIB-VER"):
 		c.errorf("ERR Unrecognized option '%s'", option)
-	case !c.goodName(c.args[3], "ERR "+strings.ToLower(string(option))+" cannot contain spaces, newlines or special characters."):
+	case !c.checkName(c.args[3], "ERR "+strings.ToLower(string(option))+" cannot contain spaces, newlines or special characters."):
 	case name:
-		c.session.also().library = value
+		c.session.ensureExtra().library = value
 		c.ok()
 	default:
-		c.session.also().version = value
+		c.session.ensureExtra().version = value
 		c.ok()
 	}
 }
@@ -135,27 +135,27 @@ func clientSetInfo(c *call) {
 func clientReply(c *call) {
 	s := c.session
 	switch mode := c.args[2]; {
-	case is(mode, "ON"):
+	case equalFold(mode, "ON"):
 		s.set(muted|mutedOnce, false)
 		c.ok()
-	case is(mode, "OFF"):
+	case equalFold(mode, "OFF"):
 		s.set(muted, true)
-	case is(mode, "SKIP"):
+	case equalFold(mode, "SKIP"):
 		s.set(mutesNext, !s.is(muted))
 	default:
-		c.syntax()
+		c.syntaxError()
 	}
 }
 
 // clientFlag returns the handler for a subcommand that switches a session flag ON or OFF.
-func clientFlag(what state) func(*call) {
+func clientFlag(flags state) func(*call) {
 	return func(c *call) {
-		on := is(c.args[2], "ON")
-		if !on && !is(c.args[2], "OFF") {
-			c.syntax()
+		on := equalFold(c.args[2], "ON")
+		if !on && !equalFold(c.args[2], "OFF") {
+			c.syntaxError()
 			return
 		}
-		c.session.set(what, on)
+		c.session.set(flags, on)
 		c.ok()
 	}
 }
@@ -163,7 +163,7 @@ func clientFlag(what state) func(*call) {
 // clientCapa implements CLIENT CAPA. It ignores unknown capabilities, as Valkey does.
 func clientCapa(c *call) {
 	for _, capability := range c.args[2:] {
-		if is(capability, "attributes") {
+		if equalFold(capability, "attributes") {
 			c.session.set(attributes, true)
 		}
 	}
@@ -183,37 +183,37 @@ func clientInfo(c *call) {
 		c.verbatim(string(server.appendClient(nil, &self)))
 		return
 	}
-	c.work(func(ctx context.Context, r *reply) {
-		lines, _ := server.list(ctx, 1, func(client *Client) bool { return client.ID == id })
+	c.schedule(func(ctx context.Context, r *reply) {
+		lines, _ := server.listClients(ctx, 1, func(client *Client) bool { return client.ID == id })
 		r.verbatim(lines)
 	})
 }
 
 func clientList(c *call) {
-	match, ok := c.listFilter()
+	match, ok := c.parseListFilter()
 	if !ok {
 		return
 	}
 	server := c.server
-	c.work(func(ctx context.Context, r *reply) {
-		lines, n := server.list(ctx, maxClients+1, match)
+	c.schedule(func(ctx context.Context, r *reply) {
+		lines, n := server.listClients(ctx, maxClients+1, match)
 		if n > maxClients {
-			r.failed(fmt.Errorf("more than %d clients match, ask for fewer with TYPE or ID, or use gopush connections", maxClients))
+			r.errorReply(fmt.Errorf("more than %d clients match, ask for fewer with TYPE or ID, or use gopush connections", maxClients))
 			return
 		}
 		r.verbatim(lines)
 	})
 }
 
-// listFilter parses the options of CLIENT LIST. If they are invalid, it writes an error reply.
-func (c *call) listFilter() (match func(*Client) bool, ok bool) {
+// parseListFilter parses the options of CLIENT LIST. If they are invalid, it writes an error reply.
+func (c *call) parseListFilter() (match func(*Client) bool, ok bool) {
 	args := c.args[2:]
 	switch {
 	case len(args) == 0:
 		return func(*Client) bool { return true }, true
-	case len(args) == 2 && is(args[0], "TYPE"):
-		return c.typeFilter(args[1])
-	case len(args) > 1 && is(args[0], "ID"):
+	case len(args) == 2 && equalFold(args[0], "TYPE"):
+		return c.parseTypeFilter(args[1])
+	case len(args) > 1 && equalFold(args[0], "ID"):
 		ids := make(map[int64]bool, len(args)-1)
 		for _, arg := range args[1:] {
 			id, err := strconv.ParseInt(string(arg), 10, 64)
@@ -225,27 +225,27 @@ func (c *call) listFilter() (match func(*Client) bool, ok bool) {
 		}
 		return func(client *Client) bool { return ids[client.ID] }, true
 	}
-	c.syntax()
+	c.syntaxError()
 	return nil, false
 }
 
-// typeFilter returns a filter for a client type. Only the types normal and pubsub ever match. If
-// the type is unknown, typeFilter writes an error reply.
-func (c *call) typeFilter(name []byte) (match func(*Client) bool, ok bool) {
+// parseTypeFilter returns a filter for a client type. Only the types normal and pubsub ever match.
+// If the type is unknown, parseTypeFilter writes an error reply.
+func (c *call) parseTypeFilter(name []byte) (match func(*Client) bool, ok bool) {
 	switch {
-	case is(name, "normal"):
+	case equalFold(name, "normal"):
 		return func(client *Client) bool { return client.Subscriptions == Subscriptions{} }, true
-	case is(name, "pubsub"):
+	case equalFold(name, "pubsub"):
 		return func(client *Client) bool { return client.Subscriptions != Subscriptions{} }, true
-	case is(name, "master"), is(name, "replica"), is(name, "slave"):
+	case equalFold(name, "master"), equalFold(name, "replica"), equalFold(name, "slave"):
 		return func(*Client) bool { return false }, true
 	}
 	c.errorf("ERR Unknown client type '%s'", name)
 	return nil, false
 }
 
-// list returns the CLIENT LIST lines of at most limit matching clients, sorted by ID.
-func (s *Server) list(ctx context.Context, limit int, match func(*Client) bool) (text string, clients int) {
+// listClients returns the CLIENT LIST lines of at most limit matching clients, sorted by ID.
+func (s *Server) listClients(ctx context.Context, limit int, match func(*Client) bool) (text string, clients int) {
 	type entry struct {
 		id   int64
 		line []byte
@@ -276,9 +276,9 @@ func (s *Server) appendClient(dst []byte, client *Client) []byte {
 		dst = strconv.AppendInt(dst, v, 10)
 	}
 	c := client.Session
-	m := c.more
+	m := c.extra
 	if m == nil {
-		m = &more{}
+		m = &sessionExtra{}
 	}
 	number("id", client.ID)
 	field(" addr", client.Addr)
@@ -329,16 +329,16 @@ func (c *Client) flags() string {
 
 // lastCommand returns the name of the command that c ran last.
 func (s *Server) lastCommand(c *Session) string {
-	if c.last == 0 {
+	if c.lastCommand == 0 {
 		return "NULL"
 	}
-	return s.numbered[c.last-1].full
+	return s.numbered[c.lastCommand-1].fullName
 }
 
 // user returns the name that the client sent with its API key, or "default".
 func (c *Session) user() string {
-	if c.is(apiKey) && c.more.shown.name != "" && printable([]byte(c.more.shown.name)) {
-		return c.more.shown.name
+	if c.is(apiKey) && c.extra.apiKey.name != "" && isPrintable([]byte(c.extra.apiKey.name)) {
+		return c.extra.apiKey.name
 	}
 	return "default"
 }

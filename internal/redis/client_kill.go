@@ -5,8 +5,8 @@ import (
 	"strconv"
 )
 
-// killing holds the filters of CLIENT KILL. A client must match all of them.
-type killing struct {
+// killFilter holds the filters of CLIENT KILL. A client must match all of them.
+type killFilter struct {
 	match  []func(*Client) bool
 	skipMe bool
 }
@@ -16,14 +16,14 @@ func clientKill(c *call) {
 		c.killAddr(string(c.args[2]))
 		return
 	}
-	k := killing{skipMe: true}
+	k := killFilter{skipMe: true}
 	options := c.args[2:]
 	if len(options)%2 != 0 {
-		c.syntax()
+		c.syntaxError()
 		return
 	}
 	for i := 0; i < len(options); i += 2 {
-		if !c.killOption(&k, options[i], options[i+1]) {
+		if !c.parseKillOption(&k, options[i], options[i+1]) {
 			return
 		}
 	}
@@ -47,7 +47,7 @@ func (c *call) killAddr(addr string) {
 // kill closes the matching connections and passes their number to answer.
 func (c *call) kill(match func(*Client) bool, answer func(r *reply, n int)) {
 	clients := c.server.cfg.Clients
-	c.work(func(ctx context.Context, r *reply) {
+	c.schedule(func(ctx context.Context, r *reply) {
 		n := 0
 		if clients != nil {
 			n = clients.KillClients(ctx, match)
@@ -56,7 +56,7 @@ func (c *call) kill(match func(*Client) bool, answer func(r *reply, n int)) {
 	})
 }
 
-func (k *killing) matches(client *Client) bool {
+func (k *killFilter) matches(client *Client) bool {
 	for _, match := range k.match {
 		if !match(client) {
 			return false
@@ -65,37 +65,37 @@ func (k *killing) matches(client *Client) bool {
 	return true
 }
 
-// killOption adds one filter option of CLIENT KILL to k. If the option is invalid, it writes an
-// error reply.
-func (c *call) killOption(k *killing, option, value []byte) (ok bool) {
+// parseKillOption adds one filter option of CLIENT KILL to k. If the option is invalid, it writes
+// an error reply.
+func (c *call) parseKillOption(k *killFilter, option, value []byte) (ok bool) {
 	text := string(value)
 	var match func(*Client) bool
 	switch {
-	case is(option, "ID"):
+	case equalFold(option, "ID"):
 		id, err := strconv.ParseInt(text, 10, 64)
 		if err != nil || id < 1 {
 			c.error("ERR client-id should be greater than 0")
 			return false
 		}
 		match = func(client *Client) bool { return client.ID == id }
-	case is(option, "TYPE"):
-		if match, ok = c.typeFilter(value); !ok {
+	case equalFold(option, "TYPE"):
+		if match, ok = c.parseTypeFilter(value); !ok {
 			return false
 		}
-	case is(option, "ADDR"):
+	case equalFold(option, "ADDR"):
 		match = func(client *Client) bool { return client.Addr == text }
-	case is(option, "LADDR"):
+	case equalFold(option, "LADDR"):
 		match = func(client *Client) bool { return client.LAddr == text }
-	case is(option, "USER"):
+	case equalFold(option, "USER"):
 		match = func(client *Client) bool { return client.Session.user() == text }
-	case is(option, "SKIPME") && is(value, "yes"):
+	case equalFold(option, "SKIPME") && equalFold(value, "yes"):
 		k.skipMe = true
 		return true
-	case is(option, "SKIPME") && is(value, "no"):
+	case equalFold(option, "SKIPME") && equalFold(value, "no"):
 		k.skipMe = false
 		return true
 	default:
-		c.syntax()
+		c.syntaxError()
 		return false
 	}
 	k.match = append(k.match, match)

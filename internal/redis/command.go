@@ -6,29 +6,29 @@ type command struct {
 	arity      int    // argument count including the names; -n means at least n
 	flags      string // space-separated flags for COMMAND INFO
 	categories string // space-separated ACL categories, without the @
-	keys       keys
-	rights     rights
+	keys       keySpec
+	rights     accessFlags
 
-	do          func(*call)
+	run         func(*call)
 	subcommands []command // if set, do is usually nil
-	about       about
+	docs        commandDoc
 
 	// The remaining fields are set by table.add. full is the qualified name, such as "client|list".
-	full   string
-	number uint16 // position in Server.numbered, counted from 1
-	right  string // the right that an API key needs, or ""
-	byName table  // the subcommands by name
+	fullName string
+	number   uint16 // position in Server.numbered, counted from 1
+	right    string // the right that an API key needs, or ""
+	byName   table  // the subcommands by name
 
-	destroys  bool // the command is destructive, and is logged
-	pipelined bool // the command can be part of a Pipeline
+	destructive bool // the command is destructive, and is logged
+	pipelined   bool // the command can be part of a Pipeline
 }
 
-// about holds the fields that COMMAND DOCS returns.
-type about struct{ summary, since, group string }
+// commandDoc holds the fields that COMMAND DOCS returns.
+type commandDoc struct{ summary, since, group string }
 
-// keys describes which arguments of a command are keys. Before the command runs, each key is
+// keySpec describes which arguments of a command are keys. Before the command runs, each key is
 // checked for validity and for the client's access to it.
-type keys struct {
+type keySpec struct {
 	// The command name is argument 0. A negative last counts from the end. If first is 0, the
 	// command has no keys.
 	first, last, step int
@@ -37,33 +37,34 @@ type keys struct {
 	find func(args [][]byte) (first, last, step int)
 }
 
-// rights is a set of flags that control which connections may use a command, and how it is checked.
-type rights uint8
+// accessFlags is a set of flags that control which connections may use a command, and how it is
+// checked.
+type accessFlags uint8
 
 const (
-	adminOnly   rights = 1 << iota // allowed only on admin listeners
-	anybody                        // allowed before authentication
-	subscribed                     // allowed in RESP2 subscriber mode
-	asChannels                     // errors call the keys channels; COMMAND GETKEYS omits them
-	unchecked                      // the keys are not checked for validity or access
-	unlisted                       // exists only to return an error; COMMAND omits it
-	growsGroups                    // may store a consumer group, a consumer or pending entries
+	adminOnly        accessFlags = 1 << iota // allowed only on admin listeners
+	beforeAuth                               // allowed before authentication
+	inSubscriberMode                         // allowed in RESP2 subscriber mode
+	keysAreChannels                          // errors call the keys channels; COMMAND GETKEYS omits them
+	skipKeyChecks                            // the keys are not checked for validity or access
+	hidden                                   // exists only to return an error; COMMAND omits it
+	growsGroups                              // may store a consumer group, a consumer or pending entries
 )
 
 // has reports whether r includes all flags in what.
-func (r rights) has(what rights) bool { return r&what == what }
+func (r accessFlags) has(flags accessFlags) bool { return r&flags == flags }
 
 // oneKey describes a command whose first argument is its only key.
-func oneKey() keys { return keys{first: 1, last: 1, step: 1} }
+func oneKey() keySpec { return keySpec{first: 1, last: 1, step: 1} }
 
 // subKey describes a subcommand whose first argument is its only key.
-func subKey() keys { return keys{first: 2, last: 2, step: 1} }
+func subKey() keySpec { return keySpec{first: 2, last: 2, step: 1} }
 
 // table maps lower-case names to commands.
 type table map[string]*command
 
-// maxName is the length of the longest name of a command or subcommand.
-const maxName = 32
+// maxCommandNameBytes is the length of the longest name of a command or subcommand.
+const maxCommandNameBytes = 32
 
 // newTable returns the table of all commands, and a list of all commands and subcommands in the
 // order of their numbers.
@@ -71,7 +72,7 @@ func newTable() (table, []*command) {
 	t, numbered := table{}, []*command(nil)
 	for _, commands := range [][]command{
 		connectionCommands(), clientCommands(), commandCommands(), adminCommands(), pubsubCommands(), keyCommands(),
-		streamCommands(), cursorCommands(), refusedCommands(),
+		streamCommands(), consumerGroupCommands(), refusedCommands(),
 	} {
 		numbered = t.add(numbered, commands, "")
 	}
@@ -85,9 +86,9 @@ func (t table) add(numbered []*command, commands []command, parent string) []*co
 		c := &commands[i]
 		t[c.name] = c
 		numbered = append(numbered, c)
-		c.full, c.number = parent+c.name, uint16(len(numbered))
-		c.right, c.destroys = rightFor(c), contains(destroying, c.full)
-		c.pipelined = contains(pipelined, c.full)
+		c.fullName, c.number = parent+c.name, uint16(len(numbered))
+		c.right, c.destructive = requiredRight(c), containsWord(destructiveCommands, c.fullName)
+		c.pipelined = containsWord(pipelinedCommands, c.fullName)
 		if c.subcommands != nil {
 			c.byName = make(table, len(c.subcommands))
 			numbered = c.byName.add(numbered, c.subcommands, c.name+"|")
@@ -98,10 +99,10 @@ func (t table) add(numbered []*command, commands []command, parent string) []*co
 
 // find returns the command with the given name, ignoring case, or nil.
 func (t table) find(name []byte) *command {
-	if len(name) > maxName {
+	if len(name) > maxCommandNameBytes {
 		return nil
 	}
-	var lower [maxName]byte
+	var lower [maxCommandNameBytes]byte
 	for i, b := range name {
 		if 'A' <= b && b <= 'Z' {
 			b += 'a' - 'A'
@@ -111,12 +112,12 @@ func (t table) find(name []byte) *command {
 	return t[string(lower[:len(name)])]
 }
 
-// fits reports whether the command accepts n arguments.
-func (c *command) fits(n int) bool { return n == c.arity || c.arity < 0 && n >= -c.arity }
+// acceptsArgCount reports whether the command accepts n arguments.
+func (c *command) acceptsArgCount(n int) bool { return n == c.arity || c.arity < 0 && n >= -c.arity }
 
-// keysOf returns the indexes of the keys in args: first, first+step and so on, up to but not
+// keyRange returns the indexes of the keys in args: first, first+step and so on, up to but not
 // including end.
-func (c *command) keysOf(args [][]byte) (first, end, step int) {
+func (c *command) keyRange(args [][]byte) (first, end, step int) {
 	k := c.keys
 	if k.find != nil {
 		k.first, k.last, k.step = k.find(args)

@@ -10,13 +10,13 @@ import (
 // commandCommands returns the COMMAND command with its subcommands.
 func commandCommands() []command {
 	const flags = "loading stale"
-	group := func(summary, since string) about { return about{summary, since, "server"} }
+	group := func(summary, since string) commandDoc { return commandDoc{summary, since, "server"} }
 	entry := func(name string, arity int, summary, since string, do func(*call)) command {
-		return command{name: name, arity: arity, flags: flags, categories: aclSlow, about: group(summary, since), do: do}
+		return command{name: name, arity: arity, flags: flags, categories: aclSlow, docs: group(summary, since), run: do}
 	}
 	whole := entry("command", -1, "Get array of Redis command details", "2.8.13", commandAll)
 	whole.subcommands = []command{
-		entry("count", 2, "Get total number of Redis commands", "2.8.13", func(c *call) { c.int(int64(len(c.server.listed()))) }),
+		entry("count", 2, "Get total number of Redis commands", "2.8.13", func(c *call) { c.int(int64(len(c.server.supportedCommands()))) }),
 		entry("docs", -2, "Get array of specific Redis command documentation", "7.0.0", commandDocs),
 		entry("info", -2, "Get array of specific Redis command details, or all when no argument is given.", "2.8.13", commandInfo),
 		entry("list", -2, "Get an array of Redis command names", "7.0.0", commandList),
@@ -43,38 +43,38 @@ func commandCommands() []command {
 	return []command{whole}
 }
 
-// listed returns the supported commands in the order of their numbers.
-func (s *Server) listed() []*command { return s.commands.listed(s.numbered) }
+// supportedCommands returns the supported commands in the order of their numbers.
+func (s *Server) supportedCommands() []*command { return s.commands.supported(s.numbered) }
 
-// listed returns the commands in numbered that belong to t and are not marked unlisted.
-func (t table) listed(numbered []*command) (in []*command) {
+// supported returns the commands in numbered that belong to t and are not marked unlisted.
+func (t table) supported(numbered []*command) (in []*command) {
 	for _, c := range numbered {
-		if t[c.name] == c && !c.rights.has(unlisted) {
+		if t[c.name] == c && !c.rights.has(hidden) {
 			in = append(in, c)
 		}
 	}
 	return in
 }
 
-// named returns the supported command with the given name, ignoring case, or nil. A subcommand is
-// named as in "client|list".
-func (s *Server) named(name []byte) *command {
+// findByFullName returns the supported command with the given name, ignoring case, or nil. A
+// subcommand is named as in "client|list".
+func (s *Server) findByFullName(name []byte) *command {
 	parent, sub, isSub := strings.Cut(string(name), "|")
 	c := s.commands.find([]byte(parent))
 	if c != nil && isSub {
 		c = c.byName.find([]byte(sub))
 	}
-	if c == nil || c.rights.has(unlisted) {
+	if c == nil || c.rights.has(hidden) {
 		return nil
 	}
 	return c
 }
 
 func commandAll(c *call) {
-	all := c.server.listed()
+	all := c.server.supportedCommands()
 	c.array(len(all))
 	for _, k := range all {
-		c.describe(k)
+		c.writeCommandInfo(k)
 	}
 }
 
@@ -83,39 +83,40 @@ func commandInfo(c *call) {
 		commandAll(c)
 		return
 	}
-	if c.namesTooMany() {
+	if c.rejectTooManyNames() {
 		return
 	}
 	c.array(len(c.args) - 2)
 	for _, name := range c.args[2:] {
-		if k := c.server.named(name); k != nil {
-			c.describe(k)
+		if k := c.server.findByFullName(name); k != nil {
+			c.writeCommandInfo(k)
 		} else {
 			c.null()
 		}
 	}
 }
 
-// describe writes the entry for k in a reply to COMMAND. Tips and key specifications are empty.
-func (c *call) describe(k *command) {
+// writeCommandInfo writes the entry for k in a reply to COMMAND. Tips and key specifications are
+// empty.
+func (c *call) writeCommandInfo(k *command) {
 	c.array(10)
-	c.text(k.full)
+	c.text(k.fullName)
 	c.int(int64(k.arity))
-	c.words(k.flags, "")
+	c.wordSet(k.flags, "")
 	shown := k.keys
-	if k.rights.has(asChannels) || k.keys.first == 0 {
-		shown = keys{}
+	if k.rights.has(keysAreChannels) || k.keys.first == 0 {
+		shown = keySpec{}
 	}
 	c.int(int64(shown.first))
 	c.int(int64(shown.last))
 	c.int(int64(shown.step))
-	c.words(k.categories, "@")
+	c.wordSet(k.categories, "@")
 	c.set(0)
 	c.set(0)
-	subs := k.byName.listed(c.server.numbered)
+	subs := k.byName.supported(c.server.numbered)
 	c.setOrArray(len(subs))
 	for _, sub := range subs {
-		c.describe(sub)
+		c.writeCommandInfo(sub)
 	}
 }
 
@@ -129,8 +130,8 @@ func (c *call) setOrArray(n int) {
 	c.array(n)
 }
 
-// words writes the words of text as a set, with prefix before each word.
-func (r *reply) words(text, prefix string) {
+// wordSet writes the words of text as a set, with prefix before each word.
+func (r *reply) wordSet(text, prefix string) {
 	words := strings.Fields(text)
 	r.set(len(words))
 	for _, word := range words {
@@ -138,55 +139,55 @@ func (r *reply) words(text, prefix string) {
 	}
 }
 
-// namesTooMany writes an error reply and returns true if the request has more than mostNames names.
-// Such a request exceeds the number of commands, so it must repeat names, and each name costs far
-// more in the reply than in the request.
-func (c *call) namesTooMany() bool {
-	few := len(c.args)-2 <= mostNames
-	if !few {
-		c.errorf("ERR %d names, at most %d may be asked for at once", len(c.args)-2, mostNames)
+// rejectTooManyNames writes an error reply and returns true if the request has more than
+// maxCommandNames names. Such a request exceeds the number of commands, so it must repeat names,
+// and each name costs far more in the reply than in the request.
+func (c *call) rejectTooManyNames() bool {
+	withinLimit := len(c.args)-2 <= maxCommandNames
+	if !withinLimit {
+		c.errorf("ERR %d names, at most %d may be asked for at once", len(c.args)-2, maxCommandNames)
 	}
-	return !few
+	return !withinLimit
 }
 
-const mostNames = 256
+const maxCommandNames = 256
 
 func commandDocs(c *call) {
-	if c.namesTooMany() {
+	if c.rejectTooManyNames() {
 		return
 	}
 	var found []*command
 	for _, name := range c.args[2:] {
-		if k := c.server.named(name); k != nil {
+		if k := c.server.findByFullName(name); k != nil {
 			found = append(found, k)
 		}
 	}
 	if len(c.args) == 2 {
-		found = c.server.listed()
+		found = c.server.supportedCommands()
 	}
-	c.docs(found)
+	c.writeDocs(found)
 }
 
-// docs writes the reply to COMMAND DOCS for commands.
-func (c *call) docs(commands []*command) {
-	c.mapping(len(commands))
+// writeDocs writes the reply to COMMAND DOCS for commands.
+func (c *call) writeDocs(commands []*command) {
+	c.mapHeader(len(commands))
 	for _, k := range commands {
-		c.text(k.full)
-		subs := k.byName.listed(c.server.numbered)
+		c.text(k.fullName)
+		subs := k.byName.supported(c.server.numbered)
 		fields := 3
 		if len(subs) > 0 {
 			fields++
 		}
-		c.mapping(fields)
+		c.mapHeader(fields)
 		c.text("summary")
-		c.text(k.about.summary)
+		c.text(k.docs.summary)
 		c.text("since")
-		c.text(k.about.since)
+		c.text(k.docs.since)
 		c.text("group")
-		c.text(k.about.group)
+		c.text(k.docs.group)
 		if len(subs) > 0 {
 			c.text("subcommands")
-			c.docs(subs)
+			c.writeDocs(subs)
 		}
 	}
 }
@@ -196,26 +197,26 @@ func commandList(c *call) {
 	var keep func(*command) bool
 	switch args := c.args[2:]; {
 	case len(args) == 0:
-		keep = func(k *command) bool { return k.full == k.name }
-	case len(args) != 3 || !is(args[0], "FILTERBY"):
-		c.syntax()
+		keep = func(k *command) bool { return k.fullName == k.name }
+	case len(args) != 3 || !equalFold(args[0], "FILTERBY"):
+		c.syntaxError()
 		return
-	case is(args[1], "ACLCAT"):
+	case equalFold(args[1], "ACLCAT"):
 		category := strings.ToLower(string(args[2]))
 		keep = func(k *command) bool { return slices.Contains(strings.Fields(k.categories), category) }
-	case is(args[1], "PATTERN"):
+	case equalFold(args[1], "PATTERN"):
 		pattern := strings.ToLower(string(args[2]))
-		keep = func(k *command) bool { return message.Match(pattern, k.full) }
-	case is(args[1], "MODULE"):
+		keep = func(k *command) bool { return message.Match(pattern, k.fullName) }
+	case equalFold(args[1], "MODULE"):
 		keep = func(*command) bool { return false }
 	default:
-		c.syntax()
+		c.syntaxError()
 		return
 	}
 	names := []string{}
 	for _, k := range c.server.numbered {
-		if !k.rights.has(unlisted) && keep(k) {
-			names = append(names, k.full)
+		if !k.rights.has(hidden) && keep(k) {
+			names = append(names, k.fullName)
 		}
 	}
 	c.strings(names)
@@ -227,19 +228,19 @@ func commandGetKeys(c *call) {
 	if k != nil && k.byName != nil && len(args) > 1 {
 		k = k.byName.find(args[1])
 	}
-	if k == nil || k.rights.has(unlisted) {
+	if k == nil || k.rights.has(hidden) {
 		c.error("ERR Invalid command specified")
 		return
 	}
-	if k.keys.first == 0 && k.keys.find == nil || k.rights.has(asChannels) {
+	if k.keys.first == 0 && k.keys.find == nil || k.rights.has(keysAreChannels) {
 		c.error("ERR The command has no key arguments")
 		return
 	}
-	if !k.fits(len(args)) {
+	if !k.acceptsArgCount(len(args)) {
 		c.error("ERR Invalid number of arguments specified for command")
 		return
 	}
-	first, end, step := k.keysOf(args)
+	first, end, step := k.keyRange(args)
 	if first == 0 {
 		c.error("ERR Invalid arguments specified for command")
 		return

@@ -13,40 +13,40 @@ const (
 	aclSlow     = "slow connection"
 )
 
-// compatible is the version of Redis whose replies this package reproduces.
-const compatible = "7.0.15"
+// redisVersion is the version of Redis whose replies this package reproduces.
+const redisVersion = "7.0.15"
 
 // connectionCommands returns the commands that concern the connection itself.
 func connectionCommands() []command {
-	group := func(summary, since string) about { return about{summary, since, "connection"} }
+	group := func(summary, since string) commandDoc { return commandDoc{summary, since, "connection"} }
 	return []command{
 		{
-			name: "auth", arity: -2, flags: flagsAlways, categories: aclFast, rights: anybody,
-			about: group("Opens a key with a token; with an API key on an admin listener", "1.0.0"), do: auth,
+			name: "auth", arity: -2, flags: flagsAlways, categories: aclFast, rights: beforeAuth,
+			docs: group("Opens a key with a token; with an API key on an admin listener", "1.0.0"), run: auth,
 		},
 		{
-			name: "hello", arity: -1, flags: flagsAlways, categories: aclFast, rights: anybody,
-			about: group("Handshake with Redis", "6.0.0"), do: hello,
+			name: "hello", arity: -1, flags: flagsAlways, categories: aclFast, rights: beforeAuth,
+			docs: group("Handshake with Redis", "6.0.0"), run: hello,
 		},
 		{
-			name: "ping", arity: -1, flags: "fast", categories: aclFast, rights: subscribed,
-			about: group("Ping the server", "1.0.0"), do: ping,
+			name: "ping", arity: -1, flags: "fast", categories: aclFast, rights: inSubscriberMode,
+			docs: group("Ping the server", "1.0.0"), run: ping,
 		},
 		{
 			name: "echo", arity: 2, flags: flagsFast, categories: aclFast,
-			about: group("Echo the given string", "1.0.0"), do: func(c *call) { c.bulk(c.args[1]) },
+			docs: group("Echo the given string", "1.0.0"), run: func(c *call) { c.bulk(c.args[1]) },
 		},
 		{
-			name: "quit", arity: -1, flags: flagsAlways, categories: aclFast, rights: anybody | subscribed,
-			about: group("Close the connection", "1.0.0"), do: quit,
+			name: "quit", arity: -1, flags: flagsAlways, categories: aclFast, rights: beforeAuth | inSubscriberMode,
+			docs: group("Close the connection", "1.0.0"), run: quit,
 		},
 		{
-			name: "reset", arity: 1, flags: flagsAlways, categories: aclFast, rights: anybody | subscribed,
-			about: group("Reset the connection", "6.2.0"), do: reset,
+			name: "reset", arity: 1, flags: flagsAlways, categories: aclFast, rights: beforeAuth | inSubscriberMode,
+			docs: group("Reset the connection", "6.2.0"), run: reset,
 		},
 		{
 			name: "select", arity: 2, flags: flagsFast, categories: aclFast,
-			about: group("Change the selected database for the current connection", "1.0.0"), do: selectDB,
+			docs: group("Change the selected database for the current connection", "1.0.0"), run: selectDB,
 		},
 	}
 }
@@ -54,8 +54,8 @@ func connectionCommands() []command {
 func ping(c *call) {
 	switch {
 	case len(c.args) > 2:
-		c.arity()
-	case c.onlySubscribed():
+		c.arityError()
+	case c.inSubscriberMode():
 		c.array(2)
 		c.text("pong")
 		c.bulk(append([]byte(nil), c.argument(1)...))
@@ -82,10 +82,10 @@ func quit(c *call) {
 // reset implements RESET, which restores the initial state of the session.
 func reset(c *call) {
 	s := c.session
-	from := s.from()
-	*s = Session{id: s.id, Subscriptions: s.Subscriptions, state: s.state & (admin | tokens | mutedOnce), last: s.last}
+	from := s.caller()
+	*s = Session{id: s.id, Subscriptions: s.Subscriptions, state: s.state & (admin | needsTokens | mutedOnce), lastCommand: s.lastCommand}
 	if s.is(admin) {
-		s.also().from = from
+		s.ensureExtra().caller = from
 	}
 	c.simple("RESET")
 	c.step.Kind = Reset
@@ -112,11 +112,11 @@ func auth(c *call) {
 	name, secret := "", string(c.args[len(c.args)-1])
 	switch {
 	case len(c.args) > 3:
-		c.syntax()
+		c.syntaxError()
 		return
 	case len(c.args) == 3:
 		name = string(c.args[1])
-	case c.session.is(tokens):
+	case c.session.is(needsTokens):
 		c.error("ERR a key is opened with its name and a token: AUTH KEY TOKEN")
 		return
 	}
@@ -125,23 +125,23 @@ func auth(c *call) {
 
 // authenticate checks secret. If it is valid, authenticate calls welcome to write the reply. It
 // then calls then, unless that is nil, to update the session.
-func (c *call) authenticate(name, secret string, welcome func(*reply), then func(*Session)) {
-	if c.session.is(tokens) {
-		c.open(name, secret, welcome, then)
+func (c *call) authenticate(name, secret string, writeReply func(*reply), then func(*Session)) {
+	if c.session.is(needsTokens) {
+		c.openKey(name, secret, writeReply, then)
 		return
 	}
-	if c.session.is(admin) && !c.server.showAPIKey(c.session, name, secret) {
+	if c.session.is(admin) && !c.server.authenticateAPIKey(c.session, name, secret) {
 		c.error(textWrongPass)
 		return
 	}
-	welcome(&c.reply)
+	writeReply(&c.reply)
 	if then != nil {
 		then(c.session)
 	}
 }
 
-// showAPIKey authenticates c with an API key, and reports whether the API key is valid.
-func (s *Server) showAPIKey(c *Session, name, secret string) bool {
+// authenticateAPIKey authenticates c with an API key, and reports whether the API key is valid.
+func (s *Server) authenticateAPIKey(c *Session, name, secret string) bool {
 	var generation any
 	if s.cfg.APIKeys != nil {
 		generation = s.cfg.APIKeys()
@@ -152,36 +152,36 @@ func (s *Server) showAPIKey(c *Session, name, secret string) bool {
 	c.set(apiKey, true)
 	c.set(revoked, false)
 	hash := sha256.Sum256([]byte(secret))
-	c.also().shown = shownKey{name: name, hash: hash, key: s.rightsOf(hash), generation: generation}
+	c.ensureExtra().apiKey = presentedAPIKey{name: name, hash: hash, key: s.findAPIKey(hash), generation: generation}
 	return true
 }
 
-// open grants the session access to key if token is valid for it.
-func (c *call) open(key, token string, welcome func(*reply), then func(*Session)) {
-	if !c.goodKey([]byte(key), c.limits().MaxKeyBytes) {
+// openKey grants the session access to key if token is valid for it.
+func (c *call) openKey(key, token string, writeReply func(*reply), then func(*Session)) {
+	if !c.checkKey([]byte(key), c.limits().MaxKeyBytes) {
 		return
 	}
-	if ring := c.session.keyring(); len(ring) >= maxOpened {
+	if ring := c.session.keyring(); len(ring) >= maxOpenKeys {
 		if _, found := ring.find(key); !found {
-			c.failed(errTooManyOpened)
+			c.errorReply(errTooManyOpenKeys)
 			return
 		}
 	}
 	server := c.server
-	c.workThen(func(ctx context.Context, r *reply) func(*Session) {
-		o := opened{key: key, token: token}
+	c.scheduleThen(func(ctx context.Context, r *reply) func(*Session) {
+		o := openedKey{key: key, token: token}
 		switch server.authorize(ctx, &o); {
-		case o.failed == nil:
-			welcome(r)
-		case refused(o.failed):
+		case o.checkErr == nil:
+			writeReply(r)
+		case isTokenRefused(o.checkErr):
 			r.error(textWrongPass)
 			return nil
 		default:
-			r.failed(o.failed)
+			r.errorReply(o.checkErr)
 			return nil
 		}
 		return func(s *Session) {
-			s.also().opened.put(o)
+			s.ensureExtra().keyring.put(o)
 			if then != nil {
 				then(s)
 			}

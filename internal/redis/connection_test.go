@@ -8,13 +8,13 @@ import (
 )
 
 // Unless noted otherwise, the expected replies are those of redis-server 7.0.15.
-func TestConnecting(t *testing.T) {
+func TestConnectionCommands(t *testing.T) {
 	t.Parallel()
 	const hello2 = "*14\r\n$6\r\nserver\r\n$5\r\nredis\r\n$7\r\nversion\r\n$6\r\n7.0.15\r\n$5\r\nproto\r\n:2\r\n$2\r\nid\r\n:7\r\n" +
 		"$4\r\nmode\r\n$10\r\nstandalone\r\n$4\r\nrole\r\n$6\r\nmaster\r\n$7\r\nmodules\r\n*0"
 	const hello3 = "%7\r\n$6\r\nserver\r\n$5\r\nredis\r\n$7\r\nversion\r\n$6\r\n7.0.15\r\n$5\r\nproto\r\n:3\r\n$2\r\nid\r\n:7\r\n" +
 		"$4\r\nmode\r\n$10\r\nstandalone\r\n$4\r\nrole\r\n$6\r\nmaster\r\n$7\r\nmodules\r\n*0"
-	newFake().admin(t).wants(
+	newFakeNode().admin(t).wantReplies(
 		row{"PING", "+PONG"},
 		row{"ping hi", "$2\r\nhi"},
 		row{"PING a b", "-ERR wrong number of arguments for 'ping' command"},
@@ -61,11 +61,11 @@ func TestConnecting(t *testing.T) {
 	)
 }
 
-func TestRepliesCanBeLeftOut(t *testing.T) {
+func TestClientReplySuppressesReplies(t *testing.T) {
 	t.Parallel()
-	f := newFake()
+	f := newFakeNode()
 	f.keys.subscribers["k"] = 2
-	f.admin(t).wants(
+	f.admin(t).wantReplies(
 		row{"CLIENT REPLY x", "-ERR syntax error"},
 		row{"CLIENT REPLY SKIP", ""},
 		row{"PUBLISH k x", ""},
@@ -87,11 +87,11 @@ func TestRepliesCanBeLeftOut(t *testing.T) {
 	)
 }
 
-func TestSubscribedConnectionsOfRESP2RunLittle(t *testing.T) {
+func TestRESP2SubscriberModeRestrictsCommands(t *testing.T) {
 	t.Parallel()
 	const only = ": only (P|S)SUBSCRIBE / (P|S)UNSUBSCRIBE / PING / QUIT / RESET are allowed in this context"
-	c := newFake().admin(t)
-	c.wants(
+	c := newFakeNode().admin(t)
+	c.wantReplies(
 		row{"SUBSCRIBE", "-ERR wrong number of arguments for 'subscribe' command"},
 		row{"SUBSCRIBE a", "*3\r\n$9\r\nsubscribe\r\n$1\r\na\r\n:1"},
 		row{"ECHO x", "-ERR Can't execute 'echo'" + only},
@@ -109,10 +109,10 @@ func TestSubscribedConnectionsOfRESP2RunLittle(t *testing.T) {
 		row{"RESET", "+RESET"},
 		row{"ECHO x", "$1\r\nx"},
 	)
-	if c.tell("HELLO 3"); !c.session.RESP3() {
+	if c.send("HELLO 3"); !c.session.RESP3() {
 		t.Fatal("HELLO 3 did not begin RESP3")
 	}
-	c.wants(
+	c.wantReplies(
 		row{"SUBSCRIBE a", ">3\r\n$9\r\nsubscribe\r\n$1\r\na\r\n:1"},
 		row{"ECHO x", "$1\r\nx"},
 		row{"PING", "+PONG"},
@@ -120,19 +120,19 @@ func TestSubscribedConnectionsOfRESP2RunLittle(t *testing.T) {
 	)
 }
 
-func TestDeliveriesCarryTheirIDsIfAskedFor(t *testing.T) {
+func TestClientCapaEnablesIDAttributes(t *testing.T) {
 	t.Parallel()
-	c := newFake().admin(t)
-	c.wants(row{"CLIENT CAPA redirect attributes", "+OK"})
+	c := newFakeNode().admin(t)
+	c.wantReplies(row{"CLIENT CAPA redirect attributes", "+OK"})
 	if c.session.Attributes() {
 		t.Error("a client of RESP2 gets attributes")
 	}
-	c.tell("HELLO 3")
+	c.send("HELLO 3")
 	if !c.session.Attributes() {
 		t.Error("CLIENT CAPA attributes, HELLO 3: no attributes")
 	}
-	c.tell("RESET")
-	c.tell("HELLO 3")
+	c.send("RESET")
+	c.send("HELLO 3")
 	if c.session.Attributes() {
 		t.Error("RESET: still attributes")
 	}
@@ -140,7 +140,7 @@ func TestDeliveriesCarryTheirIDsIfAskedFor(t *testing.T) {
 
 func TestKnown(t *testing.T) {
 	t.Parallel()
-	s := redis.New(newFake().Config)
+	s := redis.New(newFakeNode().Config)
 	for name, want := range map[string]bool{"ping": true, "PING": true, "MuLtI": true, "sub": false, "get": true, "GEt": true, "nothing": false, "": false} {
 		if got := s.Known([]byte(name)); got != want {
 			t.Errorf("Known(%q) = %v, want %v", name, got, want)

@@ -129,24 +129,24 @@ func (f *fakeClients) KillClients(_ context.Context, match func(*redis.Client) b
 	return killed
 }
 
-// fake is a fake node that provides the Config of a server.
-type fake struct {
+// fakeNode is a fake node that provides the Config of a server.
+type fakeNode struct {
 	redis.Config
-	keys       *fakeKeys
-	now        time.Time
-	tokens     map[string]string // the valid token of each key
-	lasts      time.Duration     // the lifetime of a token
-	unchecked  error             // if set, token checks fail with this error
-	asked      int               // number of calls of Authorize
-	revoked    uint64
-	secrets    map[string]string // secrets of the API keys, by name
-	generation int
+	keys           *fakeKeys
+	now            time.Time
+	tokens         map[string]string // the valid token of each key
+	tokenLifetime  time.Duration     // the lifetime of a token
+	authorizeErr   error             // if set, token checks fail with this error
+	authorizeCalls int               // number of calls of Authorize
+	revoked        uint64
+	secrets        map[string]string // secrets of the API keys, by name
+	generation     int
 }
 
 var errNoStore = errors.Join(message.ErrUnavailable, errors.New("disk full"))
 
-func newFake() *fake {
-	f := &fake{
+func newFakeNode() *fakeNode {
+	f := &fakeNode{
 		keys:    &fakeKeys{stored: map[string][]message.Message{}, subscribers: map[string]int{}},
 		now:     time.Unix(1700000000, 123456789),
 		secrets: map[string]string{},
@@ -174,20 +174,20 @@ func newFake() *fake {
 }
 
 // withTokens makes public connections require the given tokens.
-func (f *fake) withTokens(tokens map[string]string) *fake {
+func (f *fakeNode) withTokens(tokens map[string]string) *fakeNode {
 	f.tokens = tokens
 	f.Revocations = func() uint64 { return f.revoked }
 	f.Authorize = func(_ context.Context, key, token string) (message.Pass, error) {
-		f.asked++
+		f.authorizeCalls++
 		switch {
-		case f.unchecked != nil:
-			return message.Pass{}, f.unchecked
+		case f.authorizeErr != nil:
+			return message.Pass{}, f.authorizeErr
 		case f.tokens[key] == "":
 			return message.Pass{}, message.ErrUnknownKey
 		case f.tokens[key] != token:
 			return message.Pass{}, message.ErrToken
 		}
-		return message.Pass{Hash: [32]byte{7: 42}, Again: f.lasts}, nil
+		return message.Pass{Hash: [32]byte{7: 42}, Again: f.tokenLifetime}, nil
 	}
 	return f
 }
@@ -203,20 +203,20 @@ type peer struct {
 	closed  bool
 }
 
-func connect(t *testing.T, f *fake, s *redis.Server, id int64, trust redis.Trust) *peer {
+func connect(t *testing.T, f *fakeNode, s *redis.Server, id int64, trust redis.Trust) *peer {
 	return &peer{t: t, server: s, session: s.NewSession(id, trust), keys: f.keys, names: map[redis.How][]string{}}
 }
 
-func (f *fake) connect(t *testing.T, trust redis.Trust) *peer {
+func (f *fakeNode) connect(t *testing.T, trust redis.Trust) *peer {
 	return connect(t, f, redis.New(f.Config), 7, trust)
 }
 
-func (f *fake) admin(t *testing.T) *peer {
-	return f.connect(t, redis.Trust{Admin: true, From: local()})
+func (f *fakeNode) admin(t *testing.T) *peer {
+	return f.connect(t, redis.Trust{Admin: true, From: localCaller()})
 }
 
-// tell sends an inline command and returns the raw reply.
-func (c *peer) tell(line string) string {
+// send sends an inline command and returns the raw reply.
+func (c *peer) send(line string) string {
 	c.t.Helper()
 	args, n, err := resp.ParseRequest(nil, []byte(line+"\r\n"), resp.Limits{MaxArgs: 10000, MaxArgBytes: 1 << 20, MaxBytes: 1 << 20}, true)
 	if err != nil || n == 0 {
@@ -225,15 +225,15 @@ func (c *peer) tell(line string) string {
 	for range 3 {
 		reply := c.server.Command(c.session, args, nil, &c.step)
 		if c.step.Kind != redis.Check {
-			return c.carryOut(reply)
+			return c.applyStep(reply)
 		}
-		c.work()
+		c.runWork()
 	}
 	c.t.Fatalf("%q: checked again and again", line)
 	return ""
 }
 
-func (c *peer) work() []byte {
+func (c *peer) runWork() []byte {
 	reply, then := c.step.Work(context.Background(), nil)
 	if then != nil {
 		then(c.session)
@@ -241,16 +241,16 @@ func (c *peer) work() []byte {
 	return reply
 }
 
-func (c *peer) carryOut(reply []byte) string {
+func (c *peer) applyStep(reply []byte) string {
 	switch s := &c.step; s.Kind {
 	case redis.Push:
 		reply = s.Answer(reply, c.keys.Publish(context.Background(), []message.Push{s.Push}), false)
 	case redis.Work:
-		reply = append(reply, c.work()...)
+		reply = append(reply, c.runWork()...)
 	case redis.Subscribe:
 		for _, name := range s.Names {
 			if c.names[s.How] = append(c.names[s.How], string(name)); true {
-				c.count()
+				c.updateCounts()
 			}
 			reply = c.session.AppendSubscribed(reply, s.How, false, name)
 		}
@@ -258,7 +258,7 @@ func (c *peer) carryOut(reply []byte) string {
 		reply = c.unsubscribe(reply, s)
 	case redis.Reset:
 		c.names = map[redis.How][]string{}
-		c.count()
+		c.updateCounts()
 	case redis.Close:
 		c.closed = true
 	case redis.Wait, redis.Check, redis.Done:
@@ -281,13 +281,13 @@ func (c *peer) unsubscribe(reply []byte, s *redis.Step) []byte {
 	}
 	for _, name := range names {
 		c.names[s.How] = slices.DeleteFunc(c.names[s.How], func(n string) bool { return n == string(name) })
-		c.count()
+		c.updateCounts()
 		reply = c.session.AppendSubscribed(reply, s.How, true, name)
 	}
 	return reply
 }
 
-func (c *peer) count() {
+func (c *peer) updateCounts() {
 	n := func(how redis.How) int32 { return int32(len(c.names[how])) }
 	c.session.Subscriptions = redis.Subscriptions{Channels: n(redis.Channel), Shards: n(redis.Shard), Patterns: n(redis.Pattern)}
 }
@@ -295,22 +295,22 @@ func (c *peer) count() {
 // row is a command and its expected reply.
 type row struct{ line, want string }
 
-// wants sends each command and checks the reply. Expected replies omit the final CR LF.
-func (c *peer) wants(rows ...row) {
+// wantReplies sends each command and checks the reply. Expected replies omit the final CR LF.
+func (c *peer) wantReplies(rows ...row) {
 	c.t.Helper()
 	for _, r := range rows {
 		want := r.want
 		if want != "" {
 			want += "\r\n"
 		}
-		if got := c.tell(r.line); got != want {
+		if got := c.send(r.line); got != want {
 			c.t.Errorf("%q was answered\n%q, want\n%q", r.line, got, want)
 		}
 	}
 }
 
-// local returns the Caller of a program on this machine.
-func local() trust.Caller {
-	here := netip.MustParseAddr("127.0.0.1")
-	return new(trust.Rule).Judge(trust.Connection{Listener: here, Peer: here})
+// localCaller returns the Caller of a program on this machine.
+func localCaller() trust.Caller {
+	loopback := netip.MustParseAddr("127.0.0.1")
+	return new(trust.Rule).Judge(trust.Connection{Listener: loopback, Peer: loopback})
 }

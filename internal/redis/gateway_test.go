@@ -29,8 +29,8 @@ type gateway struct {
 	conns map[int64]*conn
 	next  int64
 
-	posting sync.Mutex
-	posted  []post
+	postMu sync.Mutex
+	posted []post
 }
 
 // post is a message for the subscribers of a channel.
@@ -56,7 +56,7 @@ type wait struct {
 	after []int64
 	until time.Time // zero means no timeout
 	mute  bool      // the reply is suppressed
-	over  chan struct{}
+	done  chan struct{}
 }
 
 // serveGateway starts a gateway on a memory store and returns its address.
@@ -99,7 +99,7 @@ func (g *gateway) accept(l net.Listener) {
 		g.mu.Lock()
 		g.next++
 		c := &conn{Conn: socket, gateway: g, subs: map[redis.How]map[string]*channel.Channel{}}
-		c.session = g.server.NewSession(g.next, redis.Trust{Admin: true, From: local()})
+		c.session = g.server.NewSession(g.next, redis.Trust{Admin: true, From: localCaller()})
 		g.conns[g.next] = c
 		g.mu.Unlock()
 		go c.serve()
@@ -115,7 +115,7 @@ func (c *conn) serve() {
 			return
 		}
 		in = append(in, chunk[:n]...)
-		rest, open := c.carryOut(in)
+		rest, open := c.executeAll(in)
 		if !open {
 			return
 		}
@@ -123,8 +123,8 @@ func (c *conn) serve() {
 	}
 }
 
-// carryOut executes the complete requests at the start of in.
-func (c *conn) carryOut(in []byte) (rest []byte, open bool) {
+// executeAll executes the complete requests at the start of in.
+func (c *conn) executeAll(in []byte) (rest []byte, open bool) {
 	for {
 		args, n, err := resp.ParseRequest(nil, in, c.gateway.limits, true)
 		switch {
@@ -135,19 +135,19 @@ func (c *conn) carryOut(in []byte) (rest []byte, open bool) {
 			return in, true
 		}
 		in = in[n:]
-		if len(args) > 0 && !c.command(args) {
+		if len(args) > 0 && !c.execute(args) {
 			return nil, false
 		}
 	}
 }
 
-// command executes one command and reports whether the connection stays open.
-func (c *conn) command(args [][]byte) bool {
+// execute executes one command and reports whether the connection stays open.
+func (c *conn) execute(args [][]byte) bool {
 	g := c.gateway
 	g.mu.Lock()
 	c.out = g.server.Command(c.session, args, c.out, &c.step)
 	before := len(c.out)
-	c.take(args)
+	c.applyStep(args)
 	if c.step.Mute {
 		c.out = c.out[:before]
 	}
@@ -163,8 +163,8 @@ func (c *conn) command(args [][]byte) bool {
 	return !closes
 }
 
-// take applies the command's step.
-func (c *conn) take(args [][]byte) {
+// applyStep applies the command's step.
+func (c *conn) applyStep(args [][]byte) {
 	g, ctx := c.gateway, context.Background()
 	switch c.step.Kind {
 	case redis.Push:
@@ -177,7 +177,7 @@ func (c *conn) take(args [][]byte) {
 		}
 		if c.step.Kind == redis.Check {
 			c.out = g.server.Command(c.session, args, c.out, &c.step)
-			c.take(args)
+			c.applyStep(args)
 		}
 	case redis.Subscribe:
 		for _, name := range c.step.Names {
@@ -187,9 +187,9 @@ func (c *conn) take(args [][]byte) {
 	case redis.Unsubscribe:
 		c.unsubscribe(c.step.How, c.step.Names)
 	case redis.Reset:
-		c.leave()
+		c.unsubscribeAll()
 	case redis.Wait:
-		c.wait = &wait{Waiting: c.step.Wait, after: slices.Clone(c.step.Wait.After), mute: c.step.Mute, over: make(chan struct{})}
+		c.wait = &wait{Waiting: c.step.Wait, after: slices.Clone(c.step.Wait.After), mute: c.step.Mute, done: make(chan struct{})}
 		if c.wait.Block > 0 {
 			c.wait.until = time.Now().Add(c.wait.Block)
 		}
@@ -247,8 +247,8 @@ func (c *conn) drop(how redis.How, name string) {
 	*c.counter(how)--
 }
 
-// leave ends all subscriptions.
-func (c *conn) leave() {
+// unsubscribeAll ends all subscriptions.
+func (c *conn) unsubscribeAll() {
 	for how, of := range c.subs {
 		for _, name := range slices.Collect(maps.Keys(of)) {
 			c.drop(how, name)
@@ -265,7 +265,7 @@ func (w *wait) block() {
 		up = timer.C
 	}
 	select {
-	case <-w.over:
+	case <-w.done:
 	case <-up:
 	}
 }
@@ -287,7 +287,7 @@ func (c *conn) end() {
 	g := c.gateway
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	c.leave()
+	c.unsubscribeAll()
 	delete(g.conns, c.session.ID())
 	c.Close()
 }
@@ -309,7 +309,7 @@ func (g *gateway) wake() {
 			if c.wait.mute {
 				c.out = c.out[:before]
 			}
-			close(c.wait.over)
+			close(c.wait.done)
 			c.wait = nil
 		}
 	}
@@ -327,10 +327,10 @@ func (g *gateway) flush() {
 
 // deliver passes the posted messages to their subscribers.
 func (g *gateway) deliver() {
-	g.posting.Lock()
+	g.postMu.Lock()
 	posted := g.posted
 	g.posted = nil
-	g.posting.Unlock()
+	g.postMu.Unlock()
 	for _, p := range posted {
 		for _, c := range g.byID() {
 			c.deliver(p)
@@ -356,8 +356,8 @@ func (c *conn) deliver(p post) {
 }
 
 func (g *gateway) Post(ch *channel.Channel, _ uint32, m *message.Message) {
-	g.posting.Lock()
-	defer g.posting.Unlock()
+	g.postMu.Lock()
+	defer g.postMu.Unlock()
 	g.posted = append(g.posted, post{ch, m})
 }
 

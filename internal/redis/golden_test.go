@@ -31,7 +31,7 @@ type exchange struct {
 	replies [2]string
 }
 
-func TestRepliesAreThoseOfRedis(t *testing.T) {
+func TestRecordedRepliesMatchRedis(t *testing.T) {
 	t.Parallel()
 	files, err := filepath.Glob("testdata/*.redis")
 	if err != nil || len(files) == 0 {
@@ -58,10 +58,10 @@ func TestRepliesAreThoseOfRedis(t *testing.T) {
 func wantExchanges(t *testing.T, file string, exchanges []exchange, disk bool, version int) {
 	c := newClient(t)
 	if disk {
-		c.onDisk()
+		c.usePebble()
 	}
 	if version == 1 {
-		c.resp3()
+		c.switchToRESP3()
 	}
 	for _, e := range exchanges {
 		if e.isCommand() {
@@ -108,11 +108,11 @@ func writeExchanges(t *testing.T, file string, all []exchange) {
 			t.Fatal(err)
 		}
 		in := bufio.NewReader(conn)
-		ask(t, conn, in, args(fmt.Sprintf("HELLO %d", version+2)))
-		ask(t, conn, in, args("FLUSHALL"))
+		sendCommand(t, conn, in, args(fmt.Sprintf("HELLO %d", version+2)))
+		sendCommand(t, conn, in, args("FLUSHALL"))
 		for i := range all {
 			if e := &all[i]; e.isCommand() {
-				e.replies[version] = ask(t, conn, in, args(e.command))
+				e.replies[version] = sendCommand(t, conn, in, args(e.command))
 			}
 		}
 		conn.Close()
@@ -132,8 +132,9 @@ func writeExchanges(t *testing.T, file string, all []exchange) {
 	}
 }
 
-// ask sends a command and returns its raw reply. A following ECHO marks the end of the reply.
-func ask(t *testing.T, conn net.Conn, in *bufio.Reader, words [][]byte) string {
+// sendCommand sends a command and returns its raw reply. A following ECHO marks the end of the
+// reply.
+func sendCommand(t *testing.T, conn net.Conn, in *bufio.Reader, words [][]byte) string {
 	t.Helper()
 	const mark = "$15\r\nend-of-exchange\r\n"
 	var out bytes.Buffer

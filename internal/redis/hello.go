@@ -2,41 +2,41 @@ package redis
 
 import "strconv"
 
-// greeting holds the arguments of HELLO.
-type greeting struct {
-	three        bool
-	auth         bool
+// helloArgs holds the arguments of HELLO.
+type helloArgs struct {
+	resp3        bool
+	hasAuth      bool
 	user, secret string
 	name         string
-	named        bool
+	hasName      bool
 }
 
 func hello(c *call) {
-	g, ok := c.greeting()
+	g, ok := c.parseHello()
 	if !ok {
 		return
 	}
 	id := c.session.id
-	welcome := func(r *reply) {
-		r.three = g.three
-		r.welcome(id)
+	writeReply := func(r *reply) {
+		r.resp3 = g.resp3
+		r.helloReply(id)
 	}
-	then := func(s *Session) { s.greeted(&g) }
+	then := func(s *Session) { s.applyHello(&g) }
 	switch {
-	case g.auth:
-		c.authenticate(g.user, g.secret, welcome, then)
-	case c.session.is(admin) && !c.server.authenticated(c.session):
+	case g.hasAuth:
+		c.authenticate(g.user, g.secret, writeReply, then)
+	case c.session.is(admin) && !c.server.isAuthenticated(c.session):
 		c.error("NOAUTH HELLO must be called with the client already authenticated, otherwise the HELLO AUTH <user> <pass> option can be " +
 			"used to authenticate the client and select the RESP protocol version at the same time")
 	default:
 		then(c.session)
-		welcome(&c.reply)
+		writeReply(&c.reply)
 	}
 }
 
-// greeting parses the arguments of HELLO. If they are invalid, it writes an error reply.
-func (c *call) greeting() (g greeting, ok bool) {
-	g.three = c.three
+// parseHello parses the arguments of HELLO. If they are invalid, it writes an error reply.
+func (c *call) parseHello() (g helloArgs, ok bool) {
+	g.resp3 = c.resp3
 	args := c.args[1:]
 	if len(args) == 0 {
 		return g, true
@@ -50,21 +50,21 @@ func (c *call) greeting() (g greeting, ok bool) {
 		c.error("NOPROTO unsupported protocol version")
 		return g, false
 	}
-	g.three = version == 3
+	g.resp3 = version == 3
 	for args = args[1:]; len(args) > 0; {
 		switch {
-		case is(args[0], "AUTH") && len(args) > 2:
-			g.auth, g.user, g.secret = true, string(args[1]), string(args[2])
+		case equalFold(args[0], "AUTH") && len(args) > 2:
+			g.hasAuth, g.user, g.secret = true, string(args[1]), string(args[2])
 			args = args[3:]
-		case is(args[0], "SETNAME") && len(args) > 1:
-			if !c.goodName(args[1], textName) {
-				c.keepName(&g)
+		case equalFold(args[0], "SETNAME") && len(args) > 1:
+			if !c.checkName(args[1], textName) {
+				c.applyName(&g)
 				return g, false
 			}
-			g.name, g.named = string(args[1]), true
+			g.name, g.hasName = string(args[1]), true
 			args = args[2:]
 		default:
-			c.keepName(&g)
+			c.applyName(&g)
 			c.errorf("ERR Syntax error in HELLO option '%s'", args[0])
 			return g, false
 		}
@@ -72,21 +72,21 @@ func (c *call) greeting() (g greeting, ok bool) {
 	return g, true
 }
 
-// keepName applies a SETNAME option that came before an invalid option, as Redis does.
-func (c *call) keepName(g *greeting) {
-	if g.named {
-		c.session.rename(g.name)
+// applyName applies a SETNAME option that came before an invalid option, as Redis does.
+func (c *call) applyName(g *helloArgs) {
+	if g.hasName {
+		c.session.setName(g.name)
 	}
 }
 
-func (r *reply) welcome(id int64) {
-	r.mapping(7)
+func (r *reply) helloReply(id int64) {
+	r.mapHeader(7)
 	r.text("server")
 	r.text("redis")
 	r.text("version")
-	r.text(compatible)
+	r.text(redisVersion)
 	r.text("proto")
-	if r.three {
+	if r.resp3 {
 		r.int(3)
 	} else {
 		r.int(2)
@@ -101,42 +101,42 @@ func (r *reply) welcome(id int64) {
 	r.array(0)
 }
 
-// greeted applies the protocol version and the client name from HELLO to c.
-func (c *Session) greeted(g *greeting) {
-	c.set(resp3, g.three)
-	if g.named {
-		c.rename(g.name)
+// applyHello applies the protocol version and the client name from HELLO to c.
+func (c *Session) applyHello(g *helloArgs) {
+	c.set(resp3, g.resp3)
+	if g.hasName {
+		c.setName(g.name)
 	}
 }
 
-// rename sets the client's name. An empty name removes it.
-func (c *Session) rename(name string) {
-	if name != "" || c.more != nil {
-		c.also().name = name
+// setName sets the client's name. An empty name removes it.
+func (c *Session) setName(name string) {
+	if name != "" || c.extra != nil {
+		c.ensureExtra().name = name
 	}
 }
 
-// maxCalled is the maximum length of a client or library name. Names are limited because the
+// maxNameBytes is the maximum length of a client or library name. Names are limited because the
 // session retains them.
-const maxCalled = 255
+const maxNameBytes = 255
 
-// goodName reports whether name is a valid client or library name. If not, it writes an error
+// checkName reports whether name is a valid client or library name. If not, it writes an error
 // reply, which is strange if the name has invalid characters.
-func (c *call) goodName(name []byte, strange string) bool {
+func (c *call) checkName(name []byte, invalidText string) bool {
 	switch {
-	case len(name) > maxCalled:
-		c.errorf("ERR names of clients and libraries have at most %d bytes", maxCalled)
-	case !printable(name):
-		c.error(strange)
+	case len(name) > maxNameBytes:
+		c.errorf("ERR names of clients and libraries have at most %d bytes", maxNameBytes)
+	case !isPrintable(name):
+		c.error(invalidText)
 	default:
 		return true
 	}
 	return false
 }
 
-// printable reports whether text has only printable ASCII characters and no spaces, as the fields
+// isPrintable reports whether text has only printable ASCII characters and no spaces, as the fields
 // of CLIENT LIST require.
-func printable(text []byte) bool {
+func isPrintable(text []byte) bool {
 	for _, b := range text {
 		if b < '!' || b > '~' {
 			return false

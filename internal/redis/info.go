@@ -13,9 +13,9 @@ import (
 
 // section is a section of the reply to INFO.
 type section struct {
-	name  string
-	admin bool // shown only to admins
-	lines func(s *Server, f *Facts) []string
+	name      string
+	adminOnly bool // shown only to admins
+	lines     func(s *Server, f *Facts) []string
 }
 
 // sections returns all sections, in the same order as Redis.
@@ -40,7 +40,7 @@ func info(c *call) {
 	}
 	var text strings.Builder
 	for _, s := range sections() {
-		if s.admin && !c.session.is(admin) || !asked(c.args[1:], s.name) {
+		if s.adminOnly && !c.session.is(admin) || !selectsSection(c.args[1:], s.name) {
 			continue
 		}
 		if text.Len() > 0 {
@@ -54,13 +54,14 @@ func info(c *call) {
 	c.verbatim(text.String())
 }
 
-// asked reports whether the arguments of INFO select section. No arguments select all sections.
-func asked(names [][]byte, section string) bool {
+// selectsSection reports whether the arguments of INFO select section. No arguments select all
+// sections.
+func selectsSection(names [][]byte, section string) bool {
 	if len(names) == 0 {
 		return true
 	}
 	return slices.ContainsFunc(names, func(name []byte) bool {
-		return is(name, section) || is(name, "default") || is(name, "all") || is(name, "everything")
+		return equalFold(name, section) || equalFold(name, "default") || equalFold(name, "all") || equalFold(name, "everything")
 	})
 }
 
@@ -69,7 +70,7 @@ func infoServer(s *Server, f *Facts) []string {
 	up := int64(max(0, now.Sub(f.Started)) / time.Second)
 	_, port, _ := net.SplitHostPort(f.Addr)
 	lines := []string{
-		"redis_version:" + compatible,
+		"redis_version:" + redisVersion,
 		"gopush_version:" + f.Version,
 		"redis_mode:standalone",
 		"os:" + runtime.GOOS,
@@ -98,17 +99,17 @@ func infoMemory(*Server, *Facts) []string {
 	objects, total, released := samples[0].Value.Uint64(), samples[1].Value.Uint64(), samples[2].Value.Uint64()
 	return []string{
 		fmt.Sprint("used_memory:", objects),
-		"used_memory_human:" + human(objects),
+		"used_memory_human:" + formatBytes(objects),
 		fmt.Sprint("used_memory_rss:", total-released),
-		"used_memory_rss_human:" + human(total-released),
+		"used_memory_rss_human:" + formatBytes(total-released),
 		"maxmemory:0",
 		"maxmemory_human:0B",
 		"maxmemory_policy:noeviction",
 	}
 }
 
-// human formats a number of bytes like the *_human fields of Redis.
-func human(n uint64) string {
+// formatBytes formats a number of bytes like the *_human fields of Redis.
+func formatBytes(n uint64) string {
 	if n < 1024 {
 		return fmt.Sprintf("%dB", n)
 	}
@@ -127,7 +128,7 @@ func infoStats(s *Server, f *Facts) []string {
 	return []string{
 		fmt.Sprint("total_connections_received:", f.Accepted),
 		fmt.Sprint("total_commands_processed:", s.Stats.Commands.Load()),
-		fmt.Sprint("total_error_replies:", s.Stats.errors()),
+		fmt.Sprint("total_error_replies:", s.Stats.totalErrors()),
 		fmt.Sprint("gopush_subscriptions:", f.Subscribers),
 		fmt.Sprint("gopush_pushed:", f.Pushed),
 		fmt.Sprint("gopush_stored:", f.Stored),

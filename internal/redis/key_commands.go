@@ -14,49 +14,49 @@ import (
 // keyCommands returns the generic commands for keys.
 func keyCommands() []command {
 	const read, aclRead = "readonly fast", "keyspace read fast"
-	group := func(summary, since string) about { return about{summary, since, "generic"} }
-	all := keys{first: 1, last: -1, step: 1}
+	group := func(summary, since string) commandDoc { return commandDoc{summary, since, "generic"} }
+	all := keySpec{first: 1, last: -1, step: 1}
 	return []command{
 		{
 			name: "exists", arity: -2, flags: read, categories: aclRead, keys: all,
-			about: group("Determine if a key exists", "1.0.0"), do: exists,
+			docs: group("Determine if a key exists", "1.0.0"), run: exists,
 		},
 		{
 			name: "type", arity: 2, flags: read, categories: aclRead, keys: oneKey(),
-			about: group("Determine the type stored at key", "1.0.0"), do: typeOf,
+			docs: group("Determine the type stored at key", "1.0.0"), run: typeOf,
 		},
 		{
 			name: "ttl", arity: 2, flags: read, categories: aclRead, keys: oneKey(),
-			about: group("Get the time to live for a key in seconds", "1.0.0"),
-			do:    ttl(func(left time.Duration) int64 { return (left.Milliseconds() + 500) / 1000 }),
+			docs: group("Get the time to live for a key in seconds", "1.0.0"),
+			run:  ttl(func(left time.Duration) int64 { return (left.Milliseconds() + 500) / 1000 }),
 		},
 		{
 			name: "pttl", arity: 2, flags: read, categories: aclRead, keys: oneKey(),
-			about: group("Get the time to live for a key in milliseconds", "2.6.0"), do: ttl(time.Duration.Milliseconds),
+			docs: group("Get the time to live for a key in milliseconds", "2.6.0"), run: ttl(time.Duration.Milliseconds),
 		},
 		{
 			name: "del", arity: -2, flags: "write", categories: "keyspace write slow", keys: all, rights: adminOnly,
-			about: group("Delete a key", "1.0.0"), do: del,
+			docs: group("Delete a key", "1.0.0"), run: del,
 		},
 		{
 			name: "unlink", arity: -2, flags: "write fast", categories: "keyspace write fast", keys: all, rights: adminOnly,
-			about: group("Delete a key asynchronously in another thread. Otherwise it is just as DEL, but non blocking.", "4.0.0"), do: del,
+			docs: group("Delete a key asynchronously in another thread. Otherwise it is just as DEL, but non blocking.", "4.0.0"), run: del,
 		},
 		{
 			name: "scan", arity: -2, flags: "readonly", categories: "keyspace read slow", rights: adminOnly,
-			about: group("Incrementally iterate the keys space", "2.8.0"), do: scan,
+			docs: group("Incrementally iterate the keys space", "2.8.0"), run: scan,
 		},
 		{
 			name: "dbsize", arity: 1, flags: read, categories: aclRead, rights: adminOnly,
-			about: about{"Return the number of keys in the selected database", "1.0.0", "server"}, do: dbSize,
+			docs: commandDoc{"Return the number of keys in the selected database", "1.0.0", "server"}, run: dbSize,
 		},
 		{
 			name: "memory", arity: -2, categories: "slow",
-			about: about{"A container for memory diagnostics commands", "4.0.0", "server"},
+			docs: commandDoc{"A container for memory diagnostics commands", "4.0.0", "server"},
 			subcommands: []command{
 				{
 					name: "usage", arity: -3, flags: "readonly", categories: "read slow", keys: subKey(),
-					about: about{"Estimate the memory usage of a key", "4.0.0", "server"}, do: memoryUsage,
+					docs: commandDoc{"Estimate the memory usage of a key", "4.0.0", "server"}, run: memoryUsage,
 				},
 				helpCommand("memory", "slow", []string{
 					"USAGE <key> [SAMPLES <count>]",
@@ -68,8 +68,8 @@ func keyCommands() []command {
 	}
 }
 
-// texts copies args into strings.
-func texts(args [][]byte) []string {
+// toStrings copies args into strings.
+func toStrings(args [][]byte) []string {
 	out := make([]string, len(args))
 	for i, arg := range args {
 		out[i] = string(arg)
@@ -77,8 +77,8 @@ func texts(args [][]byte) []string {
 	return out
 }
 
-// infoOf describes one key.
-func infoOf(ctx context.Context, keys Keys, key string) (message.KeyInfo, error) {
+// keyInfo describes one key.
+func keyInfo(ctx context.Context, keys Keys, key string) (message.KeyInfo, error) {
 	infos, err := keys.Infos(ctx, []string{key})
 	if err != nil {
 		return message.KeyInfo{}, err
@@ -91,12 +91,12 @@ func exists(c *call) {
 	for _, name := range c.args[1:] {
 		times[string(name)]++
 	}
-	c.reads(len(times))
-	c.work(func(ctx context.Context, r *reply) {
+	c.reserveMemory(len(times))
+	c.schedule(func(ctx context.Context, r *reply) {
 		names := slices.Collect(maps.Keys(times))
 		infos, err := keys.Infos(ctx, names)
 		if err != nil {
-			r.failed(err)
+			r.errorReply(err)
 			return
 		}
 		var n int64
@@ -109,14 +109,14 @@ func exists(c *call) {
 	})
 }
 
-// ask schedules a lookup of the key in argument n, and passes the result to answer, which writes
-// the reply.
-func (c *call) ask(n int, answer func(ctx context.Context, r *reply, key string, info message.KeyInfo)) {
+// scheduleKeyLookup schedules a lookup of the key in argument n, and passes the result to answer,
+// which writes the reply.
+func (c *call) scheduleKeyLookup(n int, answer func(ctx context.Context, r *reply, key string, info message.KeyInfo)) {
 	keys, key := c.server.cfg.Keys, string(c.args[n])
-	c.work(func(ctx context.Context, r *reply) {
-		info, err := infoOf(ctx, keys, key)
+	c.schedule(func(ctx context.Context, r *reply) {
+		info, err := keyInfo(ctx, keys, key)
 		if err != nil {
-			r.failed(err)
+			r.errorReply(err)
 			return
 		}
 		answer(ctx, r, key, info)
@@ -124,7 +124,7 @@ func (c *call) ask(n int, answer func(ctx context.Context, r *reply, key string,
 }
 
 func typeOf(c *call) {
-	c.ask(1, func(_ context.Context, r *reply, _ string, info message.KeyInfo) {
+	c.scheduleKeyLookup(1, func(_ context.Context, r *reply, _ string, info message.KeyInfo) {
 		if info.Exists {
 			r.simple("stream")
 		} else {
@@ -139,8 +139,8 @@ func typeOf(c *call) {
 func ttl(count func(left time.Duration) int64) func(*call) {
 	return func(c *call) {
 		server := c.server
-		c.reads(pageBytes)
-		c.ask(1, func(ctx context.Context, r *reply, key string, info message.KeyInfo) {
+		c.reserveMemory(pageBytes)
+		c.scheduleKeyLookup(1, func(ctx context.Context, r *reply, key string, info message.KeyInfo) {
 			if !info.Exists {
 				r.int(-2)
 				return
@@ -148,7 +148,7 @@ func ttl(count func(left time.Duration) int64) func(*call) {
 			last, err := server.lastExpiry(ctx, key)
 			switch {
 			case err != nil:
-				r.failed(err)
+				r.errorReply(err)
 			case last.IsZero(), last.Equal(message.Never):
 				r.int(-1)
 			default:
@@ -165,15 +165,15 @@ const (
 	pageBytes    = 1 << 20
 )
 
-// newest returns a page of the stored messages of key, newest first.
-func (s *Server) newest(ctx context.Context, key string) ([]message.Message, error) {
+// newestMessages returns a page of the stored messages of key, newest first.
+func (s *Server) newestMessages(ctx context.Context, key string) ([]message.Message, error) {
 	return s.cfg.Keys.Range(ctx, key, 0, math.MaxInt64, true, pageMessages, pageBytes)
 }
 
 // lastExpiry returns the latest expiry time among the newest messages of key, or the zero time if
 // the key has no messages.
 func (s *Server) lastExpiry(ctx context.Context, key string) (last time.Time, err error) {
-	page, err := s.newest(ctx, key)
+	page, err := s.newestMessages(ctx, key)
 	for i := range page {
 		if m := &page[i]; m.Expires.After(last) {
 			last = m.Expires
@@ -183,37 +183,37 @@ func (s *Server) lastExpiry(ctx context.Context, key string) (last time.Time, er
 }
 
 func del(c *call) {
-	keys, names := c.server.cfg.Keys, texts(c.args[1:])
+	keys, names := c.server.cfg.Keys, toStrings(c.args[1:])
 	slices.Sort(names)
 	names = slices.Compact(names)
-	c.work(func(ctx context.Context, r *reply) {
+	c.schedule(func(ctx context.Context, r *reply) {
 		deleted, err := keys.DeleteKeys(ctx, names)
-		r.count(deleted, err)
+		r.intOrError(deleted, err)
 	})
 }
 
 func dbSize(c *call) {
 	keys := c.server.cfg.Keys
-	c.work(func(ctx context.Context, r *reply) {
+	c.schedule(func(ctx context.Context, r *reply) {
 		n, err := keys.CountKeys(ctx)
 		if ctx.Err() != nil {
 			r.error("ERR there are too many keys to count in time: use SCAN")
 			return
 		}
-		r.count(n, err)
+		r.intOrError(n, err)
 	})
 }
 
-// bytesOfMessage is the approximate storage overhead of a message, in bytes.
-const bytesOfMessage = 64
+// messageOverheadBytes is the approximate storage overhead of a message, in bytes.
+const messageOverheadBytes = 64
 
 // memoryUsage is MEMORY USAGE key [SAMPLES n].
 func memoryUsage(c *call) {
 	samples := 5
 	switch options := c.args[3:]; {
 	case len(options) == 0:
-	case len(options) != 2 || !is(options[0], "SAMPLES"):
-		c.syntax()
+	case len(options) != 2 || !equalFold(options[0], "SAMPLES"):
+		c.syntaxError()
 		return
 	default:
 		n, err := strconv.ParseInt(string(options[1]), 10, 32)
@@ -222,30 +222,30 @@ func memoryUsage(c *call) {
 			return
 		}
 		if n < 0 {
-			c.syntax()
+			c.syntaxError()
 			return
 		}
 		samples = int(n)
 	}
 	server := c.server
-	c.reads(pageBytes)
-	c.ask(2, func(ctx context.Context, r *reply, key string, info message.KeyInfo) {
+	c.reserveMemory(pageBytes)
+	c.scheduleKeyLookup(2, func(ctx context.Context, r *reply, key string, info message.KeyInfo) {
 		if !info.Exists {
 			r.null()
 			return
 		}
-		page, err := server.newest(ctx, key)
+		page, err := server.newestMessages(ctx, key)
 		if err != nil {
-			r.failed(err)
+			r.errorReply(err)
 			return
 		}
 		if samples > 0 {
 			page = page[:min(samples, len(page))]
 		}
-		n := size(page) + len(page)*bytesOfMessage
+		n := payloadSize(page) + len(page)*messageOverheadBytes
 		if len(page) > 0 {
 			n = n * max(info.Stored, len(page)) / len(page)
 		}
-		r.int(int64(len(key) + bytesOfMessage + n))
+		r.int(int64(len(key) + messageOverheadBytes + n))
 	})
 }

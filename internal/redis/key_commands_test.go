@@ -13,14 +13,14 @@ import (
 
 func TestKeyCommands(t *testing.T) {
 	t.Parallel()
-	f := newFake()
+	f := newFakeNode()
 	in := func(d time.Duration) time.Time { return f.now.Add(d) }
 	f.keys.stored = map[string][]message.Message{
 		"a": {{Mid: 4, Expires: in(10 * time.Second)}, {Mid: 8, Expires: in(1600 * time.Millisecond)}},
 		"b": {{Mid: 4, Expires: message.Never, Payload: make([]byte, 100)}, {Mid: 8, Expires: in(time.Second)}},
 		"c": nil,
 	}
-	f.admin(t).wants(
+	f.admin(t).wantReplies(
 		row{"EXISTS a b x a", ":3"},
 		row{"TYPE a", "+stream"},
 		row{"TYPE x", "+none"},
@@ -44,20 +44,20 @@ func TestKeyCommands(t *testing.T) {
 	)
 	f.keys.failure = errNoStore
 	for _, line := range []string{"EXISTS a", "TTL a", "DEL a", "SCAN 0", "DBSIZE", "MEMORY USAGE a", "PUBLISH a x"} {
-		f.admin(t).wants(row{line, "-ERR nothing was done, try again later: store unavailable"})
+		f.admin(t).wantReplies(row{line, "-ERR nothing was done, try again later: store unavailable"})
 	}
 }
 
 // These commands must be cheap, because any client that may read a key can repeat them at will.
-func TestKeysAreMeasuredByTheirNewestMessages(t *testing.T) {
+func TestTTLAndMemoryUsageReadOnlyNewestMessages(t *testing.T) {
 	t.Parallel()
-	f := newFake()
+	f := newFakeNode()
 	old := message.Message{Mid: 4, Expires: f.now.Add(time.Hour), Payload: make([]byte, 1000)}
 	f.keys.stored["k"] = append(f.keys.stored["k"], old)
 	for i := range 999 {
 		f.keys.stored["k"] = append(f.keys.stored["k"], message.Message{Mid: int64(8 + 4*i), Expires: f.now.Add(10 * time.Second)})
 	}
-	f.admin(t).wants(
+	f.admin(t).wantReplies(
 		row{"TTL k", ":10"},
 		row{"MEMORY USAGE k SAMPLES 0", ":64065"},
 		row{"MEMORY USAGE k SAMPLES 1000", ":64065"},
@@ -69,9 +69,9 @@ func TestKeysAreMeasuredByTheirNewestMessages(t *testing.T) {
 
 func TestPubSubCommands(t *testing.T) {
 	t.Parallel()
-	f := newFake()
+	f := newFakeNode()
 	f.keys.subscribers = map[string]int{"news.a": 2, "news.b": 1, "k": 4}
-	f.admin(t).wants(
+	f.admin(t).wantReplies(
 		row{"PUBLISH k hello", ":4"},
 		row{"SPUBLISH x hello", ":0"},
 		row{"PUBSUB NUMSUB k x", "*4\r\n$1\r\nk\r\n:4\r\n$1\r\nx\r\n:0"},
@@ -85,9 +85,9 @@ func TestPubSubCommands(t *testing.T) {
 	)
 }
 
-func TestScanGoesOnOnAnyConnection(t *testing.T) {
+func TestScanContinuesOnAnyConnection(t *testing.T) {
 	t.Parallel()
-	f := newFake()
+	f := newFakeNode()
 	for i := range 25 {
 		f.keys.stored[fmt.Sprintf("k%02d", i)] = nil
 	}
@@ -95,7 +95,7 @@ func TestScanGoesOnOnAnyConnection(t *testing.T) {
 	var found []string
 	cursor := "0"
 	for i := range 10 {
-		reply := connect(t, f, s, int64(i+1), redis.Trust{Admin: true, From: local()}).tell("SCAN " + cursor + " MATCH k[01]*")
+		reply := connect(t, f, s, int64(i+1), redis.Trust{Admin: true, From: localCaller()}).send("SCAN " + cursor + " MATCH k[01]*")
 		words := strings.Split(strings.TrimSuffix(reply, "\r\n"), "\r\n")
 		cursor = words[2]
 		for n := 5; n < len(words); n += 2 {
@@ -108,7 +108,7 @@ func TestScanGoesOnOnAnyConnection(t *testing.T) {
 	if len(found) != 20 || !slices.IsSorted(found) {
 		t.Errorf("SCAN found %q, want the 20 of 25 keys that match", found)
 	}
-	connect(t, f, s, 1, redis.Trust{Admin: true, From: local()}).wants(
+	connect(t, f, s, 1, redis.Trust{Admin: true, From: localCaller()}).wantReplies(
 		row{"SCAN x", "-ERR invalid cursor"},
 		row{"SCAN 777", "-ERR invalid cursor"},
 		row{"SCAN 18446744073709551615", "-ERR invalid cursor"},
@@ -124,16 +124,16 @@ func TestScanGoesOnOnAnyConnection(t *testing.T) {
 // A SCAN cursor stays valid until several thousand newer ones have been created.
 func TestScanForgetsOldPositions(t *testing.T) {
 	t.Parallel()
-	f := newFake()
+	f := newFakeNode()
 	f.keys.stored = map[string][]message.Message{"a": nil, "b": nil}
 	c := f.admin(t)
-	cursor := strings.Split(c.tell("SCAN 0 COUNT 1"), "\r\n")[2]
+	cursor := strings.Split(c.send("SCAN 0 COUNT 1"), "\r\n")[2]
 	for range 2000 {
-		c.tell("SCAN 0 COUNT 1")
+		c.send("SCAN 0 COUNT 1")
 	}
-	c.wants(row{"SCAN " + cursor, "*2\r\n$1\r\n0\r\n*1\r\n$1\r\nb"})
+	c.wantReplies(row{"SCAN " + cursor, "*2\r\n$1\r\n0\r\n*1\r\n$1\r\nb"})
 	for range 4096 {
-		c.tell("SCAN 0 COUNT 1")
+		c.send("SCAN 0 COUNT 1")
 	}
-	c.wants(row{"SCAN " + cursor, "-ERR invalid cursor"})
+	c.wantReplies(row{"SCAN " + cursor, "-ERR invalid cursor"})
 }

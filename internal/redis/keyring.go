@@ -12,41 +12,41 @@ import (
 )
 
 // keyring holds the keys that a session has opened with tokens, sorted by key.
-type keyring []opened
+type keyring []openedKey
 
-// opened is a key that a session may read.
-type opened struct {
+// openedKey is a key that a session may read.
+type openedKey struct {
 	key, token string
 	pass       message.Pass
-	look       time.Time // when pass must be checked again; zero means never
-	proof      proof
-	failed     error // error of the last check; reported once, to the next command
+	recheckAt  time.Time // when pass must be checked again; zero means never
+	lastCheck  tokenCheck
+	checkErr   error // error of the last check; reported once, to the next command
 }
 
-// proof records when a token was last found valid.
-type proof struct {
+// tokenCheck records when a token was last found valid.
+type tokenCheck struct {
 	at          time.Time
 	revocations uint64 // the value of Config.Revocations at that time
 }
 
 const (
-	// maxOpened is how many keys a session may open.
-	maxOpened = 1024
-	// proofLasts is how long a successful token check is trusted, provided that no token is
+	// maxOpenKeys is how many keys a session may open.
+	maxOpenKeys = 1024
+	// tokenCheckLifetime is how long a successful token check is trusted, provided that no token is
 	// revoked.
-	proofLasts = 60 * time.Second
+	tokenCheckLifetime = 60 * time.Second
 )
 
-var errTooManyOpened = errors.New("too many keys opened on this connection: use another one")
+var errTooManyOpenKeys = errors.New("too many keys opened on this connection: use another one")
 
 // find returns the index of key, or the index at which it would be inserted.
 func (k keyring) find(key string) (at int, found bool) {
-	return slices.BinarySearchFunc(k, key, func(o opened, key string) int { return cmp.Compare(o.key, key) })
+	return slices.BinarySearchFunc(k, key, func(o openedKey, key string) int { return cmp.Compare(o.key, key) })
 }
 
 // findBytes is like find, but does not allocate a string for key.
 func (k keyring) findBytes(key []byte) (at int, found bool) {
-	return slices.BinarySearchFunc(k, key, func(o opened, key []byte) int {
+	return slices.BinarySearchFunc(k, key, func(o openedKey, key []byte) int {
 		switch {
 		case o.key < string(key):
 			return -1
@@ -58,7 +58,7 @@ func (k keyring) findBytes(key []byte) (at int, found bool) {
 }
 
 // put adds o, or replaces the entry with the same key.
-func (k *keyring) put(o opened) {
+func (k *keyring) put(o openedKey) {
 	at, found := k.find(o.key)
 	if found {
 		(*k)[at] = o
@@ -74,78 +74,79 @@ func (k *keyring) remove(key string) {
 	}
 }
 
-// isOpen reports whether the session has opened key. If not, it writes an error reply. If the key
-// is open but its token must be checked again, isOpen adds the entry to stale.
-func (c *call) isOpen(key []byte, stale *[]opened) bool {
+// checkOpened reports whether the session has opened key. If not, it writes an error reply. If the
+// key is open but its token must be checked again, checkOpened adds the entry to stale.
+func (c *call) checkOpened(key []byte, stale *[]openedKey) bool {
 	ring := c.session.keyring()
 	at, found := ring.findBytes(key)
 	if !found {
-		c.error(c.refusal())
+		c.error(c.noPermissionText())
 		return false
 	}
 	o := &ring[at]
-	if err := o.failed; err != nil {
-		o.failed = nil
-		c.failed(err)
+	if err := o.checkErr; err != nil {
+		o.checkErr = nil
+		c.errorReply(err)
 		return false
 	}
-	if c.server.outdated(o) {
+	if c.server.needsRecheck(o) {
 		*stale = append(*stale, *o)
 	}
 	return true
 }
 
-// refusal returns the error text for a key that the session has not opened.
-func (c *call) refusal() string {
-	if c.command.rights.has(asChannels) {
+// noPermissionText returns the error text for a key that the session has not opened.
+func (c *call) noPermissionText() string {
+	if c.command.rights.has(keysAreChannels) {
 		return textNoChannel
 	}
 	return textNoKey
 }
 
-// outdated reports whether the token of o must be checked again before a command uses the key.
-func (s *Server) outdated(o *opened) bool {
-	return s.cfg.Now().Sub(o.proof.at) >= proofLasts || s.cfg.Revocations() != o.proof.revocations || s.isDue(o)
+// needsRecheck reports whether the token of o must be checked again before a command uses the key.
+func (s *Server) needsRecheck(o *openedKey) bool {
+	return s.cfg.Now().Sub(o.lastCheck.at) >= tokenCheckLifetime || s.cfg.Revocations() != o.lastCheck.revocations || s.isRecheckDue(o)
 }
 
-// check schedules a Check step that verifies the tokens in stale again.
-func (c *call) check(stale []opened) {
+// scheduleTokenCheck schedules a Check step that verifies the tokens in stale again.
+func (c *call) scheduleTokenCheck(stale []openedKey) {
 	server := c.server
 	c.step.Kind = Check
 	c.step.Work = func(ctx context.Context, dst []byte) ([]byte, func(*Session)) {
-		parallel.Each(len(stale), server.callsAtOnce(), func(i int) error {
+		parallel.Each(len(stale), server.maxConcurrentCalls(), func(i int) error {
 			server.authorize(ctx, &stale[i])
 			return nil
 		})
-		return dst, func(s *Session) { s.checked(stale) }
+		return dst, func(s *Session) { s.applyTokenChecks(stale) }
 	}
 }
 
 // authorize checks the token of o and stores the result in o.
-func (s *Server) authorize(ctx context.Context, o *opened) {
-	o.proof = proof{at: s.cfg.Now(), revocations: s.cfg.Revocations()}
-	o.pass, o.failed = s.cfg.Authorize(ctx, o.key, o.token)
-	s.setLook(o)
+func (s *Server) authorize(ctx context.Context, o *openedKey) {
+	o.lastCheck = tokenCheck{at: s.cfg.Now(), revocations: s.cfg.Revocations()}
+	o.pass, o.checkErr = s.cfg.Authorize(ctx, o.key, o.token)
+	s.setRecheckTime(o)
 }
 
-// checked applies the results of call.check to the session's keyring.
-func (s *Session) checked(looked []opened) {
-	ring := &s.also().opened
-	for _, o := range looked {
+// applyTokenChecks applies the results of call.check to the session's keyring.
+func (s *Session) applyTokenChecks(results []openedKey) {
+	ring := &s.ensureExtra().keyring
+	for _, o := range results {
 		switch {
-		case o.failed == nil:
+		case o.checkErr == nil:
 			ring.put(o)
-		case refused(o.failed):
+		case isTokenRefused(o.checkErr):
 			ring.remove(o.key)
 		default:
-			o.proof = proof{}
+			o.lastCheck = tokenCheck{}
 			ring.put(o)
 		}
 	}
 }
 
-// refused reports whether err means that a token is invalid, as opposed to a failure to check it.
-func refused(err error) bool {
+// isTokenRefused reports whether err means that a token is invalid, as opposed to a failure to
+// check it.
+func isTokenRefused(err error) bool {
 	return errors.Is(err, message.ErrToken) || errors.Is(err, message.ErrUnknownKey)
 }
 
@@ -159,20 +160,20 @@ func (s *Session) Tag(key string) uint64 {
 }
 
 // OpensKeys reports whether s must open a key with a token before reading it.
-func (s *Session) OpensKeys() bool { return s.is(tokens) }
+func (s *Session) OpensKeys() bool { return s.is(needsTokens) }
 
 // Opened reports whether s may read key, according to the last check. A key is closed again when a
 // check finds that its token is no longer valid.
 func (s *Session) Opened(key string) bool {
 	_, found := s.keyring().find(key)
-	return found || !s.is(tokens)
+	return found || !s.is(needsTokens)
 }
 
 func (s *Session) keyring() keyring {
-	if s.more == nil {
+	if s.extra == nil {
 		return nil
 	}
-	return s.more.opened
+	return s.extra.keyring
 }
 
 // Pass returns the pass with which c may read key. It is the zero Pass if c needs no token.
@@ -183,8 +184,8 @@ func (s *Server) Pass(c *Session, key string) message.Pass {
 		return message.Pass{}
 	}
 	pass := ring[at].pass
-	if look := ring[at].look; !look.IsZero() {
-		pass.Again = max(look.Sub(s.cfg.Now()), 1)
+	if recheckAt := ring[at].recheckAt; !recheckAt.IsZero() {
+		pass.Again = max(recheckAt.Sub(s.cfg.Now()), 1)
 	}
 	return pass
 }

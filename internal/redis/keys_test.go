@@ -22,14 +22,14 @@ type store interface {
 	channel.Groups
 }
 
-// keys adds Publish to a store. It stands in for a hub without subscribers.
-type keys struct {
+// keySpec adds Publish to a store. It stands in for a hub without subscribers.
+type keySpec struct {
 	store
 	mu  sync.Mutex // one push at a time
 	now func() time.Time
 }
 
-func (k *keys) Publish(ctx context.Context, pushes []message.Push) []message.Receipt {
+func (k *keySpec) Publish(ctx context.Context, pushes []message.Push) []message.Receipt {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	receipts := make([]message.Receipt, len(pushes))
@@ -39,34 +39,34 @@ func (k *keys) Publish(ctx context.Context, pushes []message.Push) []message.Rec
 	return receipts
 }
 
-func (k *keys) push(ctx context.Context, p *message.Push) message.Receipt {
+func (k *keySpec) push(ctx context.Context, p *message.Push) message.Receipt {
 	info, err := k.store.Info(ctx, p.Key)
 	if err != nil {
 		return message.Receipt{Err: err}
 	}
-	mid := message.NextMid(k.now(), info.Last)
+	msgID := message.NextMid(k.now(), info.Last)
 	if p.Mids != (message.Span{}) {
-		if mid = p.Mids.First; mid <= info.Last {
-			mid = message.NextMid(time.Unix(0, 0), info.Last)
+		if msgID = p.Mids.First; msgID <= info.Last {
+			msgID = message.NextMid(time.Unix(0, 0), info.Last)
 		}
 		switch {
-		case mid > p.Mids.Last:
+		case msgID > p.Mids.Last:
 			return message.Receipt{Err: message.ErrMid}
-		case message.MidTime(mid).After(k.now().Add(time.Hour)):
+		case message.MidTime(msgID).After(k.now().Add(time.Hour)):
 			return message.Receipt{Err: message.ErrMidAhead}
 		}
 	}
 	e := channel.Entry{
-		Message: message.Message{Key: p.Key, Mid: mid, Prev: info.Last, Expires: message.Never, Form: p.Form, Payload: p.Payload},
+		Message: message.Message{Key: p.Key, Mid: msgID, Prev: info.Last, Expires: message.Never, Form: p.Form, Payload: p.Payload},
 		Trim:    p.Trim,
 	}
 	if p.Expire < 1<<62 {
 		e.Expires = k.now().Add(p.Expire)
 	}
-	return message.Receipt{Mid: mid, Stored: true, Err: k.Append(ctx, []channel.Entry{e})[0]}
+	return message.Receipt{Mid: msgID, Stored: true, Err: k.Append(ctx, []channel.Entry{e})[0]}
 }
 
-func (k *keys) Infos(ctx context.Context, keys []string) ([]message.KeyInfo, error) {
+func (k *keySpec) Infos(ctx context.Context, keys []string) ([]message.KeyInfo, error) {
 	infos := make([]message.KeyInfo, len(keys))
 	for i, key := range keys {
 		var err error
@@ -77,39 +77,41 @@ func (k *keys) Infos(ctx context.Context, keys []string) ([]message.KeyInfo, err
 	return infos, nil
 }
 
-func (k *keys) Info(ctx context.Context, key string) (message.KeyInfo, error) {
+func (k *keySpec) Info(ctx context.Context, key string) (message.KeyInfo, error) {
 	info, err := k.store.Info(ctx, key)
 	return message.KeyInfo{Last: info.Last, Stored: info.Length, First: info.First, Added: info.Added, Exists: info.Exists}, err
 }
 
-func (k *keys) CountSubscribers(_ context.Context, keys []string) ([]int, error) {
+func (k *keySpec) CountSubscribers(_ context.Context, keys []string) ([]int, error) {
 	return make([]int, len(keys)), nil
 }
-func (k *keys) FindSubscribed(context.Context, string, int) ([]string, error) { return nil, nil }
-func (k *keys) CountPatterns(context.Context) (int, error)                    { return 0, nil }
+func (k *keySpec) FindSubscribed(context.Context, string, int) ([]string, error) { return nil, nil }
+func (k *keySpec) CountPatterns(context.Context) (int, error)                    { return 0, nil }
 
 // client is a connection with its own server.
 type client struct {
 	t       *testing.T
 	server  *redis.Server
 	session *redis.Session
-	keys    *keys
+	keys    *keySpec
 	now     time.Time
 	limits  redis.Limits
 	step    redis.Step
 }
 
-// today is the fixed time at which tests start.
-var today = time.UnixMilli(1_700_000_000_000)
+// startTime is the fixed time at which tests start.
+var startTime = time.UnixMilli(1_700_000_000_000)
 
 // newClient returns an admin client.
-func newClient(t *testing.T) *client { return newClientOf(t, redis.Trust{Admin: true, From: local()}) }
+func newClient(t *testing.T) *client {
+	return newClientWithTrust(t, redis.Trust{Admin: true, From: localCaller()})
+}
 
-func newClientOf(t *testing.T, trust redis.Trust) *client {
+func newClientWithTrust(t *testing.T, trust redis.Trust) *client {
 	t.Helper()
-	c := &client{t: t, now: today, limits: redis.Limits{MaxKeyBytes: 255, MaxMessageBytes: 1 << 20, MaxReplyBytes: [2]int{1 << 20, 64 << 20}}}
+	c := &client{t: t, now: startTime, limits: redis.Limits{MaxKeyBytes: 255, MaxMessageBytes: 1 << 20, MaxReplyBytes: [2]int{1 << 20, 64 << 20}}}
 	now := func() time.Time { return c.now }
-	c.keys = &keys{store: memory.New(memory.Config{MaxStoredPerKey: 1000, Now: now}), now: now}
+	c.keys = &keySpec{store: memory.New(memory.Config{MaxStoredPerKey: 1000, Now: now}), now: now}
 	c.server = redis.New(redis.Config{
 		Keys: c.keys, Groups: c.keys, Now: now,
 		Limits: func() redis.Limits { return c.limits },
@@ -120,8 +122,8 @@ func newClientOf(t *testing.T, trust redis.Trust) *client {
 	return c
 }
 
-// onDisk replaces the store of c with an empty Pebble store.
-func (c *client) onDisk() {
+// usePebble replaces the store of c with an empty Pebble store.
+func (c *client) usePebble() {
 	c.t.Helper()
 	s, err := pebble.Open(pebble.Config{Dir: "data", FS: vfs.NewMem(), MaxStoredPerKey: 1000, Now: c.keys.now})
 	if err != nil {
@@ -169,18 +171,18 @@ func (c *client) doWords(words [][]byte) string {
 	case redis.Push:
 		return reply + string(c.step.Answer(nil, c.keys.Publish(ctx, []message.Push{c.step.Push}), true))
 	case redis.Work:
-		made, then := c.step.Work(ctx, []byte(reply))
+		built, then := c.step.Work(ctx, []byte(reply))
 		if then != nil {
 			then(c.session)
 		}
-		return string(made)
+		return string(built)
 	case redis.Wait:
 		w := c.step.Wait
-		made, found := w.Try(ctx, []byte(reply), append([]int64(nil), w.After...))
+		built, found := w.Try(ctx, []byte(reply), append([]int64(nil), w.After...))
 		if !found {
 			return reply + string(w.None)
 		}
-		return string(made)
+		return string(built)
 	}
 	c.t.Fatalf("%q: step %d, which is none of streams", words, c.step.Kind)
 	return ""
@@ -194,8 +196,8 @@ func (c *client) want(line, reply string) {
 	}
 }
 
-// resp3 switches c to RESP3.
-func (c *client) resp3() {
+// switchToRESP3 switches c to RESP3.
+func (c *client) switchToRESP3() {
 	c.t.Helper()
 	if got := c.do("HELLO 3"); len(got) == 0 || got[0] != '%' {
 		c.t.Fatalf("HELLO 3 replied %q", got)

@@ -26,7 +26,7 @@ func TestEveryCommandIsInTheManual(t *testing.T) {
 	}
 	_, commands := newTable()
 	for _, c := range commands {
-		names := strings.Split(strings.ToUpper(c.full), "|")
+		names := strings.Split(strings.ToUpper(c.fullName), "|")
 		if !has(names) {
 			t.Errorf("docs/reference/redis.md has no row for %s", strings.Join(names, " "))
 		}

@@ -14,9 +14,9 @@ import (
 // Random scripts must get the same replies as from a real redis-server, except for the differences
 // that redistest lists. This is the fast version; end-to-end tests cover a real node with the built
 // binary. Use -rapid.checks N to run more scripts.
-func TestWhateverIsDoneRepliesAreThoseOfRedis(t *testing.T) {
+func TestRandomScriptsMatchRedis(t *testing.T) {
 	t.Parallel()
-	compare := sameReplies(t)
+	compare := compareWithRedis(t)
 	for _, part := range redistest.Parts {
 		t.Run(part.Name, func(t *testing.T) { rapid.Check(t, compare(part.Commands)) })
 	}
@@ -24,7 +24,7 @@ func TestWhateverIsDoneRepliesAreThoseOfRedis(t *testing.T) {
 
 // Scripts must avoid a known difference: when a group is destroyed, Redis wakes its blocked
 // readers, but gopush keeps them waiting.
-func TestScriptsDoNotDestroyWhatIsWaitedFor(t *testing.T) {
+func TestScriptsDoNotDestroyGroupsWithBlockedReaders(t *testing.T) {
 	t.Parallel()
 	s, err := redistest.ParseScript(`
 		XGROUP CREATE /k g $ MKSTREAM
@@ -51,12 +51,12 @@ func FuzzReplies(f *testing.F) {
 		f.Add(bytes)
 	}
 	all := redistest.Parts[len(redistest.Parts)-1]
-	f.Fuzz(rapid.MakeFuzz(sameReplies(f)(all.Commands)))
+	f.Fuzz(rapid.MakeFuzz(compareWithRedis(f)(all.Commands)))
 }
 
-// sameReplies returns a function that builds a rapid property from command templates. The property
-// compares a gateway with a redis-server.
-func sameReplies(t testing.TB) func(commands []string) func(*rapid.T) {
+// compareWithRedis returns a function that builds a rapid property from command templates. The
+// property compares a gateway with a redis-server.
+func compareWithRedis(t testing.TB) func(commands []string) func(*rapid.T) {
 	tested, redis := serveGateway(t), redistest.Start(t)
 	var runs atomic.Int64
 	return func(commands []string) func(*rapid.T) {

@@ -21,20 +21,21 @@ const (
 	maxPipelined = 512
 	// commandBytes is the memory that a running command needs beside its reply.
 	commandBytes = 4 << 10
-	// tryBytes is the budget of a read for each of its keys.
-	tryBytes = 64 << 10
-	// tryMessages is the most messages of a key that a read with a small budget returns.
-	tryMessages = 128
+	// smallReadBytes is the budget of a read for each of its keys.
+	smallReadBytes = 64 << 10
+	// smallReadMessages is the most messages of a key that a read with a small budget returns.
+	smallReadMessages = 128
 
 	// A finished reply may have to wait for an earlier command that is repeated, and the gateway
 	// does not account for it meanwhile. The commands of public clients therefore get less: all but
-	// the first share publicHeldBytes, and each read gets publicTryBytes for each of its keys.
-	publicHeldBytes = 64 << 10
-	publicTryBytes  = 4 << 10
+	// the first share publicBufferedBytes, and each read gets publicSmallReadBytes for each of its
+	// keys.
+	publicBufferedBytes  = 64 << 10
+	publicSmallReadBytes = 4 << 10
 )
 
-// pipelined are the commands that affect only the keys that they name, and not the session.
-const pipelined = "del exists memory|usage pttl ttl type unlink xack xautoclaim xclaim xdel xlen xpending xrange " +
+// pipelinedCommands are the commands that affect only the keys that they name, and not the session.
+const pipelinedCommands = "del exists memory|usage pttl ttl type unlink xack xautoclaim xclaim xdel xlen xpending xrange " +
 	"xread xreadgroup xrevrange xtrim xinfo|consumers xinfo|groups xinfo|stream " +
 	"xgroup|create xgroup|createconsumer xgroup|delconsumer xgroup|destroy xgroup|setid"
 
@@ -45,33 +46,33 @@ type Pipeline struct {
 	steps   []pipelineStep
 	bytes   int // sum of the reply budgets
 
-	users    map[string]*command // for each key, the last command that names it
-	messages map[keyedID]bool    // the messages that XACK and XDEL commands name
-	madeMore bool                // Session.more exists only to hold the pipeline
+	lastByKey      map[string]*command // for each key, the last command that names it
+	messages       map[keyedID]bool    // the messages that XACK and XDEL commands name
+	allocatedExtra bool                // Session.more exists only to hold the pipeline
 }
 
 type keyedID struct {
 	key string
-	mid int64
+	id  int64
 }
 
 // pipelineStep is a command of a Pipeline.
 type pipelineStep struct {
-	size   int // size of the request, in bytes
-	budget int // memory for the reply, in bytes
-	run    func(ctx context.Context) (reply []byte, finished bool)
-	reply  []byte // nil once it has been sent
-	done   bool
-	tries  bool // runs with a small budget and may have to be repeated
+	size      int // size of the request, in bytes
+	budget    int // memory for the reply, in bytes
+	run       func(ctx context.Context) (reply []byte, finished bool)
+	reply     []byte // nil once it has been sent
+	done      bool
+	smallRead bool // runs with a small budget and may have to be repeated
 }
 
 // NewPipeline returns a pipeline whose first command is args, a request of size bytes. It returns
 // nil if the command must be passed to Command instead.
 func (s *Server) NewPipeline(c *Session, args [][]byte, size int) *Pipeline {
-	if s.cfg.Batches == nil || c.state&(muted|mutedOnce|approached) != 0 || c.pipeline() != nil || s.findPipelined(args) == nil {
+	if s.cfg.Batches == nil || c.state&(muted|mutedOnce|receivingStarted) != 0 || c.pipeline() != nil || s.findPipelined(args) == nil {
 		return nil
 	}
-	p := &Pipeline{server: s, session: c, users: map[string]*command{}}
+	p := &Pipeline{server: s, session: c, lastByKey: map[string]*command{}}
 	if !p.Add(args, size) {
 		return nil
 	}
@@ -84,11 +85,11 @@ func (s *Server) findPipelined(args [][]byte) *command {
 	if c != nil && c.subcommands != nil && len(args) > 1 {
 		c = c.byName.find(args[1])
 	}
-	if c == nil || !c.pipelined || !c.fits(len(args)) {
+	if c == nil || !c.pipelined || !c.acceptsArgCount(len(args)) {
 		return nil
 	}
 	if c.keys.find != nil { // XREAD and XREADGROUP may block.
-		if o, _ := parseReading(args, true); o.blocks {
+		if o, _ := parseReadOptions(args, true); o.blocks {
 			return nil
 		}
 	}
@@ -103,7 +104,7 @@ func (p *Pipeline) Add(args [][]byte, size int) bool {
 		return false
 	}
 	var step Step
-	step.call = call{reply: reply{three: p.session.RESP3()}, server: p.server, session: p.session, args: args, step: &step}
+	step.call = call{reply: reply{resp3: p.session.RESP3()}, server: p.server, session: p.session, args: args, step: &step}
 	p.server.run(&step.call)
 	switch step.Kind {
 	case Done:
@@ -119,29 +120,29 @@ func (p *Pipeline) Add(args [][]byte, size int) bool {
 // claimKeys records the keys of a command. It reports whether the command is independent of the
 // earlier ones: it names other keys, or it acknowledges or deletes other messages of their key.
 func (p *Pipeline) claimKeys(c *command, args [][]byte) bool {
-	first, end, step := c.keysOf(args)
+	first, end, step := c.keyRange(args)
 	commutes := c.name == "xack" && p.claimMessages(args[1], args[3:]) || c.name == "xdel" && p.claimMessages(args[1], args[2:])
 	for i := first; i < end; i += step {
-		if user := p.users[string(args[i])]; user != nil && (user != c || !commutes) {
+		if user := p.lastByKey[string(args[i])]; user != nil && (user != c || !commutes) {
 			return false
 		}
 	}
 	for i := first; i < end; i += step {
-		p.users[string(args[i])] = c
+		p.lastByKey[string(args[i])] = c
 	}
 	return true
 }
 
 // claimMessages records message IDs of a key, and reports whether no earlier command named them.
 func (p *Pipeline) claimMessages(key []byte, ids [][]byte) bool {
-	mids, ok := parseMids(ids)
+	msgIDs, ok := parseMessageIDs(ids)
 	if p.messages == nil {
 		p.messages = map[keyedID]bool{}
 	}
 	name := string(key)
-	for _, mid := range mids {
-		ok = ok && !p.messages[keyedID{name, mid}]
-		p.messages[keyedID{name, mid}] = true
+	for _, msgID := range msgIDs {
+		ok = ok && !p.messages[keyedID{name, msgID}]
+		p.messages[keyedID{name, msgID}] = true
 	}
 	return ok
 }
@@ -149,17 +150,17 @@ func (p *Pipeline) claimMessages(key []byte, ids [][]byte) bool {
 // addWork appends a command that calls the store, and reports whether its reply fits the budget.
 func (p *Pipeline) addWork(step *Step, size int) bool {
 	admin, first := p.session.is(admin), len(p.steps) == 0
-	work, try, budget := step.Work, step.try, step.Most
+	work, try, budget := step.Work, step.smallRead, step.Most
 	if try != nil && (admin || first) {
-		budget = min(budget, step.tryKeys*tryBytes)
+		budget = min(budget, step.smallReadKeys*smallReadBytes)
 	} else if try != nil {
-		budget = min(budget, step.tryKeys*publicTryBytes)
+		budget = min(budget, step.smallReadKeys*publicSmallReadBytes)
 	}
-	most := p.server.cfg.Limits().MaxReplyBytes[1]
+	limit := p.server.cfg.Limits().MaxReplyBytes[1]
 	if !admin && !first {
-		most = p.steps[0].budget + publicHeldBytes
+		limit = p.steps[0].budget + publicBufferedBytes
 	}
-	if !first && p.bytes+budget > most {
+	if !first && p.bytes+budget > limit {
 		return false
 	}
 	run := func(ctx context.Context) ([]byte, bool) {
@@ -170,13 +171,15 @@ func (p *Pipeline) addWork(step *Step, size int) bool {
 		return reply, true
 	}
 	p.bytes += budget
-	p.steps = append(p.steps, pipelineStep{size: size, budget: budget, run: run, tries: try != nil})
+	p.steps = append(p.steps, pipelineStep{size: size, budget: budget, run: run, smallRead: try != nil})
 	return true
 }
 
 // Worthwhile reports whether the pipeline must be run. Otherwise it consists of one command that
 // has had no effect yet, and that the caller passes to Command.
-func (p *Pipeline) Worthwhile() bool { return len(p.steps) > 1 || p.steps[0].tries || p.steps[0].done }
+func (p *Pipeline) Worthwhile() bool {
+	return len(p.steps) > 1 || p.steps[0].smallRead || p.steps[0].done
+}
 
 // MaxBytes returns the memory that Run needs, in the unit of Step.Most.
 func (p *Pipeline) MaxBytes() int { return p.bytes + len(p.steps)*commandBytes }
@@ -197,15 +200,15 @@ func (p *Pipeline) Run(ctx context.Context, dst []byte) []byte {
 	for i := 0; i < len(p.steps) && p.steps[i].done; i++ {
 		dst, p.steps[i].reply = append(dst, p.steps[i].reply...), nil
 	}
-	p.users, p.messages = nil, nil
+	p.lastByKey, p.messages = nil, nil
 	return dst
 }
 
 // Await tells the session that the next requests of its connection are those of p, which has run.
 // The owner of the session calls Skip before it parses a request.
 func (c *Session) Await(p *Pipeline) {
-	p.madeMore = c.more == nil
-	c.also().pipeline = p
+	p.allocatedExtra = c.extra == nil
+	c.ensureExtra().pipeline = p
 }
 
 // Skip returns the total size of the next requests that a pipeline has finished. It appends a reply
@@ -231,28 +234,29 @@ func (c *Session) advancePipeline() {
 	if p.steps = p.steps[1:]; len(p.steps) > 0 {
 		return
 	}
-	if c.more.pipeline = nil; p.madeMore {
-		c.more = nil
+	if c.extra.pipeline = nil; p.allocatedExtra {
+		c.extra = nil
 	}
 }
 
 func (c *Session) pipeline() *Pipeline {
-	if c.more == nil {
+	if c.extra == nil {
 		return nil
 	}
-	return c.more.pipeline
+	return c.extra.pipeline
 }
 
-// try registers a way to run the command c with a small memory budget, which is scaled by the
-// number of keys. f reports whether it has replied. If it has not, it must have changed nothing.
-func (c *call) try(keys int, f func(ctx context.Context, r *reply, maxBytes int) bool) {
+// setSmallRead registers a way to run the command c with a small memory budget, which is scaled by
+// the number of keys. f reports whether it has replied. If it has not, it must have changed
+// nothing.
+func (c *call) setSmallRead(keys int, f func(ctx context.Context, r *reply, maxBytes int) bool) {
 	if c.server.cfg.Batches == nil {
 		return
 	}
-	three, stats := c.three, &c.server.Stats
-	c.step.tryKeys = keys
-	c.step.try = func(ctx context.Context, maxBytes int) ([]byte, bool) {
-		r := reply{three: three}
+	isRESP3, stats := c.resp3, &c.server.Stats
+	c.step.smallReadKeys = keys
+	c.step.smallRead = func(ctx context.Context, maxBytes int) ([]byte, bool) {
+		r := reply{resp3: isRESP3}
 		finished := f(ctx, &r, maxBytes)
 		stats.countReply(r.dst)
 		return r.dst, finished

@@ -9,71 +9,71 @@ import (
 	"gopush/internal/message"
 )
 
-// maxNames is how many keys PUBSUB CHANNELS returns at most.
-const maxNames = 10_000
+// maxChannelNames is how many keys PUBSUB CHANNELS returns at most.
+const maxChannelNames = 10_000
 
 // pubsubCommands returns the pub/sub commands.
 func pubsubCommands() []command {
 	const flags, acl = "pubsub noscript loading stale", "pubsub slow"
-	group := func(summary, since string) about { return about{summary, since, "pubsub"} }
-	all := keys{first: 1, last: -1, step: 1}
+	group := func(summary, since string) commandDoc { return commandDoc{summary, since, "pubsub"} }
+	all := keySpec{first: 1, last: -1, step: 1}
 	return []command{
 		{
-			name: "subscribe", arity: -2, flags: flags, categories: acl, keys: all, rights: subscribed | asChannels,
-			about: group("Listen for messages published to the given channels", "2.0.0"), do: subscribe(Channel),
+			name: "subscribe", arity: -2, flags: flags, categories: acl, keys: all, rights: inSubscriberMode | keysAreChannels,
+			docs: group("Listen for messages published to the given channels", "2.0.0"), run: subscribe(Channel),
 		},
 		{
-			name: "unsubscribe", arity: -1, flags: flags, categories: acl, keys: all, rights: subscribed | asChannels | unchecked,
-			about: group("Stop listening for messages posted to the given channels", "2.0.0"), do: unsubscribe(Channel),
+			name: "unsubscribe", arity: -1, flags: flags, categories: acl, keys: all, rights: inSubscriberMode | keysAreChannels | skipKeyChecks,
+			docs: group("Stop listening for messages posted to the given channels", "2.0.0"), run: unsubscribe(Channel),
 		},
 		{
-			name: "ssubscribe", arity: -2, flags: flags, categories: acl, keys: all, rights: subscribed | asChannels,
-			about: group("Listen for messages published to the given shard channels", "7.0.0"), do: subscribe(Shard),
+			name: "ssubscribe", arity: -2, flags: flags, categories: acl, keys: all, rights: inSubscriberMode | keysAreChannels,
+			docs: group("Listen for messages published to the given shard channels", "7.0.0"), run: subscribe(Shard),
 		},
 		{
-			name: "sunsubscribe", arity: -1, flags: flags, categories: acl, keys: all, rights: subscribed | asChannels | unchecked,
-			about: group("Stop listening for messages posted to the given shard channels", "7.0.0"), do: unsubscribe(Shard),
+			name: "sunsubscribe", arity: -1, flags: flags, categories: acl, keys: all, rights: inSubscriberMode | keysAreChannels | skipKeyChecks,
+			docs: group("Stop listening for messages posted to the given shard channels", "7.0.0"), run: unsubscribe(Shard),
 		},
 		{
-			name: "psubscribe", arity: -2, flags: flags, categories: acl, rights: subscribed | adminOnly,
-			about: group("Listen for messages published to channels matching the given patterns", "2.0.0"), do: psubscribe,
+			name: "psubscribe", arity: -2, flags: flags, categories: acl, rights: inSubscriberMode | adminOnly,
+			docs: group("Listen for messages published to channels matching the given patterns", "2.0.0"), run: psubscribe,
 		},
 		{
-			name: "punsubscribe", arity: -1, flags: flags, categories: acl, rights: subscribed,
-			about: group("Stop listening for messages posted to channels matching the given patterns", "2.0.0"), do: unsubscribe(Pattern),
+			name: "punsubscribe", arity: -1, flags: flags, categories: acl, rights: inSubscriberMode,
+			docs: group("Stop listening for messages posted to channels matching the given patterns", "2.0.0"), run: unsubscribe(Pattern),
 		},
 		{
-			name: "publish", arity: 3, flags: "pubsub loading stale fast", categories: "pubsub fast", keys: oneKey(), rights: adminOnly | asChannels,
-			about: group("Post a message to a channel", "2.0.0"), do: publish,
+			name: "publish", arity: 3, flags: "pubsub loading stale fast", categories: "pubsub fast", keys: oneKey(), rights: adminOnly | keysAreChannels,
+			docs: group("Post a message to a channel", "2.0.0"), run: publish,
 		},
 		{
-			name: "spublish", arity: 3, flags: "pubsub loading stale fast", categories: "pubsub fast", keys: oneKey(), rights: adminOnly | asChannels,
-			about: group("Post a message to a shard channel", "7.0.0"), do: publish,
+			name: "spublish", arity: 3, flags: "pubsub loading stale fast", categories: "pubsub fast", keys: oneKey(), rights: adminOnly | keysAreChannels,
+			docs: group("Post a message to a shard channel", "7.0.0"), run: publish,
 		},
 		{
-			name: "pubsub", arity: -2, categories: "slow", about: group("A container for Pub/Sub commands", "2.8.0"), subcommands: pubsubSubcommands(),
+			name: "pubsub", arity: -2, categories: "slow", docs: group("A container for Pub/Sub commands", "2.8.0"), subcommands: pubsubSubcommands(),
 		},
 	}
 }
 
 func pubsubSubcommands() []command {
 	const flags, acl = "pubsub loading stale", "pubsub slow"
-	group := func(summary, since string) about { return about{summary, since, "pubsub"} }
-	some := keys{first: 2, last: -1, step: 1}
+	group := func(summary, since string) commandDoc { return commandDoc{summary, since, "pubsub"} }
+	some := keySpec{first: 2, last: -1, step: 1}
 	return []command{
-		{name: "channels", arity: -2, flags: flags, categories: acl, rights: adminOnly, about: group("List active channels", "2.8.0"), do: pubsubChannels},
-		{name: "shardchannels", arity: -2, flags: flags, categories: acl, rights: adminOnly, about: group("List active shard channels", "7.0.0"), do: pubsubChannels},
+		{name: "channels", arity: -2, flags: flags, categories: acl, rights: adminOnly, docs: group("List active channels", "2.8.0"), run: pubsubChannels},
+		{name: "shardchannels", arity: -2, flags: flags, categories: acl, rights: adminOnly, docs: group("List active shard channels", "7.0.0"), run: pubsubChannels},
 		{
-			name: "numsub", arity: -2, flags: flags, categories: acl, keys: some, rights: asChannels,
-			about: group("Get the count of subscribers for channels", "2.8.0"), do: pubsubNumSub,
+			name: "numsub", arity: -2, flags: flags, categories: acl, keys: some, rights: keysAreChannels,
+			docs: group("Get the count of subscribers for channels", "2.8.0"), run: pubsubNumSub,
 		},
 		{
-			name: "shardnumsub", arity: -2, flags: flags, categories: acl, keys: some, rights: asChannels,
-			about: group("Get the count of subscribers for shard channels", "7.0.0"), do: pubsubNumSub,
+			name: "shardnumsub", arity: -2, flags: flags, categories: acl, keys: some, rights: keysAreChannels,
+			docs: group("Get the count of subscribers for shard channels", "7.0.0"), run: pubsubNumSub,
 		},
 		{
 			name: "numpat", arity: 2, flags: flags, categories: acl, rights: adminOnly,
-			about: group("Get the count of unique patterns pattern subscriptions", "2.8.0"), do: pubsubNumPat,
+			docs: group("Get the count of unique patterns pattern subscriptions", "2.8.0"), run: pubsubNumPat,
 		},
 		helpCommand("pubsub", "slow", []string{
 			"CHANNELS [<pattern>]",
@@ -91,19 +91,19 @@ func pubsubSubcommands() []command {
 	}
 }
 
-// word returns the name of the subscribe command for h, or of the unsubscribe command if off is
-// set.
-func (h How) word(off bool) string {
+// commandName returns the name of the subscribe command for h, or of the unsubscribe command if off
+// is set.
+func (h How) commandName(unsubscribing bool) string {
 	switch {
-	case h == Shard && off:
+	case h == Shard && unsubscribing:
 		return "sunsubscribe"
 	case h == Shard:
 		return "ssubscribe"
-	case h == Pattern && off:
+	case h == Pattern && unsubscribing:
 		return "punsubscribe"
 	case h == Pattern:
 		return "psubscribe"
-	case off:
+	case unsubscribing:
 		return "unsubscribe"
 	}
 	return "subscribe"
@@ -118,10 +118,10 @@ func unsubscribe(how How) func(*call) {
 }
 
 func psubscribe(c *call) {
-	most := c.limits().MaxKeyBytes
+	limit := c.limits().MaxKeyBytes
 	for _, pattern := range c.args[1:] {
-		if len(pattern) > most {
-			c.errorf("ERR pattern of %d bytes, max_key_bytes is %d", len(pattern), most)
+		if len(pattern) > limit {
+			c.errorf("ERR pattern of %d bytes, max_key_bytes is %d", len(pattern), limit)
 			return
 		}
 	}
@@ -130,15 +130,15 @@ func psubscribe(c *call) {
 
 // publish implements PUBLISH KEY PAYLOAD, which pushes an unstored message.
 func publish(c *call) {
-	c.push(message.Push{Key: string(c.args[1]), Payload: bytes.Clone(c.args[2])}, answerReceivers)
+	c.schedulePush(message.Push{Key: string(c.args[1]), Payload: bytes.Clone(c.args[2])}, appendPublishReply)
 }
 
-// answerReceivers appends the reply to PUBLISH: the number of subscribers that the message was sent
-// to.
-func answerReceivers(dst []byte, receipts []message.Receipt, _ bool) []byte {
+// appendPublishReply appends the reply to PUBLISH: the number of subscribers that the message was
+// sent to.
+func appendPublishReply(dst []byte, receipts []message.Receipt, _ bool) []byte {
 	r := reply{dst: dst}
 	if err := receipts[0].Err; err != nil {
-		r.failed(err)
+		r.errorReply(err)
 	} else {
 		r.int(int64(receipts[0].Subscribers))
 	}
@@ -147,7 +147,7 @@ func answerReceivers(dst []byte, receipts []message.Receipt, _ bool) []byte {
 
 func pubsubChannels(c *call) {
 	if len(c.args) > 3 {
-		c.subcommandSyntax()
+		c.subcommandSyntaxError()
 		return
 	}
 	pattern := "*"
@@ -155,13 +155,13 @@ func pubsubChannels(c *call) {
 		pattern = string(c.args[2])
 	}
 	keys := c.server.cfg.Keys
-	c.work(func(ctx context.Context, r *reply) {
-		names, err := keys.FindSubscribed(ctx, pattern, maxNames+1)
-		if err == nil && len(names) > maxNames {
-			err = fmt.Errorf("more than %d channels match, ask for fewer with a pattern", maxNames)
+	c.schedule(func(ctx context.Context, r *reply) {
+		names, err := keys.FindSubscribed(ctx, pattern, maxChannelNames+1)
+		if err == nil && len(names) > maxChannelNames {
+			err = fmt.Errorf("more than %d channels match, ask for fewer with a pattern", maxChannelNames)
 		}
 		if err != nil {
-			r.failed(err)
+			r.errorReply(err)
 			return
 		}
 		r.strings(names)
@@ -174,10 +174,10 @@ func pubsubNumSub(c *call) {
 		names[i] = string(name)
 	}
 	keys := c.server.cfg.Keys
-	c.work(func(ctx context.Context, r *reply) {
+	c.schedule(func(ctx context.Context, r *reply) {
 		counts, err := keys.CountSubscribers(ctx, names)
 		if err != nil {
-			r.failed(err)
+			r.errorReply(err)
 			return
 		}
 		r.array(2 * len(names))
@@ -190,10 +190,10 @@ func pubsubNumSub(c *call) {
 
 func pubsubNumPat(c *call) {
 	keys := c.server.cfg.Keys
-	c.work(func(ctx context.Context, r *reply) {
+	c.schedule(func(ctx context.Context, r *reply) {
 		patterns, err := keys.CountPatterns(ctx)
 		if err != nil {
-			r.failed(err)
+			r.errorReply(err)
 			return
 		}
 		r.int(int64(patterns))
@@ -208,10 +208,10 @@ func (r *reply) strings(texts []string) {
 	}
 }
 
-// subcommandSyntax writes Redis's error for invalid arguments of a subcommand.
-func (c *call) subcommandSyntax() {
+// subcommandSyntaxError writes Redis's error for invalid arguments of a subcommand.
+func (c *call) subcommandSyntaxError() {
 	c.errorf("ERR unknown subcommand or wrong number of arguments for '%s'. Try %s HELP.",
-		show(c.args[1], maxShown), strings.ToUpper(string(c.args[0])))
+		truncateArg(c.args[1], maxQuotedBytes), strings.ToUpper(string(c.args[0])))
 }
 
 // helpCommand returns the HELP subcommand of parent, which replies with lines.
@@ -220,8 +220,8 @@ func helpCommand(parent, categories string, lines []string) command {
 	lines = append(lines, "HELP", "    Prints this help.")
 	return command{
 		name: "help", arity: 2, flags: "loading stale", categories: categories,
-		about: about{"Show helpful text about the different subcommands", "5.0.0", "server"},
-		do: func(c *call) {
+		docs: commandDoc{"Show helpful text about the different subcommands", "5.0.0", "server"},
+		run: func(c *call) {
 			c.array(len(lines))
 			for _, line := range lines {
 				c.simple(line)

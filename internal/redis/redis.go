@@ -27,8 +27,8 @@ type Keys interface {
 	Range(ctx context.Context, key string, from, to int64, reverse bool, limit, maxBytes int) ([]message.Message, error)
 	// Infos describes each of keys. The commands do not use KeyInfo.Subscribers.
 	Infos(ctx context.Context, keys []string) ([]message.KeyInfo, error)
-	Delete(ctx context.Context, key string, mids ...int64) (int, error)
-	Trim(ctx context.Context, key string, keep int, minMid int64) (int, error)
+	Delete(ctx context.Context, key string, ids ...int64) (int, error)
+	Trim(ctx context.Context, key string, keep int, minID int64) (int, error)
 	DeleteKeys(ctx context.Context, keys []string) (existed int, err error)
 	Keys(ctx context.Context, prefix, cursor string, limit int) (keys []string, next string, err error)
 	CountKeys(ctx context.Context) (int, error)
@@ -70,11 +70,11 @@ type Groups interface {
 	DeleteConsumer(ctx context.Context, key, group, consumer string) (pending int, err error)
 	ReadGroup(ctx context.Context, r message.GroupRead) ([]message.Message, error)
 	ReadPending(ctx context.Context, key, group, consumer string, after int64, count, maxBytes int) ([]message.Delivery, error)
-	Ack(ctx context.Context, key, group string, mids ...int64) (int, error)
+	Ack(ctx context.Context, key, group string, ids ...int64) (int, error)
 	Pending(ctx context.Context, key, group string) (message.PendingSummary, error)
 	PendingRange(ctx context.Context, key, group string, f message.PendingFilter) ([]message.Pending, error)
-	Claim(ctx context.Context, c message.Claim, mids []int64) ([]message.Message, error)
-	AutoClaim(ctx context.Context, c message.Claim, from int64, count int) (claimed []message.Message, gone []int64, next int64, err error)
+	Claim(ctx context.Context, c message.Claim, ids []int64) ([]message.Message, error)
+	AutoClaim(ctx context.Context, c message.Claim, from int64, count int) (claimed []message.Message, deleted []int64, next int64, err error)
 	GroupsOf(ctx context.Context, key string) ([]message.Group, error)
 	Consumers(ctx context.Context, key, group string) ([]message.Consumer, error)
 }
@@ -148,9 +148,9 @@ type Step struct {
 
 	Most int // maximum payload bytes in the reply of Work; 0 means a small reply
 
-	// try runs the command with a small budget; see call.try. It may be nil.
-	try     func(ctx context.Context, maxBytes int) (reply []byte, finished bool)
-	tryKeys int
+	// smallRead runs the command with a small budget; see call.try. It may be nil.
+	smallRead     func(ctx context.Context, maxBytes int) (reply []byte, finished bool)
+	smallReadKeys int
 
 	call call // used during Server.Command, so that a command needs no allocation
 }
@@ -179,9 +179,9 @@ type Waiting struct {
 	// Short is like Try, but reads at most maxBytes. If that is not enough, ok is false and nothing
 	// was delivered. Short is nil if there is no such way to read.
 	Short func(ctx context.Context, dst []byte, after []int64, maxBytes int) (reply []byte, found, ok bool)
-	// Append appends a reply that consists of the given stored messages of Keys[key]. There must be
-	// at least one message, all must be above After[key], and none in between may be missing. If
-	// Append is nil, Try must be used.
+	// Append appends a reply that consists of the given stored messages of Keys[idempotencyKey]. There
+	// must be at least one message, all must be above After[idempotencyKey], and none in between may
+	// be missing. If Append is nil, Try must be used.
 	Append func(dst []byte, key int, messages []*message.Message) []byte
 	None   []byte // the reply after the timeout
 	Size   int    // approximate memory that the read retains, in bytes

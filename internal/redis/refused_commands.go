@@ -29,12 +29,12 @@ func refusedCommands() []command {
 	}
 	commands := make([]command, len(reasons))
 	for i, r := range reasons {
-		commands[i] = command{name: r.name, arity: -1, rights: unlisted, do: refuse(r.reason)}
+		commands[i] = command{name: r.name, arity: -1, rights: hidden, run: replyUnsupported(r.reason)}
 	}
 	return commands
 }
 
-// refuse returns a handler that replies with the error reason.
-func refuse(reason string) func(*call) {
+// replyUnsupported returns a handler that replies with the error reason.
+func replyUnsupported(reason string) func(*call) {
 	return func(c *call) { c.error("ERR " + reason) }
 }

@@ -14,7 +14,7 @@ import (
 // element.
 type reply struct {
 	dst   []byte // the buffer that the reply is appended to
-	three bool   // RESP3
+	resp3 bool   // RESP3
 }
 
 // error writes an error. The text must begin with an error code, such as "ERR".
@@ -32,9 +32,9 @@ func (r *reply) bulk(data []byte) { r.dst = resp.AppendBulk(r.dst, data) }
 func (r *reply) text(text string) { r.dst = resp.AppendBulk(r.dst, text) }
 
 // id writes a message ID as a stream ID, MS-SEQ.
-func (r *reply) id(mid int64) {
+func (r *reply) id(msgID int64) {
 	var id [24]byte
-	r.bulk(message.AppendID(id[:0], mid))
+	r.bulk(message.AppendID(id[:0], msgID))
 }
 
 func (r *reply) int(v int64) { r.dst = resp.AppendInt(r.dst, v) }
@@ -47,7 +47,7 @@ func (r *reply) number(v int64) {
 
 // null writes a null in place of a string.
 func (r *reply) null() {
-	if r.three {
+	if r.resp3 {
 		r.dst = resp.AppendNull(r.dst)
 		return
 	}
@@ -56,7 +56,7 @@ func (r *reply) null() {
 
 // nullArray writes a null in place of an array.
 func (r *reply) nullArray() {
-	if r.three {
+	if r.resp3 {
 		r.dst = resp.AppendNull(r.dst)
 		return
 	}
@@ -66,9 +66,9 @@ func (r *reply) nullArray() {
 // array writes the header of an array of n elements.
 func (r *reply) array(n int) { r.dst = resp.AppendArray(r.dst, n) }
 
-// mapping writes the header of a map of n pairs. In RESP2, that is an array of 2n elements.
-func (r *reply) mapping(n int) {
-	if r.three {
+// mapHeader writes the header of a map of n pairs. In RESP2, that is an array of 2n elements.
+func (r *reply) mapHeader(n int) {
+	if r.resp3 {
 		r.dst = resp.AppendMap(r.dst, n)
 		return
 	}
@@ -77,7 +77,7 @@ func (r *reply) mapping(n int) {
 
 // set writes the header of a set of n elements. In RESP2, that is an array.
 func (r *reply) set(n int) {
-	if r.three {
+	if r.resp3 {
 		r.dst = resp.AppendSet(r.dst, n)
 		return
 	}
@@ -86,7 +86,7 @@ func (r *reply) set(n int) {
 
 // push writes the header of an out-of-band push of n elements. In RESP2, that is an array.
 func (r *reply) push(n int) {
-	if r.three {
+	if r.resp3 {
 		r.dst = resp.AppendPush(r.dst, n)
 		return
 	}
@@ -95,16 +95,16 @@ func (r *reply) push(n int) {
 
 // verbatim writes human-readable text: a verbatim string in RESP3, and a bulk string in RESP2.
 func (r *reply) verbatim(text string) {
-	if r.three {
+	if r.resp3 {
 		r.dst = resp.AppendVerbatim(r.dst, "txt", text)
 		return
 	}
 	r.text(text)
 }
 
-// failed writes the error reply for a failed push, read or subscription. Commands with error codes
-// of their own, such as NOGROUP, must check for those errors first.
-func (r *reply) failed(err error) { r.error(errorText(err)) }
+// errorReply writes the error reply for a failed push, read or subscription. Commands with error
+// codes of their own, such as NOGROUP, must check for those errors first.
+func (r *reply) errorReply(err error) { r.error(errorText(err)) }
 
 // errorText returns the error reply for err. It omits the details of store failures, including
 // addresses, because any client may see the reply. Those details belong in the node's log.

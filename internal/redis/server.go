@@ -13,17 +13,17 @@ import (
 type Server struct {
 	Stats Stats
 
-	cfg      Config
-	commands table
-	others   map[string]bool // the Redis commands that gopush does not implement
-	numbered []*command      // indexed by command.number - 1
-	cursors  *cursors        // the SCAN cursors
+	cfg         Config
+	commands    table
+	unsupported map[string]bool // the Redis commands that gopush does not implement
+	numbered    []*command      // indexed by execute.number - 1
+	scanCursors *scanCursors    // the SCAN cursors
 }
 
 // New returns a Server that uses cfg.
 func New(cfg Config) *Server {
 	commands, numbered := newTable()
-	return &Server{cfg: cfg, commands: commands, others: otherCommands(), numbered: numbered, cursors: newCursors()}
+	return &Server{cfg: cfg, commands: commands, unsupported: unsupportedCommandSet(), numbered: numbered, scanCursors: newScanCursors()}
 }
 
 // SetClients gives s access to the node's connections. It must be called before the first command.
@@ -35,10 +35,10 @@ func (s *Server) SetClients(c Clients) { s.cfg.Clients = c }
 // c is in progress, the caller may pass only pushes for c.
 func (s *Server) Command(c *Session, args [][]byte, dst []byte, step *Step) []byte {
 	*step = Step{}
-	step.call = call{reply: reply{dst: dst, three: c.RESP3()}, server: s, session: c, args: args, step: step}
+	step.call = call{reply: reply{dst: dst, resp3: c.RESP3()}, server: s, session: c, args: args, step: step}
 	k := &step.call
 	s.run(k)
-	k.nearFirst()
+	k.ensureReceiving()
 	reply := k.dst
 	step.call = call{}
 	if step.Kind == Check {
@@ -47,7 +47,7 @@ func (s *Server) Command(c *Session, args [][]byte, dst []byte, step *Step) []by
 	c.advancePipeline()
 	s.Stats.Commands.Add(1)
 	s.Stats.countReply(reply[len(dst):])
-	if step.Mute = c.mutes(); step.Mute {
+	if step.Mute = c.advanceMute(); step.Mute {
 		return reply[:len(dst)]
 	}
 	return reply
@@ -57,64 +57,64 @@ func (s *Server) Command(c *Session, args [][]byte, dst []byte, step *Step) []by
 func (s *Server) run(c *call) {
 	c.command = s.commands.find(c.args[0])
 	if c.command == nil {
-		c.unknown()
+		c.unknownCommandError()
 		return
 	}
 	if c.command.subcommands != nil && len(c.args) > 1 {
 		sub := c.command.byName.find(c.args[1])
 		if sub == nil {
-			c.errorf("ERR unknown subcommand '%s'. Try %s HELP.", show(c.args[1], maxShown), strings.ToUpper(c.command.name))
+			c.errorf("ERR unknown subcommand '%s'. Try %s HELP.", truncateArg(c.args[1], maxQuotedBytes), strings.ToUpper(c.command.name))
 			return
 		}
 		c.command = sub
 	}
-	if !c.command.fits(len(c.args)) || c.command.do == nil {
-		c.arity()
+	if !c.command.acceptsArgCount(len(c.args)) || c.command.run == nil {
+		c.arityError()
 		return
 	}
-	if c.allowed() {
-		c.session.ran(c.command)
-		c.command.do(c)
-		c.record()
+	if c.checkAccess() {
+		c.session.setLastCommand(c.command)
+		c.command.run(c)
+		c.auditIfDestructive()
 	}
 }
 
-// callsAtOnce returns how many store calls one command may have in progress.
-func (s *Server) callsAtOnce() int {
+// maxConcurrentCalls returns how many store calls one command may have in progress.
+func (s *Server) maxConcurrentCalls() int {
 	if s.cfg.Batches == nil {
 		return 1
 	}
-	return keysAtOnce
+	return maxKeysPerBatch
 }
 
-// maxShown limits how many bytes of an unknown command's name, and of its arguments together, are
-// quoted in an error.
-const maxShown = 128
+// maxQuotedBytes limits how many bytes of an unknown command's name, and of its arguments together,
+// are quoted in an error.
+const maxQuotedBytes = 128
 
-// unknown writes Redis's error for an unknown command.
-func (c *call) unknown() {
+// unknownCommandError writes Redis's error for an unknown command.
+func (c *call) unknownCommandError() {
 	var shown strings.Builder
 	for _, arg := range c.args[1:] {
-		room := maxShown - shown.Len()
-		if room <= 0 {
+		bytesLeft := maxQuotedBytes - shown.Len()
+		if bytesLeft <= 0 {
 			break
 		}
-		shown.WriteString("'" + show(arg, room) + "' ")
+		shown.WriteString("'" + truncateArg(arg, bytesLeft) + "' ")
 	}
-	c.errorf("ERR unknown command '%s', with args beginning with: %s", show(c.args[0], maxShown), shown.String())
+	c.errorf("ERR unknown command '%s', with args beginning with: %s", truncateArg(c.args[0], maxQuotedBytes), shown.String())
 }
 
-// show returns arg for quoting in an error. As in Redis, it is cut at the first zero byte and after
-// room bytes.
-func show(arg []byte, room int) string {
+// truncateArg returns arg for quoting in an error. As in Redis, it is cut at the first zero byte
+// and after room bytes.
+func truncateArg(arg []byte, bytesLeft int) string {
 	shown, _, _ := bytes.Cut(arg, []byte{0})
-	return string(shown[:min(len(shown), room)])
+	return string(shown[:min(len(shown), bytesLeft)])
 }
 
 // AppendError appends the error reply for a failed push, read or subscription.
 func (s *Server) AppendError(dst []byte, err error) []byte {
 	r := reply{dst: dst}
-	r.failed(err)
+	r.errorReply(err)
 	s.Stats.countReply(r.dst[len(dst):])
 	return r.dst
 }

@@ -11,45 +11,45 @@ import (
 // also maintains Subscriptions. A node may have millions of sessions, so rarely used fields are
 // kept in more.
 type Session struct {
-	id   int64
-	more *more // nil until one of its fields is needed
+	id    int64
+	extra *sessionExtra // nil until one of its fields is needed
 
 	Subscriptions Subscriptions // maintained by the code that applies the steps
 
-	state state
-	last  uint16 // command.number of the last command, or 0
+	state       state
+	lastCommand uint16 // execute.number of the last command, or 0
 }
 
 // state holds the flags of a session.
 type state uint16
 
 const (
-	admin      state = 1 << iota // connected to an admin listener
-	apiKey                       // an admin who authenticated with an API key
-	revoked                      // an admin whose API key is no longer valid
-	tokens                       // a public client that needs tokens
-	resp3                        // the client has switched to RESP3
-	attributes                   // deliveries carry their message ID
-	noEvict                      // CLIENT NO-EVICT; affects only CLIENT LIST
-	noTouch                      // CLIENT NO-TOUCH; affects only CLIENT LIST
-	muted                        // CLIENT REPLY OFF
-	mutedOnce                    // this reply is suppressed after CLIENT REPLY SKIP
-	mutesNext                    // the current command is CLIENT REPLY SKIP
-	approached                   // call.approach has run for the command to be repeated
+	admin            state = 1 << iota // connected to an admin listener
+	apiKey                             // an admin who authenticated with an API key
+	revoked                            // an admin whose API key is no longer valid
+	needsTokens                        // a public client that needs tokens
+	resp3                              // the client has switched to RESP3
+	attributes                         // deliveries carry their message ID
+	noEvict                            // CLIENT NO-EVICT; affects only CLIENT LIST
+	noTouch                            // CLIENT NO-TOUCH; affects only CLIENT LIST
+	muted                              // CLIENT REPLY OFF
+	mutedOnce                          // this reply is suppressed after CLIENT REPLY SKIP
+	mutesNext                          // the current command is CLIENT REPLY SKIP
+	receivingStarted                   // call.scheduleStartReceiving has run for the command to be repeated
 )
 
-// more holds the session fields that few connections use.
-type more struct {
-	from                   trust.Caller // the caller, for an admin
+// sessionExtra holds the session fields that few connections use.
+type sessionExtra struct {
+	caller                 trust.Caller // the caller, for an admin
 	name, library, version string       // as reported by the client
-	shown                  shownKey
-	opened                 keyring
+	apiKey                 presentedAPIKey
+	keyring                keyring
 	pipeline               *Pipeline          // has run; some requests are not consumed yet
-	moved                  *message.WrongNode // the redirect for the repeated command, or nil
+	redirect               *message.WrongNode // the redirect for the repeated command, or nil
 }
 
-// shownKey is the API key that an admin has sent.
-type shownKey struct {
+// presentedAPIKey is the API key that an admin has sent.
+type presentedAPIKey struct {
 	name       string
 	hash       [sha256.Size]byte
 	key        APIKey // its rights; nil means all rights
@@ -61,9 +61,9 @@ type shownKey struct {
 func (s *Server) NewSession(id int64, trust Trust) *Session {
 	c := &Session{id: id}
 	c.set(admin, trust.Admin)
-	c.set(tokens, !trust.Admin && s.cfg.Authorize != nil)
+	c.set(needsTokens, !trust.Admin && s.cfg.Authorize != nil)
 	if trust.Admin {
-		c.also().from = trust.From
+		c.ensureExtra().caller = trust.From
 	}
 	return c
 }
@@ -78,50 +78,50 @@ func (c *Session) RESP3() bool { return c.is(resp3) }
 // RESP3 and CLIENT CAPA attributes.
 func (c *Session) Attributes() bool { return c.is(resp3 | attributes) }
 
-func (c *Session) is(what state) bool { return c.state&what == what }
+func (c *Session) is(flags state) bool { return c.state&flags == flags }
 
-func (c *Session) set(what state, on bool) {
-	c.state &^= what
+func (c *Session) set(flags state, on bool) {
+	c.state &^= flags
 	if on {
-		c.state |= what
+		c.state |= flags
 	}
 }
 
-// also returns c.more, and allocates it if necessary.
-func (c *Session) also() *more {
-	if c.more == nil {
-		c.more = &more{}
+// ensureExtra returns c.more, and allocates it if necessary.
+func (c *Session) ensureExtra() *sessionExtra {
+	if c.extra == nil {
+		c.extra = &sessionExtra{}
 	}
-	return c.more
+	return c.extra
 }
 
-// from returns the caller of an admin session, or the zero Caller for other sessions.
-func (c *Session) from() trust.Caller {
-	if c.more == nil {
+// caller returns the caller of an admin session, or the zero Caller for other sessions.
+func (c *Session) caller() trust.Caller {
+	if c.extra == nil {
 		return trust.Caller{}
 	}
-	return c.more.from
+	return c.extra.caller
 }
 
 // Anonymous reports whether c needs an API key or a token and has no valid one.
 func (c *Session) Anonymous() bool {
 	if c.is(admin) {
-		return c.is(revoked) || !c.is(apiKey) && c.from().NeedsKey()
+		return c.is(revoked) || !c.is(apiKey) && c.caller().NeedsKey()
 	}
-	return c.is(tokens) && len(c.keyring()) == 0
+	return c.is(needsTokens) && len(c.keyring()) == 0
 }
 
 // AppendSubscribed appends the confirmation of one subscription, or of its end if off is set.
 // c.Subscriptions must already reflect the change. A nil name means that there was no subscription
 // to end.
-func (c *Session) AppendSubscribed(dst []byte, how How, off bool, name []byte) []byte {
-	r := reply{dst: dst, three: c.RESP3()}
+func (c *Session) AppendSubscribed(dst []byte, how How, unsubscribing bool, name []byte) []byte {
+	r := reply{dst: dst, resp3: c.RESP3()}
 	r.push(3)
 	count := c.Subscriptions.Channels + c.Subscriptions.Patterns
 	if how == Shard {
 		count = c.Subscriptions.Shards
 	}
-	r.text(how.word(off))
+	r.text(how.commandName(unsubscribing))
 	if name == nil {
 		r.null()
 	} else {
@@ -131,12 +131,12 @@ func (c *Session) AppendSubscribed(dst []byte, how How, off bool, name []byte) [
 	return r.dst
 }
 
-// ran remembers which command c ran last.
-func (c *Session) ran(command *command) { c.last = command.number }
+// setLastCommand remembers which command c ran last.
+func (c *Session) setLastCommand(command *command) { c.lastCommand = command.number }
 
-// mutes reports whether the reply to the current command is suppressed, and advances the CLIENT
-// REPLY state to the next command.
-func (c *Session) mutes() bool {
+// advanceMute reports whether the reply to the current command is suppressed, and advances the
+// CLIENT REPLY state to the next command.
+func (c *Session) advanceMute() bool {
 	once := c.is(mutedOnce)
 	c.set(mutedOnce, c.is(mutesNext))
 	c.set(mutesNext, false)

@@ -41,23 +41,23 @@ func (s *Server) parameters() []parameter {
 func configGet(c *call) {
 	var found []parameter
 	for _, p := range c.server.parameters() {
-		if name, ok := askedFor(c.args[2:], p.name); ok {
+		if name, ok := matchParameter(c.args[2:], p.name); ok {
 			found = append(found, parameter{name, p.value})
 		}
 	}
-	c.mapping(len(found))
+	c.mapHeader(len(found))
 	for _, p := range found {
 		c.text(p.name)
 		c.text(p.value)
 	}
 }
 
-// askedFor reports whether one of patterns matches name, ignoring case, and returns the spelling to
-// use in the reply.
-func askedFor(patterns [][]byte, name string) (called string, ok bool) {
+// matchParameter reports whether one of patterns matches name, ignoring case, and returns the
+// spelling to use in the reply.
+func matchParameter(patterns [][]byte, name string) (spelling string, ok bool) {
 	for _, pattern := range patterns {
 		switch {
-		case !bytes.ContainsAny(pattern, "[*?") && is(pattern, name):
+		case !bytes.ContainsAny(pattern, "[*?") && equalFold(pattern, name):
 			return string(pattern), true
 		case message.Match(strings.ToLower(string(pattern)), name):
 			return name, true

@@ -8,8 +8,8 @@ const slots = 16384
 // slot returns the hash slot of key. See the Redis Cluster specification, "Key distribution model"
 // and "Hash tags".
 func slot(key string) uint16 {
-	if _, behind, ok := strings.Cut(key, "{"); ok {
-		if tag, _, ok := strings.Cut(behind, "}"); ok && tag != "" {
+	if _, rest, ok := strings.Cut(key, "{"); ok {
+		if tag, _, ok := strings.Cut(rest, "}"); ok && tag != "" {
 			key = tag
 		}
 	}

@@ -38,18 +38,18 @@ func (s *Stats) countReply(reply []byte) {
 	if len(reply) == 0 || reply[0] != '-' {
 		return
 	}
-	s.Errors[kindOf(reply[1:])].Add(1)
+	s.Errors[errorKindOf(reply[1:])].Add(1)
 }
 
-// errors returns the total number of error replies.
-func (s *Stats) errors() (sum int64) {
+// totalErrors returns the total number of error replies.
+func (s *Stats) totalErrors() (sum int64) {
 	for k := range s.Errors {
 		sum += s.Errors[k].Load()
 	}
 	return sum
 }
 
-func kindOf(text []byte) ErrorKind {
+func errorKindOf(text []byte) ErrorKind {
 	word, _, _ := bytes.Cut(text, []byte{' '})
 	for k := range ErrorKind(errorKinds) {
 		if string(word) == k.String() {

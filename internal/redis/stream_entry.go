@@ -7,12 +7,13 @@ import (
 	"gopush/internal/message"
 )
 
-// field is the name of the single field in which an opaque payload appears in a stream entry.
-const field = "msg"
+// payloadField is the name of the single field in which an opaque payload appears in a stream
+// entry.
+const payloadField = "msg"
 
-// payloadOf returns the payload of a message with these fields and values, and its form.
-func payloadOf(fields [][]byte) ([]byte, message.Form) {
-	if len(fields) == 2 && string(fields[0]) == field {
+// encodePayload returns the payload of a message with these fields and values, and its form.
+func encodePayload(fields [][]byte) ([]byte, message.Form) {
+	if len(fields) == 2 && string(fields[0]) == payloadField {
 		return bytes.Clone(fields[1]), message.Opaque
 	}
 	const frame = len("$123456789\r\n\r\n") // upper bound for the RESP framing of one field
@@ -32,7 +33,7 @@ func (r *reply) entry(m *message.Message) {
 		return
 	}
 	r.array(2)
-	r.text(field)
+	r.text(payloadField)
 	r.bulk(m.Payload)
 }
 
@@ -45,31 +46,31 @@ func (r *reply) entries(messages []message.Message) {
 }
 
 // ids writes an array of stream IDs.
-func (r *reply) ids(mids []int64) {
-	r.array(len(mids))
-	for _, mid := range mids {
-		r.id(mid)
+func (r *reply) ids(ids []int64) {
+	r.array(len(ids))
+	for _, msgID := range ids {
+		r.id(msgID)
 	}
 }
 
-// streams writes the header of a reply with n streams.
-func (r *reply) streams(n int) {
-	if r.three {
-		r.mapping(n)
+// streamsHeader writes the header of a reply with n streams.
+func (r *reply) streamsHeader(n int) {
+	if r.resp3 {
+		r.mapHeader(n)
 		return
 	}
 	r.array(n)
 }
 
-// stream writes the header of one stream in such a reply. The caller writes the entries next.
-func (r *reply) stream(key string) {
-	if !r.three {
+// streamHeader writes the header of one stream in such a reply. The caller writes the entries next.
+func (r *reply) streamHeader(key string) {
+	if !r.resp3 {
 		r.array(2)
 	}
 	r.text(key)
 }
 
-// tooLarge returns the error for a reply that would exceed maxBytes.
-func tooLarge(maxBytes int) error {
+// tooLargeError returns the error for a reply that would exceed maxBytes.
+func tooLargeError(maxBytes int) error {
 	return fmt.Errorf("the reply has more than %d bytes, ask for less at a time with COUNT", maxBytes)
 }

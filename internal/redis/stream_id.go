@@ -16,8 +16,8 @@ const (
 	textNoNumber = "ERR value is not an integer or out of range"
 )
 
-// seqs is the number of sequence numbers per millisecond.
-const seqs = 10000
+// seqsPerMilli is the number of sequence numbers per millisecond.
+const seqsPerMilli = 10000
 
 // maxIDBytes is the length of the longest ID that Redis accepts, including leading zeros.
 const maxIDBytes = 127
@@ -26,12 +26,12 @@ const maxIDBytes = 127
 // ms*10000+seq if seq is below 10000.
 type streamID struct{ ms, seq uint64 }
 
-// lastID returns the highest stream ID.
-func lastID() streamID { return streamID{math.MaxUint64, math.MaxUint64} }
+// maxStreamID returns the highest stream ID.
+func maxStreamID() streamID { return streamID{math.MaxUint64, math.MaxUint64} }
 
 // parseID parses MS-SEQ, MS-*, MS, or a message ID written as a single number. For MS alone, the
 // sequence number is the argument missing. anySeq is true for MS-*.
-func parseID(arg []byte, missing uint64) (id streamID, anySeq, ok bool) {
+func parseID(arg []byte, defaultSeq uint64) (id streamID, anySeq, ok bool) {
 	if len(arg) > maxIDBytes {
 		return id, false, false
 	}
@@ -39,12 +39,12 @@ func parseID(arg []byte, missing uint64) (id streamID, anySeq, ok bool) {
 	if id.ms, ok = parseUint(head); !ok {
 		return id, false, false
 	}
-	mid, isWhole := message.MidOf(id.ms)
+	msgID, isWhole := message.MidOf(id.ms)
 	switch {
 	case !found && isWhole:
-		id = streamID{uint64(mid) / seqs, uint64(mid) % seqs}
+		id = streamID{uint64(msgID) / seqsPerMilli, uint64(msgID) % seqsPerMilli}
 	case !found:
-		id.seq = missing
+		id.seq = defaultSeq
 	case string(tail) == "*":
 		return id, true, true
 	default:
@@ -59,49 +59,49 @@ func parseOneID(arg []byte) (streamID, bool) {
 	return id, ok && !anySeq
 }
 
-// parseEnd parses one bound of a range: an ID, - or +. If the ID is preceded by "(", the bound is
+// parseBound parses one bound of a range: an ID, - or +. If the ID is preceded by "(", the bound is
 // exclusive and without is true. problem is the error reply, or "".
-func parseEnd(arg []byte, missing uint64) (id streamID, without bool, problem string) {
+func parseBound(arg []byte, defaultSeq uint64) (id streamID, exclusive bool, problem string) {
 	if len(arg) > 1 && arg[0] == '(' {
-		arg, without = arg[1:], true
+		arg, exclusive = arg[1:], true
 	}
 	switch {
-	case without:
+	case exclusive:
 	case string(arg) == "-":
 		return id, false, ""
 	case string(arg) == "+":
-		return lastID(), false, ""
+		return maxStreamID(), false, ""
 	}
-	id, anySeq, ok := parseID(arg, missing)
+	id, anySeq, ok := parseID(arg, defaultSeq)
 	if !ok || anySeq {
 		return id, false, textBadID
 	}
-	return id, without, ""
+	return id, exclusive, ""
 }
 
 // parseFrom parses the start of a range and returns the lowest message ID in the range.
-func parseFrom(arg []byte) (mid int64, problem string) {
-	id, without, problem := parseEnd(arg, 0)
+func parseFrom(arg []byte) (msgID int64, problem string) {
+	id, exclusive, problem := parseBound(arg, 0)
 	switch {
 	case problem != "":
 		return 0, problem
-	case without && id == lastID():
+	case exclusive && id == maxStreamID():
 		return 0, textBadStart
-	case without:
+	case exclusive:
 		return id.after(), ""
 	}
 	return id.ceil(), ""
 }
 
 // parseTo parses the end of a range and returns the highest message ID in the range.
-func parseTo(arg []byte) (mid int64, problem string) {
-	id, without, problem := parseEnd(arg, math.MaxUint64)
+func parseTo(arg []byte) (msgID int64, problem string) {
+	id, exclusive, problem := parseBound(arg, math.MaxUint64)
 	switch {
 	case problem != "":
 		return 0, problem
-	case without && id == streamID{}:
+	case exclusive && id == streamID{}:
 		return 0, textBadEnd
-	case without:
+	case exclusive:
 		return id.ceil() - 1, ""
 	}
 	return id.floor(), ""
@@ -109,10 +109,10 @@ func parseTo(arg []byte) (mid int64, problem string) {
 
 // floor returns the highest message ID that is not above id.
 func (id streamID) floor() int64 {
-	if id.ms > math.MaxInt64/seqs {
+	if id.ms > math.MaxInt64/seqsPerMilli {
 		return math.MaxInt64
 	}
-	return int64(min(id.ms*seqs+min(id.seq, seqs-1), math.MaxInt64))
+	return int64(min(id.ms*seqsPerMilli+min(id.seq, seqsPerMilli-1), math.MaxInt64))
 }
 
 // position returns the position of a consumer group that has read everything up to id. The result
@@ -121,7 +121,7 @@ func (id streamID) position() int64 { return min(id.floor(), math.MaxInt64-1) }
 
 // ceil returns the lowest message ID that is not below id, capped at the maximum message ID.
 func (id streamID) ceil() int64 {
-	if id.seq >= seqs {
+	if id.seq >= seqsPerMilli {
 		return id.after()
 	}
 	return id.floor()
@@ -129,17 +129,17 @@ func (id streamID) ceil() int64 {
 
 // after returns the lowest message ID above id, capped at the maximum message ID.
 func (id streamID) after() int64 {
-	mid := id.floor()
-	if mid < math.MaxInt64 {
-		mid++
+	msgID := id.floor()
+	if msgID < math.MaxInt64 {
+		msgID++
 	}
-	return mid
+	return msgID
 }
 
-// mid converts id to a message ID, and reports whether the conversion is exact.
-func (id streamID) mid() (int64, bool) {
-	mid := id.floor()
-	return mid, id == streamID{uint64(mid) / seqs, uint64(mid) % seqs}
+// messageID converts id to a message ID, and reports whether the conversion is exact.
+func (id streamID) messageID() (int64, bool) {
+	msgID := id.floor()
+	return msgID, id == streamID{uint64(msgID) / seqsPerMilli, uint64(msgID) % seqsPerMilli}
 }
 
 // parseUint parses a part of an ID as Redis does. It allows a plus sign and leading zeros.

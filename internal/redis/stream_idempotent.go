@@ -7,8 +7,8 @@ import (
 	"slices"
 )
 
-// idempotent holds the IDMP or IDMPAUTO option of XADD, as in Redis 8.6.
-type idempotent struct {
+// idempotencyOption holds the IDMP or IDMPAUTO option of XADD, as in Redis 8.6.
+type idempotencyOption struct {
 	producer []byte // nil if neither option was given
 	id       []byte // nil for IDMPAUTO, which derives the ID from the fields
 }
@@ -20,11 +20,11 @@ const (
 	autoKey  = 1
 )
 
-// option parses IDMP or IDMPAUTO if args begins with one of them. It returns the number of
+// parseOption parses IDMP or IDMPAUTO if args begins with one of them. It returns the number of
 // arguments consumed, and the error reply or "".
-func (i *idempotent) option(args [][]byte) (took int, problem string) {
-	named := is(args[0], "idmp") && len(args) > 2
-	if !named && (!is(args[0], "idmpauto") || len(args) < 2) {
+func (i *idempotencyOption) parseOption(args [][]byte) (consumed int, problem string) {
+	named := equalFold(args[0], "idmp") && len(args) > 2
+	if !named && (!equalFold(args[0], "idmpauto") || len(args) < 2) {
 		return 0, ""
 	}
 	switch {
@@ -45,18 +45,18 @@ func (i *idempotent) option(args [][]byte) (took int, problem string) {
 	return 3, ""
 }
 
-// goesWith returns an error reply if the option cannot be combined with the ID argument id, and ""
+// checkID returns an error reply if the option cannot be combined with the ID argument id, and ""
 // otherwise.
-func (i *idempotent) goesWith(id []byte) (problem string) {
+func (i *idempotencyOption) checkID(id []byte) (problem string) {
 	if i.producer != nil && string(id) != "*" {
 		return "ERR IDMP/IDMPAUTO can be used only with auto-generated IDs"
 	}
 	return ""
 }
 
-// key returns the idempotency key for a push of fields, or nil if neither option was given. The key
-// is a hash, so that producer names and IDs can have any length, as in Redis.
-func (i *idempotent) key(fields [][]byte) []byte {
+// idempotencyKey returns the idempotency key for a push of fields, or nil if neither option was
+// given. The key is a hash, so that producer names and IDs can have any length, as in Redis.
+func (i *idempotencyOption) idempotencyKey(fields [][]byte) []byte {
 	switch {
 	case i.producer == nil:
 		return nil

@@ -15,17 +15,17 @@ func xinfoStream(c *call) {
 	count, problem := 0, ""
 	full := len(c.args) > 3
 	if full {
-		count, problem = c.fullCount()
+		count, problem = c.parseFullCount()
 	}
 	s := streamInfo{
-		cursor:   cursor{keys: c.server.cfg.Keys, groups: c.server.cfg.Groups, key: string(c.args[2])},
+		groupRef: groupRef{keys: c.server.cfg.Keys, groups: c.server.cfg.Groups, key: string(c.args[2])},
 		maxBytes: c.maxReplyBytes(), now: c.server.cfg.Now,
 	}
-	c.work(func(ctx context.Context, r *reply) {
-		info, err := infoOf(ctx, s.keys, s.key)
+	c.schedule(func(ctx context.Context, r *reply) {
+		info, err := keyInfo(ctx, s.keys, s.key)
 		switch {
 		case err != nil:
-			r.failed(err)
+			r.errorReply(err)
 		case !info.Exists:
 			r.error(textNoSuchKey)
 		case problem != "":
@@ -36,29 +36,29 @@ func xinfoStream(c *call) {
 	})
 }
 
-// fullCount parses FULL [COUNT count]. A count of 0 means no limit.
-func (c *call) fullCount() (count int, problem string) {
+// parseFullCount parses FULL [COUNT count]. A count of 0 means no limit.
+func (c *call) parseFullCount() (count int, problem string) {
 	options := c.args[3:]
-	if !is(options[0], "full") || len(options) != 1 && (len(options) != 3 || !is(options[1], "count")) {
-		return 0, "ERR unknown subcommand or wrong number of arguments for '" + show(c.args[1], maxShown) + "'. Try XINFO HELP."
+	if !equalFold(options[0], "full") || len(options) != 1 && (len(options) != 3 || !equalFold(options[1], "count")) {
+		return 0, "ERR unknown subcommand or wrong number of arguments for '" + truncateArg(c.args[1], maxQuotedBytes) + "'. Try XINFO HELP."
 	}
-	const usual = 10
+	const defaultCount = 10
 	if len(options) == 1 {
-		return usual, ""
+		return defaultCount, ""
 	}
 	v, ok := parseInt(options[2])
 	switch {
 	case !ok:
 		return 0, textNoNumber
 	case v < 0:
-		return usual, ""
+		return defaultCount, ""
 	}
 	return int(min(v, math.MaxInt32)), ""
 }
 
 // streamInfo builds the replies of XINFO for one key.
 type streamInfo struct {
-	cursor
+	groupRef
 	maxBytes int
 	now      func() time.Time
 }
@@ -68,23 +68,23 @@ func (s *streamInfo) reply(ctx context.Context, r *reply, info message.KeyInfo, 
 	start := len(r.dst)
 	var err error
 	if full {
-		r.mapping(9)
-		r.facts(info)
-		err = s.full(ctx, r, count)
+		r.mapHeader(9)
+		r.streamFields(info)
+		err = s.writeFull(ctx, r, count)
 	} else {
-		r.mapping(10)
-		r.facts(info)
-		err = s.brief(ctx, r)
+		r.mapHeader(10)
+		r.streamFields(info)
+		err = s.writeSummary(ctx, r)
 	}
 	if err != nil {
 		r.dst = r.dst[:start]
-		r.failed(err)
+		r.errorReply(err)
 	}
 }
 
-// facts writes the first seven fields of XINFO STREAM. The fields about Redis's radix tree get the
-// values that a small stream would have.
-func (r *reply) facts(info message.KeyInfo) {
+// streamFields writes the first seven fields of XINFO STREAM. The fields about Redis's radix tree
+// get the values that a small stream would have.
+func (r *reply) streamFields(info message.KeyInfo) {
 	nodes := int64(min(info.Stored, 1))
 	r.text("length")
 	r.int(int64(info.Stored))
@@ -102,9 +102,9 @@ func (r *reply) facts(info message.KeyInfo) {
 	r.id(info.First)
 }
 
-// brief writes the number of groups, and the first and the last message.
-func (s *streamInfo) brief(ctx context.Context, r *reply) error {
-	groups, err := s.list(ctx)
+// writeSummary writes the number of groups, and the first and the last message.
+func (s *streamInfo) writeSummary(ctx context.Context, r *reply) error {
+	groups, err := s.listGroups(ctx)
 	if err != nil {
 		return err
 	}
@@ -128,28 +128,28 @@ func (s *streamInfo) brief(ctx context.Context, r *reply) error {
 	return nil
 }
 
-// list returns the groups of the key.
-func (s *streamInfo) list(ctx context.Context) ([]message.Group, error) {
+// listGroups returns the groups of the key.
+func (s *streamInfo) listGroups(ctx context.Context) ([]message.Group, error) {
 	if s.groups == nil {
 		return nil, nil
 	}
 	groups, err := s.groups.GroupsOf(ctx, s.key)
-	if missing(err) {
+	if isMissing(err) {
 		return nil, nil
 	}
 	return groups, err
 }
 
-// full writes the first count messages and the details of all groups.
-func (s *streamInfo) full(ctx context.Context, r *reply, count int) error {
-	q := stretch{key: s.key, to: math.MaxInt64, count: count, maxBytes: s.maxBytes}
-	messages, err := q.messages(ctx, s.keys)
+// writeFull writes the first count messages and the details of all groups.
+func (s *streamInfo) writeFull(ctx context.Context, r *reply, count int) error {
+	q := rangeQuery{key: s.key, to: math.MaxInt64, count: count, maxBytes: s.maxBytes}
+	messages, err := q.read(ctx, s.keys)
 	if err != nil {
 		return err
 	}
 	r.text("entries")
 	r.entries(messages)
-	groups, err := s.list(ctx)
+	groups, err := s.listGroups(ctx)
 	if err != nil {
 		return err
 	}
@@ -160,31 +160,31 @@ func (s *streamInfo) full(ctx context.Context, r *reply, count int) error {
 	r.array(len(groups))
 	start := len(r.dst)
 	for i := range groups {
-		if err := s.group(ctx, r, &groups[i], count); err != nil {
+		if err := s.writeGroup(ctx, r, &groups[i], count); err != nil {
 			return err
 		}
 		if len(r.dst)-start > s.maxBytes {
-			return tooLarge(s.maxBytes)
+			return tooLargeError(s.maxBytes)
 		}
 	}
 	return nil
 }
 
-// group writes the details of a group, with at most count pending entries.
-func (s *streamInfo) group(ctx context.Context, r *reply, g *message.Group, count int) error {
-	most := s.maxBytes / pendingBytes
-	all, err := s.groups.PendingRange(ctx, s.key, g.Name, message.PendingFilter{To: math.MaxInt64, Count: most + 1})
+// writeGroup writes the details of a group, with at most count pending entries.
+func (s *streamInfo) writeGroup(ctx context.Context, r *reply, g *message.Group, count int) error {
+	limit := s.maxBytes / pendingBytes
+	all, err := s.groups.PendingRange(ctx, s.key, g.Name, message.PendingFilter{To: math.MaxInt64, Count: limit + 1})
 	if err != nil {
 		return err
 	}
-	if len(all) > most {
-		return tooLarge(s.maxBytes)
+	if len(all) > limit {
+		return tooLargeError(s.maxBytes)
 	}
 	pending := all[:min(count, len(all))]
-	r.mapping(7)
+	r.mapHeader(7)
 	r.text("name")
 	r.text(g.Name)
-	r.place(g)
+	r.groupPosition(g)
 	r.text("pel-count")
 	r.int(int64(g.Pending))
 	r.text("pending")
@@ -196,27 +196,27 @@ func (s *streamInfo) group(ctx context.Context, r *reply, g *message.Group, coun
 		r.int(p.Delivered.UnixMilli())
 		r.int(p.Count)
 	}
-	return s.consumers(ctx, r, g.Name, all, count)
+	return s.writeConsumers(ctx, r, g.Name, all, count)
 }
 
-// consumers writes the details of a group's consumers. Each gets at most count of the pending
+// writeConsumers writes the details of a group's consumers. Each gets at most count of the pending
 // entries in all.
-func (s *streamInfo) consumers(ctx context.Context, r *reply, group string, all []message.Pending, count int) error {
+func (s *streamInfo) writeConsumers(ctx context.Context, r *reply, group string, all []message.Pending, count int) error {
 	consumers, err := s.groups.Consumers(ctx, s.key, group)
 	if err != nil {
 		return err
 	}
-	with := map[string][]message.Pending{}
+	byConsumer := map[string][]message.Pending{}
 	for _, p := range all {
-		if len(with[p.Consumer]) < count {
-			with[p.Consumer] = append(with[p.Consumer], p)
+		if len(byConsumer[p.Consumer]) < count {
+			byConsumer[p.Consumer] = append(byConsumer[p.Consumer], p)
 		}
 	}
 	r.text("consumers")
 	r.array(len(consumers))
 	for _, c := range consumers {
-		pending := with[c.Name]
-		r.mapping(4)
+		pending := byConsumer[c.Name]
+		r.mapHeader(4)
 		r.text("name")
 		r.text(c.Name)
 		r.text("seen-time")
@@ -235,18 +235,18 @@ func (s *streamInfo) consumers(ctx context.Context, r *reply, group string, all 
 	return nil
 }
 
-// place writes the fields that describe a group's position in its stream.
-func (r *reply) place(g *message.Group) {
+// groupPosition writes the fields that describe a group's position in its stream.
+func (r *reply) groupPosition(g *message.Group) {
 	r.text("last-delivered-id")
 	r.id(g.Last)
 	r.text("entries-read")
-	r.known(g.Read)
+	r.intOrNull(g.Read)
 	r.text("lag")
-	r.known(g.Lag)
+	r.intOrNull(g.Lag)
 }
 
-// known writes v, or null if v is negative, which means unknown.
-func (r *reply) known(v int64) {
+// intOrNull writes v, or null if v is negative, which means unknown.
+func (r *reply) intOrNull(v int64) {
 	if v < 0 {
 		r.null()
 		return
@@ -256,17 +256,17 @@ func (r *reply) known(v int64) {
 
 // xinfoGroups is XINFO GROUPS key.
 func xinfoGroups(c *call) {
-	c.reads(c.maxReplyBytes())
-	s := streamInfo{cursor: cursor{keys: c.server.cfg.Keys, groups: c.server.cfg.Groups, key: string(c.args[2])}}
-	c.work(func(ctx context.Context, r *reply) {
-		info, err := infoOf(ctx, s.keys, s.key)
+	c.reserveMemory(c.maxReplyBytes())
+	s := streamInfo{groupRef: groupRef{keys: c.server.cfg.Keys, groups: c.server.cfg.Groups, key: string(c.args[2])}}
+	c.schedule(func(ctx context.Context, r *reply) {
+		info, err := keyInfo(ctx, s.keys, s.key)
 		var groups []message.Group
 		if err == nil && info.Exists {
-			groups, err = s.list(ctx)
+			groups, err = s.listGroups(ctx)
 		}
 		switch {
 		case err != nil:
-			r.failed(err)
+			r.errorReply(err)
 			return
 		case !info.Exists:
 			r.error(textNoSuchKey)
@@ -275,42 +275,42 @@ func xinfoGroups(c *call) {
 		r.array(len(groups))
 		for i := range groups {
 			g := &groups[i]
-			r.mapping(6)
+			r.mapHeader(6)
 			r.text("name")
 			r.text(g.Name)
 			r.text("consumers")
 			r.int(int64(g.Consumers))
 			r.text("pending")
 			r.int(int64(g.Pending))
-			r.place(g)
+			r.groupPosition(g)
 		}
 	})
 }
 
 // xinfoConsumers is XINFO CONSUMERS key group.
 func xinfoConsumers(c *call) {
-	g, ok := c.cursor(2)
+	g, ok := c.groupRef(2)
 	if !ok {
 		return
 	}
-	c.reads(c.maxReplyBytes())
+	c.reserveMemory(c.maxReplyBytes())
 	now := c.server.cfg.Now
-	c.work(func(ctx context.Context, r *reply) {
+	c.schedule(func(ctx context.Context, r *reply) {
 		consumers, err := g.groups.Consumers(ctx, g.key, g.group)
 		if err != nil {
-			g.failedOf(r, err, textNoSuchKey)
+			g.writeKeyOrGroupError(r, err, textNoSuchKey)
 			return
 		}
 		at := now()
 		r.array(len(consumers))
 		for _, consumer := range consumers {
-			r.mapping(3)
+			r.mapHeader(3)
 			r.text("name")
 			r.text(consumer.Name)
 			r.text("pending")
 			r.int(int64(consumer.Pending))
 			r.text("idle")
-			r.int(since(at, consumer.Seen))
+			r.int(millisSince(at, consumer.Seen))
 		}
 	})
 }

@@ -5,8 +5,8 @@ import (
 	"time"
 )
 
-// reading holds the options of XREAD and XREADGROUP.
-type reading struct {
+// readOptions holds the options of XREAD and XREADGROUP.
+type readOptions struct {
 	block  time.Duration // the timeout if blocks is set; 0 means forever
 	blocks bool
 	count  int // 0: no limit
@@ -17,43 +17,43 @@ type reading struct {
 	keys, ids [][]byte // have the same length
 }
 
-// parseReading parses the arguments of XREAD, or of XREADGROUP if group is set. problem is the
+// parseReadOptions parses the arguments of XREAD, or of XREADGROUP if group is set. problem is the
 // error reply, or "".
-func parseReading(args [][]byte, group bool) (o reading, problem string) {
+func parseReadOptions(args [][]byte, group bool) (o readOptions, problem string) {
 	for rest := args[1:]; len(rest) > 0; {
-		if is(rest[0], "streams") && len(rest) > 1 {
-			return o, o.streams(rest[1:], group)
+		if equalFold(rest[0], "streams") && len(rest) > 1 {
+			return o, o.parseStreams(rest[1:], group)
 		}
-		took, problem := o.option(rest, group)
+		consumed, problem := o.parseOption(rest, group)
 		if problem != "" {
 			return o, problem
 		}
-		rest = rest[took:]
+		rest = rest[consumed:]
 	}
 	return o, textSyntax
 }
 
 const textSyntax = "ERR syntax error"
 
-// option parses the first option in args and returns the number of arguments consumed.
-func (o *reading) option(args [][]byte, group bool) (took int, problem string) {
+// parseOption parses the first option in args and returns the number of arguments consumed.
+func (o *readOptions) parseOption(args [][]byte, group bool) (consumed int, problem string) {
 	const only = "ERR The %s option is only supported by XREADGROUP. You called XREAD instead."
 	switch more := len(args) - 1; {
-	case is(args[0], "block") && more > 0:
-		return 2, o.timeout(args[1])
-	case is(args[0], "count") && more > 0:
+	case equalFold(args[0], "block") && more > 0:
+		return 2, o.parseTimeout(args[1])
+	case equalFold(args[0], "count") && more > 0:
 		var ok bool
 		if o.count, ok = parseCount(args[1]); !ok {
 			return 2, textNoNumber
 		}
 		return 2, ""
-	case is(args[0], "group") && more > 1:
+	case equalFold(args[0], "group") && more > 1:
 		if !group {
 			return 3, fmt.Sprintf(only, "GROUP")
 		}
 		o.group, o.consumer = args[1], args[2]
 		return 3, ""
-	case is(args[0], "noack"):
+	case equalFold(args[0], "noack"):
 		if !group {
 			return 1, fmt.Sprintf(only, "NOACK")
 		}
@@ -63,8 +63,8 @@ func (o *reading) option(args [][]byte, group bool) (took int, problem string) {
 	return 1, textSyntax
 }
 
-// timeout parses the value of BLOCK, in milliseconds.
-func (o *reading) timeout(arg []byte) (problem string) {
+// parseTimeout parses the value of BLOCK, in milliseconds.
+func (o *readOptions) parseTimeout(arg []byte) (problem string) {
 	ms, ok := parseInt(arg)
 	switch {
 	case !ok:
@@ -76,8 +76,8 @@ func (o *reading) timeout(arg []byte) (problem string) {
 	return ""
 }
 
-// streams splits the arguments after STREAMS into keys and IDs.
-func (o *reading) streams(args [][]byte, group bool) (problem string) {
+// parseStreams splits the arguments after STREAMS into keys and IDs.
+func (o *readOptions) parseStreams(args [][]byte, group bool) (problem string) {
 	switch n := len(args); {
 	case n%2 != 0: // Redis 7.0 uses this text for XREADGROUP too.
 		return "ERR Unbalanced XREAD list of streams: for each stream key an ID or '$' must be specified."
@@ -90,22 +90,22 @@ func (o *reading) streams(args [][]byte, group bool) (problem string) {
 }
 
 // streamKeys returns the positions of the keys of XREAD or XREADGROUP. It must agree with
-// parseReading.
+// parseReadOptions.
 func streamKeys(args [][]byte) (first, last, step int) {
-	var o reading
+	var o readOptions
 	for at := 1; at < len(args); {
 		rest := args[at:]
-		if is(rest[0], "streams") {
+		if equalFold(rest[0], "streams") {
 			if len(rest) < 3 || len(rest)%2 == 0 {
 				return 0, 0, 1
 			}
 			return at + 1, at + len(rest)/2, 1
 		}
-		took, problem := o.option(rest, true)
+		consumed, problem := o.parseOption(rest, true)
 		if problem != "" {
 			return 0, 0, 1
 		}
-		at += took
+		at += consumed
 	}
 	return 0, 0, 1
 }

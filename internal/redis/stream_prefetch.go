@@ -7,8 +7,9 @@ import (
 	"gopush/internal/message"
 )
 
-// keysAtOnce is the most keys of one command that are read from a shared store at the same time.
-const keysAtOnce = 512
+// maxKeysPerBatch is the most keys of one command that are read from a shared store at the same
+// time.
+const maxKeysPerBatch = 512
 
 // prefetched is the result of reading a stream of an XREAD in a batch.
 type prefetched message.Excerpt
@@ -17,12 +18,12 @@ type prefetched message.Excerpt
 // the excerpt is enough to know them.
 func (p *prefetched) within(count, maxBytes int) ([]message.Message, bool) {
 	messages := p.Messages[:min(len(p.Messages), count)]
-	return messages, (p.Complete || len(messages) == count) && size(messages) <= maxBytes
+	return messages, (p.Complete || len(messages) == count) && payloadSize(messages) <= maxBytes
 }
 
 // prefetch reads streams in one batch, which holds at most maxBytes. It resolves the positions in
 // at that are message.LastMid. at has an element for each stream, as look.read takes it.
-func (l *look) prefetch(ctx context.Context, streams []position, at []*int64, maxBytes int) ([]prefetched, error) {
+func (l *streamRead) prefetch(ctx context.Context, streams []streamPosition, at []*int64, maxBytes int) ([]prefetched, error) {
 	var (
 		all              = make([]prefetched, len(streams))
 		queries          []message.RangeQuery
@@ -35,7 +36,7 @@ func (l *look) prefetch(ctx context.Context, streams []position, at []*int64, ma
 			after = *at[i]
 		}
 		q := message.RangeQuery{
-			Key: p.key, To: math.MaxInt64, Limit: atMost(l.count, tryMessages), MaxBytes: min(maxBytes/len(streams), tryBytes),
+			Key: p.key, To: math.MaxInt64, Limit: limitCount(l.count, smallReadMessages), MaxBytes: min(maxBytes/len(streams), smallReadBytes),
 		}
 		switch {
 		case p.newest && after == 0:

@@ -9,14 +9,14 @@ import (
 )
 
 // xrange is XRANGE key start end [COUNT count].
-func xrange(c *call) { c.ranged(2, 3, false) }
+func xrange(c *call) { c.readRange(2, 3, false) }
 
 // xrevrange is XREVRANGE key end start [COUNT count].
-func xrevrange(c *call) { c.ranged(3, 2, true) }
+func xrevrange(c *call) { c.readRange(3, 2, true) }
 
-// ranged implements XRANGE and XREVRANGE. start and end are the indexes of the arguments with the
-// lower and the upper bound.
-func (c *call) ranged(start, end int, reverse bool) {
+// readRange implements XRANGE and XREVRANGE. start and end are the indexes of the arguments with
+// the lower and the upper bound.
+func (c *call) readRange(start, end int, reverse bool) {
 	from, problem := parseFrom(c.args[start])
 	if problem != "" {
 		c.error(problem)
@@ -29,8 +29,8 @@ func (c *call) ranged(start, end int, reverse bool) {
 	}
 	count, counted := 0, false
 	for rest := c.args[4:]; len(rest) > 0; rest = rest[2:] {
-		if len(rest) < 2 || !is(rest[0], "count") {
-			c.syntax()
+		if len(rest) < 2 || !equalFold(rest[0], "count") {
+			c.syntaxError()
 			return
 		}
 		if count, counted = parseCount(rest[1]); !counted {
@@ -40,16 +40,16 @@ func (c *call) ranged(start, end int, reverse bool) {
 	}
 	key, store, maxBytes := string(c.args[1]), c.server.cfg.Keys, c.maxReplyBytes()
 	if counted && count == 0 {
-		c.nothingOf(key)
+		c.replyToZeroCount(key)
 		return
 	}
-	c.expects(count)
+	c.limitReservation(count)
 	batches := c.server.cfg.Batches
-	c.try(1, func(ctx context.Context, r *reply, maxBytes int) bool {
-		q := message.RangeQuery{Key: key, From: from, To: to, Reverse: reverse, Limit: atMost(count, tryMessages), MaxBytes: maxBytes}
+	c.setSmallRead(1, func(ctx context.Context, r *reply, maxBytes int) bool {
+		q := message.RangeQuery{Key: key, From: from, To: to, Reverse: reverse, Limit: limitCount(count, smallReadMessages), MaxBytes: maxBytes}
 		switch found, err := batches.RangeBatch(ctx, []message.RangeQuery{q}); {
 		case err != nil:
-			r.failed(err)
+			r.errorReply(err)
 		case found[0].Complete || count > 0 && len(found[0].Messages) == count:
 			r.entries(found[0].Messages)
 		default:
@@ -57,25 +57,26 @@ func (c *call) ranged(start, end int, reverse bool) {
 		}
 		return true
 	})
-	c.work(func(ctx context.Context, r *reply) {
-		q := stretch{key: key, from: from, to: to, reverse: reverse, count: count, maxBytes: maxBytes}
-		messages, err := q.messages(ctx, store)
+	c.schedule(func(ctx context.Context, r *reply) {
+		q := rangeQuery{key: key, from: from, to: to, reverse: reverse, count: count, maxBytes: maxBytes}
+		messages, err := q.read(ctx, store)
 		if err != nil {
-			r.failed(err)
+			r.errorReply(err)
 			return
 		}
 		r.entries(messages)
 	})
 }
 
-// nothingOf writes Redis's reply for COUNT 0: null if the key exists, and an empty array otherwise.
-func (c *call) nothingOf(key string) {
+// replyToZeroCount writes Redis's reply for COUNT 0: null if the key exists, and an empty array
+// otherwise.
+func (c *call) replyToZeroCount(key string) {
 	store := c.server.cfg.Keys
-	c.work(func(ctx context.Context, r *reply) {
-		info, err := infoOf(ctx, store, key)
+	c.schedule(func(ctx context.Context, r *reply) {
+		info, err := keyInfo(ctx, store, key)
 		switch {
 		case err != nil:
-			r.failed(err)
+			r.errorReply(err)
 		case info.Exists:
 			r.nullArray()
 		default:
@@ -84,9 +85,9 @@ func (c *call) nothingOf(key string) {
 	})
 }
 
-// stretch is a query for the messages of a key within a range of IDs. It is limited to count
+// rangeQuery is a query for the messages of a key within a range of IDs. It is limited to count
 // messages and maxBytes of payload.
-type stretch struct {
+type rangeQuery struct {
 	key      string
 	from, to int64
 	reverse  bool
@@ -94,20 +95,20 @@ type stretch struct {
 	maxBytes int
 }
 
-// messages returns the requested messages, or an error if they do not fit into one reply.
-func (q *stretch) messages(ctx context.Context, store Keys) ([]message.Message, error) {
-	messages, err := store.Range(ctx, q.key, q.from, q.to, q.reverse, atMost(q.count, mostEntries(q.maxBytes)), q.maxBytes)
+// read returns the requested messages, or an error if they do not fit into one reply.
+func (q *rangeQuery) read(ctx context.Context, store Keys) ([]message.Message, error) {
+	messages, err := store.Range(ctx, q.key, q.from, q.to, q.reverse, limitCount(q.count, maxEntries(q.maxBytes)), q.maxBytes)
 	if n := len(messages); err == nil && n > 0 && (q.count == 0 || n < q.count) {
 		var more bool
-		if more, err = q.more(ctx, store, messages[n-1].Mid); more {
-			err = tooLarge(q.maxBytes)
+		if more, err = q.hasMore(ctx, store, messages[n-1].Mid); more {
+			err = tooLargeError(q.maxBytes)
 		}
 	}
 	return messages, err
 }
 
-// more reports whether the range has further messages beyond the ID last.
-func (q *stretch) more(ctx context.Context, store Keys, last int64) (bool, error) {
+// hasMore reports whether the range has further messages beyond the ID last.
+func (q *rangeQuery) hasMore(ctx context.Context, store Keys, last int64) (bool, error) {
 	from, to := q.from, q.to
 	switch {
 	case last == math.MaxInt64, q.reverse && last <= from, !q.reverse && last >= to:
@@ -124,48 +125,48 @@ func (q *stretch) more(ctx context.Context, store Keys, last int64) (bool, error
 // xlen is XLEN key.
 func xlen(c *call) {
 	key, store := string(c.args[1]), c.server.cfg.Keys
-	c.work(func(ctx context.Context, r *reply) {
-		info, err := infoOf(ctx, store, key)
-		r.count(info.Stored, err)
+	c.schedule(func(ctx context.Context, r *reply) {
+		info, err := keyInfo(ctx, store, key)
+		r.intOrError(info.Stored, err)
 	})
 }
 
 // xdel is XDEL key id [id ...].
 func xdel(c *call) {
 	key, store := string(c.args[1]), c.server.cfg.Keys
-	mids, ok := parseMids(c.args[2:])
-	c.work(func(ctx context.Context, r *reply) {
+	ids, ok := parseMessageIDs(c.args[2:])
+	c.schedule(func(ctx context.Context, r *reply) {
 		switch {
 		case !ok:
-			info, err := infoOf(ctx, store, key)
+			info, err := keyInfo(ctx, store, key)
 			if err == nil && info.Exists {
 				r.error(textBadID)
 				return
 			}
-			r.count(0, err)
-		case len(mids) == 0: // Delete without IDs would delete all messages.
+			r.intOrError(0, err)
+		case len(ids) == 0: // Delete without IDs would delete all messages.
 			r.int(0)
 		default:
-			r.count(store.Delete(ctx, key, mids...))
+			r.intOrError(store.Delete(ctx, key, ids...))
 		}
 	})
 }
 
-// parseMids parses args as IDs and returns the distinct message IDs, sorted. It omits IDs that no
-// message can have.
-func parseMids(args [][]byte) (mids []int64, ok bool) {
-	mids = make([]int64, 0, len(args))
+// parseMessageIDs parses args as IDs and returns the distinct message IDs, sorted. It omits IDs
+// that no message can have.
+func parseMessageIDs(args [][]byte) (ids []int64, ok bool) {
+	ids = make([]int64, 0, len(args))
 	for _, arg := range args {
 		id, ok := parseOneID(arg)
 		if !ok {
 			return nil, false
 		}
-		if mid, ok := id.mid(); ok {
-			mids = append(mids, mid)
+		if msgID, ok := id.messageID(); ok {
+			ids = append(ids, msgID)
 		}
 	}
-	slices.Sort(mids)
-	return slices.Compact(mids), true
+	slices.Sort(ids)
+	return slices.Compact(ids), true
 }
 
 // xsetid rejects XSETID, because message IDs must never move backwards or ahead of the clock.

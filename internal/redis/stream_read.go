@@ -10,62 +10,62 @@ import (
 	"gopush/internal/message"
 )
 
-// xread is XREAD [COUNT count] [BLOCK milliseconds] STREAMS key [key ...] id [id ...].
+// xread is XREAD [COUNT count] [BLOCK milliseconds] STREAMS key [idempotencyKey ...] id [id ...].
 func xread(c *call) {
-	o, problem := parseReading(c.args, false)
+	o, problem := parseReadOptions(c.args, false)
 	if problem != "" {
 		c.error(problem)
 		return
 	}
-	l := &look{store: c.server.cfg.Keys, batches: c.server.cfg.Batches, count: o.count, maxBytes: c.maxReplyBytes()}
+	l := &streamRead{store: c.server.cfg.Keys, batches: c.server.cfg.Batches, count: o.count, maxBytes: c.maxReplyBytes()}
 	if o.count <= math.MaxInt/len(o.keys) { // a larger count is no limit
-		c.expects(o.count * len(o.keys))
+		c.limitReservation(o.count * len(o.keys))
 	}
-	if problem := l.positions(o); problem != "" {
+	if problem := l.parsePositions(o); problem != "" {
 		c.error(problem)
 		return
 	}
 	if o.blocks {
-		c.wait(l.waiting(o, c))
+		c.scheduleWait(l.blockingRead(o, c))
 		return
 	}
-	c.try(len(l.streams), func(ctx context.Context, r *reply, maxBytes int) bool {
+	c.setSmallRead(len(l.streams), func(ctx context.Context, r *reply, maxBytes int) bool {
 		all, err := l.find(ctx, nil, maxBytes)
 		if err == errNeedsMemory {
 			return false
 		}
-		if !r.found(all, err) {
+		if !r.readResult(all, err) {
 			r.nullArray()
 		}
 		return true
 	})
-	c.work(func(ctx context.Context, r *reply) {
+	c.schedule(func(ctx context.Context, r *reply) {
 		if !l.reply(ctx, r, nil) {
 			r.nullArray()
 		}
 	})
 }
 
-// look is a parsed XREAD command.
-type look struct {
+// streamRead is a parsed XREAD command.
+type streamRead struct {
 	store    Keys
 	batches  Batches // may be nil
-	streams  []position
+	streams  []streamPosition
 	count    int // limit per stream; 0 means none
 	maxBytes int // payload limit for all streams together
 }
 
-// position says where to start reading a stream.
-type position struct {
-	key    string
-	after  int64 // read after this ID; message.LastMid means only future messages
-	newest bool  // read the newest existing message; after is then 0
-	again  bool  // the key is a repeat; a blocking read uses only its first position
+// streamPosition says where to start reading a stream.
+type streamPosition struct {
+	key      string
+	after    int64 // read after this ID; message.LastMid means only future messages
+	newest   bool  // read the newest existing message; after is then 0
+	repeated bool  // the key is a repeat; a blocking read uses only its first position
 }
 
-// positions parses the keys and IDs.
-func (l *look) positions(o reading) (problem string) {
-	l.streams = make([]position, len(o.keys))
+// parsePositions parses the keys and IDs.
+func (l *streamRead) parsePositions(o readOptions) (problem string) {
+	l.streams = make([]streamPosition, len(o.keys))
 	for i, key := range o.keys {
 		p := &l.streams[i]
 		p.key = string(key)
@@ -87,8 +87,8 @@ func (l *look) positions(o reading) (problem string) {
 	return ""
 }
 
-// found holds the messages that were read from one stream.
-type found struct {
+// streamMessages holds the messages that were read from one stream.
+type streamMessages struct {
 	key      string
 	messages []message.Message
 }
@@ -98,8 +98,8 @@ type found struct {
 // If after is not nil, it holds the start position of each distinct key. reply resolves two kinds
 // of element to the key's last ID: message.LastMid, and 0 if the newest message was requested but
 // the key has none.
-func (l *look) reply(ctx context.Context, r *reply, after []int64) bool {
-	return r.found(l.find(ctx, after, 0))
+func (l *streamRead) reply(ctx context.Context, r *reply, after []int64) bool {
+	return r.readResult(l.find(ctx, after, 0))
 }
 
 // errNeedsMemory means that the messages of an XREAD do not fit a small budget.
@@ -107,25 +107,25 @@ var errNeedsMemory = errors.New("the messages exceed the budget")
 
 // find returns the messages for reply. If budget is above 0, find reads only batches of that many
 // bytes, and returns errNeedsMemory if they are not enough.
-func (l *look) find(ctx context.Context, after []int64, budget int) (all []found, err error) {
+func (l *streamRead) find(ctx context.Context, after []int64, budget int) (all []streamMessages, err error) {
 	at := make([]*int64, len(l.streams))
 	for i, p := range l.streams {
-		if after != nil && !p.again {
+		if after != nil && !p.repeated {
 			at[i], after = &after[0], after[1:]
 		}
 	}
 	var batch []prefetched
-	room, left := l.maxBytes, mostEntries(l.maxBytes)
+	bytesLeft, left := l.maxBytes, maxEntries(l.maxBytes)
 	for i := range l.streams {
-		if room <= 0 || left <= 0 {
-			if slices.ContainsFunc(l.streams[i:], func(p position) bool { return p.newest }) {
+		if bytesLeft <= 0 || left <= 0 {
+			if slices.ContainsFunc(l.streams[i:], func(p streamPosition) bool { return p.newest }) {
 				// Another call would not continue here, and the stream would look empty.
 				return nil, fmt.Errorf("the reply has more than %d bytes, ask for the last messages of fewer streams", l.maxBytes)
 			}
 			break
 		}
-		if i%keysAtOnce == 0 && l.batches != nil && (budget > 0 || len(l.streams) > 1) {
-			end, maxBytes := min(i+keysAtOnce, len(l.streams)), room
+		if i%maxKeysPerBatch == 0 && l.batches != nil && (budget > 0 || len(l.streams) > 1) {
+			end, maxBytes := min(i+maxKeysPerBatch, len(l.streams)), bytesLeft
 			if budget > 0 {
 				maxBytes = budget / len(l.streams) * (end - i)
 			}
@@ -133,44 +133,44 @@ func (l *look) find(ctx context.Context, after []int64, budget int) (all []found
 				return nil, err
 			}
 		}
-		messages, known, count := []message.Message(nil), false, atMost(l.count, left)
+		messages, known, count := []message.Message(nil), false, limitCount(l.count, left)
 		if batch != nil {
-			messages, known = batch[i%keysAtOnce].within(count, room)
+			messages, known = batch[i%maxKeysPerBatch].within(count, bytesLeft)
 		}
 		if !known && budget > 0 {
 			return nil, errNeedsMemory
 		} else if !known {
-			if messages, err = l.read(ctx, &l.streams[i], at[i], count, room); err != nil {
+			if messages, err = l.read(ctx, &l.streams[i], at[i], count, bytesLeft); err != nil {
 				return nil, err
 			}
 		}
 		if len(messages) > 0 {
-			all = append(all, found{key: l.streams[i].key, messages: messages})
-			room, left = room-size(messages), left-len(messages)
+			all = append(all, streamMessages{key: l.streams[i].key, messages: messages})
+			bytesLeft, left = bytesLeft-payloadSize(messages), left-len(messages)
 		}
 	}
 	return all, nil
 }
 
-// found writes the result of look.find, and reports whether there was a message or an error.
-func (r *reply) found(all []found, err error) bool {
+// readResult writes the result of look.find, and reports whether there was a message or an error.
+func (r *reply) readResult(all []streamMessages, err error) bool {
 	if err != nil {
-		r.failed(err)
+		r.errorReply(err)
 		return true
 	}
 	if len(all) == 0 {
 		return false
 	}
-	r.streams(len(all))
+	r.streamsHeader(len(all))
 	for _, f := range all {
-		r.stream(f.key)
+		r.streamHeader(f.key)
 		r.entries(f.messages)
 	}
 	return true
 }
 
-// size returns the total payload size of messages, in bytes.
-func size(messages []message.Message) int {
+// payloadSize returns the total payload size of messages, in bytes.
+func payloadSize(messages []message.Message) int {
 	n := 0
 	for i := range messages {
 		n += len(messages[i].Payload)
@@ -180,7 +180,7 @@ func size(messages []message.Message) int {
 
 // read returns the requested messages of one stream, limited to count messages and maxBytes. at is
 // nil, or points to the stream's element of the slice after that look.reply describes.
-func (l *look) read(ctx context.Context, p *position, at *int64, count, maxBytes int) ([]message.Message, error) {
+func (l *streamRead) read(ctx context.Context, p *streamPosition, at *int64, count, maxBytes int) ([]message.Message, error) {
 	after := p.after
 	if at != nil {
 		after = *at
@@ -199,7 +199,7 @@ func (l *look) read(ctx context.Context, p *position, at *int64, count, maxBytes
 	case at == nil:
 		return nil, nil
 	}
-	info, err := infoOf(ctx, l.store, p.key)
+	info, err := keyInfo(ctx, l.store, p.key)
 	if err == nil {
 		*at = info.Last
 	}

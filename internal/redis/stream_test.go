@@ -19,7 +19,7 @@ import (
 func TestXADDIsAPush(t *testing.T) {
 	t.Parallel()
 	const never = time.Duration(math.MaxInt64)
-	now := today.UnixMilli()
+	now := startTime.UnixMilli()
 	tests := []struct {
 		line string
 		want message.Push
@@ -104,7 +104,7 @@ func TestXADDIsIdempotent(t *testing.T) {
 }
 
 // The errors are those of Redis 8.6.
-func TestXADDRefusesWhatIsNotIdempotent(t *testing.T) {
+func TestXADDRejectsInvalidIdempotencyOptions(t *testing.T) {
 	t.Parallel()
 	for line, want := range map[string]string{
 		"XADD k IDMP p * f v":                "-ERR Invalid stream ID specified as stream command argument\r\n",
@@ -169,7 +169,7 @@ func TestXADDRefusesIDs(t *testing.T) {
 	}
 }
 
-func TestXADDAnswersWhatAPushMeets(t *testing.T) {
+func TestXADDReportsPushErrors(t *testing.T) {
 	t.Parallel()
 	for _, tt := range []struct {
 		err  error
@@ -188,7 +188,7 @@ func TestXADDAnswersWhatAPushMeets(t *testing.T) {
 	}
 }
 
-func TestXADDCopiesKeyAndPayloadAndNoMore(t *testing.T) {
+func TestXADDAllocatesOnlyKeyAndPayload(t *testing.T) {
 	c := newClient(t)
 	words, dst := args("XADD k * msg hello"), make([]byte, 0, 64)
 	receipts := []message.Receipt{{Mid: 40}}
@@ -225,12 +225,12 @@ func idsIn(reply string, ids []string) (found []string) {
 	return found
 }
 
-func TestRepliesHaveABound(t *testing.T) {
+func TestReplySizeIsLimited(t *testing.T) {
 	t.Parallel()
 	const tooLarge = "-ERR the reply has more than 1000 bytes, ask for less at a time with COUNT\r\n"
 	for _, tt := range []struct {
 		line string
-		want int // number of messages, or -1 for the tooLarge error
+		want int // number of messages, or -1 for the tooLargeError error
 	}{
 		{"XRANGE k - +", -1},
 		{"XREVRANGE k + -", -1},
@@ -293,7 +293,7 @@ func TestXREADWithHugeCountReservesFullReply(t *testing.T) {
 	}
 }
 
-func TestOneMessageIsAlwaysReplied(t *testing.T) {
+func TestReplyIncludesAtLeastOneMessage(t *testing.T) {
 	t.Parallel()
 	for _, line := range []string{
 		"XRANGE k - +", "XREVRANGE k + -", "XREAD STREAMS k 0", "XREAD STREAMS k +",
@@ -328,7 +328,7 @@ func (c *client) wait(line string, after ...int64) (*redis.Waiting, []int64) {
 	return w, resolved
 }
 
-func TestABlockedXREADIsToldWhatItWaitsFor(t *testing.T) {
+func TestBlockedXREADResolvesPositions(t *testing.T) {
 	t.Parallel()
 	c := newClient(t)
 	c.want("XADD k 5-1 msg old", bulk("5-1"))
@@ -350,21 +350,21 @@ func TestABlockedXREADIsToldWhatItWaitsFor(t *testing.T) {
 	}
 
 	// Messages can also be passed directly to Append.
-	handed := []*message.Message{
+	messages := []*message.Message{
 		{Mid: 70004, Payload: []byte("a")},
 		{Mid: 70008, Payload: []byte("*2\r\n$1\r\nf\r\n$1\r\nv\r\n"), Form: message.Fields},
 		{Mid: 70012, Payload: []byte("c")},
 	}
 	want := "*1\r\n*2\r\n$4\r\nnone\r\n*2\r\n*2\r\n$3\r\n7-4\r\n*2\r\n$3\r\nmsg\r\n$1\r\na\r\n*2\r\n$3\r\n7-8\r\n*2\r\n$1\r\nf\r\n$1\r\nv\r\n"
-	if got := w.Append(nil, 2, handed); string(got) != want {
+	if got := w.Append(nil, 2, messages); string(got) != want {
 		t.Errorf("appended %q, want %q", got, want)
 	}
 }
 
-func TestABlockedXREADInRESP3(t *testing.T) {
+func TestBlockedXREADInRESP3(t *testing.T) {
 	t.Parallel()
 	c := newClient(t)
-	c.resp3()
+	c.switchToRESP3()
 	w, _ := c.wait("XREAD BLOCK 0 STREAMS k $", message.LastMid)
 	if w.Block != 0 || string(w.None) != "_\r\n" {
 		t.Errorf("waits %v, then replies %q", w.Block, w.None)
@@ -375,7 +375,7 @@ func TestABlockedXREADInRESP3(t *testing.T) {
 	}
 }
 
-func TestWhatIsHandedOverHasABound(t *testing.T) {
+func TestBlockedXREADLimitsAppendedMessages(t *testing.T) {
 	t.Parallel()
 	c := newClient(t)
 	c.limits.MaxReplyBytes[1] = 10
@@ -385,11 +385,11 @@ func TestWhatIsHandedOverHasABound(t *testing.T) {
 		payloads [][]byte
 		want     int
 	}{{[][]byte{six, six}, 1}, {[][]byte{twelve, six}, 1}, {[][]byte{six[:3], six, six}, 2}} {
-		var handed []*message.Message
+		var messages []*message.Message
 		for i, p := range tt.payloads {
-			handed = append(handed, &message.Message{Mid: int64(4 * (i + 1)), Payload: p})
+			messages = append(messages, &message.Message{Mid: int64(4 * (i + 1)), Payload: p})
 		}
-		if reply := string(w.Append(nil, 0, handed)); strings.Count(reply, "msg") != tt.want {
+		if reply := string(w.Append(nil, 0, messages)); strings.Count(reply, "msg") != tt.want {
 			t.Errorf("%d messages, want %d: %q", strings.Count(reply, "msg"), tt.want, reply)
 		}
 	}
@@ -428,7 +428,7 @@ func TestKeysOfReadsAreChecked(t *testing.T) {
 
 func TestPublicClientsReadOnly(t *testing.T) {
 	t.Parallel()
-	c := newClientOf(t, redis.Trust{})
+	c := newClientWithTrust(t, redis.Trust{})
 	for line, command := range map[string]string{
 		"XADD k * a b": "xadd", "XADD k NOMKSTREAM * a b": "xadd", "XDEL k 1": "xdel", "XTRIM k MAXLEN 1": "xtrim", "XSETID k 1": "xsetid",
 		"XGROUP DESTROY k g": "xgroup|destroy", "XGROUP SETID k g 0": "xgroup|setid", "XGROUP DELCONSUMER k g c": "xgroup|delconsumer",
@@ -444,12 +444,12 @@ func TestPublicClientsReadOnly(t *testing.T) {
 	c.want("XRANGE k - +", "*0\r\n")
 }
 
-func TestXADDWithExpireIsForgotten(t *testing.T) {
+func TestXADDWithExpireOptionExpires(t *testing.T) {
 	t.Parallel()
 	c := newClient(t)
 	c.want("XADD k EXPIRE 60 * msg soon", bulk("1700000000000-0"))
 	c.want("XADD k * msg never", bulk("1700000000000-4"))
-	c.now = today.Add(time.Hour * 24 * 365 * 50)
+	c.now = startTime.Add(time.Hour * 24 * 365 * 50)
 	c.want("XRANGE k - +", "*1\r\n*2\r\n"+bulk("1700000000000-4")+"*2\r\n$3\r\nmsg\r\n$5\r\nnever\r\n")
 }
 

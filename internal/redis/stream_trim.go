@@ -7,33 +7,33 @@ import (
 	"gopush/internal/message"
 )
 
-// trimming holds the trimming options of XADD and XTRIM.
-type trimming struct {
+// trimOptions holds the trimming options of XADD and XTRIM.
+type trimOptions struct {
 	given   bool
 	approx  bool // ~ was given; trimming is exact anyway
 	limited bool // LIMIT was given; it has no effect
 	limit   int64
 
-	keep   int // MAXLEN; -1 with MINID
-	minMid int64
+	keep  int // MAXLEN; -1 with MINID
+	minID int64
 }
 
-// option parses the first option in args if it is a trimming option. It returns the number of
+// parseOption parses the first option in args if it is a trimming option. It returns the number of
 // arguments consumed, and the error reply or "".
-func (t *trimming) option(args [][]byte) (took int, problem string) {
+func (t *trimOptions) parseOption(args [][]byte) (consumed int, problem string) {
 	switch {
 	case len(args) < 2:
 		return 0, ""
-	case is(args[0], "maxlen"), is(args[0], "minid"):
-		return t.strategy(args)
-	case is(args[0], "limit"):
-		return 2, t.most(args[1])
+	case equalFold(args[0], "maxlen"), equalFold(args[0], "minid"):
+		return t.parseStrategy(args)
+	case equalFold(args[0], "limit"):
+		return 2, t.parseLimit(args[1])
 	}
 	return 0, ""
 }
 
-// strategy parses MAXLEN or MINID.
-func (t *trimming) strategy(args [][]byte) (took int, problem string) {
+// parseStrategy parses MAXLEN or MINID.
+func (t *trimOptions) parseStrategy(args [][]byte) (consumed int, problem string) {
 	if t.given {
 		return 0, "ERR syntax error, MAXLEN and MINID options at the same time are not compatible"
 	}
@@ -43,13 +43,13 @@ func (t *trimming) strategy(args [][]byte) (took int, problem string) {
 		value = 2
 	}
 	t.given = true
-	if is(args[0], "minid") {
-		return value + 1, t.from(args[value])
+	if equalFold(args[0], "minid") {
+		return value + 1, t.parseMinID(args[value])
 	}
-	return value + 1, t.length(args[value])
+	return value + 1, t.parseMaxLen(args[value])
 }
 
-func (t *trimming) length(arg []byte) (problem string) {
+func (t *trimOptions) parseMaxLen(arg []byte) (problem string) {
 	length, ok := parseInt(arg)
 	switch {
 	case !ok:
@@ -61,16 +61,16 @@ func (t *trimming) length(arg []byte) (problem string) {
 	return ""
 }
 
-func (t *trimming) from(arg []byte) (problem string) {
+func (t *trimOptions) parseMinID(arg []byte) (problem string) {
 	id, ok := parseOneID(arg)
 	if !ok {
 		return textBadID
 	}
-	t.keep, t.minMid = -1, id.ceil()
+	t.keep, t.minID = -1, id.ceil()
 	return ""
 }
 
-func (t *trimming) most(arg []byte) (problem string) {
+func (t *trimOptions) parseLimit(arg []byte) (problem string) {
 	var ok bool
 	t.limit, ok = parseInt(arg)
 	switch {
@@ -84,7 +84,7 @@ func (t *trimming) most(arg []byte) (problem string) {
 }
 
 // check returns an error reply if the parsed options conflict, and "" otherwise.
-func (t *trimming) check() (problem string) {
+func (t *trimOptions) check() (problem string) {
 	switch {
 	case t.limit > 0 && !t.given:
 		return "ERR syntax error, LIMIT cannot be used without specifying a trimming strategy"
@@ -94,13 +94,13 @@ func (t *trimming) check() (problem string) {
 	return ""
 }
 
-// ofPush returns the trimming that a push applies in the same commit as its message.
-func (t *trimming) ofPush() message.Trim {
+// pushTrim returns the trimming that a push applies in the same commit as its message.
+func (t *trimOptions) pushTrim() message.Trim {
 	switch {
 	case !t.given:
 		return message.Trim{}
 	case t.keep < 0:
-		return message.Trim{MinMid: t.minMid}
+		return message.Trim{MinMid: t.minID}
 	case t.keep == 0:
 		return message.Trim{Keep: -1}
 	}
@@ -109,18 +109,18 @@ func (t *trimming) ofPush() message.Trim {
 
 // xtrim is XTRIM key MAXLEN|MINID [=|~] threshold [LIMIT count].
 func xtrim(c *call) {
-	var t trimming
+	var t trimOptions
 	for rest := c.args[2:]; len(rest) > 0; {
-		took, problem := t.option(rest)
+		consumed, problem := t.parseOption(rest)
 		switch {
 		case problem != "":
 			c.error(problem)
 			return
-		case took == 0:
-			c.syntax()
+		case consumed == 0:
+			c.syntaxError()
 			return
 		}
-		rest = rest[took:]
+		rest = rest[consumed:]
 	}
 	problem := t.check()
 	if problem == "" && !t.given {
@@ -131,16 +131,16 @@ func xtrim(c *call) {
 		return
 	}
 	key, store := string(c.args[1]), c.server.cfg.Keys
-	c.work(func(ctx context.Context, r *reply) {
-		removed, err := store.Trim(ctx, key, t.keep, t.minMid)
-		r.count(removed, err)
+	c.schedule(func(ctx context.Context, r *reply) {
+		removed, err := store.Trim(ctx, key, t.keep, t.minID)
+		r.intOrError(removed, err)
 	})
 }
 
-// count writes n, or an error reply if err is not nil.
-func (r *reply) count(n int, err error) {
+// intOrError writes n, or an error reply if err is not nil.
+func (r *reply) intOrError(n int, err error) {
 	if err != nil {
-		r.failed(err)
+		r.errorReply(err)
 		return
 	}
 	r.int(int64(n))

@@ -6,20 +6,20 @@ import (
 	"gopush/internal/message"
 )
 
-// waiting returns the blocking read for the command.
-func (l *look) waiting(o reading, c *call) *Waiting {
-	w := &Waiting{Block: o.block, None: nothing(c.three), Keys: make([]string, 0, len(l.streams)), After: make([]int64, 0, len(l.streams))}
-	seen := seenKeys(len(l.streams))
+// blockingRead returns the blocking read for the command.
+func (l *streamRead) blockingRead(o readOptions, c *call) *Waiting {
+	w := &Waiting{Block: o.block, None: timeoutReply(c.resp3), Keys: make([]string, 0, len(l.streams)), After: make([]int64, 0, len(l.streams))}
+	seen := newKeySet(len(l.streams))
 	for i := range l.streams {
 		p := &l.streams[i]
-		if p.again = seen.again(p.key); !p.again {
+		if p.repeated = seen.addOrSeen(p.key); !p.repeated {
 			w.Keys, w.After = append(w.Keys, p.key), append(w.After, p.after)
 		}
 	}
 	w.RepeatsKey = len(w.Keys) < len(l.streams)
-	three, stats := c.three, &c.server.Stats
+	isRESP3, stats := c.resp3, &c.server.Stats
 	w.Try = func(ctx context.Context, dst []byte, after []int64) ([]byte, bool) {
-		r := reply{dst: dst, three: three}
+		r := reply{dst: dst, resp3: isRESP3}
 		ok := l.reply(ctx, &r, after)
 		stats.countReply(r.dst[len(dst):])
 		return r.dst, ok
@@ -30,18 +30,18 @@ func (l *look) waiting(o reading, c *call) *Waiting {
 			if err == errNeedsMemory {
 				return dst, false, false
 			}
-			r := reply{dst: dst, three: three}
-			found := r.found(all, err)
+			r := reply{dst: dst, resp3: isRESP3}
+			found := r.readResult(all, err)
 			stats.countReply(r.dst[len(dst):])
 			return r.dst, found, true
 		}
 	}
 	keys := w.Keys
 	w.Append = func(dst []byte, key int, messages []*message.Message) []byte {
-		r := reply{dst: dst, three: three}
-		messages = l.some(messages)
-		r.streams(1)
-		r.stream(keys[key])
+		r := reply{dst: dst, resp3: isRESP3}
+		messages = l.limitToReply(messages)
+		r.streamsHeader(1)
+		r.streamHeader(keys[key])
 		r.array(len(messages))
 		for _, m := range messages {
 			r.entry(m)
@@ -51,24 +51,24 @@ func (l *look) waiting(o reading, c *call) *Waiting {
 	return w
 }
 
-// some returns the longest prefix of messages that fits into one reply. The first message is always
-// included.
-func (l *look) some(messages []*message.Message) []*message.Message {
+// limitToReply returns the longest prefix of messages that fits into one reply. The first message
+// is always included.
+func (l *streamRead) limitToReply(messages []*message.Message) []*message.Message {
 	if l.count > 0 && len(messages) > l.count {
 		messages = messages[:l.count]
 	}
-	room := l.maxBytes
+	bytesLeft := l.maxBytes
 	for i, m := range messages {
-		if room -= len(m.Payload); room < 0 && i > 0 {
+		if bytesLeft -= len(m.Payload); bytesLeft < 0 && i > 0 {
 			return messages[:i]
 		}
 	}
 	return messages
 }
 
-// nothing returns the reply for a read that found no messages.
-func nothing(three bool) []byte {
-	r := reply{three: three}
+// timeoutReply returns the reply for a read that found no messages.
+func timeoutReply(isRESP3 bool) []byte {
+	r := reply{resp3: isRESP3}
 	r.nullArray()
 	return r.dst
 }
@@ -76,17 +76,17 @@ func nothing(three bool) []byte {
 // keySet holds the keys that a command has named so far.
 type keySet map[string]struct{}
 
-// seenKeys returns an empty set for a command with n keys. It returns nil for a single key, which
+// newKeySet returns an empty set for a command with n keys. It returns nil for a single key, which
 // cannot repeat.
-func seenKeys(n int) keySet {
+func newKeySet(n int) keySet {
 	if n < 2 {
 		return nil
 	}
 	return make(keySet, n)
 }
 
-// again adds key to the set and reports whether it was already present.
-func (s keySet) again(key string) bool {
+// addOrSeen adds key to the set and reports whether it was already present.
+func (s keySet) addOrSeen(key string) bool {
 	if s == nil {
 		return false
 	}

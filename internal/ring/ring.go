@@ -49,7 +49,7 @@ type Ring struct {
 // name that is first in byte order gets the point. In gopush-cluster, the result depends on an
 // unstable sort and on map order, so even two of its own processes may disagree there.
 func New(nodes []Node) *Ring {
-	r := &Ring{nodes: distinct(nodes)}
+	r := &Ring{nodes: normalizeNodes(nodes)}
 	all := r.hashPoints()
 	slices.SortFunc(all, func(a, b point) int { return cmp.Or(cmp.Compare(a.at, b.at), cmp.Compare(a.owner, b.owner)) })
 	r.points = make([]uint32, len(all))
@@ -60,8 +60,9 @@ func New(nodes []Node) *Ring {
 	return r
 }
 
-// distinct returns nodes sorted by name, without duplicates, and with their effective weights.
-func distinct(nodes []Node) []Node {
+// normalizeNodes returns nodes sorted by name, without duplicates, and with their effective
+// weights.
+func normalizeNodes(nodes []Node) []Node {
 	nodes = slices.Clone(nodes)
 	for i, n := range nodes {
 		nodes[i].Weight = min(max(n.Weight, 0), MaxWeight)

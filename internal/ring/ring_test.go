@@ -16,7 +16,7 @@ import (
 	"gopush/internal/ring"
 )
 
-// goldenKeys returns the keys for TestOwnersAreThoseOfGopushCluster. The hashes of w5 and w67 are
+// goldenKeys returns the keys for TestOwnersMatchGopushCluster. The hashes of w5 and w67 are
 // above the last point of that test's first rings.
 func goldenKeys() []string {
 	return []string{
@@ -24,14 +24,14 @@ func goldenKeys() []string {
 	}
 }
 
-// TestOwnersAreThoseOfGopushCluster compares the ring with the results of this Python code:
+// TestOwnersMatchGopushCluster compares the ring with the results of this Python code:
 //
 //	def point(s): return int.from_bytes(hashlib.sha1(s.encode()).digest()[16:], 'big')
 //	def ring(nodes):
 //	    return sorted((point(f"{n}:{i}"), n)
 //	                  for n, w in nodes.items() for i in range(1, 255*w+1))
 //	def owner(ring, key): return ring[bisect.bisect_left(ring, (point(key), "")) % len(ring)][1]
-func TestOwnersAreThoseOfGopushCluster(t *testing.T) {
+func TestOwnersMatchGopushCluster(t *testing.T) {
 	t.Parallel()
 	for _, tt := range []struct {
 		nodes  []ring.Node
@@ -83,7 +83,7 @@ func TestOwnersAreThoseOfGopushCluster(t *testing.T) {
 
 // The points n472:147 and n527:162 have the same hash, and the keys k470 and k987 lie just before
 // it.
-func TestPointOfTwoNodesIsThatOfTheFirstName(t *testing.T) {
+func TestCollidingPointGoesToFirstName(t *testing.T) {
 	t.Parallel()
 	for _, nodes := range [][]ring.Node{{{"n472", 1}, {"n527", 1}}, {{"n527", 1}, {"n472", 1}}} {
 		r := ring.New(nodes)
@@ -95,7 +95,7 @@ func TestPointOfTwoNodesIsThatOfTheFirstName(t *testing.T) {
 	}
 }
 
-func TestWhatCountsOfNodes(t *testing.T) {
+func TestNewNormalizesNamesAndWeights(t *testing.T) {
 	t.Parallel()
 	for _, tt := range []struct {
 		name        string
@@ -129,7 +129,7 @@ func TestWhatCountsOfNodes(t *testing.T) {
 	}
 }
 
-func TestRingKeepsNothingOfItsCaller(t *testing.T) {
+func TestRingSharesNoMemoryWithCaller(t *testing.T) {
 	t.Parallel()
 	nodes := []ring.Node{{"a", 1}, {"b", 1}}
 	r := ring.New(nodes)
@@ -142,11 +142,11 @@ func TestRingKeepsNothingOfItsCaller(t *testing.T) {
 }
 
 // drawNodes returns between 1 and most nodes with distinct names and weights from 1 to heaviest.
-func drawNodes(t *rapid.T, most, heaviest int) []ring.Node {
+func drawNodes(t *rapid.T, maxNodes, maxWeight int) []ring.Node {
 	node := rapid.Custom(func(t *rapid.T) ring.Node {
-		return ring.Node{Name: rapid.StringN(1, 8, -1).Draw(t, "name"), Weight: rapid.IntRange(1, heaviest).Draw(t, "weight")}
+		return ring.Node{Name: rapid.StringN(1, 8, -1).Draw(t, "name"), Weight: rapid.IntRange(1, maxWeight).Draw(t, "weight")}
 	})
-	return rapid.SliceOfNDistinct(node, 1, most, func(n ring.Node) string { return n.Name }).Draw(t, "nodes")
+	return rapid.SliceOfNDistinct(node, 1, maxNodes, func(n ring.Node) string { return n.Name }).Draw(t, "nodes")
 }
 
 func drawKeys(t *rapid.T) []string {
@@ -169,7 +169,7 @@ func modelOwner(nodes []ring.Node, key string) (owner string) {
 	return owner
 }
 
-func TestOwnerIsThatOfTheModelWhateverTheOrderOfNodes(t *testing.T) {
+func TestOwnerMatchesModelInAnyNodeOrder(t *testing.T) {
 	t.Parallel()
 	rapid.Check(t, func(t *rapid.T) {
 		nodes := drawNodes(t, 5, 3)
@@ -183,7 +183,7 @@ func TestOwnerIsThatOfTheModelWhateverTheOrderOfNodes(t *testing.T) {
 }
 
 // Rings with and without a node differ only in the keys of that node.
-func TestNodeThatComesOrGoesMovesItsShareAndNoOtherKey(t *testing.T) {
+func TestAddingNodeMovesOnlyItsKeys(t *testing.T) {
 	t.Parallel()
 	rapid.Check(t, func(t *rapid.T) {
 		nodes := drawNodes(t, 10, 3)
@@ -212,7 +212,7 @@ func TestSharesAreNearTheWeights(t *testing.T) {
 }
 
 // With typical names, every node has between 0.75 and 1.25 times its fair share.
-func TestSharesOfNodesAsPeopleNameThem(t *testing.T) {
+func TestSharesAreBalancedForTypicalNames(t *testing.T) {
 	t.Parallel()
 	for _, format := range []string{"n%d", "node%d", "node-%d", "gopush-%d", "comet%d.example.com", "10.0.0.%d"} {
 		for count := 2; count <= 32; count++ {
@@ -250,8 +250,8 @@ func wantBalance(t interface {
 	}
 }
 
-// TestSharesSayHowManyKeysANodeOwns counts keys instead of hashes.
-func TestSharesSayHowManyKeysANodeOwns(t *testing.T) {
+// TestSharesMatchKeyCounts counts keys instead of hashes.
+func TestSharesMatchKeyCounts(t *testing.T) {
 	t.Parallel()
 	const keys = 100_000
 	r := ring.New([]ring.Node{{"n1", 1}, {"n2", 1}, {"n3", 2}})

@@ -36,7 +36,7 @@ func TestAppend(t *testing.T) {
 	}
 }
 
-func TestRESPIsReadBack(t *testing.T) {
+func TestRESPRoundTrip(t *testing.T) {
 	t.Parallel()
 	rapid.Check(t, func(t *rapid.T) {
 		piece := rapid.SliceOfN(rapid.Byte(), 0, 100).Draw(t, "payload")

@@ -70,43 +70,43 @@ func ParseSubQuery(q url.Values, lim Limits) (Sub, error) {
 	return newSub(q.Get("key"), q.Get("heartbeat"), q.Get("token"), q.Get("ver"), q.Get("mid"), lim)
 }
 
-func newSub(key, heartbeat, token, version, mid string, lim Limits) (s Sub, err error) {
+func newSub(key, heartbeat, token, version, id string, lim Limits) (s Sub, err error) {
 	if err := message.CheckKey(key, lim.MaxKeyBytes); err != nil {
 		return Sub{}, err
 	}
-	s = Sub{Key: key, Token: token, Old: version == "", Resume: mid != ""}
+	s = Sub{Key: key, Token: token, Old: version == "", Resume: id != ""}
 	if s.Heartbeat, err = parseHeartbeat(heartbeat, lim.MinHeartbeat); err != nil {
 		return Sub{}, err
 	}
-	if s.Mid, err = parseMid(mid); err != nil {
+	if s.Mid, err = parseResumeID(id); err != nil {
 		return Sub{}, err
 	}
 	return s, nil
 }
 
-func parseHeartbeat(s string, least time.Duration) (time.Duration, error) {
+func parseHeartbeat(s string, minimum time.Duration) (time.Duration, error) {
 	if s == "" {
-		return 0, fmt.Errorf("heartbeat is missing: give seconds, %d to %d", least/time.Second, maxHeartbeat/time.Second)
+		return 0, fmt.Errorf("heartbeat is missing: give seconds, %d to %d", minimum/time.Second, maxHeartbeat/time.Second)
 	}
 	seconds, err := parseDigits(s)
 	if err != nil {
 		return 0, fmt.Errorf("heartbeat %.20q: %w", s, err)
 	}
-	if seconds > int64(maxHeartbeat/time.Second) || time.Duration(seconds)*time.Second < least {
-		return 0, fmt.Errorf("heartbeat %d s: give %d to %d", seconds, least/time.Second, maxHeartbeat/time.Second)
+	if seconds > int64(maxHeartbeat/time.Second) || time.Duration(seconds)*time.Second < minimum {
+		return 0, fmt.Errorf("heartbeat %d s: give %d to %d", seconds, minimum/time.Second, maxHeartbeat/time.Second)
 	}
 	return time.Duration(seconds) * time.Second, nil
 }
 
-func parseMid(s string) (int64, error) {
+func parseResumeID(s string) (int64, error) {
 	if s == "" {
 		return 0, nil
 	}
-	mid, err := message.ParseMid(s)
+	id, err := message.ParseMid(s)
 	if err != nil {
 		return 0, fmt.Errorf("mid: %w", err)
 	}
-	return mid, nil
+	return id, nil
 }
 
 // parseDigits parses an int64 that consists of decimal digits only, without a sign or spaces.

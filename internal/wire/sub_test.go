@@ -67,7 +67,7 @@ func TestParseSub(t *testing.T) {
 	}
 }
 
-func TestParseSubRefuses(t *testing.T) {
+func TestParseSubRejectsInvalidArguments(t *testing.T) {
 	t.Parallel()
 	tests := []struct {
 		name string
@@ -146,7 +146,7 @@ func TestParseSubSharesNothing(t *testing.T) {
 	}
 }
 
-func TestVariantOfASub(t *testing.T) {
+func TestSubVariant(t *testing.T) {
 	t.Parallel()
 	for want, s := range map[wire.Variant]wire.Sub{0: {}, wire.Old: {Old: true}, wire.Prev: {Resume: true}, wire.Old | wire.Prev: {Old: true, Resume: true}} {
 		if got := s.Variant(); got != want {

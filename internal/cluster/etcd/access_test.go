@@ -16,9 +16,9 @@ import (
 	"gopush/internal/testkit/server"
 )
 
-// joins runs a node's registry with the given credentials. It calls Join with the given timeout,
+// joinAs runs a node's registry with the given credentials. It calls Join with the given timeout,
 // and returns the registry and the result of Join.
-func joins(t *testing.T, addr string, access registry.Access, wait time.Duration) (*etcd.Registry, error) {
+func joinAs(t *testing.T, addr string, access registry.Access, wait time.Duration) (*etcd.Registry, error) {
 	t.Helper()
 	r, err := etcd.New(etcd.Config{
 		Servers: []string{addr}, Timeout: timeout, Access: access, Log: registrytest.Logger(t),
@@ -27,40 +27,40 @@ func joins(t *testing.T, addr string, access registry.Access, wait time.Duration
 	if err != nil {
 		t.Fatal(err)
 	}
-	return r, registrytest.Joined(t, r, wait)
+	return r, registrytest.RunAndJoin(t, r, wait)
 }
 
-const long = 30 * time.Second
+const testTimeout = 30 * time.Second
 
 // The registry logs in to etcd, and logs in again when its token becomes invalid. With a wrong
 // password, etcd counts as unreachable, and Healthy gives the reason.
 func TestUserAndPassword(t *testing.T) {
 	t.Parallel()
 	srv := server.StartEtcd(t)
-	c, ctx := client(t, srv.Addr), t.Context()
+	c, ctx := newClient(t, srv.Addr), t.Context()
 	for _, err := range []error{
-		second(c.UserAdd(ctx, "root", "root-password")), second(c.RoleAdd(ctx, "root")), second(c.UserGrantRole(ctx, "root", "root")),
-		second(c.UserAdd(ctx, "gopush", "its-password")), second(c.RoleAdd(ctx, "nodes")), second(c.UserGrantRole(ctx, "gopush", "nodes")),
-		second(c.RoleGrantPermission(ctx, "nodes", "/gopush/", clientv3.GetPrefixRangeEnd("/gopush/"), clientv3.PermissionType(clientv3.PermReadWrite))),
-		second(c.AuthEnable(ctx)),
+		errOf(c.UserAdd(ctx, "root", "root-password")), errOf(c.RoleAdd(ctx, "root")), errOf(c.UserGrantRole(ctx, "root", "root")),
+		errOf(c.UserAdd(ctx, "gopush", "its-password")), errOf(c.RoleAdd(ctx, "nodes")), errOf(c.UserGrantRole(ctx, "gopush", "nodes")),
+		errOf(c.RoleGrantPermission(ctx, "nodes", "/gopush/", clientv3.GetPrefixRangeEnd("/gopush/"), clientv3.PermissionType(clientv3.PermReadWrite))),
+		errOf(c.AuthEnable(ctx)),
 	} {
 		if err != nil {
 			t.Fatal(err)
 		}
 	}
 	for _, access := range []registry.Access{{}, {Username: "gopush", Password: "wrong"}} {
-		r, err := joins(t, srv.Addr, access, timeout)
+		r, err := joinAs(t, srv.Addr, access, timeout)
 		if err == nil || r.Healthy() == nil || strings.Contains(r.Healthy().Error(), "wrong") {
 			t.Errorf("as %q: joined with %v, healthy %v, want errors without the password", access.Username, err, r.Healthy())
 		}
 	}
-	r, err := joins(t, srv.Addr, registry.Access{Username: "gopush", Password: "its-password"}, long)
+	r, err := joinAs(t, srv.Addr, registry.Access{Username: "gopush", Password: "its-password"}, testTimeout)
 	if err != nil {
 		t.Fatal(err)
 	}
 	srv.Kill() // a restart invalidates all tokens
 	srv.MustRestart()
-	if err := r.Leave(within(t)); err != nil {
+	if err := r.Leave(testContext(t)); err != nil {
 		t.Errorf("leaving after etcd was restarted: %v", err)
 	}
 }
@@ -73,21 +73,21 @@ func TestCertificates(t *testing.T) {
 	for name, config := range map[string]*tls.Config{
 		"no TLS": nil, "no certificate": {RootCAs: ours.Pool}, "another authority": {RootCAs: other.Pool, Certificates: []tls.Certificate{ours.Pair}},
 	} {
-		if r, err := joins(t, srv.Addr, registry.Access{TLS: config}, timeout); err == nil || r.Healthy() == nil {
+		if r, err := joinAs(t, srv.Addr, registry.Access{TLS: config}, timeout); err == nil || r.Healthy() == nil {
 			t.Errorf("with %s: joined with %v, healthy %v, want errors", name, err, r.Healthy())
 		}
 	}
-	if _, err := joins(t, srv.Addr, registry.Access{TLS: &tls.Config{RootCAs: ours.Pool, Certificates: []tls.Certificate{ours.Pair}}}, long); err != nil {
+	if _, err := joinAs(t, srv.Addr, registry.Access{TLS: &tls.Config{RootCAs: ours.Pool, Certificates: []tls.Certificate{ours.Pair}}}, testTimeout); err != nil {
 		t.Error(err)
 	}
 }
 
-// second returns the error of a call with two results.
-func second[T any](_ T, err error) error { return err }
+// errOf returns the error of a call with two results.
+func errOf[T any](_ T, err error) error { return err }
 
-func within(t *testing.T) context.Context {
+func testContext(t *testing.T) context.Context {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(context.Background(), long)
+	ctx, cancel := context.WithTimeout(context.Background(), testTimeout)
 	t.Cleanup(cancel)
 	return ctx
 }

@@ -41,16 +41,16 @@ type Config struct {
 
 // Registry implements cluster.Registry with etcd.
 type Registry struct {
-	c       Config
-	id      string
-	root    string // prefix of all nodes' keys, with a trailing slash
-	key     string // the key of this process
-	client  *clientv3.Client
-	token   *token
-	health  *registry.Health
-	timeout *registry.Timeout
-	wake    chan struct{} // wakes the session goroutine; capacity 1
-	claim   registry.Claim
+	cfg          Config
+	id           string
+	root         string // prefix of all nodes' keys, with a trailing slash
+	key          string // the key of this process
+	client       *clientv3.Client
+	token        *token
+	health       *registry.Health
+	timeout      *registry.Timeout
+	wake         chan struct{} // wakes the session goroutine; capacity 1
+	registration registry.Registration
 }
 
 // New returns the registry for a node. It connects when Run is called.
@@ -61,7 +61,7 @@ func New(c Config) (*Registry, error) {
 	if c.Prefix == "" {
 		c.Prefix = "/gopush"
 	}
-	r := &Registry{c: c, id: registry.NewID(), root: c.Prefix + "/nodes/", health: registry.NewHealth(c.Log), timeout: registry.NewTimeout(c.Timeout, c.Log), wake: make(chan struct{}, 1), token: new(token)}
+	r := &Registry{cfg: c, id: registry.NewID(), root: c.Prefix + "/nodes/", health: registry.NewHealth(c.Log), timeout: registry.NewTimeout(c.Timeout, c.Log), wake: make(chan struct{}, 1), token: new(token)}
 	r.key = r.root + c.Node.Name + "/" + r.id
 	client, err := clientv3.New(clientv3.Config{
 		Endpoints:            c.Servers,
@@ -71,7 +71,7 @@ func New(c Config) (*Registry, error) {
 		DialKeepAliveTimeout: c.Timeout / 2,
 		PermitWithoutStream:  true,
 		Logger:               zap.NewNop(),
-		DialOptions:          []grpc.DialOption{grpc.WithConnectParams(connecting(c.Timeout)), grpc.WithPerRPCCredentials(r.token)},
+		DialOptions:          []grpc.DialOption{grpc.WithConnectParams(connectParams(c.Timeout)), grpc.WithPerRPCCredentials(r.token)},
 	})
 	if err != nil {
 		return nil, fmt.Errorf("etcd at %s: %w", strings.Join(c.Servers, ", "), err)
@@ -80,9 +80,9 @@ func New(c Config) (*Registry, error) {
 	return r, nil
 }
 
-// connecting limits the delay between connection attempts to one second. By default, gRPC backs off
-// to two minutes.
-func connecting(timeout time.Duration) grpc.ConnectParams {
+// connectParams limits the delay between connection attempts to one second. By default, gRPC backs
+// off to two minutes.
+func connectParams(timeout time.Duration) grpc.ConnectParams {
 	return grpc.ConnectParams{
 		Backoff:           backoff.Config{BaseDelay: 100 * time.Millisecond, Multiplier: 1.6, Jitter: 0.2, MaxDelay: time.Second},
 		MinConnectTimeout: timeout / 2,
@@ -91,22 +91,22 @@ func connecting(timeout time.Duration) grpc.ConnectParams {
 
 // Run watches the registry until ctx ends. It then revokes the lease, which removes this process's
 // registration. Run must be called only once.
-func (r *Registry) Run(ctx context.Context, see func([]cluster.Node)) {
-	s := &session{r: r, view: &registry.View{See: see}}
+func (r *Registry) Run(ctx context.Context, report func([]cluster.Node)) {
+	s := &session{r: r, reporter: &registry.Reporter{OnChange: report}}
 	s.run(ctx)
 	s.close()
 	if err := r.client.Close(); err != nil && ctx.Err() == nil {
-		r.c.Log.Debug("closing the client of etcd", "error", err)
+		r.cfg.Log.Debug("closing the client of etcd", "error", err)
 	}
 }
 
 // Join registers this node. If ctx ends first, the registration is cancelled.
 func (r *Registry) Join(ctx context.Context) error {
-	done := r.claim.Want(registry.Encode(r.c.Node, r.id))
-	r.look()
+	done := r.registration.Set(registry.Encode(r.cfg.Node, r.id))
+	r.wakeSession()
 	if err := r.health.Await(ctx, done); err != nil {
-		r.claim.Want(nil)
-		r.look()
+		r.registration.Set(nil)
+		r.wakeSession()
 		return fmt.Errorf("register as %s: %w", r.key, err)
 	}
 	return nil
@@ -115,8 +115,8 @@ func (r *Registry) Join(ctx context.Context) error {
 // Leave removes this process's registration. If ctx ends first, the removal continues in the
 // background.
 func (r *Registry) Leave(ctx context.Context) error {
-	done := r.claim.Want(nil)
-	r.look()
+	done := r.registration.Set(nil)
+	r.wakeSession()
 	if err := r.health.Await(ctx, done); err != nil {
 		return fmt.Errorf("leave the registry: %w", err)
 	}
@@ -126,8 +126,8 @@ func (r *Registry) Leave(ctx context.Context) error {
 // Healthy returns nil if etcd answers. Otherwise the error says since when and why it does not.
 func (r *Registry) Healthy() error { return r.health.Err() }
 
-// look wakes the session goroutine.
-func (r *Registry) look() {
+// wakeSession wakes the session goroutine.
+func (r *Registry) wakeSession() {
 	select {
 	case r.wake <- struct{}{}:
 	default:

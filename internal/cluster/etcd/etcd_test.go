@@ -20,7 +20,7 @@ const timeout = 4 * time.Second
 
 func TestRegistry(t *testing.T) {
 	t.Parallel()
-	registrytest.Run(t, registrytest.Kind{Start: server.StartEtcd, Open: open, Litter: litter, Timeout: timeout})
+	registrytest.Run(t, registrytest.Kind{Start: server.StartEtcd, Open: open, CreateInvalidEntries: createInvalidEntries, Timeout: timeout})
 }
 
 func open(t testing.TB, addrs []string, prefix string, n cluster.Node) cluster.Registry {
@@ -34,8 +34,8 @@ func open(t testing.TB, addrs []string, prefix string, n cluster.Node) cluster.R
 	return r
 }
 
-// client returns an etcd client that is closed when the test ends.
-func client(t testing.TB, addr string) *clientv3.Client {
+// newClient returns an etcd client that is closed when the test ends.
+func newClient(t testing.TB, addr string) *clientv3.Client {
 	t.Helper()
 	c, err := clientv3.New(clientv3.Config{Endpoints: []string{addr}, Logger: zap.NewNop()})
 	if err != nil {
@@ -45,10 +45,10 @@ func client(t testing.TB, addr string) *clientv3.Client {
 	return c
 }
 
-// litter creates keys that are not valid entries of processes.
-func litter(t testing.TB, addr, prefix, node string) {
+// createInvalidEntries creates keys that are not valid entries of processes.
+func createInvalidEntries(t testing.TB, addr, prefix, node string) {
 	t.Helper()
-	c, ctx := client(t, addr), context.Background()
+	c, ctx := newClient(t, addr), context.Background()
 	lease, err := c.Grant(ctx, 3600)
 	if err != nil {
 		t.Fatal(err)
@@ -72,21 +72,21 @@ func put(t testing.TB, c *clientv3.Client, key, value string, opts ...clientv3.O
 }
 
 // A change is seen even if its watch event was compacted while the connection was down.
-func TestWhatWasCompactedIsSeen(t *testing.T) {
+func TestChangeIsReportedAfterCompaction(t *testing.T) {
 	t.Parallel()
 	srv := server.StartEtcd(t)
 	proxy := registrytest.NewProxy(t, srv.Addr)
-	c, ctx := client(t, srv.Addr), t.Context()
-	told := make(chan []cluster.Node, 100)
+	c, ctx := newClient(t, srv.Addr), t.Context()
+	reports := make(chan []cluster.Node, 100)
 	r := open(t, []string{proxy.Addr}, "", cluster.Node{Name: "n0"})
 	running, stop := context.WithCancel(ctx)
 	ended := make(chan struct{})
 	go func() {
 		defer close(ended)
-		r.Run(running, func(nodes []cluster.Node) { told <- nodes })
+		r.Run(running, func(nodes []cluster.Node) { reports <- nodes })
 	}()
 	t.Cleanup(func() { stop(); <-ended })
-	if first := <-told; len(first) > 0 {
+	if first := <-reports; len(first) > 0 {
 		t.Fatalf("told of %v, want nobody", first)
 	}
 	lease, err := c.Grant(ctx, 3600)
@@ -103,8 +103,8 @@ func TestWhatWasCompactedIsSeen(t *testing.T) {
 		if _, err := c.Compact(ctx, last.Header.Revision); err != nil {
 			t.Fatal(err)
 		}
-		proxy.Mend()
-		if nodes := <-told; nodes[len(nodes)-1].Name != name {
+		proxy.Restore()
+		if nodes := <-reports; nodes[len(nodes)-1].Name != name {
 			t.Errorf("told of %v, want %s last", nodes, name)
 		}
 	}

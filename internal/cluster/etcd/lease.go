@@ -8,31 +8,31 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 )
 
-// limit returns the timeout of one request. It leaves time to try other servers before the lease
-// expires.
-func (s *session) limit() time.Duration { return s.r.timeout.Get() / 4 }
+// requestTimeout returns the timeout of one request. It leaves time to try other servers before the
+// lease expires.
+func (s *session) requestTimeout() time.Duration { return s.r.timeout.Get() / 4 }
 
-// grant creates a lease.
-func (s *session) grant(ctx context.Context) error {
-	limited, cancel := context.WithTimeout(ctx, s.limit())
+// grantLease creates a lease.
+func (s *session) grantLease(ctx context.Context) error {
+	requestCtx, cancel := context.WithTimeout(ctx, s.requestTimeout())
 	defer cancel()
-	seconds := int64((s.r.c.Timeout + time.Second - 1) / time.Second)
-	lease, err := s.r.client.Grant(limited, seconds)
+	seconds := int64((s.r.cfg.Timeout + time.Second - 1) / time.Second)
+	lease, err := s.r.client.Grant(requestCtx, seconds)
 	if err != nil {
 		return err
 	}
 	s.lease, s.renewed = lease.ID, time.Now()
-	s.r.timeout.Grant(time.Duration(lease.TTL) * time.Second)
+	s.r.timeout.SetGranted(time.Duration(lease.TTL) * time.Second)
 	return nil
 }
 
-// renew renews the lease if a renewal is due. If a server does not answer, renew immediately tries
-// another one.
+// renewLease renews the lease if a renewal is due. If a server does not answer, renew immediately
+// tries another one.
 //
 // The etcd client's own keep-alive is not used, because it waits for one server as long as the
 // connection seems open. If the server's machine has died, that wait is longer than the session
 // timeout.
-func (s *session) renew(ctx context.Context) (err error) {
+func (s *session) renewLease(ctx context.Context) (err error) {
 	if s.lease == 0 || time.Since(s.renewed) < s.r.timeout.Get()/5 {
 		return nil
 	}
@@ -42,7 +42,7 @@ func (s *session) renew(ctx context.Context) (err error) {
 			continue
 		}
 		if left <= 0 {
-			s.lost()
+			s.handleLostLease()
 		}
 		s.renewed = time.Now()
 		return nil
@@ -50,20 +50,20 @@ func (s *session) renew(ctx context.Context) (err error) {
 	return err
 }
 
-// lost records that the lease has ended. If the lease ended before its timeout, other nodes have
-// probably lost their leases too, so the view keeps the known nodes for a while.
-func (s *session) lost() {
-	s.r.c.Log.Info("lease in etcd lost: a new one begins")
+// handleLostLease records that the lease has ended. If the lease ended before its timeout, other
+// nodes have probably lost their leases too, so the view keeps the known nodes for a while.
+func (s *session) handleLostLease() {
+	s.r.cfg.Log.Info("lease in etcd lost: a new one begins")
 	s.lease = clientv3.NoLease
 	if time.Since(s.renewed) < s.r.timeout.Get() {
-		s.view.Forgot(time.Now())
+		s.reporter.MarkDataLost(time.Now())
 	}
 }
 
 // renewOnce asks one server to renew the lease. It returns the remaining lifetime in seconds, which
 // is not positive if the lease has ended.
 func (s *session) renewOnce(ctx context.Context) (seconds int64, err error) {
-	ctx, cancel := context.WithTimeout(ctx, s.limit())
+	ctx, cancel := context.WithTimeout(ctx, s.requestTimeout())
 	defer cancel()
 	stream, err := etcdserverpb.NewLeaseClient(s.r.client.ActiveConnection()).LeaseKeepAlive(ctx)
 	if err != nil {
@@ -79,15 +79,15 @@ func (s *session) renewOnce(ctx context.Context) (seconds int64, err error) {
 	return reply.GetTTL(), stream.CloseSend()
 }
 
-// giveBack revokes the lease if etcd is reachable.
-func (s *session) giveBack() {
+// revokeLease revokes the lease if etcd is reachable.
+func (s *session) revokeLease() {
 	if s.lease == 0 {
 		return
 	}
-	ctx, cancel := context.WithTimeout(context.Background(), moment)
+	ctx, cancel := context.WithTimeout(context.Background(), shutdownTimeout)
 	defer cancel()
 	if _, err := s.r.client.Revoke(ctx, s.lease); err != nil {
-		s.r.c.Log.Debug("lease in etcd ends by itself", "error", err)
+		s.r.cfg.Log.Debug("lease in etcd ends by itself", "error", err)
 	}
 	s.lease = clientv3.NoLease
 }

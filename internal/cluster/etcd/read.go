@@ -23,7 +23,7 @@ type entry struct {
 
 // read returns all keys in the order of their creation.
 func (s *session) read(ctx context.Context) ([]entry, error) {
-	ctx, cancel := context.WithTimeout(ctx, s.limit())
+	ctx, cancel := context.WithTimeout(ctx, s.requestTimeout())
 	defer cancel()
 	got, err := s.r.client.Get(ctx, s.r.root, clientv3.WithPrefix())
 	if err != nil {
@@ -33,7 +33,7 @@ func (s *session) read(ctx context.Context) ([]entry, error) {
 	// would wait for a revision far in the future.
 	if got.Header.Revision < s.revision {
 		s.stopWatch()
-		s.view.Forgot(time.Now())
+		s.reporter.MarkDataLost(time.Now())
 	}
 	s.revision = got.Header.Revision
 	keys := make([]entry, 0, len(got.Kvs))
@@ -56,7 +56,7 @@ func (s *session) nodes(keys []entry) (nodes []cluster.Node) {
 		}
 		process, err := registry.Decode(name, e.value)
 		if err != nil {
-			s.r.c.Log.Debug("key in etcd is passed over", "key", e.key, "error", err)
+			s.r.cfg.Log.Debug("key in etcd is passed over", "key", e.key, "error", err)
 			continue
 		}
 		n := process.Node

@@ -29,7 +29,7 @@ func (t *token) RequireTransportSecurity() bool { return false }
 
 func (t *token) set(text string) { t.text.Store(text) }
 
-func (t *token) missing() bool {
+func (t *token) isEmpty() bool {
 	text, _ := t.text.Load().(string)
 	return text == ""
 }
@@ -37,11 +37,11 @@ func (t *token) missing() bool {
 // logIn obtains a token if a user is configured and there is no token yet. If etcd has
 // authentication disabled, no token is needed.
 func (s *session) logIn(ctx context.Context) error {
-	access := s.r.c.Access
-	if access.Username == "" || !s.r.token.missing() {
+	access := s.r.cfg.Access
+	if access.Username == "" || !s.r.token.isEmpty() {
 		return nil
 	}
-	ctx, cancel := context.WithTimeout(ctx, s.limit())
+	ctx, cancel := context.WithTimeout(ctx, s.requestTimeout())
 	defer cancel()
 	reply, err := s.r.client.Authenticate(ctx, access.Username, access.Password)
 	if errors.Is(err, rpctypes.ErrAuthNotEnabled) {
@@ -53,8 +53,8 @@ func (s *session) logIn(ctx context.Context) error {
 	return err
 }
 
-// mayHaveEnded discards the token if err means that etcd no longer accepts it.
-func (s *session) mayHaveEnded(err error) {
+// dropRejectedToken discards the token if err means that etcd no longer accepts it.
+func (s *session) dropRejectedToken(err error) {
 	if status.Code(err) == codes.Unauthenticated || errors.Is(err, rpctypes.ErrInvalidAuthToken) || errors.Is(err, rpctypes.ErrAuthOldRevision) {
 		s.r.token.set("")
 	}

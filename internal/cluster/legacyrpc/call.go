@@ -23,31 +23,31 @@ var (
 	errHistory  = errors.New("too many messages for one answer, read them with /1/msg/get of a node")
 	errBusy     = errors.New("too many messages are being read now, try again later")
 	errInternal = errors.New("internal error, the log of the node has it")
-	// errPartly is not sent to the caller, because the reply already lists the keys that failed.
-	errPartly = errors.New("some keys failed")
+	// errPartial is not sent to the caller, because the reply already lists the keys that failed.
+	errPartial = errors.New("some keys failed")
 )
 
-// do runs a call, counts it, and returns the error to send to the caller.
-func (s *Server) do(method string, work func(context.Context) error) error {
-	ctx, cancel := context.WithTimeout(context.Background(), workTimeout)
+// runCall runs a call, counts it, and returns the error to send to the caller.
+func (s *Server) runCall(method string, work func(context.Context) error) error {
+	ctx, cancel := context.WithTimeout(context.Background(), callTimeout)
 	defer cancel()
-	err := s.tell(method, work(ctx))
-	s.cfg.Metrics.called(method, outcomeOf(err))
-	if err == errPartly {
+	err := s.publicError(method, work(ctx))
+	s.cfg.Metrics.countCall(method, outcomeOf(err))
+	if err == errPartial {
 		return nil
 	}
 	return err
 }
 
-// tell converts err to the error that the caller gets. It hides details of the store, such as its
-// address, and logs unexpected errors.
-func (s *Server) tell(method string, err error) error {
+// publicError converts err to the error that the caller gets. It hides details of the store, such
+// as its address, and logs unexpected errors.
+func (s *Server) publicError(method string, err error) error {
 	switch {
-	case err == nil, err == errHistory, err == errBusy, err == errPartly:
+	case err == nil, err == errHistory, err == errBusy, err == errPartial:
 		return err
 	case errors.Is(err, message.ErrKey):
 		return errParam
-	case isMistake(err):
+	case isCallerError(err):
 		return err
 	case errors.Is(err, message.ErrUnavailable):
 		return message.ErrUnavailable
@@ -62,28 +62,28 @@ func outcomeOf(err error) string {
 	switch {
 	case err == nil:
 		return outcomeOK
-	case err == errPartly:
-		return outcomePartly
-	case isMistake(err):
+	case err == errPartial:
+		return outcomePartial
+	case isCallerError(err):
 		return outcomeRefused
 	}
 	return outcomeFailed
 }
 
-// isMistake reports whether err is the caller's fault rather than a failure of the node.
-func isMistake(err error) bool {
-	mistakes := []error{errParam, errToken, errNode, message.ErrTooLarge, message.ErrMid, message.ErrMidAhead}
-	return slices.ContainsFunc(mistakes, func(mistake error) bool { return errors.Is(err, mistake) })
+// isCallerError reports whether err is the caller's fault rather than a failure of the node.
+func isCallerError(err error) bool {
+	callerErrors := []error{errParam, errToken, errNode, message.ErrTooLarge, message.ErrMid, message.ErrMidAhead}
+	return slices.ContainsFunc(callerErrors, func(callerErr error) bool { return errors.Is(err, callerErr) })
 }
 
 func (s *Server) checkKey(key string) error {
 	return message.CheckKey(key, s.cfg.Settings().MaxKeyBytes)
 }
 
-// pushOf returns a push with the payload msg and no key. The lifetime is given in seconds and must
+// newPush returns a push with the payload msg and no key. The lifetime is given in seconds and must
 // fit in 32 bits. The payload may be any bytes, because backends of gopush-cluster also push plain
 // text. Clients that expect JSON receive plain text as a JSON string.
-func pushOf(msg json.RawMessage, expire uint) (message.Push, error) {
+func newPush(msg json.RawMessage, expire uint) (message.Push, error) {
 	if expire > math.MaxUint32 || len(msg) == 0 {
 		return message.Push{}, errParam
 	}
@@ -92,8 +92,8 @@ func pushOf(msg json.RawMessage, expire uint) (message.Push, error) {
 
 // publish pushes p once to each distinct key, and returns the keys that failed and one of their
 // errors. It skips empty keys, because backends of gopush-cluster send lists with an extra comma.
-func (s *Server) publish(ctx context.Context, keys []string, p message.Push) (failed []string, why error) {
-	good := make([]string, 0, len(keys))
+func (s *Server) publish(ctx context.Context, keys []string, p message.Push) (failed []string, reason error) {
+	valid := make([]string, 0, len(keys))
 	seen := make(map[string]bool, len(keys))
 	for _, key := range keys {
 		if key == "" || seen[key] {
@@ -105,45 +105,45 @@ func (s *Server) publish(ctx context.Context, keys []string, p message.Push) (fa
 			err = errNode
 		}
 		if err != nil {
-			failed, why = append(failed, key), err
+			failed, reason = append(failed, key), err
 			continue
 		}
-		good = append(good, key)
+		valid = append(valid, key)
 	}
-	var late []string
-	for some := range slices.Chunk(good, maxPushes) {
-		pushes := pushesTo(some, p)
+	var rejected []string
+	for chunk := range slices.Chunk(valid, maxPushes) {
+		pushes := pushesForKeys(chunk, p)
 		receipts := s.cfg.Keys.Publish(ctx, pushes)
-		s.originals.save(ctx, pushes, receipts)
+		s.messageProcesses.save(ctx, pushes, receipts)
 		for i, receipt := range receipts {
 			switch {
 			case receipt.Err == nil:
 			case p.Mids != message.Span{} && (errors.Is(receipt.Err, message.ErrMid) || errors.Is(receipt.Err, message.ErrMidAhead)):
-				late = append(late, some[i])
+				rejected = append(rejected, chunk[i])
 			default:
-				failed, why = append(failed, some[i]), receipt.Err
+				failed, reason = append(failed, chunk[i]), receipt.Err
 			}
 		}
 	}
-	if late == nil {
-		return failed, why
+	if rejected == nil {
+		return failed, reason
 	}
-	return s.publishLate(ctx, late, p, failed, why)
+	return s.publishWithoutID(ctx, rejected, p, failed, reason)
 }
 
-// publishLate repeats the push p for the keys that rejected the message ID that p requested, this
-// time without requesting an ID. A key rejects the ID if it already has a later message, or if the
-// ID is too far ahead of the clock.
-func (s *Server) publishLate(ctx context.Context, late []string, p message.Push, failed []string, why error) ([]string, error) {
+// publishWithoutID repeats the push p for the keys that rejected the message ID that p requested,
+// this time without requesting an ID. A key rejects the ID if it already has a later message, or if
+// the ID is too far ahead of the clock.
+func (s *Server) publishWithoutID(ctx context.Context, rejected []string, p message.Push, failed []string, reason error) ([]string, error) {
 	p.Mids = message.Span{}
-	more, err := s.publish(ctx, late, p)
+	more, err := s.publish(ctx, rejected, p)
 	if err != nil {
-		why = err
+		reason = err
 	}
-	return append(failed, more...), why
+	return append(failed, more...), reason
 }
 
-func pushesTo(keys []string, p message.Push) []message.Push {
+func pushesForKeys(keys []string, p message.Push) []message.Push {
 	pushes := make([]message.Push, len(keys))
 	for i, key := range keys {
 		pushes[i] = p
@@ -163,10 +163,10 @@ func (s *Server) pushOne(ctx context.Context, key string, p message.Push) error 
 
 // pushMany is like publish, for calls whose reply lists the failed keys.
 func (s *Server) pushMany(ctx context.Context, method string, keys []string, p message.Push) (failed []string, err error) {
-	failed, why := s.publish(ctx, keys, p)
-	if why == nil {
+	failed, reason := s.publish(ctx, keys, p)
+	if reason == nil {
 		return nil, nil
 	}
-	s.tell(method, why) // only to log an internal error
-	return failed, errPartly
+	s.publicError(method, reason) // only to log an internal error
+	return failed, errPartial
 }

@@ -16,66 +16,66 @@ import (
 
 // codec implements rpc.ServerCodec. One goroutine reads, and net/rpc serializes the writes.
 type codec struct {
-	server  *Server
-	conn    net.Conn
-	from    trust.Caller
-	in      *frames
-	decoder *gob.Decoder
-	gate    *gate
-	sent    map[int64]bool // types whose definitions were sent to the peer
+	server    *Server
+	conn      net.Conn
+	caller    trust.Caller
+	in        *frameReader
+	decoder   *gob.Decoder
+	limiter   *callLimiter
+	sentTypes map[int64]bool // types whose definitions were sent to the peer
 
-	unwritten atomic.Pointer[error] // the first error in writing a response
+	writeErr atomic.Pointer[error] // the first error in writing a response
 }
 
 func newCodec(s *Server, conn net.Conn, from trust.Caller) *codec {
-	in := newFrames(conn, s.cfg.IdleTimeout, s.cfg.StallTimeout)
+	in := newFrameReader(conn, s.cfg.IdleTimeout, s.cfg.StallTimeout)
 	return &codec{
-		server: s, conn: conn, from: from, in: in, decoder: gob.NewDecoder(in), gate: newGate(), sent: make(map[int64]bool),
+		server: s, conn: conn, caller: from, in: in, decoder: gob.NewDecoder(in), limiter: newCallLimiter(), sentTypes: make(map[int64]bool),
 	}
 }
 
 // ReadRequestHeader waits until the connection may start another RPC, and reads the RPC's header.
 // Each time it succeeds, net/rpc later calls WriteResponse once.
 func (c *codec) ReadRequestHeader(r *rpc.Request) error {
-	c.gate.enter()
-	c.in.begins, c.in.most = true, maxHeaderBytes
+	c.limiter.acquire()
+	c.in.atCallStart, c.in.maxBytes = true, maxHeaderBytes
 	err := c.decode(r)
 	// a reload may have changed the trusted networks or the API keys
-	if err == nil && !c.server.admits(c.conn, c.from) {
-		err, c.in.why = errUntrusted, Untrusted
+	if err == nil && !c.server.isAllowed(c.conn, c.caller) {
+		err, c.in.closeReason = errUntrusted, Untrusted
 	}
 	if err != nil {
-		c.gate.leave()
+		c.limiter.release()
 	}
 	return err
 }
 
 // ReadRequestBody reads the arguments of a call into body, or discards them if body is nil.
 func (c *codec) ReadRequestBody(body any) error {
-	c.in.most = c.server.cfg.Settings().MaxMessageBytes + slack
+	c.in.maxBytes = c.server.cfg.Settings().MaxMessageBytes + requestOverheadBytes
 	return c.decode(body)
 }
 
 // decode reads a value. It converts a panic in gob to an error, so that only this connection is
 // closed.
 func (c *codec) decode(v any) (err error) {
-	before := c.in.taken
+	before := c.in.bytesRead
 	defer func() {
 		if p := recover(); p != nil {
 			err = fmt.Errorf("gob: %v", p)
-			c.in.err, c.in.why = err, Panicked
+			c.in.err, c.in.closeReason = err, Panicked
 			c.server.cfg.Log.Error("gob panicked; the connection is closed", "peer", c.conn.RemoteAddr(), "panic", p)
 		}
-		c.gate.add(c.in.taken - before)
+		c.limiter.addBytes(c.in.bytesRead - before)
 	}()
 	return c.decoder.Decode(v)
 }
 
 // WriteResponse answers a call.
 func (c *codec) WriteResponse(r *rpc.Response, body any) error {
-	defer c.gate.leave()
+	defer c.limiter.release()
 	if h, ok := body.(*MessageGetResp); ok {
-		defer c.server.histories.Add(-h.held)
+		defer c.server.historyBytes.Add(-h.payloadBytes)
 	}
 	out, err := c.encode(r, body)
 	if err == nil {
@@ -83,7 +83,7 @@ func (c *codec) WriteResponse(r *rpc.Response, body any) error {
 		_, err = c.conn.Write(out)
 	}
 	if err != nil {
-		c.unwritten.CompareAndSwap(nil, &err)
+		c.writeErr.CompareAndSwap(nil, &err)
 		c.conn.Close()
 	}
 	return err
@@ -101,12 +101,12 @@ func (c *codec) encode(r *rpc.Response, body any) ([]byte, error) {
 	if err := e.Encode(body); err != nil {
 		return nil, err
 	}
-	return c.news(b.Bytes()), nil
+	return c.dropSentTypes(b.Bytes()), nil
 }
 
-// news takes a sequence of gob messages and returns it without the type definitions that were
-// already sent on this connection. It modifies the slice in place.
-func (c *codec) news(all []byte) []byte {
+// dropSentTypes takes a sequence of gob messages and returns it without the type definitions that
+// were already sent on this connection. It modifies the slice in place.
+func (c *codec) dropSentTypes(all []byte) []byte {
 	kept := all[:0]
 	for len(all) > 0 {
 		head := scanner{rest: all}
@@ -114,11 +114,11 @@ func (c *codec) news(all []byte) []byte {
 		whole := len(all) - len(head.rest) + size
 		content := scanner{rest: head.rest[:size]}
 		id := content.int()
-		if id >= 0 || !c.sent[id] {
+		if id >= 0 || !c.sentTypes[id] {
 			kept = append(kept, all[:whole]...)
 		}
 		if id < 0 {
-			c.sent[id] = true
+			c.sentTypes[id] = true
 		}
 		all = all[whole:]
 	}
@@ -128,12 +128,12 @@ func (c *codec) news(all []byte) []byte {
 // Close closes the connection. net/rpc calls it after the last call has been answered.
 func (c *codec) Close() error { return c.conn.Close() }
 
-// why returns the reason why the connection ended.
-func (c *codec) why() Reason {
-	unwritten := c.unwritten.Load()
+// closeReason returns the reason why the connection ended.
+func (c *codec) closeReason() Reason {
+	unwritten := c.writeErr.Load()
 	switch {
 	case unwritten == nil:
-		return c.in.why
+		return c.in.closeReason
 	case errors.Is(*unwritten, os.ErrDeadlineExceeded):
 		return Stalled
 	}

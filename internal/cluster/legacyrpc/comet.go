@@ -8,21 +8,21 @@ import (
 	"gopush/internal/message"
 )
 
-// comet implements the service CometRPC. See docs/reference/gopush-cluster.md.
-type comet struct{ s *Server }
+// cometService implements the service CometRPC. See docs/reference/gopush-cluster.md.
+type cometService struct{ s *Server }
 
 // New registers a token for a key.
-func (c *comet) New(args *CometNewArgs, _ *int) error {
-	return c.s.do("CometRPC.New", func(ctx context.Context) error {
+func (c *cometService) New(args *CometNewArgs, _ *int) error {
+	return c.s.runCall("CometRPC.New", func(ctx context.Context) error {
 		if err := c.s.checkKey(args.Key); err != nil || c.s.cfg.Tokens == nil {
 			return err
 		}
-		return register(ctx, c.s.cfg.Tokens, args)
+		return registerToken(ctx, c.s.cfg.Tokens, args)
 	})
 }
 
-func register(ctx context.Context, tokens Tokens, args *CometNewArgs) error {
-	lifetime, ok := lifetimeOf(args.Expire)
+func registerToken(ctx context.Context, tokens Tokens, args *CometNewArgs) error {
+	lifetime, ok := parseLifetime(args.Expire)
 	if !ok || message.CheckKey(args.Token, maxTokenBytes) != nil {
 		return errParam
 	}
@@ -43,8 +43,8 @@ const (
 	maxLifetime = 100 * 365 * 24 * time.Hour
 )
 
-// lifetimeOf converts a token's lifetime from seconds, and reports whether it is in range.
-func lifetimeOf(seconds int64) (lifetime time.Duration, ok bool) {
+// parseLifetime converts a token's lifetime from seconds, and reports whether it is in range.
+func parseLifetime(seconds int64) (lifetime time.Duration, ok bool) {
 	if seconds < 0 || seconds > int64(maxLifetime/time.Second) {
 		return 0, false
 	}
@@ -52,8 +52,8 @@ func lifetimeOf(seconds int64) (lifetime time.Duration, ok bool) {
 }
 
 // Close revokes the tokens of a key and closes its connections.
-func (c *comet) Close(key string, _ *int) error {
-	return c.s.do("CometRPC.Close", func(ctx context.Context) error {
+func (c *cometService) Close(key string, _ *int) error {
+	return c.s.runCall("CometRPC.Close", func(ctx context.Context) error {
 		if err := c.s.checkKey(key); err != nil {
 			return err
 		}
@@ -68,9 +68,9 @@ func (c *comet) Close(key string, _ *int) error {
 }
 
 // PushPrivate pushes a message to a key.
-func (c *comet) PushPrivate(args *CometPushPrivateArgs, _ *int) error {
-	return c.s.do("CometRPC.PushPrivate", func(ctx context.Context) error {
-		p, err := pushOf(args.Msg, args.Expire)
+func (c *cometService) PushPrivate(args *CometPushPrivateArgs, _ *int) error {
+	return c.s.runCall("CometRPC.PushPrivate", func(ctx context.Context) error {
+		p, err := newPush(args.Msg, args.Expire)
 		if err != nil {
 			return err
 		}
@@ -79,10 +79,10 @@ func (c *comet) PushPrivate(args *CometPushPrivateArgs, _ *int) error {
 }
 
 // PushPrivates pushes a message to several keys.
-func (c *comet) PushPrivates(args *CometPushPrivatesArgs, reply *CometPushPrivatesResp) error {
+func (c *cometService) PushPrivates(args *CometPushPrivatesArgs, reply *CometPushPrivatesResp) error {
 	const method = "CometRPC.PushPrivates"
-	return c.s.do(method, func(ctx context.Context) error {
-		p, err := pushOf(args.Msg, args.Expire)
+	return c.s.runCall(method, func(ctx context.Context) error {
+		p, err := newPush(args.Msg, args.Expire)
 		if err != nil {
 			return err
 		}
@@ -93,13 +93,13 @@ func (c *comet) PushPrivates(args *CometPushPrivatesArgs, reply *CometPushPrivat
 
 // Migrate does nothing. gopush learns the nodes from the registry, and subscribers may stay
 // connected to a node that does not own their key.
-func (c *comet) Migrate(_ *CometMigrateArgs, _ *int) error {
-	return c.s.do("CometRPC.Migrate", nothing)
+func (c *cometService) Migrate(_ *CometMigrateArgs, _ *int) error {
+	return c.s.runCall("CometRPC.Migrate", noop)
 }
 
 // Ping does nothing and succeeds.
-func (c *comet) Ping(_ int, _ *int) error {
-	return c.s.do("CometRPC.Ping", nothing)
+func (c *cometService) Ping(_ int, _ *int) error {
+	return c.s.runCall("CometRPC.Ping", noop)
 }
 
-func nothing(context.Context) error { return nil }
+func noop(context.Context) error { return nil }

@@ -26,12 +26,12 @@ func TestPushPrivate(t *testing.T) {
 	if got := n.pushed[0]; got.Expire != time.Minute || got.GID != message.Private || got.Mids != (message.Span{}) {
 		t.Errorf("a push with Expire 60 was %+v", got)
 	}
-	if msgs, mids := stored(t, c, "k", 0); !slices.Equal(msgs, []string{`{"a":1}`}) || mids[0] <= 0 {
-		t.Errorf("stored: %q %d, want the one with an Expire", msgs, mids)
+	if msgs, ids := getStored(t, c, "k", 0); !slices.Equal(msgs, []string{`{"a":1}`}) || ids[0] <= 0 {
+		t.Errorf("stored: %q %d, want the one with an Expire", msgs, ids)
 	}
 }
 
-func TestPushPrivateRefuses(t *testing.T) {
+func TestPushPrivateRejectsInvalidArguments(t *testing.T) {
 	t.Parallel()
 	n := start(t, nil)
 	c := n.dial(t)
@@ -50,7 +50,7 @@ func TestPushPrivateRefuses(t *testing.T) {
 		var ret int
 		call(t, c, "CometRPC.PushPrivate", &tt.args, &ret, tt.want)
 	}
-	if msgs, _ := stored(t, c, "k", 0); msgs != nil {
+	if msgs, _ := getStored(t, c, "k", 0); msgs != nil {
 		t.Errorf("refused pushes stored %q", msgs)
 	}
 }
@@ -66,7 +66,7 @@ func TestPushPrivates(t *testing.T) {
 		t.Errorf("FKeys = %q, want the one that is no key", reply.FKeys)
 	}
 	for _, key := range []string{"a", "b"} {
-		if msgs, _ := stored(t, c, key, 0); !slices.Equal(msgs, []string{`"m"`}) {
+		if msgs, _ := getStored(t, c, key, 0); !slices.Equal(msgs, []string{`"m"`}) {
 			t.Errorf("stored for %q: %q, want the message once", key, msgs)
 		}
 	}
@@ -92,19 +92,19 @@ func TestPushPrivatesToManyKeys(t *testing.T) {
 		t.Fatalf("FKeys has %d keys, want none", len(reply.FKeys))
 	}
 	for _, key := range args.Keys {
-		if msgs, _ := stored(t, c, key, 0); len(msgs) != 1 {
+		if msgs, _ := getStored(t, c, key, 0); len(msgs) != 1 {
 			t.Fatalf("stored for %q: %q, want one", key, msgs)
 		}
 	}
 }
 
-// failing makes every push, read, deletion and kick fail with err.
-type failing struct {
+// failingKeys makes every push, read, deletion and kick fail with err.
+type failingKeys struct {
 	legacyrpc.Keys
 	err error
 }
 
-func (f failing) Publish(_ context.Context, pushes []message.Push) []message.Receipt {
+func (f failingKeys) Publish(_ context.Context, pushes []message.Push) []message.Receipt {
 	receipts := make([]message.Receipt, len(pushes))
 	for i := range receipts {
 		receipts[i].Err = f.err
@@ -112,15 +112,15 @@ func (f failing) Publish(_ context.Context, pushes []message.Push) []message.Rec
 	return receipts
 }
 
-func (f failing) Range(context.Context, string, int64, int64, bool, int, int) ([]message.Message, error) {
+func (f failingKeys) Range(context.Context, string, int64, int64, bool, int, int) ([]message.Message, error) {
 	return nil, f.err
 }
 
-func (f failing) Delete(context.Context, string, ...int64) (int, error) { return 0, f.err }
+func (f failingKeys) Delete(context.Context, string, ...int64) (int, error) { return 0, f.err }
 
-func (f failing) Kick(context.Context, string, ...uint64) (int, error) { return 0, f.err }
+func (f failingKeys) Kick(context.Context, string, ...uint64) (int, error) { return 0, f.err }
 
-func TestWhatFailsIsTold(t *testing.T) {
+func TestStoreErrorsAreReportedWithoutDetails(t *testing.T) {
 	t.Parallel()
 	for _, tt := range []struct {
 		err  error
@@ -130,7 +130,7 @@ func TestWhatFailsIsTold(t *testing.T) {
 		{fmt.Errorf("/var/lib/x: %w", message.ErrUnknown), "outcome unknown"},
 		{errors.New("dial 10.0.0.1"), "internal error, the log of the node has it"},
 	} {
-		n := start(t, func(cfg *legacyrpc.Config, _ *node) { cfg.Keys = failing{err: tt.err} })
+		n := start(t, func(cfg *legacyrpc.Config, _ *node) { cfg.Keys = failingKeys{err: tt.err} })
 		c := n.dial(t)
 		var ret int
 		call(t, c, "CometRPC.PushPrivate", &CometPushPrivateArgs{Key: "k", Msg: []byte("1")}, &ret, tt.want)
@@ -145,7 +145,7 @@ func TestWhatFailsIsTold(t *testing.T) {
 	}
 }
 
-func TestNewLetsATokenIn(t *testing.T) {
+func TestNewRegistersToken(t *testing.T) {
 	t.Parallel()
 	n := start(t, nil)
 	c := n.dial(t)
@@ -175,7 +175,7 @@ func TestNewWithoutTokensDoesNothing(t *testing.T) {
 	call(t, c, "CometRPC.Close", "k", &ret, "")
 }
 
-func TestCloseForgetsTokensAndKicks(t *testing.T) {
+func TestCloseRevokesTokensAndKicks(t *testing.T) {
 	t.Parallel()
 	n := start(t, nil)
 	c := n.dial(t)
@@ -190,7 +190,7 @@ func TestCloseForgetsTokensAndKicks(t *testing.T) {
 	if _, err := n.tokens.Check(t.Context(), "k", "t"); !errors.Is(err, message.ErrUnknownKey) {
 		t.Errorf("the token of a closed key: %v, want an unknown key", err)
 	}
-	if msgs, _ := stored(t, c, "k", 0); len(msgs) != 1 {
+	if msgs, _ := getStored(t, c, "k", 0); len(msgs) != 1 {
 		t.Errorf("stored for a closed key: %q, want what was there", msgs)
 	}
 }

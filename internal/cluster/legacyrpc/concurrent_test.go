@@ -14,7 +14,7 @@ import (
 	"gopush/internal/message"
 )
 
-func TestManyCallAtOnce(t *testing.T) {
+func TestConcurrentCalls(t *testing.T) {
 	t.Parallel()
 	n := start(t, nil)
 	var callers sync.WaitGroup
@@ -46,30 +46,30 @@ func TestManyCallAtOnce(t *testing.T) {
 	callers.Wait()
 }
 
-// counted counts the pushes in progress. It blocks them until their number reaches the limit in the
-// field "most", and records whether the limit is ever exceeded.
-type counted struct {
+// countingKeys counts the pushes in progress. It blocks them until their number reaches the limit
+// in the field "most", and records whether the limit is ever exceeded.
+type countingKeys struct {
 	legacyrpc.Keys
-	most     int64
-	now      atomic.Int64
-	exceeded atomic.Bool
-	full     chan struct{}
-	fill     sync.Once
+	limit      int64
+	inProgress atomic.Int64
+	exceeded   atomic.Bool
+	full       chan struct{}
+	fullOnce   sync.Once
 }
 
-func (c *counted) Publish(ctx context.Context, pushes []message.Push) []message.Receipt {
-	switch now := c.now.Add(1); {
-	case now > c.most:
+func (c *countingKeys) Publish(ctx context.Context, pushes []message.Push) []message.Receipt {
+	switch now := c.inProgress.Add(1); {
+	case now > c.limit:
 		c.exceeded.Store(true)
-	case now == c.most:
-		c.fill.Do(func() { close(c.full) })
+	case now == c.limit:
+		c.fullOnce.Do(func() { close(c.full) })
 	}
-	defer c.now.Add(-1)
+	defer c.inProgress.Add(-1)
 	<-c.full
 	return c.Keys.Publish(ctx, pushes)
 }
 
-func TestWhatIsUnderWayIsBounded(t *testing.T) {
+func TestCallsInProgressAreLimited(t *testing.T) {
 	t.Parallel()
 	for _, tt := range []struct {
 		name    string
@@ -81,7 +81,7 @@ func TestWhatIsUnderWayIsBounded(t *testing.T) {
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			t.Parallel()
-			k := &counted{most: tt.most, full: make(chan struct{})}
+			k := &countingKeys{limit: tt.most, full: make(chan struct{})}
 			n := start(t, func(cfg *legacyrpc.Config, _ *node) { k.Keys, cfg.Keys = cfg.Keys, k })
 			c := n.dial(t)
 			done := make(chan *rpc.Call, 400)
@@ -103,9 +103,9 @@ func TestWhatIsUnderWayIsBounded(t *testing.T) {
 	}
 }
 
-func TestCloseAnswersWhatIsUnderWay(t *testing.T) {
+func TestCloseAnswersCallsInProgress(t *testing.T) {
 	t.Parallel()
-	n := start(t, func(_ *legacyrpc.Config, n *node) { n.held = make(chan struct{}) })
+	n := start(t, func(_ *legacyrpc.Config, n *node) { n.release = make(chan struct{}) })
 	idle, c := n.dial(t), n.dial(t)
 	call(t, idle, "CometRPC.Ping", 0, new(int), "")
 	push := c.Go("CometRPC.PushPrivate", &CometPushPrivateArgs{Key: "k", Msg: []byte("1"), Expire: 60}, new(int), make(chan *rpc.Call, 1))
@@ -122,7 +122,7 @@ func TestCloseAnswersWhatIsUnderWay(t *testing.T) {
 		t.Error("Close returned while a call was under way")
 	default:
 	}
-	close(n.held)
+	close(n.release)
 	if <-push.Done; push.Error != nil {
 		t.Errorf("a push that was under way: %v, want an answer", push.Error)
 	}
@@ -130,16 +130,16 @@ func TestCloseAnswersWhatIsUnderWay(t *testing.T) {
 	if err := n.dial(t).Call("CometRPC.Ping", 0, new(int)); err == nil {
 		t.Error("a call after Close was answered")
 	}
-	n.wantEnd(t, legacyrpc.Shutdown)
+	n.wantClosed(t, legacyrpc.Shutdown)
 }
 
 func (n *node) waitPushed(t *testing.T) {
 	t.Helper()
 	for deadline := time.Now().Add(testTimeout); time.Now().Before(deadline); time.Sleep(time.Millisecond) {
 		n.mu.Lock()
-		some := len(n.pushed) > 0
+		chunk := len(n.pushed) > 0
 		n.mu.Unlock()
-		if some {
+		if chunk {
 			return
 		}
 	}

@@ -23,38 +23,38 @@ var (
 const (
 	// maxHeaderBytes is the maximum size of a call's header.
 	maxHeaderBytes = 4 << 10
-	// keptBytes is the largest buffer that a connection keeps between messages.
-	keptBytes = 16 << 10
+	// maxKeptBytes is the largest buffer that a connection keeps between messages.
+	maxKeptBytes = 16 << 10
 )
 
-// frames reads gob messages from a connection and validates them before gob decodes them. It checks
-// their declared length and their types. It is used by a single reading goroutine.
-type frames struct {
-	conn  net.Conn
-	idle  time.Duration // timeout for the next call to begin
-	stall time.Duration // timeout for a message to arrive completely
-	in    *bufio.Reader
+// frameReader reads gob messages from a connection and validates them before gob decodes them. It
+// checks their declared length and their types. It is used by a single reading goroutine.
+type frameReader struct {
+	conn         net.Conn
+	idleTimeout  time.Duration // timeout for the next call to begin
+	stallTimeout time.Duration // timeout for a message to arrive completely
+	in           *bufio.Reader
 
-	most    int    // maximum size of the next message
-	begins  bool   // the next message begins a call
-	message []byte // the part of buf that gob has not read yet
-	buf     []byte
-	taken   int // total bytes of the messages read
-	grammar grammar
-	err     error // the error that ended reading
+	maxBytes    int    // maximum size of the next message
+	atCallStart bool   // the next message begins a call
+	message     []byte // the part of buf that gob has not read yet
+	buf         []byte
+	bytesRead   int // total bytes of the messages read
+	types       typeChecker
+	err         error // the error that ended reading
 	// The field "why" holds the metrics label for err. It is BadValue while err is nil, because a
 	// connection that ends without a read error must have ended by an error in gob.
-	why Reason
+	closeReason Reason
 
 	stopped atomic.Bool
 }
 
-func newFrames(conn net.Conn, idle, stall time.Duration) *frames {
-	return &frames{conn: conn, idle: idle, stall: stall, in: bufio.NewReaderSize(conn, 4<<10), grammar: newGrammar(), why: BadValue}
+func newFrameReader(conn net.Conn, idle, stall time.Duration) *frameReader {
+	return &frameReader{conn: conn, idleTimeout: idle, stallTimeout: stall, in: bufio.NewReaderSize(conn, 4<<10), types: newTypeChecker(), closeReason: BadValue}
 }
 
 // Read returns bytes of the current message, and reads the next message if none are left.
-func (f *frames) Read(p []byte) (int, error) {
+func (f *frameReader) Read(p []byte) (int, error) {
 	if len(f.message) == 0 && !f.next() {
 		return 0, f.err
 	}
@@ -64,47 +64,47 @@ func (f *frames) Read(p []byte) (int, error) {
 }
 
 // ReadByte implements io.ByteReader. Without it, gob would buffer the input and read ahead.
-func (f *frames) ReadByte() (byte, error) {
+func (f *frameReader) ReadByte() (byte, error) {
 	var b [1]byte
 	_, err := io.ReadFull(f, b[:])
 	return b[0], err
 }
 
 // next reads a message into buf, including its length prefix, and reports whether it succeeded.
-func (f *frames) next() bool {
+func (f *frameReader) next() bool {
 	if f.err != nil {
 		return false
 	}
 	if f.err = f.read(); f.err != nil {
-		f.why = f.reason()
+		f.closeReason = f.classifyError()
 		return false
 	}
 	f.message = f.buf
 	return true
 }
 
-func (f *frames) read() error {
-	if cap(f.buf) > keptBytes {
+func (f *frameReader) read() error {
+	if cap(f.buf) > maxKeptBytes {
 		f.buf = nil
 	}
-	size, err := f.length()
+	size, err := f.readLength()
 	if err != nil {
 		return err
 	}
 	head := len(f.buf)
-	if err := f.body(size); err != nil {
-		return unexpected(err)
+	if err := f.readBody(size); err != nil {
+		return unexpectedEOF(err)
 	}
-	f.taken += len(f.buf)
-	if !f.grammar.admit(f.buf[head:]) {
+	f.bytesRead += len(f.buf)
+	if !f.types.allows(f.buf[head:]) {
 		return errTypes
 	}
 	return nil
 }
 
-// length reads the length prefix of the next message into buf, and returns its value.
-func (f *frames) length() (int, error) {
-	first, err := f.firstByte()
+// readLength reads the length prefix of the next message into buf, and returns its value.
+func (f *frameReader) readLength() (int, error) {
+	first, err := f.readFirstByte()
 	if err != nil {
 		return 0, err
 	}
@@ -116,43 +116,43 @@ func (f *frames) length() (int, error) {
 	for range more {
 		b, err := f.in.ReadByte()
 		if err != nil {
-			return 0, unexpected(err)
+			return 0, unexpectedEOF(err)
 		}
 		f.buf = append(f.buf, b)
 	}
 	s := scanner{rest: f.buf}
-	if size := s.uint(); size <= uint64(f.most) {
+	if size := s.uint(); size <= uint64(f.maxBytes) {
 		return int(size), nil
 	}
 	return 0, errTooLong
 }
 
-// firstByte waits for the first byte of a message, and then sets the deadline for the rest.
-func (f *frames) firstByte() (byte, error) {
-	wait := f.stall
-	if f.begins {
-		wait = f.idle
+// readFirstByte waits for the first byte of a message, and then sets the deadline for the rest.
+func (f *frameReader) readFirstByte() (byte, error) {
+	wait := f.stallTimeout
+	if f.atCallStart {
+		wait = f.idleTimeout
 	}
-	if err := f.allow(wait); err != nil {
+	if err := f.setDeadline(wait); err != nil {
 		return 0, err
 	}
 	first, err := f.in.ReadByte()
 	switch {
 	case err == nil:
-		f.begins = false
-		return first, f.allow(f.stall)
-	case f.begins:
+		f.atCallStart = false
+		return first, f.setDeadline(f.stallTimeout)
+	case f.atCallStart:
 		return 0, err
 	}
-	return 0, unexpected(err)
+	return 0, unexpectedEOF(err)
 }
 
-// body appends size bytes from the connection to buf. The buffer grows with the bytes that arrive,
-// not with the declared size.
-func (f *frames) body(size int) error {
+// readBody appends size bytes from the connection to buf. The buffer grows with the bytes that
+// arrive, not with the declared size.
+func (f *frameReader) readBody(size int) error {
 	for size > 0 {
 		at := len(f.buf)
-		n := min(size, max(keptBytes, at))
+		n := min(size, max(maxKeptBytes, at))
 		if cap(f.buf)-at < n {
 			f.buf = append(make([]byte, 0, at+n), f.buf...)
 		}
@@ -165,9 +165,9 @@ func (f *frames) body(size int) error {
 	return nil
 }
 
-// allow sets the read deadline to the given duration from now. It returns ErrStopped if frames.stop
-// has been called.
-func (f *frames) allow(wait time.Duration) error {
+// setDeadline sets the read deadline to the given duration from now. It returns ErrStopped if
+// frameReader.stop has been called.
+func (f *frameReader) setDeadline(wait time.Duration) error {
 	if err := f.conn.SetReadDeadline(time.Now().Add(wait)); err != nil {
 		return err
 	}
@@ -178,21 +178,21 @@ func (f *frames) allow(wait time.Duration) error {
 }
 
 // stop makes current and future reads fail. It may be called from any goroutine.
-func (f *frames) stop() {
+func (f *frameReader) stop() {
 	f.stopped.Store(true)
 	f.conn.SetReadDeadline(time.Unix(1, 0))
 }
 
-// unexpected converts io.EOF to io.ErrUnexpectedEOF, for reads in the middle of a message.
-func unexpected(err error) error {
+// unexpectedEOF converts io.EOF to io.ErrUnexpectedEOF, for reads in the middle of a message.
+func unexpectedEOF(err error) error {
 	if err == io.EOF {
 		return io.ErrUnexpectedEOF
 	}
 	return err
 }
 
-// reason returns the metrics label for f.err, which has just been set.
-func (f *frames) reason() Reason {
+// classifyError returns the metrics label for f.err, which has just been set.
+func (f *frameReader) classifyError() Reason {
 	switch {
 	case f.stopped.Load():
 		return Shutdown
@@ -202,7 +202,7 @@ func (f *frames) reason() Reason {
 		return TooLong
 	case errors.Is(f.err, errTypes):
 		return BadTypes
-	case errors.Is(f.err, os.ErrDeadlineExceeded) && f.begins:
+	case errors.Is(f.err, os.ErrDeadlineExceeded) && f.atCallStart:
 		return Idle
 	case errors.Is(f.err, os.ErrDeadlineExceeded):
 		return Stalled

@@ -29,7 +29,7 @@ type Keys interface {
 	Range(ctx context.Context, key string, from, to int64, reverse bool, limit, maxBytes int) ([]message.Message, error)
 	// Delete removes the stored messages with the given IDs, or all if none is given, and returns
 	// how many it removed.
-	Delete(ctx context.Context, key string, mids ...int64) (int, error)
+	Delete(ctx context.Context, key string, ids ...int64) (int, error)
 	// Kick closes the connections that subscribe to key, and returns their number. If tags are
 	// given, it closes only the connections that were opened with the tokens that the tags
 	// identify.
@@ -99,23 +99,24 @@ type Config struct {
 const (
 	// maxCalls limits the calls in progress.
 	maxCalls = 256
-	// maxUnderWay limits the bytes of the requests in progress. It may be exceeded by one request.
-	maxUnderWay = 4 << 20
+	// maxInFlightBytes limits the bytes of the requests in progress. It may be exceeded by one
+	// request.
+	maxInFlightBytes = 4 << 20
 )
 
 // Limits for one call.
 const (
-	// slack is how many bytes a request may have beyond max_message_bytes, to leave room for its
-	// keys.
-	slack = 1 << 20
+	// requestOverheadBytes is how many bytes a request may have beyond max_message_bytes, to leave
+	// room for its keys.
+	requestOverheadBytes = 1 << 20
 	// pageBytes limits the payload of one read from the store, unless a single message is larger.
 	pageBytes = 256 << 10
 	// excerptMessages is the maximum number of messages in the first read from a shared store.
 	excerptMessages = 128
 	// maxPushes is the maximum number of keys in one call of Keys.Publish.
 	maxPushes = 1000
-	// workTimeout limits the duration of a call, whether or not the caller still waits.
-	workTimeout = 30 * time.Second
+	// callTimeout limits the duration of a call, whether or not the caller still waits.
+	callTimeout = 30 * time.Second
 )
 
 func (cfg *Config) setDefaults() {

@@ -10,69 +10,69 @@ import (
 	"gopush/internal/message"
 )
 
-// messages implements the service MessageRPC. See docs/reference/gopush-cluster.md.
-type messages struct{ s *Server }
+// messageService implements the service MessageRPC. See docs/reference/gopush-cluster.md.
+type messageService struct{ s *Server }
 
 // SavePrivate stores a message.
-func (m *messages) SavePrivate(args *MessageSavePrivateArgs, _ *int) error {
-	return m.s.do("MessageRPC.SavePrivate", func(ctx context.Context) error {
-		p, err := pushOf(args.Msg, args.Expire)
+func (m *messageService) SavePrivate(args *MessageSavePrivateArgs, _ *int) error {
+	return m.s.runCall("MessageRPC.SavePrivate", func(ctx context.Context) error {
+		p, err := newPush(args.Msg, args.Expire)
 		if err != nil || args.MsgId < 0 {
 			return errParam
 		}
 		if args.Expire == 0 {
 			return m.s.checkKey(args.Key)
 		}
-		p.Mids = m.s.spanOf(args.MsgId)
+		p.Mids = m.s.idRange(args.MsgId)
 		return m.s.pushOne(ctx, args.Key, p)
 	})
 }
 
 // SavePrivates stores a message for several keys.
-func (m *messages) SavePrivates(args *MessageSavePrivatesArgs, reply *MessageSavePrivatesResp) error {
+func (m *messageService) SavePrivates(args *MessageSavePrivatesArgs, reply *MessageSavePrivatesResp) error {
 	const method = "MessageRPC.SavePrivates"
-	return m.s.do(method, func(ctx context.Context) error {
-		p, err := pushOf(args.Msg, args.Expire)
+	return m.s.runCall(method, func(ctx context.Context) error {
+		p, err := newPush(args.Msg, args.Expire)
 		if err != nil || args.MsgId < 0 {
 			return errParam
 		}
 		if args.Expire == 0 {
 			return nil
 		}
-		p.Mids = m.s.spanOf(args.MsgId)
+		p.Mids = m.s.idRange(args.MsgId)
 		reply.FKeys, err = m.s.pushMany(ctx, method, args.Keys, p)
 		return err
 	})
 }
 
-// spanOf returns the range of IDs allowed for a message whose caller requests the ID mid. The IDs
+// idRange returns the range of IDs allowed for a message whose caller requests the ID mid. The IDs
 // of gopush are multiples of message.MidStep, but those of gopush-cluster need not be. The range
 // therefore includes the first multiple that is at least mid. If mid is 0, any ID is allowed.
-func (s *Server) spanOf(mid int64) message.Span {
-	if mid == 0 {
+func (s *Server) idRange(id int64) message.Span {
+	if id == 0 {
 		return message.Span{}
 	}
-	if mid%message.MidStep != 0 {
+	if id%message.MidStep != 0 {
 		s.roundedID.Store(true)
 	}
 	// Cap the ID to avoid an overflow. The capped ID is still far ahead of any clock.
-	mid = min(mid, math.MaxInt64-2*message.MidStep)
-	return message.Span{First: mid, Last: mid + message.MidStep - 1}
+	id = min(id, math.MaxInt64-2*message.MidStep)
+	return message.Span{First: id, Last: id + message.MidStep - 1}
 }
 
 // Seen converts mid, the ID with which a client received a message, to the ID under which the
 // message is stored. The two IDs differ only if comet processes of gopush-cluster can deliver
 // messages, or if a comet process has called this server.
-func (s *Server) Seen(mid int64) int64 {
+func (s *Server) Seen(id int64) int64 {
 	if s.cfg.Comets || s.roundedID.Load() {
-		return message.Seen(mid)
+		return message.Seen(id)
 	}
-	return mid
+	return id
 }
 
 // GetPrivate returns the stored messages of a key after an ID, oldest first.
-func (m *messages) GetPrivate(args *MessageGetPrivateArgs, reply *MessageGetResp) error {
-	return m.s.do("MessageRPC.GetPrivate", func(ctx context.Context) error {
+func (m *messageService) GetPrivate(args *MessageGetPrivateArgs, reply *MessageGetResp) error {
+	return m.s.runCall("MessageRPC.GetPrivate", func(ctx context.Context) error {
 		if args.MsgId < 0 {
 			return errParam
 		}
@@ -81,7 +81,7 @@ func (m *messages) GetPrivate(args *MessageGetPrivateArgs, reply *MessageGetResp
 		}
 		err := m.s.readAll(ctx, args.Key, m.s.Seen(args.MsgId), reply)
 		if err != nil {
-			m.s.histories.Add(-reply.held) // an error response does not contain the reply
+			m.s.historyBytes.Add(-reply.payloadBytes) // an error response does not contain the reply
 		}
 		return err
 	})
@@ -90,7 +90,7 @@ func (m *messages) GetPrivate(args *MessageGetPrivateArgs, reply *MessageGetResp
 // readAll fills reply with the messages of key whose ID is greater than the given ID, oldest first.
 // It merges the messages stored by gopush with those stored by gopush-cluster's message processes.
 func (s *Server) readAll(ctx context.Context, key string, after int64, reply *MessageGetResp) error {
-	others, err := s.originals.read(ctx, key, after)
+	others, err := s.messageProcesses.read(ctx, key, after)
 	if err != nil {
 		return err
 	}
@@ -119,7 +119,7 @@ func (s *Server) read(ctx context.Context, key string, after int64, reply *Messa
 			return err
 		}
 		if page := found[0].Messages; len(page) > 0 {
-			after, err = page[len(page)-1].Mid, s.hold(page, reply)
+			after, err = page[len(page)-1].Mid, s.addPage(page, reply)
 		}
 		if err != nil || found[0].Complete {
 			return err
@@ -130,7 +130,7 @@ func (s *Server) read(ctx context.Context, key string, after int64, reply *Messa
 		if err != nil || len(page) == 0 {
 			return err
 		}
-		if err := s.hold(page, reply); err != nil {
+		if err := s.addPage(page, reply); err != nil {
 			return err
 		}
 		after = page[len(page)-1].Mid
@@ -138,16 +138,16 @@ func (s *Server) read(ctx context.Context, key string, after int64, reply *Messa
 	return nil
 }
 
-// hold adds page to reply, and returns an error if that exceeds a memory limit.
-func (s *Server) hold(page []message.Message, reply *MessageGetResp) error {
-	before := reply.held
+// addPage adds page to reply, and returns an error if that exceeds a memory limit.
+func (s *Server) addPage(page []message.Message, reply *MessageGetResp) error {
+	before := reply.payloadBytes
 	for i := range page {
 		msg := page[i].AppendMsg(nil)
-		reply.held += int64(len(msg))
+		reply.payloadBytes += int64(len(msg))
 		reply.Msgs = append(reply.Msgs, &Message{Msg: msg, MsgId: page[i].Mid, GroupId: uint(page[i].GID)})
 	}
-	switch all := s.histories.Add(reply.held - before); {
-	case reply.held > s.cfg.MaxHistory:
+	switch all := s.historyBytes.Add(reply.payloadBytes - before); {
+	case reply.payloadBytes > s.cfg.MaxHistory:
 		return errHistory
 	case all > 4*s.cfg.MaxHistory:
 		return errBusy
@@ -156,17 +156,17 @@ func (s *Server) hold(page []message.Message, reply *MessageGetResp) error {
 }
 
 // DelPrivate deletes the stored messages of a key. Its connections stay open.
-func (m *messages) DelPrivate(key string, _ *int) error {
-	return m.s.do("MessageRPC.DelPrivate", func(ctx context.Context) error {
+func (m *messageService) DelPrivate(key string, _ *int) error {
+	return m.s.runCall("MessageRPC.DelPrivate", func(ctx context.Context) error {
 		if err := m.s.checkKey(key); err != nil {
 			return err
 		}
 		_, err := m.s.cfg.Keys.Delete(ctx, key)
-		return errors.Join(err, m.s.originals.remove(ctx, key))
+		return errors.Join(err, m.s.messageProcesses.remove(ctx, key))
 	})
 }
 
 // Ping does nothing and succeeds.
-func (m *messages) Ping(_ int, _ *int) error {
-	return m.s.do("MessageRPC.Ping", nothing)
+func (m *messageService) Ping(_ int, _ *int) error {
+	return m.s.runCall("MessageRPC.Ping", noop)
 }

@@ -22,44 +22,44 @@ func TestGetPrivate(t *testing.T) {
 	for _, msg := range []string{"1", "2", "3"} {
 		call(t, c, "CometRPC.PushPrivate", &CometPushPrivateArgs{Key: "k", Msg: []byte(msg), Expire: 60}, &ret, "")
 	}
-	msgs, mids := stored(t, c, "k", 0)
-	if !slices.Equal(msgs, []string{"1", "2", "3"}) || !slices.IsSorted(mids) {
-		t.Fatalf("stored: %q %d, want 1 2 3 in order", msgs, mids)
+	msgs, ids := getStored(t, c, "k", 0)
+	if !slices.Equal(msgs, []string{"1", "2", "3"}) || !slices.IsSorted(ids) {
+		t.Fatalf("stored: %q %d, want 1 2 3 in order", msgs, ids)
 	}
-	if msgs, _ := stored(t, c, "k", mids[0]); !slices.Equal(msgs, []string{"2", "3"}) {
+	if msgs, _ := getStored(t, c, "k", ids[0]); !slices.Equal(msgs, []string{"2", "3"}) {
 		t.Errorf("stored after the first: %q, want 2 3", msgs)
 	}
-	for _, after := range []int64{mids[2], math.MaxInt64} {
-		if msgs, _ := stored(t, c, "k", after); msgs != nil {
+	for _, after := range []int64{ids[2], math.MaxInt64} {
+		if msgs, _ := getStored(t, c, "k", after); msgs != nil {
 			t.Errorf("stored after %d: %q, want none", after, msgs)
 		}
 	}
-	if msgs, _ := stored(t, c, "unknown", 0); msgs != nil {
+	if msgs, _ := getStored(t, c, "unknown", 0); msgs != nil {
 		t.Errorf("stored for an unknown key: %q, want none", msgs)
 	}
 	call(t, c, "MessageRPC.GetPrivate", &MessageGetPrivateArgs{}, &MessageGetResp{}, "parameter error")
 	call(t, c, "MessageRPC.GetPrivate", &MessageGetPrivateArgs{Key: "k", MsgId: -1}, &MessageGetResp{}, "parameter error")
 	call(t, c, "MessageRPC.DelPrivate", "", &ret, "parameter error")
 	call(t, c, "MessageRPC.DelPrivate", "k", &ret, "")
-	if msgs, _ := stored(t, c, "k", 0); msgs != nil {
+	if msgs, _ := getStored(t, c, "k", 0); msgs != nil {
 		t.Errorf("stored after DelPrivate: %q, want none", msgs)
 	}
 }
 
-func TestGetPrivateRoundsIDsOnlyBesideComets(t *testing.T) {
+func TestGetPrivateRoundsIDsOnlyWithCometProcesses(t *testing.T) {
 	t.Parallel()
 	for comets, want := range map[bool][]string{false: {"1"}, true: nil} {
 		c := start(t, func(cfg *legacyrpc.Config, _ *node) { cfg.Comets = comets }).dial(t)
 		var ret int
 		call(t, c, "CometRPC.PushPrivate", &CometPushPrivateArgs{Key: "k", Msg: []byte("1"), Expire: 60}, &ret, "")
-		_, mids := stored(t, c, "k", 0)
-		if msgs, _ := stored(t, c, "k", mids[0]-1); !slices.Equal(msgs, want) {
+		_, ids := getStored(t, c, "k", 0)
+		if msgs, _ := getStored(t, c, "k", ids[0]-1); !slices.Equal(msgs, want) {
 			t.Errorf("Comets = %v: stored after ID-1: %q, want %q", comets, msgs, want)
 		}
 	}
 }
 
-func TestGetPrivateAnswersJSONWhateverWasPushed(t *testing.T) {
+func TestGetPrivateAlwaysReturnsJSON(t *testing.T) {
 	t.Parallel()
 	n := start(t, nil)
 	fields := message.AppendFields(nil, [][]byte{[]byte("a"), []byte("1")})
@@ -68,15 +68,15 @@ func TestGetPrivateAnswersJSONWhateverWasPushed(t *testing.T) {
 		{Key: "k", Payload: []byte(` {"a" : 1}`), Expire: time.Minute},
 		{Key: "k", Payload: fields, Form: message.Fields, Expire: time.Minute},
 	})
-	msgs, _ := stored(t, n.dial(t), "k", 0)
+	msgs, _ := getStored(t, n.dial(t), "k", 0)
 	if want := []string{"\"he\\\"llo\ufffd\"", `{"a":1}`, `{"a":"1"}`}; !slices.Equal(msgs, want) {
 		t.Errorf("stored: %q, want %q", msgs, want)
 	}
 }
 
-// historyOf starts a node with a MaxHistory of 1 MiB, and stores the given number of 64 KiB
+// startWithHistory starts a node with a MaxHistory of 1 MiB, and stores the given number of 64 KiB
 // messages for the key k.
-func historyOf(t *testing.T, messages int) *node {
+func startWithHistory(t *testing.T, messages int) *node {
 	t.Helper()
 	n := start(t, func(cfg *legacyrpc.Config, _ *node) { cfg.MaxHistory = 1 << 20 })
 	for range messages {
@@ -85,49 +85,49 @@ func historyOf(t *testing.T, messages int) *node {
 	return n
 }
 
-func TestGetPrivateOfManyPages(t *testing.T) {
+func TestGetPrivateReadsManyPages(t *testing.T) {
 	t.Parallel()
-	c := historyOf(t, 15).dial(t)
+	c := startWithHistory(t, 15).dial(t)
 	for range 6 { // would exceed the total limit if replies did not release their memory
-		msgs, mids := stored(t, c, "k", 0)
-		if len(msgs) != 15 || !slices.IsSorted(mids) || len(msgs[14]) != maxMessageBytes {
+		msgs, ids := getStored(t, c, "k", 0)
+		if len(msgs) != 15 || !slices.IsSorted(ids) || len(msgs[14]) != maxMessageBytes {
 			t.Fatalf("%d messages, want 15", len(msgs))
 		}
 	}
 }
 
-func TestGetPrivateOfTooMuchIsAnError(t *testing.T) {
+func TestGetPrivateRejectsOversizedHistory(t *testing.T) {
 	t.Parallel()
-	c := historyOf(t, 17).dial(t)
+	c := startWithHistory(t, 17).dial(t)
 	for range 6 {
 		call(t, c, "MessageRPC.GetPrivate", &MessageGetPrivateArgs{Key: "k"}, &MessageGetResp{},
 			"too many messages for one answer, read them with /1/msg/get of a node")
 	}
-	if msgs, _ := stored(t, c, "other", 0); msgs != nil {
+	if msgs, _ := getStored(t, c, "other", 0); msgs != nil {
 		t.Errorf("stored for another key: %q", msgs)
 	}
 }
 
-func TestAnswersOfGetPrivateAreBoundedTogether(t *testing.T) {
+func TestGetPrivateRepliesShareMemoryLimit(t *testing.T) {
 	t.Parallel()
-	n := historyOf(t, 15)
-	ask := gobOf(header("MessageRPC.GetPrivate"), MessageGetPrivateArgs{Key: "k"})
+	n := startWithHistory(t, 15)
+	ask := encodeGob(header("MessageRPC.GetPrivate"), MessageGetPrivateArgs{Key: "k"})
 	var serving sync.WaitGroup
 	var peers []net.Conn
 	for range 4 {
-		near, far := net.Pipe() // unbuffered
-		serving.Go(func() { n.server.Serve(near, local()) })
-		io.WriteString(far, ask)
-		far.Read(make([]byte, 1)) // wait until the reply is being written
-		peers = append(peers, far)
+		serverEnd, clientEnd := net.Pipe() // unbuffered
+		serving.Go(func() { n.server.Serve(serverEnd, localCaller()) })
+		io.WriteString(clientEnd, ask)
+		clientEnd.Read(make([]byte, 1)) // wait until the reply is being written
+		peers = append(peers, clientEnd)
 	}
 	c := n.dial(t)
 	call(t, c, "MessageRPC.GetPrivate", &MessageGetPrivateArgs{Key: "k"}, &MessageGetResp{}, "too many messages are being read now, try again later")
-	for _, far := range peers {
-		far.Close()
+	for _, clientEnd := range peers {
+		clientEnd.Close()
 	}
 	serving.Wait()
-	if msgs, _ := stored(t, c, "k", 0); len(msgs) != 15 {
+	if msgs, _ := getStored(t, c, "k", 0); len(msgs) != 15 {
 		t.Errorf("%d messages, want 15", len(msgs))
 	}
 }
@@ -137,29 +137,29 @@ func TestSavePrivate(t *testing.T) {
 	c := start(t, nil).dial(t)
 	now := message.MidAt(time.Now())
 	var ret int
-	save := func(msg string, mid int64, failure string) {
+	save := func(msg string, id int64, failure string) {
 		t.Helper()
-		call(t, c, "MessageRPC.SavePrivate", &MessageSavePrivateArgs{Key: "k", Msg: []byte(msg), MsgId: mid, Expire: 60}, &ret, failure)
+		call(t, c, "MessageRPC.SavePrivate", &MessageSavePrivateArgs{Key: "k", Msg: []byte(msg), MsgId: id, Expire: 60}, &ret, failure)
 	}
 	save("1", now, "")
 	save("2", now+5, "")  // not a multiple of 4, as in gopush-cluster
 	save("3", now+1, "")  // below the last ID
 	save("4", now+12, "") // not above the last ID
 	save("5", 0, "")
-	msgs, mids := stored(t, c, "k", 0)
-	if !slices.Equal(msgs, []string{"1", "2", "3", "4", "5"}) || mids[0] != now || mids[1] != now+8 {
-		t.Fatalf("stored: %q %d, want them in order, the first at %d, the second 8 above", msgs, mids, now)
+	msgs, ids := getStored(t, c, "k", 0)
+	if !slices.Equal(msgs, []string{"1", "2", "3", "4", "5"}) || ids[0] != now || ids[1] != now+8 {
+		t.Fatalf("stored: %q %d, want them in order, the first at %d, the second 8 above", msgs, ids, now)
 	}
-	for i, mid := range mids {
-		if mid%4 != 0 || i > 0 && mid <= mids[i-1] {
-			t.Errorf("mids are %d, want multiples of 4 that increase", mids)
+	for i, id := range ids {
+		if id%4 != 0 || i > 0 && id <= ids[i-1] {
+			t.Errorf("mids are %d, want multiples of 4 that increase", ids)
 		}
 	}
 	save("6", -1, "parameter error")
 	save("", 0, "parameter error")
 	call(t, c, "MessageRPC.SavePrivate", &MessageSavePrivateArgs{Msg: []byte("1"), Expire: 60}, &ret, "parameter error")
 	call(t, c, "MessageRPC.SavePrivate", &MessageSavePrivateArgs{Key: "k0", Msg: []byte("1")}, &ret, "")
-	if msgs, _ := stored(t, c, "k0", 0); msgs != nil {
+	if msgs, _ := getStored(t, c, "k0", 0); msgs != nil {
 		t.Errorf("stored with Expire 0: %q", msgs)
 	}
 	for _, ahead := range []int64{message.MidAt(time.Now().Add(2 * time.Hour)), math.MaxInt64} {
@@ -167,8 +167,8 @@ func TestSavePrivate(t *testing.T) {
 		// as from a process whose clock is wrong
 		call(t, c, "MessageRPC.SavePrivate", args, &ret, "")
 	}
-	if msgs, mids := stored(t, c, "k", 0); len(msgs) != 7 || mids[6] >= message.MidAt(time.Now().Add(time.Hour)) {
-		t.Errorf("stored: %q %d, want seven, with mids of now", msgs, mids)
+	if msgs, ids := getStored(t, c, "k", 0); len(msgs) != 7 || ids[6] >= message.MidAt(time.Now().Add(time.Hour)) {
+		t.Errorf("stored: %q %d, want seven, with mids of now", msgs, ids)
 	}
 }
 
@@ -184,17 +184,17 @@ func TestSavePrivates(t *testing.T) {
 	if !slices.Equal(reply.FKeys, []string{"\x00"}) {
 		t.Errorf("FKeys = %q, want the one that is no key", reply.FKeys)
 	}
-	if msgs, mids := stored(t, c, "a", 0); !slices.Equal(msgs, []string{`"m"`}) || mids[0] != now {
-		t.Errorf("stored for a: %q %d, want the message at %d", msgs, mids, now)
+	if msgs, ids := getStored(t, c, "a", 0); !slices.Equal(msgs, []string{`"m"`}) || ids[0] != now {
+		t.Errorf("stored for a: %q %d, want the message at %d", msgs, ids, now)
 	}
-	if msgs, mids := stored(t, c, "b", 0); !slices.Equal(msgs, []string{"0", `"m"`}) || mids[1] <= now+400 {
-		t.Errorf("stored for b: %q %d, want the message above %d", msgs, mids, now+400)
+	if msgs, ids := getStored(t, c, "b", 0); !slices.Equal(msgs, []string{"0", `"m"`}) || ids[1] <= now+400 {
+		t.Errorf("stored for b: %q %d, want the message above %d", msgs, ids, now+400)
 	}
 	reply = MessageSavePrivatesResp{}
 	call(t, c, "MessageRPC.SavePrivates", &MessageSavePrivatesArgs{Keys: []string{"a"}, MsgId: now}, &reply, "parameter error")
 	call(t, c, "MessageRPC.SavePrivates", &MessageSavePrivatesArgs{Keys: []string{"a"}, Msg: []byte("1"), MsgId: -1}, &reply, "parameter error")
 	call(t, c, "MessageRPC.SavePrivates", &MessageSavePrivatesArgs{Keys: []string{"c"}, Msg: []byte("1")}, &reply, "")
-	if msgs, _ := stored(t, c, "c", 0); msgs != nil || reply.FKeys != nil {
+	if msgs, _ := getStored(t, c, "c", 0); msgs != nil || reply.FKeys != nil {
 		t.Errorf("with Expire 0: stored %q, FKeys %q, want none", msgs, reply.FKeys)
 	}
 }

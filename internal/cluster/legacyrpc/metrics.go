@@ -9,7 +9,7 @@ import (
 type Metrics struct {
 	connections prometheus.Gauge
 	calls       *prometheus.CounterVec // by method and outcome
-	ends        *prometheus.CounterVec // by reason
+	closes      *prometheus.CounterVec // by reason
 }
 
 // Reason is the metrics label for why a connection was closed.
@@ -35,7 +35,7 @@ const (
 const (
 	outcomeOK      = "ok"
 	outcomeRefused = "refused" // the caller's mistake
-	outcomePartly  = "partly"  // some of the keys failed
+	outcomePartial = "partly"  // some of the keys failed
 	outcomeFailed  = "failed"  // a failure of the node
 )
 
@@ -49,12 +49,12 @@ func NewMetrics(reg prometheus.Registerer) *Metrics {
 		calls: f.NewCounterVec(prometheus.CounterOpts{
 			Name: "gopush_legacy_rpc_calls_total", Help: "Calls of gopush-cluster's net/rpc, by method and outcome.",
 		}, []string{"method", "outcome"}),
-		ends: f.NewCounterVec(prometheus.CounterOpts{
+		closes: f.NewCounterVec(prometheus.CounterOpts{
 			Name: "gopush_legacy_rpc_connections_closed_total", Help: "Connections of gopush-cluster's net/rpc that ended or were refused, by reason.",
 		}, []string{"reason"}),
 	}
 }
 
-func (m *Metrics) closed(why Reason) { m.ends.WithLabelValues(string(why)).Inc() }
+func (m *Metrics) countClose(reason Reason) { m.closes.WithLabelValues(string(reason)).Inc() }
 
-func (m *Metrics) called(method, outcome string) { m.calls.WithLabelValues(method, outcome).Inc() }
+func (m *Metrics) countCall(method, outcome string) { m.calls.WithLabelValues(method, outcome).Inc() }

@@ -72,17 +72,17 @@ type node struct {
 	listener net.Listener
 	metrics  *prometheus.Registry
 
-	mu     sync.Mutex
-	pushed []message.Push
-	kicked []string
-	held   chan struct{} // if not nil, pushes wait until it is closed
+	mu      sync.Mutex
+	pushed  []message.Push
+	kicked  []string
+	release chan struct{} // if not nil, pushes wait until it is closed
 }
 
 // Publish records the pushes and passes them to the hub.
 func (n *node) Publish(ctx context.Context, pushes []message.Push) []message.Receipt {
 	n.mu.Lock()
 	n.pushed = append(n.pushed, pushes...)
-	held := n.held
+	held := n.release
 	n.mu.Unlock()
 	if held != nil {
 		<-held
@@ -157,7 +157,7 @@ func (n *node) listen(t *testing.T) {
 			if err != nil {
 				return
 			}
-			serving.Go(func() { n.server.Serve(conn, local()) })
+			serving.Go(func() { n.server.Serve(conn, localCaller()) })
 		}
 	})
 	t.Cleanup(func() {
@@ -198,8 +198,8 @@ func call(t *testing.T, c *rpc.Client, method string, args, reply any, failure s
 	}
 }
 
-// stored returns the payloads and IDs from MessageRPC.GetPrivate.
-func stored(t *testing.T, c *rpc.Client, key string, after int64) (msgs []string, mids []int64) {
+// getStored returns the payloads and IDs from MessageRPC.GetPrivate.
+func getStored(t *testing.T, c *rpc.Client, key string, after int64) (msgs []string, ids []int64) {
 	t.Helper()
 	reply := MessageGetResp{}
 	call(t, c, "MessageRPC.GetPrivate", &MessageGetPrivateArgs{MsgId: after, Key: key}, &reply, "")
@@ -207,27 +207,27 @@ func stored(t *testing.T, c *rpc.Client, key string, after int64) (msgs []string
 		if m.GroupId != 0 {
 			t.Fatalf("GroupId = %d, want 0", m.GroupId)
 		}
-		msgs, mids = append(msgs, string(m.Msg)), append(mids, m.MsgId)
+		msgs, ids = append(msgs, string(m.Msg)), append(ids, m.MsgId)
 	}
-	return msgs, mids
+	return msgs, ids
 }
 
-// wantEnd waits until a connection has ended for that reason.
-func (n *node) wantEnd(t *testing.T, why legacyrpc.Reason) {
+// wantClosed waits until a connection has ended for that reason.
+func (n *node) wantClosed(t *testing.T, reason legacyrpc.Reason) {
 	t.Helper()
 	for deadline := time.Now().Add(testTimeout); ; {
-		ends, text := n.ends(t)
-		if ends[string(why)] > 0 {
+		ends, text := n.closeCounts(t)
+		if ends[string(reason)] > 0 {
 			return
 		}
 		if time.Now().After(deadline) {
-			t.Fatalf("connections ended for %v, want %q", text, why)
+			t.Fatalf("connections ended for %v, want %q", text, reason)
 		}
 		time.Sleep(time.Millisecond)
 	}
 }
 
-func (n *node) ends(t *testing.T) (ends map[string]float64, text string) {
+func (n *node) closeCounts(t *testing.T) (ends map[string]float64, text string) {
 	t.Helper()
 	families, err := n.metrics.Gather()
 	if err != nil {
@@ -246,8 +246,8 @@ func (n *node) ends(t *testing.T) (ends map[string]float64, text string) {
 	return ends, text
 }
 
-// local returns a caller on the same machine.
-func local() trust.Caller {
-	here := netip.MustParseAddr("127.0.0.1")
-	return new(trust.Rule).Judge(trust.Connection{Listener: here, Peer: here})
+// localCaller returns a caller on the same machine.
+func localCaller() trust.Caller {
+	loopback := netip.MustParseAddr("127.0.0.1")
+	return new(trust.Rule).Judge(trust.Connection{Listener: loopback, Peer: loopback})
 }

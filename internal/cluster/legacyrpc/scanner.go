@@ -7,12 +7,12 @@ const maxUintBytes = 4
 // scanner parses gob's primitive encodings from the start of a byte slice. After an error, one of
 // the fields "bad" and "short" is set, and all further values are parsed as zero.
 type scanner struct {
-	rest  []byte
-	short bool // the input is incomplete
-	bad   bool // the input is invalid, such as a number that is too long
+	rest       []byte
+	incomplete bool // the input is incomplete
+	invalid    bool // the input is invalid, such as a number that is too long
 }
 
-func (s *scanner) failed() bool { return s.short || s.bad }
+func (s *scanner) failed() bool { return s.incomplete || s.invalid }
 
 // uint parses an unsigned number. It is either one byte below 128, or a negated byte count followed
 // by that many bytes, big-endian.
@@ -21,16 +21,16 @@ func (s *scanner) uint() (n uint64) {
 		return 0
 	}
 	if len(s.rest) == 0 {
-		s.short = true
+		s.incomplete = true
 		return 0
 	}
 	size := uintBytes(s.rest[0])
 	switch {
 	case size > maxUintBytes:
-		s.bad = true
+		s.invalid = true
 		return 0
 	case len(s.rest) < 1+size:
-		s.short = true
+		s.incomplete = true
 		return 0
 	case size == 0:
 		n = uint64(s.rest[0])
@@ -59,32 +59,32 @@ func (s *scanner) int() int64 {
 	return int64(n >> 1)
 }
 
-// skip skips a string.
-func (s *scanner) skip() {
+// skipString skips a string.
+func (s *scanner) skipString() {
 	n := s.uint()
 	if n > uint64(len(s.rest)) {
-		s.short = true
+		s.incomplete = true
 	}
 	if !s.failed() {
 		s.rest = s.rest[n:]
 	}
 }
 
-// fields parses a struct whose maximum number of fields is given by the first argument. For each
-// field that is present, it calls the callback with the field's number, counted from 1. The
+// forEachField parses a struct whose maximum number of fields is given by the first argument. For
+// each field that is present, it calls the callback with the field's number, counted from 1. The
 // callback must parse the field's value.
-func (s *scanner) fields(most int, take func(field int)) {
+func (s *scanner) forEachField(maxFields int, parse func(field int)) {
 	for at := 0; ; {
 		delta := s.uint()
 		if delta == 0 || s.failed() {
 			return
 		}
-		if delta > uint64(most-at) {
-			s.bad = true
+		if delta > uint64(maxFields-at) {
+			s.invalid = true
 			return
 		}
 		at += int(delta)
-		take(at)
+		parse(at)
 	}
 }
 

@@ -13,10 +13,10 @@ import (
 
 // Server serves connections that speak net/rpc.
 type Server struct {
-	cfg       Config       // set by New, never changed
-	rpc       *rpc.Server  // set by New, never changed
-	histories atomic.Int64 // payload bytes held by all pending GetPrivate replies
-	originals originals
+	cfg              Config       // set by New, never changed
+	rpc              *rpc.Server  // set by New, never changed
+	historyBytes     atomic.Int64 // payload bytes held by all pending GetPrivate replies
+	messageProcesses messageProcessClient
 	// roundedID is set once a caller has requested a message ID that is not a multiple of
 	// message.MidStep, as comet processes of gopush-cluster do.
 	roundedID atomic.Bool
@@ -25,14 +25,14 @@ type Server struct {
 	open   map[*codec]struct{}
 	closed bool
 	// counts the open connections; incremented under mu, and only before Close
-	serves sync.WaitGroup
+	serving sync.WaitGroup
 }
 
 // New returns a Server. The caller must call Close to stop it.
 func New(cfg Config) *Server {
 	cfg.setDefaults()
-	s := &Server{cfg: cfg, rpc: rpc.NewServer(), open: make(map[*codec]struct{}), originals: originals{addrs: cfg.MessageProcesses, log: cfg.Log}}
-	for name, service := range map[string]any{"CometRPC": &comet{s}, "MessageRPC": &messages{s}} {
+	s := &Server{cfg: cfg, rpc: rpc.NewServer(), open: make(map[*codec]struct{}), messageProcesses: messageProcessClient{addrs: cfg.MessageProcesses, log: cfg.Log}}
+	for name, service := range map[string]any{"CometRPC": &cometService{s}, "MessageRPC": &messageService{s}} {
 		if err := s.rpc.RegisterName(name, service); err != nil {
 			panic(err) // cannot happen, because both services have suitable methods
 		}
@@ -44,18 +44,18 @@ func New(cfg Config) *Server {
 // called. It then closes conn. net/rpc cannot send an API key, so a caller that would need one must
 // be in a trusted network.
 func (s *Server) Serve(conn net.Conn, from trust.Caller) {
-	if !s.admits(conn, from) {
+	if !s.isAllowed(conn, from) {
 		s.refuse(conn, Untrusted)
 		return
 	}
 	c := newCodec(s, conn, from)
-	if why, ok := s.enter(c); !ok {
-		s.refuse(conn, why)
+	if reason, ok := s.addConn(c); !ok {
+		s.refuse(conn, reason)
 		return
 	}
-	defer s.serves.Done()
+	defer s.serving.Done()
 	s.rpc.ServeCodec(c)
-	s.leave(c)
+	s.removeConn(c)
 }
 
 // Close stops reading calls, waits until the calls in progress are answered, and returns when every
@@ -67,17 +67,17 @@ func (s *Server) Close() {
 		c.in.stop()
 	}
 	s.mu.Unlock()
-	s.serves.Wait()
-	s.originals.close()
+	s.serving.Wait()
+	s.messageProcesses.close()
 }
 
-// admits reports whether the current settings allow the caller on conn to make calls.
-func (s *Server) admits(conn net.Conn, from trust.Caller) bool {
-	return !from.NeedsKey() || s.trusts(conn.RemoteAddr())
+// isAllowed reports whether the current settings allow the caller on conn to make calls.
+func (s *Server) isAllowed(conn net.Conn, from trust.Caller) bool {
+	return !from.NeedsKey() || s.isTrusted(conn.RemoteAddr())
 }
 
-// trusts reports whether addr is in a trusted network.
-func (s *Server) trusts(addr net.Addr) bool {
+// isTrusted reports whether addr is in a trusted network.
+func (s *Server) isTrusted(addr net.Addr) bool {
 	peer, err := netip.ParseAddrPort(addr.String())
 	if err != nil {
 		return false
@@ -86,15 +86,15 @@ func (s *Server) trusts(addr net.Addr) bool {
 	return slices.ContainsFunc(s.cfg.Settings().TrustedNetworks, func(p netip.Prefix) bool { return p.Contains(ip) })
 }
 
-func (s *Server) refuse(conn net.Conn, why Reason) {
+func (s *Server) refuse(conn net.Conn, reason Reason) {
 	conn.Close()
-	s.cfg.Metrics.closed(why)
-	if why == Untrusted {
+	s.cfg.Metrics.countClose(reason)
+	if reason == Untrusted {
 		s.cfg.Log.Debug("net/rpc refused: the peer is in none of trusted_networks", "peer", conn.RemoteAddr())
 	}
 }
 
-func (s *Server) enter(c *codec) (why Reason, ok bool) {
+func (s *Server) addConn(c *codec) (reason Reason, ok bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	switch {
@@ -104,15 +104,15 @@ func (s *Server) enter(c *codec) (why Reason, ok bool) {
 		return TooMany, false
 	}
 	s.open[c] = struct{}{}
-	s.serves.Add(1)
+	s.serving.Add(1)
 	s.cfg.Metrics.connections.Inc()
 	return "", true
 }
 
-func (s *Server) leave(c *codec) {
+func (s *Server) removeConn(c *codec) {
 	s.mu.Lock()
 	delete(s.open, c)
 	s.mu.Unlock()
 	s.cfg.Metrics.connections.Dec()
-	s.cfg.Metrics.closed(c.why())
+	s.cfg.Metrics.countClose(c.closeReason())
 }

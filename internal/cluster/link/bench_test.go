@@ -13,7 +13,7 @@ import (
 func BenchmarkForward(b *testing.B) {
 	for _, size := range []int{1, 16} {
 		b.Run(fmt.Sprintf("calls of %d", size), func(b *testing.B) {
-			_, _, to := pair(b, nil)
+			_, _, to := startPair(b, nil)
 			payload := make([]byte, 100)
 			slots := make(chan struct{}, 512/size)
 			var wg sync.WaitGroup
@@ -44,15 +44,15 @@ func BenchmarkForward(b *testing.B) {
 // BenchmarkRelay measures relaying of unstored messages to a following node. Both ends run in this
 // process.
 func BenchmarkRelay(b *testing.B) {
-	one, two, to := pair(b, nil)
+	one, two, to := startPair(b, nil)
 	to.Follow("k", 0)
-	one.handler.event(b, "followed k")
+	one.handler.waitEvent(b, "followed k")
 	pushes := make([]message.Push, 16)
 	for i := range pushes {
 		pushes[i] = message.Push{Key: "k", Payload: make([]byte, 100)}
 	}
 	one.handler.mu.Lock()
-	one.handler.forget = true
+	one.handler.countOnly = true
 	one.handler.mu.Unlock()
 	b.ReportAllocs()
 	end := reportCPU(b)
@@ -62,7 +62,7 @@ func BenchmarkRelay(b *testing.B) {
 		sent += len(pushes)
 		one.handler.mu.Lock()
 		for one.handler.count < sent-1024 {
-			one.handler.told.Wait()
+			one.handler.changed.Wait()
 		}
 		one.handler.mu.Unlock()
 	}
@@ -72,14 +72,14 @@ func BenchmarkRelay(b *testing.B) {
 
 // BenchmarkForwardAlone measures forwarding of unstored pushes, one at a time.
 func BenchmarkForwardAlone(b *testing.B) {
-	_, _, to := pair(b, nil)
-	told := make(chan struct{}, 1)
+	_, _, to := startPair(b, nil)
+	answered := make(chan struct{}, 1)
 	pushes := []message.Push{{Key: "k", Payload: make([]byte, 100)}}
 	b.ReportAllocs()
 	end := reportCPU(b)
 	for b.Loop() {
-		to.Publish(pushes, func([]message.Receipt) { told <- struct{}{} })
-		<-told
+		to.Publish(pushes, func([]message.Receipt) { answered <- struct{}{} })
+		<-answered
 	}
 	end(b.N)
 }

@@ -11,49 +11,49 @@ type call struct {
 	done     func([]message.Receipt) // nil once the call has ended
 	receipts []message.Receipt       // allocated when the first receipt arrives
 	pushes   int
-	got      int // number of receipts received
+	received int // number of receipts received
 	bytes    int
-	since    time.Time
+	started  time.Time
 }
 
-// calls holds the Publish calls that are queued or wait for receipts, ordered by call number. A
+// callQueue holds the Publish calls that are queued or wait for receipts, ordered by call number. A
 // push does not carry its call number: both ends derive the number by counting calls.
-type calls struct {
-	list  []call // entries before head are unused
-	head  int
-	first uint64 // number of list[head]
-	next  uint64 // number of the next call
-	taken uint64 // calls with lower numbers were handed to the writer
-	bytes int    // total size of the calls, as the function cost computes it
+type callQueue struct {
+	list    []call // entries before head are unused
+	head    int
+	first   uint64 // number of list[head]
+	next    uint64 // number of the next call
+	written uint64 // calls with lower numbers were handed to the writer
+	bytes   int    // total size of the calls, as the function cost computes it
 }
 
-// callBytes is the approximate memory overhead of a push that waits for its receipt.
-const callBytes = 128
+// pushOverheadBytes is the approximate memory overhead of a push that waits for its receipt.
+const pushOverheadBytes = 128
 
-// cost returns the bytes that pushes count towards MaxQueueBytes while they wait for receipts.
-func cost(pushes []message.Push) (bytes int) {
+// pushBytes returns the bytes that pushes count towards MaxQueueBytes while they wait for receipts.
+func pushBytes(pushes []message.Push) (bytes int) {
 	for i := range pushes {
-		bytes += len(pushes[i].Payload) + len(pushes[i].Key) + callBytes
+		bytes += len(pushes[i].Payload) + len(pushes[i].Key) + pushOverheadBytes
 	}
 	return bytes
 }
 
-func (c *calls) add(one call) {
+func (c *callQueue) add(one call) {
 	c.list = append(c.list, one)
 	c.bytes += one.bytes
 	c.next++
 }
 
 // at returns the call with the given number, or nil if it was never made or has been removed.
-func (c *calls) at(number uint64) *call {
+func (c *callQueue) at(number uint64) *call {
 	if number < c.first || number >= c.next {
 		return nil
 	}
 	return &c.list[c.head+int(number-c.first)]
 }
 
-// take removes a finished call and returns its callback.
-func (c *calls) take(one *call) (done func([]message.Receipt)) {
+// remove removes a finished call and returns its callback.
+func (c *callQueue) remove(one *call) (done func([]message.Receipt)) {
 	done = one.done
 	c.bytes -= one.bytes
 	*one = call{}
@@ -89,9 +89,9 @@ func (c *calls) take(one *call) (done func([]message.Receipt)) {
 //
 // The caller may reuse the slice after Publish returns, but the payloads must never change.
 func (l *Link) Publish(pushes []message.Push, done func([]message.Receipt)) {
-	if d := l.start(pushes, done); d != nil {
+	if d := l.enqueue(pushes, done); d != nil {
 		d.queue.mu.Lock()
-		d.queue.unlock()
+		d.queue.unlockAndWake()
 	}
 }
 
@@ -99,35 +99,35 @@ func (l *Link) Publish(pushes []message.Push, done func([]message.Receipt)) {
 // then flush the sink that New attached to Config.Keys. That flush writes all queued pushes
 // together.
 func (l *Link) Start(pushes []message.Push, done func([]message.Receipt)) {
-	if d := l.start(pushes, done); d != nil {
-		l.links.sink.soil(&d.queue)
+	if d := l.enqueue(pushes, done); d != nil {
+		l.links.sink.markDirty(&d.queue)
 	}
 }
 
-// start queues pushes and returns the connection. If that fails, it calls done and returns nil.
-func (l *Link) start(pushes []message.Push, done func([]message.Receipt)) *dialled {
+// enqueue queues pushes and returns the connection. If that fails, it calls done and returns nil.
+func (l *Link) enqueue(pushes []message.Push, done func([]message.Receipt)) *dialledConn {
 	err := error(nil)
 	d := l.current.Load()
 	if d != nil {
 		err = d.publish(pushes, done)
 	} else {
-		err = l.unreachable(l.Err())
+		err = l.unreachableError(l.Err())
 	}
 	if err == nil {
 		return d
 	}
-	l.tellFailed(done, len(pushes), err)
+	l.failPushes(done, len(pushes), err)
 	l.links.cfg.Handler.Flush()
 	return nil
 }
 
-// unreachable returns the error for a push that was not sent.
-func (l *Link) unreachable(why error) error {
-	return fails(message.ErrUnreachable, "node %s cannot be reached: %v", l.name, why)
+// unreachableError returns the error for a push that was not sent.
+func (l *Link) unreachableError(reason error) error {
+	return wrapError(message.ErrUnreachable, "node %s cannot be reached: %v", l.name, reason)
 }
 
-// tellFailed calls done with n receipts that all contain err.
-func (l *Link) tellFailed(done func([]message.Receipt), n int, err error) {
+// failPushes calls done with n receipts that all contain err.
+func (l *Link) failPushes(done func([]message.Receipt), n int, err error) {
 	l.links.Stats.ForwardFailed.Add(int64(n))
 	receipts := make([]message.Receipt, n)
 	for i := range receipts {
@@ -137,57 +137,57 @@ func (l *Link) tellFailed(done func([]message.Receipt), n int, err error) {
 }
 
 // publish queues pushes, or returns the reason why it cannot.
-func (d *dialled) publish(pushes []message.Push, done func([]message.Receipt)) error {
+func (d *dialledConn) publish(pushes []message.Push, done func([]message.Receipt)) error {
 	if len(pushes) == 0 {
 		done(nil)
 		return nil
 	}
-	most := d.largest()
+	limit := d.maxPayload()
 	for i := range pushes {
-		if p := &pushes[i]; len(p.Payload) > most || len(p.Key)+len(p.IdemKey) > slackBytes/2 {
-			return fails(message.ErrTooLarge, "%v: %d bytes, node %s takes %d", message.ErrTooLarge, len(p.Payload), d.link.name, most)
+		if p := &pushes[i]; len(p.Payload) > limit || len(p.Key)+len(p.IdemKey) > frameSlackBytes/2 {
+			return wrapError(message.ErrTooLarge, "%v: %d bytes, node %s takes %d", message.ErrTooLarge, len(p.Payload), d.link.name, limit)
 		}
 	}
-	bytes, now := cost(pushes), time.Now()
+	bytes, now := pushBytes(pushes), time.Now()
 	d.queue.mu.Lock()
-	if err := d.refuses(bytes); err != nil {
+	if err := d.checkCapacity(bytes); err != nil {
 		d.queue.mu.Unlock()
 		return err
 	}
 	for i := range pushes {
 		d.addPush(&pushes[i], i < len(pushes)-1)
 	}
-	d.calls.add(call{done: done, pushes: len(pushes), bytes: bytes, since: now})
+	d.calls.add(call{done: done, pushes: len(pushes), bytes: bytes, started: now})
 	d.queue.mu.Unlock()
 	d.link.links.Stats.Forwarded.Add(int64(len(pushes)))
 	return nil
 }
 
-// refuses returns an error if pushes of the given size cannot be queued. The caller must hold
+// checkCapacity returns an error if pushes of the given size cannot be queued. The caller must hold
 // queue.mu.
-func (d *dialled) refuses(bytes int) error {
-	most := d.link.links.cfg.MaxQueueBytes
+func (d *dialledConn) checkCapacity(bytes int) error {
+	limit := d.link.links.cfg.MaxQueueBytes
 	switch {
 	case d.closed != nil:
-		return d.link.unreachable(d.closed)
-	case d.calls.bytes > 0 && d.calls.bytes+bytes > most || d.queue.size > 2*most:
-		return fails(message.ErrUnavailable, "node %s does not keep up: %d bytes of pushes wait for its answer", d.link.name, d.calls.bytes)
+		return d.link.unreachableError(d.closed)
+	case d.calls.bytes > 0 && d.calls.bytes+bytes > limit || d.queue.size > 2*limit:
+		return wrapError(message.ErrUnavailable, "node %s does not keep up: %d bytes of pushes wait for its answer", d.link.name, d.calls.bytes)
 	}
 	return nil
 }
 
-// receipts handles a receipts frame with the arguments CALL FROM (MID STORED SUBSCRIBERS)…
-func (d *dialled) receipts(args [][]byte) error {
+// handleReceipts handles a receipts frame with the arguments CALL FROM (MID STORED SUBSCRIBERS)…
+func (d *dialledConn) handleReceipts(args [][]byte) error {
 	var number, from int64
-	if !numbers(args, &number, &from) || (len(args)-2)%3 != 0 {
-		return malformed("receipts")
+	if !parseNumbers(args, &number, &from) || (len(args)-2)%3 != 0 {
+		return malformedError("receipts")
 	}
 	args = args[2:]
 	d.queue.mu.Lock()
 	c := d.calls.at(uint64(number))
-	if c == nil && uint64(number) >= d.calls.next || c != nil && c.done != nil && (int(from) != c.got || c.got+len(args)/3 > c.pushes) {
+	if c == nil && uint64(number) >= d.calls.next || c != nil && c.done != nil && (int(from) != c.received || c.received+len(args)/3 > c.pushes) {
 		d.queue.mu.Unlock()
-		return malformed("receipts of no call")
+		return malformedError("receipts of no call")
 	}
 	if c == nil || c.done == nil { // the call has already timed out
 		d.queue.mu.Unlock()
@@ -197,16 +197,16 @@ func (d *dialled) receipts(args [][]byte) error {
 		c.receipts = make([]message.Receipt, c.pushes)
 	}
 	for ; len(args) > 0; args = args[3:] {
-		if !parseReceipt(&c.receipts[c.got], args) {
+		if !parseReceipt(&c.receipts[c.received], args) {
 			d.queue.mu.Unlock()
-			return malformed("a receipt")
+			return malformedError("a receipt")
 		}
-		c.got++
+		c.received++
 	}
 	var done func([]message.Receipt)
 	receipts := c.receipts
-	if c.got == c.pushes {
-		done = d.calls.take(c)
+	if c.received == c.pushes {
+		done = d.calls.remove(c)
 	}
 	d.queue.mu.Unlock()
 	if done != nil {
@@ -218,60 +218,60 @@ func (d *dialled) receipts(args [][]byte) error {
 
 func parseReceipt(r *message.Receipt, args [][]byte) bool {
 	if len(args[0]) > 0 && args[0][0] == '-' {
-		r.Err = wordError(string(args[0]))
+		r.Err = decodeError(string(args[0]))
 		return true
 	}
 	var stored, subscribers int64
-	ok := numbers(args, &r.Mid, &stored, &subscribers)
+	ok := parseNumbers(args, &r.Mid, &stored, &subscribers)
 	r.Stored, r.Duplicate, r.Subscribers = stored != notStored, stored == storedBefore, int(subscribers)
 	return ok
 }
 
-// failLate fails the calls that have had no answer for twice StoreTimeout. It checks at most
-// perBeat times per heartbeat interval.
-func (d *dialled) failLate() {
+// failTimedOutCalls fails the calls that have had no answer for twice StoreTimeout. It checks at
+// most checksPerBeat times per heartbeat interval.
+func (d *dialledConn) failTimedOutCalls() {
 	now := time.Now()
-	if now.Sub(d.looked) < d.in.beat/perBeat {
+	if now.Sub(d.lastTimeoutCheck) < d.in.beat/checksPerBeat {
 		return
 	}
-	d.looked = now
+	d.lastTimeoutCheck = now
 	after := 2 * d.link.links.cfg.StoreTimeout
 	for {
 		d.queue.mu.Lock()
-		if d.calls.head == len(d.calls.list) || now.Sub(d.calls.list[d.calls.head].since) < after {
+		if d.calls.head == len(d.calls.list) || now.Sub(d.calls.list[d.calls.head].started) < after {
 			d.queue.mu.Unlock()
 			d.flush()
 			return
 		}
 		n := d.calls.list[d.calls.head].pushes
-		done := d.calls.take(&d.calls.list[d.calls.head])
+		done := d.calls.remove(&d.calls.list[d.calls.head])
 		d.queue.mu.Unlock()
 		d.posted = true
-		d.link.tellFailed(done, n, fails(message.ErrUnknown, "node %s has not answered for %v", d.link.name, after))
+		d.link.failPushes(done, n, wrapError(message.ErrUnknown, "node %s has not answered for %v", d.link.name, after))
 	}
 }
 
-// fail fails all pending calls and requests after the connection has ended with err. It also makes
-// the connection reject any further calls and requests.
-func (d *dialled) fail(err error) {
+// failAll fails all pending calls and requests after the connection has ended with err. It also
+// makes the connection reject any further calls and requests.
+func (d *dialledConn) failAll(err error) {
 	d.queue.mu.Lock()
 	d.closed = err
 	c := d.calls
-	asks := d.asks
-	d.calls, d.asks = calls{first: c.next, next: c.next}, nil
+	asks := d.requests
+	d.calls, d.requests = callQueue{first: c.next, next: c.next}, nil
 	d.queue.mu.Unlock()
 	for i := range c.list[c.head:] {
 		one := &c.list[c.head+i]
 		switch {
 		case one.done == nil:
-		case c.first+uint64(i) < c.taken:
-			d.link.tellFailed(one.done, one.pushes, fails(message.ErrUnknown, "the link to node %s broke: %v", d.link.name, err))
+		case c.first+uint64(i) < c.written:
+			d.link.failPushes(one.done, one.pushes, wrapError(message.ErrUnknown, "the link to node %s broke: %v", d.link.name, err))
 		default:
-			d.link.tellFailed(one.done, one.pushes, d.link.unreachable(err))
+			d.link.failPushes(one.done, one.pushes, d.link.unreachableError(err))
 		}
 	}
 	d.link.links.cfg.Handler.Flush()
 	for _, a := range asks {
-		a.end(d.link.unreachable(err))
+		a.finish(d.link.unreachableError(err))
 	}
 }

@@ -8,11 +8,11 @@ import (
 // reportCPU starts to measure the CPU time of the process. The returned function reports the time
 // for each of n operations.
 func reportCPU(b *testing.B) (end func(n int)) {
-	before := cpu(b)
-	return func(n int) { b.ReportMetric(float64(cpu(b)-before)/float64(n), "cpu-ns/op") }
+	before := cpuTime(b)
+	return func(n int) { b.ReportMetric(float64(cpuTime(b)-before)/float64(n), "cpu-ns/op") }
 }
 
-func cpu(b *testing.B) int64 {
+func cpuTime(b *testing.B) int64 {
 	var r syscall.Rusage
 	if err := syscall.Getrusage(syscall.RUSAGE_SELF, &r); err != nil {
 		b.Fatal(err)

@@ -15,10 +15,10 @@ const (
 	// maxFeeds limits concurrent calls of FeedClient per link; further calls wait. Older nodes
 	// answer only 32 requests at once.
 	maxFeeds = 16
-	// feedTime limits each of the three steps of FeedClient: waiting until fewer than maxFeeds
+	// feedTimeout limits each of the three steps of FeedClient: waiting until fewer than maxFeeds
 	// calls are in progress, crossing the link, and delivering the commands to the client's
 	// connection. The total must stay below the 5 s after which client SDKs give up.
-	feedTime = time.Second
+	feedTimeout = time.Second
 )
 
 // FeedClient forwards a client's commands to the peer. It is used when the client is connected to
@@ -29,28 +29,28 @@ func (l *Link) FeedClient(ctx context.Context, session, commands []byte) (found 
 	if len(commands) > MaxFeed {
 		return false, fmt.Errorf("%w: commands of %d bytes, the limit is %d", message.ErrTooLarge, len(commands), MaxFeed)
 	}
-	turn, cancel := context.WithTimeout(ctx, feedTime)
+	waitCtx, cancel := context.WithTimeout(ctx, feedTimeout)
 	defer cancel()
 	select {
 	case l.feeds <- struct{}{}:
 		defer func() { <-l.feeds }()
-	case <-turn.Done():
-		return false, fmt.Errorf("node %s is busy with commands of clients: %w", l.name, turn.Err())
+	case <-waitCtx.Done():
+		return false, fmt.Errorf("node %s is busy with commands of clients: %w", l.name, waitCtx.Err())
 	}
-	if h, _ := l.Hello(); !h.knows(canFeed) {
+	if h, _ := l.Hello(); !h.supports(featureFeed) {
 		return false, fmt.Errorf("node %s takes no commands of clients from other nodes", l.name)
 	}
 	// Ignore the cancellation of ctx. The call must count towards maxFeeds as long as the peer
 	// works on it, even if the client has left.
-	ctx, cancel = context.WithTimeout(context.WithoutCancel(ctx), 2*feedTime)
+	ctx, cancel = context.WithTimeout(context.WithoutCancel(ctx), 2*feedTimeout)
 	defer cancel()
-	n, err := l.askNumbers(ctx, 1, "FEED", string(session), string(commands))
+	n, err := l.requestNumbers(ctx, 1, "FEED", string(session), string(commands))
 	return err == nil && n[0] == 1, err
 }
 
-// feedClient handles the peer's FeedClient request.
-func (a *accepted) feedClient(ctx context.Context, session, commands string) ([]string, error) {
-	ctx, cancel := context.WithTimeout(ctx, feedTime)
+// handleFeed handles the peer's FeedClient request.
+func (a *acceptedConn) handleFeed(ctx context.Context, session, commands string) ([]string, error) {
+	ctx, cancel := context.WithTimeout(ctx, feedTimeout)
 	defer cancel()
 	if a.links.cfg.Keys.FeedClient(ctx, []byte(session), []byte(commands)) {
 		return []string{"1"}, nil

@@ -20,16 +20,16 @@ import (
 func TestFeedClient(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		_, two, to := memoryPair(t, nil)
-		most := strings.Repeat("\r\n\x00ž", link.MaxFeed/5)
-		if found, err := to.FeedClient(t.Context(), []byte("known"), []byte(most)); !found || err != nil {
-			t.Errorf("FeedClient of %d bytes = %v, %v", len(most), found, err)
+		_, two, to := startMemoryPair(t, nil)
+		limit := strings.Repeat("\r\n\x00ž", link.MaxFeed/5)
+		if found, err := to.FeedClient(t.Context(), []byte("known"), []byte(limit)); !found || err != nil {
+			t.Errorf("FeedClient of %d bytes = %v, %v", len(limit), found, err)
 		}
 		if found, err := to.FeedClient(t.Context(), []byte("gone"), []byte("x")); found || err != nil {
 			t.Errorf("FeedClient of a session that is unknown = %v, %v", found, err)
 		}
 		two.keys.mu.Lock()
-		if len(two.keys.fed) != 2 || two.keys.fed[0] != most || two.keys.fed[1] != "x" {
+		if len(two.keys.fed) != 2 || two.keys.fed[0] != limit || two.keys.fed[1] != "x" {
 			t.Errorf("the node got %d commands that are not what was sent", len(two.keys.fed))
 		}
 		two.keys.mu.Unlock()
@@ -50,11 +50,11 @@ func TestFeedClient(t *testing.T) {
 
 // FeedClient times out if the peer hangs, however many calls are waiting, and other requests are
 // still answered meanwhile.
-func TestFeedClientHasADeadline(t *testing.T) {
+func TestFeedClientTimesOut(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		one, _, to := memoryPair(t, nil)
-		began := time.Now()
+		one, _, to := startMemoryPair(t, nil)
+		started := time.Now()
 		var feeding sync.WaitGroup
 		for range 100 {
 			feeding.Go(func() {
@@ -63,13 +63,13 @@ func TestFeedClientHasADeadline(t *testing.T) {
 				}
 			})
 		}
-		for ; time.Since(began) < 2*time.Second; time.Sleep(100 * time.Millisecond) {
+		for ; time.Since(started) < 2*time.Second; time.Sleep(100 * time.Millisecond) {
 			if _, err := to.Stats(t.Context()); err != nil {
 				t.Fatal(err)
 			}
 		}
 		feeding.Wait()
-		if took := time.Since(began); took > 3*time.Second {
+		if took := time.Since(started); took > 3*time.Second {
 			t.Errorf("FeedClient took %v, want at most 3 s", took)
 		}
 		one.links.SetPeers([]link.Peer{{Name: "gone"}})
@@ -81,18 +81,18 @@ func TestFeedClientHasADeadline(t *testing.T) {
 
 // FEED is not sent to a node that does not announce the feature, because that node would close the
 // link.
-func TestFeedClientOfTheReleasedVersion(t *testing.T) {
+func TestFeedClientRequiresFeature(t *testing.T) {
 	t.Parallel()
-	one, s := linkedToStranger(t)
+	one, s := linkToRawPeer(t)
 	to := one.links.To("n2")
 	session := []byte("a secret of a client")
 	found, err := to.FeedClient(t.Context(), session, []byte("x"))
 	if found || err == nil || bytes.Contains(fmt.Append(nil, err), session) {
 		t.Errorf("FeedClient = %v, %v", found, err)
 	}
-	to.Look("k")
+	to.NotifyStored("k")
 	for {
-		if c := s.command(t); len(c) != 1 || c[0] != "BEAT" {
+		if c := s.readCommand(t); len(c) != 1 || c[0] != "BEAT" {
 			if fmt.Sprint(c) != "[LOOK k]" {
 				t.Errorf("the node is sent %q", c)
 			}

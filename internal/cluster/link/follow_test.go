@@ -25,12 +25,12 @@ func (idleSink) Flush()                        {}
 func (idleSink) Crowded() bool                 { return false }
 func (idleSink) Admit()                        {}
 
-func TestFollowBringsAllThatIsReleased(t *testing.T) {
+func TestFollowDeliversAllEmittedMessages(t *testing.T) {
 	t.Parallel()
-	one, two, to := pair(t, nil)
+	one, two, to := startPair(t, nil)
 	two.push(t, message.Push{Key: "k", Payload: []byte("before")})
 	to.Follow("k", 0)
-	one.handler.event(t, "followed k")
+	one.handler.waitEvent(t, "followed k")
 	big := make([]byte, 700<<10)
 	pushes := []message.Push{
 		{Key: "k", Payload: []byte("live")},
@@ -40,8 +40,8 @@ func TestFollowBringsAllThatIsReleased(t *testing.T) {
 		{Key: "k", Payload: []byte{}, Form: message.Fields},
 	}
 	receipts := two.push(t, pushes...)
-	one.handler.wait(t, "4 messages", func() bool { return one.handler.count == 4 && one.handler.since == 0 })
-	got := one.handler.got["k"]
+	one.handler.wait(t, "4 messages", func() bool { return one.handler.count == 4 && one.handler.unflushed == 0 })
+	got := one.handler.messages["k"]
 	for i, at := range []int{0, 1, 3, 4} {
 		m, p, r := got[i], pushes[at], receipts[at]
 		if m.Key != "k" || m.Mid != r.Mid || m.GID != p.GID || m.Form != p.Form || string(m.Payload) != string(p.Payload) || m.Stored() != r.Stored {
@@ -69,77 +69,77 @@ func waitFor(t testing.TB, what string, ok func() bool) {
 	}
 }
 
-func TestFollowTellsWhyNot(t *testing.T) {
+func TestRefusedFollowReportsError(t *testing.T) {
 	t.Parallel()
-	one, two, to := pair(t, nil)
-	two.keys.before = func(key string) error {
+	one, two, to := startPair(t, nil)
+	two.keys.beforeFollow = func(key string) error {
 		if key == "elsewhere" {
 			return message.ErrWrongNode
 		}
 		return nil
 	}
 	to.Follow("elsewhere", 0)
-	one.handler.event(t, "refused elsewhere: "+message.ErrWrongNode.Error())
+	one.handler.waitEvent(t, "refused elsewhere: "+message.ErrWrongNode.Error())
 	for i := range 128 {
 		to.FollowPattern(fmt.Sprintf("p%d*", i))
-		one.handler.event(t, fmt.Sprintf("pfollowed p%d* <nil>", i))
+		one.handler.waitEvent(t, fmt.Sprintf("pfollowed p%d* <nil>", i))
 	}
 	to.FollowPattern("one more")
-	one.handler.event(t, "pfollowed one more max_patterns reached: 128")
+	one.handler.waitEvent(t, "pfollowed one more max_patterns reached: 128")
 	to.Follow("k", 0) // the link still works
-	one.handler.event(t, "followed k")
+	one.handler.waitEvent(t, "followed k")
 	if n := two.keys.Subscribers("elsewhere"); n != 0 {
 		t.Errorf("%d follow what was refused", n)
 	}
 }
 
-func TestPatterns(t *testing.T) {
+func TestFollowPattern(t *testing.T) {
 	t.Parallel()
-	one, two, to := pair(t, nil)
+	one, two, to := startPair(t, nil)
 	to.FollowPattern("a*")
-	one.handler.event(t, "pfollowed a* <nil>")
+	one.handler.waitEvent(t, "pfollowed a* <nil>")
 	to.Follow("ab", 0)
-	one.handler.event(t, "followed ab")
+	one.handler.waitEvent(t, "followed ab")
 	for _, key := range []string{"ab", "b", "ac"} {
 		two.push(t, message.Push{Key: key, Payload: []byte("p")})
 	}
-	one.handler.wait(t, "2 by the pattern, 1 by its key", func() bool { return one.handler.by["a*"] == 2 && one.handler.count == 1 })
+	one.handler.wait(t, "2 by the pattern, 1 by its key", func() bool { return one.handler.byPattern["a*"] == 2 && one.handler.count == 1 })
 	to.UnfollowPattern("a*")
 	waitFor(t, "no pattern is left", func() bool { return two.keys.Patterns() == 0 })
 }
 
 func TestCountsAreSummedOverLinks(t *testing.T) {
 	t.Parallel()
-	one, two, to := pair(t, nil)
+	one, two, to := startPair(t, nil)
 	three := start(t, "n3", nil)
 	three.links.SetPeers([]link.Peer{{Name: "n2", Addrs: []string{two.addr}}})
-	three.handler.event(t, "up n2 n2")
+	three.handler.waitEvent(t, "up n2 n2")
 	third := three.links.To("n2")
-	to.Count("k", 5) // ignored, because the key is not followed
+	to.SetSubscriberCount("k", 5) // ignored, because the key is not followed
 	to.Follow("k", 0)
-	one.handler.event(t, "followed k")
+	one.handler.waitEvent(t, "followed k")
 	third.Follow("k", 0)
-	three.handler.event(t, "followed k")
+	three.handler.waitEvent(t, "followed k")
 	for n := range 1000 {
-		to.Count("k", n)
+		to.SetSubscriberCount("k", n)
 	}
-	third.Count("k", 7)
-	waitFor(t, "999 + 7", func() bool { return two.keys.weight("k") == 1006 })
+	third.SetSubscriberCount("k", 7)
+	waitFor(t, "999 + 7", func() bool { return two.keys.remoteCount("k") == 1006 })
 	third.Unfollow("k")
-	waitFor(t, "999", func() bool { return two.keys.weight("k") == 999 })
-	to.Count("k", 0)
-	waitFor(t, "0", func() bool { return two.keys.weight("k") == 0 })
+	waitFor(t, "999", func() bool { return two.keys.remoteCount("k") == 999 })
+	to.SetSubscriberCount("k", 0)
+	waitFor(t, "0", func() bool { return two.keys.remoteCount("k") == 0 })
 	if n := two.keys.Subscribers("k"); n != 1 {
 		t.Errorf("%d follow, want 1", n)
 	}
 }
 
-func TestFollowAgainIsAnsweredAgain(t *testing.T) {
+func TestRepeatedFollowIsConfirmedEachTime(t *testing.T) {
 	t.Parallel()
-	one, two, to := pair(t, nil)
+	one, two, to := startPair(t, nil)
 	for range 3 {
 		to.Follow("k", 0)
-		one.handler.event(t, "followed k")
+		one.handler.waitEvent(t, "followed k")
 	}
 	waitFor(t, "one follows", func() bool { return two.keys.Subscribers("k") == 1 })
 	two.push(t, message.Push{Key: "k", Payload: []byte("p")})
@@ -148,30 +148,30 @@ func TestFollowAgainIsAnsweredAgain(t *testing.T) {
 	waitFor(t, "nobody follows", func() bool { return two.keys.Subscribers("k") == 0 })
 }
 
-func TestDropHasFollowersAskAgain(t *testing.T) {
+func TestDropNotifiesFollowers(t *testing.T) {
 	t.Parallel()
-	one, two, to := pair(t, nil)
+	one, two, to := startPair(t, nil)
 	to.Follow("k", 0)
-	one.handler.event(t, "followed k")
+	one.handler.waitEvent(t, "followed k")
 	two.links.Drop("k")
 	two.links.Drop("nobody's")
-	one.handler.event(t, "dropped k")
+	one.handler.waitEvent(t, "dropped k")
 	waitFor(t, "nobody follows", func() bool { return two.keys.Subscribers("k") == 0 })
 	to.Follow("k", 0)
-	one.handler.event(t, "followed k")
+	one.handler.waitEvent(t, "followed k")
 }
 
 // Messages that are posted while a follow waits for the store are held, and sent after the follow
 // is confirmed.
-func TestFollowHoldsWhatIsReleasedMeanwhile(t *testing.T) {
+func TestFollowBuffersMessagesDuringSetup(t *testing.T) {
 	t.Parallel()
-	one, two, to := pair(t, nil)
+	one, two, to := startPair(t, nil)
 	// creates the channel, which unstored messages need
-	if _, _, _, err := two.keys.Subscribe(two.keys.own, "k", 1); err != nil {
+	if _, _, _, err := two.keys.Subscribe(two.keys.ownSink, "k", 1); err != nil {
 		t.Fatal(err)
 	}
 	asked, answer := make(chan string), make(chan struct{})
-	two.keys.before = func(key string) error {
+	two.keys.beforeFollow = func(key string) error {
 		asked <- key
 		<-answer
 		return nil
@@ -184,8 +184,8 @@ func TestFollowHoldsWhatIsReleasedMeanwhile(t *testing.T) {
 	to.Follow("k", 0)
 	close(answer)
 	<-asked
-	one.handler.event(t, "followed k")
-	one.handler.event(t, "followed k")
+	one.handler.waitEvent(t, "followed k")
+	one.handler.waitEvent(t, "followed k")
 	two.push(t, message.Push{Key: "k", Payload: []byte("p")})
 	one.handler.wait(t, "a message", func() bool { return one.handler.count == 1 })
 	waitFor(t, "two subscribe", func() bool { return two.keys.Subscribers("k") == 2 })
@@ -193,12 +193,12 @@ func TestFollowHoldsWhatIsReleasedMeanwhile(t *testing.T) {
 
 // Two nodes follow and unfollow many keys concurrently with pushes. After the last follow is
 // confirmed, every message arrives once and in order.
-func TestFollowsRace(t *testing.T) {
+func TestConcurrentFollowsKeepOrder(t *testing.T) {
 	t.Parallel()
-	one, two, to := pair(t, nil)
+	one, two, to := startPair(t, nil)
 	three := start(t, "n3", nil)
 	three.links.SetPeers([]link.Peer{{Name: "n2", Addrs: []string{two.addr}}})
-	three.handler.event(t, "up n2 n2")
+	three.handler.waitEvent(t, "up n2 n2")
 	const keys = 20
 	stop := make(chan struct{})
 	var pushers, followers sync.WaitGroup
@@ -229,7 +229,7 @@ func TestFollowsRace(t *testing.T) {
 				case 1:
 					follow(key)
 				case 2:
-					l.Count(fmt.Sprint(key), 1)
+					l.SetSubscriberCount(fmt.Sprint(key), 1)
 				}
 			}
 			for key := range keys {
@@ -260,12 +260,12 @@ func TestFollowsRace(t *testing.T) {
 		last[fmt.Sprint(key)] = two.push(t, message.Push{Key: fmt.Sprint(key), Payload: []byte("last")})[0].Mid
 	}
 	for _, n := range []*node{one, three} {
-		for key, mid := range last {
+		for key, id := range last {
 			n.handler.wait(t, "the last of "+key, func() bool {
-				got := n.handler.got[key]
-				return len(got) > 0 && got[len(got)-1].Mid == mid
+				got := n.handler.messages[key]
+				return len(got) > 0 && got[len(got)-1].Mid == id
 			})
-			if mids := n.handler.mids(key); !slices.IsSorted(mids) || len(slices.Compact(slices.Clone(mids))) != len(mids) {
+			if ids := n.handler.ids(key); !slices.IsSorted(ids) || len(slices.Compact(slices.Clone(ids))) != len(ids) {
 				t.Errorf("key %s came out of order or twice", key)
 			}
 		}
@@ -273,19 +273,19 @@ func TestFollowsRace(t *testing.T) {
 }
 
 // A follower that does not read loses individual follows but not its link, and is notified of each.
-func TestTooMuchDropsTheKeyAndTells(t *testing.T) {
+func TestFullQueueDropsFollowAndNotifiesPeer(t *testing.T) {
 	t.Parallel()
 	small := func(cfg *link.Config) { cfg.MaxQueueBytes = 1 << 20 }
-	one, two, to := pair(t, small)
+	one, two, to := startPair(t, small)
 	release := make(chan struct{})
 	for _, key := range []string{"hot", "cold", "block"} {
 		to.Follow(key, 0)
-		one.handler.event(t, "followed "+key)
+		one.handler.waitEvent(t, "followed "+key)
 	}
 	to.FollowPattern("h*")
-	one.handler.event(t, "pfollowed h* <nil>")
+	one.handler.waitEvent(t, "pfollowed h* <nil>")
 	one.handler.mu.Lock()
-	one.handler.on = func(event string) {
+	one.handler.onEvent = func(event string) {
 		if event == "greeted n2 false" {
 			<-release
 		}
@@ -302,13 +302,15 @@ func TestTooMuchDropsTheKeyAndTells(t *testing.T) {
 	one.handler.wait(t, "both drops", func() bool {
 		return slices.Contains(one.handler.events, "dropped hot") && slices.Contains(one.handler.events, "pdropped h*")
 	})
-	before := len(one.handler.mids("hot"))
+	before := len(one.handler.ids("hot"))
 	to.Follow("hot", 0)
-	one.handler.event(t, "followed hot")
+	one.handler.waitEvent(t, "followed hot")
 	last := two.push(t, message.Push{Key: "hot", Payload: []byte("last"), Expire: time.Hour})[0].Mid
 	two.push(t, message.Push{Key: "cold", Payload: []byte("p")})
-	one.handler.wait(t, "the next of both", func() bool { return len(one.handler.got["hot"]) == before+1 && len(one.handler.got["cold"]) == 1 })
-	if mids := one.handler.mids("hot"); mids[len(mids)-1] != last || !slices.IsSorted(mids) {
+	one.handler.wait(t, "the next of both", func() bool {
+		return len(one.handler.messages["hot"]) == before+1 && len(one.handler.messages["cold"]) == 1
+	})
+	if ids := one.handler.ids("hot"); ids[len(ids)-1] != last || !slices.IsSorted(ids) {
 		t.Error("what came of hot is not in order")
 	}
 	if !to.Up() {

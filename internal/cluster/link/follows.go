@@ -15,9 +15,9 @@ const maxWorkers = 512
 
 // op is an operation on a group, which is the set of links that follow one key or pattern.
 type op struct {
-	link   *accepted
-	what   opKind
-	number int64 // the message ID for opFollow; the subscriber count for opCount and opRelease
+	link  *acceptedConn
+	kind  opKind
+	value int64 // the message ID for opFollow; the subscriber count for opCount and opRelease
 
 	channel *channel.Channel // used by opRelease
 }
@@ -42,26 +42,26 @@ func opOf(command string) opKind {
 	return opCount
 }
 
-// ask performs o for the key or pattern f. It does so immediately if o cannot block and the group
-// is idle. Otherwise it queues o for a worker.
-func (s *sink) ask(f followed, o op) {
+// dispatch performs o for the key or pattern f. It does so immediately if o cannot block and the
+// group is idle. Otherwise it queues o for a worker.
+func (s *sink) dispatch(f followTarget, o op) {
 	s.mu.Lock()
 	ref, g := s.find(f)
 	if g == nil {
-		if o.what != opFollow || o.link.gone || f.name == "" {
+		if o.kind != opFollow || o.link.closed || f.name == "" {
 			s.mu.Unlock()
-			s.refuseEmpty(f, o)
+			s.refuseEmptyKey(f, o)
 			return
 		}
-		ref, g = s.make(f)
+		ref, g = s.newGroup(f)
 	}
-	if g.work != nil || o.what == opFollow {
+	if g.work != nil || o.kind == opFollow {
 		s.submit(ref, g, o)
 		s.mu.Unlock()
-		s.jobs.admit()
+		s.jobs.waitForSpace()
 		return
 	}
-	g.work = new(work)
+	g.work = new(setWork)
 	s.mu.Unlock()
 	s.perform(context.Background(), ref, g, o)
 	s.mu.Lock()
@@ -69,43 +69,43 @@ func (s *sink) ask(f followed, o op) {
 	if len(g.work.queue) > 0 {
 		s.jobs.put(ref)
 	} else {
-		s.rest(ref, g)
+		s.markIdle(ref, g)
 	}
 }
 
-// refuseEmpty handles an operation for which no group exists or can be created, for example because
-// the key is empty. If the operation is a follow request, it replies with an error. Other
+// refuseEmptyKey handles an operation for which no group exists or can be created, for example
+// because the key is empty. If the operation is a follow request, it replies with an error. Other
 // operations are ignored.
-func (s *sink) refuseEmpty(f followed, o op) {
-	if o.what == opFollow {
-		o.link.answerFollow(f, 0, fmt.Errorf("there is no empty key"))
+func (s *sink) refuseEmptyKey(f followTarget, o op) {
+	if o.kind == opFollow {
+		o.link.replyToFollow(f, 0, fmt.Errorf("there is no empty key"))
 	}
 }
 
-func (s *sink) table(f followed) map[string]uint32 {
+func (s *sink) refsFor(f followTarget) map[string]uint32 {
 	if f.pattern {
 		return s.names[1]
 	}
 	return s.names[0]
 }
 
-func (s *sink) find(f followed) (uint32, *group) {
-	ref := s.table(f)[f.name]
+func (s *sink) find(f followTarget) (uint32, *followerSet) {
+	ref := s.refsFor(f)[f.name]
 	return ref, s.groups.at(ref)
 }
 
-func (s *sink) make(f followed) (uint32, *group) {
-	ref, g := s.groups.take()
+func (s *sink) newGroup(f followTarget) (uint32, *followerSet) {
+	ref, g := s.groups.alloc()
 	g.name, g.pattern = f.name, f.pattern
-	s.table(f)[f.name] = ref
+	s.refsFor(f)[f.name] = ref
 	return ref, g
 }
 
 // submit queues o for a worker goroutine. The caller must hold s.mu.
-func (s *sink) submit(ref uint32, g *group, o op) {
+func (s *sink) submit(ref uint32, g *followerSet, o op) {
 	idle := g.work == nil
 	if idle {
-		g.work = new(work)
+		g.work = new(setWork)
 	}
 	g.work.queue = append(g.work.queue, o)
 	if idle {
@@ -113,22 +113,22 @@ func (s *sink) submit(ref uint32, g *group, o op) {
 	}
 }
 
-// work starts a worker for each group with queued operations, until the job queue is closed.
-func (s *sink) work(ctx context.Context) {
+// runWorkers starts a worker for each group with queued operations, until the job queue is closed.
+func (s *sink) runWorkers(ctx context.Context) {
 	var workers sync.WaitGroup
 	slots := make(chan struct{}, maxWorkers)
 	for ref := s.jobs.take(); ref != 0; ref = s.jobs.take() {
 		slots <- struct{}{}
 		workers.Go(func() {
-			s.workOff(ctx, ref)
+			s.runQueuedOps(ctx, ref)
 			<-slots
 		})
 	}
 	workers.Wait()
 }
 
-// workOff performs all queued operations of a group.
-func (s *sink) workOff(ctx context.Context, ref uint32) {
+// runQueuedOps performs all queued operations of a group.
+func (s *sink) runQueuedOps(ctx context.Context, ref uint32) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	g := s.groups.at(ref)
@@ -139,70 +139,70 @@ func (s *sink) workOff(ctx context.Context, ref uint32) {
 		s.perform(ctx, ref, g, o)
 		s.mu.Lock()
 	}
-	s.rest(ref, g)
+	s.markIdle(ref, g)
 }
 
-// rest marks a group as idle, and frees it if it has no members. The caller must hold s.mu.
-func (s *sink) rest(ref uint32, g *group) {
+// markIdle marks a group as idle, and frees it if it has no members. The caller must hold s.mu.
+func (s *sink) markIdle(ref uint32, g *followerSet) {
 	g.work = nil
 	if len(g.members) == 0 {
-		delete(s.table(followed{g.name, g.pattern}), g.name)
-		s.groups.give(ref)
+		delete(s.refsFor(followTarget{g.name, g.pattern}), g.name)
+		s.groups.release(ref)
 	}
 }
 
 // perform executes the operation o on the group g. The caller must have set g.work, which excludes
 // other operations. Meanwhile, other goroutines can only post messages to the group or drop its
 // members.
-func (s *sink) perform(ctx context.Context, ref uint32, g *group, o op) {
-	switch o.what {
+func (s *sink) perform(ctx context.Context, ref uint32, g *followerSet, o op) {
+	switch o.kind {
 	case opFollow:
 		s.follow(ctx, ref, g, o)
 	case opUnfollow:
 		s.unfollow(g, o)
 	case opCount:
-		s.count(g, o)
+		s.setCount(g, o)
 	case opRelease:
-		s.release(g, o.channel, o.number)
+		s.release(g, o.channel, o.value)
 	}
 }
 
 // follow makes a link a member of a group.
-func (s *sink) follow(ctx context.Context, ref uint32, g *group, o op) {
-	f := followed{g.name, g.pattern}
+func (s *sink) follow(ctx context.Context, ref uint32, g *followerSet, o op) {
+	f := followTarget{g.name, g.pattern}
 	s.mu.Lock()
-	gone, again := o.link.gone, g.find(o.link.number) >= 0
-	if g.work.begin(o.link); len(g.members) == 0 {
+	closed, isMember := o.link.closed, g.find(o.link.index) >= 0
+	if g.work.startBuffering(o.link); len(g.members) == 0 {
 		g.channel = nil // the key may have a different channel by now
 	}
 	s.mu.Unlock()
-	if gone {
-		s.endWork(g)
+	if closed {
+		s.abortFollow(g)
 		return
 	}
-	ch, got, released, err := s.subscribe(ctx, f, o.number, ref)
+	ch, got, lastEmitted, err := s.subscribe(ctx, f, o.value, ref)
 	if err == nil && got != ref {
 		s.unsubscribe(ch)
 		err = fmt.Errorf("the channel of %q has the name %d, not %d", f.name, got, ref)
 	}
 	if err != nil {
-		s.endWork(g)
-		o.link.answerFollow(f, 0, err)
+		s.abortFollow(g)
+		o.link.replyToFollow(f, 0, err)
 		return
 	}
-	if !s.join(g, o.link, ch, released, again) || again {
+	if !s.completeFollow(g, o.link, ch, lastEmitted, isMember) || isMember {
 		s.unsubscribe(ch)
 	}
 }
 
-func (s *sink) endWork(g *group) {
+func (s *sink) abortFollow(g *followerSet) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	g.work.end()
+	g.work.stopBuffering()
 }
 
 // subscribe subscribes the sink to the key or pattern f.
-func (s *sink) subscribe(ctx context.Context, f followed, mid int64, ref uint32) (ch *channel.Channel, got uint32, released int64, err error) {
+func (s *sink) subscribe(ctx context.Context, f followTarget, id int64, ref uint32) (ch *channel.Channel, got uint32, lastEmitted int64, err error) {
 	keys := s.links.cfg.Keys
 	if f.pattern {
 		ch, got, err = keys.SubscribePattern(s.id, f.name, ref)
@@ -210,7 +210,7 @@ func (s *sink) subscribe(ctx context.Context, f followed, mid int64, ref uint32)
 	}
 	ctx, cancel := context.WithTimeout(ctx, s.links.cfg.StoreTimeout)
 	defer cancel()
-	return keys.FollowFor(ctx, s.id, f.name, mid, ref)
+	return keys.FollowFor(ctx, s.id, f.name, id, ref)
 }
 
 // unsubscribe undoes one call of subscribe.
@@ -222,45 +222,45 @@ func (s *sink) unsubscribe(ch *channel.Channel) {
 	}
 }
 
-// join completes a follow request. It adds the link to the group, confirms the request, and then
-// sends the messages that were emitted during the setup. If the argument "again" is true, the link
-// was already a member, and join only confirms the request.
+// completeFollow completes a follow request. It adds the link to the group, confirms the request,
+// and then sends the messages that were emitted during the setup. If the argument "again" is true,
+// the link was already a member, and join only confirms the request.
 //
 // join reports whether the link is now a member. It returns false if the link has broken, or if the
 // follow was dropped during the setup and the peer must repeat it.
-func (s *sink) join(g *group, a *accepted, ch *channel.Channel, released int64, again bool) bool {
+func (s *sink) completeFollow(g *followerSet, a *acceptedConn, ch *channel.Channel, lastEmitted int64, isMember bool) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	held, lost := g.work.end()
-	if a.gone || again && g.find(a.number) < 0 {
+	buffered, lost := g.work.stopBuffering()
+	if a.closed || isMember && g.find(a.index) < 0 {
 		return false
 	}
 	g.channel = ch
 	if lost {
 		s.links.Stats.Dropped.Add(1)
-		a.loses(followed{g.name, g.pattern})
+		a.queueDropNotice(followTarget{g.name, g.pattern})
 		return false
 	}
-	a.answerFollow(followed{g.name, g.pattern}, released, nil)
-	if again {
+	a.replyToFollow(followTarget{g.name, g.pattern}, lastEmitted, nil)
+	if isMember {
 		return true // the link was already a member, so it has received the held messages
 	}
-	g.members = append(g.members, member{link: uint32(a.number)})
+	g.members = append(g.members, member{link: uint32(a.index)})
 	at := &g.members[len(g.members)-1]
-	for _, m := range held {
-		if g.pattern || m.Mid > released {
+	for _, m := range buffered {
+		if g.pattern || m.Mid > lastEmitted {
 			s.frame = appendMessage(s.frame[:0], g, m)
-			s.writeTo(s.to[at.link], m.Payload)
+			s.writeTo(s.byIndex[at.link], m.Payload)
 		}
 	}
 	return true
 }
 
 // unfollow removes a link from a group.
-func (s *sink) unfollow(g *group, o op) {
+func (s *sink) unfollow(g *followerSet, o op) {
 	s.mu.Lock()
-	i := g.find(o.link.number)
-	if i < 0 || o.link.gone {
+	i := g.find(o.link.index)
+	if i < 0 || o.link.closed {
 		s.mu.Unlock()
 		return
 	}
@@ -272,30 +272,30 @@ func (s *sink) unfollow(g *group, o op) {
 
 // release cleans up after a link has left the group. It updates the channel's count of remote
 // subscribers, and undoes the subscription that was made for the link.
-func (s *sink) release(g *group, ch *channel.Channel, count int64) {
+func (s *sink) release(g *followerSet, ch *channel.Channel, count int64) {
 	if count > 0 {
-		s.weigh(g, ch)
+		s.updateRemoteCount(g, ch)
 	}
 	s.unsubscribe(ch)
 }
 
-// count records how many subscribers the peer of o.link has for the group's key or pattern.
-func (s *sink) count(g *group, o op) {
+// setCount records how many subscribers the peer of o.link has for the group's key or pattern.
+func (s *sink) setCount(g *followerSet, o op) {
 	s.mu.Lock()
-	i := g.find(o.link.number)
+	i := g.find(o.link.index)
 	if i >= 0 {
-		g.members[i].count = uint32(min(max(o.number, 0), 1<<31))
+		g.members[i].count = uint32(min(max(o.value, 0), 1<<31))
 	}
 	ch := g.channel
 	s.mu.Unlock()
 	if i >= 0 {
-		s.weigh(g, ch)
+		s.updateRemoteCount(g, ch)
 	}
 }
 
-func (s *sink) weigh(g *group, ch *channel.Channel) {
+func (s *sink) updateRemoteCount(g *followerSet, ch *channel.Channel) {
 	s.mu.Lock()
-	n := g.count()
+	n := g.totalSubscribers()
 	s.mu.Unlock()
 	s.links.cfg.Keys.Weigh(s.id, ch, n)
 }

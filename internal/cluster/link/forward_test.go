@@ -16,10 +16,10 @@ import (
 	"gopush/internal/testenv"
 )
 
-func TestPublishCarriesAllThatAPushSays(t *testing.T) {
+func TestPublishForwardsAllPushFields(t *testing.T) {
 	t.Parallel()
-	_, two, to := pair(t, nil)
-	mid := message.MidAt(time.Now().Add(time.Minute))
+	_, two, to := startPair(t, nil)
+	id := message.MidAt(time.Now().Add(time.Minute))
 	big := bytes.Repeat([]byte("big "), 100<<10)
 	tests := []struct {
 		name string
@@ -30,7 +30,7 @@ func TestPublishCarriesAllThatAPushSays(t *testing.T) {
 		{"stored", message.Push{Key: "b", Payload: []byte("p"), Expire: time.Hour}},
 		{"fields", message.Push{Key: "b", Payload: []byte("*2\r\n$1\r\na\r\n$1\r\nb\r\n"), Form: message.Fields, Expire: time.Hour}},
 		{"public", message.Push{Key: "b", Payload: []byte("p"), GID: message.Public, Expire: time.Hour}},
-		{"a mid of its own", message.Push{Key: "c", Payload: []byte("p"), Expire: time.Hour, Mids: message.Span{First: mid, Last: mid + 400}}},
+		{"a mid of its own", message.Push{Key: "c", Payload: []byte("p"), Expire: time.Hour, Mids: message.Span{First: id, Last: id + 400}}},
 		{"large", message.Push{Key: "d", Payload: big, Expire: time.Hour}},
 		{"a key of any bytes", message.Push{Key: "ključ $1\\", Payload: []byte("\r\n\x00"), Expire: time.Hour}},
 	}
@@ -46,8 +46,8 @@ func TestPublishCarriesAllThatAPushSays(t *testing.T) {
 		if err != nil || len(m) != 1 || !bytes.Equal(m[0].Payload, tt.push.Payload) || m[0].Form != tt.push.Form || m[0].GID != tt.push.GID {
 			t.Errorf("%s: stored is %.200v, %v", tt.name, m, err)
 		}
-		if tt.push.Mids.First != 0 && r[0].Mid != mid {
-			t.Errorf("%s: mid = %d, want %d", tt.name, r[0].Mid, mid)
+		if tt.push.Mids.First != 0 && r[0].Mid != id {
+			t.Errorf("%s: mid = %d, want %d", tt.name, r[0].Mid, id)
 		}
 	}
 	once := message.Push{Key: "e", Payload: []byte("p"), Expire: time.Hour, IdemKey: []byte("once")}
@@ -67,7 +67,7 @@ func TestPublishCarriesAllThatAPushSays(t *testing.T) {
 
 func TestPublishAnswersEachPushWithItsError(t *testing.T) {
 	t.Parallel()
-	_, _, to := pair(t, nil)
+	_, _, to := startPair(t, nil)
 	ok, past := message.Push{Key: "k", Payload: []byte("p")}, message.Span{First: 4, Last: 4}
 	publish(t, to, message.Push{Key: "k", Payload: []byte("p"), Expire: time.Hour})
 	tests := []struct {
@@ -107,9 +107,9 @@ func TestPublishAnswersEachPushWithItsError(t *testing.T) {
 
 func TestPublishKeepsTheOrderOfCalls(t *testing.T) {
 	t.Parallel()
-	_, _, to := pair(t, nil)
+	_, _, to := startPair(t, nil)
 	const calls = 20000
-	mids := make([]int64, calls)
+	ids := make([]int64, calls)
 	var wg sync.WaitGroup
 	for i := range calls {
 		wg.Add(1)
@@ -118,7 +118,7 @@ func TestPublishKeepsTheOrderOfCalls(t *testing.T) {
 			p.Expire = time.Hour
 		}
 		to.Publish([]message.Push{p}, func(r []message.Receipt) {
-			if mids[i] = r[0].Mid; r[0].Err != nil {
+			if ids[i] = r[0].Mid; r[0].Err != nil {
 				t.Errorf("call %d: %v", i, r[0].Err)
 			}
 			wg.Done()
@@ -128,8 +128,8 @@ func TestPublishKeepsTheOrderOfCalls(t *testing.T) {
 	// An unstored push without subscribers uses no channel, so only the stored pushes are ordered
 	// here.
 	for i := 3; i < calls; i += 3 {
-		if mids[i] <= mids[i-3] {
-			t.Fatalf("call %d got mid %d, call %d before it %d", i, mids[i], i-3, mids[i-3])
+		if ids[i] <= ids[i-3] {
+			t.Fatalf("call %d got mid %d, call %d before it %d", i, ids[i], i-3, ids[i-3])
 		}
 	}
 }
@@ -139,31 +139,31 @@ func TestPublishKeepsTheOrderOfCalls(t *testing.T) {
 func TestStartIsWrittenWhenTheSinkIsFlushed(t *testing.T) {
 	t.Parallel()
 	// a heartbeat would also flush the queue
-	one, _, to := pair(t, func(cfg *link.Config) { cfg.Beat = time.Hour })
-	told := make(chan error, 10)
+	one, _, to := startPair(t, func(cfg *link.Config) { cfg.Beat = time.Hour })
+	answered := make(chan error, 10)
 	for range 10 {
-		to.Start([]message.Push{{Key: "k"}}, func(r []message.Receipt) { told <- r[0].Err })
+		to.Start([]message.Push{{Key: "k"}}, func(r []message.Receipt) { answered <- r[0].Err })
 	}
-	one.keys.Flush(channel.SinkSet(1) << one.keys.links)
+	one.keys.Flush(channel.SinkSet(1) << one.keys.linkSink)
 	for range 10 {
-		if err := <-told; err != nil {
+		if err := <-answered; err != nil {
 			t.Error(err)
 		}
 	}
 	one.handler.wait(t, "a flush", func() bool { return one.handler.flushes > 0 })
 	one.links.SetPeers(nil)
-	one.handler.event(t, "down n2")
+	one.handler.waitEvent(t, "down n2")
 	one.handler.mu.Lock()
 	before := one.handler.flushes
 	one.handler.mu.Unlock()
-	to.Start([]message.Push{{Key: "k"}}, func(r []message.Receipt) { told <- r[0].Err })
-	if err := <-told; !errors.Is(err, message.ErrUnavailable) {
+	to.Start([]message.Push{{Key: "k"}}, func(r []message.Receipt) { answered <- r[0].Err })
+	if err := <-answered; !errors.Is(err, message.ErrUnavailable) {
 		t.Error(err)
 	}
 	one.handler.wait(t, "a flush", func() bool { return one.handler.flushes > before })
 }
 
-func TestPublishToWhoIsNotLinkedFailsAtOnce(t *testing.T) {
+func TestPublishWithoutLinkFailsImmediately(t *testing.T) {
 	t.Parallel()
 	one := start(t, "n1", nil)
 	one.links.SetPeers([]link.Peer{{Name: "gone", Addrs: []string{testenv.FreeAddress(t)}}})
@@ -181,11 +181,11 @@ func TestPublishToWhoIsNotLinkedFailsAtOnce(t *testing.T) {
 	}
 }
 
-func TestAsking(t *testing.T) {
+func TestRequestsAndNotifications(t *testing.T) {
 	t.Parallel()
-	one, two, to := pair(t, nil)
+	one, two, to := startPair(t, nil)
 	for i := range 3000 {
-		if _, _, _, err := two.keys.Subscribe(two.keys.own, fmt.Sprintf("k%04d", i), 1); err != nil {
+		if _, _, _, err := two.keys.Subscribe(two.keys.ownSink, fmt.Sprintf("k%04d", i), 1); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -212,17 +212,17 @@ func TestAsking(t *testing.T) {
 	if _, err := to.Stats(ended); !errors.Is(err, context.Canceled) {
 		t.Errorf("Stats with an ended context = %v", err)
 	}
-	to.Look("a", "b")
-	to.Revoked("k", nil)
-	to.Revoked("k", []uint64{7, 8})
+	to.NotifyStored("a", "b")
+	to.NotifyRevoked("k", nil)
+	to.NotifyRevoked("k", []uint64{7, 8})
 	if _, err := to.Stats(t.Context()); err != nil {
 		t.Error(err)
 	}
 	two.keys.mu.Lock()
-	if fmt.Sprint(two.keys.looked, two.keys.revoked) != "[a b] [k[] k[7 8]]" {
-		t.Errorf("looked, revoked = %v %v", two.keys.looked, two.keys.revoked)
+	if fmt.Sprint(two.keys.readStored, two.keys.revoked) != "[a b] [k[] k[7 8]]" {
+		t.Errorf("looked, revoked = %v %v", two.keys.readStored, two.keys.revoked)
 	}
 	two.keys.mu.Unlock()
 	two.links.Leave()
-	one.handler.event(t, "left n2")
+	one.handler.waitEvent(t, "left n2")
 }

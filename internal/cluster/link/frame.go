@@ -9,40 +9,40 @@ import (
 const crlf = "\r\n"
 
 const (
-	command = '*' // first byte of frames from the dialling end
-	push    = '>' // first byte of frames from the accepting end
+	commandFrame = '*' // first byte of frames from the dialling end
+	pushFrame    = '>' // first byte of frames from the accepting end
 
-	maxElements = 4096     // maximum number of elements in a frame
-	minPayload  = 1 << 20  // payload size that is allowed even if max_message_bytes is lower
-	slackBytes  = 64 << 10 // bytes allowed in a frame in addition to the payload
-	handBytes   = 8 << 10  // maximum size of a frame during the handshake
+	maxElements       = 4096     // maximum number of elements in a frame
+	minPayload        = 1 << 20  // payload size that is allowed even if max_message_bytes is lower
+	frameSlackBytes   = 64 << 10 // bytes allowed in a frame in addition to the payload
+	maxHandshakeBytes = 8 << 10  // maximum size of a frame during the handshake
 
 	maxBatch   = 1024 // longer lists are split into several frames
 	frameBytes = 64   // approximate size of a frame without its variable elements
 	bulkBytes  = 16   // maximum size of a bulk string without its data
 )
 
-// limits returns the frame limits for the given maximum payload size.
-func limits(payload int) resp.Limits {
-	most := max(payload, minPayload) + slackBytes
-	return resp.Limits{MaxArgs: maxElements, MaxArgBytes: most, MaxBytes: most}
+// frameLimits returns the frame limits for the given maximum payload size.
+func frameLimits(payload int) resp.Limits {
+	limit := max(payload, minPayload) + frameSlackBytes
+	return resp.Limits{MaxArgs: maxElements, MaxArgBytes: limit, MaxBytes: limit}
 }
 
-// handLimits returns the frame limits during the handshake.
-func handLimits() resp.Limits {
-	return resp.Limits{MaxArgs: 16, MaxArgBytes: handBytes, MaxBytes: handBytes}
+// handshakeLimits returns the frame limits during the handshake.
+func handshakeLimits() resp.Limits {
+	return resp.Limits{MaxArgs: 16, MaxArgBytes: maxHandshakeBytes, MaxBytes: maxHandshakeBytes}
 }
 
-// appendHead appends the header of a frame with n elements.
-func appendHead(dst []byte, kind byte, n int) []byte {
-	if kind == push {
+// appendHeader appends the header of a frame with n elements.
+func appendHeader(dst []byte, kind byte, n int) []byte {
+	if kind == pushFrame {
 		return resp.AppendPush(dst, n)
 	}
 	return resp.AppendArray(dst, n)
 }
 
-// appendBulkHead appends the header of a bulk string of the given length.
-func appendBulkHead(dst []byte, bytes int) []byte {
+// appendBulkHeader appends the header of a bulk string of the given length.
+func appendBulkHeader(dst []byte, bytes int) []byte {
 	dst = append(dst, '$')
 	dst = strconv.AppendInt(dst, int64(bytes), 10)
 	return append(dst, crlf...)
@@ -57,8 +57,8 @@ func appendInt(dst []byte, v int64) []byte {
 	return resp.AppendBulk(dst, strconv.AppendInt(digits[:0], v, 10))
 }
 
-// number parses a decimal number as appendInt writes it. Leading zeros are allowed.
-func number(b []byte) (v int64, ok bool) {
+// parseNumber parses a decimal number as appendInt writes it. Leading zeros are allowed.
+func parseNumber(b []byte) (v int64, ok bool) {
 	if len(b) == 0 || len(b) > 18 {
 		v, err := strconv.ParseInt(string(b), 10, 64)
 		return v, err == nil
@@ -79,11 +79,11 @@ func number(b []byte) (v int64, ok bool) {
 	return v, len(digits) > 0
 }
 
-// numbers parses the leading words as decimal numbers, one for each pointer in values. It reports
-// whether all of these words were valid numbers.
-func numbers(words [][]byte, values ...*int64) bool {
+// parseNumbers parses the leading words as decimal numbers, one for each pointer in values. It
+// reports whether all of these words were valid numbers.
+func parseNumbers(words [][]byte, values ...*int64) bool {
 	for i, v := range values {
-		n, ok := number(words[i])
+		n, ok := parseNumber(words[i])
 		if !ok {
 			return false
 		}

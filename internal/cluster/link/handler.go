@@ -22,15 +22,15 @@ type Handler interface {
 	// three intervals, the link is down. While the peer stays unreachable, Missed is still called
 	// once per interval with a growing n, so the handler need not check Link.Up.
 	Missed(name string, n int)
-	// Greeted is called when the peer's Hello has changed.
-	Greeted(name string, h Hello)
+	// HelloChanged is called when the peer's Hello has changed.
+	HelloChanged(name string, h Hello)
 	// Left is called when the peer is leaving. It owns no keys from now on.
 	Left(name string)
 
 	// Followed is called when the peer confirms Link.Follow. The argument "released" is the last
 	// message ID that the peer had emitted for key. The peer will send all messages with a higher
 	// ID.
-	Followed(name, key string, released int64)
+	Followed(name, key string, lastEmitted int64)
 	// Refused is called when the peer rejects Link.Follow. If the peer's error wrapped an error of
 	// package message or channel, err wraps it too.
 	Refused(name, key string, err error)
@@ -81,7 +81,7 @@ type Keys interface {
 	//
 	// Each call must be undone by one call of UnfollowFor. The subscription does not count as a
 	// subscriber; use Weigh to set the number of subscribers on the other nodes.
-	FollowFor(ctx context.Context, sink channel.SinkID, key string, mid int64, spare uint32) (c *channel.Channel, ref uint32, released int64, err error)
+	FollowFor(ctx context.Context, sink channel.SinkID, key string, id int64, spare uint32) (c *channel.Channel, ref uint32, lastEmitted int64, err error)
 	// UnfollowFor undoes one call of FollowFor.
 	UnfollowFor(sink channel.SinkID, c *channel.Channel)
 	// SubscribePattern and UnsubscribePattern behave as in channel.Hub. They are called once for
@@ -95,8 +95,8 @@ type Keys interface {
 	// Kick closes this node's own connections that subscribe to key, and returns their number. See
 	// channel.Hub.Kick.
 	Kick(ctx context.Context, key string, tags ...uint64) (int, error)
-	// Look starts to read the messages that another node has stored for keys. It does not block.
-	Look(keys []string)
+	// ReadStored starts to read the messages that another node has stored for keys. It does not block.
+	ReadStored(keys []string)
 	// Revoked is called when tokens of key were deleted: the tokens with the given tags, or all
 	// tokens if tags is empty. It does not block.
 	Revoked(key string, tags []uint64)
@@ -105,8 +105,8 @@ type Keys interface {
 	// OwnSubscribed returns up to limit keys that match pattern and that this node's own
 	// connections subscribe to. A limit of 0 means no limit.
 	OwnSubscribed(pattern string, limit int) []string
-	// Reach returns an error if this node cannot reach the process that h describes.
-	Reach(ctx context.Context, h Hello) error
+	// CheckReachable returns an error if this node cannot reach the process that h describes.
+	CheckReachable(ctx context.Context, h Hello) error
 	// FeedClient delivers commands to the local client with the given session, and reports whether
 	// that client exists.
 	FeedClient(ctx context.Context, session, commands []byte) bool

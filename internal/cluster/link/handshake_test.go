@@ -43,20 +43,20 @@ func TestWrongSecretsAreRefused(t *testing.T) {
 	if two.links.Stats.Refused[link.BadSecret].Load() == 0 || one.links.Stats.Refused[link.BadSecret].Load() == 0 {
 		t.Error("a wrong secret was not counted at both ends")
 	}
-	one.handler.event(t, "missed n2 1") // a refusing node counts as unreachable
+	one.handler.waitEvent(t, "missed n2 1") // a refusing node counts as unreachable
 }
 
 // Repeated refusals are logged once. A node with a wrong secret retries every second, and any
 // program that reaches the listener may retry at any rate.
-func TestWhoIsRefusedAgainAndAgainIsLoggedOnce(t *testing.T) {
+func TestRepeatedRefusalIsLoggedOnce(t *testing.T) {
 	t.Parallel()
 	var lines atomic.Int64
 	n := start(t, "n1", func(cfg *link.Config) { cfg.Log = slog.New(slog.NewTextHandler(counter{&lines}, nil)) })
 	for range 5 {
 		s := dial(t, n)
-		s.say(link.Command, "1", "n2", nonce)
-		s.say("PROVE", strings.Repeat("x", 32), "{}")
-		s.all(t)
+		s.send(link.Command, "1", "n2", nonce)
+		s.send("PROVE", strings.Repeat("x", 32), "{}")
+		s.readAll(t)
 	}
 	waitFor(t, "a line of the log", func() bool { return lines.Load() > 0 })
 	if logged, counted := lines.Load(), n.links.Stats.Refused[link.BadSecret].Load(); logged != 1 || counted != 5 {
@@ -64,15 +64,16 @@ func TestWhoIsRefusedAgainAndAgainIsLoggedOnce(t *testing.T) {
 	}
 }
 
-// A node without cluster.registry answers like Redis, with an error that contains the random nonce.
-func TestANodeWithoutARegistryIsNamedAsSuch(t *testing.T) {
+// A node without cluster.registryView answers like Redis, with an error that contains the random
+// nonce.
+func TestErrorNamesMissingRegistryOfPeer(t *testing.T) {
 	t.Parallel()
 	n := start(t, "n1", func(cfg *link.Config) {
 		cfg.Dial = func(context.Context, string) (net.Conn, error) {
 			ours, theirs := net.Pipe()
 			go func() {
-				s := &stranger{Conn: theirs}
-				fmt.Fprintf(s, "-ERR unknown command '%s', with args beginning with: '1' 'n1' %q\r\n", link.Command, s.command(t)[3])
+				s := &rawPeer{Conn: theirs}
+				fmt.Fprintf(s, "-ERR unknown command '%s', with args beginning with: '1' 'n1' %q\r\n", link.Command, s.readCommand(t)[3])
 				io.Copy(io.Discard, theirs)
 			}()
 			return ours, nil
@@ -91,14 +92,14 @@ func (c counter) Write(b []byte) (int, error) {
 	return len(b), nil
 }
 
-// stranger is a raw connection on which the test speaks the link protocol itself.
-type stranger struct {
+// rawPeer is a raw connection on which the test speaks the link protocol itself.
+type rawPeer struct {
 	net.Conn
 	buf  []byte
 	used int
 }
 
-func dial(t testing.TB, n *node) *stranger {
+func dial(t testing.TB, n *node) *rawPeer {
 	t.Helper()
 	conn, err := net.Dial("tcp", n.addr)
 	if err != nil {
@@ -106,30 +107,30 @@ func dial(t testing.TB, n *node) *stranger {
 	}
 	t.Cleanup(func() { conn.Close() })
 	conn.SetDeadline(time.Now().Add(testTimeout))
-	return &stranger{Conn: conn}
+	return &rawPeer{Conn: conn}
 }
 
-// linkedToStranger starts a node with a link to a simulated peer n2, which announces no features,
+// linkToRawPeer starts a node with a link to a simulated peer n2, which announces no features,
 // like the released version.
-func linkedToStranger(t *testing.T) (*node, *stranger) {
+func linkToRawPeer(t *testing.T) (*node, *rawPeer) {
 	t.Helper()
-	accepted := make(chan *stranger, 100)
+	accepted := make(chan *rawPeer, 100)
 	one := start(t, "n1", func(cfg *link.Config) {
 		cfg.Dial = func(context.Context, string) (net.Conn, error) {
 			ours, theirs := net.Pipe()
-			accepted <- &stranger{Conn: theirs}
+			accepted <- &rawPeer{Conn: theirs}
 			return ours, nil
 		}
 	})
 	one.links.SetPeers([]link.Peer{{Name: "n2", Addrs: []string{"somewhere:1"}}})
 	s := <-accepted
 	s.SetDeadline(time.Now().Add(testTimeout))
-	s.accept(t)
-	one.handler.event(t, "up n2 n2")
+	s.acceptHandshake(t)
+	one.handler.waitEvent(t, "up n2 n2")
 	return one, s
 }
 
-func (s *stranger) say(words ...string) {
+func (s *rawPeer) send(words ...string) {
 	b := resp.AppendArray(nil, len(words))
 	for _, w := range words {
 		b = resp.AppendBulk(b, w)
@@ -137,8 +138,8 @@ func (s *stranger) say(words ...string) {
 	s.Write(b)
 }
 
-// all reads until the connection is closed, and returns the data.
-func (s *stranger) all(t testing.TB) string {
+// readAll reads until the connection is closed, and returns the data.
+func (s *rawPeer) readAll(t testing.TB) string {
 	t.Helper()
 	b, err := io.ReadAll(s)
 	if err != nil && !strings.Contains(err.Error(), "reset") {
@@ -147,8 +148,8 @@ func (s *stranger) all(t testing.TB) string {
 	return string(b)
 }
 
-// frame returns the next frame that the accepting end sends.
-func (s *stranger) frame(t testing.TB) []string {
+// readFrame returns the next frame that the accepting end sends.
+func (s *rawPeer) readFrame(t testing.TB) []string {
 	t.Helper()
 	for {
 		args, n, err := resp.ParsePush(nil, s.buf[s.used:], resp.Limits{MaxArgs: 100, MaxArgBytes: 1 << 20, MaxBytes: 1 << 20})
@@ -172,7 +173,7 @@ func (s *stranger) frame(t testing.TB) []string {
 	}
 }
 
-func TestHandshakesThatAreRefused(t *testing.T) {
+func TestInvalidHandshakesAreRefused(t *testing.T) {
 	t.Parallel()
 	n := start(t, "n1", nil)
 	tests := []struct {
@@ -194,30 +195,30 @@ func TestHandshakesThatAreRefused(t *testing.T) {
 		t.Run(tt.name, func(t *testing.T) {
 			t.Parallel()
 			s := dial(t, n)
-			s.say(tt.first...)
+			s.send(tt.first...)
 			if tt.second != nil {
-				if f := s.frame(t); f[0] != "challenge" || f[1] != "n1" || len(f[2]) != 32 {
+				if f := s.readFrame(t); f[0] != "challenge" || f[1] != "n1" || len(f[2]) != 32 {
 					t.Fatalf("challenge = %q", f)
 				}
-				s.say(tt.second...)
+				s.send(tt.second...)
 			}
-			if got := s.all(t); got != tt.want {
+			if got := s.readAll(t); got != tt.want {
 				t.Errorf("%q was answered %q, want %q", tt.first, got, tt.want)
 			}
 		})
 	}
 }
 
-func TestHandshakeHasADeadline(t *testing.T) {
+func TestHandshakeTimesOut(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		s := &stranger{Conn: startWithoutListener(t, "n1", nil).pipe()}
+		s := &rawPeer{Conn: startWithoutListener(t, "n1", nil).pipe()}
 		defer s.Close()
-		began := time.Now()
-		s.say(link.Command, "1", "n2", strings.Repeat("n", 32))
-		s.frame(t)
-		s.all(t)
-		if d := time.Since(began); d < 4*time.Second || d > 8*time.Second {
+		started := time.Now()
+		s.send(link.Command, "1", "n2", strings.Repeat("n", 32))
+		s.readFrame(t)
+		s.readAll(t)
+		if d := time.Since(started); d < 4*time.Second || d > 8*time.Second {
 			t.Errorf("closed after %v, want 5 s", d)
 		}
 	})
@@ -225,7 +226,7 @@ func TestHandshakeHasADeadline(t *testing.T) {
 
 func TestLinksOverTLS(t *testing.T) {
 	t.Parallel()
-	cert, pool := certificate(t)
+	cert, pool := newCertificate(t)
 	two := start(t, "n2", nil)
 	listener, err := tls.Listen("tcp", "127.0.0.1:0", &tls.Config{Certificates: []tls.Certificate{cert}})
 	if err != nil {
@@ -237,13 +238,13 @@ func TestLinksOverTLS(t *testing.T) {
 	strict := start(t, "n3", func(cfg *link.Config) { cfg.TLS = &tls.Config{} })
 	strict.links.SetPeers([]link.Peer{{Name: "n2", Addrs: []string{listener.Addr().String()}}})
 	one.links.SetPeers([]link.Peer{{Name: "n2", Addrs: []string{listener.Addr().String()}}})
-	one.handler.event(t, "up n2 n2")
+	one.handler.waitEvent(t, "up n2 n2")
 	// A read times out after a quarter of the heartbeat interval. The TLS connection must survive
 	// that timeout.
 	time.Sleep(300 * time.Millisecond)
 	to := one.links.To("n2")
 	to.Follow("k", 0)
-	one.handler.event(t, "followed k")
+	one.handler.waitEvent(t, "followed k")
 	for i := range 200 {
 		if r := publish(t, to, message.Push{Key: "k", Payload: make([]byte, i*1000)}); r[0].Err != nil {
 			t.Fatal(r[0].Err)
@@ -253,8 +254,8 @@ func TestLinksOverTLS(t *testing.T) {
 	waitFor(t, "a certificate of nobody's is refused", func() bool { return strings.Contains(strict.links.To("n2").Err().Error(), "certificate") })
 }
 
-// certificate returns a certificate for 127.0.0.1 and a pool that trusts it.
-func certificate(t *testing.T) (tls.Certificate, *x509.CertPool) {
+// newCertificate returns a certificate for 127.0.0.1 and a pool that trusts it.
+func newCertificate(t *testing.T) (tls.Certificate, *x509.CertPool) {
 	t.Helper()
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	if err != nil {
@@ -277,7 +278,7 @@ func certificate(t *testing.T) (tls.Certificate, *x509.CertPool) {
 	return tls.Certificate{Certificate: [][]byte{der}, PrivateKey: key}, pool
 }
 
-func TestGreetings(t *testing.T) {
+func TestHelloIsExchangedAndUpdated(t *testing.T) {
 	t.Parallel()
 	var joined atomic.Bool
 	one := start(t, "n1", nil)
@@ -290,7 +291,7 @@ func TestGreetings(t *testing.T) {
 		}
 	})
 	one.links.SetPeers([]link.Peer{{Name: "n2", Addrs: []string{two.addr}}})
-	one.handler.event(t, "up n2 n2")
+	one.handler.waitEvent(t, "up n2 n2")
 	h, ok := one.links.To("n2").Hello()
 	h.Features = nil
 	if want := (link.Hello{Name: "n2", Instance: "n2-1", Weight: 3, TCP: []string{"h:1"}}); fmt.Sprint(h, ok) != fmt.Sprint(want, true) {
@@ -298,7 +299,7 @@ func TestGreetings(t *testing.T) {
 	}
 	joined.Store(true)
 	two.links.Announce()
-	one.handler.event(t, "greeted n2 true")
+	one.handler.waitEvent(t, "greeted n2 true")
 	one.links.Announce() // no node has dialled n1, so no handler is called
 	if _, err := one.links.To("n2").Stats(t.Context()); err != nil {
 		t.Error(err)
@@ -311,7 +312,7 @@ func TestLimitsMayDiffer(t *testing.T) {
 	one := start(t, "n1", func(cfg *link.Config) { cfg.MaxMessageBytes = 4 << 20 })
 	two := start(t, "n2", nil)
 	one.links.SetPeers([]link.Peer{{Name: "n2", Addrs: []string{two.addr}}})
-	one.handler.event(t, "up n2 n2")
+	one.handler.waitEvent(t, "up n2 n2")
 	to := one.links.To("n2")
 	if r := publish(t, to, message.Push{Key: "k", Payload: make([]byte, 3<<20)}); r[0].Err == nil || !to.Up() {
 		t.Errorf("above the peer's limit: %v", r[0].Err)
@@ -319,7 +320,7 @@ func TestLimitsMayDiffer(t *testing.T) {
 	one.links.SetMaxMessageBytes(8 << 20)
 	publish(t, to, message.Push{Key: "k", Payload: make([]byte, 7<<20)})
 	two.links.SetMaxMessageBytes(16 << 20)
-	one.handler.event(t, "greeted n2 false")
+	one.handler.waitEvent(t, "greeted n2 false")
 	publish(t, to, message.Push{Key: "k", Payload: make([]byte, 15<<20)})
 	if !to.Up() {
 		t.Error("the link broke")

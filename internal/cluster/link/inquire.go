@@ -9,18 +9,18 @@ import (
 // interpret the topic, the query or the answer. Inquire fails immediately if the peer does not
 // support the feature.
 func (l *Link) Inquire(ctx context.Context, topic, query string) ([]string, error) {
-	if h, _ := l.Hello(); !h.knows(canInform) {
+	if h, _ := l.Hello(); !h.supports(featureInform) {
 		return nil, fmt.Errorf("node %s cannot be reached, or its version does not answer operators of other nodes", l.name)
 	}
-	return l.ask(ctx, "INQUIRE", topic, query)
+	return l.request(ctx, "INQUIRE", topic, query)
 }
 
 // maxAnswerBytes limits the part of an answer that is sent in one frame. It is well below the frame
 // limit of 1 MiB.
 const maxAnswerBytes = 256 << 10
 
-// fitting returns how many of values fit into one answer frame. The first value always fits.
-func fitting(values []string) (n int) {
+// countFitting returns how many of values fit into one answer frame. The first value always fits.
+func countFitting(values []string) (n int) {
 	for bytes := 0; n < min(len(values), maxBatch); n++ {
 		if bytes += len(values[n]); bytes > maxAnswerBytes && n > 0 {
 			break

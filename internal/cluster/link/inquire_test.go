@@ -6,7 +6,7 @@ import (
 	"testing"
 )
 
-func (k *local) Inquire(_ context.Context, topic, query string) ([]string, error) {
+func (k *fakeKeys) Inquire(_ context.Context, topic, query string) ([]string, error) {
 	all := make([]string, 1000)
 	for i := range all {
 		all[i] = topic + strings.Repeat(query, 5000)
@@ -17,7 +17,7 @@ func (k *local) Inquire(_ context.Context, topic, query string) ([]string, error
 // An answer may be larger than a frame.
 func TestInquire(t *testing.T) {
 	t.Parallel()
-	_, _, to := pair(t, nil)
+	_, _, to := startPair(t, nil)
 	found, err := to.Inquire(t.Context(), "connections", "x")
 	if err != nil || len(found) != 1000 || found[999] != "connections"+strings.Repeat("x", 5000) {
 		t.Errorf("Inquire = %d texts, %v, want 1000", len(found), err)
@@ -26,16 +26,16 @@ func TestInquire(t *testing.T) {
 
 // INQUIRE is not sent to a node that does not announce the feature, because that node would close
 // the link.
-func TestInquireAtTheReleasedVersion(t *testing.T) {
+func TestInquireRequiresFeature(t *testing.T) {
 	t.Parallel()
-	one, s := linkedToStranger(t)
+	one, s := linkToRawPeer(t)
 	to := one.links.To("n2")
 	if found, err := to.Inquire(t.Context(), "connections", "x"); found != nil || err == nil {
 		t.Errorf("Inquire = %v, %v, want an error", found, err)
 	}
-	to.Look("k")
+	to.NotifyStored("k")
 	for {
-		if c := s.command(t); len(c) != 1 || c[0] != "BEAT" {
+		if c := s.readCommand(t); len(c) != 1 || c[0] != "BEAT" {
 			if c[0] != "LOOK" {
 				t.Errorf("the peer is told %q, want LOOK and nothing before it", c)
 			}

@@ -2,67 +2,67 @@ package link
 
 import "sync"
 
-// jobs is a FIFO queue of the numbers of those groups that have operations waiting for a worker. A
-// group is the set of links that follow one key or pattern.
+// jobQueue is a FIFO queue of the numbers of those groups that have operations waiting for a
+// worker. A group is the set of links that follow one key or pattern.
 //
 // Adding a job never blocks. To bound the queue, the goroutine that reads a link calls admit after
 // it adds a job, and so stops reading while the queue holds more than maxJobs. Other goroutines add
 // a job only when they remove a link from a group, so the number of existing follows bounds their
 // jobs.
-type jobs struct {
-	mu     sync.Mutex
-	filled sync.Cond
-	room   sync.Cond
-	queue  []uint32
-	closed bool
+type jobQueue struct {
+	mu       sync.Mutex
+	notEmpty sync.Cond
+	notFull  sync.Cond
+	queue    []uint32
+	closed   bool
 }
 
 const maxJobs = 1 << 16
 
-func (j *jobs) init() { j.filled.L, j.room.L = &j.mu, &j.mu }
+func (j *jobQueue) init() { j.notEmpty.L, j.notFull.L = &j.mu, &j.mu }
 
-func (j *jobs) put(ref uint32) {
+func (j *jobQueue) put(ref uint32) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	j.queue = append(j.queue, ref)
-	j.filled.Signal()
+	j.notEmpty.Signal()
 }
 
-// admit blocks while the queue holds more than maxJobs.
-func (j *jobs) admit() {
+// waitForSpace blocks while the queue holds more than maxJobs.
+func (j *jobQueue) waitForSpace() {
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	for len(j.queue) > maxJobs && !j.closed {
-		j.room.Wait()
+		j.notFull.Wait()
 	}
 }
 
 // take waits for a job and returns its group number. It returns 0 when the queue is closed and
 // empty.
-func (j *jobs) take() uint32 {
+func (j *jobQueue) take() uint32 {
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	for len(j.queue) == 0 {
 		if j.closed {
 			return 0
 		}
-		j.filled.Wait()
+		j.notEmpty.Wait()
 	}
 	ref := j.queue[0]
 	if j.queue = j.queue[1:]; len(j.queue) == 0 {
 		j.queue = nil
 	}
 	if len(j.queue) == maxJobs {
-		j.room.Broadcast()
+		j.notFull.Broadcast()
 	}
 	return ref
 }
 
 // close makes take return 0 once the queue is empty.
-func (j *jobs) close() {
+func (j *jobQueue) close() {
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	j.closed = true
-	j.filled.Broadcast()
-	j.room.Broadcast()
+	j.notEmpty.Broadcast()
+	j.notFull.Broadcast()
 }

@@ -76,9 +76,9 @@ type Hello struct {
 	TCP      []string `json:"tcp,omitempty"`
 	WS       []string `json:"ws,omitempty"`
 	Joined   bool     `json:"joined"` // the node is ready to own keys and has not left
-	// KeptOut means that the sender is refused by nodes that own keys. It is not part of the JSON;
+	// Excluded means that the sender is refused by nodes that own keys. It is not part of the JSON;
 	// a peer learns it only from the error text when the sender refuses a link.
-	KeptOut bool `json:"-"`
+	Excluded bool `json:"-"`
 
 	// Auth is the auth setting. It is empty for a node of the previous version, which also omits
 	// the fields below.
@@ -96,9 +96,9 @@ type Hello struct {
 
 	// Features lists the supported extensions of the protocol. Links sets it.
 	Features []string `json:"features,omitempty"`
-	// Visit means that the sender only checks which process answers, and wants no link. Links sets
+	// Probe means that the sender only checks which process answers, and wants no link. Links sets
 	// it.
-	Visit bool `json:"visit,omitempty"`
+	Probe bool `json:"visit,omitempty"`
 }
 
 // NodeStats holds the statistics that a node sends to another node for its operators.
@@ -113,38 +113,38 @@ type NodeStats struct {
 type Links struct {
 	Stats Stats
 
-	cfg      Config // set by New, never changed
-	sink     *sink  // set by New, never changed
-	chunks   chunks
-	maxBytes atomic.Int64  // max_message_bytes, may be reloaded
-	linked   atomic.Bool   // at least one link has been up since the start
-	changed  chan struct{} // wakes Run to start new peers and accepted connections; capacity 1
-	refusals refusals
-	unlisted unlisted
-	secrets  secrets
+	cfg             Config // set by New, never changed
+	sink            *sink  // set by New, never changed
+	chunks          chunkPool
+	maxMessageBytes atomic.Int64  // max_message_bytes, may be reloaded
+	everLinked      atomic.Bool   // at least one link has been up since the start
+	changed         chan struct{} // wakes Run to start new peers and accepted connections; capacity 1
+	refusals        refusalLog
+	unlisted        unlistedNodes
+	secrets         secrets
 
-	mu       sync.Mutex
-	peers    map[string]*Link
-	leaving  map[string]*Link       // links to former peers that are still running
-	accepted map[*accepted]struct{} // accepted links with a completed handshake
-	coming   []handed               // accepted connections that Run has not started yet
-	shaking  fair.Crowd[net.Conn]   // accepted connections with a handshake in progress
-	ended    bool                   // Run is stopping and takes no more connections
+	mu         sync.Mutex
+	peers      map[string]*Link
+	leaving    map[string]*Link           // links to former peers that are still running
+	accepted   map[*acceptedConn]struct{} // accepted links with a completed handshake
+	pending    []pendingConn              // accepted connections that Run has not started yet
+	handshakes fair.Crowd[net.Conn]       // accepted connections with a handshake in progress
+	stopping   bool                       // Run is stopping and takes no more connections
 }
 
-// handed is a connection that was given to Accept.
-type handed struct {
+// pendingConn is a connection that was given to Accept.
+type pendingConn struct {
 	conn   net.Conn
 	unread []byte
-	seat   *fair.Place[net.Conn] // its entry in Links.shaking
+	entry  *fair.Place[net.Conn] // its entry in Links.handshakes
 }
 
 // New creates the links of a node and attaches them to cfg.Keys. They do nothing until Run is
 // called.
 func New(cfg Config) *Links {
 	cfg.setDefaults()
-	ls := &Links{cfg: cfg, changed: make(chan struct{}, 1), peers: map[string]*Link{}, leaving: map[string]*Link{}, accepted: map[*accepted]struct{}{}}
-	ls.maxBytes.Store(int64(cfg.MaxMessageBytes))
+	ls := &Links{cfg: cfg, changed: make(chan struct{}, 1), peers: map[string]*Link{}, leaving: map[string]*Link{}, accepted: map[*acceptedConn]struct{}{}}
+	ls.maxMessageBytes.Store(int64(cfg.MaxMessageBytes))
 	ls.secrets.set(cfg.Secret, cfg.Old)
 	ls.refusals.logged = map[refusedPeer]time.Time{}
 	ls.unlisted.nodes = map[string]unlistedNode{}
@@ -176,20 +176,20 @@ func setDefault[T int | time.Duration](v *T, to T) {
 // all links, removes the follows of other nodes, and waits for its goroutines.
 func (ls *Links) Run(ctx context.Context) error {
 	var wg, pool sync.WaitGroup
-	pool.Go(func() { ls.sink.work(ctx) })
+	pool.Go(func() { ls.sink.runWorkers(ctx) })
 	for ctx.Err() == nil {
-		ls.begin(ctx, &wg)
+		ls.startPending(ctx, &wg)
 		select {
 		case <-ls.changed:
 		case <-ctx.Done():
 		}
 	}
 	ls.mu.Lock()
-	ls.ended = true
-	coming := ls.coming
-	ls.coming = nil
+	ls.stopping = true
+	pending := ls.pending
+	ls.pending = nil
 	ls.mu.Unlock()
-	for _, h := range coming {
+	for _, h := range pending {
 		h.conn.Close()
 	}
 	wg.Wait()
@@ -198,8 +198,8 @@ func (ls *Links) Run(ctx context.Context) error {
 	return nil
 }
 
-// begin starts goroutines for new peers and newly accepted connections.
-func (ls *Links) begin(ctx context.Context, wg *sync.WaitGroup) {
+// startPending starts goroutines for new peers and newly accepted connections.
+func (ls *Links) startPending(ctx context.Context, wg *sync.WaitGroup) {
 	ls.mu.Lock()
 	defer ls.mu.Unlock()
 	for _, l := range ls.peers {
@@ -208,14 +208,14 @@ func (ls *Links) begin(ctx context.Context, wg *sync.WaitGroup) {
 			wg.Go(func() { l.run(ctx) })
 		}
 	}
-	for _, h := range ls.coming {
-		wg.Go(func() { ls.serve(ctx, h) })
+	for _, h := range ls.pending {
+		wg.Go(func() { ls.serveAccepted(ctx, h) })
 	}
-	ls.coming = nil
+	ls.pending = nil
 }
 
-// look wakes Run, so that it calls begin.
-func (ls *Links) look() {
+// wake wakes Run, so that it calls begin.
+func (ls *Links) wake() {
 	select {
 	case ls.changed <- struct{}{}:
 	default:
@@ -229,9 +229,9 @@ func (ls *Links) look() {
 func (ls *Links) SetPeers(peers []Peer) {
 	ls.mu.Lock()
 	defer ls.mu.Unlock()
-	gone := maps.Clone(ls.peers)
+	removed := maps.Clone(ls.peers)
 	for _, p := range peers {
-		delete(gone, p.Name)
+		delete(removed, p.Name)
 		l := cmp.Or(ls.peers[p.Name], ls.leaving[p.Name])
 		if l == nil {
 			l = newLink(ls, p.Name)
@@ -240,19 +240,19 @@ func (ls *Links) SetPeers(peers []Peer) {
 		ls.peers[p.Name] = l
 		l.setAddrs(slices.Clone(p.Addrs))
 	}
-	for name, l := range gone {
+	for name, l := range removed {
 		delete(ls.peers, name)
 		if l.running {
 			ls.leaving[name] = l
 		}
 		l.remove()
 	}
-	ls.look()
+	ls.wake()
 }
 
-// leave marks the link to a former peer as stopped, and reports whether it did. It returns false if
-// the node has become a peer again.
-func (ls *Links) leave(l *Link) bool {
+// stopFormerPeer marks the link to a former peer as stopped, and reports whether it did. It returns
+// false if the node has become a peer again.
+func (ls *Links) stopFormerPeer(l *Link) bool {
 	ls.mu.Lock()
 	defer ls.mu.Unlock()
 	if ls.leaving[l.name] != l {
@@ -284,45 +284,45 @@ func (ls *Links) All() []*Link {
 // handshakes and closes the oldest of them.
 func (ls *Links) Accept(conn net.Conn, unread []byte) {
 	ls.mu.Lock()
-	taken := !ls.ended
-	if taken {
-		if ls.shaking.Len() == maxHandshakes {
-			stalled, _ := ls.shaking.GiveUp()
+	accepted := !ls.stopping
+	if accepted {
+		if ls.handshakes.Len() == maxHandshakes {
+			stalled, _ := ls.handshakes.GiveUp()
 			go stalled.Close() // closing a TLS connection may block
 		}
-		ls.coming = append(ls.coming, handed{conn, unread, ls.shaking.Add(fair.AddressOfConn(conn), conn)})
+		ls.pending = append(ls.pending, pendingConn{conn, unread, ls.handshakes.Add(fair.AddressOfConn(conn), conn)})
 	}
 	ls.mu.Unlock()
-	if !taken {
+	if !accepted {
 		ls.Stats.Refused[BadHandshake].Add(1)
 		conn.Close()
 		return
 	}
-	ls.look()
+	ls.wake()
 }
 
 // SetMaxMessageBytes changes Config.MaxMessageBytes while links are up. It must be called before
 // the node accepts messages of the new size.
 func (ls *Links) SetMaxMessageBytes(n int) {
-	ls.maxBytes.Store(int64(n))
+	ls.maxMessageBytes.Store(int64(n))
 	ls.Announce()
 }
 
-// Announce sends the current result of Config.Self to all linked nodes. See Handler.Greeted.
+// Announce sends the current result of Config.Self to all linked nodes. See Handler.HelloChanged.
 func (ls *Links) Announce() {
-	text := string(ls.self())
-	ls.eachAccepted(func(a *accepted) { a.queue.send(push, "hello", text) })
+	text := string(ls.encodeHello())
+	ls.eachAccepted(func(a *acceptedConn) { a.queue.send(pushFrame, "hello", text) })
 	for _, l := range ls.All() {
-		l.tell("HELLO", text)
+		l.send("HELLO", text)
 	}
 }
 
 // Leave notifies all nodes with a link to this node that it is leaving. See Handler.Left.
 func (ls *Links) Leave() {
-	ls.eachAccepted(func(a *accepted) { a.queue.send(push, "left") })
+	ls.eachAccepted(func(a *acceptedConn) { a.queue.send(pushFrame, "left") })
 }
 
-func (ls *Links) eachAccepted(f func(*accepted)) {
+func (ls *Links) eachAccepted(f func(*acceptedConn)) {
 	ls.mu.Lock()
 	defer ls.mu.Unlock()
 	for a := range ls.accepted {

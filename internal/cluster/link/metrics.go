@@ -19,33 +19,33 @@ type Stats struct {
 	Forwarded atomic.Int64 // pushes sent to peers
 	// pushes that failed because of the link, before or after they were sent
 	ForwardFailed atomic.Int64
-	Carried       atomic.Int64 // pushes received from peers
+	ForwardedIn   atomic.Int64 // pushes received from peers
 	Relayed       atomic.Int64 // messages queued for following nodes
 	Received      atomic.Int64 // messages received for followed keys and patterns
 	Dropped       atomic.Int64 // follows dropped because the link's queue was full
 }
 
-// Refusal is the reason why a handshake failed.
-type Refusal uint8
+// RefusalReason is the reason why a handshake failed.
+type RefusalReason uint8
 
 // Values of Refusal.
 const (
-	BadSecret Refusal = iota
+	BadSecret RefusalReason = iota
 	BadVersion
-	BadHandshake // malformed, timed out, or answered by the wrong node
-	Different    // the settings of the nodes differ; see ErrDiffers
+	BadHandshake   // malformed, timed out, or answered by the wrong node
+	SettingsDiffer // the settings of the nodes differ; see ErrDiffers
 	numRefusals
 )
 
-// Break is the reason why a link ended.
-type Break uint8
+// BreakReason is the reason why a link ended.
+type BreakReason uint8
 
 // Values of Break.
 const (
-	Closed    Break = iota // closed by either end or by the network
-	Silent                 // no input for three beats
-	Malformed              // an invalid frame arrived
-	Overfull               // the queue of commands exceeded its limit
+	Closed    BreakReason = iota // closed by either end or by the network
+	Silent                       // no input for three beats
+	Malformed                    // an invalid frame arrived
+	QueueFull                    // the queue of commands exceeded its limit
 	numBreaks
 )
 
@@ -63,7 +63,7 @@ func (s *Stats) Register(reg prometheus.Registerer) {
 	}
 	counter(reg, "gopush_forwarded_total", "Pushes forwarded to the nodes that own their keys.", nil, &s.Forwarded)
 	counter(reg, "gopush_forward_failures_total", "Forwarded pushes that the key's owner did not receive or did not answer.", nil, &s.ForwardFailed)
-	counter(reg, "gopush_carried_total", "Pushes that other nodes forwarded to this node.", nil, &s.Carried)
+	counter(reg, "gopush_carried_total", "Pushes that other nodes forwarded to this node.", nil, &s.ForwardedIn)
 	counter(reg, "gopush_relayed_total", "Messages that this node relayed to other nodes for their subscribers.", nil, &s.Relayed)
 	counter(reg, "gopush_relay_received_total", "Messages received from the owners of relayed keys.", nil, &s.Received)
 	counter(reg, "gopush_follows_dropped_total", "Times the relaying of a key to another node was interrupted because too much data was queued for the link to that node.", nil, &s.Dropped)

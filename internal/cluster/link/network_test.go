@@ -46,12 +46,12 @@ func (n *node) pipe() net.Conn {
 	return client
 }
 
-// memoryPair is like pair, for two nodes on a memoryNetwork.
-func memoryPair(t testing.TB, change func(*link.Config)) (one, two *node, to *link.Link) {
+// startMemoryPair is like pair, for two nodes on a memoryNetwork.
+func startMemoryPair(t testing.TB, change func(*link.Config)) (one, two *node, to *link.Link) {
 	t.Helper()
 	network := new(memoryNetwork)
 	one, two = network.start(t, "n1", change), network.start(t, "n2", change)
 	one.links.SetPeers([]link.Peer{{Name: "n2", Addrs: []string{two.addr}}})
-	one.handler.event(t, "up n2 n2")
+	one.handler.waitEvent(t, "up n2 n2")
 	return one, two, one.links.To("n2")
 }

@@ -20,27 +20,27 @@ const secret = "a secret of the cluster"
 // testTimeout is how long a test waits for an expected event.
 const testTimeout = time.Minute
 
-// local implements link.Keys with a hub, and records the calls.
-type local struct {
+// fakeKeys implements link.Keys with a hub, and records the calls.
+type fakeKeys struct {
 	*channel.Hub
 
-	mu      sync.Mutex
-	weights map[string]int
-	looked  []string
-	revoked []string
-	fed     []string               // commands of clients
-	before  func(key string) error // if not nil, called at the start of each follow
-	mute    bool                   // pushes are never answered
-	own     channel.SinkID         // sink of local subscribers, which discards messages
-	links   channel.SinkID         // sink of the links
+	mu           sync.Mutex
+	remoteCounts map[string]int
+	readStored   []string
+	revoked      []string
+	fed          []string               // commands of clients
+	beforeFollow func(key string) error // if not nil, called at the start of each follow
+	mute         bool                   // pushes are never answered
+	ownSink      channel.SinkID         // sink of local subscribers, which discards messages
+	linkSink     channel.SinkID         // sink of the links
 }
 
-func (k *local) Attach(s channel.Sink) channel.SinkID {
-	k.links = k.Hub.Attach(s)
-	return k.links
+func (k *fakeKeys) Attach(s channel.Sink) channel.SinkID {
+	k.linkSink = k.Hub.Attach(s)
+	return k.linkSink
 }
 
-func (k *local) Start(from channel.SinkID, pushes []message.Push, done func([]message.Receipt)) ([]message.Receipt, channel.SinkSet) {
+func (k *fakeKeys) Start(from channel.SinkID, pushes []message.Push, done func([]message.Receipt)) ([]message.Receipt, channel.SinkSet) {
 	k.mu.Lock()
 	mute := k.mute
 	k.mu.Unlock()
@@ -50,16 +50,16 @@ func (k *local) Start(from channel.SinkID, pushes []message.Push, done func([]me
 	return k.Hub.Start(from, pushes, done)
 }
 
-// silence sets whether pushes are left unanswered.
-func (k *local) silence(mute bool) {
+// setMute sets whether pushes are left unanswered.
+func (k *fakeKeys) setMute(mute bool) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	k.mute = mute
 }
 
-func (k *local) FollowFor(_ context.Context, sink channel.SinkID, key string, _ int64, spare uint32) (*channel.Channel, uint32, int64, error) {
+func (k *fakeKeys) FollowFor(_ context.Context, sink channel.SinkID, key string, _ int64, spare uint32) (*channel.Channel, uint32, int64, error) {
 	k.mu.Lock()
-	before := k.before
+	before := k.beforeFollow
 	k.mu.Unlock()
 	if before != nil {
 		if err := before(key); err != nil {
@@ -69,50 +69,50 @@ func (k *local) FollowFor(_ context.Context, sink channel.SinkID, key string, _ 
 	return k.Subscribe(sink, key, spare)
 }
 
-func (k *local) UnfollowFor(sink channel.SinkID, c *channel.Channel) { k.Unsubscribe(sink, c) }
+func (k *fakeKeys) UnfollowFor(sink channel.SinkID, c *channel.Channel) { k.Unsubscribe(sink, c) }
 
-func (k *local) Weigh(_ channel.SinkID, c *channel.Channel, n int) {
+func (k *fakeKeys) Weigh(_ channel.SinkID, c *channel.Channel, n int) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	k.weights[c.Key()] = n
+	k.remoteCounts[c.Key()] = n
 }
 
-func (k *local) weight(key string) int {
+func (k *fakeKeys) remoteCount(key string) int {
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	return k.weights[key]
+	return k.remoteCounts[key]
 }
 
-func (k *local) Kick(_ context.Context, key string, tags ...uint64) (int, error) {
+func (k *fakeKeys) Kick(_ context.Context, key string, tags ...uint64) (int, error) {
 	if key == "fails" {
 		return 0, fmt.Errorf("%w: kick", message.ErrUnknown)
 	}
 	return 100 + len(tags), nil
 }
 
-func (k *local) Look(keys []string) {
+func (k *fakeKeys) ReadStored(keys []string) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	k.looked = append(k.looked, keys...)
+	k.readStored = append(k.readStored, keys...)
 }
 
-func (k *local) Revoked(key string, tags []uint64) {
+func (k *fakeKeys) Revoked(key string, tags []uint64) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	k.revoked = append(k.revoked, fmt.Sprint(key, tags))
 }
 
-func (k *local) OwnSubscribers(key string) int { return k.Subscribers(key) }
+func (k *fakeKeys) OwnSubscribers(key string) int { return k.Subscribers(key) }
 
-func (k *local) OwnSubscribed(pattern string, limit int) []string {
+func (k *fakeKeys) OwnSubscribed(pattern string, limit int) []string {
 	return k.Subscribed(pattern, limit)
 }
 
-func (k *local) Reach(_ context.Context, h link.Hello) error {
+func (k *fakeKeys) CheckReachable(_ context.Context, h link.Hello) error {
 	return fmt.Errorf("no way to %s", h.Name)
 }
 
-func (k *local) FeedClient(ctx context.Context, session, commands []byte) bool {
+func (k *fakeKeys) FeedClient(ctx context.Context, session, commands []byte) bool {
 	if string(session) == "hangs" {
 		<-ctx.Done()
 		return false
@@ -123,107 +123,107 @@ func (k *local) FeedClient(ctx context.Context, session, commands []byte) bool {
 	return string(session) == "known"
 }
 
-func (k *local) Stats() link.NodeStats { return link.NodeStats{Connections: 3, Keys: 2} }
+func (k *fakeKeys) Stats() link.NodeStats { return link.NodeStats{Connections: 3, Keys: 2} }
 
 // handler implements link.Handler and records the calls.
 type handler struct {
-	mu     sync.Mutex
-	told   sync.Cond
-	events []string                      // all events except messages
-	got    map[string][]*message.Message // messages by key
-	count  int                           // number of messages of followed keys
-	by     map[string]int                // number of messages by pattern
-	since  int                           // messages since the last flush
-	on     func(event string)            // if not nil, called for each event
-	forget bool                          // only count messages and follows, without recording them
+	mu        sync.Mutex
+	changed   sync.Cond
+	events    []string                      // all events except messages
+	messages  map[string][]*message.Message // messages by key
+	count     int                           // number of messages of followed keys
+	byPattern map[string]int                // number of messages by pattern
+	unflushed int                           // messages since the last flush
+	onEvent   func(event string)            // if not nil, called for each event
+	countOnly bool                          // only count messages and follows, without recording them
 
 	answered int // number of confirmed follows
 	flushes  int
 }
 
 func newHandler() *handler {
-	h := &handler{got: map[string][]*message.Message{}, by: map[string]int{}}
-	h.told.L = &h.mu
+	h := &handler{messages: map[string][]*message.Message{}, byPattern: map[string]int{}}
+	h.changed.L = &h.mu
 	return h
 }
 
-func (h *handler) tell(format string, args ...any) {
+func (h *handler) record(format string, args ...any) {
 	event := fmt.Sprintf(format, args...)
 	h.mu.Lock()
-	if h.since > 0 {
+	if h.unflushed > 0 {
 		h.events = append(h.events, "not flushed before: "+event)
 	}
 	h.events = append(h.events, event)
-	on := h.on
-	h.told.Broadcast()
+	on := h.onEvent
+	h.changed.Broadcast()
 	h.mu.Unlock()
 	if on != nil {
 		on(event)
 	}
 }
 
-func (h *handler) Up(l *link.Link, hello link.Hello) { h.tell("up %s %s", l.Name(), hello.Name) }
-func (h *handler) Down(name string, err error)       { h.tell("down %s", name) }
-func (h *handler) Missed(name string, n int)         { h.tell("missed %s %d", name, n) }
-func (h *handler) Greeted(name string, hello link.Hello) {
-	h.tell("greeted %s %v", name, hello.Joined)
+func (h *handler) Up(l *link.Link, hello link.Hello) { h.record("up %s %s", l.Name(), hello.Name) }
+func (h *handler) Down(name string, err error)       { h.record("down %s", name) }
+func (h *handler) Missed(name string, n int)         { h.record("missed %s %d", name, n) }
+func (h *handler) HelloChanged(name string, hello link.Hello) {
+	h.record("greeted %s %v", name, hello.Joined)
 }
-func (h *handler) Left(name string) { h.tell("left %s", name) }
-func (h *handler) Followed(name, key string, released int64) {
+func (h *handler) Left(name string) { h.record("left %s", name) }
+func (h *handler) Followed(name, key string, lastEmitted int64) {
 	h.mu.Lock()
 	h.answered++
-	h.told.Broadcast()
-	forget := h.forget
+	h.changed.Broadcast()
+	forget := h.countOnly
 	h.mu.Unlock()
 	if !forget {
-		h.tell("followed %s", key)
+		h.record("followed %s", key)
 	}
 }
-func (h *handler) Refused(name, key string, err error) { h.tell("refused %s: %v", key, err) }
-func (h *handler) Dropped(name, key string)            { h.tell("dropped %s", key) }
+func (h *handler) Refused(name, key string, err error) { h.record("refused %s: %v", key, err) }
+func (h *handler) Dropped(name, key string)            { h.record("dropped %s", key) }
 
 func (h *handler) FollowedPattern(name, pattern string, err error) {
-	h.tell("pfollowed %s %v", pattern, err)
+	h.record("pfollowed %s %v", pattern, err)
 }
-func (h *handler) DroppedPattern(name, pattern string) { h.tell("pdropped %s", pattern) }
+func (h *handler) DroppedPattern(name, pattern string) { h.record("pdropped %s", pattern) }
 
 func (h *handler) Message(name string, m *message.Message) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	if !h.forget {
-		h.got[m.Key] = append(h.got[m.Key], m)
+	if !h.countOnly {
+		h.messages[m.Key] = append(h.messages[m.Key], m)
 	}
 	h.count++
-	h.since++
-	h.told.Broadcast()
+	h.unflushed++
+	h.changed.Broadcast()
 }
 
 func (h *handler) PatternMessage(name, pattern string, m *message.Message) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	h.by[pattern]++
-	h.since++
-	h.told.Broadcast()
+	h.byPattern[pattern]++
+	h.unflushed++
+	h.changed.Broadcast()
 }
 
 func (h *handler) Flush() {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	h.since = 0
+	h.unflushed = 0
 	h.flushes++
-	h.told.Broadcast()
+	h.changed.Broadcast()
 }
 
 // wait waits until ok returns true. ok is called with h.mu held.
 func (h *handler) wait(t testing.TB, what string, ok func() bool) {
 	t.Helper()
-	late := time.AfterFunc(testTimeout, func() {
+	timer := time.AfterFunc(testTimeout, func() {
 		h.mu.Lock()
 		defer h.mu.Unlock()
 		what = "" // signals the timeout
-		h.told.Broadcast()
+		h.changed.Broadcast()
 	})
-	defer late.Stop()
+	defer timer.Stop()
 	wanted := what
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -231,12 +231,12 @@ func (h *handler) wait(t testing.TB, what string, ok func() bool) {
 		if what == "" {
 			t.Fatalf("never came: %s; told: %q, %d messages", wanted, h.events, h.count)
 		}
-		h.told.Wait()
+		h.changed.Wait()
 	}
 }
 
-// event waits for an event, and then discards it and all earlier events.
-func (h *handler) event(t testing.TB, want string) {
+// waitEvent waits for an event, and then discards it and all earlier events.
+func (h *handler) waitEvent(t testing.TB, want string) {
 	t.Helper()
 	h.wait(t, want, func() bool {
 		i := slices.Index(h.events, want)
@@ -247,19 +247,19 @@ func (h *handler) event(t testing.TB, want string) {
 	})
 }
 
-// mids returns the IDs of the received messages of key.
-func (h *handler) mids(key string) (mids []int64) {
+// ids returns the IDs of the received messages of key.
+func (h *handler) ids(key string) (ids []int64) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	for _, m := range h.got[key] {
-		mids = append(mids, m.Mid)
+	for _, m := range h.messages[key] {
+		ids = append(ids, m.Mid)
 	}
-	return mids
+	return ids
 }
 
 // node is a node in a test.
 type node struct {
-	keys    *local
+	keys    *fakeKeys
 	links   *link.Links
 	handler *handler
 	addr    string
@@ -291,7 +291,7 @@ func startWithoutListener(t testing.TB, name string, change func(*link.Config)) 
 	if err != nil {
 		t.Fatal(err)
 	}
-	n := &node{keys: &local{Hub: hub, weights: map[string]int{}, own: hub.Attach(idleSink{})}, handler: newHandler()}
+	n := &node{keys: &fakeKeys{Hub: hub, remoteCounts: map[string]int{}, ownSink: hub.Attach(idleSink{})}, handler: newHandler()}
 	cfg := link.Config{
 		Keys: n.keys, Handler: n.handler, Secret: []byte(secret), StoreTimeout: testTimeout,
 		Self: func() link.Hello { return link.Hello{Name: name, Instance: name + "-1", Weight: 1} },
@@ -321,12 +321,12 @@ func (n *node) accept(listener net.Listener) {
 	}
 }
 
-// pair starts two nodes, and returns the first one's link to the second, which is up.
-func pair(t testing.TB, change func(*link.Config)) (one, two *node, to *link.Link) {
+// startPair starts two nodes, and returns the first one's link to the second, which is up.
+func startPair(t testing.TB, change func(*link.Config)) (one, two *node, to *link.Link) {
 	t.Helper()
 	one, two = start(t, "n1", change), start(t, "n2", change)
 	one.links.SetPeers([]link.Peer{{Name: "n1", Addrs: []string{one.addr}}, {Name: "n2", Addrs: []string{two.addr}}})
-	one.handler.event(t, "up n2 n2")
+	one.handler.waitEvent(t, "up n2 n2")
 	return one, two, one.links.To("n2")
 }
 

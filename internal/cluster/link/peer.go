@@ -15,9 +15,9 @@ import (
 )
 
 const (
-	firstPause = 50 * time.Millisecond // first delay before redialling; doubles each time
-	maxPause   = time.Second
-	dialTime   = 3 * time.Second // timeout for dialling one address
+	minRedialDelay = 50 * time.Millisecond // first delay before redialling; doubles each time
+	maxRedialDelay = time.Second
+	dialTimeout    = 3 * time.Second // timeout for dialling one address
 )
 
 // Link is the dialling end of the link to a peer, which sends requests. Its methods are safe for
@@ -25,15 +25,15 @@ const (
 // Follow, Count and Look are lost if the link is down or breaks before they are written. The caller
 // learns of this through Handler.Down, and must repeat them after Handler.Up.
 type Link struct {
-	name    string // set at creation, never changes
-	links   *Links // set at creation, never changes
-	running bool   // guarded by links.mu
-	left    bool   // the link went down after the peer had left; owned by Link.run
+	name     string // set at creation, never changes
+	links    *Links // set at creation, never changes
+	running  bool   // guarded by linkSink.mu
+	peerLeft bool   // the link went down after the peer had left; owned by Link.run
 
-	current atomic.Pointer[dialled] // nil: the link is down
-	changed chan struct{}           // signals that addrs or removed has changed; capacity 1
-	nudged  chan struct{}           // signals that the peer has dialled this node; capacity 1
-	feeds   chan struct{}           // an element for each FeedClient in progress
+	current atomic.Pointer[dialledConn] // nil: the link is down
+	changed chan struct{}               // signals that addrs or removed has changed; capacity 1
+	redial  chan struct{}               // signals that the peer has dialled this node; capacity 1
+	feeds   chan struct{}               // an element for each FeedClient in progress
 
 	mu      sync.Mutex
 	addrs   []string
@@ -43,8 +43,8 @@ type Link struct {
 }
 
 var (
-	errNever = errors.New("not linked yet")
-	errMoved = errors.New("its addresses have changed")
+	errNotLinkedYet = errors.New("not linked yet")
+	errAddrsChanged = errors.New("its addresses have changed")
 
 	// ErrRemoved means that a link is down because the node is no longer registered. The registry
 	// reported its departure before the node itself did.
@@ -52,7 +52,7 @@ var (
 )
 
 func newLink(ls *Links, name string) *Link {
-	return &Link{name: name, links: ls, changed: make(chan struct{}, 1), nudged: make(chan struct{}, 1), feeds: make(chan struct{}, maxFeeds), err: errNever}
+	return &Link{name: name, links: ls, changed: make(chan struct{}, 1), redial: make(chan struct{}, 1), feeds: make(chan struct{}, maxFeeds), err: errNotLinkedYet}
 }
 
 // Name returns the peer's name.
@@ -87,11 +87,11 @@ func (l *Link) setAddrs(addrs []string) {
 		return
 	}
 	if d := l.current.Load(); d != nil && !slices.Contains(addrs, d.addr) {
-		d.close(errMoved)
+		d.close(errAddrsChanged)
 	} else if d != nil {
-		d.stay()
+		d.cancelClose()
 	}
-	l.look()
+	l.wake()
 }
 
 func (l *Link) remove() {
@@ -99,21 +99,21 @@ func (l *Link) remove() {
 	l.removed = true
 	l.mu.Unlock()
 	if d := l.current.Load(); d != nil {
-		d.closeAnswered(ErrRemoved)
+		d.closeAfterReceipts(ErrRemoved)
 	}
-	l.look()
+	l.wake()
 }
 
-func (l *Link) look() {
+func (l *Link) wake() {
 	select {
 	case l.changed <- struct{}{}:
 	default:
 	}
 }
 
-// wanted returns the peer's addresses and reports whether the node is still a peer. It drains
+// currentAddrs returns the peer's addresses and reports whether the node is still a peer. It drains
 // l.changed, so that the channel signals only later changes.
-func (l *Link) wanted() ([]string, bool) {
+func (l *Link) currentAddrs() ([]string, bool) {
 	select {
 	case <-l.changed:
 	default:
@@ -138,40 +138,40 @@ func (l *Link) setErr(err error) (before error) {
 
 // run dials and serves the link repeatedly, until ctx ends or the peer is removed.
 func (l *Link) run(ctx context.Context) {
-	absence := absence{link: l, ticker: time.NewTicker(l.links.cfg.Beat)}
-	defer absence.ticker.Stop()
-	pause := firstPause
+	counter := missCounter{link: l, ticker: time.NewTicker(l.links.cfg.Beat)}
+	defer counter.ticker.Stop()
+	pause := minRedialDelay
 	for ctx.Err() == nil {
-		addrs, wanted := l.wanted()
-		if !wanted && l.links.leave(l) {
+		addrs, wanted := l.currentAddrs()
+		if !wanted && l.links.stopFormerPeer(l) {
 			return
 		}
-		d, h, err := l.reach(ctx, addrs, &absence)
+		d, h, err := l.connect(ctx, addrs, &counter)
 		if err == nil {
-			absence.misses = l.serve(ctx, d, h)
-			absence.ticker.Reset(l.links.cfg.Beat)
-			pause = firstPause
+			counter.misses = l.serve(ctx, d, h)
+			counter.ticker.Reset(l.links.cfg.Beat)
+			pause = minRedialDelay
 		} else {
-			l.failed(ctx, err)
+			l.recordDialError(ctx, err)
 		}
-		if absence.wait(ctx, jittered(pause)) {
-			pause = firstPause / 2
+		if counter.wait(ctx, jittered(pause)) {
+			pause = minRedialDelay / 2
 		}
-		pause = min(2*pause, maxPause)
+		pause = min(2*pause, maxRedialDelay)
 	}
 }
 
 // jittered returns a random duration between d/2 and 3d/2.
 func jittered(d time.Duration) time.Duration { return d/2 + rand.N(d) }
 
-// failed records why the peer could not be reached, and logs the error if it has changed. It uses a
-// lower log level if the peer has left.
-func (l *Link) failed(ctx context.Context, err error) {
+// recordDialError records why the peer could not be reached, and logs the error if it has changed.
+// It uses a lower log level if the peer has left.
+func (l *Link) recordDialError(ctx context.Context, err error) {
 	if ctx.Err() != nil {
 		return
 	}
 	level := slog.LevelWarn
-	if l.left && !errors.Is(err, errSecret) {
+	if l.peerLeft && !errors.Is(err, errSecret) {
 		level = slog.LevelInfo
 	}
 	l.links.Stats.DialFailed.Add(1)
@@ -180,8 +180,8 @@ func (l *Link) failed(ctx context.Context, err error) {
 	}
 }
 
-// absence counts the missed beats while a link is down.
-type absence struct {
+// missCounter counts the missed beats while a link is down.
+type missCounter struct {
 	link   *Link
 	ticker *time.Ticker
 	misses int
@@ -190,16 +190,16 @@ type absence struct {
 // wait waits for the duration d or until ctx ends, and counts missed heartbeats meanwhile. It
 // returns early, with true, if the peer was removed, its addresses have changed, or it has dialled
 // this node.
-func (a *absence) wait(ctx context.Context, d time.Duration) (changed bool) {
+func (a *missCounter) wait(ctx context.Context, d time.Duration) (changed bool) {
 	timer := time.NewTimer(d)
 	defer timer.Stop()
 	for {
 		select {
 		case <-a.ticker.C:
-			a.miss()
+			a.countMiss()
 		case <-a.link.changed:
 			return true
-		case <-a.link.nudged:
+		case <-a.link.redial:
 			return true
 		case <-ctx.Done():
 			return false
@@ -209,29 +209,29 @@ func (a *absence) wait(ctx context.Context, d time.Duration) (changed bool) {
 	}
 }
 
-func (a *absence) miss() {
+func (a *missCounter) countMiss() {
 	a.misses++
 	a.link.links.cfg.Handler.Missed(a.link.name, a.misses)
 }
 
-// reached is the result of an attempt to reach a peer.
-type reached struct {
-	dialled *dialled
-	hello   hello
+// dialResult is the result of an attempt to reach a peer.
+type dialResult struct {
+	dialled *dialledConn
+	hello   wireHello
 	err     error
 }
 
-// reach dials the peer's addresses in turn until a handshake succeeds. It counts missed beats
+// connect dials the peer's addresses in turn until a handshake succeeds. It counts missed beats
 // meanwhile.
-func (l *Link) reach(ctx context.Context, addrs []string, a *absence) (*dialled, hello, error) {
+func (l *Link) connect(ctx context.Context, addrs []string, a *missCounter) (*dialledConn, wireHello, error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	end := make(chan reached, 1)
+	end := make(chan dialResult, 1)
 	go func() { end <- l.dialAll(ctx, addrs) }() // the loop below always waits for this goroutine
 	for {
 		select {
 		case <-a.ticker.C:
-			a.miss()
+			a.countMiss()
 		case <-l.changed:
 			cancel()
 		case r := <-end:
@@ -240,53 +240,53 @@ func (l *Link) reach(ctx context.Context, addrs []string, a *absence) (*dialled,
 	}
 }
 
-func (l *Link) dialAll(ctx context.Context, addrs []string) reached {
+func (l *Link) dialAll(ctx context.Context, addrs []string) dialResult {
 	err := errors.New("no address is known")
 	for _, addr := range addrs {
-		var r reached
+		var r dialResult
 		if r = l.dial(ctx, addr); r.err == nil {
 			return r
 		}
 		err = fmt.Errorf("%s: %w", addr, r.err)
 	}
-	return reached{err: err}
+	return dialResult{err: err}
 }
 
 // dial establishes a link with the node at addr. If the node rejects the first secret, dial tries
 // the other one.
-func (l *Link) dial(ctx context.Context, addr string) (r reached) {
-	for _, secret := range l.links.secrets.toTry(l.name) {
+func (l *Link) dial(ctx context.Context, addr string) (r dialResult) {
+	for _, secret := range l.links.secrets.candidates(l.name) {
 		if r = l.dialWith(ctx, addr, secret); !errors.Is(r.err, errSecret) {
 			break
 		}
 	}
 	if r.err != nil && r.dialled != nil {
-		l.links.Stats.Refused[refusal(r.err)].Add(1)
+		l.links.Stats.Refused[refusalReason(r.err)].Add(1)
 	}
 	return r
 }
 
-func (l *Link) dialWith(ctx context.Context, addr string, secret []byte) reached {
-	limited, cancel := context.WithTimeout(ctx, dialTime)
+func (l *Link) dialWith(ctx context.Context, addr string, secret []byte) dialResult {
+	dialCtx, cancel := context.WithTimeout(ctx, dialTimeout)
 	defer cancel()
-	conn, err := l.links.dial(limited, addr)
+	conn, err := l.links.dial(dialCtx, addr)
 	if err != nil {
-		return reached{err: err}
+		return dialResult{err: err}
 	}
-	d := newDialled(l, conn, addr)
-	h, err := l.links.greet(ctx, &d.in, l.name, secret)
+	d := newDialledConn(l, conn, addr)
+	h, err := l.links.dialHandshake(ctx, &d.in, l.name, secret)
 	if err != nil {
 		conn.Close()
 	} else {
 		l.links.secrets.remember(l.name, secret)
 	}
-	return reached{d, h, ofCertificate(err)}
+	return dialResult{d, h, markCertificateError(err)}
 }
 
-// ofCertificate adds errUntrusted to err if err means that the peer rejected this node's
+// markCertificateError adds errUntrusted to err if err means that the peer rejected this node's
 // certificate or required one that was not sent. With TLS 1.3, that error arrives only after the
 // TLS handshake.
-func ofCertificate(err error) error {
+func markCertificateError(err error) error {
 	if op, ok := errors.AsType[*net.OpError](err); ok && op.Op == "remote error" {
 		return fmt.Errorf("%w: it does not accept this one's certificate (cluster.tls_cert): %w", errUntrusted, err)
 	}
@@ -306,49 +306,49 @@ func (ls *Links) dial(ctx context.Context, addr string) (net.Conn, error) {
 	if cfg.ServerName == "" {
 		cfg.ServerName, _, _ = net.SplitHostPort(addr)
 	}
-	secured := tls.Client(conn, cfg)
-	if err := secured.HandshakeContext(ctx); err != nil {
+	tlsConn := tls.Client(conn, cfg)
+	if err := tlsConn.HandshakeContext(ctx); err != nil {
 		conn.Close()
 		if _, untrusted := errors.AsType[*tls.CertificateVerificationError](err); untrusted {
 			return nil, fmt.Errorf("%w: %w", errUntrusted, err)
 		}
-		if refused := ofCertificate(err); errors.Is(refused, errUntrusted) {
+		if refused := markCertificateError(err); errors.Is(refused, errUntrusted) {
 			return nil, refused
 		}
 		return nil, fmt.Errorf("TLS (cluster.tls = true): %w", err)
 	}
-	return secured, nil
+	return tlsConn, nil
 }
 
 // serve runs the link until it breaks. It returns the number of consecutive heartbeats that the
 // peer had missed by then.
-func (l *Link) serve(ctx context.Context, d *dialled, h hello) (misses int) {
+func (l *Link) serve(ctx context.Context, d *dialledConn, h wireHello) (misses int) {
 	ls := l.links
 	d.setPeer(h)
 	l.current.Store(d)
-	ls.linked.Store(true)
-	if addrs, wanted := l.wanted(); !wanted || !slices.Contains(addrs, d.addr) {
+	ls.everLinked.Store(true)
+	if addrs, wanted := l.currentAddrs(); !wanted || !slices.Contains(addrs, d.addr) {
 		l.current.Store(nil)
 		d.conn.Close()
-		d.fail(errMoved)
+		d.failAll(errAddrsChanged)
 		return 0
 	}
 	ls.Stats.Dialled.Add(1)
 	l.setErr(nil)
-	d.renew() // the secrets may have changed since the handshake
-	if text, changed := ls.news(&d.in); changed {
-		l.tell("HELLO", text)
+	d.requestProof() // the secrets may have changed since the handshake
+	if text, changed := ls.helloIfChanged(&d.in); changed {
+		l.send("HELLO", text)
 	}
 	ls.cfg.Handler.Up(l, h.Hello)
 	err := d.run(ctx)
-	if l.left = d.left; l.left && !errors.Is(err, ErrStopped) {
+	if l.peerLeft = d.peerLeft; l.peerLeft && !errors.Is(err, ErrStopped) {
 		err = ErrLeft
 	}
 	l.setErr(err)
 	l.current.Store(nil)
-	d.fail(err)
+	d.failAll(err)
 	ls.Stats.Lost.Add(1)
 	ls.cfg.Handler.Down(l.name, err)
-	misses, _ = d.in.missed()
+	misses, _ = d.in.missedBeats()
 	return misses
 }

@@ -7,20 +7,20 @@ import (
 
 // addPush queues one push. The argument "more" is true if the next push belongs to the same call.
 // The caller must hold queue.mu.
-func (d *dialled) addPush(p *message.Push, more bool) {
-	n := optional(p, more)
-	b := d.queue.room(len(p.Key) + frameBytes)
+func (d *dialledConn) addPush(p *message.Push, more bool) {
+	n := countOptions(p, more)
+	b := d.queue.reserve(len(p.Key) + frameBytes)
 	b = resp.AppendArray(b, 3+n)
 	b = append(b, "$4\r\nPUSH\r\n"...)
-	d.queue.keep(resp.AppendBulk(b, p.Key))
+	d.queue.commit(resp.AppendBulk(b, p.Key))
 	d.queue.addBulk(p.Payload)
 	if n > 0 {
-		d.queue.keep(appendOptions(d.queue.room(9*(bulkBytes+20)+len(p.IdemKey)), p, more, n))
+		d.queue.commit(appendOptions(d.queue.reserve(9*(bulkBytes+20)+len(p.IdemKey)), p, more, n))
 	}
 }
 
-// optional returns how many words of a PUSH follow the payload.
-func optional(p *message.Push, more bool) int {
+// countOptions returns how many words of a PUSH follow the payload.
+func countOptions(p *message.Push, more bool) int {
 	switch {
 	case p.Trim.MinMid != 0:
 		return 9
@@ -47,11 +47,11 @@ func optional(p *message.Push, more bool) int {
 // appendOptions appends the first n optional arguments of PUSH: EXPIRE FORM GID MORE IDEM FIRST
 // LAST KEEP MINMID.
 func appendOptions(b []byte, p *message.Push, more bool, n int) []byte {
-	again := int64(0)
+	moreFlag := int64(0)
 	if more {
-		again = 1
+		moreFlag = 1
 	}
-	for i, v := range [...]int64{int64(p.Expire), int64(p.Form), int64(p.GID), again, 0, p.Mids.First, p.Mids.Last, int64(p.Trim.Keep), p.Trim.MinMid} {
+	for i, v := range [...]int64{int64(p.Expire), int64(p.Form), int64(p.GID), moreFlag, 0, p.Mids.First, p.Mids.Last, int64(p.Trim.Keep), p.Trim.MinMid} {
 		switch {
 		case i == n:
 			return b

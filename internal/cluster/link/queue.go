@@ -16,48 +16,48 @@ const (
 
 // chunk is a piece of queued data.
 type chunk struct {
-	bytes []byte
-	own   bool // a pooled buffer of chunkBytes, rather than a shared payload
+	bytes  []byte
+	pooled bool // a pooled buffer of chunkBytes, rather than a shared payload
 }
 
-// chunks is a pool of buffers of chunkBytes, shared by all queues.
-type chunks struct{ pool sync.Pool }
+// chunkPool is a pool of buffers of chunkBytes, shared by all queues.
+type chunkPool struct{ pool sync.Pool }
 
-func (c *chunks) get() []byte {
+func (c *chunkPool) get() []byte {
 	if b, ok := c.pool.Get().(*[chunkBytes]byte); ok {
 		return b[:0]
 	}
 	return make([]byte, 0, chunkBytes)
 }
 
-func (c *chunks) put(b []byte) { c.pool.Put((*[chunkBytes]byte)(b[:chunkBytes])) }
+func (c *chunkPool) put(b []byte) { c.pool.Put((*[chunkBytes]byte)(b[:chunkBytes])) }
 
 // queue holds the data to be written to a connection. A single writer takes everything that was
 // added during its previous write. The queue has no limit of its own; callers enforce theirs.
 type queue struct {
-	chunks *chunks       // chunks, wake and taking are set at creation and never change.
-	wake   chan struct{} // capacity 1
-	taking func()        // called with mu held before the writer takes data; may queue more data
+	chunks     *chunkPool    // chunks, wake and taking are set at creation and never change.
+	wake       chan struct{} // capacity 1
+	beforeTake func()        // called with mu held before the writer takes data; may queue more data
 
-	mu     sync.Mutex
-	tail   chunk   // being filled
-	full   []chunk // completed chunks, which precede tail
-	size   int     // bytes that wait or are being written
-	asleep bool    // the writer is waiting for a signal on the wake channel
-	ending bool    // the writer returns once the queue is empty
+	mu      sync.Mutex
+	tail    chunk   // being filled
+	full    []chunk // completed chunks, which precede tail
+	size    int     // bytes that wait or are being written
+	asleep  bool    // the writer is waiting for a signal on the wake channel
+	closing bool    // the writer returns once the queue is empty
 
-	dirty bool // the queue is listed in sink.dirty; guarded by sink.flushing
+	dirty bool // the queue is listed in sink.dirty; guarded by sink.dirtyMu
 }
 
-func (q *queue) init(c *chunks, taking func()) {
-	q.chunks, q.taking, q.wake = c, taking, make(chan struct{}, 1)
+func (q *queue) init(c *chunkPool, taking func()) {
+	q.chunks, q.beforeTake, q.wake = c, taking, make(chan struct{}, 1)
 }
 
-// room returns a buffer to which a frame of about n bytes can be appended. The caller must hold mu,
-// and must pass the extended buffer to queue.keep.
-func (q *queue) room(n int) []byte {
+// reserve returns a buffer to which a frame of about n bytes can be appended. The caller must hold
+// mu, and must pass the extended buffer to queue.commit.
+func (q *queue) reserve(n int) []byte {
 	if len(q.tail.bytes)+n > cap(q.tail.bytes) {
-		q.turn()
+		q.sealTail()
 		if n <= chunkBytes {
 			q.tail = chunk{q.chunks.get(), true}
 		} else {
@@ -67,19 +67,19 @@ func (q *queue) room(n int) []byte {
 	return q.tail.bytes
 }
 
-// keep queues the bytes that the caller has appended to the buffer returned by queue.room. The
+// commit queues the bytes that the caller has appended to the buffer returned by queue.room. The
 // caller must hold mu.
-func (q *queue) keep(b []byte) {
+func (q *queue) commit(b []byte) {
 	q.size += len(b) - len(q.tail.bytes)
 	// If the frame was longer than estimated, append has reallocated b. The new buffer must not be
 	// returned to the pool.
-	q.tail.own = q.tail.own && cap(b) == chunkBytes
+	q.tail.pooled = q.tail.pooled && cap(b) == chunkBytes
 	q.tail.bytes = b
 }
 
-// turn moves the chunk that is being filled to the list of completed chunks. The caller must hold
-// mu.
-func (q *queue) turn() {
+// sealTail moves the chunk that is being filled to the list of completed chunks. The caller must
+// hold mu.
+func (q *queue) sealTail() {
 	if len(q.tail.bytes) > 0 {
 		q.full = append(q.full, q.tail)
 		q.tail = chunk{}
@@ -89,17 +89,17 @@ func (q *queue) turn() {
 // addBulk queues data as a bulk string. data must never change. The caller must hold mu.
 func (q *queue) addBulk(data []byte) {
 	if len(data) < largeBytes {
-		q.keep(resp.AppendBulk(q.room(len(data)+frameBytes), data))
+		q.commit(resp.AppendBulk(q.reserve(len(data)+frameBytes), data))
 		return
 	}
-	q.keep(appendBulkHead(q.room(frameBytes), len(data)))
+	q.commit(appendBulkHeader(q.reserve(frameBytes), len(data)))
 	q.addLarge(data)
-	q.keep(append(q.room(len(crlf)), crlf...))
+	q.commit(append(q.reserve(len(crlf)), crlf...))
 }
 
 // addLarge queues data without copying it. data must never change. The caller must hold mu.
 func (q *queue) addLarge(data []byte) {
-	q.turn()
+	q.sealTail()
 	q.full = append(q.full, chunk{data, false})
 	q.size += len(data)
 }
@@ -108,14 +108,14 @@ func (q *queue) addLarge(data []byte) {
 // caller must hold mu.
 func (q *queue) add(head, payload []byte) {
 	if len(payload) >= largeBytes {
-		q.keep(append(q.room(len(head)), head...))
+		q.commit(append(q.reserve(len(head)), head...))
 		q.addLarge(payload)
-		q.keep(append(q.room(len(crlf)), crlf...))
+		q.commit(append(q.reserve(len(crlf)), crlf...))
 		return
 	}
-	b := append(q.room(len(head)+len(payload)+len(crlf)), head...)
+	b := append(q.reserve(len(head)+len(payload)+len(crlf)), head...)
 	b = append(b, payload...)
-	q.keep(append(b, crlf...))
+	q.commit(append(b, crlf...))
 }
 
 // addWords queues a frame of the given kind that consists of words. The caller must hold mu.
@@ -124,22 +124,22 @@ func (q *queue) addWords(kind byte, words ...string) {
 	for _, w := range words {
 		n += len(w) + bulkBytes
 	}
-	b := appendHead(q.room(n), kind, len(words))
+	b := appendHeader(q.reserve(n), kind, len(words))
 	for _, w := range words {
 		b = resp.AppendBulk(b, w)
 	}
-	q.keep(b)
+	q.commit(b)
 }
 
 // send locks mu, calls addWords, and wakes the writer.
 func (q *queue) send(kind byte, words ...string) {
 	q.mu.Lock()
 	q.addWords(kind, words...)
-	q.unlock()
+	q.unlockAndWake()
 }
 
-// unlock unlocks mu and wakes the writer.
-func (q *queue) unlock() {
+// unlockAndWake unlocks mu and wakes the writer.
+func (q *queue) unlockAndWake() {
 	wake := q.asleep
 	q.asleep = false
 	q.mu.Unlock()
@@ -148,11 +148,11 @@ func (q *queue) unlock() {
 	}
 }
 
-// end tells the writer to return once the queue is empty.
-func (q *queue) end() {
+// close tells the writer to return once the queue is empty.
+func (q *queue) close() {
 	q.mu.Lock()
-	q.ending = true
-	q.unlock()
+	q.closing = true
+	q.unlockAndWake()
 }
 
 // take waits for queued data and appends it to dst. It appends nothing if the queue has ended and
@@ -161,10 +161,10 @@ func (q *queue) take(dst []chunk, tick <-chan time.Time, beat []byte) []chunk {
 	quiet := false
 	q.mu.Lock()
 	for {
-		if q.taking != nil {
-			q.taking()
+		if q.beforeTake != nil {
+			q.beforeTake()
 		}
-		if q.size > 0 || q.ending {
+		if q.size > 0 || q.closing {
 			break
 		}
 		q.asleep = true
@@ -183,11 +183,11 @@ func (q *queue) take(dst []chunk, tick <-chan time.Time, beat []byte) []chunk {
 		}
 		q.asleep = false
 		if ticked && quiet {
-			q.keep(append(q.room(len(beat)), beat...))
+			q.commit(append(q.reserve(len(beat)), beat...))
 		}
 		quiet = quiet || ticked
 	}
-	q.turn()
+	q.sealTail()
 	dst = append(dst, q.full...)
 	clear(q.full)
 	q.full = q.full[:0]
@@ -201,17 +201,17 @@ func (q *queue) take(dst []chunk, tick <-chan time.Time, beat []byte) []chunk {
 // maxSpareChunks limits the capacity of queue.full that is kept after a burst.
 const maxSpareChunks = 256
 
-// wrote subtracts written bytes from the queue's size.
-func (q *queue) wrote(bytes int) {
+// markWritten subtracts written bytes from the queue's size.
+func (q *queue) markWritten(bytes int) {
 	q.mu.Lock()
 	q.size -= bytes
 	q.mu.Unlock()
 }
 
-// write writes the queued data to conn until q has ended or a write fails. It checks perBeat times
-// per beat whether a heartbeat is due.
-func (q *queue) write(conn net.Conn, beat time.Duration, frame []byte) error {
-	ticker := time.NewTicker(beat / perBeat)
+// writeLoop writes the queued data to conn until q has ended or a write fails. It checks
+// checksPerBeat times per beat whether a heartbeat is due.
+func (q *queue) writeLoop(conn net.Conn, beat time.Duration, frame []byte) error {
+	ticker := time.NewTicker(beat / checksPerBeat)
 	defer ticker.Stop()
 	var batch []chunk
 	var view net.Buffers
@@ -221,25 +221,25 @@ func (q *queue) write(conn net.Conn, beat time.Duration, frame []byte) error {
 			return nil
 		}
 		for rest := batch; len(rest) > 0; {
-			n, bytes := portion(rest)
+			n, bytes := nextWrite(rest)
 			if err := writeChunks(conn, &view, rest[:n]); err != nil {
 				return err
 			}
 			for _, c := range rest[:n] {
-				if c.own {
+				if c.pooled {
 					q.chunks.put(c.bytes)
 				}
 			}
-			q.wrote(bytes)
+			q.markWritten(bytes)
 			rest = rest[n:]
 		}
 		clear(batch)
 	}
 }
 
-// portion returns how many of the leading chunks to combine in one write, and their total size in
+// nextWrite returns how many of the leading chunks to combine in one write, and their total size in
 // bytes. It always includes at least one chunk.
-func portion(batch []chunk) (n, bytes int) {
+func nextWrite(batch []chunk) (n, bytes int) {
 	for n < len(batch) && (n == 0 || bytes+len(batch[n].bytes) <= writeBytes) {
 		bytes += len(batch[n].bytes)
 		n++
@@ -250,13 +250,13 @@ func portion(batch []chunk) (n, bytes int) {
 // writeChunks writes the given chunks to conn. It sets no write deadline. A peer that still sends
 // data is alive and may just be slow. If the peer is silent, the reading goroutine closes the
 // connection, which ends the write.
-func writeChunks(conn net.Conn, view *net.Buffers, portion []chunk) error {
-	if len(portion) == 1 {
-		_, err := conn.Write(portion[0].bytes)
+func writeChunks(conn net.Conn, view *net.Buffers, parts []chunk) error {
+	if len(parts) == 1 {
+		_, err := conn.Write(parts[0].bytes)
 		return err
 	}
 	*view = (*view)[:0]
-	for _, c := range portion {
+	for _, c := range parts {
 		*view = append(*view, c.bytes)
 	}
 	left := *view

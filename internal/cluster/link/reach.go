@@ -8,23 +8,23 @@ import (
 	"syscall"
 )
 
-// Reached asks the peer whether it can reach this node. The string result is the peer's error text,
-// or "" if the peer can reach this node. The boolean result is false if the peer was not asked
-// because it runs the previous version, which does not support the request.
-func (l *Link) Reached(ctx context.Context) (how string, asked bool, err error) {
-	if h, _ := l.Hello(); !h.knows(canReach) {
+// AskReachable asks the peer whether it can reach this node. The string result is the peer's error
+// text, or "" if the peer can reach this node. The boolean result is false if the peer was not
+// asked because it runs the previous version, which does not support the request.
+func (l *Link) AskReachable(ctx context.Context) (reachError string, asked bool, err error) {
+	if h, _ := l.Hello(); !h.supports(featureReach) {
 		return "", false, nil
 	}
-	values, err := l.ask(ctx, "REACH")
+	values, err := l.request(ctx, "REACH")
 	if err != nil || len(values) == 0 {
 		return "", true, err
 	}
 	return values[0], true, nil
 }
 
-// Reach returns nil if the process that h describes is already linked or answers at one of addrs.
+// CheckReachable returns nil if the process that h describes is already linked or answers at one of addrs.
 // Otherwise it returns the reason why the process was not found.
-func (ls *Links) Reach(ctx context.Context, h Hello, addrs []string) error {
+func (ls *Links) CheckReachable(ctx context.Context, h Hello, addrs []string) error {
 	if l := ls.To(h.Name); l != nil && l.Up() {
 		if linked, _ := l.Hello(); linked.Instance == h.Instance {
 			return nil
@@ -32,7 +32,7 @@ func (ls *Links) Reach(ctx context.Context, h Hello, addrs []string) error {
 	}
 	err := errors.New("no address is known")
 	for _, addr := range addrs {
-		found, failed := ls.visit(ctx, addr, h.Name)
+		found, failed := ls.probe(ctx, addr, h.Name)
 		switch {
 		case failed != nil:
 			err = fmt.Errorf("%s: %w", addr, failed)
@@ -51,18 +51,18 @@ func (l *Link) Absent() bool {
 	return errors.Is(err, syscall.ECONNREFUSED) || errors.Is(err, syscall.ECONNRESET) || errors.Is(err, io.EOF)
 }
 
-// Hears reports whether the named node has a link to this one.
-func (ls *Links) Hears(name string) (hears bool) {
-	ls.eachAccepted(func(a *accepted) { hears = hears || a.peer.Name == name })
-	return hears
+// HasLinkFrom reports whether the named node has a link to this one.
+func (ls *Links) HasLinkFrom(name string) (found bool) {
+	ls.eachAccepted(func(a *acceptedConn) { found = found || a.peer.Name == name })
+	return found
 }
 
-// nudge makes the link to the named peer redial immediately if it is down. It is called when that
-// peer has just established a link to this node, which shows that it is running.
-func (ls *Links) nudge(name string) {
+// redialNow makes the link to the named peer redial immediately if it is down. It is called when
+// that peer has just established a link to this node, which shows that it is running.
+func (ls *Links) redialNow(name string) {
 	if l := ls.To(name); l != nil && !l.Up() {
 		select {
-		case l.nudged <- struct{}{}:
+		case l.redial <- struct{}{}:
 		default:
 		}
 	}

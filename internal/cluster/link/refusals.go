@@ -9,47 +9,47 @@ import (
 )
 
 const (
-	refusedAgain = 10 * time.Minute // interval at which a repeated refusal is logged
+	refusalLogInterval = 10 * time.Minute // interval at which a repeated refusal is logged
 	// limit of remembered peers; refusals of further peers are counted but not logged
 	maxRefused = 256
 )
 
-// refusals remembers recently refused peers in order to limit logging. A node with a wrong secret
+// refusalLog remembers recently refused peers in order to limit logging. A node with a wrong secret
 // retries every second, and any program that reaches the listener could do the same.
-type refusals struct {
+type refusalLog struct {
 	mu     sync.Mutex
 	logged map[refusedPeer]time.Time
 }
 
 // refusedPeer identifies a host and the reason why it was refused.
 type refusedPeer struct {
-	host string
-	why  Refusal
-	text string // the differing settings; set only if the peer has proved that it knows the secret
+	host   string
+	reason RefusalReason
+	text   string // the differing settings; set only if the peer has proved that it knows the secret
 }
 
 // forget removes peer, so that its next refusal is logged.
-func (r *refusals) forget(peer refusedPeer) {
+func (r *refusalLog) forget(peer refusedPeer) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	delete(r.logged, peer)
 }
 
-// refusalOf returns the identity under which a refusal is remembered.
-func refusalOf(from net.Addr, err error) refusedPeer {
+// newRefusedPeer returns the identity under which a refusal is remembered.
+func newRefusedPeer(from net.Addr, err error) refusedPeer {
 	host, _, _ := net.SplitHostPort(from.String())
-	peer := refusedPeer{host: host, why: refusal(err)}
-	if peer.why == Different {
-		peer.text = strings.TrimSuffix(strings.TrimSuffix(err.Error(), ownsNothing), isKeptOut)
+	peer := refusedPeer{host: host, reason: refusalReason(err)}
+	if peer.reason == SettingsDiffer {
+		peer.text = strings.TrimSuffix(strings.TrimSuffix(err.Error(), noKeysSuffix), excludedSuffix)
 	}
 	return peer
 }
 
-// news records a refusal of peer and reports whether it should be logged.
-func (r *refusals) news(peer refusedPeer, now time.Time) bool {
+// shouldLog records a refusal of peer and reports whether it should be logged.
+func (r *refusalLog) shouldLog(peer refusedPeer, now time.Time) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	maps.DeleteFunc(r.logged, func(_ refusedPeer, at time.Time) bool { return now.Sub(at) >= refusedAgain })
+	maps.DeleteFunc(r.logged, func(_ refusedPeer, at time.Time) bool { return now.Sub(at) >= refusalLogInterval })
 	if _, known := r.logged[peer]; known || len(r.logged) >= maxRefused {
 		return false
 	}

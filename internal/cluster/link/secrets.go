@@ -18,9 +18,9 @@ import (
 
 // secrets holds the secrets with which nodes prove that they belong to the cluster.
 type secrets struct {
-	mu       sync.Mutex
-	accepted [][]byte          // the current secret first; if empty, every link is refused
-	worked   map[string][]byte // the last secret that worked, by peer name
+	mu          sync.Mutex
+	accepted    [][]byte          // the current secret first; if empty, every link is refused
+	lastWorking map[string][]byte // the last secret that worked, by peer name
 }
 
 // set replaces the secrets. Empty ones are left out.
@@ -33,8 +33,8 @@ func (s *secrets) set(current, old []byte) {
 			s.accepted = append(s.accepted, secret)
 		}
 	}
-	if s.worked == nil {
-		s.worked = map[string][]byte{}
+	if s.lastWorking == nil {
+		s.lastWorking = map[string][]byte{}
 	}
 }
 
@@ -48,12 +48,12 @@ func (s *secrets) has(secret []byte) bool {
 	return slices.ContainsFunc(s.all(), func(known []byte) bool { return hmac.Equal(known, secret) })
 }
 
-// toTry returns the secrets to try with a peer, in order. The first is the one that the peer
+// candidates returns the secrets to try with a peer, in order. The first is the one that the peer
 // accepted last.
-func (s *secrets) toTry(peer string) [][]byte {
+func (s *secrets) candidates(peer string) [][]byte {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if len(s.accepted) == 2 && hmac.Equal(s.accepted[1], s.worked[peer]) {
+	if len(s.accepted) == 2 && hmac.Equal(s.accepted[1], s.lastWorking[peer]) {
 		return [][]byte{s.accepted[1], s.accepted[0]}
 	}
 	if len(s.accepted) == 0 {
@@ -66,7 +66,7 @@ func (s *secrets) toTry(peer string) [][]byte {
 func (s *secrets) remember(peer string, secret []byte) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.worked[peer] = secret
+	s.lastWorking[peer] = secret
 }
 
 // SetSecrets changes Config.Secret and Config.Old while links stay up. If a link was established
@@ -76,71 +76,71 @@ func (ls *Links) SetSecrets(secret, old []byte) {
 	ls.secrets.set(secret, old)
 	for _, l := range ls.All() {
 		if d := l.current.Load(); d != nil {
-			d.renew()
+			d.requestProof()
 		}
 	}
-	ls.eachAccepted(func(a *accepted) { a.renew() })
+	ls.eachAccepted(func(a *acceptedConn) { a.requestProof() })
 }
 
-// bond is the authentication state of a connection.
-type bond struct {
-	dials, accepts party // set by the handshake, never changed
+// authState is the authentication state of a connection.
+type authState struct {
+	dialler, acceptor party // set by the handshake, never changed
 
-	mu     sync.Mutex
-	secret []byte // the secret that both ends know
-	due    []byte // nonce of the proof requested from the peer; nil if none is pending
+	mu           sync.Mutex
+	secret       []byte // the secret that both ends know
+	pendingNonce []byte // nonce of the proof requested from the peer; nil if none is pending
 }
 
-func (b *bond) known() []byte {
+func (b *authState) currentSecret() []byte {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	return b.secret
 }
 
-// ask creates and returns a nonce with which the peer must prove its secret again, and records that
-// this proof is pending.
-func (b *bond) ask() []byte {
+// newChallenge creates and returns a nonce with which the peer must prove its secret again, and
+// records that this proof is pending.
+func (b *authState) newChallenge() []byte {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	b.due = newNonce()
-	return b.due
+	b.pendingNonce = newNonce()
+	return b.pendingNonce
 }
 
-// owes reports whether the proof for nonce is still pending.
-func (b *bond) owes(nonce []byte) bool {
+// isPending reports whether the proof for nonce is still pending.
+func (b *authState) isPending(nonce []byte) bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	return b.due != nil && hmac.Equal(b.due, nonce)
+	return b.pendingNonce != nil && hmac.Equal(b.pendingNonce, nonce)
 }
 
 // These strings identify the sender's role in the MAC when a secret is proved again on an
 // established link.
 const (
-	renewsDialling  = "dials, renewed"
-	renewsAccepting = "accepts, renewed"
+	roleDiallerRenewal  = "dials, renewed"
+	roleAcceptorRenewal = "accepts, renewed"
 )
 
 // prove returns one MAC of the peer's nonce for each of the given secrets.
-func (b *bond) prove(role string, secrets [][]byte, nonce []byte) (macs []string) {
+func (b *authState) prove(role string, secrets [][]byte, nonce []byte) (macs []string) {
 	for _, secret := range secrets {
-		macs = append(macs, string(mac(secret, role, b.dials, b.accepts, nonce)))
+		macs = append(macs, string(mac(secret, role, b.dialler, b.acceptor, nonce)))
 	}
 	return macs
 }
 
 // check reports whether one of the peer's MACs was computed with one of the given secrets. If so,
 // that secret becomes the secret of the link. check also returns true if no proof is pending.
-func (b *bond) check(role string, secrets, macs [][]byte) bool {
+func (b *authState) check(role string, secrets, macs [][]byte) bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	for _, secret := range secrets {
-		want := mac(secret, role, b.dials, b.accepts, b.due)
-		if b.due != nil && slices.ContainsFunc(macs, func(got []byte) bool { return hmac.Equal(got, want) }) {
-			b.secret, b.due = secret, nil
+		want := mac(secret, role, b.dialler, b.acceptor, b.pendingNonce)
+		if b.pendingNonce != nil && slices.ContainsFunc(macs, func(got []byte) bool { return hmac.Equal(got, want) }) {
+			b.secret, b.pendingNonce = secret, nil
 			return true
 		}
 	}
-	return b.due == nil
+	return b.pendingNonce == nil
 }
 
 var errNotRenewed = fmt.Errorf("%w: the old one is not accepted any more, and the other node has not proved the new one: %s", errSecret, secretHint)
@@ -148,77 +148,77 @@ var errNotRenewed = fmt.Errorf("%w: the old one is not accepted any more, and th
 // errRenewing ends the link to a node that can prove another secret only in a new handshake.
 var errRenewing = errors.New("the secret of the cluster has changed")
 
-// renew asks the peer for a new proof if the link's secret is no longer accepted.
-func (d *dialled) renew() {
+// requestProof asks the peer for a new proof if the link's secret is no longer accepted.
+func (d *dialledConn) requestProof() {
 	ls := d.link.links
-	if ls.secrets.has(d.in.bond.known()) {
+	if ls.secrets.has(d.in.auth.currentSecret()) {
 		return
 	}
-	if h, _ := d.link.Hello(); !h.knows(canRenew) {
-		d.closeAnswered(errRenewing)
+	if h, _ := d.link.Hello(); !h.supports(featureRenew) {
+		d.closeAfterReceipts(errRenewing)
 		return
 	}
-	nonce := d.in.bond.ask()
-	d.tell("RENEW", []string{string(nonce)})
-	time.AfterFunc(missedBeats*ls.cfg.Beat, func() {
-		if d.in.bond.owes(nonce) {
+	nonce := d.in.auth.newChallenge()
+	d.send("RENEW", []string{string(nonce)})
+	time.AfterFunc(maxMissedBeats*ls.cfg.Beat, func() {
+		if d.in.auth.isPending(nonce) {
 			d.close(errNotRenewed)
 		}
 	})
 }
 
-// renew is like dialled.renew, for the accepting end.
-func (a *accepted) renew() {
-	if a.links.secrets.has(a.in.bond.known()) {
+// requestProof is like dialledConn.requestProof, for the accepting end.
+func (a *acceptedConn) requestProof() {
+	if a.links.secrets.has(a.in.auth.currentSecret()) {
 		return
 	}
-	if !a.peer.knows(canRenew) {
-		a.end(errRenewing)
+	if !a.peer.supports(featureRenew) {
+		a.close(errRenewing)
 		return
 	}
-	nonce := a.in.bond.ask()
-	a.queue.send(push, "renew", string(nonce))
-	time.AfterFunc(missedBeats*a.links.cfg.Beat, func() {
-		if a.in.bond.owes(nonce) {
-			a.end(errNotRenewed)
+	nonce := a.in.auth.newChallenge()
+	a.queue.send(pushFrame, "renew", string(nonce))
+	time.AfterFunc(maxMissedBeats*a.links.cfg.Beat, func() {
+		if a.in.auth.isPending(nonce) {
+			a.close(errNotRenewed)
 		}
 	})
 }
 
-func (a *accepted) end(err error) {
-	a.why.set(err)
+func (a *acceptedConn) close(err error) {
+	a.closeReason.set(err)
 	a.in.conn.Close()
 }
 
-// asksProof handles the peer's request for a new proof, which the peer sends when it no longer
+// sendProof handles the peer's request for a new proof, which the peer sends when it no longer
 // accepts the link's secret. It replies with a MAC for each secret that this node knows.
-func (d *dialled) asksProof(nonce []byte) {
+func (d *dialledConn) sendProof(nonce []byte) {
 	ls := d.link.links
 	ls.secrets.remember(d.link.name, nil)
-	d.tell("RENEWED", d.in.bond.prove(renewsDialling, ls.secrets.all(), nonce))
+	d.send("RENEWED", d.in.auth.prove(roleDiallerRenewal, ls.secrets.all(), nonce))
 }
 
-// asksProof is like dialled.asksProof, for the accepting end.
-func (a *accepted) asksProof(nonce string) {
+// sendProof is like dialledConn.sendProof, for the accepting end.
+func (a *acceptedConn) sendProof(nonce string) {
 	a.links.secrets.remember(a.peer.Name, nil)
-	a.queue.send(push, append([]string{"renewed"}, a.in.bond.prove(renewsAccepting, a.links.secrets.all(), []byte(nonce))...)...)
+	a.queue.send(pushFrame, append([]string{"renewed"}, a.in.auth.prove(roleAcceptorRenewal, a.links.secrets.all(), []byte(nonce))...)...)
 }
 
-// renewed checks the peer's proof, and closes the link if it is invalid.
-func (d *dialled) renewed(macs [][]byte) {
-	if !d.in.bond.check(renewsAccepting, d.link.links.secrets.all(), macs) {
+// checkProof checks the peer's proof, and closes the link if it is invalid.
+func (d *dialledConn) checkProof(macs [][]byte) {
+	if !d.in.auth.check(roleAcceptorRenewal, d.link.links.secrets.all(), macs) {
 		d.close(errNotRenewed)
 	}
 }
 
-// renewed is like dialled.renewed, for the accepting end.
-func (a *accepted) renewed(macs []string) {
-	if !a.in.bond.check(renewsDialling, a.links.secrets.all(), wordBytes(macs)) {
-		a.end(errNotRenewed)
+// checkProof is like dialledConn.checkProof, for the accepting end.
+func (a *acceptedConn) checkProof(macs []string) {
+	if !a.in.auth.check(roleDiallerRenewal, a.links.secrets.all(), toByteSlices(macs)) {
+		a.close(errNotRenewed)
 	}
 }
 
-func wordBytes(words []string) [][]byte {
+func toByteSlices(words []string) [][]byte {
 	all := make([][]byte, len(words))
 	for i, w := range words {
 		all[i] = []byte(w)

@@ -17,25 +17,25 @@ import (
 
 const newSecret = "the next secret of the cluster"
 
-// lines collects a log.
-type lines struct {
+// logBuffer collects a log.
+type logBuffer struct {
 	mu sync.Mutex
 	b  bytes.Buffer
 }
 
-func (l *lines) Write(p []byte) (int, error) {
+func (l *logBuffer) Write(p []byte) (int, error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.b.Write(p)
 }
 
-func (l *lines) String() string {
+func (l *logBuffer) String() string {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.b.String()
 }
 
-func logged(to *lines) func(*link.Config) {
+func withLog(to *logBuffer) func(*link.Config) {
 	return func(cfg *link.Config) {
 		cfg.Log, cfg.Beat = slog.New(slog.NewTextHandler(to, nil)), 100*time.Millisecond
 	}
@@ -72,9 +72,9 @@ func allUp(nodes []*node) bool {
 func TestSecretIsChangedWhileLinksStayUp(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		said := new(lines)
+		log := new(logBuffer)
 		network := new(memoryNetwork)
-		nodes := network.mesh(t, logged(said), "n1", "n2", "n3")
+		nodes := network.mesh(t, withLog(log), "n1", "n2", "n3")
 		for _, step := range [][2]string{{newSecret, secret}, {newSecret, ""}} {
 			for _, n := range nodes {
 				n.links.SetSecrets([]byte(step[0]), []byte(step[1]))
@@ -93,36 +93,36 @@ func TestSecretIsChangedWhileLinksStayUp(t *testing.T) {
 				t.Errorf("%d links were lost", lost)
 			}
 		}
-		late := network.start(t, "n4", func(cfg *link.Config) { cfg.Secret = []byte(newSecret) })
-		late.links.SetPeers([]link.Peer{{Name: "n1", Addrs: []string{nodes[0].addr}}})
-		late.handler.event(t, "up n1 n1")
-		if strings.Contains(said.String(), "level=WARN") {
-			t.Errorf("somebody warns:\n%s", said)
+		timer := network.start(t, "n4", func(cfg *link.Config) { cfg.Secret = []byte(newSecret) })
+		timer.links.SetPeers([]link.Peer{{Name: "n1", Addrs: []string{nodes[0].addr}}})
+		timer.handler.waitEvent(t, "up n1 n1")
+		if strings.Contains(log.String(), "level=WARN") {
+			t.Errorf("somebody warns:\n%s", log)
 		}
 	})
 }
 
 // During a change of secrets, a starting node knows both secrets and its peer knows only one. They
 // link without a warning.
-func TestNodeThatStartsDuringAChangeOfSecrets(t *testing.T) {
+func TestNodeLinksDuringSecretChange(t *testing.T) {
 	t.Parallel()
 	for name, peerKnows := range map[string]string{"the old secret": secret, "the new secret": newSecret} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			synctest.Test(t, func(t *testing.T) {
-				said, network := new(lines), new(memoryNetwork)
-				peer := network.start(t, "n1", func(cfg *link.Config) { logged(said)(cfg); cfg.Secret = []byte(peerKnows) })
+				log, network := new(logBuffer), new(memoryNetwork)
+				peer := network.start(t, "n1", func(cfg *link.Config) { withLog(log)(cfg); cfg.Secret = []byte(peerKnows) })
 				both := network.start(t, "n2", func(cfg *link.Config) {
-					logged(said)(cfg)
+					withLog(log)(cfg)
 					cfg.Secret, cfg.Old = []byte(newSecret), []byte(secret)
 				})
 				both.links.SetPeers([]link.Peer{{Name: "n1", Addrs: []string{peer.addr}}})
-				both.handler.event(t, "up n1 n1")
+				both.handler.waitEvent(t, "up n1 n1")
 				peer.links.SetPeers([]link.Peer{{Name: "n2", Addrs: []string{both.addr}}})
-				peer.handler.event(t, "up n2 n2")
+				peer.handler.waitEvent(t, "up n2 n2")
 				time.Sleep(300 * time.Millisecond) // a refusal is logged after 100 ms
-				if strings.Contains(said.String(), "level=WARN") {
-					t.Errorf("somebody warns:\n%s", said)
+				if strings.Contains(log.String(), "level=WARN") {
+					t.Errorf("somebody warns:\n%s", log)
 				}
 			})
 		})
@@ -130,11 +130,11 @@ func TestNodeThatStartsDuringAChangeOfSecrets(t *testing.T) {
 }
 
 // A node that does not know the new secret is cut off as soon as the old one is no longer accepted.
-func TestNodeThatKeepsTheOldSecretIsCutOff(t *testing.T) {
+func TestNodeWithOldSecretIsDisconnected(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		said := new(lines)
-		nodes := new(memoryNetwork).mesh(t, logged(said), "n1", "n2")
+		log := new(logBuffer)
+		nodes := new(memoryNetwork).mesh(t, withLog(log), "n1", "n2")
 		nodes[0].links.SetSecrets([]byte(newSecret), nil)
 		for i, n := range nodes {
 			other := []string{"n2", "n1"}[i]
@@ -143,33 +143,33 @@ func TestNodeThatKeepsTheOldSecretIsCutOff(t *testing.T) {
 				return !l.Up() && strings.Contains(l.Err().Error(), "set the same cluster.secret on all nodes")
 			})
 		}
-		waitFor(t, "a refusal is logged", func() bool { return strings.Contains(said.String(), "link refused") })
+		waitFor(t, "a refusal is logged", func() bool { return strings.Contains(log.String(), "link refused") })
 	})
 }
 
 // A node of the previous version does not support RENEW. Its link is closed instead, and it must
 // perform a new handshake.
-func TestPreviousVersionLinksAnewAfterAChangeOfSecrets(t *testing.T) {
+func TestPreviousVersionReconnectsAfterSecretChange(t *testing.T) {
 	t.Parallel()
 	n := start(t, "n1", func(cfg *link.Config) { cfg.Secret, cfg.Old = []byte(newSecret), []byte(secret) })
-	s := linked(t, n)
+	s := dialAndHandshake(t, n)
 	n.links.SetSecrets([]byte(newSecret), nil)
-	for frame := range strings.SplitSeq(s.all(t), "\r\n") {
+	for frame := range strings.SplitSeq(s.readAll(t), "\r\n") {
 		if frame == "renew" {
 			t.Error("it was asked to prove another secret")
 		}
 	}
 	again := dial(t, n)
-	again.say(link.Command, "1", "n9", nonce)
-	c := again.frame(t)
-	again.say("PROVE", prove("gopush link", "1", "dials", "n9", nonce, c[1], c[2], "{}"), "{}")
-	if got := again.all(t); !strings.HasPrefix(got, "-SECRET ") {
+	again.send(link.Command, "1", "n9", nonce)
+	c := again.readFrame(t)
+	again.send("PROVE", handshakeMAC("gopush link", "1", "dials", "n9", nonce, c[1], c[2], "{}"), "{}")
+	if got := again.readAll(t); !strings.HasPrefix(got, "-SECRET ") {
 		t.Errorf("with the old secret it is answered %q", got)
 	}
 }
 
 // Trusted reports a different secret only if the refusing nodes own keys, however many refuse.
-func TestNodesThatOwnNothingAreNotBelieved(t *testing.T) {
+func TestTrustedIgnoresNodesWithoutKeys(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		for _, owns := range []bool{false, true} {
@@ -183,7 +183,7 @@ func TestNodesThatOwnNothingAreNotBelieved(t *testing.T) {
 			}
 			waitFor(t, "both refuse n1", func() bool {
 				for _, l := range nodes[0].links.All() {
-					if why, joined := l.Refused(); why == nil || joined != owns {
+					if reason, joined := l.Refused(); reason == nil || joined != owns {
 						return false
 					}
 				}

@@ -19,17 +19,17 @@ import (
 type sink struct {
 	links *Links         // set at creation, never changes
 	id    channel.SinkID // set by New
-	jobs  jobs           // groups with queued operations, which may block
+	jobs  jobQueue       // groups with queued operations, which may block
 
-	mu     sync.Mutex
-	to     []*accepted // links by number; nil marks a free number
-	groups groups
-	names  [2]map[string]uint32 // group numbers by key ([0]) and by pattern ([1])
-	frame  []byte               // encoded header of the message being posted
+	mu      sync.Mutex
+	byIndex []*acceptedConn // links by number; nil marks a free number
+	groups  followerSets
+	names   [2]map[string]uint32 // group numbers by key ([0]) and by pattern ([1])
+	frame   []byte               // encoded header of the message being posted
 
-	flushing sync.Mutex
+	dirtyMu  sync.Mutex
 	dirty    []*queue    // queues with new data whose writer has not been woken
-	soiled   atomic.Bool // true if the list of dirty queues is not empty
+	hasDirty atomic.Bool // true if the list of dirty queues is not empty
 }
 
 func newSink(ls *Links) *sink {
@@ -44,11 +44,11 @@ func (s *sink) Post(ch *channel.Channel, ref uint32, m *message.Message) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	g := s.groups.at(ref)
-	if g == nil || !g.is(ch) {
+	if g == nil || !g.follows(ch) {
 		return // all members have left meanwhile
 	}
-	if g.work != nil && g.work.joiner != nil {
-		g.work.hold(m, s.links.cfg.MaxQueueBytes)
+	if g.work != nil && g.work.pendingLink != nil {
+		g.work.buffer(m, s.links.cfg.MaxQueueBytes)
 	}
 	if len(g.members) == 0 {
 		return
@@ -64,7 +64,7 @@ func (s *sink) Post(ch *channel.Channel, ref uint32, m *message.Message) {
 }
 
 // appendMessage appends the frame of m up to, but not including, the payload.
-func appendMessage(b []byte, g *group, m *message.Message) []byte {
+func appendMessage(b []byte, g *followerSet, m *message.Message) []byte {
 	if g.pattern {
 		b = append(b, ">9\r\n$8\r\npmessage\r\n"...)
 		b = resp.AppendBulk(b, g.name)
@@ -81,16 +81,16 @@ func appendMessage(b []byte, g *group, m *message.Message) []byte {
 		b = appendInt(b, 0)
 	}
 	b = appendInt(b, int64(m.Form))
-	return appendBulkHead(b, len(m.Payload))
+	return appendBulkHeader(b, len(m.Payload))
 }
 
-// write queues s.frame and payload for a member, and reports whether its queue had space. The
+// write queues s.readFrame and payload for a member, and reports whether its queue had space. The
 // caller must hold s.mu.
-func (s *sink) write(g *group, to *member, payload []byte) bool {
-	a := s.to[to.link]
+func (s *sink) write(g *followerSet, to *member, payload []byte) bool {
+	a := s.byIndex[to.link]
 	a.queue.mu.Lock()
 	if a.queue.size > 0 && a.queue.size+len(payload) > s.links.cfg.MaxQueueBytes {
-		a.lost = append(a.lost, followed{g.name, g.pattern})
+		a.droppedFollows = append(a.droppedFollows, followTarget{g.name, g.pattern})
 		a.queue.mu.Unlock()
 		s.links.Stats.Dropped.Add(1)
 		return false
@@ -100,22 +100,22 @@ func (s *sink) write(g *group, to *member, payload []byte) bool {
 	return true
 }
 
-// writeTo queues s.frame and payload for the given link, without checking the queue's size limit.
-// The caller must hold s.mu.
-func (s *sink) writeTo(a *accepted, payload []byte) {
+// writeTo queues s.readFrame and payload for the given link, without checking the queue's size
+// limit. The caller must hold s.mu.
+func (s *sink) writeTo(a *acceptedConn, payload []byte) {
 	a.queue.mu.Lock()
 	a.queue.add(s.frame, payload)
 	a.queue.mu.Unlock()
 	s.links.Stats.Relayed.Add(1)
-	s.soil(&a.queue)
+	s.markDirty(&a.queue)
 }
 
 // dropMember removes a member whose queue is full. A worker removes its subscription from the
 // channel later. The caller must hold s.mu.
-func (s *sink) dropMember(ref uint32, g *group, i int) {
+func (s *sink) dropMember(ref uint32, g *followerSet, i int) {
 	m := g.members[i]
 	g.remove(i)
-	s.submit(ref, g, op{link: s.to[m.link], what: opRelease, number: int64(m.count), channel: g.channel})
+	s.submit(ref, g, op{link: s.byIndex[m.link], kind: opRelease, value: int64(m.count), channel: g.channel})
 }
 
 // Kick implements channel.Sink. It closes nothing, because each node kicks its own subscribers.
@@ -132,72 +132,73 @@ func (s *sink) Crowded() bool { return false }
 // Admit implements channel.Sink. It never blocks.
 func (s *sink) Admit() {}
 
-// soil marks q as needing a flush.
-func (s *sink) soil(q *queue) {
-	s.flushing.Lock()
-	defer s.flushing.Unlock()
+// markDirty marks q as needing a flush.
+func (s *sink) markDirty(q *queue) {
+	s.dirtyMu.Lock()
+	defer s.dirtyMu.Unlock()
 	if !q.dirty {
 		q.dirty = true
 		s.dirty = append(s.dirty, q)
-		s.soiled.Store(true)
+		s.hasDirty.Store(true)
 	}
 }
 
 // Flush implements channel.Sink. It wakes the writers of all queues with new data.
 func (s *sink) Flush() {
-	if !s.soiled.Load() {
+	if !s.hasDirty.Load() {
 		return
 	}
-	s.flushing.Lock()
-	defer s.flushing.Unlock()
+	s.dirtyMu.Lock()
+	defer s.dirtyMu.Unlock()
 	for i, q := range s.dirty {
 		q.dirty = false
 		s.dirty[i] = nil
 		q.mu.Lock()
-		q.unlock()
+		q.unlockAndWake()
 	}
 	s.dirty = s.dirty[:0]
-	s.soiled.Store(false)
+	s.hasDirty.Store(false)
 }
 
 // add adds a link to s.to, and records its index in the link's number field.
-func (s *sink) add(a *accepted) {
+func (s *sink) add(a *acceptedConn) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	for i, other := range s.to {
+	for i, other := range s.byIndex {
 		if other == nil {
-			s.to[i], a.number = a, i
+			s.byIndex[i], a.index = a, i
 			return
 		}
 	}
-	a.number = len(s.to)
-	s.to = append(s.to, a)
+	a.index = len(s.byIndex)
+	s.byIndex = append(s.byIndex, a)
 }
 
-// remove removes a link from all groups. It briefly releases the lock after every slabGroups
+// remove removes a link from all groups. It briefly releases the lock after every setsPerSlab
 // groups, so that messages can be posted meanwhile.
-func (s *sink) remove(a *accepted) {
+func (s *sink) remove(a *acceptedConn) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	a.gone = true
+	a.closed = true
 	for ref := uint32(1); ref < s.groups.end(); ref++ {
 		if g := s.groups.at(ref); g != nil {
-			s.leave(ref, g, a)
+			s.removeMember(ref, g, a)
 		}
-		if ref%slabGroups == 0 {
+		if ref%setsPerSlab == 0 {
 			s.mu.Unlock()
 			s.mu.Lock()
 		}
 	}
-	s.to[a.number] = nil
+	s.byIndex[a.index] = nil
 }
 
-// leave removes the given link from the group g if the link is a member. The caller must hold s.mu.
-func (s *sink) leave(ref uint32, g *group, a *accepted) {
-	if i := g.find(a.number); i >= 0 {
+// removeMember removes the given link from the group g if the link is a member. The caller must
+// hold s.mu.
+func (s *sink) removeMember(ref uint32, g *followerSet, a *acceptedConn) {
+	if i := g.find(a.index); i >= 0 {
 		n := g.members[i].count
 		g.remove(i)
-		s.submit(ref, g, op{link: a, what: opRelease, number: int64(n), channel: g.channel})
+		s.submit(ref, g, op{link: a, kind: opRelease, value: int64(n), channel: g.channel})
 	}
 }
 
@@ -211,11 +212,11 @@ func (s *sink) drop(key string) {
 		return
 	}
 	for len(g.members) > 0 {
-		a := s.to[g.members[0].link]
-		a.queue.send(push, "dropped", key)
-		s.leave(ref, g, a)
+		a := s.byIndex[g.members[0].link]
+		a.queue.send(pushFrame, "dropped", key)
+		s.removeMember(ref, g, a)
 	}
-	if g.work != nil && g.work.joiner != nil {
+	if g.work != nil && g.work.pendingLink != nil {
 		g.work.lost = true
 	}
 }

@@ -21,7 +21,7 @@ func (ls *Links) Trusted() error {
 			return nil
 		}
 		err := l.Err()
-		if e, ok := errors.AsType[*exclusion](err); ok && !e.joined {
+		if e, ok := errors.AsType[*refusedError](err); ok && !e.joined {
 			continue
 		}
 		if errors.Is(err, errSecret) || errors.Is(err, errUntrusted) {
@@ -29,7 +29,7 @@ func (ls *Links) Trusted() error {
 			refusing++
 		}
 	}
-	if refusing == 1 && ls.linked.Load() {
+	if refusing == 1 && ls.everLinked.Load() {
 		return nil
 	}
 	return differs
@@ -46,38 +46,38 @@ func HasExpired(err error) bool {
 	return ok && invalid.Reason == x509.Expired
 }
 
-// Namesake connects to addr, where a node with this node's name is expected, and reports whether
+// ProbeSelf connects to addr, where a node with this node's name is expected, and reports whether
 // the process that answers is this process. It returns an error if no node with this name completes
 // a handshake there.
-func (ls *Links) Namesake(ctx context.Context, addr string) (itself bool, err error) {
+func (ls *Links) ProbeSelf(ctx context.Context, addr string) (isSelf bool, err error) {
 	self := ls.cfg.Self()
-	h, err := ls.visit(ctx, addr, self.Name)
+	h, err := ls.probe(ctx, addr, self.Name)
 	return h.Instance == self.Instance, err
 }
 
-// visit returns the Hello of the node at addr, which must have the given name. It closes the
+// probe returns the Hello of the node at addr, which must have the given name. It closes the
 // connection after the handshake.
-func (ls *Links) visit(ctx context.Context, addr, name string) (h hello, err error) {
-	for _, secret := range ls.secrets.toTry(name) {
-		if h, err = ls.visitWith(ctx, addr, name, secret); !errors.Is(err, errSecret) {
+func (ls *Links) probe(ctx context.Context, addr, name string) (h wireHello, err error) {
+	for _, secret := range ls.secrets.candidates(name) {
+		if h, err = ls.probeWith(ctx, addr, name, secret); !errors.Is(err, errSecret) {
 			break
 		}
 	}
 	return h, err
 }
 
-func (ls *Links) visitWith(ctx context.Context, addr, name string, secret []byte) (hello, error) {
+func (ls *Links) probeWith(ctx context.Context, addr, name string, secret []byte) (wireHello, error) {
 	conn, err := ls.dial(ctx, addr)
 	if err != nil {
-		return hello{}, err
+		return wireHello{}, err
 	}
 	defer conn.Close()
-	in := input{conn: conn, parse: resp.ParsePush, lim: handLimits(), beat: ls.cfg.Beat, visits: true}
-	return ls.greet(ctx, &in, name, secret)
+	in := input{conn: conn, parse: resp.ParsePush, limits: handshakeLimits(), beat: ls.cfg.Beat, isProbe: true}
+	return ls.dialHandshake(ctx, &in, name, secret)
 }
 
-// itself reports whether peer is this very process, which has dialled itself in Namesake.
-func (ls *Links) itself(peer Hello) bool {
+// isSelf reports whether peer is this very process, which has dialled itself in Namesake.
+func (ls *Links) isSelf(peer Hello) bool {
 	self := ls.cfg.Self()
 	return peer.Name == self.Name && peer.Instance == self.Instance
 }

@@ -11,9 +11,9 @@ import (
 // forgotten.
 const unlistedBeats = 3
 
-// unlisted remembers the nodes that know the cluster's secret but were refused because they are not
-// in this node's static list (Config.Lists).
-type unlisted struct {
+// unlistedNodes remembers the nodes that know the cluster's secret but were refused because they
+// are not in this node's static list (Config.Lists).
+type unlistedNodes struct {
 	mu    sync.Mutex
 	nodes map[string]unlistedNode // by name; at most maxRefused
 }
@@ -34,13 +34,13 @@ func (ls *Links) checkListed(peer Hello) error {
 		u.nodes[peer.Name] = unlistedNode{peer.Joined, time.Now().Add(unlistedBeats * ls.cfg.Beat)}
 	}
 	u.mu.Unlock()
-	return ls.refuse(ErrDiffers, "DIFFERS", "%s", NotListed(peer.Name, ls.cfg.Self().Name))
+	return ls.refusalWithStatus(ErrDiffers, "DIFFERS", "%s", NotListedError(peer.Name, ls.cfg.Self().Name))
 }
 
-// NotListed returns an error that says that the node named by the first argument is missing from
-// the static list of the node named by the second. The error wraps ErrDiffers.
-func NotListed(node, owner string) error {
-	return &failure{"cluster.registry differs: node " + printable(node) + " is not in the list of node " + printable(owner), ErrDiffers}
+// NotListedError returns an error that says that the node named by the first argument is missing
+// from the static list of the node named by the second. The error wraps ErrDiffers.
+func NotListedError(node, owner string) error {
+	return &wrappedError{"cluster.registry differs: node " + quoteUntrusted(node) + " is not in the list of node " + quoteUntrusted(owner), ErrDiffers}
 }
 
 // Unlisted returns the running nodes that dial this node but are not in its static list. The result
@@ -57,8 +57,8 @@ func (ls *Links) Unlisted() map[string]bool {
 	return all
 }
 
-// Callers returns the Hellos of the nodes that have a link to this one.
-func (ls *Links) Callers() (all []Hello) {
-	ls.eachAccepted(func(a *accepted) { all = append(all, a.peer) })
+// AcceptedHellos returns the Hellos of the nodes that have a link to this one.
+func (ls *Links) AcceptedHellos() (all []Hello) {
+	ls.eachAccepted(func(a *acceptedConn) { all = append(all, a.peer) })
 	return all
 }

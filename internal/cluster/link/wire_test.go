@@ -18,8 +18,8 @@ import (
 	"gopush/internal/wire/resp"
 )
 
-// prove computes the MAC of the handshake, as the package comment describes it.
-func prove(parts ...string) string {
+// handshakeMAC computes the MAC of the handshake, as the package comment describes it.
+func handshakeMAC(parts ...string) string {
 	h := hmac.New(sha256.New, []byte(secret))
 	for _, p := range parts {
 		h.Write(binary.BigEndian.AppendUint32(nil, uint32(len(p))))
@@ -30,29 +30,29 @@ func prove(parts ...string) string {
 
 var nonce = strings.Repeat("n", 32)
 
-// linked dials n and completes the handshake.
-func linked(t testing.TB, n *node) *stranger {
+// dialAndHandshake dials n and completes the handshake.
+func dialAndHandshake(t testing.TB, n *node) *rawPeer {
 	t.Helper()
 	s := dial(t, n)
-	s.greet(t)
+	s.dialHandshake(t)
 	return s
 }
 
-func (s *stranger) greet(t testing.TB) {
+func (s *rawPeer) dialHandshake(t testing.TB) {
 	t.Helper()
-	s.say(link.Command, "1", "n9", nonce)
-	c := s.frame(t)
+	s.send(link.Command, "1", "n9", nonce)
+	c := s.readFrame(t)
 	const hello = `{"name":"n9","instance":"i","more":"than is known"}`
-	s.say("PROVE", prove("gopush link", "1", "dials", "n9", nonce, c[1], c[2], hello), hello)
-	w := s.frame(t)
-	if w[0] != "welcome" || w[1] != prove("gopush link", "1", "accepts", "n9", nonce, c[1], c[2], w[2]) {
+	s.send("PROVE", handshakeMAC("gopush link", "1", "dials", "n9", nonce, c[1], c[2], hello), hello)
+	w := s.readFrame(t)
+	if w[0] != "welcome" || w[1] != handshakeMAC("gopush link", "1", "accepts", "n9", nonce, c[1], c[2], w[2]) {
 		t.Fatalf("welcome = %q", w)
 	}
 }
 
 // Accept continues with the bytes that the listener has already read to detect the protocol,
 // however many they are.
-func TestAcceptGoesOnWithWhatWasRead(t *testing.T) {
+func TestAcceptContinuesWithBufferedBytes(t *testing.T) {
 	t.Parallel()
 	n := start(t, "n1", nil)
 	for _, read := range []int{1, 20, 64} {
@@ -62,37 +62,37 @@ func TestAcceptGoesOnWithWhatWasRead(t *testing.T) {
 			first = resp.AppendBulk(first, w)
 		}
 		n.links.Accept(theirs, first[:read:read])
-		s := &stranger{Conn: ours}
+		s := &rawPeer{Conn: ours}
 		s.Write(first[read:])
-		if c := s.frame(t); c[0] != "challenge" {
+		if c := s.readFrame(t); c[0] != "challenge" {
 			t.Errorf("after %d bytes: %q", read, c)
 		}
 		ours.Close()
 	}
 }
 
-// next returns the next frame that is not a heartbeat, with its words joined by spaces.
-func (s *stranger) next(t testing.TB) string {
+// nextFrame returns the next frame that is not a heartbeat, with its words joined by spaces.
+func (s *rawPeer) nextFrame(t testing.TB) string {
 	t.Helper()
 	for {
-		if f := s.frame(t); f[0] != "beat" {
+		if f := s.readFrame(t); f[0] != "beat" {
 			return strings.Join(f, " ")
 		}
 	}
 }
 
-func TestWhatIsSaidOnALink(t *testing.T) {
+func TestRepliesToCommands(t *testing.T) {
 	t.Parallel()
-	const mid = `\d{17}`
+	const id = `\d{17}`
 	tests := []struct {
 		name, say string // commands separated by semicolons; _ is an empty word
 		want      []string
 	}{
-		{"live only", "PUSH k p", []string{"receipts 0 0 " + mid + " 0 0"}},
-		{"stored", "PUSH k p 3600000000000", []string{"receipts 0 0 " + mid + " 1 0"}},
+		{"live only", "PUSH k p", []string{"receipts 0 0 " + id + " 0 0"}},
+		{"stored", "PUSH k p 3600000000000", []string{"receipts 0 0 " + id + " 1 0"}},
 		{"all words", "PUSH k p 3600000000000 1 1 0 idem 40000000000000000 40000000000000000 3 4; STATS 1", []string{"receipts 0 0 -MIDAHEAD .* 0 0|answer 1 .*", ".*"}},
 		{"two calls", "PUSH k p; PUSH k p", []string{"receipts 0 0 .*", "receipts 1 0 .*"}},
-		{"a call of two", "PUSH k p 0 0 0 1; PUSH k p", []string{"receipts 0 0 " + mid + " 0 0 " + mid + " 0 0"}},
+		{"a call of two", "PUSH k p 0 0 0 1; PUSH k p", []string{"receipts 0 0 " + id + " 0 0 " + id + " 0 0"}},
 		{"a bad key", "PUSH _ p", []string{"receipts 0 0 -KEY .* 0 0"}},
 		{"follow", "FOLLOW k 0", []string{`followed k \d+`}},
 		{"follow nothing", "FOLLOW _ 0", []string{"refused  -ERR there is no empty key"}},
@@ -122,7 +122,7 @@ func TestWhatIsSaidOnALink(t *testing.T) {
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
 			t.Parallel()
-			s := linked(t, start(t, "n1", nil))
+			s := dialAndHandshake(t, start(t, "n1", nil))
 			for command := range strings.SplitSeq(tt.say, "; ") {
 				words := strings.Split(command, " ")
 				for i, w := range words {
@@ -130,14 +130,14 @@ func TestWhatIsSaidOnALink(t *testing.T) {
 						words[i] = ""
 					}
 				}
-				s.say(words...)
+				s.send(words...)
 			}
 			for _, want := range tt.want {
-				if got := s.next(t); !regexp.MustCompile("^(" + want + ")$").MatchString(got) {
+				if got := s.nextFrame(t); !regexp.MustCompile("^(" + want + ")$").MatchString(got) {
 					t.Errorf("said %s; came %q, want %q", tt.say, got, want)
 				}
 			}
-			if strings.HasPrefix(tt.want[0], "bye") && s.all(t) != "" {
+			if strings.HasPrefix(tt.want[0], "bye") && s.readAll(t) != "" {
 				t.Error("more came after bye")
 			}
 		})
@@ -145,7 +145,7 @@ func TestWhatIsSaidOnALink(t *testing.T) {
 }
 
 // The dialling end rejects a peer that cannot prove the secret, whatever that peer sends.
-func TestWhoDialsIsNotFooled(t *testing.T) {
+func TestDiallerRejectsPeerWithoutProof(t *testing.T) {
 	t.Parallel()
 	for name, welcome := range map[string][]string{
 		"a wrong proof": {"welcome", nonce, `{"name":"n2"}`},
@@ -159,14 +159,14 @@ func TestWhoDialsIsNotFooled(t *testing.T) {
 				cfg.Dial = func(context.Context, string) (net.Conn, error) {
 					ours, theirs := net.Pipe()
 					go func() {
-						s := &stranger{Conn: theirs}
-						s.command(t)
+						s := &rawPeer{Conn: theirs}
+						s.readCommand(t)
 						if welcome == nil {
-							s.push("challenge", "n3", nonce)
+							s.sendPush("challenge", "n3", nonce)
 						} else {
-							s.push("challenge", "n2", nonce)
-							s.command(t)
-							s.push(welcome...)
+							s.sendPush("challenge", "n2", nonce)
+							s.readCommand(t)
+							s.sendPush(welcome...)
 						}
 						io.Copy(io.Discard, theirs)
 					}()
@@ -185,8 +185,8 @@ func TestWhoDialsIsNotFooled(t *testing.T) {
 	}
 }
 
-// command reads one command, as the accepting end.
-func (s *stranger) command(t testing.TB) []string {
+// readCommand reads one command, as the accepting end.
+func (s *rawPeer) readCommand(t testing.TB) []string {
 	for {
 		args, n, _ := resp.ParseCommand(nil, s.buf[s.used:], resp.Limits{MaxArgs: 100, MaxArgBytes: 1 << 20, MaxBytes: 1 << 20})
 		if n > 0 {
@@ -206,7 +206,7 @@ func (s *stranger) command(t testing.TB) []string {
 	}
 }
 
-func (s *stranger) push(words ...string) {
+func (s *rawPeer) sendPush(words ...string) {
 	b := resp.AppendPush(nil, len(words))
 	for _, w := range words {
 		b = resp.AppendBulk(b, w)
@@ -214,18 +214,18 @@ func (s *stranger) push(words ...string) {
 	s.Write(b)
 }
 
-// accept performs the handshake as the accepting end, under the name n2.
-func (s *stranger) accept(t testing.TB) {
-	d := s.command(t)
+// acceptHandshake performs the handshake as the accepting end, under the name n2.
+func (s *rawPeer) acceptHandshake(t testing.TB) {
+	d := s.readCommand(t)
 	if d == nil {
 		return
 	}
-	s.push("challenge", "n2", nonce)
-	if s.command(t) == nil {
+	s.sendPush("challenge", "n2", nonce)
+	if s.readCommand(t) == nil {
 		return
 	}
 	const hello = `{"name":"n2"}`
-	s.push("welcome", prove("gopush link", "1", "accepts", d[2], d[3], "n2", nonce, hello), hello)
+	s.sendPush("welcome", handshakeMAC("gopush link", "1", "accepts", d[2], d[3], "n2", nonce, hello), hello)
 }
 
 // Arbitrary input to the accepting end does nothing worse than end its link.
@@ -242,12 +242,12 @@ func FuzzAccepted(f *testing.F) {
 		ours, theirs := net.Pipe()
 		defer ours.Close()
 		n.links.Accept(theirs, nil)
-		s := &stranger{Conn: ours}
+		s := &rawPeer{Conn: ours}
 		s.SetDeadline(time.Now().Add(testTimeout))
-		s.greet(t)
+		s.dialHandshake(t)
 		go io.Copy(io.Discard, ours)
 		s.Write(b)
-		s.say("BEAT")
+		s.send("BEAT")
 	})
 }
 
@@ -262,22 +262,22 @@ func FuzzDialled(f *testing.F) {
 		f.Add([]byte(seed))
 	}
 	f.Fuzz(func(t *testing.T, b []byte) {
-		one, s := linkedToStranger(t)
+		one, s := linkToRawPeer(t)
 		to := one.links.To("n2")
-		var told sync.WaitGroup
-		told.Add(2)
+		var answered sync.WaitGroup
+		answered.Add(2)
 		for range 2 {
 			to.Publish([]message.Push{{Key: "k"}, {Key: "l"}}, func(r []message.Receipt) {
 				if len(r) != 2 {
 					t.Errorf("%d receipts, want 2", len(r))
 				}
-				told.Done()
+				answered.Done()
 			})
 		}
 		go io.Copy(io.Discard, s)
 		s.Write(b)
 		s.Close()
-		told.Wait()
-		one.handler.event(t, "down n2")
+		answered.Wait()
+		one.handler.waitEvent(t, "down n2")
 	})
 }

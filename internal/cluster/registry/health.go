@@ -12,33 +12,33 @@ import (
 type Health struct {
 	log *slog.Logger
 
-	mu    sync.Mutex
-	since time.Time // start of the outage; zero while the registry is reachable
-	why   error     // the last error; may be nil
+	mu        sync.Mutex
+	downSince time.Time // start of the outage; zero while the registry is reachable
+	lastErr   error     // the last error; may be nil
 }
 
 // NewHealth returns the Health of a registry that has not been reached yet.
-func NewHealth(log *slog.Logger) *Health { return &Health{log: log, since: time.Now()} }
+func NewHealth(log *slog.Logger) *Health { return &Health{log: log, downSince: time.Now()} }
 
-// Away records that the registry is unreachable.
-func (h *Health) Away(why error) {
+// MarkDown records that the registry is unreachable.
+func (h *Health) MarkDown(reason error) {
 	h.mu.Lock()
-	first := h.since.IsZero()
+	first := h.downSince.IsZero()
 	if first {
-		h.since = time.Now()
+		h.downSince = time.Now()
 	}
-	h.why = why
+	h.lastErr = reason
 	h.mu.Unlock()
 	if first {
-		h.log.Warn("registry of the cluster cannot be reached: the nodes stay as they are known", "error", why)
+		h.log.Warn("registry of the cluster cannot be reached: the nodes stay as they are known", "error", reason)
 	}
 }
 
-// Back records that the registry is reachable.
-func (h *Health) Back() {
+// MarkUp records that the registry is reachable.
+func (h *Health) MarkUp() {
 	h.mu.Lock()
-	since := h.since
-	h.since, h.why = time.Time{}, nil
+	since := h.downSince
+	h.downSince, h.lastErr = time.Time{}, nil
 	h.mu.Unlock()
 	if !since.IsZero() {
 		h.log.Info("registry of the cluster reached", "away", time.Since(since).Round(time.Millisecond))
@@ -51,10 +51,10 @@ func (h *Health) Err() error {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	switch {
-	case h.since.IsZero():
+	case h.downSince.IsZero():
 		return nil
-	case h.why == nil:
-		return fmt.Errorf("registry not reached since %s", h.since.Format(time.RFC3339))
+	case h.lastErr == nil:
+		return fmt.Errorf("registry not reached since %s", h.downSince.Format(time.RFC3339))
 	}
-	return fmt.Errorf("registry not reached since %s: %w", h.since.Format(time.RFC3339), h.why)
+	return fmt.Errorf("registry not reached since %s: %w", h.downSince.Format(time.RFC3339), h.lastErr)
 }

@@ -39,24 +39,24 @@ func NewID() string { return rand.Text() }
 
 // Encode returns the registry entry for the process with the given id, which serves as node n.
 func Encode(n cluster.Node, id string) []byte {
-	return marshal(record{RPC: present(n.Admin), TCP: present(n.TCP), WS: present(n.WS), Weight: max(n.Weight, 0), ID: id})
+	return marshal(record{RPC: nonNil(n.Admin), TCP: nonNil(n.TCP), WS: nonNil(n.WS), Weight: max(n.Weight, 0), ID: id})
 }
 
 // When gopush registers as a message process, its weight is multiplied by the constant "preferred"
-// and capped at mostWeight. Processes of gopush-cluster choose a message process at random, by
-// weight, for each message that they store or read. The original message processes do not know the
-// messages that gopush has stored, so they should no longer be chosen. With their usual weight of
-// 1, they are now chosen once in 50 million times.
+// and capped at maxMessageWeight. Processes of gopush-cluster choose a message process at random,
+// by weight, for each message that they store or read. The original message processes do not know
+// the messages that gopush has stored, so they should no longer be chosen. With their usual weight
+// of 1, they are now chosen once in 50 million times.
 const (
-	preferred  = 50_000_000
-	mostWeight = 2_000_000_000 // fits the int of a 32-bit program
+	messageWeightFactor = 50_000_000
+	maxMessageWeight    = 2_000_000_000 // fits the int of a 32-bit program
 )
 
 // EncodeMessage returns the registry entry for a process that serves MessageRPC at the given
 // addresses.
 func EncodeMessage(rpc []string, weight int, id string) []byte {
-	weight = min(max(weight, 1), mostWeight/preferred) * preferred
-	return marshal(messageRecord{RPC: present(rpc), Weight: weight, ID: id})
+	weight = min(max(weight, 1), maxMessageWeight/messageWeightFactor) * messageWeightFactor
+	return marshal(messageRecord{RPC: nonNil(rpc), Weight: weight, ID: id})
 }
 
 // Decode parses the registry entry of a process that is registered under the given node name.
@@ -69,9 +69,9 @@ func Decode(name string, data []byte) (Process, error) {
 		return Process{}, fmt.Errorf("what is registered as %q has the weight %d; at most %d is believed", name, r.Weight, MaxWeight)
 	}
 	if len(r.RPC) == 0 {
-		return Process{}, fmt.Errorf("what is registered as %q has no rpc address: %w", name, errNobody)
+		return Process{}, fmt.Errorf("what is registered as %q has no rpc address: %w", name, errNoAddress)
 	}
-	n := cluster.Node{Name: name, Weight: max(r.Weight, 0), Admin: hostPorts(r.RPC), TCP: hostPorts(r.TCP), WS: hostPorts(r.WS), Legacy: r.ID == ""}
+	n := cluster.Node{Name: name, Weight: max(r.Weight, 0), Admin: stripNetworks(r.RPC), TCP: stripNetworks(r.TCP), WS: stripNetworks(r.WS), Legacy: r.ID == ""}
 	return Process{Node: n, ID: r.ID}, nil
 }
 
@@ -83,9 +83,9 @@ func DecodeMessage(data []byte) (rpc []string, err error) {
 		return nil, fmt.Errorf("what is registered is no JSON of a message process: %w", err)
 	}
 	if len(r.RPC) == 0 {
-		return nil, errNobody
+		return nil, errNoAddress
 	}
-	return hostPorts(r.RPC), nil
+	return stripNetworks(r.RPC), nil
 }
 
 // DecodeID returns the id in a registry entry, or "" if it has none. It ignores all other fields.
@@ -99,19 +99,19 @@ func DecodeID(data []byte) string {
 	return r.ID
 }
 
-var errNobody = errors.New("nobody can be reached there")
+var errNoAddress = errors.New("nobody can be reached there")
 
-// hostPorts removes the network prefix that some gopush-cluster processes add to addresses, as in
-// tcp@HOST:PORT.
-func hostPorts(addrs []string) (bare []string) {
+// stripNetworks removes the network prefix that some gopush-cluster processes add to addresses, as
+// in tcp@HOST:PORT.
+func stripNetworks(addrs []string) (bare []string) {
 	for _, addr := range addrs {
 		bare = append(bare, addr[strings.LastIndexByte(addr, '@')+1:])
 	}
 	return bare
 }
 
-// present replaces a nil list by an empty one, because some readers do not accept null in JSON.
-func present(list []string) []string {
+// nonNil replaces a nil list by an empty one, because some readers do not accept null in JSON.
+func nonNil(list []string) []string {
 	if list == nil {
 		return []string{}
 	}

@@ -11,7 +11,7 @@ import (
 	"gopush/internal/cluster/registry"
 )
 
-func TestWhatIsWrittenDownIsRead(t *testing.T) {
+func TestRecordRoundTrip(t *testing.T) {
 	t.Parallel()
 	for _, n := range []cluster.Node{
 		{Name: "n1", Weight: 3, Admin: []string{"a:1", "b:1"}, TCP: []string{"a:2"}, WS: []string{"[::1]:3"}},
@@ -32,7 +32,7 @@ func TestWhatIsWrittenDownIsRead(t *testing.T) {
 }
 
 // Entries have the format that gopush-cluster reads, in which empty lists are present as [].
-func TestWhatIsWrittenDown(t *testing.T) {
+func TestRecordEncoding(t *testing.T) {
 	t.Parallel()
 	for _, row := range []struct{ got, want string }{
 		{string(registry.Encode(cluster.Node{Name: "n", Weight: 2, Admin: []string{"a:1"}, WS: []string{"a:3"}}, "x")), `{"rpc":["a:1"],"tcp":[],"ws":["a:3"],"weight":2,"id":"x"}`},
@@ -44,7 +44,7 @@ func TestWhatIsWrittenDown(t *testing.T) {
 	}
 }
 
-func TestWhatIsNoProcessIsRefused(t *testing.T) {
+func TestDecodeRejectsInvalidRecords(t *testing.T) {
 	t.Parallel()
 	for _, row := range []struct{ data, want string }{
 		{``, "no JSON of a node"},

@@ -24,7 +24,7 @@ const (
 // MaxWeight is the largest weight of a node. Entries with a larger weight are rejected.
 const MaxWeight = 1000
 
-// Setting is the parsed value of cluster.registry.
+// Setting is the parsed value of cluster.registryView.
 type Setting struct {
 	Kind    Kind
 	Servers []string       // HOST:PORT of at least one server; empty for Static
@@ -32,7 +32,7 @@ type Setting struct {
 	Nodes   []cluster.Node // name, weight and admin address of each node; only for Static
 }
 
-// Parse parses the value of cluster.registry, which has one of these forms:
+// Parse parses the value of cluster.registryView, which has one of these forms:
 //
 //	zookeeper://HOST:PORT,...[/PREFIX]
 //	etcd://HOST:PORT,...[/PREFIX]
@@ -65,7 +65,7 @@ func checkPrefix(prefix string) error {
 		return nil
 	}
 	for segment := range strings.SplitSeq(prefix[1:], "/") {
-		if segment == "" || !validSegment(segment) {
+		if segment == "" || !isValidSegment(segment) {
 			return fmt.Errorf("prefix %q must be names with one slash between them, as /push/live", prefix)
 		}
 	}
@@ -77,14 +77,14 @@ func checkPrefix(prefix string) error {
 
 // CheckName returns an error if a node cannot be registered under name.
 func CheckName(name string) error {
-	if name == "" || !validSegment(name) || strings.ContainsAny(name, "/,=*") {
+	if name == "" || !isValidSegment(name) || strings.ContainsAny(name, "/,=*") {
 		return fmt.Errorf("the name of a node, %q, must be one or more characters, neither blank nor one of / , = *, and neither . nor .. alone", name)
 	}
 	return nil
 }
 
-// validSegment reports whether s is allowed as an element of a path.
-func validSegment(s string) bool {
+// isValidSegment reports whether s is allowed as an element of a path.
+func isValidSegment(s string) bool {
 	return s != "." && s != ".." && !strings.ContainsFunc(s, func(c rune) bool {
 		return c <= ' ' || c >= 0x7f && c <= 0x9f || c >= 0xd800 && c <= 0xf8ff || c >= 0xfff0
 	})

@@ -11,7 +11,7 @@ import (
 	"gopush/internal/cluster/registry"
 )
 
-func TestASettingSaysWhichRegistryAndWhere(t *testing.T) {
+func TestParseSetting(t *testing.T) {
 	t.Parallel()
 	node := func(name, addr string, weight int) cluster.Node {
 		return cluster.Node{Name: name, Weight: weight, Admin: []string{addr}}
@@ -34,7 +34,7 @@ func TestASettingSaysWhichRegistryAndWhere(t *testing.T) {
 	}
 }
 
-func TestAWrongSettingIsToldWhatIsWrong(t *testing.T) {
+func TestParseExplainsInvalidSetting(t *testing.T) {
 	t.Parallel()
 	for _, row := range []struct{ setting, want string }{
 		{"", "must begin with static:, zookeeper:// or etcd://"},

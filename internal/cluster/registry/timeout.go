@@ -11,14 +11,14 @@ import (
 // etcd at least 2 s), so the effective value is known only after a session has begun. Timeout is
 // safe for concurrent use.
 type Timeout struct {
-	log     *slog.Logger
-	asked   time.Duration
-	granted atomic.Int64 // the granted timeout in nanoseconds; 0 until a server grants one
+	log       *slog.Logger
+	requested time.Duration
+	granted   atomic.Int64 // the granted timeout in nanoseconds; 0 until a server grants one
 }
 
 // NewTimeout returns a Timeout with the value that is requested from the servers.
-func NewTimeout(asked time.Duration, log *slog.Logger) *Timeout {
-	return &Timeout{log: log, asked: asked}
+func NewTimeout(requested time.Duration, log *slog.Logger) *Timeout {
+	return &Timeout{log: log, requested: requested}
 }
 
 // Get returns the granted timeout, or the requested one if none was granted yet.
@@ -26,17 +26,17 @@ func (t *Timeout) Get() time.Duration {
 	if d := time.Duration(t.granted.Load()); d > 0 {
 		return d
 	}
-	return t.asked
+	return t.requested
 }
 
-// Grant records the timeout that a server has granted, and logs it if it has changed.
-func (t *Timeout) Grant(d time.Duration) {
+// SetGranted records the timeout that a server has granted, and logs it if it has changed.
+func (t *Timeout) SetGranted(d time.Duration) {
 	switch {
 	case d <= 0 || time.Duration(t.granted.Swap(int64(d))) == d:
-	case d == t.asked:
+	case d == t.requested:
 		t.log.Info("session timeout granted: a node that dies loses its keys after it", "timeout", d)
 	default:
 		t.log.Warn("the registry grants another session timeout than cluster.session_timeout: a node that dies loses its keys after it",
-			"timeout", d, "asked", t.asked)
+			"timeout", d, "asked", t.requested)
 	}
 }

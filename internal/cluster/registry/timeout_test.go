@@ -11,7 +11,7 @@ import (
 )
 
 // The granted timeout replaces the requested one, and is logged once.
-func TestTheGrantedTimeoutIsInForce(t *testing.T) {
+func TestGrantedTimeoutReplacesRequested(t *testing.T) {
 	t.Parallel()
 	var log bytes.Buffer
 	timeout := registry.NewTimeout(time.Second, slog.New(slog.NewTextHandler(&log, nil)))
@@ -19,8 +19,8 @@ func TestTheGrantedTimeoutIsInForce(t *testing.T) {
 		t.Errorf("before anything is granted: %v, want 1s", got)
 	}
 	for range 2 {
-		timeout.Grant(4 * time.Second)
-		timeout.Grant(0) // as from a server that has ended the session
+		timeout.SetGranted(4 * time.Second)
+		timeout.SetGranted(0) // as from a server that has ended the session
 	}
 	if got := timeout.Get(); got != 4*time.Second {
 		t.Errorf("after 4s were granted: %v", got)

@@ -16,8 +16,8 @@ import (
 	"gopush/internal/testkit/server"
 )
 
-// patience is how long a test waits for an expected event.
-const patience = 60 * time.Second
+// testTimeout is how long a test waits for an expected event.
+const testTimeout = 60 * time.Second
 
 // group is a set of simulated processes that share a registry.
 type group struct {
@@ -33,14 +33,14 @@ type group struct {
 // member is a process of a group.
 type member struct {
 	cluster.Registry
-	g     *group
-	node  cluster.Node
-	proxy *Proxy // the first proxy to the server
-	more  []*Proxy
-	end   func() // ends Run, and waits for it
+	g            *group
+	node         cluster.Node
+	proxy        *Proxy // the first proxy to the server
+	otherProxies []*Proxy
+	stop         func() // ends Run, and waits for it
 
-	mu   sync.Mutex
-	told [][]cluster.Node
+	mu      sync.Mutex
+	reports [][]cluster.Node
 }
 
 func newGroup(t *testing.T, k Kind, s *server.Server, name string) *group {
@@ -51,39 +51,39 @@ func newGroup(t *testing.T, k Kind, s *server.Server, name string) *group {
 // open starts a process of the named node, without joining. The optional second argument is the
 // number of server addresses that the process gets, 1 by default. Each address has its own proxy to
 // the same server.
-func (g *group) open(name string, ways ...int) *member {
+func (g *group) open(name string, proxies ...int) *member {
 	g.t.Helper()
 	g.opened++
 	addr := func(port int) []string { return []string{fmt.Sprintf("10.0.0.%d:%d", g.opened, port)} }
 	m := &member{g: g, node: cluster.Node{Name: name, Weight: g.opened%5 + 1, Admin: addr(6970), TCP: addr(6969), WS: addr(6968)}}
 	m.proxy = NewProxy(g.t, g.server.Addr)
 	addrs := []string{m.proxy.Addr}
-	for range append(ways, 1)[0] - 1 {
-		m.more = append(m.more, NewProxy(g.t, g.server.Addr))
-		addrs = append(addrs, m.more[len(m.more)-1].Addr)
+	for range append(proxies, 1)[0] - 1 {
+		m.otherProxies = append(m.otherProxies, NewProxy(g.t, g.server.Addr))
+		addrs = append(addrs, m.otherProxies[len(m.otherProxies)-1].Addr)
 	}
 	m.Registry = g.kind.Open(g.t, addrs, g.prefix, m.node)
 	ctx, cancel := context.WithCancel(context.Background())
 	var running sync.WaitGroup
-	running.Go(func() { m.Run(ctx, m.see) })
-	m.end = func() { cancel(); running.Wait() }
-	g.t.Cleanup(m.end)
+	running.Go(func() { m.Run(ctx, m.record) })
+	m.stop = func() { cancel(); running.Wait() }
+	g.t.Cleanup(m.stop)
 	g.members = append(g.members, m)
 	return m
 }
 
-// see records a report of the registry, and checks it against the contract of Registry.Run.
-func (m *member) see(nodes []cluster.Node) {
+// record records a report of the registry, and checks it against the contract of Registry.Run.
+func (m *member) record(nodes []cluster.Node) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	byName := func(a, b cluster.Node) int { return strings.Compare(a.Name, b.Name) }
 	if !slices.IsSortedFunc(nodes, byName) || len(slices.CompactFunc(slices.Clone(nodes), func(a, b cluster.Node) bool { return a.Name == b.Name })) < len(nodes) {
 		m.g.t.Errorf("%s is told of %v, want each name once, in order", m.node.Name, nodes)
 	}
-	if n := len(m.told); n > 0 && reflect.DeepEqual(m.told[n-1], nodes) {
+	if n := len(m.reports); n > 0 && reflect.DeepEqual(m.reports[n-1], nodes) {
 		m.g.t.Errorf("%s is told of %v twice in a row", m.node.Name, nodes)
 	}
-	m.told = append(m.told, slices.Clone(nodes))
+	m.reports = append(m.reports, slices.Clone(nodes))
 	clear(nodes) // the callback owns the slice, so the registry must tolerate this
 	select {
 	case m.g.changed <- struct{}{}:
@@ -91,36 +91,36 @@ func (m *member) see(nodes []cluster.Node) {
 	}
 }
 
-// last returns the member's last report and the number of reports.
-func (m *member) last() (nodes []cluster.Node, times int) {
+// lastReport returns the member's last report and the number of reports.
+func (m *member) lastReport() (nodes []cluster.Node, count int) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if len(m.told) == 0 {
+	if len(m.reports) == 0 {
 		return nil, 0
 	}
-	return m.told[len(m.told)-1], len(m.told)
+	return m.reports[len(m.reports)-1], len(m.reports)
 }
 
-// history returns the member's reports from index i on.
-func (m *member) history(i int) [][]cluster.Node {
+// reportsSince returns the member's reports from index i on.
+func (m *member) reportsSince(i int) [][]cluster.Node {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	return slices.Clone(m.told[i:])
+	return slices.Clone(m.reports[i:])
 }
 
 func (m *member) join() {
 	m.g.t.Helper()
-	m.do("Join", m.Join)
+	m.call("Join", m.Join)
 }
 
 func (m *member) leave() {
 	m.g.t.Helper()
-	m.do("Leave", m.Leave)
+	m.call("Leave", m.Leave)
 }
 
-func (m *member) do(what string, f func(context.Context) error) {
+func (m *member) call(what string, f func(context.Context) error) {
 	m.g.t.Helper()
-	ctx, cancel := context.WithTimeout(context.Background(), patience)
+	ctx, cancel := context.WithTimeout(context.Background(), testTimeout)
 	defer cancel()
 	if err := f(ctx); err != nil {
 		m.g.t.Fatalf("%s of %s = %v", what, m.node.Name, err)
@@ -130,15 +130,15 @@ func (m *member) do(what string, f func(context.Context) error) {
 // kill simulates kill -9: the process ends without notifying the server.
 func (m *member) kill() {
 	m.proxy.Cut()
-	m.end()
+	m.stop()
 }
 
 // serving lists the processes that are expected to serve under their node's name.
 type serving []*member
 
-// as returns the list of nodes that the member m should be given when exactly the processes in s
-// serve.
-func (s serving) as(m *member) []cluster.Node {
+// nodesFor returns the list of nodes that the member m should be given when exactly the processes
+// in s serve.
+func (s serving) nodesFor(m *member) []cluster.Node {
 	nodes := []cluster.Node{}
 	for _, other := range s {
 		n := other.node
@@ -149,14 +149,14 @@ func (s serving) as(m *member) []cluster.Node {
 	return nodes
 }
 
-// wantSeen waits until the last report of each given member lists exactly the processes in s.
-func (g *group) wantSeen(who []*member, s serving) {
+// wantReported waits until the last report of each given member lists exactly the processes in s.
+func (g *group) wantReported(members []*member, s serving) {
 	g.t.Helper()
-	g.await(func() error {
-		for _, m := range who {
-			want := s.as(m)
-			if got, times := m.last(); times == 0 || !reflect.DeepEqual(got, want) && len(got)+len(want) > 0 {
-				return fmt.Errorf("%s of %v was told, the %d. time, of\n  %+v\nwant\n  %+v", m.node.Name, m.node.Admin, times, got, want)
+	g.waitFor(func() error {
+		for _, m := range members {
+			want := s.nodesFor(m)
+			if got, count := m.lastReport(); count == 0 || !reflect.DeepEqual(got, want) && len(got)+len(want) > 0 {
+				return fmt.Errorf("%s of %v was told, the %d. time, of\n  %+v\nwant\n  %+v", m.node.Name, m.node.Admin, count, got, want)
 			}
 		}
 		return nil
@@ -165,10 +165,10 @@ func (g *group) wantSeen(who []*member, s serving) {
 
 // wantHealth waits until the registry of each given member is healthy, or unhealthy if the second
 // argument is false.
-func (g *group) wantHealth(who []*member, healthy bool) {
+func (g *group) wantHealth(members []*member, healthy bool) {
 	g.t.Helper()
-	g.await(func() error {
-		for _, m := range who {
+	g.waitFor(func() error {
+		for _, m := range members {
 			if err := m.Healthy(); (err == nil) != healthy {
 				return fmt.Errorf("Healthy() of %s = %v, want healthy %t", m.node.Name, err, healthy)
 			}
@@ -177,15 +177,15 @@ func (g *group) wantHealth(who []*member, healthy bool) {
 	})
 }
 
-// await polls the given function until it returns nil. If that takes too long (see patience), the
+// waitFor polls the given function until it returns nil. If that takes too long (see patience), the
 // test fails with the function's last error.
-func (g *group) await(wrong func() error) {
+func (g *group) waitFor(check func() error) {
 	g.t.Helper()
-	deadline := time.After(patience)
+	deadline := time.After(testTimeout)
 	tick := time.NewTicker(50 * time.Millisecond)
 	defer tick.Stop()
 	for {
-		err := wrong()
+		err := check()
 		if err == nil {
 			return
 		}
@@ -198,21 +198,21 @@ func (g *group) await(wrong func() error) {
 	}
 }
 
-// marks returns the number of reports that each given member has received so far.
-func marks(who []*member) (marks []int) {
-	for _, m := range who {
-		_, times := m.last()
-		marks = append(marks, times)
+// reportCounts returns the number of reports that each given member has received so far.
+func reportCounts(members []*member) (counts []int) {
+	for _, m := range members {
+		_, count := m.lastReport()
+		counts = append(counts, count)
 	}
-	return marks
+	return counts
 }
 
-// wantConstant checks that the named nodes were in every report that the given members have
+// wantAlwaysReported checks that the named nodes were in every report that the given members have
 // received since the counts in marks were taken.
-func (g *group) wantConstant(who []*member, marks []int, names ...string) {
+func (g *group) wantAlwaysReported(members []*member, counts []int, names ...string) {
 	g.t.Helper()
-	for i, m := range who {
-		for _, nodes := range m.history(marks[i]) {
+	for i, m := range members {
+		for _, nodes := range m.reportsSince(counts[i]) {
 			for _, name := range names {
 				if !slices.ContainsFunc(nodes, func(n cluster.Node) bool { return n.Name == name }) {
 					g.t.Errorf("%s was told of %+v, without %s, which was there all the time", m.node.Name, nodes, name)
@@ -222,13 +222,13 @@ func (g *group) wantConstant(who []*member, marks []int, names ...string) {
 	}
 }
 
-// wantSilence checks that the given members have received no report since the counts in marks were
-// taken.
-func (g *group) wantSilence(who []*member, marks []int) {
+// wantNoReports checks that the given members have received no report since the counts in marks
+// were taken.
+func (g *group) wantNoReports(members []*member, counts []int) {
 	g.t.Helper()
-	for i, m := range who {
-		if told := m.history(marks[i]); len(told) > 0 {
-			g.t.Errorf("%s was told of %+v, and nothing had changed", m.node.Name, told)
+	for i, m := range members {
+		if reports := m.reportsSince(counts[i]); len(reports) > 0 {
+			g.t.Errorf("%s was told of %+v, and nothing had changed", m.node.Name, reports)
 		}
 	}
 }
@@ -238,17 +238,17 @@ func Logger(t testing.TB) *slog.Logger {
 	return slog.New(slog.NewTextHandler(t.Output(), &slog.HandlerOptions{Level: slog.LevelDebug}))
 }
 
-// joined starts processes that join, and returns them when they see each other.
-func (g *group) joined(names ...string) (joined []*member) {
+// startJoined starts processes that join, and returns them when they see each other.
+func (g *group) startJoined(names ...string) (joined []*member) {
 	g.t.Helper()
 	for _, name := range names {
 		m := g.open(name)
 		m.join()
 		joined = append(joined, m)
 	}
-	g.await(func() error {
+	g.waitFor(func() error {
 		for _, m := range joined {
-			if nodes, _ := m.last(); !containsAll(nodes, names) {
+			if nodes, _ := m.lastReport(); !containsAll(nodes, names) {
 				return fmt.Errorf("%s was told of %+v, want %q among them", m.node.Name, nodes, names)
 			}
 		}

@@ -14,7 +14,7 @@ type Proxy struct {
 
 	target   string
 	listener net.Listener
-	all      sync.WaitGroup
+	wg       sync.WaitGroup
 
 	mu     sync.Mutex
 	conns  map[net.Conn]bool
@@ -31,12 +31,12 @@ func NewProxy(t testing.TB, target string) *Proxy {
 		t.Fatal(err)
 	}
 	p := &Proxy{Addr: l.Addr().String(), target: target, listener: l, conns: map[net.Conn]bool{}}
-	p.all.Go(p.accept)
+	p.wg.Go(p.accept)
 	t.Cleanup(func() {
 		l.Close()
 		p.Thaw()
 		p.Cut()
-		p.all.Wait()
+		p.wg.Wait()
 	})
 	return p
 }
@@ -56,8 +56,8 @@ func (p *Proxy) Cut() {
 	p.Break()
 }
 
-// Mend undoes Cut.
-func (p *Proxy) Mend() { p.setCut(false) }
+// Restore undoes Cut.
+func (p *Proxy) Restore() { p.setCut(false) }
 
 // Freeze stops forwarding data until Thaw is called, but keeps the connections open.
 func (p *Proxy) Freeze() {
@@ -97,47 +97,47 @@ func (p *Proxy) accept() {
 		if err != nil {
 			return
 		}
-		p.all.Go(func() { p.serve(process) })
+		p.wg.Go(func() { p.serve(process) })
 	}
 }
 
 func (p *Proxy) serve(process net.Conn) {
 	defer process.Close()
-	if !p.keep(process) {
+	if !p.track(process) {
 		return
 	}
-	defer p.drop(process)
+	defer p.untrack(process)
 	server, err := net.Dial("tcp", p.target)
 	if err != nil {
 		return
 	}
 	defer server.Close()
-	if !p.keep(server) {
+	if !p.track(server) {
 		return
 	}
-	defer p.drop(server)
+	defer p.untrack(server)
 	var both sync.WaitGroup
-	both.Go(func() { p.pass(server, process, false) })
-	both.Go(func() { p.pass(process, server, true) })
+	both.Go(func() { p.forward(server, process, false) })
+	both.Go(func() { p.forward(process, server, true) })
 	both.Wait()
 }
 
-// late is data with the time at which to deliver it.
-type late struct {
+// delayedData is data with the time at which to deliver it.
+type delayedData struct {
 	bytes []byte
 	at    time.Time
 }
 
-// pass forwards data in one direction until a connection is closed, and then closes both.
-func (p *Proxy) pass(to, from net.Conn, fromServer bool) {
-	queue := make(chan late, 1024)
+// forward forwards data in one direction until a connection is closed, and then closes both.
+func (p *Proxy) forward(to, from net.Conn, fromServer bool) {
+	queue := make(chan delayedData, 1024)
 	var writer sync.WaitGroup
 	writer.Go(func() { p.deliver(to, queue) })
 	buf := make([]byte, 64<<10)
 	for {
 		n, err := from.Read(buf)
 		if n > 0 {
-			queue <- late{append([]byte(nil), buf[:n]...), time.Now().Add(p.lateness(fromServer))}
+			queue <- delayedData{append([]byte(nil), buf[:n]...), time.Now().Add(p.delayFor(fromServer))}
 		}
 		if err != nil {
 			break
@@ -150,15 +150,15 @@ func (p *Proxy) pass(to, from net.Conn, fromServer bool) {
 }
 
 // deliver writes the queued data in order. It drains the queue even if writes fail.
-func (p *Proxy) deliver(to io.Writer, queue <-chan late) {
+func (p *Proxy) deliver(to io.Writer, queue <-chan delayedData) {
 	for l := range queue {
 		time.Sleep(time.Until(l.at))
-		p.thawed()
+		p.waitUntilThawed()
 		_, _ = to.Write(l.bytes) // the reader of the other direction detects the error
 	}
 }
 
-func (p *Proxy) lateness(fromServer bool) time.Duration {
+func (p *Proxy) delayFor(fromServer bool) time.Duration {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if !fromServer {
@@ -167,8 +167,8 @@ func (p *Proxy) lateness(fromServer bool) time.Duration {
 	return p.delay
 }
 
-// thawed blocks while the proxy is frozen.
-func (p *Proxy) thawed() {
+// waitUntilThawed blocks while the proxy is frozen.
+func (p *Proxy) waitUntilThawed() {
 	p.mu.Lock()
 	frozen := p.frozen
 	p.mu.Unlock()
@@ -177,7 +177,7 @@ func (p *Proxy) thawed() {
 	}
 }
 
-func (p *Proxy) keep(c net.Conn) bool {
+func (p *Proxy) track(c net.Conn) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if !p.cut {
@@ -186,7 +186,7 @@ func (p *Proxy) keep(c net.Conn) bool {
 	return !p.cut
 }
 
-func (p *Proxy) drop(c net.Conn) {
+func (p *Proxy) untrack(c net.Conn) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	delete(p.conns, c)

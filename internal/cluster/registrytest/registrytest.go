@@ -17,9 +17,9 @@ type Kind struct {
 	// Open returns the registry of a process that reaches the servers at addrs. The registry must
 	// use Timeout as its session timeout, and read everything again every second.
 	Open func(t testing.TB, addrs []string, prefix string, n cluster.Node) cluster.Registry
-	// Litter creates invalid entries on the server under the given prefix. Some of them are under
-	// the given node name, and some elsewhere.
-	Litter func(t testing.TB, addr, prefix, node string)
+	// CreateInvalidEntries creates invalid entries on the server under the given prefix. Some of them
+	// are under the given node name, and some elsewhere.
+	CreateInvalidEntries func(t testing.TB, addr, prefix, node string)
 	// Timeout is the session timeout.
 	Timeout time.Duration
 }
@@ -27,24 +27,24 @@ type Kind struct {
 // Run checks that a kind of registry fulfils the contract of cluster.Registry.
 func Run(t *testing.T, k Kind) {
 	t.Helper()
-	if beProcess(t, k) {
+	if runAsChildProcess(t, k) {
 		return
 	}
 	srv := k.Start(t)
 	t.Run("server is up", func(t *testing.T) {
 		for name, test := range map[string]func(*testing.T, *group){
-			"join and leave are reported":                 joinAndLeave,
-			"killed process is removed after its session": kill,
-			"first process with a name serves":            standBy,
-			"lost session is replaced":                    lostSession,
-			"broken connection changes nothing":           brokenConnection,
-			"session continues on another server":         anotherServer,
-			"paused process registers again":              halted,
-			"delayed changes are reported":                lateWatch,
-			"prefixes separate clusters":                  twoPrefixes,
-			"invalid entries are ignored":                 litter,
-			"cancelled join does not register":            giveUpJoining,
-			"random joins and leaves converge":            comeAndGo,
+			"join and leave are reported":                 testJoinAndLeave,
+			"killed process is removed after its session": testKill,
+			"first process with a name serves":            testStandby,
+			"lost session is replaced":                    testLostSession,
+			"broken connection changes nothing":           testBrokenConnection,
+			"session continues on another server":         testServerFailover,
+			"paused process registers again":              testPausedProcess,
+			"delayed changes are reported":                testDelayedWatch,
+			"prefixes separate clusters":                  testTwoPrefixes,
+			"invalid entries are ignored":                 testInvalidEntries,
+			"cancelled join does not register":            testCancelledJoin,
+			"random joins and leaves converge":            testRandomJoinsAndLeaves,
 		} {
 			t.Run(name, func(t *testing.T) {
 				t.Parallel()
@@ -56,10 +56,10 @@ func Run(t *testing.T, k Kind) {
 		name string
 		test func(*testing.T, *group)
 	}{
-		{"long server outage changes nothing", serverAway},
-		{"long server pause changes nothing", serverHalts},
-		{"process killed during an outage is removed", killWhileAway},
-		{"nodes register again after data loss", serverForgets},
+		{"long server outage changes nothing", testServerOutage},
+		{"long server pause changes nothing", testServerPause},
+		{"process killed during an outage is removed", testKillDuringOutage},
+		{"nodes register again after data loss", testServerDataLoss},
 	} {
 		t.Run(row.name, func(t *testing.T) { row.test(t, newGroup(t, k, srv, "/"+t.Name())) })
 	}

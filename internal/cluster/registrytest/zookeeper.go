@@ -34,11 +34,11 @@ func zooKeeper(addr, dir string) *exec.Cmd {
 }
 
 // zooKeeperWith is like zooKeeper, with the given timing settings.
-func zooKeeperWith(addr, dir, times string) *exec.Cmd {
+func zooKeeperWith(addr, dir, count string) *exec.Cmd {
 	host, port, _ := net.SplitHostPort(addr)
 	file := filepath.Join(dir, "zoo.cfg")
 	settings := fmt.Sprintf("dataDir=%s\nclientPort=%s\nclientPortAddress=%s\n%s"+
-		"maxClientCnxns=0\nadmin.enableServer=false\n4lw.commands.whitelist=*\n", filepath.ToSlash(dir), port, host, times)
+		"maxClientCnxns=0\nadmin.enableServer=false\n4lw.commands.whitelist=*\n", filepath.ToSlash(dir), port, host, count)
 	if err := os.WriteFile(file, []byte(settings), 0o600); err != nil {
 		return &exec.Cmd{Path: file, Err: err}
 	}

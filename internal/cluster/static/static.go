@@ -1,6 +1,6 @@
 // Package static implements the registry of a cluster whose nodes are listed in the setting
-// cluster.registry, with the same list on all nodes. There is no server, so the links between the
-// nodes determine which nodes are alive.
+// cluster.registryView, with the same list on all nodes. There is no server, so the links between
+// the nodes determine which nodes are alive.
 //
 //	links ──Heard, Silent──> listed nodes that are alive ──> see
 //
@@ -30,18 +30,18 @@ type Registry struct {
 
 	mu sync.Mutex
 	// the other nodes that are alive, with the data that they announced
-	there  map[string]cluster.Node
-	joined bool  // this node has joined; ignored while another process uses its name
-	taken  error // non-nil while another process serves under this node's name
-	// holder describes the other process that serves under this node's name. It is reported in
+	alive        map[string]cluster.Node
+	joined       bool  // this node has joined; ignored while another process uses its name
+	nameConflict error // non-nil while another process serves under this node's name
+	// nameHolder describes the other process that serves under this node's name. It is reported in
 	// place of this node while the field "taken" is non-nil.
-	holder cluster.Node
+	nameHolder cluster.Node
 }
 
 // New returns the registry for this node, which the first argument describes. The list has the form
 // that registry.Parse returns. This node's weight is taken from the list.
 func New(self cluster.Node, list []cluster.Node) (*Registry, error) {
-	r := &Registry{listed: map[string]cluster.Node{}, changed: make(chan struct{}, 1), there: map[string]cluster.Node{}}
+	r := &Registry{listed: map[string]cluster.Node{}, changed: make(chan struct{}, 1), alive: map[string]cluster.Node{}}
 	for _, n := range list {
 		r.listed[n.Name] = n
 	}
@@ -63,10 +63,10 @@ func New(self cluster.Node, list []cluster.Node) (*Registry, error) {
 
 // Run passes the nodes that are alive to the callback, at the start and after each change. It
 // returns when ctx ends.
-func (r *Registry) Run(ctx context.Context, see func([]cluster.Node)) {
-	view := &registry.View{See: see}
+func (r *Registry) Run(ctx context.Context, report func([]cluster.Node)) {
+	view := &registry.Reporter{OnChange: report}
 	for {
-		view.Show(time.Now(), r.nodes())
+		view.Update(time.Now(), r.nodes())
 		select {
 		case <-ctx.Done():
 			return
@@ -78,14 +78,14 @@ func (r *Registry) Run(ctx context.Context, see func([]cluster.Node)) {
 // Join adds this node to the reported nodes. Other nodes add it when it announces over the links
 // that it has joined.
 func (r *Registry) Join(context.Context) error {
-	r.change(func() { r.joined = true })
+	r.update(func() { r.joined = true })
 	return nil
 }
 
 // Leave removes this node from the reported nodes. Other nodes remove it when it announces over the
 // links that it has left.
 func (r *Registry) Leave(context.Context) error {
-	r.change(func() { r.joined = false })
+	r.update(func() { r.joined = false })
 	return nil
 }
 
@@ -94,32 +94,32 @@ func (r *Registry) Leave(context.Context) error {
 func (r *Registry) Healthy() error {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	return r.taken
+	return r.nameConflict
 }
 
 // Weight returns the weight of this node in the list.
 func (r *Registry) Weight() int { return r.self.Weight }
 
-// Place returns this node's addresses in the list.
-func (r *Registry) Place() []string { return r.listed[r.self.Name].Admin }
+// ListedAddrs returns this node's addresses in the list.
+func (r *Registry) ListedAddrs() []string { return r.listed[r.self.Name].Admin }
 
-// Taken records whether another process serves under this node's name: a non-nil err means that one
-// does. This node then stands by until Taken is called with nil. Taken returns the error of the
-// previous call.
-func (r *Registry) Taken(err error) (was error) {
-	r.change(func() {
-		if was, r.taken = r.taken, err; was == nil {
-			r.holder = r.listed[r.self.Name]
+// SetNameConflict records whether another process serves under this node's name: a non-nil err
+// means that one does. This node then stands by until Taken is called with nil. Taken returns the
+// error of the previous call.
+func (r *Registry) SetNameConflict(err error) (previous error) {
+	r.update(func() {
+		if previous, r.nameConflict = r.nameConflict, err; previous == nil {
+			r.nameHolder = r.listed[r.self.Name]
 		}
 	})
-	return was
+	return previous
 }
 
-// Heard records that there is a link to the node n, and that n has announced over this link that it
-// has joined. Heard ignores a node that is not in the list. The addresses at which other nodes
-// reach n are taken from the list. The weight is the one that n announces, so that all nodes use
-// the same weight. If n announces no weight, the weight in the list is used.
-func (r *Registry) Heard(n cluster.Node) {
+// MarkAlive records that there is a link to the node n, and that n has announced over this link
+// that it has joined. Heard ignores a node that is not in the list. The addresses at which other
+// nodes reach n are taken from the list. The weight is the one that n announces, so that all nodes
+// use the same weight. If n announces no weight, the weight in the list is used.
+func (r *Registry) MarkAlive(n cluster.Node) {
 	listed, ok := r.listed[n.Name]
 	if !ok {
 		return
@@ -130,21 +130,21 @@ func (r *Registry) Heard(n cluster.Node) {
 	n.Admin, n.Self = listed.Admin, false
 	n.TCP, n.WS = slices.Clone(n.TCP), slices.Clone(n.WS)
 	if n.Name == r.self.Name {
-		r.change(func() { r.holder = n })
+		r.update(func() { r.nameHolder = n })
 		return
 	}
 	r.set(n.Name, &n)
 }
 
-// Silent records that the named node has missed three heartbeats or is leaving.
-func (r *Registry) Silent(name string) {
+// MarkDead records that the named node has missed three heartbeats or is leaving.
+func (r *Registry) MarkDead(name string) {
 	if name != r.self.Name {
 		r.set(name, nil)
 	}
 }
 
-// Listed returns all other nodes in the list, sorted by name, whether they are alive or not.
-func (r *Registry) Listed() (all []cluster.Node) {
+// ListedNodes returns all other nodes in the list, sorted by name, whether they are alive or not.
+func (r *Registry) ListedNodes() (all []cluster.Node) {
 	// Sort the nodes. The error that names the first refusing node would otherwise vary between
 	// calls, and be logged again each time.
 	for _, name := range slices.Sorted(maps.Keys(r.listed)) {
@@ -157,19 +157,19 @@ func (r *Registry) Listed() (all []cluster.Node) {
 
 // set records that the named node is alive, or that it is not if n is nil.
 func (r *Registry) set(name string, n *cluster.Node) {
-	r.change(func() {
+	r.update(func() {
 		if n != nil {
-			r.there[name] = *n
+			r.alive[name] = *n
 		} else {
-			delete(r.there, name)
+			delete(r.alive, name)
 		}
 	})
 }
 
-// change calls the given function with r.mu held, and then wakes Run.
-func (r *Registry) change(do func()) {
+// update calls the given function with r.mu held, and then wakes Run.
+func (r *Registry) update(apply func()) {
 	r.mu.Lock()
-	do()
+	apply()
 	r.mu.Unlock()
 	select {
 	case r.changed <- struct{}{}:
@@ -181,10 +181,10 @@ func (r *Registry) change(do func()) {
 func (r *Registry) nodes() []cluster.Node {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	nodes := slices.Collect(maps.Values(r.there))
+	nodes := slices.Collect(maps.Values(r.alive))
 	switch {
-	case r.taken != nil:
-		nodes = append(nodes, r.holder)
+	case r.nameConflict != nil:
+		nodes = append(nodes, r.nameHolder)
 	case r.joined:
 		nodes = append(nodes, r.self)
 	}

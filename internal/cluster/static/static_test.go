@@ -28,20 +28,20 @@ func open(t *testing.T, setting string, self cluster.Node) (*static.Registry, <-
 	if err != nil {
 		t.Fatal(err)
 	}
-	told := make(chan []cluster.Node)
+	reports := make(chan []cluster.Node)
 	ctx, cancel := context.WithCancel(context.Background())
 	ended := make(chan struct{})
 	go func() {
 		defer close(ended)
 		r.Run(ctx, func(nodes []cluster.Node) {
 			select {
-			case told <- nodes:
+			case reports <- nodes:
 			case <-ctx.Done():
 			}
 		})
 	}()
 	t.Cleanup(func() { cancel(); <-ended })
-	return r, told
+	return r, reports
 }
 
 func names(nodes []cluster.Node) string {
@@ -56,9 +56,9 @@ func names(nodes []cluster.Node) string {
 	return strings.Join(all, " ")
 }
 
-func TestWhoIsThereIsWhatLinksSay(t *testing.T) {
+func TestReportsNodesMarkedAlive(t *testing.T) {
 	t.Parallel()
-	r, told := open(t, "static:c=h:3,a=h:1,b=h:2", cluster.Node{Name: "b", Weight: 1})
+	r, reports := open(t, "static:c=h:3,a=h:1,b=h:2", cluster.Node{Name: "b", Weight: 1})
 	ctx := context.Background()
 	for _, step := range []struct {
 		what string
@@ -66,20 +66,20 @@ func TestWhoIsThereIsWhatLinksSay(t *testing.T) {
 		want string
 	}{
 		{"start", func() {}, ""},
-		{"Heard of all", func() { r.Heard(cluster.Node{Name: "a"}); r.Heard(cluster.Node{Name: "c"}) }, "a c"},
+		{"Heard of all", func() { r.MarkAlive(cluster.Node{Name: "a"}); r.MarkAlive(cluster.Node{Name: "c"}) }, "a c"},
 		{"Join", func() { _ = r.Join(ctx) }, "a b! c"},
-		{"Silent(c)", func() { r.Silent("c") }, "a b!"},
-		{"Silent of itself and of strangers, Silent(a)", func() { r.Silent("b"); r.Silent("x"); r.Silent("a") }, "b!"},
-		{"Heard(c)", func() { r.Heard(cluster.Node{Name: "c"}) }, "b! c"},
-		{"Heard of strangers, Heard(a)", func() { r.Heard(cluster.Node{Name: "x"}); r.Heard(cluster.Node{Name: "a"}) }, "a b! c"},
+		{"Silent(c)", func() { r.MarkDead("c") }, "a b!"},
+		{"Silent of itself and of strangers, Silent(a)", func() { r.MarkDead("b"); r.MarkDead("x"); r.MarkDead("a") }, "b!"},
+		{"Heard(c)", func() { r.MarkAlive(cluster.Node{Name: "c"}) }, "b! c"},
+		{"Heard of strangers, Heard(a)", func() { r.MarkAlive(cluster.Node{Name: "x"}); r.MarkAlive(cluster.Node{Name: "a"}) }, "a b! c"},
 		{"Leave", func() { _ = r.Leave(ctx) }, "a c"},
-		{"Heard of itself, Silent(a)", func() { r.Heard(cluster.Node{Name: "b"}); r.Silent("a") }, "c"},
+		{"Heard of itself, Silent(a)", func() { r.MarkAlive(cluster.Node{Name: "b"}); r.MarkDead("a") }, "c"},
 		{"Join again", func() { _ = r.Join(ctx) }, "b! c"},
 	} {
 		step.do()
-		got := names(<-told)
+		got := names(<-reports)
 		// If a step makes two changes, the first may be reported separately.
-		for ; got != step.want; got = names(<-told) {
+		for ; got != step.want; got = names(<-reports) {
 			t.Logf("%s: told of %q first", step.what, got)
 		}
 	}
@@ -88,39 +88,39 @@ func TestWhoIsThereIsWhatLinksSay(t *testing.T) {
 	}
 }
 
-func TestANodeIsWhatItSaysAndWhatTheListSays(t *testing.T) {
+func TestNodeCombinesAnnouncedAndListedFields(t *testing.T) {
 	t.Parallel()
-	r, told := open(t, "static:a=h:1*3,b=h:2*2", cluster.Node{Name: "b", Weight: 2, TCP: []string{"h:6"}, WS: []string{"h:7"}})
-	<-told
+	r, reports := open(t, "static:a=h:1*3,b=h:2*2", cluster.Node{Name: "b", Weight: 2, TCP: []string{"h:6"}, WS: []string{"h:7"}})
+	<-reports
 	_ = r.Join(context.Background())
-	<-told
-	r.Heard(cluster.Node{Name: "a", Weight: 9, Admin: []string{"evil:1"}, TCP: []string{"h:4"}, WS: []string{"h:5"}, Self: true})
+	<-reports
+	r.MarkAlive(cluster.Node{Name: "a", Weight: 9, Admin: []string{"evil:1"}, TCP: []string{"h:4"}, WS: []string{"h:5"}, Self: true})
 	want := []cluster.Node{
 		{Name: "a", Weight: 9, Admin: []string{"h:1"}, TCP: []string{"h:4"}, WS: []string{"h:5"}},
 		{Name: "b", Weight: 2, Admin: []string{"h:2"}, TCP: []string{"h:6"}, WS: []string{"h:7"}, Self: true},
 	}
-	if diff := cmp.Diff(want, <-told); diff != "" {
+	if diff := cmp.Diff(want, <-reports); diff != "" {
 		t.Errorf("after Join and Heard(a), told of (-want +got):\n%s", diff)
 	}
-	r.Heard(cluster.Node{Name: "a"})
-	if got := (<-told)[0].Weight; got != 3 {
+	r.MarkAlive(cluster.Node{Name: "a"})
+	if got := (<-reports)[0].Weight; got != 3 {
 		t.Errorf("a node that announces no weight has %d, want 3, as in the list", got)
 	}
 }
 
-func TestTheSameIsNotToldTwice(t *testing.T) {
+func TestUnchangedNodesAreNotReportedAgain(t *testing.T) {
 	t.Parallel()
-	r, told := open(t, "static:a=h:1,b=h:2,c=h:3", cluster.Node{Name: "a"})
-	last := fmt.Sprint(<-told)
+	r, reports := open(t, "static:a=h:1,b=h:2,c=h:3", cluster.Node{Name: "a"})
+	last := fmt.Sprint(<-reports)
 	for range 200 {
 		name := []string{"b", "c"}[rand.IntN(2)]
 		if rand.IntN(2) == 0 {
-			r.Silent(name)
+			r.MarkDead(name)
 		} else {
-			r.Heard(cluster.Node{Name: name, TCP: []string{fmt.Sprint("h:", rand.IntN(2))}})
+			r.MarkAlive(cluster.Node{Name: name, TCP: []string{fmt.Sprint("h:", rand.IntN(2))}})
 		}
 		select {
-		case nodes := <-told:
+		case nodes := <-reports:
 			if now := fmt.Sprint(nodes); now == last {
 				t.Fatalf("told of %s twice in a row", now)
 			} else {
@@ -131,7 +131,7 @@ func TestTheSameIsNotToldTwice(t *testing.T) {
 	}
 }
 
-func TestTheListMustSuitTheNode(t *testing.T) {
+func TestNewChecksNodeAgainstList(t *testing.T) {
 	t.Parallel()
 	list := []cluster.Node{{Name: "a", Weight: 2, Admin: []string{"h:1"}}, {Name: "b", Weight: 1, Admin: []string{"h:2"}}}
 	for _, row := range []struct {
@@ -151,7 +151,7 @@ func TestTheListMustSuitTheNode(t *testing.T) {
 	}
 }
 
-func TestOthersAreListedInOneOrder(t *testing.T) {
+func TestListedNodesAreSorted(t *testing.T) {
 	t.Parallel()
 	list := []cluster.Node{{Name: "d", Weight: 1}, {Name: "b", Weight: 1}, {Name: "a", Weight: 1}, {Name: "c", Weight: 1}, {Name: "e", Weight: 1}}
 	r, err := static.New(cluster.Node{Name: "b"}, list)
@@ -160,7 +160,7 @@ func TestOthersAreListedInOneOrder(t *testing.T) {
 	}
 	for range 20 {
 		names := ""
-		for _, n := range r.Listed() {
+		for _, n := range r.ListedNodes() {
 			names += n.Name
 		}
 		if names != "acde" {

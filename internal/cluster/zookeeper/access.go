@@ -9,46 +9,46 @@ import (
 // logIn authenticates once if a user is configured. The ZooKeeper client repeats the login on every
 // reconnect.
 func (s *session) logIn() error {
-	access := s.r.c.Access
-	if access.Username == "" || s.known {
+	access := s.r.cfg.Access
+	if access.Username == "" || s.loggedIn {
 		return nil
 	}
 	err := s.conn.AddAuth("digest", []byte(access.Username+":"+access.Password))
-	s.known = err == nil
+	s.loggedIn = err == nil
 	return err
 }
 
-// kind is a kind of znode that this process creates. Its value is the set of permissions that
+// znodeKind is a kind of znode that this process creates. Its value is the set of permissions that
 // anonymous clients get on such a znode when cluster.registry_username is set. Processes of
 // gopush-cluster need these permissions, because they cannot log in.
-type kind int32
+type znodeKind int32
 
 const (
 	// the znode of a process, or the directory of all nodes or message processes
-	child kind = zk.PermRead
+	readOnlyZnode znodeKind = zk.PermRead
 	// The znode of a node must be writable. Web processes of gopush-cluster write their data about
 	// the node to it, and hold their lock until that write succeeds.
-	node kind = zk.PermRead | zk.PermWrite
+	nodeZnode znodeKind = zk.PermRead | zk.PermWrite
 	// The parent of the directories must allow creating and deleting children, because web
 	// processes of gopush-cluster keep their lock there.
-	above kind = zk.PermRead | zk.PermCreate | zk.PermDelete
+	parentZnode znodeKind = zk.PermRead | zk.PermCreate | zk.PermDelete
 )
 
 // kindOf returns the kind of a directory.
-func (s *session) kindOf(dir string) kind {
+func (s *session) kindOf(dir string) znodeKind {
 	switch {
 	case path.Dir(dir) == s.r.root:
-		return node
+		return nodeZnode
 	case dir == s.r.root || dir == s.r.message.dir:
-		return child
+		return readOnlyZnode
 	}
-	return above
+	return parentZnode
 }
 
 // acl returns the ACL for a new znode of kind k. Without a configured user, everyone has full
 // access.
-func (s *session) acl(k kind) []zk.ACL {
-	if s.r.c.Access.Username == "" {
+func (s *session) acl(k znodeKind) []zk.ACL {
+	if s.r.cfg.Access.Username == "" {
 		return zk.WorldACL(zk.PermAll)
 	}
 	return append(zk.AuthACL(zk.PermAll), zk.WorldACL(int32(k))...)

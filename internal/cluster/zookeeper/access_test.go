@@ -19,12 +19,12 @@ import (
 	"gopush/internal/testkit/server"
 )
 
-// joins runs a node's registry with the given credentials. It calls Join with the given timeout,
+// joinAs runs a node's registry with the given credentials. It calls Join with the given timeout,
 // and returns the registry and the result of Join.
-func joins(t *testing.T, addr, name string, access registry.Access, wait time.Duration) (*zookeeper.Registry, error) {
+func joinAs(t *testing.T, addr, name string, access registry.Access, wait time.Duration) (*zookeeper.Registry, error) {
 	t.Helper()
 	r := newRegistryAs(t, addr, name, access)
-	return r, registrytest.Joined(t, r, wait)
+	return r, registrytest.RunAndJoin(t, r, wait)
 }
 
 // newRegistryAs returns the registry of a node that logs in with the given credentials.
@@ -40,35 +40,35 @@ func newRegistryAs(t *testing.T, addr, name string, access registry.Access) *zoo
 	return r
 }
 
-const long = 30 * time.Second
+const testTimeout = 30 * time.Second
 
 // With a configured user, that user owns the znodes. Anonymous clients, such as web processes of
 // gopush-cluster, can read them but not change the registration. A node with a wrong password
 // cannot register, and reports why.
-func TestWhatAUserRegistersIsItsOwn(t *testing.T) {
+func TestZnodesBelongToConfiguredUser(t *testing.T) {
 	t.Parallel()
 	srv := server.StartZooKeeper(t)
 	access := registry.Access{Username: "gopush", Password: "its-password"}
-	if _, err := joins(t, srv.Addr, "n1", access, long); err != nil {
+	if _, err := joinAs(t, srv.Addr, "n1", access, testTimeout); err != nil {
 		t.Fatal(err)
 	}
-	stranger, _, err := zk.Connect([]string{srv.Addr}, long, zk.WithLogInfo(false))
+	anonymous, _, err := zk.Connect([]string{srv.Addr}, testTimeout, zk.WithLogInfo(false))
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer stranger.Close()
+	defer anonymous.Close()
 	const dir = "/gopush-cluster-comet/n1"
-	children, _, err := stranger.Children(dir)
+	children, _, err := anonymous.Children(dir)
 	if err != nil || len(children) != 1 {
 		t.Fatalf("a stranger reads the children %v, %v, want one", children, err)
 	}
-	if _, _, err := stranger.Get(dir + "/" + children[0]); err != nil {
+	if _, _, err := anonymous.Get(dir + "/" + children[0]); err != nil {
 		t.Errorf("a stranger reads a process: %v", err)
 	}
 	for what, err := range map[string]error{
-		"create": second(stranger.Create(dir+"/9999999999", []byte("{}"), zk.FlagEphemeral, zk.WorldACL(zk.PermAll))), "delete": stranger.Delete(dir+"/"+children[0], -1),
-		"set": second(stranger.Set(dir+"/"+children[0], []byte("{}"), -1)), "open": second(stranger.SetACL(dir, zk.WorldACL(zk.PermAll), -1)),
-		"create a node": second(stranger.Create("/gopush-cluster-comet/n9", nil, 0, zk.WorldACL(zk.PermAll))),
+		"create": errOf(anonymous.Create(dir+"/9999999999", []byte("{}"), zk.FlagEphemeral, zk.WorldACL(zk.PermAll))), "delete": anonymous.Delete(dir+"/"+children[0], -1),
+		"set": errOf(anonymous.Set(dir+"/"+children[0], []byte("{}"), -1)), "open": errOf(anonymous.SetACL(dir, zk.WorldACL(zk.PermAll), -1)),
+		"create a node": errOf(anonymous.Create("/gopush-cluster-comet/n9", nil, 0, zk.WorldACL(zk.PermAll))),
 	} {
 		if err != zk.ErrNoAuth {
 			t.Errorf("a stranger may %s: %v, want %v", what, err, zk.ErrNoAuth)
@@ -88,7 +88,7 @@ func TestWhatAUserRegistersIsItsOwn(t *testing.T) {
 	if err := <-joined; err == nil || !strings.Contains(health, "cluster.registry_username") || strings.Contains(health, "password") {
 		t.Errorf("with another password: Join = %v, Healthy = %s, want errors that name the setting", err, health)
 	}
-	if _, err := joins(t, srv.Addr, "n3", access, long); err != nil {
+	if _, err := joinAs(t, srv.Addr, "n3", access, testTimeout); err != nil {
 		t.Errorf("another node of the user: %v", err)
 	}
 }
@@ -98,20 +98,20 @@ func TestWhatAUserRegistersIsItsOwn(t *testing.T) {
 func TestTLS(t *testing.T) {
 	t.Parallel()
 	srv, ours, other := server.StartZooKeeper(t), registrytest.NewCertificate(t), registrytest.NewCertificate(t)
-	addr := secure(t, srv.Addr, &tls.Config{Certificates: []tls.Certificate{ours.Pair}, ClientAuth: tls.RequireAndVerifyClientCert, ClientCAs: ours.Pool})
+	addr := startTLSProxy(t, srv.Addr, &tls.Config{Certificates: []tls.Certificate{ours.Pair}, ClientAuth: tls.RequireAndVerifyClientCert, ClientCAs: ours.Pool})
 	for name, config := range map[string]*tls.Config{"no TLS": nil, "no certificate": {RootCAs: ours.Pool}, "another authority": {RootCAs: other.Pool, Certificates: []tls.Certificate{ours.Pair}}} {
-		if r, err := joins(t, addr, "n1", registry.Access{TLS: config}, 2*time.Second); err == nil || r.Healthy() == nil {
+		if r, err := joinAs(t, addr, "n1", registry.Access{TLS: config}, 2*time.Second); err == nil || r.Healthy() == nil {
 			t.Errorf("with %s: joined with %v, healthy %v, want errors", name, err, r.Healthy())
 		}
 	}
-	if _, err := joins(t, addr, "n1", registry.Access{TLS: &tls.Config{RootCAs: ours.Pool, Certificates: []tls.Certificate{ours.Pair}}}, long); err != nil {
+	if _, err := joinAs(t, addr, "n1", registry.Access{TLS: &tls.Config{RootCAs: ours.Pool, Certificates: []tls.Certificate{ours.Pair}}}, testTimeout); err != nil {
 		t.Error(err)
 	}
 }
 
-// secure starts a TLS proxy in front of the server at the given address, and returns the proxy's
-// address.
-func secure(t *testing.T, to string, config *tls.Config) string {
+// startTLSProxy starts a TLS proxy in front of the server at the given address, and returns the
+// proxy's address.
+func startTLSProxy(t *testing.T, to string, config *tls.Config) string {
 	t.Helper()
 	ln, err := tls.Listen("tcp", "127.0.0.1:0", config)
 	if err != nil {
@@ -124,14 +124,15 @@ func secure(t *testing.T, to string, config *tls.Config) string {
 			if err != nil {
 				return
 			}
-			go join(c, to)
+			go forward(c, to)
 		}
 	}()
 	return ln.Addr().String()
 }
 
-// join copies data between c and the server at the given address, until either connection closes.
-func join(c net.Conn, to string) {
+// forward copies data between c and the server at the given address, until either connection
+// closes.
+func forward(c net.Conn, to string) {
 	defer c.Close()
 	server, err := net.Dial("tcp", to)
 	if err != nil {
@@ -145,12 +146,12 @@ func join(c net.Conn, to string) {
 	io.Copy(c, server)
 }
 
-// second returns the error of a call with two results.
-func second[T any](_ T, err error) error { return err }
+// errOf returns the error of a call with two results.
+func errOf[T any](_ T, err error) error { return err }
 
 // Web processes of gopush-cluster cannot log in, but must be able to write to a node's znode and to
 // create their lock next to the directory of nodes.
-func TestWebProcessesMayDoWhatTheyMust(t *testing.T) {
+func TestWebProcessesKeepRequiredPermissions(t *testing.T) {
 	t.Parallel()
 	srv := server.StartZooKeeper(t)
 	r, err := zookeeper.New(zookeeper.Config{
@@ -160,17 +161,17 @@ func TestWebProcessesMayDoWhatTheyMust(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if err := registrytest.Joined(t, r, long); err != nil {
+	if err := registrytest.RunAndJoin(t, r, testTimeout); err != nil {
 		t.Fatal(err)
 	}
-	web := client(t, srv.Addr)
+	web := newClient(t, srv.Addr)
 	const lock, node = "/push/live/gopush-migrate-lock", "/push/live/gopush-cluster-comet/n1"
 	for _, step := range []struct {
 		what string
 		err  error
 	}{
-		{"take the lock", second(web.Create(lock, []byte("1"), zk.FlagEphemeral, zk.WorldACL(zk.PermAll)))},
-		{"write into a node", second(web.Set(node, []byte(`{"weight":1}`), -1))},
+		{"take the lock", errOf(web.Create(lock, []byte("1"), zk.FlagEphemeral, zk.WorldACL(zk.PermAll)))},
+		{"write into a node", errOf(web.Set(node, []byte(`{"weight":1}`), -1))},
 		{"release the lock", web.Delete(lock, -1)},
 	} {
 		if step.err != nil {

@@ -20,12 +20,12 @@ type dialer struct {
 	tls     *tls.Config // nil disables TLS
 	health  *registry.Health
 
-	mu      sync.Mutex
-	servers []string
-	next    int      // index of the server to try next
-	failed  int      // attempts since the last established session
-	conn    net.Conn // the most recent connection
-	over    bool     // if true, all further dials fail
+	mu       sync.Mutex
+	servers  []string
+	next     int      // index of the server to try next
+	failures int      // attempts since the last established session
+	conn     net.Conn // the most recent connection
+	closed   bool     // if true, all further dials fail
 }
 
 // Init sets the list of servers. The ZooKeeper client shuffles the list, so its order differs from
@@ -44,23 +44,23 @@ func (d *dialer) Next() (server string, pause bool) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	server = d.servers[d.next%len(d.servers)]
-	pause = d.failed > 0 && d.failed%len(d.servers) == 0
+	pause = d.failures > 0 && d.failures%len(d.servers) == 0
 	d.next++
-	d.failed++
+	d.failures++
 	return server, pause
 }
 
 // Connected is called when a session is established.
-func (d *dialer) Connected() { d.connected() }
+func (d *dialer) Connected() { d.resetFailures() }
 
-func (d *dialer) connected() {
+func (d *dialer) resetFailures() {
 	d.mu.Lock()
-	d.failed = 0
+	d.failures = 0
 	d.mu.Unlock()
 }
 
 func (d *dialer) dial(network, addr string, timeout time.Duration) (net.Conn, error) {
-	dialer := &net.Dialer{Timeout: min(timeout, max(d.timeout.Get()/3, leastPatience))}
+	dialer := &net.Dialer{Timeout: min(timeout, max(d.timeout.Get()/3, minSessionSetupTimeout))}
 	var conn net.Conn
 	var err error
 	if d.tls != nil {
@@ -69,98 +69,98 @@ func (d *dialer) dial(network, addr string, timeout time.Duration) (net.Conn, er
 		conn, err = dialer.Dial(network, addr)
 	}
 	if err != nil {
-		d.health.Away(err)
+		d.health.MarkDown(err)
 		return nil, err
 	}
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	if d.over {
+	if d.closed {
 		conn.Close()
 		return nil, errors.New("the registry is closed")
 	}
-	d.conn = d.impatient(conn)
+	d.conn = d.wrapConn(conn)
 	return d.conn, nil
 }
 
-// closing makes all further dials fail.
-func (d *dialer) closing() {
+// stopDialing makes all further dials fail.
+func (d *dialer) stopDialing() {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	d.over = true
+	d.closed = true
 }
 
 func (d *dialer) isClosed() bool {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	return d.over
+	return d.closed
 }
 
-// cut closes the current connection and makes all further dials fail, which ends the client's
+// closeConn closes the current connection and makes all further dials fail, which ends the client's
 // pending requests.
-func (d *dialer) cut() {
+func (d *dialer) closeConn() {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	d.over = true
+	d.closed = true
 	if d.conn != nil {
 		d.conn.Close()
 	}
 }
 
-// impatient is a connection that shortens the wait for a session. Without it, the ZooKeeper client
-// would wait several session timeouts for a server that accepts the connection but never answers.
-// That is too long: the client needs two thirds of the session timeout to notice that its server is
-// silent, so it must try all other servers in the remaining third.
+// sessionConn is a connection that shortens the wait for a session. Without it, the ZooKeeper
+// client would wait several session timeouts for a server that accepts the connection but never
+// answers. That is too long: the client needs two thirds of the session timeout to notice that its
+// server is silent, so it must try all other servers in the remaining third.
 //
 // impatient also extracts the granted session timeout, which the client does not expose.
-type impatient struct {
+type sessionConn struct {
 	net.Conn
-	timeout *registry.Timeout
-	first   time.Duration // timeout for establishing the session
-	head    []byte        // the first bytes that the server has sent
+	timeout             *registry.Timeout
+	sessionSetupTimeout time.Duration // timeout for establishing the session
+	head                []byte        // the first bytes that the server has sent
 }
 
-// grantedAt is the offset of the granted session timeout, in milliseconds, in the server's first
-// response. It follows the length and the protocol version.
-const grantedAt = 8
+// grantedTimeoutOffset is the offset of the granted session timeout, in milliseconds, in the
+// server's first response. It follows the length and the protocol version.
+const grantedTimeoutOffset = 8
 
 // Read reads from the connection, and records the granted timeout from the first response.
-func (c *impatient) Read(b []byte) (int, error) {
+func (c *sessionConn) Read(b []byte) (int, error) {
 	n, err := c.Conn.Read(b)
-	if len(c.head) < grantedAt+4 {
-		c.head = append(c.head, b[:min(n, grantedAt+4-len(c.head))]...)
-		if len(c.head) == grantedAt+4 {
-			c.timeout.Grant(time.Duration(int32(binary.BigEndian.Uint32(c.head[grantedAt:]))) * time.Millisecond)
+	if len(c.head) < grantedTimeoutOffset+4 {
+		c.head = append(c.head, b[:min(n, grantedTimeoutOffset+4-len(c.head))]...)
+		if len(c.head) == grantedTimeoutOffset+4 {
+			c.timeout.SetGranted(time.Duration(int32(binary.BigEndian.Uint32(c.head[grantedTimeoutOffset:]))) * time.Millisecond)
 		}
 	}
 	return n, err
 }
 
-// leastPatience is the minimum time that a server gets to establish a session.
-const leastPatience = 250 * time.Millisecond
+// minSessionSetupTimeout is the minimum time that a server gets to establish a session.
+const minSessionSetupTimeout = 250 * time.Millisecond
 
-func (d *dialer) impatient(conn net.Conn) net.Conn {
+func (d *dialer) wrapConn(conn net.Conn) net.Conn {
 	third := d.timeout.Get() / 3
-	return &impatient{Conn: conn, timeout: d.timeout, first: max(third/time.Duration(len(d.servers)), leastPatience)}
+	return &sessionConn{Conn: conn, timeout: d.timeout, sessionSetupTimeout: max(third/time.Duration(len(d.servers)), minSessionSetupTimeout)}
 }
 
 // SetReadDeadline sets the read deadline, but shortens it if it is zero or more than a session
 // timeout away.
-func (c *impatient) SetReadDeadline(t time.Time) error {
+func (c *sessionConn) SetReadDeadline(t time.Time) error {
 	// The client sets a deadline beyond the session timeout only while it establishes a session.
-	now, usual := time.Now(), c.timeout.Get()
+	now, timeout := time.Now(), c.timeout.Get()
 	switch {
 	case t.IsZero():
-		t = now.Add(usual)
-	case t.After(now.Add(usual)):
-		t = now.Add(c.first)
+		t = now.Add(timeout)
+	case t.After(now.Add(timeout)):
+		t = now.Add(c.sessionSetupTimeout)
 	}
 	return c.Conn.SetReadDeadline(t)
 }
 
-// quiet logs the ZooKeeper client's output at debug level.
-type quiet struct{ log *slog.Logger }
+// debugLogger logs the ZooKeeper client's output at debug level.
+type debugLogger struct{ log *slog.Logger }
 
 // Printf logs a line of the client.
-func (q quiet) Printf(format string, args ...any) {
+func (q debugLogger) Printf(format string, args ...any) {
 	q.log.Debug("ZooKeeper client", "says", fmt.Sprintf(format, args...))
 }

@@ -20,8 +20,8 @@ import (
 // process is a running registry with a channel of its reports.
 type process struct {
 	*zookeeper.Registry
-	told chan []cluster.Node
-	ctx  context.Context
+	reports chan []cluster.Node
+	ctx     context.Context
 }
 
 func start(t *testing.T, addr, prefix string, n cluster.Node) *process {
@@ -32,23 +32,23 @@ func start(t *testing.T, addr, prefix string, n cluster.Node) *process {
 func startWith(t *testing.T, r *zookeeper.Registry) *process {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
-	p := &process{Registry: r, told: make(chan []cluster.Node, 100), ctx: ctx}
+	p := &process{Registry: r, reports: make(chan []cluster.Node, 100), ctx: ctx}
 	ended := make(chan struct{})
 	go func() {
 		defer close(ended)
-		p.Run(ctx, func(nodes []cluster.Node) { p.told <- nodes })
+		p.Run(ctx, func(nodes []cluster.Node) { p.reports <- nodes })
 	}()
 	t.Cleanup(func() { cancel(); <-ended })
 	return p
 }
 
-// wantTold waits until the registry reports exactly these nodes.
-func (p *process) wantTold(t *testing.T, want ...cluster.Node) {
+// wantReport waits until the registry reports exactly these nodes.
+func (p *process) wantReport(t *testing.T, want ...cluster.Node) {
 	t.Helper()
 	var got []cluster.Node
 	for {
 		select {
-		case got = <-p.told:
+		case got = <-p.reports:
 			if cmp.Equal(want, got) {
 				return
 			}
@@ -71,12 +71,12 @@ type webMessage struct {
 	Weight int      `json:"weight"`
 }
 
-// TestLayoutIsThatOfGopushCluster reads the znodes like a web process of gopush-cluster, and writes
+// TestLayoutMatchesGopushCluster reads the znodes like a web process of gopush-cluster, and writes
 // them like a comet process.
-func TestLayoutIsThatOfGopushCluster(t *testing.T) {
+func TestLayoutMatchesGopushCluster(t *testing.T) {
 	t.Parallel()
 	srv := server.StartZooKeeper(t)
-	conn := client(t, srv.Addr)
+	conn := newClient(t, srv.Addr)
 	for _, prefix := range []string{"", "/push/live"} {
 		ours := cluster.Node{Name: "node1", Weight: 2, Admin: []string{"10.0.0.1:6970"}, TCP: []string{"10.0.0.1:6969"}, WS: []string{"10.0.0.1:6968"}}
 		p := start(t, srv.Addr, prefix, ours)
@@ -96,7 +96,7 @@ func TestLayoutIsThatOfGopushCluster(t *testing.T) {
 		create(t, conn, prefix+"/gopush-cluster-comet/comet/", `{"rpc":["10.0.0.2:6970"],"tcp":["tcp@10.0.0.2:6969","10.0.0.2:7969"],"ws":null,"weight":0}`, zk.FlagEphemeral|zk.FlagSequence)
 		create(t, conn, prefix+"/gopush-cluster-comet/comet/", `{"rpc":["10.0.0.3:6970"],"weight":5}`, zk.FlagEphemeral|zk.FlagSequence)
 		ours.Self = true
-		p.wantTold(t, cluster.Node{Name: "comet", Admin: []string{"10.0.0.2:6970"}, TCP: []string{"10.0.0.2:6969", "10.0.0.2:7969"}, Legacy: true}, ours)
+		p.wantReport(t, cluster.Node{Name: "comet", Admin: []string{"10.0.0.2:6970"}, TCP: []string{"10.0.0.2:6969", "10.0.0.2:7969"}, Legacy: true}, ours)
 
 		// as web processes do
 		if _, err := conn.Set(node, []byte(`{"rpc":["10.0.0.1:6970"],"weight":9}`), -1); err != nil {
@@ -105,7 +105,7 @@ func TestLayoutIsThatOfGopushCluster(t *testing.T) {
 		if err := p.Leave(p.ctx); err != nil {
 			t.Fatal(err)
 		}
-		wantNone(t, conn, node)
+		wantRemoved(t, conn, node)
 		if left, _, err := conn.Children(prefix + "/gopush-cluster-message"); err != nil || len(left) > 0 {
 			t.Errorf("after Leave message processes are %q, %v; want none", left, err)
 		}
@@ -133,19 +133,19 @@ func wantChild[T any](t *testing.T, conn *zk.Conn, parent string, want T) {
 	}
 }
 
-// wantNone waits until a path is gone.
-func wantNone(t *testing.T, conn *zk.Conn, path string) {
+// wantRemoved waits until a path is gone.
+func wantRemoved(t *testing.T, conn *zk.Conn, path string) {
 	t.Helper()
 	for {
-		there, _, gone, err := conn.ExistsW(path)
+		exists, _, changed, err := conn.ExistsW(path)
 		if err != nil {
 			t.Fatal(err)
 		}
-		if !there {
+		if !exists {
 			return
 		}
 		select {
-		case <-gone:
+		case <-changed:
 		case <-time.After(time.Minute):
 			t.Fatalf("%s is there still", path)
 		}
@@ -157,22 +157,22 @@ func wantNone(t *testing.T, conn *zk.Conn, path string) {
 func TestNodesWithoutProcessesAreRemoved(t *testing.T) {
 	t.Parallel()
 	srv := server.StartZooKeeper(t)
-	conn := client(t, srv.Addr)
+	conn := newClient(t, srv.Addr)
 	create(t, conn, "/gopush-cluster-comet/dead", "", 0)
 	create(t, conn, "/gopush-cluster-comet/alive/", `{"rpc":["10.0.0.2:6970"],"weight":1}`, zk.FlagEphemeral|zk.FlagSequence)
 	p := start(t, srv.Addr, "", cluster.Node{Name: "node1", Weight: 1, Admin: []string{"10.0.0.1:6970"}})
-	p.wantTold(t, cluster.Node{Name: "alive", Weight: 1, Admin: []string{"10.0.0.2:6970"}, Legacy: true})
-	wantNone(t, conn, "/gopush-cluster-comet/dead")
-	if there, _, err := conn.Exists("/gopush-cluster-comet/alive"); err != nil || !there {
-		t.Errorf("a node with a process: there %t, %v", there, err)
+	p.wantReport(t, cluster.Node{Name: "alive", Weight: 1, Admin: []string{"10.0.0.2:6970"}, Legacy: true})
+	wantRemoved(t, conn, "/gopush-cluster-comet/dead")
+	if exists, _, err := conn.Exists("/gopush-cluster-comet/alive"); err != nil || !exists {
+		t.Errorf("a node with a process: there %t, %v", exists, err)
 	}
 }
 
 // A registration that another client deletes is created again.
-func TestRegisteredMeansRegistered(t *testing.T) {
+func TestDeletedRegistrationIsRecreated(t *testing.T) {
 	t.Parallel()
 	srv := server.StartZooKeeper(t)
-	conn := client(t, srv.Addr)
+	conn := newClient(t, srv.Addr)
 	p := start(t, srv.Addr, "", cluster.Node{Name: "node1", Weight: 1, Admin: []string{"10.0.0.1:6970"}})
 	if err := p.Join(p.ctx); err != nil {
 		t.Fatal(err)
@@ -203,7 +203,7 @@ func TestRegisteredMeansRegistered(t *testing.T) {
 }
 
 // New rejects names that are invalid in a path, before it connects.
-func TestNamesThatMakeNoPathAreRefused(t *testing.T) {
+func TestNewRejectsInvalidNodeNames(t *testing.T) {
 	t.Parallel()
 	for _, name := range []string{"", "a/b", "..", "a b", "a\x00"} {
 		if _, err := zookeeper.New(zookeeper.Config{Node: cluster.Node{Name: name}, Log: registrytest.Logger(t)}); err == nil {

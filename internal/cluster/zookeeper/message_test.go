@@ -13,7 +13,7 @@ import (
 // wantChildren waits until path has count children, and returns them.
 func wantChildren(t *testing.T, conn *zk.Conn, path string, count int) []string {
 	t.Helper()
-	late := time.After(time.Minute)
+	deadline := time.After(time.Minute)
 	for {
 		children, _, changed, err := conn.ChildrenW(path)
 		if err != nil {
@@ -24,7 +24,7 @@ func wantChildren(t *testing.T, conn *zk.Conn, path string, count int) []string 
 		}
 		select {
 		case <-changed:
-		case <-late:
+		case <-deadline:
 			t.Fatalf("children of %s are %q, want %d", path, children, count)
 		}
 	}
@@ -32,10 +32,10 @@ func wantChildren(t *testing.T, conn *zk.Conn, path string, count int) []string 
 
 // A standby process is not registered for MessageRPC until it serves, because it owns no keys and
 // cannot store messages.
-func TestAStandbyAnswersNoMessageRPC(t *testing.T) {
+func TestStandbyIsNotRegisteredForMessageRPC(t *testing.T) {
 	t.Parallel()
 	srv := server.StartZooKeeper(t)
-	conn := client(t, srv.Addr)
+	conn := newClient(t, srv.Addr)
 	const messages = "/gopush-cluster-message"
 	first := start(t, srv.Addr, "", cluster.Node{Name: "n1", Weight: 1, Admin: []string{"10.0.0.1:6970"}})
 	second := start(t, srv.Addr, "", cluster.Node{Name: "n1", Weight: 1, Admin: []string{"10.0.0.2:6970"}})
@@ -55,7 +55,7 @@ func TestAStandbyAnswersNoMessageRPC(t *testing.T) {
 	if err := watcher.Join(watcher.ctx); err != nil {
 		t.Fatal(err)
 	}
-	second.wantTold(t, cluster.Node{Name: "n1", Weight: 1, Admin: []string{"10.0.0.1:6970"}}, cluster.Node{Name: "n2", Weight: 1, Admin: []string{"10.0.0.3:6970"}})
+	second.wantReport(t, cluster.Node{Name: "n1", Weight: 1, Admin: []string{"10.0.0.1:6970"}}, cluster.Node{Name: "n2", Weight: 1, Admin: []string{"10.0.0.3:6970"}})
 	before := wantChildren(t, conn, messages, 1)
 	if err := first.Leave(first.ctx); err != nil {
 		t.Fatal(err)
@@ -69,10 +69,10 @@ func TestAStandbyAnswersNoMessageRPC(t *testing.T) {
 }
 
 // MessageProcesses returns the message processes of gopush-cluster, but not gopush's own.
-func TestMessageProcessesOfGopushClusterAreKnown(t *testing.T) {
+func TestMessageProcessesOmitsGopush(t *testing.T) {
 	t.Parallel()
 	srv := server.StartZooKeeper(t)
-	conn := client(t, srv.Addr)
+	conn := newClient(t, srv.Addr)
 	child := create(t, conn, "/gopush-cluster-message/", `{"rpc":["tcp@10.0.0.9:8070"],"weight":5000}`, zk.FlagEphemeral|zk.FlagSequence)
 	p := start(t, srv.Addr, "", cluster.Node{Name: "n1", Weight: 1, Admin: []string{"10.0.0.1:6970"}})
 	if err := p.Join(p.ctx); err != nil {
@@ -95,15 +95,15 @@ func TestMessageProcessesOfGopushClusterAreKnown(t *testing.T) {
 }
 
 // A node's znode is never visible without a process, not even while the process joins or leaves.
-func TestANodeComesWithItsProcess(t *testing.T) {
+func TestNodeZnodeIsNeverEmpty(t *testing.T) {
 	t.Parallel()
 	srv := server.StartZooKeeper(t)
-	conn := client(t, srv.Addr)
+	conn := newClient(t, srv.Addr)
 	create(t, conn, "/gopush-cluster-comet/", "", zk.FlagEphemeral|zk.FlagSequence)
 	p := start(t, srv.Addr, "", cluster.Node{Name: "n1", Weight: 1, Admin: []string{"10.0.0.1:6970"}})
 	ended := make(chan error, 1)
 	go func() {
-		for range 30 { // few enough rounds for the reports to fit into p.told
+		for range 30 { // few enough rounds for the reports to fit into p.reports
 			if err := p.Join(p.ctx); err != nil {
 				ended <- err
 				return
@@ -133,16 +133,16 @@ func TestANodeComesWithItsProcess(t *testing.T) {
 
 // The znode of a killed node is removed quickly, because web processes of gopush-cluster send
 // clients to it until then.
-func TestTheNodeOfAKilledProcessIsGoneSoon(t *testing.T) {
+func TestZnodeOfKilledNodeIsRemoved(t *testing.T) {
 	t.Parallel()
 	srv := server.StartZooKeeper(t)
-	conn, dying := client(t, srv.Addr), client(t, srv.Addr)
+	conn, dying := newClient(t, srv.Addr), newClient(t, srv.Addr)
 	create(t, dying, "/gopush-cluster-comet/dead/", `{"rpc":["10.0.0.2:6970"],"weight":1}`, zk.FlagEphemeral|zk.FlagSequence)
 	p := start(t, srv.Addr, "", cluster.Node{Name: "n1", Weight: 1, Admin: []string{"10.0.0.1:6970"}})
-	p.wantTold(t, cluster.Node{Name: "dead", Weight: 1, Admin: []string{"10.0.0.2:6970"}, Legacy: true})
+	p.wantReport(t, cluster.Node{Name: "dead", Weight: 1, Admin: []string{"10.0.0.2:6970"}, Legacy: true})
 	dying.Close() // ends its session
 	began := time.Now()
-	wantNone(t, conn, "/gopush-cluster-comet/dead")
+	wantRemoved(t, conn, "/gopush-cluster-comet/dead")
 	if took := time.Since(began); took > 15*time.Second {
 		t.Errorf("the node is gone after %v, want some seconds", took)
 	}

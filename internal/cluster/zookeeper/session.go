@@ -16,47 +16,47 @@ import (
 )
 
 const (
-	// settling is how long to wait for further wake-ups, so that one read covers several changes.
+	// debounceDelay is how long to wait for further wake-ups, so that one read covers several changes.
 	// After a reconnect, the client also uses this time to set its watches again.
-	settling = 20 * time.Millisecond
-	// retry is the delay before another attempt after an error.
-	retry = 500 * time.Millisecond
-	// moment is how long requests in progress may take at shutdown.
-	moment = time.Second
+	debounceDelay = 20 * time.Millisecond
+	// retryDelay is the delay before another attempt after an error.
+	retryDelay = 500 * time.Millisecond
+	// shutdownTimeout is how long requests in progress may take at shutdown.
+	shutdownTimeout = time.Second
 	// A session is replaced if the servers have refused it several times in a row (the constant
-	// "refusals"), over a period of at least refusedFor session timeouts. Servers refuse a session
-	// forever if they have lost data that this process has seen. The minimum period is needed
+	// "refusals"), over a period of at least minRefusalTimeouts session timeouts. Servers refuse a
+	// session forever if they have lost data that this process has seen. The minimum period is needed
 	// because servers also refuse a session temporarily, while they start or have no quorum.
-	refusals   = 5
-	refusedFor = 5
+	maxRefusals        = 5
+	minRefusalTimeouts = 5
 )
 
 // session holds a ZooKeeper client and the data read through it. The client's ZooKeeper session may
 // expire and be replaced.
 type session struct {
-	r      *Registry
-	conn   *zk.Conn
-	events <-chan zk.Event
-	dialer *dialer
-	dirs   map[string]*dir // by path; this group of fields is owned by run
-	known  bool            // logIn has succeeded
-	serves bool            // this process serves under its node's name
-	denied bool            // ZooKeeper has denied a required operation
+	r        *Registry
+	conn     *zk.Conn
+	events   <-chan zk.Event
+	dialer   *dialer
+	dirs     map[string]*dir // by path; this group of fields is owned by run
+	loggedIn bool            // logIn has succeeded
+	serves   bool            // this process serves under its node's name
+	denied   bool            // ZooKeeper has denied a required operation
 
-	mu      sync.Mutex
-	fired   map[string]bool // paths whose watches have fired
-	renewed bool            // the client has reconnected
-	expired bool            // the session has expired, and all watches with it
-	refused int             // consecutive connections that did not establish a session
-	first   time.Time       // time of the first of those connections
+	mu           sync.Mutex
+	firedWatches map[string]bool // paths whose watches have fired
+	reconnected  bool            // the client has reconnected
+	expired      bool            // the session has expired, and all watches with it
+	refused      int             // consecutive connections that did not establish a session
+	firstRefusal time.Time       // time of the first of those connections
 }
 
 // connect creates a client. It never fails, because the client keeps trying the servers in the
 // background.
 func (r *Registry) connect() *session {
-	s := &session{r: r, dialer: &dialer{timeout: r.timeout, tls: r.c.Access.TLS, health: r.health}, dirs: map[string]*dir{}, fired: map[string]bool{}}
-	conn, events, err := zk.Connect(r.c.Servers, r.c.Timeout, zk.WithHostProvider(s.dialer), zk.WithDialer(s.dialer.dial),
-		zk.WithEventCallback(s.event), zk.WithLogger(quiet{r.c.Log}), zk.WithLogInfo(false))
+	s := &session{r: r, dialer: &dialer{timeout: r.timeout, tls: r.cfg.Access.TLS, health: r.health}, dirs: map[string]*dir{}, firedWatches: map[string]bool{}}
+	conn, events, err := zk.Connect(r.cfg.Servers, r.cfg.Timeout, zk.WithHostProvider(s.dialer), zk.WithDialer(s.dialer.dial),
+		zk.WithEventCallback(s.handleEvent), zk.WithLogger(debugLogger{r.cfg.Log}), zk.WithLogInfo(false))
 	if err != nil {
 		panic("zookeeper: only a provider of hosts makes connecting fail: " + err.Error())
 	}
@@ -64,10 +64,10 @@ func (r *Registry) connect() *session {
 	return s
 }
 
-// hurry closes the connection after a short delay, so that pending requests end, if only with an
-// error.
-func (s *session) hurry() {
-	time.AfterFunc(moment, s.dialer.cut)
+// abortRequests closes the connection after a short delay, so that pending requests end, if only
+// with an error.
+func (s *session) abortRequests() {
+	time.AfterFunc(shutdownTimeout, s.dialer.closeConn)
 }
 
 // close ends the session and waits for the client's goroutines. The caller must make no requests
@@ -76,10 +76,10 @@ func (s *session) hurry() {
 // and blocks. If that happens to one of the client's internal requests, the client hangs, and close
 // abandons it after a timeout.
 func (s *session) close() {
-	s.dialer.closing()
+	s.dialer.stopDialing()
 	s.conn.Close()
-	s.dialer.cut()
-	end := time.After(s.r.timeout.Get() + moment)
+	s.dialer.closeConn()
+	end := time.After(s.r.timeout.Get() + shutdownTimeout)
 	for {
 		select {
 		case _, more := <-s.events:
@@ -87,111 +87,111 @@ func (s *session) close() {
 				return
 			}
 		case <-end:
-			s.r.c.Log.Warn("client of ZooKeeper does not end: left behind")
+			s.r.cfg.Log.Warn("client of ZooKeeper does not end: left behind")
 			return
 		}
 	}
 }
 
-// event handles an event from the client. It does not block.
-func (s *session) event(e zk.Event) {
-	s.note(e)
+// handleEvent handles an event from the client. It does not block.
+func (s *session) handleEvent(e zk.Event) {
+	s.recordEvent(e)
 	switch {
 	case e.Type != zk.EventSession:
 	case e.State == zk.StateExpired:
-		s.dialer.connected()
-		s.r.c.Log.Info("session with ZooKeeper lost: a new one begins")
+		s.dialer.resetFailures()
+		s.r.cfg.Log.Info("session with ZooKeeper lost: a new one begins")
 	case e.State == zk.StateHasSession:
-		s.r.health.Back()
+		s.r.health.MarkUp()
 	case e.State == zk.StateDisconnected && !s.dialer.isClosed():
-		s.r.health.Away(fmt.Errorf("ZooKeeper at %s closes the connection, or does not answer", strings.Join(s.r.c.Servers, ", ")))
+		s.r.health.MarkDown(fmt.Errorf("ZooKeeper at %s closes the connection, or does not answer", strings.Join(s.r.cfg.Servers, ", ")))
 	}
-	s.r.look()
+	s.r.wakeSession()
 }
 
-func (s *session) note(e zk.Event) {
+func (s *session) recordEvent(e zk.Event) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	switch {
 	case e.Type != zk.EventSession:
-		s.fired[e.Path] = true
+		s.firedWatches[e.Path] = true
 	case e.State == zk.StateExpired:
 		s.expired = true
 	case e.State == zk.StateHasSession:
-		s.refused, s.renewed = 0, true
+		s.refused, s.reconnected = 0, true
 	case e.State == zk.StateConnected:
 		if s.refused++; s.refused == 1 {
-			s.first = time.Now()
+			s.firstRefusal = time.Now()
 		}
 	}
 }
 
-// hopeless reports whether the servers seem to refuse this session permanently.
-func (s *session) hopeless() bool {
+// isRefusedPermanently reports whether the servers seem to refuse this session permanently.
+func (s *session) isRefusedPermanently() bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return s.refused >= refusals && time.Since(s.first) >= refusedFor*s.r.timeout.Get()
+	return s.refused >= maxRefusals && time.Since(s.firstRefusal) >= minRefusalTimeouts*s.r.timeout.Get()
 }
 
-// run calls session.round periodically and after each wake-up, until ctx ends or the servers refuse
-// the session permanently.
-func (s *session) run(ctx context.Context, view *registry.View) {
+// run calls session.reconcile periodically and after each wake-up, until ctx ends or the servers
+// refuse the session permanently.
+func (s *session) run(ctx context.Context, reporter *registry.Reporter) {
 	all := time.NewTimer(s.r.nextReread())
 	defer all.Stop()
 	again := time.NewTimer(0)
 	defer again.Stop()
-	for ctx.Err() == nil && !s.hopeless() {
+	for ctx.Err() == nil && !s.isRefusedPermanently() {
 		select {
 		case <-ctx.Done():
 			return
 		case <-all.C:
-			s.reread()
+			s.invalidateCaches()
 			all.Reset(s.r.nextReread())
 		case <-s.r.wake:
-			pause(ctx, settling)
+			sleep(ctx, debounceDelay)
 		case <-again.C:
 		}
-		if wait := s.round(view); wait > 0 {
+		if wait := s.reconcile(reporter); wait > 0 {
 			again.Reset(wait)
 		}
 	}
 }
 
-// round reads the changes, corrects this process's registration, and reports the nodes. It returns
-// the delay until the next round, or 0 to wait for an event.
-func (s *session) round(view *registry.View) time.Duration {
+// reconcile reads the changes, corrects this process's registration, and reports the nodes. It
+// returns the delay until the next round, or 0 to wait for an event.
+func (s *session) reconcile(reporter *registry.Reporter) time.Duration {
 	if s.conn.State() != zk.StateHasSession {
-		view.Away(time.Now())
+		reporter.MarkDown(time.Now())
 		return 0
 	}
-	view.Hold = s.r.timeout.Get()
-	view.Back(time.Now())
+	reporter.GracePeriod = s.r.timeout.Get()
+	reporter.MarkUp(time.Now())
 	if err := s.logIn(); err != nil {
-		return s.failed(err)
+		return s.handleError(err)
 	}
-	s.takeFired()
-	wait, err := s.settle(view)
+	s.applyEvents()
+	wait, err := s.registerAndReport(reporter)
 	if err != nil {
-		return s.failed(err)
+		return s.handleError(err)
 	}
 	if s.denied {
 		s.denied = false
-		s.r.health.Back()
+		s.r.health.MarkUp()
 	}
 	return wait
 }
 
-// settle corrects this process's registrations and reports the nodes. The process is registered for
-// MessageRPC only while it serves under its node's name, because otherwise it owns no keys and
-// cannot store messages. The MessageRPC registration is therefore added last, after the nodes have
-// been reported to the cluster, and is removed first.
-func (s *session) settle(view *registry.View) (wait time.Duration, err error) {
+// registerAndReport corrects this process's registrations and reports the nodes. The process is
+// registered for MessageRPC only while it serves under its node's name, because otherwise it owns
+// no keys and cannot store messages. The MessageRPC registration is therefore added last, after the
+// nodes have been reported to the cluster, and is removed first.
+func (s *session) registerAndReport(reporter *registry.Reporter) (wait time.Duration, err error) {
 	if !s.serves || !s.r.node.isWanted() {
-		if err := s.fulfil(s.r.message, false); err != nil {
+		if err := s.applyRegistration(s.r.message, false); err != nil {
 			return 0, err
 		}
 	}
-	if err := s.fulfil(s.r.node, true); err != nil {
+	if err := s.applyRegistration(s.r.node, true); err != nil {
 		return 0, err
 	}
 	nodes, err := s.nodes()
@@ -201,51 +201,51 @@ func (s *session) settle(view *registry.View) (wait time.Duration, err error) {
 	if err := s.readMessageProcesses(); err != nil {
 		return 0, err
 	}
-	wait = view.Show(time.Now(), nodes)
+	wait = reporter.Update(time.Now(), nodes)
 	s.serves = slices.ContainsFunc(nodes, func(n cluster.Node) bool { return n.Self })
-	if err := s.fulfil(s.r.message, s.serves); err != nil {
+	if err := s.applyRegistration(s.r.message, s.serves); err != nil {
 		return 0, err
 	}
-	return soonest(wait, s.removeDead(time.Now())), nil
+	return shorterDelay(wait, s.removeDeadNodes(time.Now())), nil
 }
 
-// soonest returns the shorter of two delays, where 0 means never.
-func soonest(a, b time.Duration) time.Duration {
+// shorterDelay returns the shorter of two delays, where 0 means never.
+func shorterDelay(a, b time.Duration) time.Duration {
 	if a == 0 || b > 0 && b < a {
 		return b
 	}
 	return a
 }
 
-func (s *session) failed(err error) time.Duration {
-	s.r.c.Log.Debug("reading ZooKeeper", "error", err)
+func (s *session) handleError(err error) time.Duration {
+	s.r.cfg.Log.Debug("reading ZooKeeper", "error", err)
 	if errors.Is(err, zk.ErrNoAuth) || errors.Is(err, zk.ErrAuthFailed) {
 		s.denied = true
-		s.r.health.Away(fmt.Errorf("ZooKeeper at %s does not let this node do what it must: %w; see cluster.registry_username", strings.Join(s.r.c.Servers, ", "), err))
+		s.r.health.MarkDown(fmt.Errorf("ZooKeeper at %s does not let this node do what it must: %w; see cluster.registry_username", strings.Join(s.r.cfg.Servers, ", "), err))
 	}
-	return retry
+	return retryDelay
 }
 
-// takeFired applies the recorded events to the cached directories, so that the affected ones are
+// applyEvents applies the recorded events to the cached directories, so that the affected ones are
 // read again.
-func (s *session) takeFired() {
+func (s *session) applyEvents() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	for path := range s.fired {
+	for path := range s.firedWatches {
 		if d := s.dirs[path]; d != nil {
 			d.watched = false
 		}
 	}
-	clear(s.fired)
+	clear(s.firedWatches)
 	for _, d := range s.dirs {
-		d.stale = d.stale || s.renewed
+		d.stale = d.stale || s.reconnected
 		d.watched = d.watched && !s.expired
 	}
-	s.renewed, s.expired = false, false
+	s.reconnected, s.expired = false, false
 }
 
-// pause waits for the duration d or until ctx ends.
-func pause(ctx context.Context, d time.Duration) {
+// sleep waits for the duration d or until ctx ends.
+func sleep(ctx context.Context, d time.Duration) {
 	timer := time.NewTimer(d)
 	defer timer.Stop()
 	select {

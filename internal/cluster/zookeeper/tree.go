@@ -14,14 +14,14 @@ import (
 
 // dir caches the children of a znode.
 type dir struct {
-	path     string
-	watched  bool             // a watch is set and has not fired
-	stale    bool             // children may have changed
-	czxid    int64            // distinguishes the znode from a later one with the same path
-	children []string         // names of the children, in ascending order
-	data     map[string]entry // the children that were read, by name
-	changed  bool             // the znode has had children at some time
-	empty    time.Time        // when the znode was first seen without children; zero if it has some
+	path        string
+	watched     bool             // a watch is set and has not fired
+	stale       bool             // children may have changed
+	czxid       int64            // distinguishes the znode from a later one with the same path
+	children    []string         // names of the children, in ascending order
+	data        map[string]entry // the children that were read, by name
+	hadChildren bool             // the znode has had children at some time
+	emptySince  time.Time        // when the znode was first seen without children; zero if it has some
 }
 
 // entry is the parsed content of a child znode.
@@ -30,7 +30,7 @@ type entry struct {
 	id      string
 	process registry.Process // set for the children of a node
 	rpc     []string         // MessageRPC addresses; set for message processes
-	garbage bool             // not a valid entry of a process
+	invalid bool             // not a valid entry of a process
 }
 
 // dir returns the cache for path, and creates it if needed.
@@ -73,7 +73,7 @@ func (s *session) list(d *dir) error {
 	}
 	slices.Sort(children)
 	d.watched, d.stale, d.czxid, d.children = true, false, stat.Czxid, children
-	d.changed = stat.Cversion > 0
+	d.hadChildren = stat.Cversion > 0
 	for name := range d.data {
 		if _, found := slices.BinarySearch(children, name); !found {
 			delete(d.data, name)
@@ -101,35 +101,36 @@ func (s *session) read(d *dir, name string) (entry, bool, error) {
 	} else {
 		c.process, err = registry.Decode(path.Base(d.path), data)
 	}
-	if c.garbage = err != nil || c.owner == 0; c.garbage {
-		s.r.c.Log.Debug("child in ZooKeeper is passed over", "path", path.Join(d.path, name), "ephemeral", c.owner != 0, "error", err)
+	if c.invalid = err != nil || c.owner == 0; c.invalid {
+		s.r.cfg.Log.Debug("child in ZooKeeper is passed over", "path", path.Join(d.path, name), "ephemeral", c.owner != 0, "error", err)
 	}
 	d.data[name] = c
 	return c, true, nil
 }
 
-// mine returns the names of the children of d that this process created, in ascending order.
-func (s *session) mine(d *dir) (mine []string, err error) {
+// ownChildren returns the names of the children of d that this process created, in ascending order.
+func (s *session) ownChildren(d *dir) (own []string, err error) {
 	for _, name := range d.children {
-		c, there, err := s.read(d, name)
+		c, exists, err := s.read(d, name)
 		if err != nil {
 			return nil, err
 		}
-		if there && c.owner != 0 && c.id == s.r.id {
-			mine = append(mine, name)
+		if exists && c.owner != 0 && c.id == s.r.id {
+			own = append(own, name)
 		}
 	}
-	return mine, nil
+	return own, nil
 }
 
-// serving returns the node that the first valid child of d describes, or false if there is none.
-func (s *session) serving(d *dir) (cluster.Node, bool, error) {
+// servingNode returns the node that the first valid child of d describes, or false if there is
+// none.
+func (s *session) servingNode(d *dir) (cluster.Node, bool, error) {
 	for _, name := range d.children {
-		c, there, err := s.read(d, name)
+		c, exists, err := s.read(d, name)
 		if err != nil {
 			return cluster.Node{}, false, err
 		}
-		if there && !c.garbage {
+		if exists && !c.invalid {
 			n := c.process.Node
 			n.Self = c.id == s.r.id
 			return n, true, nil
@@ -157,7 +158,7 @@ func (s *session) nodes() (nodes []cluster.Node, err error) {
 		if err := s.list(d); err != nil {
 			return nil, err
 		}
-		n, serves, err := s.serving(d)
+		n, serves, err := s.servingNode(d)
 		if err != nil {
 			return nil, err
 		}
@@ -165,12 +166,12 @@ func (s *session) nodes() (nodes []cluster.Node, err error) {
 			nodes = append(nodes, n)
 		}
 	}
-	s.forget(root)
+	s.dropRemovedNodes(root)
 	return nodes, nil
 }
 
-// forget drops the caches of nodes that no longer exist.
-func (s *session) forget(root *dir) {
+// dropRemovedNodes drops the caches of nodes that no longer exist.
+func (s *session) dropRemovedNodes(root *dir) {
 	for p := range s.dirs {
 		_, found := slices.BinarySearch(root.children, path.Base(p))
 		if path.Dir(p) == root.path && !found && p != s.r.node.dir {
@@ -179,8 +180,8 @@ func (s *session) forget(root *dir) {
 	}
 }
 
-// reread invalidates all caches.
-func (s *session) reread() {
+// invalidateCaches invalidates all caches.
+func (s *session) invalidateCaches() {
 	for _, d := range s.dirs {
 		d.stale = true
 		clear(d.data)

@@ -43,15 +43,15 @@ type Config struct {
 
 // Registry implements cluster.Registry with ZooKeeper.
 type Registry struct {
-	c       Config
+	cfg     Config
 	id      string
 	root    string // parent path of all nodes
 	health  *registry.Health
 	timeout *registry.Timeout
 	wake    chan struct{} // wakes the session goroutine; capacity 1
 
-	node    *claim
-	message *claim
+	node    *registration
+	message *registration
 
 	processes atomic.Pointer[[]string] // result of MessageProcesses; nil until first read
 }
@@ -64,20 +64,20 @@ func New(c Config) (*Registry, error) {
 	if c.Reread == 0 {
 		c.Reread = 10 * time.Second
 	}
-	r := &Registry{c: c, id: registry.NewID(), root: c.Prefix + "/gopush-cluster-comet", health: registry.NewHealth(c.Log), timeout: registry.NewTimeout(c.Timeout, c.Log), wake: make(chan struct{}, 1)}
-	r.node = &claim{dir: path.Join(r.root, c.Node.Name)}
-	r.message = &claim{dir: c.Prefix + "/gopush-cluster-message"}
+	r := &Registry{cfg: c, id: registry.NewID(), root: c.Prefix + "/gopush-cluster-comet", health: registry.NewHealth(c.Log), timeout: registry.NewTimeout(c.Timeout, c.Log), wake: make(chan struct{}, 1)}
+	r.node = &registration{dir: path.Join(r.root, c.Node.Name)}
+	r.message = &registration{dir: c.Prefix + "/gopush-cluster-message"}
 	return r, nil
 }
 
 // Run watches the registry until ctx ends. It then closes the session, which removes this process's
 // registrations.
-func (r *Registry) Run(ctx context.Context, see func([]cluster.Node)) {
-	view := &registry.View{See: see}
+func (r *Registry) Run(ctx context.Context, report func([]cluster.Node)) {
+	reporter := &registry.Reporter{OnChange: report}
 	for ctx.Err() == nil {
 		s := r.connect()
-		stop := context.AfterFunc(ctx, s.hurry)
-		s.run(ctx, view)
+		stop := context.AfterFunc(ctx, s.abortRequests)
+		s.run(ctx, reporter)
 		stop()
 		s.close()
 	}
@@ -85,7 +85,7 @@ func (r *Registry) Run(ctx context.Context, see func([]cluster.Node)) {
 
 // Join registers this node. If ctx ends first, the registration is cancelled.
 func (r *Registry) Join(ctx context.Context) error {
-	return r.want(ctx, r.node, registry.Encode(r.c.Node, r.id))
+	return r.register(ctx, r.node, registry.Encode(r.cfg.Node, r.id))
 }
 
 // RegisterMessage registers this process as a server of MessageRPC at the given addresses
@@ -93,14 +93,14 @@ func (r *Registry) Join(ctx context.Context) error {
 // exists whenever the process serves under its node's name. If ctx ends first, the registration is
 // cancelled.
 func (r *Registry) RegisterMessage(ctx context.Context, rpc []string, weight int) error {
-	return r.want(ctx, r.message, registry.EncodeMessage(rpc, weight, r.id))
+	return r.register(ctx, r.message, registry.EncodeMessage(rpc, weight, r.id))
 }
 
 // Leave removes this process's registrations. If ctx ends first, the removal continues in the
 // background.
 func (r *Registry) Leave(ctx context.Context) error {
-	message, node := r.message.Want(nil), r.node.Want(nil)
-	r.look()
+	message, node := r.message.Set(nil), r.node.Set(nil)
+	r.wakeSession()
 	for _, done := range []<-chan struct{}{message, node} {
 		if err := r.health.Await(ctx, done); err != nil {
 			return fmt.Errorf("leave the registry: %w", err)
@@ -113,20 +113,20 @@ func (r *Registry) Leave(ctx context.Context) error {
 // none.
 func (r *Registry) Healthy() error { return r.health.Err() }
 
-func (r *Registry) want(ctx context.Context, c *claim, data []byte) error {
-	done := c.Want(data)
-	r.look()
+func (r *Registry) register(ctx context.Context, c *registration, data []byte) error {
+	done := c.Set(data)
+	r.wakeSession()
 	err := r.health.Await(ctx, done)
 	if err != nil {
-		c.Want(nil)
-		r.look()
+		c.Set(nil)
+		r.wakeSession()
 		return fmt.Errorf("register at %s: %w", c.dir, err)
 	}
 	return nil
 }
 
-// look wakes the session goroutine.
-func (r *Registry) look() {
+// wakeSession wakes the session goroutine.
+func (r *Registry) wakeSession() {
 	select {
 	case r.wake <- struct{}{}:
 	default:
@@ -136,5 +136,5 @@ func (r *Registry) look() {
 // nextReread returns the delay until the next full read, with jitter so that nodes do not all read
 // at once.
 func (r *Registry) nextReread() time.Duration {
-	return r.c.Reread + rand.N(r.c.Reread/4)
+	return r.cfg.Reread + rand.N(r.cfg.Reread/4)
 }

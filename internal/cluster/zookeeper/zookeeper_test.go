@@ -18,7 +18,7 @@ const timeout = 4 * time.Second
 
 func TestRegistry(t *testing.T) {
 	t.Parallel()
-	registrytest.Run(t, registrytest.Kind{Start: server.StartZooKeeper, Open: open, Litter: litter, Timeout: timeout})
+	registrytest.Run(t, registrytest.Kind{Start: server.StartZooKeeper, Open: open, CreateInvalidEntries: createInvalidEntries, Timeout: timeout})
 }
 
 func open(t testing.TB, addrs []string, prefix string, n cluster.Node) cluster.Registry {
@@ -42,10 +42,11 @@ func openWith(t testing.TB, addrs []string, prefix string, timeout time.Duration
 	return r
 }
 
-// litter creates znodes that are not valid entries of processes, and nodes without processes.
-func litter(t testing.TB, addr, prefix, node string) {
+// createInvalidEntries creates znodes that are not valid entries of processes, and nodes without
+// processes.
+func createInvalidEntries(t testing.TB, addr, prefix, node string) {
 	t.Helper()
-	conn := client(t, addr)
+	conn := newClient(t, addr)
 	root := prefix + "/gopush-cluster-comet"
 	create(t, conn, root+"/"+node+"/0", "{", zk.FlagEphemeral)
 	create(t, conn, root+"/"+node+"/00", `{"rpc":[],"weight":1}`, zk.FlagEphemeral)
@@ -56,8 +57,8 @@ func litter(t testing.TB, addr, prefix, node string) {
 	create(t, conn, root+"/with blank/0000000001", `{"rpc":["10.9.9.9:6970"],"weight":1}`, 0)
 }
 
-// client returns a ZooKeeper connection that is closed when the test ends.
-func client(t testing.TB, addr string) *zk.Conn {
+// newClient returns a ZooKeeper connection that is closed when the test ends.
+func newClient(t testing.TB, addr string) *zk.Conn {
 	t.Helper()
 	conn, _, err := zk.Connect([]string{addr}, 30*time.Second, zk.WithLogInfo(false))
 	if err != nil {

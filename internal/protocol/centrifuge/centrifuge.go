@@ -61,34 +61,34 @@ type Config struct {
 
 // Protocol implements gateway.WebSocket for Centrifuge clients. It must not be copied.
 type Protocol struct {
-	cfg       Config
-	started   int64     // Keys.Position when the protocol was created
-	warnJoins sync.Once // warns once that join and leave events are not supported
+	cfg           Config
+	startPosition int64     // Keys.Position when the protocol was created
+	warnJoinsOnce sync.Once // warns once that join and leave events are not supported
 }
 
 // New returns a Protocol that uses cfg, with defaults for Ping and Log.
 func New(cfg Config) *Protocol {
 	if cfg.Ping == 0 {
-		cfg.Ping = pingEvery
+		cfg.Ping = pingInterval
 	}
 	if cfg.Log == nil {
 		cfg.Log = slog.New(slog.DiscardHandler)
 	}
-	return &Protocol{cfg: cfg, started: cfg.Keys.Position()}
+	return &Protocol{cfg: cfg, startPosition: cfg.Keys.Position()}
 }
 
 const (
-	pingEvery     = 25 * time.Second
-	grace         = 25 * time.Second // extra time to refresh a token that has expired
-	mostUnread    = 5 * time.Minute  // how long a client may leave its output unread
-	epoch         = "g"              // the epoch of every position
-	subprotocol   = "centrifuge-protobuf"
-	serverVersion = "gopush"
+	pingInterval       = 25 * time.Second
+	refreshGracePeriod = 25 * time.Second // extra time to refresh a token that has expired
+	maxUnreadTime      = 5 * time.Minute  // how long a client may leave its output unread
+	epoch              = "g"              // the epoch of every position
+	subprotocol        = "centrifuge-protobuf"
+	serverVersion      = "gopush"
 )
 
 // client is the state of a connection. It is kept small because most connections are idle.
 type client struct {
-	form    form
+	format  format
 	pinged  bool        // the client has not answered the last ping
 	expired bool        // the client's token has expired
 	expires uint32      // token expiry in Unix seconds; 0 means never
@@ -96,18 +96,18 @@ type client struct {
 	user    string      // the user named in the token
 	signer  auth.Signer // the signer of the token; 0 without a token
 
-	verified *verified   // result of a token check that has not been used yet, or nil
-	asking   *asking     // subscriptions in progress, or nil
-	stream   *httpStream // state of the HTTP transport; nil for a WebSocket
+	verified *verifiedToken // result of a token check that has not been used yet, or nil
+	pending  *pendingBatch  // subscriptions in progress, or nil
+	stream   *httpStream    // state of the HTTP transport; nil for a WebSocket
 
 	// These positions are tracked only for a client with exactly one subscription, and are 0
 	// otherwise. A client answers a ping after it has read all earlier messages.
-	pingedAt  int64 // the position when the last ping was sent
-	confirmed int64 // the position when the last answered ping was sent
+	pingPosition int64 // the position when the last ping was sent
+	confirmed    int64 // the position when the last answered ping was sent
 }
 
-// name returns the client ID in the form that is sent to the client.
-func (c *client) name() string { return strconv.FormatUint(c.id, 36) }
+// idString returns the client ID in the form that is sent to the client.
+func (c *client) idString() string { return strconv.FormatUint(c.id, 36) }
 
 // Subprotocol implements gateway.WebSocket.
 func (*Protocol) Subprotocol(r *http.Request) string {
@@ -125,17 +125,17 @@ func (*Protocol) MaxMessage(limits *gateway.Limits) int {
 
 // Opened implements gateway.WebSocket.
 func (*Protocol) Opened(s gateway.Session, r *http.Request, _ *gateway.Step) {
-	c := &client{form: frameJSON}
+	c := &client{format: frameJSON}
 	if ws.Offers(r, subprotocol) {
-		c.form = frameProtobuf
+		c.format = frameProtobuf
 		s.SetBinary()
 	}
 	s.SetState(c)
 }
 
-// next parses the first command in the input and returns it with its length in bytes.
-func (c *client) next(in []byte) (cmd command, n int, err error) {
-	if c.form.isProtobuf() {
+// parseNext parses the first command in the input and returns it with its length in bytes.
+func (c *client) parseNext(in []byte) (cmd command, n int, err error) {
+	if c.format.isProtobuf() {
 		size, head := binary.Uvarint(in)
 		if head <= 0 || size > uint64(len(in)-head) {
 			return cmd, len(in), errProtobuf
@@ -156,26 +156,26 @@ func (c *client) next(in []byte) (cmd command, n int, err error) {
 // are checked together.
 func (p *Protocol) Read(s gateway.Session, in []byte, do *gateway.Step) int {
 	c := s.State().(*client)
-	cmd, n, err := c.next(in)
-	if err != nil || c.id == 0 && cmd.Connect == nil && c.form.isFrame() {
+	cmd, n, err := c.parseNext(in)
+	if err != nil || c.id == 0 && cmd.Connect == nil && c.format.isFrame() {
 		do.Close = gateway.BadCommand
 		return len(in)
 	}
 	if cmd.Subscribe != nil {
 		return p.subscribe(s, c, &cmd, in, n, do)
 	}
-	if answer, ok := p.carryOut(s, c, &cmd, do); !ok {
+	if answer, ok := p.execute(s, c, &cmd, do); !ok {
 		return 0 // The gateway passes the same command again later.
 	} else if answer != nil {
 		answer.ID = cmd.ID
-		do.Reply = c.form.append(do.Reply, answer)
+		do.Reply = c.format.appendReply(do.Reply, answer)
 	}
 	return n
 }
 
-// carryOut executes a command and returns its answer. The answer is nil if the command has none, or
+// execute executes a command and returns its answer. The answer is nil if the command has none, or
 // if it is sent later. If ok is false, the gateway must pass the same command again.
-func (p *Protocol) carryOut(s gateway.Session, c *client, cmd *command, do *gateway.Step) (answer *reply, ok bool) {
+func (p *Protocol) execute(s gateway.Session, c *client, cmd *command, do *gateway.Step) (answer *reply, ok bool) {
 	switch {
 	case cmd.Connect != nil:
 		return p.connect(s, c, cmd, do)
@@ -198,7 +198,7 @@ func (p *Protocol) carryOut(s gateway.Session, c *client, cmd *command, do *gate
 	case cmd.Send == nil: // the answer to a ping
 		s.Hasten(delayAfterPong)
 		if c.pinged {
-			c.pinged, c.confirmed = false, c.pingedAt
+			c.pinged, c.confirmed = false, c.pingPosition
 		}
 	}
 	return nil, true
@@ -215,27 +215,27 @@ func (p *Protocol) Due(s gateway.Session, do *gateway.Step) {
 	case c.id == 0:
 		do.Close = gateway.FirstPacketTimeout
 		return
-	case c.pinged && s.Unread() == 0, s.Unread() > mostUnread:
+	case c.pinged && s.Unread() == 0, s.Unread() > maxUnreadTime:
 		do.Close = gateway.HeartbeatTimeout
 		return
-	case c.expires != 0 && time.Now().Unix() > int64(c.expires)+int64(grace/time.Second):
+	case c.expires != 0 && time.Now().Unix() > int64(c.expires)+int64(refreshGracePeriod/time.Second):
 		c.expired = true
 		do.Close = gateway.TokenRefused
 		return
 	}
-	if c.form.isFrame() {
-		c.pinged, c.pingedAt = true, s.Position()
+	if c.format.isFrame() {
+		c.pinged, c.pingPosition = true, s.Position()
 	} else {
 		s.Heard()
 	}
-	do.Reply = c.form.append(do.Reply, nil)
+	do.Reply = c.format.appendReply(do.Reply, nil)
 	s.SetDue(p.cfg.Ping)
 }
 
 // Closing implements gateway.WebSocket. Clients reconnect after any close code below 3500.
-func (*Protocol) Closing(s gateway.Session, why gateway.Reason) (code int, text string) {
+func (*Protocol) Closing(s gateway.Session, reason gateway.Reason) (code int, text string) {
 	c := s.State().(*client)
-	switch why {
+	switch reason {
 	case gateway.PeerClosed:
 		return 0, ""
 	case gateway.Draining, gateway.Shutdown:
@@ -257,19 +257,19 @@ func (*Protocol) Closing(s gateway.Session, why gateway.Reason) (code int, text 
 	case gateway.Kicked:
 		return 3011, "force reconnect"
 	}
-	return 3000, why.Public()
+	return 3000, reason.Public()
 }
 
 // Bye sends the code and text of Closing as a disconnect push to clients on HTTP transports, which
 // have no close frame.
-func (p *Protocol) Bye(s gateway.Session, dst []byte, why gateway.Reason, _ time.Duration) []byte {
+func (p *Protocol) Bye(s gateway.Session, dst []byte, reason gateway.Reason, _ time.Duration) []byte {
 	c := s.State().(*client)
-	if c.form.isFrame() {
+	if c.format.isFrame() {
 		return dst
 	}
-	code, text := p.Closing(s, why)
+	code, text := p.Closing(s, reason)
 	if code == 0 {
 		return dst
 	}
-	return c.form.append(dst, &reply{Push: &push{Disconnect: &ending{uint32(code), text}}})
+	return c.format.appendReply(dst, &reply{Push: &push{Disconnect: &endReason{uint32(code), text}}})
 }

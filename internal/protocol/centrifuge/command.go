@@ -96,7 +96,7 @@ func (o *offset) UnmarshalJSON(text []byte) error {
 // Nil fields are omitted.
 type reply struct {
 	ID          uint32           `json:"id,omitempty"`
-	Error       *failure         `json:"error,omitempty"`
+	Error       *commandError    `json:"error,omitempty"`
 	Push        *push            `json:"push,omitempty"`
 	Connect     *connectResult   `json:"connect,omitempty"`
 	Subscribe   *subscribeResult `json:"subscribe,omitempty"`
@@ -109,37 +109,37 @@ type reply struct {
 
 type empty struct{}
 
-// failure is the error of a command. Clients retry after a temporary error. After code 109, they
-// retry with a new token.
-type failure struct {
+// commandError is the error of a command. Clients retry after a temporary error. After code 109,
+// they retry with a new token.
+type commandError struct {
 	Code      uint32 `json:"code"`
 	Message   string `json:"message"`
 	Temporary bool   `json:"temporary,omitempty"`
 }
 
 var (
-	errInternal     = &failure{100, "internal server error", true}
-	errDenied       = &failure{103, "permission denied", false}
-	errSubscribed   = &failure{105, "already subscribed", false}
-	errLimit        = &failure{106, "limit exceeded", false}
-	errBadRequest   = &failure{107, "bad request", false}
-	errNotAvailable = &failure{108, "not available", false}
-	errExpired      = &failure{109, "token expired", false}
-	errBusy         = &failure{111, "too many requests", true}
-	errGone         = &failure{112, "unrecoverable position", false}
+	errInternal      = &commandError{100, "internal server error", true}
+	errDenied        = &commandError{103, "permission denied", false}
+	errSubscribed    = &commandError{105, "already subscribed", false}
+	errLimit         = &commandError{106, "limit exceeded", false}
+	errBadRequest    = &commandError{107, "bad request", false}
+	errNotAvailable  = &commandError{108, "not available", false}
+	errExpired       = &commandError{109, "token expired", false}
+	errBusy          = &commandError{111, "too many requests", true}
+	errUnrecoverable = &commandError{112, "unrecoverable position", false}
 )
 
 // push is a notification that the server sends unprompted. Published messages do not use this type;
-// form.Append encodes them.
+// format.Append encodes them.
 type push struct {
 	Channel     string           `json:"channel,omitempty"`
 	Subscribe   *subscribeResult `json:"subscribe,omitempty"`
-	Unsubscribe *ending          `json:"unsubscribe,omitempty"`
-	Disconnect  *ending          `json:"disconnect,omitempty"`
+	Unsubscribe *endReason       `json:"unsubscribe,omitempty"`
+	Disconnect  *endReason       `json:"disconnect,omitempty"`
 }
 
-// ending is the reason why a subscription or a connection ends.
-type ending struct {
+// endReason is the reason why a subscription or a connection ends.
+type endReason struct {
 	Code   uint32 `json:"code"`
 	Reason string `json:"reason"`
 }

@@ -9,8 +9,9 @@ import (
 	"google.golang.org/protobuf/encoding/protowire"
 )
 
-// field appends a protobuf field: a varint for an int, and a length-delimited field otherwise.
-func field[T []byte | string | int](dst []byte, number protowire.Number, value T) []byte {
+// appendField appends a protobuf field: a varint for an int, and a length-delimited field
+// otherwise.
+func appendField[T []byte | string | int](dst []byte, number protowire.Number, value T) []byte {
 	switch v := any(value).(type) {
 	case int:
 		return protowire.AppendVarint(protowire.AppendTag(dst, number, protowire.VarintType), uint64(v))
@@ -22,30 +23,30 @@ func field[T []byte | string | int](dst []byte, number protowire.Number, value T
 	panic("no such field")
 }
 
-// TestCommandIsTheSameInBothForms encodes commands with the field numbers of client.proto, and
+// TestJSONAndProtobufCommandsAreEqual encodes commands with the field numbers of client.proto, and
 // checks that they parse to the same values as their JSON.
-func TestCommandIsTheSameInBothForms(t *testing.T) {
-	id := slices.Clip(field(nil, 1, 7))
-	sub := field(field(field(field(field(nil, 1, "room"), 2, "a.b.c"), 3, 1), 6, "e"), 7, 17976529800000404)
+func TestJSONAndProtobufCommandsAreEqual(t *testing.T) {
+	id := slices.Clip(appendField(nil, 1, 7))
+	sub := appendField(appendField(appendField(appendField(appendField(nil, 1, "room"), 2, "a.b.c"), 3, 1), 6, "e"), 7, 17976529800000404)
 	for _, c := range []struct {
 		json  string
 		bytes []byte
 	}{
 		{`{"id":7}`, id},
-		{`{"id":7,"connect":{"token":"t","subs":{"room":{"recover":true,"offset":3}}}}`, field(id, 4, field(field(nil, 1, "t"), 3, field(field(nil, 1, "room"), 2, field(field(nil, 3, 1), 7, 3))))},
-		{`{"id":7,"subscribe":{"channel":"room","token":"a.b.c","recover":true,"epoch":"e","offset":17976529800000404}}`, field(id, 5, sub)},
-		{`{"id":7,"unsubscribe":{"channel":"room"}}`, field(id, 6, field(nil, 1, "room"))},
-		{`{"id":7,"publish":{"channel":"room","data":[1]}}`, field(id, 7, field(field(nil, 1, "room"), 2, "[1]"))},
-		{`{"id":7,"history":{"channel":"room","limit":-1,"since":{"offset":9,"epoch":"e"},"reverse":true}}`, field(id, 10, field(field(field(field(nil, 1, "room"), 7, -1), 8, field(field(nil, 1, 9), 2, "e")), 9, 1))},
-		{`{"id":7,"refresh":{"token":"t"}}`, field(id, 14, field(nil, 1, "t"))},
-		{`{"id":7,"sub_refresh":{"channel":"room","token":"t"}}`, field(id, 15, field(field(nil, 1, "room"), 2, "t"))},
+		{`{"id":7,"connect":{"token":"t","subs":{"room":{"recover":true,"offset":3}}}}`, appendField(id, 4, appendField(appendField(nil, 1, "t"), 3, appendField(appendField(nil, 1, "room"), 2, appendField(appendField(nil, 3, 1), 7, 3))))},
+		{`{"id":7,"subscribe":{"channel":"room","token":"a.b.c","recover":true,"epoch":"e","offset":17976529800000404}}`, appendField(id, 5, sub)},
+		{`{"id":7,"unsubscribe":{"channel":"room"}}`, appendField(id, 6, appendField(nil, 1, "room"))},
+		{`{"id":7,"publish":{"channel":"room","data":[1]}}`, appendField(id, 7, appendField(appendField(nil, 1, "room"), 2, "[1]"))},
+		{`{"id":7,"history":{"channel":"room","limit":-1,"since":{"offset":9,"epoch":"e"},"reverse":true}}`, appendField(id, 10, appendField(appendField(appendField(appendField(nil, 1, "room"), 7, -1), 8, appendField(appendField(nil, 1, 9), 2, "e")), 9, 1))},
+		{`{"id":7,"refresh":{"token":"t"}}`, appendField(id, 14, appendField(nil, 1, "t"))},
+		{`{"id":7,"sub_refresh":{"channel":"room","token":"t"}}`, appendField(id, 15, appendField(appendField(nil, 1, "room"), 2, "t"))},
 	} {
-		want, n, err := (&client{form: frameJSON}).next([]byte(c.json + "\n{"))
+		want, n, err := (&client{format: frameJSON}).parseNext([]byte(c.json + "\n{"))
 		if err != nil || n != len(c.json)+1 {
 			t.Errorf("%s: read %d bytes: %v", c.json, n, err)
 		}
 		framed := protowire.AppendBytes(nil, c.bytes)
-		got, n, err := (&client{form: frameProtobuf}).next(append(framed, 9))
+		got, n, err := (&client{format: frameProtobuf}).parseNext(append(framed, 9))
 		if err != nil || n != len(framed) || !reflect.DeepEqual(got, want) {
 			t.Errorf("%s: protobuf gives %+v after %d of %d bytes: %v", c.json, got, n, len(framed), err)
 		}
@@ -54,7 +55,7 @@ func TestCommandIsTheSameInBothForms(t *testing.T) {
 
 // FuzzFields checks that fields accepts the same input as protowire, with the same result.
 func FuzzFields(f *testing.F) {
-	f.Add(field(field(nil, 1, 7), 5, field(field(nil, 1, "room"), 7, 3)))
+	f.Add(appendField(appendField(nil, 1, 7), 5, appendField(appendField(nil, 1, "room"), 7, 3)))
 	f.Add([]byte{0x09, 1, 2, 3, 4, 5, 6, 7, 8, 0x0d, 1, 2, 3, 4})
 	f.Add([]byte{0x0a, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0x01})
 	f.Add([]byte{0x80, 0x80, 0x80, 0x80, 0x10, 0})
@@ -72,20 +73,20 @@ func FuzzFields(f *testing.F) {
 			switch kind {
 			case protowire.VarintType:
 				v, _ := protowire.ConsumeVarint(rest[head:])
-				want = field(want, number, int(v))
+				want = appendField(want, number, int(v))
 			case protowire.BytesType:
 				v, _ := protowire.ConsumeBytes(rest[head:])
-				want = field(want, number, v)
+				want = appendField(want, number, v)
 			default: // No command has a fixed-size field.
-				want = field(want, number, 0)
+				want = appendField(want, number, 0)
 			}
 			rest = rest[n:]
 		}
-		err := fields(b, func(number int, v uint64, data []byte) error {
+		err := forEachField(b, func(number int, v uint64, data []byte) error {
 			if data != nil {
-				got = field(got, protowire.Number(number), data)
+				got = appendField(got, protowire.Number(number), data)
 			} else {
-				got = field(got, protowire.Number(number), int(v))
+				got = appendField(got, protowire.Number(number), int(v))
 			}
 			return nil
 		})

@@ -14,8 +14,8 @@ import (
 	"gopush/internal/message"
 )
 
-// verified is the result of checking a connection token.
-type verified struct {
+// verifiedToken is the result of checking a connection token.
+type verifiedToken struct {
 	auth.Connection
 	err error
 }
@@ -34,17 +34,17 @@ func (p *Protocol) connect(s gateway.Session, c *client, cmd *command, do *gatew
 		return refuseToken(s, v, cmd.Connect.Token, do), true
 	}
 	c.id = rand.Uint64() | 1
-	c.user, c.signer, c.expires = v.User, v.Signer, unix(v.Expires)
+	c.user, c.signer, c.expires = v.User, v.Signer, unixSeconds(v.Expires)
 	if s.Listen(); v.Signer != 0 {
 		s.Prove()
 	}
 	s.SetDue(rand.N(p.cfg.Ping) + time.Second) // The random delay spreads pings over time.
-	r := &connectResult{Client: c.name(), Version: serverVersion, Ping: uint32(p.cfg.Ping / time.Second), Pong: c.form.isFrame()}
-	r.Expires, r.TTL = ttl(v.Expires)
+	r := &connectResult{Client: c.idString(), Version: serverVersion, Ping: uint32(p.cfg.Ping / time.Second), Pong: c.format.isFrame()}
+	r.Expires, r.TTL = refreshTTL(v.Expires)
 	if c.stream != nil {
 		r.Session, r.Node = c.stream.session(s), p.cfg.Node
 	}
-	return p.followToken(s, c, cmd.Connect.Token, v, cmd.Connect.Subs, &reply{ID: cmd.ID, Connect: r}, do), true
+	return p.syncServerSubscriptions(s, c, cmd.Connect.Token, v, cmd.Connect.Subs, &reply{ID: cmd.ID, Connect: r}, do), true
 }
 
 // refresh replaces the connection token. The client keeps only what the new token grants.
@@ -63,15 +63,15 @@ func (p *Protocol) refresh(s gateway.Session, c *client, cmd *command, do *gatew
 		s.ReportRefusal(v.Channels, token, gateway.TokenRefused, auth.ErrOtherUser)
 		return &reply{Error: errDenied}, true
 	}
-	c.signer, c.expires = v.Signer, unix(v.Expires)
-	r := &refreshResult{Client: c.name(), Version: serverVersion}
-	r.Expires, r.TTL = ttl(v.Expires)
-	return p.followToken(s, c, token, v, nil, &reply{ID: cmd.ID, Refresh: r}, do), true
+	c.signer, c.expires = v.Signer, unixSeconds(v.Expires)
+	r := &refreshResult{Client: c.idString(), Version: serverVersion}
+	r.Expires, r.TTL = refreshTTL(v.Expires)
+	return p.syncServerSubscriptions(s, c, token, v, nil, &reply{ID: cmd.ID, Refresh: r}, do), true
 }
 
 // verify checks a connection token. The check may block, so the first call starts it and returns
 // false. The gateway then passes the same command again, and the second call returns the result.
-func (p *Protocol) verify(s gateway.Session, c *client, token string, do *gateway.Step) (v *verified, ok bool) {
+func (p *Protocol) verify(s gateway.Session, c *client, token string, do *gateway.Step) (v *verifiedToken, ok bool) {
 	v, c.verified = c.verified, nil
 	switch {
 	case v != nil && v.err != nil:
@@ -80,10 +80,10 @@ func (p *Protocol) verify(s gateway.Session, c *client, token string, do *gatewa
 		v.err = checkChannels(v.Channels, s.Limits())
 		return v, true
 	case token == "" || !p.cfg.JWT.Enabled():
-		return &verified{}, true
+		return &verifiedToken{}, true
 	}
 	do.Work = func(ctx context.Context, dst []byte) ([]byte, func(gateway.Session)) {
-		found := new(verified)
+		found := new(verifiedToken)
 		found.Connection, found.err = p.cfg.JWT.Connection(ctx, token)
 		return dst, func(gateway.Session) { c.verified = found }
 	}
@@ -92,8 +92,8 @@ func (p *Protocol) verify(s gateway.Session, c *client, token string, do *gatewa
 
 // checkChannels applies the limits of subscriptions to the channels of a connection token.
 func checkChannels(channels []string, limits *gateway.Limits) error {
-	if most := limits.MaxSubscriptions; most > 0 && len(channels) > most {
-		return fmt.Errorf("%w: it names %d channels, and max_subscriptions_per_connection is %d", auth.ErrMalformed, len(channels), most)
+	if maxBytes := limits.MaxSubscriptions; maxBytes > 0 && len(channels) > maxBytes {
+		return fmt.Errorf("%w: it names %d channels, and max_subscriptions_per_connection is %d", auth.ErrMalformed, len(channels), maxBytes)
 	}
 	for _, key := range channels {
 		if err := message.CheckKey(key, limits.MaxKeyBytes); err != nil {
@@ -105,12 +105,12 @@ func checkChannels(channels []string, limits *gateway.Limits) error {
 
 // refuseToken answers a client whose connection token was not accepted, and records the cause.
 // After error 109, the client fetches a new token.
-func refuseToken(s gateway.Session, v *verified, token string, do *gateway.Step) *reply {
-	f, why := failureOf(v.err), gateway.TokenRefused
+func refuseToken(s gateway.Session, v *verifiedToken, token string, do *gateway.Step) *reply {
+	f, reason := tokenError(v.err), gateway.TokenRefused
 	if f.Temporary {
-		why = gateway.AuthFailed
+		reason = gateway.AuthFailed
 	}
-	s.ReportRefusal(v.Channels, token, why, v.err)
+	s.ReportRefusal(v.Channels, token, reason, v.err)
 	if f == errDenied {
 		do.Close = gateway.TokenRefused
 		return nil
@@ -118,22 +118,22 @@ func refuseToken(s gateway.Session, v *verified, token string, do *gateway.Step)
 	return &reply{Error: f}
 }
 
-// followToken makes the server-side subscriptions of c those that its connection token names. The
-// client has a token for these keys, so the rules do not apply. New subscriptions start at the
-// positions that the client has sent. followToken returns answer, or nil if the answer has to wait
-// for new subscriptions.
-func (p *Protocol) followToken(s gateway.Session, c *client, token string, v *verified, positions map[string]*subscribeRequest, answer *reply, do *gateway.Step) *reply {
+// syncServerSubscriptions makes the server-side subscriptions of c those that its connection token
+// names. The client has a token for these keys, so the rules do not apply. New subscriptions start
+// at the positions that the client has sent. syncServerSubscriptions returns answer, or nil if the
+// answer has to wait for new subscriptions.
+func (p *Protocol) syncServerSubscriptions(s gateway.Session, c *client, token string, v *verifiedToken, positions map[string]*subscribeRequest, answer *reply, do *gateway.Step) *reply {
 	for _, key := range s.Names(gateway.Live) {
 		if _, isNamed := slices.BinarySearch(v.Channels, key); !isNamed && s.Ref(key) == byServer {
 			s.Unsubscribe(key, gateway.Live)
-			c.pingedAt, c.confirmed = 0, 0
-			do.Reply = c.form.append(do.Reply, &reply{Push: &push{Channel: key, Unsubscribe: &ending{2000, "server unsubscribe"}}})
+			c.pingPosition, c.confirmed = 0, 0
+			do.Reply = c.format.appendReply(do.Reply, &reply{Push: &push{Channel: key, Unsubscribe: &endReason{2000, "server unsubscribe"}}})
 		}
 	}
 	if len(v.Channels) == 0 {
 		return answer
 	}
-	c.asking = &asking{answer: answer}
+	c.pending = &pendingBatch{answer: answer}
 	pass := message.Pass{Hash: sha256.Sum256([]byte(token))}
 	for _, key := range v.Channels {
 		if s.Subscribes(key, gateway.Live) {
@@ -148,34 +148,34 @@ func (p *Protocol) followToken(s gateway.Session, c *client, token string, v *ve
 		}
 		j := gateway.Join{Key: key, Ref: byServer}
 		j.Admit(pass)
-		if isFull(s, do) {
+		if atSubscriptionLimit(s, do) {
 			j.Why = gateway.SubscriberLimit
 		}
-		p.add(c, &j, asked{data: v.Data[key]}, r, do)
+		p.addJoin(c, &j, pendingSubscription{data: v.Data[key]}, r, do)
 	}
 	if len(do.Join) == 0 {
-		c.asking = nil
+		c.pending = nil
 		return answer
 	}
 	return nil
 }
 
-// unix returns t in Unix seconds, or 0 if t is zero or too far in the future.
-func unix(t time.Time) uint32 {
+// unixSeconds returns t in Unix seconds, or 0 if t is zero or too far in the future.
+func unixSeconds(t time.Time) uint32 {
 	if t.IsZero() || t.Unix() > math.MaxUint32 {
 		return 0
 	}
 	return uint32(max(t.Unix(), 1))
 }
 
-// ttl returns the number of seconds after which a client should send a new token. That time ends
-// before the old token expires, because clients wait for the full time before they start to fetch a
-// token.
-func ttl(expires time.Time) (doesExpire bool, seconds uint32) {
+// refreshTTL returns the number of seconds after which a client should send a new token. That time
+// ends before the old token expires, because clients wait for the full time before they start to
+// fetch a token.
+func refreshTTL(expires time.Time) (doesExpire bool, seconds uint32) {
 	if expires.IsZero() {
 		return false, 0
 	}
 	left := time.Until(expires)
-	left -= min(grace, left/3)
+	left -= min(refreshGracePeriod, left/3)
 	return true, uint32(max(left/time.Second, 1))
 }

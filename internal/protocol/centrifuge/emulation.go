@@ -21,27 +21,27 @@ type emulation struct {
 	Node    string `json:"node"`
 	Data    string `json:"data"`
 
-	form form // the encoding of Data
+	format format // the encoding of Data
 }
 
-// refusal is the error for a rejected HTTP request.
-type refusal struct {
+// httpError is the error for a rejected HTTP request.
+type httpError struct {
 	status     int
 	code, text string
 }
 
-func (r *refusal) Error() string { return r.text }
+func (r *httpError) Error() string { return r.text }
 
 // Refused implements web.Refusal.
-func (r *refusal) Refused() (status int, code string, retryAfter time.Duration) {
+func (r *httpError) Refused() (status int, code string, retryAfter time.Duration) {
 	return r.status, r.code, 0
 }
 
 var (
-	errEmulation = &refusal{http.StatusBadRequest, "bad_body", "the body has no session, node and data of the Centrifuge protocol"}
-	errSession   = &refusal{http.StatusNotFound, "session", "no node that can be reached has a connection with this session: connect again"}
-	errTooLarge  = &refusal{http.StatusRequestEntityTooLarge, "too_large", "a command over HTTP may have 64 KiB at most"}
-	errTooMany   = &refusal{http.StatusRequestEntityTooLarge, "too_large", "the request is larger than a WebSocket message may be: send fewer or smaller commands at once"}
+	errEmulation = &httpError{http.StatusBadRequest, "bad_body", "the body has no session, node and data of the Centrifuge protocol"}
+	errSession   = &httpError{http.StatusNotFound, "session", "no node that can be reached has a connection with this session: connect again"}
+	errTooLarge  = &httpError{http.StatusRequestEntityTooLarge, "too_large", "a command over HTTP may have 64 KiB at most"}
+	errTooMany   = &httpError{http.StatusRequestEntityTooLarge, "too_large", "the request is larger than a WebSocket message may be: send fewer or smaller commands at once"}
 )
 
 // Emulate returns a handler that passes the commands in a request to their connection, which may be
@@ -51,7 +51,7 @@ func (p *Protocol) Emulate(g *gateway.Gateway) func(http.ResponseWriter, *http.R
 		if err := g.CheckOrigin(r); err != nil {
 			return err
 		}
-		e, err := readEmulation(r, max(p.MaxMessage(g.Limits()), 2*maxCommands))
+		e, err := readEmulation(r, max(p.MaxMessage(g.Limits()), 2*maxCommandBytes))
 		if err != nil {
 			return err
 		}
@@ -59,7 +59,7 @@ func (p *Protocol) Emulate(g *gateway.Gateway) func(http.ResponseWriter, *http.R
 		if err != nil {
 			return errSession
 		}
-		if err := p.pass(r.Context(), g, &e, session); err != nil {
+		if err := p.deliverCommands(r.Context(), g, &e, session); err != nil {
 			return err
 		}
 		w.WriteHeader(http.StatusNoContent)
@@ -67,19 +67,20 @@ func (p *Protocol) Emulate(g *gateway.Gateway) func(http.ResponseWriter, *http.R
 	}
 }
 
-// pass delivers the commands in e to the connection with the given session. It splits them into
-// chunks of at most maxCommands bytes, because centrifuge-js sends all its subscriptions at once.
-func (p *Protocol) pass(ctx context.Context, g *gateway.Gateway, e *emulation, session []byte) (err error) {
-	isElsewhere := p.cfg.Forward != nil && e.Node != "" && e.Node != p.cfg.Node
+// deliverCommands delivers the commands in e to the connection with the given session. It splits
+// them into chunks of at most maxCommandBytes bytes, because centrifuge-js sends all its
+// subscriptions at once.
+func (p *Protocol) deliverCommands(ctx context.Context, g *gateway.Gateway, e *emulation, session []byte) (err error) {
+	isRemote := p.cfg.Forward != nil && e.Node != "" && e.Node != p.cfg.Node
 	for rest := e.commands(); len(rest) > 0; {
-		n := e.form.fit(rest, maxCommands)
+		n := e.format.fittingLength(rest, maxCommandBytes)
 		commands := rest[:n]
 		if n == 0 {
-			commands, n = e.form.replaceOversized(rest)
+			commands, n = e.format.replaceOversized(rest)
 			err = errTooLarge
 		}
 		found := false
-		if isElsewhere {
+		if isRemote {
 			// The error is ignored: the client then reconnects to a node that is reachable.
 			found, _ = p.cfg.Forward(ctx, e.Node, session, commands)
 		} else {
@@ -106,15 +107,15 @@ func Feed(ctx context.Context, g *gateway.Gateway, session, commands []byte) boo
 	return g.Feed(ctx, binary.BigEndian.Uint64(session), isClient, commands)
 }
 
-// fit returns the length of the longest run of leading commands that fits into most bytes. It
-// returns 0 if the first command alone is too large.
-func (f form) fit(commands []byte, most int) (n int) {
-	if len(commands) <= most {
+// fittingLength returns the length of the longest run of leading commands that fits into most
+// bytes. It returns 0 if the first command alone is too large.
+func (f format) fittingLength(commands []byte, maxBytes int) (n int) {
+	if len(commands) <= maxBytes {
 		return len(commands)
 	}
-	for c := (client{form: f}); n < len(commands); {
-		_, size, _ := c.next(commands[n:])
-		if n+size > most {
+	for c := (client{format: f}); n < len(commands); {
+		_, size, _ := c.parseNext(commands[n:])
+		if n+size > maxBytes {
 			break
 		}
 		n += size
@@ -126,7 +127,7 @@ func (f form) fit(commands []byte, most int) (n int) {
 // commands that arrive before the connection has read these.
 func (e *emulation) commands() []byte {
 	data := []byte(e.Data)
-	if !e.form.isProtobuf() && !bytes.HasSuffix(data, []byte("\n")) {
+	if !e.format.isProtobuf() && !bytes.HasSuffix(data, []byte("\n")) {
 		data = append(data, '\n')
 	}
 	return data
@@ -141,10 +142,10 @@ func readEmulation(r *http.Request, limit int) (e emulation, err error) {
 	case len(body) > limit:
 		return e, errTooMany
 	}
-	e.form = lineJSON
+	e.format = lineJSON
 	if r.Header.Get("Content-Type") == "application/octet-stream" {
-		e.form = lineProtobuf
-		err = fields(body, func(field int, _ uint64, data []byte) error {
+		e.format = lineProtobuf
+		err = forEachField(body, func(field int, _ uint64, data []byte) error {
 			switch field {
 			case 1:
 				e.Node = string(data)

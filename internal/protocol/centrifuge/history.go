@@ -13,9 +13,9 @@ import (
 
 // errLongHistory answers a request for more messages than one answer may have. The protocol cannot
 // say that an answer is incomplete.
-var errLongHistory = &failure{Code: errLimit.Code, Message: "limit exceeded: the answer would be larger than max_pending_bytes; ask for fewer messages"}
+var errLongHistory = &commandError{Code: errLimit.Code, Message: "limit exceeded: the answer would be larger than max_pending_bytes; ask for fewer messages"}
 
-var errNotShort = errors.New("the history needs more than one small read")
+var errHistoryNotShort = errors.New("the history needs more than one small read")
 
 const (
 	historyPage     = 1024 // number of messages per read of the store
@@ -26,29 +26,29 @@ const (
 // history answers a history command with the stored messages after the requested position. If the
 // request sets reverse, it answers with the messages before that position.
 func (p *Protocol) history(s gateway.Session, c *client, cmd *command, do *gateway.Step) *reply {
-	r, id, form := cmd.History, cmd.ID, c.form
+	r, id, encoding := cmd.History, cmd.ID, c.format
 	switch {
 	case message.CheckKey(r.Channel, s.Limits().MaxKeyBytes) != nil:
 		return &reply{Error: errBadRequest}
-	case !c.may(s, p.cfg.Rules().ForUser(r.Channel, c.user).History, r.Channel):
+	case !c.isAllowed(s, p.cfg.Rules().ForUser(r.Channel, c.user).History, r.Channel):
 		return &reply{Error: errDenied}
 	case r.Since != nil && !isOurEpoch(r.Since.Epoch):
-		return &reply{Error: errGone}
+		return &reply{Error: errUnrecoverable}
 	}
-	most := s.Limits().MaxPendingBytes
-	do.MaxReply = most
-	do.Busy = form.append(nil, &reply{ID: id, Error: errBusy})
+	maxBytes := s.Limits().MaxPendingBytes
+	do.MaxReply = maxBytes
+	do.Busy = encoding.appendReply(nil, &reply{ID: id, Error: errBusy})
 	do.Work = func(ctx context.Context, dst []byte) ([]byte, func(gateway.Session)) {
-		result, fits, err := p.readHistory(ctx, r, form, most-historyEnvelope)
-		return form.append(dst, p.answerHistory(id, r, result, fits, err)), nil
+		result, fits, err := p.readHistory(ctx, r, encoding, maxBytes-historyEnvelope)
+		return encoding.appendReply(dst, p.answerHistory(id, r, result, fits, err)), nil
 	}
 	if p.cfg.Backlog != nil {
 		do.Short = func(ctx context.Context, dst []byte) ([]byte, bool) {
-			result, fits, err := p.readShortHistory(ctx, r, form, most-historyEnvelope)
-			if errors.Is(err, errNotShort) {
+			result, fits, err := p.readShortHistory(ctx, r, encoding, maxBytes-historyEnvelope)
+			if errors.Is(err, errHistoryNotShort) {
 				return dst, false
 			}
-			return form.append(dst, p.answerHistory(id, r, result, fits, err)), true
+			return encoding.appendReply(dst, p.answerHistory(id, r, result, fits, err)), true
 		}
 	}
 	return nil
@@ -66,16 +66,16 @@ func (p *Protocol) answerHistory(id uint32, r *historyRequest, result *historyRe
 	return &reply{ID: id, History: result}
 }
 
-// readShortHistory is like readHistory, but makes one small read. It returns errNotShort if
+// readShortHistory is like readHistory, but makes one small read. It returns errHistoryNotShort if
 // the key has too many messages after the lowest ID that r asks for.
-func (p *Protocol) readShortHistory(ctx context.Context, r *historyRequest, f form, most int) (result *historyResult, fits bool, err error) {
+func (p *Protocol) readShortHistory(ctx context.Context, r *historyRequest, f format, maxBytes int) (result *historyResult, fits bool, err error) {
 	from, _, limit := r.bounds(math.MaxInt64 - 1)
 	if limit == 0 {
 		from = math.MaxInt64 // The client asks only for the position.
 	}
 	messages, last, isShort, err := p.cfg.Backlog(ctx, r.Channel, max(from, 1)-1)
 	if err != nil || !isShort {
-		return nil, false, cmp.Or(err, errNotShort)
+		return nil, false, cmp.Or(err, errHistoryNotShort)
 	}
 	_, to, _ := r.bounds(last)
 	messages = slices.DeleteFunc(messages, func(m message.Message) bool { return m.Mid > to })
@@ -83,7 +83,7 @@ func (p *Protocol) readShortHistory(ctx context.Context, r *historyRequest, f fo
 		slices.Reverse(messages)
 	}
 	result = newHistoryResult(last)
-	_, fits = result.add(f, messages[:min(limit, len(messages))], most)
+	_, fits = result.add(f, messages[:min(limit, len(messages))], maxBytes)
 	return result, fits, nil
 }
 
@@ -93,20 +93,20 @@ func newHistoryResult(last int64) *historyResult {
 
 // add appends messages to h, which may grow by most bytes. It returns the bytes that are left, and
 // reports whether all messages fit. The first message of h always fits.
-func (h *historyResult) add(f form, messages []message.Message, most int) (left int, fits bool) {
+func (h *historyResult) add(f format, messages []message.Message, maxBytes int) (left int, fits bool) {
 	for i := range messages {
 		pub := f.publication(&messages[i])
-		if most -= len(pub.Data) + messageEnvelope; most < 0 && len(h.Publications) > 0 {
-			return most, false
+		if maxBytes -= len(pub.Data) + messageEnvelope; maxBytes < 0 && len(h.Publications) > 0 {
+			return maxBytes, false
 		}
 		h.Publications = append(h.Publications, pub)
 	}
-	return most, true
+	return maxBytes, true
 }
 
 // readHistory reads all messages that r asks for. It reports whether their size is within the limit
 // most, in bytes. A single message always counts as within the limit.
-func (p *Protocol) readHistory(ctx context.Context, r *historyRequest, f form, most int) (result *historyResult, fits bool, err error) {
+func (p *Protocol) readHistory(ctx context.Context, r *historyRequest, f format, maxBytes int) (result *historyResult, fits bool, err error) {
 	info, err := p.cfg.Keys.Info(ctx, r.Channel)
 	if err != nil {
 		return nil, false, err
@@ -114,11 +114,11 @@ func (p *Protocol) readHistory(ctx context.Context, r *historyRequest, f form, m
 	result = newHistoryResult(info.Last)
 	from, to, left := r.bounds(info.Last)
 	for left > 0 && from <= to {
-		messages, err := p.cfg.Keys.Range(ctx, r.Channel, from, to, r.Reverse, min(left, historyPage), max(most, 1))
+		messages, err := p.cfg.Keys.Range(ctx, r.Channel, from, to, r.Reverse, min(left, historyPage), max(maxBytes, 1))
 		if err != nil || len(messages) == 0 {
 			return result, true, err
 		}
-		if most, fits = result.add(f, messages, most); !fits {
+		if maxBytes, fits = result.add(f, messages, maxBytes); !fits {
 			return nil, false, nil
 		}
 		left -= len(messages)

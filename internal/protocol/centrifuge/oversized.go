@@ -13,12 +13,12 @@ var _ gateway.Batching = (*Protocol)(nil)
 // IsOneRequest implements gateway.Batching. A few small commands may come before the large one,
 // because SDKs send everything that is ready in one message.
 func (*Protocol) IsOneRequest(s gateway.Session, start []byte) bool {
-	return s.State().(*client).form.wholeCommands(start) <= len(start)/16
+	return s.State().(*client).format.completeLength(start) <= len(start)/16
 }
 
-// wholeCommands returns the length of the complete commands at the start of b. The last command in
+// completeLength returns the length of the complete commands at the start of b. The last command in
 // b may be cut off at any byte.
-func (f form) wholeCommands(b []byte) (n int) {
+func (f format) completeLength(b []byte) (n int) {
 	if !f.isProtobuf() {
 		return bytes.LastIndexByte(b, '\n') + 1
 	}
@@ -36,8 +36,8 @@ func (f form) wholeCommands(b []byte) (n int) {
 // ID, and the length of the original command. The connection answers the substitute with a
 // permanent error, even on a node of an older version. SDKs ignore the HTTP status of their
 // request, so without that answer they would wait for a timeout.
-func (f form) replaceOversized(commands []byte) (standIn []byte, n int) {
-	cmd, n, _ := (&client{form: f}).next(commands)
+func (f format) replaceOversized(commands []byte) (substitute []byte, n int) {
+	cmd, n, _ := (&client{format: f}).parseNext(commands)
 	switch {
 	case cmd.ID == 0: // the client expects no answer
 		return nil, n

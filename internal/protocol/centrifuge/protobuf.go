@@ -14,9 +14,9 @@ import (
 
 var errProtobuf = errors.New("malformed protobuf")
 
-// fields calls f for each field of the protobuf message b. It passes the value of a varint field in
-// number, and the content of a length-delimited field in data.
-func fields(b []byte, f func(field int, number uint64, data []byte) error) error {
+// forEachField calls f for each field of the protobuf message b. It passes the value of a varint
+// field in number, and the content of a length-delimited field in data.
+func forEachField(b []byte, f func(field int, number uint64, data []byte) error) error {
 	for len(b) > 0 {
 		tag, n := binary.Uvarint(b)
 		if n <= 0 || tag>>3 == 0 || tag>>3 > math.MaxInt32 {
@@ -56,7 +56,7 @@ func fields(b []byte, f func(field int, number uint64, data []byte) error) error
 }
 
 func parseCommand(b []byte) (cmd command, err error) {
-	err = fields(b, func(field int, number uint64, data []byte) (err error) {
+	err = forEachField(b, func(field int, number uint64, data []byte) (err error) {
 		switch field {
 		case 1:
 			cmd.ID = uint32(number)
@@ -70,7 +70,7 @@ func parseCommand(b []byte) (cmd command, err error) {
 			cmd.Unsubscribe, err = parseChannel(data)
 		case 7:
 			cmd.Publish = &publishRequest{}
-			err = fields(data, func(field int, _ uint64, data []byte) error {
+			err = forEachField(data, func(field int, _ uint64, data []byte) error {
 				switch field {
 				case 1:
 					cmd.Publish.Channel = string(data)
@@ -92,7 +92,7 @@ func parseCommand(b []byte) (cmd command, err error) {
 			cmd.RPC = &dataRequest{}
 		case 14:
 			cmd.Refresh = &tokenRequest{}
-			err = fields(data, func(field int, _ uint64, data []byte) error {
+			err = forEachField(data, func(field int, _ uint64, data []byte) error {
 				if field == 1 {
 					cmd.Refresh.Token = string(data)
 				}
@@ -100,7 +100,7 @@ func parseCommand(b []byte) (cmd command, err error) {
 			})
 		case 15:
 			cmd.SubRefresh = &subRefreshRequest{}
-			err = fields(data, func(field int, _ uint64, data []byte) error {
+			err = forEachField(data, func(field int, _ uint64, data []byte) error {
 				switch field {
 				case 1:
 					cmd.SubRefresh.Channel = string(data)
@@ -117,7 +117,7 @@ func parseCommand(b []byte) (cmd command, err error) {
 
 func parseChannel(b []byte) (*channelRequest, error) {
 	r := &channelRequest{}
-	return r, fields(b, func(field int, _ uint64, data []byte) error {
+	return r, forEachField(b, func(field int, _ uint64, data []byte) error {
 		if field == 1 {
 			r.Channel = string(data)
 		}
@@ -126,13 +126,13 @@ func parseChannel(b []byte) (*channelRequest, error) {
 }
 
 func (r *connectRequest) parse(b []byte) error {
-	return fields(b, func(field int, _ uint64, data []byte) error {
+	return forEachField(b, func(field int, _ uint64, data []byte) error {
 		switch field {
 		case 1:
 			r.Token = string(data)
 		case 3: // an entry of the map: 1 is the key, 2 the value
 			name, sub := "", &subscribeRequest{}
-			err := fields(data, func(field int, _ uint64, data []byte) error {
+			err := forEachField(data, func(field int, _ uint64, data []byte) error {
 				switch field {
 				case 1:
 					name = string(data)
@@ -154,7 +154,7 @@ func (r *connectRequest) parse(b []byte) error {
 }
 
 func (r *subscribeRequest) parse(b []byte) error {
-	return fields(b, func(field int, number uint64, data []byte) error {
+	return forEachField(b, func(field int, number uint64, data []byte) error {
 		switch field {
 		case 1:
 			r.Channel = string(data)
@@ -180,7 +180,7 @@ func (r *subscribeRequest) parse(b []byte) error {
 }
 
 func (r *historyRequest) parse(b []byte) error {
-	return fields(b, func(field int, number uint64, data []byte) error {
+	return forEachField(b, func(field int, number uint64, data []byte) error {
 		switch field {
 		case 1:
 			r.Channel = string(data)
@@ -188,7 +188,7 @@ func (r *historyRequest) parse(b []byte) error {
 			r.Limit = int32(number)
 		case 8:
 			r.Since = &position{}
-			return fields(data, func(field int, number uint64, data []byte) error {
+			return forEachField(data, func(field int, number uint64, data []byte) error {
 				switch field {
 				case 1:
 					r.Since.Offset = offset(number & (1<<63 - 1))
@@ -260,7 +260,7 @@ func (r *reply) encode() []byte {
 	return e
 }
 
-func (f *failure) encode() []byte {
+func (f *commandError) encode() []byte {
 	var e encoder
 	e.number(1, uint64(f.Code))
 	e.text(2, f.Message)
@@ -283,7 +283,7 @@ func (p *push) encode() []byte {
 	return e
 }
 
-func (u *ending) encode(code, reason int) []byte {
+func (u *endReason) encode(code, reason int) []byte {
 	var e encoder
 	e.number(code, uint64(u.Code))
 	e.text(reason, u.Reason)

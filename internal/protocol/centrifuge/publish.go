@@ -10,7 +10,7 @@ import (
 )
 
 // errMessageTooLarge answers a publish whose data is larger than max_message_bytes.
-var errMessageTooLarge = &failure{errBadRequest.Code, "message too large", false}
+var errMessageTooLarge = &commandError{errBadRequest.Code, "message too large", false}
 
 // publish pushes a message of a client. It returns the reply if the publish is refused.
 func (p *Protocol) publish(s gateway.Session, c *client, cmd *command, do *gateway.Step) *reply {
@@ -18,25 +18,25 @@ func (p *Protocol) publish(s gateway.Session, c *client, cmd *command, do *gatew
 	if f := p.checkPublish(s, c, r, expire > 0); f != nil {
 		return &reply{Error: f}
 	}
-	id, form := cmd.ID, c.form
+	id, encoding := cmd.ID, c.format
 	do.Push = []message.Push{{Key: r.Channel, Payload: bytes.Clone(r.Data), Expire: expire}}
 	do.Answer = func(dst []byte, receipts []message.Receipt, _ bool) []byte {
 		if err := receipts[0].Err; err != nil {
-			return form.append(dst, &reply{ID: id, Error: failureOfPush(err)})
+			return encoding.appendReply(dst, &reply{ID: id, Error: pushError(err)})
 		}
-		return form.append(dst, &reply{ID: id, Publish: &empty{}})
+		return encoding.appendReply(dst, &reply{ID: id, Publish: &empty{}})
 	}
 	return nil
 }
 
 // checkPublish returns why c may not publish r, or charges r to the quota of c and returns nil.
 // The quota comes last, so that a publish that can never succeed does not get a temporary error.
-func (p *Protocol) checkPublish(s gateway.Session, c *client, r *publishRequest, stored bool) *failure {
+func (p *Protocol) checkPublish(s gateway.Session, c *client, r *publishRequest, stored bool) *commandError {
 	limits := s.Limits()
 	switch {
 	case message.CheckKey(r.Channel, limits.MaxKeyBytes) != nil || len(r.Data) == 0:
 		return errBadRequest
-	case !c.may(s, p.cfg.Rules().ForUser(r.Channel, c.user).Publish, r.Channel):
+	case !c.isAllowed(s, p.cfg.Rules().ForUser(r.Channel, c.user).Publish, r.Channel):
 		return errDenied
 	case limits.MaxMessageBytes > 0 && len(r.Data) > limits.MaxMessageBytes:
 		return errMessageTooLarge
@@ -50,9 +50,9 @@ func (p *Protocol) checkPublish(s gateway.Session, c *client, r *publishRequest,
 	return nil
 }
 
-// failureOfPush converts the error of a push to a protocol error. The node that owns the key may
+// pushError converts the error of a push to a protocol error. The node that owns the key may
 // have lower limits than this one, so a push that passed checkPublish can still fail permanently.
-func failureOfPush(err error) *failure {
+func pushError(err error) *commandError {
 	switch {
 	case errors.Is(err, message.ErrTooLarge):
 		return errMessageTooLarge

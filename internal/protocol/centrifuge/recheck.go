@@ -33,5 +33,5 @@ func (p *Protocol) recheck(s gateway.Session, c *client) {
 
 // maySubscribe reports whether the current rules allow a subscription that c has.
 func (p *Protocol) maySubscribe(s gateway.Session, c *client, key string) bool {
-	return c.may(s, p.cfg.Rules().ForUser(key, c.user).Subscribe, key)
+	return c.isAllowed(s, p.cfg.Rules().ForUser(key, c.user).Subscribe, key)
 }

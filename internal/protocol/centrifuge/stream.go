@@ -22,8 +22,9 @@ type httpStream struct {
 	secret [16]byte // authenticates the client's emulation requests
 }
 
-// maxCommands is the maximum number of bytes of commands that are passed to a connection at once.
-const maxCommands = 64 << 10
+// maxCommandBytes is the maximum number of bytes of commands that are passed to a connection at
+// once.
+const maxCommandBytes = 64 << 10
 
 // session returns the string that identifies s in emulation requests.
 func (h *httpStream) session(s gateway.Session) string {
@@ -36,17 +37,17 @@ func (h *httpStream) session(s gateway.Session) string {
 // caller must send it to the client.
 func (p *Protocol) Stream(ln *gateway.Listener) func(http.ResponseWriter, *http.Request) error {
 	return func(w http.ResponseWriter, r *http.Request) error {
-		c, contentType := &client{form: lineJSON, stream: new(httpStream)}, "application/json"
-		first, err := io.ReadAll(io.LimitReader(r.Body, maxCommands+1))
+		c, contentType := &client{format: lineJSON, stream: new(httpStream)}, "application/json"
+		first, err := io.ReadAll(io.LimitReader(r.Body, maxCommandBytes+1))
 		switch {
 		case err != nil:
 			return nil // The client has disconnected.
-		case len(first) > maxCommands:
+		case len(first) > maxCommandBytes:
 			return errTooLarge
 		case r.Method == http.MethodGet:
-			c.form, contentType, first = eventJSON, "text/event-stream", []byte(r.URL.Query().Get("cf_connect"))
+			c.format, contentType, first = eventJSON, "text/event-stream", []byte(r.URL.Query().Get("cf_connect"))
 		case r.Header.Get("Content-Type") == "application/octet-stream":
-			c.form, contentType = lineProtobuf, "application/octet-stream"
+			c.format, contentType = lineProtobuf, "application/octet-stream"
 		}
 		rand.Read(c.stream.secret[:])
 		err = ln.Open(w, r, p, c, gateway.StreamHead(w.Header().Clone(), contentType), first)

@@ -12,22 +12,22 @@ import (
 	"gopush/internal/message"
 )
 
-// asked is a subscription that a client has asked for.
-type asked struct {
+// pendingSubscription is a subscription that a client has asked for.
+type pendingSubscription struct {
 	id         uint32 // the command's ID; 0 for a server-side subscription
-	refreshes  bool   // the request only replaces the token of an existing subscription
+	isRefresh  bool   // the request only replaces the token of an existing subscription
 	recovers   bool
-	known      bool // the client's position has this server's epoch
+	knownEpoch bool // the client's position has this server's epoch
 	wantsState bool // the client reloads its state elsewhere if messages are lost
 	offset     int64
 	expires    time.Time       // when the token expires
 	data       json.RawMessage // data for the answer, from the connection token's subs claim
 }
 
-// asking is a batch of subscriptions that are checked together.
-type asking struct {
-	all    []asked // in the order of the joins
-	answer *reply  // the connect or refresh answer that waits for this batch, or nil
+// pendingBatch is a batch of subscriptions that are checked together.
+type pendingBatch struct {
+	subscriptions []pendingSubscription // in the order of the joins
+	answer        *reply                // the connect or refresh answer that waits for this batch, or nil
 }
 
 // The values of gateway.Join.Ref say who made a subscription.
@@ -43,15 +43,15 @@ const hasState = 1 << 1
 // subscribe handles the subscribe command cmd, which occupies the first n bytes of in, and the
 // subscribe commands that directly follow it. It returns the number of bytes consumed.
 func (p *Protocol) subscribe(s gateway.Session, c *client, cmd *command, in []byte, n int, do *gateway.Step) int {
-	c.asking = nil
+	c.pending = nil
 	for used, commands := n, 1; ; commands++ {
-		if f := p.ask(s, c, cmd.ID, cmd.Subscribe, do); f != nil {
-			do.Reply = c.form.append(do.Reply, &reply{ID: cmd.ID, Error: f})
+		if f := p.requestSubscription(s, c, cmd.ID, cmd.Subscribe, do); f != nil {
+			do.Reply = c.format.appendReply(do.Reply, &reply{ID: cmd.ID, Error: f})
 		}
-		if used == len(in) || commands == maxTogether {
+		if used == len(in) || commands == maxBatchSize {
 			return used
 		}
-		next, size, err := c.next(in[used:])
+		next, size, err := c.parseNext(in[used:])
 		if err != nil || next.Subscribe == nil {
 			return used
 		}
@@ -60,25 +60,26 @@ func (p *Protocol) subscribe(s gateway.Session, c *client, cmd *command, in []by
 	}
 }
 
-// maxTogether limits the number of subscriptions that are checked together, because one WebSocket
+// maxBatchSize limits the number of subscriptions that are checked together, because one WebSocket
 // message may request very many.
-const maxTogether = 128
+const maxBatchSize = 128
 
-// ask adds the requested subscription to do.Join, or returns the reason why the request is invalid.
-func (p *Protocol) ask(s gateway.Session, c *client, id uint32, r *subscribeRequest, do *gateway.Step) *failure {
+// requestSubscription adds the requested subscription to do.Join, or returns the reason why the
+// request is invalid.
+func (p *Protocol) requestSubscription(s gateway.Session, c *client, id uint32, r *subscribeRequest, do *gateway.Step) *commandError {
 	key := r.Channel
 	switch {
 	case message.CheckKey(key, s.Limits().MaxKeyBytes) != nil, len(r.Filter) > 0 && string(r.Filter) != "null":
 		return errBadRequest
 	case r.Type != 0:
 		return errNotAvailable
-	case s.Subscribes(key, gateway.Live), asksFor(do.Join, key):
+	case s.Subscribes(key, gateway.Live), containsKey(do.Join, key):
 		return errSubscribed
-	case isFull(s, do):
+	case atSubscriptionLimit(s, do):
 		return errLimit
 	}
 	if r.JoinLeave {
-		p.warnJoins.Do(func() {
+		p.warnJoinsOnce.Do(func() {
 			p.cfg.Log.Warn("a client asked for joins and leaves, which are not supported: it receives only messages", "key", key)
 		})
 	}
@@ -94,15 +95,15 @@ func (p *Protocol) ask(s gateway.Session, c *client, id uint32, r *subscribeRequ
 	}
 	if r.Token == "" || !rule.UsesToken() {
 		j.Admit(message.Pass{})
-		p.add(c, &j, asked{id: id}, r, do)
+		p.addJoin(c, &j, pendingSubscription{id: id}, r, do)
 		return nil
 	}
-	claims, isJWT := p.claimsOf(r.Token)
+	claims, isJWT := p.peekClaims(r.Token)
 	if isJWT && claims.User != c.user {
 		p.deny(c, &j, auth.ErrOtherUser, id, r, do)
 		return nil
 	}
-	p.add(c, &j, asked{id: id, expires: claims.Expires}, r, do)
+	p.addJoin(c, &j, pendingSubscription{id: id, expires: claims.Expires}, r, do)
 	return nil
 }
 
@@ -110,20 +111,20 @@ func (p *Protocol) ask(s gateway.Session, c *client, id uint32, r *subscribeRequ
 // It wraps message.ErrToken.
 var ErrRules = fmt.Errorf("%w: the setting rules does not allow it", message.ErrToken)
 
-// isFull reports whether the connection's current subscriptions, together with those requested in
-// do.Join, reach the limit of subscriptions.
-func isFull(s gateway.Session, do *gateway.Step) bool {
-	most := s.Limits().MaxSubscriptions
-	return most > 0 && s.Subscriptions()+len(do.Join) >= most
+// atSubscriptionLimit reports whether the connection's current subscriptions, together with those
+// requested in do.Join, reach the limit of subscriptions.
+func atSubscriptionLimit(s gateway.Session, do *gateway.Step) bool {
+	maxBytes := s.Limits().MaxSubscriptions
+	return maxBytes > 0 && s.Subscriptions()+len(do.Join) >= maxBytes
 }
 
 // deny tells the gateway to refuse a subscription and to record the reason.
-func (p *Protocol) deny(c *client, j *gateway.Join, why error, id uint32, r *subscribeRequest, do *gateway.Step) {
-	j.Why, j.Err = gateway.TokenRefused, why
-	p.add(c, j, asked{id: id}, r, do)
+func (p *Protocol) deny(c *client, j *gateway.Join, reason error, id uint32, r *subscribeRequest, do *gateway.Step) {
+	j.Why, j.Err = gateway.TokenRefused, reason
+	p.addJoin(c, j, pendingSubscription{id: id}, r, do)
 }
 
-func asksFor(joins []gateway.Join, key string) bool {
+func containsKey(joins []gateway.Join, key string) bool {
 	for i := range joins {
 		if joins[i].Key == key {
 			return true
@@ -132,44 +133,44 @@ func asksFor(joins []gateway.Join, key string) bool {
 	return false
 }
 
-// may reports whether c belongs to the clients that who allows for key.
-func (c *client) may(s gateway.Session, who auth.Who, key string) bool {
-	return who.Has(c.user, s.HasToken(key))
+// isAllowed reports whether c belongs to the clients that who allows for key.
+func (c *client) isAllowed(s gateway.Session, allowed auth.Who, key string) bool {
+	return allowed.Has(c.user, s.HasToken(key))
 }
 
 // isOurEpoch reports whether a position with this epoch is the ID of a message. Positions from
 // another server have another epoch.
 func isOurEpoch(e string) bool { return e == "" || e == epoch }
 
-// add asks the gateway to subscribe c, and remembers the request for the answer.
-func (p *Protocol) add(c *client, j *gateway.Join, a asked, r *subscribeRequest, do *gateway.Step) {
+// addJoin asks the gateway to subscribe c, and remembers the request for the answer.
+func (p *Protocol) addJoin(c *client, j *gateway.Join, a pendingSubscription, r *subscribeRequest, do *gateway.Step) {
 	a.recovers, a.offset, a.wantsState = r.Recover, int64(r.Offset), r.Flag&hasState != 0
-	a.known = isOurEpoch(r.Epoch)
-	if c.asking == nil {
-		c.asking = new(asking)
+	a.knownEpoch = isOurEpoch(r.Epoch)
+	if c.pending == nil {
+		c.pending = new(pendingBatch)
 	}
-	j.Encoding = c.form
-	if a.recovers && a.known {
+	j.Encoding = c.format
+	if a.recovers && a.knownEpoch {
 		j.Resume, j.Check, j.After = true, true, a.offset
 	}
-	c.asking.all = append(c.asking.all, a)
+	c.pending.subscriptions = append(c.pending.subscriptions, a)
 	do.Join = append(do.Join, *j)
 }
 
-// claimsOf returns the claims of a JWT without checking its signature.
-func (p *Protocol) claimsOf(token string) (claims auth.Subscription, isJWT bool) {
+// peekClaims returns the claims of a JWT without checking its signature.
+func (p *Protocol) peekClaims(token string) (claims auth.Subscription, isJWT bool) {
 	if !p.cfg.JWT.Enabled() {
 		return claims, false
 	}
 	return p.cfg.JWT.Peek(token)
 }
 
-func failureOfJoin(j *gateway.Join) *failure {
+func joinError(j *gateway.Join) *commandError {
 	switch j.Why {
 	case gateway.SubscriberLimit:
 		return errLimit
 	case gateway.TokenRefused, gateway.KeyUnknown:
-		return failureOf(j.Err)
+		return tokenError(j.Err)
 	case gateway.Busy:
 		return errBusy
 	case gateway.WrongNode:
@@ -178,8 +179,8 @@ func failureOfJoin(j *gateway.Join) *failure {
 	return errInternal
 }
 
-// failureOf converts the error of a token check to a protocol error.
-func failureOf(err error) *failure {
+// tokenError converts the error of a token check to a protocol error.
+func tokenError(err error) *commandError {
 	switch {
 	case errors.Is(err, auth.ErrExpired):
 		return errExpired
@@ -193,7 +194,7 @@ func failureOf(err error) *failure {
 // then taken from the token.
 func (p *Protocol) refreshSubscription(s gateway.Session, c *client, cmd *command, do *gateway.Step) *reply {
 	r := cmd.SubRefresh
-	claims, isJWT := p.claimsOf(r.Token)
+	claims, isJWT := p.peekClaims(r.Token)
 	key := cmp.Or(r.Channel, claims.Key)
 	switch {
 	case !s.Subscribes(key, gateway.Live):
@@ -205,26 +206,26 @@ func (p *Protocol) refreshSubscription(s gateway.Session, c *client, cmd *comman
 		s.ReportRefusal([]string{key}, r.Token, gateway.TokenRefused, auth.ErrOtherUser)
 		return &reply{Error: errDenied}
 	}
-	c.asking = &asking{all: []asked{{id: cmd.ID, refreshes: true, expires: claims.Expires}}}
-	do.Join = []gateway.Join{{Key: key, Token: r.Token, Secret: true, Encoding: c.form}}
+	c.pending = &pendingBatch{subscriptions: []pendingSubscription{{id: cmd.ID, isRefresh: true, expires: claims.Expires}}}
+	do.Join = []gateway.Join{{Key: key, Token: r.Token, Secret: true, Encoding: c.format}}
 	return nil
 }
 
-func refreshed(j *gateway.Join, a *asked) *reply {
+func subRefreshReply(j *gateway.Join, a *pendingSubscription) *reply {
 	if j.Why != 0 {
-		return &reply{ID: a.id, Error: failureOfJoin(j)}
+		return &reply{ID: a.id, Error: joinError(j)}
 	}
 	r := &refreshResult{}
-	r.Expires, r.TTL = ttl(a.expires)
+	r.Expires, r.TTL = refreshTTL(a.expires)
 	return &reply{ID: a.id, SubRefresh: r}
 }
 
 // Ended tells the client to subscribe again. If the old token is no longer valid or the client was
 // kicked, the code makes the client fetch a new token first.
-func (*Protocol) Ended(s gateway.Session, dst []byte, key string, why gateway.Reason) (notice []byte, stays bool) {
-	end := &ending{2500, "insufficient state"}
-	if why == gateway.TokenRefused || why == gateway.KeyUnknown || why == gateway.Kicked {
-		end = &ending{2501, "expired"}
+func (*Protocol) Ended(s gateway.Session, dst []byte, key string, reason gateway.Reason) (notice []byte, keepOpen bool) {
+	end := &endReason{2500, "insufficient state"}
+	if reason == gateway.TokenRefused || reason == gateway.KeyUnknown || reason == gateway.Kicked {
+		end = &endReason{2501, "expired"}
 	}
-	return s.State().(*client).form.append(dst, &reply{Push: &push{Channel: key, Unsubscribe: end}}), true
+	return s.State().(*client).format.appendReply(dst, &reply{Push: &push{Channel: key, Unsubscribe: end}}), true
 }

@@ -26,9 +26,9 @@ type Protocol struct {
 }
 
 const (
-	grace       = 5 * time.Second // allowed silence beyond the heartbeat interval
-	maxArgument = 4096            // size limit in bytes for arguments of sub other than a JWT
-	knowsPrev   = 1 << 31         // flag in Session.Period: the client sent a message ID
+	heartbeatGracePeriod = 5 * time.Second // allowed silence beyond the heartbeat interval
+	maxArgument          = 4096            // size limit in bytes for arguments of sub other than a JWT
+	resumedFlag          = 1 << 31         // flag in Session.Period: the client sent a message ID
 )
 
 // Match accepts every connection that no other protocol has claimed, so that invalid input gets an
@@ -50,13 +50,13 @@ func (p Protocol) Read(s gateway.Session, in []byte, do *gateway.Step) int {
 
 func (p Protocol) readCommand(s gateway.Session, in []byte, do *gateway.Step) int {
 	limits := s.Limits()
-	most := limits.MaxCommandBytes[s.Kind()]
-	bounds := resp.Limits{MaxArgs: limits.MaxArguments, MaxArgBytes: most, MaxBytes: most}
+	maxBytes := limits.MaxCommandBytes[s.Kind()]
+	bounds := resp.Limits{MaxArgs: limits.MaxArguments, MaxArgBytes: maxBytes, MaxBytes: maxBytes}
 	if scan := s.Scan(in); scan != nil && (*resp.Progress)(scan).Incomplete(in, bounds) {
 		return 0
 	}
-	var room [8][]byte
-	args, n, err := resp.ParseCommand(room[:0], in, bounds)
+	var argBuf [8][]byte
+	args, n, err := resp.ParseCommand(argBuf[:0], in, bounds)
 	if err == nil && n == 0 && s.Kind() == gateway.Public {
 		return 0
 	}
@@ -64,36 +64,36 @@ func (p Protocol) readCommand(s gateway.Session, in []byte, do *gateway.Step) in
 	if err == nil && n > 0 {
 		sub, err = wire.ParseSub(args, subLimits(s))
 	}
-	long := func(arg []byte) bool { return len(arg) > maxArgument && !hasFormOfJWT(arg) }
-	if err != nil || s.Kind() != gateway.Public || slices.ContainsFunc(args, long) {
-		why := gateway.BadCommand
+	isTooLong := func(arg []byte) bool { return len(arg) > maxArgument && !looksLikeJWT(arg) }
+	if err != nil || s.Kind() != gateway.Public || slices.ContainsFunc(args, isTooLong) {
+		reason := gateway.BadCommand
 		if len(in) > limits.MaxHeadBytes {
-			why = gateway.TooLong // The input began like an HTTP request.
+			reason = gateway.TooLong // The input began like an HTTP request.
 		}
-		refuse(do, why, "")
+		refuse(do, reason, "")
 		return len(in)
 	}
 	subscribe(s, &sub, sub.Variant(), do)
 	return n
 }
 
-// hasFormOfJWT reports whether arg has the three parts of a JWT. The tokens of identity providers
+// looksLikeJWT reports whether arg has the three parts of a JWT. The tokens of identity providers
 // can be longer than maxArgument, so only max_command_bytes limits them.
-func hasFormOfJWT(arg []byte) bool { return bytes.Count(arg, []byte(".")) == 2 }
+func looksLikeJWT(arg []byte) bool { return bytes.Count(arg, []byte(".")) == 2 }
 
 func subLimits(s gateway.Session) wire.Limits {
 	limits := s.Limits()
 	return wire.Limits{MaxKeyBytes: limits.MaxKeyBytes, MinHeartbeat: limits.MinHeartbeat}
 }
 
-func refuse(do *gateway.Step, why gateway.Reason, detail string) {
+func refuse(do *gateway.Step, reason gateway.Reason, detail string) {
 	do.Reply = append(do.Reply, wire.TextParam...)
-	do.Close, do.Detail = why, detail
+	do.Close, do.Detail = reason, detail
 }
 
 // Opened subscribes the client according to the parameters of its WebSocket handshake.
 func (p Protocol) Opened(s gateway.Session, r *http.Request, do *gateway.Step) {
-	sub, err := wire.ParseSubQuery(parametersOf(r), subLimits(s))
+	sub, err := wire.ParseSubQuery(queryWithToken(r), subLimits(s))
 	if err != nil {
 		refuse(do, gateway.BadCommand, err.Error())
 		return
@@ -110,10 +110,10 @@ func (Protocol) Closing(gateway.Session, gateway.Reason) (code int, text string)
 // MaxMessage implements gateway.WebSocket.
 func (Protocol) MaxMessage(limits *gateway.Limits) int { return limits.MaxCommandBytes[gateway.Public] }
 
-// parametersOf returns the parameters of a handshake. A client that can set headers may send its
+// queryWithToken returns the parameters of a handshake. A client that can set headers may send its
 // token in Authorization: Bearer, which proxies do not log. The token parameter takes precedence,
 // because the header may be meant for a proxy.
-func parametersOf(r *http.Request) url.Values {
+func queryWithToken(r *http.Request) url.Values {
 	q := r.URL.Query()
 	if token := http1.Bearer(r.Header.Get("Authorization")); token != "" && q.Get("token") == "" {
 		q.Set("token", token)
@@ -124,18 +124,18 @@ func parametersOf(r *http.Request) url.Values {
 func subscribe(s gateway.Session, sub *wire.Sub, v wire.Variant, do *gateway.Step) {
 	period := uint32(sub.Heartbeat / time.Second)
 	if sub.Resume {
-		period |= knowsPrev
+		period |= resumedFlag
 	}
 	s.SetPeriod(period)
 	do.Join = []gateway.Join{{Key: sub.Key, Token: sub.Token, Encoding: v, Resume: sub.Resume, After: sub.Mid}}
 }
 
 // Joined confirms a subscription with a heartbeat, or rejects it and closes the connection.
-func (Protocol) Joined(s gateway.Session, dst []byte, joins []gateway.Join) (answer []byte, stays bool) {
+func (Protocol) Joined(s gateway.Session, dst []byte, joins []gateway.Join) (answer []byte, keepOpen bool) {
 	switch joins[0].Why {
 	case 0:
 		s.Listen()
-		isAlive(s)
+		extendDeadline(s)
 		return append(dst, wire.TextHeartbeat...), true
 	case gateway.SubscriberLimit:
 		dst = append(dst, wire.TextChannel...)
@@ -147,9 +147,9 @@ func (Protocol) Joined(s gateway.Session, dst []byte, joins []gateway.Join) (ans
 	return dst, false
 }
 
-// isAlive extends the connection's deadline by the heartbeat interval plus grace.
-func isAlive(s gateway.Session) {
-	s.SetDue(time.Duration(s.Period()&^knowsPrev)*time.Second + grace)
+// extendDeadline extends the connection's deadline by the heartbeat interval plus grace.
+func extendDeadline(s gateway.Session) {
+	s.SetDue(time.Duration(s.Period()&^resumedFlag)*time.Second + heartbeatGracePeriod)
 }
 
 // readHeartbeats handles the input of a TCP subscriber. It answers each "h", ignores line endings,
@@ -164,17 +164,17 @@ func (p Protocol) readHeartbeats(s gateway.Session, in []byte, do *gateway.Step)
 		case '\r', '\n':
 		default:
 			do.Close = gateway.BadHeartbeat
-			p.count(s, beats)
+			p.countHeartbeats(s, beats)
 			return
 		}
 	}
-	p.count(s, beats)
+	p.countHeartbeats(s, beats)
 }
 
-func (p Protocol) count(s gateway.Session, beats int) {
+func (p Protocol) countHeartbeats(s gateway.Session, beats int) {
 	if beats > 0 {
 		p.Heartbeats.Add(int64(beats))
-		isAlive(s)
+		extendDeadline(s)
 	}
 }
 
@@ -183,16 +183,16 @@ func (p Protocol) readMessage(s gateway.Session, in []byte, do *gateway.Step) {
 		refuse(do, gateway.BadHeartbeat, "")
 		return
 	}
-	p.count(s, 1)
+	p.countHeartbeats(s, 1)
 	do.Reply = append(do.Reply, wire.TextHeartbeat...)
 }
 
 // Gap sends a gap notice to a client that subscribed with a message ID. A gap between two messages
 // needs no notice, because the client detects it from prev. Other clients would not understand the
 // notice, so they are disconnected.
-func (Protocol) Gap(s gateway.Session, dst []byte, gap gateway.Gap) (notice []byte, stays bool) {
+func (Protocol) Gap(s gateway.Session, dst []byte, gap gateway.Gap) (notice []byte, keepOpen bool) {
 	switch {
-	case s.Period()&knowsPrev == 0:
+	case s.Period()&resumedFlag == 0:
 		return dst, false
 	case gap.Within:
 		return dst, true
@@ -201,8 +201,8 @@ func (Protocol) Gap(s gateway.Session, dst []byte, gap gateway.Gap) (notice []by
 }
 
 // Ended closes the connection, because its only subscription has ended.
-func (Protocol) Ended(_ gateway.Session, dst []byte, _ string, why gateway.Reason) (notice []byte, stays bool) {
-	if why == gateway.TokenRefused || why == gateway.KeyUnknown {
+func (Protocol) Ended(_ gateway.Session, dst []byte, _ string, reason gateway.Reason) (notice []byte, keepOpen bool) {
+	if reason == gateway.TokenRefused || reason == gateway.KeyUnknown {
 		dst = append(dst, wire.TextToken...)
 	}
 	return dst, false
@@ -218,8 +218,8 @@ func (Protocol) Due(s gateway.Session, do *gateway.Step) {
 
 // Bye tells a TCP client that subscribed with a message ID when it may reconnect. WebSocket clients
 // get that time in the close frame.
-func (Protocol) Bye(s gateway.Session, dst []byte, why gateway.Reason, retry time.Duration) []byte {
-	if retry == 0 && why != gateway.Draining || s.IsWebSocket() || s.Period()&knowsPrev == 0 {
+func (Protocol) Bye(s gateway.Session, dst []byte, reason gateway.Reason, retry time.Duration) []byte {
+	if retry == 0 && reason != gateway.Draining || s.IsWebSocket() || s.Period()&resumedFlag == 0 {
 		return dst
 	}
 	return wire.AppendRetry(dst, retry)

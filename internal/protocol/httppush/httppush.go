@@ -43,18 +43,18 @@ type Protocol struct {
 	Idle time.Duration
 }
 
-// maxBody is the largest body that a loop serves, in bytes.
-const maxBody = 32 << 10
+// maxBodyBytes is the largest body that a loop serves, in bytes.
+const maxBodyBytes = 32 << 10
 
-// maxHead is the maximum size in bytes of the request line and headers that an event loop handles.
-// They are parsed again whenever a part of the request arrives, so longer ones are left to
+// maxHeaderBytes is the maximum size in bytes of the request line and headers that an event loop
+// handles. They are parsed again whenever a part of the request arrives, so longer ones are left to
 // net/http.
-const maxHead = 8 << 10
+const maxHeaderBytes = 8 << 10
 
 // Match accepts a connection that begins with the complete headers of a request that the strict
 // parser http1.Parse accepts.
 func (*Protocol) Match(first []byte) gateway.Match {
-	if _, strict := http1.Parse(new(http1.Request), first, http1.Limits{MaxHead: maxHead, MaxBody: maxBody}); strict {
+	if _, strict := http1.Parse(new(http1.Request), first, http1.Limits{MaxHead: maxHeaderBytes, MaxBody: maxBodyBytes}); strict {
 		return gateway.Yes
 	}
 	return gateway.No
@@ -79,7 +79,7 @@ func (p *Protocol) Read(s gateway.Session, in []byte, do *gateway.Step) int {
 		r = new(http1.Request)
 		do.Scratch = r
 	}
-	n, strict := http1.Parse(r, in, http1.Limits{MaxHead: min(s.Limits().MaxHeadBytes, maxHead), MaxBody: maxBody})
+	n, strict := http1.Parse(r, in, http1.Limits{MaxHead: min(s.Limits().MaxHeadBytes, maxHeaderBytes), MaxBody: maxBodyBytes})
 	if strict && n == 0 {
 		if !s.IsPartial() {
 			s.SetDue(s.ReadTimeout())

@@ -14,7 +14,7 @@ import (
 // per iteration of the loop.
 func (p *Protocol) VisitClients(_ context.Context, visit func(*redis.Client) (more bool)) {
 	p.gateway.Visit(p, func(s gateway.Session) bool {
-		client, ok := clientOf(s)
+		client, ok := describeClient(s)
 		return !ok || visit(&client)
 	})
 }
@@ -22,7 +22,7 @@ func (p *Protocol) VisitClients(_ context.Context, visit func(*redis.Client) (mo
 // KillClients implements redis.Clients.
 func (p *Protocol) KillClients(_ context.Context, match func(*redis.Client) bool) (killed int) {
 	p.gateway.Visit(p, func(s gateway.Session) bool {
-		if client, ok := clientOf(s); ok && match(&client) {
+		if client, ok := describeClient(s); ok && match(&client) {
 			killed++
 			s.Disconnect()
 		}
@@ -31,15 +31,16 @@ func (p *Protocol) KillClients(_ context.Context, match func(*redis.Client) bool
 	return killed
 }
 
-// clientOf describes a connection. It returns false if the connection has not sent a command yet.
-func clientOf(s gateway.Session) (redis.Client, bool) {
+// describeClient describes a connection. It returns false if the connection has not sent a command
+// yet.
+func describeClient(s gateway.Session) (redis.Client, bool) {
 	c, _ := s.State().(*client)
 	if c == nil {
 		return redis.Client{}, false
 	}
 	return redis.Client{
 		ID: c.ID(), Session: c.Session, Subscriptions: c.Subscriptions, Addr: s.Peer(), LAddr: s.Local(),
-		Age: time.Duration(s.Now()-c.began) * time.Second, Idle: s.Idle(), Blocked: s.IsWaiting(),
+		Age: time.Duration(s.Now()-c.connectedAt) * time.Second, Idle: s.Idle(), Blocked: s.IsWaiting(),
 	}, true
 }
 

@@ -33,7 +33,7 @@ func (p *Protocol) parseRequest(s gateway.Session, sc *scratch, in []byte, do *g
 		if s.IsProven() && !s.IsPartial() {
 			s.SetDue(s.ReadTimeout())
 		}
-	case len(args) > 0 && isHead(args[0]):
+	case len(args) > 0 && isHTTPOrProxyHeader(args[0]):
 		do.Close, n = gateway.BadCommand, len(in)
 	default:
 		return args, n
@@ -49,10 +49,10 @@ func requestLimits(s gateway.Session) resp.Limits {
 	return resp.Limits{MaxArgs: limits.MaxArguments, MaxArgBytes: maxBytes, MaxBytes: maxBytes}
 }
 
-// isHead reports whether a command name shows that the input is an HTTP request or a PROXY header.
-// An HTTP request suggests a cross-protocol attack, and Redis also closes such connections without
-// a reply. A PROXY header at this point comes from an untrusted proxy, so the peer is not the real
-// client.
-func isHead(name []byte) bool {
+// isHTTPOrProxyHeader reports whether a command name shows that the input is an HTTP request or a
+// PROXY header. An HTTP request suggests a cross-protocol attack, and Redis also closes such
+// connections without a reply. A PROXY header at this point comes from an untrusted proxy, so the
+// peer is not the real client.
+func isHTTPOrProxyHeader(name []byte) bool {
 	return bytes.EqualFold(name, []byte("post")) || bytes.EqualFold(name, []byte("host:")) || bytes.Equal(name, []byte("PROXY"))
 }

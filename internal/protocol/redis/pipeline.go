@@ -8,13 +8,14 @@ import (
 	"gopush/internal/wire/resp"
 )
 
-// fill adds the complete commands at the start of in to pipeline, as far as it accepts them.
-func fill(pipeline *redis.Pipeline, in []byte, bounds resp.Limits, inline bool) {
+// fillPipeline adds the complete commands at the start of in to pipeline, as far as it accepts
+// them.
+func fillPipeline(pipeline *redis.Pipeline, in []byte, limits resp.Limits, inline bool) {
 	var args [][]byte
 	for len(in) > 0 {
 		var n int
 		var err error
-		args, n, err = resp.ParseRequest(args[:0], in, bounds, inline)
+		args, n, err = resp.ParseRequest(args[:0], in, limits, inline)
 		if err != nil || n == 0 || len(args) == 0 || !pipeline.Add(args, n) {
 			return
 		}
@@ -25,7 +26,7 @@ func fill(pipeline *redis.Pipeline, in []byte, bounds resp.Limits, inline bool) 
 // runPipeline tells the gateway to run pipeline. The requests stay in the input until it has run,
 // because some of them may have to be repeated. Session.Skip then consumes the others.
 func (p *Protocol) runPipeline(c *client, pipeline *redis.Pipeline, do *gateway.Step) {
-	do.MaxReply, do.Busy = pipeline.MaxBytes(), p.busy
+	do.MaxReply, do.Busy = pipeline.MaxBytes(), p.busyReply
 	do.Work = func(ctx context.Context, dst []byte) ([]byte, func(gateway.Session)) {
 		return pipeline.Run(ctx, dst), func(gateway.Session) { c.Await(pipeline) }
 	}

@@ -21,16 +21,16 @@ import (
 
 // Protocol serves the connections of a gateway that speak Redis. It implements redis.Clients.
 type Protocol struct {
-	gateway *gateway.Gateway
-	server  *redis.Server
-	busy    []byte       // the reply when too many commands are waiting
-	ids     atomic.Int64 // the last assigned connection ID
+	gateway   *gateway.Gateway
+	server    *redis.Server
+	busyReply []byte       // the reply when too many commands are waiting
+	lastID    atomic.Int64 // the last assigned connection ID
 }
 
 // New returns the protocol for connections of g.
 func New(g *gateway.Gateway, s *redis.Server) *Protocol {
 	busy := errors.Join(message.ErrUnavailable, errors.New("too many commands wait: try again later"))
-	return &Protocol{gateway: g, server: s, busy: s.AppendError(nil, busy)}
+	return &Protocol{gateway: g, server: s, busyReply: s.AppendError(nil, busy)}
 }
 
 // MatchAny accepts every connection. It is meant for admin listeners, which also allow inline
@@ -41,8 +41,8 @@ func (*Protocol) MatchAny([]byte) gateway.Match { return gateway.Yes }
 // only at the name, because the arguments may be long and arrive in many pieces.
 func (p *Protocol) Match(first []byte) gateway.Match {
 	limits := p.gateway.Limits()
-	most := limits.MaxCommandBytes[gateway.Public]
-	name, n, err := resp.ParseName(first, resp.Limits{MaxArgs: limits.MaxArguments, MaxArgBytes: most, MaxBytes: most})
+	limit := limits.MaxCommandBytes[gateway.Public]
+	name, n, err := resp.ParseName(first, resp.Limits{MaxArgs: limits.MaxArguments, MaxArgBytes: limit, MaxBytes: limit})
 	switch {
 	case err != nil:
 		return gateway.No
@@ -57,9 +57,9 @@ func (p *Protocol) Match(first []byte) gateway.Match {
 // client is the state of a connection.
 type client struct {
 	*redis.Session
-	began uint32 // the value of gateway.Session.Now at the first command
-	looks redis.Delivery
-	mute  bool // suppresses the error replies of failed subscriptions
+	connectedAt uint32 // the value of gateway.Session.Now at the first command
+	format      redis.Delivery
+	mute        bool // suppresses the error replies of failed subscriptions
 }
 
 // scratch holds buffers that all commands of an event loop reuse.
@@ -83,13 +83,13 @@ func scratchOf(do *gateway.Step) *scratch {
 func (p *Protocol) Read(s gateway.Session, in []byte, do *gateway.Step) int {
 	c, _ := s.State().(*client)
 	if c == nil {
-		if c = p.begin(s, do); c == nil {
+		if c = p.newClient(s, do); c == nil {
 			return len(in)
 		}
 	}
 	if reply, n := c.Skip(do.Reply); n > 0 {
 		do.Reply = reply
-		p.rest(s, c)
+		p.resetDeadline(s, c)
 		return n
 	}
 	sc := scratchOf(do)
@@ -103,7 +103,7 @@ func (p *Protocol) Read(s gateway.Session, in []byte, do *gateway.Step) int {
 		return 0
 	}
 	if pipeline := p.server.NewPipeline(c.Session, args, n); pipeline != nil {
-		if fill(pipeline, in[n:], requestLimits(s), s.Kind() == gateway.Admin); pipeline.Worthwhile() {
+		if fillPipeline(pipeline, in[n:], requestLimits(s), s.Kind() == gateway.Admin); pipeline.Worthwhile() {
 			p.runPipeline(c, pipeline, do)
 			return 0
 		}
@@ -113,32 +113,32 @@ func (p *Protocol) Read(s gateway.Session, in []byte, do *gateway.Step) int {
 	if sc.step.Mute {
 		do.Reply = do.Reply[:from]
 	}
-	p.carryOut(s, c, sc, do)
-	p.rest(s, c)
+	p.applyStep(s, c, sc, do)
+	p.resetDeadline(s, c)
 	if sc.step.Kind == redis.Check {
 		return 0
 	}
 	return n
 }
 
-// begin creates the state of a new connection. If a public listener cannot serve the client now,
-// begin rejects the client with a retry time and returns nil.
-func (p *Protocol) begin(s gateway.Session, do *gateway.Step) *client {
+// newClient creates the state of a new connection. If a public listener cannot serve the client
+// now, begin rejects the client with a retry time and returns nil.
+func (p *Protocol) newClient(s gateway.Session, do *gateway.Step) *client {
 	if s.Kind() == gateway.Public {
 		if retry, why := s.Refused(); why != 0 {
-			do.Reply, do.Close = appendAway(do.Reply, retry, why), why
+			do.Reply, do.Close = appendTryAgain(do.Reply, retry, why), why
 			return nil
 		}
 	}
 	admin := s.Kind() == gateway.Admin
-	c := &client{Session: p.server.NewSession(p.ids.Add(1), redis.Trust{Admin: admin, From: s.Caller()}), began: s.Now()}
+	c := &client{Session: p.server.NewSession(p.lastID.Add(1), redis.Trust{Admin: admin, From: s.Caller()}), connectedAt: s.Now()}
 	s.SetState(c)
 	s.KeepAlive()
 	return c
 }
 
-// rest sets the connection's deadline after a command.
-func (p *Protocol) rest(s gateway.Session, c *client) {
+// resetDeadline sets the connection's deadline after a command.
+func (p *Protocol) resetDeadline(s gateway.Session, c *client) {
 	if !s.IsProven() {
 		if c.Anonymous() {
 			return // The client must also authenticate within first_packet_timeout.

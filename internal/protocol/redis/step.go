@@ -14,11 +14,11 @@ import (
 	"gopush/internal/wire/resp"
 )
 
-// carryOut translates the step of a command into a step for the gateway.
-func (p *Protocol) carryOut(s gateway.Session, c *client, sc *scratch, do *gateway.Step) {
+// applyStep translates the step of a command into a step for the gateway.
+func (p *Protocol) applyStep(s gateway.Session, c *client, sc *scratch, do *gateway.Step) {
 	switch step := &sc.step; step.Kind {
 	case redis.Done:
-		c.encode(s)
+		c.updateEncoding(s)
 	case redis.Close:
 		do.Close = gateway.PeerClosed
 	case redis.Push:
@@ -27,7 +27,7 @@ func (p *Protocol) carryOut(s gateway.Session, c *client, sc *scratch, do *gatew
 			do.Answer = step.Answer
 		}
 	case redis.Work, redis.Check:
-		p.work(c, step, do)
+		p.scheduleWork(c, step, do)
 	case redis.Subscribe:
 		p.subscribe(s, c, step, do)
 	case redis.Unsubscribe:
@@ -35,16 +35,16 @@ func (p *Protocol) carryOut(s gateway.Session, c *client, sc *scratch, do *gatew
 	case redis.Reset:
 		s.UnsubscribeAll()
 		c.Subscriptions = redis.Subscriptions{}
-		c.encode(s)
+		c.updateEncoding(s)
 	case redis.Wait:
 		p.wait(s, c, step, do)
 	}
 }
 
-// work tells the gateway to run a command on a goroutine that may block.
-func (p *Protocol) work(c *client, step *redis.Step, do *gateway.Step) {
-	work, mute, checks := step.Work, step.Mute, step.Kind == redis.Check
-	do.MaxReply, do.Busy = step.Most, p.busy
+// scheduleWork tells the gateway to run a command on a goroutine that may block.
+func (p *Protocol) scheduleWork(c *client, step *redis.Step, do *gateway.Step) {
+	work, mute, isCheck := step.Work, step.Mute, step.Kind == redis.Check
+	do.MaxReply, do.Busy = step.Most, p.busyReply
 	if mute {
 		do.Busy = nil
 	}
@@ -56,20 +56,20 @@ func (p *Protocol) work(c *client, step *redis.Step, do *gateway.Step) {
 		return reply, func(s gateway.Session) {
 			if then != nil {
 				then(c.Session)
-				p.renew(s, c)
+				p.renewPasses(s, c)
 			}
-			c.encode(s) // HELLO 3 AUTH changes the protocol version.
-			p.rest(s, c)
-			if checks && c.hearsClosed(s) {
+			c.updateEncoding(s) // HELLO 3 AUTH changes the protocol version.
+			p.resetDeadline(s, c)
+			if isCheck && c.hasRevokedSubscription(s) {
 				s.Disconnect()
 			}
 		}
 	}
 }
 
-// renew binds the subscriptions of c to its latest tokens, so that they last as long as those
+// renewPasses binds the subscriptions of c to its latest tokens, so that they last as long as those
 // tokens are valid.
-func (p *Protocol) renew(s gateway.Session, c *client) {
+func (p *Protocol) renewPasses(s gateway.Session, c *client) {
 	if !c.OpensKeys() {
 		return
 	}
@@ -80,16 +80,17 @@ func (p *Protocol) renew(s gateway.Session, c *client) {
 	}
 }
 
-// hearsClosed reports whether c subscribes to a key that it may no longer access, because the key's
-// token was revoked.
-func (c *client) hearsClosed(s gateway.Session) bool {
+// hasRevokedSubscription reports whether c subscribes to a key that it may no longer access,
+// because the key's token was revoked.
+func (c *client) hasRevokedSubscription(s gateway.Session) bool {
 	return slices.ContainsFunc(s.Names(gateway.Live|gateway.Shard), func(key string) bool { return !c.Opened(key) })
 }
 
-// encode updates the encoding of the subscriptions if the session's delivery format has changed.
-func (c *client) encode(s gateway.Session) {
-	if looks := c.Delivery(redis.Channel); looks != c.looks {
-		c.looks = looks
+// updateEncoding updates the encoding of the subscriptions if the session's delivery format has
+// changed.
+func (c *client) updateEncoding(s gateway.Session) {
+	if format := c.Delivery(redis.Channel); format != c.format {
+		c.format = format
 		s.Encode(c.encoding)
 	}
 }
@@ -105,9 +106,9 @@ func (c *client) encoding(ways gateway.Way) gateway.Encoding {
 	return c.Delivery(redis.Channel) // also for a key with two kinds of subscription
 }
 
-// wayOf converts a kind of subscription to the gateway's type for it.
-func wayOf(how redis.How) gateway.Way {
-	switch how {
+// toGatewayKind converts a kind of subscription to the gateway's type for it.
+func toGatewayKind(kind redis.How) gateway.Way {
+	switch kind {
 	case redis.Shard:
 		return gateway.Shard
 	case redis.Pattern:
@@ -116,7 +117,7 @@ func wayOf(how redis.How) gateway.Way {
 	return gateway.Live
 }
 
-func howOf(way gateway.Way) redis.How {
+func toCommandKind(way gateway.Way) redis.How {
 	switch way {
 	case gateway.Shard:
 		return redis.Shard
@@ -128,7 +129,7 @@ func howOf(way gateway.Way) redis.How {
 
 // subscribe executes SUBSCRIBE, SSUBSCRIBE and PSUBSCRIBE.
 func (p *Protocol) subscribe(s gateway.Session, c *client, step *redis.Step, do *gateway.Step) {
-	way, most := wayOf(step.How), s.Limits().MaxSubscriptions
+	way, limit := toGatewayKind(step.How), s.Limits().MaxSubscriptions
 	count := int(c.Subscriptions.Channels + c.Subscriptions.Shards + c.Subscriptions.Patterns)
 	c.mute = step.Mute
 	do.Join = make([]gateway.Join, len(step.Names))
@@ -139,7 +140,7 @@ func (p *Protocol) subscribe(s gateway.Session, c *client, step *redis.Step, do 
 		j.Received()
 		switch {
 		case s.Subscribes(j.Key, way):
-		case most > 0 && count >= most:
+		case limit > 0 && count >= limit:
 			j.Why, j.Err = gateway.SubscriberLimit, errSubscriptions
 		default:
 			count++
@@ -158,12 +159,12 @@ func (p *Protocol) Joined(s gateway.Session, dst []byte, joins []gateway.Join) (
 		switch {
 		case j.Why == 0: // As in Redis, this is confirmed even if replies are switched off.
 			if !j.Again {
-				*c.count(howOf(j.Way))++
+				*c.subscriptionCounter(toCommandKind(j.Way))++
 			}
-			dst = c.AppendSubscribed(dst, howOf(j.Way), false, []byte(j.Key))
+			dst = c.AppendSubscribed(dst, toCommandKind(j.Way), false, []byte(j.Key))
 		case c.mute:
 		case j.Retry > 0:
-			return appendAway(dst, j.Retry, j.Why), true
+			return appendTryAgain(dst, j.Retry, j.Why), true
 		default:
 			dst = p.server.AppendError(dst, cmp.Or(j.Err, error(message.ErrUnavailable)))
 		}
@@ -176,16 +177,16 @@ func (p *Protocol) Joined(s gateway.Session, dst []byte, joins []gateway.Join) (
 	return dst, true
 }
 
-// appendAway appends the error for a client that cannot subscribe now. Client libraries retry after
-// a TRYAGAIN error.
-func appendAway(dst []byte, retry time.Duration, why gateway.Reason) []byte {
+// appendTryAgain appends the error for a client that cannot subscribe now. Client libraries retry
+// after a TRYAGAIN error.
+func appendTryAgain(dst []byte, retry time.Duration, why gateway.Reason) []byte {
 	return resp.AppendError(dst, fmt.Sprintf("TRYAGAIN the node is %v, connect again in %d ms", why, retry.Milliseconds()))
 }
 
-// count returns a pointer to the counter for subscriptions of the given kind.
-func (c *client) count(how redis.How) *int32 {
+// subscriptionCounter returns a pointer to the counter for subscriptions of the given kind.
+func (c *client) subscriptionCounter(kind redis.How) *int32 {
 	n := &c.Subscriptions
-	switch how {
+	switch kind {
 	case redis.Shard:
 		return &n.Shards
 	case redis.Pattern:
@@ -196,9 +197,9 @@ func (c *client) count(how redis.How) *int32 {
 
 // unsubscribe executes UNSUBSCRIBE, SUNSUBSCRIBE and PUNSUBSCRIBE.
 func unsubscribe(s gateway.Session, c *client, step *redis.Step, do *gateway.Step) {
-	names, way := step.Names, wayOf(step.How)
-	inTwoWays := c.Subscriptions.Shards > 0 && c.Subscriptions.Channels > 0
-	if len(names) == 0 && *c.count(step.How) > 0 {
+	names, way := step.Names, toGatewayKind(step.How)
+	hasBothKinds := c.Subscriptions.Shards > 0 && c.Subscriptions.Channels > 0
+	if len(names) == 0 && *c.subscriptionCounter(step.How) > 0 {
 		for _, name := range s.Names(way) {
 			names = append(names, []byte(name))
 		}
@@ -208,10 +209,10 @@ func unsubscribe(s gateway.Session, c *client, step *redis.Step, do *gateway.Ste
 	}
 	for _, name := range names {
 		if s.Unsubscribe(string(name), way) {
-			*c.count(step.How)--
+			*c.subscriptionCounter(step.How)--
 		}
 		do.Reply = c.AppendSubscribed(do.Reply, step.How, true, name)
-		if inTwoWays {
+		if hasBothKinds {
 			s.EncodeKey(string(name), c.encoding)
 		}
 	}
@@ -219,14 +220,14 @@ func unsubscribe(s gateway.Session, c *client, step *redis.Step, do *gateway.Ste
 
 // wait executes a blocking read.
 func (p *Protocol) wait(s gateway.Session, c *client, step *redis.Step, do *gateway.Step) {
-	if retry, yes := s.Draining(); yes {
+	if retry, draining := s.Draining(); draining {
 		if !step.Mute {
-			do.Reply = appendAway(do.Reply, retry, gateway.Draining)
+			do.Reply = appendTryAgain(do.Reply, retry, gateway.Draining)
 		}
 		return
 	}
 	w := step.Wait
-	if most := s.Limits().MaxSubscriptions; most > 0 && len(w.Keys) > most {
+	if limit := s.Limits().MaxSubscriptions; limit > 0 && len(w.Keys) > limit {
 		if !step.Mute {
 			do.Reply = p.server.AppendError(do.Reply, errSubscriptions)
 		}

@@ -9,18 +9,18 @@ import (
 	"gopush/internal/message"
 )
 
-// events encodes Server-Sent Events for a single key. The ID of an event is the position in that
-// key. A browser sends it back as Last-Event-ID when it reconnects.
-type events struct{}
+// eventFormat encodes Server-Sent Events for a single key. The ID of an event is the position in
+// that key. A browser sends it back as Last-Event-ID when it reconnects.
+type eventFormat struct{}
 
 // A browser that loses its connection reconnects after a random delay between reconnectAfter and
 // twice that time.
 const reconnectAfter = 500 * time.Millisecond
 
-// begin tells a client its position before the first message, and when to reconnect. The event has
-// data because Firefox, WebKit and most libraries ignore the ID of an event without data. It has a
-// name so that it does not reach the onmessage handler of a page.
-func (events) begin(dst []byte, positions []int64) []byte {
+// appendStart tells a client its position before the first message, and when to reconnect. The
+// event has data because Firefox, WebKit and most libraries ignore the ID of an event without data.
+// It has a name so that it does not reach the onmessage handler of a page.
+func (eventFormat) appendStart(dst []byte, positions []int64) []byte {
 	dst = appendRetry(dst, reconnectAfter+rand.N(reconnectAfter))
 	dst = append(appendID(dst, positions), "event: position\ndata: {\"position\":\""...)
 	return append(appendPositions(dst, positions), "\"}\n\n"...)
@@ -31,7 +31,7 @@ func appendRetry(dst []byte, after time.Duration) []byte {
 }
 
 // Append implements gateway.Encoding.
-func (events) Append(dst []byte, key string, m *message.Message) []byte {
+func (eventFormat) Append(dst []byte, key string, m *message.Message) []byte {
 	dst = append(message.AppendID(append(dst, "id: "...), m.Mid), '\n')
 	return appendData(dst, key, m)
 }
@@ -40,37 +40,37 @@ func appendData(dst []byte, key string, m *message.Message) []byte {
 	return append(appendMessage(append(dst, "data: "...), key, m), "\n\n"...)
 }
 
-func (events) gap(dst []byte, key string, first int64, moved []int64) []byte {
+func (eventFormat) appendGapNotice(dst []byte, key string, first int64, newPositions []int64) []byte {
 	dst = append(appendGap(append(dst, "event: gap\ndata: "...), key, first), '\n')
-	if moved != nil {
-		dst = appendID(dst, moved)
+	if newPositions != nil {
+		dst = appendID(dst, newPositions)
 	}
 	return append(dst, '\n')
 }
 
-// end appends an end event. Browsers reconnect automatically; if retry is positive, end tells them
-// to wait that long first.
-func (events) end(dst []byte, key, why string, retry time.Duration) []byte {
+// appendEndNotice appends an end event. Browsers reconnect automatically; if retry is positive, end
+// tells them to wait that long first.
+func (eventFormat) appendEndNotice(dst []byte, key, reason string, retry time.Duration) []byte {
 	if retry > 0 {
 		dst = appendRetry(dst, retry)
 	}
-	return append(appendEnd(append(dst, "event: end\ndata: "...), key, why, retry), "\n\n"...)
+	return append(appendEnd(append(dst, "event: end\ndata: "...), key, reason, retry), "\n\n"...)
 }
 
-func (events) ping() []byte { return []byte(":\n\n") }
+func (eventFormat) ping() []byte { return []byte(":\n\n") }
 
-// manyEvents is like events, but for several keys. Messages of different keys do not arrive in ID
-// order, so the ID of an event lists the position in every key.
-type manyEvents struct{ events }
+// multiKeyEventFormat is like events, but for several keys. Messages of different keys do not
+// arrive in ID order, so the ID of an event lists the position in every key.
+type multiKeyEventFormat struct{ eventFormat }
 
 // Append implements gateway.Encoding.
-func (manyEvents) Append(dst []byte, key string, m *message.Message) []byte {
+func (multiKeyEventFormat) Append(dst []byte, key string, m *message.Message) []byte {
 	return appendData(dst, key, m)
 }
 
 // AppendPrefix implements gateway.Prefixed.
-func (manyEvents) AppendPrefix(dst []byte, s gateway.Session) []byte {
-	return appendID(dst, s.State().(*stream).at(s))
+func (multiKeyEventFormat) AppendPrefix(dst []byte, s gateway.Session) []byte {
+	return appendID(dst, s.State().(*stream).currentPositions(s))
 }
 
 func appendID(dst []byte, positions []int64) []byte {

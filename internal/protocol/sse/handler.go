@@ -28,7 +28,7 @@ type Config struct {
 func (cfg Config) Subscribe(w http.ResponseWriter, r *http.Request) error {
 	state := new(stream)
 	if cfg.Admission != nil {
-		state.admitted = cfg.Admission(r)
+		state.isAllowed = cfg.Admission(r)
 		r = r.Clone(r.Context())
 		r.Header.Del("Origin")
 	}
@@ -37,10 +37,10 @@ func (cfg Config) Subscribe(w http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		return err
 	}
-	if most := cfg.MaxSubscriptions(); most > 0 && len(joins) > most {
-		return badParameter("the request has %d keys, but max_subscriptions_per_connection is %d", len(joins), most)
+	if limit := cfg.MaxSubscriptions(); limit > 0 && len(joins) > limit {
+		return badParameter("the request has %d keys, but max_subscriptions_per_connection is %d", len(joins), limit)
 	}
-	f, contentType := formOf(r, len(joins))
+	f, contentType := chooseFormat(r, len(joins))
 	for i := range joins {
 		joins[i].Encoding = f
 		if cfg.Admission != nil {
@@ -50,7 +50,7 @@ func (cfg Config) Subscribe(w http.ResponseWriter, r *http.Request) error {
 	}
 	head := w.Header().Clone()
 	head.Set("X-Content-Type-Options", "nosniff")
-	state.head, state.positions = gateway.StreamHead(head, contentType), requestedPositions(joins)
+	state.headers, state.positions = gateway.StreamHead(head, contentType), requestedPositions(joins)
 	err = cfg.Listener.Subscribe(w, r, protocol{f}, state, joins)
 	refusal := (*gateway.Refusal)(nil)
 	switch {
@@ -67,15 +67,15 @@ func wantsEvents(r *http.Request) bool {
 	return strings.Contains(r.Header.Get("Accept"), "text/event-stream")
 }
 
-// formOf returns the response format for the Accept header of r and the number of keys.
-func formOf(r *http.Request, keys int) (f form, contentType string) {
+// chooseFormat returns the response format for the Accept header of r and the number of keys.
+func chooseFormat(r *http.Request, keys int) (f format, contentType string) {
 	switch {
 	case !wantsEvents(r):
-		return lines{}, "application/x-ndjson"
+		return lineFormat{}, "application/x-ndjson"
 	case keys > 1:
-		return manyEvents{}, "text/event-stream"
+		return multiKeyEventFormat{}, "text/event-stream"
 	}
-	return events{}, "text/event-stream"
+	return eventFormat{}, "text/event-stream"
 }
 
 // sendEnd rejects a browser temporarily with a short event stream that contains the retry time. It
@@ -87,7 +87,7 @@ func sendEnd(w http.ResponseWriter, joins []gateway.Join, refusal *gateway.Refus
 	h.Set("Content-Type", "text/event-stream")
 	at := requestedPositions(joins)
 	// The event includes the position, because the browser would otherwise forget it.
-	w.Write(events{}.end(appendID(nil, at), "", refusal.Code, max(refusal.RetryAfter, time.Second)))
+	w.Write(eventFormat{}.appendEndNotice(appendID(nil, at), "", refusal.Code, max(refusal.RetryAfter, time.Second)))
 }
 
 // requestedPositions returns the positions after which a client has asked for messages.

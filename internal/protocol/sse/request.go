@@ -16,18 +16,18 @@ import (
 // maxKeys is how many keys one request may subscribe to.
 const maxKeys = 50
 
-// mistake is the error for an invalid request.
-type mistake struct{ code, text string }
+// requestError is the error for an invalid request.
+type requestError struct{ code, text string }
 
-func (m *mistake) Error() string { return m.text }
+func (m *requestError) Error() string { return m.text }
 
 // Refused implements web.Refusal.
-func (m *mistake) Refused() (status int, code string, retryAfter time.Duration) {
+func (m *requestError) Refused() (status int, code string, retryAfter time.Duration) {
 	return http.StatusBadRequest, m.code, 0
 }
 
 func badParameter(format string, args ...any) error {
-	return &mistake{"bad_parameter", fmt.Sprintf(format, args...)}
+	return &requestError{"bad_parameter", fmt.Sprintf(format, args...)}
 }
 
 // parse returns the subscriptions that r requests. A key without a position starts at the ID now.
@@ -37,26 +37,26 @@ func parse(r *http.Request, maxKeyBytes int, now int64) ([]gateway.Join, error) 
 		return nil, badParameter("the query cannot be read; percent-encode its values")
 	}
 	for name := range q {
-		if !slices.Contains([]string{"key", "token", "after"}, name) && !isOfPolyfill(name) {
+		if !slices.Contains([]string{"key", "token", "after"}, name) && !isPolyfillParameter(name) {
 			return nil, badParameter("unknown parameter %q; there are key, token and after", name)
 		}
 	}
-	keys, err := keysOf(r, q)
+	keys, err := requestedKeys(r, q)
 	if err != nil {
 		return nil, err
 	}
-	tokens, err := forEach(keys, "token", q["token"], http1.Bearer(r.Header.Get("Authorization")))
+	tokens, err := valuesPerKey(keys, "token", q["token"], http1.Bearer(r.Header.Get("Authorization")))
 	if err != nil {
 		return nil, err
 	}
-	after, err := forEach(keys, "after", positionsOf(r, q), "")
+	after, err := valuesPerKey(keys, "after", resumePositions(r, q), "")
 	if err != nil {
 		return nil, err
 	}
 	joins := make([]gateway.Join, len(keys))
 	for i, key := range keys {
 		if err := message.CheckKey(key, maxKeyBytes); err != nil {
-			return nil, &mistake{"bad_key", err.Error()}
+			return nil, &requestError{"bad_key", err.Error()}
 		}
 		joins[i] = gateway.Join{Key: key, Token: tokens[i], Ref: uint16(i), Resume: true, After: now, Now: after[i] == ""}
 		if after[i] == "" {
@@ -69,8 +69,8 @@ func parse(r *http.Request, maxKeyBytes int, now int64) ([]gateway.Join, error) 
 	return joins, nil
 }
 
-// keysOf returns the keys that r requests. Duplicate keys are an error.
-func keysOf(r *http.Request, q url.Values) ([]string, error) {
+// requestedKeys returns the keys that r requests. Duplicate keys are an error.
+func requestedKeys(r *http.Request, q url.Values) ([]string, error) {
 	keys := q["key"]
 	if key := r.PathValue("key"); key != "" {
 		if len(keys) > 0 {
@@ -89,23 +89,23 @@ func keysOf(r *http.Request, q url.Values) ([]string, error) {
 	return keys, nil
 }
 
-// forEach returns one value per key. The request may give a value for each key, a single value for
-// all keys, or no value, in which case every key gets the default none.
-func forEach(keys []string, name string, values []string, none string) ([]string, error) {
+// valuesPerKey returns one value per key. The request may give a value for each key, a single value
+// for all keys, or no value, in which case every key gets the default none.
+func valuesPerKey(keys []string, name string, values []string, fallback string) ([]string, error) {
 	switch len(values) {
 	case len(keys):
 		return values, nil
 	case 0:
-		return slices.Repeat([]string{none}, len(keys)), nil
+		return slices.Repeat([]string{fallback}, len(keys)), nil
 	case 1:
 		return slices.Repeat(values, len(keys)), nil
 	}
 	return nil, badParameter("there are %d keys and %d values of %s; give one for each key, in the same order, or one for all", len(keys), len(values), name)
 }
 
-// positionsOf returns the positions from which r resumes. The ID of the last event takes precedence
-// over the after parameter, because a browser reconnects with its original URL.
-func positionsOf(r *http.Request, q url.Values) []string {
+// resumePositions returns the positions from which r resumes. The ID of the last event takes
+// precedence over the after parameter, because a browser reconnects with its original URL.
+func resumePositions(r *http.Request, q url.Values) []string {
 	if last := r.Header.Get("Last-Event-ID"); last != "" {
 		return strings.Split(last, ",")
 	}
@@ -121,8 +121,9 @@ func positionsOf(r *http.Request, q url.Values) []string {
 // last event. They avoid the header Last-Event-ID because it needs a CORS preflight request.
 func lastEventParameters() []string { return []string{"lastEventId", "evs_last_event_id"} }
 
-// isOfPolyfill reports whether a polyfill of EventSource adds the parameter to the URL by itself.
-// The parameter r defeats caches, and evs_preamble asks for padding that only old browsers need.
-func isOfPolyfill(name string) bool {
+// isPolyfillParameter reports whether a polyfill of EventSource adds the parameter to the URL by
+// itself. The parameter r defeats caches, and evs_preamble asks for padding that only old browsers
+// need.
+func isPolyfillParameter(name string) bool {
 	return slices.Contains(lastEventParameters(), name) || name == "r" || name == "evs_preamble"
 }

@@ -42,10 +42,10 @@ func appendGap(dst []byte, key string, first int64) []byte {
 // response ends:
 //
 //	{"end":"draining","retry_after":1.5}
-func appendEnd(dst []byte, key, why string, retry time.Duration) []byte {
+func appendEnd(dst []byte, key, reason string, retry time.Duration) []byte {
 	from := len(dst)
 	dst = append(dst, `{"end":`...)
-	dst = message.AppendKey(dst, why)
+	dst = message.AppendKey(dst, reason)
 	if key != "" {
 		dst = append(dst, `,"key":`...)
 		dst = message.AppendKey(dst, key)
@@ -59,11 +59,11 @@ func appendEnd(dst []byte, key, why string, retry time.Duration) []byte {
 
 // appendPositions appends IDs with commas between them.
 func appendPositions(dst []byte, positions []int64) []byte {
-	for i, mid := range positions {
+	for i, id := range positions {
 		if i > 0 {
 			dst = append(dst, ',')
 		}
-		dst = message.AppendID(dst, mid)
+		dst = message.AppendID(dst, id)
 	}
 	return dst
 }

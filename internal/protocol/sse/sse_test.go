@@ -18,17 +18,17 @@ func TestFormats(t *testing.T) {
 	text := &message.Message{Mid: 17979642194297240, Payload: []byte("a\nb\xff")}
 	for _, tt := range []struct {
 		name     string
-		protocol form
+		protocol format
 		want     string
 	}{
-		{"lines", lines{}, `{"id":"1797964219429-7236","key":"k\"\n","msg":{"a":1}}
+		{"lines", lineFormat{}, `{"id":"1797964219429-7236","key":"k\"\n","msg":{"a":1}}
 {"id":"1797964219429-7240","key":"k","msg":"a\nb` + "\ufffd" + `"}
 {"gap":true,"key":"k","first":"1797964219429-7236"}
 {"end":"kicked","key":"k"}
 {"end":"draining","retry_after":1.5}
 
 `},
-		{"events", events{}, `id: 1797964219429-7236
+		{"events", eventFormat{}, `id: 1797964219429-7236
 data: {"id":"1797964219429-7236","key":"k\"\n","msg":{"a":1}}
 
 id: 1797964219429-7240
@@ -51,15 +51,15 @@ data: {"end":"draining","retry_after":1.5}
 		p := tt.protocol
 		got := p.Append(nil, "k\"\n", m)
 		got = p.Append(got, "k", text)
-		got = p.gap(got, "k", m.Mid, nil)
-		got = p.end(got, "k", "kicked", 0)
-		got = p.end(got, "", "draining", 1500*time.Millisecond)
+		got = p.appendGapNotice(got, "k", m.Mid, nil)
+		got = p.appendEndNotice(got, "k", "kicked", 0)
+		got = p.appendEndNotice(got, "", "draining", 1500*time.Millisecond)
 		if got = append(got, p.ping()...); string(got) != tt.want {
 			t.Errorf("%s:\n%s\nwant:\n%s", tt.name, got, tt.want)
 		}
 	}
 	at := []int64{m.Mid, 0}
-	if got := string(appendID(nil, at)) + string(manyEvents{}.Append(nil, "k", m)); got != `id: 1797964219429-7236,0-0
+	if got := string(appendID(nil, at)) + string(multiKeyEventFormat{}.Append(nil, "k", m)); got != `id: 1797964219429-7236,0-0
 data: {"id":"1797964219429-7236","key":"k","msg":{"a":1}}
 
 ` {
@@ -100,7 +100,7 @@ func FuzzParse(f *testing.F) {
 
 // A temporarily rejected browser gets the retry time, and also its position, which it would
 // otherwise forget.
-func TestABrowserIsToldWhenToTryAgain(t *testing.T) {
+func TestRejectedBrowserGetsRetryTime(t *testing.T) {
 	t.Parallel()
 	busy := &gateway.Refusal{Status: http.StatusServiceUnavailable, Code: "busy", Text: "later", RetryAfter: 1500 * time.Millisecond}
 	w := httptest.NewRecorder()
@@ -109,13 +109,13 @@ func TestABrowserIsToldWhenToTryAgain(t *testing.T) {
 	}
 }
 
-func TestLineBreaksOfUnicodeAreEscaped(t *testing.T) {
+func TestUnicodeLineBreaksAreEscaped(t *testing.T) {
 	t.Parallel()
 	const breaks, escaped = "\u0085\u2028\u2029", `\u0085\u2028\u2029`
-	for _, f := range []form{lines{}, events{}, manyEvents{}} {
+	for _, f := range []format{lineFormat{}, eventFormat{}, multiKeyEventFormat{}} {
 		got := f.Append(nil, breaks, &message.Message{Payload: []byte(`{"` + breaks + `":1}`)})
 		got = f.Append(got, "k", &message.Message{Payload: []byte(breaks), Text: true})
-		got = f.end(f.gap(got, breaks, 1, nil), breaks, "kicked", 0)
+		got = f.appendEndNotice(f.appendGapNotice(got, breaks, 1, nil), breaks, "kicked", 0)
 		if n := bytes.Count(got, []byte(escaped)); n != 5 {
 			t.Errorf("%T escapes %d of 5 strings: %q", f, n, got)
 		}

@@ -8,28 +8,28 @@ import (
 	"gopush/internal/gateway"
 )
 
-// form is the format of a response body.
-type form interface {
+// format is the format of a response body.
+type format interface {
 	gateway.Encoding
-	// begin appends the start of the body.
-	begin(dst []byte, positions []int64) []byte
-	// gap appends a gap notice. If moved is not nil, it holds the client's new positions.
-	gap(dst []byte, key string, first int64, moved []int64) []byte
-	// end appends a notice that the subscription to key ends, or that the response ends if key is
-	// empty. The client should wait for retry before its next request; 0 means unknown.
-	end(dst []byte, key, why string, retry time.Duration) []byte
+	// appendStart appends the start of the body.
+	appendStart(dst []byte, positions []int64) []byte
+	// appendGapNotice appends a gap notice. If moved is not nil, it holds the client's new positions.
+	appendGapNotice(dst []byte, key string, first int64, newPositions []int64) []byte
+	// appendEndNotice appends a notice that the subscription to key ends, or that the response ends if
+	// key is empty. The client should wait for retry before its next request; 0 means unknown.
+	appendEndNotice(dst []byte, key, reason string, retry time.Duration) []byte
 	// ping returns filler that keeps proxies from closing an idle connection.
 	ping() []byte
 }
 
 // protocol serves a streaming response, which lasts as long as the client listens.
-type protocol struct{ form }
+type protocol struct{ format }
 
 // stream is the state of a connection with a streaming response.
 type stream struct {
-	head      []byte      // the response headers; nil once they are sent
+	headers   []byte      // the response headers; nil once they are sent
 	positions []int64     // one per requested key, in order, even if its subscription ended
-	admitted  func() bool // reports whether an admin may still listen; nil for public clients
+	isAllowed func() bool // reports whether an admin may still listen; nil for public clients
 
 	// unreported holds, by key, the subscriptions whose position the gateway has replaced, for
 	// example after a restore. The client keeps its old position until it has the gap notice.
@@ -48,24 +48,24 @@ type position struct {
 const positionHeader = "Gopush-Position"
 
 // start appends the response headers and the beginning of the body.
-func (st *stream) start(dst []byte, f form, positions []int64) []byte {
-	dst = append(dst, bytes.TrimSuffix(st.head, []byte("\r\n"))...)
+func (st *stream) start(dst []byte, f format, positions []int64) []byte {
+	dst = append(dst, bytes.TrimSuffix(st.headers, []byte("\r\n"))...)
 	dst = appendPositions(append(dst, positionHeader+": "...), positions)
-	st.head = nil
-	return f.begin(append(dst, "\r\n\r\n"...), positions)
+	st.headers = nil
+	return f.appendStart(append(dst, "\r\n\r\n"...), positions)
 }
 
-// pause returns the time until the next call of Due.
-func (st *stream) pause() time.Duration {
-	if st.admitted != nil {
-		return checkEvery
+// timerInterval returns the time until the next call of Due.
+func (st *stream) timerInterval() time.Duration {
+	if st.isAllowed != nil {
+		return accessCheckInterval
 	}
-	return pingEvery
+	return pingInterval
 }
 
-// at updates and returns the client's positions. Every message up to a key's position has either
-// been sent or is not meant for the client.
-func (st *stream) at(s gateway.Session) []int64 {
+// currentPositions updates and returns the client's positions. Every message up to a key's position
+// has either been sent or is not meant for the client.
+func (st *stream) currentPositions(s gateway.Session) []int64 {
 	s.Positions(st.positions)
 	if st.unreported != nil {
 		for _, p := range st.unreported {
@@ -76,20 +76,20 @@ func (st *stream) at(s gateway.Session) []int64 {
 }
 
 const (
-	// pingEvery is below 30 s because many proxies close a connection that is idle for that long.
-	pingEvery = 25 * time.Second
-	// checkEvery is how often an administrator's right to listen is checked.
-	checkEvery = 5 * time.Second
-	// mostUnread is how long output may stay unread before the client is disconnected. Until then,
+	// pingInterval is below 30 s because many proxies close a connection that is idle for that long.
+	pingInterval = 25 * time.Second
+	// accessCheckInterval is how often an administrator's right to listen is checked.
+	accessCheckInterval = 5 * time.Second
+	// maxUnreadTime is how long output may stay unread before the client is disconnected. Until then,
 	// a slow client may still be reading from the kernel's buffers.
-	mostUnread = 5 * time.Minute
+	maxUnreadTime = 5 * time.Minute
 	// retryAfter is the default retry time for a refused subscription. A browser retries because
 	// the response has a success status.
 	retryAfter = 5 * time.Second
 )
 
 // Joined sends the headers, and begins the body.
-func (p protocol) Joined(s gateway.Session, dst []byte, joins []gateway.Join) (answer []byte, stays bool) {
+func (p protocol) Joined(s gateway.Session, dst []byte, joins []gateway.Join) (answer []byte, keepOpen bool) {
 	for i := range joins {
 		if joins[i].Why != 0 {
 			return dst, false
@@ -106,34 +106,34 @@ func (p protocol) Joined(s gateway.Session, dst []byte, joins []gateway.Join) (a
 	}
 	s.Listen()
 	s.KeepAlive()
-	s.SetDue(st.pause())
-	return st.start(dst, p.form, st.at(s)), true
+	s.SetDue(st.timerInterval())
+	return st.start(dst, p.format, st.currentPositions(s)), true
 }
 
 // Read discards all input. The response never ends, so a further request could not be answered.
 func (protocol) Read(_ gateway.Session, in []byte, _ *gateway.Step) int { return len(in) }
 
 // Gap reports every gap to the client, including a gap between two messages.
-func (p protocol) Gap(s gateway.Session, dst []byte, gap gateway.Gap) (notice []byte, stays bool) {
+func (p protocol) Gap(s gateway.Session, dst []byte, gap gateway.Gap) (notice []byte, keepOpen bool) {
 	st := s.State().(*stream)
-	var moved []int64
+	var newPositions []int64
 	if _, ok := st.unreported[gap.Key]; ok {
 		if delete(st.unreported, gap.Key); len(st.unreported) == 0 {
 			st.unreported = nil
 		}
-		moved = st.at(s)
+		newPositions = st.currentPositions(s)
 	}
-	return p.gap(dst, gap.Key, gap.First, moved), true
+	return p.appendGapNotice(dst, gap.Key, gap.First, newPositions), true
 }
 
 // Ended notifies the client that a subscription has ended. If it was the last one, the response
 // ends.
-func (p protocol) Ended(s gateway.Session, dst []byte, key string, why gateway.Reason) (notice []byte, stays bool) {
+func (p protocol) Ended(s gateway.Session, dst []byte, key string, reason gateway.Reason) (notice []byte, keepOpen bool) {
 	if s.Subscriptions() == 1 {
 		return dst, false
 	}
-	s.State().(*stream).at(s)
-	return p.end(dst, key, why.Public(), 0), true
+	s.State().(*stream).currentPositions(s)
+	return p.appendEndNotice(dst, key, reason.Public(), 0), true
 }
 
 // Due sends a ping so that proxies keep the connection open. It closes the connection if the client
@@ -141,28 +141,28 @@ func (p protocol) Ended(s gateway.Session, dst []byte, key string, why gateway.R
 func (p protocol) Due(s gateway.Session, do *gateway.Step) {
 	st := s.State().(*stream)
 	switch unread := s.Unread(); {
-	case st.head != nil:
+	case st.headers != nil:
 		do.Close = gateway.FirstPacketTimeout
 		return
-	case st.admitted != nil && !st.admitted():
+	case st.isAllowed != nil && !st.isAllowed():
 		do.Close = gateway.Kicked
 		return
 	case unread == 0:
 		s.Heard() // The client has read everything, so it counts as alive.
 		do.Reply = append(do.Reply, p.ping()...)
-	case unread > mostUnread:
+	case unread > maxUnreadTime:
 		do.Close = gateway.Slow
 		return
 	}
-	s.SetDue(st.pause())
+	s.SetDue(st.timerInterval())
 }
 
 // Bye ends the response.
-func (p protocol) Bye(s gateway.Session, dst []byte, why gateway.Reason, retry time.Duration) []byte {
+func (p protocol) Bye(s gateway.Session, dst []byte, reason gateway.Reason, retry time.Duration) []byte {
 	st := s.State().(*stream)
-	if st.head != nil {
+	if st.headers != nil {
 		// The subscription was refused. The client reconnects with the position that it asked for.
-		dst, retry = st.start(dst, p.form, st.positions), cmp.Or(retry, retryAfter)
+		dst, retry = st.start(dst, p.format, st.positions), cmp.Or(retry, retryAfter)
 	}
-	return p.end(dst, "", why.Public(), retry)
+	return p.appendEndNotice(dst, "", reason.Public(), retry)
 }

@@ -41,12 +41,12 @@ const (
 // incomplete, n is 0. strict is false if b cannot become a strict request within the limits max.
 func Parse(r *Request, b []byte, max Limits) (n int, strict bool) {
 	*r = Request{}
-	h := head{Request: r, length: none}
+	h := headerParser{Request: r, length: noLength}
 	line, n, ok := cutLine(b, max.MaxHead)
 	if !ok || line == nil {
-		return 0, ok && couldBe(b)
+		return 0, ok && isRequestLinePrefix(b)
 	}
-	if !h.requestLine(line) {
+	if !h.parseRequestLine(line) {
 		return 0, false
 	}
 	for {
@@ -57,11 +57,11 @@ func Parse(r *Request, b []byte, max Limits) (n int, strict bool) {
 		if n += size; len(line) == 0 {
 			break
 		}
-		if !h.field(line) {
+		if !h.parseHeader(line) {
 			return 0, false
 		}
 	}
-	if h.length == none || h.length > max.MaxBody || len(r.Host) == 0 {
+	if h.length == noLength || h.length > max.MaxBody || len(r.Host) == 0 {
 		return 0, false
 	}
 	if len(b)-n < h.length {
@@ -74,25 +74,26 @@ func Parse(r *Request, b []byte, max Limits) (n int, strict bool) {
 // cutLine returns the first line of b without its CRLF, and the size of the line including the
 // CRLF. line is nil if b contains no line end yet. ok is false if the line does not end in CRLF or
 // is longer than most bytes.
-func cutLine(b []byte, most int) (line []byte, size int, ok bool) {
+func cutLine(b []byte, maxBytes int) (line []byte, size int, ok bool) {
 	i := bytes.IndexByte(b, '\n')
 	switch {
 	case i < 0:
-		return nil, 0, len(b) < most
-	case i == 0 || b[i-1] != '\r' || i >= most:
+		return nil, 0, len(b) < maxBytes
+	case i == 0 || b[i-1] != '\r' || i >= maxBytes:
 		return nil, 0, false
 	}
 	return b[: i-1 : i-1], i + 1, true
 }
 
-// couldBe reports whether the incomplete first line b can still become a strict request line.
-func couldBe(b []byte) bool {
+// isRequestLinePrefix reports whether the incomplete first line b can still become a strict request
+// line.
+func isRequestLinePrefix(b []byte) bool {
 	k := min(len(b), len(method))
 	return string(b[:k]) == method[:k]
 }
 
-// requestLine parses "POST /PATH[?QUERY] HTTP/1.1" and reports whether line has that form.
-func (h *head) requestLine(line []byte) bool {
+// parseRequestLine parses "POST /PATH[?QUERY] HTTP/1.1" and reports whether line has that form.
+func (h *headerParser) parseRequestLine(line []byte) bool {
 	target, ok := bytes.CutPrefix(line, []byte(method))
 	if !ok {
 		return false

@@ -55,7 +55,7 @@ func TestStrictRequests(t *testing.T) {
 	}
 }
 
-func TestWhatIsNotStrict(t *testing.T) {
+func TestNonStrictRequests(t *testing.T) {
 	t.Parallel()
 	for name, b := range map[string]string{
 		"another method":           request("", "PUT / HTTP/1.1", "Host: h", "Content-Length: 0"),
@@ -131,7 +131,7 @@ func TestWhatIsNotStrict(t *testing.T) {
 
 // Parse must report every prefix of a strict request as incomplete. It must neither accept nor
 // reject the prefix.
-func TestARequestThatComesInPieces(t *testing.T) {
+func TestPrefixOfRequestIsIncomplete(t *testing.T) {
 	t.Parallel()
 	b := []byte(push("Authorization: Bearer s3cret", "Connection: keep-alive"))
 	var r http1.Request
@@ -161,9 +161,9 @@ func compare(t *testing.T, b []byte) int {
 		t.Fatalf("%q is strict; http.ReadRequest: %v", b, err)
 	}
 	body, err := io.ReadAll(want.Body)
-	behind, _ := io.ReadAll(rest)
-	if err != nil || !bytes.Equal(behind, b[n:]) {
-		t.Fatalf("%q: %d bytes are read, %v; net/http leaves %q", b, n, err, behind)
+	unread, _ := io.ReadAll(rest)
+	if err != nil || !bytes.Equal(unread, b[n:]) {
+		t.Fatalf("%q: %d bytes are read, %v; net/http leaves %q", b, n, err, unread)
 	}
 	one := func(name string) string {
 		if v := want.Header.Values(name); len(v) > 1 {

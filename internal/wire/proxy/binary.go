@@ -11,21 +11,21 @@ import (
 // byte for family and protocol, and the length of the rest. The rest holds the addresses, whose
 // size depends on the family, and then type-length-value fields (TLVs).
 const (
-	fixed    = len(signature) + 4
-	v2Local  = 0x20
-	v2Proxy  = 0x21
-	typeCRC  = 0x03 // TLV type: CRC-32C of the header, computed with this value zeroed
-	sizeTLV  = 3    // size of a TLV without its value
-	sizeCRC  = 4
-	maxKnown = 0x32 // the highest valid byte for family and protocol
+	fixedBytes = len(signature) + 4
+	v2Local    = 0x20
+	v2Proxy    = 0x21
+	typeCRC    = 0x03 // TLV type: CRC-32C of the header, computed with this value zeroed
+	sizeTLV    = 3    // size of a TLV without its value
+	sizeCRC    = 4
+	maxFamily  = 0x32 // the highest valid byte for family and protocol
 )
 
-// sizeOfAddresses is the size of the address block in bytes, indexed by family. The family is the
+// addressBlockBytes is the size of the address block in bytes, indexed by family. The family is the
 // high four bits of the byte for family and protocol.
-var sizeOfAddresses = [...]int{0, 12, 36, 216}
+var addressBlockBytes = [...]int{0, 12, 36, 216}
 
 func parseBinary(b []byte) (Header, error) {
-	if len(b) < fixed {
+	if len(b) < fixedBytes {
 		return Header{}, nil
 	}
 	command, family := b[len(signature)], b[len(signature)+1]
@@ -33,21 +33,21 @@ func parseBinary(b []byte) (Header, error) {
 	switch {
 	case command != v2Local && command != v2Proxy:
 		return Header{}, fmt.Errorf("%w: version and command %#x", ErrMalformed, command)
-	case family > maxKnown || family&0xf > 2:
+	case family > maxFamily || family&0xf > 2:
 		return Header{}, fmt.Errorf("%w: family and protocol %#x", ErrMalformed, family)
-	case len(b) < fixed+length:
+	case len(b) < fixedBytes+length:
 		return Header{}, nil
 	}
-	h := Header{Local: command == v2Local, Size: fixed + length}
+	h := Header{Local: command == v2Local, Size: fixedBytes + length}
 	if h.Local {
 		return h, nil // The rest of a LOCAL header must be ignored.
 	}
-	size := sizeOfAddresses[family>>4]
+	size := addressBlockBytes[family>>4]
 	if size > length {
 		return Header{}, fmt.Errorf("%w: %d bytes are too few for addresses of family %#x", ErrMalformed, length, family)
 	}
-	h.Source = binarySource(family, b[fixed:])
-	return h, checkTLVs(b[:h.Size], fixed+size)
+	h.Source = binarySource(family, b[fixedBytes:])
+	return h, checkTLVs(b[:h.Size], fixedBytes+size)
 }
 
 // binarySource returns the client's address, or the zero value if the protocol is not TCP over IP.

@@ -29,35 +29,35 @@ func Client(peer netip.Addr, h http.Header, trusted func(netip.Addr) bool) (clie
 		// X-Real-IP alone is not reliable: a proxy may have passed on a value that the client set.
 		return netip.Addr{}, true, nil
 	case len(standard) == 0:
-		return rightmost(peer, xForwardedFor(list), trusted), true, nil
+		return rightmostUntrusted(peer, xForwardedFor(list), trusted), true, nil
 	case len(list) == 0:
-		return rightmost(peer, forwardedFor(standard), trusted), true, nil
+		return rightmostUntrusted(peer, forwardedFor(standard), trusted), true, nil
 	}
-	client = rightmost(peer, xForwardedFor(list), trusted)
-	if client != rightmost(peer, forwardedFor(standard), trusted) {
+	client = rightmostUntrusted(peer, xForwardedFor(list), trusted)
+	if client != rightmostUntrusted(peer, forwardedFor(standard), trusted) {
 		return netip.Addr{}, true, ErrDisagree
 	}
 	return client, true, nil
 }
 
-// rightmost returns the last address in hops that is not trusted, or the first address if all are
-// trusted. It returns the zero Addr if that hop is hidden or malformed.
-func rightmost(peer netip.Addr, hops []string, trusted func(netip.Addr) bool) netip.Addr {
+// rightmostUntrusted returns the last address in hops that is not trusted, or the first address if
+// all are trusted. It returns the zero Addr if that hop is hidden or malformed.
+func rightmostUntrusted(peer netip.Addr, hops []string, trusted func(netip.Addr) bool) netip.Addr {
 	client := peer
 	for i := len(hops) - 1; i >= 0; i-- {
-		if client = hop(hops[i]); !client.IsValid() || !trusted(client) {
+		if client = parseHop(hops[i]); !client.IsValid() || !trusted(client) {
 			break
 		}
 	}
 	return client
 }
 
-// hop parses an address in the forms that proxies write: with or without a port, and IPv6 with or
-// without brackets. It returns the zero Addr for anything else.
-func hop(text string) netip.Addr {
+// parseHop parses an address in the forms that proxies write: with or without a port, and IPv6 with
+// or without brackets. It returns the zero Addr for anything else.
+func parseHop(text string) netip.Addr {
 	text = strings.Trim(text, " \t")
 	if addrPort, err := netip.ParseAddrPort(text); err == nil {
-		return plain(addrPort.Addr())
+		return normalizeAddr(addrPort.Addr())
 	}
 	if inner, found := strings.CutPrefix(text, "["); found {
 		text = strings.TrimSuffix(inner, "]")
@@ -66,10 +66,10 @@ func hop(text string) netip.Addr {
 	if err != nil {
 		return netip.Addr{}
 	}
-	return plain(addr)
+	return normalizeAddr(addr)
 }
 
-func plain(addr netip.Addr) netip.Addr { return addr.Unmap().WithZone("") }
+func normalizeAddr(addr netip.Addr) netip.Addr { return addr.Unmap().WithZone("") }
 
 // xForwardedFor returns the hops of all X-Forwarded-For headers, in order.
 func xForwardedFor(values []string) []string {
@@ -82,8 +82,8 @@ func xForwardedFor(values []string) []string {
 // appended after it.
 func forwardedFor(fields []string) (hops []string) {
 	for _, field := range fields {
-		if elements, whole := splitQuoted(field, ','); whole {
-			hops = append(hops, forOf(elements)...)
+		if elements, terminated := splitQuoted(field, ','); terminated {
+			hops = append(hops, forParameters(elements)...)
 		} else {
 			hops = append(hops, "")
 		}
@@ -91,7 +91,7 @@ func forwardedFor(fields []string) (hops []string) {
 	return hops
 }
 
-func forOf(elements []string) (hops []string) {
+func forParameters(elements []string) (hops []string) {
 	for _, element := range elements {
 		found, times := "", 0
 		pairs, _ := splitQuoted(element, ';')
@@ -111,7 +111,7 @@ func forOf(elements []string) (hops []string) {
 
 // splitQuoted splits s at each sep outside quoted strings, and reports whether all quoted strings
 // are terminated.
-func splitQuoted(s string, sep byte) (parts []string, whole bool) {
+func splitQuoted(s string, sep byte) (parts []string, terminated bool) {
 	from, quoted := 0, false
 	for i := 0; i < len(s); i++ {
 		switch {

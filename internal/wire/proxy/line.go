@@ -26,16 +26,16 @@ func parseLine(b []byte) (Header, error) {
 		return Header{}, fmt.Errorf("%w: the line does not end in CRLF", ErrMalformed)
 	}
 	h := Header{Size: end + 1}
-	fields := strings.Split(text[len(line):], " ")
+	fields := strings.Split(text[len(linePrefix):], " ")
 	if fields[0] == "UNKNOWN" {
 		return h, nil
 	}
 	if len(fields) != 5 {
 		return Header{}, fmt.Errorf("%w: %d words behind PROXY, not 5", ErrMalformed, len(fields))
 	}
-	source, err := lineAddr(fields[0], fields[1], fields[3])
+	source, err := parseLineAddr(fields[0], fields[1], fields[3])
 	if err == nil {
-		_, err = lineAddr(fields[0], fields[2], fields[4])
+		_, err = parseLineAddr(fields[0], fields[2], fields[4])
 	}
 	if err != nil {
 		return Header{}, err
@@ -44,7 +44,7 @@ func parseLine(b []byte) (Header, error) {
 	return h, nil
 }
 
-func lineAddr(family, host, port string) (netip.AddrPort, error) {
+func parseLineAddr(family, host, port string) (netip.AddrPort, error) {
 	addr, err := netip.ParseAddr(host)
 	if err != nil || addr.Zone() != "" || !(family == "TCP4" && addr.Is4() || family == "TCP6" && addr.Is6()) {
 		return netip.AddrPort{}, fmt.Errorf("%w: %q is no address of %q", ErrMalformed, host, family)

@@ -27,8 +27,8 @@ var ErrMalformed = errors.New("malformed PROXY protocol header")
 // These are the prefixes of version 1 and version 2 headers. See
 // https://www.haproxy.org/download/3.0/doc/proxy-protocol.txt
 const (
-	line      = "PROXY "
-	signature = "\r\n\r\n\x00\r\nQUIT\n"
+	linePrefix = "PROXY "
+	signature  = "\r\n\r\n\x00\r\nQUIT\n"
 )
 
 // MaxSize is the maximum length of a header in bytes. Only version 2 can reach it.
@@ -38,13 +38,13 @@ const MaxSize = 16 + 1<<16 - 1
 // incomplete and more bytes are needed. Parse does not retain b.
 func Parse(b []byte) (Header, error) {
 	switch {
-	case begins(b, signature):
+	case matchesPrefix(b, signature):
 		if len(b) < len(signature) {
 			return Header{}, nil
 		}
 		return parseBinary(b)
-	case begins(b, line):
-		if len(b) < len(line) {
+	case matchesPrefix(b, linePrefix):
+		if len(b) < len(linePrefix) {
 			return Header{}, nil
 		}
 		return parseLine(b)
@@ -52,8 +52,8 @@ func Parse(b []byte) (Header, error) {
 	return Header{}, ErrNone
 }
 
-// begins reports whether b begins with s or is a prefix of s.
-func begins(b []byte, s string) bool {
+// matchesPrefix reports whether b begins with s or is a prefix of s.
+func matchesPrefix(b []byte, s string) bool {
 	n := min(len(b), len(s))
 	return bytes.Equal(b[:n], []byte(s[:n]))
 }

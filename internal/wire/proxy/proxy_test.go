@@ -53,10 +53,10 @@ func TestHeaders(t *testing.T) {
 		withChecksum(0):                                             "1.2.3.4:12345",
 		v2(0x21, 0x00, "\x04\xff\xfc"+strings.Repeat("n", 1<<16-4)): "unknown",
 	} {
-		for _, behind := range []string{"", "sub", "\x00", "\r\n\r\n"} {
-			h, err := proxy.Parse([]byte(in + behind))
-			if got := text(h); err != nil || got != want || h.Size != len(in) {
-				t.Errorf("%.60q and %q: %s of %d bytes, %v, want %s of %d", in, behind, got, h.Size, err, want, len(in))
+		for _, trailing := range []string{"", "sub", "\x00", "\r\n\r\n"} {
+			h, err := proxy.Parse([]byte(in + trailing))
+			if got := formatHeader(h); err != nil || got != want || h.Size != len(in) {
+				t.Errorf("%.60q and %q: %s of %d bytes, %v, want %s of %d", in, trailing, got, h.Size, err, want, len(in))
 			}
 		}
 		for n := range in {
@@ -67,7 +67,7 @@ func TestHeaders(t *testing.T) {
 	}
 }
 
-func text(h proxy.Header) string {
+func formatHeader(h proxy.Header) string {
 	switch {
 	case h.Local:
 		return "local"
@@ -169,8 +169,8 @@ func TestClient(t *testing.T) {
 			t.Errorf("%s with %q and %q: %s, forwarded %v, want %s, %v", c.peer, c.xff, c.standard, got, forwarded, c.want, c.forwarded)
 		}
 	}
-	for _, stranger := range []string{`for=127.0.0.1;x="`, `for=127.0.0.1;x="\`, `for="127.0.0.1`} {
-		for _, h := range []http.Header{{"Forwarded": {stranger, "for=1.2.3.4"}}, {"Forwarded": {stranger + ", for=1.2.3.4"}}} {
+	for _, forged := range []string{`for=127.0.0.1;x="`, `for=127.0.0.1;x="\`, `for="127.0.0.1`} {
+		for _, h := range []http.Header{{"Forwarded": {forged, "for=1.2.3.4"}}, {"Forwarded": {forged + ", for=1.2.3.4"}}} {
 			if client, forwarded, _ := proxy.Client(netip.MustParseAddr("10.0.0.1"), h, trusted); client.IsLoopback() || !forwarded {
 				t.Errorf("%q: %v, which the stranger says of himself", h, client)
 			}

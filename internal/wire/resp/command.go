@@ -12,17 +12,17 @@ type Limits struct {
 // the command is incomplete, n is 0 and err is nil; call again when more bytes have been appended
 // to buf. Any error is an *Error.
 func ParseCommand(args [][]byte, buf []byte, lim Limits) (out [][]byte, n int, err error) {
-	return bulks(args, buf, '*', lim)
+	return parseBulks(args, buf, '*', lim)
 }
 
 // ParseName parses the first argument of a command whose other arguments may not have arrived yet.
 // If the first argument is incomplete, n is 0 and err is nil.
 func ParseName(buf []byte, lim Limits) (name []byte, n int, err error) {
-	_, n, err = counted(buf, '*', lim)
+	_, n, err = parseCount(buf, '*', lim)
 	if n == 0 || err != nil {
 		return nil, 0, err
 	}
-	name, size, err := argument(buf[n:], n, lim)
+	name, size, err := parseArgument(buf[n:], n, lim)
 	if size == 0 || err != nil {
 		return nil, 0, err
 	}
@@ -31,18 +31,18 @@ func ParseName(buf []byte, lim Limits) (name []byte, n int, err error) {
 
 // ParsePush is like ParseCommand, but parses a RESP3 push of bulk strings, such as ">2\r\n$3\r\n…".
 func ParsePush(args [][]byte, buf []byte, lim Limits) (out [][]byte, n int, err error) {
-	return bulks(args, buf, '>', lim)
+	return parseBulks(args, buf, '>', lim)
 }
 
-// bulks parses a list of bulk strings whose type byte is kind.
-func bulks(args [][]byte, buf []byte, kind byte, lim Limits) (out [][]byte, n int, err error) {
+// parseBulks parses a list of bulk strings whose type byte is kind.
+func parseBulks(args [][]byte, buf []byte, kind byte, lim Limits) (out [][]byte, n int, err error) {
 	out = args[:0]
-	count, n, err := counted(buf, kind, lim)
+	count, n, err := parseCount(buf, kind, lim)
 	if n == 0 || err != nil {
 		return out, 0, err
 	}
 	for range count {
-		data, size, err := argument(buf[n:], n, lim)
+		data, size, err := parseArgument(buf[n:], n, lim)
 		if size == 0 || err != nil {
 			return out, 0, err
 		}
@@ -52,10 +52,10 @@ func bulks(args [][]byte, buf []byte, kind byte, lim Limits) (out [][]byte, n in
 	return out, n, nil
 }
 
-// counted parses the header of a list whose type byte is kind, and returns the number of elements.
-// That number must be between 1 and lim.MaxArgs.
-func counted(buf []byte, kind byte, lim Limits) (count, n int, err error) {
-	count, n, err = header(buf, kind)
+// parseCount parses the header of a list whose type byte is kind, and returns the number of
+// elements. That number must be between 1 and lim.MaxArgs.
+func parseCount(buf []byte, kind byte, lim Limits) (count, n int, err error) {
+	count, n, err = parseHeader(buf, kind)
 	switch {
 	case n == 0 || err != nil:
 		return 0, 0, err
@@ -67,10 +67,10 @@ func counted(buf []byte, kind byte, lim Limits) (count, n int, err error) {
 	return count, n, nil
 }
 
-// argument parses one bulk string. used is the number of bytes of the command that precede it. If
-// the string is incomplete, size is 0 and err is nil.
-func argument(buf []byte, used int, lim Limits) (data []byte, size int, err error) {
-	length, head, err := header(buf, '$')
+// parseArgument parses one bulk string. used is the number of bytes of the command that precede it.
+// If the string is incomplete, size is 0 and err is nil.
+func parseArgument(buf []byte, used int, lim Limits) (data []byte, size int, err error) {
+	length, head, err := parseHeader(buf, '$')
 	if head == 0 || err != nil {
 		return nil, 0, err
 	}
@@ -80,5 +80,5 @@ func argument(buf []byte, used int, lim Limits) (data []byte, size int, err erro
 	case total > lim.MaxBytes:
 		return nil, 0, errorf("command of at least %d bytes, max_command_bytes is %d", total, lim.MaxBytes)
 	}
-	return body(buf, head, length)
+	return parseBody(buf, head, length)
 }

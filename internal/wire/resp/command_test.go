@@ -44,7 +44,7 @@ func TestParseCommandTakesOneCommand(t *testing.T) {
 			}
 			for cut := tt.n; cut <= len(tt.in); cut++ {
 				out, n, err := resp.ParseCommand(nil, []byte(tt.in[:cut]), limits())
-				if err != nil || n != tt.n || cmp.Diff(tt.want, text(out)) != "" {
+				if err != nil || n != tt.n || cmp.Diff(tt.want, toStrings(out)) != "" {
 					t.Fatalf("ParseCommand(%q) = %q, %d, %v, want %q, %d", tt.in[:cut], out, n, err, tt.want, tt.n)
 				}
 			}
@@ -53,7 +53,7 @@ func TestParseCommandTakesOneCommand(t *testing.T) {
 }
 
 // The parser must detect each error at the last byte of the input, and not earlier.
-func TestParseCommandRefusesAtOnce(t *testing.T) {
+func TestParseCommandDetectsErrorsEarly(t *testing.T) {
 	t.Parallel()
 	tests := []struct{ name, in, want string }{
 		{"another type", "$", `'$' where '*' is due`},
@@ -118,7 +118,7 @@ func TestParseCommandReusesArgs(t *testing.T) {
 	}
 }
 
-func TestParseCommandReadsWhatAppendWrote(t *testing.T) {
+func TestCommandRoundTrip(t *testing.T) {
 	t.Parallel()
 	rapid.Check(t, func(t *rapid.T) {
 		want := rapid.SliceOfN(rapid.StringN(0, -1, 100), 1, 20).Draw(t, "args")
@@ -127,7 +127,7 @@ func TestParseCommandReadsWhatAppendWrote(t *testing.T) {
 			wire = resp.AppendBulk(wire, arg)
 		}
 		out, n, err := resp.ParseCommand(nil, wire, resp.Limits{MaxArgs: 20, MaxArgBytes: 100, MaxBytes: len(wire)})
-		if err != nil || n != len(wire) || cmp.Diff(want, text(out)) != "" {
+		if err != nil || n != len(wire) || cmp.Diff(want, toStrings(out)) != "" {
 			t.Fatalf("ParseCommand(%q) = %q, %d, %v", wire, out, n, err)
 		}
 		if _, _, err = resp.ParseCommand(nil, wire, resp.Limits{MaxArgs: 20, MaxArgBytes: 100, MaxBytes: len(wire) - 1}); err == nil {
@@ -136,12 +136,12 @@ func TestParseCommandReadsWhatAppendWrote(t *testing.T) {
 	})
 }
 
-// aSub is a typical sub command of a client.
-const aSub = "*5\r\n$3\r\nsub\r\n$3\r\nkey\r\n$2\r\n30\r\n$5\r\ntoken\r\n$3\r\n1.0\r\n"
+// subCommand is a typical sub command of a client.
+const subCommand = "*5\r\n$3\r\nsub\r\n$3\r\nkey\r\n$2\r\n30\r\n$5\r\ntoken\r\n$3\r\n1.0\r\n"
 
 func TestParseCommandDoesNotAllocate(t *testing.T) {
 	args := make([][]byte, 0, 6)
-	for _, in := range [][]byte{[]byte(aSub), []byte(aSub[:len(aSub)-1]), []byte("*")} {
+	for _, in := range [][]byte{[]byte(subCommand), []byte(subCommand[:len(subCommand)-1]), []byte("*")} {
 		if allocs := testing.AllocsPerRun(100, func() { args, _, _ = resp.ParseCommand(args, in, limits()) }); allocs != 0 {
 			t.Errorf("ParseCommand(%q): %v allocations, want 0", in, allocs)
 		}
@@ -149,7 +149,7 @@ func TestParseCommandDoesNotAllocate(t *testing.T) {
 }
 
 func BenchmarkParseCommand(b *testing.B) {
-	in, args := []byte(aSub), make([][]byte, 0, 6)
+	in, args := []byte(subCommand), make([][]byte, 0, 6)
 	b.ReportAllocs()
 	for b.Loop() {
 		args, _, _ = resp.ParseCommand(args[:0], in, limits())
@@ -168,7 +168,7 @@ func FuzzParseCommand(f *testing.F) {
 		out, n, err := resp.ParseCommand(nil, in, limits())
 		if len(in) > 0 && in[0] == '*' { // A push differs from a command only in its first byte.
 			pushed, m, pushErr := resp.ParsePush(nil, append([]byte{'>'}, in[1:]...), limits())
-			if m != n || cmp.Diff(text(pushed), text(out)) != "" || (pushErr == nil) != (err == nil) {
+			if m != n || cmp.Diff(toStrings(pushed), toStrings(out)) != "" || (pushErr == nil) != (err == nil) {
 				t.Fatalf("ParsePush(%q) = %q, %d, %v, but ParseCommand %q, %d, %v", in[1:], pushed, m, pushErr, out, n, err)
 			}
 		}
@@ -185,7 +185,7 @@ func FuzzParseCommand(f *testing.F) {
 		for cut := range in {
 			early, m, earlyErr := resp.ParseCommand(nil, in[:cut], limits())
 			decided := m != 0 || earlyErr != nil
-			if decided && (m != n || cmp.Diff(text(early), text(out)) != "" || message(earlyErr) != message(err)) {
+			if decided && (m != n || cmp.Diff(toStrings(early), toStrings(out)) != "" || errorText(earlyErr) != errorText(err)) {
 				t.Fatalf("ParseCommand(%q) = %q, %d, %v, but of its first %d bytes %q, %d, %v", in, out, n, err, cut, early, m, earlyErr)
 			}
 			if !decided && n != 0 && cut >= n {
@@ -205,7 +205,7 @@ func FuzzParseCommand(f *testing.F) {
 	})
 }
 
-func text(args [][]byte) []string {
+func toStrings(args [][]byte) []string {
 	out := make([]string, len(args))
 	for i, arg := range args {
 		out[i] = string(arg)
@@ -213,7 +213,7 @@ func text(args [][]byte) []string {
 	return out
 }
 
-func message(err error) string {
+func errorText(err error) string {
 	if err == nil {
 		return ""
 	}

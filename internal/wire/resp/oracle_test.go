@@ -57,26 +57,26 @@ func echo(in []byte) (out []byte) {
 		case name == "ping" || name == "echo":
 			out = resp.AppendError(out, "ERR wrong number of arguments for '"+name+"' command")
 		default:
-			out = resp.AppendError(out, unknown(args))
+			out = resp.AppendError(out, unknownCommandText(args))
 		}
 	}
 }
 
-// unknown returns the error text of Redis for an unknown command. It follows rejectCommandSds in
-// Redis's server.c, where %s stops at a NUL byte.
-func unknown(args [][]byte) string {
+// unknownCommandText returns the error text of Redis for an unknown command. It follows
+// rejectCommandSds in Redis's server.c, where %s stops at a NUL byte.
+func unknownCommandText(args [][]byte) string {
 	shown := ""
 	for _, a := range args[1:] {
 		if len(shown) >= 128 {
 			break
 		}
-		shown += "'" + head(a, 128-len(shown)) + "' "
+		shown += "'" + truncate(a, 128-len(shown)) + "' "
 	}
-	return "ERR unknown command '" + head(args[0], 128) + "', with args beginning with: " + shown
+	return "ERR unknown command '" + truncate(args[0], 128) + "', with args beginning with: " + shown
 }
 
-// head returns the first n bytes of a at most, truncated at the first NUL byte.
-func head(a []byte, n int) string {
+// truncate returns the first n bytes of a at most, truncated at the first NUL byte.
+func truncate(a []byte, n int) string {
 	a, _, _ = bytes.Cut(a[:min(n, len(a))], []byte{0})
 	return string(a)
 }

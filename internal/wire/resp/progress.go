@@ -16,14 +16,14 @@ func (p *Progress) Incomplete(buf []byte, lim Limits) bool {
 		return false
 	}
 	if p.Offset == 0 {
-		count, n, err := long(buf, true)
+		count, n, err := parseAnyHeader(buf, true)
 		if n == 0 || err != nil || count > lim.MaxArgs {
 			return false
 		}
 		p.Offset, p.Left = n, count
 	}
 	for ; p.Left > 0; p.Left-- {
-		length, head, err := long(buf[p.Offset:], false)
+		length, head, err := parseAnyHeader(buf[p.Offset:], false)
 		if head == 0 || err != nil {
 			return err == nil
 		}

@@ -10,9 +10,9 @@ func ParseReply(buf []byte, maxBytes int) (kind byte, data []byte, n int, err er
 	}
 	switch buf[0] {
 	case '+', '-':
-		data, n, err = line(buf, maxBytes)
+		data, n, err = parseLine(buf, maxBytes)
 	case '$':
-		data, n, err = bulk(buf, maxBytes)
+		data, n, err = parseBulk(buf, maxBytes)
 	default:
 		err = errorf("%q where a reply is due", buf[0])
 	}
@@ -22,23 +22,23 @@ func ParseReply(buf []byte, maxBytes int) (kind byte, data []byte, n int, err er
 	return buf[0], data, n, nil
 }
 
-// bulk parses "$LEN\r\nDATA\r\n".
-func bulk(buf []byte, maxBytes int) (data []byte, n int, err error) {
-	length, head, err := header(buf, '$')
+// parseBulk parses "$LEN\r\nDATA\r\n".
+func parseBulk(buf []byte, maxBytes int) (data []byte, n int, err error) {
+	length, head, err := parseHeader(buf, '$')
 	if head == 0 || err != nil {
 		return nil, 0, err
 	}
 	if length > maxBytes {
 		return nil, 0, errorf("reply of %d bytes, the limit is %d", length, maxBytes)
 	}
-	return body(buf, head, length)
+	return parseBody(buf, head, length)
 }
 
-// line parses "+TEXT\r\n" or "-TEXT\r\n", where TEXT contains neither CR nor LF.
-func line(buf []byte, maxBytes int) (data []byte, n int, err error) {
+// parseLine parses "+TEXT\r\n" or "-TEXT\r\n", where TEXT contains neither CR nor LF.
+func parseLine(buf []byte, maxBytes int) (data []byte, n int, err error) {
 	for at := 1; at < len(buf); at++ {
 		if buf[at] == '\r' || buf[at] == '\n' {
-			n, err = lineEnd(buf, at)
+			n, err = parseLineEnd(buf, at)
 			return buf[1:at:at], n, err
 		}
 		if at > maxBytes {

@@ -45,7 +45,7 @@ func TestParseReplyTakesOneReply(t *testing.T) {
 }
 
 // The parser must detect each error at the last byte of the input, and not earlier.
-func TestParseReplyRefusesAtOnce(t *testing.T) {
+func TestParseReplyDetectsErrorsEarly(t *testing.T) {
 	t.Parallel()
 	tests := []struct{ name, in, want string }{
 		{"another type", "H", `'H' where a reply is due`},
@@ -85,7 +85,7 @@ func FuzzParseReply(f *testing.F) {
 		}
 		for cut := range in {
 			k, d, m, e := resp.ParseReply(in[:cut], 40)
-			if (m != 0 || e != nil) && (k != kind || m != n || !bytes.Equal(d, data) || message(e) != message(err)) {
+			if (m != 0 || e != nil) && (k != kind || m != n || !bytes.Equal(d, data) || errorText(e) != errorText(err)) {
 				t.Fatalf("ParseReply(%q) = %q, %q, %d, %v, but of its first %d bytes %q, %q, %d, %v", in, kind, data, n, err, cut, k, d, m, e)
 			}
 		}

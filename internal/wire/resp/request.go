@@ -28,45 +28,45 @@ func ParseRequest(args [][]byte, buf []byte, lim Limits, inline bool) (out [][]b
 	case len(buf) == 0:
 		return args[:0], 0, nil
 	case buf[0] == '*':
-		out, n, err = array(args[:0], buf, lim)
+		out, n, err = parseArray(args[:0], buf, lim)
 	case inline:
-		out, n, err = words(args[:0], buf, lim)
+		out, n, err = parseInline(args[:0], buf, lim)
 	default:
-		return args[:0], 0, expected('*', buf[0])
+		return args[:0], 0, wrongTypeError('*', buf[0])
 	}
 	if n == 0 && err == nil && len(buf) == lim.MaxBytes {
-		err = tooLong(0, len(buf)+1, lim)
+		err = tooLongError(0, len(buf)+1, lim)
 	}
 	return out, n, err
 }
 
-// array parses an array of bulk strings.
-func array(out [][]byte, buf []byte, lim Limits) ([][]byte, int, error) {
-	count, n := short(buf)
+// parseArray parses an array of bulk strings.
+func parseArray(out [][]byte, buf []byte, lim Limits) ([][]byte, int, error) {
+	count, n := parseShortHeader(buf)
 	if n == 0 {
 		var err error
-		if count, n, err = long(buf, true); n == 0 || err != nil {
+		if count, n, err = parseAnyHeader(buf, true); n == 0 || err != nil {
 			return out, 0, err
 		}
 	}
 	if count > lim.MaxArgs {
-		return out, 0, tooMany(count, lim)
+		return out, 0, tooManyArgsError(count, lim)
 	}
 	for range count {
 		length, head := 0, 0
 		if n < len(buf) && buf[n] == '$' {
-			length, head = short(buf[n:])
+			length, head = parseShortHeader(buf[n:])
 		}
 		if head == 0 {
 			var err error
-			if length, head, err = long(buf[n:], false); head == 0 || err != nil {
+			if length, head, err = parseAnyHeader(buf[n:], false); head == 0 || err != nil {
 				return out, 0, err
 			}
 		}
 		from := n + head
 		n = from + length + len(crlf)
 		if length > lim.MaxArgBytes || n > lim.MaxBytes {
-			return out, 0, tooLong(length, n, lim)
+			return out, 0, tooLongError(length, n, lim)
 		}
 		if n > len(buf) {
 			return out, 0, nil
@@ -76,10 +76,10 @@ func array(out [][]byte, buf []byte, lim Limits) ([][]byte, int, error) {
 	return out, n, nil
 }
 
-// short is the fast path for a line such as "*3\r\n". It handles the common case of a complete line
-// with at most eight digits, whose value is therefore below all limits of Redis. In any other case
-// n is 0.
-func short(buf []byte) (value, n int) {
+// parseShortHeader is the fast path for a line such as "*3\r\n". It handles the common case of a
+// complete line with at most eight digits, whose value is therefore below all limits of Redis. In
+// any other case n is 0.
+func parseShortHeader(buf []byte) (value, n int) {
 	for at := 1; at < len(buf) && at <= maxDigits; at++ {
 		switch c := buf[at]; {
 		case '0' <= c && c <= '9':
@@ -93,50 +93,50 @@ func short(buf []byte) (value, n int) {
 	return 0, 0
 }
 
-// long parses any line that announces an argument count (if first is true) or an argument length.
-// If the line is incomplete, n is 0 and err is nil. A negative count is returned as 0.
-func long(buf []byte, first bool) (value, n int, err error) {
-	what := "too big bulk count string"
-	if first {
-		what = "too big mbulk count string"
+// parseAnyHeader parses any line that announces an argument count (if first is true) or an argument
+// length. If the line is incomplete, n is 0 and err is nil. A negative count is returned as 0.
+func parseAnyHeader(buf []byte, isCount bool) (value, n int, err error) {
+	reason := "too big bulk count string"
+	if isCount {
+		reason = "too big mbulk count string"
 	}
-	end, err := lineIn(buf, '\r', what)
+	end, err := findLineEnd(buf, '\r', reason)
 	switch {
 	case err != nil:
 		return 0, 0, err
 	case end < 0 || end+1 == len(buf):
 		return 0, 0, nil
-	case !first && buf[0] != '$':
-		return 0, 0, expected('$', buf[0])
+	case !isCount && buf[0] != '$':
+		return 0, 0, wrongTypeError('$', buf[0])
 	}
-	v, ok := integer(buf[1:end])
+	v, ok := parseInteger(buf[1:end])
 	switch {
-	case first && (!ok || v > math.MaxInt32):
-		return 0, 0, protocol("invalid multibulk length")
-	case !first && (!ok || v < 0 || v > maxBulk):
-		return 0, 0, protocol("invalid bulk length")
+	case isCount && (!ok || v > math.MaxInt32):
+		return 0, 0, protocolError("invalid multibulk length")
+	case !isCount && (!ok || v < 0 || v > maxBulk):
+		return 0, 0, protocolError("invalid bulk length")
 	}
 	return int(max(v, 0)), end + len(crlf), nil
 }
 
-// lineIn returns the index of the byte end that terminates the first line of buf, or -1 if that
-// byte has not arrived yet. If the line is too long, it returns an error with the text what. A
+// findLineEnd returns the index of the byte end that terminates the first line of buf, or -1 if
+// that byte has not arrived yet. If the line is too long, it returns an error with the text what. A
 // terminator after a NUL byte is not found, because Redis searches for it with strchr.
-func lineIn(buf []byte, end byte, what string) (at int, err error) {
+func findLineEnd(buf []byte, end byte, reason string) (at int, err error) {
 	within := buf[:min(len(buf), maxLine+1)]
 	at = bytes.IndexByte(within, end)
 	switch {
 	case at >= 0 && bytes.IndexByte(within[:at], 0) < 0:
 		return at, nil
 	case len(buf) > maxLine:
-		return 0, protocol(what)
+		return 0, protocolError(reason)
 	}
 	return -1, nil
 }
 
-// integer parses a decimal number like string2ll in Redis. It rejects a plus sign, leading zeros
-// and surrounding spaces.
-func integer(text []byte) (v int64, ok bool) {
+// parseInteger parses a decimal number like string2ll in Redis. It rejects a plus sign, leading
+// zeros and surrounding spaces.
+func parseInteger(text []byte) (v int64, ok bool) {
 	digits := bytes.TrimPrefix(text, []byte("-"))
 	if len(digits) == 0 || digits[0] == '+' || digits[0] == '0' && len(text) > 1 {
 		return 0, false
@@ -145,23 +145,23 @@ func integer(text []byte) (v int64, ok bool) {
 	return v, err == nil
 }
 
-func protocol(what string) *Error { return &Error{Reason: "Protocol error: " + what} }
+func protocolError(reason string) *Error { return &Error{Reason: "Protocol error: " + reason} }
 
-// expected returns the error for a wrong type byte. Like Redis, it includes the peer's byte without
-// escaping it. That is safe because AppendError replaces CR and LF.
-func expected(kind, got byte) *Error {
-	return protocol("expected '" + string([]byte{kind}) + "', got '" + string([]byte{got}) + "'")
+// wrongTypeError returns the error for a wrong type byte. Like Redis, it includes the peer's byte
+// without escaping it. That is safe because AppendError replaces CR and LF.
+func wrongTypeError(kind, got byte) *Error {
+	return protocolError("expected '" + string([]byte{kind}) + "', got '" + string([]byte{got}) + "'")
 }
 
-func tooMany(count int, lim Limits) *Error {
-	return protocol(fmt.Sprintf("%d arguments, max_arguments is %d", count, lim.MaxArgs))
+func tooManyArgsError(count int, lim Limits) *Error {
+	return protocolError(fmt.Sprintf("%d arguments, max_arguments is %d", count, lim.MaxArgs))
 }
 
-// tooLong returns the error for the size limit that was exceeded. length is the size of the current
-// argument, and total is the size of the request so far, including that argument.
-func tooLong(length, total int, lim Limits) *Error {
+// tooLongError returns the error for the size limit that was exceeded. length is the size of the
+// current argument, and total is the size of the request so far, including that argument.
+func tooLongError(length, total int, lim Limits) *Error {
 	if length > lim.MaxArgBytes {
-		return protocol(fmt.Sprintf("argument of %d bytes, the limit is %d", length, lim.MaxArgBytes))
+		return protocolError(fmt.Sprintf("argument of %d bytes, the limit is %d", length, lim.MaxArgBytes))
 	}
-	return protocol(fmt.Sprintf("request of at least %d bytes, max_command_bytes is %d", total, lim.MaxBytes))
+	return protocolError(fmt.Sprintf("request of at least %d bytes, max_command_bytes is %d", total, lim.MaxBytes))
 }

@@ -52,7 +52,7 @@ func TestParseRequestTakesOneRequest(t *testing.T) {
 			}
 			for cut := tt.n; cut <= len(tt.in); cut++ {
 				out, n, err := resp.ParseRequest(nil, []byte(tt.in[:cut]), limits(), true)
-				if err != nil || n != tt.n || cmp.Diff(append([]string{}, tt.want...), text(out)) != "" {
+				if err != nil || n != tt.n || cmp.Diff(append([]string{}, tt.want...), toStrings(out)) != "" {
 					t.Fatalf("ParseRequest(%q) = %q, %d, %v, want %q, %d", tt.in[:cut], out, n, err, tt.want, tt.n)
 				}
 			}
@@ -61,7 +61,7 @@ func TestParseRequestTakesOneRequest(t *testing.T) {
 }
 
 // The parser must detect each error at the last byte of the input, and not earlier.
-func TestParseRequestRefusesInRedissWords(t *testing.T) {
+func TestParseRequestErrorsMatchRedis(t *testing.T) {
 	t.Parallel()
 	long := limits()
 	long.MaxBytes = 1 << 20
@@ -118,7 +118,7 @@ func TestParseRequestRefusesInRedissWords(t *testing.T) {
 	}
 }
 
-func TestParseRequestTakesLinesWhereAllowed(t *testing.T) {
+func TestParseRequestRejectsInlineUnlessAllowed(t *testing.T) {
 	t.Parallel()
 	_, n, err := resp.ParseRequest(nil, []byte("PING\r\n"), limits(), false)
 	wantError(t, "PING\r\n", n, err, "Protocol error: expected '*', got 'P'")
@@ -145,7 +145,7 @@ func TestParseRequestAliases(t *testing.T) {
 
 func TestParseRequestDoesNotAllocate(t *testing.T) {
 	args := make([][]byte, 0, 6)
-	for _, in := range [][]byte{[]byte(aSub), []byte(aSub[:len(aSub)-1]), []byte("*"), []byte("*0\r\n"), []byte("PING a b\r\n"), []byte("PING a")} {
+	for _, in := range [][]byte{[]byte(subCommand), []byte(subCommand[:len(subCommand)-1]), []byte("*"), []byte("*0\r\n"), []byte("PING a b\r\n"), []byte("PING a")} {
 		if allocs := testing.AllocsPerRun(100, func() { args, _, _ = resp.ParseRequest(args, in, limits(), true) }); allocs != 0 {
 			t.Errorf("ParseRequest(%q): %v allocations, want 0", in, allocs)
 		}
@@ -208,7 +208,7 @@ func FuzzParseRequest(f *testing.F) {
 		for cut := range in {
 			early, m, earlyErr := resp.ParseRequest(nil, in[:cut], limits(), inline)
 			decided := m != 0 || earlyErr != nil
-			if decided && (m != n || m != 0 && cmp.Diff(text(early), text(out)) != "" || message(earlyErr) != message(err)) {
+			if decided && (m != n || m != 0 && cmp.Diff(toStrings(early), toStrings(out)) != "" || errorText(earlyErr) != errorText(err)) {
 				t.Fatalf("ParseRequest(%q) = %q, %d, %v, but of its first %d bytes %q, %d, %v", in, out, n, err, cut, early, m, earlyErr)
 			}
 			if !decided && n != 0 && cut >= n {
@@ -216,7 +216,7 @@ func FuzzParseRequest(f *testing.F) {
 			}
 		}
 		strict, size, _ := resp.ParseCommand(nil, in, limits())
-		if size != 0 && (size != n || cmp.Diff(text(strict), text(out)) != "") {
+		if size != 0 && (size != n || cmp.Diff(toStrings(strict), toStrings(out)) != "") {
 			t.Fatalf("ParseRequest(%q) = %q, %d, %v, ParseCommand has %q, %d", in, out, n, err, strict, size)
 		}
 	})

@@ -23,22 +23,22 @@ const maxDigits = 9
 // crlf terminates each line and each bulk string.
 const crlf = "\r\n"
 
-// body parses the data of a bulk string: length bytes and a CR LF, which follow a header of head
-// bytes. If they are incomplete, size is 0 and err is nil.
-func body(buf []byte, head, length int) (data []byte, size int, err error) {
+// parseBody parses the data of a bulk string: length bytes and a CR LF, which follow a header of
+// head bytes. If they are incomplete, size is 0 and err is nil.
+func parseBody(buf []byte, head, length int) (data []byte, size int, err error) {
 	end := head + length
 	if len(buf) <= end {
 		return nil, 0, nil
 	}
-	if size, err = lineEnd(buf, end); size == 0 || err != nil {
+	if size, err = parseLineEnd(buf, end); size == 0 || err != nil {
 		return nil, 0, err
 	}
 	return buf[head:end:end], size, nil
 }
 
-// header parses a line such as "*3\r\n": the byte kind, a decimal number without a sign or leading
-// zeros, and CR LF. If the line is incomplete, n is 0 and err is nil.
-func header(buf []byte, kind byte) (value, n int, err error) {
+// parseHeader parses a line such as "*3\r\n": the byte kind, a decimal number without a sign or
+// leading zeros, and CR LF. If the line is incomplete, n is 0 and err is nil.
+func parseHeader(buf []byte, kind byte) (value, n int, err error) {
 	if len(buf) == 0 {
 		return 0, 0, nil
 	}
@@ -59,13 +59,13 @@ func header(buf []byte, kind byte) (value, n int, err error) {
 	case at == 1:
 		return 0, 0, errorf("%q where a number is due", buf[at])
 	}
-	n, err = lineEnd(buf, at)
+	n, err = parseLineEnd(buf, at)
 	return value, n, err
 }
 
-// lineEnd parses the CR LF that begins at buf[at], which must exist, and returns the offset after
-// it. If the LF has not arrived yet, end is 0 and err is nil.
-func lineEnd(buf []byte, at int) (end int, err error) {
+// parseLineEnd parses the CR LF that begins at buf[at], which must exist, and returns the offset
+// after it. If the LF has not arrived yet, end is 0 and err is nil.
+func parseLineEnd(buf []byte, at int) (end int, err error) {
 	switch {
 	case buf[at] != '\r':
 		return 0, errorf("%q where CR LF is due", buf[at])

@@ -43,7 +43,7 @@ func protocolError(format string, args ...any) *CloseError {
 	return &CloseError{Code: CloseProtocol, Reason: fmt.Sprintf(format, args...)}
 }
 
-func tooBig(limit int) *CloseError {
+func tooBigError(limit int) *CloseError {
 	return &CloseError{Code: CloseTooBig, Reason: fmt.Sprintf("message larger than %d bytes", limit)}
 }
 
@@ -55,11 +55,11 @@ func AppendCloseBody(dst []byte, code int, reason string) []byte {
 		return dst
 	}
 	dst = binary.BigEndian.AppendUint16(dst, uint16(code))
-	return append(dst, cut(reason)...)
+	return append(dst, truncateReason(reason)...)
 }
 
-// cut truncates reason at a character boundary so that it fits in a Close frame.
-func cut(reason string) string {
+// truncateReason truncates reason at a character boundary so that it fits in a Close frame.
+func truncateReason(reason string) string {
 	if len(reason) <= maxReason {
 		return reason
 	}
@@ -79,7 +79,7 @@ func parseClose(payload []byte) (code int, reason string, err error) {
 		return 0, "", protocolError("Close frame with half a code")
 	}
 	code = int(binary.BigEndian.Uint16(payload))
-	if !sendable(code) {
+	if !isSendable(code) {
 		return 0, "", protocolError("close code %d", code)
 	}
 	if !utf8.Valid(payload[2:]) {
@@ -88,9 +88,9 @@ func parseClose(payload []byte) (code int, reason string, err error) {
 	return code, string(payload[2:]), nil
 }
 
-// sendable reports whether code may appear in a Close frame. It allows the codes of RFC 6455
+// isSendable reports whether code may appear in a Close frame. It allows the codes of RFC 6455
 // section 7.4, and 1012 to 1014 from the IANA registry.
-func sendable(code int) bool {
+func isSendable(code int) bool {
 	switch {
 	case code >= 3000:
 		return code < 5000

@@ -18,9 +18,9 @@ const flushMark = "\x00\x00\xff\xff"
 // sender removed and an empty final block, which ends the stream.
 const streamEnd = flushMark + "\x01\x00\x00\xff\xff"
 
-// level is the fastest flate level that searches for matches. On JSON of 0.4 to 4 KiB it takes half
-// the time of level 6, and its output is at most 5 % longer.
-const level = flate.BestSpeed
+// compressionLevel is the fastest flate level that searches for matches. On JSON of 0.4 to 4 KiB it
+// takes half the time of level 6, and its output is at most 5 % longer.
+const compressionLevel = flate.BestSpeed
 
 // Deflater compresses messages for AppendFrame and AppendMasked. Each event loop has its own. Its
 // state, almost 1 MiB, is allocated on first use and then kept. The zero value is ready to use.
@@ -32,7 +32,7 @@ type Deflater struct {
 // Append compresses payload as one message and appends the result to dst.
 func (d *Deflater) Append(dst, payload []byte) []byte {
 	if d.writer == nil {
-		d.writer, _ = flate.NewWriter(&d.out, level) // It fails only for an invalid level.
+		d.writer, _ = flate.NewWriter(&d.out, compressionLevel) // It fails only for an invalid level.
 	} else {
 		d.writer.Reset(&d.out)
 	}
@@ -68,7 +68,7 @@ func (f *inflater) inflate(data []byte, limit int) ([]byte, error) {
 	f.in.data, data = nil, f.in.data
 	switch {
 	case len(f.out) > limit:
-		return nil, tooBig(limit)
+		return nil, tooBigError(limit)
 	case err != nil:
 		return nil, &CloseError{Code: CloseInvalidData, Reason: "message is not deflated data"}
 	case len(data) > 1 || len(data) == 1 && data[0] != 0:
@@ -101,8 +101,8 @@ func (f *inflater) reset(data []byte) {
 func (f *inflater) readAll(limit int) error {
 	for len(f.out) <= limit {
 		f.out = slices.Grow(f.out, min(limit+1-len(f.out), minRead))
-		room := f.out[len(f.out):min(cap(f.out), limit+1)]
-		n, err := f.reader.Read(room)
+		free := f.out[len(f.out):min(cap(f.out), limit+1)]
+		n, err := f.reader.Read(free)
 		f.out = f.out[:len(f.out)+n]
 		if errors.Is(err, io.EOF) {
 			return nil

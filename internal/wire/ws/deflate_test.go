@@ -19,7 +19,7 @@ func TestNextInflates(t *testing.T) {
 		code           int
 	}{
 		{name: "one block (7.2.3.1)", in: frame(fin|rsv1|text, "\xf2\x48\xcd\xc9\xc9\x07\x00"), want: "Hello"},
-		{name: "fragments (7.2.3.1)", in: frame(rsv1|text, "\xf2\x48\xcd") + frame(fin|more, "\xc9\xc9\x07\x00"), want: "Hello"},
+		{name: "fragments (7.2.3.1)", in: frame(rsv1|text, "\xf2\x48\xcd") + frame(fin|continuation, "\xc9\xc9\x07\x00"), want: "Hello"},
 		{name: "no compression (7.2.3.3)", in: frame(fin|rsv1|text, "\x00\x05\x00\xfa\xff\x48\x65\x6c\x6c\x6f\x00"), want: "Hello"},
 		{name: "a final block (7.2.3.4)", in: frame(fin|rsv1|text, "\xf3\x48\xcd\xc9\xc9\x07\x00\x00"), want: "Hello"},
 		{name: "two blocks (7.2.3.5)", in: frame(fin|rsv1|text, "\xf2\x48\x05\x00\x00\x00\xff\xff\xca\xc9\xc9\x07\x00"), want: "Hello"},
@@ -38,11 +38,11 @@ func TestNextInflates(t *testing.T) {
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
 			t.Parallel()
-			got := hear(t, &ws.Parser{MaxMessage: maxMessage}, true, []byte(tt.in))
+			got := parseAllSplits(t, &ws.Parser{MaxMessage: maxMessage}, true, []byte(tt.in))
 			if tt.code != 0 && got.err.Code != tt.code {
 				t.Errorf("%x is heard as %+v, want close code %d", tt.in, got, tt.code)
 			}
-			if want := (conversation{said: []said{{Op: ws.Text, Payload: tt.want}}}); tt.code == 0 && !got.equal(want) {
+			if want := (parseResult{messages: []parsedMessage{{Op: ws.Text, Payload: tt.want}}}); tt.code == 0 && !got.equal(want) {
 				t.Errorf("%x is heard as %+v, want %+v", tt.in, got, want)
 			}
 		})
@@ -71,7 +71,7 @@ func TestNextInflatesUpToItsLimit(t *testing.T) {
 	t.Parallel()
 	for size, code := range map[int]int{maxMessage: 0, maxMessage + 1: ws.CloseTooBig} {
 		in := frame(fin|rsv1|text, string(new(ws.Deflater).Append(nil, bytes.Repeat([]byte("x"), size))))
-		if got := listen(t, &ws.Parser{MaxMessage: maxMessage}, true, []byte(in)); got.err.Code != code {
+		if got := parseInPieces(t, &ws.Parser{MaxMessage: maxMessage}, true, []byte(in)); got.err.Code != code {
 			t.Errorf("%d bytes deflated, with a limit of %d, are heard as %v, want close code %d", size, maxMessage, got.err, code)
 		}
 	}

@@ -8,8 +8,8 @@ import (
 
 // These are the responses that accept an offer of permessage-deflate. See RFC 7692 section 7.1.
 const (
-	accepted       = "permessage-deflate; server_no_context_takeover; client_no_context_takeover"
-	acceptedWindow = accepted + "; server_max_window_bits=15"
+	deflateResponse           = "permessage-deflate; server_no_context_takeover; client_no_context_takeover"
+	deflateResponseWithWindow = deflateResponse + "; server_max_window_bits=15"
 )
 
 // negotiate returns the response to the first supported offer of permessage-deflate, or "" if there
@@ -19,7 +19,7 @@ func negotiate(values []string) (answer string, err error) {
 		for item := range strings.SplitSeq(value, ",") {
 			offer, ok := parseOffer(item)
 			if !ok {
-				return "", refuse(http.StatusBadRequest, "malformed Sec-WebSocket-Extensions")
+				return "", handshakeError(http.StatusBadRequest, "malformed Sec-WebSocket-Extensions")
 			}
 			if answer == "" {
 				answer = offer.answer()
@@ -91,23 +91,23 @@ func (o offer) answer() string {
 	if o.name != "permessage-deflate" {
 		return ""
 	}
-	answer := accepted
+	answer := deflateResponse
 	seen := make(map[string]bool, len(o.params))
 	for _, p := range o.params {
-		if seen[p.name] || !p.keepable() {
+		if seen[p.name] || !p.isSupported() {
 			return ""
 		}
 		seen[p.name] = true
 		if p.name == "server_max_window_bits" {
-			answer = acceptedWindow
+			answer = deflateResponseWithWindow
 		}
 	}
 	return answer
 }
 
-// keepable reports whether p is well-formed and supported. A client may limit its own window, but
-// compress/flate cannot limit the server's window to fewer than 15 bits.
-func (p param) keepable() bool {
+// isSupported reports whether p is well-formed and supported. A client may limit its own window,
+// but compress/flate cannot limit the server's window to fewer than 15 bits.
+func (p param) isSupported() bool {
 	switch p.name {
 	case "server_no_context_takeover", "client_no_context_takeover":
 		return !p.hasValue

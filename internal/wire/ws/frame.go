@@ -16,7 +16,7 @@ func AppendMasked(dst []byte, op Op, compressed bool, mask [4]byte, payload []by
 	dst = append(dst, mask[:]...)
 	start := len(dst)
 	dst = append(dst, payload...)
-	xor(dst[start:], mask)
+	applyMask(dst[start:], mask)
 	return dst
 }
 
@@ -44,8 +44,8 @@ func appendHeader(dst []byte, op Op, compressed bool, masked byte, length int) [
 	return binary.BigEndian.AppendUint64(dst, uint64(length))
 }
 
-// xor masks or unmasks data in place. See RFC 6455 section 5.3.
-func xor(data []byte, mask [4]byte) {
+// applyMask masks or unmasks data in place. See RFC 6455 section 5.3.
+func applyMask(data []byte, mask [4]byte) {
 	word := binary.NativeEndian.Uint32(mask[:])
 	wide := uint64(word)<<32 | uint64(word)
 	for len(data) >= 8 {

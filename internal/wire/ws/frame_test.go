@@ -39,7 +39,7 @@ func TestAppendFrame(t *testing.T) {
 	}
 }
 
-func TestAppendFrameLeavesThePayload(t *testing.T) {
+func TestAppendMaskedDoesNotModifyPayload(t *testing.T) {
 	t.Parallel()
 	payload := []byte("Hello")
 	if ws.AppendMasked(nil, ws.Text, false, [4]byte{1, 2, 3, 4}, payload); string(payload) != "Hello" {

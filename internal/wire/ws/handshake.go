@@ -19,7 +19,7 @@ func Accept(r *http.Request, subprotocol string) (reply []byte, deflate bool, er
 	if err := checkUpgrade(r); err != nil {
 		return nil, false, err
 	}
-	key, err := challenge(r.Header)
+	key, err := parseKey(r.Header)
 	if err != nil {
 		return nil, false, err
 	}
@@ -51,33 +51,33 @@ func AcceptKey(key string) string {
 func checkUpgrade(r *http.Request) error {
 	switch {
 	case r.Method != http.MethodGet:
-		return refuse(http.StatusMethodNotAllowed, "a WebSocket handshake is a GET")
+		return handshakeError(http.StatusMethodNotAllowed, "a WebSocket handshake is a GET")
 	case r.ProtoMajor != 1 || r.ProtoMinor < 1:
-		return refuse(http.StatusHTTPVersionNotSupported, "a WebSocket handshake needs HTTP/1.1")
+		return handshakeError(http.StatusHTTPVersionNotSupported, "a WebSocket handshake needs HTTP/1.1")
 	case r.Host == "":
-		return refuse(http.StatusBadRequest, "no Host")
+		return handshakeError(http.StatusBadRequest, "no Host")
 	case r.ContentLength != 0: // -1 if chunked
-		return refuse(http.StatusBadRequest, "a WebSocket handshake has no body")
+		return handshakeError(http.StatusBadRequest, "a WebSocket handshake has no body")
 	case !hasToken(r.Header["Upgrade"], "websocket"):
-		return refuse(http.StatusUpgradeRequired, "this path is for WebSocket clients, and the request has no header Upgrade: websocket. If a WebSocket client sent it, a proxy on the way has removed the header")
+		return handshakeError(http.StatusUpgradeRequired, "this path is for WebSocket clients, and the request has no header Upgrade: websocket. If a WebSocket client sent it, a proxy on the way has removed the header")
 	case !hasToken(r.Header["Connection"], "upgrade"):
-		return refuse(http.StatusBadRequest, "no Connection: Upgrade")
+		return handshakeError(http.StatusBadRequest, "no Connection: Upgrade")
 	}
 	return nil
 }
 
-// challenge checks Sec-WebSocket-Version and returns the value of Sec-WebSocket-Key.
-func challenge(h http.Header) (key string, err error) {
+// parseKey checks Sec-WebSocket-Version and returns the value of Sec-WebSocket-Key.
+func parseKey(h http.Header) (key string, err error) {
 	if versions := h["Sec-Websocket-Version"]; len(versions) != 1 || versions[0] != "13" {
-		return "", refuse(http.StatusUpgradeRequired, "Sec-WebSocket-Version must be 13")
+		return "", handshakeError(http.StatusUpgradeRequired, "Sec-WebSocket-Version must be 13")
 	}
 	keys := h["Sec-Websocket-Key"]
 	if len(keys) != 1 {
-		return "", refuse(http.StatusBadRequest, "there must be one Sec-WebSocket-Key")
+		return "", handshakeError(http.StatusBadRequest, "there must be one Sec-WebSocket-Key")
 	}
 	nonce, err := base64.StdEncoding.DecodeString(keys[0])
 	if err != nil || len(nonce) != 16 {
-		return "", refuse(http.StatusBadRequest, "Sec-WebSocket-Key must be 16 bytes in base64")
+		return "", handshakeError(http.StatusBadRequest, "Sec-WebSocket-Key must be 16 bytes in base64")
 	}
 	return keys[0], nil
 }
@@ -112,7 +112,7 @@ func (e *HandshakeError) RetryAfterSeconds() string {
 	return strconv.Itoa(int((e.RetryAfter + time.Second - 1) / time.Second))
 }
 
-func refuse(status int, reason string) *HandshakeError {
+func handshakeError(status int, reason string) *HandshakeError {
 	return &HandshakeError{Status: status, Reason: reason}
 }
 

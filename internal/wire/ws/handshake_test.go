@@ -16,7 +16,7 @@ import (
 const upgrade = "GET /sub?key=k HTTP/1.1\r\nHost: server.example.com\r\nUpgrade: websocket\r\nConnection: Upgrade\r\n" +
 	"Sec-WebSocket-Key: dGhlIHNhbXBsZSBub25jZQ==\r\nSec-WebSocket-Version: 13\r\n\r\n"
 
-const agreed = "HTTP/1.1 101 Switching Protocols\r\nUpgrade: websocket\r\nConnection: Upgrade\r\nSec-WebSocket-Accept: s3pPLMBiTxaQ9kYGzzhZRbK+xOo=\r\n"
+const acceptResponse = "HTTP/1.1 101 Switching Protocols\r\nUpgrade: websocket\r\nConnection: Upgrade\r\nSec-WebSocket-Accept: s3pPLMBiTxaQ9kYGzzhZRbK+xOo=\r\n"
 
 // request parses the handshake upgrade after replacing old with new in it.
 func request(t *testing.T, old, new string) *http.Request {
@@ -48,8 +48,8 @@ func TestAcceptTakesGoodHandshakes(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			reply, deflate, err := ws.Accept(request(t, change[0], change[1]), "")
-			if string(reply) != agreed+"\r\n" || deflate || err != nil {
-				t.Errorf("Accept with %q = %q, %v, %v, want %q", change[1], reply, deflate, err, agreed+"\r\n")
+			if string(reply) != acceptResponse+"\r\n" || deflate || err != nil {
+				t.Errorf("Accept with %q = %q, %v, %v, want %q", change[1], reply, deflate, err, acceptResponse+"\r\n")
 			}
 		})
 	}
@@ -123,7 +123,7 @@ func checkRefusal(t *testing.T, err error) *http.Response {
 	return resp
 }
 
-func TestAcceptAgreesOnDeflate(t *testing.T) {
+func TestAcceptNegotiatesDeflate(t *testing.T) {
 	t.Parallel()
 	const answer = "permessage-deflate; server_no_context_takeover; client_no_context_takeover"
 	tests := []struct{ offer, want string }{
@@ -151,9 +151,9 @@ func TestAcceptAgreesOnDeflate(t *testing.T) {
 	}
 	for _, tt := range tests {
 		reply, deflate, err := ws.Accept(request(t, "Host:", "Sec-WebSocket-Extensions: "+tt.offer+"\r\nHost:"), "")
-		want := agreed + "\r\n"
+		want := acceptResponse + "\r\n"
 		if tt.want != "" {
-			want = agreed + "Sec-WebSocket-Extensions: " + tt.want + "\r\n\r\n"
+			want = acceptResponse + "Sec-WebSocket-Extensions: " + tt.want + "\r\n\r\n"
 		}
 		if string(reply) != want || deflate != (tt.want != "") || err != nil {
 			t.Errorf("Accept of the offer %q = %q, %v, %v, want %q", tt.offer, reply, deflate, err, want)

@@ -30,16 +30,16 @@ func (p *Parser) parseHeader(buf []byte, part *Assembly, deflate bool) (h header
 	if err := h.checkBits(buf[0], p.Client, deflate); err != nil {
 		return h, err
 	}
-	if err := h.checkPlace(part, buf[1]&lengthBits); err != nil {
+	if err := h.checkFragmentation(part, buf[1]&lengthBits); err != nil {
 		return h, err
 	}
 	at, err := h.parseLength(buf)
 	if at == 0 || err != nil {
 		return h, err
 	}
-	if left := p.MaxMessage - part.size(); !h.op.control() && h.length > left {
+	if left := p.MaxMessage - part.size(); !h.op.isControl() && h.length > left {
 		if !p.KeepStart {
-			return h, tooBig(p.MaxMessage)
+			return h, tooBigError(p.MaxMessage)
 		}
 		h.tooBig, h.length = true, max(left, 0)
 	}
@@ -53,9 +53,9 @@ func (h *header) checkBits(first byte, client, deflate bool) error {
 	switch {
 	case first&rsv23Bits != 0, h.compressed && !deflate:
 		return protocolError("reserved bit set")
-	case h.op.reserved():
+	case h.op.isReserved():
 		return protocolError("reserved opcode %#x", byte(h.op))
-	case h.compressed && (h.op.control() || h.op == Continuation):
+	case h.compressed && (h.op.isControl() || h.op == Continuation):
 		return protocolError("compressed bit on opcode %#x", byte(h.op))
 	case h.masked && client:
 		return protocolError("masked frame from the server")
@@ -65,14 +65,15 @@ func (h *header) checkBits(first byte, client, deflate bool) error {
 	return nil
 }
 
-// checkPlace checks the rules for fragments and control frames. See RFC 6455 sections 5.4 and 5.5.
-func (h *header) checkPlace(part *Assembly, length byte) error {
+// checkFragmentation checks the rules for fragments and control frames. See RFC 6455 sections 5.4
+// and 5.5.
+func (h *header) checkFragmentation(part *Assembly, length byte) error {
 	switch {
-	case h.op.control() && !h.fin:
+	case h.op.isControl() && !h.fin:
 		return protocolError("fragmented control frame")
-	case h.op.control() && length > maxControl:
+	case h.op.isControl() && length > maxControl:
 		return protocolError("control frame longer than %d bytes", maxControl)
-	case h.op.control():
+	case h.op.isControl():
 		return nil
 	case part == nil && h.op == Continuation:
 		return protocolError("continuation of nothing")

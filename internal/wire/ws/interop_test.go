@@ -110,7 +110,7 @@ func TestOurServerWithAnotherClient(t *testing.T) {
 				t.Fatalf("Dial: %v", err)
 			}
 			defer conn.CloseNow()
-			converse(ctx, t, conn)
+			exchangePayloads(ctx, t, conn)
 			if err := conn.Close(websocket.StatusNormalClosure, "bye"); err != nil {
 				t.Errorf("Close: %v", err)
 			}
@@ -139,19 +139,19 @@ func serveEcho(w http.ResponseWriter, r *http.Request, wantDeflate bool) error {
 	return echo(conn, bytes.Clone(rest), false, deflate)
 }
 
-// converse sends each payload, both whole and in fragments, and expects to receive it back.
-func converse(ctx context.Context, t *testing.T, conn *websocket.Conn) {
+// exchangePayloads sends each payload, both whole and in fragments, and expects to receive it back.
+func exchangePayloads(ctx context.Context, t *testing.T, conn *websocket.Conn) {
 	t.Helper()
 	conn.SetReadLimit(1 << 20)
 	for _, payload := range payloads() {
 		if err := conn.Write(ctx, websocket.MessageBinary, payload); err != nil {
 			t.Fatalf("Write of %d bytes: %v", len(payload), err)
 		}
-		wantBack(ctx, t, conn, payload)
+		wantEcho(ctx, t, conn, payload)
 		if err := writePieces(ctx, conn, payload); err != nil {
 			t.Fatalf("writing %d bytes in pieces: %v", len(payload), err)
 		}
-		wantBack(ctx, t, conn, payload)
+		wantEcho(ctx, t, conn, payload)
 	}
 }
 
@@ -166,7 +166,7 @@ func writePieces(ctx context.Context, conn *websocket.Conn, payload []byte) erro
 	return errors.Join(err1, err2, w.Close())
 }
 
-func wantBack(ctx context.Context, t *testing.T, conn *websocket.Conn, want []byte) {
+func wantEcho(ctx context.Context, t *testing.T, conn *websocket.Conn, want []byte) {
 	t.Helper()
 	kind, got, err := conn.Read(ctx)
 	if err != nil || kind != websocket.MessageBinary || !bytes.Equal(got, want) {
@@ -189,7 +189,7 @@ func TestOurClientWithAnotherServer(t *testing.T) {
 					t.Errorf("Accept: %v", err)
 					return
 				}
-				converse(ctx, t, conn)
+				exchangePayloads(ctx, t, conn)
 				if err := conn.Close(websocket.StatusNormalClosure, "bye"); err != nil {
 					t.Errorf("Close: %v", err)
 				}

@@ -56,16 +56,16 @@ func (p *Parser) Next(buf []byte, part *Assembly, deflate bool) (msg Message, n 
 	}
 	payload := buf[h.size:n:n]
 	if h.masked {
-		xor(payload, h.mask)
+		applyMask(payload, h.mask)
 	}
 	switch {
-	case h.op.control():
+	case h.op.isControl():
 		next = part
-		msg, err = control(h.op, payload)
+		msg, err = parseControl(h.op, payload)
 	case h.tooBig:
-		err = p.refuse(part.last(h, payload))
+		err = p.tooBigWithStart(part.finish(h, payload))
 	case h.fin:
-		msg, err = p.message(part.last(h, payload))
+		msg, err = p.finishMessage(part.finish(h, payload))
 	default:
 		next = part.add(h, payload)
 	}
@@ -75,7 +75,7 @@ func (p *Parser) Next(buf []byte, part *Assembly, deflate bool) (msg Message, n 
 	return msg, n, next, nil
 }
 
-func control(op Op, payload []byte) (msg Message, err error) {
+func parseControl(op Op, payload []byte) (msg Message, err error) {
 	if op != Close {
 		return Message{Op: op, Payload: payload}, nil
 	}
@@ -84,12 +84,12 @@ func control(op Op, payload []byte) (msg Message, err error) {
 	return msg, err
 }
 
-// message inflates and validates a complete payload and returns it as a Message.
-func (p *Parser) message(op Op, compressed bool, data []byte) (msg Message, err error) {
+// finishMessage inflates and validates a complete payload and returns it as a Message.
+func (p *Parser) finishMessage(op Op, compressed bool, data []byte) (msg Message, err error) {
 	if compressed {
 		if data, err = p.inflater.inflate(data, p.MaxMessage); err != nil {
 			if p.KeepStart && len(p.inflater.out) > p.MaxMessage {
-				err = p.refuse(op, false, p.inflater.out)
+				err = p.tooBigWithStart(op, false, p.inflater.out)
 			}
 			return Message{}, err
 		}
@@ -100,9 +100,9 @@ func (p *Parser) message(op Op, compressed bool, data []byte) (msg Message, err 
 	return Message{Op: op, Payload: data}, nil
 }
 
-// refuse returns the error for a message that is too big and begins with start.
-func (p *Parser) refuse(_ Op, compressed bool, start []byte) error {
-	err := tooBig(p.MaxMessage)
+// tooBigWithStart returns the error for a message that is too big and begins with start.
+func (p *Parser) tooBigWithStart(_ Op, compressed bool, start []byte) error {
+	err := tooBigError(p.MaxMessage)
 	if err.Start = start; compressed {
 		err.Start = p.inflater.inflateStart(start, p.MaxMessage)
 	}
@@ -126,9 +126,9 @@ func (a *Assembly) add(h header, payload []byte) *Assembly {
 	return a
 }
 
-// last returns the message whose final fragment is payload. If a is nil, payload is the whole
+// finish returns the message whose final fragment is payload. If a is nil, payload is the whole
 // message.
-func (a *Assembly) last(h header, payload []byte) (op Op, compressed bool, data []byte) {
+func (a *Assembly) finish(h header, payload []byte) (op Op, compressed bool, data []byte) {
 	if a == nil {
 		return h.op, h.compressed, payload
 	}

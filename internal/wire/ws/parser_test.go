@@ -15,24 +15,24 @@ import (
 
 const maxMessage = 1000
 
-// said is a ws.Message in a comparable form.
-type said struct {
+// parsedMessage is a ws.Message in a comparable form.
+type parsedMessage struct {
 	Op      ws.Op
 	Payload string
 	Code    int
 	Reason  string
 }
 
-// conversation is the result of parsing a stream: its messages and the error that ended it.
-type conversation struct {
-	said []said
-	err  ws.CloseError
-	left int // trailing bytes that do not form a complete frame
+// parseResult is the result of parsing a stream: its messages and the error that ended it.
+type parseResult struct {
+	messages []parsedMessage
+	err      ws.CloseError
+	left     int // trailing bytes that do not form a complete frame
 }
 
-// listen feeds in to the parser in pieces, as reads from a connection would. The pieces end at the
-// offsets in cuts and at the end of the input.
-func listen(t testing.TB, p *ws.Parser, deflate bool, in []byte, cuts ...int) (c conversation) {
+// parseInPieces feeds in to the parser in pieces, as reads from a connection would. The pieces end
+// at the offsets in cuts and at the end of the input.
+func parseInPieces(t testing.TB, p *ws.Parser, deflate bool, in []byte, cuts ...int) (c parseResult) {
 	t.Helper()
 	var part *ws.Assembly
 	var buf []byte
@@ -59,7 +59,7 @@ func listen(t testing.TB, p *ws.Parser, deflate bool, in []byte, cuts ...int) (c
 			}
 			part, buf = next, buf[n:]
 			if msg.Op != ws.Continuation {
-				c.said = append(c.said, said{msg.Op, string(msg.Payload), msg.Code, msg.Reason})
+				c.messages = append(c.messages, parsedMessage{msg.Op, string(msg.Payload), msg.Code, msg.Reason})
 			}
 		}
 	}
@@ -67,31 +67,31 @@ func listen(t testing.TB, p *ws.Parser, deflate bool, in []byte, cuts ...int) (c
 	return c
 }
 
-func (c conversation) equal(d conversation) bool {
-	if len(c.said) != len(d.said) || !reflect.DeepEqual(c.err, d.err) || c.left != d.left {
+func (c parseResult) equal(d parseResult) bool {
+	if len(c.messages) != len(d.messages) || !reflect.DeepEqual(c.err, d.err) || c.left != d.left {
 		return false
 	}
-	for i := range c.said {
-		if c.said[i] != d.said[i] {
+	for i := range c.messages {
+		if c.messages[i] != d.messages[i] {
 			return false
 		}
 	}
 	return true
 }
 
-// hear calls listen with the input unsplit, split at each possible offset, and split into single
-// bytes. It checks that all results are the same.
-func hear(t testing.TB, p *ws.Parser, deflate bool, in []byte) conversation {
+// parseAllSplits calls listen with the input unsplit, split at each possible offset, and split into
+// single bytes. It checks that all results are the same.
+func parseAllSplits(t testing.TB, p *ws.Parser, deflate bool, in []byte) parseResult {
 	t.Helper()
-	whole := listen(t, p, deflate, in)
+	whole := parseInPieces(t, p, deflate, in)
 	each := make([]int, len(in))
 	for cut := range in {
 		each[cut] = cut
-		if got := listen(t, p, deflate, in, cut); !got.equal(whole) {
+		if got := parseInPieces(t, p, deflate, in, cut); !got.equal(whole) {
 			t.Fatalf("%x cut at %d is heard as %+v, uncut as %+v", in, cut, got, whole)
 		}
 	}
-	if got := listen(t, p, deflate, in, each...); !got.equal(whole) {
+	if got := parseInPieces(t, p, deflate, in, each...); !got.equal(whole) {
 		t.Fatalf("%x byte by byte is heard as %+v, at once as %+v", in, got, whole)
 	}
 	return whole
@@ -106,45 +106,45 @@ func frame(first byte, payload string) string {
 
 // These are the parts of a frame's first byte: the FIN and RSV1 bits, and the opcodes.
 const (
-	fin        = 0x80
-	rsv1       = 0x40
-	text       = byte(ws.Text)
-	binary     = byte(ws.Binary)
-	more       = byte(ws.Continuation)
-	closing    = byte(ws.Close)
-	ping, pong = byte(ws.Ping), byte(ws.Pong)
+	fin          = 0x80
+	rsv1         = 0x40
+	text         = byte(ws.Text)
+	binary       = byte(ws.Binary)
+	continuation = byte(ws.Continuation)
+	closing      = byte(ws.Close)
+	ping, pong   = byte(ws.Ping), byte(ws.Pong)
 )
 
-func TestNextHearsMessages(t *testing.T) {
+func TestNextParsesMessages(t *testing.T) {
 	t.Parallel()
 	long := strings.Repeat("x", maxMessage)
 	tests := []struct {
 		name, in string
-		want     []said
+		want     []parsedMessage
 	}{
-		{"a text", frame(fin|text, "h"), []said{{Op: ws.Text, Payload: "h"}}},
-		{"an empty text", frame(fin|text, ""), []said{{Op: ws.Text}}},
-		{"any bytes", frame(fin|binary, "\x00\xff"), []said{{Op: ws.Binary, Payload: "\x00\xff"}}},
-		{"two messages", frame(fin|text, "a") + frame(fin|binary, "b"), []said{{Op: ws.Text, Payload: "a"}, {Op: ws.Binary, Payload: "b"}}},
-		{"a length in two bytes", frame(fin|text, long[:126]), []said{{Op: ws.Text, Payload: long[:126]}}},
-		{"as long as allowed", frame(fin|text, long), []said{{Op: ws.Text, Payload: long}}},
-		{"fragments", frame(text, "a") + frame(more, "b") + frame(fin|more, "c"), []said{{Op: ws.Text, Payload: "abc"}}},
-		{"empty fragments", frame(text, "") + frame(more, "") + frame(fin|more, ""), []said{{Op: ws.Text}}},
-		{"fragments as long as allowed", frame(binary, long[1:]) + frame(fin|more, "x"), []said{{Op: ws.Binary, Payload: long}}},
-		{"a character cut by fragments", frame(text, "\xc3") + frame(fin|more, "\xa9"), []said{{Op: ws.Text, Payload: "é"}}},
-		{"a ping between fragments", frame(text, "a") + frame(fin|ping, "p") + frame(fin|more, "b"), []said{{Op: ws.Ping, Payload: "p"}, {Op: ws.Text, Payload: "ab"}}},
-		{"a pong", frame(fin|pong, ""), []said{{Op: ws.Pong}}},
-		{"the longest ping", frame(fin|ping, long[:125]), []said{{Op: ws.Ping, Payload: long[:125]}}},
-		{"a close", frame(fin|closing, "\x03\xe8bye é"), []said{{Op: ws.Close, Code: ws.CloseNormal, Reason: "bye é"}}},
-		{"a close without a code", frame(fin|closing, ""), []said{{Op: ws.Close, Code: ws.CloseNoStatus}}},
-		{"a close between fragments", frame(text, "a") + frame(fin|closing, "\x03\xe9"), []said{{Op: ws.Close, Code: ws.CloseGoingAway}}},
-		{"a close of the application's", frame(fin|closing, "\x13\x87"), []said{{Op: ws.Close, Code: 4999}}},
+		{"a text", frame(fin|text, "h"), []parsedMessage{{Op: ws.Text, Payload: "h"}}},
+		{"an empty text", frame(fin|text, ""), []parsedMessage{{Op: ws.Text}}},
+		{"any bytes", frame(fin|binary, "\x00\xff"), []parsedMessage{{Op: ws.Binary, Payload: "\x00\xff"}}},
+		{"two messages", frame(fin|text, "a") + frame(fin|binary, "b"), []parsedMessage{{Op: ws.Text, Payload: "a"}, {Op: ws.Binary, Payload: "b"}}},
+		{"a length in two bytes", frame(fin|text, long[:126]), []parsedMessage{{Op: ws.Text, Payload: long[:126]}}},
+		{"as long as allowed", frame(fin|text, long), []parsedMessage{{Op: ws.Text, Payload: long}}},
+		{"fragments", frame(text, "a") + frame(continuation, "b") + frame(fin|continuation, "c"), []parsedMessage{{Op: ws.Text, Payload: "abc"}}},
+		{"empty fragments", frame(text, "") + frame(continuation, "") + frame(fin|continuation, ""), []parsedMessage{{Op: ws.Text}}},
+		{"fragments as long as allowed", frame(binary, long[1:]) + frame(fin|continuation, "x"), []parsedMessage{{Op: ws.Binary, Payload: long}}},
+		{"a character cut by fragments", frame(text, "\xc3") + frame(fin|continuation, "\xa9"), []parsedMessage{{Op: ws.Text, Payload: "é"}}},
+		{"a ping between fragments", frame(text, "a") + frame(fin|ping, "p") + frame(fin|continuation, "b"), []parsedMessage{{Op: ws.Ping, Payload: "p"}, {Op: ws.Text, Payload: "ab"}}},
+		{"a pong", frame(fin|pong, ""), []parsedMessage{{Op: ws.Pong}}},
+		{"the longest ping", frame(fin|ping, long[:125]), []parsedMessage{{Op: ws.Ping, Payload: long[:125]}}},
+		{"a close", frame(fin|closing, "\x03\xe8bye é"), []parsedMessage{{Op: ws.Close, Code: ws.CloseNormal, Reason: "bye é"}}},
+		{"a close without a code", frame(fin|closing, ""), []parsedMessage{{Op: ws.Close, Code: ws.CloseNoStatus}}},
+		{"a close between fragments", frame(text, "a") + frame(fin|closing, "\x03\xe9"), []parsedMessage{{Op: ws.Close, Code: ws.CloseGoingAway}}},
+		{"a close of the application's", frame(fin|closing, "\x13\x87"), []parsedMessage{{Op: ws.Close, Code: 4999}}},
 	}
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
 			t.Parallel()
-			want := conversation{said: tt.want}
-			if got := hear(t, &ws.Parser{MaxMessage: maxMessage}, false, []byte(tt.in)); !got.equal(want) {
+			want := parseResult{messages: tt.want}
+			if got := parseAllSplits(t, &ws.Parser{MaxMessage: maxMessage}, false, []byte(tt.in)); !got.equal(want) {
 				t.Errorf("%x is heard as %+v, want %+v", tt.in, got, want)
 			}
 		})
@@ -152,7 +152,7 @@ func TestNextHearsMessages(t *testing.T) {
 }
 
 // The parser must detect each error at the last byte of the input, and not earlier.
-func TestNextFindsMistakes(t *testing.T) {
+func TestNextDetectsErrors(t *testing.T) {
 	t.Parallel()
 	tests := []struct {
 		name, in string
@@ -170,7 +170,7 @@ func TestNextFindsMistakes(t *testing.T) {
 		{"a ping of 126 bytes", "\x89\xfe", ws.CloseProtocol},
 		{"a close of 64 bit length", "\x88\xff", ws.CloseProtocol},
 		{"a continuation of nothing", "\x80\x80", ws.CloseProtocol},
-		{"a continuation after the last", frame(text, "a") + frame(fin|more, "b") + "\x80\x80", ws.CloseProtocol},
+		{"a continuation after the last", frame(text, "a") + frame(fin|continuation, "b") + "\x80\x80", ws.CloseProtocol},
 		{"a new message inside another", frame(text, "a") + "\x81\x80", ws.CloseProtocol},
 		{"a small length in 2 bytes", "\x81\xfe\x00\x7d", ws.CloseProtocol},
 		{"a small length in 8 bytes", "\x81\xff\x00\x00\x00\x00\x00\x00\xff\xff", ws.CloseProtocol},
@@ -181,24 +181,24 @@ func TestNextFindsMistakes(t *testing.T) {
 		{"fragments too long", frame(text, strings.Repeat("x", maxMessage)) + "\x80\x81", ws.CloseTooBig},
 		{"text that is not UTF-8", frame(fin|text, "\xff"), ws.CloseInvalidData},
 		{"text with a surrogate", frame(fin|text, "\xed\xa0\x80"), ws.CloseInvalidData},
-		{"text with half a character", frame(text, "\xc3") + frame(fin|more, ""), ws.CloseInvalidData},
+		{"text with half a character", frame(text, "\xc3") + frame(fin|continuation, ""), ws.CloseInvalidData},
 		{"a close reason that is not UTF-8", frame(fin|closing, "\x03\xe8\xc3"), ws.CloseInvalidData},
 	}
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
 			t.Parallel()
 			p := &ws.Parser{MaxMessage: maxMessage}
-			if got := hear(t, p, false, []byte(tt.in)); got.err.Code != tt.code || got.err.Reason == "" {
+			if got := parseAllSplits(t, p, false, []byte(tt.in)); got.err.Code != tt.code || got.err.Reason == "" {
 				t.Errorf("%x is heard as %+v, want close code %d", tt.in, got, tt.code)
 			}
-			if got := listen(t, p, false, []byte(tt.in[:len(tt.in)-1])); got.err.Code != 0 {
+			if got := parseInPieces(t, p, false, []byte(tt.in[:len(tt.in)-1])); got.err.Code != 0 {
 				t.Errorf("%x is heard as %+v, want no mistake yet", tt.in[:len(tt.in)-1], got)
 			}
 		})
 	}
 }
 
-func TestNextRefusesCloseCodesThatAreNotSent(t *testing.T) {
+func TestNextRejectsUnsendableCloseCodes(t *testing.T) {
 	t.Parallel()
 	good := map[int]bool{
 		1000: true, 1001: true, 1002: true, 1003: true, 1007: true, 1008: true, 1009: true,
@@ -206,7 +206,7 @@ func TestNextRefusesCloseCodesThatAreNotSent(t *testing.T) {
 	}
 	for code := range 1 << 16 {
 		in := frame(fin|closing, string([]byte{byte(code >> 8), byte(code)}))
-		got := listen(t, &ws.Parser{}, false, []byte(in))
+		got := parseInPieces(t, &ws.Parser{}, false, []byte(in))
 		want := good[code] || 3000 <= code && code < 5000
 		if (got.err.Code == 0) != want || got.err.Code != 0 && got.err.Code != ws.CloseProtocol {
 			t.Errorf("close code %d is heard as %+v, want allowed: %v", code, got, want)
@@ -214,51 +214,51 @@ func TestNextRefusesCloseCodesThatAreNotSent(t *testing.T) {
 	}
 }
 
-func TestNextOfAClientWantsNoMask(t *testing.T) {
+func TestClientParserRejectsMaskedFrames(t *testing.T) {
 	t.Parallel()
 	p := &ws.Parser{MaxMessage: maxMessage, Client: true}
-	if got := hear(t, p, false, []byte("\x81\x02{}")); !got.equal(conversation{said: []said{{Op: ws.Text, Payload: "{}"}}}) {
+	if got := parseAllSplits(t, p, false, []byte("\x81\x02{}")); !got.equal(parseResult{messages: []parsedMessage{{Op: ws.Text, Payload: "{}"}}}) {
 		t.Errorf("a frame from the server is heard as %+v", got)
 	}
-	if got := hear(t, p, false, []byte("\x81\x82")); got.err.Code != ws.CloseProtocol {
+	if got := parseAllSplits(t, p, false, []byte("\x81\x82")); got.err.Code != ws.CloseProtocol {
 		t.Errorf("a masked frame from the server is heard as %+v, want close code 1002", got)
 	}
 }
 
 // The examples of RFC 6455 section 5.7.
-func TestNextHearsTheExamplesOfTheRFC(t *testing.T) {
+func TestNextParsesRFCExamples(t *testing.T) {
 	t.Parallel()
 	kib := string(bytes.Repeat([]byte("x"), 256))
 	tests := []struct {
 		name, in string
 		client   bool
-		want     said
+		want     parsedMessage
 	}{
-		{"unmasked text", "\x81\x05\x48\x65\x6c\x6c\x6f", true, said{Op: ws.Text, Payload: "Hello"}},
-		{"masked text", "\x81\x85\x37\xfa\x21\x3d\x7f\x9f\x4d\x51\x58", false, said{Op: ws.Text, Payload: "Hello"}},
-		{"fragmented unmasked text", "\x01\x03\x48\x65\x6c\x80\x02\x6c\x6f", true, said{Op: ws.Text, Payload: "Hello"}},
-		{"unmasked ping", "\x89\x05\x48\x65\x6c\x6c\x6f", true, said{Op: ws.Ping, Payload: "Hello"}},
-		{"masked pong", "\x8a\x85\x37\xfa\x21\x3d\x7f\x9f\x4d\x51\x58", false, said{Op: ws.Pong, Payload: "Hello"}},
-		{"256 bytes", "\x82\x7e\x01\x00" + kib, true, said{Op: ws.Binary, Payload: kib}},
-		{"64 KiB", "\x82\x7f\x00\x00\x00\x00\x00\x01\x00\x00" + strings.Repeat(kib, 256), true, said{Op: ws.Binary, Payload: strings.Repeat(kib, 256)}},
+		{"unmasked text", "\x81\x05\x48\x65\x6c\x6c\x6f", true, parsedMessage{Op: ws.Text, Payload: "Hello"}},
+		{"masked text", "\x81\x85\x37\xfa\x21\x3d\x7f\x9f\x4d\x51\x58", false, parsedMessage{Op: ws.Text, Payload: "Hello"}},
+		{"fragmented unmasked text", "\x01\x03\x48\x65\x6c\x80\x02\x6c\x6f", true, parsedMessage{Op: ws.Text, Payload: "Hello"}},
+		{"unmasked ping", "\x89\x05\x48\x65\x6c\x6c\x6f", true, parsedMessage{Op: ws.Ping, Payload: "Hello"}},
+		{"masked pong", "\x8a\x85\x37\xfa\x21\x3d\x7f\x9f\x4d\x51\x58", false, parsedMessage{Op: ws.Pong, Payload: "Hello"}},
+		{"256 bytes", "\x82\x7e\x01\x00" + kib, true, parsedMessage{Op: ws.Binary, Payload: kib}},
+		{"64 KiB", "\x82\x7f\x00\x00\x00\x00\x00\x01\x00\x00" + strings.Repeat(kib, 256), true, parsedMessage{Op: ws.Binary, Payload: strings.Repeat(kib, 256)}},
 	}
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
 			t.Parallel()
 			p := &ws.Parser{MaxMessage: 1 << 16, Client: tt.client}
-			if got := listen(t, p, false, []byte(tt.in)); !got.equal(conversation{said: []said{tt.want}}) {
+			if got := parseInPieces(t, p, false, []byte(tt.in)); !got.equal(parseResult{messages: []parsedMessage{tt.want}}) {
 				t.Errorf("%.40x is heard as %+v, want %+v", tt.in, got, tt.want)
 			}
 		})
 	}
 }
 
-func TestNextHearsWhatWasAppended(t *testing.T) {
+func TestFrameRoundTrip(t *testing.T) {
 	t.Parallel()
 	rapid.Check(t, func(rt *rapid.T) {
 		var d ws.Deflater
 		var wire []byte
-		var want conversation
+		var want parseResult
 		client := rapid.Bool().Draw(rt, "client")
 		for range rapid.IntRange(1, 5).Draw(rt, "messages") {
 			op := rapid.SampledFrom([]ws.Op{ws.Binary, ws.Ping, ws.Pong}).Draw(rt, "op")
@@ -266,7 +266,7 @@ func TestNextHearsWhatWasAppended(t *testing.T) {
 			if op == ws.Binary {
 				payload = bytes.Repeat(payload, rapid.IntRange(0, 8).Draw(rt, "times"))
 			}
-			want.said = append(want.said, said{Op: op, Payload: string(payload)})
+			want.messages = append(want.messages, parsedMessage{Op: op, Payload: string(payload)})
 			compressed := op == ws.Binary && rapid.Bool().Draw(rt, "compressed")
 			if compressed {
 				payload = d.Append(nil, payload)
@@ -280,13 +280,13 @@ func TestNextHearsWhatWasAppended(t *testing.T) {
 		}
 		cut := rapid.IntRange(0, len(wire)).Draw(rt, "cut")
 		p := &ws.Parser{MaxMessage: 2000, Client: client}
-		if got := listen(t, p, true, wire, cut); !got.equal(want) {
+		if got := parseInPieces(t, p, true, wire, cut); !got.equal(want) {
 			rt.Fatalf("%x cut at %d is heard as %+v, want %+v", wire, cut, got, want)
 		}
 	})
 }
 
-func TestNextOfPlainFramesDoesNotAllocate(t *testing.T) {
+func TestNextDoesNotAllocateForPlainFrames(t *testing.T) {
 	p := &ws.Parser{MaxMessage: maxMessage}
 	for name, in := range map[string]string{
 		"text": frame(fin|text, "hello"), "ping": frame(fin|ping, "p"), "half a frame": frame(fin|text, "hello")[:9],
@@ -311,11 +311,11 @@ func TestKeepStartReturnsBeginningOfTooBigMessage(t *testing.T) {
 	var d ws.Deflater
 	for name, c := range map[string]struct{ in, want string }{
 		"one frame":           {frame(fin|text, plain), plain[:30]},
-		"fragments":           {frame(text, plain[:20]) + frame(more, plain[20:]), plain[:30]},
+		"fragments":           {frame(text, plain[:20]) + frame(continuation, plain[20:]), plain[:30]},
 		"too big inflated":    {frame(fin|rsv1|text, "\x2a\xc9\x48\x55\x28\xa1\x22\x06\x00"), repeated[:30]},
 		"too big as it comes": {frame(fin|rsv1|text, string(d.Append(nil, []byte(plain)))), plain[:10]},
 	} {
-		got := hear(t, &ws.Parser{MaxMessage: 30, KeepStart: true}, true, []byte(c.in))
+		got := parseAllSplits(t, &ws.Parser{MaxMessage: 30, KeepStart: true}, true, []byte(c.in))
 		if got.err.Code != ws.CloseTooBig || !strings.HasPrefix(string(got.err.Start), c.want) {
 			t.Errorf("%s: close code %d with the start %q, want %d and %q", name, got.err.Code, got.err.Start, ws.CloseTooBig, c.want)
 		}
@@ -324,9 +324,9 @@ func TestKeepStartReturnsBeginningOfTooBigMessage(t *testing.T) {
 
 func FuzzNext(f *testing.F) {
 	for _, seed := range []string{
-		frame(fin|text, "h"), frame(text, "a") + frame(fin|ping, "p") + frame(fin|more, "b"), frame(fin|closing, "\x03\xe8bye"),
+		frame(fin|text, "h"), frame(text, "a") + frame(fin|ping, "p") + frame(fin|continuation, "b"), frame(fin|closing, "\x03\xe8bye"),
 		frame(fin|text, strings.Repeat("x", 126)), "\x81\xfe\x03\xe9", "\x81\xff\x7f\xff\xff\xff\xff\xff\xff\xff", "\x81\x01h",
-		frame(fin|rsv1|text, "\xf2\x48\xcd\xc9\xc9\x07\x00"), frame(rsv1|text, "\xf2\x48\xcd") + frame(fin|more, "\xc9\xc9\x07\x00"),
+		frame(fin|rsv1|text, "\xf2\x48\xcd\xc9\xc9\x07\x00"), frame(rsv1|text, "\xf2\x48\xcd") + frame(fin|continuation, "\xc9\xc9\x07\x00"),
 		frame(fin|rsv1|text, "\xf3\x48\xcd\xc9\xc9\x07\x00\x00"), frame(fin|rsv1|binary, "\x00"),
 	} {
 		f.Add([]byte(seed), true, false)
@@ -337,25 +337,25 @@ func FuzzNext(f *testing.F) {
 		if len(in) > 300 {
 			return // hear tries every split, which is too slow for long inputs.
 		}
-		hear(t, &ws.Parser{MaxMessage: 4, Client: client, KeepStart: true}, deflate, in)
-		got := hear(t, &ws.Parser{MaxMessage: maxMessage, Client: client}, deflate, in)
+		parseAllSplits(t, &ws.Parser{MaxMessage: 4, Client: client, KeepStart: true}, deflate, in)
+		got := parseAllSplits(t, &ws.Parser{MaxMessage: maxMessage, Client: client}, deflate, in)
 		if c := got.err.Code; c != 0 && c != ws.CloseProtocol && c != ws.CloseInvalidData && c != ws.CloseTooBig {
 			t.Fatalf("%x ends with close code %d", in, c)
 		}
-		for _, s := range got.said {
-			checkSaid(t, s)
+		for _, s := range got.messages {
+			checkMessage(t, s)
 		}
 	})
 }
 
-// checkSaid checks the invariants that hold for every parsed message.
-func checkSaid(t *testing.T, s said) {
+// checkMessage checks the invariants that hold for every parsed message.
+func checkMessage(t *testing.T, s parsedMessage) {
 	t.Helper()
 	again := ws.AppendMasked(nil, s.Op, false, [4]byte{9, 8, 7, 6}, []byte(s.Payload))
 	if s.Op == ws.Close {
 		again = ws.AppendMasked(nil, ws.Close, false, [4]byte{9, 8, 7, 6}, ws.AppendCloseBody(nil, s.Code, s.Reason))
 	}
-	if got := listen(t, &ws.Parser{MaxMessage: maxMessage}, false, again); !got.equal(conversation{said: []said{s}}) {
+	if got := parseInPieces(t, &ws.Parser{MaxMessage: maxMessage}, false, again); !got.equal(parseResult{messages: []parsedMessage{s}}) {
 		t.Fatalf("%+v is sent as %x, which is heard as %+v", s, again, got)
 	}
 }

@@ -33,11 +33,11 @@ const (
 	Pong         Op = 0xA
 )
 
-// control reports whether op is the opcode of a control frame.
-func (op Op) control() bool { return op&0x8 != 0 }
+// isControl reports whether op is the opcode of a control frame.
+func (op Op) isControl() bool { return op&0x8 != 0 }
 
-// reserved reports whether RFC 6455 leaves op undefined.
-func (op Op) reserved() bool { return op > Pong || op > Binary && op < Close }
+// isReserved reports whether RFC 6455 leaves op undefined.
+func (op Op) isReserved() bool { return op > Pong || op > Binary && op < Close }
 
 // The bits and fields of a frame's first two bytes, RFC 6455 section 5.2.
 const (

@@ -1,0 +1,99 @@
+package cluster
+
+import (
+	"context"
+	"time"
+
+	"gopush/internal/channel"
+)
+
+// The home of a key is the node to which the ring of all registered nodes assigns the key. A web
+// process of gopush-cluster sends each push to the key's home. If the home is a comet process of
+// gopush-cluster, subscribers on this node would miss unstored messages, because a comet process
+// forwards nothing. This node therefore disconnects those subscribers, as a comet process would.
+// The clients then find the right node with /server/get.
+
+// Subscribers are closed at a limited rate, because their clients reconnect immediately, and most
+// of them to the same node.
+const (
+	evictBatchSize = 500 // subscribers closed between two pauses
+	evictPause     = 100 * time.Millisecond
+)
+
+// wakeSignal is a channel that wakes evictCometSubscribers when the nodes have changed. Its
+// capacity is 1.
+type wakeSignal chan struct{}
+
+func (h wakeSignal) wake() {
+	select {
+	case h <- struct{}{}:
+	default:
+	}
+}
+
+// belongsToComet reports whether subscribers of key belong to a comet process of gopush-cluster.
+func (v *view) belongsToComet(key string) bool {
+	if v.fullRing == v.ring {
+		return false
+	}
+	home, _ := findNode(v.nodes, v.subscriberNode(key))
+	return home.Legacy
+}
+
+// AtLegacy reports whether subscribers of key belong to a comet process of gopush-cluster.
+func (c *Cluster) AtLegacy(ctx context.Context, key string) bool {
+	c.awaitRoutable(ctx)
+	return c.view.Load().belongsToComet(key)
+}
+
+// evictCometSubscribers runs until ctx ends. After each change of the nodes, it disconnects the
+// subscribers of keys that are now assigned to a comet process of gopush-cluster.
+func (c *Cluster) evictCometSubscribers(ctx context.Context) {
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case <-c.cometKeysChanged:
+		}
+		if v := c.view.Load(); v.fullRing == v.ring {
+			continue
+		}
+		closed, before := 0, 0
+		for _, key := range c.hub.Subscribed("*", 0) {
+			if !c.view.Load().belongsToComet(key) {
+				continue
+			}
+			n, err := c.hub.SendAway(ctx, key)
+			if err != nil {
+				return // ctx has ended
+			}
+			if closed += n; closed-before >= evictBatchSize {
+				before = closed
+				sleep(ctx, evictPause)
+			}
+		}
+		if closed > 0 {
+			c.cfg.Log.Info("subscribers closed that belong to comet processes of gopush-cluster", "subscribers", closed)
+		}
+	}
+}
+
+// Subscribe is like Cluster.Subscribe. If the key has moved to a comet process of gopush-cluster
+// since the call to Approach, its subscribers are closed in the background.
+func (g Gateway) Subscribe(sink channel.SinkID, key string, spare uint32) (ch *channel.Channel, ref uint32, startID int64, err error) {
+	ch, ref, startID, err = g.Cluster.Subscribe(sink, key, spare)
+	if err == nil && g.view.Load().belongsToComet(key) {
+		g.cometKeysChanged.wake()
+	}
+	return ch, ref, startID, err
+}
+
+// sleep returns after d, or when ctx ends.
+func sleep(ctx context.Context, d time.Duration) {
+	timer := time.NewTimer(d)
+	defer timer.Stop()
+	select {
+	case <-timer.C:
+	case <-ctx.Done():
+	}
+}

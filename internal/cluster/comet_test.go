@@ -1,0 +1,165 @@
+package cluster_test
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"testing"
+	"time"
+
+	"gopush/internal/channel"
+	"gopush/internal/cluster"
+	"gopush/internal/message"
+	"gopush/internal/store/memory"
+)
+
+// cometNode returns the registry entry of a comet process of gopush-cluster.
+func cometNode(name string) cluster.Node {
+	return cluster.Node{Name: name, Weight: 1, Admin: []string{"127.0.0.1:1"}, TCP: []string{"127.0.0.1:2"}, Legacy: true}
+}
+
+func (b *fakeRegistry) register(n cluster.Node) { b.change(func() { b.nodes = append(b.nodes, n) }) }
+
+func (b *fakeRegistry) unregister(name string) {
+	b.change(func() { b.nodes = slices.DeleteFunc(b.nodes, func(n cluster.Node) bool { return n.Name == name }) })
+}
+
+// The gopush nodes divide all keys among themselves, and never dial comet processes.
+func TestCometProcessesOwnNoKeys(t *testing.T) {
+	t.Parallel()
+	b, store := new(fakeRegistry), sharedStore{memory.New(memory.Config{MaxStoredPerKey: 100})}
+	b.register(cometNode("comet1"))
+	b.register(cometNode("comet2"))
+	nodes := []*node{b.start(t, store, "n1", nil)}
+	waitFor(t, "n1 sees all", func() bool { return len(nodes[0].Nodes()) == 3 })
+	pushToAll(t, nodes, 1)
+
+	nodes = append(nodes, b.start(t, store, "n2", nil))
+	waitFor(t, "both see all", func() bool {
+		return len(nodes[0].Nodes()) == 4 && len(nodes[1].Nodes()) == 4 && nodes[0].hasLink("n2") && nodes[1].hasLink("n1")
+	})
+	pushToAll(t, nodes, 2)
+	for _, l := range nodes[0].links.All() {
+		if l.Name() != "n2" {
+			t.Errorf("n1 links with %s, want n2 alone", l.Name())
+		}
+	}
+
+	if err := nodes[1].Leave(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+	waitFor(t, "n1 is alone", func() bool { return len(nodes[0].Nodes()) == 3 })
+	pushToAll(t, nodes[:1], 3)
+	if err := nodes[0].Leave(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+	waitFor(t, "nobody is there", func() bool { return len(nodes[0].Nodes()) == 2 })
+	pushToAll(t, nodes[:1], 4) // as from processes that have not yet noticed that n1 has left
+}
+
+// pushToAll pushes to many keys on each of nodes, and checks that all messages are stored.
+func pushToAll(t *testing.T, nodes []*node, round int) {
+	t.Helper()
+	for i := range 100 {
+		for _, n := range nodes {
+			key := fmt.Sprint("key", i)
+			if r := n.push(t, key, fmt.Sprint(round), time.Minute); r.Err != nil || !r.Stored {
+				t.Fatalf("round %d: push to %s at %s: %+v, want it stored", round, key, n.name, r)
+			}
+		}
+	}
+}
+
+// Subscribers of a comet process's key are redirected to it, because web processes of
+// gopush-cluster push by the ring of all nodes.
+func TestSubscribersAreRedirectedToCometProcess(t *testing.T) {
+	t.Parallel()
+	b, store := new(fakeRegistry), sharedStore{memory.New(memory.Config{MaxStoredPerKey: 100})}
+	n := b.start(t, store, "n1", nil)
+	b.register(cometNode("comet1"))
+	waitFor(t, "n1 sees both", func() bool { return len(n.Nodes()) == 2 })
+	keysByNode := map[string]int{}
+	for i := range 100 {
+		key := fmt.Sprint("key", i)
+		assigned, ok := n.Owner(key)
+		if keysByNode[assigned.Name]++; !ok || assigned.Name != n.Ring().Owner(key) {
+			t.Fatalf("Owner(%q) = %q, %t; want %q", key, assigned.Name, ok, n.Ring().Owner(key))
+		}
+		g := cluster.Gateway{Cluster: n.Cluster}
+		wrong, refused := errors.AsType[*message.WrongNode](g.Approach(t.Context(), key))
+		switch {
+		case refused != assigned.Legacy, g.Near(key) == assigned.Legacy:
+			t.Errorf("%q belongs to %s: refused %t, near %t", key, assigned.Name, refused, g.Near(key))
+		case refused && wrong.TCP != "127.0.0.1:2":
+			t.Errorf("subscribers of %q are sent to %q, want 127.0.0.1:2", key, wrong.TCP)
+		}
+	}
+	b.unregister("comet1")
+	waitFor(t, "n1 is alone", func() bool { return len(n.Nodes()) == 1 })
+	if g := (cluster.Gateway{Cluster: n.Cluster}); g.Approach(t.Context(), "key1") != nil {
+		t.Error("a node that is alone refuses a subscriber")
+	}
+	if keysByNode["n1"] == 0 || keysByNode["comet1"] == 0 {
+		t.Errorf("keys by node: %v, want some at each", keysByNode)
+	}
+}
+
+// Subscribers are closed when their key moves to a comet process. Subscribers of other keys stay
+// connected.
+func TestSubscribersAreClosedWhenKeyMovesToCometProcess(t *testing.T) {
+	t.Parallel()
+	b, store := new(fakeRegistry), sharedStore{memory.New(memory.Config{MaxStoredPerKey: 100})}
+	n := b.start(t, store, "n1", nil)
+	waitFor(t, "n1 sees itself", func() bool { return len(n.Nodes()) == 1 })
+	keys := make([]string, 100)
+	for i := range keys {
+		keys[i] = fmt.Sprint("key", i)
+		n.subscribe(t, keys[i])
+	}
+	b.register(cometNode("comet1"))
+	waitFor(t, "n1 sees both", func() bool { return len(n.Nodes()) == 2 })
+	for _, key := range keys {
+		assigned, _ := n.Owner(key)
+		if assigned.Legacy {
+			waitFor(t, "the subscriber of "+key+" is closed", func() bool { return n.sink.closedCount(key) > 0 })
+		}
+	}
+	for _, key := range keys {
+		if assigned, _ := n.Owner(key); !assigned.Legacy && n.sink.closedCount(key) > 0 {
+			t.Errorf("the subscriber of %s, which belongs here, was closed", key)
+		}
+	}
+}
+
+// SendAway implements channel.Away.
+func (s *sink) SendAway(c *channel.Channel, ref uint32, closed chan<- int) {
+	s.Kick(c, ref, nil, closed)
+}
+
+func (s *sink) closedCount(key string) int {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.closed[key]
+}
+
+// A web process of gopush-cluster may see a node's registration before the node itself does, so its
+// push must wait.
+func TestPushWaitsUntilNodeIsInRing(t *testing.T) {
+	t.Parallel()
+	b := new(fakeRegistry)
+	b.register(cometNode("comet1"))
+	n := b.start(t, sharedStore{memory.New(memory.Config{MaxStoredPerKey: 100})}, "n1", func(cfg *cluster.Config) {
+		cfg.Registry.(*registryView).setReporting(false)
+	})
+	pushed := make(chan message.Receipt)
+	go func() { pushed <- n.push(t, "key", "x", time.Minute) }()
+	select {
+	case r := <-pushed:
+		t.Fatalf("a push before the nodes are known: %+v at once, want it to wait", r)
+	case <-time.After(50 * time.Millisecond):
+	}
+	n.registry.setReporting(true)
+	if r := <-pushed; r.Err != nil || !r.Stored {
+		t.Errorf("a push before the nodes are known: %+v, want it stored when they are", r)
+	}
+}

@@ -1,0 +1,44 @@
+package cluster
+
+import "time"
+
+// A node is kept out if nodes that own keys refuse it. Such a node must not take over while those
+// nodes restart: it would then own the keys, and would refuse the restarted nodes because its
+// settings differ. It therefore waits until they have been gone for takeoverBeats. During this
+// wait, other nodes ignore its refusals.
+
+// updateLastRefusal sets admission.lastRefusal to the current time if other nodes still keep this
+// node out. That includes nodes that have given up their keys because they are stopping. It clears
+// the field after takeoverBeats without such a refusal.
+func (c *Cluster) updateLastRefusal() {
+	owner, other := false, false
+	for _, l := range c.links.All() {
+		reason, joined := l.Refused()
+		owner = owner || reason != nil && joined
+		other = other || reason != nil && !l.RefusedByExcludedNode()
+	}
+	a := &c.admission
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	switch {
+	case owner || other && !a.lastRefusal.IsZero():
+		a.lastRefusal = time.Now()
+	case time.Since(a.lastRefusal) >= takeoverBeats*c.heartbeatInterval():
+		a.lastRefusal = time.Time{}
+	}
+}
+
+// clearLastRefusal clears admission.lastRefusal. It is called when this node starts to own keys.
+func (c *Cluster) clearLastRefusal() {
+	c.admission.mu.Lock()
+	defer c.admission.mu.Unlock()
+	c.admission.lastRefusal = time.Time{}
+}
+
+// isExcluded reports whether nodes that own keys refuse this node, or refused it so recently that
+// they may only be restarting.
+func (c *Cluster) isExcluded() bool {
+	c.admission.mu.Lock()
+	defer c.admission.mu.Unlock()
+	return !c.admission.lastRefusal.IsZero()
+}

@@ -1,0 +1,74 @@
+package link
+
+import (
+	"errors"
+	"fmt"
+	"strings"
+
+	"gopush/internal/channel"
+	"gopush/internal/message"
+)
+
+// wrappedError is an error that wraps another error for errors.Is, but has its own text.
+type wrappedError struct {
+	text    string
+	wrapped error // the wrapped error; may be nil
+}
+
+func (f *wrappedError) Error() string { return f.text }
+func (f *wrappedError) Unwrap() error { return f.wrapped }
+
+// wrapError returns an error whose text is built from format and args. The error wraps the first
+// argument, so that errors.Is finds that argument although its text is not included.
+func wrapError(target error, format string, args ...any) error {
+	return &wrappedError{fmt.Sprintf(format, args...), target}
+}
+
+// errorCode maps an error to its name in the link protocol.
+type errorCode struct {
+	name string
+	err  error
+}
+
+// errorCodes returns all error codes of the protocol.
+func errorCodes() [12]errorCode {
+	return [...]errorCode{
+		{"UNAVAILABLE", message.ErrUnavailable},
+		{"UNKNOWN", message.ErrUnknown},
+		{"SKIPPED", message.ErrSkipped},
+		{"TOOLARGE", message.ErrTooLarge},
+		{"KEY", message.ErrKey},
+		{"IDEM", message.ErrIdemKey},
+		{"MIDAHEAD", message.ErrMidAhead},
+		{"MID", message.ErrMid},
+		{"WRONGNODE", message.ErrWrongNode},
+		{"SUBSCRIBERS", channel.ErrSubscribers},
+		{"PATTERNS", channel.ErrPatterns},
+		{"ERR", nil},
+	}
+}
+
+// encodeError encodes err for the link as "-CODE text".
+func encodeError(err error) string {
+	for _, c := range errorCodes() {
+		if c.err != nil && errors.Is(err, c.err) {
+			return "-" + c.name + " " + err.Error()
+		}
+	}
+	return "-ERR " + err.Error()
+}
+
+// decodeError decodes the result of encodeError. It returns nil if word is not an encoded error.
+func decodeError(word string) error {
+	rest, found := strings.CutPrefix(word, "-")
+	if !found {
+		return nil
+	}
+	name, text, _ := strings.Cut(rest, " ")
+	for _, c := range errorCodes() {
+		if c.name == name {
+			return &wrappedError{text, c.err}
+		}
+	}
+	return &wrappedError{rest, nil}
+}

@@ -1,0 +1,140 @@
+package link
+
+import (
+	"slices"
+
+	"gopush/internal/channel"
+	"gopush/internal/message"
+)
+
+// followerSet is the set of links that follow one key or pattern.
+type followerSet struct {
+	name    string           // the key or pattern; "" if the group is not in use
+	channel *channel.Channel // the channel of the key or pattern; nil if not known yet
+	members []member
+	work    *setWork // running and queued operations; nil if the group is idle
+	pattern bool
+}
+
+// member is a link in a group.
+type member struct {
+	link  uint32 // index in sink.to
+	count uint32 // number of subscribers on the peer
+}
+
+// follows reports whether ch is the channel that the group follows.
+func (g *followerSet) follows(ch *channel.Channel) bool {
+	if g.channel != nil {
+		return g.channel == ch
+	}
+	return g.name == ch.Key() && g.pattern == ch.Pattern()
+}
+
+func (g *followerSet) find(link int) int {
+	for i := range g.members {
+		if int(g.members[i].link) == link {
+			return i
+		}
+	}
+	return -1
+}
+
+func (g *followerSet) remove(i int) {
+	last := len(g.members) - 1
+	g.members[i] = g.members[last]
+	if g.members = g.members[:last]; last == 0 {
+		g.members = nil
+	}
+}
+
+// totalSubscribers returns the total number of subscribers of all members.
+func (g *followerSet) totalSubscribers() (sum int) {
+	for _, m := range g.members {
+		sum += int(m.count)
+	}
+	return sum
+}
+
+// setsPerSlab is the number of groups in one allocation. Groups never move in memory.
+const setsPerSlab = 1024
+
+// followerSets allocates groups and numbers them, starting at 1.
+type followerSets struct {
+	slabs [][]followerSet
+	free  []uint32
+	next  uint32 // the lowest number that was never used
+}
+
+// end returns a number above those of all groups.
+func (s *followerSets) end() uint32 { return max(s.next, 1) }
+
+// at returns the group with the number ref, or nil if it is not in use.
+func (s *followerSets) at(ref uint32) *followerSet {
+	if ref == 0 || ref >= s.next {
+		return nil
+	}
+	if g := &s.slabs[ref/setsPerSlab][ref%setsPerSlab]; g.name != "" {
+		return g
+	}
+	return nil
+}
+
+// alloc allocates a group and returns it with its number.
+func (s *followerSets) alloc() (uint32, *followerSet) {
+	if n := len(s.free); n > 0 {
+		ref := s.free[n-1]
+		s.free = s.free[:n-1]
+		return ref, &s.slabs[ref/setsPerSlab][ref%setsPerSlab]
+	}
+	s.next = max(s.next, 1)
+	ref := s.next
+	s.next++
+	if int(ref/setsPerSlab) == len(s.slabs) {
+		s.slabs = append(s.slabs, make([]followerSet, setsPerSlab))
+	}
+	return ref, &s.slabs[ref/setsPerSlab][ref%setsPerSlab]
+}
+
+// release frees a group.
+func (s *followerSets) release(ref uint32) {
+	s.slabs[ref/setsPerSlab][ref%setsPerSlab] = followerSet{}
+	s.free = append(s.free, ref)
+}
+
+// setWork is the state of a group's operations, which run one at a time.
+type setWork struct {
+	queue       []op
+	pendingLink *acceptedConn      // the link whose follow is being set up; may be nil
+	buffered    []*message.Message // messages emitted during the setup
+	bytes       int                // payload bytes in held
+	lost        bool               // the buffer overflowed or the key was dropped; see maxBuffered
+}
+
+// maxBuffered limits the number of messages that are buffered for a peer while its request to
+// follow a key or pattern is being processed. If the limit is exceeded, the peer must repeat the
+// request.
+const maxBuffered = 4096
+
+// buffer keeps m for the link whose follow is being set up.
+func (w *setWork) buffer(m *message.Message, maxBytes int) {
+	if w.bytes += len(m.Payload); len(w.buffered) == maxBuffered || w.bytes > maxBytes/4 {
+		w.lost, w.buffered = true, nil
+	}
+	if !w.lost {
+		w.buffered = append(w.buffered, m)
+	}
+}
+
+// startBuffering starts to buffer emitted messages for the given link, whose follow is being set
+// up.
+func (w *setWork) startBuffering(a *acceptedConn) {
+	w.pendingLink, w.buffered, w.bytes, w.lost = a, nil, 0, false
+}
+
+// stopBuffering stops buffering messages. It returns the messages emitted since the call to begin,
+// and reports whether any were lost.
+func (w *setWork) stopBuffering() (buffered []*message.Message, lost bool) {
+	buffered, lost = w.buffered, w.lost
+	w.pendingLink, w.buffered, w.bytes, w.lost = nil, nil, 0, false
+	return slices.Clip(buffered), lost
+}

@@ -1,0 +1,125 @@
+package link
+
+import (
+	"time"
+
+	"gopush/internal/message"
+	"gopush/internal/wire/resp"
+)
+
+// handlePush handles a PUSH command with the arguments KEY PAYLOAD and optional further ones.
+func (a *acceptedConn) handlePush(args [][]byte) error {
+	p, more, ok := parsePush(args)
+	if !ok {
+		return malformedError("PUSH")
+	}
+	if more || a.call != nil {
+		a.call = append(a.call, p)
+		if a.callBytes += len(p.Payload) + pushOverheadBytes; a.callBytes > 2*a.links.cfg.MaxQueueBytes {
+			return malformedError("a call of %d bytes", a.callBytes)
+		}
+		if more {
+			return nil
+		}
+	}
+	c := &forwardedCall{link: a, number: a.calls, pushes: a.call}
+	if c.pushes == nil {
+		c.single[0] = p
+		c.pushes = c.single[:]
+	}
+	a.call, a.callBytes = nil, 0
+	a.calls++
+	a.startCall(c)
+	return nil
+}
+
+// forwardedCall is a Publish call that the peer has forwarded to this node, and whose pushes are
+// being applied.
+type forwardedCall struct {
+	link   *acceptedConn
+	number uint64
+	pushes []message.Push
+	single [1]message.Push // avoids an allocation for the usual call with one push
+}
+
+// startCall passes the pushes of a forwarded call to this node's channels. If the channels are
+// overloaded, it first waits until they have capacity.
+func (a *acceptedConn) startCall(c *forwardedCall) {
+	keys := a.links.cfg.Keys
+	if keys.Crowded() {
+		a.flush()
+		keys.Admit()
+	}
+	a.links.Stats.ForwardedIn.Add(int64(len(c.pushes)))
+	receipts, posted := keys.Start(a.sink.id, c.pushes, c.sendReceipts)
+	a.posted |= posted
+	if receipts != nil {
+		c.sendReceipts(receipts)
+	}
+}
+
+// sendReceipts queues the receipts, which are written at the sink's next flush. It may be called
+// with locks held.
+func (c *forwardedCall) sendReceipts(receipts []message.Receipt) {
+	q := &c.link.queue
+	q.mu.Lock()
+	for from := 0; from < len(receipts); from += maxBatch {
+		batch := receipts[from:min(from+maxBatch, len(receipts))]
+		b := resp.AppendPush(q.reserve(frameBytes+len(batch)*(60+bulkBytes)), 3+3*len(batch))
+		b = append(b, "$8\r\nreceipts\r\n"...)
+		b = appendInt(b, int64(c.number))
+		b = appendInt(b, int64(from))
+		for i := range batch {
+			b = appendReceipt(b, &batch[i])
+		}
+		q.commit(b)
+	}
+	q.mu.Unlock()
+	c.link.sink.markDirty(q)
+}
+
+// Values of the STORED field of a receipt.
+const (
+	notStored    = 0
+	storedNow    = 1
+	storedBefore = 2 // with the same idempotency key
+)
+
+func appendReceipt(b []byte, r *message.Receipt) []byte {
+	if r.Err != nil {
+		b = resp.AppendBulk(b, encodeError(r.Err))
+		return append(b, "$1\r\n0\r\n$1\r\n0\r\n"...)
+	}
+	b = appendInt(b, r.Mid)
+	stored := int64(notStored)
+	switch {
+	case r.Duplicate:
+		stored = storedBefore
+	case r.Stored:
+		stored = storedNow
+	}
+	return appendInt(appendInt(b, stored), int64(r.Subscribers))
+}
+
+// parsePush parses the arguments of PUSH:
+//
+//	KEY PAYLOAD [EXPIRE [FORM [GID [MORE [IDEM [FIRST [LAST [KEEP [MINMID]]]]]]]]]
+func parsePush(args [][]byte) (p message.Push, more, ok bool) {
+	if len(args) < 2 || len(args) > 11 {
+		return p, false, false
+	}
+	p.Key, p.Payload = string(args[0]), append([]byte(nil), args[1]...)
+	var v [9]int64
+	for i, word := range args[2:] {
+		if i == 4 {
+			p.IdemKey = append([]byte(nil), word...) // nil if it is empty
+			continue
+		}
+		if v[i], ok = parseNumber(word); !ok {
+			return p, false, false
+		}
+	}
+	p.Expire, p.Form, p.GID = time.Duration(v[0]), message.Form(v[1]), int(v[2])
+	p.Mids, p.Trim = message.Span{First: v[5], Last: v[6]}, message.Trim{Keep: int(v[7]), MinMid: v[8]}
+	return p, v[3] != 0, v[0] >= 0 && v[1]>>8 == 0
+}

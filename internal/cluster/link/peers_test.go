@@ -1,0 +1,49 @@
+package link_test
+
+import (
+	"io"
+	"net"
+	"strings"
+	"testing"
+
+	"gopush/internal/cluster/link"
+	"gopush/internal/testenv"
+)
+
+// An address that leaves more handshakes half open than the limit allows does not prevent other
+// nodes from linking.
+func TestHalfOpenHandshakesDoNotBlockOtherNodes(t *testing.T) {
+	t.Parallel()
+	one := start(t, "n1", nil)
+	dialer := net.Dialer{LocalAddr: &net.TCPAddr{IP: net.IPv4(127, 0, 0, 2)}}
+	for range 300 {
+		c, err := dialer.Dial("tcp", one.addr)
+		if err != nil {
+			t.Fatal(err)
+		}
+		t.Cleanup(func() { c.Close() })
+		s := &rawPeer{Conn: c}
+		s.send(link.Command, "1", "n3", nonce)
+		go io.Copy(io.Discard, c)
+	}
+	two := start(t, "n2", nil)
+	two.links.SetPeers([]link.Peer{{Name: "n1", Addrs: []string{one.addr}}})
+	two.handler.waitEvent(t, "up n1 n1")
+	if failed := two.links.Stats.DialFailed.Load(); failed != 0 {
+		t.Errorf("with half-open handshakes, %d attempts to link failed, want 0", failed)
+	}
+}
+
+// Missing reports the peers without a link, and the reason.
+func TestMissingLinksAreReported(t *testing.T) {
+	t.Parallel()
+	n := start(t, "n1", nil)
+	if err := n.links.Missing(); err != nil {
+		t.Errorf("without peers: %v", err)
+	}
+	n.links.SetPeers([]link.Peer{{Name: "n2", Addrs: []string{testenv.FreeAddress(t)}}})
+	waitFor(t, "n2 is missing", func() bool {
+		err := n.links.Missing()
+		return err != nil && strings.Contains(err.Error(), "no link to node n2: ")
+	})
+}

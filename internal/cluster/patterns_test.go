@@ -1,0 +1,35 @@
+package cluster_test
+
+import (
+	"strings"
+	"testing"
+	"time"
+)
+
+// A pattern's subscriber receives a message exactly once, even if a node stored it without owning
+// the key.
+func TestPatternReceivesForeignWriteOnce(t *testing.T) {
+	t.Parallel()
+	_, _, nodes := startThreeNodes(t)
+	key := ownedKeys(nodes)[2]
+	nodes[2].subscribe(t, key)
+	if _, _, err := nodes[0].SubscribePattern(nodes[0].sink.id, "key*", 1); err != nil {
+		t.Fatal(err)
+	}
+	waitFor(t, "the pattern is followed", func() bool {
+		a, _ := nodes[1].CountPatterns(t.Context())
+		b, _ := nodes[2].CountPatterns(t.Context())
+		return a == 1 && b == 1
+	})
+	nodes[1].storeLocally(t, key, "1")
+	nodes[2].wantPayloads(t, key, "1")
+	nodes[2].push(t, key, "2", time.Minute)
+	waitFor(t, "the pattern sees both", func() bool {
+		s := joinPayloads(nodes[0].sink.messages("key*"))
+		return strings.Contains(s, "1") && strings.Contains(s, "2")
+	})
+	// the messages come from two nodes over separate links
+	if got := joinPayloads(nodes[0].sink.messages("key*")); got != "12" && got != "21" {
+		t.Errorf("the pattern's subscriber sees %q, want 1 and 2", got)
+	}
+}

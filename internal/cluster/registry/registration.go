@@ -1,0 +1,75 @@
+package registry
+
+import (
+	"context"
+	"fmt"
+	"sync"
+)
+
+// Registration holds the registry entry that a process wants to have. Any goroutine may set the
+// entry with Want, and the registry's goroutine then writes it to the server.
+type Registration struct {
+	mu        sync.Mutex
+	data      []byte        // the record to register; nil for none
+	requested bool          // a registration was requested at least once
+	done      chan struct{} // closed when the request has been applied; nil before the first request
+}
+
+// Set sets the record to register, or removes the registration if data is nil. The returned
+// channel is closed when the change is applied. It is never closed if another call of Want replaces
+// the request first.
+func (c *Registration) Set(data []byte) <-chan struct{} {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	done := make(chan struct{})
+	if data == nil && !c.requested { // nothing was ever registered, so there is nothing to remove
+		close(done)
+		return done
+	}
+	c.data, c.requested, c.done = data, true, done
+	return done
+}
+
+// Pending returns the record to register and the channel to pass to Fulfilled. It returns nil, nil
+// if there is nothing to do.
+func (c *Registration) Pending() (data []byte, done chan struct{}) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if !c.requested || c.data == nil && isClosed(c.done) {
+		return nil, nil
+	}
+	return c.data, c.done
+}
+
+// MarkApplied notifies the caller of Want that its request has been applied. The channel must be
+// one that Wanted returned.
+func (c *Registration) MarkApplied(done chan struct{}) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if !isClosed(done) {
+		close(done)
+	}
+}
+
+func isClosed(done chan struct{}) bool {
+	select {
+	case <-done:
+		return true
+	default:
+		return false
+	}
+}
+
+// Await waits until the given channel is closed, and then returns nil. If ctx ends first, it
+// returns the error of ctx. If the registry is unreachable at that time, the error also says why.
+func (h *Health) Await(ctx context.Context, done <-chan struct{}) error {
+	select {
+	case <-done:
+		return nil
+	case <-ctx.Done():
+	}
+	if reason := h.Err(); reason != nil {
+		return fmt.Errorf("%w: %w", ctx.Err(), reason)
+	}
+	return ctx.Err()
+}

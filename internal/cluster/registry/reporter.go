@@ -1,0 +1,87 @@
+package registry
+
+import (
+	"reflect"
+	"slices"
+	"strings"
+	"time"
+
+	"gopush/internal/cluster"
+)
+
+// Reporter reports the serving nodes after each change. It never reports the same nodes twice in a
+// row.
+//
+// During a long outage, a registry may have expired all sessions, and the nodes register again
+// shortly after it returns. After such an outage, View therefore keeps reporting all previously
+// known nodes for the duration in the Hold field. A node that has not registered again by then is
+// removed.
+//
+// A View must be used by a single goroutine. It is ready for use once the fields See and Hold are
+// set.
+type Reporter struct {
+	OnChange    func([]cluster.Node) // receives the nodes, sorted by name, and owns the slice
+	GracePeriod time.Duration        // the session timeout
+
+	hasReported bool
+	reported    []cluster.Node
+	downSince   time.Time // start of the outage; zero while the registry is reachable
+	graceEnd    time.Time // no node is removed before this time
+}
+
+// MarkDown records that the registry is unreachable at the given time.
+func (v *Reporter) MarkDown(now time.Time) {
+	if v.downSince.IsZero() {
+		v.downSince = now
+	}
+}
+
+// MarkUp records that the registry is reachable again. If the outage was long enough for a session
+// to expire, the known nodes are kept for the duration v.GracePeriod.
+func (v *Reporter) MarkUp(now time.Time) {
+	if !v.downSince.IsZero() && v.hasReported && now.Sub(v.downSince) > v.GracePeriod/5 {
+		v.graceEnd = now.Add(v.GracePeriod)
+	}
+	v.downSince = time.Time{}
+}
+
+// MarkDataLost records that the registry has lost its data or has ended sessions early. The known
+// nodes are then kept for the duration v.GracePeriod, however short the outage was.
+func (v *Reporter) MarkDataLost(now time.Time) {
+	if v.hasReported {
+		v.graceEnd = now.Add(v.GracePeriod)
+	}
+}
+
+// Update passes the nodes that were read from the registry to v.OnChange, if they have changed. The
+// nodes may be in any order but must be distinct. If Show still includes nodes that are missing
+// after an outage, it returns the delay after which it must be called again to remove them.
+// Otherwise it returns 0.
+func (v *Reporter) Update(now time.Time, nodes []cluster.Node) time.Duration {
+	nodes = slices.Clone(nodes)
+	kept := 0
+	if now.Before(v.graceEnd) {
+		nodes, kept = v.withMissingNodes(nodes)
+	}
+	slices.SortFunc(nodes, func(a, b cluster.Node) int { return strings.Compare(a.Name, b.Name) })
+	if !v.hasReported || !reflect.DeepEqual(nodes, v.reported) {
+		v.hasReported, v.reported = true, nodes
+		v.OnChange(slices.Clone(nodes))
+	}
+	if kept == 0 {
+		return 0
+	}
+	return v.graceEnd.Sub(now)
+}
+
+// withMissingNodes appends the previously reported nodes that are missing from the given list. It
+// returns the extended list and the number of nodes added.
+func (v *Reporter) withMissingNodes(nodes []cluster.Node) (_ []cluster.Node, kept int) {
+	for _, old := range v.reported {
+		if !slices.ContainsFunc(nodes, func(n cluster.Node) bool { return n.Name == old.Name }) {
+			nodes = append(nodes, old)
+			kept++
+		}
+	}
+	return nodes, kept
+}

@@ -1,0 +1,221 @@
+package registrytest
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"testing"
+	"time"
+)
+
+func testJoinAndLeave(t *testing.T, g *group) {
+	a, b, c := g.open("n1"), g.open("n2"), g.open("n3")
+	all := []*member{a, b, c}
+	g.wantReported(all, nil)
+	for i, m := range all {
+		m.join()
+		g.wantReported(all, all[:i+1])
+	}
+	for i, m := range all {
+		m.leave()
+		late := g.open(fmt.Sprint("late", i)) // a new process must never see the node that has left
+		g.wantReported([]*member{late}, all[i+1:])
+		if _, count := late.lastReport(); count != 1 {
+			t.Errorf("who came after Leave of %s was told of %+v, want the end alone", m.node.Name, late.reportsSince(0))
+		}
+		g.wantReported(all, all[i+1:])
+	}
+	b.join()
+	g.wantReported(all, serving{b})
+	b.leave()
+	b.leave() // a second Leave is harmless
+	g.wantReported(all, nil)
+}
+
+func testKill(t *testing.T, g *group) {
+	all := g.startJoined("n1", "n2", "n3")
+	before := time.Now()
+	all[0].kill()
+	g.wantReported(all[1:], all[1:])
+	if took := time.Since(before); took < g.kind.Timeout/3 {
+		t.Errorf("who was killed left after %v, want no sooner than its session of %v can have ended", took, g.kind.Timeout)
+	}
+}
+
+func testStandby(t *testing.T, g *group) {
+	first := g.startJoined("n1")[0]
+	second, third := g.open("n1"), g.open("n1")
+	watcher := g.startJoined("n2")[0]
+	second.join()
+	third.join()
+	all := []*member{first, second, third, watcher}
+	g.wantReported(all, serving{first, watcher})
+	before := reportCounts(all)
+	first.kill()
+	g.wantReported(all[1:], serving{second, watcher})
+	second.leave()
+	g.wantReported(all[1:], serving{third, watcher})
+	second.join()
+	again := g.startJoined("n3")[0]
+	g.wantReported(all[1:], serving{third, watcher, again})
+	g.wantAlwaysReported(all[1:], before[1:], "n1", "n2")
+}
+
+func testLostSession(t *testing.T, g *group) {
+	all := g.startJoined("n1", "n2")
+	lost, other := all[0], all[1]
+	before := reportCounts(all)
+	lost.proxy.Freeze()
+	g.wantReported(all[1:], serving{other})
+	g.wantHealth(all[:1], false)
+	lost.proxy.Thaw()
+	g.wantReported(all, all)
+	g.wantHealth(all, true)
+	g.wantAlwaysReported(all[:1], before[:1], "n1")
+	lost.leave()
+	g.wantReported(all, serving{other})
+}
+
+func testBrokenConnection(t *testing.T, g *group) {
+	all := g.startJoined("n1", "n2", "n3")
+	before := reportCounts(all)
+	for range 5 {
+		for _, m := range all {
+			m.proxy.Break()
+		}
+		g.wantHealth(all, true)
+	}
+	last := g.startJoined("n4")[0] // a member that sees n4 has also seen all earlier changes
+	g.wantReported(all, append(serving{last}, all...))
+	for i, m := range all {
+		if reports := m.reportsSince(before[i]); len(reports) != 1 {
+			t.Errorf("%s was told of %+v, want the fourth node alone", m.node.Name, reports)
+		}
+	}
+}
+
+// testServerFailover gives a process three addresses of the server. Each fails in turn, first by
+// closing connections and then by staying silent.
+func testServerFailover(t *testing.T, g *group) {
+	m := g.open("n1", 3)
+	m.join()
+	watcher := g.startJoined("n2")[0]
+	all := []*member{m, watcher}
+	g.wantReported(all, all)
+	before := reportCounts(all)
+	proxies := append([]*Proxy{m.proxy}, m.otherProxies...)
+	for _, fail := range []struct{ begin, end func(*Proxy) }{{(*Proxy).Cut, (*Proxy).Restore}, {(*Proxy).Freeze, (*Proxy).Thaw}} {
+		for _, proxy := range proxies {
+			fail.begin(proxy)
+			// long enough for a session that is not renewed to expire
+			<-time.After(g.kind.Timeout * 3 / 2)
+			g.wantHealth(all, true)
+			fail.end(proxy)
+		}
+	}
+	g.wantNoReports(all, before)
+	m.leave()
+	g.wantReported(all, all[1:])
+}
+
+func testDelayedWatch(t *testing.T, g *group) {
+	all := g.startJoined("n1", "n2")
+	late := all[1]
+	late.proxy.Delay(g.kind.Timeout / 8)
+	others := g.startJoined("n3", "n4")
+	others[0].leave()
+	others[0].join()
+	g.wantReported(append(all, others...), append(all, others...))
+	others[1].kill()
+	g.wantReported(append(all, others[0]), append(all, others[0]))
+	late.proxy.Delay(0)
+	others[0].leave()
+	g.wantReported(all, all)
+}
+
+func testTwoPrefixes(t *testing.T, g *group) {
+	other := newGroup(t, g.kind, g.server, g.prefix+"/below")
+	all, others := g.startJoined("n1", "n2"), other.startJoined("n1", "n3")
+	g.wantReported(all, all)
+	other.wantReported(others, others)
+	all[0].leave()
+	others[1].leave()
+	g.wantReported(all, all[1:])
+	other.wantReported(others, others[:1])
+	for _, m := range all {
+		for _, nodes := range m.reportsSince(0) {
+			if len(nodes) > 0 && nodes[len(nodes)-1].Name == "n3" {
+				t.Errorf("%s was told of %+v, want none of another prefix", m.node.Name, nodes)
+			}
+		}
+	}
+}
+
+func testInvalidEntries(t *testing.T, g *group) {
+	g.kind.CreateInvalidEntries(t, g.server.Addr, g.prefix, "n1")
+	all := g.startJoined("n1", "n2")
+	g.wantReported(all, all)
+	g.kind.CreateInvalidEntries(t, g.server.Addr, g.prefix, "n2")
+	all = append(all, g.startJoined("n3")...)
+	g.wantReported(all, all)
+}
+
+func testCancelledJoin(t *testing.T, g *group) {
+	watcher := g.startJoined("n2")[0]
+	m := g.open("n1")
+	m.proxy.Cut()
+	ctx, cancel := context.WithTimeout(context.Background(), 100*time.Millisecond)
+	defer cancel()
+	if err := m.Join(ctx); !errors.Is(err, context.DeadlineExceeded) {
+		t.Fatalf("Join without a server = %v, want %v", err, context.DeadlineExceeded)
+	}
+	m.proxy.Restore()
+	all := append([]*member{m, watcher}, g.startJoined("n3")...)
+	g.wantReported(all, all[1:])
+	for _, nodes := range watcher.reportsSince(0) {
+		if nodes[0].Name == "n1" {
+			t.Errorf("was told of %+v, want never who gave up joining", nodes)
+		}
+	}
+	m.join()
+	g.wantReported(all, all)
+}
+
+// testRandomJoinsAndLeaves makes the processes of 20 nodes join, leave, lose connections and die in
+// random order. In the end, every surviving process must see the correct nodes.
+func testRandomJoinsAndLeaves(t *testing.T, g *group) {
+	const nodes, steps = 20, 120
+	seed := rand.Uint64()
+	random := rand.New(rand.NewPCG(seed, seed))
+	t.Logf("seed %d", seed)
+	members, joined := make([]*member, nodes), make([]bool, nodes)
+	for range steps {
+		i := random.IntN(nodes)
+		switch m := members[i]; {
+		case m == nil:
+			members[i], joined[i] = g.open(fmt.Sprintf("n%02d", i)), false
+		case random.IntN(5) == 0:
+			m.proxy.Break()
+		case random.IntN(8) == 0:
+			m.kill()
+			members[i] = nil
+		case joined[i]:
+			m.leave()
+			joined[i] = false
+		default:
+			m.join()
+			joined[i] = true
+		}
+	}
+	var living, serves []*member
+	for i, m := range members {
+		if m != nil {
+			living = append(living, m)
+		}
+		if m != nil && joined[i] {
+			serves = append(serves, m)
+		}
+	}
+	g.wantReported(living, serves)
+}

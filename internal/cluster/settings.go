@@ -1,0 +1,84 @@
+package cluster
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"reflect"
+	"slices"
+	"strings"
+	"time"
+
+	"gopush/internal/cluster/link"
+)
+
+// maxMismatchBeats is the number of consecutive heartbeat intervals for which the common settings
+// of two nodes must differ before their link is closed. The delay is needed because two nodes never
+// learn of a changed setting or store at exactly the same time.
+const maxMismatchBeats = 3
+
+// settingsWatcher checks the settings that must be equal on all nodes. It is used by a single
+// goroutine.
+type settingsWatcher struct {
+	*Cluster
+	announced     link.Hello        // the last Hello that this node announced
+	mismatchBeats map[string]int    // consecutive beats with different settings, by node name
+	loggedLimits  map[string]string // the last logged difference in limits, by node name
+}
+
+// watchSettings compares this node's settings with those of the linked nodes until ctx ends. It
+// also announces changes of this node's Hello.
+func (c *Cluster) watchSettings(ctx context.Context) {
+	w := settingsWatcher{Cluster: c, announced: c.hello(), mismatchBeats: map[string]int{}, loggedLimits: map[string]string{}}
+	tick := time.NewTicker(c.heartbeatInterval())
+	defer tick.Stop()
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case <-tick.C:
+			w.check()
+		}
+	}
+}
+
+func (w *settingsWatcher) check() {
+	if now := w.hello(); !reflect.DeepEqual(now, w.announced) {
+		w.announced = now
+		w.links.Announce()
+	}
+	for _, l := range w.links.All() {
+		if h, _ := l.Hello(); l.Up() && l.Name() != w.announced.Name {
+			w.compare(l, h)
+			w.compareLimits(h)
+		}
+	}
+}
+
+// compare closes the link to a node whose settings have turned out to differ since the handshake.
+// The next handshake with that node is refused.
+func (w *settingsWatcher) compare(l *link.Link, h link.Hello) {
+	reason := link.CompareSettings(w.announced, h)
+	if w.mismatchBeats[h.Name]++; reason == nil {
+		delete(w.mismatchBeats, h.Name)
+	}
+	if w.mismatchBeats[h.Name] >= maxMismatchBeats {
+		l.Disconnect(reason)
+	}
+}
+
+// compareLimits logs a warning if a node's limits differ from this node's. The node is not refused,
+// because operators change limits one node at a time.
+func (w *settingsWatcher) compareLimits(h link.Hello) {
+	var all []string
+	for _, name := range slices.Sorted(maps.Keys(h.Limits)) {
+		if here, known := w.announced.Limits[name]; known && here != h.Limits[name] {
+			all = append(all, fmt.Sprintf("%s is %s here and %s there", name, here, h.Limits[name]))
+		}
+	}
+	text := strings.Join(all, ", ")
+	if text != "" && text != w.loggedLimits[h.Name] {
+		w.cfg.Log.Warn("limits of nodes differ: what one takes another may refuse", "node", h.Name, "limits", text)
+	}
+	w.loggedLimits[h.Name] = text
+}

@@ -1,0 +1,164 @@
+package cluster
+
+import (
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"gopush/internal/cluster/link"
+)
+
+// With a static registry, each node builds its ring from its own list and its own links. If the
+// rings of two nodes differ, unstored messages are lost and stored ones are delayed. Yet the lists
+// must be allowed to differ, because operators change them one node at a time. Three rules keep the
+// rings equal:
+//
+//   - A node refuses links from nodes that are not in its list (link.Config.Lists).
+//   - A node joins only when it has links in both directions with all nodes that own keys. It
+//     learns of owners that are missing from its list when they try to dial it, and from
+//     Hello.Owners.
+//   - All nodes use the weight that a node has in its own list (Hello.ListWeight).
+//
+// Nodes of earlier versions send neither Hello.Owners nor Hello.ListWeight, accept all links, and
+// take all weights from their own list. If this node is missing from the list of such an older
+// node, the only sign is that the older node never dials this node.
+
+// These constants limit how long a joining node waits, in heartbeat intervals.
+const (
+	incomingLinkBeats = 2 // time for all running nodes to dial the joining node
+	convergeBeats     = 5 // time for the other nodes to drop a dead node and announce the change
+)
+
+// maxOwnersBytes limits Hello.Owners, because a Hello must fit into a handshake frame of 8 KiB.
+const maxOwnersBytes = 4 << 10
+
+// errOwnerUnlinked means that a node with a static list cannot join, because it has no link with
+// one of the nodes that own keys.
+var errOwnerUnlinked = fmt.Errorf("%w: check the network, and the addresses in cluster.registry on both", ErrNotReached)
+
+// addListToHello adds this node's weight and the names of the nodes in its ring to h. It does
+// nothing unless the registry is a static list.
+func (c *Cluster) addListToHello(h *link.Hello) {
+	p, ok := c.cfg.Registry.(Pulse)
+	if !ok {
+		return
+	}
+	h.ListWeight = p.Weight()
+	size := 0
+	for _, n := range c.view.Load().peers {
+		if size += len(n.Name) + len(`"",`); size > maxOwnersBytes {
+			return
+		}
+		h.Owners = append(h.Owners, n.Name)
+	}
+}
+
+// isListed reports whether the node with the given name may be in the cluster. Only a static list
+// excludes nodes; with any other registry, the result is always true.
+func (c *Cluster) isListed(name string) bool {
+	p, ok := c.cfg.Registry.(Pulse)
+	return !ok || name == c.cfg.Self().Name || slices.ContainsFunc(p.ListedNodes(), func(n Node) bool { return n.Name == name })
+}
+
+// otherOwners returns the sorted names of all other nodes that are known to own keys.
+func (c *Cluster) otherOwners() []string {
+	owners := c.links.Unlisted()
+	hellos := c.links.AcceptedHellos()
+	for _, l := range c.links.All() {
+		if h, _ := l.Hello(); l.Up() {
+			hellos = append(hellos, h)
+		}
+	}
+	for _, h := range hellos {
+		if !h.Joined {
+			continue
+		}
+		owners[h.Name] = true
+		for _, name := range h.Owners {
+			owners[name] = true
+		}
+	}
+	self := c.cfg.Self().Name
+	maps.DeleteFunc(owners, func(name string, joined bool) bool { return !joined || name == self })
+	return slices.Sorted(maps.Keys(owners))
+}
+
+// checkStaticList checks whether this node would have the same ring as the nodes that own keys. It
+// returns nil if so, and otherwise an error with the reason. The boolean result is false if waiting
+// longer may still change the outcome.
+func (c *Cluster) checkStaticList(others []vote, beats int) (reason error, decided bool) {
+	if _, ok := c.cfg.Registry.(Pulse); !ok {
+		return nil, true
+	}
+	self, owners := c.cfg.Self().Name, c.otherOwners()
+	for _, name := range owners {
+		if !c.isListed(name) {
+			return unlistedOwnerError(name, self), beats >= incomingLinkBeats
+		}
+	}
+	for _, o := range others {
+		if !slices.Contains(owners, o.name) {
+			continue
+		}
+		switch {
+		case o.status != voteAccept:
+			return fmt.Errorf("node %s owns keys and is not linked with this one: %w", o.name, errOwnerUnlinked), beats >= convergeBeats
+		case !c.links.HasLinkFrom(o.name):
+			return link.NotListedError(self, o.name), beats >= convergeBeats
+		}
+	}
+	return nil, beats >= incomingLinkBeats || !slices.ContainsFunc(owners, c.omitsOwners)
+}
+
+// omitsOwners reports whether a linked node is of a version that does not send Hello.Owners.
+func (c *Cluster) omitsOwners(name string) bool {
+	l := c.links.To(name)
+	if l == nil {
+		return false
+	}
+	h, _ := l.Hello()
+	return h.ListWeight == 0
+}
+
+func unlistedOwnerError(name, self string) error {
+	return fmt.Errorf("%w, and owns keys: add it to the list, or stop it", link.NotListedError(name, self))
+}
+
+// checkUnlistedOwners returns an error if this node must give up its keys because a node that is
+// not in its static list also owns keys. That happens when two nodes start at once or a network
+// partition heals. If neither node lists the other, neither dials the other; the node whose name
+// sorts last then gives up its keys. checkUnlistedOwners is called only while this node owns keys.
+func (c *Cluster) checkUnlistedOwners() error {
+	self, dialling := c.cfg.Self().Name, c.links.Unlisted()
+	for _, name := range c.otherOwners() {
+		if !c.isListed(name) && (dialling[name] || name < self) {
+			return unlistedOwnerError(name, self)
+		}
+	}
+	return nil
+}
+
+// isRefused reports whether the given error means that other nodes refuse this node. A refused node
+// must not forward pushes, because it may be linked with only some of the nodes in the ring.
+func isRefused(reason error) bool { return reason != nil && !errors.Is(reason, ErrNotReached) }
+
+// List returns this node's static list in a canonical form, so that the lists of different nodes
+// can be compared as strings. It returns "" for other registries.
+func (c *Cluster) List() string {
+	p, ok := c.cfg.Registry.(Pulse)
+	if !ok {
+		return ""
+	}
+	var all []string
+	for _, n := range append(p.ListedNodes(), Node{Name: c.cfg.Self().Name, Weight: p.Weight(), Admin: p.ListedAddrs()}) {
+		entry := n.Name + "=" + strings.Join(n.Admin, " ")
+		if n.Weight != 1 {
+			entry += fmt.Sprintf("*%d", n.Weight)
+		}
+		all = append(all, entry)
+	}
+	slices.Sort(all)
+	return strings.Join(all, ",")
+}

@@ -1,0 +1,132 @@
+package cluster
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+
+	"gopush/internal/cluster/link"
+)
+
+// ErrNotReached means that a node is not admitted to the cluster because connections between it and
+// the other nodes fail in at least one direction. The other nodes do not refuse the node.
+var ErrNotReached = errors.New("nodes do not reach each other")
+
+// voteStatus describes whether another node accepts this node, and whether the two can reach each
+// other.
+type voteStatus uint8
+
+const (
+	voteSilent          voteStatus = iota // no answer yet: the other node is dead, hangs, or is cut off
+	voteAbsent                            // nothing listens at its address, or expired certificates prevent a link
+	voteAccept                            // linked, and the other node can reach this one
+	voteNoInboundRoute                    // linked, but the other node cannot reach this one
+	voteNoOutboundRoute                   // the other node has a link to this one, but not the reverse
+	voteRefuse                            // secrets or settings differ
+)
+
+// vote is another node's answer to whether it accepts this node.
+type vote struct {
+	name            string
+	joined          bool // the node owns keys
+	status          voteStatus
+	previousVersion bool  // the node runs the previous version, which compares secrets but not settings
+	reason          error // the reason, unless the stance is accepts
+}
+
+// isLinked reports whether the two nodes accept each other as members of the same cluster.
+func (o vote) isLinked() bool { return o.status == voteAccept || o.status == voteNoInboundRoute }
+
+// decideAdmission returns nil if this node may own keys, and otherwise the reason why not. The
+// argument "self" is this node's name, and "joined" is true if it already owns keys. The rules are:
+//
+//   - If any node owns keys, the opinions of nodes without keys are ignored.
+//   - A node without keys is kept out if any node that owns keys refuses it.
+//   - Otherwise the larger side wins. One side is this node and the nodes that accept it; the other
+//     side is the nodes that refuse it. In a tie, the side with the name that sorts first wins.
+//   - A node without keys is also kept out if more nodes fail to reach it than reach it, or if the
+//     nodes that it cannot reach outnumber itself and its linked nodes.
+func decideAdmission(self string, joined bool, others []vote) error {
+	others = eligibleVotes(joined, others)
+	if reason := checkRefusals(self, joined, others); reason != nil || joined {
+		return reason // a network partition never takes keys away from a node
+	}
+	return checkReachability(others)
+}
+
+// eligibleVotes returns the opinions that count for admission. If this node or any responding node
+// owns keys, only the opinions of nodes that own keys count. Otherwise all opinions count.
+func eligibleVotes(joined bool, others []vote) (all []vote) {
+	for _, o := range others {
+		joined = joined || o.joined && o.status != voteSilent && o.status != voteAbsent
+	}
+	for _, o := range others {
+		if o.joined || !joined {
+			all = append(all, o)
+		}
+	}
+	return all
+}
+
+// checkRefusals weighs the nodes that refuse this node against those that accept it, by the rules
+// of verdict. It returns the reason for the refusal if the refusing side wins, and otherwise nil.
+func checkRefusals(self string, joined bool, others []vote) error {
+	var reason error
+	against, lowestAgainst := 0, ""
+	for _, o := range others {
+		if o.status != voteRefuse {
+			continue
+		}
+		if o.joined && !joined {
+			return o.reason
+		}
+		if reason == nil {
+			reason = o.reason
+		}
+		if against++; lowestAgainst == "" || o.name < lowestAgainst {
+			lowestAgainst = o.name
+		}
+	}
+	inFavor, lowest := 1, self
+	for _, o := range others {
+		if o.isLinked() && (!o.previousVersion || !errors.Is(reason, link.ErrDiffers)) {
+			inFavor++
+			lowest = min(lowest, o.name)
+		}
+	}
+	if inFavor > against || inFavor == against && lowest < lowestAgainst {
+		return nil
+	}
+	return reason
+}
+
+// givesUpLast reports whether this node, which owns keys but is refused, should wait for the
+// refusing nodes to give up their keys first. Waiting keeps one node serving when all nodes refuse
+// each other, for example because each was given a different secret. The node whose name sorts
+// first is the one that waits. A node that is refused for different settings, such as another
+// store, never waits, because the other nodes would not find the messages that it stores meanwhile.
+func givesUpLast(self string, reason error, others []vote) bool {
+	isLower := func(o vote) bool { return o.joined && o.status == voteRefuse && o.name < self }
+	return !errors.Is(reason, link.ErrDiffers) && !slices.ContainsFunc(others, isLower)
+}
+
+// checkReachability returns an error that wraps ErrNotReached if too many other nodes cannot reach
+// this node, or if this node cannot reach too many of them. See verdict for the thresholds.
+func checkReachability(others []vote) error {
+	count := map[voteStatus]int{}
+	reason := map[voteStatus]error{}
+	for _, o := range others {
+		// the previous version does not report whether it can reach this node
+		if !o.previousVersion || o.status != voteAccept {
+			count[o.status]++
+			reason[o.status] = o.reason
+		}
+	}
+	switch {
+	case count[voteNoInboundRoute] > count[voteAccept]:
+		return fmt.Errorf("%w: not from there to this one: %w", ErrNotReached, reason[voteNoInboundRoute])
+	case count[voteNoOutboundRoute] > 1+count[voteAccept]+count[voteNoInboundRoute]:
+		return fmt.Errorf("%w: not from this one to the others: %w", ErrNotReached, reason[voteNoOutboundRoute])
+	}
+	return nil
+}

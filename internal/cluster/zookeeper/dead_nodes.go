@@ -1,0 +1,45 @@
+package zookeeper
+
+import (
+	"path"
+	"time"
+)
+
+// A killed process leaves the znode of its node behind, without children. Web processes of
+// gopush-cluster count such a node forever, and pushes to its keys fail. Any gopush node that sees
+// such a znode therefore removes it.
+
+const (
+	// deadNodeDelay is how long a node that once had a process must be empty before it is removed. The
+	// delay allows a restarting process to register.
+	deadNodeDelay = 3 * time.Second
+	// unusedRereads is the delay for a node that never had a process, in multiples of
+	// Config.Reread. A starting comet process of gopush-cluster creates the node's znode first, and
+	// exits if it disappears.
+	unusedRereads = 3
+)
+
+// removeDeadNodes removes nodes that have had no process for long enough. It returns the delay
+// until the next node is due, or 0 if none is waiting.
+func (s *session) removeDeadNodes(now time.Time) (nextCheck time.Duration) {
+	for p, d := range s.dirs {
+		if path.Dir(p) != s.r.root || !d.watched || len(d.children) > 0 || p == s.r.node.dir && s.r.node.isWanted() {
+			d.emptySince = time.Time{}
+			continue
+		}
+		if d.emptySince.IsZero() {
+			d.emptySince = now
+		}
+		delay := unusedRereads * s.r.cfg.Reread
+		if d.hadChildren {
+			delay = deadNodeDelay
+		}
+		if left := d.emptySince.Add(delay).Sub(now); left > 0 {
+			nextCheck = shorterDelay(nextCheck, left)
+			continue
+		}
+		d.emptySince = now // restart the delay in case the removal fails
+		s.removeEmpty(d)
+	}
+	return nextCheck
+}

@@ -1,0 +1,162 @@
+package zookeeper
+
+import (
+	"errors"
+	"path"
+
+	"github.com/go-zookeeper/zk"
+
+	"gopush/internal/cluster/registry"
+)
+
+// registration holds the entry that this process wants to have under the persistent znode at the
+// path dir.
+type registration struct {
+	registry.Registration
+	dir string
+}
+
+// isWanted reports whether this process currently wants to have an entry under cfg.dir.
+func (c *registration) isWanted() bool {
+	data, _ := c.Pending()
+	return data != nil
+}
+
+// applyRegistration creates or removes this process's znode as the claim c requests. If the
+// argument "may" is false, the process is not allowed to be registered now, and fulfil removes the
+// znode in any case.
+func (s *session) applyRegistration(c *registration, allowed bool) error {
+	for {
+		if changed, err := s.stepRegistration(c, allowed); err != nil || !changed {
+			return err
+		}
+	}
+}
+
+// stepRegistration performs one step of fulfil. It reports whether it changed anything, in which
+// case another step is needed.
+func (s *session) stepRegistration(c *registration, allowed bool) (changed bool, err error) {
+	data, done := c.Pending()
+	if done == nil {
+		return false, nil
+	}
+	d := s.dir(c.dir)
+	if err := s.list(d); err != nil {
+		return false, err
+	}
+	own, err := s.ownChildren(d)
+	if err != nil {
+		return false, err
+	}
+	if data != nil && allowed {
+		changed, err = s.ensureOneChild(d, own, data)
+	} else {
+		changed, err = s.removeOwnChildren(d, own)
+	}
+	if err == nil && !changed && (data == nil || allowed) {
+		c.MarkApplied(done)
+	}
+	return changed, err
+}
+
+// ensureOneChild ensures that this session has exactly one child in d. If the reply to an earlier
+// attempt was lost, the attempt may have created a child anyway. That is harmless, because the
+// children have been read again and ensureOneChild removes duplicates. A child of a lost session is
+// left to expire, since it keeps the node registered meanwhile.
+func (s *session) ensureOneChild(d *dir, own []string, data []byte) (changed bool, err error) {
+	var live []string
+	for _, child := range own {
+		if d.data[child].owner == s.conn.SessionID() {
+			live = append(live, child)
+		}
+	}
+	switch {
+	case len(live) == 0:
+		return true, s.create(d, data)
+	case len(live) > 1:
+		return true, s.remove(d, live[1:])
+	}
+	return false, nil
+}
+
+// removeOwnChildren removes all children of this process. It also removes the node's znode if that
+// is then empty, because gopush-cluster's web processes would count an empty node forever.
+func (s *session) removeOwnChildren(d *dir, own []string) (changed bool, err error) {
+	if len(own) > 0 {
+		return true, s.remove(d, own)
+	}
+	if len(d.children) == 0 && d.path == s.r.node.dir {
+		s.removeEmpty(d)
+	}
+	return false, nil
+}
+
+// create creates a child of d. If d does not exist, it creates d and the child in one transaction.
+// Otherwise a web process of gopush-cluster could find a node without a process. It would then
+// answer pushes for that node's keys with the error code 1001 until it checks again three seconds
+// later.
+func (s *session) create(d *dir, data []byte) error {
+	const flags = zk.FlagEphemeral | zk.FlagSequence
+	d.stale = true
+	child := &zk.CreateRequest{Path: d.path + "/", Data: data, Acl: s.acl(readOnlyZnode), Flags: flags}
+	_, err := s.conn.Create(child.Path, data, flags, child.Acl)
+	if !errors.Is(err, zk.ErrNoNode) {
+		return err
+	}
+	if err := s.createPersistent(path.Dir(d.path)); err != nil {
+		return err
+	}
+	_, err = s.conn.Multi(&zk.CreateRequest{Path: d.path, Acl: s.acl(s.kindOf(d.path))}, child)
+	if errors.Is(err, zk.ErrNodeExists) { // another process has created d meanwhile
+		_, err = s.conn.Create(child.Path, data, flags, child.Acl)
+	}
+	return err
+}
+
+// createPersistent creates dir and any missing parents.
+func (s *session) createPersistent(dir string) error {
+	if dir == "/" {
+		return nil
+	}
+	acl := s.acl(s.kindOf(dir))
+	_, err := s.conn.Create(dir, nil, 0, acl)
+	if errors.Is(err, zk.ErrNoNode) {
+		if err := s.createPersistent(path.Dir(dir)); err != nil {
+			return err
+		}
+		_, err = s.conn.Create(dir, nil, 0, acl)
+	}
+	if errors.Is(err, zk.ErrNodeExists) {
+		return nil
+	}
+	return err
+}
+
+// remove removes children of d. If d is this process's node and has no other children, it removes d
+// in the same transaction, so that no web process of gopush-cluster sees a node without a process.
+func (s *session) remove(d *dir, children []string) error {
+	d.stale = true
+	if d.path == s.r.node.dir && len(children) == len(d.children) {
+		var all []any
+		for _, child := range children {
+			all = append(all, &zk.DeleteRequest{Path: path.Join(d.path, child), Version: -1})
+		}
+		if _, err := s.conn.Multi(append(all, &zk.DeleteRequest{Path: d.path, Version: -1})...); err == nil {
+			return nil
+		}
+	}
+	for _, child := range children {
+		if err := s.conn.Delete(path.Join(d.path, child), -1); err != nil && !errors.Is(err, zk.ErrNoNode) {
+			return err
+		}
+	}
+	return nil
+}
+
+// removeEmpty tries to remove the znode of a node without processes. A failure is harmless for
+// gopush, which ignores empty nodes.
+func (s *session) removeEmpty(d *dir) {
+	if err := s.conn.Delete(d.path, -1); err != nil && !errors.Is(err, zk.ErrNoNode) && !errors.Is(err, zk.ErrNotEmpty) {
+		s.r.cfg.Log.Debug("node without processes stays in ZooKeeper", "path", d.path, "error", err)
+	}
+}

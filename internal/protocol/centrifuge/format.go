@@ -1,0 +1,107 @@
+package centrifuge
+
+import (
+	"bytes"
+	"encoding/binary"
+	"encoding/json"
+	"strconv"
+
+	"gopush/internal/message"
+)
+
+// format is the encoding and framing of the data sent to a client. It implements gateway.Encoding.
+type format uint8
+
+const (
+	frameJSON     format = iota // JSON in WebSocket messages
+	frameProtobuf               // length-prefixed protobuf in WebSocket messages
+	lineJSON                    // one JSON object per line
+	eventJSON                   // one JSON object per Server-Sent Event
+	lineProtobuf                // a stream of length-prefixed protobuf messages
+)
+
+func (f format) isFrame() bool    { return f == frameJSON || f == frameProtobuf }
+func (f format) isProtobuf() bool { return f == frameProtobuf || f == lineProtobuf }
+
+// Append appends a published message. In JSON, it looks like this:
+//
+//	{"push":{"channel":"k","pub":{"data":…,"offset":17976529800000404}}}
+func (f format) Append(dst []byte, key string, m *message.Message) []byte {
+	if f.isProtobuf() {
+		var push encoder
+		push.text(2, key)
+		push.message(4, appendPublication(nil, m.AppendPayload(nil), m.Mid))
+		var r encoder
+		r.message(4, push)
+		return appendWithLength(dst, r)
+	}
+	if f == eventJSON {
+		dst = append(dst, "data: "...)
+	}
+	from := len(dst)
+	dst = message.AppendKey(append(dst, `{"push":{"channel":`...), key)
+	dst = m.AppendMsg(append(dst, `,"pub":{"data":`...))
+	dst = strconv.AppendInt(append(dst, `,"offset":`...), m.Mid, 10)
+	return f.appendTerminator(message.EscapeLineBreaks(append(dst, "}}}"...), from))
+}
+
+// appendReply appends the encoded reply r, or a ping if r is nil.
+func (f format) appendReply(dst []byte, r *reply) []byte {
+	if f.isProtobuf() {
+		if r == nil {
+			return append(dst, 0)
+		}
+		return appendWithLength(dst, r.encode())
+	}
+	if f == eventJSON {
+		dst = append(dst, "data: "...)
+	}
+	from := len(dst)
+	dst = message.EscapeLineBreaks(appendJSON(dst, r), from)
+	if f == frameJSON {
+		return append(dst, '\n') // Another reply may follow in the same frame.
+	}
+	return f.appendTerminator(dst)
+}
+
+// appendJSON appends r, or an empty object for nil. Payloads keep the bytes that they have in a
+// push, so HTML is not escaped.
+func appendJSON(dst []byte, r *reply) []byte {
+	if r == nil {
+		return append(dst, "{}"...)
+	}
+	text := bytes.NewBuffer(dst)
+	e := json.NewEncoder(text)
+	e.SetEscapeHTML(false)
+	_ = e.Encode(r) // A reply contains only valid JSON.
+	return bytes.TrimSuffix(text.Bytes(), []byte("\n"))
+}
+
+// publication converts m for use in a subscribe or history answer.
+func (f format) publication(m *message.Message) publication {
+	if f.isProtobuf() {
+		return publication{m.AppendPayload(nil), m.Mid}
+	}
+	return publication{message.EscapeLineBreaks(m.AppendMsg(nil), 0), m.Mid}
+}
+
+func (f format) publications(messages []message.Message) (all []publication) {
+	for i := range messages {
+		all = append(all, f.publication(&messages[i]))
+	}
+	return all
+}
+
+func (f format) appendTerminator(dst []byte) []byte {
+	switch f {
+	case lineJSON:
+		return append(dst, '\n')
+	case eventJSON:
+		return append(dst, "\n\n"...)
+	}
+	return dst
+}
+
+func appendWithLength(dst, message []byte) []byte {
+	return append(binary.AppendUvarint(dst, uint64(len(message))), message...)
+}
