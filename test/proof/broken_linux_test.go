@@ -16,17 +16,17 @@ import (
 func TestBuildWithoutFencingIsCaught(t *testing.T) {
 	t.Parallel()
 	testenv.Slow(t)
-	testenv.Need(t, "root and network namespaces", lab.Missing)
+	testenv.Need(t, "root and network namespaces", lab.CheckPrerequisites)
 	testenv.Program(t, "redis-server")
 	const length = 8 * time.Second
-	breaches := []proof.Breach{proof.SilentGap, proof.Lost, proof.Doubled, proof.Disordered}
-	catch(t, "order", breaches, func(dir, binary string) (proof.Config, error) {
+	violations := []proof.Violation{proof.UnreportedGap, proof.Lost, proof.Duplicated, proof.Reordered}
+	expectCaught(t, "order", violations, func(dir, binary string) (proof.Config, error) {
 		n, err := network.New(network.Setup{Binary: binary, Dir: dir})
 		if err != nil {
 			return proof.Config{}, err
 		}
-		cuts := slices.DeleteFunc(n.Kinds(), func(k proof.Kind) bool { return k.Name != "cut between node and node" })
-		cuts[0].Shortest, cuts[0].Longest = length, length
+		cuts := slices.DeleteFunc(n.Kinds(), func(k proof.FaultKind) bool { return k.Name != "cut between node and node" })
+		cuts[0].MinDuration, cuts[0].MaxDuration = length, length
 		return proof.Config{Topology: n.Topology, Faults: cuts, Duration: length}, nil
 	})
 }

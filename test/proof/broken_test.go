@@ -13,31 +13,31 @@ import (
 func TestBrokenBuildsAreCaught(t *testing.T) {
 	t.Parallel()
 	testenv.Slow(t)
-	single := func(dir, binary string) (*proof.Topology, error) { return proof.Single(binary, dir) }
-	unpowered := func(dir, binary string) (*proof.Topology, error) {
-		topology, err := proof.Single(binary, dir)
+	single := func(dir, binary string) (*proof.Topology, error) { return proof.NewSingleNode(binary, dir) }
+	withPowerLoss := func(dir, binary string) (*proof.Topology, error) {
+		topology, err := proof.NewSingleNode(binary, dir)
 		if err == nil {
-			topology.BreakInside(dir, true)
+			topology.EnableFaultInjection(dir, true)
 		}
 		return topology, err
 	}
 	for _, b := range []struct {
 		promise  string // value of PROOF_BREAKS
 		topology func(dir, binary string) (*proof.Topology, error)
-		faults   []proof.Kind
-		length   time.Duration  // duration of a run
-		breaches []proof.Breach // the checker must find one of these
+		faults   []proof.FaultKind
+		length   time.Duration     // duration of a run
+		breaches []proof.Violation // the checker must find one of these
 	}{
-		{"once", single, nil, 4 * time.Second, []proof.Breach{proof.Doubled, proof.Disordered}},
-		{"gaps", single, nil, 4 * time.Second, []proof.Breach{proof.SilentGap}},
-		{"idempotency", single, []proof.Kind{proof.KillNode()}, 4 * time.Second, []proof.Breach{proof.Doubled}},
-		{"memory", single, []proof.Kind{proof.RestartNode()}, 4 * time.Second, []proof.Breach{proof.Doubled}},
-		{"live", single, nil, 4 * time.Second, []proof.Breach{proof.Deaf}},
-		{"sync", unpowered, []proof.Kind{proof.KillNode()}, 4 * time.Second, []proof.Breach{proof.Lost}},
+		{"once", single, nil, 4 * time.Second, []proof.Violation{proof.Duplicated, proof.Reordered}},
+		{"gaps", single, nil, 4 * time.Second, []proof.Violation{proof.UnreportedGap}},
+		{"idempotency", single, []proof.FaultKind{proof.KillNode()}, 4 * time.Second, []proof.Violation{proof.Duplicated}},
+		{"memory", single, []proof.FaultKind{proof.RestartNode()}, 4 * time.Second, []proof.Violation{proof.Duplicated}},
+		{"live", single, nil, 4 * time.Second, []proof.Violation{proof.NotReceiving}},
+		{"sync", withPowerLoss, []proof.FaultKind{proof.KillNode()}, 4 * time.Second, []proof.Violation{proof.Lost}},
 	} {
 		t.Run(b.promise, func(t *testing.T) {
 			t.Parallel()
-			catch(t, b.promise, b.breaches, func(dir, binary string) (proof.Config, error) {
+			expectCaught(t, b.promise, b.breaches, func(dir, binary string) (proof.Config, error) {
 				topology, err := b.topology(dir, binary)
 				return proof.Config{Topology: topology, Faults: b.faults, Duration: b.length}, err
 			})
@@ -45,32 +45,32 @@ func TestBrokenBuildsAreCaught(t *testing.T) {
 	}
 }
 
-// catch repeats random runs with a build that breaks the given promise, until the checker finds one
-// of the given breaches.
-func catch(t *testing.T, promise string, breaches []proof.Breach, setup func(dir, binary string) (proof.Config, error)) {
+// expectCaught repeats random runs with a build that breaks the given promise, until the checker
+// finds one of the given breaches.
+func expectCaught(t *testing.T, guarantee string, violations []proof.Violation, setup func(dir, binary string) (proof.Config, error)) {
 	t.Helper()
-	binary := build(t, true)
+	binary := binaryUnderTest(t, true)
 	const tries = 16
 	for i := range tries {
-		cfg, err := setup(keptDir(t), binary)
+		cfg, err := setup(dirKeptOnFailure(t), binary)
 		if err != nil {
 			t.Fatal(err)
 		}
-		cfg.Topology.Break(promise)
-		cfg.Seed, cfg.SettleFor, cfg.Pause = *seed+uint64(i), 5*time.Second, 500*time.Millisecond
-		cfg.Load = proof.Load{Keys: 4, Devices: 16, Pace: 15 * time.Millisecond, Visit: 400 * time.Millisecond}
-		if report := run(t, cfg); caught(report, breaches) {
-			t.Logf("caught by run %d: %v", i+1, report.Breaches)
+		cfg.Topology.BreakGuarantee(guarantee)
+		cfg.Seed, cfg.SettleTimeout, cfg.FaultInterval = *seed+uint64(i), 5*time.Second, 500*time.Millisecond
+		cfg.Load = proof.Load{Keys: 4, Subscribers: 16, MaxPushInterval: 15 * time.Millisecond, ConnectionTime: 400 * time.Millisecond}
+		if report := run(t, cfg); hasAnyViolation(report, violations) {
+			t.Logf("caught by run %d: %v", i+1, report.Violations)
 			return
 		}
 	}
-	t.Errorf("%d runs without %s found none of %q", tries, promise, breaches)
+	t.Errorf("%d runs without %s found none of %q", tries, guarantee, violations)
 }
 
-// caught reports whether a report has one of breaches.
-func caught(report *proof.Report, breaches []proof.Breach) bool {
-	for _, b := range breaches {
-		if report.Breaches[b] > 0 {
+// hasAnyViolation reports whether a report has one of breaches.
+func hasAnyViolation(report *proof.Report, violations []proof.Violation) bool {
+	for _, b := range violations {
+		if report.Violations[b] > 0 {
 			return true
 		}
 	}

@@ -13,10 +13,10 @@ const clusterSecret = "secret of the nodes of a proof"
 // sessionTimeout is the time after which a silent node is removed from the cluster.
 const sessionTimeout = "2s"
 
-// Cluster returns a topology of three nodes that share a redis-server with an append-only file.
+// NewCluster returns a topology of three nodes that share a redis-server with an append-only file.
 // registry is "static" or "etcd"; for "etcd", the topology includes an etcd server. flags are
 // passed to all nodes.
-func Cluster(binary, dir, registry string, flags ...string) (*Topology, error) {
+func NewCluster(binary, dir, registry string, flags ...string) (*Topology, error) {
 	t := &Topology{Name: "three nodes, Redis, " + registry}
 	var hosts [5]string
 	for i := range hosts {
@@ -34,7 +34,7 @@ func Cluster(binary, dir, registry string, flags ...string) (*Topology, error) {
 		t.Registry = []*server.Process{NewEtcd("registry", hosts[4], dir)}
 	}
 	for i, host := range hosts[:3] {
-		t.Nodes = append(t.Nodes, NewMember(binary, nodeName(i), host, dir, setting, hosts[3]+":6379", flags...))
+		t.Nodes = append(t.Nodes, NewClusterNode(binary, nodeName(i), host, dir, setting, hosts[3]+":6379", flags...))
 	}
 	return t, nil
 }
@@ -49,9 +49,9 @@ func staticRegistry(hosts []string) string {
 	return "static:" + strings.Join(nodes, ",")
 }
 
-// NewMember returns a cluster node at host that keeps its log in dir. registry and store are the
-// values of cluster.registry and redis.address.
-func NewMember(binary, name, host, dir, registry, store string, flags ...string) *Node {
+// NewClusterNode returns a cluster node at host that keeps its log in dir. registry and store are
+// the values of cluster.registry and redis.address.
+func NewClusterNode(binary, name, host, dir, registry, store string, flags ...string) *Node {
 	return newNode(binary, name, host, dir, append([]string{
 		"--node", name, "--store", "redis", "--redis.address", store,
 		"--cluster.registry", registry, "--cluster.secret", clusterSecret, "--cluster.session-timeout", sessionTimeout,

@@ -10,8 +10,8 @@ import (
 
 // ExhaustDescriptors returns a kind of fault whose injection fails on this system. Only Linux can
 // change the limits of another process.
-func ExhaustDescriptors() Kind {
-	return Kind{Name: "descriptors exhausted", New: func(*Topology, *rand.Rand) Fault { return notHere{} }}
+func ExhaustDescriptors() FaultKind {
+	return FaultKind{Name: "descriptors exhausted", New: func(*Topology, *rand.Rand) Fault { return notHere{} }}
 }
 
 type notHere struct{}

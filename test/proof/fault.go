@@ -18,32 +18,32 @@ type Fault interface {
 	Heal(ctx context.Context) error
 }
 
-// Kind is a type of fault, such as "kill -9". Reports count faults by kind.
-type Kind struct {
+// FaultKind is a type of fault, such as "kill -9". Reports count faults by kind.
+type FaultKind struct {
 	Name string
 	// Weight is how often this kind is chosen, relative to the others. 0 means 1.
 	Weight int
-	// Shortest and Longest limit how long the fault is active. Both may be 0 for an instantaneous
+	// MinDuration and Longest limit how long the fault is active. Both may be 0 for an instantaneous
 	// fault.
-	Shortest, Longest time.Duration
+	MinDuration, MaxDuration time.Duration
 	// New returns a fault for a running topology. It must make all choices with draw, so that a
 	// seed reproduces the fault.
-	New func(t *Topology, draw *rand.Rand) Fault
+	New func(t *Topology, rng *rand.Rand) Fault
 }
 
-// step is one fault of a schedule.
-type step struct {
-	after time.Duration // delay after the previous fault, or after the start of the schedule
-	lasts time.Duration
-	kind  *Kind
-	seed  uint64 // seed for the fault's random choices
+// scheduledFault is one fault of a schedule.
+type scheduledFault struct {
+	delay    time.Duration // delay after the previous fault, or after the start of the schedule
+	duration time.Duration
+	kind     *FaultKind
+	seed     uint64 // seed for the fault's random choices
 }
 
-// schedule returns enough faults to fill the duration of one lane, which is a sequence of faults
+// newSchedule returns enough faults to fill the duration of one lane, which is a sequence of faults
 // that do not overlap. The result depends only on the arguments.
-func schedule(seed uint64, kinds []Kind, duration, pause time.Duration) (steps []step) {
-	draw := rand.New(rand.NewPCG(seed, 0))
-	var weights []*Kind
+func newSchedule(seed uint64, kinds []FaultKind, duration, pause time.Duration) (steps []scheduledFault) {
+	rng := rand.New(rand.NewPCG(seed, 0))
+	var weights []*FaultKind
 	for i := range kinds {
 		for range max(1, kinds[i].Weight) {
 			weights = append(weights, &kinds[i])
@@ -53,18 +53,18 @@ func schedule(seed uint64, kinds []Kind, duration, pause time.Duration) (steps [
 		return nil
 	}
 	for at := time.Duration(0); at < duration; {
-		k := weights[draw.IntN(len(weights))]
-		s := step{after: pause/2 + upTo(draw, pause), lasts: k.Shortest, kind: k, seed: draw.Uint64()}
-		if k.Longest > k.Shortest {
-			s.lasts += upTo(draw, k.Longest-k.Shortest)
+		k := weights[rng.IntN(len(weights))]
+		s := scheduledFault{delay: pause/2 + randomDuration(rng, pause), duration: k.MinDuration, kind: k, seed: rng.Uint64()}
+		if k.MaxDuration > k.MinDuration {
+			s.duration += randomDuration(rng, k.MaxDuration-k.MinDuration)
 		}
 		steps = append(steps, s)
-		at += s.after + s.lasts
+		at += s.delay + s.duration
 	}
 	return steps
 }
 
-// upTo returns a random duration below limit, which must be positive.
-func upTo(draw *rand.Rand, limit time.Duration) time.Duration {
-	return time.Duration(draw.Int64N(int64(limit)))
+// randomDuration returns a random duration below limit, which must be positive.
+func randomDuration(rng *rand.Rand, limit time.Duration) time.Duration {
+	return time.Duration(rng.Int64N(int64(limit)))
 }

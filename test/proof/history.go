@@ -12,14 +12,14 @@ import (
 	"gopush/internal/message"
 )
 
-// kept is a message as it is read back from the store.
-type kept struct {
-	mid    int64
+// storedMessage is a message as it is read back from the store.
+type storedMessage struct {
+	id     int64
 	number int // number of the push, or -1 if no push matches
 }
 
-// history reads all stored messages of a key from the first node, page by page.
-func (r *run) history(ctx context.Context, client *http.Client, key *keyLog) (all []kept, err error) {
+// readHistory reads all stored messages of a key from the first node, page by page.
+func (r *run) readHistory(ctx context.Context, client *http.Client, key *keyLog) (all []storedMessage, err error) {
 	n := r.cfg.Topology.Nodes[0]
 	for after := "0"; after != ""; {
 		var page struct {
@@ -35,11 +35,11 @@ func (r *run) history(ctx context.Context, client *http.Client, key *keyLog) (al
 		if err != nil {
 			return nil, err
 		}
-		if err := r.doWith(client, req, &page); err != nil {
+		if err := r.callAdminWith(client, req, &page); err != nil {
 			return nil, fmt.Errorf("history of %q at %s: %w", key.name, n.Name, err)
 		}
 		for _, m := range page.Messages {
-			mid, err := message.ParseID(m.ID)
+			id, err := message.ParseID(m.ID)
 			if err != nil {
 				return nil, err
 			}
@@ -47,29 +47,29 @@ func (r *run) history(ctx context.Context, client *http.Client, key *keyLog) (al
 			if m.Payload == nil {
 				text = string(m.Base64)
 			}
-			all = append(all, kept{mid, r.recognize(key, mid, text)})
+			all = append(all, storedMessage{id, r.identifyPush(key, id, text)})
 		}
 		after = page.Next
 	}
 	return all, nil
 }
 
-// recognize returns the number of the push that a stored message belongs to. If no push has this
+// identifyPush returns the number of the push that a stored message belongs to. If no push has this
 // payload, it records a finding and returns -1.
-func (r *run) recognize(key *keyLog, mid int64, text string) int {
-	_, number, _ := numberIn(strings.Trim(text, `"`))
-	if p := key.pushed(number); p != nil && text == p.sent() {
+func (r *run) identifyPush(key *keyLog, id int64, text string) int {
+	_, number, _ := parsePayload(strings.Trim(text, `"`))
+	if p := key.findPush(number); p != nil && text == p.payload() {
 		return number
 	}
-	r.ledger.find(Wrong, "%q: mid %d is stored with a payload that nobody pushed: %.100q", key.name, mid, text)
+	r.ledger.addFinding(Corrupted, "%q: ID %d is stored with a payload that was never pushed: %.100q", key.name, id, text)
 	return -1
 }
 
-// do sends a request to the admin API and decodes the response into out, unless out is nil.
-func (r *run) do(req *http.Request, out any) error { return r.doWith(r.http, req, out) }
+// callAdmin sends a request to the admin API and decodes the response into out, unless out is nil.
+func (r *run) callAdmin(req *http.Request, out any) error { return r.callAdminWith(r.http, req, out) }
 
-// doWith is like do, but uses the given client.
-func (r *run) doWith(client *http.Client, req *http.Request, out any) error {
+// callAdminWith is like do, but uses the given client.
+func (r *run) callAdminWith(client *http.Client, req *http.Request, out any) error {
 	if key := r.cfg.Topology.APIKey; key != "" {
 		req.Header.Set("Authorization", "Bearer "+key)
 	}

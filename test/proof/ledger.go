@@ -10,16 +10,16 @@ import (
 // Ledger records the pushes, faults and findings of a run. Times are measured from the start of the
 // run.
 type Ledger struct {
-	began time.Time
+	start time.Time
 	keys  []*keyLog // set at the start, never changed
 
 	mu       sync.Mutex
-	faults   []injected
+	faults   []faultRecord
 	findings []Finding // violations that were detected immediately, during the run
 }
 
-// injected records a fault that was injected.
-type injected struct {
+// faultRecord records a fault that was injected.
+type faultRecord struct {
 	kind, name string
 	from, to   time.Duration // to is 0 while the fault is active
 }
@@ -28,9 +28,9 @@ type injected struct {
 type keyLog struct {
 	index int
 	name  string
-	// fleeting means that messages of the key are removed or expire during the run. A device may
-	// miss them, but must then get a gap notice.
-	fleeting bool
+	// removesMessages means that messages of the key are removed or expire during the run. A device
+	// may miss them, but must then get a gap notice.
+	removesMessages bool
 
 	mu     sync.Mutex
 	pushes []*push // by number
@@ -39,77 +39,77 @@ type keyLog struct {
 // push is one payload and what its pusher knows about the outcome. The pusher owns it until the
 // load has ended.
 type push struct {
-	key      *keyLog
-	number   int
-	text     string
-	way      *way
-	stored   bool // false for an unstored message
-	expire   int  // lifetime in seconds; 0 means unstored
-	idem     string
-	begun    time.Duration // before the first attempt
-	done     time.Duration // after the acknowledgement
-	attempts int
-	doubts   int // attempts with an unknown outcome
-	acked    bool
-	mid      int64   // acknowledged message ID; 0 if the protocol does not return it
-	repeats  int     // number of acknowledgements after the first
-	others   []int64 // IDs in those acknowledgements that differ from mid
+	key             *keyLog
+	number          int
+	text            string
+	protocol        *pushProtocol
+	stored          bool // false for an unstored message
+	expire          int  // lifetime in seconds; 0 means unstored
+	idempotencyKey  string
+	startedAt       time.Duration // before the first attempt
+	ackedAt         time.Duration // after the acknowledgement
+	attempts        int
+	unknownOutcomes int // attempts with an unknown outcome
+	acked           bool
+	id              int64   // acknowledged message ID; 0 if the protocol does not return it
+	repeats         int     // number of acknowledgements after the first
+	otherIDs        []int64 // IDs in those acknowledgements that differ from mid
 }
 
-// sent returns the exact bytes that were pushed.
-func (p *push) sent() string {
-	if p.way.quoted {
+// payload returns the exact bytes that were pushed.
+func (p *push) payload() string {
+	if p.protocol.quoted {
 		return `"` + p.text + `"`
 	}
 	return p.text
 }
 
-// copies returns the maximum number of times that the payload may be stored.
-func (p *push) copies() int {
-	if p.idem != "" {
+// maxCopies returns the maximum number of times that the payload may be stored.
+func (p *push) maxCopies() int {
+	if p.idempotencyKey != "" {
 		return 1
 	}
 	if p.acked {
-		return p.doubts + 1
+		return p.unknownOutcomes + 1
 	}
-	return p.doubts
+	return p.unknownOutcomes
 }
 
 func newLedger(keys int) *Ledger {
-	l := &Ledger{began: time.Now()}
+	l := &Ledger{start: time.Now()}
 	forms := []string{"user-%d", "room/%d", "é %d", "a.b.%d"}
 	for i := range keys {
-		l.keys = append(l.keys, &keyLog{index: i, name: fmt.Sprintf(forms[i%len(forms)], i), fleeting: i%4 == 3})
+		l.keys = append(l.keys, &keyLog{index: i, name: fmt.Sprintf(forms[i%len(forms)], i), removesMessages: i%4 == 3})
 	}
 	return l
 }
 
-func (l *Ledger) now() time.Duration { return time.Since(l.began) }
+func (l *Ledger) now() time.Duration { return time.Since(l.start) }
 
-// fault notes that a fault is about to be injected, and returns its number.
-func (l *Ledger) fault(kind, name string) int {
+// recordFault notes that a fault is about to be injected, and returns its number.
+func (l *Ledger) recordFault(kind, name string) int {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.faults = append(l.faults, injected{kind: kind, name: name, from: l.now()})
+	l.faults = append(l.faults, faultRecord{kind: kind, name: name, from: l.now()})
 	return len(l.faults) - 1
 }
 
-// healed records that a fault has been healed.
-func (l *Ledger) healed(number int) {
+// recordHealed records that a fault has been healed.
+func (l *Ledger) recordHealed(number int) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.faults[number].to = l.now()
 }
 
-// find records a violation that no later event can explain.
-func (l *Ledger) find(kind Breach, format string, args ...any) {
+// addFinding records a violation that no later event can explain.
+func (l *Ledger) addFinding(kind Violation, format string, args ...any) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.findings = append(l.findings, Finding{kind, fmt.Sprintf(format, args...)})
 }
 
-// add returns a push with the next number of the key.
-func (k *keyLog) add(seed uint64, padding int) *push {
+// addPush returns a push with the next number of the key.
+func (k *keyLog) addPush(seed uint64, padding int) *push {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	p := &push{number: len(k.pushes)}
@@ -118,8 +118,8 @@ func (k *keyLog) add(seed uint64, padding int) *push {
 	return p
 }
 
-// pushed returns the push with the given number, or nil if there is none.
-func (k *keyLog) pushed(number int) *push {
+// findPush returns the push with the given number, or nil if there is none.
+func (k *keyLog) findPush(number int) *push {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	if number < 0 || number >= len(k.pushes) {

@@ -12,34 +12,34 @@ import (
 	"gopush/test/proof/network"
 )
 
-// networks returns the runs that use a lab and inject network faults.
-func networks() (all []trial) {
+// networkCases returns the runs that use a lab and inject network faults.
+func networkCases() (all []testCase) {
 	for _, n := range []struct {
 		name   string
 		long   bool
 		setup  network.Setup
-		faults func(n *network.Network) []proof.Kind
+		faults func(n *network.Network) []proof.FaultKind
 	}{
-		{"network, etcd", false, network.Setup{Registry: network.Etcd}, anything},
-		{"network, ZooKeeper", true, network.Setup{Registry: network.ZooKeeper}, anything},
-		{"network, static", true, network.Setup{}, anything},
-		{"network, Redis Cluster that waits", false, network.Setup{Registry: network.Etcd, Shards: 3, Replicas: 1, Wait: 1}, (*network.Network).Failovers},
+		{"network, etcd", false, network.Setup{Registry: network.Etcd}, allFaults},
+		{"network, ZooKeeper", true, network.Setup{Registry: network.ZooKeeper}, allFaults},
+		{"network, static", true, network.Setup{}, allFaults},
+		{"network, Redis Cluster that waits", false, network.Setup{Registry: network.Etcd, Shards: 3, Replicas: 1, WaitReplicas: 1}, (*network.Network).Failovers},
 		{"network, Redis Cluster that does not wait", true, network.Setup{Registry: network.Etcd, Shards: 3, Replicas: 1}, (*network.Network).Failovers},
 	} {
-		all = append(all, trial{name: n.name, long: n.long, needs: lab.Missing(), start: func(_ *testing.T, binary, dir string) (proof.Config, error) {
+		all = append(all, testCase{name: n.name, long: n.long, unavailable: lab.CheckPrerequisites(), start: func(_ *testing.T, binary, dir string) (proof.Config, error) {
 			n.setup.Binary, n.setup.Dir = binary, dir
-			made, err := network.New(n.setup)
+			cluster, err := network.New(n.setup)
 			if err != nil {
 				return proof.Config{}, err
 			}
-			return proof.Config{Topology: made.Topology, Faults: n.faults(made)}, nil
+			return proof.Config{Topology: cluster.Topology, Faults: n.faults(cluster)}, nil
 		}})
 	}
-	return append(all, manyKeys()...)
+	return append(all, manyKeysCases()...)
 }
 
-// manyKeys returns the runs that have a delayed store and more keys than the nodes remember.
-func manyKeys() (all []trial) {
+// manyKeysCases returns the runs that have a delayed store and more keys than the nodes remember.
+func manyKeysCases() (all []testCase) {
 	const ms = time.Millisecond
 	for _, n := range []struct {
 		name    string
@@ -47,8 +47,8 @@ func manyKeys() (all []trial) {
 		setup   network.Setup
 	}{
 		{"one Redis", false, network.Setup{StoreDelay: 5 * ms}},
-		{"Sentinel", false, network.Setup{StoreDelay: 2 * ms, Sentinels: 3, Replicas: 1, Wait: 1}},
-		{"Redis Cluster", false, network.Setup{StoreDelay: ms, Registry: network.Etcd, Shards: 3, Replicas: 1, Wait: 1}},
+		{"Sentinel", false, network.Setup{StoreDelay: 2 * ms, Sentinels: 3, Replicas: 1, WaitReplicas: 1}},
+		{"Redis Cluster", false, network.Setup{StoreDelay: ms, Registry: network.Etcd, Shards: 3, Replicas: 1, WaitReplicas: 1}},
 		{"two versions", true, network.Setup{StoreDelay: ms, Registry: network.Etcd}},
 	} {
 		start := func(t *testing.T, binary, dir string) (proof.Config, error) {
@@ -56,19 +56,19 @@ func manyKeys() (all []trial) {
 			if n.isMixed {
 				n.setup.Released = server.Released(t)
 			}
-			made, err := network.New(n.setup)
+			cluster, err := network.New(n.setup)
 			if err != nil {
 				return proof.Config{}, err
 			}
-			made.Name += ", many keys"
+			cluster.Name += ", many keys"
 			// With the build tag "proof", a node remembers only 256 keys without subscribers.
 			// The pauses between faults are long, because most pushers wait during a fault.
-			load := proof.Load{RareKeys: 4000, Devices: 6, Pushers: 1}
-			return proof.Config{Topology: made.Topology, Load: load, Pause: 3 * time.Second, Faults: ownerFaults(made)}, nil
+			load := proof.Load{ColdKeys: 4000, Subscribers: 6, Pushers: 1}
+			return proof.Config{Topology: cluster.Topology, Load: load, FaultInterval: 3 * time.Second, Faults: ownerFaults(cluster)}, nil
 		}
-		all = append(all, trial{
+		all = append(all, testCase{
 			name: "many keys, " + n.name, withFaults: true, long: len(all) > 0, brief: true,
-			scenarioEvery: 20 * time.Second, needs: lab.Missing(), start: start,
+			scenarioInterval: 20 * time.Second, unavailable: lab.CheckPrerequisites(), start: start,
 		})
 	}
 	return all
@@ -76,20 +76,20 @@ func manyKeys() (all []trial) {
 
 // ownerFaults returns the faults that move keys to other nodes or leave the outcome of an append
 // unknown.
-func ownerFaults(n *network.Network) []proof.Kind {
-	kinds := []proof.Kind{proof.KillNode(), proof.HaltNode(), proof.RestartNode()}
+func ownerFaults(n *network.Network) []proof.FaultKind {
+	kinds := []proof.FaultKind{proof.KillNode(), proof.PauseNode(), proof.RestartNode()}
 	if failovers := n.Failovers(); len(failovers) > 0 {
 		return append(kinds, failovers...)
 	}
-	kinds = append(kinds, proof.KillStore(), proof.HaltStore())
-	return append(kinds, slices.DeleteFunc(n.Kinds(), func(k proof.Kind) bool {
+	kinds = append(kinds, proof.KillStore(), proof.PauseStore())
+	return append(kinds, slices.DeleteFunc(n.Kinds(), func(k proof.FaultKind) bool {
 		return strings.HasSuffix(k.Name, "and devices") || strings.HasSuffix(k.Name, "and pushers")
 	})...)
 }
 
-// anything returns the network faults together with faults of the processes.
-func anything(n *network.Network) []proof.Kind {
-	kinds := append(n.Kinds(), proof.KillNode(), proof.HaltNode(), proof.KillStore())
+// allFaults returns the network faults together with faults of the processes.
+func allFaults(n *network.Network) []proof.FaultKind {
+	kinds := append(n.Kinds(), proof.KillNode(), proof.PauseNode(), proof.KillStore())
 	if len(n.Registry) > 0 {
 		kinds = append(kinds, proof.KillRegistry())
 	}

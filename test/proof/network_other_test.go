@@ -2,5 +2,5 @@
 
 package proof_test
 
-// networks returns nil, because those runs need Linux network namespaces.
-func networks() []trial { return nil }
+// networkCases returns nil, because those runs need Linux network namespaces.
+func networkCases() []testCase { return nil }

@@ -37,21 +37,21 @@ func newNode(binary, name, host, dir string, flags ...string) *Node {
 			cmd.Dir = dir // Keep the node's files out of the source tree.
 			return cmd
 		},
-		Ready: n.ready,
+		Ready: n.checkReady,
 	}
 	return n
 }
 
-// ready returns nil if the node is ready and can reach all its dependencies.
-func (n *Node) ready(ctx context.Context) error {
+// checkReady returns nil if the node is ready and can reach all its dependencies.
+func (n *Node) checkReady(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, 2*time.Second)
 	defer cancel()
-	return AllWell(ctx, http.DefaultClient, n.Ops)
+	return CheckReady(ctx, http.DefaultClient, n.Ops)
 }
 
-// AllWell returns nil if the node with this ops address is ready and reports no problem. Otherwise,
-// the error contains the node's response.
-func AllWell(ctx context.Context, client *http.Client, ops string) error {
+// CheckReady returns nil if the node with this ops address is ready and reports no problem.
+// Otherwise, the error contains the node's response.
+func CheckReady(ctx context.Context, client *http.Client, ops string) error {
 	body, err := server.Get(ctx, client, "http://"+ops+"/readyz")
 	if err == nil && body != "ok\n" {
 		err = errors.New(strings.TrimSpace(body))

@@ -11,23 +11,23 @@ import (
 // the key and the number and depends only on the arguments, so any changed byte is detected. It
 // contains no character that JSON or HTTP would escape.
 func payloadOf(seed uint64, key, number int) string {
-	draw := rand.New(rand.NewPCG(seed, uint64(key)<<32+uint64(number)))
-	size := draw.IntN(60)
-	switch draw.IntN(200) {
+	rng := rand.New(rand.NewPCG(seed, uint64(key)<<32+uint64(number)))
+	size := rng.IntN(60)
+	switch rng.IntN(200) {
 	case 0:
-		size = 20_000 + draw.IntN(20_000)
+		size = 20_000 + rng.IntN(20_000)
 	case 1, 2, 3, 4, 5, 6, 7, 8, 9, 10:
-		size = 1_000 + draw.IntN(3_000)
+		size = 1_000 + rng.IntN(3_000)
 	}
 	b := fmt.Appendf(nil, "%d:%d:", key, number)
 	for range size {
-		b = append(b, 'a'+byte(draw.Uint32()%26))
+		b = append(b, 'a'+byte(rng.Uint32()%26))
 	}
 	return string(b)
 }
 
-// numberIn returns the key and the push number with which a payload begins.
-func numberIn(text string) (key, number int, ok bool) {
+// parsePayload returns the key and the push number with which a payload begins.
+func parsePayload(text string) (key, number int, ok bool) {
 	first, rest, ok1 := strings.Cut(text, ":")
 	second, _, ok2 := strings.Cut(rest, ":")
 	key, err1 := strconv.Atoi(first)

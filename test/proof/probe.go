@@ -8,9 +8,9 @@ import (
 )
 
 const (
-	probeTime = 5 * time.Second // time limit of each wait in a round of probes
+	probeTimeout = 5 * time.Second // time limit of each wait in a round of probes
 	// minimum time allowed for all rounds; enough for a client to notice a dead connection
-	probeLeast = 30 * time.Second
+	minProbeDuration = 30 * time.Second
 )
 
 // probe detects connections that are open but receive nothing. Checking stored messages alone would
@@ -21,34 +21,34 @@ const (
 // the store need not receive the unstored message.
 func (r *run) probe(ctx context.Context, deadline time.Duration) {
 	r.probing.Store(true)
-	p := r.newPusher(-1, ways()[0])
+	p := r.newPusher(-1, pushProtocols()[0])
 	defer p.close()
-	var deaf []*device
-	for deadline = max(deadline, r.ledger.now()+probeLeast); r.ledger.now() < deadline && ctx.Err() == nil; {
-		r.awaitOpen(ctx)
+	var notReceiving []*subscriber
+	for deadline = max(deadline, r.ledger.now()+minProbeDuration); r.ledger.now() < deadline && ctx.Err() == nil; {
+		r.awaitConnected(ctx)
 		sent := r.pushProbes(ctx, p)
-		if deaf = r.awaitProbes(ctx, sent); len(deaf) == 0 {
+		if notReceiving = r.awaitProbes(ctx, sent); len(notReceiving) == 0 {
 			return
 		}
-		r.logf("%d devices did not get what was pushed, such as %v; %s", len(deaf), deaf[0], deaf[0].lately())
+		r.logf("%d subscribers did not receive the probes, such as %v; %s", len(notReceiving), notReceiving[0], notReceiving[0].describeRecentEvents())
 	}
-	for _, d := range deaf {
-		r.ledger.find(Deaf, "%v: what was pushed when all worked again did not come; %s", d, d.lately())
+	for _, sub := range notReceiving {
+		r.ledger.addFinding(NotReceiving, "%v: the probes did not arrive after all faults were healed; %s", sub, sub.describeRecentEvents())
 	}
 }
 
-// lately describes the most recent events of the device.
-func (d *device) lately() string {
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	return fmt.Sprintf("its connection %d to %s, before which one ended with %v: %s", d.visit, d.node, d.why, story(d.events[max(0, len(d.events)-12):]))
+// describeRecentEvents describes the most recent events of the device.
+func (sub *subscriber) describeRecentEvents() string {
+	sub.mu.Lock()
+	defer sub.mu.Unlock()
+	return fmt.Sprintf("connection %d to %s; the previous one ended with %v: %s", sub.connNumber, sub.node, sub.closeReason, formatEvents(sub.events[max(0, len(sub.events)-12):]))
 }
 
-// awaitOpen waits until all devices are connected, for at most probeTime.
-func (r *run) awaitOpen(ctx context.Context) {
-	away := func(d *device) bool { return !d.isStaying() }
-	for until := r.ledger.now() + probeTime; slices.ContainsFunc(r.devices, away) && r.ledger.now() < until && ctx.Err() == nil; {
-		pause(ctx, 20*time.Millisecond)
+// awaitConnected waits until all devices are connected, for at most probeTimeout.
+func (r *run) awaitConnected(ctx context.Context) {
+	offline := func(sub *subscriber) bool { return !sub.isStablyConnected() }
+	for until := r.ledger.now() + probeTimeout; slices.ContainsFunc(r.subscribers, offline) && r.ledger.now() < until && ctx.Err() == nil; {
+		sleep(ctx, 20*time.Millisecond)
 	}
 }
 
@@ -57,9 +57,9 @@ func (r *run) awaitOpen(ctx context.Context) {
 func (r *run) pushProbes(ctx context.Context, p *pusher) [][]*push {
 	sent := make([][]*push, len(r.ledger.keys))
 	for _, key := range r.subscribedKeys() {
-		both := []*push{p.new(key, 86400), p.new(key, 0)}
+		both := []*push{p.newPush(key, 86400), p.newPush(key, 0)}
 		for _, m := range both {
-			p.insist(ctx, m)
+			p.pushWithRetries(ctx, m)
 		}
 		sent[key.index] = both
 	}
@@ -67,19 +67,21 @@ func (r *run) pushProbes(ctx context.Context, p *pusher) [][]*push {
 }
 
 // awaitProbes returns the devices that did not receive their probes in time.
-func (r *run) awaitProbes(ctx context.Context, sent [][]*push) (deaf []*device) {
-	for until := r.ledger.now() + probeTime; ; pause(ctx, 20*time.Millisecond) {
-		deaf = slices.DeleteFunc(slices.Clone(r.devices), func(d *device) bool { return d.heard(sent[d.key.index]) })
-		if len(deaf) == 0 || r.ledger.now() > until || ctx.Err() != nil {
-			return deaf
+func (r *run) awaitProbes(ctx context.Context, sent [][]*push) (notReceiving []*subscriber) {
+	for until := r.ledger.now() + probeTimeout; ; sleep(ctx, 20*time.Millisecond) {
+		notReceiving = slices.DeleteFunc(slices.Clone(r.subscribers), func(sub *subscriber) bool { return sub.hasReceived(sent[sub.key.index]) })
+		if len(notReceiving) == 0 || r.ledger.now() > until || ctx.Err() != nil {
+			return notReceiving
 		}
 	}
 }
 
-// heard reports whether the device has received all acknowledged pushes in sent that its protocol
-// delivers.
-func (d *device) heard(sent []*push) bool {
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	return !slices.ContainsFunc(sent, func(m *push) bool { return m.acked && !d.has[m.number] && (m.stored || !d.how.stored) })
+// hasReceived reports whether the device has received all acknowledged pushes in sent that its
+// protocol delivers.
+func (sub *subscriber) hasReceived(sent []*push) bool {
+	sub.mu.Lock()
+	defer sub.mu.Unlock()
+	return !slices.ContainsFunc(sent, func(m *push) bool {
+		return m.acked && !sub.received[m.number] && (m.stored || !sub.protocol.storedOnly)
+	})
 }

@@ -22,20 +22,20 @@ import (
 
 // Config describes a run. Topology is required, and all other fields have defaults.
 type Config struct {
-	Seed     uint64
-	Topology *Topology     // must not be started; the run starts and stops it
-	Load     Load          // pushers and devices
-	Faults   []Kind        // kinds of faults to inject; may be empty
-	Duration time.Duration // duration of the load, without the settling after it; 0 means 20 s
-	Pause    time.Duration // mean time between two faults; 0 means 1 s
-	Lanes    int           // maximum number of simultaneous faults; 0 means 1
+	Seed             uint64
+	Topology         *Topology     // must not be started; the run starts and stops it
+	Load             Load          // pushers and devices
+	Faults           []FaultKind   // kinds of faults to inject; may be empty
+	Duration         time.Duration // duration of the load, without the settling after it; 0 means 20 s
+	FaultInterval    time.Duration // mean time between two faults; 0 means 1 s
+	ConcurrentFaults int           // maximum number of simultaneous faults; 0 means 1
 	// Scenarios are played during the load, each on a key of its own. Their starts are spread over
 	// Duration, and the load does not end before they are complete.
 	Scenarios []Scenario
-	// SettleFor is how long devices may take to catch up after all faults are healed. 0 means 90 s,
-	// which covers the 45 s that the Go package needs to notice a dead connection.
-	SettleFor time.Duration
-	Log       io.Writer // receives a line for each fault and each phase; may be nil
+	// SettleTimeout is how long devices may take to catch up after all faults are healed. 0 means 90
+	// s, which covers the 45 s that the Go package needs to notice a dead connection.
+	SettleTimeout time.Duration
+	Log           io.Writer // receives a line for each fault and each phase; may be nil
 }
 
 // Run starts the topology and applies the load and the faults. It then heals all faults, waits
@@ -43,7 +43,7 @@ type Config struct {
 // An error means that the run itself failed, for example because a process did not start or a fault
 // could not be healed.
 func Run(ctx context.Context, cfg Config) (*Report, error) {
-	cfg.Duration, cfg.Load = orElse(cfg.Duration, 20*time.Second), cfg.Load.filled()
+	cfg.Duration, cfg.Load = orElse(cfg.Duration, 20*time.Second), cfg.Load.withDefaults()
 	return newRun(cfg).run(ctx)
 }
 

@@ -17,85 +17,85 @@ import (
 )
 
 var (
-	seed   = flag.Uint64("proof.seed", 1, "seed of the first run; the later ones count on")
-	length = flag.Duration("proof.run", 12*time.Second, "load of a run")
-	hours  = flag.Float64("proof.hours", 0, "runs of TestProof, one after the other, of each kind; 0: one of each")
-	only   = flag.String("proof.only", "", "runs of TestProof whose names contain this, only")
-	result = flag.String("proof.results", "", "file that the reports of the runs are added to, as JSON")
-	other  = flag.String("proof.binary", "", "absolute path of a gopush binary to check instead of a build of this tree")
+	seed         = flag.Uint64("proof.seed", 1, "seed of the first run; each later run adds 1")
+	loadDuration = flag.Duration("proof.run", 12*time.Second, "duration of the load of each run")
+	hours        = flag.Float64("proof.hours", 0, "hours for which TestProof repeats its runs; 0 means one run of each kind")
+	only         = flag.String("proof.only", "", "make only the runs of TestProof whose names contain this text")
+	resultsFile  = flag.String("proof.results", "", "file that the reports of the runs are added to, as JSON")
+	otherBinary  = flag.String("proof.binary", "", "absolute path of a gopush binary to check instead of a build of this tree")
 )
 
-// trial is a kind of run.
-type trial struct {
-	name       string
-	withFaults bool  // the binary is built with fault injection
-	long       bool  // runs only if -proof.hours is set or -proof.only selects it
-	needs      error // why the run is not possible on this machine, or nil
+// testCase is a kind of run.
+type testCase struct {
+	name        string
+	withFaults  bool  // the binary is built with fault injection
+	long        bool  // runs only if -proof.hours is set or -proof.only selects it
+	unavailable error // why the run is not possible on this machine, or nil
 
 	// brief halves the load's duration if neither hours nor a name are given, as in CI.
 	brief bool
-	// scenarioEvery is the time between the starts of two scenarios. The default is 4 s.
-	scenarioEvery time.Duration
+	// scenarioInterval is the time between the starts of two scenarios. The default is 4 s.
+	scenarioInterval time.Duration
 
 	programs []string // programs that the run starts besides gopush
 	start    func(t *testing.T, binary, dir string) (proof.Config, error)
 }
 
-// trials returns all kinds of runs.
-func trials() []trial {
-	return append([]trial{
+// testCases returns all kinds of runs.
+func testCases() []testCase {
+	return append([]testCase{
 		{name: "one node", start: func(_ *testing.T, binary, dir string) (proof.Config, error) {
-			topology, err := proof.Single(binary, dir)
-			return proof.Config{Topology: topology, Faults: []proof.Kind{proof.KillNode(), proof.HaltNode(), proof.RestartNode()}}, err
+			topology, err := proof.NewSingleNode(binary, dir)
+			return proof.Config{Topology: topology, Faults: []proof.FaultKind{proof.KillNode(), proof.PauseNode(), proof.RestartNode()}}, err
 		}},
 		{name: "restores from backups", start: func(_ *testing.T, binary, dir string) (proof.Config, error) {
-			topology, err := proof.Single(binary, dir)
+			topology, err := proof.NewSingleNode(binary, dir)
 			if err == nil {
 				topology.Name = "one node, embedded store, restored from backups"
 			}
-			return proof.Config{Topology: topology, Faults: []proof.Kind{proof.RestoreBackup()}}, err
+			return proof.Config{Topology: topology, Faults: []proof.FaultKind{proof.RestoreBackup()}}, err
 		}},
 		{name: "cluster with etcd", programs: []string{"redis-server", "etcd"}, start: func(_ *testing.T, binary, dir string) (proof.Config, error) {
-			topology, err := proof.Cluster(binary, dir, "etcd")
-			return proof.Config{Topology: topology, Faults: []proof.Kind{
-				proof.KillNode(), proof.HaltNode(), proof.RestartNode(), proof.KillStore(), proof.HaltStore(), proof.KillRegistry(),
+			topology, err := proof.NewCluster(binary, dir, "etcd")
+			return proof.Config{Topology: topology, Faults: []proof.FaultKind{
+				proof.KillNode(), proof.PauseNode(), proof.RestartNode(), proof.KillStore(), proof.PauseStore(), proof.KillRegistry(),
 			}}, err
 		}},
 		{name: "cluster with static nodes", programs: []string{"redis-server"}, start: func(_ *testing.T, binary, dir string) (proof.Config, error) {
-			topology, err := proof.Cluster(binary, dir, "static")
-			return proof.Config{Topology: topology, Lanes: 2, Faults: []proof.Kind{
-				proof.KillNode(), proof.HaltNode(), proof.RestartNode(), proof.KillStore(), proof.HaltStore(),
+			topology, err := proof.NewCluster(binary, dir, "static")
+			return proof.Config{Topology: topology, ConcurrentFaults: 2, Faults: []proof.FaultKind{
+				proof.KillNode(), proof.PauseNode(), proof.RestartNode(), proof.KillStore(), proof.PauseStore(),
 			}}, err
 		}},
 		{name: "one node broken from inside", withFaults: true, start: func(_ *testing.T, binary, dir string) (proof.Config, error) {
-			topology, err := proof.Single(binary, dir)
+			topology, err := proof.NewSingleNode(binary, dir)
 			if err == nil {
 				topology.Name = "one node, embedded store, broken from inside"
-				topology.BreakInside(dir, true)
+				topology.EnableFaultInjection(dir, true)
 			}
-			losing := proof.LosePower()
-			losing.Weight = 4
-			return proof.Config{Topology: topology, Faults: []proof.Kind{
-				losing, proof.FailDisk(), proof.FillDisk(), proof.SlowDisk(), proof.StallDisk(), proof.SetClock(time.Minute), proof.ExhaustDescriptors(),
+			powerLoss := proof.LosePower()
+			powerLoss.Weight = 4
+			return proof.Config{Topology: topology, Faults: []proof.FaultKind{
+				powerLoss, proof.FailDisk(), proof.FillDisk(), proof.SlowDisk(), proof.StallDisk(), proof.SetClock(time.Minute), proof.ExhaustDescriptors(),
 			}}, err
 		}},
-	}, networks()...)
+	}, networkCases()...)
 }
 
 // TestProof checks that the guarantees in docs/guarantees.md hold while faults are injected. To
 // repeat a failed run, use -proof.seed and -proof.only.
 func TestProof(t *testing.T) {
 	t.Parallel()
-	chosen := slices.DeleteFunc(trials(), func(tr trial) bool {
-		return !strings.Contains(tr.name, *only) || tr.long && *only == "" && *hours == 0
+	chosen := slices.DeleteFunc(testCases(), func(tc testCase) bool {
+		return !strings.Contains(tc.name, *only) || tc.long && *only == "" && *hours == 0
 	})
 	if len(chosen) == 0 {
 		t.Fatalf("no run is called %q", *only)
 	}
-	begun, next := time.Now(), *seed
-	for first := true; first || time.Since(begun).Hours() < *hours; first = false {
-		for _, tr := range chosen {
-			t.Run(tr.name, func(t *testing.T) { tr.run(t, next) })
+	start, next := time.Now(), *seed
+	for first := true; first || time.Since(start).Hours() < *hours; first = false {
+		for _, tc := range chosen {
+			t.Run(tc.name, func(t *testing.T) { tc.run(t, next) })
 			next++
 		}
 	}
@@ -103,27 +103,27 @@ func TestProof(t *testing.T) {
 
 // run makes one run and fails the test if a guarantee is violated. The files of a failed run are
 // kept.
-func (tr trial) run(t *testing.T, seed uint64) {
+func (tc testCase) run(t *testing.T, seed uint64) {
 	testenv.Slow(t)
-	testenv.Need(t, "root and network namespaces", func() error { return tr.needs })
-	for _, program := range tr.programs {
+	testenv.Need(t, "root and network namespaces", func() error { return tc.unavailable })
+	for _, program := range tc.programs {
 		testenv.Program(t, program)
 	}
-	cfg, err := tr.start(t, build(t, tr.withFaults), keptDir(t))
+	cfg, err := tc.start(t, binaryUnderTest(t, tc.withFaults), dirKeptOnFailure(t))
 	if err != nil {
 		t.Fatal(err)
 	}
-	cfg.Seed, cfg.Duration, cfg.Log = seed, *length, t.Output()
-	if tr.brief && *only == "" && *hours == 0 {
+	cfg.Seed, cfg.Duration, cfg.Log = seed, *loadDuration, t.Output()
+	if tc.brief && *only == "" && *hours == 0 {
 		cfg.Duration /= 2
 	}
-	cfg.Scenarios = proof.Scenarios(seed, int(cfg.Duration/cmp.Or(tr.scenarioEvery, 4*time.Second)))
+	cfg.Scenarios = proof.Scenarios(seed, int(cfg.Duration/cmp.Or(tc.scenarioInterval, 4*time.Second)))
 	report := run(t, cfg)
 	t.Log(report)
-	if report.Broken() {
-		t.Errorf("promises were broken in the run with -proof.seed %d -proof.only %q", seed, tr.name)
+	if report.HasViolations() {
+		t.Errorf("guarantees were violated in the run with -proof.seed %d -proof.only %q", seed, tc.name)
 	}
-	record(t, report)
+	recordReport(t, report)
 }
 
 // run calls proof.Run with a timeout, and fails the test if the run cannot be completed.
@@ -138,24 +138,24 @@ func run(t *testing.T, cfg proof.Config) *proof.Report {
 	return report
 }
 
-// record adds a report to the results.
-func record(t *testing.T, report *proof.Report) {
+// recordReport adds a report to the results.
+func recordReport(t *testing.T, report *proof.Report) {
 	t.Helper()
-	if *result == "" {
+	if *resultsFile == "" {
 		return
 	}
-	s, err := proof.ReadSummary(*result)
+	s, err := proof.ReadSummary(*resultsFile)
 	if err != nil {
 		t.Fatal(err)
 	}
 	s.Add(report)
-	if err := s.WriteFile(*result); err != nil {
+	if err := s.WriteFile(*resultsFile); err != nil {
 		t.Fatal(err)
 	}
 }
 
-// keptDir returns a directory that is removed with the test unless that has failed.
-func keptDir(t *testing.T) string {
+// dirKeptOnFailure returns a directory that is removed with the test unless that has failed.
+func dirKeptOnFailure(t *testing.T) string {
 	t.Helper()
 	dir, err := os.MkdirTemp("", "gopush-proof-")
 	if err != nil {
@@ -171,15 +171,15 @@ func keptDir(t *testing.T) string {
 	return dir
 }
 
-// build returns the binary to check: the one of -proof.binary, or else a build of this tree. If
-// withFaults is set, the build has fault injection.
-func build(t *testing.T, withFaults bool) string {
+// binaryUnderTest returns the binary to check: the one of -proof.binary, or else a build of this
+// tree. If withFaults is set, the build has fault injection.
+func binaryUnderTest(t *testing.T, withFaults bool) string {
 	t.Helper()
-	if *other != "" {
+	if *otherBinary != "" {
 		if withFaults {
 			t.Skip("-proof.binary does not apply: this test needs a build with fault injection")
 		}
-		return *other
+		return *otherBinary
 	}
 	if withFaults {
 		return server.FaultBinary(t)
@@ -188,7 +188,7 @@ func build(t *testing.T, withFaults bool) string {
 }
 
 // The tables in docs/reliability.md must match testdata/results.json.
-func TestTablesAreThoseOfTheResults(t *testing.T) {
+func TestTablesMatchResults(t *testing.T) {
 	t.Parallel()
 	s, err := proof.ReadSummary(filepath.Join("testdata", "results.json"))
 	if err != nil {
@@ -211,7 +211,7 @@ func TestTablesAreThoseOfTheResults(t *testing.T) {
 			t.Fatal(err)
 		}
 	} else if want != string(text) {
-		t.Errorf("%s has other tables than test/proof/testdata/results.json: run go test ./test/proof -run Tables -update", page)
+		t.Errorf("%s has tables that do not match test/proof/testdata/results.json: run go test ./test/proof -run Tables -update", page)
 	}
 }
 

@@ -15,20 +15,20 @@ import (
 )
 
 // pushV1 pushes with POST /v1/push/{key}. See docs/reference/http.md.
-func pushV1(ctx context.Context, p *pusher, n *Node, key *keyLog, m *push) (mid int64, err error) {
+func pushV1(ctx context.Context, p *pusher, n *Node, key *keyLog, m *push) (id int64, err error) {
 	target := fmt.Sprintf("http://%s/v1/push/%s?expire=%d", n.Admin, url.PathEscape(key.name), m.expire)
 	status, body, err := p.post(ctx, target, m)
 	if err != nil {
 		return 0, err
 	}
 	if status != http.StatusOK {
-		return 0, refusedV1(status, body)
+		return 0, classifyHTTPError(status, body)
 	}
-	return receipt(body, m)
+	return parsePushResponse(body, m)
 }
 
-// receipt parses the response to a successful push and returns the message ID.
-func receipt(body []byte, m *push) (mid int64, err error) {
+// parsePushResponse parses the response to a successful push and returns the message ID.
+func parsePushResponse(body []byte, m *push) (id int64, err error) {
 	var got struct {
 		ID     string
 		Stored bool
@@ -37,14 +37,14 @@ func receipt(body []byte, m *push) (mid int64, err error) {
 		return 0, fmt.Errorf("answer %.100q: %w", body, err)
 	}
 	if got.Stored != m.stored {
-		return 0, errMistake{fmt.Sprintf("stored is %t, want %t", got.Stored, m.stored)}
+		return 0, unexpectedError{fmt.Sprintf("stored is %t, want %t", got.Stored, m.stored)}
 	}
 	return message.ParseID(got.ID)
 }
 
-// refusedV1 classifies an error response of the v1 API as errRefused, errMistake or an unknown
-// outcome.
-func refusedV1(status int, body []byte) error {
+// classifyHTTPError classifies an error response of the v1 API as refusedError, unexpectedError or
+// an unknown outcome.
+func classifyHTTPError(status int, body []byte) error {
 	var got struct{ Error struct{ Code string } }
 	text := fmt.Sprintf("%d %.200s", status, body)
 	if err := json.Unmarshal(body, &got); err != nil {
@@ -52,16 +52,16 @@ func refusedV1(status int, body []byte) error {
 	}
 	switch got.Error.Code {
 	case "unavailable", "no_node", "skipped":
-		return errRefused{text}
+		return refusedError{text}
 	case "unknown", "internal":
 		return fmt.Errorf("unknown: %s", text)
 	}
-	return errMistake{text}
+	return unexpectedError{text}
 }
 
-// pushLegacy pushes with POST /1/admin/push/private, which returns no message ID. See
+// pushGopushCluster pushes with POST /1/admin/push/private, which returns no message ID. See
 // docs/reference/gopush-cluster.md.
-func pushLegacy(ctx context.Context, p *pusher, n *Node, key *keyLog, m *push) (mid int64, err error) {
+func pushGopushCluster(ctx context.Context, p *pusher, n *Node, key *keyLog, m *push) (id int64, err error) {
 	target := fmt.Sprintf("http://%s/1/admin/push/private?key=%s&expire=%d", n.Admin, url.QueryEscape(key.name), m.expire)
 	status, body, err := p.post(ctx, target, m)
 	if err != nil {
@@ -73,34 +73,34 @@ func pushLegacy(ctx context.Context, p *pusher, n *Node, key *keyLog, m *push) (
 	}
 	switch {
 	case status != http.StatusOK:
-		return 0, refusedV1(status, body)
+		return 0, classifyHTTPError(status, body)
 	case got.Ret == 0:
 		return 0, nil
 	case got.Ret == 1001:
-		return 0, errRefused{"no node"}
+		return 0, refusedError{"no node"}
 	case got.Ret == 65534:
-		return 0, errMistake{string(body)}
+		return 0, unexpectedError{string(body)}
 	}
 	return 0, fmt.Errorf("ret %d", got.Ret)
 }
 
 // post sends a push.
 func (p *pusher) post(ctx context.Context, target string, m *push) (status int, body []byte, err error) {
-	req, err := http.NewRequestWithContext(ctx, http.MethodPost, target, strings.NewReader(m.sent()))
+	req, err := http.NewRequestWithContext(ctx, http.MethodPost, target, strings.NewReader(m.payload()))
 	if err != nil {
 		return 0, nil, err
 	}
 	// Prevent retries by the transport. The pusher retries and counts the attempts.
 	req.GetBody = nil
-	if m.idem != "" {
-		req.Header.Set("Idempotency-Key", m.idem)
+	if m.idempotencyKey != "" {
+		req.Header.Set("Idempotency-Key", m.idempotencyKey)
 	}
 	if key := p.r.cfg.Topology.APIKey; key != "" {
 		req.Header.Set("Authorization", "Bearer "+key)
 	}
 	resp, err := p.http.Do(req)
 	if dial := new(net.OpError); errors.As(err, &dial) && dial.Op == "dial" {
-		return 0, nil, errRefused{err.Error()}
+		return 0, nil, refusedError{err.Error()}
 	}
 	if err != nil {
 		return 0, nil, err

@@ -10,15 +10,15 @@ import (
 
 // pushXAdd pushes with XADD and EXPIRE, or with PUBLISH if the message is unstored. See
 // docs/reference/redis.md.
-func pushXAdd(ctx context.Context, p *pusher, n *Node, key *keyLog, m *push) (mid int64, err error) {
+func pushXAdd(ctx context.Context, p *pusher, n *Node, key *keyLog, m *push) (id int64, err error) {
 	if !m.stored {
 		return pushPublish(ctx, p, n, key, m)
 	}
 	args := []string{"XADD", key.name}
-	if m.idem != "" {
-		args = append(args, "IDMP", "proof", m.idem)
+	if m.idempotencyKey != "" {
+		args = append(args, "IDMP", "proof", m.idempotencyKey)
 	}
-	v, err := p.ask(ctx, n, append(args, "EXPIRE", decimal(int64(m.expire)), "*", "msg", m.sent())...)
+	v, err := p.callRedis(ctx, n, append(args, "EXPIRE", decimal(int64(m.expire)), "*", "msg", m.payload())...)
 	if err != nil {
 		return 0, err
 	}
@@ -26,55 +26,57 @@ func pushXAdd(ctx context.Context, p *pusher, n *Node, key *keyLog, m *push) (mi
 }
 
 // pushPublish pushes with PUBLISH, which returns no message ID. See docs/reference/redis.md.
-func pushPublish(ctx context.Context, p *pusher, n *Node, key *keyLog, m *push) (mid int64, err error) {
-	_, err = p.ask(ctx, n, "PUBLISH", key.name, m.sent())
+func pushPublish(ctx context.Context, p *pusher, n *Node, key *keyLog, m *push) (id int64, err error) {
+	_, err = p.callRedis(ctx, n, "PUBLISH", key.name, m.payload())
 	return 0, err
 }
 
-// ask sends a command to a node. It opens a connection if needed, and reuses it until it fails.
-func (p *pusher) ask(ctx context.Context, n *Node, args ...string) (value, error) {
-	c, err := p.line(ctx, n)
+// callRedis sends a command to a node. It opens a connection if needed, and reuses it until it
+// fails.
+func (p *pusher) callRedis(ctx context.Context, n *Node, args ...string) (respValue, error) {
+	c, err := p.connTo(ctx, n)
 	if err != nil {
-		return value{}, errRefused{err.Error()}
+		return respValue{}, refusedError{err.Error()}
 	}
 	ended := context.AfterFunc(ctx, func() { c.Close() })
-	v, err := c.ask(args...)
+	v, err := c.call(args...)
 	if !ended() && err == nil {
 		err = context.Cause(ctx)
 	}
 	if refusal := replyError(""); errors.As(err, &refusal) {
-		return v, refusedRedis(string(refusal))
+		return v, classifyRedisError(string(refusal))
 	}
 	if err != nil {
 		c.Close()
-		delete(p.lines, n)
+		delete(p.conns, n)
 	}
 	return v, err
 }
 
-// refusedRedis classifies an error reply as errRefused, errMistake or an unknown outcome.
-func refusedRedis(text string) error {
+// classifyRedisError classifies an error reply as refusedError, unexpectedError or an unknown
+// outcome.
+func classifyRedisError(text string) error {
 	switch {
 	case strings.HasPrefix(text, "ERR nothing was done"):
-		return errRefused{text}
+		return refusedError{text}
 	case strings.HasPrefix(text, "ERR it may or may not"):
 		return replyError(text)
 	}
-	return errMistake{text}
+	return unexpectedError{text}
 }
 
-func (p *pusher) line(ctx context.Context, n *Node) (*line, error) {
-	if c := p.lines[n]; c != nil {
+func (p *pusher) connTo(ctx context.Context, n *Node) (*clientConn, error) {
+	if c := p.conns[n]; c != nil {
 		return c, nil
 	}
-	c, err := p.r.cfg.Topology.connect(context.WithoutCancel(ctx), n.Admin, p.draw)
+	c, err := p.r.cfg.Topology.connect(context.WithoutCancel(ctx), n.Admin, p.rng)
 	if err != nil {
 		return nil, err
 	}
-	if err := c.greet(p.r.cfg.Topology.APIKey); err != nil {
+	if err := c.authenticate(p.r.cfg.Topology.APIKey); err != nil {
 		c.Close()
 		return nil, err
 	}
-	p.lines[n] = c
+	p.conns[n] = c
 	return c, nil
 }

@@ -7,30 +7,30 @@ import (
 	"strings"
 )
 
-// Breach is a kind of violation of the guarantees.
-type Breach string
+// Violation is a kind of violation of the guarantees.
+type Violation string
 
 // All breaches.
 const (
 	// an acknowledged stored message is missing in the store or at a device
-	Lost    Breach = "lost"
-	Doubled Breach = "doubled" // a message was delivered twice or stored twice
+	Lost       Violation = "lost"
+	Duplicated Violation = "doubled" // a message was delivered twice or stored twice
 	// message IDs did not increase, or a later push overtook an earlier one
-	Disordered  Breach = "disordered"
-	SilentGap   Breach = "silent gap"  // a device missed messages without a gap notice
-	FalseGap    Breach = "false gap"   // a device got a gap notice although there was no gap
-	Wrong       Breach = "wrong"       // a payload, key or prev is incorrect
-	Redelivered Breach = "redelivered" // a consumer group delivered an acknowledged message again
-	Refused     Breach = "refused"     // a valid push or client was refused
-	Deaf        Breach = "deaf"        // a connected device does not receive new messages
+	Reordered     Violation = "disordered"
+	UnreportedGap Violation = "silent gap"  // a device missed messages without a gap notice
+	FalseGap      Violation = "false gap"   // a device got a gap notice although there was no gap
+	Corrupted     Violation = "wrong"       // a payload, key or prev is incorrect
+	Redelivered   Violation = "redelivered" // a consumer group delivered an acknowledged message again
+	Refused       Violation = "refused"     // a valid push or client was refused
+	NotReceiving  Violation = "deaf"        // a connected device does not receive new messages
 	// allowed: an unacknowledged message was read from the store and later disappeared
-	Vanished Breach = "vanished"
+	Vanished Violation = "vanished"
 )
 
 // Finding is one violation with its details, such as the key, message ID, device and connection.
 type Finding struct {
-	Breach Breach `json:"breach"`
-	Text   string `json:"text"`
+	Violation Violation `json:"breach"`
+	Text      string    `json:"text"`
 }
 
 // Report is the result of a run. It can be written as JSON, and a Summary combines several reports.
@@ -45,33 +45,33 @@ type Report struct {
 	Acknowledged map[string]int `json:"acknowledged"` // by push protocol
 	Connections  map[string]int `json:"connections"`  // by subscriber protocol
 	Deliveries   map[string]int `json:"deliveries"`   // by subscriber protocol
-	GapsTold     map[string]int `json:"gaps_told"`    // gap notices, by subscriber protocol
+	GapNotices   map[string]int `json:"gaps_told"`    // gap notices, by subscriber protocol
 	Stored       int            `json:"stored"`       // messages in the store at the end
 	Checks       map[string]int `json:"checks"`       // number of comparisons, by kind
 
-	Breaches map[Breach]int `json:"breaches"` // all violations, by kind
-	Excused  map[Breach]int `json:"excused"`  // violations that the topology allows, by kind
-	Findings []Finding      `json:"findings"` // details of the first violations of each kind
+	Violations map[Violation]int `json:"breaches"` // all violations, by kind
+	Allowed    map[Violation]int `json:"excused"`  // violations that the topology allows, by kind
+	Findings   []Finding         `json:"findings"` // details of the first violations of each kind
 }
 
 // maxFindings is the number of violations of each kind that are reported in detail.
 const maxFindings = 20
 
-// find adds a finding.
-func (r *Report) find(f Finding) {
-	if r.Breaches[f.Breach]++; r.Breaches[f.Breach] <= maxFindings {
+// addFinding adds a finding.
+func (r *Report) addFinding(f Finding) {
+	if r.Violations[f.Violation]++; r.Violations[f.Violation] <= maxFindings {
 		r.Findings = append(r.Findings, f)
 	}
 }
 
-// Broken reports whether a promise was broken.
-func (r *Report) Broken() bool { return len(r.Breaches) > 0 }
+// HasViolations reports whether a promise was broken.
+func (r *Report) HasViolations() bool { return len(r.Violations) > 0 }
 
 func newReport() *Report {
 	return &Report{
 		Faults: map[string]int{}, Pushes: map[string]int{}, Attempts: map[string]int{}, Acknowledged: map[string]int{},
-		Connections: map[string]int{}, Deliveries: map[string]int{}, GapsTold: map[string]int{}, Checks: map[string]int{},
-		Breaches: map[Breach]int{}, Excused: map[Breach]int{},
+		Connections: map[string]int{}, Deliveries: map[string]int{}, GapNotices: map[string]int{}, Checks: map[string]int{},
+		Violations: map[Violation]int{}, Allowed: map[Violation]int{},
 	}
 }
 
@@ -92,17 +92,17 @@ func (r *Report) String() string {
 	line("acknowledged", r.Acknowledged)
 	line("connections", r.Connections)
 	line("deliveries", r.Deliveries)
-	line("gaps told", r.GapsTold)
+	line("gap notices", r.GapNotices)
 	fmt.Fprintf(&b, "  %-13s %7d\n", "stored", r.Stored)
 	line("compared", r.Checks)
-	for _, breach := range slices.Sorted(maps.Keys(r.Excused)) {
-		fmt.Fprintf(&b, "  excused: %s %d times\n", breach, r.Excused[breach])
+	for _, violation := range slices.Sorted(maps.Keys(r.Allowed)) {
+		fmt.Fprintf(&b, "  allowed: %s %d times\n", violation, r.Allowed[violation])
 	}
-	for _, breach := range slices.Sorted(maps.Keys(r.Breaches)) {
-		fmt.Fprintf(&b, "  BROKEN: %s %d times\n", breach, r.Breaches[breach])
+	for _, violation := range slices.Sorted(maps.Keys(r.Violations)) {
+		fmt.Fprintf(&b, "  VIOLATED: %s %d times\n", violation, r.Violations[violation])
 	}
 	for _, f := range r.Findings {
-		fmt.Fprintf(&b, "  %s: %s\n", f.Breach, f.Text)
+		fmt.Fprintf(&b, "  %s: %s\n", f.Violation, f.Text)
 	}
 	return b.String()
 }

@@ -13,25 +13,25 @@ import (
 
 // run is one call of Run.
 type run struct {
-	cfg     Config
-	ledger  *Ledger
-	devices []*device
-	http    *http.Client
-	over    chan struct{} // closed when the load has ended
+	cfg         Config
+	ledger      *Ledger
+	subscribers []*subscriber
+	http        *http.Client
+	loadDone    chan struct{} // closed when the load has ended
 
-	roaming   int            // The first roaming devices come and go at random. Scenarios control the others.
-	stages    []*stage       // There is one for each of cfg.Scenarios.
-	listening sync.WaitGroup // It counts the goroutines of the devices.
-	probing   atomic.Bool    // It is set when the probes begin.
+	randomSubscribers int            // The first roaming devices come and go at random. Scenarios control the others.
+	scenarioRuns      []*scenarioRun // There is one for each of cfg.Scenarios.
+	listening         sync.WaitGroup // It counts the goroutines of the devices.
+	probing           atomic.Bool    // It is set when the probes begin.
 
-	inFocus atomic.Pointer[keyLog] // It is the rare key that was used last, or nil.
+	lastColdKey atomic.Pointer[keyLog] // It is the rare key that was used last, or nil.
 }
 
 func newRun(cfg Config) *run {
-	cfg.SettleFor = orElse(cfg.SettleFor, 90*time.Second)
-	cfg.Pause = orElse(cfg.Pause, time.Second)
-	cfg.Lanes = max(1, cfg.Lanes)
-	r := &run{cfg: cfg, ledger: newLedger(cfg.Load.Keys + cfg.Load.RareKeys), over: make(chan struct{})}
+	cfg.SettleTimeout = orElse(cfg.SettleTimeout, 90*time.Second)
+	cfg.FaultInterval = orElse(cfg.FaultInterval, time.Second)
+	cfg.ConcurrentFaults = max(1, cfg.ConcurrentFaults)
+	r := &run{cfg: cfg, ledger: newLedger(cfg.Load.Keys + cfg.Load.ColdKeys), loadDone: make(chan struct{})}
 	r.http = r.newClient()
 	r.http.Transport.(*http.Transport).DisableKeepAlives = true
 	return r
@@ -39,9 +39,11 @@ func newRun(cfg Config) *run {
 
 // newClient returns a client for the admin API that keeps its connections.
 func (r *run) newClient() *http.Client {
-	return &http.Client{Timeout: startTime, Transport: &http.Transport{
+	return &http.Client{Timeout: startTimeout, Transport: &http.Transport{
 		MaxIdleConnsPerHost: historyReaders,
-		DialContext:         func(ctx context.Context, _, addr string) (net.Conn, error) { return r.cfg.Topology.dialSoon(ctx, addr) },
+		DialContext: func(ctx context.Context, _, addr string) (net.Conn, error) {
+			return r.cfg.Topology.dialWithTimeout(ctx, addr)
+		},
 	}}
 }
 
@@ -50,12 +52,12 @@ func (r *run) run(ctx context.Context) (report *Report, err error) {
 	if err := r.cfg.Topology.start(ctx); err != nil {
 		return nil, err
 	}
-	r.gather()
+	r.addSubscribers()
 	ctx, cancel := context.WithCancel(ctx)
-	wait := r.start(ctx)
+	wait := r.startSubscribers(ctx)
 	defer wait()
 	defer cancel()
-	if err := r.load(ctx); err != nil {
+	if err := r.runLoad(ctx); err != nil {
 		return nil, err
 	}
 	loadEnded := r.ledger.now()
@@ -68,22 +70,22 @@ func (r *run) run(ctx context.Context) (report *Report, err error) {
 	return r.verify(histories, loadEnded), nil
 }
 
-// load runs the random load, the faults and the scenarios until all are finished.
-func (r *run) load(ctx context.Context) error {
-	defer close(r.over)
-	played := make(chan error, 1)
-	go func() { played <- r.playScenarios(ctx) }()
-	return errors.Join(r.loadAtRandom(ctx), <-played)
+// runLoad runs the random load, the faults and the scenarios until all are finished.
+func (r *run) runLoad(ctx context.Context) error {
+	defer close(r.loadDone)
+	scenarioErr := make(chan error, 1)
+	go func() { scenarioErr <- r.runScenarios(ctx) }()
+	return errors.Join(r.runRandomLoad(ctx), <-scenarioErr)
 }
 
-// loadAtRandom runs the random pushes and faults for the duration.
-func (r *run) loadAtRandom(ctx context.Context) error {
+// runRandomLoad runs the random pushes and faults for the duration.
+func (r *run) runRandomLoad(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, r.cfg.Duration)
 	defer cancel()
 	var pushing sync.WaitGroup
-	pushing.Go(func() { r.push(ctx) })
+	pushing.Go(func() { r.runPushers(ctx) })
 	defer pushing.Wait()
-	err := r.nemesis(ctx)
+	err := r.injectFaults(ctx)
 	if err != nil {
 		cancel()
 	}
@@ -91,10 +93,10 @@ func (r *run) loadAtRandom(ctx context.Context) error {
 	return err
 }
 
-// settling reports whether the load has ended.
-func (r *run) settling() bool {
+// isSettling reports whether the load has ended.
+func (r *run) isSettling() bool {
 	select {
-	case <-r.over:
+	case <-r.loadDone:
 		return true
 	default:
 		return false

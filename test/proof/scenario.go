@@ -8,20 +8,20 @@ import "time"
 type Scenario struct {
 	Name string
 
-	removes bool // The scenario removes messages, so gap notices are justified.
-	rate    int  // The speed of the clients' links in bytes per second, or 0 for no limit.
-	play    func(*stage)
+	removesMessages bool // The scenario removes messages, so gap notices are justified.
+	rate            int  // The speed of the clients' links in bytes per second, or 0 for no limit.
+	steps           func(*scenarioRun)
 }
 
 const (
 	// largePayload is the size of the messages in a backlog.
 	largePayload = 48 << 10
-	// backlog is a number of large messages that do not fit into the socket buffers, which Linux
-	// limits to 4 MiB for the sender by default.
-	backlog = 120
-	// overflow is a number of large messages that a node does not hold in memory for a client that
-	// is catching up.
-	overflow = 12
+	// backlogMessages is a number of large messages that do not fit into the socket buffers, which
+	// Linux limits to 4 MiB for the sender by default.
+	backlogMessages = 120
+	// overflowMessages is a number of large messages that a node does not hold in memory for a client
+	// that is catching up.
+	overflowMessages = 12
 )
 
 // AllScenarios returns the scenarios that can be played under any load.
@@ -42,7 +42,7 @@ func Scenarios(seed uint64, count int) []Scenario {
 
 // EmptyKey pushes the first messages of a key while its subscribers are offline.
 func EmptyKey() Scenario {
-	return Scenario{Name: "empty key", play: func(s *stage) {
+	return Scenario{Name: "empty key", steps: func(s *scenarioRun) {
 		s.connect()
 		s.disconnect()
 		s.push(5, 0)
@@ -57,7 +57,7 @@ func EmptyKeyTrimmed() Scenario { return emptyKeyTrimmedTo("empty key, trimmed",
 func EmptyKeyCleared() Scenario { return emptyKeyTrimmedTo("empty key, cleared", 0) }
 
 func emptyKeyTrimmedTo(name string, keep int) Scenario {
-	return Scenario{Name: name, removes: true, play: func(s *stage) {
+	return Scenario{Name: name, removesMessages: true, steps: func(s *scenarioRun) {
 		s.connect()
 		s.disconnect()
 		s.push(5, 0)
@@ -76,27 +76,27 @@ func TrimDuringCatchUp() Scenario { return stalledCatchUp("trim during a catch-u
 func SecondGap() Scenario { return stalledCatchUp("second gap", true) }
 
 func stalledCatchUp(name string, beginsWithGap bool) Scenario {
-	return Scenario{Name: name, removes: true, play: func(s *stage) {
-		s.fallBehind()
+	return Scenario{Name: name, removesMessages: true, steps: func(s *scenarioRun) {
+		s.buildBacklog()
 		if beginsWithGap {
-			s.trim(backlog - 1)
+			s.trim(backlogMessages - 1)
 		}
 		release := s.connectAndStall()
 		defer release()
-		s.push(overflow, largePayload)
+		s.push(overflowMessages, largePayload)
 		s.trim(2)
 	}}
 }
 
 // SlowLink keeps pushing and trimming while the subscribers catch up over slow links.
 func SlowLink() Scenario {
-	return Scenario{Name: "slow link", removes: true, rate: 2 << 20, play: func(s *stage) {
-		s.fallBehind()
+	return Scenario{Name: "slow link", removesMessages: true, rate: 2 << 20, steps: func(s *scenarioRun) {
+		s.buildBacklog()
 		s.connect()
-		for keep := backlog; keep > 0; keep -= backlog / 8 {
-			s.push(overflow/2, largePayload)
+		for keep := backlogMessages; keep > 0; keep -= backlogMessages / 8 {
+			s.push(overflowMessages/2, largePayload)
 			s.trim(keep / 4)
-			pause(s.ctx, 100*time.Millisecond)
+			sleep(s.ctx, 100*time.Millisecond)
 		}
 	}}
 }
@@ -109,12 +109,12 @@ func Restore() Scenario { return restoreWith("restore", true) }
 func RestoreWithoutKey() Scenario { return restoreWith("restore without the key", false) }
 
 func restoreWith(name string, keyInBackup bool) Scenario {
-	return Scenario{Name: name, play: func(s *stage) {
+	return Scenario{Name: name, steps: func(s *scenarioRun) {
 		s.connect()
 		if keyInBackup {
 			s.deliver()
 		}
-		s.during(RestoreBackup(), func() {
+		s.withFault(RestoreBackup(), func() {
 			s.deliver()
 			s.disconnect()
 			s.push(2, 0)

@@ -15,7 +15,7 @@ func TestScenariosLeaveNoUnreportedGap(t *testing.T) {
 	for _, scenario := range append(proof.AllScenarios(), proof.Restore(), proof.RestoreWithoutKey()) {
 		t.Run(scenario.Name, func(t *testing.T) {
 			t.Parallel()
-			if report := play(t, build(t, false), scenario); report.Broken() {
+			if report := runScenario(t, binaryUnderTest(t, false), scenario); report.HasViolations() {
 				t.Error(report)
 			}
 		})
@@ -42,10 +42,10 @@ func TestCheckerFindsKnownUnreportedGaps(t *testing.T) {
 	} {
 		t.Run(test.fault, func(t *testing.T) {
 			t.Parallel()
-			report := play(t, binary, test.scenario)
+			report := runScenario(t, binary, test.scenario)
 			for _, client := range test.clients {
 				found := func(f proof.Finding) bool {
-					return f.Breach == proof.SilentGap && strings.Contains(f.Text, "("+client+" of ")
+					return f.Violation == proof.UnreportedGap && strings.Contains(f.Text, "("+client+" of ")
 				}
 				if !slices.ContainsFunc(report.Findings, found) {
 					t.Errorf("no unreported gap was found for the client %q in this run:\n%v", client, report)
@@ -55,13 +55,13 @@ func TestCheckerFindsKnownUnreportedGaps(t *testing.T) {
 	}
 }
 
-// play plays a scenario on a new node with the embedded store.
-func play(t *testing.T, binary string, scenario proof.Scenario) *proof.Report {
+// runScenario plays a scenario on a new node with the embedded store.
+func runScenario(t *testing.T, binary string, scenario proof.Scenario) *proof.Report {
 	t.Helper()
 	if runtime.GOOS != "linux" {
 		t.Skip("each node gets its own loopback address, which only Linux has")
 	}
-	topology, err := proof.Single(binary, keptDir(t))
+	topology, err := proof.NewSingleNode(binary, dirKeptOnFailure(t))
 	if err != nil {
 		t.Fatal(err)
 	}

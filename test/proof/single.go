@@ -2,9 +2,9 @@ package proof
 
 import "path/filepath"
 
-// Single returns a topology of one node with the embedded store in dir. flags are passed to the
-// node.
-func Single(binary, dir string, flags ...string) (*Topology, error) {
+// NewSingleNode returns a topology of one node with the embedded store in dir. flags are passed to
+// the node.
+func NewSingleNode(binary, dir string, flags ...string) (*Topology, error) {
 	host, err := freeHost()
 	if err != nil {
 		return nil, err

@@ -42,22 +42,22 @@ func (s *Summary) WriteFile(file string) error {
 	return os.WriteFile(file, append(text, '\n'), 0o644)
 }
 
-// row holds the totals of several runs.
-type row struct {
+// totals holds the totals of several runs.
+type totals struct {
 	runs, faults, pushes, deliveries, gaps int
 	seconds                                float64
 	violations, allowedLosses              int
 }
 
-func (w *row) add(r *Report) {
+func (w *totals) add(r *Report) {
 	w.runs++
 	w.seconds += r.Seconds
 	w.faults += total(r.Faults)
 	w.pushes += total(r.Acknowledged)
 	w.deliveries += total(r.Deliveries)
-	w.gaps += total(r.GapsTold)
-	w.allowedLosses += r.Excused[Lost]
-	for _, n := range r.Breaches {
+	w.gaps += total(r.GapNotices)
+	w.allowedLosses += r.Allowed[Lost]
+	for _, n := range r.Violations {
 		w.violations += n
 	}
 }
@@ -65,11 +65,11 @@ func (w *row) add(r *Report) {
 // Tables returns the results for docs/reliability.md. Every statement is computed from the reports,
 // so that the page is true for any selection of runs.
 func (s *Summary) Tables() string {
-	var all row
-	rows, faults, withCentrifuge := map[string]*row{}, map[string]bool{}, 0
+	var all totals
+	rows, faults, withCentrifuge := map[string]*totals{}, map[string]bool{}, 0
 	for _, r := range s.Reports {
 		all.add(r)
-		rows[r.Topology] = cmp.Or(rows[r.Topology], &row{})
+		rows[r.Topology] = cmp.Or(rows[r.Topology], &totals{})
 		rows[r.Topology].add(r)
 		for kind := range r.Faults {
 			faults[kind] = true

@@ -24,12 +24,12 @@ type Topology struct {
 	// APIKey is the API key that pushers send, with "Authorization: Bearer" or AUTH. Admin
 	// listeners require one unless they are on loopback. It may be empty.
 	APIKey string
-	// MayLose is the reason why this topology may lose acknowledged messages. If it is set, losses
+	// LossReason is the reason why this topology may lose acknowledged messages. If it is set, losses
 	// are counted but do not fail the run.
-	MayLose string
-	// MayVanish is the reason why an unacknowledged message may be read from the store and later
+	LossReason string
+	// VanishReason is the reason why an unacknowledged message may be read from the store and later
 	// disappear. If it is empty, that is not allowed.
-	MayVanish string
+	VanishReason string
 	// Close releases other resources after all processes have exited. It may be nil.
 	Close func() error
 }
@@ -40,7 +40,7 @@ type Node struct {
 	Binary             string // path of the program
 	Public, Admin, Ops string // addresses, the same after every restart
 	Data               string // directory of the embedded store; "" if the store is shared
-	FaultSocket        string // socket for fault commands; "" unless BreakInside was called
+	FaultSocket        string // socket for fault commands; "" unless EnableFaultInjection was called
 
 	// IsReleased means that the node runs the released version in a cluster of two versions. That
 	// version has known faults with Centrifuge and EventSource clients, so these use other nodes.
@@ -78,8 +78,8 @@ func (t *Topology) stop() error {
 	var errs []error
 	for _, p := range slices.Backward(t.processes()) {
 		p.Kill()
-		if bug := p.CrashReport(); bug != "" {
-			errs = append(errs, fmt.Errorf("%s has met a bug:\n%s", p.Name, bug))
+		if report := p.CrashReport(); report != "" {
+			errs = append(errs, fmt.Errorf("%s crashed or reported a data race:\n%s", p.Name, report))
 		}
 	}
 	if t.Close != nil {
@@ -96,9 +96,9 @@ func (t *Topology) dial(ctx context.Context, addr string) (net.Conn, error) {
 	return new(net.Dialer).DialContext(ctx, "tcp", addr)
 }
 
-// dialSoon is like dial, but gives up after dialTime.
-func (t *Topology) dialSoon(ctx context.Context, addr string) (net.Conn, error) {
-	ctx, cancel := context.WithTimeout(ctx, dialTime)
+// dialWithTimeout is like dial, but gives up after dialTimeout.
+func (t *Topology) dialWithTimeout(ctx context.Context, addr string) (net.Conn, error) {
+	ctx, cancel := context.WithTimeout(ctx, dialTimeout)
 	defer cancel()
 	return t.dial(ctx, addr)
 }

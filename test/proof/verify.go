@@ -9,178 +9,178 @@ import (
 
 // verify checks the records of the run against the guarantees. All pushers and devices must have
 // stopped.
-func (r *run) verify(histories [][]kept, loadEnded time.Duration) *Report {
+func (r *run) verify(histories [][]storedMessage, loadEnded time.Duration) *Report {
 	report := newReport()
 	report.Seed, report.Topology, report.Seconds = r.cfg.Seed, r.cfg.Topology.Name, loadEnded.Seconds()
 	for _, f := range r.ledger.findings {
-		report.find(f)
+		report.addFinding(f)
 	}
-	r.count(report)
+	r.addCounts(report)
 	report.Checks["keys with the store"] = len(r.pushedKeys())
 	for i, key := range r.ledger.keys {
-		c := newCheck(r, report, key, histories[i])
-		c.store()
-		c.prevs()
-		c.order()
-		for _, d := range r.devices {
-			if d.key == key {
-				c.device(d)
+		c := newKeyChecker(r, report, key, histories[i])
+		c.checkStore()
+		c.checkPrevIDs()
+		c.checkOrder()
+		for _, sub := range r.subscribers {
+			if sub.key == key {
+				c.checkSubscriber(sub)
 			}
 		}
 	}
 	return report
 }
 
-// count adds the numbers of faults, pushes and device events to the report.
-func (r *run) count(report *Report) {
+// addCounts adds the numbers of faults, pushes and device events to the report.
+func (r *run) addCounts(report *Report) {
 	for _, f := range r.ledger.faults {
 		report.Faults[f.kind]++
 	}
 	for _, key := range r.ledger.keys {
 		for _, p := range key.pushes {
-			report.Pushes[p.way.name]++
-			report.Attempts[p.way.name] += p.attempts
+			report.Pushes[p.protocol.name]++
+			report.Attempts[p.protocol.name] += p.attempts
 			if p.acked {
-				report.Acknowledged[p.way.name]++
+				report.Acknowledged[p.protocol.name]++
 			}
 		}
 	}
-	for _, d := range r.devices {
-		for _, e := range d.events {
-			switch e.what {
-			case opened:
-				report.Connections[d.how.name]++
-			case got:
-				report.Deliveries[d.how.name]++
-			case gap:
-				report.GapsTold[d.how.name]++
+	for _, sub := range r.subscribers {
+		for _, e := range sub.events {
+			switch e.kind {
+			case eventOpened:
+				report.Connections[sub.protocol.name]++
+			case eventMessage:
+				report.Deliveries[sub.protocol.name]++
+			case eventGap:
+				report.GapNotices[sub.protocol.name]++
 			}
 		}
 	}
 }
 
-// check is the verification of one key.
-type check struct {
-	r       *run
-	report  *Report
-	key     *keyLog
-	history []kept
-	stored  map[int64]bool     // the message IDs in history
-	seen    map[int64]*witness // every message that was observed anywhere, by ID
-	mids    []int64            // the IDs in seen, sorted
-	kept    []int64            // the subset of mids that belongs to stored pushes
+// keyChecker is the verification of one key.
+type keyChecker struct {
+	r             *run
+	report        *Report
+	key           *keyLog
+	history       []storedMessage
+	storedIDs     map[int64]bool         // the message IDs in history
+	observed      map[int64]*observation // every message that was observed anywhere, by ID
+	ids           []int64                // the IDs in seen, sorted
+	storedPushIDs []int64                // the subset of mids that belongs to stored pushes
 }
 
-// witness holds what is known about the message with one ID.
-type witness struct {
-	number int
-	prev   int64  // -1 if unknown
-	who    string // the first observer of the message
+// observation holds what is known about the message with one ID.
+type observation struct {
+	number   int
+	prev     int64  // -1 if unknown
+	observer string // the first observer of the message
 }
 
-func newCheck(r *run, report *Report, key *keyLog, history []kept) *check {
-	c := &check{r: r, report: report, key: key, history: history, stored: map[int64]bool{}, seen: map[int64]*witness{}}
+func newKeyChecker(r *run, report *Report, key *keyLog, history []storedMessage) *keyChecker {
+	c := &keyChecker{r: r, report: report, key: key, history: history, storedIDs: map[int64]bool{}, observed: map[int64]*observation{}}
 	report.Stored += len(history)
 	for _, k := range history {
-		c.stored[k.mid] = true
-		c.saw(k.mid, k.number, -1, "the store")
+		c.storedIDs[k.id] = true
+		c.observe(k.id, k.number, -1, "the store")
 	}
 	for _, p := range key.pushes {
 		// In a cluster, an unstored message without subscribers may get its ID from a node that
 		// does not own the key.
-		if p.acked && p.mid > 0 && (p.stored || len(r.cfg.Topology.Nodes) == 1) {
-			c.saw(p.mid, p.number, -1, "the acknowledgement by "+p.way.name)
+		if p.acked && p.id > 0 && (p.stored || len(r.cfg.Topology.Nodes) == 1) {
+			c.observe(p.id, p.number, -1, "the acknowledgement by "+p.protocol.name)
 		}
 	}
 	for _, stored := range []bool{false, true} {
-		for _, d := range r.devices {
-			if d.key == key && d.how.reads() == stored {
-				c.witnesses(d)
+		for _, sub := range r.subscribers {
+			if sub.key == key && sub.protocol.readsStore() == stored {
+				c.observeDeliveries(sub)
 			}
 		}
 	}
-	c.mids = slices.Sorted(maps.Keys(c.seen))
-	for _, mid := range c.mids {
-		if n := c.seen[mid].number; n >= 0 && key.pushes[n].stored {
-			c.kept = append(c.kept, mid)
+	c.ids = slices.Sorted(maps.Keys(c.observed))
+	for _, id := range c.ids {
+		if n := c.observed[id].number; n >= 0 && key.pushes[n].stored {
+			c.storedPushIDs = append(c.storedPushIDs, id)
 		}
 	}
 	return c
 }
 
-func (c *check) witnesses(d *device) {
-	for _, e := range d.events {
+func (c *keyChecker) observeDeliveries(sub *subscriber) {
+	for _, e := range sub.events {
 		switch {
-		case e.what != got || e.mid <= 0:
-		case d.how.reads() && c.vanished(e):
-			c.excuse(Vanished)
+		case e.kind != eventMessage || e.id <= 0:
+		case sub.protocol.readsStore() && c.hasVanished(e):
+			c.countAllowed(Vanished)
 		default:
-			c.saw(e.mid, int(e.number), e.prev, fmt.Sprintf("%v, connection %d", d, e.visit))
+			c.observe(e.id, int(e.number), e.prev, fmt.Sprintf("%v, connection %d", sub, e.connNumber))
 		}
 	}
 }
 
-// vanished reports whether the message of e was only briefly in the store. That is the case if only
-// readers of the store have seen it, and its push had an unknown outcome and was not acknowledged
-// with that ID.
-func (c *check) vanished(e event) bool {
-	if c.r.cfg.Topology.MayVanish == "" || c.seen[e.mid] != nil || e.number < 0 {
+// hasVanished reports whether the message of e was only briefly in the store. That is the case if
+// only readers of the store have seen it, and its push had an unknown outcome and was not
+// acknowledged with that ID.
+func (c *keyChecker) hasVanished(e event) bool {
+	if c.r.cfg.Topology.VanishReason == "" || c.observed[e.id] != nil || e.number < 0 {
 		return false
 	}
 	p := c.key.pushes[e.number]
-	return p.doubts > 0 && p.mid != e.mid
+	return p.unknownOutcomes > 0 && p.id != e.id
 }
 
-// saw records an observation of the message with ID mid, and checks that it agrees with earlier
+// observe records an observation of the message with ID mid, and checks that it agrees with earlier
 // observations.
-func (c *check) saw(mid int64, number int, prev int64, who string) {
+func (c *keyChecker) observe(id int64, number int, prev int64, observer string) {
 	c.report.Checks["mids that two know"]++
-	w := c.seen[mid]
+	w := c.observed[id]
 	if w == nil {
-		c.seen[mid] = &witness{number, prev, who}
+		c.observed[id] = &observation{number, prev, observer}
 		return
 	}
 	if w.number != number {
-		c.find(Wrong, "mid %d is %s for %s, and %s for %s", mid, c.name(w.number), w.who, c.name(number), who)
+		c.addFinding(Corrupted, "ID %d is %s for %s, and %s for %s", id, c.describePush(w.number), w.observer, c.describePush(number), observer)
 	}
 	if w.prev < 0 {
 		w.prev = prev
 	}
 	if prev >= 0 && w.prev != prev {
-		c.find(Wrong, "mid %d (%s) has prev %d for %s, and %d for %s", mid, c.name(number), w.prev, w.who, prev, who)
+		c.addFinding(Corrupted, "ID %d (%s) has prev %d for %s, and %d for %s", id, c.describePush(number), w.prev, w.observer, prev, observer)
 	}
 }
 
-func (c *check) find(b Breach, format string, args ...any) {
-	if c.r.cfg.Topology.MayLose != "" && b != Wrong && b != Refused {
-		c.excuse(b)
+func (c *keyChecker) addFinding(b Violation, format string, args ...any) {
+	if c.r.cfg.Topology.LossReason != "" && b != Corrupted && b != Refused {
+		c.countAllowed(b)
 		return
 	}
-	c.report.find(Finding{b, fmt.Sprintf("%q: ", c.key.name) + fmt.Sprintf(format, args...)})
+	c.report.addFinding(Finding{b, fmt.Sprintf("%q: ", c.key.name) + fmt.Sprintf(format, args...)})
 }
 
-// excuse counts a breach that the topology allows.
-func (c *check) excuse(b Breach) { c.report.Excused[b]++ }
+// countAllowed counts a breach that the topology allows.
+func (c *keyChecker) countAllowed(b Violation) { c.report.Allowed[b]++ }
 
-// name describes a push and its outcome, for use in findings.
-func (c *check) name(number int) string {
+// describePush describes a push and its outcome, for use in findings.
+func (c *keyChecker) describePush(number int) string {
 	if number < 0 {
-		return "a push that nobody made"
+		return "an unknown push"
 	}
 	p := c.key.pushes[number]
-	kind, what := "live only", "not acknowledged"
+	kind, what := "unstored", "not acknowledged"
 	if p.stored {
 		kind = fmt.Sprintf("for %d s", p.expire)
 	}
 	if p.acked {
-		what = fmt.Sprintf("acknowledged as %d at %.3f s", p.mid, p.done.Seconds())
+		what = fmt.Sprintf("acknowledged as %d at %.3f s", p.id, p.ackedAt.Seconds())
 	}
 	return fmt.Sprintf("push %d (%s, %s, pushed at %.3f s, %d attempts, %d of unknown outcome, %s)",
-		number, p.way.name, kind, p.begun.Seconds(), p.attempts, p.doubts, what)
+		number, p.protocol.name, kind, p.startedAt.Seconds(), p.attempts, p.unknownOutcomes, what)
 }
 
-// around describes the faults that were active during or shortly around the given period.
-func (c *check) around(from, to time.Duration) (names []string) {
+// faultsAround describes the faults that were active during or shortly around the given period.
+func (c *keyChecker) faultsAround(from, to time.Duration) (names []string) {
 	for _, f := range c.r.ledger.faults {
 		if f.from <= to+time.Second && f.to+2*time.Second >= from {
 			names = append(names, fmt.Sprintf("%s %.3f-%.3f s", f.name, f.from.Seconds(), f.to.Seconds()))

@@ -6,105 +6,106 @@ import (
 	"slices"
 )
 
-// store compares the stored messages with the pushes. No acknowledged message may be missing, no
-// message may be stored more often than it was pushed, and the IDs must increase.
-func (c *check) store() {
+// checkStore compares the stored messages with the pushes. No acknowledged message may be missing,
+// no message may be stored more often than it was pushed, and the IDs must increase.
+func (c *keyChecker) checkStore() {
 	copies := map[int][]int64{} // all IDs under which each push was observed, by push number
-	for _, mid := range c.mids {
-		if n := c.seen[mid].number; n >= 0 {
-			copies[n] = append(copies[n], mid)
+	for _, id := range c.ids {
+		if n := c.observed[id].number; n >= 0 {
+			copies[n] = append(copies[n], id)
 		}
 	}
 	last := int64(0)
 	for _, k := range c.history {
-		if k.mid <= last {
-			c.find(Disordered, "mid %d is stored behind %d", k.mid, last)
+		if k.id <= last {
+			c.addFinding(Reordered, "ID %d is stored after %d", k.id, last)
 		}
-		last = k.mid
+		last = k.id
 	}
 	inStore := map[int]bool{}
 	for _, k := range c.history {
 		inStore[k.number] = true
 	}
 	for _, p := range c.key.pushes {
-		c.push(p, copies[p.number], inStore[p.number])
+		c.checkPush(p, copies[p.number], inStore[p.number])
 	}
 }
 
-// push checks one push. mids are the IDs under which it was observed.
-func (c *check) push(p *push, mids []int64, stored bool) {
+// checkPush checks one push. mids are the IDs under which it was observed.
+func (c *keyChecker) checkPush(p *push, ids []int64, stored bool) {
 	c.report.Checks["pushes with the store"]++
 	if c.r.ledger.mayBeRolledBack(p) {
 		return // A restore may have removed the message and its idempotency key.
 	}
-	if len(mids) > p.copies() {
-		c.find(Doubled, "%s is there %d times, may be %d: mids %d", c.name(p.number), len(mids), p.copies(), mids)
+	if len(ids) > p.maxCopies() {
+		c.addFinding(Duplicated, "%s exists %d times, want at most %d: IDs %d", c.describePush(p.number), len(ids), p.maxCopies(), ids)
 	}
 	if !p.acked {
 		return
 	}
 	c.report.Checks["pushes that were repeated"] += p.repeats
-	if len(p.others) > 0 {
-		c.find(Doubled, "%s was acknowledged with other mids when it was repeated: %d", c.name(p.number), p.others)
+	if len(p.otherIDs) > 0 {
+		c.addFinding(Duplicated, "%s was acknowledged with other IDs when it was repeated: %d", c.describePush(p.number), p.otherIDs)
 	}
-	if p.copies() == 1 && p.mid > 0 && len(mids) == 1 && mids[0] != p.mid {
-		c.find(Wrong, "%s has mid %d (%s)", c.name(p.number), mids[0], c.seen[mids[0]].who)
+	if p.maxCopies() == 1 && p.id > 0 && len(ids) == 1 && ids[0] != p.id {
+		c.addFinding(Corrupted, "%s has ID %d (%s)", c.describePush(p.number), ids[0], c.observed[ids[0]].observer)
 	}
-	if !p.stored || c.key.fleeting {
+	if !p.stored || c.key.removesMessages {
 		return
 	}
-	if !stored || p.mid > 0 && !c.stored[p.mid] {
-		c.find(Lost, "%s is not stored; faults: %q", c.name(p.number), c.around(p.begun, p.done))
+	if !stored || p.id > 0 && !c.storedIDs[p.id] {
+		c.addFinding(Lost, "%s is not stored; faults: %q", c.describePush(p.number), c.faultsAround(p.startedAt, p.ackedAt))
 	}
 }
 
-// prevs checks that the prev of each message is the ID of the previous stored message.
-func (c *check) prevs() {
-	for _, mid := range c.mids {
-		w := c.seen[mid]
+// checkPrevIDs checks that the prev of each message is the ID of the previous stored message.
+func (c *keyChecker) checkPrevIDs() {
+	for _, id := range c.ids {
+		w := c.observed[id]
 		if w.prev < 0 {
 			continue
 		}
 		c.report.Checks["prevs"]++
 		before := int64(0)
-		if i, _ := slices.BinarySearch(c.kept, mid); i > 0 {
-			before = c.kept[i-1]
+		if i, _ := slices.BinarySearch(c.storedPushIDs, id); i > 0 {
+			before = c.storedPushIDs[i-1]
 		}
 		switch {
-		case w.prev >= mid:
-			c.find(Wrong, "mid %d (%s) has prev %d for %s", mid, c.name(w.number), w.prev, w.who)
+		case w.prev >= id:
+			c.addFinding(Corrupted, "ID %d (%s) has prev %d for %s", id, c.describePush(w.number), w.prev, w.observer)
 		case w.prev != before && c.restoredSince(before, math.MaxInt64):
 			// A restore may have removed the message before this one. Clients get a notice instead.
 		case w.prev < before:
-			c.find(SilentGap, "mid %d (%s) has prev %d for %s, but %d is stored between: %s, known to %s",
-				mid, c.name(w.number), w.prev, w.who, before, c.name(c.seen[before].number), c.seen[before].who)
-		case w.prev > before && !c.key.fleeting:
-			c.find(Wrong, "mid %d (%s) has prev %d for %s, which is nobody's: the last before it is %d", mid, c.name(w.number), w.prev, w.who, before)
+			c.addFinding(UnreportedGap, "ID %d (%s) has prev %d for %s, but %d is stored between: %s, known to %s",
+				id, c.describePush(w.number), w.prev, w.observer, before, c.describePush(c.observed[before].number), c.observed[before].observer)
+		case w.prev > before && !c.key.removesMessages:
+			c.addFinding(Corrupted, "ID %d (%s) has prev %d for %s, which is not a known ID; the previous stored ID is %d", id, c.describePush(w.number), w.prev, w.observer, before)
 		}
 	}
 }
 
-// order checks that a push has a higher ID than all pushes that were acknowledged before it began.
-// Unstored messages are checked only with a single node, where the owner of a key never changes.
-func (c *check) order() {
+// checkOrder checks that a push has a higher ID than all pushes that were acknowledged before it
+// began. Unstored messages are checked only with a single node, where the owner of a key never
+// changes.
+func (c *keyChecker) checkOrder() {
 	var acked []*push
 	for _, p := range c.key.pushes {
-		if p.acked && p.mid > 0 && (p.stored || len(c.r.cfg.Topology.Nodes) == 1) {
+		if p.acked && p.id > 0 && (p.stored || len(c.r.cfg.Topology.Nodes) == 1) {
 			acked = append(acked, p)
 		}
 	}
-	byEnd := slices.SortedFunc(slices.Values(acked), func(a, b *push) int { return cmp.Compare(a.done, b.done) })
-	slices.SortFunc(acked, func(a, b *push) int { return cmp.Compare(a.begun, b.begun) })
+	byEnd := slices.SortedFunc(slices.Values(acked), func(a, b *push) int { return cmp.Compare(a.ackedAt, b.ackedAt) })
+	slices.SortFunc(acked, func(a, b *push) int { return cmp.Compare(a.startedAt, b.startedAt) })
 	var highest *push // the push with the highest ID among those acknowledged before p began
 	for _, p := range acked {
-		for ; len(byEnd) > 0 && byEnd[0].done < p.begun; byEnd = byEnd[1:] {
-			if highest == nil || byEnd[0].mid > highest.mid {
+		for ; len(byEnd) > 0 && byEnd[0].ackedAt < p.startedAt; byEnd = byEnd[1:] {
+			if highest == nil || byEnd[0].id > highest.id {
 				highest = byEnd[0]
 			}
 		}
 		c.report.Checks["pushes with those before"]++
-		if highest != nil && p.mid <= highest.mid {
-			c.find(Disordered, "%s began when %s was; faults: %q", c.name(p.number), c.name(highest.number), c.around(highest.begun, p.done))
+		if highest != nil && p.id <= highest.id {
+			c.addFinding(Reordered, "%s has no higher ID than the earlier %s; faults: %q", c.describePush(p.number), c.describePush(highest.number), c.faultsAround(highest.startedAt, p.ackedAt))
 		}
 	}
 }

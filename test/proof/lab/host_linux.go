@@ -14,30 +14,30 @@ type Host struct {
 	Name string
 	IP   string
 
-	lab   *Lab
-	space *namespace
+	lab *Lab
+	ns  *namespace
 }
 
-// plugIn creates the namespace of the nth host and connects it to the switch.
-func (h *Host) plugIn(n int) (err error) {
-	h.IP = fmt.Sprintf("%s.%d", network, n)
-	if h.space, err = unshare(h.lab.home); err != nil {
+// attach creates the namespace of the nth host and connects it to the switch.
+func (h *Host) attach(n int) (err error) {
+	h.IP = fmt.Sprintf("%s.%d", addressPrefix, n)
+	if h.ns, err = unshare(h.lab.home); err != nil {
 		return err
 	}
-	cable := fmt.Sprintf("host%d", n)
-	err = h.lab.wire.ip(fmt.Sprintf("link add %[1]s type veth peer name eth0 netns %[2]s\nlink set %[1]s master switch up", cable, h.space.path()))
+	veth := fmt.Sprintf("host%d", n)
+	err = h.lab.switchNS.ip(fmt.Sprintf("link add %[1]s type veth peer name eth0 netns %[2]s\nlink set %[1]s master switch up", veth, h.ns.path()))
 	if err != nil {
 		return err
 	}
-	if err := h.space.ip(fmt.Sprintf("link set lo up\naddr add %s/24 dev eth0\nlink set eth0 up", h.IP)); err != nil {
+	if err := h.ns.ip(fmt.Sprintf("link set lo up\naddr add %s/24 dev eth0\nlink set eth0 up", h.IP)); err != nil {
 		return err
 	}
-	return h.lab.late.add(h)
+	return h.lab.delayer.addHost(h)
 }
 
 func (h *Host) close() {
-	if h.space != nil {
-		h.space.close()
+	if h.ns != nil {
+		h.ns.close()
 	}
 }
 
@@ -50,7 +50,7 @@ func (h *Host) DialContext(ctx context.Context, network, addr string) (c net.Con
 	if host, _, err := net.SplitHostPort(addr); err != nil || net.ParseIP(host) == nil {
 		return nil, fmt.Errorf("dial %q from %s: want IP:PORT", addr, h.Name)
 	}
-	err = h.space.do(func() (err error) {
+	err = h.ns.do(func() (err error) {
 		var d net.Dialer
 		c, err = d.DialContext(ctx, network, addr)
 		return err
@@ -60,7 +60,7 @@ func (h *Host) DialContext(ctx context.Context, network, addr string) (c net.Con
 
 // Listen opens a TCP listener on the host for the test process. Port 0 selects a free port.
 func (h *Host) Listen(port int) (l net.Listener, err error) {
-	err = h.space.do(func() (err error) {
+	err = h.ns.do(func() (err error) {
 		l, err = net.Listen("tcp", h.Addr(port))
 		return err
 	})
@@ -69,7 +69,7 @@ func (h *Host) Listen(port int) (l net.Listener, err error) {
 
 // ListenPacket is Listen for datagrams.
 func (h *Host) ListenPacket(port int) (p net.PacketConn, err error) {
-	err = h.space.do(func() (err error) {
+	err = h.ns.do(func() (err error) {
 		p, err = net.ListenPacket("udp", h.Addr(port))
 		return err
 	})
@@ -78,29 +78,29 @@ func (h *Host) ListenPacket(port int) (p net.PacketConn, err error) {
 
 // Command returns a command that runs on the host. A caller that starts it must also stop it.
 func (h *Host) Command(name string, args ...string) *exec.Cmd {
-	return exec.Command("nsenter", append([]string{"--net=" + h.space.path(), name}, args...)...)
+	return exec.Command("nsenter", append([]string{"--net=" + h.ns.path(), name}, args...)...)
 }
 
-// obey configures the host to drop and delay packets according to rules.
-func (h *Host) obey(rules []*Rule) error {
+// applyRules configures the host to drop and delay packets according to rules.
+func (h *Host) applyRules(rules []*Rule) error {
 	var drop, route strings.Builder
 	for _, r := range rules {
 		if r.To == h {
-			drop.WriteString(r.drop())
+			drop.WriteString(r.dropRule())
 		}
 	}
 	for _, to := range h.lab.hosts {
-		late := h.lab.late.set(h, to, lateness(rules, h, to))
+		delay := h.lab.delayer.setDelay(h, to, totalDelay(rules, h, to))
 		switch {
-		case late.is:
-			fmt.Fprintf(&route, "route replace %s/32 dev %s src %s\n", to.IP, lateDevice, h.IP)
-		case late.was:
-			fmt.Fprintf(&route, "route del %s/32 dev %s\n", to.IP, lateDevice)
+		case delay.isDelayed:
+			fmt.Fprintf(&route, "route replace %s/32 dev %s src %s\n", to.IP, delayDevice, h.IP)
+		case delay.wasDelayed:
+			fmt.Fprintf(&route, "route del %s/32 dev %s\n", to.IP, delayDevice)
 		}
 	}
-	errs := []error{h.space.nft("table inet lab {\nchain in {\ntype filter hook input priority 0;\n" + drop.String() + "}\n}\n")}
+	errs := []error{h.ns.nft("table inet lab {\nchain in {\ntype filter hook input priority 0;\n" + drop.String() + "}\n}\n")}
 	if route.Len() > 0 {
-		errs = append(errs, h.space.ip(route.String()))
+		errs = append(errs, h.ns.ip(route.String()))
 	}
 	return errors.Join(errs...)
 }

@@ -12,32 +12,32 @@ import (
 )
 
 const (
-	network  = "10.77.0" // address prefix of all hosts; not visible outside the lab
-	mostHost = 250
+	addressPrefix = "10.77.0" // address prefix of all hosts; not visible outside the lab
+	maxHosts      = 250
 )
 
 // Lab is a network of hosts that can reach each other.
 type Lab struct {
-	home  *os.File   // the namespace of the process
-	wire  *namespace // the namespace of the switch
-	late  *latecomer // delays packets
-	mu    sync.Mutex // guards the fields below; held while ip or nft runs, for a few milliseconds
-	hosts []*Host
-	rules []*Rule // active rules, in the order in which they were added
+	home     *os.File   // the namespace of the process
+	switchNS *namespace // the namespace of the switch
+	delayer  *delayer   // delays packets
+	mu       sync.Mutex // guards the fields below; held while ip or nft runs, for a few milliseconds
+	hosts    []*Host
+	rules    []*Rule // active rules, in the order in which they were added
 }
 
 // New returns a network without hosts. If a prerequisite is missing, the error names it.
 func New() (*Lab, error) {
-	if err := Missing(); err != nil {
+	if err := CheckPrerequisites(); err != nil {
 		return nil, err
 	}
-	home, err := os.Open(thisThread)
+	home, err := os.Open(threadNamespacePath)
 	if err != nil {
 		return nil, err
 	}
-	l := &Lab{home: home, late: newLatecomer()}
-	if l.wire, err = unshare(home); err == nil {
-		err = l.wire.ip("link add switch type bridge\nlink set switch up")
+	l := &Lab{home: home, delayer: newDelayer()}
+	if l.switchNS, err = unshare(home); err == nil {
+		err = l.switchNS.ip("link add switch type bridge\nlink set switch up")
 	}
 	if err != nil {
 		l.Close()
@@ -46,13 +46,13 @@ func New() (*Lab, error) {
 	return l, nil
 }
 
-// Missing returns an error if a prerequisite of a Lab is missing. Even if it returns nil, New can
-// still fail.
-func Missing() error {
+// CheckPrerequisites returns an error if a prerequisite of a Lab is missing. Even if it returns
+// nil, New can still fail.
+func CheckPrerequisites() error {
 	var missing []string
-	for program, of := range map[string]string{"ip": "iproute2", "nft": "nftables", "nsenter": "util-linux"} {
+	for program, debianPackage := range map[string]string{"ip": "iproute2", "nft": "nftables", "nsenter": "util-linux"} {
 		if _, err := exec.LookPath(program); err != nil {
-			missing = append(missing, of)
+			missing = append(missing, debianPackage)
 		}
 	}
 	slices.Sort(missing)
@@ -69,11 +69,11 @@ func Missing() error {
 func (l *Lab) Host(name string) (*Host, error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if len(l.hosts) == mostHost {
-		return nil, fmt.Errorf("host %s: there are %d", name, mostHost)
+	if len(l.hosts) == maxHosts {
+		return nil, fmt.Errorf("host %s: the limit of %d hosts is reached", name, maxHosts)
 	}
 	h := &Host{Name: name, lab: l}
-	err := h.plugIn(len(l.hosts) + 1)
+	err := h.attach(len(l.hosts) + 1)
 	if err != nil {
 		h.close()
 		return nil, fmt.Errorf("host %s: %w", name, err)
@@ -89,9 +89,9 @@ func (l *Lab) Close() {
 	for _, h := range l.hosts {
 		h.close()
 	}
-	l.late.close()
-	if l.wire != nil {
-		l.wire.close()
+	l.delayer.close()
+	if l.switchNS != nil {
+		l.switchNS.close()
 	}
 	l.home.Close()
 }
@@ -103,17 +103,17 @@ func (l *Lab) Hosts() []*Host {
 	return slices.Clone(l.hosts)
 }
 
-// change adds and removes rules, and reconfigures the affected hosts.
-func (l *Lab) change(ctx context.Context, impose, lift []*Rule) error {
+// updateRules adds and removes rules, and reconfigures the affected hosts.
+func (l *Lab) updateRules(ctx context.Context, add, remove []*Rule) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.rules = slices.DeleteFunc(l.rules, func(r *Rule) bool { return slices.Contains(lift, r) })
-	l.rules = append(l.rules, impose...)
+	l.rules = slices.DeleteFunc(l.rules, func(r *Rule) bool { return slices.Contains(remove, r) })
+	l.rules = append(l.rules, add...)
 	var errs []error
 	for _, h := range l.hosts {
-		about := func(r *Rule) bool { return r.From == h || r.To == h }
-		if slices.ContainsFunc(impose, about) || slices.ContainsFunc(lift, about) {
-			errs = append(errs, h.obey(l.rules))
+		affectsHost := func(r *Rule) bool { return r.From == h || r.To == h }
+		if slices.ContainsFunc(add, affectsHost) || slices.ContainsFunc(remove, affectsHost) {
+			errs = append(errs, h.applyRules(l.rules))
 		}
 	}
 	return errors.Join(append(errs, ctx.Err())...)

@@ -21,14 +21,14 @@ import (
 // patience is the time limit for expected events. moment is how long tests wait to confirm that an
 // event does not happen.
 const (
-	patience = 20 * time.Second
-	moment   = 150 * time.Millisecond
+	waitTimeout = 20 * time.Second
+	quietPeriod = 150 * time.Millisecond
 )
 
 // newLab returns a lab with hosts.
 func newLab(t *testing.T, names ...string) (l *lab.Lab, hosts []*lab.Host) {
 	t.Helper()
-	testenv.Need(t, "root and network namespaces", lab.Missing)
+	testenv.Need(t, "root and network namespaces", lab.CheckPrerequisites)
 	l, err := lab.New()
 	if err != nil {
 		t.Fatal(err)
@@ -66,7 +66,7 @@ func connect(t *testing.T, from, to *lab.Host) (a, b net.Conn) {
 		t.Fatal(err)
 	}
 	defer l.Close()
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	ctx, cancel := context.WithTimeout(t.Context(), waitTimeout)
 	defer cancel()
 	if a, err = from.DialContext(ctx, "tcp", l.Addr().String()); err != nil {
 		t.Fatal(err)
@@ -105,14 +105,14 @@ func TestHostsReachEachOther(t *testing.T) {
 			if got, _, _ := net.SplitHostPort(b.RemoteAddr().String()); got != from.IP {
 				t.Errorf("%s is seen by %s as %s, want %s", from.Name, to.Name, got, from.IP)
 			}
-			if !arrives(t, a, b, "text", patience) {
-				t.Errorf("nothing came from %s to %s", from.Name, to.Name)
+			if !arrives(t, a, b, "text", waitTimeout) {
+				t.Errorf("no data arrived from %s at %s", from.Name, to.Name)
 			}
 		}
 	}
 }
 
-func TestProcessesOfAHostHaveItsAddress(t *testing.T) {
+func TestProcessUsesHostAddress(t *testing.T) {
 	t.Parallel()
 	_, hosts := newLab(t, "n1", "n2")
 	out, err := hosts[1].Command("ip", "-4", "-o", "addr", "show", "dev", "eth0").CombinedOutput()
@@ -121,7 +121,7 @@ func TestProcessesOfAHostHaveItsAddress(t *testing.T) {
 	}
 }
 
-func TestTwoLabsDoNotSeeEachOther(t *testing.T) {
+func TestLabsAreIsolated(t *testing.T) {
 	t.Parallel()
 	_, one := newLab(t, "a", "b")
 	_, other := newLab(t, "a", "b")
@@ -130,76 +130,76 @@ func TestTwoLabsDoNotSeeEachOther(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer l.Close()
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	ctx, cancel := context.WithTimeout(t.Context(), waitTimeout)
 	defer cancel()
 	if c, err := other[0].DialContext(ctx, "tcp", l.Addr().String()); !errors.Is(err, syscall.ECONNREFUSED) {
 		t.Errorf("dial %v of the other lab: %v, %v, want it to be refused", l.Addr(), c, err)
 	}
 }
 
-func TestACutHoldsBackOpenConnectionsUntilItIsHealed(t *testing.T) {
+func TestCutBlocksOpenConnectionsUntilHealed(t *testing.T) {
 	t.Parallel()
 	l, hosts := newLab(t, "n1", "n2", "n3")
 	a, b := connect(t, hosts[0], hosts[1])
 	c, d := connect(t, hosts[0], hosts[2])
-	heal := inject(t, l.Fault("cut", lab.Each(hosts[:1], hosts[1:2], lab.Rule{Drop: 1})...))
-	if arrives(t, a, b, "one", moment) || arrives(t, b, a, "two", moment) {
-		t.Error("something came through a cut")
+	heal := inject(t, l.Fault("cut", lab.BothWays(hosts[:1], hosts[1:2], lab.Rule{Drop: 1})...))
+	if arrives(t, a, b, "one", quietPeriod) || arrives(t, b, a, "two", quietPeriod) {
+		t.Error("data passed through a cut")
 	}
-	if !arrives(t, c, d, "three", patience) {
-		t.Error("a cut between n1 and n2 is one between n1 and n3")
+	if !arrives(t, c, d, "three", waitTimeout) {
+		t.Error("a cut between n1 and n2 also blocks n1 and n3")
 	}
 	heal()
-	if !arrives(t, a, b, "", patience) || !arrives(t, b, a, "", patience) {
-		t.Error("what was sent during a cut does not come when it is healed")
+	if !arrives(t, a, b, "", waitTimeout) || !arrives(t, b, a, "", waitTimeout) {
+		t.Error("data sent during a cut did not arrive after healing")
 	}
 }
 
-func TestFaultsThatOverlapAreHealedOneByOne(t *testing.T) {
+func TestOverlappingFaultsHealIndependently(t *testing.T) {
 	t.Parallel()
 	l, hosts := newLab(t, "n1", "n2")
 	a, b := connect(t, hosts[0], hosts[1])
 	rules := func() []*lab.Rule { return lab.OneWay(hosts[:1], hosts[1:], lab.Rule{Drop: 1}) }
 	first, second := inject(t, l.Fault("cut", rules()...)), inject(t, l.Fault("cut", rules()...))
 	first()
-	if arrives(t, a, b, "one", moment) {
-		t.Error("something came though one of two cuts holds")
+	if arrives(t, a, b, "one", quietPeriod) {
+		t.Error("data arrived although one of two cuts is still active")
 	}
 	second()
-	if !arrives(t, a, b, "", patience) {
-		t.Error("nothing comes when both cuts are healed")
+	if !arrives(t, a, b, "", waitTimeout) {
+		t.Error("no data arrived after both cuts were healed")
 	}
 }
 
-func TestAOneWayCutLetsTheOtherWayPass(t *testing.T) {
+func TestOneWayCutAllowsOtherDirection(t *testing.T) {
 	t.Parallel()
 	l, hosts := newLab(t, "n1", "n2")
-	one, two := packets(t, hosts[0]), packets(t, hosts[1])
+	one, two := listenPacket(t, hosts[0]), listenPacket(t, hosts[1])
 	heal := inject(t, l.Fault("one-way cut", lab.OneWay(hosts[:1], hosts[1:], lab.Rule{Drop: 1})...))
-	if n := datagrams(t, one, two, 10); n != 0 {
-		t.Errorf("%d of 10 came the way that is cut, want none", n)
+	if n := sendDatagrams(t, one, two, 10); n != 0 {
+		t.Errorf("%d of 10 arrived in the direction that is cut, want none", n)
 	}
-	if n := datagrams(t, two, one, 10); n != 10 {
-		t.Errorf("%d of 10 came the way that is not cut, want all", n)
+	if n := sendDatagrams(t, two, one, 10); n != 10 {
+		t.Errorf("%d of 10 arrived in the direction that is not cut, want all", n)
 	}
 	heal()
-	if n := datagrams(t, one, two, 10); n != 10 {
-		t.Errorf("%d of 10 came when it was healed, want all", n)
+	if n := sendDatagrams(t, one, two, 10); n != 10 {
+		t.Errorf("%d of 10 arrived after healing, want all", n)
 	}
 }
 
-func TestSomeIsLost(t *testing.T) {
+func TestLossDropsFractionOfPackets(t *testing.T) {
 	t.Parallel()
 	l, hosts := newLab(t, "n1", "n2")
-	one, two := packets(t, hosts[0]), packets(t, hosts[1])
+	one, two := listenPacket(t, hosts[0]), listenPacket(t, hosts[1])
 	inject(t, l.Fault("loss", lab.OneWay(hosts[:1], hosts[1:], lab.Rule{Drop: 0.5})...))
 	const sent = 400 // The chance that fewer than 100 or more than 300 arrive is below 1e-22.
-	if n := datagrams(t, one, two, sent); n < sent/4 || n > sent*3/4 {
-		t.Errorf("%d of %d came though each is lost with 50 %%", n, sent)
+	if n := sendDatagrams(t, one, two, sent); n < sent/4 || n > sent*3/4 {
+		t.Errorf("%d of %d arrived, want about half", n, sent)
 	}
 }
 
-func packets(t *testing.T, h *lab.Host) net.PacketConn {
+func listenPacket(t *testing.T, h *lab.Host) net.PacketConn {
 	t.Helper()
 	p, err := h.ListenPacket(0)
 	if err != nil {
@@ -209,53 +209,53 @@ func packets(t *testing.T, h *lab.Host) net.PacketConn {
 	return p
 }
 
-// datagrams sends n datagrams and returns how many of them arrive.
-func datagrams(t *testing.T, from, to net.PacketConn, n int) (came int) {
+// sendDatagrams sends n datagrams and returns how many of them arrive.
+func sendDatagrams(t *testing.T, from, to net.PacketConn, n int) (received int) {
 	t.Helper()
 	for range n {
 		if _, err := from.WriteTo([]byte("datagram"), to.LocalAddr()); err != nil {
 			t.Fatal(err)
 		}
 	}
-	for buffer := make([]byte, 100); ; came++ {
-		_ = to.SetReadDeadline(time.Now().Add(moment))
+	for buffer := make([]byte, 100); ; received++ {
+		_ = to.SetReadDeadline(time.Now().Add(quietPeriod))
 		if _, _, err := to.ReadFrom(buffer); err != nil {
-			return came
+			return received
 		}
 	}
 }
 
-func TestWhatIsLateComesInOrder(t *testing.T) {
+func TestDelayKeepsOrder(t *testing.T) {
 	t.Parallel()
-	const late = 200 * time.Millisecond
+	const delay = 200 * time.Millisecond
 	l, hosts := newLab(t, "n1", "n2", "n3")
 	a, b := connect(t, hosts[0], hosts[1])
-	heal := inject(t, l.Fault("delay", lab.OneWay(hosts[:1], hosts[1:], lab.Rule{Late: late})...))
+	heal := inject(t, l.Fault("delay", lab.OneWay(hosts[:1], hosts[1:], lab.Rule{Delay: delay})...))
 	text := strings.Repeat("0123456789", 100_000)
-	began := time.Now()
+	start := time.Now()
 	go func() { _, _ = io.WriteString(a, text) }()
 	first := make([]byte, 1)
-	_ = b.SetReadDeadline(began.Add(patience))
+	_ = b.SetReadDeadline(start.Add(waitTimeout))
 	if _, err := io.ReadFull(b, first); err != nil {
 		t.Fatal(err)
 	}
-	if took := time.Since(began); took < late {
-		t.Errorf("the first byte came after %v, want %v at least", took, late)
+	if took := time.Since(start); took < delay {
+		t.Errorf("the first byte arrived after %v, want %v at least", took, delay)
 	}
 	rest := make([]byte, len(text)-1)
 	if _, err := io.ReadFull(b, rest); err != nil || string(first)+string(rest) != text {
-		t.Errorf("what came is not what was sent: %v", err)
+		t.Errorf("the received data differs from the sent data: %v", err)
 	}
 	heal()
-	if !arrives(t, a, b, "and on", patience) {
-		t.Error("nothing comes when the delay is over")
+	if !arrives(t, a, b, "and on", waitTimeout) {
+		t.Error("no data arrived after the delay was healed")
 	}
 }
 
-// TestNothingIsLeftWhenTheTestIsKilled makes a lab in a process that is killed.
-func TestNothingIsLeftWhenTheTestIsKilled(t *testing.T) {
+// TestKilledTestLeavesNoNamespace makes a lab in a process that is killed.
+func TestKilledTestLeavesNoNamespace(t *testing.T) {
 	if os.Getenv("GOPUSH_LAB_TEST") != "" {
-		beKilled(t)
+		runLabUntilKilled(t)
 	}
 	t.Parallel()
 	newLab(t) // Skip the test if no lab can be created.
@@ -274,20 +274,20 @@ func TestNothingIsLeftWhenTheTestIsKilled(t *testing.T) {
 	for lines := bufio.NewScanner(out); inode == 0 && lines.Scan(); {
 		_, _ = fmt.Sscanf(lines.Text(), "namespace %d", &inode)
 	}
-	if !namespaceIsThere(inode) {
+	if !namespaceExists(inode) {
 		t.Fatalf("no process has the namespace %d", inode)
 	}
 	cmd.Process.Kill()
-	for deadline := time.Now().Add(patience); namespaceIsThere(inode); time.Sleep(5 * time.Millisecond) {
+	for deadline := time.Now().Add(waitTimeout); namespaceExists(inode); time.Sleep(5 * time.Millisecond) {
 		if time.Now().After(deadline) {
-			t.Fatal("a process of the lab lives on though the test was killed")
+			t.Fatal("a process of the lab is still running although the test was killed")
 		}
 	}
 }
 
-// beKilled creates a lab with a process on a host, prints the namespace of that process, and waits
-// to be killed.
-func beKilled(t *testing.T) {
+// runLabUntilKilled creates a lab with a process on a host, prints the namespace of that process,
+// and waits to be killed.
+func runLabUntilKilled(t *testing.T) {
 	_, hosts := newLab(t, "n1")
 	cmd := hosts[0].Command("sh", "-c", "stat -L -c 'namespace %i' /proc/self/ns/net; exec sleep 1000")
 	cmd.Stdout = os.Stdout
@@ -298,8 +298,8 @@ func beKilled(t *testing.T) {
 	t.Fatal(cmd.Wait())
 }
 
-// namespaceIsThere reports whether any process is in the network namespace with this inode.
-func namespaceIsThere(inode uint64) bool {
+// namespaceExists reports whether any process is in the network namespace with this inode.
+func namespaceExists(inode uint64) bool {
 	processes, _ := os.ReadDir("/proc")
 	for _, p := range processes {
 		if ns, err := os.Readlink("/proc/" + p.Name() + "/ns/net"); err == nil && ns == fmt.Sprintf("net:[%d]", inode) {

@@ -11,8 +11,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// thisThread is the network namespace of the thread that opens it.
-const thisThread = "/proc/thread-self/ns/net"
+// threadNamespacePath is the network namespace of the thread that opens it.
+const threadNamespacePath = "/proc/thread-self/ns/net"
 
 // namespace is an unnamed network namespace. It exists until it is closed and all its processes and
 // sockets are gone.
@@ -24,17 +24,17 @@ type namespace struct {
 // unshare creates an empty network namespace.
 func unshare(home *os.File) (*namespace, error) {
 	n := &namespace{home: home}
-	err := away(home, func() (err error) {
+	err := runAndRestoreNamespace(home, func() (err error) {
 		if err := unix.Unshare(unix.CLONE_NEWNET); err != nil {
-			return fmt.Errorf("make a network namespace: %w%s", err, mayNot(err))
+			return fmt.Errorf("make a network namespace: %w%s", err, permissionHint(err))
 		}
-		n.file, err = os.Open(thisThread)
+		n.file, err = os.Open(threadNamespacePath)
 		return err
 	})
 	return n, err
 }
 
-func mayNot(err error) string {
+func permissionHint(err error) string {
 	if errors.Is(err, unix.EPERM) {
 		return " (this needs root, in a container with CAP_SYS_ADMIN and CAP_NET_ADMIN)"
 	}
@@ -44,17 +44,17 @@ func mayNot(err error) string {
 // do runs f on a thread in the namespace. Sockets and processes that f creates belong to the
 // namespace. f may block, but must not leave that work to other goroutines.
 func (n *namespace) do(f func() error) error {
-	return away(n.home, func() error {
+	return runAndRestoreNamespace(n.home, func() error {
 		if err := unix.Setns(int(n.file.Fd()), unix.CLONE_NEWNET); err != nil {
-			return fmt.Errorf("enter a network namespace: %w%s", err, mayNot(err))
+			return fmt.Errorf("enter a network namespace: %w%s", err, permissionHint(err))
 		}
 		return f()
 	})
 }
 
-// away runs f, which may move its thread to another namespace, and then moves the thread back to
-// home. If that fails, the thread stays locked so that no other goroutine uses it.
-func away(home *os.File, f func() error) error {
+// runAndRestoreNamespace runs f, which may move its thread to another namespace, and then moves the
+// thread back to home. If that fails, the thread stays locked so that no other goroutine uses it.
+func runAndRestoreNamespace(home *os.File, f func() error) error {
 	runtime.LockOSThread()
 	result := f()
 	if err := unix.Setns(int(home.Fd()), unix.CLONE_NEWNET); err != nil {
@@ -68,14 +68,14 @@ func away(home *os.File, f func() error) error {
 func (n *namespace) run(commands string, program string, args ...string) error {
 	cmd := exec.Command(program, args...)
 	cmd.Stdin = strings.NewReader(commands)
-	var said strings.Builder
-	cmd.Stdout, cmd.Stderr = &said, &said
+	var output strings.Builder
+	cmd.Stdout, cmd.Stderr = &output, &output
 	err := n.do(cmd.Start)
 	if err == nil {
 		err = cmd.Wait()
 	}
 	if err != nil {
-		return fmt.Errorf("%s %s: %w: %s\n%s", program, strings.Join(args, " "), err, strings.TrimSpace(said.String()), commands)
+		return fmt.Errorf("%s %s: %w: %s\n%s", program, strings.Join(args, " "), err, strings.TrimSpace(output.String()), commands)
 	}
 	return nil
 }

@@ -14,7 +14,7 @@ import (
 type Rule struct {
 	From, To *Host
 	Drop     float64       // fraction of packets dropped at random; 1 drops all
-	Late     time.Duration // delay of the packets, which keep their order
+	Delay    time.Duration // delay of the packets, which keep their order
 }
 
 func (r *Rule) String() string {
@@ -25,32 +25,32 @@ func (r *Rule) String() string {
 	case r.Drop > 0:
 		what = append(what, fmt.Sprintf("loses %.3g %%", 100*r.Drop))
 	}
-	if r.Late > 0 {
-		what = append(what, fmt.Sprintf("%v late", r.Late))
+	if r.Delay > 0 {
+		what = append(what, fmt.Sprintf("delayed by %v", r.Delay))
 	}
-	return fmt.Sprintf("%s→%s %s", r.From.Name, r.To.Name, cmp.Or(strings.Join(what, ", "), "as it is"))
+	return fmt.Sprintf("%s→%s %s", r.From.Name, r.To.Name, cmp.Or(strings.Join(what, ", "), "unchanged"))
 }
 
-// drop returns the nftables rule that drops the packets, or "" if none are dropped.
-func (r *Rule) drop() string {
-	const parts = 1 << 16
+// dropRule returns the nftables rule that drops the packets, or "" if none are dropped.
+func (r *Rule) dropRule() string {
+	const resolution = 1 << 16
 	switch {
 	case r.Drop <= 0:
 		return ""
 	case r.Drop >= 1:
 		return fmt.Sprintf("ip saddr %s counter drop\n", r.From.IP)
 	}
-	return fmt.Sprintf("ip saddr %s numgen random mod %d < %d counter drop\n", r.From.IP, parts, int(math.Round(r.Drop*parts)))
+	return fmt.Sprintf("ip saddr %s numgen random mod %d < %d counter drop\n", r.From.IP, resolution, int(math.Round(r.Drop*resolution)))
 }
 
-// lateness returns the total delay that rules impose on packets from one host to another.
-func lateness(rules []*Rule, from, to *Host) (late time.Duration) {
+// totalDelay returns the total delay that rules impose on packets from one host to another.
+func totalDelay(rules []*Rule, from, to *Host) (delay time.Duration) {
 	for _, r := range rules {
 		if r.From == from && r.To == to {
-			late += r.Late
+			delay += r.Delay
 		}
 	}
-	return late
+	return delay
 }
 
 // Fault is a set of rules that are active from Inject until Heal. The effects of faults on the same
@@ -76,13 +76,13 @@ func (f *Fault) Name() string {
 }
 
 // Inject imposes the rules.
-func (f *Fault) Inject(ctx context.Context) error { return f.lab.change(ctx, f.rules, nil) }
+func (f *Fault) Inject(ctx context.Context) error { return f.lab.updateRules(ctx, f.rules, nil) }
 
 // Heal lifts the rules.
-func (f *Fault) Heal(ctx context.Context) error { return f.lab.change(ctx, nil, f.rules) }
+func (f *Fault) Heal(ctx context.Context) error { return f.lab.updateRules(ctx, nil, f.rules) }
 
-// Each returns copies of what for both directions between each host in as and each host in bs.
-func Each(as, bs []*Host, what Rule) (rules []*Rule) {
+// BothWays returns copies of what for both directions between each host in as and each host in bs.
+func BothWays(as, bs []*Host, what Rule) (rules []*Rule) {
 	for _, a := range as {
 		for _, b := range bs {
 			if a != b {

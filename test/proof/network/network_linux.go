@@ -13,8 +13,8 @@ import (
 )
 
 const (
-	nodes  = 3
-	apiKey = "secret of those who push"
+	nodeCount = 3
+	apiKey    = "secret of those who push"
 
 	publicPort    = "6969" // of every node
 	redisPort     = 6379
@@ -26,13 +26,13 @@ const (
 // Setup describes a cluster. Binary and Dir are required. By default, the cluster has a static
 // registry and one Redis server.
 type Setup struct {
-	Binary   string   // path of gopush
-	Dir      string   // directory for logs and server data
-	Registry Registry // "" means Static
-	Shards   int      // shards of a Redis Cluster, at least three; 0 means no Redis Cluster
-	Replicas int      // replicas per shard
-	Wait     int      // redis.wait_replicas
-	Flags    []string // flags for all nodes
+	Binary       string   // path of gopush
+	Dir          string   // directory for logs and server data
+	Registry     Registry // "" means Static
+	Shards       int      // shards of a Redis Cluster, at least three; 0 means no Redis Cluster
+	Replicas     int      // replicas per shard
+	WaitReplicas int      // redisClient.wait_replicas
+	Flags        []string // flags for all nodes
 
 	// Sentinels is the number of Sentinels that watch one master and its Replicas. If it is set,
 	// Shards must be 0.
@@ -57,11 +57,11 @@ const (
 type Network struct {
 	*proof.Topology
 
-	setup            Setup
-	lab              *lab.Lab
-	devices, pushers *lab.Host
-	operator         *lab.Host // host for readiness checks, which is never cut off
-	nodes            []*lab.Host
+	setup                Setup
+	lab                  *lab.Lab
+	subscribers, pushers *lab.Host
+	operator             *lab.Host // host for readiness checks, which is never cut off
+	nodes                []*lab.Host
 	// for a Redis Cluster, the first server of each shard, then the second, …; Sentinels come last
 	store    []*lab.Host
 	registry []*lab.Host // empty for a static registry
@@ -90,30 +90,30 @@ func (n *Network) build() error {
 		return err
 	}
 	n.Topology = &proof.Topology{
-		Name: n.name(), Dial: n.dial, APIKey: apiKey, MayLose: n.mayLose(),
-		MayVanish: n.mayVanish(),
-		Close:     func() error { n.lab.Close(); return nil },
+		Name: n.name(), Dial: n.dial, APIKey: apiKey, LossReason: n.lossReason(),
+		VanishReason: n.vanishReason(),
+		Close:        func() error { n.lab.Close(); return nil },
 	}
 	n.addStore()
 	registry := n.addRegistry()
 	for i, h := range n.nodes {
-		binary, isReleased := n.setup.Binary, n.setup.Released != "" && i == nodes-1
+		binary, isReleased := n.setup.Binary, n.setup.Released != "" && i == nodeCount-1
 		if isReleased {
 			binary = n.setup.Released
 		}
-		node := proof.NewMember(binary, h.Name, h.IP, n.setup.Dir, registry, n.redisAddress(), n.flags()...)
+		node := proof.NewClusterNode(binary, h.Name, h.IP, n.setup.Dir, registry, n.redisAddress(), n.flags()...)
 		node.IsReleased = isReleased
-		n.place(node.Process, h, n.readyz(node.Ops))
+		n.runOnHost(node.Process, h, n.readinessCheck(node.Ops))
 		n.Nodes = append(n.Nodes, node)
 	}
 	if n.setup.StoreDelay == 0 {
 		return nil
 	}
-	delay := lab.OneWay(n.nodes, n.store, lab.Rule{Late: n.setup.StoreDelay})
+	delay := lab.OneWay(n.nodes, n.store, lab.Rule{Delay: n.setup.StoreDelay})
 	return n.lab.Fault("delay", delay...).Inject(context.Background())
 }
 
-// redisAddress returns the setting redis.address.
+// redisAddress returns the setting redisClient.address.
 func (n *Network) redisAddress() string {
 	hosts := n.store
 	if n.setup.Sentinels > 0 {
@@ -124,11 +124,11 @@ func (n *Network) redisAddress() string {
 
 func (n *Network) addHosts() (err error) {
 	add := func(name string, to *[]*lab.Host) {
-		h, failed := n.lab.Host(name)
-		err = errors.Join(err, failed)
+		h, hostErr := n.lab.Host(name)
+		err = errors.Join(err, hostErr)
 		*to = append(*to, h)
 	}
-	for i := range nodes {
+	for i := range nodeCount {
 		add(fmt.Sprintf("n%d", i+1), &n.nodes)
 	}
 	if n.setup.Registry != Static {
@@ -140,21 +140,21 @@ func (n *Network) addHosts() (err error) {
 	for i := range n.setup.Sentinels {
 		add(fmt.Sprintf("sentinel%d", i+1), &n.store)
 	}
-	var people []*lab.Host
+	var clientHosts []*lab.Host
 	for _, name := range []string{"devices", "pushers", "operator"} {
-		add(name, &people)
+		add(name, &clientHosts)
 	}
-	n.devices, n.pushers, n.operator = people[0], people[1], people[2]
+	n.subscribers, n.pushers, n.operator = clientHosts[0], clientHosts[1], clientHosts[2]
 	return err
 }
 
 func (n *Network) name() string {
 	store := "Redis"
 	if n.setup.Shards > 0 {
-		store = fmt.Sprintf("Redis Cluster with %d replicas, wait_replicas = %d", n.setup.Replicas, n.setup.Wait)
+		store = fmt.Sprintf("Redis Cluster with %d replicas, wait_replicas = %d", n.setup.Replicas, n.setup.WaitReplicas)
 	}
 	if n.setup.Sentinels > 0 {
-		store = fmt.Sprintf("Sentinel with %d replicas, wait_replicas = %d", n.setup.Replicas, n.setup.Wait)
+		store = fmt.Sprintf("Sentinel with %d replicas, wait_replicas = %d", n.setup.Replicas, n.setup.WaitReplicas)
 	}
 	if n.setup.StoreDelay > 0 {
 		store += fmt.Sprintf(", %d ms away", n.setup.StoreDelay.Milliseconds())
@@ -165,25 +165,25 @@ func (n *Network) name() string {
 	return fmt.Sprintf("network of three nodes, %s, %s", n.setup.Registry, store)
 }
 
-// mayLose returns the value for Topology.MayLose.
-func (n *Network) mayLose() string {
-	if n.setup.Wait < n.setup.Replicas {
-		return "Redis answers before its replicas have what it answers, and one of them takes its place"
+// lossReason returns the value for Topology.LossReason.
+func (n *Network) lossReason() string {
+	if n.setup.WaitReplicas < n.setup.Replicas {
+		return "Redis acknowledges a write before its replicas have it, and a replica may be promoted"
 	}
 	return ""
 }
 
-// mayVanish returns the value for Topology.MayVanish.
-func (n *Network) mayVanish() string {
+// vanishReason returns the value for Topology.VanishReason.
+func (n *Network) vanishReason() string {
 	if n.setup.Replicas > 0 {
-		return "who reads what is stored reads what a Redis has, which its replicas may not have"
+		return "a read may return a message that the master has not replicated yet"
 	}
 	return ""
 }
 
 func (n *Network) flags() []string {
 	flags := []string{
-		"--api-keys", "pushers:" + apiKey, "--public-without-auth", "--redis.wait-replicas", fmt.Sprint(n.setup.Wait),
+		"--api-keys", "pushers:" + apiKey, "--public-without-auth", "--redis.wait-replicas", fmt.Sprint(n.setup.WaitReplicas),
 	}
 	if n.setup.Sentinels > 0 {
 		flags = append(flags, "--redis.sentinel-master", masterName)
@@ -194,7 +194,7 @@ func (n *Network) flags() []string {
 // dial connects a device or a pusher to a node.
 func (n *Network) dial(ctx context.Context, network, addr string) (net.Conn, error) {
 	if strings.HasSuffix(addr, ":"+publicPort) {
-		return n.devices.DialContext(ctx, network, addr)
+		return n.subscribers.DialContext(ctx, network, addr)
 	}
 	return n.pushers.DialContext(ctx, network, addr)
 }

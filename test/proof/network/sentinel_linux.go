@@ -19,19 +19,19 @@ import (
 // masterName is the name under which the Sentinels know the master.
 const masterName = "proof"
 
-// sentinels is one master with its replicas and Sentinels. In Network.store, the servers that hold
-// data come first, and the first of them begins as the master.
-type sentinels struct {
+// sentinelGroup is one master with its replicas and Sentinels. In Network.store, the servers that
+// hold data come first, and the first of them begins as the master.
+type sentinelGroup struct {
 	n          *Network
 	allStarted atomic.Bool
 }
 
 // dataServers returns the number of servers that are not Sentinels.
-func (s *sentinels) dataServers() int { return 1 + s.n.setup.Replicas }
+func (s *sentinelGroup) dataServers() int { return 1 + s.n.setup.Replicas }
 
 // configure gives the ith server a configuration file. The server writes its current role to that
 // file, so the role survives a restart.
-func (s *sentinels) configure(p *server.Process, i int) {
+func (s *sentinelGroup) configure(p *server.Process, i int) {
 	h, first := s.n.store[i], s.n.store[0].IP
 	file := filepath.Join(s.n.setup.Dir, h.Name+".conf")
 	settings, program, args := "", p.Command().Args[0], p.Command().Args[1:]
@@ -53,9 +53,9 @@ func (s *sentinels) configure(p *server.Process, i int) {
 	}
 }
 
-// serve implements serverGroup. Once all servers were started, it returns nil only if the master
-// has all its replicas and every Sentinel is ready for a failover.
-func (s *sentinels) serve(ctx context.Context, i int) error {
+// checkReady implements serverGroup. Once all servers were started, it returns nil only if the
+// master has all its replicas and every Sentinel is ready for a failover.
+func (s *sentinelGroup) checkReady(ctx context.Context, i int) error {
 	if i == len(s.n.store)-1 {
 		s.allStarted.Store(true)
 	}
@@ -65,7 +65,7 @@ func (s *sentinels) serve(ctx context.Context, i int) error {
 	if err := s.checkData(ctx, s.dataServers()); err != nil {
 		return err
 	}
-	master, err := s.master(ctx, 0)
+	master, err := s.findMaster(ctx, 0)
 	for i := s.dataServers(); i < len(s.n.store) && err == nil; i++ {
 		err = s.checkSentinel(ctx, i, s.n.store[master].IP)
 	}
@@ -74,11 +74,11 @@ func (s *sentinels) serve(ctx context.Context, i int) error {
 
 // checkData returns nil if one of the first count servers is the master and the others replicate
 // it.
-func (s *sentinels) checkData(ctx context.Context, count int) error {
+func (s *sentinelGroup) checkData(ctx context.Context, count int) error {
 	for i, h := range s.n.store[:count] {
-		c := s.n.redis(i)
+		c := s.n.redisClient(i)
 		defer c.Close()
-		role, err := replication(ctx, c)
+		role, err := replicationInfo(ctx, c)
 		switch {
 		case err != nil:
 			return err
@@ -93,8 +93,8 @@ func (s *sentinels) checkData(ctx context.Context, count int) error {
 
 // checkSentinel returns nil if the ith server knows the master, its replicas and the other
 // Sentinels.
-func (s *sentinels) checkSentinel(ctx context.Context, i int, masterIP string) error {
-	c := s.n.redis(i)
+func (s *sentinelGroup) checkSentinel(ctx context.Context, i int, masterIP string) error {
+	c := s.n.redisClient(i)
 	defer c.Close()
 	cmd := redis.NewMapStringStringCmd(ctx, "SENTINEL", "MASTER", masterName)
 	if err := c.Process(ctx, cmd); err != nil {
@@ -111,12 +111,12 @@ func (s *sentinels) checkSentinel(ctx context.Context, i int, masterIP string) e
 	return nil
 }
 
-// master implements serverGroup.
-func (s *sentinels) master(ctx context.Context, _ int) (int, error) {
+// findMaster implements serverGroup.
+func (s *sentinelGroup) findMaster(ctx context.Context, _ int) (int, error) {
 	for i := range s.dataServers() {
-		c := s.n.redis(i)
+		c := s.n.redisClient(i)
 		defer c.Close()
-		if role, err := replication(ctx, c); err == nil && role["role"] == "master" {
+		if role, err := replicationInfo(ctx, c); err == nil && role["role"] == "master" {
 			return i, nil
 		}
 	}

@@ -12,29 +12,29 @@ import (
 	"gopush/test/proof/lab"
 )
 
-// askTime is how long a server may take to say whether it is ready.
-const askTime = 2 * time.Second
+// checkTimeout is how long a server may take to say whether it is ready.
+const checkTimeout = 2 * time.Second
 
-// place makes p run on host h. ready becomes its readiness check, and should connect from the
+// runOnHost makes p run on host h. ready becomes its readiness check, and should connect from the
 // operator host.
-func (n *Network) place(p *server.Process, h *lab.Host, ready func(context.Context) error) {
+func (n *Network) runOnHost(p *server.Process, h *lab.Host, ready func(context.Context) error) {
 	inner := p.Command
 	p.Command = func() *exec.Cmd {
 		cmd := inner()
-		placed := h.Command(cmd.Args[0], cmd.Args[1:]...)
-		placed.Dir = cmd.Dir
-		return placed
+		onHost := h.Command(cmd.Args[0], cmd.Args[1:]...)
+		onHost.Dir = cmd.Dir
+		return onHost
 	}
 	p.Ready = func(ctx context.Context) error {
-		ctx, cancel := context.WithTimeout(ctx, askTime)
+		ctx, cancel := context.WithTimeout(ctx, checkTimeout)
 		defer cancel()
 		return ready(ctx)
 	}
 }
 
-// readyz returns a readiness check for the node with this ops address.
-func (n *Network) readyz(ops string) func(context.Context) error {
-	return func(ctx context.Context) error { return proof.AllWell(ctx, n.client(), ops) }
+// readinessCheck returns a readiness check for the node with this ops address.
+func (n *Network) readinessCheck(ops string) func(context.Context) error {
+	return func(ctx context.Context) error { return proof.CheckReady(ctx, n.client(), ops) }
 }
 
 // client returns an HTTP client that connects from the operator host.
@@ -49,13 +49,13 @@ func (n *Network) addRegistry() (setting string) {
 	case Etcd:
 		h := n.registry[0]
 		p := proof.NewEtcd(h.Name, h.IP, n.setup.Dir)
-		n.place(p, h, func(ctx context.Context) error { return server.CheckEtcd(ctx, n.client(), "http://"+h.Addr(etcdPort)) })
+		n.runOnHost(p, h, func(ctx context.Context) error { return server.CheckEtcd(ctx, n.client(), "http://"+h.Addr(etcdPort)) })
 		n.Registry = append(n.Registry, p)
 		return "etcd://" + h.Addr(etcdPort) + "/proof"
 	case ZooKeeper:
 		h := n.registry[0]
 		p := server.NewZooKeeper(h.Name, h.Addr(zooKeeperPort), n.setup.Dir)
-		n.place(p, h, func(ctx context.Context) error { return server.CheckZooKeeper(ctx, n.operator, h.Addr(zooKeeperPort)) })
+		n.runOnHost(p, h, func(ctx context.Context) error { return server.CheckZooKeeper(ctx, n.operator, h.Addr(zooKeeperPort)) })
 		n.Registry = append(n.Registry, p)
 		return "zookeeper://" + h.Addr(zooKeeperPort) + "/proof"
 	}

@@ -13,16 +13,16 @@ import (
 )
 
 const (
-	slots     = 16384  // of every Redis Cluster
+	hashSlots = 16384  // of every Redis Cluster
 	failAfter = "1000" // milliseconds without a reply after which a Redis server is considered dead
 )
 
 // A serverGroup is a store that consists of several servers and can fail over.
 type serverGroup interface {
-	// serve returns nil if the ith server, which answers a ping, can be used.
-	serve(ctx context.Context, i int) error
-	// master returns the index of the server that is the master of a shard.
-	master(ctx context.Context, shard int) (int, error)
+	// checkReady returns nil if the ith server, which answers a ping, can be used.
+	checkReady(ctx context.Context, i int) error
+	// findMaster returns the index of the server that is the master of a shard.
+	findMaster(ctx context.Context, shard int) (int, error)
 }
 
 // addStore adds a single Redis server, a Redis Cluster, or servers with Sentinels. All of them sync
@@ -30,9 +30,9 @@ type serverGroup interface {
 func (n *Network) addStore() {
 	switch {
 	case n.setup.Shards > 0:
-		n.servers = &shards{n: n}
+		n.servers = &redisCluster{n: n}
 	case n.setup.Sentinels > 0:
-		n.servers = &sentinels{n: n}
+		n.servers = &sentinelGroup{n: n}
 	}
 	for i, h := range n.store {
 		args := []string{"--appendfsync", "always", "--dbfilename", h.Name + ".rdb", "--repl-diskless-sync-delay", "0"}
@@ -41,47 +41,48 @@ func (n *Network) addStore() {
 				"--cluster-allow-replica-migration", "no")
 		}
 		p := proof.NewRedis(h.Name, h.IP, n.setup.Dir, args...)
-		if s, ok := n.servers.(*sentinels); ok {
+		if s, ok := n.servers.(*sentinelGroup); ok {
 			s.configure(p, i)
 		}
-		n.place(p, h, func(ctx context.Context) error { return n.redisServes(ctx, i) })
+		n.runOnHost(p, h, func(ctx context.Context) error { return n.checkRedis(ctx, i) })
 		n.Store = append(n.Store, p)
 	}
 }
 
-// redis returns a client for the ith server that does not retry commands.
-func (n *Network) redis(i int) *redis.Client {
+// redisClient returns a client for the ith server that does not retry commands.
+func (n *Network) redisClient(i int) *redis.Client {
 	return redis.NewClient(&redis.Options{
 		Addr: n.store[i].Addr(redisPort), Dialer: n.operator.DialContext, MaxRetries: -1, PoolSize: 1,
-		DialTimeout: askTime, ReadTimeout: askTime, WriteTimeout: askTime,
+		DialTimeout: checkTimeout, ReadTimeout: checkTimeout, WriteTimeout: checkTimeout,
 	})
 }
 
-// redisServes returns nil if the ith server can be used. In a Redis Cluster, this requires that all
+// checkRedis returns nil if the ith server can be used. In a Redis Cluster, this requires that all
 // replicas are up to date.
-func (n *Network) redisServes(ctx context.Context, i int) error {
-	c := n.redis(i)
+func (n *Network) checkRedis(ctx context.Context, i int) error {
+	c := n.redisClient(i)
 	defer c.Close()
 	if err := c.Ping(ctx).Err(); err != nil || n.servers == nil {
 		return err
 	}
-	return n.servers.serve(ctx, i)
+	return n.servers.checkReady(ctx, i)
 }
 
-// shards is a Redis Cluster. The ith server belongs to shard i mod Setup.Shards.
-type shards struct {
+// redisCluster is a Redis Cluster. The ith server belongs to shard i mod Setup.Shards.
+type redisCluster struct {
 	n *Network
 
 	mu     sync.Mutex
 	formed bool
 }
 
-// serve implements serverGroup. When the last server is first started, serve forms the cluster.
-func (s *shards) serve(ctx context.Context, i int) error {
+// checkReady implements serverGroup. When the last server is first started, serve forms the
+// cluster.
+func (s *redisCluster) checkReady(ctx context.Context, i int) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.formed {
-		return s.whole(ctx)
+		return s.checkComplete(ctx)
 	}
 	if i < len(s.n.store)-1 {
 		return nil
@@ -89,17 +90,17 @@ func (s *shards) serve(ctx context.Context, i int) error {
 	if err := s.form(ctx); err != nil {
 		return err
 	}
-	err := s.whole(ctx)
+	err := s.checkComplete(ctx)
 	s.formed = err == nil
 	return err
 }
 
 // form performs the steps of cluster creation that are possible now. It is called repeatedly until
 // the cluster is complete.
-func (s *shards) form(ctx context.Context) error {
+func (s *redisCluster) form(ctx context.Context) error {
 	count := s.n.setup.Shards
 	for i := range s.n.store {
-		c := s.n.redis(i)
+		c := s.n.redisClient(i)
 		defer c.Close()
 		info, err := c.ClusterInfo(ctx).Result()
 		if err == nil && strings.Contains(info, "cluster_known_nodes:1\r") {
@@ -117,10 +118,10 @@ func (s *shards) form(ctx context.Context) error {
 
 // meet assigns slots to the ith server if it is to be a master, and introduces it to the first
 // server. The ith server must not know other servers yet.
-func (s *shards) meet(ctx context.Context, c *redis.Client, i int) error {
+func (s *redisCluster) meet(ctx context.Context, c *redis.Client, i int) error {
 	if count := s.n.setup.Shards; i < count {
 		// fails if an earlier call assigned the slots
-		_ = c.Do(ctx, "CLUSTER", "ADDSLOTSRANGE", i*slots/count, (i+1)*slots/count-1).Err()
+		_ = c.Do(ctx, "CLUSTER", "ADDSLOTSRANGE", i*hashSlots/count, (i+1)*hashSlots/count-1).Err()
 		// fails if an earlier call set the epoch
 		_ = c.Do(ctx, "CLUSTER", "SET-CONFIG-EPOCH", i+1).Err()
 	}
@@ -131,25 +132,25 @@ func (s *shards) meet(ctx context.Context, c *redis.Client, i int) error {
 }
 
 // replicate makes the server of c a replica of the ith server.
-func (s *shards) replicate(ctx context.Context, c *redis.Client, i int) error {
-	master := s.n.redis(i)
+func (s *redisCluster) replicate(ctx context.Context, c *redis.Client, i int) error {
+	master := s.n.redisClient(i)
 	defer master.Close()
 	id, err := master.Do(ctx, "CLUSTER", "MYID").Text()
 	if err != nil {
 		return err
 	}
-	if role, err := replication(ctx, c); err != nil || role["role"] == "slave" {
+	if role, err := replicationInfo(ctx, c); err != nil || role["role"] == "slave" {
 		return err
 	}
 	return c.Do(ctx, "CLUSTER", "REPLICATE", id).Err()
 }
 
-// whole returns nil if all servers see a complete cluster, and each shard has a master whose
-// replicas have finished synchronizing.
-func (s *shards) whole(ctx context.Context) error {
+// checkComplete returns nil if all servers see a complete cluster, and each shard has a master
+// whose replicas have finished synchronizing.
+func (s *redisCluster) checkComplete(ctx context.Context) error {
 	masters := 0
 	for i, h := range s.n.store {
-		c := s.n.redis(i)
+		c := s.n.redisClient(i)
 		defer c.Close()
 		info, err := c.ClusterInfo(ctx).Result()
 		if err != nil {
@@ -158,7 +159,7 @@ func (s *shards) whole(ctx context.Context) error {
 		if !strings.Contains(info, "cluster_state:ok") || !strings.Contains(info, fmt.Sprintf("cluster_known_nodes:%d\r", len(s.n.store))) {
 			return fmt.Errorf("%s does not see a complete cluster", h.Name)
 		}
-		role, err := replication(ctx, c)
+		role, err := replicationInfo(ctx, c)
 		switch {
 		case err != nil:
 			return err
@@ -176,8 +177,8 @@ func (s *shards) whole(ctx context.Context) error {
 	return nil
 }
 
-// replication returns the fields of INFO replication.
-func replication(ctx context.Context, c *redis.Client) (map[string]string, error) {
+// replicationInfo returns the fields of INFO replication.
+func replicationInfo(ctx context.Context, c *redis.Client) (map[string]string, error) {
 	info, err := c.Info(ctx, "replication").Result()
 	fields := map[string]string{}
 	for line := range strings.Lines(info) {
@@ -187,12 +188,12 @@ func replication(ctx context.Context, c *redis.Client) (map[string]string, error
 	return fields, err
 }
 
-// master returns the index of the first server of a shard that reports the role master.
-func (s *shards) master(ctx context.Context, shard int) (at int, err error) {
+// findMaster returns the index of the first server of a shard that reports the role master.
+func (s *redisCluster) findMaster(ctx context.Context, shard int) (at int, err error) {
 	for i := shard; i < len(s.n.store); i += s.n.setup.Shards {
-		c := s.n.redis(i)
+		c := s.n.redisClient(i)
 		defer c.Close()
-		role, err := replication(ctx, c)
+		role, err := replicationInfo(ctx, c)
 		if err == nil && role["role"] == "master" {
 			return i, nil
 		}
@@ -200,8 +201,8 @@ func (s *shards) master(ctx context.Context, shard int) (at int, err error) {
 	return 0, fmt.Errorf("shard %d has no master", shard)
 }
 
-// others returns all hosts except the ith.
-func others(all []*lab.Host, i int) (rest []*lab.Host) {
+// without returns all hosts except the ith.
+func without(all []*lab.Host, i int) (rest []*lab.Host) {
 	for at, h := range all {
 		if at != i {
 			rest = append(rest, h)

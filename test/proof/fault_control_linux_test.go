@@ -11,10 +11,10 @@ import (
 )
 
 // Faults inside a node can be injected and healed whether or not the node is running.
-func TestBreakInside(t *testing.T) {
+func TestFaultInjectionWithRunningAndStoppedNode(t *testing.T) {
 	t.Parallel()
 	testenv.Slow(t)
-	topology, err := proof.Single(build(t, true), t.TempDir())
+	topology, err := proof.NewSingleNode(binaryUnderTest(t, true), t.TempDir())
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -23,13 +23,13 @@ func TestBreakInside(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer os.RemoveAll(sockets)
-	topology.BreakInside(sockets, true)
+	topology.EnableFaultInjection(sockets, true)
 	n := topology.Nodes[0]
 	if err := n.StartWithRetries(t.Context()); err != nil {
 		t.Fatal(err)
 	}
 	defer n.Kill()
-	kinds := []proof.Kind{
+	kinds := []proof.FaultKind{
 		proof.FailDisk(), proof.FillDisk(), proof.SlowDisk(), proof.StallDisk(), proof.SetClock(time.Minute), proof.LosePower(), proof.ExhaustDescriptors(),
 	}
 	for i, kind := range kinds {
@@ -49,10 +49,10 @@ func TestBreakInside(t *testing.T) {
 			}
 		}
 	}
-	if err := n.Order(t.Context(), "nonsense"); err == nil {
-		t.Error("nonsense was obeyed")
+	if err := n.SendFaultCommand(t.Context(), "nonsense"); err == nil {
+		t.Error("an invalid fault command was accepted")
 	}
-	if bug := n.CrashReport(); bug != "" {
-		t.Error(bug)
+	if report := n.CrashReport(); report != "" {
+		t.Error(report)
 	}
 }

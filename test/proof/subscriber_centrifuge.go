@@ -30,14 +30,14 @@ const (
 	codeResubscribeFrom = 2500 // An unsubscribe push with a lower code is final.
 )
 
-// centrifugeDialects returns a dialect for each encoding and each kind of subscription.
-func centrifugeDialects() (all []*dialect) {
+// centrifugeProtocols returns a dialect for each encoding and each kind of subscription.
+func centrifugeProtocols() (all []*subscriberProtocol) {
 	for _, encoding := range []string{"JSON", "protobuf"} {
 		for _, kind := range []subscriptionKind{clientSide, withGetState, serverSide} {
-			all = append(all, &dialect{
+			all = append(all, &subscriberProtocol{
 				name: fmt.Sprintf("Centrifuge %s %s", encoding, kind), noticesOnly: true,
-				listen: func(ctx context.Context, d *device, n *Node) error {
-					c := &centrifugeClient{d: d, node: n, kind: kind, binary: encoding == "protobuf"}
+				listen: func(ctx context.Context, sub *subscriber, n *Node) error {
+					c := &centrifugeClient{sub: sub, node: n, kind: kind, binary: encoding == "protobuf"}
 					return c.run(ctx)
 				},
 			})
@@ -50,7 +50,7 @@ func centrifugeDialects() (all []*dialect) {
 // 5.8 does: it takes them from subscribe replies and publications, and never checks them. The
 // positions outlive the connection in device.positions.
 type centrifugeClient struct {
-	d      *device
+	sub    *subscriber
 	node   *Node
 	kind   subscriptionKind
 	binary bool // The client uses protobuf instead of JSON.
@@ -66,12 +66,12 @@ type replyHandler func(context.Context, centrifugeReply) error
 
 // run connects, subscribes, and reads until the connection ends.
 func (c *centrifugeClient) run(ctx context.Context) error {
-	link, err := c.d.dialLink(ctx, c.node)
+	conn, err := c.sub.dialThrottled(ctx, c.node)
 	if err != nil {
 		return err
 	}
-	defer link.Close()
-	options := &websocket.DialOptions{HTTPClient: link.httpClient()}
+	defer conn.Close()
+	options := &websocket.DialOptions{HTTPClient: conn.httpClient()}
 	if c.binary {
 		options.Subprotocols = []string{"centrifuge-protobuf"}
 	}
@@ -86,7 +86,7 @@ func (c *centrifugeClient) run(ctx context.Context) error {
 		err = c.readFrame(ctx)
 	}
 	if code := websocket.CloseStatus(err); isFinalCloseCode(code) {
-		return c.d.giveUp("the connection was closed with code %d", code)
+		return c.sub.reportFatal("the connection was closed with code %d", code)
 	}
 	return err
 }
@@ -124,7 +124,7 @@ func (c *centrifugeClient) readFrame(ctx context.Context) error {
 	}
 	replies, err := decode(frame)
 	if err != nil {
-		return c.d.giveUp("the frame %.100q is malformed: %v", frame, err)
+		return c.sub.reportFatal("the frame %.100q is malformed: %v", frame, err)
 	}
 	for _, r := range replies {
 		if err := c.handle(ctx, r); err != nil {
@@ -151,12 +151,12 @@ func (c *centrifugeClient) handle(ctx context.Context, r centrifugeReply) error 
 func (c *centrifugeClient) connect(ctx context.Context) (err error) {
 	request := &connectRequest{Subs: map[string]subscribeRequest{}}
 	if c.kind == serverSide {
-		claims := jwt.MapClaims{"sub": fmt.Sprint(c.d.number), "channels": c.d.keyNames()}
+		claims := jwt.MapClaims{"sub": fmt.Sprint(c.sub.number), "channels": c.sub.keyNames()}
 		request.Token, err = jwt.NewWithClaims(jwt.SigningMethodHS256, claims).SignedString([]byte(jwtSecret))
 		if err != nil {
 			return err
 		}
-		for channel, at := range c.d.positions {
+		for channel, at := range c.sub.positions {
 			request.Subs[channel] = subscribeRequest{Recover: true, Epoch: at.Epoch, Offset: at.Offset}
 		}
 	}
@@ -165,16 +165,16 @@ func (c *centrifugeClient) connect(ctx context.Context) (err error) {
 
 func (c *centrifugeClient) handleConnected(ctx context.Context, r centrifugeReply) error {
 	if r.Connect == nil {
-		return c.failure("connect", r.Error)
+		return c.handleFailure("connect", r.Error)
 	}
-	for _, channel := range c.d.keyNames() {
+	for _, channel := range c.sub.keyNames() {
 		switch result := r.Connect.Subs[channel]; {
 		case c.kind != serverSide:
 			if err := c.subscribe(ctx, channel); err != nil {
 				return err
 			}
 		case result == nil:
-			delete(c.d.positions, channel)
+			delete(c.sub.positions, channel)
 		default:
 			// The SDK drops the publications of a server-side subscription that was not recovered.
 			if !result.Recovered {
@@ -186,18 +186,18 @@ func (c *centrifugeClient) handleConnected(ctx context.Context, r centrifugeRepl
 	return nil
 }
 
-// failure returns the error with which the connection ends after a command has failed. An SDK tries
-// again only after a temporary error.
-func (c *centrifugeClient) failure(command string, e *centrifugeError) error {
+// handleFailure returns the error with which the connection ends after a command has failed. An SDK
+// tries again only after a temporary error.
+func (c *centrifugeClient) handleFailure(command string, e *centrifugeError) error {
 	if e != nil && e.Temporary {
 		return fmt.Errorf("%s failed: %+v", command, e)
 	}
-	return c.d.giveUp("%s failed: %+v", command, e)
+	return c.sub.reportFatal("%s failed: %+v", command, e)
 }
 
 // subscribe starts a client-side subscription, from its position if it has one.
 func (c *centrifugeClient) subscribe(ctx context.Context, channel string) error {
-	at, hasPosition := c.d.positions[channel]
+	at, hasPosition := c.sub.positions[channel]
 	request := &subscribeRequest{
 		Channel: channel, Recover: hasPosition, Epoch: at.Epoch, Offset: at.Offset, Flag: flagChannelIDs,
 	}
@@ -213,14 +213,14 @@ func (c *centrifugeClient) subscribe(ctx context.Context, channel string) error 
 			c.setSubscribed(channel, r.Subscribe)
 			return nil
 		case r.Error != nil && r.Error.Code == codeUnrecoverable && c.kind == withGetState:
-			delete(c.d.positions, channel)
-			if channel == c.d.key.name {
-				c.d.gone(0)
+			delete(c.sub.positions, channel)
+			if channel == c.sub.key.name {
+				c.sub.recordGap(0)
 			}
-			pause(ctx, 20*time.Millisecond) // The SDK backs off.
+			sleep(ctx, 20*time.Millisecond) // The SDK backs off.
 			return c.subscribe(ctx, channel)
 		}
-		return c.failure("subscribe", r.Error)
+		return c.handleFailure("subscribe", r.Error)
 	})
 }
 
@@ -229,18 +229,18 @@ func (c *centrifugeClient) subscribe(ctx context.Context, channel string) error 
 // 0.
 func (c *centrifugeClient) getState(ctx context.Context, channel string) error {
 	subscribeAt := func(ctx context.Context, at streamPosition) error {
-		c.d.positions[channel] = at
-		if channel == c.d.key.name {
-			c.d.loadedState(int64(at.Offset))
+		c.sub.positions[channel] = at
+		if channel == c.sub.key.name {
+			c.sub.recordLoadedState(int64(at.Offset))
 		}
 		return c.subscribe(ctx, channel)
 	}
-	if channel == c.d.key.name && c.d.key.pushed(0) == nil {
+	if channel == c.sub.key.name && c.sub.key.findPush(0) == nil {
 		return subscribeAt(ctx, streamPosition{})
 	}
 	return c.send(ctx, centrifugeCommand{History: &historyRequest{channel}}, func(ctx context.Context, r centrifugeReply) error {
 		if r.History == nil {
-			return c.failure("history", r.Error)
+			return c.handleFailure("history", r.Error)
 		}
 		return subscribeAt(ctx, *r.History)
 	})
@@ -249,15 +249,15 @@ func (c *centrifugeClient) getState(ctx context.Context, channel string) error {
 // setSubscribed takes the position, the gap notice and the publications from a subscribe result.
 func (c *centrifugeClient) setSubscribed(channel string, r *subscribeResult) {
 	c.subscribed[channel] = true
-	delete(c.d.positions, channel)
+	delete(c.sub.positions, channel)
 	if r.Recoverable {
-		c.d.positions[channel] = r.streamPosition
+		c.sub.positions[channel] = r.streamPosition
 	}
-	if channel == c.d.key.name {
-		c.d.subscribedOnce(c.node)
+	if channel == c.sub.key.name {
+		c.sub.recordSubscribedOnce(c.node)
 		// An app with getState loads its state again only after error 112.
 		if r.WasRecovering && !r.Recovered && c.kind != withGetState {
-			c.d.gone(0)
+			c.sub.recordGap(0)
 		}
 	}
 	for _, pub := range r.Publications {
@@ -275,9 +275,9 @@ func (c *centrifugeClient) handlePush(ctx context.Context, p *centrifugePush) er
 	case p.Unsubscribe == nil:
 	case c.kind == serverSide: // The SDK forgets the subscription and its position.
 		delete(c.subscribed, p.Channel)
-		delete(c.d.positions, p.Channel)
+		delete(c.sub.positions, p.Channel)
 	case p.Unsubscribe.Code < codeResubscribeFrom:
-		return c.d.giveUp("the subscription ended with code %d", p.Unsubscribe.Code)
+		return c.sub.reportFatal("the subscription ended with code %d", p.Unsubscribe.Code)
 	default:
 		delete(c.subscribed, p.Channel)
 		return c.subscribe(ctx, p.Channel)
@@ -287,10 +287,10 @@ func (c *centrifugeClient) handlePush(ctx context.Context, p *centrifugePush) er
 
 // deliver hands a publication to the app and advances the position.
 func (c *centrifugeClient) deliver(channel string, pub publication) {
-	if at, ok := c.d.positions[channel]; ok && pub.Offset > 0 {
-		c.d.positions[channel] = streamPosition{at.Epoch, pub.Offset}
+	if at, ok := c.sub.positions[channel]; ok && pub.Offset > 0 {
+		c.sub.positions[channel] = streamPosition{at.Epoch, pub.Offset}
 	}
-	if channel == c.d.key.name {
-		c.d.take(pub.Data, c.binary, int64(pub.Offset), -1)
+	if channel == c.sub.key.name {
+		c.sub.recordMessage(pub.Data, c.binary, int64(pub.Offset), -1)
 	}
 }

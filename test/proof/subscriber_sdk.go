@@ -11,29 +11,29 @@ import (
 
 // listenSDK subscribes with the Go package, which reconnects to all nodes in turn until the visit
 // ends.
-func listenSDK(ctx context.Context, d *device, n *Node) error {
+func listenSDK(ctx context.Context, sub *subscriber, n *Node) error {
 	addrs := n.Public
-	for _, other := range d.r.cfg.Topology.Nodes {
+	for _, other := range sub.r.cfg.Topology.Nodes {
 		if other != n {
 			addrs += "," + other.Public
 		}
 	}
 	again := false
 	return client.Subscribe(ctx, client.Config{
-		Addr: addrs, Key: d.key.name, After: message.FormatID(d.after()),
+		Addr: addrs, Key: sub.key.name, After: message.FormatID(sub.resumeID()),
 		Dial: func(ctx context.Context, _, addr string) (net.Conn, error) {
-			return d.r.cfg.Topology.dialSoon(ctx, addr)
+			return sub.r.cfg.Topology.dialWithTimeout(ctx, addr)
 		},
 		Backoff:      func(int) time.Duration { return 50 * time.Millisecond },
-		OnConnect:    func(string) { d.connected(n, again); again = true },
-		OnDisconnect: func(err error, _ time.Duration) { d.left(err) },
+		OnConnect:    func(string) { sub.recordConnected(n, again); again = true },
+		OnDisconnect: func(err error, _ time.Duration) { sub.recordClosed(err) },
 		OnGap: func(g client.Gap) {
 			if from, err := message.ParseID(g.From); err == nil {
-				d.gone(from)
+				sub.recordGap(from)
 			}
 		},
 	}, func(m client.Message) error {
-		d.take(string(m.Payload), false, m.Mid, m.Prev)
+		sub.recordMessage(string(m.Payload), false, m.Mid, m.Prev)
 		return nil
 	})
 }

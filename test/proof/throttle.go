@@ -21,38 +21,38 @@ const (
 	slowRate = 64 << 10
 )
 
-// A link is the connection of a client that uses an HTTP or WebSocket library.
-type link struct {
+// A throttledConn is the connection of a client that uses an HTTP or WebSocket library.
+type throttledConn struct {
 	net.Conn
 	ctx context.Context
-	d   *device
+	sub *subscriber
 }
 
-// dialLink connects the device to a node. The connection is closed when ctx ends.
-func (d *device) dialLink(ctx context.Context, n *Node) (*link, error) {
-	c, err := d.r.cfg.Topology.connect(ctx, n.Public, d.draw)
+// dialThrottled connects the device to a node. The connection is closed when ctx ends.
+func (sub *subscriber) dialThrottled(ctx context.Context, n *Node) (*throttledConn, error) {
+	c, err := sub.r.cfg.Topology.connect(ctx, n.Public, sub.rng)
 	if err != nil {
 		return nil, err
 	}
 	if tcp, ok := c.Conn.(*net.TCPConn); ok {
 		tcp.SetReadBuffer(receiveBuffer)
 	}
-	return &link{c.Conn, ctx, d}, nil
+	return &throttledConn{c.Conn, ctx, sub}, nil
 }
 
 // Read reads no faster than the device's rate until the load has ended.
-func (l *link) Read(b []byte) (int, error) {
+func (l *throttledConn) Read(b []byte) (int, error) {
 	l.SetReadDeadline(time.Now().Add(silenceLimit))
-	if l.d.rate == 0 || l.d.r.settling() {
+	if l.sub.rate == 0 || l.sub.r.isSettling() {
 		return l.Conn.Read(b)
 	}
-	n, err := l.Conn.Read(b[:min(len(b), l.d.rate/20)])
-	pause(l.ctx, time.Duration(n)*time.Second/time.Duration(l.d.rate))
+	n, err := l.Conn.Read(b[:min(len(b), l.sub.rate/20)])
+	sleep(l.ctx, time.Duration(n)*time.Second/time.Duration(l.sub.rate))
 	return n, err
 }
 
 // httpClient returns a client that can send one request over the link.
-func (l *link) httpClient() *http.Client {
+func (l *throttledConn) httpClient() *http.Client {
 	return &http.Client{Transport: &http.Transport{
 		DialContext: func(context.Context, string, string) (net.Conn, error) { return l, nil },
 	}}

@@ -14,28 +14,28 @@ import (
 // listenEventSource is one connection of a browser's EventSource. The page subscribes without a
 // position and relies on the browser to resume. Like Firefox, the client keeps an ID only from an
 // event that has data.
-func listenEventSource(ctx context.Context, d *device, n *Node) error {
-	link, err := d.dialLink(ctx, n)
+func listenEventSource(ctx context.Context, sub *subscriber, n *Node) error {
+	conn, err := sub.dialThrottled(ctx, n)
 	if err != nil {
 		return err
 	}
-	defer link.Close()
-	target := "http://" + n.Public + "/v1/sub?" + url.Values{"key": d.keyNames()}.Encode()
+	defer conn.Close()
+	target := "http://" + n.Public + "/v1/sub?" + url.Values{"key": sub.keyNames()}.Encode()
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, target, nil)
 	if err != nil {
 		return err
 	}
 	req.Header.Set("Accept", "text/event-stream")
-	if d.lastEventID != "" {
-		req.Header.Set("Last-Event-ID", d.lastEventID)
+	if sub.lastEventID != "" {
+		req.Header.Set("Last-Event-ID", sub.lastEventID)
 	}
-	resp, err := link.httpClient().Do(req)
+	resp, err := conn.httpClient().Do(req)
 	if err != nil {
 		return err
 	}
 	defer resp.Body.Close()
 	if resp.StatusCode != http.StatusOK {
-		return d.giveUp("the status is %s", resp.Status)
+		return sub.reportFatal("the status is %s", resp.Status)
 	}
 	for body := bufio.NewReader(resp.Body); ; {
 		e, err := readEvent(body)
@@ -43,14 +43,14 @@ func listenEventSource(ctx context.Context, d *device, n *Node) error {
 			return err
 		}
 		if e.hasID && e.hasData {
-			d.lastEventID = e.id
+			sub.lastEventID = e.id
 		}
 		// A refusal also has the status 200, but it begins with the event "end".
 		if e.name != "end" {
-			d.subscribedOnce(n)
+			sub.recordSubscribedOnce(n)
 		}
-		if err := d.dispatchEvent(e); err != nil {
-			return d.giveUp("the event %.100q is malformed: %v", e.data, err)
+		if err := sub.dispatchEvent(e); err != nil {
+			return sub.reportFatal("the event %.100q is malformed: %v", e.data, err)
 		}
 	}
 }
@@ -85,21 +85,21 @@ func readEvent(r *bufio.Reader) (e serverEvent, err error) {
 }
 
 // dispatchEvent does what a page does that listens to the events "message" and "gap".
-func (d *device) dispatchEvent(e serverEvent) error {
+func (sub *subscriber) dispatchEvent(e serverEvent) error {
 	if !e.hasData || e.name != "" && e.name != "message" && e.name != "gap" {
 		return nil
 	}
 	var data struct{ ID, Key, Msg string }
-	if err := json.Unmarshal([]byte(e.data), &data); err != nil || data.Key != d.key.name {
+	if err := json.Unmarshal([]byte(e.data), &data); err != nil || data.Key != sub.key.name {
 		return err
 	}
 	if e.name == "gap" {
-		d.gone(0)
+		sub.recordGap(0)
 		return nil
 	}
-	mid, err := message.ParseID(data.ID)
+	id, err := message.ParseID(data.ID)
 	if err == nil {
-		d.take(data.Msg, false, mid, -1)
+		sub.recordMessage(data.Msg, false, id, -1)
 	}
 	return err
 }

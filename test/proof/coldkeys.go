@@ -1,0 +1,89 @@
+package proof
+
+import (
+	"context"
+	"math/rand/v2"
+	"sync"
+	"time"
+)
+
+// Rare keys imitate a service with one key per user, most of whom are offline. A node forgets such
+// a key soon after a push, so the next push has to claim it in the store again.
+
+const (
+	// coldKeyPushers is the number of pushers of each way that push to rare keys.
+	coldKeyPushers = 16
+	// coldKeyPushInterval is the longest pause of such a pusher, if its way can store messages.
+	coldKeyPushInterval = 4 * time.Millisecond
+	// coldKeySubscribers is the number of devices of each dialect that subscribe to a rare key.
+	coldKeySubscribers = 6
+	// maxColdKeyOfflineTime is the longest time for which such a device is offline. It is longer than
+	// a node follows a key without subscribers.
+	maxColdKeyOfflineTime = 25 * time.Second
+	// coldKeyRepeatable is the number of pushes that each pusher can repeat. It is large, so that the
+	// node has forgotten the key of many repeated pushes.
+	coldKeyRepeatable = 2000
+)
+
+func (r *run) coldKeys() []*keyLog {
+	return r.ledger.keys[r.cfg.Load.Keys:][:r.cfg.Load.ColdKeys]
+}
+
+// subscribedColdKeys returns the rare keys that have a device.
+func (r *run) subscribedColdKeys() []*keyLog {
+	keys := r.coldKeys()
+	return keys[:min(len(keys), coldKeySubscribers*(len(subscriberProtocols())+len(noticeOnlyProtocols())))]
+}
+
+// addColdKeySubscribers adds one device for each visited key.
+func (r *run) addColdKeySubscribers() {
+	all := append(subscriberProtocols(), noticeOnlyProtocols()...)
+	for i, key := range r.subscribedColdKeys() {
+		r.addSubscriber(all[i%len(all)], key).hasColdKey = true
+	}
+}
+
+// pushToColdKeys pushes to the rare keys and removes some of their messages until ctx ends.
+func (r *run) pushToColdKeys(ctx context.Context) {
+	if len(r.coldKeys()) == 0 {
+		return
+	}
+	var all sync.WaitGroup
+	protocols := pushProtocols()
+	for i := range coldKeyPushers * len(protocols) {
+		p := r.newPusher(len(protocols)*r.cfg.Load.Pushers+i, protocols[i%len(protocols)])
+		p.nextKey, p.maxRepeatable = func() *keyLog { return r.nextColdKey(p.rng) }, coldKeyRepeatable
+		if p.maxInterval = coldKeyPushInterval; p.protocol.unstoredOnly {
+			p.maxInterval = 25 * coldKeyPushInterval
+		}
+		all.Go(func() { p.run(ctx) })
+	}
+	all.Go(func() { r.trimColdKeys(ctx) })
+	all.Wait()
+}
+
+// nextColdKey chooses the key of a push. It often repeats the key that another pusher or a device
+// has just chosen, so that several requests arrive while the node claims that key.
+func (r *run) nextColdKey(rng *rand.Rand) *keyLog {
+	key := r.lastColdKey.Load()
+	switch n := rng.IntN(10); {
+	case n < 3 && key != nil:
+		return key
+	case n < 4:
+		key = randomKey(r.subscribedColdKeys(), rng)
+	default:
+		key = randomKey(r.coldKeys(), rng)
+	}
+	r.lastColdKey.Store(key)
+	return key
+}
+
+// trimColdKeys trims or empties keys while they are pushed to, until ctx ends.
+func (r *run) trimColdKeys(ctx context.Context) {
+	rng, nodes := r.newRNG("trimmer", 1), r.cfg.Topology.Nodes
+	for ; ctx.Err() == nil; sleep(ctx, randomDuration(rng, 40*time.Millisecond)) {
+		if key := r.nextColdKey(rng); key.removesMessages {
+			r.trimOrClear(ctx, nodes[rng.IntN(len(nodes))], key, rng)
+		}
+	}
+}

@@ -1,0 +1,76 @@
+package proof
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"sync"
+	"time"
+)
+
+// startTimeout is how long a node may take to become ready.
+const startTimeout = 60 * time.Second
+
+// healTimeout is how long a fault may take to be healed.
+const healTimeout = 2 * startTimeout
+
+// injectFaults injects and heals the faults of a run until ctx ends. The lanes run concurrently,
+// and each lane has one fault at a time.
+func (r *run) injectFaults(ctx context.Context) error {
+	errs := make([]error, r.cfg.ConcurrentFaults)
+	var schedules sync.WaitGroup
+	for i := range errs {
+		steps := newSchedule(r.cfg.Seed+uint64(i)<<32, r.cfg.Faults, r.cfg.Duration, r.cfg.FaultInterval)
+		schedules.Go(func() { errs[i] = r.runSchedule(ctx, steps) })
+	}
+	schedules.Wait()
+	return errors.Join(errs...)
+}
+
+// runSchedule injects and heals the steps of a schedule.
+func (r *run) runSchedule(ctx context.Context, steps []scheduledFault) error {
+	for _, s := range steps {
+		if sleep(ctx, s.delay); ctx.Err() != nil {
+			return nil
+		}
+		if err := r.runStep(ctx, s); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// runStep injects one fault, waits for its duration, and heals it. The fault is healed even if ctx
+// ends.
+func (r *run) runStep(ctx context.Context, s scheduledFault) error {
+	f := s.kind.New(r.cfg.Topology, rand.New(rand.NewPCG(s.seed, 0)))
+	heal, cancel := context.WithTimeout(context.WithoutCancel(ctx), s.duration+healTimeout)
+	defer cancel()
+	faultNumber := r.ledger.recordFault(s.kind.Name, f.Name())
+	r.logf("%s for %v", f.Name(), s.duration.Round(time.Millisecond))
+	injected := f.Inject(heal)
+	if injected == nil {
+		sleep(ctx, s.duration)
+	}
+	healed := f.Heal(heal)
+	r.ledger.recordHealed(faultNumber)
+	if err := errors.Join(injected, healed); err != nil {
+		return fmt.Errorf("%s: %w", f.Name(), err)
+	}
+	r.logf("healed: %s", s.kind.Name)
+	return nil
+}
+
+// sleep waits for d, or the end of ctx.
+func sleep(ctx context.Context, d time.Duration) {
+	if d <= 0 {
+		return
+	}
+	timer := time.NewTimer(d)
+	defer timer.Stop()
+	select {
+	case <-ctx.Done():
+	case <-timer.C:
+	}
+}

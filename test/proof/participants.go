@@ -1,0 +1,108 @@
+package proof
+
+import (
+	"context"
+	"hash/fnv"
+	"math/rand/v2"
+	"sync"
+)
+
+// subscriberProtocols returns the subscriber protocols that do not have noticesOnly set.
+func subscriberProtocols() []*subscriberProtocol {
+	return []*subscriberProtocol{
+		{name: "legacy RESP", resumes: true, getsGapNotices: true, listen: listenRESP},
+		{name: "legacy WebSocket", resumes: true, getsGapNotices: true, listen: listenWebSocket},
+		{name: "Go SDK", resumes: true, getsGapNotices: true, listen: listenSDK},
+		{name: "XREAD", resumes: true, storedOnly: true, listen: listenXRead},
+		{name: "XREADGROUP", resumes: true, storedOnly: true, usesConsumerGroup: true, listen: listenGroup},
+		{name: "SUBSCRIBE", listen: listenSubscribe},
+	}
+}
+
+// noticeOnlyProtocols returns the dialects that have noticesOnly set.
+func noticeOnlyProtocols() []*subscriberProtocol {
+	return append(centrifugeProtocols(), &subscriberProtocol{name: "EventSource", noticesOnly: true, listen: listenEventSource})
+}
+
+// pushProtocols returns the protocols that pushers use.
+func pushProtocols() []*pushProtocol {
+	return []*pushProtocol{
+		{name: "HTTP v1", idempotent: true, push: pushV1},
+		{name: "legacy HTTP", quoted: true, idempotent: true, push: pushGopushCluster},
+		{name: "XADD", idempotent: true, push: pushXAdd},
+		{name: "PUBLISH", unstoredOnly: true, push: pushPublish},
+	}
+}
+
+// newRNG returns the random number generator for one actor of the run. It depends only on the seed
+// and on the actor's kind and number.
+func (r *run) newRNG(what string, number int) *rand.Rand {
+	h := fnv.New64a()
+	h.Write([]byte(what))
+	return rand.New(rand.NewPCG(r.cfg.Seed^h.Sum64(), uint64(number)))
+}
+
+// addSubscribers creates the configured number of devices for each protocol and spreads them over
+// the keys.
+func (r *run) addSubscribers() {
+	keys := r.loadKeys()
+	for _, protocol := range subscriberProtocols() {
+		for i := range r.cfg.Load.Subscribers {
+			r.addSubscriber(protocol, keys[i%len(keys)]).lags = i/len(keys)%2 == 0
+		}
+	}
+	// These dialects are variants of two protocols, so each needs fewer devices.
+	for _, protocol := range noticeOnlyProtocols() {
+		for range (r.cfg.Load.Subscribers + 2) / 3 {
+			i := len(r.subscribers)
+			sub := r.addSubscriber(protocol, keys[i%len(keys)])
+			sub.lags = sub.rng.IntN(2) == 0
+			if sub.rng.IntN(3) == 0 {
+				sub.rate = slowRate
+			}
+			if sub.rng.IntN(3) == 0 && len(keys) > 1 {
+				sub.secondKey = keys[(i+1)%len(keys)]
+			}
+		}
+	}
+	r.addColdKeySubscribers()
+	r.randomSubscribers = len(r.subscribers)
+	r.prepareScenarios()
+}
+
+// addSubscriber adds a device to the run. The device is not connected.
+func (r *run) addSubscriber(protocol *subscriberProtocol, key *keyLog) *subscriber {
+	number := len(r.subscribers)
+	sub := &subscriber{
+		r: r, number: number, protocol: protocol, key: key, rng: r.newRNG("subscriber", number),
+		received: map[int]bool{}, positions: map[string]streamPosition{},
+	}
+	r.subscribers = append(r.subscribers, sub)
+	return sub
+}
+
+// loadKeys returns the keys of the random load. The other keys are rare or belong to scenarios.
+func (r *run) loadKeys() []*keyLog { return r.ledger.keys[:r.cfg.Load.Keys] }
+
+// startSubscribers runs the devices, which connect and disconnect until ctx ends. The returned
+// function waits for them to finish.
+func (r *run) startSubscribers(ctx context.Context) (wait func()) {
+	for _, sub := range r.subscribers[:r.randomSubscribers] {
+		r.listening.Go(func() { sub.run(ctx) })
+	}
+	return r.listening.Wait
+}
+
+// runPushers runs all pushers until ctx ends.
+func (r *run) runPushers(ctx context.Context) {
+	var all sync.WaitGroup
+	for i, protocol := range pushProtocols() {
+		for j := range r.cfg.Load.Pushers {
+			p := r.newPusher(i*r.cfg.Load.Pushers+j, protocol)
+			all.Go(func() { p.run(ctx) })
+		}
+	}
+	all.Go(func() { r.runTrimmer(ctx) })
+	all.Go(func() { r.pushToColdKeys(ctx) })
+	all.Wait()
+}

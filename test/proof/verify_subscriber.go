@@ -1,0 +1,264 @@
+package proof
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+)
+
+// checkSubscriber checks what one device got.
+func (c *keyChecker) checkSubscriber(sub *subscriber) {
+	if sub.protocol.usesConsumerGroup {
+		c.checkConsumerGroup(sub)
+	} else {
+		c.checkIncreasingIDs(sub)
+	}
+	switch {
+	case sub.protocol.noticesOnly:
+		c.checkNoticeCoverage(sub)
+	case sub.protocol.resumes:
+		c.checkComplete(sub)
+		c.checkNoSkipsAfterCatchUp(sub)
+	default:
+		c.checkNoSkips(sub)
+	}
+	if sub.protocol.getsGapNotices {
+		c.checkGapNotices(sub)
+	}
+}
+
+// checkIncreasingIDs checks that a device received its messages in order and without duplicates,
+// across its connections.
+func (c *keyChecker) checkIncreasingIDs(sub *subscriber) {
+	var last event
+	for _, e := range sub.events {
+		if e.kind == eventOpened && !sub.protocol.resumes && !sub.protocol.noticesOnly {
+			last = event{} // The new node may lag behind the previous one.
+		}
+		if e.kind == eventStateLoaded {
+			last = e // The state replaces all that the client has received.
+		}
+		if e.kind != eventMessage {
+			continue
+		}
+		c.report.Checks["deliveries with those before"]++
+		switch {
+		case e.id == last.id:
+			c.addFinding(Duplicated, "%v: ID %d arrived twice, on connections %d and %d: %s; %s", sub, e.id, last.connNumber, e.connNumber, c.describePush(int(e.number)), c.describeContext(sub, e))
+		case e.id < last.id:
+			c.addFinding(Reordered, "%v: ID %d on connection %d arrived after %d on connection %d: %s; %s", sub, e.id, e.connNumber, last.id, last.connNumber, c.describePush(int(e.number)), c.describeContext(sub, e))
+		default:
+			last = e
+		}
+	}
+}
+
+// checkComplete checks that a resuming device has received all stored messages.
+func (c *keyChecker) checkComplete(sub *subscriber) {
+	for _, k := range c.history {
+		c.report.Checks["devices with the store"]++
+		if k.number >= 0 && !sub.received[k.number] && !c.mayBeRestored(k.number) {
+			c.addFinding(Lost, "%v: ID %d is stored but did not arrive: %s; the last received ID is %d; its connection %d to %s ended with %v; %s",
+				sub, k.id, c.describePush(k.number), sub.lastID, sub.connNumber, sub.node, sub.closeReason, c.describeSkip(sub, k.id))
+		}
+	}
+}
+
+// checkConsumerGroup checks that a consumer group did not redeliver an acknowledged message, and
+// did not deliver a message twice on one connection.
+func (c *keyChecker) checkConsumerGroup(sub *subscriber) {
+	done, onConn := map[int64]event{}, map[int64]bool{}
+	for _, e := range sub.events {
+		switch e.kind {
+		case eventOpened:
+			clear(onConn)
+		case eventAcked:
+			done[e.id] = e
+		case eventMessage:
+			c.report.Checks["deliveries with acknowledgements"]++
+			if a, ok := done[e.id]; ok && !c.r.ledger.restoredBetween(a.at, e.at) {
+				c.addFinding(Redelivered, "%v: ID %d arrived on connection %d after it was acknowledged on connection %d: %s; %s", sub, e.id, e.connNumber, a.connNumber, c.describePush(int(e.number)), c.describeContext(sub, e))
+			}
+			if onConn[e.id] {
+				c.addFinding(Duplicated, "%v: ID %d arrived twice on connection %d: %s; %s", sub, e.id, e.connNumber, c.describePush(int(e.number)), c.describeContext(sub, e))
+			}
+			onConn[e.id] = true
+		}
+	}
+}
+
+// checkNoSkips checks that each connection of a device that does not resume received every message
+// emitted between its first and its last message.
+func (c *keyChecker) checkNoSkips(sub *subscriber) {
+	var onConn []event
+	for _, e := range append(slices.Clone(sub.events), event{kind: eventOpened}) {
+		switch e.kind {
+		case eventMessage:
+			onConn = append(onConn, e)
+		case eventOpened:
+			c.checkConsecutive(sub, onConn)
+			onConn = onConn[:0]
+		}
+	}
+}
+
+// checkNoSkipsAfterCatchUp checks that a resumed connection received every message emitted after
+// its first unstored message. That message is above the connection's start ID, so all later ones
+// were sent to it. The check is skipped in a cluster and for devices that stop reading, because
+// both may lose unstored messages.
+func (c *keyChecker) checkNoSkipsAfterCatchUp(sub *subscriber) {
+	if sub.protocol.storedOnly || sub.lags || len(c.r.cfg.Topology.Nodes) > 1 {
+		return
+	}
+	var onConn []event
+	for _, e := range append(slices.Clone(sub.events), event{kind: eventOpened}) {
+		switch {
+		case e.kind == eventOpened:
+			c.checkConsecutive(sub, onConn)
+			onConn = onConn[:0]
+		case e.kind == eventMessage && (len(onConn) > 0 || e.number >= 0 && !c.key.pushes[e.number].stored):
+			onConn = append(onConn, e)
+		}
+	}
+}
+
+func (c *keyChecker) checkConsecutive(sub *subscriber, onConn []event) {
+	if len(onConn) < 2 {
+		return
+	}
+	i, _ := slices.BinarySearch(c.ids, onConn[0].id)
+	for _, e := range onConn {
+		c.report.Checks["live deliveries with what was released"]++
+		for ; i < len(c.ids) && c.ids[i] < e.id; i++ {
+			missed := c.observed[c.ids[i]]
+			if c.mayMiss(missed.number) {
+				continue
+			}
+			c.addFinding(UnreportedGap, "%v: ID %d did not arrive on connection %d, but %d did: %s, known to %s; %s",
+				sub, c.ids[i], e.connNumber, e.id, c.describePush(missed.number), missed.observer, c.describeContext(sub, e))
+		}
+		i++
+	}
+}
+
+// mayMiss reports whether a connection may miss a message. In a cluster, a link between nodes may
+// lose an unstored message. A stored message may be missed if its push took longer than its
+// lifetime, because it may have expired before it was known to be stored.
+func (c *keyChecker) mayMiss(number int) bool {
+	if number < 0 {
+		return false
+	}
+	p := c.key.pushes[number]
+	if !p.stored {
+		return len(c.r.cfg.Topology.Nodes) > 1
+	}
+	return p.ackedAt-p.startedAt > time.Duration(p.expire)*time.Second
+}
+
+// checkGapNotices compares the gap notices of a device with the messages that it missed.
+func (c *keyChecker) checkGapNotices(sub *subscriber) {
+	// ID of the last message; resume position, or -1 once a message has followed
+	var last, resumed int64
+	resumed = -1
+	var since time.Duration // time of the resume
+	notice := int64(-1)     // highest ID in a gap notice since the last message, or -1
+	for _, e := range sub.events {
+		switch e.kind {
+		case eventOpened:
+			if resumed, since = last, e.at; !e.remembersNotices {
+				notice = -1
+			}
+		case eventGap:
+			if notice = max(notice, e.id); e.id == 0 {
+				notice = 1 << 62
+			}
+			c.checkNoticeJustified(sub, e, last)
+		case eventMessage:
+			if e.id > last {
+				c.checkGapReported(sub, e, last, resumed, notice, since)
+				last, resumed, notice = e.id, -1, -1
+			}
+		}
+	}
+	c.checkFinalGapReported(sub, last)
+}
+
+// checkNoticeJustified checks that a gap notice is justified.
+func (c *keyChecker) checkNoticeJustified(sub *subscriber, e event, last int64) {
+	if e.id > 0 && e.id <= last {
+		c.addFinding(Corrupted, "%v: got a notice on connection %d at %.3f s of a gap up to %d, but has already received %d", sub, e.connNumber, e.at.Seconds(), e.id, last)
+	}
+	if !c.key.removesMessages && !c.restoredSince(last, e.at) {
+		c.addFinding(FalseGap, "%v: got a notice on connection %d at %.3f s of a gap up to %d, but nothing was removed; %s", sub, e.connNumber, e.at.Seconds(), e.id, c.describeContext(sub, e))
+	}
+}
+
+// checkGapReported checks that messages missing between two deliveries were reported. Before the
+// first message after a resume, this requires a gap notice. Otherwise, the message's prev must
+// reveal the gap. See docs/reference/protocol.md, "Resume".
+func (c *keyChecker) checkGapReported(sub *subscriber, e event, last, resumed, notice int64, since time.Duration) {
+	c.report.Checks["devices with what is missing"]++
+	missed := c.lastAckedBetween(last, e.id)
+	if missed == 0 {
+		return
+	}
+	switch {
+	case (notice >= 0 || last == 0) && c.r.ledger.mayBeRolledBack(c.key.pushes[c.observed[missed].number]):
+		// A restored store may not know the key at all. It then cannot name the message in prev,
+		// and it has no notice for a client that asks for all stored messages.
+	case e.prev <= last:
+		c.addFinding(UnreportedGap, "%v: ID %d on connection %d has prev %d, the last received ID is %d, and %d is missing: %s", sub, e.id, e.connNumber, e.prev, last, missed, c.describePush(c.observed[missed].number))
+	case resumed >= 0 && notice < 0 && c.key.pushes[c.observed[missed].number].ackedAt > since:
+		// The push was not yet acknowledged when the device resumed, so prev is sufficient.
+	case resumed >= 0 && notice < 0:
+		c.addFinding(UnreportedGap, "%v: resumed on connection %d after %d, got ID %d, but no gap notice for %d: %s; %s", sub, e.connNumber, resumed, e.id, missed, c.describePush(c.observed[missed].number), c.describeContext(sub, e))
+	}
+}
+
+// checkFinalGapReported checks that a device got a gap notice for the messages missing after its
+// last message.
+func (c *keyChecker) checkFinalGapReported(sub *subscriber, last int64) {
+	missed := c.lastAckedBetween(last, 1<<62)
+	if missed == 0 || lastGap(sub.events).covers(missed, c.key.pushes[c.observed[missed].number].ackedAt) {
+		return
+	}
+	c.addFinding(UnreportedGap, "%v: got nothing after ID %d on its last connection %d, but no gap notice for %d: %s; last events: %s",
+		sub, last, sub.connNumber, missed, c.describePush(c.observed[missed].number), formatEvents(sub.events[max(0, len(sub.events)-12):]))
+}
+
+// lastAckedBetween returns the highest ID between low and high, exclusive, of an acknowledged
+// stored message. It returns 0 if there is none.
+func (c *keyChecker) lastAckedBetween(low, high int64) int64 {
+	i, _ := slices.BinarySearch(c.storedPushIDs, high)
+	for i--; i >= 0 && c.storedPushIDs[i] > low; i-- {
+		if c.key.pushes[c.observed[c.storedPushIDs[i]].number].acked {
+			return c.storedPushIDs[i]
+		}
+	}
+	return 0
+}
+
+// describeContext describes the device's events and the faults around the event at.
+func (c *keyChecker) describeContext(sub *subscriber, at event) string {
+	i := slices.Index(sub.events, at)
+	return fmt.Sprintf("nearby events: %s; faults: %q", formatEvents(sub.events[max(0, i-6):min(len(sub.events), i+4)]), c.faultsAround(at.at, at.at))
+}
+
+// describeSkip describes the events around the first delivery with an ID above mid.
+func (c *keyChecker) describeSkip(sub *subscriber, id int64) string {
+	i := slices.IndexFunc(sub.events, func(e event) bool { return e.kind == eventMessage && e.id > id })
+	if i < 0 {
+		return "no later message arrived"
+	}
+	return c.describeContext(sub, sub.events[i])
+}
+
+// formatEvents formats events, each with its kind, connection, message ID and time.
+func formatEvents(events []event) string {
+	var b strings.Builder
+	for _, e := range events {
+		fmt.Fprintf(&b, "%c%d:%d@%.3f ", e.kind, e.connNumber, e.id, e.at.Seconds())
+	}
+	return b.String()
+}
