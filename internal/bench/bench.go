@@ -25,8 +25,8 @@ import (
 // connections missing. The report is returned together with this error.
 var ErrFailed = errors.New("not every message came exactly once and in order")
 
-// patience is how long a measurement waits for an answer.
-const patience = 10 * time.Second
+// replyTimeout is how long a measurement waits for an answer.
+const replyTimeout = 10 * time.Second
 
 // Target is a gopush node, or another server, that is already running on this machine.
 type Target struct {
@@ -40,7 +40,7 @@ type Target struct {
 // Config holds the settings that all measurements share.
 type Config struct {
 	Subjects []string // servers to measure in turn, such as "gopush tcp" or "floor"
-	Floor    string   // program built from bench/floor.c, for the baseline subject "floor"
+	Baseline string   // program built from bench/baseline.c, for the baseline subject "floor"
 	// path of gopush, which runs the servers ("serve") and workers ("bench worker")
 	Binary    string
 	Other     string        // another gopush binary, for the subjects "other …"
@@ -51,8 +51,8 @@ type Config struct {
 	Runs      int           // number of runs per subject; at least one is made
 	Processes int           // number of subscriber processes; 0 derives it from the file limit
 	// time without any message after which missing ones count as lost; 0 means 10 s
-	Patience time.Duration
-	Progress func(string) // receives short progress messages; may be nil
+	StallTimeout time.Duration
+	Progress     func(string) // receives short progress messages; may be nil
 }
 
 func (c *Config) progress(what string) {
@@ -61,13 +61,13 @@ func (c *Config) progress(what string) {
 	}
 }
 
-// inTurn measures the subjects one after the other, and repeats that c.Runs times. The argument
-// which of measure names the subject and the run, for progress messages.
-func inTurn[R any](ctx context.Context, c *Config, measure func(ctx context.Context, s subject, which string) (R, error)) (all []R, err error) {
+// measureInTurn measures the subjects one after the other, and repeats that c.Runs times. The
+// argument which of measure names the subject and the run, for progress messages.
+func measureInTurn[R any](ctx context.Context, c *Config, measure func(ctx context.Context, s subject, runName string) (R, error)) (all []R, err error) {
 	runs := max(1, c.Runs)
 	for i := range runs {
 		for _, name := range c.Subjects {
-			s, err := c.subject(name)
+			s, err := c.findSubject(name)
 			if err != nil {
 				return nil, err
 			}

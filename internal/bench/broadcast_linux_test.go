@@ -15,19 +15,20 @@ import (
 	"gopush/internal/testenv"
 )
 
-// short is the value of Config.Patience in tests that expect missing messages.
-const short = 300 * time.Millisecond
+// shortStallTimeout is the value of Config.StallTimeout in tests that expect missing messages.
+const shortStallTimeout = 300 * time.Millisecond
 
-// load returns the base configuration of the tests: 10 messages, 3 connections and a window of 2.
-func load(f *fake) bench.LoadConfig {
+// loadRun returns the base configuration of the tests: 10 messages, 3 connections and a window of
+// 2.
+func loadRun(f *fakeNode) bench.LoadConfig {
 	return bench.LoadConfig{
 		Config:      bench.Config{Subjects: []string{"gopush tcp"}, Target: &f.Target, Runs: 1},
 		Connections: 3, Publishers: 1, Batch: 1, Messages: 10, Size: 60, Window: 2,
 	}
 }
 
-func broadcast(ctx context.Context, f *fake, more func(*bench.LoadConfig)) (*bench.LoadReport, error) {
-	cfg := load(f)
+func broadcast(ctx context.Context, f *fakeNode, more func(*bench.LoadConfig)) (*bench.LoadReport, error) {
+	cfg := loadRun(f)
 	cfg.Shared = true
 	if more != nil {
 		more(&cfg)
@@ -37,7 +38,7 @@ func broadcast(ctx context.Context, f *fake, more func(*bench.LoadConfig)) (*ben
 
 // The broadcast sends 3 warm-up messages and 10 measured messages to 3 connections. If none is
 // missing, one final message follows.
-func TestBroadcastCountsWhatEachConnectionGets(t *testing.T) {
+func TestBroadcastCountsMessagesPerConnection(t *testing.T) {
 	t.Parallel()
 	var held []byte // a frame that is held back and sent again later
 	tests := []struct {
@@ -46,12 +47,12 @@ func TestBroadcastCountsWhatEachConnectionGets(t *testing.T) {
 		want   bench.Tally
 	}{
 		{
-			"all is well",
+			"no faults",
 			func(_, _ int, frame []byte) []byte { return frame },
 			bench.Tally{Received: 42},
 		},
 		{
-			"one message is lost on the way to one connection",
+			"one connection loses one message",
 			func(i, n int, frame []byte) []byte {
 				if i == 1 && n == 5 {
 					return []byte{}
@@ -61,7 +62,7 @@ func TestBroadcastCountsWhatEachConnectionGets(t *testing.T) {
 			bench.Tally{Received: 38, Lost: 1},
 		},
 		{
-			"the last message is lost on the way to all",
+			"all connections lose the last message",
 			func(_, n int, frame []byte) []byte {
 				if n == 12 {
 					return []byte{}
@@ -71,17 +72,17 @@ func TestBroadcastCountsWhatEachConnectionGets(t *testing.T) {
 			bench.Tally{Received: 36, Lost: 3},
 		},
 		{
-			"one message comes twice",
+			"one message is duplicated",
 			func(i, n int, frame []byte) []byte {
 				if i == 2 && n == 6 {
 					return bytes.Repeat(frame, 2)
 				}
 				return frame
 			},
-			bench.Tally{Received: 43, Doubled: 1},
+			bench.Tally{Received: 43, Duplicated: 1},
 		},
 		{
-			"a message comes again after others",
+			"a message is repeated after later ones",
 			func(i, n int, frame []byte) []byte {
 				if i != 0 {
 					return frame
@@ -94,10 +95,10 @@ func TestBroadcastCountsWhatEachConnectionGets(t *testing.T) {
 				}
 				return frame
 			},
-			bench.Tally{Received: 43, Doubled: 1},
+			bench.Tally{Received: 43, Duplicated: 1},
 		},
 		{
-			"a mid does not grow",
+			"an ID does not increase",
 			func(i, n int, frame []byte) []byte {
 				if i == 0 && n == 8 {
 					return bytes.Replace(frame, []byte(`"mid":36,`), []byte(`"mid":32,`), 1)
@@ -110,11 +111,11 @@ func TestBroadcastCountsWhatEachConnectionGets(t *testing.T) {
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
 			t.Parallel()
-			f := newFake(t)
-			f.change = tt.change
+			f := newFakeNode(t)
+			f.alterMessage = tt.change
 			report, err := broadcast(t.Context(), f, func(c *bench.LoadConfig) {
 				if tt.want.Lost > 0 {
-					c.Patience = short
+					c.StallTimeout = shortStallTimeout
 				}
 			})
 			if report == nil {
@@ -124,17 +125,17 @@ func TestBroadcastCountsWhatEachConnectionGets(t *testing.T) {
 				t.Errorf("Broadcast counted %+v, want %+v", report.Tally, tt.want)
 			}
 			if failed := tt.want.Err() != nil; errors.Is(err, bench.ErrFailed) != failed {
-				t.Errorf("Broadcast answered %v; want ErrFailed: %v", err, failed)
+				t.Errorf("Broadcast returned %v; want ErrFailed: %v", err, failed)
 			}
 		})
 	}
 }
 
-func TestBroadcastSeesMessagesThatChangedPlaces(t *testing.T) {
+func TestBroadcastDetectsReordering(t *testing.T) {
 	t.Parallel()
-	f := newFake(t)
+	f := newFakeNode(t)
 	var held []byte
-	f.change = func(i, n int, frame []byte) []byte {
+	f.alterMessage = func(i, n int, frame []byte) []byte {
 		switch {
 		case i == 1 && n == 5:
 			held = bytes.Clone(frame)
@@ -150,18 +151,18 @@ func TestBroadcastSeesMessagesThatChangedPlaces(t *testing.T) {
 	}
 }
 
-func TestBroadcastOfWhichNothingComesHasFigures(t *testing.T) {
+func TestBroadcastWithoutDeliveriesHasValidReport(t *testing.T) {
 	t.Parallel()
-	f := newFake(t)
-	f.change = func(_, n int, frame []byte) []byte {
+	f := newFakeNode(t)
+	f.alterMessage = func(_, n int, frame []byte) []byte {
 		if n < 3 {
 			return frame
 		}
 		return []byte{}
 	}
-	report, err := broadcast(t.Context(), f, func(c *bench.LoadConfig) { c.Patience = short })
+	report, err := broadcast(t.Context(), f, func(c *bench.LoadConfig) { c.StallTimeout = shortStallTimeout })
 	if !errors.Is(err, bench.ErrFailed) {
-		t.Fatalf("Broadcast answered %v, want ErrFailed", err)
+		t.Fatalf("Broadcast returned %v, want ErrFailed", err)
 	}
 	if text, err := json.Marshal(report); err != nil {
 		t.Errorf("as JSON: %s, %v", text, err)
@@ -170,27 +171,27 @@ func TestBroadcastOfWhichNothingComesHasFigures(t *testing.T) {
 
 func TestBroadcastCountsClosedConnections(t *testing.T) {
 	t.Parallel()
-	f := newFake(t)
-	f.change = func(i, n int, frame []byte) []byte {
+	f := newFakeNode(t)
+	f.alterMessage = func(i, n int, frame []byte) []byte {
 		if i == 2 && n >= 8 {
 			return nil
 		}
 		return frame
 	}
-	report, err := broadcast(t.Context(), f, func(c *bench.LoadConfig) { c.Patience = short })
+	report, err := broadcast(t.Context(), f, func(c *bench.LoadConfig) { c.StallTimeout = shortStallTimeout })
 	if report == nil || report.Tally.Closed != 1 || report.Tally.Lost == 0 {
-		t.Errorf("Broadcast counted %+v (%v), want 1 closed and what it lost", report, err)
+		t.Errorf("Broadcast counted %+v (%v), want 1 closed connection and its lost messages", report, err)
 	}
 }
 
-func TestBroadcastReadsBytesHoweverTheyAreCut(t *testing.T) {
+func TestBroadcastParsesFragmentedInput(t *testing.T) {
 	t.Parallel()
 	for _, p := range []bench.Protocol{bench.TCP, bench.WebSocket, bench.TLS, bench.WSS} {
 		t.Run(string(p), func(t *testing.T) {
 			t.Parallel()
-			f := newFake(t)
+			f := newFakeNode(t)
 			kept := map[int][]byte{}
-			f.change = func(i, n int, frame []byte) []byte {
+			f.alterMessage = func(i, n int, frame []byte) []byte {
 				if n < 3 || n > 12 {
 					return frame
 				}
@@ -210,21 +211,21 @@ func TestBroadcastReadsBytesHoweverTheyAreCut(t *testing.T) {
 	}
 }
 
-func TestBroadcastAsksForRoom(t *testing.T) {
+func TestBroadcastReportsRefusedSubscription(t *testing.T) {
 	t.Parallel()
-	f := newFake(t)
-	f.change = func(_, _ int, _ []byte) []byte { return []byte("-c\r\n") }
+	f := newFakeNode(t)
+	f.alterMessage = func(_, _ int, _ []byte) []byte { return []byte("-c\r\n") }
 	_, err := broadcast(t.Context(), f, nil)
 	if err == nil || !strings.Contains(err.Error(), `refused with "-c\r\n"`) {
-		t.Errorf("Broadcast answered %v, want what the server refused with", err)
+		t.Errorf("Broadcast returned %v, want the server's refusal", err)
 	}
 }
 
-func TestBroadcastInTurnWithTheFloor(t *testing.T) {
+func TestBroadcastAlternatesWithBaseline(t *testing.T) {
 	t.Parallel()
-	floor := compiledFloor(t)
-	report, err := broadcast(t.Context(), newFake(t), func(c *bench.LoadConfig) {
-		c.Floor, c.Subjects, c.Runs = floor, []string{"floor", "gopush tcp"}, 2
+	baseline := compileBaseline(t)
+	report, err := broadcast(t.Context(), newFakeNode(t), func(c *bench.LoadConfig) {
+		c.Baseline, c.Subjects, c.Runs = baseline, []string{"floor", "gopush tcp"}, 2
 	})
 	if err != nil {
 		t.Fatal(err)
@@ -232,8 +233,8 @@ func TestBroadcastInTurnWithTheFloor(t *testing.T) {
 	var subjects []string
 	for _, run := range report.Runs {
 		subjects = append(subjects, run.Subject)
-		if (run.ByFloor == 1) != (run.Subject == "floor") || run.ByFloor <= 0 {
-			t.Errorf("%s costs %g times the floor", run.Subject, run.ByFloor)
+		if (run.BaselineRatio == 1) != (run.Subject == "floor") || run.BaselineRatio <= 0 {
+			t.Errorf("%s costs %g times the baseline", run.Subject, run.BaselineRatio)
 		}
 	}
 	if got, want := strings.Join(subjects, ", "), "floor, gopush tcp, floor, gopush tcp"; got != want {
@@ -244,36 +245,36 @@ func TestBroadcastInTurnWithTheFloor(t *testing.T) {
 	}
 }
 
-func TestTheFloorKnowsNoKeys(t *testing.T) {
+func TestBaselineRejectsKeyedLoads(t *testing.T) {
 	t.Parallel()
-	floor := compiledFloor(t)
-	cfg := bench.Config{Floor: floor, Subjects: []string{"floor"}, Runs: 1}
+	baseline := compileBaseline(t)
+	cfg := bench.Config{Baseline: baseline, Subjects: []string{"floor"}, Runs: 1}
 	connect, err := bench.Connect(t.Context(), bench.ConnectConfig{Config: cfg, Connections: 5})
 	if want := (bench.Tally{Received: 5}); err != nil || connect.Tally != want {
 		t.Errorf("Connect counted %+v (%v), want %+v", connect, err, want)
 	}
 	load := bench.LoadConfig{Config: cfg, Connections: 5, Publishers: 1, Batch: 1, Messages: 5, Size: 60, Window: 1}
 	if _, err := bench.Load(t.Context(), load); err == nil || !strings.Contains(err.Error(), "knows no keys") {
-		t.Errorf("Load to keys answered %v, want that the floor knows none", err)
+		t.Errorf("Load to keys returned %v, want an error that the baseline has no keys", err)
 	}
 }
 
-// compiledFloor compiles bench/floor.c and returns the path of the program.
-func compiledFloor(t *testing.T) string {
+// compileBaseline compiles bench/baseline.c and returns the path of the program.
+func compileBaseline(t *testing.T) string {
 	t.Helper()
 	compiler := testenv.Program(t, "cc")
-	floor := filepath.Join(t.TempDir(), "floor")
-	if out, err := exec.Command(compiler, "-Wall", "-Wextra", "-Werror", "-o", floor, "../../bench/floor.c").CombinedOutput(); err != nil {
-		t.Fatalf("compile the floor: %v\n%s", err, out)
+	baseline := filepath.Join(t.TempDir(), "floor")
+	if out, err := exec.Command(compiler, "-Wall", "-Wextra", "-Werror", "-o", baseline, "../../bench/floor.c").CombinedOutput(); err != nil {
+		t.Fatalf("compile the baseline: %v\n%s", err, out)
 	}
-	return floor
+	return baseline
 }
 
 func TestInterruptedMeasurementEnds(t *testing.T) {
 	t.Parallel()
 	ctx, cancel := context.WithCancel(t.Context())
-	f := newFake(t)
-	f.change = func(_, n int, frame []byte) []byte {
+	f := newFakeNode(t)
+	f.alterMessage = func(_, n int, frame []byte) []byte {
 		if n == 6 {
 			cancel()
 			return []byte{}
@@ -281,21 +282,21 @@ func TestInterruptedMeasurementEnds(t *testing.T) {
 		return frame
 	}
 	if _, err := broadcast(ctx, f, nil); !errors.Is(err, context.Canceled) {
-		t.Errorf("Broadcast answered %v, want context.Canceled", err)
+		t.Errorf("Broadcast returned %v, want context.Canceled", err)
 	}
 }
 
-func TestMeasurementEndsWithItsWorkers(t *testing.T) {
+func TestMeasurementFailsWhenWorkersExit(t *testing.T) {
 	t.Parallel()
-	_, err := broadcast(t.Context(), newFake(t), func(c *bench.LoadConfig) { c.Binary, c.Processes = "true", 2 })
+	_, err := broadcast(t.Context(), newFakeNode(t), func(c *bench.LoadConfig) { c.Binary, c.Processes = "true", 2 })
 	if err == nil || !strings.Contains(err.Error(), "a worker") {
-		t.Errorf("Broadcast over workers that end at once answered %v, want that a worker ended", err)
+		t.Errorf("Broadcast over workers that end at once returned %v, want an error that a worker ended", err)
 	}
 }
 
-func TestTableOfLoad(t *testing.T) {
+func TestLoadTable(t *testing.T) {
 	t.Parallel()
-	report, err := broadcast(t.Context(), newFake(t), func(c *bench.LoadConfig) { c.Runs = 2 })
+	report, err := broadcast(t.Context(), newFakeNode(t), func(c *bench.LoadConfig) { c.Runs = 2 })
 	if err != nil {
 		t.Fatal(err)
 	}

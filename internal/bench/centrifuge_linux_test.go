@@ -15,26 +15,26 @@ import (
 	"gopush/internal/wire/ws"
 )
 
-// strict is a Centrifuge server that sends each message only to a subscriber that has answered a
-// ping.
-type strict struct {
+// pingingServer is a Centrifuge server that sends each message only to a subscriber that has
+// answered a ping.
+type pingingServer struct {
 	t      *testing.T
 	parser ws.Parser
 
 	mu    sync.Mutex
-	conns []*subscribed
+	conns []*itemSubscribed
 }
 
-// subscribed is a subscriber's connection with its unparsed input.
-type subscribed struct {
+// itemSubscribed is a subscriber's connection with its unparsed input.
+type itemSubscribed struct {
 	net.Conn
 	r    *bufio.Reader
 	read []byte
 }
 
-func newStrict(t *testing.T) *bench.Target {
+func newPingingServer(t *testing.T) *bench.Target {
 	t.Helper()
-	s := &strict{t: t, parser: ws.Parser{MaxMessage: 1000}}
+	s := &pingingServer{t: t, parser: ws.Parser{MaxMessage: 1000}}
 	mux := http.NewServeMux()
 	mux.HandleFunc("GET /connection/websocket", s.subscribe)
 	mux.HandleFunc("POST /v1/push/{key}", s.push)
@@ -50,7 +50,7 @@ func newStrict(t *testing.T) *bench.Target {
 	return &bench.Target{Public: at, Admin: at, Ops: at, PID: os.Getpid()}
 }
 
-func (s *strict) subscribe(w http.ResponseWriter, r *http.Request) {
+func (s *pingingServer) subscribe(w http.ResponseWriter, r *http.Request) {
 	reply, _, err := ws.Accept(r, "")
 	if err != nil {
 		s.t.Errorf("accept a handshake: %v", err)
@@ -61,19 +61,19 @@ func (s *strict) subscribe(w http.ResponseWriter, r *http.Request) {
 		s.t.Errorf("hijack: %v", err)
 		return
 	}
-	c := &subscribed{Conn: conn, r: buffered.Reader}
+	c := &itemSubscribed{Conn: conn, r: buffered.Reader}
 	conn.Write(reply)
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if text := s.next(c); !strings.Contains(text, `"subscribe":{"channel":"`) {
 		s.t.Errorf("a client begins with %q, want a subscription", text)
 	}
-	c.say(`{"id":1,"connect":{"client":"c","ping":25,"pong":true}}` + "\n" + `{"id":2,"subscribe":{}}`)
+	c.sendText(`{"id":1,"connect":{"client":"c","ping":25,"pong":true}}` + "\n" + `{"id":2,"subscribe":{}}`)
 	s.conns = append(s.conns, c)
 }
 
 // next returns the next text that c sends, or "" if the connection ends. The caller must hold s.mu.
-func (s *strict) next(c *subscribed) string {
+func (s *pingingServer) next(c *itemSubscribed) string {
 	for {
 		msg, n, _, err := s.parser.Next(c.read, nil, false)
 		if err != nil {
@@ -93,9 +93,11 @@ func (s *strict) next(c *subscribed) string {
 	}
 }
 
-func (c *subscribed) say(text string) { c.Write(ws.AppendFrame(nil, ws.Text, false, []byte(text))) }
+func (c *itemSubscribed) sendText(text string) {
+	c.Write(ws.AppendFrame(nil, ws.Text, false, []byte(text)))
+}
 
-func (s *strict) push(w http.ResponseWriter, r *http.Request) {
+func (s *pingingServer) push(w http.ResponseWriter, r *http.Request) {
 	payload, err := io.ReadAll(r.Body)
 	if err != nil {
 		s.t.Errorf("read a push: %v", err)
@@ -103,11 +105,11 @@ func (s *strict) push(w http.ResponseWriter, r *http.Request) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for _, c := range s.conns {
-		c.say("{}")
+		c.sendText("{}")
 		if text := s.next(c); text != "{}" {
 			s.t.Errorf("a ping is answered with %q, want {}", text)
 		}
-		c.say(`{"push":{"channel":"` + r.PathValue("key") + `","pub":{"data":` + string(payload) + `}}}`)
+		c.sendText(`{"push":{"channel":"` + r.PathValue("key") + `","pub":{"data":` + string(payload) + `}}}`)
 	}
 	io.WriteString(w, "{}")
 }
@@ -115,7 +117,7 @@ func (s *strict) push(w http.ResponseWriter, r *http.Request) {
 func TestCentrifugeClientsAnswerPings(t *testing.T) {
 	t.Parallel()
 	report, err := bench.Load(t.Context(), bench.LoadConfig{
-		Config: bench.Config{Subjects: []string{"gopush centrifuge"}, Target: newStrict(t), Runs: 1},
+		Config: bench.Config{Subjects: []string{"gopush centrifuge"}, Target: newPingingServer(t), Runs: 1},
 		Shared: true, Connections: 3, Publishers: 1, Batch: 1, Messages: 10, Size: 60, Window: 1,
 	})
 	if err != nil {

@@ -13,21 +13,21 @@ import (
 	"time"
 )
 
-// secure reports whether subscribers use TLS.
-func (g *gopush) secure() bool { return g.protocol == TLS || g.protocol == WSS }
+// usesTLS reports whether subscribers use TLS.
+func (g *gopush) usesTLS() bool { return g.protocol == TLS || g.protocol == WSS }
 
-// isSecure reports whether the subscribers of s use TLS.
-func isSecure(s subject) bool {
-	if r, ok := s.(running); ok {
+// usesTLS reports whether the subscribers of s use TLS.
+func usesTLS(s subject) bool {
+	if r, ok := s.(externalSubject); ok {
 		s = r.subject
 	}
 	g, ok := s.(*gopush)
-	return ok && g.secure()
+	return ok && g.usesTLS()
 }
 
-// certified writes a new ECDSA P-256 certificate and its private key to dir. It returns addr with
-// the listener options that name these files.
-func certified(addr, dir string) (string, error) {
+// addCertificate writes a new ECDSA P-256 certificate and its private key to dir. It returns addr
+// with the listener options that name these files.
+func addCertificate(addr, dir string) (string, error) {
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	if err != nil {
 		return "", err

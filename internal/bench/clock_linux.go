@@ -28,13 +28,13 @@ func (c clock) now() time.Duration { return c.at + time.Since(c.base) }
 // sleepUntil returns at t or when ctx ends. It blocks its thread, because the timers of the Go
 // runtime fire a millisecond late.
 func (c clock) sleepUntil(ctx context.Context, t time.Duration) {
-	const atATime = 50 * time.Millisecond // interval at which ctx is checked
+	const maxSleep = 50 * time.Millisecond // interval at which ctx is checked
 	for ctx.Err() == nil {
 		left := t - c.now()
 		if left <= 0 {
 			return
 		}
-		wait := unix.NsecToTimespec(int64(min(left, atATime)))
+		wait := unix.NsecToTimespec(int64(min(left, maxSleep)))
 		unix.Nanosleep(&wait, nil) // After an interruption, the loop sleeps for the rest.
 	}
 }

@@ -27,43 +27,45 @@ import (
 //	publishers ──> n1 (or n2) ──> n1: owner ── links ──> n2, n3, …: relays
 //	                               └─> redis-server       └─> their subscribers
 type cluster struct {
-	binary   string
-	protocol Protocol
-	nodes    int
-	wrong    bool
-	spread   bool // all nodes own keys, as in production; pushes arrive at the first
+	binary         string
+	protocol       Protocol
+	nodes          int
+	pushToNonOwner bool
+	allOwnKeys     bool // all nodes own keys, as in production; pushes arrive at the first
 
 	registry string        // value of cluster.registry; "" means static
 	session  time.Duration // value of cluster.session_timeout; 0 keeps the default
 }
 
-// nodes returns the number of nodes in a cluster.
-func (c *Config) nodes() int { return cmp.Or(c.Nodes, 3) }
+// nodeCount returns the number of nodes in a cluster.
+func (c *Config) nodeCount() int { return cmp.Or(c.Nodes, 3) }
 
 func (c *cluster) name() string {
-	if c.spread {
+	if c.allOwnKeys {
 		return "cluster-spread " + string(c.protocol)
 	}
-	if c.wrong {
+	if c.pushToNonOwner {
 		return "cluster-wrong " + string(c.protocol)
 	}
 	return "cluster " + string(c.protocol)
 }
 
-func (c *cluster) dialect(t *Target) dialect { return c.node().dialect(t) }
+func (c *cluster) subscriberCodec(t *Target) subscriberCodec { return c.node().subscriberCodec(t) }
 
-func (c *cluster) backend(t *Target, expire int) backend { return c.node().backend(t, expire) }
+func (c *cluster) publisherCodec(t *Target, expire int) publisherCodec {
+	return c.node().publisherCodec(t, expire)
+}
 
 func (c *cluster) streamOf(key string) string { return c.node().streamOf(key) }
 
 // node returns a single-node subject with the same binary and protocol.
 func (c *cluster) node() *gopush { return &gopush{binary: c.binary, protocol: c.protocol} }
 
-func (c *cluster) start(ctx context.Context, need needs) (*process, error) {
+func (c *cluster) start(ctx context.Context, opts serverOptions) (*process, error) {
 	if c.nodes < 2 {
 		return nil, fmt.Errorf("a cluster of %d nodes: want at least 2", c.nodes)
 	}
-	store, err := clusterStore(ctx, need)
+	store, err := clusterStore(ctx, opts)
 	if err != nil {
 		return nil, fmt.Errorf("the store of a cluster: %w", err)
 	}
@@ -72,8 +74,8 @@ func (c *cluster) start(ctx context.Context, need needs) (*process, error) {
 		store.stop()
 		return nil, err
 	}
-	started, err := c.startNodes(ctx, dir, store.Public, need)
-	p := &process{spread: c.spread, ended: make(chan struct{}), stop: func() {
+	started, err := c.startNodes(ctx, dir, store.Public, opts)
+	p := &process{allOwnKeys: c.allOwnKeys, exited: make(chan struct{}), stop: func() {
 		for _, n := range started {
 			n.stop()
 		}
@@ -88,11 +90,11 @@ func (c *cluster) start(ctx context.Context, need needs) (*process, error) {
 		n.Name = nodeName(i)
 		p.nodes = append(p.nodes, n.Target)
 	}
-	p.Target, p.ended = p.nodes[0], started[0].ended
-	if c.wrong {
+	p.Target, p.exited = p.nodes[0], started[0].exited
+	if c.pushToNonOwner {
 		p.Target = p.nodes[1]
 	}
-	if err := p.agree(ctx); err != nil {
+	if err := p.awaitOwnerAgreement(ctx); err != nil {
 		p.stop()
 		return nil, err
 	}
@@ -100,16 +102,16 @@ func (c *cluster) start(ctx context.Context, need needs) (*process, error) {
 }
 
 // clusterStore returns the store that the caller has started, or starts one.
-func clusterStore(ctx context.Context, need needs) (*process, error) {
-	if need.store == InRedis {
-		return &process{Target: Target{Public: need.redis}, stop: func() {}}, nil
+func clusterStore(ctx context.Context, opts serverOptions) (*process, error) {
+	if opts.store == InRedis {
+		return &process{Target: Target{Public: opts.redis}, stop: func() {}}, nil
 	}
-	return redisStreams().start(ctx, needs{store: need.store})
+	return redisStreams().start(ctx, serverOptions{store: opts.store})
 }
 
 // startNodes starts all nodes concurrently, because each waits for the others. It returns the nodes
 // that started, in order.
-func (c *cluster) startNodes(ctx context.Context, dir, store string, need needs) ([]*process, error) {
+func (c *cluster) startNodes(ctx context.Context, dir, store string, opts serverOptions) ([]*process, error) {
 	admins := make([]string, c.nodes)
 	for i := range admins {
 		port, err := freePort()
@@ -122,7 +124,7 @@ func (c *cluster) startNodes(ctx context.Context, dir, store string, need needs)
 	var starting sync.WaitGroup
 	for i := range c.nodes {
 		starting.Go(func() {
-			all[i], errs[i] = start(ctx, "ops", c.binary, c.args(i, admins, dir, store, need)...)
+			all[i], errs[i] = start(ctx, "ops", c.binary, c.args(i, admins, dir, store, opts)...)
 		})
 	}
 	starting.Wait()
@@ -131,7 +133,7 @@ func (c *cluster) startNodes(ctx context.Context, dir, store string, need needs)
 }
 
 // args returns the command-line arguments of node i.
-func (c *cluster) args(i int, admins []string, dir, store string, need needs) []string {
+func (c *cluster) args(i int, admins []string, dir, store string, opts serverOptions) []string {
 	const free = "127.0.0.1:0"
 	args := []string{
 		"serve", "--node", nodeName(i), "--public", free, "--admin", admins[i], "--ops", free, "--log-level", "error",
@@ -142,8 +144,8 @@ func (c *cluster) args(i int, admins []string, dir, store string, need needs) []
 	if c.session > 0 {
 		args = append(args, "--cluster.session-timeout", c.session.String())
 	}
-	if need.stored > 0 {
-		args = append(args, "--max-stored-per-key", strconv.Itoa(need.stored))
+	if opts.maxStored > 0 {
+		args = append(args, "--max-stored-per-key", strconv.Itoa(opts.maxStored))
 	}
 	return args
 }
@@ -168,14 +170,15 @@ func ringOf(names []string) *ring.Ring {
 	return ring.New(nodes)
 }
 
-// agree waits until the nodes report the expected owners for a sample of 50 keys each.
-func (p *process) agree(ctx context.Context) error {
+// awaitOwnerAgreement waits until the nodes report the expected owners for a sample of 50 keys
+// each.
+func (p *process) awaitOwnerAgreement(ctx context.Context) error {
 	names := make([]string, len(p.nodes))
 	for i, n := range p.nodes {
 		names[i] = n.Name
 	}
 	r := ringOf(names)
-	ctx, cancel := context.WithTimeout(ctx, 3*patience)
+	ctx, cancel := context.WithTimeout(ctx, 3*replyTimeout)
 	defer cancel()
 	for i := 0; i < 50*len(p.nodes); {
 		key := "key-" + strconv.Itoa(i)

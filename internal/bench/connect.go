@@ -41,7 +41,7 @@ func (r *ConnectReport) WriteTable(w io.Writer) error {
 		{"connections/s", "%.0f", func(run ConnectRun) float64 { return run.ConnectionsPerSecond }},
 		{"switches each", "%.2f", func(run ConnectRun) float64 { return run.Cost.Switches / n }},
 		{"allocs each", "%.1f", func(run ConnectRun) float64 { return run.Cost.Allocs / n }},
-	}, latencies("subscribed", func(run ConnectRun) Latency { return run.Latency })...)
+	}, latencyColumns("subscribed", func(run ConnectRun) Latency { return run.Latency })...)
 	if err := writeTable(w, func(run ConnectRun) string { return run.Subject }, r.Runs, columns); err != nil {
 		return err
 	}

@@ -10,7 +10,7 @@ import (
 // each connection receives a message, which proves that it was subscribed. The report is also
 // returned if the error wraps ErrFailed.
 func Connect(ctx context.Context, cfg ConnectConfig) (*ConnectReport, error) {
-	runs, err := inTurn(ctx, &cfg.Config, cfg.run)
+	runs, err := measureInTurn(ctx, &cfg.Config, cfg.run)
 	if err != nil {
 		return nil, err
 	}
@@ -21,27 +21,27 @@ func Connect(ctx context.Context, cfg ConnectConfig) (*ConnectReport, error) {
 	return report, report.Tally.Err()
 }
 
-func (cfg *ConnectConfig) run(ctx context.Context, s subject, which string) (run ConnectRun, err error) {
-	t, err := cfg.trial(ctx, s, quiet(s, cfg.Connections))
+func (cfg *ConnectConfig) run(ctx context.Context, s subject, runName string) (run ConnectRun, err error) {
+	t, err := cfg.newTrial(ctx, s, idleLayout(s, cfg.Connections))
 	if err != nil {
 		return run, err
 	}
-	defer t.end(ctx, &err)
-	t.crowd.progress = func(r report) {
-		cfg.progress(fmt.Sprintf("%s: %d of %d connections", which, r.Subscribed, cfg.Connections))
+	defer t.finish(ctx, &err)
+	t.coordinator.progress = func(r report) {
+		cfg.progress(fmt.Sprintf("%s: %d of %d connections", runName, r.Subscribed, cfg.Connections))
 	}
 	m, err := newMeter(t.server)
 	if err != nil {
 		return run, err
 	}
-	if err := t.crowd.grow(ctx, cfg.Connections, cfg.Rate); err != nil {
+	if err := t.coordinator.grow(ctx, cfg.Connections, cfg.Rate); err != nil {
 		return run, err
 	}
 	cost, err := m.read()
 	if err != nil {
 		return run, err
 	}
-	all, err := t.greetAll(ctx)
+	all, err := t.pushToEachConnection(ctx)
 	n := float64(cfg.Connections)
 	return ConnectRun{
 		Subject:              s.name(),
@@ -53,24 +53,24 @@ func (cfg *ConnectConfig) run(ctx context.Context, s subject, which string) (run
 	}, err
 }
 
-// quiet returns the layout for connections that receive almost no messages. Each connection has its
-// own key, unless the subject does not support keys.
-func quiet(s subject, connections int) layout {
-	const most = 500 // maximum number of messages per request
-	l := layout{connections: connections, shared: keyless(s), keys: connections, publishers: 1, size: MinPayload}
+// idleLayout returns the layout for connections that receive almost no messages. Each connection
+// has its own key, unless the subject does not support keys.
+func idleLayout(s subject, connections int) layout {
+	const limit = 500 // maximum number of messages per request
+	l := layout{connections: connections, shared: isKeyless(s), keys: connections, publishers: 1, size: MinPayload}
 	if l.shared {
 		l.keys = 1
 	}
-	l.batch = min(most, l.keys)
+	l.batch = min(limit, l.keys)
 	return l
 }
 
-// greetAll pushes one message to each connection to check that it is still subscribed. It returns
-// the counts of all subscribers.
-func (t *trial) greetAll(ctx context.Context) (outcome, error) {
+// pushToEachConnection pushes one message to each connection to check that it is still subscribed.
+// It returns the counts of all subscribers.
+func (t *trial) pushToEachConnection(ctx context.Context) (stats, error) {
 	err := t.publish(ctx, schedule{messages: len(t.sent)})
 	if err != nil && !errors.Is(err, errStalled) {
-		return outcome{}, err
+		return stats{}, err
 	}
-	return t.crowd.end(ctx, t.sent)
+	return t.coordinator.finish(ctx, t.sent)
 }

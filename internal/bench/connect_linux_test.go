@@ -11,7 +11,7 @@ import (
 func TestConnectCountsConnections(t *testing.T) {
 	t.Parallel()
 	for _, rate := range []float64{0, 200} {
-		f := newFake(t)
+		f := newFakeNode(t)
 		report, err := bench.Connect(t.Context(), bench.ConnectConfig{
 			Config:      bench.Config{Subjects: []string{"gopush tcp", "gopush ws"}, Target: &f.Target},
 			Connections: 5, Rate: rate,
@@ -27,12 +27,12 @@ func TestConnectCountsConnections(t *testing.T) {
 	}
 }
 
-func TestConnectTellsWhenConnectionsAreNotThere(t *testing.T) {
+func TestConnectReportsMissingConnections(t *testing.T) {
 	t.Parallel()
-	f := newFake(t)
-	f.change = func(i, _ int, frame []byte) []byte { return []byte{} }
+	f := newFakeNode(t)
+	f.alterMessage = func(i, _ int, frame []byte) []byte { return []byte{} }
 	report, err := bench.Connect(t.Context(), bench.ConnectConfig{
-		Config:      bench.Config{Subjects: []string{"gopush tcp"}, Target: &f.Target, Patience: short},
+		Config:      bench.Config{Subjects: []string{"gopush tcp"}, Target: &f.Target, StallTimeout: shortStallTimeout},
 		Connections: 3,
 	})
 	if want := (bench.Tally{Lost: 3}); report == nil || report.Tally != want || !errors.Is(err, bench.ErrFailed) {
@@ -40,14 +40,14 @@ func TestConnectTellsWhenConnectionsAreNotThere(t *testing.T) {
 	}
 }
 
-func TestIdleTellsWhenConnectionsAreNotThere(t *testing.T) {
+func TestIdleReportsMissingConnections(t *testing.T) {
 	t.Parallel()
-	f := newFake(t)
-	f.change = func(i, _ int, frame []byte) []byte { return nil }
+	f := newFakeNode(t)
+	f.alterMessage = func(i, _ int, frame []byte) []byte { return nil }
 	report, err := bench.Idle(t.Context(), bench.IdleConfig{
-		Config: bench.Config{Subjects: []string{"gopush tcp"}, Target: &f.Target, Runs: 1, Patience: short},
-		Steps:  []int{1, 3},
-		Calm:   time.Millisecond,
+		Config:    bench.Config{Subjects: []string{"gopush tcp"}, Target: &f.Target, Runs: 1, StallTimeout: shortStallTimeout},
+		Steps:     []int{1, 3},
+		StableFor: time.Millisecond,
 	})
 	if want := (bench.Tally{Lost: 3, Closed: 3}); report == nil || report.Tally != want || !errors.Is(err, bench.ErrFailed) {
 		t.Errorf("Idle counted %+v (%v), want %+v", report, err, want)

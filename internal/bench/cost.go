@@ -19,8 +19,8 @@ func (c *Cost) add(d Cost) {
 	c.RSS += d.RSS
 }
 
-// per returns what/each, or 0 if each is 0.
-func per(what, each float64) float64 {
+// divide returns what/each, or 0 if each is 0.
+func divide(what, each float64) float64 {
 	if each == 0 {
 		return 0
 	}

@@ -73,12 +73,12 @@ func (p *delayProxy) meanDelay() time.Duration {
 // serve forwards one connection until either side closes it.
 func (p *delayProxy) serve(ctx context.Context, client net.Conn) {
 	defer client.Close()
-	server, err := net.DialTimeout("tcp", p.server, patience)
+	server, err := net.DialTimeout("tcp", p.server, replyTimeout)
 	if err != nil {
 		return
 	}
 	defer server.Close()
-	timer, err := newFineTimer()
+	timer, err := newPreciseTimer()
 	if err != nil {
 		return
 	}
@@ -120,26 +120,26 @@ func readChunks(from net.Conn, queue chan<- chunk) {
 	}
 }
 
-// fineTimer sleeps on a timerfd. The timers of the runtime are up to a millisecond late, and
+// preciseTimer sleeps on a timerfd. The timers of the runtime are up to a millisecond late, and
 // nanosleep would block a thread for each connection.
-type fineTimer struct {
+type preciseTimer struct {
 	file *os.File
 	conn syscall.RawConn
 	buf  [8]byte
 }
 
-func newFineTimer() (*fineTimer, error) {
+func newPreciseTimer() (*preciseTimer, error) {
 	fd, err := unix.TimerfdCreate(unix.CLOCK_MONOTONIC, unix.TFD_NONBLOCK|unix.TFD_CLOEXEC)
 	if err != nil {
 		return nil, fmt.Errorf("timerfd_create: %w", err)
 	}
-	t := &fineTimer{file: os.NewFile(uintptr(fd), "timerfd")}
+	t := &preciseTimer{file: os.NewFile(uintptr(fd), "timerfd")}
 	t.conn, err = t.file.SyscallConn()
 	return t, err
 }
 
 // sleep returns after d, or with an error when the file is closed.
-func (t *fineTimer) sleep(d time.Duration) (err error) {
+func (t *preciseTimer) sleep(d time.Duration) (err error) {
 	if d <= 0 {
 		return nil
 	}

@@ -31,12 +31,12 @@ type FailoverRun struct {
 	Subject string  `json:"subject"`   // for example "kill, static"
 	Resumed float64 `json:"resumed_s"` // until all clients were subscribed on other nodes
 	// until every publisher got an acknowledgement for a push begun after the signal
-	Pushed float64 `json:"pushed_s"`
-	All    float64 `json:"all_keys_s"` // until every key had such a push
+	Pushed        float64 `json:"pushed_s"`
+	AllKeysPushed float64 `json:"all_keys_s"` // until every key had such a push
 	// until every client had received all acknowledged messages
-	Delivery float64 `json:"caught_up_s"`
-	Moves    int     `json:"moves"`   // connections that ended or were refused
-	Refused  int     `json:"refused"` // refused pushes, which were retried
+	CaughtUp   float64 `json:"caught_up_s"`
+	Reconnects int     `json:"moves"`   // connections that ended or were refused
+	Refused    int     `json:"refused"` // refused pushes, which were retried
 	// pushes with an unknown outcome, resolved by reading the store
 	Unknown int   `json:"unknown"`
 	Tally   Tally `json:"tally"`
@@ -52,8 +52,8 @@ func (r *FailoverReport) WriteTable(w io.Writer) error {
 	columns := []column[FailoverRun]{
 		seconds("all resumed s", func(run FailoverRun) float64 { return run.Resumed }),
 		seconds("pushes again s", func(run FailoverRun) float64 { return run.Pushed }),
-		seconds("to all keys s", func(run FailoverRun) float64 { return run.All }),
-		seconds("all caught up s", func(run FailoverRun) float64 { return run.Delivery }),
+		seconds("to all keys s", func(run FailoverRun) float64 { return run.AllKeysPushed }),
+		seconds("all caught up s", func(run FailoverRun) float64 { return run.CaughtUp }),
 		{"refused", "%.0f", func(run FailoverRun) float64 { return float64(run.Refused) }},
 		{"unknown", "%.0f", func(run FailoverRun) float64 { return float64(run.Unknown) }},
 	}

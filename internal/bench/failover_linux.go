@@ -9,8 +9,8 @@ import (
 	"time"
 )
 
-// failoverLook is the interval for polling conditions and retrying pushes.
-const failoverLook = 10 * time.Millisecond
+// failoverPollInterval is the interval for polling conditions and retrying pushes.
+const failoverPollInterval = 10 * time.Millisecond
 
 // Failover measures how long a cluster takes to recover from the loss of a node. All clients are
 // connected to the node that owns their keys, and publishers push to these keys continuously on
@@ -21,7 +21,7 @@ func Failover(ctx context.Context, cfg FailoverConfig) (*FailoverReport, error) 
 	for i := range max(1, cfg.Runs) {
 		for _, registry := range cfg.Registries {
 			for _, end := range cfg.Ends {
-				f := failover{cfg: &cfg, registry: registry, end: end}
+				f := failoverRun{cfg: &cfg, registry: registry, end: end}
 				run, err := f.run(ctx, fmt.Sprintf("%s, %s, run %d of %d", end, registry, i+1, max(1, cfg.Runs)))
 				if err != nil {
 					return nil, fmt.Errorf("%s, %s: %w", end, registry, err)
@@ -34,30 +34,30 @@ func Failover(ctx context.Context, cfg FailoverConfig) (*FailoverReport, error) 
 	return report, report.Tally.Err()
 }
 
-// failover is one run of Failover.
-type failover struct {
+// failoverRun is one run of Failover.
+type failoverRun struct {
 	cfg           *FailoverConfig
 	registry, end string
 	*trial
-	pushing []*persistent
-	began   time.Time // when the signal was sent
+	publishers []*retryingPublisher
+	signaledAt time.Time // when the signal was sent
 }
 
-func (f *failover) run(ctx context.Context, which string) (run FailoverRun, err error) {
+func (f *failoverRun) run(ctx context.Context, runName string) (run FailoverRun, err error) {
 	setting, stop, err := startRegistry(ctx, f.registry)
 	if err != nil {
 		return run, err
 	}
 	defer stop()
-	s := &cluster{binary: f.cfg.Binary, protocol: TCP, nodes: f.cfg.nodes(), registry: setting, session: f.cfg.Session}
-	if err := f.begin(ctx, s); err != nil {
+	s := &cluster{binary: f.cfg.Binary, protocol: TCP, nodes: f.cfg.nodeCount(), registry: setting, session: f.cfg.Session}
+	if err := f.startCluster(ctx, s); err != nil {
 		return run, err
 	}
 	defer f.close()
-	f.crowd.progress = func(r report) {
-		f.cfg.progress(fmt.Sprintf("%s: %d of %d devices, %d messages", which, r.Subscribed, f.cfg.Connections, r.Arrived))
+	f.coordinator.progress = func(r report) {
+		f.cfg.progress(fmt.Sprintf("%s: %d of %d devices, %d messages", runName, r.Subscribed, f.cfg.Connections, r.Arrived))
 	}
-	if err := f.crowd.grow(ctx, f.cfg.Connections, 0); err != nil {
+	if err := f.coordinator.grow(ctx, f.cfg.Connections, 0); err != nil {
 		return run, err
 	}
 	run, err = f.measure(ctx)
@@ -65,20 +65,20 @@ func (f *failover) run(ctx context.Context, which string) (run FailoverRun, err 
 	return run, err
 }
 
-// begin starts the cluster and a crowd. Its clients first connect to the node that will be stopped,
-// and later to the other nodes.
-func (f *failover) begin(ctx context.Context, s *cluster) error {
+// startCluster starts the cluster and a crowd. Its clients first connect to the node that will be
+// stopped, and later to the other nodes.
+func (f *failoverRun) startCluster(ctx context.Context, s *cluster) error {
 	const hour, stored = 3600, 100_000
-	server, err := s.start(ctx, needs{stored: stored})
+	server, err := s.start(ctx, serverOptions{maxStored: stored})
 	if err != nil {
 		return err
 	}
 	l := layout{connections: f.cfg.Connections, keys: f.cfg.Connections, size: f.cfg.Size, expire: hour, servers: []string{server.nodes[0].Public}}
 	for _, n := range server.nodes[1:] {
-		l.later = append(l.later, n.Public)
+		l.fallbackServers = append(l.fallbackServers, n.Public)
 	}
 	f.trial = &trial{subject: s, layout: l, server: server, sent: make([]int64, l.keys)}
-	if err := f.populate(ctx, &f.cfg.Config); err != nil {
+	if err := f.addClients(ctx, &f.cfg.Config); err != nil {
 		f.close()
 		return err
 	}
@@ -86,45 +86,45 @@ func (f *failover) begin(ctx context.Context, s *cluster) error {
 }
 
 // measure starts the publishers, stops the node, and waits until the cluster has recovered.
-func (f *failover) measure(ctx context.Context) (run FailoverRun, err error) {
+func (f *failoverRun) measure(ctx context.Context) (run FailoverRun, err error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	pushing := f.publishOn(ctx)
+	pushing := f.startPublishers(ctx)
 	defer pushing.Wait()
 	defer cancel()
-	if err := f.wait(ctx, func() bool { return f.least(time.Time{}) > 0 }); err != nil {
+	if err := f.wait(ctx, func() bool { return f.countRecovered(time.Time{}) > 0 }); err != nil {
 		return run, fmt.Errorf("pushes to all keys before anything happens: %w", err)
 	}
-	f.began = time.Now()
-	if err := f.signal(); err != nil {
+	f.signaledAt = time.Now()
+	if err := f.stopOwner(); err != nil {
 		return run, err
 	}
 	left := false // Clients must disconnect before they count as resumed.
 	seconds := func(at *float64, done bool) {
 		if done && *at == 0 {
-			*at = time.Since(f.began).Seconds()
+			*at = time.Since(f.signaledAt).Seconds()
 		}
 	}
 	err = f.wait(ctx, func() bool {
-		total, _ := f.crowd.standing()
+		total, _ := f.coordinator.status()
 		left = left || total.Subscribed == 0 || total.Moves >= f.cfg.Connections
 		seconds(&run.Resumed, left && total.Subscribed == f.cfg.Connections)
-		seconds(&run.Pushed, f.again())
-		seconds(&run.All, f.least(f.began) > 0)
-		return run.Resumed > 0 && run.Pushed > 0 && run.All > 0
+		seconds(&run.Pushed, f.allPublishersRecovered())
+		seconds(&run.AllKeysPushed, f.countRecovered(f.signaledAt) > 0)
+		return run.Resumed > 0 && run.Pushed > 0 && run.AllKeysPushed > 0
 	})
 	if err != nil {
-		return run, fmt.Errorf("after %.1f s: devices back %.1f s, pushes %.1f s, to all keys %.1f s: %w", time.Since(f.began).Seconds(), run.Resumed, run.Pushed, run.All, err)
+		return run, fmt.Errorf("after %.1f s: devices back %.1f s, pushes %.1f s, to all keys %.1f s: %w", time.Since(f.signaledAt).Seconds(), run.Resumed, run.Pushed, run.AllKeysPushed, err)
 	}
 	cancel()
 	pushing.Wait()
-	return f.count(context.WithoutCancel(ctx), run)
+	return f.finishRun(context.WithoutCancel(ctx), run)
 }
 
-// count waits until the pushed messages have arrived, and completes run with the final counts.
-func (f *failover) count(ctx context.Context, run FailoverRun) (FailoverRun, error) {
-	whole := 0
-	for _, p := range f.pushing {
+// finishRun waits until the pushed messages have arrived, and completes run with the final counts.
+func (f *failoverRun) finishRun(ctx context.Context, run FailoverRun) (FailoverRun, error) {
+	expected := 0
+	for _, p := range f.publishers {
 		run.Refused += p.refused
 		run.Unknown += p.unknown
 		if p.err != nil {
@@ -132,22 +132,22 @@ func (f *failover) count(ctx context.Context, run FailoverRun) (FailoverRun, err
 		}
 	}
 	for _, sent := range f.sent {
-		whole += int(sent)
+		expected += int(sent)
 	}
-	err := f.crowd.until(ctx, func(total report) bool { return total.Arrived >= whole })
+	err := f.coordinator.waitUntil(ctx, func(total report) bool { return total.Arrived >= expected })
 	if err != nil && !errors.Is(err, errStalled) {
 		return run, err
 	}
-	run.Delivery = time.Since(f.began).Seconds()
-	total, _ := f.crowd.standing()
-	run.Moves = total.Moves
-	all, err := f.crowd.end(ctx, f.sent)
+	run.CaughtUp = time.Since(f.signaledAt).Seconds()
+	total, _ := f.coordinator.status()
+	run.Reconnects = total.Moves
+	all, err := f.coordinator.finish(ctx, f.sent)
 	run.Tally = all.tally
 	return run, err
 }
 
-// signal stops the node that owns all keys.
-func (f *failover) signal() error {
+// stopOwner stops the node that owns all keys.
+func (f *failoverRun) stopOwner() error {
 	s := syscall.SIGKILL
 	if f.end == "term" {
 		s = syscall.SIGTERM
@@ -156,17 +156,17 @@ func (f *failover) signal() error {
 }
 
 // wait polls until done returns true.
-func (f *failover) wait(ctx context.Context, done func() bool) error {
-	ctx, cancel := context.WithTimeoutCause(ctx, failoverAtMost+2*f.cfg.Session, errStalled)
+func (f *failoverRun) wait(ctx context.Context, done func() bool) error {
+	ctx, cancel := context.WithTimeoutCause(ctx, failoverTimeout+2*f.cfg.Session, errStalled)
 	defer cancel()
-	look := time.NewTicker(failoverLook)
-	defer look.Stop()
+	ticker := time.NewTicker(failoverPollInterval)
+	defer ticker.Stop()
 	for !done() {
-		if _, err := f.crowd.standing(); err != nil {
+		if _, err := f.coordinator.status(); err != nil {
 			return err
 		}
 		select {
-		case <-look.C:
+		case <-ticker.C:
 		case <-ctx.Done():
 			return context.Cause(ctx)
 		}
@@ -174,30 +174,30 @@ func (f *failover) wait(ctx context.Context, done func() bool) error {
 	return nil
 }
 
-// failoverAtMost limits how long a cluster may take to recover, in addition to the time allowed for
-// session timeouts.
-const failoverAtMost = time.Minute
+// failoverTimeout limits how long a cluster may take to recover, in addition to the time allowed
+// for session timeouts.
+const failoverTimeout = time.Minute
 
-// publishOn starts the publishers, each with keys of its own.
-func (f *failover) publishOn(ctx context.Context) *sync.WaitGroup {
+// startPublishers starts the publishers, each with keys of its own.
+func (f *failoverRun) startPublishers(ctx context.Context) *sync.WaitGroup {
 	pushing := new(sync.WaitGroup)
 	for i := range f.cfg.Publishers {
-		p := newPersistent(f.server.nodes[1].Admin, f.cfg.Size, f.clock)
+		p := newRetryingPublisher(f.server.nodes[1].Admin, f.cfg.Size, f.clock)
 		for key := i; key < f.cfg.Connections; key += f.cfg.Publishers {
-			p.keys = append(p.keys, &pushedKey{number: key, name: f.crowd.plan.keyOf(key), sent: &f.sent[key]})
+			p.keys = append(p.keys, &pushedKey{number: key, name: f.coordinator.plan.keyOf(key), sent: &f.sent[key]})
 		}
-		f.pushing = append(f.pushing, p)
+		f.publishers = append(f.publishers, p)
 		pushing.Go(func() { p.run(ctx) })
 	}
 	return pushing
 }
 
-// least returns 1 if every key has an acknowledged push that began after the given time, and 0
-// otherwise.
-func (f *failover) least(after time.Time) int {
-	for _, p := range f.pushing {
+// countRecovered returns 1 if every key has an acknowledged push that began after the given time,
+// and 0 otherwise.
+func (f *failoverRun) countRecovered(after time.Time) int {
+	for _, p := range f.publishers {
 		for _, k := range p.keys {
-			if last := k.acked.Load(); last == 0 || last < after.UnixNano() && !after.IsZero() {
+			if last := k.lastAckedAt.Load(); last == 0 || last < after.UnixNano() && !after.IsZero() {
 				return 0
 			}
 		}
@@ -205,10 +205,11 @@ func (f *failover) least(after time.Time) int {
 	return 1
 }
 
-// again reports whether every publisher has an acknowledged push that began after the signal.
-func (f *failover) again() bool {
-	for _, p := range f.pushing {
-		if p.last.Load() < f.began.UnixNano() {
+// allPublishersRecovered reports whether every publisher has an acknowledged push that began after
+// the signal.
+func (f *failoverRun) allPublishersRecovered() bool {
+	for _, p := range f.publishers {
+		if p.lastAckedAt.Load() < f.signaledAt.UnixNano() {
 			return false
 		}
 	}

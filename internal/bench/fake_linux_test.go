@@ -21,24 +21,24 @@ import (
 	"gopush/internal/wire/ws"
 )
 
-// fake is a minimal node that tests can make misbehave.
-type fake struct {
+// fakeNode is a minimal node that tests can make misbehave.
+type fakeNode struct {
 	bench.Target
 	t *testing.T
 
-	// change returns the bytes that subscriber i gets instead of message n of its key. Both numbers
-	// start at 0. A nil result closes the connection.
-	change func(i, n int, frame []byte) []byte
-	// resume returns the bytes that a resuming subscriber gets instead of stored message n of its
-	// key. n starts at 0.
-	resume func(n int, frame []byte) []byte
+	// alterMessage returns the bytes that subscriber i gets instead of message n of its key. Both
+	// numbers start at 0. A nil result closes the connection.
+	alterMessage func(i, n int, frame []byte) []byte
+	// alterResumed returns the bytes that a resuming subscriber gets instead of stored message n of
+	// its key. n starts at 0.
+	alterResumed func(n int, frame []byte) []byte
 
 	tls *tls.Config // for subscribers that use TLS
 
-	// slow is the delay before a push is applied.
-	slow time.Duration
-	// mute reports whether push n of a key is applied but never answered.
-	mute func(n int) bool
+	// pushDelay is the delay before a push is applied.
+	pushDelay time.Duration
+	// dropsReply reports whether push n of a key is applied but never answered.
+	dropsReply func(n int) bool
 
 	mu          sync.Mutex
 	subscribers map[string][]net.Conn
@@ -48,13 +48,13 @@ type fake struct {
 	stored      map[string][]message.Message
 }
 
-func newFake(t *testing.T) *fake {
+func newFakeNode(t *testing.T) *fakeNode {
 	t.Helper()
-	f := &fake{
+	f := &fakeNode{
 		t: t, subscribers: map[string][]net.Conn{}, pushed: map[string]int{}, stored: map[string][]message.Message{},
-		change: func(_, _ int, frame []byte) []byte { return frame },
-		mute:   func(int) bool { return false },
-		resume: func(_ int, frame []byte) []byte { return frame },
+		alterMessage: func(_, _ int, frame []byte) []byte { return frame },
+		dropsReply:   func(int) bool { return false },
+		alterResumed: func(_ int, frame []byte) []byte { return frame },
 	}
 	mux := http.NewServeMux()
 	mux.HandleFunc("POST /v1/push/{key}", f.pushOne)
@@ -86,7 +86,7 @@ func newFake(t *testing.T) *fake {
 }
 
 // accept takes subscribers, one after the other.
-func (f *fake) accept(listener net.Listener) {
+func (f *fakeNode) accept(listener net.Listener) {
 	for {
 		c, err := listener.Accept()
 		if err != nil {
@@ -94,7 +94,7 @@ func (f *fake) accept(listener net.Listener) {
 		}
 		r := bufio.NewReader(c)
 		if first, _ := r.Peek(1); string(first) == "\x16" { // first byte of a TLS handshake
-			c = tls.Server(peeked{c, r}, f.tls)
+			c = tls.Server(bufferedConn{c, r}, f.tls)
 			r = bufio.NewReader(c)
 		}
 		if first, _ := r.Peek(1); string(first) == "G" {
@@ -105,16 +105,16 @@ func (f *fake) accept(listener net.Listener) {
 	}
 }
 
-// peeked is a connection whose first bytes have already been read into a buffer.
-type peeked struct {
+// bufferedConn is a connection whose first bytes have already been read into a buffer.
+type bufferedConn struct {
 	net.Conn
 	r *bufio.Reader
 }
 
-func (p peeked) Read(b []byte) (int, error) { return p.r.Read(b) }
+func (p bufferedConn) Read(b []byte) (int, error) { return p.r.Read(b) }
 
 // subscribe reads the RESP command "sub KEY HEARTBEAT TOKEN VERSION [MID]" and subscribes c.
-func (f *fake) subscribe(c net.Conn, r *bufio.Reader) {
+func (f *fakeNode) subscribe(c net.Conn, r *bufio.Reader) {
 	var args []string
 	for n := 1; len(args) < n; {
 		line, err := r.ReadString('\n')
@@ -128,14 +128,14 @@ func (f *fake) subscribe(c net.Conn, r *bufio.Reader) {
 		}
 		args = append(args, strings.TrimSpace(line))
 	}
-	mid := ""
+	id := ""
 	if len(args) == 13 {
-		mid = args[12]
+		id = args[12]
 	}
-	f.add(args[4], mid, c, 0)
+	f.add(args[4], id, c, 0)
 }
 
-func (f *fake) upgrade(c net.Conn, r *bufio.Reader) {
+func (f *fakeNode) upgrade(c net.Conn, r *bufio.Reader) {
 	req, err := http.ReadRequest(r)
 	if err != nil {
 		f.t.Errorf("read a handshake: %v", err)
@@ -152,12 +152,12 @@ func (f *fake) upgrade(c net.Conn, r *bufio.Reader) {
 
 // add subscribes c. If mid is set, c replaces the key's other subscribers and receives the stored
 // messages after mid.
-func (f *fake) add(key, mid string, c net.Conn, v wire.Variant) {
+func (f *fakeNode) add(key, id string, c net.Conn, v wire.Variant) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.protocol = v
 	c.Write(inFrame(v, []byte(wire.TextHeartbeat)))
-	if mid == "" {
+	if id == "" {
 		f.subscribers[key] = append(f.subscribers[key], c)
 		return
 	}
@@ -165,31 +165,31 @@ func (f *fake) add(key, mid string, c net.Conn, v wire.Variant) {
 		gone.Close()
 	}
 	f.subscribers[key] = []net.Conn{c}
-	after, err := strconv.ParseInt(mid, 10, 64)
+	after, err := strconv.ParseInt(id, 10, 64)
 	if err != nil {
-		f.t.Errorf("resume after %q: %v", mid, err)
+		f.t.Errorf("resume after %q: %v", id, err)
 	}
 	for n, m := range f.stored[key] {
 		if m.Mid > after {
-			c.Write(f.resume(n, frameOf(v|wire.Prev, &m)))
+			c.Write(f.alterResumed(n, frameOf(v|wire.Prev, &m)))
 		}
 	}
 }
 
-func (f *fake) pushOne(w http.ResponseWriter, r *http.Request) {
+func (f *fakeNode) pushOne(w http.ResponseWriter, r *http.Request) {
 	payload, err := io.ReadAll(r.Body)
 	if err != nil {
 		f.t.Errorf("read a push: %v", err)
 	}
-	time.Sleep(f.slow)
+	time.Sleep(f.pushDelay)
 	n := f.push(r.PathValue("key"), payload, r.URL.Query().Get("expire") != "0")
-	if f.mute(n) {
+	if f.dropsReply(n) {
 		<-r.Context().Done()
 	}
 	io.WriteString(w, "{}")
 }
 
-func (f *fake) pushBatch(w http.ResponseWriter, r *http.Request) {
+func (f *fakeNode) pushBatch(w http.ResponseWriter, r *http.Request) {
 	var batch struct {
 		Messages []struct {
 			Key     string
@@ -207,7 +207,7 @@ func (f *fake) pushBatch(w http.ResponseWriter, r *http.Request) {
 }
 
 // push applies a push and returns its number within its key, starting at 0.
-func (f *fake) push(key string, payload []byte, stored bool) (n int) {
+func (f *fakeNode) push(key string, payload []byte, stored bool) (n int) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	n = f.pushed[key]
@@ -215,7 +215,7 @@ func (f *fake) push(key string, payload []byte, stored bool) (n int) {
 	f.mid += message.MidStep
 	m := message.Message{Mid: f.mid, Payload: payload}
 	for i, c := range f.subscribers[key] {
-		if out := f.change(i, n, frameOf(f.protocol, &m)); out != nil {
+		if out := f.alterMessage(i, n, frameOf(f.protocol, &m)); out != nil {
 			c.Write(out)
 		} else {
 			c.Close()

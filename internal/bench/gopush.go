@@ -25,37 +25,37 @@ func (g *gopush) name() string {
 
 func (*gopush) streamOf(key string) string { return "gopush:s{" + key + "}" }
 
-func (g *gopush) start(ctx context.Context, need needs) (*process, error) {
+func (g *gopush) start(ctx context.Context, opts serverOptions) (*process, error) {
 	dir, err := os.MkdirTemp("", "gopush-bench-")
 	if err != nil {
 		return nil, err
 	}
 	const free = "127.0.0.1:0"
 	public := free
-	if g.secure() {
-		if public, err = certified(free, dir); err != nil {
+	if g.usesTLS() {
+		if public, err = addCertificate(free, dir); err != nil {
 			os.RemoveAll(dir)
 			return nil, err
 		}
 	}
 	level := "warn"
-	if need.store == InRedis {
+	if opts.store == InRedis {
 		level = "error" // The node warns of a Redis without persistence.
 	}
 	args := []string{
 		"serve", "--public", public, "--admin", free, "--ops", free,
 		"--data", filepath.Join(dir, "data"), "--log-level", level,
 	}
-	if need.stored > 0 {
-		args = append(args, "--max-stored-per-key", strconv.Itoa(need.stored))
+	if opts.maxStored > 0 {
+		args = append(args, "--max-stored-per-key", strconv.Itoa(opts.maxStored))
 	}
-	switch need.store {
+	switch opts.store {
 	case Memory:
 		args = append(args, "--store", "memory")
 	case Disk:
 		args = append(args, "--store", "pebble")
 	case InRedis:
-		args = append(args, "--store", "redis", "--redis.address", need.redis)
+		args = append(args, "--store", "redis", "--redis.address", opts.redis)
 	}
 	p, err := start(ctx, "ops", g.binary, args...)
 	if err != nil {
@@ -70,12 +70,12 @@ func (g *gopush) start(ctx context.Context, need needs) (*process, error) {
 	return p, nil
 }
 
-func (g *gopush) dialect(t *Target) dialect {
+func (g *gopush) subscriberCodec(t *Target) subscriberCodec {
 	switch g.protocol {
 	case WebSocket, WSS:
-		return newLegacyWebSocket(t.Public)
+		return newWebSocketSubscriber(t.Public)
 	case Events, Lines:
-		return &streamed{host: t.Public, events: g.protocol == Events}
+		return &httpStreamSubscriber{host: t.Public, events: g.protocol == Events}
 	case Centrifuge:
 		return newCentrifuge(t.Public)
 	case Redis:
@@ -83,31 +83,31 @@ func (g *gopush) dialect(t *Target) dialect {
 	case Streams:
 		return streamReader{}
 	}
-	return legacyRESP{}
+	return tcpSubscriber{}
 }
 
-func (g *gopush) backend(t *Target, expire int) backend {
+func (g *gopush) publisherCodec(t *Target, expire int) publisherCodec {
 	switch g.protocol {
 	case Redis:
 		return redisPublisher{}
 	case Streams:
 		return streamWriter{}
 	}
-	return &v1{host: t.Admin, expire: strconv.Itoa(expire)}
+	return &httpPublisher{host: t.Admin, expire: strconv.Itoa(expire)}
 }
 
-// v1 pushes with the API in docs/reference/http.md. A single message goes to /v1/push/KEY, and a
-// batch goes to /v1/push in one request.
-type v1 struct {
-	httpAnswers
+// httpPublisher pushes with the API in docs/reference/http.md. A single message goes to
+// /v1/push/KEY, and a batch goes to /v1/push in one request.
+type httpPublisher struct {
+	httpReplyParser
 	host   string
 	expire string
 	body   []byte // scratch
 }
 
-func (*v1) hello() []byte { return nil }
+func (*httpPublisher) hello() []byte { return nil }
 
-func (v *v1) pushes(dst []byte, batch []push) (out []byte, answers int) {
+func (v *httpPublisher) appendPushes(dst []byte, batch []push) (out []byte, replies int) {
 	if len(batch) == 1 {
 		return appendPost(dst, v.host, "/v1/push/"+batch[0].key+"?expire="+v.expire, batch[0].payload), 1
 	}
@@ -133,11 +133,11 @@ func appendPost(dst []byte, host, target string, body []byte) []byte {
 	return append(append(dst, "\r\n\r\n"...), body...)
 }
 
-// httpAnswers parses HTTP/1.1 responses to pushes and checks them for errors. Each response must
-// have a Content-Length.
-type httpAnswers struct{}
+// httpReplyParser parses HTTP/1.1 responses to pushes and checks them for errors. Each response
+// must have a Content-Length.
+type httpReplyParser struct{}
 
-func (httpAnswers) answer(buf []byte) (n int, answered bool, err error) {
+func (httpReplyParser) parseReply(buf []byte) (n int, isReply bool, err error) {
 	head, _, found := bytes.Cut(buf, []byte("\r\n\r\n"))
 	if !found {
 		return 0, false, nil
@@ -151,15 +151,15 @@ func (httpAnswers) answer(buf []byte) (n int, answered bool, err error) {
 		return 0, false, nil
 	}
 	body := buf[end-size : end]
-	if !bytes.HasPrefix(head, []byte("HTTP/1.1 2")) || failedItem(body) {
+	if !bytes.HasPrefix(head, []byte("HTTP/1.1 2")) || hasFailedItem(body) {
 		status, _, _ := bytes.Cut(head, []byte("\r\n"))
 		return 0, false, fmt.Errorf("push: %s: %.300s", bytes.TrimPrefix(status, []byte("HTTP/1.1 ")), body)
 	}
 	return end, true, nil
 }
 
-// failedItem reports whether body is the response to a batch in which an item failed.
-func failedItem(body []byte) bool { return bytes.Contains(body, []byte(`"error":`)) }
+// hasFailedItem reports whether body is the response to a batch in which an item failed.
+func hasFailedItem(body []byte) bool { return bytes.Contains(body, []byte(`"error":`)) }
 
 // contentLength returns the value of the Content-Length header, ignoring the case of its name.
 func contentLength(head []byte) (int, error) {

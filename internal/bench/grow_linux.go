@@ -31,7 +31,7 @@ func Grow(ctx context.Context, cfg GrowConfig) (report *GrowReport, err error) {
 		return nil, err
 	}
 	defer os.RemoveAll(dir)
-	g := &growing{GrowConfig: cfg, dir: dir}
+	g := &growRun{GrowConfig: cfg, dir: dir}
 	if err := g.start(ctx); err != nil {
 		return nil, err
 	}
@@ -50,8 +50,8 @@ func Grow(ctx context.Context, cfg GrowConfig) (report *GrowReport, err error) {
 	return report, nil
 }
 
-// growing is a node whose store grows.
-type growing struct {
+// growRun is a node whose store grows.
+type growRun struct {
 	GrowConfig
 	dir  string
 	node *process
@@ -60,7 +60,7 @@ type growing struct {
 
 // start starts the node. If that fails, g.node remains the previous process, which can be stopped
 // again.
-func (g *growing) start(ctx context.Context) error {
+func (g *growRun) start(ctx context.Context) error {
 	const free = "127.0.0.1:0"
 	node, err := start(ctx, "ops", g.Binary, "serve", "--public", free, "--admin", free, "--ops", free,
 		// The limit must not remove the messages whose expiry is measured.
@@ -73,19 +73,19 @@ func (g *growing) start(ctx context.Context) error {
 }
 
 // step fills more keys and measures.
-func (g *growing) step(ctx context.Context, keys int) (step GrowStep, err error) {
+func (g *growRun) step(ctx context.Context, keys int) (step GrowStep, err error) {
 	step.Keys = keys
 	for _, part := range []struct {
 		name    string
 		measure func(context.Context, *GrowStep) error
 	}{
 		{"filling", g.fill},
-		{"idle", g.idle},
-		{"reading", g.read},
-		{"deleting", g.remove},
-		{"messages that expire", g.expire},
-		{"large messages", g.large},
-		{"restarting", g.restart},
+		{"idle", g.measureIdle},
+		{"reading", g.measureRead},
+		{"deleting", g.measureDelete},
+		{"messages that expire", g.measureExpiry},
+		{"large messages", g.measureLargeMessages},
+		{"restarting", g.measureRestart},
 	} {
 		g.progress(fmt.Sprintf("%d keys: %s", keys, part.name))
 		if err := part.measure(ctx, &step); err != nil {
@@ -100,8 +100,8 @@ func (g *growing) step(ctx context.Context, keys int) (step GrowStep, err error)
 
 func growKey(i int) string { return fmt.Sprintf("user%07d", i) }
 
-// publisher connects a publisher that is closed when ctx ends.
-func (g *growing) publisher(ctx context.Context, b backend) (*publisher, error) {
+// connect connects a publisher that is closed when ctx ends.
+func (g *growRun) connect(ctx context.Context, b publisherCodec) (*publisher, error) {
 	p, err := newPublisher(g.node.Admin, b, growBatch)
 	if err == nil {
 		context.AfterFunc(ctx, p.close)
@@ -111,7 +111,7 @@ func (g *growing) publisher(ctx context.Context, b backend) (*publisher, error) 
 
 // pushAll pushes times messages to each of the keys name(first) to name(end-1), using several
 // publishers.
-func (g *growing) pushAll(ctx context.Context, b func() backend, name func(int) string, first, end, times int) error {
+func (g *growRun) pushAll(ctx context.Context, b func() publisherCodec, name func(int) string, first, end, times int) error {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	var pushing sync.WaitGroup
@@ -128,8 +128,8 @@ func (g *growing) pushAll(ctx context.Context, b func() backend, name func(int) 
 }
 
 // pushTo pushes times messages to each key in a range, one batch of keys after the other.
-func (g *growing) pushTo(ctx context.Context, b backend, name func(int) string, first, end, times int) error {
-	p, err := g.publisher(ctx, b)
+func (g *growRun) pushTo(ctx context.Context, b publisherCodec, name func(int) string, first, end, times int) error {
+	p, err := g.connect(ctx, b)
 	if err != nil {
 		return err
 	}
@@ -142,7 +142,7 @@ func (g *growing) pushTo(ctx context.Context, b backend, name func(int) string, 
 		}
 		for range times {
 			for i := range batch {
-				scramble(batch[i].payload, random)
+				randomize(batch[i].payload, random)
 			}
 			if err := p.push(batch); err != nil {
 				return err
@@ -152,39 +152,39 @@ func (g *growing) pushTo(ctx context.Context, b backend, name func(int) string, 
 	return nil
 }
 
-// scramble puts random letters into a payload, so that a store cannot compress it to nothing.
-func scramble(payload []byte, random *rand.ChaCha8) {
-	letters := payload[restAt : len(payload)-1]
+// randomize puts random letters into a payload, so that a store cannot compress it to nothing.
+func randomize(payload []byte, random *rand.ChaCha8) {
+	letters := payload[paddingOffset : len(payload)-1]
 	random.Read(letters)
 	for i, b := range letters {
 		letters[i] = 'a' + b&15
 	}
 }
 
-func streams() backend { return streamWriter{} }
+func streams() publisherCodec { return streamWriter{} }
 
-func (g *growing) fill(ctx context.Context, step *GrowStep) error {
-	began := time.Now()
+func (g *growRun) fill(ctx context.Context, step *GrowStep) error {
+	start := time.Now()
 	if err := g.pushAll(ctx, streams, growKey, g.keys, step.Keys, g.PerKey); err != nil {
 		return err
 	}
-	step.PushesPerSecond = float64((step.Keys-g.keys)*g.PerKey) / time.Since(began).Seconds()
+	step.PushesPerSecond = float64((step.Keys-g.keys)*g.PerKey) / time.Since(start).Seconds()
 	g.keys = step.Keys
 	return nil
 }
 
-// idle waits until the node has finished the background work caused by the load, and then measures
-// the resource use of the idle node.
-func (g *growing) idle(ctx context.Context, step *GrowStep) error {
+// measureIdle waits until the node has finished the background work caused by the load, and then
+// measures the resource use of the idle node.
+func (g *growRun) measureIdle(ctx context.Context, step *GrowStep) error {
 	const busy = 2 // percent
-	for began, used := time.Now(), 100.0; used > busy && time.Since(began) < growSettle*g.During; {
+	for start, used := time.Now(), 100.0; used > busy && time.Since(start) < growSettle*g.During; {
 		var err error
-		if used, err = g.usage(ctx, g.During/10); err != nil {
+		if used, err = g.cpuPercent(ctx, g.During/10); err != nil {
 			return err
 		}
 	}
 	var err error
-	if step.Idle, err = g.usage(ctx, g.During); err != nil {
+	if step.Idle, err = g.cpuPercent(ctx, g.During); err != nil {
 		return err
 	}
 	rss, err := g.node.rss()
@@ -192,20 +192,20 @@ func (g *growing) idle(ctx context.Context, step *GrowStep) error {
 	return err
 }
 
-// usage returns how much of a core the node uses, in percent.
-func (g *growing) usage(ctx context.Context, during time.Duration) (percent float64, err error) {
+// cpuPercent returns how much of a core the node uses, in percent.
+func (g *growRun) cpuPercent(ctx context.Context, during time.Duration) (percent float64, err error) {
 	before, err := g.node.cpu()
 	if err != nil {
 		return 0, err
 	}
-	began := time.Now()
+	start := time.Now()
 	select {
 	case <-ctx.Done():
 		return 0, context.Cause(ctx)
 	case <-time.After(during):
 	}
 	after, err := g.node.cpu()
-	return 100 * float64(after-before) / float64(time.Since(began)), err
+	return 100 * float64(after-before) / float64(time.Since(start)), err
 }
 
 func sizeOfFiles(dir string) (sum int64) {
@@ -220,18 +220,18 @@ func sizeOfFiles(dir string) (sum int64) {
 	return sum
 }
 
-// read reads the last messages of random keys.
-func (g *growing) read(ctx context.Context, step *GrowStep) error {
-	p, err := g.publisher(ctx, streamWriter{})
+// measureRead reads the last messages of random keys.
+func (g *growRun) measureRead(ctx context.Context, step *GrowStep) error {
+	p, err := g.connect(ctx, streamWriter{})
 	if err != nil {
 		return err
 	}
 	defer p.close()
 	took := newHistogram()
 	for range 1000 {
-		began := time.Now()
-		err := p.ask(streamWriter{}.page(nil, growKey(rand.IntN(g.keys)), 0, g.PerKey), func(buf []byte) (int, error) {
-			messages, n, err := streamWriter{}.paged(buf)
+		start := time.Now()
+		err := p.call(streamWriter{}.appendPageRequest(nil, growKey(rand.IntN(g.keys)), 0, g.PerKey), func(buf []byte) (int, error) {
+			messages, n, err := streamWriter{}.parsePage(buf)
 			if n > 0 && len(messages) != g.PerKey {
 				err = fmt.Errorf("%w: a key has %d messages, want %d", ErrFailed, len(messages), g.PerKey)
 			}
@@ -240,40 +240,41 @@ func (g *growing) read(ctx context.Context, step *GrowStep) error {
 		if err != nil {
 			return err
 		}
-		record(took, time.Since(began))
+		recordDuration(took, time.Since(start))
 	}
 	step.Read = latencyOf(took)
-	step.Count, err = p.time(appendCommand(nil, 1, "DBSIZE"), g.keys)
+	step.Count, err = p.timeCommand(appendCommand(nil, 1, "DBSIZE"), g.keys)
 	return err
 }
 
-// time returns how many milliseconds a command takes. The reply must be a number of at least want.
-func (p *publisher) time(command []byte, want int) (ms float64, err error) {
-	began := time.Now()
-	err = p.ask(command, func(buf []byte) (int, error) {
-		got, n, err := streamWriter{}.counted(buf)
+// timeCommand returns how many milliseconds a command takes. The reply must be a number of at least
+// want.
+func (p *publisher) timeCommand(command []byte, want int) (ms float64, err error) {
+	start := time.Now()
+	err = p.call(command, func(buf []byte) (int, error) {
+		got, n, err := streamWriter{}.parseCount(buf)
 		if n > 0 && got < want {
 			err = fmt.Errorf("%w: the answer to %.40q is %d, want at least %d", ErrFailed, command, got, want)
 		}
 		return n, err
 	})
-	return milliseconds(began), err
+	return milliseconds(start), err
 }
 
 func milliseconds(since time.Time) float64 {
 	return float64(time.Since(since)) / float64(time.Millisecond)
 }
 
-// remove adds about half as many keys as already exist and deletes them. It then measures a SCAN
-// for the first remaining keys.
-func (g *growing) remove(ctx context.Context, step *GrowStep) error {
+// measureDelete adds about half as many keys as already exist and deletes them. It then measures a
+// SCAN for the first remaining keys.
+func (g *growRun) measureDelete(ctx context.Context, step *GrowStep) error {
 	// These names sort before all other keys.
 	name := func(i int) string { return fmt.Sprintf("former%07d", i) }
 	deleted := max(g.keys/2/growDeleted, 1) * growDeleted
 	if err := g.pushAll(ctx, streams, name, 0, deleted, 1); err != nil {
 		return err
 	}
-	p, err := g.publisher(ctx, streamWriter{})
+	p, err := g.connect(ctx, streamWriter{})
 	if err != nil {
 		return err
 	}
@@ -283,36 +284,36 @@ func (g *growing) remove(ctx context.Context, step *GrowStep) error {
 		for i := range growDeleted {
 			command = resp.AppendBulk(command, name(first+i))
 		}
-		took, err := p.time(command, growDeleted)
+		took, err := p.timeCommand(command, growDeleted)
 		if err != nil {
 			return err
 		}
 		step.Delete = max(step.Delete, took)
 	}
-	began := time.Now()
-	err = p.ask(appendCommand(nil, 4, "SCAN", "0", "COUNT", "10"), scanned)
-	step.Scan = milliseconds(began)
+	start := time.Now()
+	err = p.call(appendCommand(nil, 4, "SCAN", "0", "COUNT", "10"), parseScanReply)
+	step.Scan = milliseconds(start)
 	return err
 }
 
-// scanned parses the reply to SCAN.
-func scanned(buf []byte) (int, error) {
-	r := reply{buf: buf}
+// parseScanReply parses the reply to SCAN.
+func parseScanReply(buf []byte) (int, error) {
+	r := replyParser{buf: buf}
 	r.array(2)
 	r.bulk()
-	for range r.head('*') {
+	for range r.header('*') {
 		r.bulk()
 	}
-	return r.taken()
+	return r.result()
 }
 
-// expire pushes messages with a lifetime of two seconds to 1,000 keys, as fast as possible. One
-// second after the last message has expired, it counts the remaining messages.
-func (g *growing) expire(ctx context.Context, step *GrowStep) error {
+// measureExpiry pushes messages with a lifetime of two seconds to 1,000 keys, as fast as possible.
+// One second after the last message has expired, it counts the remaining messages.
+func (g *growRun) measureExpiry(ctx context.Context, step *GrowStep) error {
 	const keys = 1000
 	name := func(i int) string { return fmt.Sprintf("short%04d", i) }
-	short := func() backend { return &v1{host: g.node.Admin, expire: "2"} }
-	for began := time.Now(); time.Since(began) < g.During; {
+	short := func() publisherCodec { return &httpPublisher{host: g.node.Admin, expire: "2"} }
+	for start := time.Now(); time.Since(start) < g.During; {
 		if err := g.pushAll(ctx, short, name, 0, keys, 20); err != nil {
 			return err
 		}
@@ -322,31 +323,31 @@ func (g *growing) expire(ctx context.Context, step *GrowStep) error {
 		return context.Cause(ctx)
 	case <-time.After(3 * time.Second):
 	}
-	p, err := g.publisher(ctx, streamWriter{})
+	p, err := g.connect(ctx, streamWriter{})
 	if err != nil {
 		return err
 	}
 	defer p.close()
-	left, err := p.lengths(name, keys)
+	left, err := p.countMessages(name, keys)
 	step.Expired = float64(left)
 	return err
 }
 
-// lengths returns the total number of messages in the keys name(0) to name(keys-1).
-func (p *publisher) lengths(name func(int) string, keys int) (sum int, err error) {
+// countMessages returns the total number of messages in the keys name(0) to name(keys-1).
+func (p *publisher) countMessages(name func(int) string, keys int) (sum int, err error) {
 	const page = 1000
 	for first := 0; first < keys; first += page {
-		var questions []byte
+		var requests []byte
 		asked := min(page, keys-first)
 		for i := range asked {
-			questions = streamWriter{}.count(questions, name(first+i))
+			requests = streamWriter{}.appendCountRequest(requests, name(first+i))
 		}
-		if _, err := p.conn.Write(questions); err != nil {
+		if _, err := p.conn.Write(requests); err != nil {
 			return 0, err
 		}
 		for range asked {
-			err := p.ask(nil, func(buf []byte) (int, error) {
-				count, n, err := streamWriter{}.counted(buf)
+			err := p.call(nil, func(buf []byte) (int, error) {
+				count, n, err := streamWriter{}.parseCount(buf)
 				sum += count
 				return n, err
 			})
@@ -358,16 +359,16 @@ func (p *publisher) lengths(name func(int) string, keys int) (sum int, err error
 	return sum, nil
 }
 
-// large measures consecutive small pushes while another publisher continuously stores 1 MiB
-// messages.
-func (g *growing) large(ctx context.Context, step *GrowStep) error {
+// measureLargeMessages measures consecutive small pushes while another publisher continuously
+// stores 1 MiB messages.
+func (g *growRun) measureLargeMessages(ctx context.Context, step *GrowStep) error {
 	ctx, cancel := context.WithTimeout(ctx, g.During)
 	defer cancel()
 	var storing sync.WaitGroup
 	var largeErr error
 	storing.Go(func() { largeErr = g.pushLarge(ctx) })
 	defer storing.Wait()
-	p, err := g.publisher(context.WithoutCancel(ctx), streamWriter{})
+	p, err := g.connect(context.WithoutCancel(ctx), streamWriter{})
 	if err != nil {
 		return err
 	}
@@ -377,13 +378,13 @@ func (g *growing) large(ctx context.Context, step *GrowStep) error {
 			return err
 		}
 	}
-	step.Small = latencyOf(p.answered)
+	step.Small = latencyOf(p.replyTimes)
 	storing.Wait()
 	return largeErr
 }
 
-func (g *growing) pushLarge(ctx context.Context) error {
-	p, err := g.publisher(context.WithoutCancel(ctx), streamWriter{})
+func (g *growRun) pushLarge(ctx context.Context) error {
+	p, err := g.connect(context.WithoutCancel(ctx), streamWriter{})
 	if err != nil {
 		return err
 	}
@@ -399,23 +400,23 @@ func (g *growing) pushLarge(ctx context.Context) error {
 	return nil
 }
 
-// restart kills the node, starts it again, and counts the messages of all keys.
-func (g *growing) restart(ctx context.Context, step *GrowStep) error {
+// measureRestart kills the node, starts it again, and counts the messages of all keys.
+func (g *growRun) measureRestart(ctx context.Context, step *GrowStep) error {
 	if err := syscall.Kill(g.node.PID, syscall.SIGKILL); err != nil {
 		return err
 	}
 	g.node.stop()
-	began := time.Now()
+	start := time.Now()
 	if err := g.start(ctx); err != nil {
 		return err
 	}
-	step.Restart = milliseconds(began)
-	p, err := g.publisher(ctx, streamWriter{})
+	step.Restart = milliseconds(start)
+	p, err := g.connect(ctx, streamWriter{})
 	if err != nil {
 		return err
 	}
 	defer p.close()
-	found, err := p.lengths(growKey, g.keys)
+	found, err := p.countMessages(growKey, g.keys)
 	step.Lost = g.keys*g.PerKey - found
 	return err
 }

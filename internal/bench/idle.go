@@ -9,8 +9,8 @@ import (
 // IdleConfig configures Idle.
 type IdleConfig struct {
 	Config
-	Steps []int         // increasing numbers of connections; at least two
-	Calm  time.Duration // memory counts as stable after this time without change; 0 means 5 s
+	Steps     []int         // increasing numbers of connections; at least two
+	StableFor time.Duration // memory counts as stable after this time without change; 0 means 5 s
 }
 
 // IdleReport is what Idle measured.

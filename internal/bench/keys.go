@@ -39,7 +39,7 @@ type KeysRun struct {
 	RedisPerKey float64 `json:"redis_bytes_per_key"`
 	RoundTrip   float64 `json:"round_trip_us"` // of a PING to the idle store
 	Delay       float64 `json:"delay_us"`      // mean delay that the proxy added under load
-	Answered    Latency `json:"answered"`
+	ReplyTime   Latency `json:"answered"`
 	Tally       Tally   `json:"tally"` // messages in Redis, compared with acknowledged pushes
 }
 
@@ -56,7 +56,7 @@ func (r *KeysReport) WriteTable(w io.Writer) error {
 		{"idle PING ms", "%.2f", func(run KeysRun) float64 { return run.RoundTrip / 1000 }},
 		{"delay ms", "%.2f", func(run KeysRun) float64 { return run.Delay / 1000 }},
 	}
-	columns = append(columns, latencies("answer", func(run KeysRun) Latency { return run.Answered })...)
+	columns = append(columns, latencyColumns("answer", func(run KeysRun) Latency { return run.ReplyTime })...)
 	if err := writeTable(w, func(run KeysRun) string { return run.Subject }, r.Runs, columns); err != nil {
 		return err
 	}

@@ -16,7 +16,7 @@ import (
 // wraps ErrFailed.
 func Keys(ctx context.Context, cfg KeysConfig) (*KeysReport, error) {
 	cfg.Store = InRedis
-	runs, err := inTurn(ctx, &cfg.Config, cfg.run)
+	runs, err := measureInTurn(ctx, &cfg.Config, cfg.run)
 	if err != nil {
 		return nil, err
 	}
@@ -27,13 +27,13 @@ func Keys(ctx context.Context, cfg KeysConfig) (*KeysReport, error) {
 	return report, report.Tally.Err()
 }
 
-func (cfg *KeysConfig) run(ctx context.Context, s subject, which string) (run KeysRun, err error) {
+func (cfg *KeysConfig) run(ctx context.Context, s subject, runName string) (run KeysRun, err error) {
 	const hour, neverTrimmed = 3600, 1 << 24
-	t, err := cfg.trial(ctx, s, layout{expire: hour, stored: neverTrimmed})
+	t, err := cfg.newTrial(ctx, s, layout{expire: hour, maxStored: neverTrimmed})
 	if err != nil {
 		return run, err
 	}
-	defer t.end(ctx, &err)
+	defer t.finish(ctx, &err)
 	load := &keysLoad{KeysConfig: cfg}
 	defer load.close()
 	if err := load.connect(t); err != nil {
@@ -43,19 +43,19 @@ func (cfg *KeysConfig) run(ctx context.Context, s subject, which string) (run Ke
 	if err != nil {
 		return run, err
 	}
-	cfg.progress(which + ": pushing")
+	cfg.progress(runName + ": pushing")
 	if _, err := load.push(ctx, cfg.Duration/5); err != nil {
 		return run, fmt.Errorf("warm up: %w", err)
 	}
 	if run, err = load.measure(ctx, t); err != nil {
 		return run, err
 	}
-	cfg.progress(which + ": counting")
+	cfg.progress(runName + ": counting")
 	full, err := t.store.usedMemory()
 	if err != nil {
 		return run, err
 	}
-	streams := load.streams(s.(redisUser))
+	streams := load.streams(s.(redisBacked))
 	for _, s := range streams {
 		run.Acknowledged += s.messages
 	}
@@ -82,7 +82,7 @@ func keyName(number int) string { return "user-" + strconv.Itoa(number) }
 func (l *keysLoad) connect(t *trial) error {
 	at := &t.server.Target
 	for range l.InFlight {
-		backend := t.subject.backend(at, t.layout.expire)
+		backend := t.subject.publisherCodec(at, t.layout.expire)
 		conn, err := newPublisher(at.Admin, backend, 1)
 		if err != nil {
 			return err
@@ -122,7 +122,7 @@ func (l *keysLoad) push(ctx context.Context, d time.Duration) (pushes int, err e
 }
 
 func (l *keysLoad) pushUntil(p *keysPublisher, end time.Time) error {
-	if err := p.conn.SetDeadline(end.Add(l.Pause + 3*patience)); err != nil {
+	if err := p.conn.SetDeadline(end.Add(l.Pause + 3*replyTimeout)); err != nil {
 		return err
 	}
 	one := []push{{payload: newPayload(l.Size)}}
@@ -141,7 +141,7 @@ func (l *keysLoad) pushUntil(p *keysPublisher, end time.Time) error {
 // measure pushes for the configured time and returns what that cost.
 func (l *keysLoad) measure(ctx context.Context, t *trial) (run KeysRun, err error) {
 	for _, p := range l.publishers {
-		p.answered.Reset()
+		p.replyTimes.Reset()
 	}
 	others, err1 := newMeter(&process{nodes: []Target{t.store.Target, {PID: os.Getpid()}}})
 	server, err2 := newMeter(t.server)
@@ -158,9 +158,9 @@ func (l *keysLoad) measure(ctx context.Context, t *trial) (run KeysRun, err erro
 	if err := errors.Join(err1, err2); err != nil {
 		return run, err
 	}
-	answered := newHistogram()
+	isReply := newHistogram()
 	for _, p := range l.publishers {
-		answered.Merge(p.answered)
+		isReply.Merge(p.replyTimes)
 	}
 	n := float64(pushes)
 	return KeysRun{
@@ -172,12 +172,12 @@ func (l *keysLoad) measure(ctx context.Context, t *trial) (run KeysRun, err erro
 		AllocsPerPush:   cost.Allocs / n,
 		RoundTrip:       float64(t.store.roundTrip.Microseconds()),
 		Delay:           float64(t.store.meanDelay().Microseconds()),
-		Answered:        latencyOf(answered),
+		ReplyTime:       latencyOf(isReply),
 	}, nil
 }
 
 // streams returns the streams that the acknowledged pushes must have left in Redis.
-func (l *keysLoad) streams(s redisUser) (all []stream) {
+func (l *keysLoad) streams(s redisBacked) (all []stream) {
 	messages := map[int]int{}
 	for _, p := range l.publishers {
 		for _, key := range p.acknowledged {

@@ -20,8 +20,8 @@ func newHistogram() *hdrhistogram.Histogram {
 	return hdrhistogram.New(int64(time.Microsecond), int64(time.Minute), 3)
 }
 
-// record adds d to h. Longer durations than a minute are recorded as one minute.
-func record(h *hdrhistogram.Histogram, d time.Duration) {
+// recordDuration adds d to h. Longer durations than a minute are recorded as one minute.
+func recordDuration(h *hdrhistogram.Histogram, d time.Duration) {
 	h.RecordValue(int64(min(d, time.Minute)))
 }
 

@@ -55,14 +55,14 @@ type LoadRun struct {
 	Subject        string  `json:"subject"`
 	CPUPerDelivery float64 `json:"cpu_us_per_delivery"` // server CPU, including the push
 	// CPUPerDelivery divided by that of the preceding baseline run
-	ByFloor           float64 `json:"cpu_by_floor,omitempty"`
+	BaselineRatio     float64 `json:"cpu_by_floor,omitempty"`
 	MessagesPerSecond float64 `json:"messages_per_second"`
 	Deliveries        int     `json:"deliveries"` // messages times connections
 	DeliveriesPerSec  float64 `json:"deliveries_per_second"`
 	// above 1 if the server batches writes or the receiver lags
 	MessagesPerRead float64 `json:"messages_per_read"`
 	BytesPerMessage float64 `json:"bytes_per_message"` // read at a subscriber
-	Returned        int     `json:"returned"`          // connections that resumed
+	Reconnects      int     `json:"returned"`          // connections that resumed
 	// for a cluster, the sum of all nodes without redis-server
 	Cost Cost `json:"cost"`
 	// CPU of the cluster node that owns all keys, per delivery to its own subscribers
@@ -80,10 +80,10 @@ type LoadRun struct {
 	// covers the stored messages, read again from the beginning
 	ReadBack Tally `json:"read_back"`
 	// time from a publisher's write until the last reply to it
-	Answered Latency `json:"answered"`
+	ReplyTime Latency `json:"answered"`
 }
 
-func (cfg *LoadConfig) keys() int {
+func (cfg *LoadConfig) keyCount() int {
 	if cfg.Shared {
 		return 1
 	}
@@ -92,12 +92,12 @@ func (cfg *LoadConfig) keys() int {
 
 func (cfg *LoadConfig) report(runs []LoadRun) *LoadReport {
 	r := &LoadReport{
-		Connections: cfg.Connections, Keys: cfg.keys(), Publishers: cfg.Publishers, Pipelined: cfg.Pipelined,
+		Connections: cfg.Connections, Keys: cfg.keyCount(), Publishers: cfg.Publishers, Pipelined: cfg.Pipelined,
 		Batch: cfg.Batch, Messages: cfg.Messages, Size: cfg.Size, Expire: cfg.Expire, Window: cfg.Window,
 		Rate: cfg.Rate, Churn: cfg.Churn, AwaySeconds: cfg.Away.Seconds(), Stalled: cfg.Stalled,
 		Runs: runs,
 	}
-	compare(runs)
+	setBaselineRatios(runs)
 	for _, run := range runs {
 		r.Tally.add(run.Tally)
 		r.ReadBack.add(run.ReadBack)
@@ -105,15 +105,15 @@ func (cfg *LoadConfig) report(runs []LoadRun) *LoadReport {
 	return r
 }
 
-// compare sets ByFloor of each run, relative to the preceding baseline run.
-func compare(runs []LoadRun) {
+// setBaselineRatios sets BaselineRatio of each run, relative to the preceding baseline run.
+func setBaselineRatios(runs []LoadRun) {
 	base := 0.0
 	for i := range runs {
-		if runs[i].Subject == floorName {
+		if runs[i].Subject == baselineName {
 			base = runs[i].CPUPerDelivery
 		}
 		if base > 0 {
-			runs[i].ByFloor = runs[i].CPUPerDelivery / base
+			runs[i].BaselineRatio = runs[i].CPUPerDelivery / base
 		}
 	}
 }
@@ -138,17 +138,17 @@ func (r *LoadReport) writeChange(w io.Writer) {
 	if r.Stalled == 0 {
 		return
 	}
-	var without, beside []float64
+	var without, withStalled []float64
 	for i, run := range r.Runs { // Runs without and with stalled connections alternate.
 		if i%2 == 0 {
 			without = append(without, run.Latency.P99)
 		} else {
-			beside = append(beside, run.Latency.P99)
+			withStalled = append(withStalled, run.Latency.P99)
 		}
 	}
 	slices.Sort(without)
-	slices.Sort(beside)
-	a, b := without[len(without)/2], beside[len(beside)/2]
+	slices.Sort(withStalled)
+	a, b := without[len(without)/2], withStalled[len(withStalled)/2]
 	fmt.Fprintf(w, "p99 of the others: %.0f µs without, %.0f µs beside %s: %+.1f %%\n", a, b, plural(r.Stalled, "stalled connection"), 100*(b-a)/a)
 }
 
@@ -196,21 +196,21 @@ func (r *LoadReport) columns() []column[LoadRun] {
 		{"deliveries/s", "%.0f", func(run LoadRun) float64 { return run.DeliveriesPerSec }},
 		{"messages/read", "%.2f", func(run LoadRun) float64 { return run.MessagesPerRead }},
 		{"bytes", "%.0f", func(run LoadRun) float64 { return run.BytesPerMessage }},
-		{"switches/delivery", "%.3f", func(run LoadRun) float64 { return per(run.Cost.Switches, float64(run.Deliveries)) }},
-		{"allocs/delivery", "%.4g", func(run LoadRun) float64 { return per(run.Cost.Allocs, float64(run.Deliveries)) }},
+		{"switches/delivery", "%.3f", func(run LoadRun) float64 { return divide(run.Cost.Switches, float64(run.Deliveries)) }},
+		{"allocs/delivery", "%.4g", func(run LoadRun) float64 { return divide(run.Cost.Allocs, float64(run.Deliveries)) }},
 		{"RSS MiB", "%.1f", func(run LoadRun) float64 { return run.Cost.RSS / (1 << 20) }},
 	}
-	if slices.ContainsFunc(r.Runs, func(run LoadRun) bool { return run.ByFloor > 0 }) {
-		columns = slices.Insert(columns, 1, column[LoadRun]{"× floor", "%.2f", func(run LoadRun) float64 { return run.ByFloor }})
+	if slices.ContainsFunc(r.Runs, func(run LoadRun) bool { return run.BaselineRatio > 0 }) {
+		columns = slices.Insert(columns, 1, column[LoadRun]{"× floor", "%.2f", func(run LoadRun) float64 { return run.BaselineRatio }})
 	}
 	if slices.ContainsFunc(r.Runs, func(run LoadRun) bool { return run.NodeRSS > 0 }) {
 		columns = append(columns, clusterColumns()...)
 	}
-	columns = append(columns, latencies("delivery", func(run LoadRun) Latency { return run.Latency })...)
-	columns = append(columns, latencies("answer", func(run LoadRun) Latency { return run.Answered })...)
+	columns = append(columns, latencyColumns("delivery", func(run LoadRun) Latency { return run.Latency })...)
+	columns = append(columns, latencyColumns("answer", func(run LoadRun) Latency { return run.ReplyTime })...)
 	if r.Churn > 0 {
-		columns = append(columns, column[LoadRun]{"came back", "%.0f", func(run LoadRun) float64 { return float64(run.Returned) }})
-		columns = append(columns, latencies("missed", func(run LoadRun) Latency { return run.Resumed })...)
+		columns = append(columns, column[LoadRun]{"came back", "%.0f", func(run LoadRun) float64 { return float64(run.Reconnects) }})
+		columns = append(columns, latencyColumns("missed", func(run LoadRun) Latency { return run.Resumed })...)
 	}
 	return columns
 }

@@ -12,9 +12,9 @@ import (
 // turn, and stored messages are read back after each run. The report is also returned if the error
 // wraps ErrFailed.
 func Load(ctx context.Context, cfg LoadConfig) (*LoadReport, error) {
-	measure := func(ctx context.Context) ([]LoadRun, error) { return inTurn(ctx, &cfg.Config, cfg.run) }
+	measure := func(ctx context.Context) ([]LoadRun, error) { return measureInTurn(ctx, &cfg.Config, cfg.run) }
 	if cfg.Stalled > 0 {
-		measure = cfg.besideStalled
+		measure = cfg.compareWithStalled
 	}
 	runs, err := measure(ctx)
 	if err != nil {
@@ -24,24 +24,24 @@ func Load(ctx context.Context, cfg LoadConfig) (*LoadReport, error) {
 	return report, errors.Join(report.Tally.Err(), report.ReadBack.Err())
 }
 
-func (cfg *LoadConfig) run(ctx context.Context, s subject, which string) (run LoadRun, err error) {
-	t, err := cfg.trial(ctx, s, cfg.layout())
+func (cfg *LoadConfig) run(ctx context.Context, s subject, runName string) (run LoadRun, err error) {
+	t, err := cfg.newTrial(ctx, s, cfg.layout())
 	if err != nil {
 		return run, err
 	}
-	defer t.end(ctx, &err)
+	defer t.finish(ctx, &err)
 	if cfg.Stalled > 0 {
-		wakeUp, err := t.stall(ctx, cfg.Stalled)
+		closeStalled, err := t.stall(ctx, cfg.Stalled)
 		if err != nil {
 			return run, err
 		}
-		defer wakeUp()
+		defer closeStalled()
 	}
-	t.crowd.progress = func(r report) { cfg.progress(cfg.line(which, r)) }
-	if err := t.crowd.grow(ctx, cfg.Connections, 0); err != nil {
+	t.coordinator.progress = func(r report) { cfg.progress(cfg.progressLine(runName, r)) }
+	if err := t.coordinator.grow(ctx, cfg.Connections, 0); err != nil {
 		return run, err
 	}
-	l := load{cfg: cfg, trial: t}
+	l := loadRun{cfg: cfg, trial: t}
 	run, err = l.measure(ctx)
 	if cfg.Stalled > 0 {
 		run.Subject += fmt.Sprintf(" beside %d stalled", cfg.Stalled)
@@ -55,52 +55,54 @@ func (cfg *LoadConfig) run(ctx context.Context, s subject, which string) (run Lo
 
 func (cfg *LoadConfig) layout() layout {
 	l := layout{
-		connections: cfg.Connections, shared: cfg.Shared, keys: cfg.keys(),
+		connections: cfg.Connections, shared: cfg.Shared, keys: cfg.keyCount(),
 		publishers: cfg.Publishers, pipelined: cfg.Pipelined, random: cfg.Random,
 		batch: cfg.Batch, size: cfg.Size, expire: cfg.Expire,
 	}
 	if cfg.Expire > 0 {
-		l.stored = cfg.all() // Nothing is trimmed, even if all messages go to one key.
+		l.maxStored = cfg.totalMessages() // Nothing is trimmed, even if all messages go to one key.
 	}
 	return l
 }
 
-// all returns the number of messages in a run: the warm-up, the measured messages, and one final
-// message per key.
-func (cfg *LoadConfig) all() int { return cfg.warmUp() + cfg.Messages + cfg.keys() }
+// totalMessages returns the number of messages in a run: the warm-up, the measured messages, and
+// one final message per key.
+func (cfg *LoadConfig) totalMessages() int {
+	return cfg.warmUpMessages() + cfg.Messages + cfg.keyCount()
+}
 
-// warmUp returns the number of messages pushed before the measurement. They trigger the one-time
-// setup of each key, connection and publisher.
-func (cfg *LoadConfig) warmUp() int { return max(cfg.keys(), 3*cfg.Batch) }
+// warmUpMessages returns the number of messages pushed before the measurement. They trigger the
+// one-time setup of each key, connection and publisher.
+func (cfg *LoadConfig) warmUpMessages() int { return max(cfg.keyCount(), 3*cfg.Batch) }
 
-// line returns the progress message.
-func (cfg *LoadConfig) line(what string, r report) string {
-	whole := cfg.all()
+// progressLine returns the progress message.
+func (cfg *LoadConfig) progressLine(what string, r report) string {
+	expected := cfg.totalMessages()
 	if cfg.Shared {
-		whole *= cfg.Connections
+		expected *= cfg.Connections
 	}
 	if r.Arrived == 0 {
 		return fmt.Sprintf("%s: %d of %d connections", what, r.Subscribed, cfg.Connections)
 	}
-	return fmt.Sprintf("%s: %d of %d deliveries (%d %%)", what, r.Arrived, whole, 100*r.Arrived/whole)
+	return fmt.Sprintf("%s: %d of %d deliveries (%d %%)", what, r.Arrived, expected, 100*r.Arrived/expected)
 }
 
-// load is one run of Load.
-type load struct {
+// loadRun is one run of Load.
+type loadRun struct {
 	cfg *LoadConfig
 	*trial
 }
 
 // measure warms up, measures, and counts the received messages. If delivery stalls, the missing
 // messages are counted as lost in the result.
-func (l *load) measure(ctx context.Context) (run LoadRun, err error) {
-	if err := l.publish(ctx, schedule{messages: l.cfg.warmUp(), window: l.cfg.Window}); err != nil {
+func (l *loadRun) measure(ctx context.Context) (run LoadRun, err error) {
+	if err := l.publish(ctx, schedule{messages: l.cfg.warmUpMessages(), window: l.cfg.Window}); err != nil {
 		return run, fmt.Errorf("the first messages: %w", err)
 	}
-	if err := l.tare(ctx); err != nil {
+	if err := l.resetStats(ctx); err != nil {
 		return run, err
 	}
-	before, _ := l.crowd.standing()
+	before, _ := l.coordinator.status()
 	m, err := newMeter(l.server)
 	if err != nil {
 		return run, err
@@ -113,45 +115,45 @@ func (l *load) measure(ctx context.Context) (run LoadRun, err error) {
 	if err != nil {
 		return run, err
 	}
-	all, err := l.crowd.end(ctx, nil)
+	all, err := l.coordinator.finish(ctx, nil)
 	if err != nil {
 		return run, err
 	}
-	after, _ := l.crowd.standing()
+	after, _ := l.coordinator.status()
 	run = l.result(costs, all, after.Arrived-before.Arrived)
 	run.Tally, err = l.finish(ctx, stalled)
 	return run, err
 }
 
-// tare resets the statistics after the warm-up and starts the churn, if configured.
-func (l *load) tare(ctx context.Context) error {
-	if err := l.crowd.do(ctx, order{Do: tare}); err != nil {
+// resetStats resets the statistics after the warm-up and starts the churn, if configured.
+func (l *loadRun) resetStats(ctx context.Context) error {
+	if err := l.coordinator.execute(ctx, command{Do: actionResetStats}); err != nil {
 		return err
 	}
 	for _, p := range l.pushers {
-		p.conn.answered.Reset()
+		p.conn.replyTimes.Reset()
 	}
 	if l.cfg.Churn == 0 {
 		return nil
 	}
-	return l.crowd.do(ctx, order{Do: churn, Rate: l.cfg.Churn, Away: l.cfg.Away})
+	return l.coordinator.execute(ctx, command{Do: actionChurn, Rate: l.cfg.Churn, Away: l.cfg.Away})
 }
 
 // finish returns the final tally. It first sends a last message to every connection, so that no
 // earlier message can still be in flight. It skips that step if stalled, the error of the
 // measurement, is not nil, because messages are then known to be missing.
-func (l *load) finish(ctx context.Context, stalled error) (Tally, error) {
+func (l *loadRun) finish(ctx context.Context, stalled error) (Tally, error) {
 	if l.cfg.Churn > 0 {
-		for _, o := range []order{{Do: churn}, {Do: comeBack}} {
-			if err := l.crowd.do(ctx, o); err != nil {
+		for _, o := range []command{{Do: actionChurn}, {Do: actionReconnect}} {
+			if err := l.coordinator.execute(ctx, o); err != nil {
 				return Tally{}, err
 			}
 		}
 	}
 	if stalled == nil {
-		stalled = l.publish(ctx, schedule{messages: l.cfg.keys(), window: l.cfg.Window})
+		stalled = l.publish(ctx, schedule{messages: l.cfg.keyCount(), window: l.cfg.Window})
 	}
-	all, err := l.crowd.end(ctx, l.sent)
+	all, err := l.coordinator.finish(ctx, l.sent)
 	if err == nil && all.tally.Err() == nil {
 		err = stalled
 	}
@@ -160,32 +162,32 @@ func (l *load) finish(ctx context.Context, stalled error) (Tally, error) {
 
 // result computes the figures of a run. costs has one entry per process, starting with the owner of
 // all keys.
-func (l *load) result(costs []Cost, all outcome, deliveries int) LoadRun {
+func (l *loadRun) result(costs []Cost, all stats, deliveries int) LoadRun {
 	messages, n, cost := float64(l.cfg.Messages), float64(deliveries), Cost{}
 	for _, c := range costs {
 		cost.add(c)
 	}
 	run := LoadRun{
 		Subject:           l.subject.name(),
-		CPUPerDelivery:    per(cost.CPU, n),
+		CPUPerDelivery:    divide(cost.CPU, n),
 		MessagesPerSecond: messages / cost.Seconds,
 		Deliveries:        deliveries,
 		DeliveriesPerSec:  n / cost.Seconds,
-		MessagesPerRead:   per(n, float64(all.reads)),
-		BytesPerMessage:   per(float64(all.bytes), n),
-		Returned:          int(all.subscribed.TotalCount()),
+		MessagesPerRead:   divide(n, float64(all.reads)),
+		BytesPerMessage:   divide(float64(all.bytes), n),
+		Reconnects:        int(all.subscribed.TotalCount()),
 		Cost:              cost,
 		Latency:           latencyOf(all.latency),
 		Resumed:           latencyOf(all.resumed),
-		Answered:          latencyOf(l.answered()),
+		ReplyTime:         latencyOf(l.replyTimes()),
 	}
-	run.spread(costs)
+	run.setNodeFigures(costs)
 	return run
 }
 
-// spread sets the per-node figures of a cluster. It assumes that all nodes have the same number of
-// subscribers.
-func (r *LoadRun) spread(costs []Cost) {
+// setNodeFigures sets the per-node figures of a cluster. It assumes that all nodes have the same
+// number of subscribers.
+func (r *LoadRun) setNodeFigures(costs []Cost) {
 	if len(costs) == 1 {
 		return
 	}
@@ -193,29 +195,29 @@ func (r *LoadRun) spread(costs []Cost) {
 	for i, c := range costs {
 		r.NodeRSS = max(r.NodeRSS, c.RSS)
 		if i == 0 {
-			r.OwnerCPU = per(c.CPU, each)
+			r.OwnerCPU = divide(c.CPU, each)
 		} else {
-			r.RelayCPU += per(c.CPU, each) / float64(len(costs)-1)
+			r.RelayCPU += divide(c.CPU, each) / float64(len(costs)-1)
 		}
 	}
 }
 
 // readBack makes all subscribers resume from the beginning, and counts the stored messages that
 // they receive.
-func (l *load) readBack(ctx context.Context) (Tally, error) {
-	for _, do := range []verb{forget, comeBack} {
-		if err := l.crowd.do(ctx, order{Do: do}); err != nil {
+func (l *loadRun) readBack(ctx context.Context) (Tally, error) {
+	for _, do := range []action{actionReset, actionReconnect} {
+		if err := l.coordinator.execute(ctx, command{Do: do}); err != nil {
 			return Tally{}, fmt.Errorf("read back: %w", err)
 		}
 	}
-	whole := 0
+	expected := 0
 	for _, sent := range l.sent {
-		whole += int(sent)
+		expected += int(sent)
 	}
-	err := l.crowd.until(ctx, func(total report) bool { return total.Through >= whole })
+	err := l.coordinator.waitUntil(ctx, func(total report) bool { return total.Through >= expected })
 	if err != nil && !errors.Is(err, errStalled) {
 		return Tally{}, err
 	}
-	all, err := l.crowd.end(ctx, l.sent)
+	all, err := l.coordinator.finish(ctx, l.sent)
 	return all.tally, err
 }

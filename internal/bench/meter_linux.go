@@ -78,27 +78,27 @@ func (t *Target) mallocs() (objects float64, err error) {
 
 // meter measures what a server uses from newMeter to read.
 type meter struct {
-	began time.Time
-	each  []*gauge // one per process
+	began  time.Time
+	gauges []*gauge // one per process
 }
 
 // gauge holds the counters of one process at the start of a measurement.
 type gauge struct {
-	target   Target
-	cpu      time.Duration
-	switches int64
-	mallocs  float64 // allocations at the start
-	looking  float64 // allocations caused by one request for the counter
+	target        Target
+	cpu           time.Duration
+	switches      int64
+	mallocs       float64 // allocations at the start
+	requestAllocs float64 // allocations caused by one request for the counter
 }
 
 func newMeter(p *process) (*meter, error) {
 	m := &meter{}
-	for _, t := range p.all() {
+	for _, t := range p.targets() {
 		g, err := newGauge(t)
 		if err != nil {
 			return nil, err
 		}
-		m.each = append(m.each, g)
+		m.gauges = append(m.gauges, g)
 	}
 	m.began = time.Now()
 	return m, nil
@@ -116,7 +116,7 @@ func (m *meter) read() (sum Cost, err error) {
 // readEach returns what each process has used.
 func (m *meter) readEach() (all []Cost, err error) {
 	seconds := time.Since(m.began).Seconds()
-	for _, g := range m.each {
+	for _, g := range m.gauges {
 		c, err := g.read()
 		if err != nil {
 			return nil, err
@@ -134,7 +134,7 @@ func newGauge(t Target) (*gauge, error) {
 		if err != nil {
 			return nil, err
 		}
-		m.looking, m.mallocs = mallocs-m.mallocs, mallocs
+		m.requestAllocs, m.mallocs = mallocs-m.mallocs, mallocs
 	}
 	var err error
 	if m.switches, err = t.switches(); err != nil {
@@ -160,14 +160,14 @@ func (m *gauge) read() (c Cost, err error) {
 	rss, err := m.target.rss()
 	c.CPU = float64((cpu - m.cpu).Nanoseconds()) / 1000
 	c.Switches = float64(switches - m.switches)
-	c.Allocs = max(0, mallocs-m.mallocs-m.looking)
+	c.Allocs = max(0, mallocs-m.mallocs-m.requestAllocs)
 	c.RSS = float64(rss)
 	return c, err
 }
 
 // getJSON sends a GET request and decodes the response into v.
 func getJSON(url string, v any) error {
-	client := http.Client{Timeout: patience}
+	client := http.Client{Timeout: replyTimeout}
 	defer client.CloseIdleConnections()
 	resp, err := client.Get(url)
 	if err != nil {

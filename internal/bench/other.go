@@ -8,29 +8,29 @@ import (
 	"io"
 )
 
-var errSystem = errors.New("measuring needs epoll and /proc: run it on Linux, beside the node")
+var errUnsupportedOS = errors.New("measuring needs epoll and /proc: run it on Linux, beside the node")
 
 // Load measures what messages cost. On this system it returns an error.
-func Load(context.Context, LoadConfig) (*LoadReport, error) { return nil, errSystem }
+func Load(context.Context, LoadConfig) (*LoadReport, error) { return nil, errUnsupportedOS }
 
 // Connect measures what a new connection costs. On this system it returns an error.
-func Connect(context.Context, ConnectConfig) (*ConnectReport, error) { return nil, errSystem }
+func Connect(context.Context, ConnectConfig) (*ConnectReport, error) { return nil, errUnsupportedOS }
 
 // Idle measures the memory per idle connection. On this system it returns an error.
-func Idle(context.Context, IdleConfig) (*IdleReport, error) { return nil, errSystem }
+func Idle(context.Context, IdleConfig) (*IdleReport, error) { return nil, errUnsupportedOS }
 
 // Resume measures clients that resume. On this system it returns an error.
-func Resume(context.Context, ResumeConfig) (*ResumeReport, error) { return nil, errSystem }
+func Resume(context.Context, ResumeConfig) (*ResumeReport, error) { return nil, errUnsupportedOS }
 
 // Stored measures what storing messages costs. On this system it returns an error.
-func Stored(context.Context, StoreConfig) (*StoreReport, error) { return nil, errSystem }
+func Stored(context.Context, StoreConfig) (*StoreReport, error) { return nil, errUnsupportedOS }
 
 // Keys measures stored pushes to many keys. On this system it returns an error.
-func Keys(context.Context, KeysConfig) (*KeysReport, error) { return nil, errSystem }
+func Keys(context.Context, KeysConfig) (*KeysReport, error) { return nil, errUnsupportedOS }
 
 // Failover measures how a cluster recovers from the loss of a node. On this system it returns an
 // error.
-func Failover(context.Context, FailoverConfig) (*FailoverReport, error) { return nil, errSystem }
+func Failover(context.Context, FailoverConfig) (*FailoverReport, error) { return nil, errUnsupportedOS }
 
 // Work runs a worker for a measurement. On this system it returns an error.
-func Work(context.Context, io.Reader, io.Writer) error { return errSystem }
+func Work(context.Context, io.Reader, io.Writer) error { return errUnsupportedOS }

@@ -20,13 +20,13 @@ const (
 	sizeDigits = 7
 	timeDigits = 19
 
-	keyAt  = 1 + seqDigits + 1
-	sizeAt = keyAt + keyDigits + 1
-	timeAt = sizeAt + sizeDigits + 1
-	restAt = timeAt + timeDigits + 1
+	keyOffset     = 1 + seqDigits + 1
+	sizeOffset    = keyOffset + keyDigits + 1
+	timeOffset    = sizeOffset + sizeDigits + 1
+	paddingOffset = timeOffset + timeDigits + 1
 
 	// MinPayload is the size in bytes of the smallest payload, its quotes included.
-	MinPayload = restAt + len(`"`)
+	MinPayload = paddingOffset + len(`"`)
 )
 
 // newPayload returns a payload of size bytes, which must be at least MinPayload. Call stamp to fill
@@ -34,16 +34,16 @@ const (
 func newPayload(size int) []byte {
 	p := bytes.Repeat([]byte{'x'}, size)
 	p[0], p[size-1] = '"', '"'
-	p[keyAt-1], p[sizeAt-1], p[timeAt-1], p[restAt-1] = ' ', ' ', ' ', ' '
-	putDigits(p[sizeAt:][:sizeDigits], int64(size))
+	p[keyOffset-1], p[sizeOffset-1], p[timeOffset-1], p[paddingOffset-1] = ' ', ' ', ' ', ' '
+	putDigits(p[sizeOffset:][:sizeDigits], int64(size))
 	return p
 }
 
 // stamp writes the number of the key, the sequence number and the time into a payload.
 func stamp(payload []byte, key int, seq int64, sent time.Duration) {
 	putDigits(payload[1:][:seqDigits], seq)
-	putDigits(payload[keyAt:][:keyDigits], int64(key))
-	putDigits(payload[timeAt:][:timeDigits], int64(sent))
+	putDigits(payload[keyOffset:][:keyDigits], int64(key))
+	putDigits(payload[timeOffset:][:timeDigits], int64(sent))
 }
 
 // putDigits writes n to dst in decimal, with leading zeros.
@@ -54,35 +54,35 @@ func putDigits(dst []byte, n int64) {
 	}
 }
 
-// arrival holds the fields of a received message.
-type arrival struct {
+// receivedMessage holds the fields of a received message.
+type receivedMessage struct {
 	seq  int64
 	key  int // number of the key that it was pushed to
 	sent time.Duration
-	mid  int64 // 0 where the protocol has none
+	id   int64 // 0 where the protocol has none
 }
 
 // errMessage means that a received message does not match what the measurement pushed.
 var errMessage = errors.New("not a message of this measurement")
 
 // parsePayload reads a payload that was stamped. It does not allocate unless it fails.
-func parsePayload(payload []byte) (a arrival, err error) {
+func parsePayload(payload []byte) (a receivedMessage, err error) {
 	if len(payload) < MinPayload || payload[0] != '"' {
-		return arrival{}, fmt.Errorf("%w: %.200q", errMessage, payload)
+		return receivedMessage{}, fmt.Errorf("%w: %.200q", errMessage, payload)
 	}
-	seq, ok1 := digits(payload[1:][:seqDigits])
-	key, ok2 := digits(payload[keyAt:][:keyDigits])
-	size, ok3 := digits(payload[sizeAt:][:sizeDigits])
-	sent, ok4 := digits(payload[timeAt:][:timeDigits])
+	seq, ok1 := parseDigits(payload[1:][:seqDigits])
+	key, ok2 := parseDigits(payload[keyOffset:][:keyDigits])
+	size, ok3 := parseDigits(payload[sizeOffset:][:sizeDigits])
+	sent, ok4 := parseDigits(payload[timeOffset:][:timeDigits])
 	if !ok1 || !ok2 || !ok3 || !ok4 || size != int64(len(payload)) {
-		return arrival{}, fmt.Errorf("%w: %.200q", errMessage, payload)
+		return receivedMessage{}, fmt.Errorf("%w: %.200q", errMessage, payload)
 	}
-	return arrival{seq: seq, key: int(key), sent: time.Duration(sent)}, nil
+	return receivedMessage{seq: seq, key: int(key), sent: time.Duration(sent)}, nil
 }
 
 // parseJSON parses {"msg":PAYLOAD,"mid":MID,"gid":0}, where PAYLOAD is a string. See
 // docs/reference/protocol.md, "Keys, IDs and payloads". It does not allocate unless it fails.
-func parseJSON(text []byte) (payload []byte, mid int64, err error) {
+func parseJSON(text []byte) (payload []byte, id int64, err error) {
 	const head, middle, tail = `{"msg":`, `,"mid":`, `,"gid":0`
 	if !bytes.HasPrefix(text, []byte(head+`"`)) {
 		return nil, 0, fmt.Errorf("%w: %.200q", errMessage, text)
@@ -91,15 +91,16 @@ func parseJSON(text []byte) (payload []byte, mid int64, err error) {
 	end := 2 + bytes.IndexByte(rest[1:], '"')
 	payload, rest = rest[:end], rest[end:]
 	number, _, found := bytes.Cut(bytes.TrimPrefix(rest, []byte(middle)), []byte(tail))
-	mid, ok := digits(number)
+	id, ok := parseDigits(number)
 	if !found || !ok {
 		return nil, 0, fmt.Errorf("%w: %.200q", errMessage, text)
 	}
-	return payload, mid, nil
+	return payload, id, nil
 }
 
-// digits parses a decimal number of at most 19 digits and reports whether text is such a number.
-func digits(text []byte) (n int64, ok bool) {
+// parseDigits parses a decimal number of at most 19 digits and reports whether text is such a
+// number.
+func parseDigits(text []byte) (n int64, ok bool) {
 	for _, c := range text {
 		if c < '0' || c > '9' {
 			return 0, false

@@ -25,8 +25,8 @@ type peer struct {
 	config     string   // configuration; PORT and DIR stand for a free port and a new directory
 	disk       string   // additional configuration for a store on disk; "" if unsupported
 	worker     bool     // the server's only child process does the work and is measured
-	subscriber func(t *Target) dialect
-	publisher  func(t *Target) backend
+	subscriber func(t *Target) subscriberCodec
+	publisher  func(t *Target) publisherCodec
 }
 
 // peerConnections is the connection limit for peers that need one.
@@ -34,14 +34,14 @@ const peerConnections = "50000"
 
 func (p *peer) name() string { return p.label }
 
-func (p *peer) dialect(t *Target) dialect { return p.subscriber(t) }
+func (p *peer) subscriberCodec(t *Target) subscriberCodec { return p.subscriber(t) }
 
-// backend ignores the lifetime of messages. A peer keeps stored messages until it exits.
-func (p *peer) backend(t *Target, _ int) backend { return p.publisher(t) }
+// publisherCodec ignores the lifetime of messages. A peer keeps stored messages until it exits.
+func (p *peer) publisherCodec(t *Target, _ int) publisherCodec { return p.publisher(t) }
 
-func (p *peer) start(ctx context.Context, need needs) (*process, error) {
+func (p *peer) start(ctx context.Context, opts serverOptions) (*process, error) {
 	config := p.config
-	if need.store == Disk {
+	if opts.store == Disk {
 		if p.disk == "" {
 			return nil, errors.New("it has no store on disk")
 		}
@@ -80,29 +80,29 @@ func (p *peer) startIn(ctx context.Context, dir, program, template string) (*pro
 	if err := os.WriteFile(file, []byte(text), 0o644); err != nil {
 		return nil, err
 	}
-	said, err := os.Create(log)
+	codec, err := os.Create(log)
 	if err != nil {
 		return nil, err
 	}
-	defer said.Close()
-	cmd := exec.Command("sh", append([]string{"-c", withDescriptors, program}, append(p.args, file)...)...)
-	cmd.Dir, cmd.Stdout, cmd.Stderr = dir, said, said
-	ended, stop, err := launch(ctx, cmd)
+	defer codec.Close()
+	cmd := exec.Command("sh", append([]string{"-c", raiseFileLimitScript, program}, append(p.args, file)...)...)
+	cmd.Dir, cmd.Stdout, cmd.Stderr = dir, codec, codec
+	exited, stop, err := launch(ctx, cmd)
 	if err != nil {
 		return nil, err
 	}
 	target := Target{Public: loopback(port), Admin: loopback(port), PID: cmd.Process.Pid}
-	if err := until(ended, func() bool { return p.ready(&target) }); err != nil {
+	if err := waitUntilReady(exited, func() bool { return p.ready(&target) }); err != nil {
 		stop()
 		text, _ := os.ReadFile(log)
 		return nil, fmt.Errorf("%w; it said: %s", err, text)
 	}
-	return &process{Target: target, stop: stop, ended: ended}, nil
+	return &process{Target: target, stop: stop, exited: exited}, nil
 }
 
-// withDescriptors is a shell script that runs a program with the highest allowed limit of file
+// raiseFileLimitScript is a shell script that runs a program with the highest allowed limit of file
 // descriptors.
-const withDescriptors = `ulimit -n "$(ulimit -H -n)" && exec "$0" "$@"`
+const raiseFileLimitScript = `ulimit -n "$(ulimit -H -n)" && exec "$0" "$@"`
 
 // ready reports whether t accepts connections. If p.worker is set, it also sets t.PID to the child
 // process.
@@ -147,15 +147,15 @@ func freePort() (int, error) {
 	return 0, errors.New("found no free port")
 }
 
-// until waits until a process is ready.
-func until(ended <-chan struct{}, ready func() bool) error {
-	late := time.After(patience)
+// waitUntilReady waits until a process is ready.
+func waitUntilReady(exited <-chan struct{}, ready func() bool) error {
+	timeout := time.After(replyTimeout)
 	for !ready() {
 		select {
-		case <-ended:
+		case <-exited:
 			return errors.New("it ended")
-		case <-late:
-			return fmt.Errorf("it was not ready after %s", patience)
+		case <-timeout:
+			return fmt.Errorf("it was not ready after %s", replyTimeout)
 		case <-time.After(10 * time.Millisecond):
 		}
 	}

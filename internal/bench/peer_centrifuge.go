@@ -6,14 +6,14 @@ import (
 	"strconv"
 )
 
-// reference is the server in tools/centrifuge. It is built on the library that defines the
+// centrifugeServer is the server in tools/centrifuge. It is built on the library that defines the
 // Centrifuge protocol.
-type reference struct{}
+type centrifugeServer struct{}
 
-func (reference) name() string { return "centrifuge" }
+func (centrifugeServer) name() string { return "centrifuge" }
 
-func (reference) start(ctx context.Context, need needs) (*process, error) {
-	if need.store == Disk {
+func (centrifugeServer) start(ctx context.Context, opts serverOptions) (*process, error) {
+	if opts.store == Disk {
 		return nil, errors.New("it has no store on disk")
 	}
 	program, err := findProgram("centrifuge")
@@ -21,10 +21,10 @@ func (reference) start(ctx context.Context, need needs) (*process, error) {
 		return nil, err
 	}
 	args := []string{"serve"}
-	if need.store == InRedis {
-		args = append(args, "-redis", need.redis)
-		if need.stored > 0 {
-			args = append(args, "-history", strconv.Itoa(need.stored))
+	if opts.store == InRedis {
+		args = append(args, "-redis", opts.redis)
+		if opts.maxStored > 0 {
+			args = append(args, "-history", strconv.Itoa(opts.maxStored))
 		}
 	}
 	p, err := start(ctx, "public", program, args...)
@@ -35,24 +35,24 @@ func (reference) start(ctx context.Context, need needs) (*process, error) {
 	return p, nil
 }
 
-func (reference) streamOf(key string) string { return "centrifuge.stream." + key }
+func (centrifugeServer) streamOf(key string) string { return "centrifuge.stream." + key }
 
-func (reference) dialect(t *Target) dialect { return newCentrifuge(t.Public) }
+func (centrifugeServer) subscriberCodec(t *Target) subscriberCodec { return newCentrifuge(t.Public) }
 
-func (reference) backend(t *Target, expire int) backend {
-	return &referencePublisher{host: t.Admin, expire: strconv.Itoa(expire)}
+func (centrifugeServer) publisherCodec(t *Target, expire int) publisherCodec {
+	return &centrifugePublisher{host: t.Admin, expire: strconv.Itoa(expire)}
 }
 
-// referencePublisher sends one request per message, because the server has no batch API.
-type referencePublisher struct {
-	httpAnswers
+// centrifugePublisher sends one request per message, because the server has no batch API.
+type centrifugePublisher struct {
+	httpReplyParser
 	host   string
 	expire string
 }
 
-func (*referencePublisher) hello() []byte { return nil }
+func (*centrifugePublisher) hello() []byte { return nil }
 
-func (p *referencePublisher) pushes(dst []byte, batch []push) (out []byte, answers int) {
+func (p *centrifugePublisher) appendPushes(dst []byte, batch []push) (out []byte, replies int) {
 	for _, m := range batch {
 		dst = appendPost(dst, p.host, "/push/"+m.key+"?expire="+p.expire, m.payload)
 	}

@@ -29,7 +29,7 @@ func withPeers(t *testing.T, test func(t *testing.T, name string)) {
 	}
 }
 
-func TestBroadcastOfPeers(t *testing.T) {
+func TestBroadcastWithPeers(t *testing.T) {
 	t.Parallel()
 	withPeers(t, func(t *testing.T, name string) {
 		report, err := bench.Load(t.Context(), bench.LoadConfig{
@@ -45,7 +45,7 @@ func TestBroadcastOfPeers(t *testing.T) {
 	})
 }
 
-func TestPipelinedUnicastOfPeers(t *testing.T) {
+func TestPipelinedUnicastWithPeers(t *testing.T) {
 	t.Parallel()
 	withPeers(t, func(t *testing.T, name string) {
 		const messages = 200

@@ -20,8 +20,8 @@ persistence false
 max_queued_messages 100000
 log_type error
 `,
-		subscriber: func(*Target) dialect { return &mqttSubscriber{name: clientName()} },
-		publisher:  func(*Target) backend { return mqttPublisher{} },
+		subscriber: func(*Target) subscriberCodec { return &mqttSubscriber{name: clientName()} },
+		publisher:  func(*Target) publisherCodec { return mqttPublisher{} },
 	}
 }
 
@@ -85,11 +85,11 @@ func (s *mqttSubscriber) next(buf []byte) (it item, n int, err error) {
 	switch {
 	case packet == mqttPublish:
 		topic := 2 + int(binary.BigEndian.Uint16(body))
-		return item{kind: delivery, payload: body[topic:]}, n, nil
+		return item{kind: itemMessage, payload: body[topic:]}, n, nil
 	case packet == mqttConnAck && accepted:
 		return item{}, n, nil
 	case packet == mqttSubAck && accepted:
-		return item{kind: subscribed}, n, nil
+		return item{kind: itemSubscribed}, n, nil
 	}
 	return item{}, 0, fmt.Errorf("subscription refused with the packet %#x", buf[:n])
 }
@@ -98,12 +98,12 @@ type mqttPublisher struct{}
 
 func (mqttPublisher) hello() []byte { return appendMQTTConnect(nil, clientName()) }
 
-// pushes of QoS 0 are not answered.
-func (mqttPublisher) pushes(dst []byte, batch []push) (out []byte, answers int) {
+// appendPushes of QoS 0 are not answered.
+func (mqttPublisher) appendPushes(dst []byte, batch []push) (out []byte, replies int) {
 	for _, p := range batch {
 		dst = appendMQTT(dst, mqttPublish, mqttString(p.key), p.payload)
 	}
 	return dst, 0
 }
 
-func (mqttPublisher) answer([]byte) (n int, answered bool, err error) { return 0, false, nil }
+func (mqttPublisher) parseReply([]byte) (n int, isReply bool, err error) { return 0, false, nil }

@@ -17,8 +17,8 @@ func nats() *peer {
 listen: "127.0.0.1:PORT"
 ping_interval: "1h"
 `,
-		subscriber: func(*Target) dialect { return natsSubscriber{} },
-		publisher:  func(*Target) backend { return natsPublisher{} },
+		subscriber: func(*Target) subscriberCodec { return natsSubscriber{} },
+		publisher:  func(*Target) publisherCodec { return natsPublisher{} },
 	}
 }
 
@@ -42,7 +42,7 @@ func (natsSubscriber) next(buf []byte) (it item, n int, err error) {
 	case "INFO", "PING":
 		return item{}, n, nil
 	case "PONG":
-		return item{kind: subscribed}, n, nil
+		return item{kind: itemSubscribed}, n, nil
 	case "MSG":
 		return natsDelivery(buf, line, n)
 	}
@@ -60,15 +60,15 @@ func natsDelivery(buf, line []byte, at int) (it item, n int, err error) {
 	if n = end + len("\r\n"); len(buf) < n {
 		return item{}, 0, nil
 	}
-	return item{kind: delivery, payload: buf[at:end]}, n, nil
+	return item{kind: itemMessage, payload: buf[at:end]}, n, nil
 }
 
 type natsPublisher struct{}
 
 func (natsPublisher) hello() []byte { return []byte(natsConnect) }
 
-// pushes are not answered.
-func (natsPublisher) pushes(dst []byte, batch []push) (out []byte, answers int) {
+// appendPushes are not answered.
+func (natsPublisher) appendPushes(dst []byte, batch []push) (out []byte, replies int) {
 	for _, p := range batch {
 		dst = append(append(append(dst, "PUB "...), p.key...), ' ')
 		dst = append(strconv.AppendInt(dst, int64(len(p.payload)), 10), "\r\n"...)
@@ -77,4 +77,4 @@ func (natsPublisher) pushes(dst []byte, batch []push) (out []byte, answers int) 
 	return dst, 0
 }
 
-func (natsPublisher) answer([]byte) (n int, answered bool, err error) { return 0, false, nil }
+func (natsPublisher) parseReply([]byte) (n int, isReply bool, err error) { return 0, false, nil }

@@ -39,8 +39,8 @@ http {
 }
 `,
 		worker:     true,
-		subscriber: func(t *Target) dialect { return &nchanSubscriber{newWebSocket(t.Public)} },
-		publisher:  func(t *Target) backend { return &nchanPublisher{host: t.Admin} },
+		subscriber: func(t *Target) subscriberCodec { return &nchanSubscriber{newWebSocket(t.Public)} },
+		publisher:  func(t *Target) publisherCodec { return &nchanPublisher{host: t.Admin} },
 	}
 }
 
@@ -51,25 +51,25 @@ func (s *nchanSubscriber) hello(key string) []byte { return s.handshake("/sub?ke
 // next treats the WebSocket upgrade as the confirmation of the subscription, because nchan sends no
 // other.
 func (s *nchanSubscriber) next(buf []byte) (it item, n int, err error) {
-	text, upgrade, n, err := s.text(buf)
+	text, upgrade, n, err := s.parseText(buf)
 	switch {
 	case n == 0 || err != nil:
 		return item{}, 0, err
 	case upgrade:
-		return item{kind: subscribed}, n, nil
+		return item{kind: itemSubscribed}, n, nil
 	}
-	return item{kind: delivery, payload: text}, n, nil
+	return item{kind: itemMessage, payload: text}, n, nil
 }
 
 // nchanPublisher sends one request per message, because nchan has no batch API.
 type nchanPublisher struct {
-	httpAnswers
+	httpReplyParser
 	host string
 }
 
 func (*nchanPublisher) hello() []byte { return nil }
 
-func (p *nchanPublisher) pushes(dst []byte, batch []push) (out []byte, answers int) {
+func (p *nchanPublisher) appendPushes(dst []byte, batch []push) (out []byte, replies int) {
 	for _, m := range batch {
 		dst = appendPost(dst, p.host, "/pub?key="+m.key, m.payload)
 	}

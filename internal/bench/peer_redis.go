@@ -17,7 +17,7 @@ func redisStreams() *peer {
 	return redisServer("redis streams", streamReader{}, streamWriter{})
 }
 
-func redisServer(label string, d dialect, b backend) *peer {
+func redisServer(label string, d subscriberCodec, b publisherCodec) *peer {
 	return &peer{
 		label:   label,
 		program: "redis-server",
@@ -34,8 +34,8 @@ loglevel warning
 appendonly yes
 appendfsync always
 `,
-		subscriber: func(*Target) dialect { return d },
-		publisher:  func(*Target) backend { return b },
+		subscriber: func(*Target) subscriberCodec { return d },
+		publisher:  func(*Target) publisherCodec { return b },
 	}
 }
 
@@ -55,7 +55,7 @@ func (redisSubscriber) next(buf []byte) (it item, n int, err error) {
 	case bytes.HasPrefix(buf, []byte(redisMessage)):
 		return redisDelivery(buf)
 	case bytes.HasPrefix(buf, []byte(redisSubscribed)):
-		return item{kind: subscribed}, linesEnd(buf, 6), nil
+		return item{kind: itemSubscribed}, linesEnd(buf, 6), nil
 	case len(buf) >= len(redisSubscribed) || buf[0] == '-':
 		return item{}, 0, fmt.Errorf("subscription refused with %.80q", buf)
 	}
@@ -72,7 +72,7 @@ func redisDelivery(buf []byte) (it item, n int, err error) {
 		}
 		it.payload, n = data, n+size
 	}
-	it.kind = delivery
+	it.kind = itemMessage
 	return it, n, nil
 }
 
@@ -80,14 +80,14 @@ type redisPublisher struct{}
 
 func (redisPublisher) hello() []byte { return nil }
 
-func (redisPublisher) pushes(dst []byte, batch []push) (out []byte, answers int) {
+func (redisPublisher) appendPushes(dst []byte, batch []push) (out []byte, replies int) {
 	for _, p := range batch {
 		dst = resp.AppendBulk(appendCommand(dst, 3, "PUBLISH", p.key), p.payload)
 	}
 	return dst, len(batch)
 }
 
-func (redisPublisher) answer(buf []byte) (n int, answered bool, err error) {
+func (redisPublisher) parseReply(buf []byte) (n int, isReply bool, err error) {
 	n = linesEnd(buf, 1)
 	if n > 0 && buf[0] != ':' {
 		return 0, false, fmt.Errorf("push: %.80q", buf[:n])

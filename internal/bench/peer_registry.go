@@ -19,7 +19,7 @@ func startRegistry(ctx context.Context, kind string) (setting string, stop func(
 	default:
 		return "", nil, fmt.Errorf("registry %q: want static, zookeeper or etcd", kind)
 	}
-	server, err := p.start(ctx, needs{})
+	server, err := p.start(ctx, serverOptions{})
 	if err != nil {
 		return "", nil, err
 	}

@@ -12,7 +12,7 @@ func peerTarget() *Target { return &Target{Public: "h:1", Admin: "h:1"} }
 
 // Each case has the bytes that a server sends to a subscriber of "k": the reply to its hello,
 // followed by the message "m1".
-func TestPeersSubscribersHearMessages(t *testing.T) {
+func TestPeerSubscribersParseMessages(t *testing.T) {
 	t.Parallel()
 	tests := []struct {
 		peer           *peer
@@ -48,22 +48,22 @@ func TestPeersSubscribersHearMessages(t *testing.T) {
 	for _, tt := range tests {
 		t.Run(tt.peer.label, func(t *testing.T) {
 			t.Parallel()
-			d := tt.peer.dialect(peerTarget())
-			if got := string(d.hello("k")); !alike(got, tt.hello) {
+			d := tt.peer.subscriberCodec(peerTarget())
+			if got := string(d.hello("k")); !matchesPattern(got, tt.hello) {
 				t.Errorf("hello is %q, want %q", got, tt.hello)
 			}
 			const want = "subscribed, m1"
 			for _, step := range []int{1, 3, len(tt.answers)} {
-				if got := heard(t, d, tt.answers, step); got != want {
-					t.Errorf("from %q, %d bytes at a time, heard %s; want %s", tt.answers, step, got, want)
+				if got := describeItems(t, d, tt.answers, step); got != want {
+					t.Errorf("from %q, %d bytes at a time, parsed %s; want %s", tt.answers, step, got, want)
 				}
 			}
 		})
 	}
 }
 
-// alike reports whether got equals want, where a * in want matches any byte.
-func alike(got, want string) bool {
+// matchesPattern reports whether got equals want, where a * in want matches any byte.
+func matchesPattern(got, want string) bool {
 	if len(got) != len(want) {
 		return false
 	}
@@ -75,8 +75,9 @@ func alike(got, want string) bool {
 	return true
 }
 
-// heard feeds stream to d in pieces of step bytes and returns a description of the parsed items.
-func heard(t *testing.T, d dialect, stream string, step int) string {
+// describeItems feeds stream to d in pieces of step bytes and returns a description of the parsed
+// items.
+func describeItems(t *testing.T, d subscriberCodec, stream string, step int) string {
 	t.Helper()
 	var items []string
 	var buf []byte
@@ -93,9 +94,9 @@ func heard(t *testing.T, d dialect, stream string, step int) string {
 			}
 			for _, it := range append([]item{it}, it.more...) {
 				switch it.kind {
-				case subscribed:
+				case itemSubscribed:
 					items = append(items, "subscribed")
-				case delivery:
+				case itemMessage:
 					items = append(items, string(it.payload))
 				}
 			}
@@ -108,11 +109,11 @@ func heard(t *testing.T, d dialect, stream string, step int) string {
 	return strings.Join(items, ", ")
 }
 
-func TestPeersSubscribersSayWhyTheyWereRefused(t *testing.T) {
+func TestPeerSubscribersReportRefusal(t *testing.T) {
 	t.Parallel()
 	for _, tt := range []struct {
-		peer         *peer
-		answer, want string
+		peer             *peer
+		parseReply, want string
 	}{
 		{redis(), "-ERR max number of clients reached\r\n", "max number of clients"},
 		{redis(), "*3\r\n$10\r\npsubscribe\r\n", "psubscribe"},
@@ -127,20 +128,20 @@ func TestPeersSubscribersSayWhyTheyWereRefused(t *testing.T) {
 		{nchan(), "HTTP/1.1 403 Forbidden\r\n\r\n", "403 Forbidden"},
 		{nchan(), "\x88\x02\x03\xe9", "code 1001"},
 	} {
-		it, n, err := tt.peer.dialect(peerTarget()).next([]byte(tt.answer))
+		it, n, err := tt.peer.subscriberCodec(peerTarget()).next([]byte(tt.parseReply))
 		if err == nil || !strings.Contains(err.Error(), tt.want) {
-			t.Errorf("%s: next(%q) = %v, %d, %v; want an error with %q", tt.peer.label, tt.answer, it, n, err, tt.want)
+			t.Errorf("%s: next(%q) = %v, %d, %v; want an error with %q", tt.peer.label, tt.parseReply, it, n, err, tt.want)
 		}
 	}
 }
 
-func TestPeersPublishersWriteABatchAtOnce(t *testing.T) {
+func TestPeerPublishersEncodeBatch(t *testing.T) {
 	t.Parallel()
 	const ok = "HTTP/1.1 202 Accepted\r\nContent-Length: 2\r\n\r\nok"
 	batch := []push{{"k", []byte("m1")}, {"j", []byte("m22")}}
 	for _, tt := range []struct {
-		peer               *peer
-		hello, out, answer string // answer holds the replies to both pushes
+		peer                   *peer
+		hello, out, parseReply string // answer holds the replies to both pushes
 	}{
 		{
 			redis(), "",
@@ -162,32 +163,32 @@ func TestPeersPublishersWriteABatchAtOnce(t *testing.T) {
 	} {
 		t.Run(tt.peer.label, func(t *testing.T) {
 			t.Parallel()
-			b := tt.peer.backend(peerTarget(), 0)
-			if got := string(b.hello()); !alike(got, tt.hello) {
+			b := tt.peer.publisherCodec(peerTarget(), 0)
+			if got := string(b.hello()); !matchesPattern(got, tt.hello) {
 				t.Errorf("hello is %q, want %q", got, tt.hello)
 			}
-			out, answers := b.pushes(nil, batch)
+			out, replies := b.appendPushes(nil, batch)
 			if !bytes.Equal(out, []byte(tt.out)) {
 				t.Errorf("two pushes are %q, want %q", out, tt.out)
 			}
-			if got := fmt.Sprint(answersIn(t, b, tt.answer)); got != fmt.Sprint(answers) {
-				t.Errorf("%q has %s answers, two pushes wait for %d", tt.answer, got, answers)
+			if got := fmt.Sprint(countReplies(t, b, tt.parseReply)); got != fmt.Sprint(replies) {
+				t.Errorf("%q has %s answers, two pushes wait for %d", tt.parseReply, got, replies)
 			}
 		})
 	}
 }
 
-// answersIn feeds stream to b one byte at a time and counts the replies.
-func answersIn(t *testing.T, b backend, stream string) (count int) {
+// countReplies feeds stream to b one byte at a time and counts the replies.
+func countReplies(t *testing.T, b publisherCodec, stream string) (count int) {
 	t.Helper()
 	var buf []byte
 	for i := range stream {
 		buf = append(buf, stream[i])
-		n, answered, err := b.answer(buf)
+		n, isReply, err := b.parseReply(buf)
 		if err != nil {
 			t.Fatalf("answer(%q): %v", buf, err)
 		}
-		if answered {
+		if isReply {
 			count++
 		}
 		buf = buf[n:]
@@ -195,35 +196,35 @@ func answersIn(t *testing.T, b backend, stream string) (count int) {
 	return count
 }
 
-func TestPeersPublishersSayWhyAPushWasRefused(t *testing.T) {
+func TestPeerPublishersReportRefusal(t *testing.T) {
 	t.Parallel()
 	for _, tt := range []struct {
-		peer         *peer
-		answer, want string
+		peer             *peer
+		parseReply, want string
 	}{
 		{redis(), "-NOPERM no\r\n", "NOPERM no"},
 		{redisStreams(), "-OOM command not allowed\r\n", "OOM command"},
 		{nchan(), "HTTP/1.1 507 Insufficient Storage\r\nContent-Length: 0\r\n\r\n", "507 Insufficient Storage"},
 	} {
-		n, answered, err := tt.peer.backend(peerTarget(), 0).answer([]byte(tt.answer))
+		n, isReply, err := tt.peer.publisherCodec(peerTarget(), 0).parseReply([]byte(tt.parseReply))
 		if err == nil || !strings.Contains(err.Error(), tt.want) {
-			t.Errorf("%s: answer(%q) = %d, %v, %v; want an error with %q", tt.peer.label, tt.answer, n, answered, err, tt.want)
+			t.Errorf("%s: answer(%q) = %d, %v, %v; want an error with %q", tt.peer.label, tt.parseReply, n, isReply, err, tt.want)
 		}
 	}
 }
 
-func TestPeersThatAreNotInstalledSayHowToInstallThem(t *testing.T) {
+func TestMissingPeerErrorHasInstallHint(t *testing.T) {
 	t.Parallel()
-	_, err := (&peer{label: "none", program: "no-such-server"}).start(t.Context(), needs{})
+	_, err := (&peer{label: "none", program: "no-such-server"}).start(t.Context(), serverOptions{})
 	if err == nil || !strings.Contains(err.Error(), "make peers-deps") {
-		t.Errorf("start answered %v, want how to install it", err)
+		t.Errorf("start returned %v, want an installation hint", err)
 	}
 }
 
-func TestPeersThatEndAtOnceSayWhatTheySaid(t *testing.T) {
+func TestExitedPeerErrorHasItsOutput(t *testing.T) {
 	t.Parallel()
 	p := &peer{label: "none", program: "sh", args: []string{"-c", "echo no good config", "sh"}}
-	if _, err := p.start(t.Context(), needs{}); err == nil || !strings.Contains(err.Error(), "no good config") {
-		t.Errorf("start answered %v, want what the program said", err)
+	if _, err := p.start(t.Context(), serverOptions{}); err == nil || !strings.Contains(err.Error(), "no good config") {
+		t.Errorf("start returned %v, want the program's output", err)
 	}
 }

@@ -13,18 +13,18 @@ import (
 // publisher sends pushes over one connection, encoded by its backend. It uses as little CPU as
 // possible, because it shares the machine with the measured server.
 type publisher struct {
-	backend
-	conn     net.Conn
-	batch    int                     // pushes per request
-	out      []byte                  // scratch
-	buf      []byte                  // read buffer
-	in       []byte                  // unparsed part of buf
-	answered *hdrhistogram.Histogram // time from the start of a write to its last reply
+	publisherCodec
+	conn       net.Conn
+	batch      int                     // pushes per request
+	out        []byte                  // scratch
+	buf        []byte                  // read buffer
+	in         []byte                  // unparsed part of buf
+	replyTimes *hdrhistogram.Histogram // time from the start of a write to its last reply
 }
 
 // newPublisher connects a publisher to admin. It sends up to batch messages per request.
-func newPublisher(admin string, b backend, batch int) (*publisher, error) {
-	conn, err := net.DialTimeout("tcp", admin, patience)
+func newPublisher(admin string, b publisherCodec, batch int) (*publisher, error) {
+	conn, err := net.DialTimeout("tcp", admin, replyTimeout)
 	if err != nil {
 		return nil, fmt.Errorf("connect a publisher: %w", err)
 	}
@@ -32,7 +32,7 @@ func newPublisher(admin string, b backend, batch int) (*publisher, error) {
 		conn.Close()
 		return nil, fmt.Errorf("connect a publisher: %w", err)
 	}
-	return &publisher{backend: b, conn: conn, batch: batch, answered: newHistogram()}, nil
+	return &publisher{publisherCodec: b, conn: conn, batch: batch, replyTimes: newHistogram()}, nil
 }
 
 // close closes the connection. A push in progress fails.
@@ -40,43 +40,43 @@ func (p *publisher) close() { p.conn.Close() }
 
 // push sends the messages in one write and waits for all replies, if the protocol has replies.
 func (p *publisher) push(all []push) error {
-	began := time.Now()
-	answers, err := p.write(all)
+	start := time.Now()
+	replies, err := p.write(all)
 	if err != nil {
 		return err
 	}
-	return p.await(written{answers, began})
+	return p.awaitReplies(pendingWrite{replies, start})
 }
 
 // write sends the messages in one write, with one request per batch, and returns the number of
 // replies to expect.
-func (p *publisher) write(all []push) (answers int, err error) {
+func (p *publisher) write(all []push) (replies int, err error) {
 	p.out = p.out[:0]
 	for batch := range slices.Chunk(all, p.batch) {
 		var n int
-		p.out, n = p.pushes(p.out, batch)
-		answers += n
+		p.out, n = p.appendPushes(p.out, batch)
+		replies += n
 	}
 	if _, err := p.conn.Write(p.out); err != nil {
 		return 0, fmt.Errorf("push: %w", err)
 	}
-	return answers, nil
+	return replies, nil
 }
 
-// written is a write whose replies have not been read yet.
-type written struct {
-	answers int
+// pendingWrite is a write whose replies have not been read yet.
+type pendingWrite struct {
+	replies int
 	at      time.Time
 }
 
-// await reads the replies to w, which must be the oldest write with unread replies.
-func (p *publisher) await(w written) error {
-	for left := w.answers; left > 0; {
-		n, answered, err := p.answer(p.in)
+// awaitReplies reads the replies to w, which must be the oldest write with unread replies.
+func (p *publisher) awaitReplies(w pendingWrite) error {
+	for left := w.replies; left > 0; {
+		n, isReply, err := p.parseReply(p.in)
 		if err != nil {
 			return err
 		}
-		if answered {
+		if isReply {
 			left--
 		}
 		if p.in = p.in[n:]; n == 0 {
@@ -85,8 +85,8 @@ func (p *publisher) await(w written) error {
 			}
 		}
 	}
-	if w.answers > 0 {
-		record(p.answered, time.Since(w.at))
+	if w.replies > 0 {
+		recordDuration(p.replyTimes, time.Since(w.at))
 	}
 	return nil
 }
@@ -105,22 +105,22 @@ func (p *publisher) read() error {
 // pipeline is a publisher that does not wait for answers before it writes more.
 type pipeline struct {
 	*publisher
-	owed    chan written // bounded, so that writing stops if the server never replies
+	pending chan pendingWrite // bounded, so that writing stops if the server never replies
 	reading sync.WaitGroup
 }
 
-// pipelined starts a pipeline over p. The goroutine that reads replies calls failed if a reply is
-// an error or cannot be read.
-func (p *publisher) pipelined(failed func(error)) *pipeline {
-	const underWay = 1024
-	l := &pipeline{publisher: p, owed: make(chan written, underWay)}
+// startPipeline starts a pipeline over p. The goroutine that reads replies calls failed if a reply
+// is an error or cannot be read.
+func (p *publisher) startPipeline(failed func(error)) *pipeline {
+	const maxPending = 1024
+	l := &pipeline{publisher: p, pending: make(chan pendingWrite, maxPending)}
 	l.reading.Go(func() {
 		var err error
-		for w := range l.owed {
+		for w := range l.pending {
 			if err != nil {
 				continue
 			}
-			if err = p.await(w); err != nil {
+			if err = p.awaitReplies(w); err != nil {
 				failed(err)
 			}
 		}
@@ -130,16 +130,16 @@ func (p *publisher) pipelined(failed func(error)) *pipeline {
 
 // push sends the messages in one write without waiting for replies.
 func (l *pipeline) push(all []push) error {
-	began := time.Now()
-	answers, err := l.write(all)
+	start := time.Now()
+	replies, err := l.write(all)
 	if err == nil {
-		l.owed <- written{answers, began}
+		l.pending <- pendingWrite{replies, start}
 	}
 	return err
 }
 
-// end waits for all outstanding replies.
-func (l *pipeline) end() {
-	close(l.owed)
+// finish waits for all outstanding replies.
+func (l *pipeline) finish() {
+	close(l.pending)
 	l.reading.Wait()
 }

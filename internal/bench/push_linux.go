@@ -19,22 +19,22 @@ type schedule struct {
 // publish pushes messages and waits until all are delivered and acknowledged. It returns errStalled
 // if progress stops. After that, the publishers must not be used again.
 func (t *trial) publish(ctx context.Context, s schedule) error {
-	g := newGate(s.messages, s.window)
-	base := t.crowd.follow(g.came)
+	g := newSendWindow(s.messages, s.window)
+	base := t.coordinator.watchDelivered(g.setDelivered)
 	return t.push(ctx, g, s.rate, func(ctx context.Context) error {
-		return t.crowd.until(ctx, func(total report) bool { return total.Through >= base+s.messages })
+		return t.coordinator.waitUntil(ctx, func(total report) bool { return total.Through >= base+s.messages })
 	})
 }
 
 // pushOnly pushes messages without waiting for their delivery, and returns when all are
 // acknowledged.
 func (t *trial) pushOnly(ctx context.Context, s schedule) error {
-	return t.push(ctx, newGate(s.messages, 0), s.rate, func(context.Context) error { return nil })
+	return t.push(ctx, newSendWindow(s.messages, 0), s.rate, func(context.Context) error { return nil })
 }
 
 // push runs all pushers on the messages that g hands out. It returns when come has returned and the
 // pushers have finished, or with the first error of come or a pusher.
-func (t *trial) push(ctx context.Context, g *gate, rate float64, come func(context.Context) error) error {
+func (t *trial) push(ctx context.Context, g *sendWindow, rate float64, awaitDelivery func(context.Context) error) error {
 	if err := t.connect(); err != nil {
 		return err
 	}
@@ -42,20 +42,20 @@ func (t *trial) push(ctx context.Context, g *gate, rate float64, come func(conte
 	defer cancel(nil)
 	abort := context.AfterFunc(ctx, func() {
 		g.close()
-		t.hangUp()
+		t.closePublishers()
 	})
 	defer abort()
 	pushed := t.pushAll(ctx, cancel, g, pace{rate: rate, began: t.clock.now(), clock: t.clock})
-	if err := come(ctx); err != nil {
+	if err := awaitDelivery(ctx); err != nil {
 		cancel(err)
 	}
-	for before := -1; ctx.Err() == nil && before < g.handedOut(); {
-		before = g.handedOut()
+	for before := -1; ctx.Err() == nil && before < g.reservedCount(); {
+		before = g.reservedCount()
 		select {
 		case <-pushed:
 			return context.Cause(ctx)
 		case <-ctx.Done():
-		case <-time.After(t.crowd.patience):
+		case <-time.After(t.coordinator.stallTimeout):
 		}
 	}
 	cancel(fmt.Errorf("%w: not every push was answered", errStalled))
@@ -64,7 +64,7 @@ func (t *trial) push(ctx context.Context, g *gate, rate float64, come func(conte
 }
 
 // pushAll starts all pushers. The channel is closed when they have ended.
-func (t *trial) pushAll(ctx context.Context, cancel context.CancelCauseFunc, g *gate, p pace) <-chan struct{} {
+func (t *trial) pushAll(ctx context.Context, cancel context.CancelCauseFunc, g *sendWindow, p pace) <-chan struct{} {
 	var pushing sync.WaitGroup
 	for _, pusher := range t.pushers {
 		pushing.Go(func() {
@@ -73,16 +73,16 @@ func (t *trial) pushAll(ctx context.Context, cancel context.CancelCauseFunc, g *
 			}
 		})
 	}
-	ended := make(chan struct{})
+	exited := make(chan struct{})
 	go func() {
 		pushing.Wait()
-		close(ended)
+		close(exited)
 	}()
-	return ended
+	return exited
 }
 
-// hangUp closes the publishers' connections, which unblocks them.
-func (t *trial) hangUp() {
+// closePublishers closes the publishers' connections, which unblocks them.
+func (t *trial) closePublishers() {
 	for _, p := range t.pushers {
 		if p.conn != nil {
 			p.conn.close()
@@ -90,11 +90,11 @@ func (t *trial) hangUp() {
 	}
 }
 
-// answered returns the reply times of all publishers.
-func (t *trial) answered() *hdrhistogram.Histogram {
+// replyTimes returns the reply times of all publishers.
+func (t *trial) replyTimes() *hdrhistogram.Histogram {
 	all := newHistogram()
 	for _, p := range t.pushers {
-		all.Merge(p.conn.answered)
+		all.Merge(p.conn.replyTimes)
 	}
 	return all
 }

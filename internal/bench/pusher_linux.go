@@ -31,13 +31,14 @@ type pusher struct {
 	keys      []int // key numbers
 	names     []string
 	sent      []int64    // message counts by key number, shared by all pushers
-	at        int        // index of the next key in keys
+	nextIndex int        // index of the next key in keys
 	random    *rand.Rand // nil if keys are used in turn
 	batch     []push     // preallocated pushes for the largest write
 }
 
-// atOnce is the number of messages per write of a pipelined publisher, if the window allows it.
-const atOnce = 256
+// pipelineWriteSize is the number of messages per write of a pipelined publisher, if the window
+// allows it.
+const pipelineWriteSize = 256
 
 // newPusher returns pusher i of l. It owns the keys i, i+publishers, and so on.
 func newPusher(l *layout, i int, sent []int64, keyOf func(int) string) *pusher {
@@ -49,29 +50,29 @@ func newPusher(l *layout, i int, sent []int64, keyOf func(int) string) *pusher {
 	if l.random {
 		p.random = rand.New(rand.NewPCG(1, uint64(i)))
 	}
-	most := l.batch
+	limit := l.batch
 	if l.pipelined {
-		most = max(most, atOnce/l.batch*l.batch)
+		limit = max(limit, pipelineWriteSize/l.batch*l.batch)
 	}
-	for range most {
+	for range limit {
 		p.batch = append(p.batch, push{payload: newPayload(l.size)})
 	}
 	return p
 }
 
 // run pushes what g hands out, at pace, until there is no more.
-func (p *pusher) run(ctx context.Context, failed func(error), g *gate, pace pace) error {
-	write, most := p.conn.push, p.conn.batch
+func (p *pusher) run(ctx context.Context, failed func(error), g *sendWindow, pace pace) error {
+	write, limit := p.conn.push, p.conn.batch
 	if p.pipelined {
-		line := p.conn.pipelined(failed)
-		defer line.end()
+		line := p.conn.startPipeline(failed)
+		defer line.finish()
 		write = line.push
 		if pace.rate == 0 {
-			most = len(p.batch)
+			limit = len(p.batch)
 		}
 	}
 	for {
-		first, n := g.take(p.conn.batch, most)
+		first, n := g.reserve(p.conn.batch, limit)
 		if n == 0 {
 			return nil
 		}
@@ -93,12 +94,12 @@ func (p *pusher) stamp(batch []push, due time.Duration) {
 	}
 }
 
-// next returns the index in p.keys of the next key to push to.
+// next returns the index in p.keyCount of the next key to push to.
 func (p *pusher) next() int {
 	if p.random != nil {
 		return p.random.IntN(len(p.keys))
 	}
-	i := p.at
-	p.at = (p.at + 1) % len(p.keys)
+	i := p.nextIndex
+	p.nextIndex = (p.nextIndex + 1) % len(p.keys)
 	return i
 }

@@ -27,7 +27,7 @@ func writeTable[R any](w io.Writer, subject func(R) string, runs []R, columns []
 		of := slices.DeleteFunc(slices.Clone(runs), func(r R) bool { return subject(r) != s })
 		fmt.Fprintf(t, "%s, %s\t", s, plural(len(of), "run"))
 		for _, c := range columns {
-			fmt.Fprint(t, c.of(of), "\t")
+			fmt.Fprint(t, c.formatCell(of), "\t")
 		}
 		fmt.Fprintln(t)
 	}
@@ -43,16 +43,16 @@ func subjects[R any](subject func(R) string, runs []R) (names []string) {
 	return names
 }
 
-func (c column[R]) of(runs []R) string {
+func (c column[R]) formatCell(runs []R) string {
 	values := make([]float64, len(runs))
 	for i, r := range runs {
 		values[i] = c.value(r)
 	}
-	return spread(c.format, values)
+	return formatRange(c.format, values)
 }
 
-// spread formats values as "median (min–max)". There must be at least one value.
-func spread(format string, values []float64) string {
+// formatRange formats values as "median (min–max)". There must be at least one value.
+func formatRange(format string, values []float64) string {
 	if len(values) == 1 {
 		return fmt.Sprintf(format, values[0])
 	}
@@ -74,8 +74,8 @@ func plural(n int, what string) string {
 	return fmt.Sprintf("%d %ss", n, what)
 }
 
-// latencies returns the p50, p99 and maximum columns of a latency.
-func latencies[R any](what string, of func(R) Latency) []column[R] {
+// latencyColumns returns the p50, p99 and maximum columns of a latency.
+func latencyColumns[R any](what string, of func(R) Latency) []column[R] {
 	return []column[R]{
 		{what + " p50 ms", "%.2f", func(run R) float64 { return of(run).P50 / 1000 }},
 		{"p99", "%.2f", func(run R) float64 { return of(run).P99 / 1000 }},
@@ -86,6 +86,6 @@ func latencies[R any](what string, of func(R) Latency) []column[R] {
 // writeTally writes what was counted at receivers.
 func writeTally(w io.Writer, at string, t Tally) error {
 	_, err := fmt.Fprintf(w, "%s: %d messages; %d lost, %d doubled, %d out of order, %d connections closed\n",
-		at, t.Received, t.Lost, t.Doubled, t.OutOfOrder, t.Closed)
+		at, t.Received, t.Lost, t.Duplicated, t.OutOfOrder, t.Closed)
 	return err
 }

@@ -27,7 +27,7 @@ type ResumeReport struct {
 type ResumeRun struct {
 	Subject           string  `json:"subject"`
 	Seconds           float64 `json:"seconds"` // until all clients have received all messages
-	CPUPerDevice      float64 `json:"cpu_us_per_device"`
+	CPUPerClient      float64 `json:"cpu_us_per_device"`
 	CPUPerMessage     float64 `json:"cpu_us_per_message"`
 	MessagesPerSecond float64 `json:"messages_per_second"`
 	Subscribed        Latency `json:"subscribed"` // until a client is subscribed
@@ -43,15 +43,15 @@ func (r *ResumeReport) WriteTable(w io.Writer) error {
 	n := float64(r.Connections)
 	columns := []column[ResumeRun]{
 		{"seconds", "%.2f", func(run ResumeRun) float64 { return run.Seconds }},
-		{"µs CPU/device", "%.0f", func(run ResumeRun) float64 { return run.CPUPerDevice }},
+		{"µs CPU/device", "%.0f", func(run ResumeRun) float64 { return run.CPUPerClient }},
 		{"µs CPU/message", "%.1f", func(run ResumeRun) float64 { return run.CPUPerMessage }},
 		{"messages/s", "%.0f", func(run ResumeRun) float64 { return run.MessagesPerSecond }},
 		{"switches/device", "%.2f", func(run ResumeRun) float64 { return run.Cost.Switches / n }},
 		{"allocs/device", "%.0f", func(run ResumeRun) float64 { return run.Cost.Allocs / n }},
 		{"RSS MiB", "%.1f", func(run ResumeRun) float64 { return run.Cost.RSS / (1 << 20) }},
 	}
-	columns = append(columns, latencies("subscribed", func(run ResumeRun) Latency { return run.Subscribed })...)
-	columns = append(columns, latencies("message", func(run ResumeRun) Latency { return run.Resumed })...)
+	columns = append(columns, latencyColumns("subscribed", func(run ResumeRun) Latency { return run.Subscribed })...)
+	columns = append(columns, latencyColumns("message", func(run ResumeRun) Latency { return run.Resumed })...)
 	if err := writeTable(w, func(run ResumeRun) string { return run.Subject }, r.Runs, columns); err != nil {
 		return err
 	}

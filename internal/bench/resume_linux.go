@@ -10,7 +10,7 @@ import (
 // has disconnected, and has missed a backlog of stored messages. The report is also returned if the
 // error wraps ErrFailed.
 func Resume(ctx context.Context, cfg ResumeConfig) (*ResumeReport, error) {
-	runs, err := inTurn(ctx, &cfg.Config, cfg.run)
+	runs, err := measureInTurn(ctx, &cfg.Config, cfg.run)
 	if err != nil {
 		return nil, err
 	}
@@ -21,45 +21,46 @@ func Resume(ctx context.Context, cfg ResumeConfig) (*ResumeReport, error) {
 	return report, report.Tally.Err()
 }
 
-func (cfg *ResumeConfig) run(ctx context.Context, s subject, which string) (run ResumeRun, err error) {
+func (cfg *ResumeConfig) run(ctx context.Context, s subject, runName string) (run ResumeRun, err error) {
 	const hour = 3600
-	l := quiet(s, cfg.Connections)
-	l.size, l.expire, l.stored = cfg.Size, hour, cfg.Backlog+2
-	t, err := cfg.trial(ctx, s, l)
+	l := idleLayout(s, cfg.Connections)
+	l.size, l.expire, l.maxStored = cfg.Size, hour, cfg.Backlog+2
+	t, err := cfg.newTrial(ctx, s, l)
 	if err != nil {
 		return run, err
 	}
-	defer t.end(ctx, &err)
-	t.crowd.progress = func(r report) {
-		cfg.progress(fmt.Sprintf("%s: %d of %d devices, %d messages", which, r.Subscribed, cfg.Connections, r.Arrived))
+	defer t.finish(ctx, &err)
+	t.coordinator.progress = func(r report) {
+		cfg.progress(fmt.Sprintf("%s: %d of %d devices, %d messages", runName, r.Subscribed, cfg.Connections, r.Arrived))
 	}
 	t.store.pauseDelay(true) // A delay would only slow down the pushes that are not measured.
-	if err := cfg.miss(ctx, t); err != nil {
+	if err := cfg.buildBacklog(ctx, t); err != nil {
 		return run, err
 	}
 	if run, err = cfg.measure(ctx, t); err != nil && !errors.Is(err, errStalled) {
 		return run, err
 	}
-	all, err := t.greetAll(ctx)
+	all, err := t.pushToEachConnection(ctx)
 	run.Tally = all.tally
 	return run, err
 }
 
-// miss delivers one message to each client, disconnects the clients, and pushes the backlog.
-func (cfg *ResumeConfig) miss(ctx context.Context, t *trial) error {
-	if err := t.crowd.grow(ctx, cfg.Connections, 0); err != nil {
+// buildBacklog delivers one message to each client, disconnects the clients, and pushes the
+// backlog.
+func (cfg *ResumeConfig) buildBacklog(ctx context.Context, t *trial) error {
+	if err := t.coordinator.grow(ctx, cfg.Connections, 0); err != nil {
 		return err
 	}
 	if err := t.publish(ctx, schedule{messages: cfg.Connections}); err != nil {
 		return fmt.Errorf("the first messages: %w", err)
 	}
-	if err := t.crowd.do(ctx, order{Do: leave}); err != nil {
+	if err := t.coordinator.execute(ctx, command{Do: actionDisconnect}); err != nil {
 		return err
 	}
 	if err := t.pushOnly(ctx, schedule{messages: cfg.Connections * cfg.Backlog}); err != nil {
 		return fmt.Errorf("push the backlog: %w", err)
 	}
-	return t.crowd.do(ctx, order{Do: tare})
+	return t.coordinator.execute(ctx, command{Do: actionResetStats})
 }
 
 // measure reconnects all clients. It returns errStalled if they do not receive the whole backlog.
@@ -67,25 +68,25 @@ func (cfg *ResumeConfig) measure(ctx context.Context, t *trial) (run ResumeRun, 
 	messages := cfg.Connections * cfg.Backlog
 	t.store.pauseDelay(false)
 	defer t.store.pauseDelay(true)
-	before, _ := t.crowd.standing()
+	before, _ := t.coordinator.status()
 	m, err := newMeter(t.server)
 	if err != nil {
 		return run, err
 	}
-	if err := t.crowd.do(ctx, order{Do: comeBack}); err != nil {
+	if err := t.coordinator.execute(ctx, command{Do: actionReconnect}); err != nil {
 		return run, err
 	}
-	stalled := t.crowd.until(ctx, func(total report) bool { return total.Through >= before.Through+messages })
+	stalled := t.coordinator.waitUntil(ctx, func(total report) bool { return total.Through >= before.Through+messages })
 	cost, err := m.read()
 	if err != nil {
 		return run, err
 	}
-	all, err := t.crowd.end(ctx, nil)
-	devices := float64(cfg.Connections)
+	all, err := t.coordinator.finish(ctx, nil)
+	clients := float64(cfg.Connections)
 	return ResumeRun{
 		Subject:           t.subject.name(),
 		Seconds:           cost.Seconds,
-		CPUPerDevice:      cost.CPU / devices,
+		CPUPerClient:      cost.CPU / clients,
 		CPUPerMessage:     cost.CPU / float64(messages),
 		MessagesPerSecond: float64(messages) / cost.Seconds,
 		Subscribed:        latencyOf(all.subscribed),

@@ -10,9 +10,9 @@ import (
 	"gopush/internal/bench"
 )
 
-// resumes returns test cases in which the server alters the backlog of three clients, with the
+// resumeCases returns test cases in which the server alters the backlog of three clients, with the
 // expected tallies.
-func resumes() []struct {
+func resumeCases() []struct {
 	name   string
 	resume func(n int, frame []byte) []byte
 	want   bench.Tally
@@ -23,7 +23,7 @@ func resumes() []struct {
 		resume func(n int, frame []byte) []byte
 		want   bench.Tally
 	}{
-		{"all is well", func(_ int, frame []byte) []byte { return frame }, bench.Tally{Received: 18}},
+		{"no faults", func(_ int, frame []byte) []byte { return frame }, bench.Tally{Received: 18}},
 		{
 			"a message of the backlog is lost",
 			func(n int, frame []byte) []byte {
@@ -35,17 +35,17 @@ func resumes() []struct {
 			bench.Tally{Received: 15, Lost: 3},
 		},
 		{
-			"the last of the backlog comes twice",
+			"the last message of the backlog is duplicated",
 			func(n int, frame []byte) []byte {
 				if n == 4 {
 					return bytes.Repeat(frame, 2)
 				}
 				return frame
 			},
-			bench.Tally{Received: 21, Doubled: 3},
+			bench.Tally{Received: 21, Duplicated: 3},
 		},
 		{
-			"two of the backlog change places",
+			"two messages of the backlog are swapped",
 			func(n int, frame []byte) []byte {
 				switch n {
 				case 2:
@@ -65,17 +65,17 @@ func resumes() []struct {
 func TestResumeCountsTheBacklog(t *testing.T) {
 	t.Parallel()
 	for _, subject := range []string{"gopush tcp", "gopush ws"} {
-		for _, tt := range resumes() {
+		for _, tt := range resumeCases() {
 			t.Run(subject+", "+tt.name, func(t *testing.T) {
 				t.Parallel()
-				f := newFake(t)
-				f.resume = tt.resume
+				f := newFakeNode(t)
+				f.alterResumed = tt.resume
 				cfg := bench.ResumeConfig{
 					Config:      bench.Config{Subjects: []string{subject}, Target: &f.Target},
 					Connections: 3, Backlog: 4, Size: 60,
 				}
 				if tt.want.Err() != nil {
-					cfg.Patience = short
+					cfg.StallTimeout = shortStallTimeout
 				}
 				report, err := bench.Resume(t.Context(), cfg)
 				if report == nil || report.Tally != tt.want || errors.Is(err, bench.ErrFailed) != (tt.want.Err() != nil) {
@@ -86,10 +86,10 @@ func TestResumeCountsTheBacklog(t *testing.T) {
 	}
 }
 
-// mixed returns a load of 40 messages to 3 connections. Every 5 ms, one of them disconnects
+// mixedLoad returns a load of 40 messages to 3 connections. Every 5 ms, one of them disconnects
 // briefly.
-func mixed(f *fake) bench.LoadConfig {
-	cfg := load(f)
+func mixedLoad(f *fakeNode) bench.LoadConfig {
+	cfg := loadRun(f)
 	cfg.Window, cfg.Messages, cfg.Rate, cfg.Expire = 0, 40, 400, 60
 	cfg.Churn, cfg.Away = 200, 10*time.Millisecond
 	return cfg
@@ -97,57 +97,57 @@ func mixed(f *fake) bench.LoadConfig {
 
 func TestMixedCountsAcrossConnections(t *testing.T) {
 	t.Parallel()
-	report, err := bench.Load(t.Context(), mixed(newFake(t)))
+	report, err := bench.Load(t.Context(), mixedLoad(newFakeNode(t)))
 	if want := (bench.Tally{Received: 46}); err != nil || report.Tally != want || report.ReadBack != want {
 		t.Fatalf("Load counted %+v (%v), want %+v", report, err, want)
 	}
-	if run := report.Runs[0]; run.Returned == 0 || run.Resumed.Max == 0 {
-		t.Errorf("%d connections came back, and missed messages took %+v, want some", run.Returned, run.Resumed)
+	if run := report.Runs[0]; run.Reconnects == 0 || run.Resumed.Max == 0 {
+		t.Errorf("%d connections resumed, and missed messages took %+v, want some", run.Reconnects, run.Resumed)
 	}
 }
 
-func TestMixedSeesWhatIsLostWhileAway(t *testing.T) {
+func TestMixedDetectsLossWhileOffline(t *testing.T) {
 	t.Parallel()
-	f := newFake(t)
-	f.resume = func(int, []byte) []byte { return nil }
-	cfg := mixed(f)
-	cfg.Patience = short
+	f := newFakeNode(t)
+	f.alterResumed = func(int, []byte) []byte { return nil }
+	cfg := mixedLoad(f)
+	cfg.StallTimeout = shortStallTimeout
 	report, err := bench.Load(t.Context(), cfg)
 	if report == nil || report.Tally.Lost == 0 || !errors.Is(err, bench.ErrFailed) {
-		t.Errorf("Load counted %+v (%v), want what was lost", report, err)
+		t.Errorf("Load counted %+v (%v), want lost messages", report, err)
 	}
 }
 
-func TestMixedSeesWhatComesTwice(t *testing.T) {
+func TestMixedDetectsDuplicates(t *testing.T) {
 	t.Parallel()
-	f := newFake(t)
-	f.resume = func(_ int, frame []byte) []byte { return bytes.Repeat(frame, 2) }
-	report, err := bench.Load(t.Context(), mixed(f))
-	if report == nil || report.Tally.Doubled == 0 || report.Tally.Lost > 0 || !errors.Is(err, bench.ErrFailed) {
-		t.Errorf("Load counted %+v (%v), want what came twice", report, err)
+	f := newFakeNode(t)
+	f.alterResumed = func(_ int, frame []byte) []byte { return bytes.Repeat(frame, 2) }
+	report, err := bench.Load(t.Context(), mixedLoad(f))
+	if report == nil || report.Tally.Duplicated == 0 || report.Tally.Lost > 0 || !errors.Is(err, bench.ErrFailed) {
+		t.Errorf("Load counted %+v (%v), want duplicates", report, err)
 	}
 }
 
 func TestMixedCountsClosedConnections(t *testing.T) {
 	t.Parallel()
-	f := newFake(t)
-	f.change = func(_, n int, frame []byte) []byte {
+	f := newFakeNode(t)
+	f.alterMessage = func(_, n int, frame []byte) []byte {
 		if n == 3 {
 			return nil
 		}
 		return frame
 	}
-	cfg := mixed(f)
-	cfg.Churn, cfg.Patience = 0.001, short // Only the first client disconnects.
+	cfg := mixedLoad(f)
+	cfg.Churn, cfg.StallTimeout = 0.001, shortStallTimeout // Only the first client disconnects.
 	report, err := bench.Load(t.Context(), cfg)
 	if report == nil || report.Tally.Closed == 0 || !errors.Is(err, bench.ErrFailed) {
 		t.Errorf("Load counted %+v (%v), want connections that were closed", report, err)
 	}
 }
 
-func TestTableOfResume(t *testing.T) {
+func TestResumeTable(t *testing.T) {
 	t.Parallel()
-	f := newFake(t)
+	f := newFakeNode(t)
 	report, err := bench.Resume(t.Context(), bench.ResumeConfig{
 		Config:      bench.Config{Subjects: []string{"gopush tcp"}, Target: &f.Target},
 		Connections: 3, Backlog: 4, Size: 60,

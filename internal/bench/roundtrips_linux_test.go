@@ -113,7 +113,7 @@ func startDistantNodes(b *testing.B, binary, setup string, delay time.Duration) 
 	nodes, errs := make([]*process, len(admins)), make([]error, len(admins))
 	var starting sync.WaitGroup
 	for i := range admins {
-		args := new(cluster).args(i, admins, b.TempDir(), proxy.listener.Addr().String(), needs{})
+		args := new(cluster).args(i, admins, b.TempDir(), proxy.listener.Addr().String(), serverOptions{})
 		if setup != "nodes" {
 			args = args[:len(args)-4] // without the secret and the registry of a cluster
 		}

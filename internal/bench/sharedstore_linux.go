@@ -21,7 +21,7 @@ type sharedStore struct {
 
 // startSharedStore starts a store whose round trips take longer by delay.
 func startSharedStore(ctx context.Context, delay time.Duration) (*sharedStore, error) {
-	p, err := redisStreams().start(ctx, needs{})
+	p, err := redisStreams().start(ctx, serverOptions{})
 	if err != nil {
 		return nil, err
 	}
@@ -71,12 +71,12 @@ func pingTime(address string) (time.Duration, error) {
 	defer conn.close()
 	times := make([]float64, 11)
 	for i := range times {
-		began := time.Now()
-		err := conn.ask(appendCommand(nil, 1, "PING"), func(buf []byte) (int, error) { return linesEnd(buf, 1), nil })
+		start := time.Now()
+		err := conn.call(appendCommand(nil, 1, "PING"), func(buf []byte) (int, error) { return linesEnd(buf, 1), nil })
 		if err != nil {
 			return 0, err
 		}
-		times[i] = float64(time.Since(began))
+		times[i] = float64(time.Since(start))
 	}
 	return time.Duration(median(times)), nil
 }
@@ -89,10 +89,10 @@ func (s *sharedStore) usedMemory() (int64, error) {
 	}
 	defer conn.close()
 	var info string
-	err = conn.ask(appendCommand(nil, 2, "INFO", "memory"), func(buf []byte) (int, error) {
-		r := reply{buf: buf}
+	err = conn.call(appendCommand(nil, 2, "INFO", "memory"), func(buf []byte) (int, error) {
+		r := replyParser{buf: buf}
 		info = string(r.bulk())
-		return r.taken()
+		return r.result()
 	})
 	if err != nil {
 		return 0, fmt.Errorf("INFO memory: %w", err)
@@ -117,21 +117,21 @@ func (s *sharedStore) count(streams []stream) (tally Tally, err error) {
 	}
 	defer conn.close()
 	for batch := range slices.Chunk(streams, 500) {
-		var questions []byte
+		var requests []byte
 		for _, want := range batch {
-			questions = w.count(questions, want.name)
+			requests = w.appendCountRequest(requests, want.name)
 		}
 		for _, want := range batch {
 			var got int
-			err := conn.ask(questions, func(buf []byte) (n int, err error) {
-				got, n, err = w.counted(buf)
+			err := conn.call(requests, func(buf []byte) (n int, err error) {
+				got, n, err = w.parseCount(buf)
 				return n, err
 			})
 			if err != nil {
 				return tally, fmt.Errorf("XLEN %s: %w", want.name, err)
 			}
-			questions = nil // The first call has sent the whole batch.
-			tally.add(Tally{Received: got, Lost: max(0, want.messages-got), Doubled: max(0, got-want.messages)})
+			requests = nil // The first call has sent the whole batch.
+			tally.add(Tally{Received: got, Lost: max(0, want.messages-got), Duplicated: max(0, got-want.messages)})
 		}
 	}
 	return tally, nil

@@ -35,7 +35,7 @@ func TestCountInRedisFindsEachLostAndDuplicatedMessage(t *testing.T) {
 		t.Fatal(err)
 	}
 	got, err := store.count(want)
-	if want := (Tally{Received: 1200, Lost: 1, Doubled: 1}); got != want || err != nil {
+	if want := (Tally{Received: 1200, Lost: 1, Duplicated: 1}); got != want || err != nil {
 		t.Errorf("count() = %+v, %v, want %+v", got, err, want)
 	}
 }

@@ -17,14 +17,14 @@ import (
 	"time"
 )
 
-// besideStalled makes each run twice, first without and then with stalled connections. The stalled
-// connections are not included in the counts.
-func (cfg *LoadConfig) besideStalled(ctx context.Context) (all []LoadRun, err error) {
+// compareWithStalled makes each run twice, first without and then with stalled connections. The
+// stalled connections are not included in the counts.
+func (cfg *LoadConfig) compareWithStalled(ctx context.Context) (all []LoadRun, err error) {
 	for range cfg.Runs {
 		for _, n := range []int{0, cfg.Stalled} {
 			c := *cfg
 			c.Runs, c.Stalled, c.Connections = 1, n, cfg.Connections-n
-			runs, err := inTurn(ctx, &c.Config, c.run)
+			runs, err := measureInTurn(ctx, &c.Config, c.run)
 			if err != nil {
 				return nil, err
 			}
@@ -53,21 +53,21 @@ func (t *trial) stall(ctx context.Context, n int) (closeAll func(), err error) {
 	}
 	key := t.pushers[0].names[0]
 	for range n {
-		c, err := t.subscribeDeaf(ctx, key)
+		c, err := t.subscribeStalled(ctx, key)
 		if err != nil {
 			closeAll()
 			return nil, fmt.Errorf("a subscriber that is to stall: %w", err)
 		}
 		conns = append(conns, c)
 	}
-	if err := t.fillUp(ctx, key, n); err != nil {
+	if err := t.fillQueues(ctx, key, n); err != nil {
 		closeAll()
 		return nil, err
 	}
 	return closeAll, nil
 }
 
-func (t *trial) subscribeDeaf(ctx context.Context, key string) (net.Conn, error) {
+func (t *trial) subscribeStalled(ctx context.Context, key string) (net.Conn, error) {
 	d := net.Dialer{Control: func(_, _ string, c syscall.RawConn) error {
 		return c.Control(func(fd uintptr) {
 			_ = syscall.SetsockoptInt(int(fd), syscall.SOL_SOCKET, syscall.SO_RCVBUF, stalledBuffer)
@@ -77,13 +77,13 @@ func (t *trial) subscribeDeaf(ctx context.Context, key string) (net.Conn, error)
 	if err != nil {
 		return nil, err
 	}
-	said := t.subject.dialect(&t.server.Target)
-	first := said.hello(key)
-	if t, ok := said.(talker); ok {
+	codec := t.subject.subscriberCodec(&t.server.Target)
+	first := codec.hello(key)
+	if t, ok := codec.(interactiveCodec); ok {
 		first = t.open()
 	}
 	if _, err = c.Write(first); err == nil {
-		err = awaitSubscribed(c, said, key)
+		err = awaitSubscribed(c, codec, key)
 	}
 	if err != nil {
 		c.Close()
@@ -93,7 +93,7 @@ func (t *trial) subscribeDeaf(ctx context.Context, key string) (net.Conn, error)
 }
 
 // awaitSubscribed reads until the server says that c is subscribed to key.
-func awaitSubscribed(c net.Conn, said dialect, key string) error {
+func awaitSubscribed(c net.Conn, codec subscriberCodec, key string) error {
 	buf := make([]byte, 0, 256)
 	for {
 		n, err := c.Read(buf[len(buf):cap(buf)])
@@ -101,14 +101,14 @@ func awaitSubscribed(c net.Conn, said dialect, key string) error {
 			return err
 		}
 		buf = buf[:len(buf)+n]
-		it, n, err := said.next(buf)
+		it, n, err := codec.next(buf)
 		switch {
 		case err != nil:
 			return err
-		case n > 0 && (it.kind == subscribed || slices.ContainsFunc(it.more, func(behind item) bool { return behind.kind == subscribed })):
+		case n > 0 && (it.kind == itemSubscribed || slices.ContainsFunc(it.more, func(extra item) bool { return extra.kind == itemSubscribed })):
 			return nil
-		case n > 0 && it.kind == opened:
-			if _, err := c.Write(said.hello(key)); err != nil {
+		case n > 0 && it.kind == itemOpened:
+			if _, err := c.Write(codec.hello(key)); err != nil {
 				return err
 			}
 		case n == 0 && len(buf) == cap(buf):
@@ -118,12 +118,12 @@ func awaitSubscribed(c net.Conn, said dialect, key string) error {
 	}
 }
 
-// fillUp pushes to key until the server has queued messages for n connections.
-func (t *trial) fillUp(ctx context.Context, key string, n int) error {
+// fillQueues pushes to key until the server has queued messages for n connections.
+func (t *trial) fillQueues(ctx context.Context, key string, n int) error {
 	payload := bytes.Repeat([]byte("1"), stalledPayload)
 	waits := float64(n) * stalledQueue
 	for range stalledPushes {
-		held, err := t.held(ctx)
+		held, err := t.bufferedBytes(ctx)
 		if err != nil {
 			return err
 		}
@@ -131,7 +131,7 @@ func (t *trial) fillUp(ctx context.Context, key string, n int) error {
 			return nil
 		}
 		target := "http://" + t.server.Admin + "/v1/push/" + url.PathEscape(key) + "?expire=0"
-		if err := ask(ctx, http.MethodPost, target, bytes.NewReader(payload), nil); err != nil {
+		if err := httpRequest(ctx, http.MethodPost, target, bytes.NewReader(payload), nil); err != nil {
 			return err
 		}
 	}
@@ -142,9 +142,9 @@ func (t *trial) fillUp(ctx context.Context, key string, n int) error {
 // messages.
 const stalledQueue = 100
 
-// held returns the number of bytes that the node holds for connections.
-func (t *trial) held(ctx context.Context) (held float64, err error) {
-	err = ask(ctx, http.MethodGet, "http://"+t.server.Ops+"/metrics", nil, func(line string) {
+// bufferedBytes returns the number of bytes that the node holds for connections.
+func (t *trial) bufferedBytes(ctx context.Context) (held float64, err error) {
+	err = httpRequest(ctx, http.MethodGet, "http://"+t.server.Ops+"/metrics", nil, func(line string) {
 		if value, ok := strings.CutPrefix(line, "gopush_memory_bytes "); ok {
 			held, _ = strconv.ParseFloat(value, 64)
 		}
@@ -152,23 +152,24 @@ func (t *trial) held(ctx context.Context) (held float64, err error) {
 	return held, err
 }
 
-// ask sends an HTTP request and passes each line of the response to line, unless line is nil.
-func ask(ctx context.Context, method, target string, body io.Reader, line func(string)) error {
+// httpRequest sends an HTTP request and passes each line of the response to line, unless line is
+// nil.
+func httpRequest(ctx context.Context, method, target string, body io.Reader, line func(string)) error {
 	ctx, cancel := context.WithTimeout(ctx, 10*time.Second)
 	defer cancel()
 	r, err := http.NewRequestWithContext(ctx, method, target, body)
 	if err != nil {
 		return err
 	}
-	answer, err := http.DefaultClient.Do(r)
+	reply, err := http.DefaultClient.Do(r)
 	if err != nil {
 		return err
 	}
-	defer answer.Body.Close()
-	if answer.StatusCode != http.StatusOK {
-		return fmt.Errorf("%s %s: %s", method, target, answer.Status)
+	defer reply.Body.Close()
+	if reply.StatusCode != http.StatusOK {
+		return fmt.Errorf("%s %s: %s", method, target, reply.Status)
 	}
-	lines := bufio.NewScanner(answer.Body)
+	lines := bufio.NewScanner(reply.Body)
 	for lines.Scan() {
 		if line != nil {
 			line(lines.Text())

@@ -35,8 +35,8 @@ type StoreRun struct {
 	PushesPerSecond float64 `json:"pushes_per_second"`
 	CPUPerPush      float64 `json:"cpu_us_per_push"`
 	// time from a publisher's write until the last reply to it
-	Answered Latency `json:"answered"`
-	Cost     Cost    `json:"cost"`
+	ReplyTime Latency `json:"answered"`
+	Cost      Cost    `json:"cost"`
 	// compares the messages read at the end with those pushed
 	Tally Tally `json:"tally"`
 }
@@ -52,7 +52,7 @@ func (r *StoreReport) WriteTable(w io.Writer) error {
 		{"allocs/push", "%.4g", func(run StoreRun) float64 { return run.Cost.Allocs / float64(r.Messages) }},
 		{"RSS MiB", "%.1f", func(run StoreRun) float64 { return run.Cost.RSS / (1 << 20) }},
 	}
-	columns = append(columns, latencies("answer", func(run StoreRun) Latency { return run.Answered })...)
+	columns = append(columns, latencyColumns("answer", func(run StoreRun) Latency { return run.ReplyTime })...)
 	if err := writeTable(w, func(run StoreRun) string { return run.Subject }, r.Runs, columns); err != nil {
 		return err
 	}

@@ -11,7 +11,7 @@ import (
 // the end, it counts and reads back the messages of every key. The report is also returned if the
 // error wraps ErrFailed.
 func Stored(ctx context.Context, cfg StoreConfig) (*StoreReport, error) {
-	runs, err := inTurn(ctx, &cfg.Config, cfg.run)
+	runs, err := measureInTurn(ctx, &cfg.Config, cfg.run)
 	if err != nil {
 		return nil, err
 	}
@@ -25,29 +25,29 @@ func Stored(ctx context.Context, cfg StoreConfig) (*StoreReport, error) {
 	return report, report.Tally.Err()
 }
 
-func (cfg *StoreConfig) run(ctx context.Context, s subject, which string) (run StoreRun, err error) {
+func (cfg *StoreConfig) run(ctx context.Context, s subject, runName string) (run StoreRun, err error) {
 	const hour = 3600
-	t, err := cfg.trial(ctx, s, layout{
+	t, err := cfg.newTrial(ctx, s, layout{
 		keys: cfg.Keys, publishers: cfg.Publishers, batch: cfg.Batch, size: cfg.Size,
 		// Nothing is trimmed, even if all messages go to one key.
-		expire: hour, stored: cfg.Keys + cfg.Messages,
+		expire: hour, maxStored: cfg.Keys + cfg.Messages,
 	})
 	if err != nil {
 		return run, err
 	}
-	defer t.end(ctx, &err)
-	if _, ok := s.backend(&t.server.Target, hour).(reader); !ok {
+	defer t.finish(ctx, &err)
+	if _, ok := s.publisherCodec(&t.server.Target, hour).(storeReader); !ok {
 		return run, errors.New("what it has stored is not read with XLEN and XRANGE: only protocol \"streams\" is")
 	}
 	// Trigger the one-time setup of each key.
 	if err := t.pushOnly(ctx, schedule{messages: cfg.Keys}); err != nil {
 		return run, fmt.Errorf("the first messages: %w", err)
 	}
-	cfg.progress(which + ": storing")
+	cfg.progress(runName + ": storing")
 	if run, err = cfg.measure(ctx, t); err != nil {
 		return run, err
 	}
-	cfg.progress(which + ": reading back")
+	cfg.progress(runName + ": reading back")
 	run.Tally, err = t.readStored(ctx)
 	return run, err
 }
@@ -55,7 +55,7 @@ func (cfg *StoreConfig) run(ctx context.Context, s subject, which string) (run S
 func (cfg *StoreConfig) measure(ctx context.Context, t *trial) (run StoreRun, err error) {
 	for _, p := range t.pushers {
 		if p.conn != nil {
-			p.conn.answered.Reset()
+			p.conn.replyTimes.Reset()
 		}
 	}
 	m, err := newMeter(t.server)
@@ -71,7 +71,7 @@ func (cfg *StoreConfig) measure(ctx context.Context, t *trial) (run StoreRun, er
 		Subject:         t.subject.name(),
 		PushesPerSecond: n / cost.Seconds,
 		CPUPerPush:      cost.CPU / n,
-		Answered:        latencyOf(t.answered()),
+		ReplyTime:       latencyOf(t.replyTimes()),
 		Cost:            cost,
 	}, err
 }
@@ -80,14 +80,14 @@ func (cfg *StoreConfig) measure(ctx context.Context, t *trial) (run StoreRun, er
 // pushed messages.
 func (t *trial) readStored(ctx context.Context) (tally Tally, err error) {
 	at := &t.server.Target
-	conn, err := newPublisher(at.Admin, t.subject.backend(at, t.layout.expire), 1)
+	conn, err := newPublisher(at.Admin, t.subject.publisherCodec(at, t.layout.expire), 1)
 	if err != nil {
 		return tally, err
 	}
 	defer conn.close()
 	defer context.AfterFunc(ctx, conn.close)()
 	for key, sent := range t.sent {
-		if err := conn.readKey(t.crowd.plan.keyOf(key), key, sent, &tally); err != nil {
+		if err := conn.readKey(t.coordinator.plan.keyOf(key), key, sent, &tally); err != nil {
 			return tally, fmt.Errorf("read back: %w", errors.Join(context.Cause(ctx), err))
 		}
 	}
@@ -98,40 +98,40 @@ func (t *trial) readStored(ctx context.Context) (tally Tally, err error) {
 // the key.
 func (p *publisher) readKey(name string, key int, sent int64, tally *Tally) error {
 	const page = 200
-	r := p.backend.(reader)
+	r := p.publisherCodec.(storeReader)
 	counted := 0
-	err := p.ask(r.count(nil, name), func(buf []byte) (n int, err error) {
-		counted, n, err = r.counted(buf)
+	err := p.call(r.appendCountRequest(nil, name), func(buf []byte) (n int, err error) {
+		counted, n, err = r.parseCount(buf)
 		return n, err
 	})
 	if err != nil {
 		return err
 	}
-	var k track
+	var k sequenceTracker
 	var messages []item
 	read := 0
 	for more := true; more; more = len(messages) == page {
-		err := p.ask(r.page(nil, name, k.mid, page), func(buf []byte) (n int, err error) {
-			messages, n, err = r.paged(buf)
+		err := p.call(r.appendPageRequest(nil, name, k.lastID, page), func(buf []byte) (n int, err error) {
+			messages, n, err = r.parsePage(buf)
 			return n, err
 		})
 		if err != nil {
 			return err
 		}
 		read += len(messages)
-		if err := k.takeAll(messages, key, tally); err != nil {
+		if err := k.recordAll(messages, key, tally); err != nil {
 			return err
 		}
 	}
 	if read != counted {
 		return fmt.Errorf("%w: %q has %d messages, and says that it has %d", ErrFailed, name, read, counted)
 	}
-	k.end(sent, tally)
+	k.countLost(sent, tally)
 	return nil
 }
 
-// takeAll records messages that were read from a key.
-func (k *track) takeAll(messages []item, key int, tally *Tally) error {
+// recordAll records messages that were read from a key.
+func (k *sequenceTracker) recordAll(messages []item, key int, tally *Tally) error {
 	for _, m := range messages {
 		a, err := parsePayload(m.payload)
 		if err != nil {
@@ -140,24 +140,24 @@ func (k *track) takeAll(messages []item, key int, tally *Tally) error {
 		if a.key != key {
 			return fmt.Errorf("%w: it is for key %d, and was stored for key %d", errMessage, a.key, key)
 		}
-		a.mid = m.mid
-		k.take(a, tally)
+		a.id = m.id
+		k.record(a, tally)
 	}
 	return nil
 }
 
-// ask sends a request and calls take until it has parsed the reply. take must return 0 while the
+// call sends a request and calls take until it has parsed the reply. take must return 0 while the
 // reply is incomplete.
-func (p *publisher) ask(question []byte, take func(buf []byte) (n int, err error)) error {
+func (p *publisher) call(request []byte, parse func(buf []byte) (n int, err error)) error {
 	// A slow answer is a result, so wait as long as the store timeout of the node in "bench grow".
 	if err := p.conn.SetDeadline(time.Now().Add(time.Minute)); err != nil {
 		return err
 	}
-	if _, err := p.conn.Write(question); err != nil {
+	if _, err := p.conn.Write(request); err != nil {
 		return err
 	}
 	for {
-		n, err := take(p.in)
+		n, err := parse(p.in)
 		if err != nil {
 			return err
 		}

@@ -21,25 +21,25 @@ type streams struct {
 	bench.Target
 	t *testing.T
 
-	// keep returns the payloads to store instead of message n of a key. n starts at 0.
-	keep func(n int, payload string) []string
-	// beyond is added to the result of XLEN.
-	beyond int
+	// alterStored returns the payloads to store instead of message n of a key. n starts at 0.
+	alterStored func(n int, payload string) []string
+	// lengthError is added to the result of XLEN.
+	lengthError int
 
-	mu     sync.Mutex
-	more   *sync.Cond // signaled after each XADD and at shutdown
-	ended  bool
-	added  map[string]int
-	stored map[string][]string
+	mu       sync.Mutex
+	appended *sync.Cond // signaled after each XADD and at shutdown
+	ended    bool
+	added    map[string]int
+	stored   map[string][]string
 }
 
-func newStreams(t *testing.T) *streams {
+func newFakeStreams(t *testing.T) *streams {
 	t.Helper()
 	s := &streams{
-		t: t, keep: func(_ int, payload string) []string { return []string{payload} },
+		t: t, alterStored: func(_ int, payload string) []string { return []string{payload} },
 		added: map[string]int{}, stored: map[string][]string{},
 	}
-	s.more = sync.NewCond(&s.mu)
+	s.appended = sync.NewCond(&s.mu)
 	listener, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
@@ -58,7 +58,7 @@ func newStreams(t *testing.T) *streams {
 		listener.Close()
 		s.mu.Lock()
 		s.ended = true
-		s.more.Broadcast()
+		s.appended.Broadcast()
 		s.mu.Unlock()
 		serving.Wait()
 	})
@@ -88,13 +88,13 @@ func (s *streams) serve(c net.Conn) {
 			}
 			args[i] = string(text[:size])
 		}
-		if _, err := io.WriteString(c, s.answer(args)); err != nil {
+		if _, err := io.WriteString(c, s.parseReply(args)); err != nil {
 			return
 		}
 	}
 }
 
-func (s *streams) answer(args []string) string {
+func (s *streams) parseReply(args []string) string {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	switch strings.Join(args[:1], " ") {
@@ -102,28 +102,28 @@ func (s *streams) answer(args []string) string {
 		return "+PONG\r\n"
 	case "XADD": // KEY * msg PAYLOAD
 		key := args[1]
-		s.stored[key] = append(s.stored[key], s.keep(s.added[key], args[4])...)
+		s.stored[key] = append(s.stored[key], s.alterStored(s.added[key], args[4])...)
 		s.added[key]++
-		s.more.Broadcast()
+		s.appended.Broadcast()
 		return "$3\r\n1-1\r\n"
 	case "XREAD": // BLOCK 0 STREAMS KEY ID
-		from := after(args[5])
+		from := indexAfter(args[5])
 		for len(s.stored[args[4]]) <= from && !s.ended {
-			s.more.Wait()
+			s.appended.Wait()
 		}
 		return fmt.Sprintf("*1\r\n*2\r\n$%d\r\n%s\r\n", len(args[4]), args[4]) + s.entries(args[4], from, 1000)
 	case "XRANGE": // KEY (ID + COUNT LIMIT
 		limit, _ := strconv.Atoi(args[5])
-		return s.entries(args[1], after(args[2]), limit)
+		return s.entries(args[1], indexAfter(args[2]), limit)
 	case "XLEN":
-		return fmt.Sprintf(":%d\r\n", len(s.stored[args[1]])+s.beyond)
+		return fmt.Sprintf(":%d\r\n", len(s.stored[args[1]])+s.lengthError)
 	}
 	return "-ERR unknown command\r\n"
 }
 
-// after returns the index of the message that follows id. The messages have the IDs 1-0, 2-0, and
-// so on.
-func after(id string) (n int) {
+// indexAfter returns the index of the message that follows id. The messages have the IDs 1-0, 2-0,
+// and so on.
+func indexAfter(id string) (n int) {
 	fmt.Sscanf(strings.TrimPrefix(id, "("), "%d-0", &n)
 	return n
 }
@@ -140,9 +140,9 @@ func (s *streams) entries(key string, from, limit int) string {
 	return b.String()
 }
 
-// wrongs returns test cases in which the server alters the messages of each key, with the expected
-// tallies for three keys with five messages each.
-func wrongs() map[string]struct {
+// faultyStoreCases returns test cases in which the server alters the messages of each key, with the
+// expected tallies for three keys with five messages each.
+func faultyStoreCases() map[string]struct {
 	keep func(n int, payload string) []string
 	want bench.Tally
 } {
@@ -151,7 +151,7 @@ func wrongs() map[string]struct {
 		keep func(n int, payload string) []string
 		want bench.Tally
 	}{
-		"all is well": {
+		"no faults": {
 			func(_ int, payload string) []string { return []string{payload} },
 			bench.Tally{Received: 15},
 		},
@@ -180,9 +180,9 @@ func wrongs() map[string]struct {
 				}
 				return []string{payload}
 			},
-			bench.Tally{Received: 18, Doubled: 3},
+			bench.Tally{Received: 18, Duplicated: 3},
 		},
-		"two change places": {
+		"two are swapped": {
 			func(n int, payload string) []string {
 				switch n {
 				case 2:
@@ -198,23 +198,23 @@ func wrongs() map[string]struct {
 	}
 }
 
-// store returns the base configuration for tests of Stored: one warm-up message for each of 3 keys,
-// and then 12 measured messages.
-func store(s *streams) bench.StoreConfig {
+// storeConfig returns the base configuration for tests of Stored: one warm-up message for each of 3
+// keys, and then 12 measured messages.
+func storeConfig(s *streams) bench.StoreConfig {
 	return bench.StoreConfig{
 		Config: bench.Config{Subjects: []string{"gopush streams"}, Target: &s.Target, Runs: 1},
 		Keys:   3, Publishers: 1, Batch: 4, Messages: 12, Size: 60,
 	}
 }
 
-func TestStoredCountsWhatEachKeyHas(t *testing.T) {
+func TestStoredCountsMessagesPerKey(t *testing.T) {
 	t.Parallel()
-	for name, tt := range wrongs() {
+	for name, tt := range faultyStoreCases() {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			s := newStreams(t)
-			s.keep = tt.keep
-			report, err := bench.Stored(t.Context(), store(s))
+			s := newFakeStreams(t)
+			s.alterStored = tt.keep
+			report, err := bench.Stored(t.Context(), storeConfig(s))
 			if report == nil {
 				t.Fatal(err)
 			}
@@ -227,7 +227,7 @@ func TestStoredCountsWhatEachKeyHas(t *testing.T) {
 
 func TestStoredReadsPageByPage(t *testing.T) {
 	t.Parallel()
-	cfg := store(newStreams(t))
+	cfg := storeConfig(newFakeStreams(t))
 	cfg.Messages = 1200 // 401 messages per key fill more than two pages.
 	report, err := bench.Stored(t.Context(), cfg)
 	if want := (bench.Tally{Received: 1203}); err != nil || report.Tally != want {
@@ -235,41 +235,41 @@ func TestStoredReadsPageByPage(t *testing.T) {
 	}
 }
 
-func TestStoredTellsOfKeysThatMiscount(t *testing.T) {
+func TestStoredReportsWrongLength(t *testing.T) {
 	t.Parallel()
-	for _, beyond := range []int{-1, 1} {
-		s := newStreams(t)
-		s.beyond = beyond
-		if _, err := bench.Stored(t.Context(), store(s)); !errors.Is(err, bench.ErrFailed) {
-			t.Errorf("XLEN is wrong by %d: Stored answered %v, want ErrFailed", beyond, err)
+	for _, lengthError := range []int{-1, 1} {
+		s := newFakeStreams(t)
+		s.lengthError = lengthError
+		if _, err := bench.Stored(t.Context(), storeConfig(s)); !errors.Is(err, bench.ErrFailed) {
+			t.Errorf("XLEN is wrong by %d: Stored returned %v, want ErrFailed", lengthError, err)
 		}
 	}
 }
 
-func TestStoredSaysWhatItCannotMeasure(t *testing.T) {
+func TestStoredRejectsUnsupportedSubjects(t *testing.T) {
 	t.Parallel()
-	cfg := store(newStreams(t))
+	cfg := storeConfig(newFakeStreams(t))
 	cfg.Subjects = []string{"gopush tcp"}
 	if _, err := bench.Stored(t.Context(), cfg); err == nil || !strings.Contains(err.Error(), `only protocol "streams"`) {
-		t.Errorf("Stored of HTTP answered %v, want that it cannot", err)
+		t.Errorf("Stored of HTTP returned %v, want an error", err)
 	}
 	cfg = bench.StoreConfig{Config: bench.Config{Subjects: []string{"nats"}, Store: bench.Disk}, Keys: 1, Publishers: 1, Batch: 1, Messages: 1, Size: 60}
 	if _, err := bench.Stored(t.Context(), cfg); err == nil || !strings.Contains(err.Error(), "no store on disk") {
-		t.Errorf("Stored of what stores nothing answered %v, want that it cannot", err)
+		t.Errorf("Stored with a server without a disk store returned %v, want an error", err)
 	}
 }
 
 // Blocked readers receive each new message, and receive all messages again when they restart from
 // the beginning.
-func TestReadersThatWaitCountWhatComes(t *testing.T) {
+func TestBlockedReadersCountMessages(t *testing.T) {
 	t.Parallel()
-	for name, tt := range wrongs() {
+	for name, tt := range faultyStoreCases() {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			s := newStreams(t)
-			s.keep = tt.keep
+			s := newFakeStreams(t)
+			s.alterStored = tt.keep
 			report, err := bench.Load(t.Context(), bench.LoadConfig{
-				Config:      bench.Config{Subjects: []string{"gopush streams"}, Target: &s.Target, Runs: 1, Patience: short},
+				Config:      bench.Config{Subjects: []string{"gopush streams"}, Target: &s.Target, Runs: 1, StallTimeout: shortStallTimeout},
 				Connections: 3, Publishers: 1, Batch: 1, Messages: 9, Size: 60, Expire: 60, Window: 100,
 			})
 			if report == nil {
@@ -279,19 +279,19 @@ func TestReadersThatWaitCountWhatComes(t *testing.T) {
 			if name == "one is lost" { // The run stalls, so the final messages are not pushed.
 				want.Received = 9
 			}
-			for what, got := range map[string]bench.Tally{"came": report.Tally, "was read back": report.ReadBack} {
+			for what, got := range map[string]bench.Tally{"delivered": report.Tally, "read back": report.ReadBack} {
 				if got != want {
-					t.Errorf("counted %+v of what %s, want %+v", got, what, want)
+					t.Errorf("counted %+v for the messages %s, want %+v", got, what, want)
 				}
 			}
 			if errors.Is(err, bench.ErrFailed) != (want.Err() != nil) {
-				t.Errorf("Load answered %v, want ErrFailed: %v", err, want.Err() != nil)
+				t.Errorf("Load returned %v, want ErrFailed: %v", err, want.Err() != nil)
 			}
 		})
 	}
 }
 
-func TestStoredOfRedis(t *testing.T) {
+func TestStoredWithRedis(t *testing.T) {
 	t.Parallel()
 	testenv.Program(t, "redis-server")
 	for _, where := range []bench.Store{bench.AsItComes, bench.Memory, bench.Disk} {
@@ -308,7 +308,7 @@ func TestStoredOfRedis(t *testing.T) {
 	}
 }
 
-func TestReadersOfRedisComeBack(t *testing.T) {
+func TestRedisReadersResume(t *testing.T) {
 	t.Parallel()
 	testenv.Program(t, "redis-server")
 	report, err := bench.Resume(t.Context(), bench.ResumeConfig{
@@ -319,20 +319,20 @@ func TestReadersOfRedisComeBack(t *testing.T) {
 	}
 }
 
-func TestMemoryOfReadersOfRedisThatWait(t *testing.T) {
+func TestIdleWithBlockedRedisReaders(t *testing.T) {
 	t.Parallel()
 	testenv.Program(t, "redis-server")
 	report, err := bench.Idle(t.Context(), bench.IdleConfig{
-		Config: bench.Config{Subjects: []string{"redis streams"}}, Steps: []int{10, 200}, Calm: short,
+		Config: bench.Config{Subjects: []string{"redis streams"}}, Steps: []int{10, 200}, StableFor: shortStallTimeout,
 	})
 	if want := (bench.Tally{Received: 200}); err != nil || report.Tally != want || report.Runs[0].PerConnection <= 0 {
 		t.Errorf("counted %+v, %v; want %+v", report, err, want)
 	}
 }
 
-func TestTableOfStored(t *testing.T) {
+func TestStoreTable(t *testing.T) {
 	t.Parallel()
-	cfg := store(newStreams(t))
+	cfg := storeConfig(newFakeStreams(t))
 	cfg.Runs = 2
 	report, err := bench.Stored(t.Context(), cfg)
 	if err != nil {

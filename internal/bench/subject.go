@@ -12,30 +12,30 @@ type subject interface {
 	// name returns the name used in tables and in Config.Subjects, such as "gopush tcp".
 	name() string
 	// start starts the server on free loopback ports and returns when it accepts connections.
-	start(ctx context.Context, need needs) (*process, error)
-	// dialect returns the protocol for subscribers of t.
-	dialect(t *Target) dialect
-	// backend returns the protocol for one publisher to t. Messages are stored for expire seconds;
-	// 0 means unstored.
-	backend(t *Target, expire int) backend
+	start(ctx context.Context, opts serverOptions) (*process, error)
+	// subscriberCodec returns the protocol for subscribers of t.
+	subscriberCodec(t *Target) subscriberCodec
+	// publisherCodec returns the protocol for one publisher to t. Messages are stored for expire
+	// seconds; 0 means unstored.
+	publisherCodec(t *Target, expire int) publisherCodec
 }
 
-// needs holds the server settings that a run requires.
-type needs struct {
-	stored int    // messages to keep per key; 0 keeps the default
-	store  Store  // where messages are stored
-	redis  string // address of the store InRedis, which the caller has started
+// serverOptions holds the server settings that a run requires.
+type serverOptions struct {
+	maxStored int    // messages to keep per key; 0 keeps the default
+	store     Store  // where messages are stored
+	redis     string // address of the store InRedis, which the caller has started
 }
 
-// redisUser is a subject that can store its messages in Redis.
-type redisUser interface {
+// redisBacked is a subject that can store its messages in Redis.
+type redisBacked interface {
 	// streamOf returns the name of the Redis stream that holds the messages of key.
 	streamOf(key string) string
 }
 
-// dialect is the subscriber's side of a protocol. It has no per-connection state, so one value
-// serves all connections.
-type dialect interface {
+// subscriberCodec is the subscriber's side of a protocol. It has no per-connection state, so one
+// value serves all connections.
+type subscriberCodec interface {
 	// hello returns what a subscriber of key sends when it is connected.
 	hello(key string) []byte
 	// next parses one item at the start of buf, and may modify buf. n is 0 if the item is
@@ -47,20 +47,21 @@ type dialect interface {
 type resumer interface {
 	// resume returns the request to subscribe to key after message ID mid. If mid is 0, the
 	// subscriber has seen no message.
-	resume(key string, mid int64) []byte
+	resume(key string, id int64) []byte
 }
 
-// asker is a resumer whose subscribers receive messages only in replies. They send a new request
+// poller is a resumer whose subscribers receive messages only in replies. They send a new request
 // after each reply that contains messages.
-type asker interface {
+type poller interface {
 	resumer
-	// ask appends the request for the messages of key after message ID mid, which may be 0.
-	ask(dst []byte, key string, mid int64) []byte
+	// appendPoll appends the request for the messages of key after message ID mid, which may be 0.
+	appendPoll(dst []byte, key string, id int64) []byte
 }
 
-// talker is a dialect in which a subscriber must first open the connection, and must answer pings.
-// It sends its hello or resume request only after the server has confirmed the connection.
-type talker interface {
+// interactiveCodec is a dialect in which a subscriber must first open the connection, and must
+// answer pings. It sends its hello or resume request only after the server has confirmed the
+// connection.
+type interactiveCodec interface {
 	// open returns what a subscriber sends when it is connected.
 	open() []byte
 	// pong returns the answer to a ping.
@@ -71,43 +72,43 @@ type talker interface {
 type item struct {
 	kind    itemKind
 	payload []byte // payload of a message as pushed; points into the read buffer
-	mid     int64  // message ID; 0 if the protocol has none
+	id      int64  // message ID; 0 if the protocol has none
 	more    []item // further items in the same reply or frame
 }
 
 type itemKind uint8
 
 const (
-	nothing    itemKind = iota // irrelevant to the measurement
-	opened                     // the server waits for the hello of a talker
-	pinged                     // a ping that a talker must answer
-	subscribed                 // the subscription is active
-	delivery                   // a message
+	itemIgnored    itemKind = iota // irrelevant to the measurement
+	itemOpened                     // the server waits for the hello of a talker
+	itemPing                       // a ping that a talker must answer
+	itemSubscribed                 // the subscription is active
+	itemMessage                    // a message
 )
 
-// backend is the publisher's side of a protocol, for one connection.
-type backend interface {
+// publisherCodec is the publisher's side of a protocol, for one connection.
+type publisherCodec interface {
 	// hello returns the bytes that a publisher sends first, or nil.
 	hello() []byte
-	// pushes appends the requests for batch to dst. It also returns the number of replies to
+	// appendPushes appends the requests for batch to dst. It also returns the number of replies to
 	// expect, which is 0 if the protocol has none.
-	pushes(dst []byte, batch []push) (out []byte, answers int)
-	// answer parses one reply at the start of buf. n is 0 if the reply is incomplete. answered
+	appendPushes(dst []byte, batch []push) (out []byte, replies int)
+	// parseReply parses one reply at the start of buf. n is 0 if the reply is incomplete. answered
 	// reports whether it is the reply to a push. err is set if the push was refused.
-	answer(buf []byte) (n int, answered bool, err error)
+	parseReply(buf []byte) (n int, isReply bool, err error)
 }
 
-// reader is a backend that can also read what is stored.
-type reader interface {
-	backend
-	// count appends a request for the number of messages of key.
-	count(dst []byte, key string) []byte
-	// counted parses the reply to count at the start of buf. n is 0 if it is incomplete.
-	counted(buf []byte) (count, n int, err error)
-	// page appends a request for at most limit messages of key above mid, oldest first.
-	page(dst []byte, key string, mid int64, limit int) []byte
-	// paged parses the reply to page at the start of buf. n is 0 if it is incomplete.
-	paged(buf []byte) (messages []item, n int, err error)
+// storeReader is a backend that can also read what is stored.
+type storeReader interface {
+	publisherCodec
+	// appendCountRequest appends a request for the number of messages of key.
+	appendCountRequest(dst []byte, key string) []byte
+	// parseCount parses the reply to count at the start of buf. n is 0 if it is incomplete.
+	parseCount(buf []byte) (count, n int, err error)
+	// appendPageRequest appends a request for at most limit messages of key above mid, oldest first.
+	appendPageRequest(dst []byte, key string, id int64, limit int) []byte
+	// parsePage parses the reply to page at the start of buf. n is 0 if it is incomplete.
+	parsePage(buf []byte) (messages []item, n int, err error)
 }
 
 // push is a message to a key. Keys need no escaping in any protocol.
@@ -116,9 +117,9 @@ type push struct {
 	payload []byte
 }
 
-// subject returns the subject with the given name. If c.Target is set, every subject except the
+// findSubject returns the subject with the given name. If c.Target is set, every subject except the
 // baseline uses that running server.
-func (c *Config) subject(name string) (subject, error) {
+func (c *Config) findSubject(name string) (subject, error) {
 	for _, s := range []subject{
 		&gopush{binary: c.Binary, protocol: TCP},
 		&gopush{binary: c.Binary, protocol: WebSocket},
@@ -129,29 +130,29 @@ func (c *Config) subject(name string) (subject, error) {
 		&gopush{binary: c.Binary, protocol: Centrifuge},
 		&gopush{binary: c.Binary, protocol: Redis},
 		&gopush{binary: c.Binary, protocol: Streams},
-		&cluster{binary: c.Binary, protocol: TCP, nodes: c.nodes()},
-		&cluster{binary: c.Binary, protocol: WebSocket, nodes: c.nodes()},
-		&cluster{binary: c.Binary, protocol: Redis, nodes: c.nodes()},
-		&cluster{binary: c.Binary, protocol: TCP, nodes: c.nodes(), wrong: true},
-		&cluster{binary: c.Binary, protocol: WebSocket, nodes: c.nodes(), wrong: true},
-		&cluster{binary: c.Binary, protocol: Redis, nodes: c.nodes(), wrong: true},
-		&cluster{binary: c.Binary, protocol: TCP, nodes: c.nodes(), spread: true},
-		&cluster{binary: c.Binary, protocol: WebSocket, nodes: c.nodes(), spread: true},
-		&cluster{binary: c.Binary, protocol: Centrifuge, nodes: c.nodes(), spread: true},
-		&cluster{binary: c.Binary, protocol: Redis, nodes: c.nodes(), spread: true},
+		&cluster{binary: c.Binary, protocol: TCP, nodes: c.nodeCount()},
+		&cluster{binary: c.Binary, protocol: WebSocket, nodes: c.nodeCount()},
+		&cluster{binary: c.Binary, protocol: Redis, nodes: c.nodeCount()},
+		&cluster{binary: c.Binary, protocol: TCP, nodes: c.nodeCount(), pushToNonOwner: true},
+		&cluster{binary: c.Binary, protocol: WebSocket, nodes: c.nodeCount(), pushToNonOwner: true},
+		&cluster{binary: c.Binary, protocol: Redis, nodes: c.nodeCount(), pushToNonOwner: true},
+		&cluster{binary: c.Binary, protocol: TCP, nodes: c.nodeCount(), allOwnKeys: true},
+		&cluster{binary: c.Binary, protocol: WebSocket, nodes: c.nodeCount(), allOwnKeys: true},
+		&cluster{binary: c.Binary, protocol: Centrifuge, nodes: c.nodeCount(), allOwnKeys: true},
+		&cluster{binary: c.Binary, protocol: Redis, nodes: c.nodeCount(), allOwnKeys: true},
 		&gopush{binary: c.Other, protocol: TCP, other: true},
 		&gopush{binary: c.Other, protocol: WebSocket, other: true},
 		&gopush{binary: c.Other, protocol: Centrifuge, other: true},
 		&gopush{binary: c.Other, protocol: Redis, other: true},
 		&gopush{binary: c.Other, protocol: Streams, other: true},
-		&floor{program: c.Floor},
+		&baseline{program: c.Baseline},
 		redis(), redisStreams(), nats(), mosquitto(), nchan(),
-		reference{},
+		centrifugeServer{},
 	} {
 		switch {
 		case s.name() != name:
-		case c.Target != nil && name != floorName:
-			return running{s, *c.Target}, nil
+		case c.Target != nil && name != baselineName:
+			return externalSubject{s, *c.Target}, nil
 		default:
 			return s, nil
 		}
@@ -159,12 +160,12 @@ func (c *Config) subject(name string) (subject, error) {
 	return nil, fmt.Errorf("there is no subject %q to measure", name)
 }
 
-// running is a subject whose server was started outside the measurement.
-type running struct {
+// externalSubject is a subject whose server was started outside the measurement.
+type externalSubject struct {
 	subject
-	at Target
+	target Target
 }
 
-func (r running) start(context.Context, needs) (*process, error) {
-	return &process{Target: r.at, stop: func() {}}, nil
+func (r externalSubject) start(context.Context, serverOptions) (*process, error) {
+	return &process{Target: r.target, stop: func() {}}, nil
 }

@@ -4,9 +4,9 @@ import "fmt"
 
 // Tally compares the messages that the subscribers received with those they should have received.
 type Tally struct {
-	Received int `json:"received"` // messages, including duplicates
-	Lost     int `json:"lost"`     // never arrived
-	Doubled  int `json:"doubled"`  // duplicates
+	Received   int `json:"received"` // messages, including duplicates
+	Lost       int `json:"lost"`     // never arrived
+	Duplicated int `json:"doubled"`  // duplicates
 	// arrived after a later message, or with an ID that did not increase
 	OutOfOrder int `json:"out_of_order"`
 	Closed     int `json:"closed"` // connections that closed unexpectedly
@@ -15,48 +15,48 @@ type Tally struct {
 // Err returns nil if every message arrived exactly once and in order, and no connection closed
 // unexpectedly. Otherwise it returns an error with the counts that wraps ErrFailed.
 func (t Tally) Err() error {
-	if t.Lost+t.Doubled+t.OutOfOrder+t.Closed == 0 {
+	if t.Lost+t.Duplicated+t.OutOfOrder+t.Closed == 0 {
 		return nil
 	}
 	return fmt.Errorf("%w: %d lost, %d doubled, %d out of order, %d connections closed",
-		ErrFailed, t.Lost, t.Doubled, t.OutOfOrder, t.Closed)
+		ErrFailed, t.Lost, t.Duplicated, t.OutOfOrder, t.Closed)
 }
 
 func (t *Tally) add(u Tally) {
 	t.Received += u.Received
 	t.Lost += u.Lost
-	t.Doubled += u.Doubled
+	t.Duplicated += u.Duplicated
 	t.OutOfOrder += u.OutOfOrder
 	t.Closed += u.Closed
 }
 
-// track follows one subscriber's progress through the expected sequence 1, 2, 3, ….
-type track struct {
+// sequenceTracker follows one subscriber's progress through the expected sequence 1, 2, 3, ….
+type sequenceTracker struct {
 	last    int64              // highest sequence number seen
-	mid     int64              // highest message ID seen; 0 if the protocol has none
+	lastID  int64              // highest message ID seen; 0 if the protocol has none
 	missing map[int64]struct{} // sequence numbers below last that have not arrived; may be nil
 }
 
-// take records a message and reports whether it arrived for the first time.
-func (t *track) take(a arrival, tally *Tally) bool {
+// record records a message and reports whether it arrived for the first time.
+func (t *sequenceTracker) record(a receivedMessage, tally *Tally) bool {
 	tally.Received++
 	_, missed := t.missing[a.seq]
 	if a.seq <= t.last && !missed {
-		tally.Doubled++
-		t.mid = max(t.mid, a.mid) // The next request must not fetch this duplicate again.
+		tally.Duplicated++
+		t.lastID = max(t.lastID, a.id) // The next request must not fetch this duplicate again.
 		return false
 	}
-	if missed || a.mid > 0 && a.mid <= t.mid {
+	if missed || a.id > 0 && a.id <= t.lastID {
 		tally.OutOfOrder++
 	}
 	delete(t.missing, a.seq)
-	t.miss(a.seq)
-	t.last, t.mid = max(t.last, a.seq), max(t.mid, a.mid)
+	t.markMissing(a.seq)
+	t.last, t.lastID = max(t.last, a.seq), max(t.lastID, a.id)
 	return true
 }
 
-// miss marks the sequence numbers between t.last and seq as missing.
-func (t *track) miss(seq int64) {
+// markMissing marks the sequence numbers between t.lastAckedAt and seq as missing.
+func (t *sequenceTracker) markMissing(seq int64) {
 	for skipped := t.last + 1; skipped < seq; skipped++ {
 		if t.missing == nil {
 			t.missing = map[int64]struct{}{}
@@ -65,7 +65,7 @@ func (t *track) miss(seq int64) {
 	}
 }
 
-// end counts the messages up to last that never arrived as lost.
-func (t *track) end(last int64, tally *Tally) {
+// countLost counts the messages up to last that never arrived as lost.
+func (t *sequenceTracker) countLost(last int64, tally *Tally) {
 	tally.Lost += len(t.missing) + int(max(0, last-t.last))
 }

@@ -10,14 +10,14 @@ import (
 
 // trial is one run of one subject: the server, all its subscribers, and publishers.
 type trial struct {
-	subject subject
-	layout  layout
-	server  *process
-	store   *sharedStore // nil unless the store is InRedis
-	crowd   *crowd
-	clock   clock
-	pushers []*pusher
-	sent    []int64 // messages pushed to each key, which belongs to one pusher
+	subject     subject
+	layout      layout
+	server      *process
+	store       *sharedStore // nil unless the store is InRedis
+	coordinator *coordinator
+	clock       clock
+	pushers     []*pusher
+	sent        []int64 // messages pushed to each key, which belongs to one pusher
 }
 
 // layout says who subscribes and publishes in a trial.
@@ -31,20 +31,20 @@ type layout struct {
 	batch       int  // messages per request
 	size        int  // payload size in bytes
 	expire      int  // lifetime of messages in seconds; 0 means unstored
-	stored      int  // maximum number of stored messages per key
+	maxStored   int  // maximum number of stored messages per key
 
-	servers []string // addresses to connect to, in turn; nil means all nodes
-	later   []string // addresses to reconnect to after losing the server; nil means no reconnect
+	servers         []string // addresses to connect to, in turn; nil means all nodes
+	fallbackServers []string // addresses to reconnect to after losing the server; nil means no reconnect
 }
 
-// trial starts a subject and a crowd without connections yet.
-func (c *Config) trial(ctx context.Context, s subject, l layout) (*trial, error) {
+// newTrial starts a subject and a crowd without connections yet.
+func (c *Config) newTrial(ctx context.Context, s subject, l layout) (*trial, error) {
 	t := &trial{subject: s, layout: l, sent: make([]int64, l.keys)}
 	if err := t.start(ctx, c); err != nil {
 		t.close()
 		return nil, err
 	}
-	if err := t.populate(ctx, c); err != nil {
+	if err := t.addClients(ctx, c); err != nil {
 		t.close()
 		return nil, err
 	}
@@ -53,41 +53,41 @@ func (c *Config) trial(ctx context.Context, s subject, l layout) (*trial, error)
 
 // start starts the server, and before that its store if that is Redis.
 func (t *trial) start(ctx context.Context, c *Config) (err error) {
-	need := needs{stored: t.layout.stored, store: c.Store}
+	opts := serverOptions{maxStored: t.layout.maxStored, store: c.Store}
 	if c.Store == InRedis {
-		if _, ok := t.subject.(redisUser); !ok {
+		if _, ok := t.subject.(redisBacked); !ok {
 			return errors.New("only new processes of gopush, other, the clusters and centrifuge can be measured with Redis as their store")
 		}
 		if t.store, err = startSharedStore(ctx, c.Delay); err != nil {
 			return err
 		}
-		need.redis = t.store.address
+		opts.redis = t.store.address
 	}
-	t.server, err = t.subject.start(ctx, need)
+	t.server, err = t.subject.start(ctx, opts)
 	return err
 }
 
-// populate makes the crowd and the pushers.
-func (t *trial) populate(ctx context.Context, c *Config) (err error) {
+// addClients makes the crowd and the pushers.
+func (t *trial) addClients(ctx context.Context, c *Config) (err error) {
 	l := &t.layout
-	if keyless(t.subject) && !l.shared {
+	if isKeyless(t.subject) && !l.shared {
 		return errors.New("it knows no keys: only \"broadcast\", \"connect\" and \"idle\" measure it")
 	}
 	target := t.server.Target
-	if _, ok := t.subject.dialect(&target).(resumer); l.expire > 0 && !ok {
+	if _, ok := t.subject.subscriberCodec(&target).(resumer); l.expire > 0 && !ok {
 		return errors.New("it keeps no messages for subscribers that are away: only \"broadcast\", \"unicast\" without --expire, \"connect\" and \"idle\" measure it")
 	}
-	p := plan{Subject: t.subject.name(), Target: target, Shared: l.shared, Key: uniqueKey(), Later: l.later}
-	for _, node := range t.server.all() {
+	p := plan{Subject: t.subject.name(), Target: target, Shared: l.shared, Key: uniqueKey(), Later: l.fallbackServers}
+	for _, node := range t.server.targets() {
 		p.Servers = append(p.Servers, node.Public)
-		if len(t.server.nodes) > 0 && !t.server.spread {
+		if len(t.server.nodes) > 0 && !t.server.allOwnKeys {
 			p.Owners = append(p.Owners, node.Name)
 		}
 	}
 	if l.servers != nil {
 		p.Servers = l.servers
 	}
-	if t.crowd, err = c.crowd(ctx, p, l.connections); err != nil {
+	if t.coordinator, err = c.newCoordinator(ctx, p, l.connections); err != nil {
 		return err
 	}
 	if t.clock, err = newClock(); err != nil {
@@ -107,7 +107,7 @@ func (t *trial) connect() (err error) {
 		if p.conn != nil {
 			continue
 		}
-		if p.conn, err = newPublisher(at.Admin, t.subject.backend(at, t.layout.expire), t.layout.batch); err != nil {
+		if p.conn, err = newPublisher(at.Admin, t.subject.publisherCodec(at, t.layout.expire), t.layout.batch); err != nil {
 			return err
 		}
 	}
@@ -117,22 +117,23 @@ func (t *trial) connect() (err error) {
 // uniqueKey returns four random characters as a key prefix, so that runs against the same server
 // are unlikely to share keys.
 func uniqueKey() string {
-	const digits, most = 36, 36 * 36 * 36 * 36
-	return strconv.FormatInt(most/digits+rand.Int64N(most-most/digits), digits)
+	const digits, limit = 36, 36 * 36 * 36 * 36
+	return strconv.FormatInt(limit/digits+rand.Int64N(limit-limit/digits), digits)
 }
 
-// end closes the trial. If the run failed and the server had already exited, it adds that to *err.
-func (t *trial) end(ctx context.Context, err *error) {
-	if *err != nil && ctx.Err() == nil && t.server.gone() {
+// finish closes the trial. If the run failed and the server had already exited, it adds that to
+// *err.
+func (t *trial) finish(ctx context.Context, err *error) {
+	if *err != nil && ctx.Err() == nil && t.server.hasExited() {
 		*err = fmt.Errorf("the server ended during the run: %w", *err)
 	}
 	t.close()
 }
 
 func (t *trial) close() {
-	t.hangUp()
-	if t.crowd != nil {
-		t.crowd.close()
+	t.closePublishers()
+	if t.coordinator != nil {
+		t.coordinator.close()
 	}
 	if t.server != nil {
 		t.server.stop()

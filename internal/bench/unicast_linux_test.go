@@ -43,7 +43,7 @@ func TestUnicastCountsForEachKey(t *testing.T) {
 			bench.Tally{Received: 10, Lost: 3},
 		},
 		{
-			"the third message of each key comes twice",
+			"the third message of each key is duplicated",
 			func(*bench.LoadConfig) {},
 			func(_, n int, frame []byte) []byte {
 				if n == 2 {
@@ -51,10 +51,10 @@ func TestUnicastCountsForEachKey(t *testing.T) {
 				}
 				return frame
 			},
-			bench.Tally{Received: 19, Doubled: 3},
+			bench.Tally{Received: 19, Duplicated: 3},
 		},
 		{
-			"the second and the third message of each key change places",
+			"the second and the third message of each key are swapped",
 			func(c *bench.LoadConfig) { c.Window = 64 },
 			func(_, n int, frame []byte) []byte {
 				switch n {
@@ -83,11 +83,11 @@ func TestUnicastCountsForEachKey(t *testing.T) {
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
 			t.Parallel()
-			f := newFake(t)
-			f.change = tt.change
-			cfg := load(f)
+			f := newFakeNode(t)
+			f.alterMessage = tt.change
+			cfg := loadRun(f)
 			if tt.want.Err() != nil {
-				cfg.Patience = short
+				cfg.StallTimeout = shortStallTimeout
 			}
 			tt.more(&cfg)
 			report, err := bench.Load(t.Context(), cfg)
@@ -98,17 +98,17 @@ func TestUnicastCountsForEachKey(t *testing.T) {
 				t.Errorf("Load counted %+v, want %+v", report.Tally, tt.want)
 			}
 			if failed := tt.want.Err() != nil; errors.Is(err, bench.ErrFailed) != failed {
-				t.Errorf("Load answered %v; want ErrFailed: %v", err, failed)
+				t.Errorf("Load returned %v; want ErrFailed: %v", err, failed)
 			}
 		})
 	}
 }
 
-func TestLatencyCountsFromWhenAMessageWasDue(t *testing.T) {
+func TestLatencyCountsFromDueTime(t *testing.T) {
 	t.Parallel()
-	f := newFake(t)
-	f.slow = 20 * time.Millisecond // At 1,000 pushes per second, the last of 10 is 170 ms late.
-	cfg := load(f)
+	f := newFakeNode(t)
+	f.pushDelay = 20 * time.Millisecond // At 1,000 pushes per second, the last of 10 is 170 ms late.
+	cfg := loadRun(f)
 	cfg.Window, cfg.Rate = 0, 1000
 	report, err := bench.Load(t.Context(), cfg)
 	if err != nil {
@@ -119,20 +119,20 @@ func TestLatencyCountsFromWhenAMessageWasDue(t *testing.T) {
 	}
 }
 
-func TestWhatWasStoredIsReadBack(t *testing.T) {
+func TestStoredMessagesAreReadBack(t *testing.T) {
 	t.Parallel()
 	for _, lost := range []int{0, 1} {
-		f := newFake(t)
-		f.resume = func(n int, frame []byte) []byte {
+		f := newFakeNode(t)
+		f.alterResumed = func(n int, frame []byte) []byte {
 			if lost == 1 && n == 3 {
 				return nil
 			}
 			return frame
 		}
-		cfg := load(f)
+		cfg := loadRun(f)
 		cfg.Expire = 60
 		if lost > 0 {
-			cfg.Patience = short
+			cfg.StallTimeout = shortStallTimeout
 		}
 		report, err := bench.Load(t.Context(), cfg)
 		if report == nil {
@@ -148,45 +148,45 @@ func TestWhatWasStoredIsReadBack(t *testing.T) {
 	}
 }
 
-func TestLoadEndsWithTheErrorOfAPublisher(t *testing.T) {
+func TestLoadReturnsPublisherError(t *testing.T) {
 	t.Parallel()
 	for _, pipelined := range []bool{false, true} {
-		f := newFake(t)
+		f := newFakeNode(t)
 		refusing := httptest.NewServer(http.NotFoundHandler())
 		t.Cleanup(refusing.Close)
 		f.Admin = refusing.Listener.Addr().String()
-		cfg := load(f)
+		cfg := loadRun(f)
 		cfg.Pipelined = pipelined
 		if _, err := bench.Load(t.Context(), cfg); err == nil || !strings.Contains(err.Error(), "push: 404 Not Found") {
-			t.Errorf("pipelined %v: Load answered %v, want what a push was refused with", pipelined, err)
+			t.Errorf("pipelined %v: Load returned %v, want the refusal of a push", pipelined, err)
 		}
 	}
 }
 
-func TestLoadTellsOfPushesThatWereNotAnswered(t *testing.T) {
+func TestLoadReportsUnansweredPushes(t *testing.T) {
 	t.Parallel()
-	f := newFake(t)
-	f.mute = func(n int) bool { return n == 2 }
-	cfg := load(f)
-	cfg.Patience = short
+	f := newFakeNode(t)
+	f.dropsReply = func(n int) bool { return n == 2 }
+	cfg := loadRun(f)
+	cfg.StallTimeout = shortStallTimeout
 	if _, err := bench.Load(t.Context(), cfg); err == nil || !strings.Contains(err.Error(), "nothing comes any more") {
-		t.Errorf("Load answered %v, want that nothing comes any more", err)
+		t.Errorf("Load returned %v, want an error that delivery stalled", err)
 	}
 }
 
 // A message for another key, or with the wrong size, is an error.
-func TestLoadTellsOfMessagesThatAreNotTheSubscribers(t *testing.T) {
+func TestLoadRejectsMisroutedOrTruncatedMessages(t *testing.T) {
 	t.Parallel()
 	for _, tt := range []struct{ what, from, to, want string }{
 		{"another key", ` 0000000 `, ` 0000001 `, "it is for key 1, and came to one of key 0"},
 		{"another size", ` 0000060 `, ` 0000061 `, "not a message of this measurement"},
 	} {
-		f := newFake(t)
-		f.change = func(_, _ int, frame []byte) []byte { return bytes.Replace(frame, []byte(tt.from), []byte(tt.to), 1) }
-		cfg := load(f)
+		f := newFakeNode(t)
+		f.alterMessage = func(_, _ int, frame []byte) []byte { return bytes.Replace(frame, []byte(tt.from), []byte(tt.to), 1) }
+		cfg := loadRun(f)
 		cfg.Connections = 1
 		if _, err := bench.Load(t.Context(), cfg); err == nil || !strings.Contains(err.Error(), tt.want) {
-			t.Errorf("%s: Load answered %v, want %q", tt.what, err, tt.want)
+			t.Errorf("%s: Load returned %v, want %q", tt.what, err, tt.want)
 		}
 	}
 }

@@ -5,24 +5,24 @@ import (
 	"time"
 )
 
-// verb is the action that an order requests.
-type verb uint8
+// action is the action that an order requests.
+type action uint8
 
 const (
 	// open up to Connections, at most Rate per second; done when all are subscribed
-	grow     verb = iota
-	leave         // close all connections
-	comeBack      // reopen closed connections and resume; done when all are subscribed
-	churn         // from now on, disconnect Rate connections per second, each for the time Away
-	forget        // close all connections and clear their positions
-	tare          // reset the statistics to start the measurement
-	end           // count lost messages and report the outcome
+	actionGrow       action = iota
+	actionDisconnect        // close all connections
+	actionReconnect         // reopen closed connections and resume; done when all are subscribed
+	actionChurn             // from now on, disconnect Rate connections per second, each for the time Away
+	actionReset             // close all connections and clear their positions
+	actionResetStats        // reset the statistics to start the measurement
+	actionFinish            // count lost messages and report the outcome
 )
 
-// order is a command from the crowd to a worker. It may be sent through a pipe.
-type order struct {
+// command is a command from the crowd to a worker. It may be sent through a pipe.
+type command struct {
 	Number      int // 1, 2, 3, …
-	Do          verb
+	Do          action
 	Connections int     // for this worker alone
 	Rate        float64 // for this worker alone
 	Away        time.Duration
@@ -40,145 +40,145 @@ type report struct {
 	Outcome    *snapshot // result of the order end
 }
 
-// tellEvery is the interval at which a worker reports changes that are not urgent.
-const tellEvery = 100 * time.Millisecond
+// reportInterval is the interval at which a worker reports changes that are not urgent.
+const reportInterval = 100 * time.Millisecond
 
 // worker executes orders on a swarm. All work happens on the goroutine that calls run.
 type worker struct {
-	swarm  *swarm
-	orders chan order // bounded: the coordinator waits for each order to be done
-	tell   func(report)
+	swarm      *subscriberLoop
+	commands   chan command // bounded: the coordinator waits for each order to be done
+	sendReport func(report)
 
-	doing  order
-	told   report        // last report sent
-	toldAt time.Duration // when it was sent
-	leaving
+	current      command
+	lastReport   report        // last report sent
+	lastReportAt time.Duration // when it was sent
+	churnSchedule
 }
 
-// leaving is the schedule on which connections disconnect during churn.
-type leaving struct {
-	every time.Duration // interval between disconnects; 0 means no churn
-	due   time.Duration // time of the next disconnect
-	away  time.Duration
-	next  int
+// churnSchedule is the schedule on which connections disconnect during churn.
+type churnSchedule struct {
+	interval    time.Duration // interval between disconnects; 0 means no churn
+	due         time.Duration // time of the next disconnect
+	offlineTime time.Duration
+	next        int
 }
 
-func newWorker(p plan, tell func(report)) (*worker, error) {
-	s, err := newSwarm(p)
+func newWorker(p plan, sendReport func(report)) (*worker, error) {
+	s, err := newSubscriberLoop(p)
 	if err != nil {
 		return nil, err
 	}
-	return &worker{swarm: s, orders: make(chan order, 4), tell: tell}, nil
+	return &worker{swarm: s, commands: make(chan command, 4), sendReport: sendReport}, nil
 }
 
-// order gives o to the worker, from any goroutine.
-func (w *worker) order(o order) {
-	w.orders <- o
-	w.swarm.awake()
+// send gives o to the worker, from any goroutine.
+func (w *worker) send(o command) {
+	w.commands <- o
+	w.swarm.wakeUp()
 }
 
 // run works until ctx ends, and closes all connections. It reports its own failure.
 func (w *worker) run(ctx context.Context) {
 	defer w.swarm.close()
-	stop := context.AfterFunc(ctx, w.swarm.awake)
+	stop := context.AfterFunc(ctx, w.swarm.wakeUp)
 	defer stop()
 	for ctx.Err() == nil {
-		if err := w.turn(); err != nil {
-			w.told.Err = err.Error()
-			w.tell(w.told)
+		if err := w.runOnce(); err != nil {
+			w.lastReport.Err = err.Error()
+			w.sendReport(w.lastReport)
 			return
 		}
 	}
 }
 
-// turn runs one iteration of the worker's loop. It does the work that is due and then waits briefly
-// for input.
-func (w *worker) turn() error {
+// runOnce runs one iteration of the worker's loop. It does the work that is due and then waits
+// briefly for input.
+func (w *worker) runOnce() error {
 	select {
-	case o := <-w.orders:
+	case o := <-w.commands:
 		w.begin(o)
 	default:
 	}
 	w.churn()
-	if err := w.swarm.fill(); err != nil {
+	if err := w.swarm.openDue(); err != nil {
 		return err
 	}
 	w.report()
-	_, err := w.swarm.pump(w.patience())
+	_, err := w.swarm.poll(w.pollTimeout())
 	return err
 }
 
-// patience returns how long to wait for input without delaying scheduled work.
-func (w *worker) patience() time.Duration {
-	const atMost, short = 100 * time.Millisecond, time.Millisecond
-	if w.every > 0 || len(w.swarm.absent) > 0 {
+// pollTimeout returns how long to wait for input without delaying scheduled work.
+func (w *worker) pollTimeout() time.Duration {
+	const longest, short = 100 * time.Millisecond, time.Millisecond
+	if w.interval > 0 || len(w.swarm.scheduled) > 0 {
 		return short
 	}
-	return atMost
+	return longest
 }
 
 // begin starts to execute o.
-func (w *worker) begin(o order) {
+func (w *worker) begin(o command) {
 	s := w.swarm
 	switch o.Do {
-	case grow:
+	case actionGrow:
 		s.grow(o.Connections, o.Rate)
-	case leave:
-		s.leave()
-	case comeBack:
-		s.comeBack()
-	case churn:
-		w.leaving = leaving{due: s.now(), away: o.Away}
+	case actionDisconnect:
+		s.disconnectAll()
+	case actionReconnect:
+		s.reconnectAll()
+	case actionChurn:
+		w.churnSchedule = churnSchedule{due: s.now(), offlineTime: o.Away}
 		if o.Rate > 0 {
-			w.every = time.Duration(float64(time.Second) / o.Rate)
+			w.interval = time.Duration(float64(time.Second) / o.Rate)
 		}
-	case forget:
-		s.forget()
-	case tare:
-		s.tare()
-	case end:
-		s.end(o.Last)
+	case actionReset:
+		s.reset()
+	case actionResetStats:
+		s.resetStats()
+	case actionFinish:
+		s.countLost(o.Last)
 	}
-	w.doing = o
+	w.current = o
 }
 
-// done reports whether the current order is complete.
-func (w *worker) done() bool {
-	return w.doing.Do != grow && w.doing.Do != comeBack || w.swarm.complete()
+// isDone reports whether the current order is complete.
+func (w *worker) isDone() bool {
+	return w.current.Do != actionGrow && w.current.Do != actionReconnect || w.swarm.isComplete()
 }
 
 // churn closes the connections that are due to disconnect and schedules their reconnects.
 func (w *worker) churn() {
 	s := w.swarm
-	for w.every > 0 && w.due <= s.now() {
+	for w.interval > 0 && w.due <= s.now() {
 		i := w.next % len(s.subscribers)
-		if c := &s.subscribers[i]; c.subscribed > 0 {
-			s.hangUp(c)
-			s.absent = append(s.absent, absence{i: i, due: w.due + w.away})
+		if c := &s.subscribers[i]; c.subscribedAt > 0 {
+			s.closeConn(c)
+			s.scheduled = append(s.scheduled, scheduledConn{i: i, due: w.due + w.offlineTime})
 		}
 		w.next++
-		w.due += w.every
+		w.due += w.interval
 	}
 }
 
 // report sends the current state to the crowd if it has changed. Changes that are not urgent are
-// sent at most every tellEvery.
+// sent at most every reportInterval.
 func (w *worker) report() {
 	s := w.swarm
 	now := report{
-		Done: w.told.Done, Arrived: s.arrived, Through: s.through, Moves: s.moves,
-		Subscribed: len(s.subscribers) - s.opening - len(s.absent),
+		Done: w.lastReport.Done, Arrived: s.arrived, Through: s.delivered, Moves: s.reconnects,
+		Subscribed: len(s.subscribers) - s.opening - len(s.scheduled),
 	}
-	if w.doing.Number > now.Done && w.done() {
-		now.Done = w.doing.Number
-		if w.doing.Do == end {
-			now.Outcome = s.outcome.snapshot()
+	if w.current.Number > now.Done && w.isDone() {
+		now.Done = w.current.Number
+		if w.current.Do == actionFinish {
+			now.Outcome = s.stats.snapshot()
 		}
 	}
-	urgent := now.Done > w.told.Done || now.Through > w.told.Through
-	changed := now.Arrived != w.told.Arrived || now.Subscribed != w.told.Subscribed || now.Moves != w.told.Moves
-	if urgent || changed && s.now() > w.toldAt+tellEvery {
-		w.told, w.toldAt = now, s.now()
-		w.tell(now)
+	urgent := now.Done > w.lastReport.Done || now.Through > w.lastReport.Through
+	changed := now.Arrived != w.lastReport.Arrived || now.Subscribed != w.lastReport.Subscribed || now.Moves != w.lastReport.Moves
+	if urgent || changed && s.now() > w.lastReportAt+reportInterval {
+		w.lastReport, w.lastReportAt = now, s.now()
+		w.sendReport(now)
 	}
 }

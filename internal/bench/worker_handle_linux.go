@@ -11,54 +11,54 @@ import (
 	"sync"
 )
 
-// goroutine is a worker in this process.
-type goroutine struct {
+// localWorker is a worker in this process.
+type localWorker struct {
 	*worker
 	cancel  context.CancelFunc
 	working sync.WaitGroup
 }
 
-func newGoroutine(ctx context.Context, p plan, tell func(report)) (member, error) {
-	w, err := newWorker(p, tell)
+func newLocalWorker(ctx context.Context, p plan, sendReport func(report)) (workerHandle, error) {
+	w, err := newWorker(p, sendReport)
 	if err != nil {
 		return nil, err
 	}
 	ctx, cancel := context.WithCancel(ctx)
-	g := &goroutine{worker: w, cancel: cancel}
+	g := &localWorker{worker: w, cancel: cancel}
 	g.working.Go(func() { w.run(ctx) })
 	return g, nil
 }
 
-func (g *goroutine) order(o order) error {
-	g.worker.order(o)
+func (g *localWorker) send(o command) error {
+	g.worker.send(o)
 	return nil
 }
 
-func (g *goroutine) close() error {
+func (g *localWorker) close() error {
 	g.cancel()
 	g.working.Wait()
 	return nil
 }
 
-// child is a worker in a child process, "gopush bench worker". It reads a plan and orders from its
-// standard input and writes reports to its standard output.
-type child struct {
+// childWorker is a worker in a child process, "gopush bench worker". It reads a plan and orders
+// from its standard input and writes reports to its standard output.
+type childWorker struct {
 	process *exec.Cmd
-	orders  io.Closer
+	stdin   io.Closer
 	encoder *gob.Encoder
 	reading sync.WaitGroup
 }
 
-func newChild(ctx context.Context, binary string, p plan, tell func(report)) (member, error) {
-	c := &child{process: exec.CommandContext(ctx, binary, "bench", "worker")}
+func newChildWorker(ctx context.Context, binary string, p plan, sendReport func(report)) (workerHandle, error) {
+	c := &childWorker{process: exec.CommandContext(ctx, binary, "bench", "worker")}
 	c.process.Stderr = os.Stderr
-	orders, err1 := c.process.StdinPipe()
+	commands, err1 := c.process.StdinPipe()
 	reports, err2 := c.process.StdoutPipe()
 	if err := errors.Join(err1, err2, c.process.Start()); err != nil {
 		return nil, fmt.Errorf("start a worker: %w", err)
 	}
-	c.orders, c.encoder = orders, gob.NewEncoder(orders)
-	c.reading.Go(func() { readReports(reports, tell) })
+	c.stdin, c.encoder = commands, gob.NewEncoder(commands)
+	c.reading.Go(func() { readReports(reports, sendReport) })
 	if err := c.encoder.Encode(p); err != nil {
 		return nil, errors.Join(fmt.Errorf("tell a worker its plan: %w", err), c.close())
 	}
@@ -67,27 +67,27 @@ func newChild(ctx context.Context, binary string, p plan, tell func(report)) (me
 
 // readReports passes each report of a worker to tell. When the input ends, it passes a final report
 // with an error.
-func readReports(from io.Reader, tell func(report)) {
+func readReports(from io.Reader, sendReport func(report)) {
 	decoder := gob.NewDecoder(from)
 	for {
 		var r report
 		if err := decoder.Decode(&r); err != nil {
-			tell(report{Err: fmt.Sprintf("a worker ended: %v", err)})
+			sendReport(report{Err: fmt.Sprintf("a worker ended: %v", err)})
 			return
 		}
-		tell(r)
+		sendReport(r)
 	}
 }
 
-func (c *child) order(o order) error {
+func (c *childWorker) send(o command) error {
 	if err := c.encoder.Encode(o); err != nil {
 		return fmt.Errorf("order to a worker: %w", err)
 	}
 	return nil
 }
 
-func (c *child) close() error {
-	c.orders.Close()
+func (c *childWorker) close() error {
+	c.stdin.Close()
 	c.reading.Wait()
 	return c.process.Wait()
 }
@@ -110,11 +110,11 @@ func Work(ctx context.Context, in io.Reader, out io.Writer) error {
 	var working sync.WaitGroup
 	working.Go(func() { w.run(ctx) })
 	for {
-		var o order
+		var o command
 		if err := decoder.Decode(&o); err != nil { // end of input
 			break
 		}
-		w.order(o)
+		w.send(o)
 	}
 	cancel()
 	working.Wait()

@@ -11,72 +11,72 @@ import (
 	"time"
 )
 
-// persistent is a publisher that retries each push until it is acknowledged. It pushes to its keys
-// in turn, one message at a time. If the outcome of a push is unknown, it first checks whether the
-// message was stored.
-type persistent struct {
+// retryingPublisher is a publisher that retries each push until it is acknowledged. It pushes to
+// its keys in turn, one message at a time. If the outcome of a push is unknown, it first checks
+// whether the message was stored.
+type retryingPublisher struct {
 	admin   string
 	http    *http.Client
 	clock   clock
 	keys    []*pushedKey
 	payload []byte
 
-	last             atomic.Int64 // Unix time in ns at which the last acknowledged push was begun
+	lastAckedAt      atomic.Int64 // Unix time in ns at which the last acknowledged push was begun
 	refused, unknown int          // Like err, these may be read only after run has returned.
 	err              error
 }
 
 // pushedKey is a key that one publisher pushes to.
 type pushedKey struct {
-	number int
-	name   string
-	sent   *int64       // messages that were acknowledged
-	acked  atomic.Int64 // Unix time in ns at which the last of them was begun; 0: none
+	number      int
+	name        string
+	sent        *int64       // messages that were acknowledged
+	lastAckedAt atomic.Int64 // Unix time in ns at which the last of them was begun; 0: none
 }
 
-func newPersistent(admin string, size int, c clock) *persistent {
-	return &persistent{
+func newRetryingPublisher(admin string, size int, c clock) *retryingPublisher {
+	return &retryingPublisher{
 		admin: admin, clock: c, payload: newPayload(size),
-		http: &http.Client{Timeout: patience, Transport: &http.Transport{MaxIdleConnsPerHost: 1}},
+		http: &http.Client{Timeout: replyTimeout, Transport: &http.Transport{MaxIdleConnsPerHost: 1}},
 	}
 }
 
 // run pushes until ctx ends. It completes the push that is in progress at that time.
-func (p *persistent) run(ctx context.Context) {
+func (p *retryingPublisher) run(ctx context.Context) {
 	defer p.http.CloseIdleConnections()
 	for i := 0; ctx.Err() == nil; i++ {
-		if p.err = p.carry(context.WithoutCancel(ctx), p.keys[i%len(p.keys)]); p.err != nil {
+		if p.err = p.pushWithRetries(context.WithoutCancel(ctx), p.keys[i%len(p.keys)]); p.err != nil {
 			return
 		}
 	}
 }
 
-// carry pushes one message until it is acknowledged, for a minute at most.
-func (p *persistent) carry(ctx context.Context, k *pushedKey) error {
-	ctx, cancel := context.WithTimeout(ctx, failoverAtMost)
+// pushWithRetries pushes one message until it is acknowledged, for a minute at most.
+func (p *retryingPublisher) pushWithRetries(ctx context.Context, k *pushedKey) error {
+	ctx, cancel := context.WithTimeout(ctx, failoverTimeout)
 	defer cancel()
 	stamp(p.payload, k.number, *k.sent+1, p.clock.now())
 	for {
-		began := time.Now()
-		taken, err := p.once(ctx, k)
+		start := time.Now()
+		stored, err := p.pushOnce(ctx, k)
 		if err != nil && ctx.Err() != nil {
 			return fmt.Errorf("push to %s: %w", k.name, err)
 		}
-		if taken {
+		if stored {
 			*k.sent++
-			k.acked.Store(began.UnixNano())
-			p.last.Store(began.UnixNano())
+			k.lastAckedAt.Store(start.UnixNano())
+			p.lastAckedAt.Store(start.UnixNano())
 			return nil
 		}
 		select {
-		case <-time.After(failoverLook):
+		case <-time.After(failoverPollInterval):
 		case <-ctx.Done():
 		}
 	}
 }
 
-// once makes one attempt to push and reports whether the message was stored.
-func (p *persistent) once(ctx context.Context, k *pushedKey) (taken bool, err error) {
+// pushOnce makes one attempt to push and reports whether the message was stored.
+func (p *retryingPublisher) pushOnce(ctx context.Context, k *pushedKey) (stored bool, err error) {
 	status, body, err := p.call(ctx, http.MethodPost, "/v1/push/"+k.name+"?expire=3600", p.payload)
 	switch {
 	case err == nil && status == http.StatusOK:
@@ -86,13 +86,13 @@ func (p *persistent) once(ctx context.Context, k *pushedKey) (taken bool, err er
 		return false, fmt.Errorf("%d %.100s", status, body)
 	}
 	p.unknown++
-	return p.stored(ctx, k)
+	return p.wasStored(ctx, k)
 }
 
-// stored reports whether the message of a push with an unknown outcome was stored. The result is
+// wasStored reports whether the message of a push with an unknown outcome was stored. The result is
 // reliable because no other publisher uses the key, and a write in progress has ended with its
 // node.
-func (p *persistent) stored(ctx context.Context, k *pushedKey) (bool, error) {
+func (p *retryingPublisher) wasStored(ctx context.Context, k *pushedKey) (bool, error) {
 	status, body, err := p.call(ctx, http.MethodGet, "/v1/keys/"+k.name+"/messages?reverse=1&limit=1", nil)
 	if err != nil || status != http.StatusOK {
 		return false, fmt.Errorf("ask for the last message: %d %.100s %w", status, body, err)
@@ -108,7 +108,7 @@ func (p *persistent) stored(ctx context.Context, k *pushedKey) (bool, error) {
 }
 
 // call sends one HTTP request. An error means that there was no complete response.
-func (p *persistent) call(ctx context.Context, method, path string, body []byte) (status int, answer []byte, err error) {
+func (p *retryingPublisher) call(ctx context.Context, method, path string, body []byte) (status int, reply []byte, err error) {
 	req, err := http.NewRequestWithContext(ctx, method, "http://"+p.admin+path, bytes.NewReader(body))
 	if err != nil {
 		return 0, nil, err
@@ -118,6 +118,6 @@ func (p *persistent) call(ctx context.Context, method, path string, body []byte)
 		return 0, nil, err
 	}
 	defer resp.Body.Close()
-	answer, err = io.ReadAll(resp.Body)
-	return resp.StatusCode, answer, err
+	reply, err = io.ReadAll(resp.Body)
+	return resp.StatusCode, reply, err
 }

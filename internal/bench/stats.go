@@ -2,8 +2,8 @@ package bench
 
 import "github.com/HdrHistogram/hdrhistogram-go"
 
-// outcome is what subscribers have counted. The histograms hold nanoseconds.
-type outcome struct {
+// stats is what subscribers have counted. The histograms hold nanoseconds.
+type stats struct {
 	tally   Tally
 	reads   int                     // read calls that returned data
 	bytes   int                     // bytes read
@@ -13,12 +13,12 @@ type outcome struct {
 	subscribed *hdrhistogram.Histogram // from the scheduled connect until subscribed
 }
 
-func newOutcome() outcome {
-	return outcome{latency: newHistogram(), resumed: newHistogram(), subscribed: newHistogram()}
+func newStats() stats {
+	return stats{latency: newHistogram(), resumed: newHistogram(), subscribed: newHistogram()}
 }
 
-// tare resets everything except the tally.
-func (o *outcome) tare() {
+// resetStats resets everything except the tally.
+func (o *stats) resetStats() {
 	o.reads, o.bytes = 0, 0
 	o.latency.Reset()
 	o.resumed.Reset()
@@ -32,7 +32,7 @@ type snapshot struct {
 	Latency, Resumed, Subscribed *hdrhistogram.Snapshot
 }
 
-func (o *outcome) snapshot() *snapshot {
+func (o *stats) snapshot() *snapshot {
 	return &snapshot{
 		Tally: o.tally, Reads: o.reads, Bytes: o.bytes,
 		Latency: o.latency.Export(), Resumed: o.resumed.Export(), Subscribed: o.subscribed.Export(),
@@ -40,7 +40,7 @@ func (o *outcome) snapshot() *snapshot {
 }
 
 // add adds what another swarm has counted.
-func (o *outcome) add(s *snapshot) {
+func (o *stats) add(s *snapshot) {
 	o.tally.add(s.Tally)
 	o.reads += s.Reads
 	o.bytes += s.Bytes

@@ -10,7 +10,7 @@ func TestStreamsAreReadInPieces(t *testing.T) {
 		"events": begin + "retry: 700\nid: 1797964219429-7236\n\n:\n\nid: 1797964219430-0\ndata: {\"id\":\"1797964219430-0\",\"key\":\"k\",\"msg\":\"x\"}\n\n",
 		"lines":  begin + "\n{\"id\":\"1797964219430-0\",\"key\":\"k\",\"msg\":\"x\"}\n",
 	} {
-		d, greeted, got := &streamed{}, 0, 0
+		d, confirmations, got := &httpStreamSubscriber{}, 0, 0
 		var buf []byte
 		for i := range len(text) {
 			buf = append(buf, text[i])
@@ -22,20 +22,20 @@ func TestStreamsAreReadInPieces(t *testing.T) {
 				if n == 0 {
 					break
 				}
-				if it.kind == subscribed {
-					greeted++
+				if it.kind == itemSubscribed {
+					confirmations++
 				}
-				if it.kind == delivery && string(it.payload) == `"x"` && it.mid == 17979642194300000 {
+				if it.kind == itemMessage && string(it.payload) == `"x"` && it.id == 17979642194300000 {
 					got++
 				}
 				buf = buf[n:]
 			}
 		}
-		if greeted != 1 || got != 1 || len(buf) != 0 {
-			t.Errorf("%s: subscribed %d times, got %d messages, %d bytes are left; want 1, 1 and 0", name, greeted, got, len(buf))
+		if confirmations != 1 || got != 1 || len(buf) != 0 {
+			t.Errorf("%s: subscribed %d times, got %d messages, %d bytes are left; want 1, 1 and 0", name, confirmations, got, len(buf))
 		}
 	}
-	if _, _, err := (&streamed{}).next([]byte("HTTP/1.1 403 Forbidden\r\n\r\n")); err == nil {
-		t.Error("a refusal is no error")
+	if _, _, err := (&httpStreamSubscriber{}).next([]byte("HTTP/1.1 403 Forbidden\r\n\r\n")); err == nil {
+		t.Error("a refusal returned no error")
 	}
 }

@@ -16,7 +16,7 @@ func frames(texts ...string) string {
 	return string(out)
 }
 
-func TestCentrifugeClientsHearEachLineOfAFrame(t *testing.T) {
+func TestCentrifugeClientsParseEachLineOfFrame(t *testing.T) {
 	t.Parallel()
 	const (
 		connected = `{"id":1,"connect":{"client":"c","version":"v","ping":25,"pong":true}}`
@@ -33,8 +33,8 @@ func TestCentrifugeClientsHearEachLineOfAFrame(t *testing.T) {
 	} {
 		for _, step := range []int{1, 3, 1000} {
 			const want = `subscribed, "m1", "m2", "m3"`
-			if got := heard(t, newCentrifuge("h:1"), frames(texts...), step); got != want {
-				t.Errorf("from %q, %d bytes at a time, heard %s; want %s", texts, step, got, want)
+			if got := describeItems(t, newCentrifuge("h:1"), frames(texts...), step); got != want {
+				t.Errorf("from %q, %d bytes at a time, parsed %s; want %s", texts, step, got, want)
 			}
 		}
 	}
@@ -47,13 +47,13 @@ func TestCentrifugeClientsReadIDs(t *testing.T) {
 		`{"push":{"channel":"k","pub":{"data":"m","offset":17976529800000404}}}`: 17976529800000404,
 		`{"push":{"channel":"k","pub":{"data":"m","offset":13,"epoch":"xyz"}}}`:  13,
 	} {
-		if it, _, err := newCentrifuge("h:1").next(ws.AppendFrame(nil, ws.Text, false, []byte(text))); err != nil || it.mid != want {
-			t.Errorf("%s has ID %d, %v; want %d", text, it.mid, err, want)
+		if it, _, err := newCentrifuge("h:1").next(ws.AppendFrame(nil, ws.Text, false, []byte(text))); err != nil || it.id != want {
+			t.Errorf("%s has ID %d, %v; want %d", text, it.id, err, want)
 		}
 	}
 }
 
-func TestCentrifugeClientsSayWhyTheyWereRefused(t *testing.T) {
+func TestCentrifugeClientsReportRefusal(t *testing.T) {
 	t.Parallel()
 	for _, tt := range []struct{ text, want string }{
 		{`{"id":1,"error":{"code":109,"message":"token expired"}}`, "token expired"},

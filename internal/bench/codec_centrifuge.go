@@ -23,36 +23,36 @@ func (d *centrifuge) open() []byte { return d.handshake("/connection/websocket")
 
 func (d *centrifuge) hello(key string) []byte { return d.subscribe(key, "") }
 
-func (d *centrifuge) resume(key string, mid int64) []byte {
-	return d.subscribe(key, `,"recover":true,"offset":`+strconv.FormatInt(mid, 10))
+func (d *centrifuge) resume(key string, id int64) []byte {
+	return d.subscribe(key, `,"recover":true,"offset":`+strconv.FormatInt(id, 10))
 }
 
 func (d *centrifuge) subscribe(key, more string) []byte {
-	return d.say(`{"id":1,"connect":{}}` + "\n" + `{"id":2,"subscribe":{"channel":"` + key + `"` + more + `}}`)
+	return d.frame(`{"id":1,"connect":{}}` + "\n" + `{"id":2,"subscribe":{"channel":"` + key + `"` + more + `}}`)
 }
 
-func (d *centrifuge) pong() []byte { return d.say("{}") }
+func (d *centrifuge) pong() []byte { return d.frame("{}") }
 
-// say puts text into a frame. The mask is zero, because a measurement has no proxies to protect.
-func (*centrifuge) say(text string) []byte {
+// frame puts text into a frame. The mask is zero, because a measurement has no proxies to protect.
+func (*centrifuge) frame(text string) []byte {
 	return ws.AppendMasked(nil, ws.Text, false, [4]byte{}, []byte(text))
 }
 
 // next returns the first item of a frame, with the other items in its field more. They are valid
 // until the next call.
 func (d *centrifuge) next(buf []byte) (it item, n int, err error) {
-	text, upgrade, n, err := d.text(buf)
+	text, upgrade, n, err := d.parseText(buf)
 	switch {
 	case n == 0 || err != nil:
 		return item{}, 0, err
 	case upgrade:
-		return item{kind: opened}, n, nil
+		return item{kind: itemOpened}, n, nil
 	}
 	d.items = d.items[:0]
 	for len(text) > 0 {
 		var line []byte
 		line, text, _ = bytes.Cut(text, []byte("\n"))
-		if err := d.line(line); err != nil {
+		if err := d.parseLine(line); err != nil {
 			return item{}, 0, err
 		}
 	}
@@ -63,8 +63,8 @@ func (d *centrifuge) next(buf []byte) (it item, n int, err error) {
 	return it, n, nil
 }
 
-// line parses a message, a ping, or the reply to a command.
-func (d *centrifuge) line(line []byte) error {
+// parseLine parses a message, a ping, or the reply to a command.
+func (d *centrifuge) parseLine(line []byte) error {
 	const push, connected, ready = `{"push":{"channel":"`, `{"id":1,"connect":{`, `{"id":2,"subscribe":{`
 	switch {
 	case bytes.HasPrefix(line, []byte(push)):
@@ -72,35 +72,35 @@ func (d *centrifuge) line(line []byte) error {
 		if !found {
 			return fmt.Errorf("%w: %.200q", errMessage, line)
 		}
-		_, err := d.publication(publication)
+		_, err := d.parsePublication(publication)
 		return err
 	case string(line) == "{}":
-		d.items = append(d.items, item{kind: pinged})
+		d.items = append(d.items, item{kind: itemPing})
 	case bytes.HasPrefix(line, []byte(connected)):
 	case bytes.HasPrefix(line, []byte(ready)):
-		d.items = append(d.items, item{kind: subscribed})
-		return d.missed(line)
+		d.items = append(d.items, item{kind: itemSubscribed})
+		return d.parseRecovered(line)
 	default:
 		return fmt.Errorf("subscription refused with %.200q", line)
 	}
 	return nil
 }
 
-// missed parses the recovered messages in a subscribe reply, if there are any. gopush sends them
-// after the reply instead.
-func (d *centrifuge) missed(answer []byte) (err error) {
-	_, rest, more := bytes.Cut(answer, []byte(`"publications":[`))
+// parseRecovered parses the recovered messages in a subscribe reply, if there are any. gopush sends
+// them after the reply instead.
+func (d *centrifuge) parseRecovered(reply []byte) (err error) {
+	_, rest, more := bytes.Cut(reply, []byte(`"publications":[`))
 	for more && err == nil {
-		if rest, err = d.publication(rest); err == nil {
+		if rest, err = d.parsePublication(rest); err == nil {
 			rest, more = bytes.CutPrefix(rest, []byte(","))
 		}
 	}
 	return err
 }
 
-// publication parses {"data":"PAYLOAD","offset":ID} at the start of text. The object may have more
-// fields, and an unstored message may lack the offset.
-func (d *centrifuge) publication(text []byte) (rest []byte, err error) {
+// parsePublication parses {"data":"PAYLOAD","offset":ID} at the start of text. The object may have
+// more fields, and an unstored message may lack the offset.
+func (d *centrifuge) parsePublication(text []byte) (rest []byte, err error) {
 	data, found := bytes.CutPrefix(text, []byte(`{"data":"`))
 	quote := bytes.IndexByte(data, '"')
 	if !found || quote < 0 {
@@ -108,10 +108,10 @@ func (d *centrifuge) publication(text []byte) (rest []byte, err error) {
 	}
 	payload := text[len(text)-len(data)-1:][:quote+2]
 	fields, rest, found := bytes.Cut(data[quote+1:], []byte("}"))
-	it := item{kind: delivery, payload: payload}
+	it := item{kind: itemMessage, payload: payload}
 	if number, ok := bytes.CutPrefix(fields, []byte(`,"offset":`)); ok {
 		number, _, _ = bytes.Cut(number, []byte(","))
-		it.mid, ok = digits(number)
+		it.id, ok = parseDigits(number)
 		found = found && ok
 	}
 	if !found {

@@ -21,13 +21,13 @@ const heartbeat = "600"
 // maxMessage is the maximum size of a message in bytes.
 const maxMessage = 2 << 20
 
-// legacyRESP implements the subscriber protocol over TCP.
-type legacyRESP struct{}
+// tcpSubscriber implements the subscriber protocol over TCP.
+type tcpSubscriber struct{}
 
-func (legacyRESP) hello(key string) []byte { return subCommand(key) }
+func (tcpSubscriber) hello(key string) []byte { return subCommand(key) }
 
-func (legacyRESP) resume(key string, mid int64) []byte {
-	return subCommand(key, strconv.FormatInt(mid, 10))
+func (tcpSubscriber) resume(key string, id int64) []byte {
+	return subCommand(key, strconv.FormatInt(id, 10))
 }
 
 // subCommand encodes "sub KEY HEARTBEAT TOKEN VERSION", followed by the arguments in more.
@@ -40,7 +40,7 @@ func subCommand(key string, more ...string) []byte {
 	return command
 }
 
-func (legacyRESP) next(buf []byte) (it item, n int, err error) {
+func (tcpSubscriber) next(buf []byte) (it item, n int, err error) {
 	kind, data, n, err := resp.ParseReply(buf, maxMessage)
 	if n == 0 || err != nil {
 		return item{}, 0, err
@@ -48,18 +48,18 @@ func (legacyRESP) next(buf []byte) (it item, n int, err error) {
 	if kind != '$' {
 		data = buf[:n]
 	}
-	it, err = legacyItem(data)
+	it, err = parseSubscriberItem(data)
 	return it, n, err
 }
 
-// legacyItem decodes a reply or message of the subscriber protocol, over TCP or WebSocket.
-func legacyItem(text []byte) (item, error) {
+// parseSubscriberItem decodes a reply or message of the subscriber protocol, over TCP or WebSocket.
+func parseSubscriberItem(text []byte) (item, error) {
 	switch {
 	case len(text) > 0 && text[0] == '{':
-		payload, mid, err := parseJSON(text)
-		return item{kind: delivery, payload: payload, mid: mid}, err
+		payload, id, err := parseJSON(text)
+		return item{kind: itemMessage, payload: payload, id: id}, err
 	case string(text) == wire.TextHeartbeat:
-		return item{kind: subscribed}, nil
+		return item{kind: itemSubscribed}, nil
 	// a gap notice; the tally counts the missing messages
 	case bytes.HasPrefix(text, []byte("+g ")):
 		return item{}, nil
@@ -67,29 +67,29 @@ func legacyItem(text []byte) (item, error) {
 	return item{}, fmt.Errorf("subscription refused with %.40q", text)
 }
 
-// legacyWebSocket implements the subscriber protocol over WebSocket.
-type legacyWebSocket struct{ webSocket }
+// webSocketSubscriber implements the subscriber protocol over WebSocket.
+type webSocketSubscriber struct{ webSocket }
 
-func newLegacyWebSocket(host string) *legacyWebSocket {
-	return &legacyWebSocket{newWebSocket(host)}
+func newWebSocketSubscriber(host string) *webSocketSubscriber {
+	return &webSocketSubscriber{newWebSocket(host)}
 }
 
-func (d *legacyWebSocket) hello(key string) []byte { return d.subscribe(key, nil) }
+func (d *webSocketSubscriber) hello(key string) []byte { return d.subscribe(key, nil) }
 
-func (d *legacyWebSocket) resume(key string, mid int64) []byte {
-	return d.subscribe(key, url.Values{"mid": {strconv.FormatInt(mid, 10)}})
+func (d *webSocketSubscriber) resume(key string, id int64) []byte {
+	return d.subscribe(key, url.Values{"mid": {strconv.FormatInt(id, 10)}})
 }
 
-func (d *legacyWebSocket) subscribe(key string, more url.Values) []byte {
+func (d *webSocketSubscriber) subscribe(key string, more url.Values) []byte {
 	query := url.Values{"key": {key}, "heartbeat": {heartbeat}, "ver": {"1"}}
 	maps.Copy(query, more)
 	return d.handshake("/sub?" + query.Encode())
 }
 
-func (d *legacyWebSocket) next(buf []byte) (it item, n int, err error) {
-	text, upgrade, n, err := d.text(buf)
+func (d *webSocketSubscriber) next(buf []byte) (it item, n int, err error) {
+	text, upgrade, n, err := d.parseText(buf)
 	if n > 0 && !upgrade {
-		it, err = legacyItem(text)
+		it, err = parseSubscriberItem(text)
 	}
 	return it, n, err
 }
@@ -118,11 +118,11 @@ func (d *webSocket) handshake(target string) []byte {
 	return []byte(strings.Join(lines, "\r\n") + "\r\n\r\n")
 }
 
-// text parses a text frame or the handshake response at the start of buf. For the response, upgrade
-// is true. n is 0 if the input is incomplete.
-func (d *webSocket) text(buf []byte) (text []byte, upgrade bool, n int, err error) {
+// parseText parses a text frame or the handshake response at the start of buf. For the response,
+// upgrade is true. n is 0 if the input is incomplete.
+func (d *webSocket) parseText(buf []byte) (text []byte, upgrade bool, n int, err error) {
 	if buf[0] == 'H' { // the start of "HTTP"; no frame begins with this byte
-		n, err = upgraded(buf)
+		n, err = parseUpgrade(buf)
 		return nil, true, n, err
 	}
 	msg, n, _, err := d.parser.Next(buf, nil, false)
@@ -137,17 +137,17 @@ func (d *webSocket) text(buf []byte) (text []byte, upgrade bool, n int, err erro
 	return msg.Payload, false, n, nil
 }
 
-// upgraded parses the headers of the handshake response.
-func upgraded(buf []byte) (n int, err error) {
-	if n, err = responseHead(buf, "HTTP/1.1 101 "); err != nil {
+// parseUpgrade parses the headers of the handshake response.
+func parseUpgrade(buf []byte) (n int, err error) {
+	if n, err = parseResponseHeaders(buf, "HTTP/1.1 101 "); err != nil {
 		err = fmt.Errorf("WebSocket %w", err)
 	}
 	return n, err
 }
 
-// responseHead returns the length of the headers of an HTTP response, which must begin with status.
-// n is 0 if the headers are incomplete.
-func responseHead(buf []byte, status string) (n int, err error) {
+// parseResponseHeaders returns the length of the headers of an HTTP response, which must begin with
+// status. n is 0 if the headers are incomplete.
+func parseResponseHeaders(buf []byte, status string) (n int, err error) {
 	end := bytes.Index(buf, []byte("\r\n\r\n"))
 	if end < 0 {
 		return 0, nil

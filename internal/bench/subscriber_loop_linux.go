@@ -15,11 +15,11 @@ import (
 )
 
 const (
-	maxConnecting = 256     // maximum number of connections being opened at a time
-	perSource     = 10_000  // connections from one loopback address, well below the ephemeral ports
-	readBytes     = 1 << 16 // size of the read buffer
+	maxConnecting  = 256     // maximum number of connections being opened at a time
+	connsPerSource = 10_000  // connections from one loopback address, well below the ephemeral ports
+	readBytes      = 1 << 16 // size of the read buffer
 
-	wakeUp = -1 // identifies the eventfd in epoll events
+	wakeEvent = -1 // identifies the eventfd in epoll events
 )
 
 // plan describes a run to a swarm. It is sent through a pipe to workers in other processes.
@@ -41,14 +41,14 @@ type plan struct {
 // keyOf returns the key of connection i, where i counts the connections of all swarms.
 func (p *plan) keyOf(i int) string {
 	if p.Shared {
-		return p.owned(p.Key)
+		return p.ownedKey(p.Key)
 	}
-	return p.owned(fmt.Sprintf("%s-%06d", p.Key, i))
+	return p.ownedKey(fmt.Sprintf("%s-%06d", p.Key, i))
 }
 
-// owned returns the first of key, key.1, key.2, … that belongs to Owners[0]. Without Owners it
+// ownedKey returns the first of key, key.1, key.2, … that belongs to Owners[0]. Without Owners it
 // returns key.
-func (p *plan) owned(key string) string {
+func (p *plan) ownedKey(key string) string {
 	if len(p.Owners) == 0 {
 		return key
 	}
@@ -65,62 +65,62 @@ func (p *plan) owned(key string) string {
 // number converts the index i within this swarm to the connection's number among all swarms.
 func (p *plan) number(i int) int { return p.Part + i*p.Parts }
 
-// swarm is many subscribers on one epoll set. One goroutine does all of their work.
-type swarm struct {
+// subscriberLoop is many subscribers on one epoll set. One goroutine does all of their work.
+type subscriberLoop struct {
 	plan
 	clock
-	epoll       int
-	wake        *os.File         // eventfd that interrupts epoll_wait
-	servers     []netip.AddrPort // resolved from Servers
-	later       []netip.AddrPort // resolved from Later
-	dialect     dialect
-	asker       asker        // the dialect if it implements asker, or nil
-	talker      talker       // the dialect if it implements talker, or nil
-	subscribers []subscriber // indexed by the number in their epoll events
-	absent      []absence    // connections to be opened, in the order they are due
-	opening     int          // connections that are not subscribed yet
+	epoll           int
+	wake            *os.File         // eventfd that interrupts epoll_wait
+	servers         []netip.AddrPort // resolved from Servers
+	fallbackServers []netip.AddrPort // resolved from Later
+	subscriberCodec subscriberCodec
+	poller          poller           // the dialect if it implements asker, or nil
+	interactive     interactiveCodec // the dialect if it implements talker, or nil
+	subscribers     []subscriber     // indexed by the number in their epoll events
+	scheduled       []scheduledConn  // connections to be opened, in the order they are due
+	opening         int              // connections that are not subscribed yet
 
-	came    []int // with Shared, how many connections have received each sequence number
-	through int   // messages that have reached all their subscribers
-	arrived int   // deliveries to all connections, without duplicates
-	secure  bool  // connections use TLS
-	shaken  chan shaken
-	moves   int // reconnects after a server closed or refused a connection
-	outcome
+	receiverCounts []int // with Shared, how many connections have received each sequence number
+	delivered      int   // messages that have reached all their subscribers
+	arrived        int   // deliveries to all connections, without duplicates
+	usesTLS        bool  // connections use TLS
+	handshakes     chan handshakeResult
+	reconnects     int // reconnects after a server closed or refused a connection
+	stats
 
 	buf    []byte // read buffer
 	out    []byte // request buffer
 	events []unix.EpollEvent
 }
 
-// absence is a connection to be opened.
-type absence struct {
+// scheduledConn is a connection to be opened.
+type scheduledConn struct {
 	i   int
 	due time.Duration // when to open it; any further wait counts as latency; 0 means immediately
 }
 
 type subscriber struct {
-	fd         int           // -1: closed
-	returns    bool          // the client has been subscribed before, so it resumes
-	moved      int           // number of reconnects to the servers in Later
-	hello      []byte        // to be sent as soon as the socket is connected; nil: sent
-	secure     *tls.Conn     // nil: plain, or not connected yet
-	due        time.Duration // when the connection was scheduled to open
-	subscribed time.Duration // when it was subscribed; 0 if it is not subscribed
-	part       []byte        // start of an incomplete item
-	track
+	fd           int           // -1: closed
+	resumes      bool          // the client has been subscribed before, so it resumes
+	reconnects   int           // number of reconnects to the servers in Later
+	hello        []byte        // to be sent as soon as the socket is connected; nil: sent
+	tlsConn      *tls.Conn     // nil: plain, or not connected yet
+	due          time.Duration // when the connection was scheduled to open
+	subscribedAt time.Duration // when it was subscribed; 0 if it is not subscribed
+	partial      []byte        // start of an incomplete item
+	sequenceTracker
 }
 
-func newSwarm(p plan) (*swarm, error) {
+func newSubscriberLoop(p plan) (*subscriberLoop, error) {
 	servers, err := resolve(p.Servers)
 	if err != nil {
 		return nil, err
 	}
-	later, err := resolve(p.Later)
+	fallbackServers, err := resolve(p.Later)
 	if err != nil {
 		return nil, err
 	}
-	subject, err := new(Config).subject(p.Subject)
+	subject, err := new(Config).findSubject(p.Subject)
 	if err != nil {
 		return nil, err
 	}
@@ -132,14 +132,14 @@ func newSwarm(p plan) (*swarm, error) {
 	if err != nil {
 		return nil, err
 	}
-	d := subject.dialect(&p.Target)
-	a, _ := d.(asker)
-	t, _ := d.(talker)
-	return &swarm{
+	d := subject.subscriberCodec(&p.Target)
+	a, _ := d.(poller)
+	t, _ := d.(interactiveCodec)
+	return &subscriberLoop{
 		plan: p, clock: clock, epoll: epoll, wake: wake,
-		servers: servers, later: later, dialect: d, asker: a, talker: t,
-		secure: isSecure(subject), shaken: make(chan shaken, maxConnecting),
-		outcome: newOutcome(), buf: make([]byte, readBytes), events: make([]unix.EpollEvent, 512),
+		servers: servers, fallbackServers: fallbackServers, subscriberCodec: d, poller: a, interactive: t,
+		usesTLS: usesTLS(subject), handshakes: make(chan handshakeResult, maxConnecting),
+		stats: newStats(), buf: make([]byte, readBytes), events: make([]unix.EpollEvent, 512),
 	}, nil
 }
 
@@ -158,9 +158,9 @@ func resolve(addrs []string) (all []netip.AddrPort, err error) {
 
 // serverOf returns the address for connection i: its initial server, or one from Later once it has
 // lost that server.
-func (s *swarm) serverOf(i int) netip.AddrPort {
-	if moved := s.subscribers[i].moved; moved > 0 {
-		return s.later[(s.number(i)+moved)%len(s.later)]
+func (s *subscriberLoop) serverOf(i int) netip.AddrPort {
+	if reconnects := s.subscribers[i].reconnects; reconnects > 0 {
+		return s.fallbackServers[(s.number(i)+reconnects)%len(s.fallbackServers)]
 	}
 	return s.servers[s.number(i)%len(s.servers)]
 }
@@ -172,7 +172,7 @@ func newEpoll() (epoll int, wake *os.File, err error) {
 	}
 	fd, err := unix.Eventfd(0, unix.EFD_CLOEXEC)
 	if err == nil {
-		err = unix.EpollCtl(epoll, unix.EPOLL_CTL_ADD, fd, &unix.EpollEvent{Events: unix.EPOLLIN, Fd: wakeUp})
+		err = unix.EpollCtl(epoll, unix.EPOLL_CTL_ADD, fd, &unix.EpollEvent{Events: unix.EPOLLIN, Fd: wakeEvent})
 	}
 	if err != nil {
 		unix.Close(epoll)
@@ -181,58 +181,58 @@ func newEpoll() (epoll int, wake *os.File, err error) {
 	return epoll, os.NewFile(uintptr(fd), "eventfd"), nil
 }
 
-// awake interrupts the current or next call of pump. Any goroutine may call it.
-func (s *swarm) awake() { s.wake.Write([]byte{1, 0, 0, 0, 0, 0, 0, 0}) }
+// wakeUp interrupts the current or next call of pump. Any goroutine may call it.
+func (s *subscriberLoop) wakeUp() { s.wake.Write([]byte{1, 0, 0, 0, 0, 0, 0, 0}) }
 
 // close closes all connections.
-func (s *swarm) close() {
+func (s *subscriberLoop) close() {
 	for i := range s.subscribers {
-		s.hangUp(&s.subscribers[i])
+		s.closeConn(&s.subscribers[i])
 	}
 	s.wake.Close()
 	unix.Close(s.epoll)
 }
 
-// hangUp closes a connection with a TCP reset. A normal close would leave thousands of ports in
+// closeConn closes a connection with a TCP reset. A normal close would leave thousands of ports in
 // TIME_WAIT for a minute.
-func (s *swarm) hangUp(c *subscriber) {
+func (s *subscriberLoop) closeConn(c *subscriber) {
 	if c.fd < 0 {
 		return
 	}
 	unix.SetsockoptLinger(c.fd, unix.SOL_SOCKET, unix.SO_LINGER, &unix.Linger{Onoff: 1})
 	unix.Close(c.fd)
-	if c.subscribed == 0 {
+	if c.subscribedAt == 0 {
 		s.opening--
 	}
-	c.fd, c.subscribed, c.part, c.hello, c.secure = -1, 0, nil, nil, nil
+	c.fd, c.subscribedAt, c.partial, c.hello, c.tlsConn = -1, 0, nil, nil, nil
 }
 
 // grow schedules new connections until there are n, at most rate per second. A rate of 0 means no
 // limit.
-func (s *swarm) grow(n int, rate float64) {
-	began, have := s.now(), len(s.subscribers)
+func (s *subscriberLoop) grow(n int, rate float64) {
+	start, have := s.now(), len(s.subscribers)
 	for i := have; i < n; i++ {
 		s.subscribers = append(s.subscribers, subscriber{fd: -1})
-		away := absence{i: i}
+		pending := scheduledConn{i: i}
 		if rate > 0 {
-			away.due = began + time.Duration(float64(i-have)/rate*float64(time.Second))
+			pending.due = start + time.Duration(float64(i-have)/rate*float64(time.Second))
 		}
-		s.absent = append(s.absent, away)
+		s.scheduled = append(s.scheduled, pending)
 	}
 }
 
-// fill opens connections that are due.
-func (s *swarm) fill() error {
-	for len(s.absent) > 0 && s.opening < maxConnecting {
+// openDue opens connections that are due.
+func (s *subscriberLoop) openDue() error {
+	for len(s.scheduled) > 0 && s.opening < maxConnecting {
 		now := s.now()
-		next := s.absent[0]
+		next := s.scheduled[0]
 		if next.due > now {
 			return nil
 		}
 		if next.due == 0 {
 			next.due = now
 		}
-		s.absent = s.absent[1:]
+		s.scheduled = s.scheduled[1:]
 		if err := s.open(next.i, next.due); err != nil {
 			return fmt.Errorf("connection %d to %s: %w", s.number(next.i)+1, s.serverOf(next.i), err)
 		}
@@ -240,21 +240,21 @@ func (s *swarm) fill() error {
 	return nil
 }
 
-// complete reports whether every scheduled connection is subscribed or was closed by the server.
-func (s *swarm) complete() bool { return s.opening == 0 && len(s.absent) == 0 }
+// isComplete reports whether every scheduled connection is subscribed or was closed by the server.
+func (s *subscriberLoop) isComplete() bool { return s.opening == 0 && len(s.scheduled) == 0 }
 
 // open opens connection i. A client that has been subscribed before resumes.
-func (s *swarm) open(i int, due time.Duration) error {
+func (s *subscriberLoop) open(i int, due time.Duration) error {
 	fd, err := unix.Socket(unix.AF_INET, unix.SOCK_STREAM|unix.SOCK_NONBLOCK|unix.SOCK_CLOEXEC, 0)
 	if err != nil {
 		return fmt.Errorf("socket: %w (more --processes have more descriptors than ulimit -n gives one)", err)
 	}
 	c := &s.subscribers[i]
 	c.fd, c.due = fd, due
-	if s.talker != nil {
-		c.hello = s.talker.open()
+	if s.interactive != nil {
+		c.hello = s.interactive.open()
 	} else {
-		c.hello = s.helloOf(i)
+		c.hello = s.subscribeRequest(i)
 	}
 	s.opening++
 	at := s.serverOf(i)
@@ -269,26 +269,26 @@ func (s *swarm) open(i int, due time.Duration) error {
 	return unix.EpollCtl(s.epoll, unix.EPOLL_CTL_ADD, fd, &event)
 }
 
-// helloOf returns the subscribe request of connection i, or its resume request if it has been
-// subscribed before.
-func (s *swarm) helloOf(i int) []byte {
+// subscribeRequest returns the subscribe request of connection i, or its resume request if it has
+// been subscribed before.
+func (s *subscriberLoop) subscribeRequest(i int) []byte {
 	c, key := &s.subscribers[i], s.keyOf(s.number(i))
-	if r, ok := s.dialect.(resumer); ok && c.returns {
-		return r.resume(key, c.mid)
+	if r, ok := s.subscriberCodec.(resumer); ok && c.resumes {
+		return r.resume(key, c.lastID)
 	}
-	return s.dialect.hello(key)
+	return s.subscriberCodec.hello(key)
 }
 
 // bind binds connection i to one of the source addresses 127.0.0.1, 127.0.0.2, …, so that ports do
 // not run out. The port is chosen later, by connect.
-func (s *swarm) bind(fd, i int, server netip.AddrPort) error {
+func (s *subscriberLoop) bind(fd, i int, server netip.AddrPort) error {
 	if !server.Addr().IsLoopback() {
 		return nil
 	}
 	if err := unix.SetsockoptInt(fd, unix.IPPROTO_IP, unix.IP_BIND_ADDRESS_NO_PORT, 1); err != nil {
 		return fmt.Errorf("bind: %w", err)
 	}
-	source := &unix.SockaddrInet4{Addr: [4]byte{127, 0, 0, byte(1 + s.number(i)/perSource)}}
+	source := &unix.SockaddrInet4{Addr: [4]byte{127, 0, 0, byte(1 + s.number(i)/connsPerSource)}}
 	if err := unix.Bind(fd, source); err != nil {
 		return fmt.Errorf("bind to %v: %w", source.Addr, err)
 	}
