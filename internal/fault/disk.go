@@ -9,35 +9,35 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs/errorfs"
 )
 
-// kind is a set of kinds of operations on files.
-type kind uint8
+// opKind is a set of kinds of operations on files.
+type opKind uint8
 
 const (
-	reads kind = 1 << iota
-	writes
-	syncs
+	opRead opKind = 1 << iota
+	opWrite
+	opSync
 )
 
 // kindOf returns the kind of an operation, or 0 for an operation that never fails.
-func kindOf(op errorfs.OpKind) kind {
+func kindOf(op errorfs.OpKind) opKind {
 	switch op {
 	case errorfs.OpFileRead, errorfs.OpFileReadAt, errorfs.OpOpen:
-		return reads
+		return opRead
 	case errorfs.OpFileWrite, errorfs.OpFileWriteAt, errorfs.OpCreate, errorfs.OpReuseForWrite, errorfs.OpLink, errorfs.OpRename, errorfs.OpRemove:
-		return writes
+		return opWrite
 	case errorfs.OpFileSync, errorfs.OpFileSyncData, errorfs.OpFileSyncTo:
-		return syncs
+		return opSync
 	}
 	return 0
 }
 
 // disk is an errorfs.Injector that delays file operations or makes them fail.
 type disk struct {
-	mu      sync.Mutex // guards all below
-	failing kind
-	err     error
-	slower  time.Duration // extra delay for each sync
-	stalled chan struct{} // non-nil while writes and syncs are blocked; closed to resume them
+	mu        sync.Mutex // guards all below
+	failing   opKind
+	err       error
+	syncDelay time.Duration // extra delay for each sync
+	stalled   chan struct{} // non-nil while writes and syncs are blocked; closed to resume them
 }
 
 func (d *disk) String() string { return "faults" }
@@ -45,11 +45,11 @@ func (d *disk) String() string { return "faults" }
 // MaybeError implements errorfs.Injector.
 func (d *disk) MaybeError(op errorfs.Op) error {
 	k := kindOf(op.Kind)
-	slower, stalled := d.delays()
-	if k&syncs != 0 && slower > 0 {
-		time.Sleep(slower)
+	delay, stalled := d.delays()
+	if k&opSync != 0 && delay > 0 {
+		time.Sleep(delay)
 	}
-	if k&(writes|syncs) != 0 && stalled != nil {
+	if k&(opWrite|opSync) != 0 && stalled != nil {
 		<-stalled
 	}
 	return d.failure(k)
@@ -58,10 +58,10 @@ func (d *disk) MaybeError(op errorfs.Op) error {
 func (d *disk) delays() (time.Duration, chan struct{}) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	return d.slower, d.stalled
+	return d.syncDelay, d.stalled
 }
 
-func (d *disk) failure(k kind) error {
+func (d *disk) failure(k opKind) error {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if d.failing&k == 0 {
@@ -70,21 +70,21 @@ func (d *disk) failure(k kind) error {
 	return d.err
 }
 
-// fail makes operations of the given kinds fail with err from now on.
-func (d *disk) fail(which kind, err error) {
+// setFailure makes operations of the given kinds fail with err from now on.
+func (d *disk) setFailure(mask opKind, err error) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	d.failing, d.err = which, err
+	d.failing, d.err = mask, err
 }
 
-func (d *disk) slow(by time.Duration) {
+func (d *disk) setSyncDelay(by time.Duration) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	d.slower = by
+	d.syncDelay = by
 }
 
-// stall blocks or unblocks writes and syncs.
-func (d *disk) stall(on bool) {
+// setStalled blocks or unblocks writes and syncs.
+func (d *disk) setStalled(on bool) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	switch {

@@ -47,11 +47,11 @@ const (
 
 // Faults holds the injected faults of a process.
 type Faults struct {
-	log    *slog.Logger
-	disk   disk
-	power  *power // nil unless power failures are simulated
-	clock  clock
-	listen net.Listener // nil if there is no command socket
+	log      *slog.Logger
+	disk     disk
+	power    *powerLossFS // nil unless power failures are simulated
+	clock    clock
+	listener net.Listener // nil if there is no command socket
 
 	done  sync.WaitGroup
 	mu    sync.Mutex
@@ -63,7 +63,7 @@ type Faults struct {
 func Open(socket string, losesPower bool, log *slog.Logger) (*Faults, error) {
 	f := &Faults{log: log, conns: map[net.Conn]bool{}}
 	if losesPower {
-		f.power = newPower(vfs.Default)
+		f.power = newPowerLossFS(vfs.Default)
 	}
 	if socket == "" {
 		return f, nil
@@ -72,18 +72,18 @@ func Open(socket string, losesPower bool, log *slog.Logger) (*Faults, error) {
 	if err != nil {
 		return nil, fmt.Errorf("listen for faults: %w", err)
 	}
-	f.listen = listener
+	f.listener = listener
 	f.done.Go(f.serve)
 	return f, nil
 }
 
 // Disk returns the file system with the injected faults.
 func (f *Faults) Disk() vfs.FS {
-	below := vfs.Default
+	base := vfs.Default
 	if f.power != nil {
-		below = f.power
+		base = f.power
 	}
-	return errorfs.Wrap(below, &f.disk)
+	return errorfs.Wrap(base, &f.disk)
 }
 
 // Now returns the current time with the injected offset.
@@ -91,11 +91,11 @@ func (f *Faults) Now() time.Time { return f.clock.now() }
 
 // Close stops accepting commands and unblocks stalled operations.
 func (f *Faults) Close() error {
-	f.disk.stall(false)
-	if f.listen == nil {
+	f.disk.setStalled(false)
+	if f.listener == nil {
 		return nil
 	}
-	err := f.listen.Close()
+	err := f.listener.Close()
 	f.mu.Lock()
 	for c := range f.conns {
 		err = errors.Join(err, c.Close())

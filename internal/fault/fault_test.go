@@ -24,7 +24,7 @@ import (
 )
 
 // open returns a Faults and a function that sends it a command and returns the reply.
-func open(t *testing.T, losesPower bool) (*fault.Faults, func(order string) string) {
+func open(t *testing.T, losesPower bool) (*fault.Faults, func(command string) string) {
 	t.Helper()
 	socket := filepath.Join(t.TempDir(), "faults")
 	f, err := fault.Open(socket, losesPower, slog.New(slog.DiscardHandler))
@@ -41,12 +41,12 @@ func open(t *testing.T, losesPower bool) (*fault.Faults, func(order string) stri
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { c.Close() })
-	answers := bufio.NewScanner(c)
-	return f, func(order string) string {
-		if _, err := fmt.Fprintln(c, order); err != nil || !answers.Scan() {
-			t.Fatalf("%s: %v", order, errors.Join(err, answers.Err()))
+	replies := bufio.NewScanner(c)
+	return f, func(command string) string {
+		if _, err := fmt.Fprintln(c, command); err != nil || !replies.Scan() {
+			t.Fatalf("%s: %v", command, errors.Join(err, replies.Err()))
 		}
-		return answers.Text()
+		return replies.Text()
 	}
 }
 
@@ -88,7 +88,7 @@ func syncDir(t *testing.T, disk vfs.FS, dir string) {
 }
 
 // Unsynced writes are visible to the process that made them, but not to its successor.
-func TestWhatIsNotSyncedIsLost(t *testing.T) {
+func TestUnsyncedDataIsLost(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
 	at := func(name string) string { return filepath.Join(dir, name) }
@@ -120,21 +120,21 @@ func TestWhatIsNotSyncedIsLost(t *testing.T) {
 	if err := errors.Join(reused.Sync(), disk.Remove(at("removed")), disk.Rename(at("renamed"), at("other"))); err != nil {
 		t.Fatal(err)
 	}
-	see(t, "the process", disk, dir, map[string]string{
+	expectFiles(t, "the process", disk, dir, map[string]string{
 		"kept": "synced, and this is not", "new": "synced, but its name is not", "again": "REused", "other": "renamed",
 	})
-	see(t, "the one after it", vfs.Default, dir, map[string]string{"kept": "synced", "reused": "REused", "removed": "removed", "renamed": "renamed"})
+	expectFiles(t, "the next process", vfs.Default, dir, map[string]string{"kept": "synced", "reused": "REused", "removed": "removed", "renamed": "renamed"})
 	syncDir(t, disk, dir)
 	if err := kept.Sync(); err != nil {
 		t.Fatal(err)
 	}
 	all := map[string]string{"kept": "synced, and this is not", "new": "synced, but its name is not", "again": "REused", "other": "renamed"}
-	see(t, "who comes after all was synced", vfs.Default, dir, all)
+	expectFiles(t, "a process after everything was synced", vfs.Default, dir, all)
 	next, _ := open(t, true)
-	see(t, "who loses power, too, after that", next.Disk(), dir, all)
+	expectFiles(t, "a later process that also simulates power failures", next.Disk(), dir, all)
 }
 
-func see(t *testing.T, who string, disk vfs.FS, dir string, want map[string]string) {
+func expectFiles(t *testing.T, viewer string, disk vfs.FS, dir string, want map[string]string) {
 	t.Helper()
 	names, err := disk.List(dir)
 	if err != nil {
@@ -142,21 +142,21 @@ func see(t *testing.T, who string, disk vfs.FS, dir string, want map[string]stri
 	}
 	names = slices.DeleteFunc(names, func(name string) bool { return strings.HasPrefix(name, ".") })
 	if len(names) != len(want) {
-		t.Errorf("%s sees %q, want %d files", who, names, len(want))
+		t.Errorf("%s sees %q, want %d files", viewer, names, len(want))
 	}
 	for name, contents := range want {
 		if got := read(t, disk, filepath.Join(dir, name)); got != contents {
-			t.Errorf("%s reads %q from %s, want %q", who, got, name, contents)
+			t.Errorf("%s reads %q from %s, want %q", viewer, got, name, contents)
 		}
 		if info, err := disk.Stat(filepath.Join(dir, name)); err != nil || info.Size() != int64(len(contents)) {
-			t.Errorf("%s: Stat(%s) = %v, %v, want %d bytes", who, name, info, err, len(contents))
+			t.Errorf("%s: Stat(%s) = %v, %v, want %d bytes", viewer, name, info, err, len(contents))
 		}
 	}
 }
 
 // Reads return the written data, whatever the sizes of the writes and whether or not they were
 // synced.
-func TestPages(t *testing.T) {
+func TestReadsReturnWrittenData(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
 	f, _ := open(t, true)
@@ -176,7 +176,7 @@ func TestPages(t *testing.T) {
 		}
 		got := make([]byte, 20_000)
 		if n, err := file.ReadAt(got, 0); n != len(got) || err != nil || string(got) != string(want) {
-			t.Fatalf("after write %d ReadAt = %d, %v, and it is not what was written", i, n, err)
+			t.Fatalf("after write %d ReadAt = %d, %v, and the data differs from the written data", i, n, err)
 		}
 	}
 	if n, err := file.ReadAt(make([]byte, 10), 19_995); n != 5 || err != io.EOF {
@@ -187,12 +187,12 @@ func TestPages(t *testing.T) {
 	}
 	syncDir(t, f.Disk(), dir)
 	if got, err := os.ReadFile(filepath.Join(dir, "f")); err != nil || string(got) != string(want) {
-		t.Errorf("on the disk is not what was written: %v", err)
+		t.Errorf("the data on the disk differs from the written data: %v", err)
 	}
 }
 
 // The contents of a file are removed from the disk when its last reference is gone.
-func TestFilesAreLetGo(t *testing.T) {
+func TestUnreferencedFilesAreRemoved(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
 	f, _ := open(t, true)
@@ -218,9 +218,9 @@ func TestFilesAreLetGo(t *testing.T) {
 	}
 }
 
-func TestADiskThatFails(t *testing.T) {
+func TestFailCommand(t *testing.T) {
 	t.Parallel()
-	f, order := open(t, false)
+	f, command := open(t, false)
 	name := filepath.Join(t.TempDir(), "f")
 	file := write(t, f.Disk(), name, "x")
 	write := func() error { _, err := file.Write([]byte("x")); return err }
@@ -235,7 +235,7 @@ func TestADiskThatFails(t *testing.T) {
 		{"fail read,sync EIO", nil, syscall.EIO, syscall.EIO},
 		{"fail none", nil, nil, nil},
 	} {
-		if got := order(c.order); got != "ok" {
+		if got := command(c.order); got != "ok" {
 			t.Fatalf("%s: %s", c.order, got)
 		}
 		if w, s, r := write(), file.Sync(), read(); w != c.write || s != c.sync || r != c.read {
@@ -243,55 +243,55 @@ func TestADiskThatFails(t *testing.T) {
 		}
 	}
 	for _, wrong := range []string{"", "fail", "fail write", "fail all EIO", "fail write EPERM", "slow", "slow x", "power 50", "power x", "clock"} {
-		if got := order(wrong); got == "ok" || got == "" {
-			t.Errorf("%q is answered %q, want what is wrong with it", wrong, got)
+		if got := command(wrong); got == "ok" || got == "" {
+			t.Errorf("the reply to %q is %q, want an error", wrong, got)
 		}
 	}
 }
 
-func TestADiskThatStalls(t *testing.T) {
+func TestStallAndSlowCommands(t *testing.T) {
 	t.Parallel()
-	f, order := open(t, false)
+	f, command := open(t, false)
 	file := write(t, f.Disk(), filepath.Join(t.TempDir(), "f"), "x")
-	order("stall on")
+	command("stall on")
 	synced := make(chan error)
 	go func() { synced <- file.Sync() }()
-	if got := order("slow 50ms"); got != "ok" {
+	if got := command("slow 50ms"); got != "ok" {
 		t.Fatal(got)
 	}
 	select {
 	case err := <-synced:
-		t.Errorf("Sync of a disk that stalls = %v", err)
+		t.Errorf("Sync on a stalled disk returned %v, want it to block", err)
 	default:
 	}
-	order("stall off")
+	command("stall off")
 	if err := <-synced; err != nil {
 		t.Error(err)
 	}
-	began := time.Now()
-	if err := file.Sync(); err != nil || time.Since(began) < 50*time.Millisecond {
-		t.Errorf("Sync of a slow disk = %v after %v, want 50ms", err, time.Since(began))
+	start := time.Now()
+	if err := file.Sync(); err != nil || time.Since(start) < 50*time.Millisecond {
+		t.Errorf("Sync of a slow disk = %v after %v, want 50ms", err, time.Since(start))
 	}
 }
 
 // Setting the clock changes the wall time, but not measured durations.
-func TestTheClockIsSet(t *testing.T) {
+func TestClockCommandShiftsOnlyWallTime(t *testing.T) {
 	t.Parallel()
-	f, order := open(t, false)
+	f, command := open(t, false)
 	last := time.Duration(0)
-	for _, ahead := range []time.Duration{0, time.Hour, time.Hour, -time.Hour} {
-		before, by := f.Now(), ahead-last
-		last = ahead
-		order("clock " + ahead.String())
+	for _, offset := range []time.Duration{0, time.Hour, time.Hour, -time.Hour} {
+		before, by := f.Now(), offset-last
+		last = offset
+		command("clock " + offset.String())
 		after := f.Now()
 		if d := after.Sub(before); d < 0 || d > time.Minute {
-			t.Errorf("set by %v, and %v are measured", by, d)
+			t.Errorf("after a shift by %v, the monotonic clock advanced by %v", by, d)
 		}
 		if d := after.Round(0).Sub(before.Round(0)) - by; d < -time.Second || d > time.Minute {
-			t.Errorf("set by %v, and the time is %v after that", by, d)
+			t.Errorf("after a shift by %v, the wall time is off by %v", by, d)
 		}
 	}
 	if d := time.Until(f.Now().Round(0)); d > -59*time.Minute || d < -61*time.Minute {
-		t.Errorf("set an hour back, it is %v ahead", d)
+		t.Errorf("after a shift by -1h, the offset is %v", d)
 	}
 }

@@ -15,19 +15,19 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 )
 
-// power is a file system that writes only synced data to the underlying disk. File contents reach
-// the disk when the file is synced. Created, renamed and removed names reach it when their
+// powerLossFS is a file system that writes only synced data to the underlying disk. File contents
+// reach the disk when the file is synced. Created, renamed and removed names reach it when their
 // directory is synced. Everything else stays in memory, so any exit of the process acts as a power
 // failure. Directories themselves are created on the disk immediately.
 //
 // The contents of a file are stored under a hidden name, and its visible names are hard links to
 // it. The underlying disk is never synced, because it does not really lose power.
-type power struct {
+type powerLossFS struct {
 	vfs.FS // the underlying disk
 
-	mu   sync.Mutex      // guards all below, and all files and directories
-	dirs map[string]*dir // the directories used so far, by path
-	made int             // number of hidden names created
+	mu        sync.Mutex      // guards all below, and all files and directories
+	dirs      map[string]*dir // the directories used so far, by path
+	fileCount int             // number of hidden names created
 }
 
 // dir is a directory with files.
@@ -37,21 +37,21 @@ type dir struct {
 	synced map[string]*file // as they are on the disk
 }
 
-// hidden is the name of the subdirectory that holds the contents of a directory's files.
-const hidden = ".synced"
+// hiddenDir is the name of the subdirectory that holds the contents of a directory's files.
+const hiddenDir = ".synced"
 
-func newPower(disk vfs.FS) *power { return &power{FS: disk, dirs: map[string]*dir{}} }
+func newPowerLossFS(disk vfs.FS) *powerLossFS { return &powerLossFS{FS: disk, dirs: map[string]*dir{}} }
 
-// at returns the directory and the base name of name. The directory's hidden files are recreated on
-// first use.
-func (p *power) at(name string) (*dir, string, error) {
+// splitPath returns the directory and the base name of name. The directory's hidden files are
+// recreated on first use.
+func (p *powerLossFS) splitPath(name string) (*dir, string, error) {
 	name = filepath.Clean(name)
 	path, base := filepath.Dir(name), filepath.Base(name)
-	d, err := p.dir(path)
+	d, err := p.loadDir(path)
 	return d, base, err
 }
 
-func (p *power) dir(path string) (*dir, error) {
+func (p *powerLossFS) loadDir(path string) (*dir, error) {
 	if d := p.dirs[path]; d != nil {
 		return d, nil
 	}
@@ -60,7 +60,7 @@ func (p *power) dir(path string) (*dir, error) {
 		return nil, err
 	}
 	d := &dir{path: path, live: map[string]*file{}, synced: map[string]*file{}}
-	if err := errors.Join(os.RemoveAll(filepath.Join(path, hidden)), os.Mkdir(filepath.Join(path, hidden), 0o755)); err != nil {
+	if err := errors.Join(os.RemoveAll(filepath.Join(path, hiddenDir)), os.Mkdir(filepath.Join(path, hiddenDir), 0o755)); err != nil {
 		return nil, err
 	}
 	for _, e := range entries {
@@ -72,40 +72,40 @@ func (p *power) dir(path string) (*dir, error) {
 			return nil, err
 		}
 		f := p.newFile(d)
-		if err := os.Link(filepath.Join(path, e.Name()), f.contents); err != nil {
+		if err := os.Link(filepath.Join(path, e.Name()), f.path); err != nil {
 			return nil, err
 		}
-		f.size, f.uses = info.Size(), 2
+		f.size, f.refs = info.Size(), 2
 		d.live[e.Name()], d.synced[e.Name()] = f, f
 	}
 	p.dirs[path] = d
 	return d, nil
 }
 
-func (p *power) newFile(d *dir) *file {
-	p.made++
-	return &file{p: p, contents: filepath.Join(d.path, hidden, fmt.Sprint(p.made)), pages: map[int64][]byte{}}
+func (p *powerLossFS) newFile(d *dir) *file {
+	p.fileCount++
+	return &file{p: p, path: filepath.Join(d.path, hiddenDir, fmt.Sprint(p.fileCount)), pages: map[int64][]byte{}}
 }
 
-// name gives f the name base, in memory only. If f is nil, it removes the name.
-func (d *dir) name(base string, f *file) {
-	was := d.live[base]
+// setName gives f the name base, in memory only. If f is nil, it removes the name.
+func (d *dir) setName(base string, f *file) {
+	previous := d.live[base]
 	if f == nil {
 		delete(d.live, base)
 	} else {
-		f.uses++
+		f.refs++
 		d.live[base] = f
 	}
-	if was != nil {
-		was.unuse()
+	if previous != nil {
+		previous.release()
 	}
 }
 
 // sync writes changed names to the disk. It calls will for each change, and skips the change if
 // will returns false.
-func (d *dir) sync(will func() bool) error {
+func (d *dir) sync(shouldSync func() bool) error {
 	for base, f := range d.live {
-		if d.synced[base] == f || !will() {
+		if d.synced[base] == f || !shouldSync() {
 			continue
 		}
 		if err := d.link(base, f); err != nil {
@@ -113,71 +113,71 @@ func (d *dir) sync(will func() bool) error {
 		}
 	}
 	for base, f := range d.synced {
-		if d.live[base] != nil || !will() {
+		if d.live[base] != nil || !shouldSync() {
 			continue
 		}
 		if err := os.Remove(filepath.Join(d.path, base)); err != nil {
 			return err
 		}
 		delete(d.synced, base)
-		f.unuse()
+		f.release()
 	}
 	return nil
 }
 
 // link gives f the name base on the disk.
 func (d *dir) link(base string, f *file) error {
-	next := filepath.Join(d.path, hidden, "next")
-	if err := os.Link(f.contents, next); err != nil {
+	next := filepath.Join(d.path, hiddenDir, "next")
+	if err := os.Link(f.path, next); err != nil {
 		return err
 	}
 	if err := os.Rename(next, filepath.Join(d.path, base)); err != nil {
 		return err
 	}
-	was := d.synced[base]
-	f.uses++
-	if d.synced[base] = f; was != nil {
-		was.unuse()
+	previous := d.synced[base]
+	f.refs++
+	if d.synced[base] = f; previous != nil {
+		previous.release()
 	}
 	return nil
 }
 
-// lose writes a random share of the unsynced data to the disk. It blocks all later operations, so
-// the process must exit afterwards.
-func (p *power) lose(percent int) {
+// cutPower writes a random share of the unsynced data to the disk. It blocks all later operations,
+// so the process must exit afterwards.
+func (p *powerLossFS) cutPower(percent int) {
 	p.mu.Lock() // never unlocked
-	will := func() bool { return rand.IntN(100) < percent }
+	shouldSync := func() bool { return rand.IntN(100) < percent }
 	for _, d := range p.dirs {
 		for _, f := range d.live {
-			_ = f.sync(will)
+			_ = f.sync(shouldSync)
 		}
-		_ = d.sync(will)
+		_ = d.sync(shouldSync)
 	}
 }
 
 func always() bool { return true }
 
 // Create implements vfs.FS.
-func (p *power) Create(name string, _ vfs.DiskWriteCategory) (vfs.File, error) {
+func (p *powerLossFS) Create(name string, _ vfs.DiskWriteCategory) (vfs.File, error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	d, base, err := p.at(name)
+	d, base, err := p.splitPath(name)
 	if err != nil {
 		return nil, err
 	}
 	f := p.newFile(d)
-	disk, err := os.OpenFile(f.contents, os.O_CREATE|os.O_EXCL|os.O_RDWR, 0o644)
+	disk, err := os.OpenFile(f.path, os.O_CREATE|os.O_EXCL|os.O_RDWR, 0o644)
 	if err != nil {
 		return nil, err
 	}
 	f.disk = disk
-	d.name(base, f)
+	d.setName(base, f)
 	return f.open(base)
 }
 
 // find returns the file called name.
-func (p *power) find(op, name string) (*dir, *file, error) {
-	d, base, err := p.at(name)
+func (p *powerLossFS) find(op, name string) (*dir, *file, error) {
+	d, base, err := p.splitPath(name)
 	if err == nil && d.live[base] == nil {
 		err = &fs.PathError{Op: op, Path: name, Err: fs.ErrNotExist}
 	}
@@ -188,7 +188,7 @@ func (p *power) find(op, name string) (*dir, *file, error) {
 }
 
 // Open implements vfs.FS.
-func (p *power) Open(name string, _ ...vfs.OpenOption) (vfs.File, error) {
+func (p *powerLossFS) Open(name string, _ ...vfs.OpenOption) (vfs.File, error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	_, f, err := p.find("open", name)
@@ -199,7 +199,7 @@ func (p *power) Open(name string, _ ...vfs.OpenOption) (vfs.File, error) {
 }
 
 // OpenReadWrite implements vfs.FS.
-func (p *power) OpenReadWrite(name string, c vfs.DiskWriteCategory, _ ...vfs.OpenOption) (vfs.File, error) {
+func (p *powerLossFS) OpenReadWrite(name string, c vfs.DiskWriteCategory, _ ...vfs.OpenOption) (vfs.File, error) {
 	file, err := p.Open(name)
 	if errors.Is(err, fs.ErrNotExist) {
 		return p.Create(name, c)
@@ -208,7 +208,7 @@ func (p *power) OpenReadWrite(name string, c vfs.DiskWriteCategory, _ ...vfs.Ope
 }
 
 // OpenDir implements vfs.FS.
-func (p *power) OpenDir(name string) (vfs.File, error) {
+func (p *powerLossFS) OpenDir(name string) (vfs.File, error) {
 	file, err := p.FS.OpenDir(name)
 	if err != nil {
 		return nil, err
@@ -217,37 +217,37 @@ func (p *power) OpenDir(name string) (vfs.File, error) {
 }
 
 // Link implements vfs.FS.
-func (p *power) Link(from, to string) error {
+func (p *powerLossFS) Link(from, to string) error {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	_, f, err := p.find("link", from)
 	if err != nil {
 		return err
 	}
-	d, base, err := p.at(to)
+	d, base, err := p.splitPath(to)
 	if err != nil {
 		return err
 	}
 	if d.live[base] != nil {
 		return &fs.PathError{Op: "link", Path: to, Err: fs.ErrExist}
 	}
-	d.name(base, f)
+	d.setName(base, f)
 	return nil
 }
 
 // Remove implements vfs.FS.
-func (p *power) Remove(name string) error {
+func (p *powerLossFS) Remove(name string) error {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	d, _, err := p.find("remove", name)
 	if err == nil {
-		d.name(filepath.Base(name), nil)
+		d.setName(filepath.Base(name), nil)
 	}
 	return err
 }
 
 // RemoveAll implements vfs.FS.
-func (p *power) RemoveAll(name string) error {
+func (p *powerLossFS) RemoveAll(name string) error {
 	if err := p.Remove(name); err == nil || !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
@@ -258,28 +258,28 @@ func (p *power) RemoveAll(name string) error {
 }
 
 // Rename implements vfs.FS.
-func (p *power) Rename(from, to string) error {
+func (p *powerLossFS) Rename(from, to string) error {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return p.rename(from, to)
 }
 
-func (p *power) rename(from, to string) error {
+func (p *powerLossFS) rename(from, to string) error {
 	old, f, err := p.find("rename", from)
 	if err != nil {
 		return err
 	}
-	d, base, err := p.at(to)
+	d, base, err := p.splitPath(to)
 	if err != nil {
 		return err
 	}
-	d.name(base, f)
-	old.name(filepath.Base(from), nil)
+	d.setName(base, f)
+	old.setName(filepath.Base(from), nil)
 	return nil
 }
 
 // ReuseForWrite implements vfs.FS.
-func (p *power) ReuseForWrite(from, to string, _ vfs.DiskWriteCategory) (vfs.File, error) {
+func (p *powerLossFS) ReuseForWrite(from, to string, _ vfs.DiskWriteCategory) (vfs.File, error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if err := p.rename(from, to); err != nil {
@@ -293,10 +293,10 @@ func (p *power) ReuseForWrite(from, to string, _ vfs.DiskWriteCategory) (vfs.Fil
 }
 
 // List implements vfs.FS.
-func (p *power) List(path string) (names []string, err error) {
+func (p *powerLossFS) List(path string) (names []string, err error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	d, err := p.dir(filepath.Clean(path))
+	d, err := p.loadDir(filepath.Clean(path))
 	if err != nil {
 		return nil, err
 	}
@@ -305,7 +305,7 @@ func (p *power) List(path string) (names []string, err error) {
 	}
 	entries, err := os.ReadDir(path)
 	for _, e := range entries {
-		if e.IsDir() && e.Name() != hidden {
+		if e.IsDir() && e.Name() != hiddenDir {
 			names = append(names, e.Name())
 		}
 	}
@@ -314,32 +314,32 @@ func (p *power) List(path string) (names []string, err error) {
 }
 
 // Stat implements vfs.FS.
-func (p *power) Stat(name string) (vfs.FileInfo, error) {
-	below, err := p.FS.Stat(name)
-	if err == nil && below.IsDir() {
-		return below, nil
+func (p *powerLossFS) Stat(name string) (vfs.FileInfo, error) {
+	base, err := p.FS.Stat(name)
+	if err == nil && base.IsDir() {
+		return base, nil
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.dirs[filepath.Dir(filepath.Clean(name))] == nil {
 		// Stat must not adopt a directory: pebble also stats files in directories that it does not
 		// use.
-		return below, err
+		return base, err
 	}
 	_, f, err := p.find("stat", name)
 	if err != nil {
 		return nil, err
 	}
-	return info{name: filepath.Base(name), size: f.size}, nil
+	return fileInfo{name: filepath.Base(name), size: f.size}, nil
 }
 
 // Unwrap implements vfs.FS.
-func (p *power) Unwrap() vfs.FS { return p.FS }
+func (p *powerLossFS) Unwrap() vfs.FS { return p.FS }
 
 // openDir is an open directory. Syncing it writes its names to the disk.
 type openDir struct {
 	vfs.File
-	p    *power
+	p    *powerLossFS
 	path string
 }
 

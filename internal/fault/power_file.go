@@ -15,13 +15,14 @@ import (
 // pageBytes is the size of an atomic write to the disk.
 const pageBytes = 4096
 
-// file is the equivalent of an inode: the contents that names refer to. It is guarded by power.mu.
+// file is the equivalent of an inode: the contents that names refer to. It is guarded by
+// powerLossFS.mu.
 type file struct {
-	p        *power
-	contents string // path of the hidden file with the synced contents
-	disk     *os.File
-	opened   int // number of open handles; disk is nil if there are none
-	uses     int // reference count: live names, synced names and open handles
+	p       *powerLossFS
+	path    string // path of the hidden file with the synced contents
+	disk    *os.File
+	handles int // number of open handles; disk is nil if there are none
+	refs    int // reference count: live names, synced names and open handles
 
 	size  int64
 	pages map[int64][]byte // unsynced pages, by number; each has pageBytes bytes
@@ -30,45 +31,45 @@ type file struct {
 // open returns a new handle for f.
 func (f *file) open(name string) (vfs.File, error) {
 	if f.disk == nil {
-		disk, err := os.OpenFile(f.contents, os.O_RDWR, 0)
+		disk, err := os.OpenFile(f.path, os.O_RDWR, 0)
 		if err != nil {
 			return nil, err
 		}
 		f.disk = disk
 	}
-	f.opened++
-	f.uses++
+	f.handles++
+	f.refs++
 	return &openFile{file: f, name: name}, nil
 }
 
 func (f *file) close() error {
 	var err error
-	if f.opened--; f.opened == 0 {
+	if f.handles--; f.handles == 0 {
 		err, f.disk = f.disk.Close(), nil
 	}
-	f.unuse()
+	f.release()
 	return err
 }
 
-// unuse drops a reference, and removes the contents after the last one.
-func (f *file) unuse() {
-	if f.uses--; f.uses == 0 {
-		_ = os.Remove(f.contents)
+// release drops a reference, and removes the contents after the last one.
+func (f *file) release() {
+	if f.refs--; f.refs == 0 {
+		_ = os.Remove(f.path)
 	}
 }
 
 func (f *file) readAt(b []byte, at int64) (n int, err error) {
 	for n < len(b) && at < f.size {
-		number, within := at/pageBytes, at%pageBytes
-		most := min(int64(len(b)-n), pageBytes-within, f.size-at)
-		into := b[n : n+int(most)]
+		number, pageOffset := at/pageBytes, at%pageBytes
+		length := min(int64(len(b)-n), pageBytes-pageOffset, f.size-at)
+		into := b[n : n+int(length)]
 		if page := f.pages[number]; page != nil {
-			copy(into, page[within:])
+			copy(into, page[pageOffset:])
 		} else if err := f.readSynced(into, at); err != nil {
 			return n, err
 		}
 		n += len(into)
-		at += most
+		at += length
 	}
 	if n < len(b) {
 		return n, io.EOF
@@ -88,7 +89,7 @@ func (f *file) readSynced(b []byte, at int64) error {
 
 func (f *file) writeAt(b []byte, at int64) error {
 	for len(b) > 0 {
-		number, within := at/pageBytes, at%pageBytes
+		number, pageOffset := at/pageBytes, at%pageBytes
 		page := f.pages[number]
 		if page == nil {
 			page = make([]byte, pageBytes)
@@ -97,7 +98,7 @@ func (f *file) writeAt(b []byte, at int64) error {
 			}
 			f.pages[number] = page
 		}
-		n := copy(page[within:], b)
+		n := copy(page[pageOffset:], b)
 		b, at = b[n:], at+int64(n)
 		f.size = max(f.size, at)
 	}
@@ -106,10 +107,10 @@ func (f *file) writeAt(b []byte, at int64) error {
 
 // sync writes unsynced pages to the disk. It calls will for each page, and skips the page if will
 // returns false.
-func (f *file) sync(will func() bool) error {
+func (f *file) sync(shouldSync func() bool) error {
 	disk := f.disk
 	if disk == nil && len(f.pages) > 0 {
-		opened, err := os.OpenFile(f.contents, os.O_RDWR, 0)
+		opened, err := os.OpenFile(f.path, os.O_RDWR, 0)
 		if err != nil {
 			return err
 		}
@@ -117,7 +118,7 @@ func (f *file) sync(will func() bool) error {
 		disk = opened
 	}
 	for number, page := range f.pages {
-		if !will() {
+		if !shouldSync() {
 			continue
 		}
 		at := number * pageBytes
@@ -133,15 +134,15 @@ func (f *file) sync(will func() bool) error {
 type openFile struct {
 	*file
 	name   string
-	at     int64
+	offset int64
 	closed bool
 }
 
 func (o *openFile) Read(b []byte) (int, error) {
 	o.p.mu.Lock()
 	defer o.p.mu.Unlock()
-	n, err := o.readAt(b, o.at)
-	if o.at += int64(n); n > 0 {
+	n, err := o.readAt(b, o.offset)
+	if o.offset += int64(n); n > 0 {
 		err = nil
 	}
 	return n, err
@@ -156,8 +157,8 @@ func (o *openFile) ReadAt(b []byte, at int64) (int, error) {
 func (o *openFile) Write(b []byte) (int, error) {
 	o.p.mu.Lock()
 	defer o.p.mu.Unlock()
-	err := o.writeAt(b, o.at)
-	o.at += int64(len(b))
+	err := o.writeAt(b, o.offset)
+	o.offset += int64(len(b))
 	return len(b), err
 }
 
@@ -180,7 +181,7 @@ func (o *openFile) Close() error {
 func (o *openFile) Stat() (vfs.FileInfo, error) {
 	o.p.mu.Lock()
 	defer o.p.mu.Unlock()
-	return info{name: o.name, size: o.size}, nil
+	return fileInfo{name: o.name, size: o.size}, nil
 }
 
 func (o *openFile) Sync() error {
@@ -197,16 +198,16 @@ func (o *openFile) Preallocate(_, _ int64) error { return nil }
 func (o *openFile) Prefetch(_, _ int64) error    { return nil }
 func (o *openFile) Fd() uintptr                  { return vfs.InvalidFd }
 
-// info describes a file.
-type info struct {
+// fileInfo describes a file.
+type fileInfo struct {
 	name string
 	size int64
 }
 
-func (i info) Name() string           { return i.name }
-func (i info) Size() int64            { return i.size }
-func (i info) Mode() fs.FileMode      { return 0o644 }
-func (i info) ModTime() time.Time     { return time.Time{} }
-func (i info) IsDir() bool            { return false }
-func (i info) Sys() any               { return nil }
-func (i info) DeviceID() vfs.DeviceID { return vfs.DeviceID{} }
+func (i fileInfo) Name() string           { return i.name }
+func (i fileInfo) Size() int64            { return i.size }
+func (i fileInfo) Mode() fs.FileMode      { return 0o644 }
+func (i fileInfo) ModTime() time.Time     { return time.Time{} }
+func (i fileInfo) IsDir() bool            { return false }
+func (i fileInfo) Sys() any               { return nil }
+func (i fileInfo) DeviceID() vfs.DeviceID { return vfs.DeviceID{} }

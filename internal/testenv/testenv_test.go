@@ -21,7 +21,7 @@ func (r *recorder) Skip(...any)           { r.end("left out") }
 func (r *recorder) Skipf(string, ...any)  { r.end("skipped") }
 func (r *recorder) Fatalf(string, ...any) { r.end("failed") }
 
-func TestTheVariableDecidesWhatADeclarationDoes(t *testing.T) {
+func TestVariableSelectsSkipOrFailure(t *testing.T) {
 	declarations := map[string]func(testing.TB){
 		"slow":      testenv.Slow,
 		"installed": func(t testing.TB) { testenv.Need(t, "x", func() error { return nil }) },
@@ -48,7 +48,7 @@ func TestTheVariableDecidesWhatADeclarationDoes(t *testing.T) {
 	}
 }
 
-func TestAServerCanStartAndRestartOnAFreeAddress(t *testing.T) {
+func TestServerCanRestartOnFreeAddress(t *testing.T) {
 	addr := testenv.FreeAddress(t)
 	for range 2 {
 		if c, err := net.Dial("tcp", addr); err == nil {
@@ -63,7 +63,7 @@ func TestAServerCanStartAndRestartOnAFreeAddress(t *testing.T) {
 	}
 }
 
-func TestAFreeAddressIsNotGivenToAnotherListener(t *testing.T) {
+func TestFreeAddressIsReserved(t *testing.T) {
 	if runtime.GOOS != "linux" {
 		t.Skip("only Linux reserves ports")
 	}

@@ -8,12 +8,12 @@ import (
 )
 
 // compare compares the replies that have arrived so far for the commands sent on l.
-func (w *twin) compare(l *line) error {
-	got, want := l.replies[ours], l.replies[theirs]
+func (w *comparison) compare(l *connPair) error {
+	got, want := l.replies[testedSide], l.replies[referenceSide]
 	if len(got) == len(want) {
-		context := contexts(l.sent, want)
-		sortEnds(context, got)
-		sortEnds(context, want)
+		context := matchCommands(l.sent, want)
+		sortUnsubscribes(context, got)
+		sortUnsubscribes(context, want)
 		for i := range want {
 			if err := w.compareOne(context[i], got[i], want[i]); err != nil {
 				return err
@@ -21,39 +21,39 @@ func (w *twin) compare(l *line) error {
 		}
 		return nil
 	}
-	return fmt.Errorf("%s:\ngopush       %v\nredis-server %v", showCommands(l.sent), got, want)
+	return fmt.Errorf("%s:\ngopush       %v\nredis-server %v", formatCommands(l.sent), got, want)
 }
 
 // compareOne compares the replies to one command, and records the IDs that the servers assigned.
-func (w *twin) compareOne(args []string, got, want reply) error {
+func (w *comparison) compareOne(args []string, got, want reply) error {
 	got, want = asRedis70(args, got), asRedis70(args, want)
-	w.learn(args, got, want)
-	if w.same(normal(args, undo(args, got, want)), normal(args, want)) {
+	w.recordIDs(args, got, want)
+	if w.equal(normalize(args, undoDifferences(args, got, want)), normalize(args, want)) {
 		return nil
 	}
-	return fmt.Errorf("%s:\ngopush       %v\nredis-server %v", showCommand(args), got, want)
+	return fmt.Errorf("%s:\ngopush       %v\nredis-server %v", formatCommand(args), got, want)
 }
 
-// contexts returns, for each reply, the command that it answers. SUBSCRIBE and similar commands
-// have one reply per channel.
-func contexts(sent [][]string, replies []reply) [][]string {
+// matchCommands returns, for each reply, the command that it answers. SUBSCRIBE and similar
+// commands have one reply per channel.
+func matchCommands(sent [][]string, replies []reply) [][]string {
 	of, at := make([][]string, len(replies)), 0
 	// Otherwise no reply was suppressed, since subscribers may not use CLIENT REPLY.
 	if len(replies) <= len(sent) {
-		sent = heard(sent)
+		sent = commandsWithReplies(sent)
 	}
 	sent = append(slices.Clone(sent), []string{"PING"}, []string{"PING"})
 	for i := 0; i < len(replies); {
-		if !confirms(replies[i]) {
+		if !isConfirmation(replies[i]) {
 			of[i] = sent[min(at, len(sent)-1)]
 			i, at = i+1, at+1
 			continue
 		}
 		same := 1 // Count consecutive confirmations of one kind, which may span several commands.
-		for i+same < len(replies) && confirms(replies[i+same]) && replies[i+same].elems[0].text == replies[i].elems[0].text {
+		for i+same < len(replies) && isConfirmation(replies[i+same]) && replies[i+same].elems[0].text == replies[i].elems[0].text {
 			same++
 		}
-		for _, n := range shares(sent[at:], replies[i].elems[0].text, same) {
+		for _, n := range divideConfirmations(sent[at:], replies[i].elems[0].text, same) {
 			for range n {
 				of[i] = sent[at]
 				i++
@@ -64,25 +64,26 @@ func contexts(sent [][]string, replies []reply) [][]string {
 	return of
 }
 
-// shares divides n confirmations among the leading commands in sent that have the given name. A
-// command gets one per channel, and the first command without channels gets the remainder.
-func shares(sent [][]string, name string, n int) (each []int) {
-	bare := -1
+// divideConfirmations divides n confirmations among the leading commands in sent that have the
+// given name. A command gets one per channel, and the first command without channels gets the
+// remainder.
+func divideConfirmations(sent [][]string, name string, n int) (each []int) {
+	firstWithoutChannels := -1
 	for i, args := range sent {
 		if !strings.EqualFold(args[0], name) || n == 0 {
 			break
 		}
 		take := max(len(args)-1, 1)
-		if len(args) == 1 && bare < 0 {
-			bare = i
+		if len(args) == 1 && firstWithoutChannels < 0 {
+			firstWithoutChannels = i
 		}
 		take = min(take, n)
 		each = append(each, take)
 		n -= take
 	}
 	switch {
-	case bare >= 0:
-		each[bare] += n
+	case firstWithoutChannels >= 0:
+		each[firstWithoutChannels] += n
 	case len(each) == 0:
 		each = []int{n}
 	default:
@@ -91,8 +92,8 @@ func shares(sent [][]string, name string, n int) (each []int) {
 	return each
 }
 
-// heard returns the commands whose replies are not suppressed by CLIENT REPLY.
-func heard(sent [][]string) (all [][]string) {
+// commandsWithReplies returns the commands whose replies are not suppressed by CLIENT REPLY.
+func commandsWithReplies(sent [][]string) (all [][]string) {
 	skip, off := false, false
 	for _, args := range sent {
 		is := func(how string) bool {
@@ -109,19 +110,21 @@ func heard(sent [][]string) (all [][]string) {
 	return all
 }
 
-// confirms reports whether r confirms the start or the end of a subscription.
-func confirms(r reply) bool {
+// isConfirmation reports whether r confirms the start or the end of a subscription.
+func isConfirmation(r reply) bool {
 	return (r.kind == '*' || r.kind == '>') && len(r.elems) == 3 && strings.HasSuffix(r.elems[0].text, "subscribe")
 }
 
-func subscribes(args []string) bool { return strings.HasSuffix(strings.ToLower(args[0]), "subscribe") }
+func isSubscriptionCommand(args []string) bool {
+	return strings.HasSuffix(strings.ToLower(args[0]), "subscribe")
+}
 
-// sortEnds sorts the confirmations of a command that ends all subscriptions, because Redis sends
-// them in no particular order.
-func sortEnds(of [][]string, replies []reply) {
+// sortUnsubscribes sorts the confirmations of a command that ends all subscriptions, because Redis
+// sends them in no particular order.
+func sortUnsubscribes(of [][]string, replies []reply) {
 	for i := 0; i < len(replies); i++ {
 		end := i
-		for end < len(replies) && confirms(replies[end]) && len(of[end]) == 1 && &of[end][0] == &of[i][0] {
+		for end < len(replies) && isConfirmation(replies[end]) && len(of[end]) == 1 && &of[end][0] == &of[i][0] {
 			end++
 		}
 		if end-i < 2 {
@@ -149,8 +152,8 @@ func sortDeliveries(all []reply) {
 	})
 }
 
-// learn records the pair of IDs that the two servers assigned for an XADD.
-func (w *twin) learn(args []string, got, want reply) {
+// recordIDs records the pair of IDs that the two servers assigned for an XADD.
+func (w *comparison) recordIDs(args []string, got, want reply) {
 	if !strings.EqualFold(args[0], "xadd") || !isID(got) || !isID(want) {
 		return
 	}
@@ -170,10 +173,10 @@ func isID(r reply) bool {
 	return r.kind == '$' && found && err1 == nil && err2 == nil
 }
 
-// same reports whether two replies have the same types and contents. IDs that the servers assigned
+// equal reports whether two replies have the same types and contents. IDs that the servers assigned
 // to the same message count as equal.
-func (w *twin) same(got, want reply) bool {
+func (w *comparison) equal(got, want reply) bool {
 	return got.kind == want.kind && got.null == want.null &&
 		(got.text == want.text || w.paired[[2]string{got.text, want.text}]) &&
-		slices.EqualFunc(got.elems, want.elems, w.same)
+		slices.EqualFunc(got.elems, want.elems, w.equal)
 }

@@ -21,11 +21,11 @@ type difference struct {
 //   - A connection gets the messages of each key in order, but there is no order across keys. See
 //     sortDeliveries.
 //   - A blocking read may return more than the message that woke it. A message that is trimmed as
-//     it is added wakes no reader. See (*twin).leftOut.
+//     it is added wakes no reader. See (*twin).skipFilter.
 //   - A blocking read of a group that is destroyed keeps waiting until a message is stored. See
-//     (*twin).leftOut.
+//     (*twin).skipFilter.
 //   - PSUBSCRIBE may also deliver a message published just before it, and a client that
-//     unsubscribes may miss such a message. See (*twin).leftOut.
+//     unsubscribes may miss such a message. See (*twin).skipFilter.
 //   - The last ID of a deleted key is kept for 30 days, so that no ID is assigned twice. See
 //     (*twin).key.
 //   - A HELLO with an invalid option applies at most an earlier SETNAME, whereas Redis applies all
@@ -34,25 +34,25 @@ type difference struct {
 //   - An explicit ID in XADD must have a sequence number of at most 9999, must be a multiple of 4
 //     above 2^53, and must not be ahead of the clock.
 var differences = []difference{
-	{"", "keys are 1 to 255 bytes of UTF-8 without control characters", "all dialects have the same keys", func(_ []string, got, want reply) reply {
+	{"", "keys are 1 to 255 bytes of UTF-8 without control characters", "all protocols share the same keys", func(_ []string, got, want reply) reply {
 		if got.kind == '-' && strings.HasPrefix(got.text, "ERR bad key: ") {
 			return want
 		}
 		return got
 	}},
-	{"xread", "XREAD takes +", "it is of Redis 7.4", func(args []string, got, want reply) reply {
+	{"xread", "XREAD takes +", "Redis 7.4 added it", func(args []string, got, want reply) reply {
 		if slices.Contains(args, "+") && want.kind == '-' {
 			return want
 		}
 		return got
 	}},
-	{"xinfo", "the lag of a group is what there is to be read", "Redis knows none where something was deleted, and counts what was trimmed", asTheirs("lag", lessOrUnknown)},
-	{"xinfo", "entries-read is known, and right for a group that has caught up", "Redis may know it no more where something was deleted, and leaves out what was trimmed before it was delivered", asTheirs("entries-read", moreOrUnknown)},
-	{"xinfo", "max-deleted-entry-id is 0-0", "a node does not keep it", asTheirs("max-deleted-entry-id", anyOf)},
+	{"xinfo", "the lag of a group is the number of unread messages", "Redis reports no lag after a deletion, and counts trimmed messages", useReferenceField("lag", lessOrUnknown)},
+	{"xinfo", "entries-read is known, and right for a group that has caught up", "Redis may lose the count after a deletion, and omits messages that were trimmed before delivery", useReferenceField("entries-read", moreOrUnknown)},
+	{"xinfo", "max-deleted-entry-id is 0-0", "a node does not keep it", useReferenceField("max-deleted-entry-id", allowAny)},
 }
 
-// undo returns got as it would be without the known differences.
-func undo(args []string, got, want reply) reply {
+// undoDifferences returns got as it would be without the known differences.
+func undoDifferences(args []string, got, want reply) reply {
 	for _, d := range differences {
 		if d.command == "" || strings.EqualFold(args[0], d.command) {
 			got = d.undo(args, got, want)
@@ -61,23 +61,23 @@ func undo(args []string, got, want reply) reply {
 	return got
 }
 
-func unknown(_, want reply) bool { return want.kind == '_' || want.null }
+func isUnknown(_, want reply) bool { return want.kind == '_' || want.null }
 
-func anyOf(_, _ reply) bool { return true }
+func allowAny(_, _ reply) bool { return true }
 
 // lessOrUnknown reports whether want is null or got is at most want.
 func lessOrUnknown(got, want reply) bool {
-	ours, err1 := strconv.Atoi(got.text)
-	theirs, err2 := strconv.Atoi(want.text)
-	return unknown(got, want) || err1 == nil && err2 == nil && ours <= theirs
+	gotN, err1 := strconv.Atoi(got.text)
+	wantN, err2 := strconv.Atoi(want.text)
+	return isUnknown(got, want) || err1 == nil && err2 == nil && gotN <= wantN
 }
 
 // moreOrUnknown reports whether want is null or got is at least want.
-func moreOrUnknown(got, want reply) bool { return unknown(got, want) || lessOrUnknown(want, got) }
+func moreOrUnknown(got, want reply) bool { return isUnknown(got, want) || lessOrUnknown(want, got) }
 
-// asTheirs returns an undo function that replaces each field with the given name, at any depth,
-// with Redis's value, provided that allowed accepts the two values.
-func asTheirs(name string, allowed func(got, want reply) bool) func([]string, reply, reply) reply {
+// useReferenceField returns an undo function that replaces each field with the given name, at any
+// depth, with Redis's value, provided that allowed accepts the two values.
+func useReferenceField(name string, allowed func(got, want reply) bool) func([]string, reply, reply) reply {
 	var walk func(got, want reply) reply
 	walk = func(got, want reply) reply {
 		if len(got.elems) != len(want.elems) {
@@ -96,32 +96,32 @@ func asTheirs(name string, allowed func(got, want reply) bool) func([]string, re
 	return func(_ []string, got, want reply) reply { return walk(got, want) }
 }
 
-// rules normalize the parts of replies that necessarily differ between two servers, or that Redis
-// returns in no particular order.
-var rules = []struct {
+// normalizationRules normalize the parts of replies that necessarily differ between two servers, or
+// that Redis returns in no particular order.
+var normalizationRules = []struct {
 	command string // the leading words of the command
 	why     string
 	apply   func(r reply) reply
 }{
-	{"command", "another table", anyValue},
+	{"command", "the command tables differ", anyValue},
 	{"client id", "counted by each server", anyValue},
-	{"hello", "says which server it is", fields(map[string]func(reply) reply{"server": anyValue, "version": anyValue, "id": anyValue})},
-	{"time", "passes", each(anyValue)},
-	{"pubsub channels", "of a hash table", sorted},
-	{"pubsub shardchannels", "of a hash table", sorted},
-	{"xpending", "idle times", each(nth(2, magnitude))},
-	{"xinfo stream", "a radix tree is Redis's", deep(fields(map[string]func(reply) reply{"radix-tree-keys": anyValue, "radix-tree-nodes": anyValue}))},
-	{"xinfo stream", "times of the day", deep(moment)},
-	{"xinfo consumers", "idle times", each(fields(map[string]func(reply) reply{"idle": magnitude}))},
+	{"hello", "identifies the server", mapFields(map[string]func(reply) reply{"server": anyValue, "version": anyValue, "id": anyValue})},
+	{"time", "the clock advances", mapElements(anyValue)},
+	{"pubsub channels", "hash table order", sorted},
+	{"pubsub shardchannels", "hash table order", sorted},
+	{"xpending", "idle times", mapElements(mapElement(2, roundDuration))},
+	{"xinfo stream", "only Redis has a radix tree", mapRecursively(mapFields(map[string]func(reply) reply{"radix-tree-keys": anyValue, "radix-tree-nodes": anyValue}))},
+	{"xinfo stream", "timestamps", mapRecursively(roundTimestamp)},
+	{"xinfo consumers", "idle times", mapElements(mapFields(map[string]func(reply) reply{"idle": roundDuration}))},
 }
 
-// normal applies the rules for a command to a reply, unless that is an error.
-func normal(args []string, r reply) reply {
+// normalize applies the rules for a command to a reply, unless that is an error.
+func normalize(args []string, r reply) reply {
 	if r.kind == '-' {
 		return r
 	}
 	line := strings.ToLower(strings.Join(args, " ")) + " "
-	for _, rule := range rules {
+	for _, rule := range normalizationRules {
 		if strings.HasPrefix(line, rule.command+" ") {
 			r = rule.apply(r)
 		}
@@ -131,9 +131,9 @@ func normal(args []string, r reply) reply {
 
 func anyValue(r reply) reply { return reply{kind: r.kind, null: r.null} }
 
-// magnitude rounds a time in milliseconds so coarsely that the speed of the machine does not affect
-// it.
-func magnitude(r reply) reply {
+// roundDuration rounds a time in milliseconds so coarsely that the speed of the machine does not
+// affect it.
+func roundDuration(r reply) reply {
 	const step = 500_000
 	if v, err := strconv.ParseInt(r.text, 10, 64); err == nil && r.kind == ':' {
 		r.text = strconv.FormatInt((v+step/2)/step, 10)
@@ -141,10 +141,11 @@ func magnitude(r reply) reply {
 	return r
 }
 
-// moment applies magnitude to integers that are large enough to be a Unix time in milliseconds.
-func moment(r reply) reply {
+// roundTimestamp applies magnitude to integers that are large enough to be a Unix time in
+// milliseconds.
+func roundTimestamp(r reply) reply {
 	if v, err := strconv.ParseInt(r.text, 10, 64); err == nil && r.kind == ':' && v > 1_000_000_000_000 {
-		return magnitude(r)
+		return roundDuration(r)
 	}
 	return r
 }
@@ -155,8 +156,8 @@ func sorted(r reply) reply {
 	return r
 }
 
-// each applies f to the elements.
-func each(f func(reply) reply) func(reply) reply {
+// mapElements applies f to the elements.
+func mapElements(f func(reply) reply) func(reply) reply {
 	return func(r reply) reply {
 		r.elems = slices.Clone(r.elems)
 		for i := range r.elems {
@@ -166,8 +167,8 @@ func each(f func(reply) reply) func(reply) reply {
 	}
 }
 
-// nth applies f to element n.
-func nth(n int, f func(reply) reply) func(reply) reply {
+// mapElement applies f to element n.
+func mapElement(n int, f func(reply) reply) func(reply) reply {
 	return func(r reply) reply {
 		if n < len(r.elems) {
 			r.elems = slices.Clone(r.elems)
@@ -177,8 +178,8 @@ func nth(n int, f func(reply) reply) func(reply) reply {
 	}
 }
 
-// fields applies functions to the values of a map, or of an array of names and values.
-func fields(of map[string]func(reply) reply) func(reply) reply {
+// mapFields applies functions to the values of a map, or of an array of names and values.
+func mapFields(of map[string]func(reply) reply) func(reply) reply {
 	return func(r reply) reply {
 		r.elems = slices.Clone(r.elems)
 		for i := 0; i+1 < len(r.elems); i += 2 {
@@ -190,9 +191,9 @@ func fields(of map[string]func(reply) reply) func(reply) reply {
 	}
 }
 
-// deep applies f to a reply and, recursively, to all its elements.
-func deep(f func(reply) reply) func(reply) reply {
+// mapRecursively applies f to a reply and, recursively, to all its elements.
+func mapRecursively(f func(reply) reply) func(reply) reply {
 	var apply func(reply) reply
-	apply = func(r reply) reply { return each(apply)(f(r)) }
+	apply = func(r reply) reply { return mapElements(apply)(f(r)) }
 	return apply
 }

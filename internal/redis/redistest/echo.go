@@ -23,7 +23,7 @@ func StartEcho(t testing.TB) string {
 		t.Fatal(err)
 	}
 	defer c.close()
-	all, err := c.ask("COMMAND", "LIST")
+	all, err := c.call("COMMAND", "LIST")
 	if err != nil || len(all.elems) < 100 {
 		t.Fatalf("COMMAND LIST = %v, %v", all, err)
 	}
@@ -43,13 +43,13 @@ func StartEcho(t testing.TB) string {
 // Talk connects to addr, writes sent in pieces that end at the offsets in cuts, and closes the
 // write side. It returns everything that the server sends until it closes the connection.
 func Talk(addr, sent string, cuts ...int) (got string, err error) {
-	c, err := net.DialTimeout("tcp", addr, patience)
+	c, err := net.DialTimeout("tcp", addr, waitTimeout)
 	if err != nil {
 		return "", err
 	}
 	defer c.Close()
-	c.SetDeadline(time.Now().Add(patience))
-	for _, piece := range cut([]byte(sent), cuts) {
+	c.SetDeadline(time.Now().Add(waitTimeout))
+	for _, piece := range splitAt([]byte(sent), cuts) {
 		if _, err := c.Write(piece); err != nil {
 			break // The server has already closed the connection.
 		}

@@ -17,7 +17,7 @@ func Draw(commands []string) *rapid.Generator[Script] {
 }
 
 func drawStep(t *rapid.T, one *rapid.Generator[[]string]) step {
-	s := step{line: rapid.IntRange(0, lines-1).Draw(t, "line")}
+	s := step{conn: rapid.IntRange(0, connPairs-1).Draw(t, "line")}
 	most := rapid.SampledFrom([]int{1, 1, 1, 1, 8}).Draw(t, "most")
 	s.commands = rapid.SliceOfN(one, 1, most).Draw(t, "commands")
 	s.inline = rapid.IntRange(0, 9).Draw(t, "inline") == 9
@@ -38,7 +38,7 @@ func drawStep(t *rapid.T, one *rapid.Generator[[]string]) step {
 func drawCommand(commands []string) *rapid.Generator[[]string] {
 	return rapid.Custom(func(t *rapid.T) []string {
 		var args []string
-		for _, word := range words(rapid.SampledFrom(commands).Draw(t, "command")) {
+		for _, word := range splitTemplate(rapid.SampledFrom(commands).Draw(t, "command")) {
 			args = append(args, drawWord(t, word)...)
 		}
 		if rapid.IntRange(0, 19).Draw(t, "mistake") == 19 {
@@ -48,8 +48,8 @@ func drawCommand(commands []string) *rapid.Generator[[]string] {
 	})
 }
 
-// words splits line at the spaces outside of brackets.
-func words(line string) (all []string) {
+// splitTemplate splits line at the spaces outside of brackets.
+func splitTemplate(line string) (all []string) {
 	depth, from := 0, 0
 	for i, c := range line + " " {
 		switch {
@@ -73,7 +73,7 @@ func drawWord(t *rapid.T, word string) []string {
 			return nil
 		}
 		var args []string
-		for _, w := range words(strings.TrimSuffix(inner, "]")) {
+		for _, w := range splitTemplate(strings.TrimSuffix(inner, "]")) {
 			args = append(args, drawWord(t, w)...)
 		}
 		return args
@@ -95,7 +95,7 @@ func drawWord(t *rapid.T, word string) []string {
 	if word == "<streams>" {
 		return drawStreams(t)
 	}
-	if kind := kinds[word]; kind != nil {
+	if kind := placeholderValues[word]; kind != nil {
 		return []string{rapid.SampledFrom(kind).Draw(t, word)}
 	}
 	return []string{rapid.SampledFrom(strings.Split(word, "/")).Draw(t, word)}
@@ -106,7 +106,7 @@ func drawStreams(t *rapid.T) []string {
 	n := rapid.IntRange(1, 3).Draw(t, "streams")
 	args := append([]string{"STREAMS"}, rapid.Permutation([]string{"/k1", "/k2", "/k3"}).Draw(t, "keys")[:n]...)
 	for range n {
-		args = append(args, rapid.SampledFrom(kinds["<after>"]).Draw(t, "after"))
+		args = append(args, rapid.SampledFrom(placeholderValues["<after>"]).Draw(t, "after"))
 	}
 	return args
 }
@@ -123,8 +123,8 @@ func makeMistake(t *rapid.T, args []string) []string {
 		first += slices.IndexFunc(args, func(a string) bool { return strings.HasPrefix(a, "/") })
 	}
 	at := rapid.IntRange(first, max(first, len(args)-1)).Draw(t, "at")
-	odd := rapid.SampledFrom(kinds["<odd>"]).Draw(t, "odd")
-	if (odd == "" || strings.ContainsAny(odd, "\r\n")) && slices.ContainsFunc(args, func(a string) bool { return slices.Contains(kinds["<group>"], a) }) {
+	odd := rapid.SampledFrom(placeholderValues["<odd>"]).Draw(t, "odd")
+	if (odd == "" || strings.ContainsAny(odd, "\r\n")) && slices.ContainsFunc(args, func(a string) bool { return slices.Contains(placeholderValues["<group>"], a) }) {
 		odd = "x" // Only one of the two servers accepts such a group name.
 	}
 	for _, i := range []int{at, len(args) - 1} {
@@ -151,8 +151,8 @@ func makeMistake(t *rapid.T, args []string) []string {
 	return args
 }
 
-// kinds maps each placeholder of a template to its possible values.
-var kinds = map[string][]string{
+// placeholderValues maps each placeholder of a template to its possible values.
+var placeholderValues = map[string][]string{
 	"<key>":      {"/k1", "/k1", "/k1", "/k2", "/k3"},
 	"<group>":    {"g1", "g1", "g2", "no"},
 	"<consumer>": {"c1", "c1", "c2", "c3"},

@@ -13,7 +13,7 @@ import (
 )
 
 // The comparison must report no false differences: two redis-servers always agree.
-func TestRedisRepliesAsRedis(t *testing.T) {
+func TestTwoRedisServersAgree(t *testing.T) {
 	t.Parallel()
 	one, other, runs := redistest.Start(t), redistest.Start(t), 0
 	scripts := redistest.Draw(slices.Concat(redistest.Streams, redistest.Groups, redistest.PubSub, redistest.Connections))
@@ -26,7 +26,7 @@ func TestRedisRepliesAsRedis(t *testing.T) {
 }
 
 // A blocked connection is detected even if CLIENT LIST shows other flags too.
-func TestAWaitIsSeenAmongOtherFlags(t *testing.T) {
+func TestBlockedFlagIsFoundAmongOthers(t *testing.T) {
 	t.Parallel()
 	s, err := redistest.ParseScript("CLIENT NO-EVICT on\nXADD /k 1-1 a b\nXREAD BLOCK 0 STREAMS /k 1-1")
 	if err != nil {
@@ -67,13 +67,13 @@ func TestDifferencesAreFound(t *testing.T) {
 	}
 }
 
-func TestScriptsAreReadAsTheyAreShown(t *testing.T) {
+func TestScriptTextRoundTrips(t *testing.T) {
 	t.Parallel()
 	rapid.Check(t, func(t *rapid.T) {
-		shown := redistest.Draw(redistest.Streams).Draw(t, "script").String()
-		s, err := redistest.ParseScript(shown)
-		if err != nil || cmp.Diff(shown, s.String()) != "" {
-			t.Fatalf("ParseScript(%s) = %s, %v", shown, s, err)
+		formatted := redistest.Draw(redistest.Streams).Draw(t, "script").String()
+		s, err := redistest.ParseScript(formatted)
+		if err != nil || cmp.Diff(formatted, s.String()) != "" {
+			t.Fatalf("ParseScript(%s) = %s, %v", formatted, s, err)
 		}
 	})
 }

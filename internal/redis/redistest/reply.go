@@ -33,15 +33,15 @@ func readReply(r *bufio.Reader) (reply, error) {
 	case '+', '-', ':', '_', '#', ',', '(':
 		return got, nil
 	case '$', '!', '=':
-		return got.withText(r)
+		return got.readText(r)
 	case '*', '~', '>', '%', '|':
-		return got.withElements(r)
+		return got.readElements(r)
 	}
 	return got, fmt.Errorf("a reply begins with the line %q", line)
 }
 
-// withText reads the text, whose length is r.text.
-func (r reply) withText(in *bufio.Reader) (reply, error) {
+// readText reads the text, whose length is r.text.
+func (r reply) readText(in *bufio.Reader) (reply, error) {
 	n, err := r.size()
 	if r.null || err != nil {
 		return r, err
@@ -57,8 +57,8 @@ func (r reply) withText(in *bufio.Reader) (reply, error) {
 	return r, nil
 }
 
-// withElements reads the elements, whose number is r.text.
-func (r reply) withElements(in *bufio.Reader) (reply, error) {
+// readElements reads the elements, whose number is r.text.
+func (r reply) readElements(in *bufio.Reader) (reply, error) {
 	n, err := r.size()
 	if r.null || err != nil {
 		return r, err
@@ -106,10 +106,10 @@ func (r reply) is(texts ...string) bool {
 	return false
 }
 
-// delivery reports whether r is a message for a subscriber rather than the reply to a command.
-func (r reply) delivery() bool {
+// isDelivery reports whether r is a message for a subscriber rather than the reply to a command.
+func (r reply) isDelivery() bool {
 	return (r.kind == '>' || r.kind == '*') && len(r.elems) >= 3 && r.elems[0].is("message", "pmessage", "smessage") ||
-		r.kind == '|' && r.elems[len(r.elems)-1].delivery()
+		r.kind == '|' && r.elems[len(r.elems)-1].isDelivery()
 }
 
 // String shows r in one line: +OK, $"text", :1, *[:1 :2], %[…], $nil.

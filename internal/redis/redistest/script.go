@@ -10,7 +10,7 @@ import (
 
 // step is a batch of commands that one connection sends at once.
 type step struct {
-	line     int        // index of the connection
+	conn     int        // index of the connection
 	commands [][]string // names and arguments; see (*twin).argument for placeholders
 	inline   bool       // send inline commands instead of arrays
 	cuts     []int      // offsets at which the data is split into separate writes
@@ -25,13 +25,13 @@ type Script []step
 func (s step) String() string {
 	commands := make([]string, len(s.commands))
 	for i, c := range s.commands {
-		commands[i] = showCommand(c)
+		commands[i] = formatCommand(c)
 	}
 	sign := ">"
 	if s.inline {
 		sign = "'>"
 	}
-	return strconv.Itoa(s.line) + sign + " " + strings.Join(commands, " | ")
+	return strconv.Itoa(s.conn) + sign + " " + strings.Join(commands, " | ")
 }
 
 func (s Script) String() string {
@@ -46,15 +46,15 @@ func (s Script) String() string {
 // GoString returns the text that rapid prints for s.
 func (s Script) GoString() string { return s.String() }
 
-func showCommand(args []string) string {
-	shown := make([]string, len(args))
+func formatCommand(args []string) string {
+	formatted := make([]string, len(args))
 	for i, a := range args {
-		shown[i] = a
+		formatted[i] = a
 		if q := strconv.Quote(a); a == "" || a == "|" || strings.Contains(a, " ") || q != `"`+a+`"` {
-			shown[i] = q
+			formatted[i] = q
 		}
 	}
-	return strings.Join(shown, " ")
+	return strings.Join(formatted, " ")
 }
 
 // ParseScript parses one step per line. A line that begins with "#" is a comment. A line that names
@@ -80,7 +80,7 @@ func parseStep(line string) (step, error) {
 	if len(line) > 1 && line[0] >= '0' && line[0] <= '9' {
 		before, after, found := strings.Cut(line, ">")
 		if found && len(before) <= 2 {
-			s.line = int(line[0] - '0')
+			s.conn = int(line[0] - '0')
 			s.inline = len(before) == 2
 			line = after
 		}

@@ -9,33 +9,33 @@ import (
 
 // send sends the commands of a step to both servers, followed by a PING that marks the end of the
 // replies.
-func (w *twin) send(l *line, s step) {
-	w.marks++
-	l.mark = "mark-" + strconv.Itoa(w.marks)
+func (w *comparison) send(l *connPair, s step) {
+	w.markerCount++
+	l.marker = "mark-" + strconv.Itoa(w.markerCount)
 	l.sent, l.replies = w.prepare(s.commands), [2][]reply{}
-	for side, c := range l.wires {
+	for side, c := range l.conns {
 		var out []byte
 		for _, args := range l.sent {
 			out = w.appendCommand(out, side, args, s.inline)
 		}
-		out = appendArray(out, []string{"PING", l.mark})
-		for _, piece := range cut(out, s.cuts) {
+		out = appendArray(out, []string{"PING", l.marker})
+		for _, piece := range splitAt(out, s.cuts) {
 			c.write(piece)
 		}
 	}
 }
 
 // prepare returns the commands to send, with key placeholders replaced by this run's key names.
-func (w *twin) prepare(commands [][]string) (sent [][]string) {
-	leftOut := w.leftOut(commands)
+func (w *comparison) prepare(commands [][]string) (sent [][]string) {
+	shouldSkip := w.skipFilter(commands)
 	for _, args := range commands {
-		if leftOut(args, sent) {
+		if shouldSkip(args, sent) {
 			continue
 		}
 		name, args := strings.ToLower(args[0]), slices.Clone(args)
 		for i, a := range args {
 			if strings.HasPrefix(a, "/") {
-				args[i] = w.key(a, name == "xadd" || name == "xgroup")
+				args[i] = w.keyName(a, name == "xadd" || name == "xgroup")
 			}
 		}
 		if name == "del" {
@@ -45,33 +45,35 @@ func (w *twin) prepare(commands [][]string) (sent [][]string) {
 		}
 		sent = append(sent, args)
 	}
-	if slices.ContainsFunc(commands, silences) {
+	if slices.ContainsFunc(commands, suppressesReplies) {
 		sent = append(sent, []string{"CLIENT", "REPLY", "ON"})
 	}
 	return sent
 }
 
-// leftOut returns a filter that reports whether a command must be skipped, given the commands
+// skipFilter returns a filter that reports whether a command must be skipped, given the commands
 // already sent in the step. It skips commands whose outcome depends on timing, or on a difference
 // that is not visible in any reply.
-func (w *twin) leftOut(commands [][]string) func(args []string, sent [][]string) bool {
-	silent, waits := slices.ContainsFunc(commands, silences), slices.ContainsFunc(commands, mayWait)
-	waited := slices.ContainsFunc(w.lines, func(l *line) bool { return l.waits })
-	timing := func(args []string) bool { return mayWait(args) || waited && strings.EqualFold(args[0], "xadd") }
+func (w *comparison) skipFilter(commands [][]string) func(args []string, sent [][]string) bool {
+	silent, blocks := slices.ContainsFunc(commands, suppressesReplies), slices.ContainsFunc(commands, mayBlockForever)
+	hasBlockedReader := slices.ContainsFunc(w.pairs, func(l *connPair) bool { return l.blocked })
+	timing := func(args []string) bool {
+		return mayBlockForever(args) || hasBlockedReader && strings.EqualFold(args[0], "xadd")
+	}
 	return func(args []string, sent [][]string) bool {
 		name := strings.ToLower(args[0])
 		switch {
-		case silent && (subscribes(args) || name == "hello" && slices.Contains(args, "2") || name == "quit" || name == "xadd"):
+		case silent && (isSubscriptionCommand(args) || name == "hello" && slices.Contains(args, "2") || name == "quit" || name == "xadd"):
 			// A RESP2 subscriber cannot send CLIENT REPLY ON, Redis forgets a QUIT, and the ID of
 			// an XADD would stay unknown.
 			return true
-		case waits && waitsForTime(args):
+		case blocks && blocksWithTimeout(args):
 			return true // A read without a timeout must be the only blocking read.
-		case (waits || waited) && name == "xadd" && trims(args):
+		case (blocks || hasBlockedReader) && name == "xadd" && hasTrimOption(args):
 			// If the new message is trimmed at once, Redis wakes a reader with an empty result, but
 			// gopush does not.
 			return true
-		case ends(args) && slices.ContainsFunc(args, w.awaited):
+		case mayRemoveGroup(args) && slices.ContainsFunc(args, w.hasBlockedGroupReader):
 			// Redis wakes a reader when its group is removed; gopush does so when the next message
 			// is stored.
 			return true
@@ -79,7 +81,7 @@ func (w *twin) leftOut(commands [][]string) func(args []string, sent [][]string)
 			// Redis shows a woken reader the state right after the XADD; gopush may also show later
 			// changes.
 			return name != "ping" && name != "echo"
-		case slices.ContainsFunc(sent, publishes):
+		case slices.ContainsFunc(sent, isPublish):
 			// gopush may still be delivering the message. A new pattern subscriber could get it,
 			// because patterns have no start ID, and a client that unsubscribes could miss it.
 			return name == "psubscribe" || strings.HasSuffix(name, "unsubscribe") || name == "hello" || name == "reset" || name == "quit"
@@ -88,47 +90,47 @@ func (w *twin) leftOut(commands [][]string) func(args []string, sent [][]string)
 	}
 }
 
-// ends reports whether a command may remove a group.
-func ends(args []string) bool {
+// mayRemoveGroup reports whether a command may remove a group.
+func mayRemoveGroup(args []string) bool {
 	return strings.EqualFold(args[0], "del") || strings.EqualFold(args[0], "xgroup") && len(args) > 1 && strings.EqualFold(args[1], "destroy")
 }
 
-// awaited reports whether the argument a is a key on which an XREADGROUP is blocked.
-func (w *twin) awaited(a string) bool {
-	return strings.HasPrefix(a, "/") && slices.ContainsFunc(w.lines, func(l *line) bool {
-		return l.waits && slices.ContainsFunc(l.sent, func(args []string) bool {
-			return strings.EqualFold(args[0], "xreadgroup") && slices.Contains(args, w.key(a, false))
+// hasBlockedGroupReader reports whether the argument a is a key on which an XREADGROUP is blocked.
+func (w *comparison) hasBlockedGroupReader(a string) bool {
+	return strings.HasPrefix(a, "/") && slices.ContainsFunc(w.pairs, func(l *connPair) bool {
+		return l.blocked && slices.ContainsFunc(l.sent, func(args []string) bool {
+			return strings.EqualFold(args[0], "xreadgroup") && slices.Contains(args, w.keyName(a, false))
 		})
 	})
 }
 
-// trims reports whether an XADD has a trimming option.
-func trims(args []string) bool {
+// hasTrimOption reports whether an XADD has a trimming option.
+func hasTrimOption(args []string) bool {
 	return slices.ContainsFunc(args, func(a string) bool { return strings.EqualFold(a, "maxlen") || strings.EqualFold(a, "minid") })
 }
 
-// key returns the name that the placeholder a has in this run. A deleted key gets a new name when a
-// command may create it again, because gopush remembers the last ID of a deleted key and Redis does
-// not.
-func (w *twin) key(a string, makes bool) string {
+// keyName returns the name that the placeholder a has in this run. A deleted key gets a new name
+// when a command may create it again, because gopush remembers the last ID of a deleted key and
+// Redis does not.
+func (w *comparison) keyName(a string, mayCreate bool) string {
 	name := func() string {
 		if g := w.generation[a]; g > 0 {
 			return w.prefix + a + "." + strconv.Itoa(g)
 		}
 		return w.prefix + a
 	}
-	if makes && w.deleted[name()] {
+	if mayCreate && w.deleted[name()] {
 		w.generation[a]++
 	}
 	return name()
 }
 
-func silences(args []string) bool {
+func suppressesReplies(args []string) bool {
 	return len(args) == 3 && strings.EqualFold(args[0], "client") && strings.EqualFold(args[1], "reply") && !strings.EqualFold(args[2], "on")
 }
 
-// cut cuts b at offsets, which are taken modulo its length.
-func cut(b []byte, offsets []int) (pieces [][]byte) {
+// splitAt cuts b at offsets, which are taken modulo its length.
+func splitAt(b []byte, offsets []int) (pieces [][]byte) {
 	at := make([]int, 0, len(offsets))
 	for _, o := range offsets {
 		at = append(at, o%max(len(b), 1))
@@ -145,10 +147,10 @@ func cut(b []byte, offsets []int) (pieces [][]byte) {
 }
 
 // appendCommand appends a command, encoded for the server on the given side.
-func (w *twin) appendCommand(dst []byte, side int, args []string, inline bool) []byte {
+func (w *comparison) appendCommand(dst []byte, side int, args []string, inline bool) []byte {
 	sent := make([]string, len(args))
 	for i, a := range args {
-		sent[i] = w.argument(side, a, w.keyOf(args, i))
+		sent[i] = w.expandArgument(side, a, w.keyOf(args, i))
 	}
 	if !inline {
 		return appendArray(dst, sent)
@@ -175,15 +177,15 @@ func appendQuoted(dst []byte, a string) []byte {
 	return append(dst, '"')
 }
 
-// argument expands the placeholders in an argument that belongs to key, for the server on the given
-// side:
+// expandArgument expands the placeholders in an argument that belongs to key, for the server on the
+// given side:
 //
 //	#N     the N-th ID that the server assigned for key
 //	@N-M   the ID N milliseconds after the base of this run, with sequence number M
 //	@N     the same without a sequence number
 //
 // Each form may be preceded by "(".
-func (w *twin) argument(side int, a, key string) string {
+func (w *comparison) expandArgument(side int, a, key string) string {
 	open, rest := "", a
 	if strings.HasPrefix(a, "(") {
 		open, rest = "(", a[1:]
@@ -191,7 +193,7 @@ func (w *twin) argument(side int, a, key string) string {
 	switch {
 	case strings.HasPrefix(rest, "#"):
 		if n, err := strconv.Atoi(rest[1:]); err == nil && n >= 0 {
-			return open + w.id(side, n, key)
+			return open + w.assignedID(side, n, key)
 		}
 	case strings.HasPrefix(rest, "@"):
 		ms, seq, dash := strings.Cut(rest[1:], "-")
@@ -208,7 +210,7 @@ func (w *twin) argument(side int, a, key string) string {
 
 // keyOf returns the key that argument i belongs to. That is the command's first key, or the key at
 // the corresponding position in a STREAMS clause.
-func (w *twin) keyOf(args []string, i int) string {
+func (w *comparison) keyOf(args []string, i int) string {
 	isKey := func(a string) bool { return strings.HasPrefix(a, w.prefix+"/") }
 	first := slices.IndexFunc(args, isKey)
 	if first < 0 {
@@ -222,7 +224,7 @@ func (w *twin) keyOf(args []string, i int) string {
 	return args[first]
 }
 
-func (w *twin) id(side, n int, key string) string {
+func (w *comparison) assignedID(side, n int, key string) string {
 	ids := w.ids[key]
 	if len(ids) == 0 {
 		return "0-7"

@@ -9,21 +9,21 @@ import (
 )
 
 const (
-	ours   = 0 // index of the server under test
-	theirs = 1 // index of the real redis-server
+	testedSide    = 0 // index of the server under test
+	referenceSide = 1 // index of the real redis-server
 )
 
-const lines = 4 // number of script connections to each server
+const connPairs = 4 // number of script connections to each server
 
-// twin runs the same commands on two servers and compares their replies.
-type twin struct {
-	addrs   [2]string
-	control [2]*wire // connections for inspection; scripts do not use them
-	lines   []*line
-	prefix  string // prefix of this run's keys and channels
-	base    int64  // ten minutes before the run, in Unix milliseconds
-	marks   int
-	done    []string // the steps so far, for error messages
+// comparison runs the same commands on two servers and compares their replies.
+type comparison struct {
+	addrs       [2]string
+	control     [2]*serverConn // connections for inspection; scripts do not use them
+	pairs       []*connPair
+	prefix      string // prefix of this run's keys and channels
+	base        int64  // ten minutes before the run, in Unix milliseconds
+	markerCount int
+	history     []string // the steps so far, for error messages
 
 	ids        map[string][][2]string // for each key, the assigned IDs in order, as {ours, theirs}
 	paired     map[[2]string]bool     // the set of all pairs in ids
@@ -35,101 +35,101 @@ type twin struct {
 // it created. Each call for the same servers needs a different prefix. The error describes the
 // first difference and the steps that led to it.
 func Compare(tested, redis, prefix string, s Script) error {
-	w := &twin{
+	w := &comparison{
 		addrs: [2]string{tested, redis}, prefix: prefix, base: time.Now().Add(-10 * time.Minute).UnixMilli(),
 		ids: map[string][][2]string{}, paired: map[[2]string]bool{}, deleted: map[string]bool{}, generation: map[string]int{},
 	}
 	defer w.close()
 	err := w.open()
 	for i := 0; err == nil && i < len(s); i++ {
-		w.done = append(w.done, s[i].String())
-		err = w.step(s[i])
+		w.history = append(w.history, s[i].String())
+		err = w.runStep(s[i])
 	}
 	if err == nil {
 		err = w.finish()
 	}
 	if err != nil {
-		return fmt.Errorf("%w\nafter\n%s", err, strings.Join(w.done, "\n"))
+		return fmt.Errorf("%w\nafter\n%s", err, strings.Join(w.history, "\n"))
 	}
 	return nil
 }
 
-func (w *twin) open() (err error) {
+func (w *comparison) open() (err error) {
 	for side, addr := range w.addrs {
 		if w.control[side], err = dial(addr); err != nil {
 			return err
 		}
 	}
-	for range lines {
+	for range connPairs {
 		l, err := w.connect()
 		if err != nil {
 			return err
 		}
-		w.lines = append(w.lines, l)
+		w.pairs = append(w.pairs, l)
 	}
 	return nil
 }
 
-func (w *twin) connect() (l *line, err error) {
-	l = new(line)
+func (w *comparison) connect() (l *connPair, err error) {
+	l = new(connPair)
 	for side, addr := range w.addrs {
-		if l.wires[side], err = dial(addr); err != nil {
+		if l.conns[side], err = dial(addr); err != nil {
 			return nil, err
 		}
 	}
 	return l, nil
 }
 
-func (w *twin) close() {
+func (w *comparison) close() {
 	for _, c := range w.control {
 		c.close()
 	}
-	for _, l := range w.lines {
+	for _, l := range w.pairs {
 		l.close()
 	}
 }
 
-// step runs one step and compares all its visible effects.
-func (w *twin) step(s step) error {
-	l := w.lines[s.line%len(w.lines)]
-	if l.waits {
+// runStep runs one step and compares all its visible effects.
+func (w *comparison) runStep(s step) error {
+	l := w.pairs[s.conn%len(w.pairs)]
+	if l.blocked {
 		return nil // Redis does not process the commands of a blocked connection.
 	}
 	w.send(l, s)
 	if err := w.collect(l); err != nil {
 		return err
 	}
-	if err := w.others(l); err != nil {
+	if err := w.collectWoken(l); err != nil {
 		return err
 	}
-	if slices.ContainsFunc(s.commands, publishes) {
-		return w.settle()
+	if slices.ContainsFunc(s.commands, isPublish) {
+		return w.collectDeliveries()
 	}
 	return nil
 }
 
-func publishes(args []string) bool {
+func isPublish(args []string) bool {
 	return strings.EqualFold(args[0], "publish") || strings.EqualFold(args[0], "spublish")
 }
 
 // finish replaces the blocked connections, compares the remaining deliveries and the keys, and
 // deletes the keys.
-func (w *twin) finish() error {
-	for _, l := range w.lines {
-		if l.waits {
+func (w *comparison) finish() error {
+	for _, l := range w.pairs {
+		if l.blocked {
 			if err := w.reconnect(l); err != nil {
 				return err
 			}
 		}
 	}
-	if err := w.settle(); err != nil {
+	if err := w.collectDeliveries(); err != nil {
 		return err
 	}
-	tested, err := w.keys(ours)
+	tested, err := w.scanKeys(testedSide)
 	if err != nil {
 		return err
 	}
-	redis, err := w.keys(theirs)
+	redis, err := w.scanKeys(referenceSide)
 	if err != nil || len(redis) == 0 && len(tested) == 0 {
 		return err
 	}
@@ -137,18 +137,18 @@ func (w *twin) finish() error {
 		return fmt.Errorf("gopush has the keys %q; redis-server %q", tested, redis)
 	}
 	for _, c := range w.control {
-		if r, err := c.ask(append([]string{"DEL"}, redis...)...); err != nil || r.text != strconv.Itoa(len(redis)) {
+		if r, err := c.call(append([]string{"DEL"}, redis...)...); err != nil || r.text != strconv.Itoa(len(redis)) {
 			return fmt.Errorf("DEL of %q = %v, %w", redis, r, err)
 		}
 	}
 	return nil
 }
 
-// keys returns this run's keys on the given side, sorted.
-func (w *twin) keys(side int) (keys []string, err error) {
+// scanKeys returns this run's keys on the given side, sorted.
+func (w *comparison) scanKeys(side int) (keys []string, err error) {
 	cursor := "0"
 	for {
-		r, err := w.control[side].ask("SCAN", cursor, "COUNT", "1000", "MATCH", w.prefix+"/*")
+		r, err := w.control[side].call("SCAN", cursor, "COUNT", "1000", "MATCH", w.prefix+"/*")
 		if err != nil || len(r.elems) != 2 {
 			return nil, fmt.Errorf("SCAN = %v, %w", r, err)
 		}
@@ -162,7 +162,7 @@ func (w *twin) keys(side int) (keys []string, err error) {
 	}
 }
 
-func (w *twin) reconnect(l *line) error {
+func (w *comparison) reconnect(l *connPair) error {
 	l.close()
 	next, err := w.connect()
 	if err == nil {

@@ -24,22 +24,22 @@ func listen(socket string) (net.Listener, error) {
 
 func (f *Faults) serve() {
 	for {
-		c, err := f.listen.Accept()
+		c, err := f.listener.Accept()
 		if err != nil {
 			return // the listener was closed
 		}
-		if !f.add(c) {
+		if !f.trackConn(c) {
 			c.Close()
 			return
 		}
 		f.done.Go(func() {
-			f.obey(c)
-			f.remove(c)
+			f.serveConn(c)
+			f.closeConn(c)
 		})
 	}
 }
 
-func (f *Faults) add(c net.Conn) bool {
+func (f *Faults) trackConn(c net.Conn) bool {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if f.conns == nil {
@@ -49,84 +49,84 @@ func (f *Faults) add(c net.Conn) bool {
 	return true
 }
 
-func (f *Faults) remove(c net.Conn) {
+func (f *Faults) closeConn(c net.Conn) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	delete(f.conns, c)
 	c.Close()
 }
 
-// obey executes the commands received on c until the connection ends.
-func (f *Faults) obey(c net.Conn) {
+// serveConn executes the commands received on c until the connection ends.
+func (f *Faults) serveConn(c net.Conn) {
 	lines := bufio.NewScanner(c)
 	for lines.Scan() {
-		answer := "ok"
-		if err := f.order(strings.Fields(lines.Text())); err != nil {
-			answer = err.Error()
+		reply := "ok"
+		if err := f.execute(strings.Fields(lines.Text())); err != nil {
+			reply = err.Error()
 		}
-		f.log.Warn("fault ordered", "order", lines.Text(), "answer", answer)
-		if _, err := fmt.Fprintln(c, answer); err != nil {
+		f.log.Warn("fault command", "command", lines.Text(), "reply", reply)
+		if _, err := fmt.Fprintln(c, reply); err != nil {
 			return
 		}
 	}
 }
 
-func (f *Faults) order(words []string) error {
+func (f *Faults) execute(words []string) error {
 	if len(words) == 0 {
-		return errors.New("no order: one of fail, slow, stall, clock, power")
+		return errors.New("missing command: want fail, slow, stall, clock or power")
 	}
 	args := words[1:]
 	switch {
 	case words[0] == "fail" && len(args) == 1 && args[0] == "none":
-		f.disk.fail(0, nil)
+		f.disk.setFailure(0, nil)
 		return nil
 	case words[0] == "fail" && len(args) == 2:
-		return f.orderFail(args[0], args[1])
+		return f.executeFail(args[0], args[1])
 	case words[0] == "slow" && len(args) == 1:
 		d, err := time.ParseDuration(args[0])
-		f.disk.slow(d)
+		f.disk.setSyncDelay(d)
 		return err
 	case words[0] == "stall" && len(args) == 1:
-		f.disk.stall(args[0] == "on")
+		f.disk.setStalled(args[0] == "on")
 		return nil
 	case words[0] == "clock" && len(args) == 1:
 		d, err := time.ParseDuration(args[0])
 		f.clock.set(d)
 		return err
 	case words[0] == "power" && len(args) == 1:
-		return f.orderPower(args[0])
+		return f.executePower(args[0])
 	}
-	return fmt.Errorf("%q is no order", strings.Join(words, " "))
+	return fmt.Errorf("unknown command %q", strings.Join(words, " "))
 }
 
-func (f *Faults) orderFail(kinds, name string) error {
+func (f *Faults) executeFail(kinds, name string) error {
 	named := map[string]error{"EIO": syscall.EIO, "ENOSPC": syscall.ENOSPC}
 	err := named[name]
 	if err == nil {
-		return fmt.Errorf("%q is no error that is known: EIO or ENOSPC", name)
+		return fmt.Errorf("unknown error %q: want EIO or ENOSPC", name)
 	}
-	var which kind
+	var mask opKind
 	for _, k := range strings.Split(kinds, ",") {
-		bit, known := map[string]kind{"read": reads, "write": writes, "sync": syncs}[k]
+		bit, known := map[string]opKind{"read": opRead, "write": opWrite, "sync": opSync}[k]
 		if !known {
-			return fmt.Errorf("%q is no kind of operation: read, write or sync", k)
+			return fmt.Errorf("unknown operation %q: want read, write or sync", k)
 		}
-		which |= bit
+		mask |= bit
 	}
-	f.disk.fail(which, err)
+	f.disk.setFailure(mask, err)
 	return nil
 }
 
-// orderPower simulates a power failure and kills the process. It fails if the simulation is not
+// executePower simulates a power failure and kills the process. It fails if the simulation is not
 // enabled.
-func (f *Faults) orderPower(percent string) error {
+func (f *Faults) executePower(percent string) error {
 	n, err := strconv.Atoi(percent)
 	if err != nil {
 		return err
 	}
 	if f.power == nil {
-		return fmt.Errorf("the power is not lost here: %s is not set", PowerVariable)
+		return fmt.Errorf("power failures are not simulated: %s is not set", PowerVariable)
 	}
-	f.power.lose(n)
+	f.power.cutPower(n)
 	return syscall.Kill(os.Getpid(), syscall.SIGKILL)
 }

@@ -9,24 +9,24 @@ import (
 	"time"
 )
 
-// patience is the timeout for every wait. It is long enough for a machine under load.
-const patience = 20 * time.Second
+// waitTimeout is the timeout for every wait. It is long enough for a machine under load.
+const waitTimeout = 20 * time.Second
 
-// wire is a connection to one server.
-type wire struct {
+// serverConn is a connection to one server.
+type serverConn struct {
 	net.Conn
 	r  *bufio.Reader
 	id string // CLIENT ID
 }
 
 // dial connects and sends CLIENT ID, which also makes gopush detect the Redis protocol.
-func dial(addr string) (*wire, error) {
-	conn, err := net.DialTimeout("tcp", addr, patience)
+func dial(addr string) (*serverConn, error) {
+	conn, err := net.DialTimeout("tcp", addr, waitTimeout)
 	if err != nil {
 		return nil, err
 	}
-	c := &wire{Conn: conn, r: bufio.NewReader(conn)}
-	id, err := c.ask("CLIENT", "ID")
+	c := &serverConn{Conn: conn, r: bufio.NewReader(conn)}
+	id, err := c.call("CLIENT", "ID")
 	if err != nil || id.kind != ':' {
 		conn.Close()
 		return nil, fmt.Errorf("CLIENT ID = %v, %w", id, err)
@@ -35,32 +35,32 @@ func dial(addr string) (*wire, error) {
 	return c, nil
 }
 
-func (c *wire) close() {
+func (c *serverConn) close() {
 	if c != nil {
 		c.Close()
 	}
 }
 
-// ask sends a command and returns its reply.
-func (c *wire) ask(args ...string) (reply, error) {
+// call sends a command and returns its reply.
+func (c *serverConn) call(args ...string) (reply, error) {
 	c.write(appendArray(nil, args))
-	return c.next()
+	return c.read()
 }
 
 // write sends b. It ignores errors, because the next read detects a closed connection.
-func (c *wire) write(b []byte) {
-	c.SetWriteDeadline(time.Now().Add(patience))
+func (c *serverConn) write(b []byte) {
+	c.SetWriteDeadline(time.Now().Add(waitTimeout))
 	_, _ = c.Write(b)
 }
 
-// next reads the next reply or delivery.
-func (c *wire) next() (reply, error) {
-	c.SetReadDeadline(time.Now().Add(patience))
+// read reads the next reply or delivery.
+func (c *serverConn) read() (reply, error) {
+	c.SetReadDeadline(time.Now().Add(waitTimeout))
 	return readReply(c.r)
 }
 
-// silent reports whether no input arrives within a millisecond.
-func (c *wire) silent() bool {
+// isSilent reports whether no input arrives within a millisecond.
+func (c *serverConn) isSilent() bool {
 	if c.r.Buffered() > 0 {
 		return false
 	}
@@ -78,34 +78,34 @@ func appendArray(dst []byte, args []string) []byte {
 	return dst
 }
 
-// line is a pair of connections, one to each server, that carry the same commands.
-type line struct {
-	wires      [2]*wire
-	mark       string     // the argument of the PING that ends the current step
+// connPair is a pair of connections, one to each server, that carry the same commands.
+type connPair struct {
+	conns      [2]*serverConn
+	marker     string     // the argument of the PING that ends the current step
 	sent       [][]string // the commands before that PING
 	replies    [2][]reply // the replies so far to sent and the PING
 	deliveries [2][]reply // not compared yet
-	waits      bool       // redis-server is blocked in a read in sent
+	blocked    bool       // redis-server is blocked in a read in sent
 	closed     bool       // redis-server has closed the connection
 }
 
-func (l *line) close() {
-	for _, c := range l.wires {
+func (l *connPair) close() {
+	for _, c := range l.conns {
 		c.close()
 	}
 }
 
-// take records r as a reply or a delivery from the given side.
-func (l *line) take(side int, r reply) {
-	if r.delivery() {
+// record records r as a reply or a delivery from the given side.
+func (l *connPair) record(side int, r reply) {
+	if r.isDelivery() {
 		l.deliveries[side] = append(l.deliveries[side], r)
 	} else {
 		l.replies[side] = append(l.replies[side], r)
 	}
 }
 
-// marked reports whether the given side has answered the marker PING, and thus all commands.
-func (l *line) marked(side int) bool {
+// sawMarker reports whether the given side has answered the marker PING, and thus all commands.
+func (l *connPair) sawMarker(side int) bool {
 	n := len(l.replies[side])
 	if n == 0 {
 		return false
@@ -114,5 +114,5 @@ func (l *line) marked(side int) bool {
 	if last.kind == '*' && len(last.elems) == 2 && last.elems[0].is("pong") {
 		last = last.elems[1]
 	}
-	return last.is(l.mark)
+	return last.is(l.marker)
 }
