@@ -13,8 +13,8 @@ import (
 	"github.com/centrifugal/centrifuge-go"
 )
 
-// patience is how long anything may take on a busy machine.
-const patience = 15 * time.Second
+// timeout is how long anything may take on a busy machine.
+const timeout = 15 * time.Second
 
 // request is a command from a test. Its fields are documented in test/centrifuge_client_test.go.
 type request struct {
@@ -56,7 +56,7 @@ type driver struct {
 // runClient executes requests from standard input until the input ends.
 func runClient(protobuf bool) error {
 	d := &driver{protobuf: protobuf, out: json.NewEncoder(os.Stdout)}
-	d.tell(event{Event: "ready"})
+	d.print(event{Event: "ready"})
 	lines := bufio.NewScanner(os.Stdin)
 	lines.Buffer(nil, 16<<20)
 	for lines.Scan() {
@@ -64,14 +64,14 @@ func runClient(protobuf bool) error {
 		if err := json.Unmarshal(lines.Bytes(), &r); err != nil {
 			return err
 		}
-		if err := d.do(r); err != nil {
+		if err := d.execute(r); err != nil {
 			return fmt.Errorf("%s: %w", lines.Text(), err)
 		}
 	}
 	return lines.Err()
 }
 
-func (d *driver) do(r request) error {
+func (d *driver) execute(r request) error {
 	switch r.Do {
 	case "connect":
 		return d.connect(r)
@@ -91,13 +91,13 @@ func (d *driver) do(r request) error {
 		}
 		return sub.Subscribe()
 	}
-	ctx, cancel := context.WithTimeout(context.Background(), patience)
+	ctx, cancel := context.WithTimeout(context.Background(), timeout)
 	defer cancel()
-	return d.ask(ctx, r)
+	return d.call(ctx, r)
 }
 
-// ask executes a request that has a reply from the server, and prints the result.
-func (d *driver) ask(ctx context.Context, r request) error {
+// call executes a request that has a reply from the server, and prints the result.
+func (d *driver) call(ctx context.Context, r request) error {
 	var done event
 	var err error
 	switch r.Do {
@@ -115,8 +115,8 @@ func (d *driver) ask(ctx context.Context, r request) error {
 	default:
 		return errors.New("unknown request")
 	}
-	done.Code, done.Reason = reason(err)
-	d.tell(done)
+	done.Code, done.Reason = errorDetails(err)
+	d.print(done)
 	return nil
 }
 
@@ -126,11 +126,11 @@ func (d *driver) history(ctx context.Context, r request) (event, error) {
 		options = append(options, centrifuge.WithHistorySince(&centrifuge.StreamPosition{Offset: r.Since.Offset, Epoch: r.Since.Epoch}))
 	}
 	result, err := d.client.History(ctx, r.Channel, options...)
-	told := event{Event: "history", position: position{result.Offset, result.Epoch}}
+	e := event{Event: "history", position: position{result.Offset, result.Epoch}}
 	for _, p := range result.Publications {
-		told.Publications = append(told.Publications, event{Data: string(p.Data), position: position{Offset: p.Offset}})
+		e.Publications = append(e.Publications, event{Data: string(p.Data), position: position{Offset: p.Offset}})
 	}
-	return told, err
+	return e, err
 }
 
 func (d *driver) connect(r request) error {
@@ -139,25 +139,27 @@ func (d *driver) connect(r request) error {
 		create = centrifuge.NewProtobufClient
 	}
 	config := centrifuge.Config{
-		Token: r.Token, ReadTimeout: patience, WriteTimeout: patience, HandshakeTimeout: patience,
+		Token: r.Token, ReadTimeout: timeout, WriteTimeout: timeout, HandshakeTimeout: timeout,
 		MinReconnectDelay: 5 * time.Millisecond, MaxReconnectDelay: 100 * time.Millisecond,
 	}
 	if r.Tokens != nil {
 		config.GetToken = func(centrifuge.ConnectionTokenEvent) (string, error) { return d.nextToken(&r.Tokens, "") }
 	}
 	d.client = create("ws://"+r.URL+"/connection/websocket", config)
-	d.client.OnConnecting(func(e centrifuge.ConnectingEvent) { d.tell(event{Event: "connecting", Code: e.Code, Reason: e.Reason}) })
-	d.client.OnConnected(func(centrifuge.ConnectedEvent) { d.tell(event{Event: "connected", Reason: "websocket"}) })
-	d.client.OnDisconnected(func(e centrifuge.DisconnectedEvent) {
-		d.tell(event{Event: "disconnected", Code: e.Code, Reason: e.Reason})
+	d.client.OnConnecting(func(e centrifuge.ConnectingEvent) {
+		d.print(event{Event: "connecting", Code: e.Code, Reason: e.Reason})
 	})
-	d.client.OnError(func(e centrifuge.ErrorEvent) { d.fail("", e.Error) })
+	d.client.OnConnected(func(centrifuge.ConnectedEvent) { d.print(event{Event: "connected", Reason: "websocket"}) })
+	d.client.OnDisconnected(func(e centrifuge.DisconnectedEvent) {
+		d.print(event{Event: "disconnected", Code: e.Code, Reason: e.Reason})
+	})
+	d.client.OnError(func(e centrifuge.ErrorEvent) { d.printError("", e.Error) })
 	// The following handlers are for server-side subscriptions.
 	d.client.OnSubscribed(func(e centrifuge.ServerSubscribedEvent) {
-		d.subscribed(e.Channel, e.WasRecovering, e.Recovered, e.StreamPosition)
+		d.printSubscribed(e.Channel, e.WasRecovering, e.Recovered, e.StreamPosition)
 	})
-	d.client.OnUnsubscribed(func(e centrifuge.ServerUnsubscribedEvent) { d.tell(event{Event: "unsubscribed", Channel: e.Channel}) })
-	d.client.OnPublication(func(e centrifuge.ServerPublicationEvent) { d.published(e.Channel, e.Publication) })
+	d.client.OnUnsubscribed(func(e centrifuge.ServerUnsubscribedEvent) { d.print(event{Event: "unsubscribed", Channel: e.Channel}) })
+	d.client.OnPublication(func(e centrifuge.ServerPublicationEvent) { d.printPublication(e.Channel, e.Publication) })
 	return d.client.Connect()
 }
 
@@ -176,34 +178,34 @@ func (d *driver) subscribe(r request) error {
 		return err
 	}
 	sub.OnSubscribing(func(e centrifuge.SubscribingEvent) {
-		d.tell(event{Event: "subscribing", Channel: r.Channel, Code: e.Code, Reason: e.Reason})
+		d.print(event{Event: "subscribing", Channel: r.Channel, Code: e.Code, Reason: e.Reason})
 	})
 	sub.OnSubscribed(func(e centrifuge.SubscribedEvent) {
-		d.subscribed(r.Channel, e.WasRecovering, e.Recovered, e.StreamPosition)
+		d.printSubscribed(r.Channel, e.WasRecovering, e.Recovered, e.StreamPosition)
 	})
 	sub.OnUnsubscribed(func(e centrifuge.UnsubscribedEvent) {
-		d.tell(event{Event: "unsubscribed", Channel: r.Channel, Code: e.Code, Reason: e.Reason})
+		d.print(event{Event: "unsubscribed", Channel: r.Channel, Code: e.Code, Reason: e.Reason})
 	})
-	sub.OnError(func(e centrifuge.SubscriptionErrorEvent) { d.fail(r.Channel, e.Error) })
-	sub.OnPublication(func(e centrifuge.PublicationEvent) { d.published(r.Channel, e.Publication) })
+	sub.OnError(func(e centrifuge.SubscriptionErrorEvent) { d.printError(r.Channel, e.Error) })
+	sub.OnPublication(func(e centrifuge.PublicationEvent) { d.printPublication(r.Channel, e.Publication) })
 	return sub.Subscribe()
 }
 
-func (d *driver) subscribed(channel string, wasRecovering, recovered bool, at *centrifuge.StreamPosition) {
-	told := event{Event: "subscribed", Channel: channel, Recovered: recovered, WasRecovering: wasRecovering}
+func (d *driver) printSubscribed(channel string, wasRecovering, recovered bool, at *centrifuge.StreamPosition) {
+	e := event{Event: "subscribed", Channel: channel, Recovered: recovered, WasRecovering: wasRecovering}
 	if at != nil {
-		told.position = position{at.Offset, at.Epoch}
+		e.position = position{at.Offset, at.Epoch}
 	}
-	d.tell(told)
+	d.print(e)
 }
 
-func (d *driver) published(channel string, p centrifuge.Publication) {
-	d.tell(event{Event: "publication", Channel: channel, Data: string(p.Data), position: position{Offset: p.Offset}})
+func (d *driver) printPublication(channel string, p centrifuge.Publication) {
+	d.print(event{Event: "publication", Channel: channel, Data: string(p.Data), position: position{Offset: p.Offset}})
 }
 
 // nextToken removes and returns the first of tokens. If none is left, it returns ErrUnauthorized.
 func (d *driver) nextToken(tokens *[]string, channel string) (string, error) {
-	d.tell(event{Event: "token", Channel: channel})
+	d.print(event{Event: "token", Channel: channel})
 	if len(*tokens) == 0 {
 		return "", centrifuge.ErrUnauthorized
 	}
@@ -212,24 +214,24 @@ func (d *driver) nextToken(tokens *[]string, channel string) (string, error) {
 	return next, nil
 }
 
-func (d *driver) fail(channel string, err error) {
-	code, why := reason(err)
-	d.tell(event{Event: "error", Channel: channel, Code: code, Reason: why})
+func (d *driver) printError(channel string, err error) {
+	code, text := errorDetails(err)
+	d.print(event{Event: "error", Channel: channel, Code: code, Reason: text})
 }
 
-// reason returns the server's error code and message for err. The code is 1 for an error of the
-// client itself, and 0 if err is nil.
-func reason(err error) (code uint32, why string) {
+// errorDetails returns the server's error code and message for err. The code is 1 for an error of
+// the client itself, and 0 if err is nil.
+func errorDetails(err error) (code uint32, text string) {
 	if err == nil {
 		return 0, ""
 	}
-	if refusal, ok := errors.AsType[*centrifuge.Error](err); ok {
-		return refusal.Code, refusal.Message
+	if serverErr, ok := errors.AsType[*centrifuge.Error](err); ok {
+		return serverErr.Code, serverErr.Message
 	}
 	return 1, err.Error()
 }
 
-func (d *driver) tell(e event) {
+func (d *driver) print(e event) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	_ = d.out.Encode(e) // The reading process may have exited.

@@ -20,13 +20,13 @@ const usage = `usage: centrifuge serve [flags]
 `
 
 func main() {
-	if err := command(os.Args[1:]); err != nil {
+	if err := run(os.Args[1:]); err != nil {
 		fmt.Fprintln(os.Stderr, "centrifuge:", err)
 		os.Exit(1)
 	}
 }
 
-func command(args []string) error {
+func run(args []string) error {
 	if len(args) == 2 && args[0] == "client" {
 		return runClient(args[1] == "protobuf")
 	}
@@ -38,7 +38,7 @@ func command(args []string) error {
 	var c config
 	flags.StringVar(&c.addr, "addr", "127.0.0.1:0", "address to listen on")
 	flags.StringVar(&c.redis, "redis", "", "address of the Redis server for the broker and the history; without it, they are in memory")
-	flags.IntVar(&c.history, "history", mostStored, "number of pushed messages that a key keeps")
+	flags.IntVar(&c.history, "history", maxStored, "number of pushed messages that a key keeps")
 	flags.StringVar(&c.secret, "secret", "", "secret of the clients' tokens, HS256; without it, clients need none")
 	if err := flags.Parse(args[1:]); err != nil {
 		return err

@@ -15,15 +15,16 @@ import (
 	"github.com/centrifugal/centrifuge"
 )
 
-// mostStored is how many messages a key keeps.
-const mostStored = 100_000
+// maxStored is how many messages a key keeps.
+const maxStored = 100_000
 
-// mostQueued is the maximum number of bytes queued for a client. All missed messages are sent in
-// one reply, and a reply above this limit never reaches the client.
-const mostQueued = 64 << 20
+// maxQueuedBytes is the maximum number of bytes queued for a client. All missed messages are sent
+// in one reply, and a reply above this limit never reaches the client.
+const maxQueuedBytes = 64 << 20
 
-// slowAfter is how long a write may take. A client that reads nothing for so long is disconnected.
-const slowAfter = 300 * time.Millisecond
+// writeTimeout is how long a write may take. A client that reads nothing for so long is
+// disconnected.
+const writeTimeout = 300 * time.Millisecond
 
 // config holds the flags of the server.
 type config struct {
@@ -35,7 +36,7 @@ type config struct {
 
 // serve serves until the process is killed.
 func serve(c config) error {
-	node, err := centrifuge.New(centrifuge.Config{ClientQueueMaxSize: mostQueued})
+	node, err := centrifuge.New(centrifuge.Config{ClientQueueMaxSize: maxQueuedBytes})
 	if err != nil {
 		return err
 	}
@@ -44,7 +45,7 @@ func serve(c config) error {
 			return fmt.Errorf("connect to Redis: %w", err)
 		}
 	}
-	access{[]byte(c.secret)}.guard(node)
+	access{[]byte(c.secret)}.install(node)
 	if err := node.Run(); err != nil {
 		return err
 	}
@@ -75,11 +76,11 @@ func useRedis(node *centrifuge.Node, addr string) error {
 // pushes.
 func handler(node *centrifuge.Node, history int) http.Handler {
 	mux := http.NewServeMux()
-	anywhere := func(*http.Request) bool { return true }
-	mux.Handle("/connection/websocket", centrifuge.NewWebsocketHandler(node, centrifuge.WebsocketConfig{CheckOrigin: anywhere, WriteTimeout: slowAfter}))
-	mux.Handle("/connection/http_stream", forPages(centrifuge.NewHTTPStreamHandler(node, centrifuge.HTTPStreamConfig{})))
-	mux.Handle("/connection/sse", forPages(centrifuge.NewSSEHandler(node, centrifuge.SSEConfig{})))
-	mux.Handle("/emulation", forPages(centrifuge.NewEmulationHandler(node, centrifuge.EmulationConfig{})))
+	anyOrigin := func(*http.Request) bool { return true }
+	mux.Handle("/connection/websocket", centrifuge.NewWebsocketHandler(node, centrifuge.WebsocketConfig{CheckOrigin: anyOrigin, WriteTimeout: writeTimeout}))
+	mux.Handle("/connection/http_stream", allowAnyOrigin(centrifuge.NewHTTPStreamHandler(node, centrifuge.HTTPStreamConfig{})))
+	mux.Handle("/connection/sse", allowAnyOrigin(centrifuge.NewSSEHandler(node, centrifuge.SSEConfig{})))
+	mux.Handle("/emulation", allowAnyOrigin(centrifuge.NewEmulationHandler(node, centrifuge.EmulationConfig{})))
 	mux.HandleFunc("POST /push/{key}", func(w http.ResponseWriter, r *http.Request) {
 		offset, err := push(node, r, history)
 		if err != nil {
@@ -112,8 +113,8 @@ func push(node *centrifuge.Node, r *http.Request, history int) (offset uint64, e
 	return result.Offset, err
 }
 
-// forPages lets pages of any origin use h.
-func forPages(h http.Handler) http.Handler {
+// allowAnyOrigin lets pages of any origin use h.
+func allowAnyOrigin(h http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		w.Header().Set("Access-Control-Allow-Origin", "*")
 		w.Header().Set("Access-Control-Allow-Headers", "Content-Type")
@@ -129,10 +130,10 @@ func forPages(h http.Handler) http.Handler {
 // publish only to channels that begin with "chat:".
 type access struct{ secret []byte }
 
-// guard installs the handlers with which node enforces these rules.
-func (a access) guard(node *centrifuge.Node) {
+// install installs the handlers with which node enforces these rules.
+func (a access) install(node *centrifuge.Node) {
 	node.OnConnecting(func(_ context.Context, e centrifuge.ConnectEvent) (centrifuge.ConnectReply, error) {
-		c, err := a.connect(e.Token)
+		c, err := a.checkConnect(e.Token)
 		subs := map[string]centrifuge.SubscribeOptions{}
 		for _, channel := range c.Channels {
 			subs[channel] = centrifuge.SubscribeOptions{EnableRecovery: true}
@@ -142,15 +143,15 @@ func (a access) guard(node *centrifuge.Node) {
 	})
 	node.OnConnect(func(client *centrifuge.Client) {
 		client.OnRefresh(func(e centrifuge.RefreshEvent, done centrifuge.RefreshCallback) {
-			c, err := a.connect(e.Token)
+			c, err := a.checkConnect(e.Token)
 			done(centrifuge.RefreshReply{ExpireAt: c.Expires}, err)
 		})
 		client.OnSubscribe(func(e centrifuge.SubscribeEvent, done centrifuge.SubscribeCallback) {
-			expires, err := a.subscribe(client.UserID(), e.Channel, e.Token)
+			expires, err := a.checkSubscribe(client.UserID(), e.Channel, e.Token)
 			done(centrifuge.SubscribeReply{Options: centrifuge.SubscribeOptions{EnableRecovery: true, ExpireAt: expires}, ClientSideRefresh: true}, err)
 		})
 		client.OnSubRefresh(func(e centrifuge.SubRefreshEvent, done centrifuge.SubRefreshCallback) {
-			expires, err := a.subscribe(client.UserID(), e.Channel, e.Token)
+			expires, err := a.checkSubscribe(client.UserID(), e.Channel, e.Token)
 			done(centrifuge.SubRefreshReply{ExpireAt: expires}, err)
 		})
 		client.OnHistory(func(_ centrifuge.HistoryEvent, done centrifuge.HistoryCallback) { done(centrifuge.HistoryReply{}, nil) })
@@ -159,22 +160,22 @@ func (a access) guard(node *centrifuge.Node) {
 				done(centrifuge.PublishReply{}, centrifuge.ErrorPermissionDenied)
 				return
 			}
-			done(centrifuge.PublishReply{Options: centrifuge.PublishOptions{HistorySize: mostStored, HistoryTTL: time.Hour}}, nil)
+			done(centrifuge.PublishReply{Options: centrifuge.PublishOptions{HistorySize: maxStored, HistoryTTL: time.Hour}}, nil)
 		})
 	})
 }
 
-// connect verifies a connection token and returns its claims.
-func (a access) connect(token string) (claims, error) {
+// checkConnect verifies a connection token and returns its claims.
+func (a access) checkConnect(token string) (claims, error) {
 	if len(a.secret) == 0 {
 		return claims{}, nil
 	}
 	return verify(a.secret, token)
 }
 
-// subscribe checks whether user may subscribe to channel. It returns the Unix time at which the
-// subscription expires, or 0 if it does not expire.
-func (a access) subscribe(user, channel, token string) (expires int64, err error) {
+// checkSubscribe checks whether user may subscribe to channel. It returns the Unix time at which
+// the subscription expires, or 0 if it does not expire.
+func (a access) checkSubscribe(user, channel, token string) (expires int64, err error) {
 	if len(a.secret) == 0 || !strings.HasPrefix(channel, "$") {
 		return 0, nil
 	}

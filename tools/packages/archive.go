@@ -9,10 +9,10 @@ import (
 	"path/filepath"
 )
 
-// archive writes an archive with the binary and its accompanying files. It is a tar.gz for Linux,
-// and a zip for other systems, which can open that format without extra tools.
-func (r *release) archive(t target, binary string) error {
-	files, err := r.shared()
+// writeArchive writes an archive with the binary and its accompanying files. It is a tar.gz for
+// Linux, and a zip for other systems, which can open that format without extra tools.
+func (r *release) writeArchive(t target, binary string) error {
+	files, err := r.sharedFiles()
 	if err != nil {
 		return err
 	}
@@ -22,7 +22,7 @@ func (r *release) archive(t target, binary string) error {
 		write, extension = writeTar, ".tar.gz"
 		files = append(files, filepath.Join(r.source, "packaging", "gopush.service"))
 	}
-	licences, err := r.licences(t)
+	licences, err := r.collectLicences(t)
 	if err != nil {
 		return err
 	}
@@ -65,7 +65,7 @@ func writeTar(r *release, w io.Writer, folder string, files []string) error {
 			return err
 		}
 		err = archive.WriteHeader(&tar.Header{
-			Name: folder + "/" + filepath.Base(file), Size: int64(len(text)), Mode: modeOf(file), ModTime: r.made, Format: tar.FormatUSTAR,
+			Name: folder + "/" + filepath.Base(file), Size: int64(len(text)), Mode: modeOf(file), ModTime: r.commitTime, Format: tar.FormatUSTAR,
 		})
 		if err != nil {
 			return err
@@ -87,7 +87,7 @@ func writeZip(r *release, w io.Writer, folder string, files []string) error {
 		if err != nil {
 			return err
 		}
-		header := &zip.FileHeader{Name: folder + "/" + filepath.Base(file), Method: zip.Deflate, Modified: r.made}
+		header := &zip.FileHeader{Name: folder + "/" + filepath.Base(file), Method: zip.Deflate, Modified: r.commitTime}
 		header.SetMode(os.FileMode(modeOf(file)))
 		entry, err := archive.CreateHeader(header)
 		if err != nil {

@@ -9,9 +9,9 @@ import (
 	"golang.org/x/crypto/x509roots/fallback/bundle"
 )
 
-// container adds the binary for t and the other build files to the folder for the container image.
-// The folder has one binary per architecture.
-func (r *release) container(t target, binary string) error {
+// writeContainerDir adds the binary for t and the other build files to the folder for the container
+// image. The folder has one binary per architecture.
+func (r *release) writeContainerDir(t target, binary string) error {
 	folder := filepath.Join(r.out, "container")
 	if err := copyFile(filepath.Join(folder, "gopush-"+t.arch), binary, 0o755); err != nil {
 		return err
@@ -22,13 +22,13 @@ func (r *release) container(t target, binary string) error {
 	if err := os.MkdirAll(filepath.Join(folder, "data"), 0o755); err != nil {
 		return err
 	}
-	return writeFile(filepath.Join(folder, "ca-certificates.crt"), certificates(), 0o644)
+	return writeFile(filepath.Join(folder, "ca-certificates.crt"), rootCertificates(), 0o644)
 }
 
-// certificates returns Mozilla's root certificates in the version that tools/go.mod pins, because
-// those of the build machine may be older. It omits roots that are trusted only for old
+// rootCertificates returns Mozilla's root certificates in the version that tools/go.mod pins,
+// because those of the build machine may be older. It omits roots that are trusted only for old
 // certificates, since a PEM file cannot express that constraint.
-func certificates() []byte {
+func rootCertificates() []byte {
 	var file bytes.Buffer
 	for root := range bundle.Roots() {
 		if root.Constraint == nil {

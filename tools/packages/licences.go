@@ -11,9 +11,9 @@ import (
 
 var licenceFile = regexp.MustCompile(`(?i)^(licen[cs]e|copying|notice|patents)[\w.-]*$`)
 
-// licences returns the licence notices that must be distributed with the binary, for gopush and for
-// all linked modules.
-func (r *release) licences(t target) ([]byte, error) {
+// collectLicences returns the licence notices that must be distributed with the binary, for gopush
+// and for all linked modules.
+func (r *release) collectLicences(t target) ([]byte, error) {
 	linked, err := outputWith([]string{"CGO_ENABLED=0", "GOOS=" + t.os, "GOARCH=" + t.arch, "GOFLAGS="}, r.source,
 		"go", "list", "-deps", "-f", "{{with .Module}}{{if not .Main}}{{.Path}} {{.Version}} {{.Dir}}{{end}}{{end}}", "./cmd/gopush")
 	if err != nil {

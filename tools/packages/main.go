@@ -40,14 +40,14 @@ func run(folder string, binary []string) error {
 	defer os.RemoveAll(temp)
 	r := &release{source: ".", temp: temp, out: out}
 	if len(binary) == 0 {
-		return r.all()
+		return r.buildAll()
 	}
 	path, err := filepath.Abs(binary[0])
 	if err != nil {
 		return err
 	}
-	if err := r.describe(path); err != nil {
+	if err := r.readMetadata(path); err != nil {
 		return err
 	}
-	return r.linux(target{"linux", runtime.GOARCH}, path)
+	return r.buildLinux(target{"linux", runtime.GOARCH}, path)
 }

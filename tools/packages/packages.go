@@ -11,18 +11,18 @@ import (
 	"strings"
 )
 
-// shared lists the files in packaging/ that go into both packages and archives.
-const shared = "*.toml redis-user.conf alerts.yml dashboard.json"
+// sharedPatterns lists the files in packaging/ that go into both packages and archives.
+const sharedPatterns = "*.toml redis-user.conf alerts.yml dashboard.json"
 
-// packages writes the deb and the rpm with a binary for t.
-func (r *release) packages(t target, binary string) error {
-	stage, err := r.stage(t)
+// writePackages writes the deb and the rpm with a binary for t.
+func (r *release) writePackages(t target, binary string) error {
+	stagingDir, err := r.stageFiles(t)
 	if err != nil {
 		return err
 	}
 	env := []string{
 		"VERSION=" + r.version, "ARCH=" + t.arch, "MAINTAINER=" + r.maintainer,
-		"BINARY=" + binary, "STAGE=" + stage, fmt.Sprint("SOURCE_DATE_EPOCH=", r.made.Unix()),
+		"BINARY=" + binary, "STAGE=" + stagingDir, fmt.Sprint("SOURCE_DATE_EPOCH=", r.commitTime.Unix()),
 	}
 	if err := os.MkdirAll(r.out, 0o755); err != nil {
 		return err
@@ -37,47 +37,47 @@ func (r *release) packages(t target, binary string) error {
 	return nil
 }
 
-// stage returns a folder with the files that are generated or modified for the packages.
-func (r *release) stage(t target) (string, error) {
-	stage := filepath.Join(r.temp, "stage")
+// stageFiles returns a folder with the files that are generated or modified for the packages.
+func (r *release) stageFiles(t target) (string, error) {
+	stagingDir := filepath.Join(r.temp, "stage")
 	unit, err := os.ReadFile(filepath.Join(r.source, "packaging", "gopush.service"))
 	if err != nil {
 		return "", err
 	}
-	const byHand, packed = "ExecStart=/usr/local/bin/gopush ", "ExecStart=/usr/bin/gopush "
-	if !bytes.Contains(unit, []byte(byHand)) {
-		return "", fmt.Errorf("packaging/gopush.service has no line %q", byHand)
+	const manualPath, packed = "ExecStart=/usr/local/bin/gopush ", "ExecStart=/usr/bin/gopush "
+	if !bytes.Contains(unit, []byte(manualPath)) {
+		return "", fmt.Errorf("packaging/gopush.service has no line %q", manualPath)
 	}
-	if err := writeFile(filepath.Join(stage, "gopush.service"), bytes.ReplaceAll(unit, []byte(byHand), []byte(packed)), 0o644); err != nil {
+	if err := writeFile(filepath.Join(stagingDir, "gopush.service"), bytes.ReplaceAll(unit, []byte(manualPath), []byte(packed)), 0o644); err != nil {
 		return "", err
 	}
 	for name, from := range map[string]string{"gopush.1.gz": "packaging/gopush.1", "changelog.gz": "CHANGELOG.md"} {
-		if err := compressFile(filepath.Join(stage, name), filepath.Join(r.source, from)); err != nil {
+		if err := compressFile(filepath.Join(stagingDir, name), filepath.Join(r.source, from)); err != nil {
 			return "", err
 		}
 	}
-	licences, err := r.licences(t)
+	licences, err := r.collectLicences(t)
 	if err != nil {
 		return "", err
 	}
-	if err := writeFile(filepath.Join(stage, "copyright"), licences, 0o644); err != nil {
+	if err := writeFile(filepath.Join(stagingDir, "copyright"), licences, 0o644); err != nil {
 		return "", err
 	}
-	files, err := r.shared()
+	files, err := r.sharedFiles()
 	if err != nil {
 		return "", err
 	}
 	for _, file := range files {
-		if err := copyFile(filepath.Join(stage, "share", filepath.Base(file)), file, 0o644); err != nil {
+		if err := copyFile(filepath.Join(stagingDir, "share", filepath.Base(file)), file, 0o644); err != nil {
 			return "", err
 		}
 	}
-	return stage, nil
+	return stagingDir, nil
 }
 
-// shared returns the paths of the files that go into both packages and archives.
-func (r *release) shared() (files []string, err error) {
-	for pattern := range strings.FieldsSeq(shared) {
+// sharedFiles returns the paths of the files that go into both packages and archives.
+func (r *release) sharedFiles() (files []string, err error) {
+	for pattern := range strings.FieldsSeq(sharedPatterns) {
 		found, err := filepath.Glob(filepath.Join(r.source, "packaging", pattern))
 		if err != nil {
 			return nil, err

@@ -20,7 +20,7 @@ type release struct {
 	out     string // folder for the results
 	version string // as "gopush version" prints it, such as 1.2.3
 
-	made       time.Time // time of the commit
+	commitTime time.Time // time of the commit
 	maintainer string    // name and email address of the committer
 }
 
@@ -38,8 +38,8 @@ func targets() []target {
 	}
 }
 
-// all builds everything from a clone of the last commit.
-func (r *release) all() error {
+// buildAll builds everything from a clone of the last commit.
+func (r *release) buildAll() error {
 	if err := r.clone(); err != nil {
 		return err
 	}
@@ -47,7 +47,7 @@ func (r *release) all() error {
 	if err != nil {
 		return err
 	}
-	if err := r.describe(native); err != nil {
+	if err := r.readMetadata(native); err != nil {
 		return err
 	}
 	for _, t := range targets() {
@@ -55,11 +55,11 @@ func (r *release) all() error {
 		if err != nil {
 			return err
 		}
-		if err := r.archive(t, binary); err != nil {
+		if err := r.writeArchive(t, binary); err != nil {
 			return err
 		}
 		if t.os == "linux" {
-			if err := r.linux(t, binary); err != nil {
+			if err := r.buildLinux(t, binary); err != nil {
 				return err
 			}
 		}
@@ -67,12 +67,12 @@ func (r *release) all() error {
 	return nil
 }
 
-// linux builds the deb, the rpm and the container folder for a binary.
-func (r *release) linux(t target, binary string) error {
-	if err := r.packages(t, binary); err != nil {
+// buildLinux builds the deb, the rpm and the container folder for a binary.
+func (r *release) buildLinux(t target, binary string) error {
+	if err := r.writePackages(t, binary); err != nil {
 		return err
 	}
-	return r.container(t, binary)
+	return r.writeContainerDir(t, binary)
 }
 
 // clone gets the files of the last commit. go build records the commit in a clone, but not in a
@@ -97,23 +97,23 @@ func (r *release) clone() error {
 	return err
 }
 
-// describe reads the version from a binary that runs on this machine, and the time and the
+// readMetadata reads the version from a binary that runs on this machine, and the time and the
 // committer from the last commit.
-func (r *release) describe(binary string) error {
-	printed, err := output(".", binary, "version")
+func (r *release) readMetadata(binary string) error {
+	out, err := output(".", binary, "version")
 	if err != nil {
 		return err
 	}
-	if _, err := fmt.Sscanf(printed, "gopush %s", &r.version); err != nil {
-		return fmt.Errorf("read the version from %q: %w", printed, err)
+	if _, err := fmt.Sscanf(out, "gopush %s", &r.version); err != nil {
+		return fmt.Errorf("read the version from %q: %w", out, err)
 	}
 	line, err := output(r.source, "git", "log", "-1", "--format=%ct %cn <%ce>")
 	if err != nil {
 		return err
 	}
 	seconds, maintainer, _ := strings.Cut(line, " ")
-	made, err := strconv.ParseInt(seconds, 10, 64)
-	r.made, r.maintainer = time.Unix(made, 0).UTC(), maintainer
+	commitTime, err := strconv.ParseInt(seconds, 10, 64)
+	r.commitTime, r.maintainer = time.Unix(commitTime, 0).UTC(), maintainer
 	return err
 }
 
@@ -136,9 +136,9 @@ func output(dir string, command ...string) (string, error) { return outputWith(n
 func outputWith(env []string, dir string, command ...string) (string, error) {
 	cmd := exec.Command(command[0], command[1:]...)
 	cmd.Dir, cmd.Env = dir, append(os.Environ(), env...)
-	printed, err := cmd.Output()
+	out, err := cmd.Output()
 	if failed, ok := errors.AsType[*exec.ExitError](err); ok {
 		err = fmt.Errorf("%s: %w\n%s", strings.Join(command, " "), err, bytes.TrimSpace(failed.Stderr))
 	}
-	return strings.TrimSpace(string(printed)), err
+	return strings.TrimSpace(string(out)), err
 }

@@ -36,15 +36,15 @@ func (m machine) facts() []string {
 	return append([]string{m.Date, m.CPU, m.Memory, m.System, m.Limit}, m.Versions...)
 }
 
-// describe inspects the machine and asks the servers for their versions. other is the binary of an
-// earlier gopush, or "".
-func describe(root, other string) machine {
+// describeMachine inspects the machine and asks the servers for their versions. other is the binary
+// of an earlier gopush, or "".
+func describeMachine(root, other string) machine {
 	return machine{
 		Date:     time.Now().UTC().Format(time.DateOnly),
-		System:   field("/etc/os-release", "PRETTY_NAME=") + ", Linux " + version(`[0-9.]+`, "uname -r"),
-		CPU:      fmt.Sprintf("%d × %s", runtime.NumCPU(), field("/proc/cpuinfo", "model name")),
-		Memory:   memory(),
-		Limit:    descriptors(),
+		System:   readField("/etc/os-release", "PRETTY_NAME=") + ", Linux " + version(`[0-9.]+`, "uname -r"),
+		CPU:      fmt.Sprintf("%d × %s", runtime.NumCPU(), readField("/proc/cpuinfo", "model name")),
+		Memory:   totalMemory(),
+		Limit:    fileLimit(),
 		Load:     firstWord("/proc/loadavg"),
 		Versions: versions(root, other),
 	}
@@ -83,7 +83,7 @@ func version(pattern, command string) string {
 	return string(found[len(found)-1])
 }
 
-func memory() string {
+func totalMemory() string {
 	var info unix.Sysinfo_t
 	if err := unix.Sysinfo(&info); err != nil {
 		return "unknown memory"
@@ -91,7 +91,7 @@ func memory() string {
 	return fmt.Sprintf("%.0f GiB", float64(info.Totalram)*float64(info.Unit)/(1<<30))
 }
 
-func descriptors() string {
+func fileLimit() string {
 	var limit unix.Rlimit
 	if err := unix.Getrlimit(unix.RLIMIT_NOFILE, &limit); err != nil {
 		return "unknown"
@@ -99,8 +99,8 @@ func descriptors() string {
 	return fmt.Sprint(limit.Max)
 }
 
-// field returns what follows a prefix in the first line of a file that has it.
-func field(file, prefix string) string {
+// readField returns what follows a prefix in the first line of a file that has it.
+func readField(file, prefix string) string {
 	f, err := os.Open(file)
 	if err != nil {
 		return "unknown"

@@ -10,10 +10,10 @@ import (
 	"testing"
 )
 
-// repository returns a directory with a page that has the marks, and a fake gopush that prints
+// newRepository returns a directory with a page that has the marks, and a fake gopush that prints
 // results immediately. In these results, Redis and one store lose messages, and NATS does not
 // start.
-func repository(t *testing.T) string {
+func newRepository(t *testing.T) string {
 	t.Helper()
 	root := t.TempDir()
 	page := "before\n" + beginMark("summary") + "stale\n" + endMark + "\nafter\n" + beginMark("machine") + endMark
@@ -50,7 +50,7 @@ esac
 
 func TestRunAndRender(t *testing.T) {
 	t.Parallel()
-	root := repository(t)
+	root := newRepository(t)
 	results := filepath.Join(root, "bench", "results")
 	var progress bytes.Buffer
 	r := runner{root: root, results: results, rounds: 2, other: "true", out: &progress}
@@ -67,7 +67,7 @@ func TestRunAndRender(t *testing.T) {
 	}
 	for _, want := range []string{
 		"before\n" + beginMark("summary") + "\n",
-		"    gopush bench " + oneAtATime + "  # broadcast-1\n",
+		"    gopush bench " + broadcastOneInFlight + "  # broadcast-1\n",
 		"| gopush, TCP | 3.00 | 0.75 |",
 		"| Redis (6 lost, 40 messages received) | 8.00 |",
 		"| NATS (2 of 2 runs failed: gopush: bench: nats: start nats-server: it ended) | – |",
@@ -102,19 +102,19 @@ func TestRunAndRender(t *testing.T) {
 
 func TestSummaryDoesNotCreditGopushWhenItLosesMessages(t *testing.T) {
 	t.Parallel()
-	o := &outcome{Series: []series{
+	o := &workloadResult{Series: []series{
 		{Subject: gopush.id, Runs: []figures{{pushRate.name: 900, "tally.lost": 1}}},
-		{Subject: library.id, Runs: []figures{{pushRate.name: 100}}},
+		{Subject: centrifugeLibrary.id, Runs: []figures{{pushRate.name: 100}}},
 	}}
-	cells := headline{metric: pushRate, ours: gopush, rivals: []subject{library}}.cells(o)
+	cells := summaryRow{metric: pushRate, subject: gopush, competitors: []subject{centrifugeLibrary}}.cells(o)
 	if got := cells[len(cells)-1]; got != "gopush failed" {
 		t.Errorf("the summary says %q, want %q", got, "gopush failed")
 	}
 }
 
-func TestRunOfNothing(t *testing.T) {
+func TestRunFailsWithoutMatchingWorkload(t *testing.T) {
 	t.Parallel()
-	r := runner{root: repository(t), results: t.TempDir(), rounds: 1, out: io.Discard}
+	r := runner{root: newRepository(t), results: t.TempDir(), rounds: 1, out: io.Discard}
 	if err := r.run(t.Context(), regexp.MustCompile("nothing")); err == nil {
 		t.Error("a run of workloads that there are not succeeded, want an error")
 	}
@@ -122,8 +122,8 @@ func TestRunOfNothing(t *testing.T) {
 
 func TestMachineListNamesOnlyTheDifferences(t *testing.T) {
 	t.Parallel()
-	measured := func(date string) *outcome {
-		return &outcome{Machine: machine{Date: date, CPU: "Z80"}, Series: []series{{Subject: baseline.id}}}
+	measured := func(date string) *workloadResult {
+		return &workloadResult{Machine: machine{Date: date, CPU: "Z80"}, Series: []series{{Subject: baseline.id}}}
 	}
 	outcomes, err := loadAll(t.TempDir())
 	if err != nil {
@@ -131,18 +131,18 @@ func TestMachineListNamesOnlyTheDifferences(t *testing.T) {
 	}
 	outcomes["connect"], outcomes["resume"] = measured("monday"), measured("monday")
 	common := outcomes["connect"].Machine.String()
-	if got := machines(outcomes); got != common {
+	if got := describeMachines(outcomes); got != common {
 		t.Errorf("after one run, machines = %q, want %q", got, common)
 	}
 	outcomes["idle"] = measured("sunday")
-	if got, want := machines(outcomes), common+"- Measured separately (sunday): `idle`.\n"; got != want {
+	if got, want := describeMachines(outcomes), common+"- Measured separately (sunday): `idle`.\n"; got != want {
 		t.Errorf("after two runs, machines = %q, want %q", got, want)
 	}
 }
 
 func TestRenderTwiceChangesNothing(t *testing.T) {
 	t.Parallel()
-	root := repository(t)
+	root := newRepository(t)
 	page := filepath.Join(root, "docs", "benchmarks.md")
 	var texts [2]string
 	for i := range texts {
@@ -160,35 +160,35 @@ func TestRenderTwiceChangesNothing(t *testing.T) {
 	}
 }
 
-func TestFillNeedsItsMarks(t *testing.T) {
+func TestReplaceGeneratedRequiresMarks(t *testing.T) {
 	t.Parallel()
 	for _, page := range []string{"", beginMark("x") + "no end", endMark} {
-		if got, err := fill(page, beginMark("x"), "results"); err == nil {
+		if got, err := replaceGenerated(page, beginMark("x"), "results"); err == nil {
 			t.Errorf("fill(%q) = %q, want an error", page, got)
 		}
 	}
 }
 
-func TestNumber(t *testing.T) {
+func TestFormatNumber(t *testing.T) {
 	t.Parallel()
 	for _, tt := range []struct {
 		v      float64
 		digits int
 		want   string
 	}{{0, 0, "0"}, {999.4, 0, "999"}, {1000, 0, "1,000"}, {1234567.891, 2, "1,234,567.89"}, {-1234, 0, "-1,234"}, {-123, 0, "-123"}} {
-		if got := number(tt.v, tt.digits); got != tt.want {
+		if got := formatNumber(tt.v, tt.digits); got != tt.want {
 			t.Errorf("number(%v, %d) = %q, want %q", tt.v, tt.digits, got, tt.want)
 		}
 	}
 }
 
-func TestSpread(t *testing.T) {
+func TestFormatRange(t *testing.T) {
 	t.Parallel()
 	for _, tt := range []struct {
 		values []float64
 		want   string
 	}{{nil, "–"}, {[]float64{2}, "2.0"}, {[]float64{3, 1, 9}, "3.0 (1.0–9.0)"}, {[]float64{1.01, 1.02}, "1.0"}} {
-		if got := spread(tt.values, 1); got != tt.want {
+		if got := formatRange(tt.values, 1); got != tt.want {
 			t.Errorf("spread(%v, 1) = %q, want %q", tt.values, got, tt.want)
 		}
 	}

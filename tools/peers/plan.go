@@ -14,11 +14,11 @@ type section struct {
 
 // metric is a figure that gopush bench reports.
 type metric struct {
-	name   string  // is its name in the JSON of gopush bench
-	per    float64 // is the divisor that converts it to the unit of the title
-	title  string  // includes the unit
-	digits int     // is the number of decimal places
-	rate   bool    // means that a higher value is better
+	name           string  // is its name in the JSON of gopush bench
+	divisor        float64 // is the divisor that converts it to the unit of the title
+	title          string  // includes the unit
+	digits         int     // is the number of decimal places
+	higherIsBetter bool    // means that a higher value is better
 }
 
 // workload is a load that is applied to each of its subjects.
@@ -68,7 +68,7 @@ func unicastMetrics() []metric {
 // sections returns everything that is measured. The loads are sized so that a run lasts a few
 // seconds.
 func sections() []section {
-	return slices.Concat(keySections(), []section{broadcast(), sdk(), unicast(), idle(), connect(), resume()}, redisSections(), clusterSections())
+	return slices.Concat(keySections(), []section{broadcastSection(), centrifugeSection(), unicastSection(), idleSection(), connectSection(), resumeSection()}, redisSections(), clusterSections())
 }
 
 // workloads returns the workloads of all sections.
@@ -81,32 +81,32 @@ func workloads() (all []workload) {
 
 // The two broadcasts that several tables share.
 const (
-	oneAtATime   = "broadcast -n 10000 -m 32"
-	eightAtATime = "broadcast -n 10000 -m 48 --window 8 --pipelined"
+	broadcastOneInFlight   = "broadcast -n 10000 -m 32"
+	broadcastEightInFlight = "broadcast -n 10000 -m 48 --window 8 --pipelined"
 )
 
-func broadcast() section {
+func broadcastSection() section {
 	return section{
 		id: "broadcast", plot: "Broadcast to 10,000 subscribers (lower is better)", metrics: broadcastMetrics(), base: baseline,
 		workloads: []workload{
-			{"broadcast-1", "1 message in flight", oneAtATime, append([]subject{baseline, gopushTCP, gopushWS, gopushTLS, gopushEpoll}, brokers()...)},
-			{"broadcast-8", "8 messages in flight", eightAtATime, append([]subject{baseline, gopushTCP, gopushWS}, brokers()...)},
+			{"broadcast-1", "1 message in flight", broadcastOneInFlight, append([]subject{baseline, gopushTCP, gopushWS, gopushTLS, gopushEpoll}, brokers()...)},
+			{"broadcast-8", "8 messages in flight", broadcastEightInFlight, append([]subject{baseline, gopushTCP, gopushWS}, brokers()...)},
 		},
 	}
 }
 
-func sdk() section {
-	both := []subject{gopushSDK, library}
+func centrifugeSection() section {
+	both := []subject{gopushSDK, centrifugeLibrary}
 	return section{
-		id: "centrifuge", metrics: broadcastMetrics(), base: library,
+		id: "centrifuge", metrics: broadcastMetrics(), base: centrifugeLibrary,
 		workloads: []workload{
-			{"centrifuge-1", "1 message in flight", oneAtATime, both},
-			{"centrifuge-8", "8 messages in flight", eightAtATime, both},
+			{"centrifuge-1", "1 message in flight", broadcastOneInFlight, both},
+			{"centrifuge-8", "8 messages in flight", broadcastEightInFlight, both},
 		},
 	}
 }
 
-func unicast() section {
+func unicastSection() section {
 	return section{
 		id: "unicast", plot: "Messages to 2,000 keys with one subscriber each (lower is better)", metrics: unicastMetrics(),
 		workloads: []workload{
@@ -120,10 +120,10 @@ func unicast() section {
 // idleID names the only workload that measures memory and no time.
 const idleID = "idle"
 
-func idle() section {
-	subjects := append([]subject{gopushTCP, gopushWS, gopushTLS, gopushWSS, gopushSDK.as("gopush, Centrifuge protocol")}, brokers()...)
-	subjects = append(subjects, library,
-		gopushStreams.as("gopush, blocked XREAD").with("--store memory"), redisStreams.as("Redis, blocked XREAD").with("--store memory"))
+func idleSection() section {
+	subjects := append([]subject{gopushTCP, gopushWS, gopushTLS, gopushWSS, gopushSDK.withLabel("gopush, Centrifuge protocol")}, brokers()...)
+	subjects = append(subjects, centrifugeLibrary,
+		gopushStreams.withLabel("gopush, blocked XREAD").withFlags("--store memory"), redisStreams.withLabel("Redis, blocked XREAD").withFlags("--store memory"))
 	million := metric{bytesPerConnection.name, (1 << 20) / 1e6, "Extrapolated to a million connections (MiB)", 0, false}
 	return section{
 		id: "idle", plot: "Memory of an idle connection (lower is better)", metrics: []metric{bytesPerConnection, million},
@@ -131,7 +131,7 @@ func idle() section {
 	}
 }
 
-func connect() section {
+func connectSection() section {
 	return section{
 		id: "connect", base: baseline,
 		metrics:   []metric{cpuPerConnection, perSecond("connections_per_second", "Connections"), millis("latency.p99_us", "p99 time to subscribe", 0)},
@@ -139,7 +139,7 @@ func connect() section {
 	}
 }
 
-func resume() section {
+func resumeSection() section {
 	return section{
 		id:        "resume",
 		metrics:   []metric{resumeSeconds, cost("cpu_us_per_device", "CPU time per client (µs)", 0)},

@@ -3,10 +3,10 @@ package main
 // clusterSections returns the tables that measure several nodes with one redis-server. "make
 // bench-cluster" selects their workloads by the prefix "cluster-".
 func clusterSections() []section {
-	return []section{failover(), relaying(), forwarding(), tenNodes()}
+	return []section{failoverSection(), relaySection(), forwardSection(), tenNodesSection()}
 }
 
-func failover() section {
+func failoverSection() section {
 	ending := func(how, registry, label string) subject {
 		return subject{id: how + " " + registry, label: label, flags: "--end " + how + " --registry " + registry}
 	}
@@ -27,15 +27,15 @@ func failover() section {
 	}
 }
 
-func relaying() section {
-	oneNode := gopushTCP.as("One node")
+func relaySection() section {
+	oneNode := gopushTCP.withLabel("One node")
 	return section{
 		id: "cluster-broadcast", column: "Nodes", metrics: broadcastMetrics(), base: oneNode,
-		workloads: []workload{{"cluster-broadcast-1", "1 message in flight", oneAtATime, []subject{oneNode, cluster("cluster", "Three nodes")}}},
+		workloads: []workload{{"cluster-broadcast-1", "1 message in flight", broadcastOneInFlight, []subject{oneNode, cluster("cluster", "Three nodes")}}},
 	}
 }
 
-func forwarding() section {
+func forwardSection() section {
 	both := []subject{cluster("cluster", "Owner"), cluster("cluster-wrong", "Another node")}
 	return section{
 		id: "cluster-forward", column: "Receiver of the pushes", metrics: []metric{messageRate, cpuPerMessage, medianLatency, p99Latency}, base: both[0],
@@ -46,7 +46,7 @@ func forwarding() section {
 	}
 }
 
-func tenNodes() section {
+func tenNodesSection() section {
 	return section{
 		id: "cluster-crowd", column: "Nodes",
 		metrics: []metric{

@@ -5,10 +5,10 @@ package main
 func keySections() []section {
 	const million = "keys -k 1000000"
 	threeNodes := cluster("cluster-spread", "gopush, three nodes")
-	onLoopback := subject{id: "gopush loopback", label: "gopush without the delay", flags: gopush.flags, ours: true}
+	onLoopback := subject{id: "gopush loopback", label: "gopush without the delay", flags: gopush.flags, isGopush: true}
 	return []section{
 		{
-			id: "keys", plot: "Stored pushes with Redis as the store (higher is better)", base: library,
+			id: "keys", plot: "Stored pushes with Redis as the store (higher is better)", base: centrifugeLibrary,
 			metrics: []metric{
 				pushRate, cost(cpuPerPush.name, "Server CPU time per push (µs)", 1),
 				cost("redis_cpu_us_per_push", "Redis CPU time per push (µs)", 1),
@@ -16,24 +16,24 @@ func keySections() []section {
 				millis("delay_us", "Measured delay", 1),
 			},
 			workloads: []workload{
-				{"keys-thousand", "1,000 keys, no delay", "keys -k 1000", []subject{gopush, library}},
-				{"keys-million", "A million keys, no delay", million, []subject{gopush, library}},
-				{"keys-1ms", "A million keys, 1 ms delay", million + " --delay 1ms", []subject{gopush, threeNodes, library}},
+				{"keys-thousand", "1,000 keys, no delay", "keys -k 1000", []subject{gopush, centrifugeLibrary}},
+				{"keys-million", "A million keys, no delay", million, []subject{gopush, centrifugeLibrary}},
+				{"keys-1ms", "A million keys, 1 ms delay", million + " --delay 1ms", []subject{gopush, threeNodes, centrifugeLibrary}},
 				{
 					"keys-5ms", "A million keys, 5 ms delay, 1,024 publishers", million + " -p 1024",
-					[]subject{gopush.with("--delay 5ms"), onLoopback, library.with("--delay 5ms")},
+					[]subject{gopush.withFlags("--delay 5ms"), onLoopback, centrifugeLibrary.withFlags("--delay 5ms")},
 				},
 			},
 		},
 		{
-			id: "keys-single", base: library, metrics: []metric{cost(medianReply.name, "Median reply time (µs)", 0)},
-			workloads: []workload{{"keys-single", "One push at a time", million + " -p 1 --pause 2ms --duration 2s", []subject{gopush, earlier, library}}},
+			id: "keys-single", base: centrifugeLibrary, metrics: []metric{cost(medianReply.name, "Median reply time (µs)", 0)},
+			workloads: []workload{{"keys-single", "One push at a time", million + " -p 1 --pause 2ms --duration 2s", []subject{gopush, earlierGopush, centrifugeLibrary}}},
 		},
 		{
-			id: "keys-resume", base: library, metrics: []metric{resumeSeconds},
+			id: "keys-resume", base: centrifugeLibrary, metrics: []metric{resumeSeconds},
 			workloads: []workload{{
 				"keys-resume", "4,000 clients", "resume -n 4000 --backlog 1 --protocol centrifuge --store redis --delay 1ms",
-				[]subject{gopush, threeNodes, library},
+				[]subject{gopush, threeNodes, centrifugeLibrary},
 			}},
 		},
 	}

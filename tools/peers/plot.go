@@ -23,22 +23,22 @@ type bar struct {
 }
 
 // bars lists the lines of a plot from top to bottom.
-func (s *section) bars(outcomes map[string]*outcome) (all []bar) {
+func (s *section) bars(outcomes map[string]*workloadResult) (all []bar) {
 	for _, w := range s.workloads {
 		if len(s.workloads) > 1 {
 			all = append(all, bar{subject: subject{label: w.title + ":"}})
 		}
 		for _, sub := range w.subjects {
-			all = append(all, bar{sub, s.metrics[0].of(outcomes[w.id].of(sub.id))})
+			all = append(all, bar{sub, s.metrics[0].valuesOf(outcomes[w.id].seriesOf(sub.id))})
 		}
 	}
 	return all
 }
 
-// hue returns the colour of b. The three colours also differ when they are printed in grey.
-func (b bar) hue() color.Color {
+// color returns the colour of b. The three colours also differ when they are printed in grey.
+func (b bar) color() color.Color {
 	switch {
-	case b.ours:
+	case b.isGopush:
 		return color.RGBA{R: 0x00, G: 0x5b, B: 0x96, A: 0xff}
 	case b.subject == baseline:
 		return color.RGBA{R: 0x88, G: 0x88, B: 0x88, A: 0xff}
@@ -48,7 +48,7 @@ func (b bar) hue() color.Color {
 
 // draw writes the plot of s to dir: for each subject a bar as long as the median of the first
 // metric, with a whisker from the least to the greatest of the runs.
-func (s *section) draw(dir string, outcomes map[string]*outcome) error {
+func (s *section) draw(dir string, outcomes map[string]*workloadResult) error {
 	const width, line, around = 18 * vg.Centimeter, 16, 80
 	bars := s.bars(outcomes)
 	slices.Reverse(bars) // The Y axis points upwards.
@@ -60,7 +60,7 @@ func (s *section) draw(dir string, outcomes map[string]*outcome) error {
 	names := make([]string, len(bars))
 	for i, b := range bars {
 		names[i] = b.label
-		if err := b.add(p, i, s.metrics[0].digits); err != nil {
+		if err := b.draw(p, i, s.metrics[0].digits); err != nil {
 			return err
 		}
 	}
@@ -73,21 +73,21 @@ func (s *section) draw(dir string, outcomes map[string]*outcome) error {
 	canvas := vgsvg.New(width, vg.Points(around+line*float64(len(bars))))
 	const margin = 10
 	p.Draw(draw.Crop(draw.New(canvas), margin, -margin, margin, -margin))
-	return write(filepath.Join(dir, s.id+".svg"), canvas)
+	return writeSVG(filepath.Join(dir, s.id+".svg"), canvas)
 }
 
-// add draws b at line i.
-func (b bar) add(p *plot.Plot, i, digits int) error {
+// draw draws b at line i.
+func (b bar) draw(p *plot.Plot, i, digits int) error {
 	if len(b.values) == 0 {
 		return nil
 	}
-	const thick = 11
+	const thickness = 11
 	at := median(b.values)
-	chart, err := plotter.NewBarChart(plotter.Values{at}, vg.Points(thick))
+	chart, err := plotter.NewBarChart(plotter.Values{at}, vg.Points(thickness))
 	if err != nil {
 		return err
 	}
-	chart.Horizontal, chart.XMin, chart.Color = true, float64(i), b.hue()
+	chart.Horizontal, chart.XMin, chart.Color = true, float64(i), b.color()
 	chart.LineStyle.Width = 0
 	least, greatest := slices.Min(b.values), slices.Max(b.values)
 	whisker, err := plotter.NewXErrorBars(struct {
@@ -98,7 +98,7 @@ func (b bar) add(p *plot.Plot, i, digits int) error {
 		return err
 	}
 	label, err := plotter.NewLabels(plotter.XYLabels{
-		XYs: plotter.XYs{{X: greatest, Y: float64(i)}}, Labels: []string{number(at, digits)},
+		XYs: plotter.XYs{{X: greatest, Y: float64(i)}}, Labels: []string{formatNumber(at, digits)},
 	})
 	if err != nil {
 		return err
@@ -109,9 +109,9 @@ func (b bar) add(p *plot.Plot, i, digits int) error {
 	return nil
 }
 
-// write writes canvas to file. It adds fallback fonts with the same metrics, for viewers that lack
-// the plot library's font.
-func write(file string, canvas *vgsvg.Canvas) error {
+// writeSVG writes canvas to file. It adds fallback fonts with the same metrics, for viewers that
+// lack the plot library's font.
+func writeSVG(file string, canvas *vgsvg.Canvas) error {
 	var svg bytes.Buffer
 	if _, err := canvas.WriteTo(&svg); err != nil {
 		return fmt.Errorf("%s: %w", file, err)

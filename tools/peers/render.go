@@ -20,7 +20,7 @@ func render(root, results string) error {
 	if err != nil {
 		return err
 	}
-	parts := map[string]string{"summary": summary(outcomes), "machine": machines(outcomes)}
+	parts := map[string]string{"summary": summary(outcomes), "machine": describeMachines(outcomes)}
 	for _, s := range sections() {
 		parts[s.id] = s.table(outcomes) + "\n" + s.commands(outcomes)
 		if s.plot == "" {
@@ -37,7 +37,7 @@ func render(root, results string) error {
 	}
 	page := string(text)
 	for name, part := range parts {
-		if page, err = fill(page, beginMark(name), part); err != nil {
+		if page, err = replaceGenerated(page, beginMark(name), part); err != nil {
 			return fmt.Errorf("%s: %w", file, err)
 		}
 	}
@@ -45,10 +45,10 @@ func render(root, results string) error {
 }
 
 // loadAll reads the outcomes of all workloads. A workload that was not measured has an empty one.
-func loadAll(results string) (map[string]*outcome, error) {
-	outcomes := map[string]*outcome{}
+func loadAll(results string) (map[string]*workloadResult, error) {
+	outcomes := map[string]*workloadResult{}
 	for _, w := range workloads() {
-		outcomes[w.id] = &outcome{}
+		outcomes[w.id] = &workloadResult{}
 		if err := load(results, w.id, outcomes[w.id]); err != nil {
 			return nil, err
 		}
@@ -56,9 +56,9 @@ func loadAll(results string) (map[string]*outcome, error) {
 	return outcomes, nil
 }
 
-// machines describes the date, machine and versions with which most workloads were measured. For
-// the other workloads it lists only the differences.
-func machines(outcomes map[string]*outcome) string {
+// describeMachines describes the date, machine and versions with which most workloads were
+// measured. For the other workloads it lists only the differences.
+func describeMachines(outcomes map[string]*workloadResult) string {
 	type group struct{ facts, ids []string }
 	var groups []group
 	for _, w := range workloads() {
@@ -86,8 +86,9 @@ func machines(outcomes map[string]*outcome) string {
 	return text
 }
 
-// fill replaces the text between the mark begin and the next end mark of page by results.
-func fill(page, begin, results string) (string, error) {
+// replaceGenerated replaces the text between the mark begin and the next end mark of page by
+// results.
+func replaceGenerated(page, begin, results string) (string, error) {
 	before, rest, found := strings.Cut(page, begin)
 	_, after, ended := strings.Cut(rest, endMark)
 	if !found || !ended {

@@ -52,17 +52,17 @@ func (s *series) values(name string) (all []float64) {
 	return all
 }
 
-// outcome holds the results of one workload, as saved in a file in bench/results. The zero value
-// means that the workload was not measured.
-type outcome struct {
+// workloadResult holds the results of one workload, as saved in a file in bench/results. The zero
+// value means that the workload was not measured.
+type workloadResult struct {
 	Taken   string   `json:"taken"` // date and time, UTC
 	Args    string   `json:"args"`  // arguments of gopush bench
 	Machine machine  `json:"machine"`
 	Series  []series `json:"series"`
 }
 
-// of returns the series of a subject, or an empty series if the subject was not measured.
-func (o *outcome) of(subject string) *series {
+// seriesOf returns the series of a subject, or an empty series if the subject was not measured.
+func (o *workloadResult) seriesOf(subject string) *series {
 	for i := range o.Series {
 		if o.Series[i].Subject == subject {
 			return &o.Series[i]
@@ -72,11 +72,11 @@ func (o *outcome) of(subject string) *series {
 }
 
 // ratios returns, for each round, the named figure of subject divided by that of the subject by.
-func (o *outcome) ratios(subject, by, name string) (all []float64) {
-	over, under := o.of(subject), o.of(by)
-	for i := range min(len(over.Runs), len(under.Runs)) {
-		a, ok1 := over.Runs[i][name]
-		b, ok2 := under.Runs[i][name]
+func (o *workloadResult) ratios(subject, by, name string) (all []float64) {
+	numerator, denominator := o.seriesOf(subject), o.seriesOf(by)
+	for i := range min(len(numerator.Runs), len(denominator.Runs)) {
+		a, ok1 := numerator.Runs[i][name]
+		b, ok2 := denominator.Runs[i][name]
 		if ok1 && ok2 && b > 0 {
 			all = append(all, a/b)
 		}

@@ -18,12 +18,13 @@ import (
 	"time"
 )
 
-// runAtMost is the time limit of a run. The slowest run normally takes a minute.
-const runAtMost = 4 * time.Minute
+// runTimeout is the time limit of a run. The slowest run normally takes a minute.
+const runTimeout = 4 * time.Minute
 
-// idleAtOnce is the number of servers whose idle memory is measured at the same time. Such a run
-// mostly waits for the memory to settle, and reports no time that other processes could distort.
-const idleAtOnce = 3
+// idleConcurrency is the number of servers whose idle memory is measured at the same time. Such a
+// run mostly waits for the memory to settle, and reports no time that other processes could
+// distort.
+const idleConcurrency = 3
 
 // runner measures workloads one after the other.
 type runner struct {
@@ -37,7 +38,7 @@ type runner struct {
 // run measures the chosen workloads and saves each as soon as it is complete. It continues after
 // a run that failed or lost messages, and names all such runs in its error.
 func (r *runner) run(ctx context.Context, chosen *regexp.Regexp) error {
-	began, on, measured := time.Now(), describe(r.root, r.other), false
+	began, host, measured := time.Now(), describeMachine(r.root, r.other), false
 	var faults []error
 	for _, s := range sections() {
 		for _, w := range s.workloads {
@@ -45,17 +46,17 @@ func (r *runner) run(ctx context.Context, chosen *regexp.Regexp) error {
 				continue
 			}
 			o, err := r.measure(ctx, w, func(what string, f figures, err error) {
-				fmt.Fprintf(r.out, "%8s  %s: %s\n", time.Since(began).Round(time.Second), what, s.metrics[0].said(f, err))
+				fmt.Fprintf(r.out, "%8s  %s: %s\n", time.Since(began).Round(time.Second), what, s.metrics[0].formatRun(f, err))
 			})
 			if err != nil {
 				return fmt.Errorf("%s: %w", w.id, err)
 			}
-			o.Machine, measured = on, true
+			o.Machine, measured = host, true
 			if err := save(r.results, w.id, o); err != nil {
 				return err
 			}
 			for _, s := range o.Series {
-				if text := s.faults(); text != "" {
+				if text := s.describeFailures(); text != "" {
 					faults = append(faults, fmt.Errorf("%s, %s%s", w.id, s.Subject, text))
 				}
 			}
@@ -69,18 +70,18 @@ func (r *runner) run(ctx context.Context, chosen *regexp.Regexp) error {
 
 // measure runs each subject of w once per round. A failed run is part of the outcome. The error
 // is only set if ctx ends.
-func (r *runner) measure(ctx context.Context, w workload, report func(what string, f figures, err error)) (*outcome, error) {
-	o := &outcome{Taken: time.Now().UTC().Format(time.DateTime), Args: w.args}
-	subjects := slices.DeleteFunc(slices.Clone(w.subjects), func(s subject) bool { return s == earlier && r.other == "" })
+func (r *runner) measure(ctx context.Context, w workload, report func(what string, f figures, err error)) (*workloadResult, error) {
+	o := &workloadResult{Taken: time.Now().UTC().Format(time.DateTime), Args: w.args}
+	subjects := slices.DeleteFunc(slices.Clone(w.subjects), func(s subject) bool { return s == earlierGopush && r.other == "" })
 	for _, s := range subjects {
 		o.Series = append(o.Series, series{Subject: s.id, Command: strings.TrimSpace(s.env + " gopush bench " + w.args + " " + s.flags)})
 	}
-	atOnce := 1
+	concurrency := 1
 	if w.id == idleID {
-		atOnce = idleAtOnce
+		concurrency = idleConcurrency
 	}
 	for round := range r.rounds {
-		for batch := range slices.Chunk(subjects, atOnce) {
+		for batch := range slices.Chunk(subjects, concurrency) {
 			results, errs := make([]figures, len(batch)), make([]error, len(batch))
 			var running sync.WaitGroup
 			for i, s := range batch {
@@ -91,7 +92,7 @@ func (r *runner) measure(ctx context.Context, w workload, report func(what strin
 				return nil, context.Cause(ctx)
 			}
 			for i, s := range batch {
-				o.of(s.id).add(results[i], errs[i])
+				o.seriesOf(s.id).add(results[i], errs[i])
 				report(fmt.Sprintf("%s, %s, round %d", w.id, s.id, round+1), results[i], errs[i])
 			}
 		}
@@ -100,20 +101,20 @@ func (r *runner) measure(ctx context.Context, w workload, report func(what strin
 	return o, nil
 }
 
-// said formats the metric of one run, or the error if the run failed.
-func (m metric) said(f figures, err error) string {
+// formatRun formats the metric of one run, or the error if the run failed.
+func (m metric) formatRun(f figures, err error) string {
 	if err != nil {
 		return "failed: " + err.Error()
 	}
-	return m.title + " = " + number(f[m.name]/m.per, m.digits)
+	return m.title + " = " + formatNumber(f[m.name]/m.divisor, m.digits)
 }
 
 // bench runs one measurement. Lost messages are reported in the figures, not as an error.
 func (r *runner) bench(ctx context.Context, w workload, s subject) (figures, error) {
-	ctx, cancel := context.WithTimeout(ctx, runAtMost)
+	ctx, cancel := context.WithTimeout(ctx, runTimeout)
 	defer cancel()
 	cmd := exec.CommandContext(ctx, filepath.Join("bin", "gopush"), strings.Fields("bench "+w.args+" "+s.flags+" --runs 1 --json")...)
-	if s == earlier {
+	if s == earlierGopush {
 		cmd.Args = append(cmd.Args, "--other", r.other)
 	}
 	cmd.Dir, cmd.Env = r.root, append(os.Environ(), strings.Fields(s.env)...)
@@ -122,14 +123,14 @@ func (r *runner) bench(ctx context.Context, w workload, s subject) (figures, err
 	var stdout, stderr bytes.Buffer
 	cmd.Stdout, cmd.Stderr = &stdout, &stderr
 	err := cmd.Run()
-	if f, bad := read(stdout.Bytes()); bad == nil {
+	if f, parseErr := parseReport(stdout.Bytes()); parseErr == nil {
 		return f, nil
 	}
 	return nil, errors.New(lastLine(stderr.String(), err))
 }
 
-// read extracts the figures and the tally from a report, which must have exactly one run.
-func read(report []byte) (figures, error) {
+// parseReport extracts the figures and the tally from a report, which must have exactly one run.
+func parseReport(report []byte) (figures, error) {
 	var decoded struct {
 		Runs  []map[string]any `json:"runs"`
 		Tally map[string]any   `json:"tally"`

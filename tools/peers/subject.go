@@ -2,11 +2,11 @@ package main
 
 // subject is a server in one configuration. It is a row of a table and a bar of a plot.
 type subject struct {
-	id    string // names its series in bench/results
-	label string // names it for the reader
-	flags string // select it in gopush bench
-	env   string // is a variable for gopush bench, or ""
-	ours  bool   // is true for this version of gopush
+	id       string // names its series in bench/results
+	label    string // names it for the reader
+	flags    string // select it in gopush bench
+	env      string // is a variable for gopush bench, or ""
+	isGopush bool   // is true for this version of gopush
 }
 
 // node returns a gopush node whose clients use the given protocol. The engine is set so that a
@@ -22,17 +22,17 @@ func peer(name, label string) subject {
 
 // cluster returns several nodes that share a Redis. kind is the subject of gopush bench.
 func cluster(kind, label string) subject {
-	return subject{id: kind + " tcp", label: label, flags: "--subject " + kind, ours: true}
+	return subject{id: kind + " tcp", label: label, flags: "--subject " + kind, isGopush: true}
 }
 
-// as returns s with another label.
-func (s subject) as(label string) subject {
+// withLabel returns s with another label.
+func (s subject) withLabel(label string) subject {
 	s.label = label
 	return s
 }
 
-// with returns s with more flags.
-func (s subject) with(flags string) subject {
+// withFlags returns s with more flags.
+func (s subject) withFlags(flags string) subject {
 	s.flags += " " + flags
 	return s
 }
@@ -47,18 +47,18 @@ var (
 	gopushPubSub  = node("redis", "gopush")
 	gopushStreams = node("streams", "gopush")
 	gopushEpoll   = subject{"gopush epoll", "gopush, TCP without io_uring", "--subject gopush", "GOPUSH_ENGINE=epoll", true}
-	gopush        = subject{id: "gopush", label: "gopush", flags: "--subject gopush", ours: true}
+	gopush        = subject{id: "gopush", label: "gopush", flags: "--subject gopush", isGopush: true}
 
-	baseline     = peer("floor", "Baseline")
-	redis        = peer("redis", "Redis")
-	redisStreams = subject{id: "redis streams", label: "Redis", flags: "--subject redis --protocol streams"}
-	nats         = peer("nats", "NATS")
-	mosquitto    = peer("mosquitto", "Mosquitto")
-	nchan        = peer("nchan", "Nchan")
-	library      = peer("centrifuge", "Centrifuge library")
+	baseline          = peer("floor", "Baseline")
+	redis             = peer("redis", "Redis")
+	redisStreams      = subject{id: "redis streams", label: "Redis", flags: "--subject redis --protocol streams"}
+	nats              = peer("nats", "NATS")
+	mosquitto         = peer("mosquitto", "Mosquitto")
+	nchan             = peer("nchan", "Nchan")
+	centrifugeLibrary = peer("centrifuge", "Centrifuge library")
 
-	// earlier is the binary that the flag -other names. Without that flag it is not measured.
-	earlier = peer("other", "Earlier version of gopush")
+	// earlierGopush is the binary that the flag -other names. Without that flag it is not measured.
+	earlierGopush = peer("other", "Earlier version of gopush")
 )
 
 // brokers returns the other servers that have a protocol of their own.

@@ -5,21 +5,21 @@ import (
 	"strings"
 )
 
-// equalWithin is the relative difference up to which the summary calls two servers equal.
-const equalWithin = 0.1
+// equalityTolerance is the relative difference up to which the summary calls two servers equal.
+const equalityTolerance = 0.1
 
-// headline is a row of the summary. It compares gopush with the best of its rivals.
-type headline struct {
-	title    string
-	workload string
-	metric   metric
-	ours     subject
-	rivals   []subject
+// summaryRow is a row of the summary. It compares gopush with the best of its rivals.
+type summaryRow struct {
+	title       string
+	workload    string
+	metric      metric
+	subject     subject
+	competitors []subject
 }
 
-func headlines() []headline {
-	sdk, streams := []subject{library}, []subject{redisStreams}
-	return []headline{
+func summaryRows() []summaryRow {
+	sdk, streams := []subject{centrifugeLibrary}, []subject{redisStreams}
+	return []summaryRow{
 		{"Broadcast to 10,000 subscribers, 1 message in flight", "broadcast-1", cpuPerDelivery, gopushTCP, brokers()},
 		{"Broadcast to 10,000 subscribers, 8 messages in flight", "broadcast-8", cpuPerDelivery, gopushTCP, brokers()},
 		{"Broadcast to 10,000 Centrifuge clients, 1 message in flight", "centrifuge-1", cpuPerDelivery, gopushSDK, sdk},
@@ -40,48 +40,48 @@ func headlines() []headline {
 }
 
 // summary returns the table with which the page begins.
-func summary(outcomes map[string]*outcome) string {
+func summary(outcomes map[string]*workloadResult) string {
 	var b strings.Builder
-	header(&b, []string{"Load", "Figure", "gopush", "Best other server", "Ratio of gopush to the other", "Better"})
-	for _, h := range headlines() {
-		row(&b, append([]string{h.title, h.metric.title}, h.cells(outcomes[h.workload])...))
+	writeHeader(&b, []string{"Load", "Figure", "gopush", "Best other server", "Ratio of gopush to the other", "Better"})
+	for _, h := range summaryRows() {
+		writeRow(&b, append([]string{h.title, h.metric.title}, h.cells(outcomes[h.workload])...))
 	}
 	return b.String()
 }
 
 // cells returns the medians of gopush and of its best rival, their ratio, and the better server.
-func (h headline) cells(o *outcome) []string {
-	measured := slices.DeleteFunc(slices.Clone(h.rivals), func(s subject) bool { return len(h.metric.of(o.of(s.id))) == 0 })
-	ours := o.of(h.ours.id)
-	if len(measured) == 0 || len(h.metric.of(ours)) == 0 {
+func (h summaryRow) cells(o *workloadResult) []string {
+	measured := slices.DeleteFunc(slices.Clone(h.competitors), func(s subject) bool { return len(h.metric.valuesOf(o.seriesOf(s.id))) == 0 })
+	ours := o.seriesOf(h.subject.id)
+	if len(measured) == 0 || len(h.metric.valuesOf(ours)) == 0 {
 		return []string{"–", "–", "–", "not measured"}
 	}
-	value := func(s subject) float64 { return median(h.metric.of(o.of(s.id))) }
+	value := func(s subject) float64 { return median(h.metric.valuesOf(o.seriesOf(s.id))) }
 	best := measured[0]
 	for _, s := range measured {
 		if h.metric.isBetter(value(s), value(best)) {
 			best = s
 		}
 	}
-	ratio, better := value(h.ours)/value(best), best.label
+	ratio, better := value(h.subject)/value(best), best.label
 	switch {
-	case ours.faults() != "":
+	case ours.describeFailures() != "":
 		better = "gopush failed"
-	case max(ratio, 1/ratio) < 1+equalWithin:
+	case max(ratio, 1/ratio) < 1+equalityTolerance:
 		better = "about equal"
 	case h.metric.isBetter(ratio, 1):
 		better = "gopush"
 	}
 	return []string{
-		number(value(h.ours), h.metric.digits) + ours.faults(),
-		best.label + ": " + number(value(best), h.metric.digits) + o.of(best.id).faults(),
-		number(ratio, 2), better,
+		formatNumber(value(h.subject), h.metric.digits) + ours.describeFailures(),
+		best.label + ": " + formatNumber(value(best), h.metric.digits) + o.seriesOf(best.id).describeFailures(),
+		formatNumber(ratio, 2), better,
 	}
 }
 
 // isBetter reports whether a is a better value than b.
 func (m metric) isBetter(a, b float64) bool {
-	if m.rate {
+	if m.higherIsBetter {
 		return a > b
 	}
 	return a < b

@@ -8,27 +8,27 @@ import (
 )
 
 // table returns the results of s in Markdown. A section with one workload has no column for it.
-func (s *section) table(outcomes map[string]*outcome) string {
+func (s *section) table(outcomes map[string]*workloadResult) string {
 	first := 0
 	if len(s.workloads) == 1 {
 		first = 1
 	}
-	heads := []string{"Load", cmp.Or(s.column, "Server")}
+	titles := []string{"Load", cmp.Or(s.column, "Server")}
 	for i, m := range s.metrics {
-		heads = append(heads, m.title)
+		titles = append(titles, m.title)
 		if i == 0 && s.base.id != "" {
-			heads = append(heads, "Ratio")
+			titles = append(titles, "Ratio")
 		}
 	}
 	var b strings.Builder
-	header(&b, heads[first:])
+	writeHeader(&b, titles[first:])
 	for _, w := range s.workloads {
 		o, title := outcomes[w.id], w.title
 		for _, sub := range w.subjects {
-			if sub == earlier && len(o.of(sub.id).Runs) == 0 {
+			if sub == earlierGopush && len(o.seriesOf(sub.id).Runs) == 0 {
 				continue
 			}
-			row(&b, append([]string{title}, s.cells(o, sub)...)[first:])
+			writeRow(&b, append([]string{title}, s.cells(o, sub)...)[first:])
 			title = ""
 		}
 	}
@@ -36,7 +36,7 @@ func (s *section) table(outcomes map[string]*outcome) string {
 }
 
 // commands returns a code block with the command and the name of each workload of s.
-func (s *section) commands(outcomes map[string]*outcome) string {
+func (s *section) commands(outcomes map[string]*workloadResult) string {
 	var b strings.Builder
 	for _, w := range s.workloads {
 		fmt.Fprintf(&b, "    gopush bench %s  # %s\n", cmp.Or(outcomes[w.id].Args, w.args), w.id)
@@ -44,75 +44,76 @@ func (s *section) commands(outcomes map[string]*outcome) string {
 	return b.String()
 }
 
-func header(b *strings.Builder, titles []string) {
-	row(b, titles)
-	row(b, slices.Repeat([]string{"---"}, len(titles)))
+func writeHeader(b *strings.Builder, titles []string) {
+	writeRow(b, titles)
+	writeRow(b, slices.Repeat([]string{"---"}, len(titles)))
 }
 
-func row(b *strings.Builder, cells []string) {
+func writeRow(b *strings.Builder, cells []string) {
 	fmt.Fprintf(b, "| %s |\n", strings.Join(cells, " | "))
 }
 
 // cells returns the label and the figures of one subject under one workload.
-func (s *section) cells(o *outcome, sub subject) []string {
-	of := o.of(sub.id)
-	cells := []string{sub.label + of.faults()}
+func (s *section) cells(o *workloadResult, sub subject) []string {
+	of := o.seriesOf(sub.id)
+	cells := []string{sub.label + of.describeFailures()}
 	for i, m := range s.metrics {
-		cells = append(cells, spread(m.of(of), m.digits))
+		cells = append(cells, formatRange(m.valuesOf(of), m.digits))
 		if i == 0 && s.base.id != "" {
-			cells = append(cells, spread(o.ratios(sub.id, s.base.id, m.name), 2))
+			cells = append(cells, formatRange(o.ratios(sub.id, s.base.id, m.name), 2))
 		}
 	}
 	return cells
 }
 
-// faults describes the failed runs and the missing messages of s, or returns "" if there are none.
-func (s *series) faults() (text string) {
+// describeFailures describes the failed runs and the missing messages of s, or returns "" if there
+// are none.
+func (s *series) describeFailures() (text string) {
 	if n := len(s.Errors); n > 0 {
 		text = fmt.Sprintf(" (%d of %d runs failed: %s)", n, len(s.Runs), s.Errors[0])
 	}
-	return text + s.missing()
+	return text + s.describeLosses()
 }
 
-// missing describes the messages of s that did not arrive once and in order, or returns "".
-func (s *series) missing() (text string) {
+// describeLosses describes the messages of s that did not arrive once and in order, or returns "".
+func (s *series) describeLosses() (text string) {
 	for _, t := range []struct{ tally, what string }{{"tally.", "received"}, {"read_back.", "read back"}} {
 		for _, fault := range []struct{ name, what string }{
 			{"lost", "lost"}, {"doubled", "duplicated"}, {"out_of_order", "reordered"}, {"closed", "connections closed"},
 		} {
 			if n := sum(s.values(t.tally + fault.name)); n > 0 {
-				received := number(sum(s.values(t.tally+"received")), 0)
-				text += fmt.Sprintf(" (%s %s, %s messages %s)", number(n, 0), fault.what, received, t.what)
+				received := formatNumber(sum(s.values(t.tally+"received")), 0)
+				text += fmt.Sprintf(" (%s %s, %s messages %s)", formatNumber(n, 0), fault.what, received, t.what)
 			}
 		}
 	}
 	return text
 }
 
-// of returns the figures of all runs of s in the unit of m.
-func (m metric) of(s *series) []float64 {
+// valuesOf returns the figures of all runs of s in the unit of m.
+func (m metric) valuesOf(s *series) []float64 {
 	values := s.values(m.name)
 	for i := range values {
-		values[i] /= m.per
+		values[i] /= m.divisor
 	}
 	return values
 }
 
-// spread formats values as "median (min–max)", or as one number if they do not differ.
-func spread(values []float64, digits int) string {
+// formatRange formats values as "median (min–max)", or as one number if they do not differ.
+func formatRange(values []float64, digits int) string {
 	if len(values) == 0 {
 		return "–"
 	}
-	middle := number(median(values), digits)
-	least, greatest := number(slices.Min(values), digits), number(slices.Max(values), digits)
+	middle := formatNumber(median(values), digits)
+	least, greatest := formatNumber(slices.Min(values), digits), formatNumber(slices.Max(values), digits)
 	if least == greatest {
 		return middle
 	}
 	return fmt.Sprintf("%s (%s–%s)", middle, least, greatest)
 }
 
-// number formats v with the given number of decimal places and with thousands separators.
-func number(v float64, digits int) string {
+// formatNumber formats v with the given number of decimal places and with thousands separators.
+func formatNumber(v float64, digits int) string {
 	whole, rest, _ := strings.Cut(fmt.Sprintf("%.*f", digits, v), ".")
 	for i := len(whole) - 3; i > 0 && whole[i-1] != '-'; i -= 3 {
 		whole = whole[:i] + "," + whole[i:]
