@@ -80,13 +80,13 @@ func (p *peer) startIn(ctx context.Context, dir, program, template string) (*pro
 	if err := os.WriteFile(file, []byte(text), 0o644); err != nil {
 		return nil, err
 	}
-	codec, err := os.Create(log)
+	logFile, err := os.Create(log)
 	if err != nil {
 		return nil, err
 	}
-	defer codec.Close()
+	defer logFile.Close()
 	cmd := exec.Command("sh", append([]string{"-c", raiseFileLimitScript, program}, append(p.args, file)...)...)
-	cmd.Dir, cmd.Stdout, cmd.Stderr = dir, codec, codec
+	cmd.Dir, cmd.Stdout, cmd.Stderr = dir, logFile, logFile
 	exited, stop, err := launch(ctx, cmd)
 	if err != nil {
 		return nil, err

@@ -47,18 +47,18 @@ const startTimeout = time.Minute
 // start runs binary and returns once it has printed the address of the listener named by last.
 func start(ctx context.Context, last, binary string, args ...string) (*process, error) {
 	cmd := exec.Command(binary, args...)
-	codec := &addressScanner{last: last, complete: make(chan struct{})}
-	cmd.Stdout, cmd.Stderr = codec, os.Stderr
+	scanner := &addressScanner{last: last, complete: make(chan struct{})}
+	cmd.Stdout, cmd.Stderr = scanner, os.Stderr
 	exited, stop, err := launch(ctx, cmd)
 	if err != nil {
 		return nil, err
 	}
 	select {
-	case <-codec.complete:
+	case <-scanner.complete:
 	case <-exited:
 	case <-time.After(startTimeout):
 	}
-	target, ok := codec.target()
+	target, ok := scanner.target()
 	if !ok {
 		stop()
 		return nil, fmt.Errorf("%s: did not say where it listens", strings.Join(cmd.Args, " "))
