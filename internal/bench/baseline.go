@@ -9,7 +9,7 @@ import (
 	"gopush/internal/wire"
 )
 
-// baseline is the baseline server in bench/baseline.c, which shows the minimum cost of a broadcast.
+// baseline is the baseline server in bench/floor.c, which shows the minimum cost of a broadcast.
 // That file describes its protocol. Its subscribers receive the same frames that a node sends over
 // TCP, regardless of their keys.
 type baseline struct {

@@ -1,12 +1,12 @@
 // Package bench measures a running server from outside, over real sockets. It measures the CPU,
 // memory and time that messages, connections and resuming clients need.
 //
-//	pusher ── publisher ──> subject (own process) ── sockets ──> swarm: one thread, epoll
+//	pusher ── publisher ──> subject (own process) ── sockets ──> subscriberLoop: one thread, epoll
 //	   ^ payload: sequence number, due time                        │ Tally, latencies
-//	   └─ gate (window) or pace (rate) <── crowd: all workers <── report ── worker
+//	   └─ sendWindow or pace (rate) <── coordinator <── report ── worker
 //
-// A subject is a server under measurement. A swarm is the set of subscribers of one worker, and the
-// crowd coordinates all workers of a run.
+// A subject is a server under measurement. Each worker serves its share of the subscribers with one
+// subscriberLoop, and the coordinator controls all workers of a run.
 //
 // Every message is counted at the connections that should receive it. Lost, duplicated and
 // reordered messages are part of each result and cause an error. The server's resource use is read
@@ -40,7 +40,7 @@ type Target struct {
 // Config holds the settings that all measurements share.
 type Config struct {
 	Subjects []string // servers to measure in turn, such as "gopush tcp" or "floor"
-	Baseline string   // program built from bench/baseline.c, for the baseline subject "floor"
+	Baseline string   // program built from bench/floor.c, for the baseline subject "floor"
 	// path of gopush, which runs the servers ("serve") and workers ("bench worker")
 	Binary    string
 	Other     string        // another gopush binary, for the subjects "other …"
@@ -62,7 +62,7 @@ func (c *Config) progress(what string) {
 }
 
 // measureInTurn measures the subjects one after the other, and repeats that c.Runs times. The
-// argument which of measure names the subject and the run, for progress messages.
+// argument runName of measure names the subject and the run, for progress messages.
 func measureInTurn[R any](ctx context.Context, c *Config, measure func(ctx context.Context, s subject, runName string) (R, error)) (all []R, err error) {
 	runs := max(1, c.Runs)
 	for i := range runs {

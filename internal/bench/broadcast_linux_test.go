@@ -259,7 +259,7 @@ func TestBaselineRejectsKeyedLoads(t *testing.T) {
 	}
 }
 
-// compileBaseline compiles bench/baseline.c and returns the path of the program.
+// compileBaseline compiles bench/floor.c and returns the path of the program.
 func compileBaseline(t *testing.T) string {
 	t.Helper()
 	compiler := testenv.Program(t, "cc")

@@ -20,9 +20,9 @@ import (
 )
 
 // cluster is a subject of several gopush nodes that share one in-memory redis-server. Each run
-// starts new processes. Unless spread is set, the first node owns all keys. Subscribers are spread
-// over all nodes. Pushes go to the first node or, if wrong is set, to the second, which must
-// forward them.
+// starts new processes. Unless allOwnKeys is set, the first node owns all keys. Subscribers are
+// spread over all nodes. Pushes go to the first node or, if pushToNonOwner is set, to the second,
+// which must forward them.
 //
 //	publishers ──> n1 (or n2) ──> n1: owner ── links ──> n2, n3, …: relays
 //	                               └─> redis-server       └─> their subscribers

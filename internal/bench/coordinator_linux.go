@@ -13,24 +13,24 @@ import (
 )
 
 // coordinator coordinates all subscribers of a run. They are served by one worker in this process,
-// or by several workers in child processes. Only one goroutine at a time may give orders and wait
+// or by several workers in child processes. Only one goroutine at a time may give commands and wait
 // for their results.
 //
-//	crowd ── order ──> worker ── sockets ── server
-//	  ^──── report ───────┘
+//	coordinator ── command ──> worker ── sockets ── server
+//	     ^──────── report ───────┘
 type coordinator struct {
 	plan         plan
 	workers      []workerHandle
 	stallTimeout time.Duration
 	progress     func(report) // receives the current totals a few times per second
-	commandCount int          // number of orders given so far
+	commandCount int          // number of commands given so far
 	size         int          // target number of connections
 
 	mu          sync.Mutex
 	latest      []report // each worker's latest report, with its last Outcome
 	err         error    // first error of any worker
 	onDelivered func(int)
-	condition   func(total report) bool // condition that until waits for, or nil
+	condition   func(total report) bool // condition that waitUntil waits for, or nil
 	wake        chan struct{}           // signaled when the condition holds or a worker fails
 }
 
@@ -118,8 +118,8 @@ func (c *coordinator) recordReport(part int, r report) {
 	}
 }
 
-// watchDelivered registers through, which then receives the number of messages that have reached
-// all their subscribers since this call. It returns the number reached before the call. through
+// watchDelivered registers delivered, which then receives the number of messages that have reached
+// all their subscribers since this call. It returns the number reached before the call. delivered
 // runs on the workers' goroutines.
 func (c *coordinator) watchDelivered(delivered func(int)) (base int) {
 	c.mu.Lock()
@@ -154,7 +154,7 @@ func (c *coordinator) status() (report, error) {
 }
 
 // waitUntil waits until done returns true. It returns errStalled if there is no progress for
-// c.patience, the error of a worker that fails, or the cause of ctx if ctx ends.
+// c.stallTimeout, the error of a worker that fails, or the cause of ctx if ctx ends.
 func (c *coordinator) waitUntil(ctx context.Context, done func(total report) bool) error {
 	c.mu.Lock()
 	select { // Discard a signal left by an earlier wait.
@@ -190,7 +190,7 @@ func (c *coordinator) waitUntil(ctx context.Context, done func(total report) boo
 	}
 }
 
-// execute gives an order to all workers and waits until they have completed it.
+// execute gives a command to all workers and waits until they have completed it.
 func (c *coordinator) execute(ctx context.Context, o command) error {
 	c.commandCount++
 	o.Number = c.commandCount

@@ -65,8 +65,8 @@ func (f *failoverRun) run(ctx context.Context, runName string) (run FailoverRun,
 	return run, err
 }
 
-// startCluster starts the cluster and a crowd. Its clients first connect to the node that will be
-// stopped, and later to the other nodes.
+// startCluster starts the cluster and a coordinator. Its clients first connect to the node that
+// will be stopped, and later to the other nodes.
 func (f *failoverRun) startCluster(ctx context.Context, s *cluster) error {
 	const hour, stored = 3600, 100_000
 	server, err := s.start(ctx, serverOptions{maxStored: stored})

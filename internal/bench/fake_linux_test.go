@@ -150,8 +150,8 @@ func (f *fakeNode) upgrade(c net.Conn, r *bufio.Reader) {
 	f.add(req.URL.Query().Get("key"), req.URL.Query().Get("mid"), c, wire.Bare)
 }
 
-// add subscribes c. If mid is set, c replaces the key's other subscribers and receives the stored
-// messages after mid.
+// add subscribes c. If id is set, c replaces the key's other subscribers and receives the stored
+// messages after id.
 func (f *fakeNode) add(key, id string, c net.Conn, v wire.Variant) {
 	f.mu.Lock()
 	defer f.mu.Unlock()

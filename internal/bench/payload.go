@@ -80,7 +80,7 @@ func parsePayload(payload []byte) (a receivedMessage, err error) {
 	return receivedMessage{seq: seq, key: int(key), sent: time.Duration(sent)}, nil
 }
 
-// parseJSON parses {"msg":PAYLOAD,"mid":MID,"gid":0}, where PAYLOAD is a string. See
+// parseJSON parses {"msg":PAYLOAD,"id":MID,"gid":0}, where PAYLOAD is a string. See
 // docs/reference/protocol.md, "Keys, IDs and payloads". It does not allocate unless it fails.
 func parseJSON(text []byte) (payload []byte, id int64, err error) {
 	const head, middle, tail = `{"msg":`, `,"mid":`, `,"gid":0`

@@ -10,8 +10,8 @@ import (
 	"github.com/HdrHistogram/hdrhistogram-go"
 )
 
-// publisher sends pushes over one connection, encoded by its backend. It uses as little CPU as
-// possible, because it shares the machine with the measured server.
+// publisher sends pushes over one connection, encoded by its publisherCodec. It uses as little CPU
+// as possible, because it shares the machine with the measured server.
 type publisher struct {
 	publisherCodec
 	conn       net.Conn

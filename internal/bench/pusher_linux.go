@@ -94,7 +94,7 @@ func (p *pusher) stamp(batch []push, due time.Duration) {
 	}
 }
 
-// next returns the index in p.keyCount of the next key to push to.
+// next returns the index in p.keys of the next key to push to.
 func (p *pusher) next() int {
 	if p.random != nil {
 		return p.random.IntN(len(p.keys))

@@ -39,7 +39,7 @@ func (o *stats) snapshot() *snapshot {
 	}
 }
 
-// add adds what another swarm has counted.
+// add adds what another subscriber loop has counted.
 func (o *stats) add(s *snapshot) {
 	o.tally.add(s.Tally)
 	o.reads += s.Reads

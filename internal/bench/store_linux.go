@@ -146,7 +146,7 @@ func (k *sequenceTracker) recordAll(messages []item, key int, tally *Tally) erro
 	return nil
 }
 
-// call sends a request and calls take until it has parsed the reply. take must return 0 while the
+// call sends a request and calls parse until it has parsed the reply. parse must return 0 while the
 // reply is incomplete.
 func (p *publisher) call(request []byte, parse func(buf []byte) (n int, err error)) error {
 	// A slow answer is a result, so wait as long as the store timeout of the node in "bench grow".

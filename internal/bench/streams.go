@@ -127,7 +127,7 @@ func (r *replyParser) result() (n int, err error) {
 	return r.at, nil
 }
 
-// messages parses the array of messages that ends the reply. n and err are the results of taken.
+// messages parses the array of messages that ends the reply. n and err are the results of result.
 func (r *replyParser) messages() (all []item, n int, err error) {
 	count := r.header('*')
 	all = make([]item, 0, min(count, len(r.buf)))

@@ -43,9 +43,9 @@ type subscriberCodec interface {
 	next(buf []byte) (it item, n int, err error)
 }
 
-// resumer is a dialect in which a subscriber can ask for what it has missed.
+// resumer is a subscriberCodec in which a subscriber can ask for what it has missed.
 type resumer interface {
-	// resume returns the request to subscribe to key after message ID mid. If mid is 0, the
+	// resume returns the request to subscribe to key after message ID id. If id is 0, the
 	// subscriber has seen no message.
 	resume(key string, id int64) []byte
 }
@@ -54,12 +54,12 @@ type resumer interface {
 // after each reply that contains messages.
 type poller interface {
 	resumer
-	// appendPoll appends the request for the messages of key after message ID mid, which may be 0.
+	// appendPoll appends the request for the messages of key after message ID id, which may be 0.
 	appendPoll(dst []byte, key string, id int64) []byte
 }
 
-// interactiveCodec is a dialect in which a subscriber must first open the connection, and must
-// answer pings. It sends its hello or resume request only after the server has confirmed the
+// interactiveCodec is a subscriberCodec in which a subscriber must first open the connection, and
+// must answer pings. It sends its hello or resume request only after the server has confirmed the
 // connection.
 type interactiveCodec interface {
 	// open returns what a subscriber sends when it is connected.
@@ -80,8 +80,8 @@ type itemKind uint8
 
 const (
 	itemIgnored    itemKind = iota // irrelevant to the measurement
-	itemOpened                     // the server waits for the hello of a talker
-	itemPing                       // a ping that a talker must answer
+	itemOpened                     // the server waits for the hello of an interactiveCodec
+	itemPing                       // a ping that an interactiveCodec must answer
 	itemSubscribed                 // the subscription is active
 	itemMessage                    // a message
 )
@@ -93,19 +93,19 @@ type publisherCodec interface {
 	// appendPushes appends the requests for batch to dst. It also returns the number of replies to
 	// expect, which is 0 if the protocol has none.
 	appendPushes(dst []byte, batch []push) (out []byte, replies int)
-	// parseReply parses one reply at the start of buf. n is 0 if the reply is incomplete. answered
+	// parseReply parses one reply at the start of buf. n is 0 if the reply is incomplete. isReply
 	// reports whether it is the reply to a push. err is set if the push was refused.
 	parseReply(buf []byte) (n int, isReply bool, err error)
 }
 
-// storeReader is a backend that can also read what is stored.
+// storeReader is a publisherCodec that can also read what is stored.
 type storeReader interface {
 	publisherCodec
 	// appendCountRequest appends a request for the number of messages of key.
 	appendCountRequest(dst []byte, key string) []byte
 	// parseCount parses the reply to count at the start of buf. n is 0 if it is incomplete.
 	parseCount(buf []byte) (count, n int, err error)
-	// appendPageRequest appends a request for at most limit messages of key above mid, oldest first.
+	// appendPageRequest appends a request for at most limit messages of key above id, oldest first.
 	appendPageRequest(dst []byte, key string, id int64, limit int) []byte
 	// parsePage parses the reply to page at the start of buf. n is 0 if it is incomplete.
 	parsePage(buf []byte) (messages []item, n int, err error)

@@ -22,7 +22,8 @@ const (
 	wakeEvent = -1 // identifies the eventfd in epoll events
 )
 
-// plan describes a run to a swarm. It is sent through a pipe to workers in other processes.
+// plan describes a run to a subscriber loop. It is sent through a pipe to workers in other
+// processes.
 type plan struct {
 	Subject string // name of the subject, which determines the protocol
 	Target  Target
@@ -32,13 +33,13 @@ type plan struct {
 	// addresses for reconnecting after a server closes a connection; empty means no reconnect
 	Later  []string
 	Owners []string // node names of a cluster whose first node must own all keys; may be empty
-	Part   int      // the connections of this swarm are numbers Part, Part + Parts, …
-	Parts  int      // number of swarms
+	Part   int      // the connections of this subscriber loop are numbers Part, Part + Parts, …
+	Parts  int      // number of subscriber loops
 
 	ring *ring.Ring // ring of Owners, built on first use
 }
 
-// keyOf returns the key of connection i, where i counts the connections of all swarms.
+// keyOf returns the key of connection i, where i counts the connections of all subscriber loops.
 func (p *plan) keyOf(i int) string {
 	if p.Shared {
 		return p.ownedKey(p.Key)
@@ -62,7 +63,8 @@ func (p *plan) ownedKey(key string) string {
 	return name
 }
 
-// number converts the index i within this swarm to the connection's number among all swarms.
+// number converts the index i within this subscriber loop to the connection's number among all
+// subscriber loops.
 func (p *plan) number(i int) int { return p.Part + i*p.Parts }
 
 // subscriberLoop is many subscribers on one epoll set. One goroutine does all of their work.
@@ -74,8 +76,8 @@ type subscriberLoop struct {
 	servers         []netip.AddrPort // resolved from Servers
 	fallbackServers []netip.AddrPort // resolved from Later
 	subscriberCodec subscriberCodec
-	poller          poller           // the dialect if it implements asker, or nil
-	interactive     interactiveCodec // the dialect if it implements talker, or nil
+	poller          poller           // the codec if it implements poller, or nil
+	interactive     interactiveCodec // the codec if it implements interactiveCodec, or nil
 	subscribers     []subscriber     // indexed by the number in their epoll events
 	scheduled       []scheduledConn  // connections to be opened, in the order they are due
 	opening         int              // connections that are not subscribed yet
@@ -181,7 +183,7 @@ func newEpoll() (epoll int, wake *os.File, err error) {
 	return epoll, os.NewFile(uintptr(fd), "eventfd"), nil
 }
 
-// wakeUp interrupts the current or next call of pump. Any goroutine may call it.
+// wakeUp interrupts the current or next call of poll. Any goroutine may call it.
 func (s *subscriberLoop) wakeUp() { s.wake.Write([]byte{1, 0, 0, 0, 0, 0, 0, 0}) }
 
 // close closes all connections.

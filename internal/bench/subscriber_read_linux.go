@@ -231,7 +231,7 @@ func (s *subscriberLoop) recordDelivery(c *subscriber, a receivedMessage, now ti
 }
 
 // countLost counts the messages that each connection has lost. last holds the number of messages
-// pushed to each key. If last is nil, end does nothing.
+// pushed to each key. If last is nil, countLost does nothing.
 func (s *subscriberLoop) countLost(last []int64) {
 	if last == nil {
 		return

@@ -55,7 +55,7 @@ func (t *sequenceTracker) record(a receivedMessage, tally *Tally) bool {
 	return true
 }
 
-// markMissing marks the sequence numbers between t.lastAckedAt and seq as missing.
+// markMissing marks the sequence numbers between t.last and seq as missing.
 func (t *sequenceTracker) markMissing(seq int64) {
 	for skipped := t.last + 1; skipped < seq; skipped++ {
 		if t.missing == nil {

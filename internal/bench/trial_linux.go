@@ -37,7 +37,7 @@ type layout struct {
 	fallbackServers []string // addresses to reconnect to after losing the server; nil means no reconnect
 }
 
-// newTrial starts a subject and a crowd without connections yet.
+// newTrial starts a subject and a coordinator without connections yet.
 func (c *Config) newTrial(ctx context.Context, s subject, l layout) (*trial, error) {
 	t := &trial{subject: s, layout: l, sent: make([]int64, l.keys)}
 	if err := t.start(ctx, c); err != nil {
@@ -67,7 +67,7 @@ func (t *trial) start(ctx context.Context, c *Config) (err error) {
 	return err
 }
 
-// addClients makes the crowd and the pushers.
+// addClients makes the coordinator and the pushers.
 func (t *trial) addClients(ctx context.Context, c *Config) (err error) {
 	l := &t.layout
 	if isKeyless(t.subject) && !l.shared {

@@ -14,15 +14,17 @@ type sendWindow struct {
 	closed    bool
 }
 
-// newSendWindow returns a gate for the given number of messages. A window of 0 means no limit.
+// newSendWindow returns a sendWindow for the given number of messages. A window of 0 means no
+// limit.
 func newSendWindow(messages, window int) *sendWindow {
 	g := &sendWindow{total: messages, window: window}
 	g.cond = sync.NewCond(&g.mu)
 	return g
 }
 
-// reserve waits until the window has room for least messages, or for all remaining ones if they are
-// fewer. It then reserves up to most messages. n is 0 if no messages remain or the gate is closed.
+// reserve waits until the window has room for minimum messages, or for all remaining ones if they
+// are fewer. It then reserves up to limit messages. n is 0 if no messages remain or the window is
+// closed.
 func (g *sendWindow) reserve(minimum, limit int) (first, n int) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -62,7 +64,7 @@ func (g *sendWindow) reservedCount() int {
 	return g.next
 }
 
-// close makes all current and future calls of take return immediately.
+// close makes all current and future calls of reserve return immediately.
 func (g *sendWindow) close() {
 	g.mu.Lock()
 	defer g.mu.Unlock()

@@ -40,7 +40,7 @@ func (g *localWorker) close() error {
 	return nil
 }
 
-// childWorker is a worker in a child process, "gopush bench worker". It reads a plan and orders
+// childWorker is a worker in a child process, "gopush bench worker". It reads a plan and commands
 // from its standard input and writes reports to its standard output.
 type childWorker struct {
 	process *exec.Cmd
@@ -65,8 +65,8 @@ func newChildWorker(ctx context.Context, binary string, p plan, sendReport func(
 	return c, nil
 }
 
-// readReports passes each report of a worker to tell. When the input ends, it passes a final report
-// with an error.
+// readReports passes each report of a worker to sendReport. When the input ends, it passes a final
+// report with an error.
 func readReports(from io.Reader, sendReport func(report)) {
 	decoder := gob.NewDecoder(from)
 	for {
@@ -92,7 +92,7 @@ func (c *childWorker) close() error {
 	return c.process.Wait()
 }
 
-// Work runs a worker for a measurement that another process controls. It reads orders from in,
+// Work runs a worker for a measurement that another process controls. It reads commands from in,
 // writes reports to out, and returns when in ends.
 func Work(ctx context.Context, in io.Reader, out io.Writer) error {
 	ctx, cancel := context.WithCancel(ctx)

@@ -5,7 +5,7 @@ import (
 	"time"
 )
 
-// action is the action that an order requests.
+// action is the kind of a command.
 type action uint8
 
 const (
@@ -19,7 +19,7 @@ const (
 	actionFinish            // count lost messages and report the outcome
 )
 
-// command is a command from the crowd to a worker. It may be sent through a pipe.
+// command is an instruction from the coordinator to a worker. It may be sent through a pipe.
 type command struct {
 	Number      int // 1, 2, 3, …
 	Do          action
@@ -29,24 +29,24 @@ type command struct {
 	Last        []int64 // number of messages pushed to each key
 }
 
-// report is the state of a worker, which it sends to the crowd after changes.
+// report is the state of a worker, which it sends to the coordinator after changes.
 type report struct {
-	Done       int // number of the last completed order
+	Done       int // number of the last completed command
 	Subscribed int // subscribed connections
 	Arrived    int // deliveries to all connections, without duplicates
 	Through    int // messages that have reached all their subscribers
 	Moves      int // reconnects after a server closed or refused a connection
 	Err        string
-	Outcome    *snapshot // result of the order end
+	Outcome    *snapshot // result of actionFinish
 }
 
 // reportInterval is the interval at which a worker reports changes that are not urgent.
 const reportInterval = 100 * time.Millisecond
 
-// worker executes orders on a swarm. All work happens on the goroutine that calls run.
+// worker executes commands on a subscriber loop. All work happens on the goroutine that calls run.
 type worker struct {
 	swarm      *subscriberLoop
-	commands   chan command // bounded: the coordinator waits for each order to be done
+	commands   chan command // bounded: the coordinator waits for each command to be done
 	sendReport func(report)
 
 	current      command
@@ -142,7 +142,7 @@ func (w *worker) begin(o command) {
 	w.current = o
 }
 
-// isDone reports whether the current order is complete.
+// isDone reports whether the current command is complete.
 func (w *worker) isDone() bool {
 	return w.current.Do != actionGrow && w.current.Do != actionReconnect || w.swarm.isComplete()
 }
@@ -161,8 +161,8 @@ func (w *worker) churn() {
 	}
 }
 
-// report sends the current state to the crowd if it has changed. Changes that are not urgent are
-// sent at most every reportInterval.
+// report sends the current state to the coordinator if it has changed. Changes that are not urgent
+// are sent at most every reportInterval.
 func (w *worker) report() {
 	s := w.swarm
 	now := report{

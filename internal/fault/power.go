@@ -101,8 +101,8 @@ func (d *dir) setName(base string, f *file) {
 	}
 }
 
-// sync writes changed names to the disk. It calls will for each change, and skips the change if
-// will returns false.
+// sync writes changed names to the disk. It calls shouldSync for each change, and skips the change
+// if shouldSync returns false.
 func (d *dir) sync(shouldSync func() bool) error {
 	for base, f := range d.live {
 		if d.synced[base] == f || !shouldSync() {

@@ -105,8 +105,8 @@ func (f *file) writeAt(b []byte, at int64) error {
 	return nil
 }
 
-// sync writes unsynced pages to the disk. It calls will for each page, and skips the page if will
-// returns false.
+// sync writes unsynced pages to the disk. It calls shouldSync for each page, and skips the page if
+// shouldSync returns false.
 func (f *file) sync(shouldSync func() bool) error {
 	disk := f.disk
 	if disk == nil && len(f.pages) > 0 {

@@ -45,8 +45,8 @@ func TestBrokenBuildsAreCaught(t *testing.T) {
 	}
 }
 
-// expectCaught repeats random runs with a build that breaks the given promise, until the checker
-// finds one of the given breaches.
+// expectCaught repeats random runs with a build that breaks the given guarantee, until the checker
+// finds one of the given violations.
 func expectCaught(t *testing.T, guarantee string, violations []proof.Violation, setup func(dir, binary string) (proof.Config, error)) {
 	t.Helper()
 	binary := binaryUnderTest(t, true)
@@ -67,7 +67,7 @@ func expectCaught(t *testing.T, guarantee string, violations []proof.Violation, 
 	t.Errorf("%d runs without %s found none of %q", tries, guarantee, violations)
 }
 
-// hasAnyViolation reports whether a report has one of breaches.
+// hasAnyViolation reports whether a report has one of violations.
 func hasAnyViolation(report *proof.Report, violations []proof.Violation) bool {
 	for _, b := range violations {
 		if report.Violations[b] > 0 {

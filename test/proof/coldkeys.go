@@ -7,18 +7,18 @@ import (
 	"time"
 )
 
-// Rare keys imitate a service with one key per user, most of whom are offline. A node forgets such
+// Cold keys imitate a service with one key per user, most of whom are offline. A node forgets such
 // a key soon after a push, so the next push has to claim it in the store again.
 
 const (
-	// coldKeyPushers is the number of pushers of each way that push to rare keys.
+	// coldKeyPushers is the number of pushers of each protocol that push to cold keys.
 	coldKeyPushers = 16
-	// coldKeyPushInterval is the longest pause of such a pusher, if its way can store messages.
+	// coldKeyPushInterval is the longest pause of such a pusher, if its protocol can store messages.
 	coldKeyPushInterval = 4 * time.Millisecond
-	// coldKeySubscribers is the number of devices of each dialect that subscribe to a rare key.
+	// coldKeySubscribers is the number of subscribers of each protocol that subscribe to a cold key.
 	coldKeySubscribers = 6
-	// maxColdKeyOfflineTime is the longest time for which such a device is offline. It is longer than
-	// a node follows a key without subscribers.
+	// maxColdKeyOfflineTime is the longest time for which such a subscriber is offline. It is longer
+	// than a node follows a key without subscribers.
 	maxColdKeyOfflineTime = 25 * time.Second
 	// coldKeyRepeatable is the number of pushes that each pusher can repeat. It is large, so that the
 	// node has forgotten the key of many repeated pushes.
@@ -29,13 +29,13 @@ func (r *run) coldKeys() []*keyLog {
 	return r.ledger.keys[r.cfg.Load.Keys:][:r.cfg.Load.ColdKeys]
 }
 
-// subscribedColdKeys returns the rare keys that have a device.
+// subscribedColdKeys returns the cold keys that have a subscriber.
 func (r *run) subscribedColdKeys() []*keyLog {
 	keys := r.coldKeys()
 	return keys[:min(len(keys), coldKeySubscribers*(len(subscriberProtocols())+len(noticeOnlyProtocols())))]
 }
 
-// addColdKeySubscribers adds one device for each visited key.
+// addColdKeySubscribers adds one subscriber for each key of subscribedColdKeys.
 func (r *run) addColdKeySubscribers() {
 	all := append(subscriberProtocols(), noticeOnlyProtocols()...)
 	for i, key := range r.subscribedColdKeys() {
@@ -43,7 +43,7 @@ func (r *run) addColdKeySubscribers() {
 	}
 }
 
-// pushToColdKeys pushes to the rare keys and removes some of their messages until ctx ends.
+// pushToColdKeys pushes to the cold keys and removes some of their messages until ctx ends.
 func (r *run) pushToColdKeys(ctx context.Context) {
 	if len(r.coldKeys()) == 0 {
 		return
@@ -62,8 +62,8 @@ func (r *run) pushToColdKeys(ctx context.Context) {
 	all.Wait()
 }
 
-// nextColdKey chooses the key of a push. It often repeats the key that another pusher or a device
-// has just chosen, so that several requests arrive while the node claims that key.
+// nextColdKey chooses the key of a push. It often repeats the key that another pusher or a
+// subscriber has just chosen, so that several requests arrive while the node claims that key.
 func (r *run) nextColdKey(rng *rand.Rand) *keyLog {
 	key := r.lastColdKey.Load()
 	switch n := rng.IntN(10); {

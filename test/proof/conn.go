@@ -18,7 +18,7 @@ const (
 	idleTimeout       = 15 * time.Second // silence after which the client gives up the connection
 )
 
-// clientConn is a device's or a pusher's end of a connection. One goroutine reads.
+// clientConn is a subscriber's or a pusher's end of a connection. One goroutine reads.
 type clientConn struct {
 	net.Conn
 	r         *bufio.Reader

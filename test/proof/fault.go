@@ -23,10 +23,10 @@ type FaultKind struct {
 	Name string
 	// Weight is how often this kind is chosen, relative to the others. 0 means 1.
 	Weight int
-	// MinDuration and Longest limit how long the fault is active. Both may be 0 for an instantaneous
-	// fault.
+	// MinDuration and MaxDuration limit how long the fault is active. Both may be 0 for an
+	// instantaneous fault.
 	MinDuration, MaxDuration time.Duration
-	// New returns a fault for a running topology. It must make all choices with draw, so that a
+	// New returns a fault for a running topology. It must make all choices with rng, so that a
 	// seed reproduces the fault.
 	New func(t *Topology, rng *rand.Rand) Fault
 }
@@ -39,8 +39,8 @@ type scheduledFault struct {
 	seed     uint64 // seed for the fault's random choices
 }
 
-// newSchedule returns enough faults to fill the duration of one lane, which is a sequence of faults
-// that do not overlap. The result depends only on the arguments.
+// newSchedule returns enough faults to fill duration. The faults do not overlap. The result depends
+// only on the arguments.
 func newSchedule(seed uint64, kinds []FaultKind, duration, pause time.Duration) (steps []scheduledFault) {
 	rng := rand.New(rand.NewPCG(seed, 0))
 	var weights []*FaultKind

@@ -52,7 +52,7 @@ func StallDisk() FaultKind {
 }
 
 // SetClock moves the clock of a node and later corrects it. The clock moves back by up to about an
-// hour, or forward by up to about most, which must be less than the lifetime of the pushed
+// hour, or forward by up to about limit, which must be less than the lifetime of the pushed
 // messages.
 func SetClock(limit time.Duration) FaultKind {
 	return FaultKind{

@@ -15,8 +15,8 @@ const startTimeout = 60 * time.Second
 // healTimeout is how long a fault may take to be healed.
 const healTimeout = 2 * startTimeout
 
-// injectFaults injects and heals the faults of a run until ctx ends. The lanes run concurrently,
-// and each lane has one fault at a time.
+// injectFaults injects and heals the faults of a run until ctx ends. It runs
+// Config.ConcurrentFaults schedules at once, each with one fault at a time.
 func (r *run) injectFaults(ctx context.Context) error {
 	errs := make([]error, r.cfg.ConcurrentFaults)
 	var schedules sync.WaitGroup

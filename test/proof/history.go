@@ -68,7 +68,7 @@ func (r *run) identifyPush(key *keyLog, id int64, text string) int {
 // callAdmin sends a request to the admin API and decodes the response into out, unless out is nil.
 func (r *run) callAdmin(req *http.Request, out any) error { return r.callAdminWith(r.http, req, out) }
 
-// callAdminWith is like do, but uses the given client.
+// callAdminWith is like callAdmin, but uses the given client.
 func (r *run) callAdminWith(client *http.Client, req *http.Request, out any) error {
 	if key := r.cfg.Topology.APIKey; key != "" {
 		req.Header.Set("Authorization", "Bearer "+key)

@@ -28,8 +28,8 @@ type faultRecord struct {
 type keyLog struct {
 	index int
 	name  string
-	// removesMessages means that messages of the key are removed or expire during the run. A device
-	// may miss them, but must then get a gap notice.
+	// removesMessages means that messages of the key are removed or expire during the run. A
+	// subscriber may miss them, but must then get a gap notice.
 	removesMessages bool
 
 	mu     sync.Mutex
@@ -53,7 +53,7 @@ type push struct {
 	acked           bool
 	id              int64   // acknowledged message ID; 0 if the protocol does not return it
 	repeats         int     // number of acknowledgements after the first
-	otherIDs        []int64 // IDs in those acknowledgements that differ from mid
+	otherIDs        []int64 // IDs in those acknowledgements that differ from id
 }
 
 // payload returns the exact bytes that were pushed.

@@ -2,18 +2,18 @@ package proof
 
 import "time"
 
-// Load configures the pushers and devices of a run. The zero value is the load used in CI.
+// Load configures the pushers and subscribers of a run. The zero value is the load used in CI.
 type Load struct {
 	Keys        int // 0 means 12
 	Subscribers int // per subscriber protocol; 0 means 20
 	Pushers     int // per push protocol; 0 means 2
 	// MaxPushInterval is the longest pause of a pusher between two pushes. 0 means 40 ms.
 	MaxPushInterval time.Duration
-	// ConnectionTime is the maximum duration of most device connections. The others last up to seven
-	// times as long. 0 means 3 s.
+	// ConnectionTime is the maximum duration of most subscriber connections. The others last up to
+	// seven times as long. 0 means 3 s.
 	ConnectionTime time.Duration
 	// ColdKeys is the number of additional keys that are seldom pushed to and mostly have no
-	// subscriber. They have their own pushers and devices.
+	// subscriber. They have their own pushers and subscribers.
 	ColdKeys int
 }
 

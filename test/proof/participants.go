@@ -19,7 +19,7 @@ func subscriberProtocols() []*subscriberProtocol {
 	}
 }
 
-// noticeOnlyProtocols returns the dialects that have noticesOnly set.
+// noticeOnlyProtocols returns the protocols that have noticesOnly set.
 func noticeOnlyProtocols() []*subscriberProtocol {
 	return append(centrifugeProtocols(), &subscriberProtocol{name: "EventSource", noticesOnly: true, listen: listenEventSource})
 }
@@ -42,8 +42,8 @@ func (r *run) newRNG(what string, number int) *rand.Rand {
 	return rand.New(rand.NewPCG(r.cfg.Seed^h.Sum64(), uint64(number)))
 }
 
-// addSubscribers creates the configured number of devices for each protocol and spreads them over
-// the keys.
+// addSubscribers creates the configured number of subscribers for each protocol and spreads them
+// over the keys.
 func (r *run) addSubscribers() {
 	keys := r.loadKeys()
 	for _, protocol := range subscriberProtocols() {
@@ -51,7 +51,7 @@ func (r *run) addSubscribers() {
 			r.addSubscriber(protocol, keys[i%len(keys)]).lags = i/len(keys)%2 == 0
 		}
 	}
-	// These dialects are variants of two protocols, so each needs fewer devices.
+	// These protocols are variants of two protocols, so each needs fewer subscribers.
 	for _, protocol := range noticeOnlyProtocols() {
 		for range (r.cfg.Load.Subscribers + 2) / 3 {
 			i := len(r.subscribers)
@@ -70,7 +70,7 @@ func (r *run) addSubscribers() {
 	r.prepareScenarios()
 }
 
-// addSubscriber adds a device to the run. The device is not connected.
+// addSubscriber adds a subscriber to the run. The subscriber is not connected.
 func (r *run) addSubscriber(protocol *subscriberProtocol, key *keyLog) *subscriber {
 	number := len(r.subscribers)
 	sub := &subscriber{
@@ -81,10 +81,10 @@ func (r *run) addSubscriber(protocol *subscriberProtocol, key *keyLog) *subscrib
 	return sub
 }
 
-// loadKeys returns the keys of the random load. The other keys are rare or belong to scenarios.
+// loadKeys returns the keys of the random load. The other keys are cold or belong to scenarios.
 func (r *run) loadKeys() []*keyLog { return r.ledger.keys[:r.cfg.Load.Keys] }
 
-// startSubscribers runs the devices, which connect and disconnect until ctx ends. The returned
+// startSubscribers runs the subscribers, which connect and disconnect until ctx ends. The returned
 // function waits for them to finish.
 func (r *run) startSubscribers(ctx context.Context) (wait func()) {
 	for _, sub := range r.subscribers[:r.randomSubscribers] {

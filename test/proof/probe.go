@@ -16,9 +16,9 @@ const (
 // probe detects connections that are open but receive nothing. Checking stored messages alone would
 // miss them, because the next connection would catch up.
 //
-// It runs after all faults are healed and the devices have reconnected. It pushes to every key in
-// rounds, until all devices have received the messages of one round. Devices that read only from
-// the store need not receive the unstored message.
+// It runs after all faults are healed and the subscribers have reconnected. It pushes to every key
+// in rounds, until all subscribers have received the messages of one round. Subscribers that read
+// only from the store need not receive the unstored message.
 func (r *run) probe(ctx context.Context, deadline time.Duration) {
 	r.probing.Store(true)
 	p := r.newPusher(-1, pushProtocols()[0])
@@ -37,14 +37,14 @@ func (r *run) probe(ctx context.Context, deadline time.Duration) {
 	}
 }
 
-// describeRecentEvents describes the most recent events of the device.
+// describeRecentEvents describes the most recent events of the subscriber.
 func (sub *subscriber) describeRecentEvents() string {
 	sub.mu.Lock()
 	defer sub.mu.Unlock()
 	return fmt.Sprintf("connection %d to %s; the previous one ended with %v: %s", sub.connNumber, sub.node, sub.closeReason, formatEvents(sub.events[max(0, len(sub.events)-12):]))
 }
 
-// awaitConnected waits until all devices are connected, for at most probeTimeout.
+// awaitConnected waits until all subscribers are connected, for at most probeTimeout.
 func (r *run) awaitConnected(ctx context.Context) {
 	offline := func(sub *subscriber) bool { return !sub.isStablyConnected() }
 	for until := r.ledger.now() + probeTimeout; slices.ContainsFunc(r.subscribers, offline) && r.ledger.now() < until && ctx.Err() == nil; {
@@ -52,8 +52,8 @@ func (r *run) awaitConnected(ctx context.Context) {
 	}
 }
 
-// pushProbes pushes one stored and one unstored message to each key that has a device. It returns
-// the pushes by key.
+// pushProbes pushes one stored and one unstored message to each key that has a subscriber. It
+// returns the pushes by key.
 func (r *run) pushProbes(ctx context.Context, p *pusher) [][]*push {
 	sent := make([][]*push, len(r.ledger.keys))
 	for _, key := range r.subscribedKeys() {
@@ -66,7 +66,7 @@ func (r *run) pushProbes(ctx context.Context, p *pusher) [][]*push {
 	return sent
 }
 
-// awaitProbes returns the devices that did not receive their probes in time.
+// awaitProbes returns the subscribers that did not receive their probes in time.
 func (r *run) awaitProbes(ctx context.Context, sent [][]*push) (notReceiving []*subscriber) {
 	for until := r.ledger.now() + probeTimeout; ; sleep(ctx, 20*time.Millisecond) {
 		notReceiving = slices.DeleteFunc(slices.Clone(r.subscribers), func(sub *subscriber) bool { return sub.hasReceived(sent[sub.key.index]) })
@@ -76,7 +76,7 @@ func (r *run) awaitProbes(ctx context.Context, sent [][]*push) (notReceiving []*
 	}
 }
 
-// hasReceived reports whether the device has received all acknowledged pushes in sent that its
+// hasReceived reports whether the subscriber has received all acknowledged pushes in sent that its
 // protocol delivers.
 func (sub *subscriber) hasReceived(sent []*push) bool {
 	sub.mu.Lock()

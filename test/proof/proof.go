@@ -1,17 +1,17 @@
 // Package proof checks the guarantees of gopush while faults are injected. A run has a topology
 // (the nodes and the servers they need), a load, and a schedule of faults. The load consists of
-// simulated subscribers, called devices, and of pushers, in every protocol.
+// simulated subscribers and pushers, in every protocol.
 //
-//	pushers ──> nodes ──> devices
+//	pushers ──> nodes ──> subscribers
 //	   │          ^          │
 //	   │        faults       │
 //	   └──────> Ledger <─────┘
 //
 // Every push, acknowledgement, delivery and gap notice is recorded. When all faults are healed and
-// all devices have reconnected, the records are checked against docs/guarantees.md.
+// all subscribers have reconnected, the records are checked against docs/guarantees.md.
 //
-// The same Config and seed produce the same keys, devices, pushers and fault schedule. The actual
-// order of events still depends on the machine.
+// The same Config and seed produce the same keys, subscribers, pushers and fault schedule. The
+// actual order of events still depends on the machine.
 package proof
 
 import (
@@ -24,7 +24,7 @@ import (
 type Config struct {
 	Seed             uint64
 	Topology         *Topology     // must not be started; the run starts and stops it
-	Load             Load          // pushers and devices
+	Load             Load          // pushers and subscribers
 	Faults           []FaultKind   // kinds of faults to inject; may be empty
 	Duration         time.Duration // duration of the load, without the settling after it; 0 means 20 s
 	FaultInterval    time.Duration // mean time between two faults; 0 means 1 s
@@ -32,16 +32,16 @@ type Config struct {
 	// Scenarios are played during the load, each on a key of its own. Their starts are spread over
 	// Duration, and the load does not end before they are complete.
 	Scenarios []Scenario
-	// SettleTimeout is how long devices may take to catch up after all faults are healed. 0 means 90
-	// s, which covers the 45 s that the Go package needs to notice a dead connection.
+	// SettleTimeout is how long subscribers may take to catch up after all faults are healed. 0 means
+	// 90 s, which covers the 45 s that the Go package needs to notice a dead connection.
 	SettleTimeout time.Duration
 	Log           io.Writer // receives a line for each fault and each phase; may be nil
 }
 
 // Run starts the topology and applies the load and the faults. It then heals all faults, waits
-// until the devices have caught up, and checks the guarantees. Violations are listed in the report.
-// An error means that the run itself failed, for example because a process did not start or a fault
-// could not be healed.
+// until the subscribers have caught up, and checks the guarantees. Violations are listed in the
+// report. An error means that the run itself failed, for example because a process did not start or
+// a fault could not be healed.
 func Run(ctx context.Context, cfg Config) (*Report, error) {
 	cfg.Duration, cfg.Load = orElse(cfg.Duration, 20*time.Second), cfg.Load.withDefaults()
 	return newRun(cfg).run(ctx)

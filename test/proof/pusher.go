@@ -21,7 +21,7 @@ type pusher struct {
 	repeatable []*push               // a sample of the acknowledged pushes that have an idempotency key
 
 	nextKey       func() *keyLog // It chooses the key of the next push.
-	maxRepeatable int            // It limits the length of known.
+	maxRepeatable int            // It limits the length of repeatable.
 	maxInterval   time.Duration  // It is the longest pause between two pushes.
 }
 
@@ -122,7 +122,7 @@ func (p *pusher) pushNext(ctx context.Context) {
 // newPush returns a push with a lifetime of expire seconds. 0 means unstored.
 func (p *pusher) newPush(key *keyLog, expire int) *push { return p.newPaddedPush(key, expire, 0) }
 
-// newPaddedPush is like new, but it makes the payload longer by padding bytes.
+// newPaddedPush is like newPush, but it makes the payload longer by padding bytes.
 func (p *pusher) newPaddedPush(key *keyLog, expire, padding int) *push {
 	m := key.addPush(p.r.cfg.Seed, padding)
 	m.key, m.protocol, m.startedAt = key, p.protocol, p.r.ledger.now()

@@ -10,24 +10,25 @@ import (
 // Violation is a kind of violation of the guarantees.
 type Violation string
 
-// All breaches.
+// All violations.
 const (
-	// an acknowledged stored message is missing in the store or at a device
+	// an acknowledged stored message is missing in the store or at a subscriber
 	Lost       Violation = "lost"
 	Duplicated Violation = "doubled" // a message was delivered twice or stored twice
 	// message IDs did not increase, or a later push overtook an earlier one
 	Reordered     Violation = "disordered"
-	UnreportedGap Violation = "silent gap"  // a device missed messages without a gap notice
-	FalseGap      Violation = "false gap"   // a device got a gap notice although there was no gap
+	UnreportedGap Violation = "silent gap"  // a subscriber missed messages without a gap notice
+	FalseGap      Violation = "false gap"   // a subscriber got a gap notice although there was no gap
 	Corrupted     Violation = "wrong"       // a payload, key or prev is incorrect
 	Redelivered   Violation = "redelivered" // a consumer group delivered an acknowledged message again
 	Refused       Violation = "refused"     // a valid push or client was refused
-	NotReceiving  Violation = "deaf"        // a connected device does not receive new messages
+	NotReceiving  Violation = "deaf"        // a connected subscriber does not receive new messages
 	// allowed: an unacknowledged message was read from the store and later disappeared
 	Vanished Violation = "vanished"
 )
 
-// Finding is one violation with its details, such as the key, message ID, device and connection.
+// Finding is one violation with its details, such as the key, message ID, subscriber and
+// connection.
 type Finding struct {
 	Violation Violation `json:"breach"`
 	Text      string    `json:"text"`
@@ -64,7 +65,7 @@ func (r *Report) addFinding(f Finding) {
 	}
 }
 
-// HasViolations reports whether a promise was broken.
+// HasViolations reports whether a guarantee was violated.
 func (r *Report) HasViolations() bool { return len(r.Violations) > 0 }
 
 func newReport() *Report {

@@ -74,9 +74,9 @@ func (c *keyChecker) mayBeRestored(number int) bool {
 	return c.key.removesMessages && c.r.ledger.restoredBetween(c.key.pushes[number].startedAt, math.MaxInt64)
 }
 
-// restoredSince reports whether the store may have been restored after the message with the ID mid
-// was pushed, and before the given time. A client at that position gets a gap notice even if it has
-// missed nothing.
+// restoredSince reports whether the store may have been restored after the message with the given
+// ID was pushed, and before the given time. A client at that position gets a gap notice even if it
+// has missed nothing.
 func (c *keyChecker) restoredSince(id int64, before time.Duration) bool {
 	var pushed time.Duration
 	if w := c.observed[id]; w != nil && w.number >= 0 {

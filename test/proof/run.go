@@ -19,12 +19,12 @@ type run struct {
 	http        *http.Client
 	loadDone    chan struct{} // closed when the load has ended
 
-	randomSubscribers int            // The first roaming devices come and go at random. Scenarios control the others.
+	randomSubscribers int            // The first randomSubscribers subscribers come and go at random. Scenarios control the others.
 	scenarioRuns      []*scenarioRun // There is one for each of cfg.Scenarios.
-	listening         sync.WaitGroup // It counts the goroutines of the devices.
+	listening         sync.WaitGroup // It counts the goroutines of the subscribers.
 	probing           atomic.Bool    // It is set when the probes begin.
 
-	lastColdKey atomic.Pointer[keyLog] // It is the rare key that was used last, or nil.
+	lastColdKey atomic.Pointer[keyLog] // It is the cold key that was used last, or nil.
 }
 
 func newRun(cfg Config) *run {

@@ -3,7 +3,7 @@ package proof
 import "time"
 
 // A Scenario is a sequence of steps that random load rarely produces. It is played on a new key,
-// with one client of each dialect that gets gap notices. It has no expectations of its own: the
+// with one client of each protocol that gets gap notices. It has no expectations of its own: the
 // same checks apply as to the random load.
 type Scenario struct {
 	Name string

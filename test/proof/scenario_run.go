@@ -21,15 +21,15 @@ type scenarioRun struct {
 	subscribers []*subscriber
 	pusher      *pusher
 
-	runCtx context.Context    // It ends with the run. The devices stay connected until then.
+	runCtx context.Context    // It ends with the run. The subscribers stay connected until then.
 	ctx    context.Context    // It ends when a step has failed or the scenario takes too long.
 	cancel context.CancelFunc // It ends ctx.
 	err    error              // It says which step failed.
 
-	disconnect func() // It closes the connections of all devices and waits until they are closed.
+	disconnect func() // It closes the connections of all subscribers and waits until they are closed.
 }
 
-// prepareScenarios adds a key and devices to the run for each scenario.
+// prepareScenarios adds a key and subscribers to the run for each scenario.
 func (r *run) prepareScenarios() {
 	for i, scenario := range r.cfg.Scenarios {
 		index := len(r.ledger.keys)
@@ -77,7 +77,7 @@ func (s *scenarioRun) run(ctx context.Context, timeout time.Duration) error {
 	return nil
 }
 
-// await waits until done is true for every device.
+// await waits until done is true for every subscriber.
 func (s *scenarioRun) await(what string, done func(*subscriber) bool) {
 	if s.ctx.Err() != nil {
 		return
@@ -93,7 +93,8 @@ func (s *scenarioRun) await(what string, done func(*subscriber) bool) {
 	}
 }
 
-// startSubscribers connects all devices. They reconnect by themselves until disconnect is called.
+// startSubscribers connects all subscribers. They reconnect by themselves until disconnect is
+// called.
 func (s *scenarioRun) startSubscribers() {
 	ctx, cancel := context.WithCancel(s.runCtx)
 	var connected sync.WaitGroup
@@ -111,14 +112,14 @@ func (s *scenarioRun) startSubscribers() {
 	}
 }
 
-// connect connects all devices and waits until they have subscribed.
+// connect connects all subscribers and waits until they have subscribed.
 func (s *scenarioRun) connect() {
 	s.startSubscribers()
 	s.await("subscribe", (*subscriber).isOpen)
 }
 
-// connectAndStall connects all devices and waits until each has received a message or a gap notice.
-// The devices then read nothing more until release is called.
+// connectAndStall connects all subscribers and waits until each has received a message or a gap
+// notice. The subscribers then read nothing more until release is called.
 func (s *scenarioRun) connectAndStall() (release func()) {
 	released := make(chan struct{})
 	for _, sub := range s.subscribers {
@@ -129,7 +130,7 @@ func (s *scenarioRun) connectAndStall() (release func()) {
 	return func() { close(released) }
 }
 
-// A stall blocks the goroutine of a device, to simulate a network connection that has stopped
+// A stall blocks the goroutine of a subscriber, to simulate a network connection that has stopped
 // delivering data.
 type stall struct {
 	reached  atomic.Bool
@@ -153,8 +154,9 @@ func (s *scenarioRun) push(count, padding int) (last *push) {
 	return last
 }
 
-// deliver stores a message and waits until every device has received it, or a later one. It stores
-// another message from time to time, because a device may get a gap notice instead of the first.
+// deliver stores a message and waits until every subscriber has received it, or a later one. It
+// stores another message from time to time, because a subscriber may get a gap notice instead of
+// the first.
 func (s *scenarioRun) deliver() {
 	first := s.push(1, 0)
 	pushed := time.Now()
@@ -167,7 +169,8 @@ func (s *scenarioRun) deliver() {
 	})
 }
 
-// buildBacklog gives every device the position of a message, disconnects it, and stores a backlog.
+// buildBacklog gives every subscriber the position of a message, disconnects it, and stores a
+// backlog.
 func (s *scenarioRun) buildBacklog() {
 	s.connect()
 	s.deliver()

@@ -9,8 +9,8 @@ import (
 	"time"
 )
 
-// settle waits until all nodes are ready and every resuming device has received all stored messages
-// of its key. It returns the stored messages by key.
+// settle waits until all nodes are ready and every resuming subscriber has received all stored
+// messages of its key. It returns the stored messages by key.
 func (r *run) settle(ctx context.Context) (histories [][]storedMessage, err error) {
 	ctx, cancel := context.WithTimeout(ctx, r.cfg.SettleTimeout+startTimeout+minProbeDuration+probeTimeout)
 	defer cancel()
@@ -62,7 +62,7 @@ func (r *run) readHistories(ctx context.Context, keys []*keyLog) ([][]storedMess
 	return all, cmp.Or(errs...)
 }
 
-// subscribedKeys returns the keys that have a device.
+// subscribedKeys returns the keys that have a subscriber.
 func (r *run) subscribedKeys() (keys []*keyLog) {
 	for _, sub := range r.subscribers {
 		keys = append(keys, sub.key)
@@ -76,7 +76,7 @@ func (r *run) pushedKeys() []*keyLog {
 	return slices.DeleteFunc(slices.Clone(r.ledger.keys), func(k *keyLog) bool { return k.findPush(0) == nil })
 }
 
-// allCaughtUp reports whether all resuming devices have received all stored messages.
+// allCaughtUp reports whether all resuming subscribers have received all stored messages.
 func (r *run) allCaughtUp(histories [][]storedMessage) bool {
 	for _, sub := range r.subscribers {
 		if sub.protocol.resumes && sub.missesStoredMessage(histories[sub.key.index]) {
@@ -86,8 +86,8 @@ func (r *run) allCaughtUp(histories [][]storedMessage) bool {
 	return true
 }
 
-// allGapsReported reports whether every device that gets gap notices has received the last messages
-// of its key, or a notice for them.
+// allGapsReported reports whether every subscriber that gets gap notices has received the last
+// messages of its key, or a notice for them.
 func (r *run) allGapsReported() bool {
 	acked := r.ackedMessages()
 	for _, sub := range r.subscribers {
@@ -105,7 +105,7 @@ type ackedMessage struct {
 }
 
 // ackedMessages returns the acknowledged stored messages of each key whose IDs are known to a
-// pusher or a device.
+// pusher or a subscriber.
 func (r *run) ackedMessages() [][]ackedMessage {
 	acked := make([][]ackedMessage, len(r.ledger.keys))
 	for i, key := range r.ledger.keys {
@@ -129,8 +129,8 @@ func (r *run) ackedMessages() [][]ackedMessage {
 	return acked
 }
 
-// missesLastMessages reports whether the device still needs one of these messages, or a gap notice
-// for it.
+// missesLastMessages reports whether the subscriber still needs one of these messages, or a gap
+// notice for it.
 func (sub *subscriber) missesLastMessages(acked []ackedMessage) bool {
 	sub.mu.Lock()
 	defer sub.mu.Unlock()
@@ -162,7 +162,7 @@ func (e event) covers(id int64, done time.Duration) bool {
 	return e.kind == eventGap && (e.id == 0 || id <= e.id || done <= e.at)
 }
 
-// missesStoredMessage reports whether the device has yet to receive one of the stored messages.
+// missesStoredMessage reports whether the subscriber has yet to receive one of the stored messages.
 func (sub *subscriber) missesStoredMessage(history []storedMessage) bool {
 	sub.mu.Lock()
 	defer sub.mu.Unlock()

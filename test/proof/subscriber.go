@@ -11,20 +11,20 @@ import (
 )
 
 // subscriber is a simulated client that subscribes to one key. It connects, reads, sometimes lags,
-// disconnects, and later resumes on any node. Each connection is called a visit.
+// disconnects, and later resumes on any node. Its connections are numbered.
 type subscriber struct {
 	r        *run
 	number   int
 	protocol *subscriberProtocol
 	key      *keyLog
-	rng      *rand.Rand // owned by the device's goroutine
-	lags     bool       // the device sometimes stops reading
+	rng      *rand.Rand // owned by the subscriber's goroutine
+	lags     bool       // the subscriber sometimes stops reading
 
-	// The following fields are also owned by the device's goroutine.
+	// The following fields are also owned by the subscriber's goroutine.
 	secondKey   *keyLog                   // another key on the connection, which is ignored; or nil
-	hasColdKey  bool                      // the device has a rare key and is mostly offline
+	hasColdKey  bool                      // the subscriber has a cold key and is mostly offline
 	rate        int                       // link speed in bytes per second; 0 means no limit
-	stall       *stall                    // where a scenario stops the device, or nil
+	stall       *stall                    // where a scenario stops the subscriber, or nil
 	positions   map[string]streamPosition // positions of a Centrifuge client, by channel
 	lastEventID string                    // position of an EventSource
 
@@ -37,10 +37,10 @@ type subscriber struct {
 	closeReason error        // why the last connection ended
 	open        bool         // a connection is subscribed
 
-	disconnecting bool // The visit is over, but its connection may still be open. It is guarded by mu.
+	disconnecting bool // The connection is being closed. It is guarded by mu.
 }
 
-// subscriberProtocol is a protocol with which devices subscribe.
+// subscriberProtocol is a protocol with which subscribers subscribe.
 type subscriberProtocol struct {
 	name              string
 	resumes           bool // resumes from a message ID, and so receives all stored messages
@@ -58,14 +58,14 @@ type subscriberProtocol struct {
 // as they are emitted.
 func (p *subscriberProtocol) readsStore() bool { return p.storedOnly || p.usesConsumerGroup }
 
-// The kinds of event in the history of a device.
+// The kinds of event in the history of a subscriber.
 const (
 	eventOpened      = 'o' // a connection was subscribed
 	eventMessage     = 'm' // a message arrived
-	eventGap         = 'g' // a gap notice arrived; mid is the first message that is still available
+	eventGap         = 'g' // a gap notice arrived; id is the first message that is still available
 	eventAcked       = 'a' // the server confirmed the acknowledgement of a message
 	eventClosed      = 'c' // the connection ended
-	eventStateLoaded = 's' // the app loaded a state that includes all messages up to mid
+	eventStateLoaded = 's' // the app loaded a state that includes all messages up to id
 )
 
 type event struct {
@@ -75,7 +75,7 @@ type event struct {
 	at         time.Duration
 	id         int64 // 0 if the protocol does not send it
 	prev       int64 // -1 if the protocol does not send it
-	// for opened: the client has been connected before and does not repeat earlier gap notices
+	// for eventOpened: the client has been connected before and does not repeat earlier gap notices
 	remembersNotices bool
 }
 
@@ -107,7 +107,7 @@ func (sub *subscriber) listen(ctx context.Context) {
 	sub.recordClosed(sub.protocol.listen(ctx, sub, nodes[sub.rng.IntN(len(nodes))]))
 }
 
-// keyNames returns the keys to which the device subscribes.
+// keyNames returns the keys to which the subscriber subscribes.
 func (sub *subscriber) keyNames() []string {
 	if sub.secondKey == nil {
 		return []string{sub.key.name}
@@ -116,7 +116,7 @@ func (sub *subscriber) keyNames() []string {
 }
 
 // reportFatal records a finding for an answer after which a real client would never reconnect, and
-// returns the answer as an error. The device reconnects anyway, so that the run can find more
+// returns the answer as an error. The subscriber reconnects anyway, so that the run can find more
 // problems.
 func (sub *subscriber) reportFatal(format string, args ...any) error {
 	err := fmt.Errorf(format, args...)
@@ -124,8 +124,8 @@ func (sub *subscriber) reportFatal(format string, args ...any) error {
 	return err
 }
 
-// offlineTime returns how long the device stays offline. After the load has ended, it reconnects
-// almost immediately.
+// offlineTime returns how long the subscriber stays offline. After the load has ended, it
+// reconnects almost immediately.
 func (sub *subscriber) offlineTime() time.Duration {
 	if sub.r.isSettling() {
 		return 20 * time.Millisecond
@@ -156,8 +156,8 @@ func (sub *subscriber) waitOffline(ctx context.Context, offline time.Duration) {
 	}
 }
 
-// connectionContext returns a context that ends when the visit is over. After the load has ended,
-// visits have no time limit.
+// connectionContext returns a context that ends when the subscriber disconnects. After the load has
+// ended, connections have no time limit.
 func (sub *subscriber) connectionContext(ctx context.Context) (context.Context, context.CancelFunc) {
 	if sub.r.isSettling() {
 		return context.WithCancel(ctx)
@@ -167,7 +167,7 @@ func (sub *subscriber) connectionContext(ctx context.Context) (context.Context, 
 		longest *= 7
 	}
 	ctx, cancel := context.WithCancel(ctx)
-	// A visit does not end during the probes. A client that reconnects is not owed an unstored
+	// A connection does not end during the probes. A client that reconnects is not owed an unstored
 	// probe, and the new connection would hide an old one that receives nothing.
 	timer := time.AfterFunc(randomDuration(sub.rng, longest), func() {
 		sub.mu.Lock()
@@ -186,7 +186,7 @@ func (sub *subscriber) connectionContext(ctx context.Context) (context.Context, 
 	}
 }
 
-// isStablyConnected reports whether the device has subscribed and is not about to disconnect.
+// isStablyConnected reports whether the subscriber has subscribed and is not about to disconnect.
 func (sub *subscriber) isStablyConnected() bool {
 	sub.mu.Lock()
 	defer sub.mu.Unlock()
@@ -196,14 +196,15 @@ func (sub *subscriber) isStablyConnected() bool {
 // recordSubscribed records that a connection to n has subscribed.
 func (sub *subscriber) recordSubscribed(n *Node) { sub.recordConnected(n, false) }
 
-// recordSubscribedOnce calls subscribed, unless the current connection has already subscribed.
+// recordSubscribedOnce calls recordSubscribed, unless the current connection has already
+// subscribed.
 func (sub *subscriber) recordSubscribedOnce(n *Node) {
 	if !sub.isOpen() {
 		sub.recordSubscribed(n)
 	}
 }
 
-// isOpen reports whether the device has a connection that has subscribed.
+// isOpen reports whether the subscriber has a connection that has subscribed.
 func (sub *subscriber) isOpen() bool {
 	sub.mu.Lock()
 	defer sub.mu.Unlock()
@@ -278,7 +279,7 @@ func (sub *subscriber) recordGap(from int64) {
 	sub.stall.wait()
 }
 
-// recordLoadedState notes that the app has loaded a state that includes all messages up to mid.
+// recordLoadedState notes that the app has loaded a state that includes all messages up to id.
 func (sub *subscriber) recordLoadedState(id int64) {
 	sub.mu.Lock()
 	defer sub.mu.Unlock()
@@ -294,14 +295,14 @@ func (sub *subscriber) recordAcks(ids []int64) {
 	}
 }
 
-// maybeLag occasionally pauses a device that has slack set, for up to three seconds.
+// maybeLag occasionally pauses a subscriber that has lags set, for up to three seconds.
 func (sub *subscriber) maybeLag() {
 	if sub.lags && !sub.r.isSettling() && sub.rng.IntN(300) == 0 {
 		time.Sleep(randomDuration(sub.rng, 3*time.Second))
 	}
 }
 
-// resumeID returns the message ID after which the device resumes.
+// resumeID returns the message ID after which the subscriber resumes.
 func (sub *subscriber) resumeID() int64 {
 	sub.mu.Lock()
 	defer sub.mu.Unlock()

@@ -30,7 +30,7 @@ const (
 	codeResubscribeFrom = 2500 // An unsubscribe push with a lower code is final.
 )
 
-// centrifugeProtocols returns a dialect for each encoding and each kind of subscription.
+// centrifugeProtocols returns a protocol for each encoding and each kind of subscription.
 func centrifugeProtocols() (all []*subscriberProtocol) {
 	for _, encoding := range []string{"JSON", "protobuf"} {
 		for _, kind := range []subscriptionKind{clientSide, withGetState, serverSide} {
@@ -48,7 +48,7 @@ func centrifugeProtocols() (all []*subscriberProtocol) {
 
 // A centrifugeClient is one connection of a Centrifuge SDK. It treats positions as centrifuge-js
 // 5.8 does: it takes them from subscribe replies and publications, and never checks them. The
-// positions outlive the connection in device.positions.
+// positions outlive the connection in subscriber.positions.
 type centrifugeClient struct {
 	sub    *subscriber
 	node   *Node

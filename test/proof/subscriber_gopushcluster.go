@@ -11,7 +11,7 @@ import (
 	"strings"
 )
 
-// announcedHeartbeat is the heartbeat interval that devices announce, in seconds. They send
+// announcedHeartbeat is the heartbeat interval that subscribers announce, in seconds. They send
 // heartbeats more often than that.
 const announcedHeartbeat = "600"
 

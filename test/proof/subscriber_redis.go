@@ -52,7 +52,7 @@ func listenSubscribe(ctx context.Context, sub *subscriber, n *Node) error {
 	}
 }
 
-// listenXRead uses XREAD BLOCK to read the stored messages after the device's last message.
+// listenXRead uses XREAD BLOCK to read the stored messages after the subscriber's last message.
 func listenXRead(ctx context.Context, sub *subscriber, n *Node) error {
 	c, err := sub.r.cfg.Topology.connect(ctx, n.Public, sub.rng)
 	if err != nil {
@@ -108,7 +108,7 @@ func parseEntries(v respValue) (all []streamEntry, err error) {
 	return all, nil
 }
 
-// listenGroup reads with a consumer group that belongs to this device alone. It reads pending
+// listenGroup reads with a consumer group that belongs to this subscriber alone. It reads pending
 // messages first and then new ones. It acknowledges them, but sometimes disconnects before doing
 // so.
 func listenGroup(ctx context.Context, sub *subscriber, n *Node) error {

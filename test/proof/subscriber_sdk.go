@@ -9,8 +9,7 @@ import (
 	"gopush/internal/message"
 )
 
-// listenSDK subscribes with the Go package, which reconnects to all nodes in turn until the visit
-// ends.
+// listenSDK subscribes with the Go package, which reconnects to all nodes in turn until ctx ends.
 func listenSDK(ctx context.Context, sub *subscriber, n *Node) error {
 	addrs := n.Public
 	for _, other := range sub.r.cfg.Topology.Nodes {

@@ -12,12 +12,12 @@ const (
 	// s. The Server-Sent Events client uses it, too.
 	silenceLimit = 35 * time.Second
 
-	// receiveBuffer is the size of a link's socket buffer. With a fixed size, the kernel cannot
-	// hide from the server that the client reads slowly.
+	// receiveBuffer is the size of a throttledConn's socket buffer. With a fixed size, the kernel
+	// cannot hide from the server that the client reads slowly.
 	receiveBuffer = 200 << 10
 
-	// slowRate is the speed, in bytes per second, of the slow link of a device that comes and goes.
-	// It is a few times what the default load pushes to a key.
+	// slowRate is the speed, in bytes per second, of the slow link of a subscriber that connects and
+	// disconnects at random. It is a few times what the default load pushes to a key.
 	slowRate = 64 << 10
 )
 
@@ -28,7 +28,7 @@ type throttledConn struct {
 	sub *subscriber
 }
 
-// dialThrottled connects the device to a node. The connection is closed when ctx ends.
+// dialThrottled connects the subscriber to a node. The connection is closed when ctx ends.
 func (sub *subscriber) dialThrottled(ctx context.Context, n *Node) (*throttledConn, error) {
 	c, err := sub.r.cfg.Topology.connect(ctx, n.Public, sub.rng)
 	if err != nil {
@@ -40,7 +40,7 @@ func (sub *subscriber) dialThrottled(ctx context.Context, n *Node) (*throttledCo
 	return &throttledConn{c.Conn, ctx, sub}, nil
 }
 
-// Read reads no faster than the device's rate until the load has ended.
+// Read reads no faster than the subscriber's rate until the load has ended.
 func (l *throttledConn) Read(b []byte) (int, error) {
 	l.SetReadDeadline(time.Now().Add(silenceLimit))
 	if l.sub.rate == 0 || l.sub.r.isSettling() {
@@ -51,7 +51,7 @@ func (l *throttledConn) Read(b []byte) (int, error) {
 	return n, err
 }
 
-// httpClient returns a client that can send one request over the link.
+// httpClient returns a client that can send one request over the connection.
 func (l *throttledConn) httpClient() *http.Client {
 	return &http.Client{Transport: &http.Transport{
 		DialContext: func(context.Context, string, string) (net.Conn, error) { return l, nil },

@@ -19,7 +19,7 @@ type Topology struct {
 	Store    []*server.Process // servers of the shared store; empty for the embedded store
 	Registry []*server.Process // empty for a static registry or a single node
 
-	// Dial connects devices and pushers to a node. If it is nil, net.Dialer is used.
+	// Dial connects subscribers and pushers to a node. If it is nil, net.Dialer is used.
 	Dial func(ctx context.Context, network, addr string) (net.Conn, error)
 	// APIKey is the API key that pushers send, with "Authorization: Bearer" or AUTH. Admin
 	// listeners require one unless they are on loopback. It may be empty.

@@ -9,8 +9,8 @@ import (
 	"time"
 )
 
-// runTrimmer trims or empties the keys that have fleeting set, until ctx ends. It imitates backends
-// that remove messages which their clients no longer need.
+// runTrimmer trims or empties the keys that have removesMessages set, until ctx ends. It imitates
+// backends that remove messages which their clients no longer need.
 func (r *run) runTrimmer(ctx context.Context) {
 	rng := r.newRNG("trimmer", 0)
 	var trimmedKeys []*keyLog

@@ -7,8 +7,8 @@ import (
 	"time"
 )
 
-// verify checks the records of the run against the guarantees. All pushers and devices must have
-// stopped.
+// verify checks the records of the run against the guarantees. All pushers and subscribers must
+// have stopped.
 func (r *run) verify(histories [][]storedMessage, loadEnded time.Duration) *Report {
 	report := newReport()
 	report.Seed, report.Topology, report.Seconds = r.cfg.Seed, r.cfg.Topology.Name, loadEnded.Seconds()
@@ -31,7 +31,7 @@ func (r *run) verify(histories [][]storedMessage, loadEnded time.Duration) *Repo
 	return report
 }
 
-// addCounts adds the numbers of faults, pushes and device events to the report.
+// addCounts adds the numbers of faults, pushes and subscriber events to the report.
 func (r *run) addCounts(report *Report) {
 	for _, f := range r.ledger.faults {
 		report.Faults[f.kind]++
@@ -67,8 +67,8 @@ type keyChecker struct {
 	history       []storedMessage
 	storedIDs     map[int64]bool         // the message IDs in history
 	observed      map[int64]*observation // every message that was observed anywhere, by ID
-	ids           []int64                // the IDs in seen, sorted
-	storedPushIDs []int64                // the subset of mids that belongs to stored pushes
+	ids           []int64                // the IDs in observed, sorted
+	storedPushIDs []int64                // the subset of ids that belongs to stored pushes
 }
 
 // observation holds what is known about the message with one ID.
@@ -131,8 +131,8 @@ func (c *keyChecker) hasVanished(e event) bool {
 	return p.unknownOutcomes > 0 && p.id != e.id
 }
 
-// observe records an observation of the message with ID mid, and checks that it agrees with earlier
-// observations.
+// observe records an observation of the message with the given ID, and checks that it agrees with
+// earlier observations.
 func (c *keyChecker) observe(id int64, number int, prev int64, observer string) {
 	c.report.Checks["mids that two know"]++
 	w := c.observed[id]
@@ -159,7 +159,7 @@ func (c *keyChecker) addFinding(b Violation, format string, args ...any) {
 	c.report.addFinding(Finding{b, fmt.Sprintf("%q: ", c.key.name) + fmt.Sprintf(format, args...)})
 }
 
-// countAllowed counts a breach that the topology allows.
+// countAllowed counts a violation that the topology allows.
 func (c *keyChecker) countAllowed(b Violation) { c.report.Allowed[b]++ }
 
 // describePush describes a push and its outcome, for use in findings.

@@ -31,7 +31,7 @@ func (c *keyChecker) checkStore() {
 	}
 }
 
-// checkPush checks one push. mids are the IDs under which it was observed.
+// checkPush checks one push. ids are the IDs under which it was observed.
 func (c *keyChecker) checkPush(p *push, ids []int64, stored bool) {
 	c.report.Checks["pushes with the store"]++
 	if c.r.ledger.mayBeRolledBack(p) {

@@ -7,7 +7,7 @@ import (
 	"time"
 )
 
-// checkSubscriber checks what one device got.
+// checkSubscriber checks what one subscriber got.
 func (c *keyChecker) checkSubscriber(sub *subscriber) {
 	if sub.protocol.usesConsumerGroup {
 		c.checkConsumerGroup(sub)
@@ -28,8 +28,8 @@ func (c *keyChecker) checkSubscriber(sub *subscriber) {
 	}
 }
 
-// checkIncreasingIDs checks that a device received its messages in order and without duplicates,
-// across its connections.
+// checkIncreasingIDs checks that a subscriber received its messages in order and without
+// duplicates, across its connections.
 func (c *keyChecker) checkIncreasingIDs(sub *subscriber) {
 	var last event
 	for _, e := range sub.events {
@@ -54,7 +54,7 @@ func (c *keyChecker) checkIncreasingIDs(sub *subscriber) {
 	}
 }
 
-// checkComplete checks that a resuming device has received all stored messages.
+// checkComplete checks that a resuming subscriber has received all stored messages.
 func (c *keyChecker) checkComplete(sub *subscriber) {
 	for _, k := range c.history {
 		c.report.Checks["devices with the store"]++
@@ -88,8 +88,8 @@ func (c *keyChecker) checkConsumerGroup(sub *subscriber) {
 	}
 }
 
-// checkNoSkips checks that each connection of a device that does not resume received every message
-// emitted between its first and its last message.
+// checkNoSkips checks that each connection of a subscriber that does not resume received every
+// message emitted between its first and its last message.
 func (c *keyChecker) checkNoSkips(sub *subscriber) {
 	var onConn []event
 	for _, e := range append(slices.Clone(sub.events), event{kind: eventOpened}) {
@@ -105,7 +105,7 @@ func (c *keyChecker) checkNoSkips(sub *subscriber) {
 
 // checkNoSkipsAfterCatchUp checks that a resumed connection received every message emitted after
 // its first unstored message. That message is above the connection's start ID, so all later ones
-// were sent to it. The check is skipped in a cluster and for devices that stop reading, because
+// were sent to it. The check is skipped in a cluster and for subscribers that stop reading, because
 // both may lose unstored messages.
 func (c *keyChecker) checkNoSkipsAfterCatchUp(sub *subscriber) {
 	if sub.protocol.storedOnly || sub.lags || len(c.r.cfg.Topology.Nodes) > 1 {
@@ -156,7 +156,7 @@ func (c *keyChecker) mayMiss(number int) bool {
 	return p.ackedAt-p.startedAt > time.Duration(p.expire)*time.Second
 }
 
-// checkGapNotices compares the gap notices of a device with the messages that it missed.
+// checkGapNotices compares the gap notices of a subscriber with the messages that it missed.
 func (c *keyChecker) checkGapNotices(sub *subscriber) {
 	// ID of the last message; resume position, or -1 once a message has followed
 	var last, resumed int64
@@ -210,14 +210,14 @@ func (c *keyChecker) checkGapReported(sub *subscriber, e event, last, resumed, n
 	case e.prev <= last:
 		c.addFinding(UnreportedGap, "%v: ID %d on connection %d has prev %d, the last received ID is %d, and %d is missing: %s", sub, e.id, e.connNumber, e.prev, last, missed, c.describePush(c.observed[missed].number))
 	case resumed >= 0 && notice < 0 && c.key.pushes[c.observed[missed].number].ackedAt > since:
-		// The push was not yet acknowledged when the device resumed, so prev is sufficient.
+		// The push was not yet acknowledged when the subscriber resumed, so prev is sufficient.
 	case resumed >= 0 && notice < 0:
 		c.addFinding(UnreportedGap, "%v: resumed on connection %d after %d, got ID %d, but no gap notice for %d: %s; %s", sub, e.connNumber, resumed, e.id, missed, c.describePush(c.observed[missed].number), c.describeContext(sub, e))
 	}
 }
 
-// checkFinalGapReported checks that a device got a gap notice for the messages missing after its
-// last message.
+// checkFinalGapReported checks that a subscriber got a gap notice for the messages missing after
+// its last message.
 func (c *keyChecker) checkFinalGapReported(sub *subscriber, last int64) {
 	missed := c.lastAckedBetween(last, 1<<62)
 	if missed == 0 || lastGap(sub.events).covers(missed, c.key.pushes[c.observed[missed].number].ackedAt) {
@@ -239,13 +239,13 @@ func (c *keyChecker) lastAckedBetween(low, high int64) int64 {
 	return 0
 }
 
-// describeContext describes the device's events and the faults around the event at.
+// describeContext describes the subscriber's events and the faults around the event at.
 func (c *keyChecker) describeContext(sub *subscriber, at event) string {
 	i := slices.Index(sub.events, at)
 	return fmt.Sprintf("nearby events: %s; faults: %q", formatEvents(sub.events[max(0, i-6):min(len(sub.events), i+4)]), c.faultsAround(at.at, at.at))
 }
 
-// describeSkip describes the events around the first delivery with an ID above mid.
+// describeSkip describes the events around the first delivery with an ID above id.
 func (c *keyChecker) describeSkip(sub *subscriber, id int64) string {
 	i := slices.IndexFunc(sub.events, func(e event) bool { return e.kind == eventMessage && e.id > id })
 	if i < 0 {

@@ -25,7 +25,7 @@ type comparison struct {
 	markerCount int
 	history     []string // the steps so far, for error messages
 
-	ids        map[string][][2]string // for each key, the assigned IDs in order, as {ours, theirs}
+	ids        map[string][][2]string // for each key, the assigned IDs in order, as {tested, reference}
 	paired     map[[2]string]bool     // the set of all pairs in ids
 	deleted    map[string]bool        // deleted keys, by their names in this run
 	generation map[string]int         // how often each key was recreated after a deletion

@@ -21,13 +21,13 @@ type difference struct {
 //   - A connection gets the messages of each key in order, but there is no order across keys. See
 //     sortDeliveries.
 //   - A blocking read may return more than the message that woke it. A message that is trimmed as
-//     it is added wakes no reader. See (*twin).skipFilter.
+//     it is added wakes no reader. See (*comparison).skipFilter.
 //   - A blocking read of a group that is destroyed keeps waiting until a message is stored. See
-//     (*twin).skipFilter.
+//     (*comparison).skipFilter.
 //   - PSUBSCRIBE may also deliver a message published just before it, and a client that
-//     unsubscribes may miss such a message. See (*twin).skipFilter.
+//     unsubscribes may miss such a message. See (*comparison).skipFilter.
 //   - The last ID of a deleted key is kept for 30 days, so that no ID is assigned twice. See
-//     (*twin).key.
+//     (*comparison).keyName.
 //   - A HELLO with an invalid option applies at most an earlier SETNAME, whereas Redis applies all
 //     options before the invalid one.
 //   - The first command of a connection must be one that exists. See dial.

@@ -1,7 +1,7 @@
 // Package redistest compares a server with a real redis-server.
 //
-//	script ──> twin ──┬──> server under test ──┐
-//	                  └──> redis-server ───────┴──> the same replies?
+//	script ──> Compare ┬──> server under test ──┐
+//	                   └──> redis-server ───────┴──> the same replies?
 //
 // A script is a sequence of commands on several connections. Both servers run it in lockstep. Their
 // replies and the messages that they deliver to subscribers must be equal, except for assigned IDs,

@@ -11,7 +11,7 @@ import (
 // step is a batch of commands that one connection sends at once.
 type step struct {
 	conn     int        // index of the connection
-	commands [][]string // names and arguments; see (*twin).argument for placeholders
+	commands [][]string // names and arguments; see (*comparison).expandArgument for placeholders
 	inline   bool       // send inline commands instead of arrays
 	cuts     []int      // offsets at which the data is split into separate writes
 }

@@ -22,7 +22,7 @@ const (
 // switch. The test process reads them, holds them, and writes them to the TUN device of the
 // destination host.
 //
-//	from: route TO/32 ──> late0 ──> read, way: wait ──> late0 of TO
+//	from: route TO/32 ──> late0 ──> read, queue ──> late0 of TO
 type delayer struct {
 	reading, waiting sync.WaitGroup
 
@@ -83,7 +83,8 @@ func openDevice(name string) (*os.File, error) {
 	return os.NewFile(uintptr(fd), name), nil
 }
 
-// delayChange says whether packets were delayed before a call of set, and whether they are now.
+// delayChange says whether packets were delayed before a call of setDelay, and whether they are
+// now.
 type delayChange struct{ wasDelayed, isDelayed bool }
 
 // setDelay sets the delay of packets from one host to another. 0 means no delay.
@@ -143,7 +144,7 @@ func (w *delayQueue) deliver(to *os.File) {
 	}
 }
 
-// close closes the devices and waits for the goroutines that add and set have started.
+// close closes the devices and waits for the goroutines that addHost and setDelay have started.
 func (l *delayer) close() {
 	l.mu.Lock()
 	for _, file := range l.files {

@@ -18,8 +18,8 @@ import (
 	"gopush/test/proof/lab"
 )
 
-// patience is the time limit for expected events. moment is how long tests wait to confirm that an
-// event does not happen.
+// waitTimeout is the time limit for expected events. quietPeriod is how long tests wait to confirm
+// that an event does not happen.
 const (
 	waitTimeout = 20 * time.Second
 	quietPeriod = 150 * time.Millisecond

@@ -9,7 +9,7 @@ import (
 	"time"
 )
 
-// Rule describes what happens to the packets from one host to another. If Drop and Late are zero,
+// Rule describes what happens to the packets from one host to another. If Drop and Delay are zero,
 // the rule has no effect.
 type Rule struct {
 	From, To *Host

@@ -24,7 +24,7 @@ func (n *Network) Kinds() (kinds []proof.FaultKind) {
 	return append(kinds, n.isolateNode())
 }
 
-// boundary is a place where the network can break. draw chooses the hosts on both sides.
+// boundary is a place where the network can break. choose selects the hosts on both sides.
 type boundary struct {
 	name   string
 	choose func(*rand.Rand) (some, others []*lab.Host)
@@ -90,7 +90,7 @@ func (n *Network) kindsOf(b boundary) []proof.FaultKind {
 }
 
 // isolateNode returns a kind of fault that cuts a node off from the other nodes, the registry and
-// the store. Devices and pushers can still reach it.
+// the store. Subscribers and pushers can still reach it.
 func (n *Network) isolateNode() proof.FaultKind {
 	const name = "node alone with its devices"
 	return proof.FaultKind{

@@ -31,7 +31,7 @@ type Setup struct {
 	Registry     Registry // "" means Static
 	Shards       int      // shards of a Redis Cluster, at least three; 0 means no Redis Cluster
 	Replicas     int      // replicas per shard
-	WaitReplicas int      // redisClient.wait_replicas
+	WaitReplicas int      // redis.wait_replicas
 	Flags        []string // flags for all nodes
 
 	// Sentinels is the number of Sentinels that watch one master and its Replicas. If it is set,
@@ -113,7 +113,7 @@ func (n *Network) build() error {
 	return n.lab.Fault("delay", delay...).Inject(context.Background())
 }
 
-// redisAddress returns the setting redisClient.address.
+// redisAddress returns the setting redis.address.
 func (n *Network) redisAddress() string {
 	hosts := n.store
 	if n.setup.Sentinels > 0 {
@@ -191,7 +191,7 @@ func (n *Network) flags() []string {
 	return append(flags, n.setup.Flags...)
 }
 
-// dial connects a device or a pusher to a node.
+// dial connects a subscriber or a pusher to a node.
 func (n *Network) dial(ctx context.Context, network, addr string) (net.Conn, error) {
 	if strings.HasSuffix(addr, ":"+publicPort) {
 		return n.subscribers.DialContext(ctx, network, addr)
