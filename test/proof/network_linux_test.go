@@ -83,7 +83,7 @@ func ownerFaults(n *network.Network) []proof.FaultKind {
 	}
 	kinds = append(kinds, proof.KillStore(), proof.PauseStore())
 	return append(kinds, slices.DeleteFunc(n.Kinds(), func(k proof.FaultKind) bool {
-		return strings.HasSuffix(k.Name, "and devices") || strings.HasSuffix(k.Name, "and pushers")
+		return strings.HasSuffix(k.Name, "and subscribers") || strings.HasSuffix(k.Name, "and pushers")
 	})...)
 }
 

@@ -14,15 +14,15 @@ type Violation string
 const (
 	// an acknowledged stored message is missing in the store or at a subscriber
 	Lost       Violation = "lost"
-	Duplicated Violation = "doubled" // a message was delivered twice or stored twice
+	Duplicated Violation = "duplicated" // a message was delivered twice or stored twice
 	// message IDs did not increase, or a later push overtook an earlier one
-	Reordered     Violation = "disordered"
-	UnreportedGap Violation = "silent gap"  // a subscriber missed messages without a gap notice
-	FalseGap      Violation = "false gap"   // a subscriber got a gap notice although there was no gap
-	Corrupted     Violation = "wrong"       // a payload, key or prev is incorrect
-	Redelivered   Violation = "redelivered" // a consumer group delivered an acknowledged message again
-	Refused       Violation = "refused"     // a valid push or client was refused
-	NotReceiving  Violation = "deaf"        // a connected subscriber does not receive new messages
+	Reordered     Violation = "reordered"
+	UnreportedGap Violation = "unreported gap" // a subscriber missed messages without a gap notice
+	FalseGap      Violation = "false gap"      // a subscriber got a gap notice although there was no gap
+	Corrupted     Violation = "corrupted"      // a payload, key or prev is incorrect
+	Redelivered   Violation = "redelivered"    // a consumer group delivered an acknowledged message again
+	Refused       Violation = "refused"        // a valid push or client was refused
+	NotReceiving  Violation = "not receiving"  // a connected subscriber does not receive new messages
 	// allowed: an unacknowledged message was read from the store and later disappeared
 	Vanished Violation = "vanished"
 )

@@ -16,7 +16,7 @@ func (r *run) verify(histories [][]storedMessage, loadEnded time.Duration) *Repo
 		report.addFinding(f)
 	}
 	r.addCounts(report)
-	report.Checks["keys with the store"] = len(r.pushedKeys())
+	report.Checks["keys against the store"] = len(r.pushedKeys())
 	for i, key := range r.ledger.keys {
 		c := newKeyChecker(r, report, key, histories[i])
 		c.checkStore()
@@ -134,7 +134,7 @@ func (c *keyChecker) hasVanished(e event) bool {
 // observe records an observation of the message with the given ID, and checks that it agrees with
 // earlier observations.
 func (c *keyChecker) observe(id int64, number int, prev int64, observer string) {
-	c.report.Checks["mids that two know"]++
+	c.report.Checks["observations of IDs"]++
 	w := c.observed[id]
 	if w == nil {
 		c.observed[id] = &observation{number, prev, observer}

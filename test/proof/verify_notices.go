@@ -14,7 +14,7 @@ import (
 //   - before any later message, because the app would otherwise go on with an incomplete state.
 //
 // Only the gaps in front of a delivered message are examined. The probe at the end of a run
-// delivers a last message to every client, or reports the client as deaf.
+// delivers a last message to every client, or reports the client as not receiving.
 func (c *keyChecker) checkNoticeCoverage(sub *subscriber) {
 	var (
 		position    int64         // The client has dealt with all messages up to this ID.
@@ -32,7 +32,7 @@ func (c *keyChecker) checkNoticeCoverage(sub *subscriber) {
 			c.checkNoticeJustified(sub, e, position)
 			notified = e.at
 		case eventMessage:
-			c.report.Checks["deliveries with gap notices"]++
+			c.report.Checks["deliveries against gap notices"]++
 			covered := notified
 			if !hasPosition {
 				covered = max(notified, subscribed) // A new subscriber gets only new messages.

@@ -33,7 +33,7 @@ func (c *keyChecker) checkStore() {
 
 // checkPush checks one push. ids are the IDs under which it was observed.
 func (c *keyChecker) checkPush(p *push, ids []int64, stored bool) {
-	c.report.Checks["pushes with the store"]++
+	c.report.Checks["pushes against the store"]++
 	if c.r.ledger.mayBeRolledBack(p) {
 		return // A restore may have removed the message and its idempotency key.
 	}
@@ -43,7 +43,7 @@ func (c *keyChecker) checkPush(p *push, ids []int64, stored bool) {
 	if !p.acked {
 		return
 	}
-	c.report.Checks["pushes that were repeated"] += p.repeats
+	c.report.Checks["repeated pushes"] += p.repeats
 	if len(p.otherIDs) > 0 {
 		c.addFinding(Duplicated, "%s was acknowledged with other IDs when it was repeated: %d", c.describePush(p.number), p.otherIDs)
 	}
@@ -103,7 +103,7 @@ func (c *keyChecker) checkOrder() {
 				highest = byEnd[0]
 			}
 		}
-		c.report.Checks["pushes with those before"]++
+		c.report.Checks["order of pushes"]++
 		if highest != nil && p.id <= highest.id {
 			c.addFinding(Reordered, "%s has no higher ID than the earlier %s; faults: %q", c.describePush(p.number), c.describePush(highest.number), c.faultsAround(highest.startedAt, p.ackedAt))
 		}

@@ -42,7 +42,7 @@ func (c *keyChecker) checkIncreasingIDs(sub *subscriber) {
 		if e.kind != eventMessage {
 			continue
 		}
-		c.report.Checks["deliveries with those before"]++
+		c.report.Checks["order of deliveries"]++
 		switch {
 		case e.id == last.id:
 			c.addFinding(Duplicated, "%v: ID %d arrived twice, on connections %d and %d: %s; %s", sub, e.id, last.connNumber, e.connNumber, c.describePush(int(e.number)), c.describeContext(sub, e))
@@ -57,7 +57,7 @@ func (c *keyChecker) checkIncreasingIDs(sub *subscriber) {
 // checkComplete checks that a resuming subscriber has received all stored messages.
 func (c *keyChecker) checkComplete(sub *subscriber) {
 	for _, k := range c.history {
-		c.report.Checks["devices with the store"]++
+		c.report.Checks["subscribers against the store"]++
 		if k.number >= 0 && !sub.received[k.number] && !c.mayBeRestored(k.number) {
 			c.addFinding(Lost, "%v: ID %d is stored but did not arrive: %s; the last received ID is %d; its connection %d to %s ended with %v; %s",
 				sub, k.id, c.describePush(k.number), sub.lastID, sub.connNumber, sub.node, sub.closeReason, c.describeSkip(sub, k.id))
@@ -76,7 +76,7 @@ func (c *keyChecker) checkConsumerGroup(sub *subscriber) {
 		case eventAcked:
 			done[e.id] = e
 		case eventMessage:
-			c.report.Checks["deliveries with acknowledgements"]++
+			c.report.Checks["deliveries against acknowledgements"]++
 			if a, ok := done[e.id]; ok && !c.r.ledger.restoredBetween(a.at, e.at) {
 				c.addFinding(Redelivered, "%v: ID %d arrived on connection %d after it was acknowledged on connection %d: %s; %s", sub, e.id, e.connNumber, a.connNumber, c.describePush(int(e.number)), c.describeContext(sub, e))
 			}
@@ -129,7 +129,7 @@ func (c *keyChecker) checkConsecutive(sub *subscriber, onConn []event) {
 	}
 	i, _ := slices.BinarySearch(c.ids, onConn[0].id)
 	for _, e := range onConn {
-		c.report.Checks["live deliveries with what was released"]++
+		c.report.Checks["deliveries against emitted messages"]++
 		for ; i < len(c.ids) && c.ids[i] < e.id; i++ {
 			missed := c.observed[c.ids[i]]
 			if c.mayMiss(missed.number) {
@@ -198,7 +198,7 @@ func (c *keyChecker) checkNoticeJustified(sub *subscriber, e event, last int64) 
 // first message after a resume, this requires a gap notice. Otherwise, the message's prev must
 // reveal the gap. See docs/reference/protocol.md, "Resume".
 func (c *keyChecker) checkGapReported(sub *subscriber, e event, last, resumed, notice int64, since time.Duration) {
-	c.report.Checks["devices with what is missing"]++
+	c.report.Checks["gaps between deliveries"]++
 	missed := c.lastAckedBetween(last, e.id)
 	if missed == 0 {
 		return

@@ -33,7 +33,7 @@ type boundary struct {
 func (n *Network) boundaries() []boundary {
 	all := []boundary{
 		{"node and node", n.chooseNodes},
-		{"node and devices", func(rng *rand.Rand) (_, _ []*lab.Host) { return randomHost(n.nodes, rng), []*lab.Host{n.subscribers} }},
+		{"node and subscribers", func(rng *rand.Rand) (_, _ []*lab.Host) { return randomHost(n.nodes, rng), []*lab.Host{n.subscribers} }},
 		{"node and pushers", func(rng *rand.Rand) (_, _ []*lab.Host) { return randomHost(n.nodes, rng), []*lab.Host{n.pushers} }},
 		{"node and store", func(rng *rand.Rand) (_, _ []*lab.Host) { return randomHost(n.nodes, rng), n.store }},
 	}
@@ -92,7 +92,7 @@ func (n *Network) kindsOf(b boundary) []proof.FaultKind {
 // isolateNode returns a kind of fault that cuts a node off from the other nodes, the registry and
 // the store. Subscribers and pushers can still reach it.
 func (n *Network) isolateNode() proof.FaultKind {
-	const name = "node alone with its devices"
+	const name = "node alone with its subscribers"
 	return proof.FaultKind{
 		Name: name, MinDuration: minDuration, MaxDuration: maxDuration,
 		New: func(_ *proof.Topology, rng *rand.Rand) proof.Fault {

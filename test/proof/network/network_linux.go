@@ -141,7 +141,7 @@ func (n *Network) addHosts() (err error) {
 		add(fmt.Sprintf("sentinel%d", i+1), &n.store)
 	}
 	var clientHosts []*lab.Host
-	for _, name := range []string{"devices", "pushers", "operator"} {
+	for _, name := range []string{"clients", "pushers", "operator"} {
 		add(name, &clientHosts)
 	}
 	n.subscribers, n.pushers, n.operator = clientHosts[0], clientHosts[1], clientHosts[2]
