@@ -136,15 +136,8 @@ func (r *reading) command(b rueidis.Builder, stream string) rueidis.Completed {
 
 // Info implements channel.Store.
 func (s *Store) Info(ctx context.Context, key string) (channel.Info, error) {
-	reply, err := s.runKey(ctx, infoScript, key)
-	if err != nil {
-		return channel.Info{}, fmt.Errorf("info of %q: %w", key, err)
-	}
-	info, err := parseInfo(reply)
-	if err != nil {
-		return channel.Info{}, fmt.Errorf("info of %q: %w", key, err)
-	}
-	return info, nil
+	r := s.InfoBatch(ctx, []string{key})[0]
+	return r.Value, r.Err
 }
 
 // parseInfo parses the reply of info.lua.
