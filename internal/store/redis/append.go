@@ -5,9 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strings"
-
-	"github.com/redis/rueidis"
 
 	"gopush/internal/channel"
 )
@@ -103,52 +100,27 @@ func divide(entries []channel.Entry) []part {
 
 // appendParts stores parts of different keys in one round trip, and sets their results.
 func (s *Store) appendParts(ctx context.Context, parts []part, entries []channel.Entry, results []error) {
-	groups := s.groupParts(parts)
-	calls := make([]scriptCall, len(groups))
-	for i, group := range groups {
-		calls[i] = s.appendCall(group, entries)
-	}
-	for i, r := range s.runBatch(ctx, calls) {
-		if len(groups[i]) > 1 && isCrossSlot(r.Err) {
-			s.isSharded.Store(true)
-			s.appendParts(ctx, groups[i], entries, results)
-			continue
+	build := func(parts []part) scriptCall { return s.appendCall(parts, entries) }
+	replies := runMultiKey(ctx, s, parts, countFittingParts, build)
+	for i := range replies {
+		r := &replies[i]
+		outcome := appended{err: r.Err}
+		if r.Err == nil {
+			outcome = parseAppended(&r.Value)
+			outcome.err = s.failed(outcome.err)
 		}
-		replies, err := splitReply(r, len(groups[i]))
-		for n := range groups[i] {
-			outcome := appended{err: err}
-			if err == nil {
-				outcome = parseAppended(&replies[n])
-				outcome.err = s.failed(outcome.err)
-			}
-			outcome.setResults(results, &groups[i][n], entries)
-		}
+		outcome.setResults(results, &parts[i], entries)
 	}
 }
 
-// groupParts returns the parts for each call of append.lua. A call for many keys costs Redis much
-// less than one call for each, but all names of a call must be on one server.
-func (s *Store) groupParts(parts []part) (groups [][]part) {
-	most := callKeys
-	if s.client.Mode() == rueidis.ClientModeCluster || s.isSharded.Load() {
-		most = 1
-	}
-	for len(parts) > 0 {
-		n, bytes, messages := 1, parts[0].bytes, len(parts[0].entries)
-		for ; n < min(most, len(parts)); n++ {
-			bytes, messages = bytes+parts[n].bytes, messages+len(parts[n].entries)
-			if bytes > callBytes || messages > callMessages {
-				break
-			}
+// countFittingParts returns how many leading parts fit into one call of append.lua, at least one.
+func countFittingParts(parts []part) int {
+	n, bytes, messages := 1, parts[0].bytes, len(parts[0].entries)
+	for ; n < min(callKeys, len(parts)); n++ {
+		bytes, messages = bytes+parts[n].bytes, messages+len(parts[n].entries)
+		if bytes > callBytes || messages > callMessages {
+			break
 		}
-		groups, parts = append(groups, parts[:n]), parts[n:]
 	}
-	return groups
-}
-
-// isCrossSlot reports whether a call was refused because its names are on different servers. A
-// proxy that presents several servers as one answers in this way.
-func isCrossSlot(err error) bool {
-	var e *rueidis.RedisError
-	return errors.As(err, &e) && strings.HasPrefix(e.Error(), "CROSSSLOT")
+	return n
 }

@@ -56,18 +56,6 @@ func appendEntryArgs(args []string, e *channel.Entry) []string {
 		strconv.Itoa(int(e.Form)), rueidis.BinaryString(e.Payload), formatID(e.Mid), options)
 }
 
-// splitReply returns the replies for the n keys of a call.
-func splitReply(r reply, n int) ([]rueidis.RedisMessage, error) {
-	if r.Err != nil {
-		return nil, r.Err
-	}
-	replies, err := r.Value.ToArray()
-	if err != nil || len(replies) != n {
-		return nil, fmt.Errorf("%w: append.lua replied for %d of %d keys", channel.ErrUnknown, len(replies), n)
-	}
-	return replies, nil
-}
-
 // appended is the outcome of a part.
 type appended struct {
 	err        error   // error of all entries; if set, the other fields are not valid

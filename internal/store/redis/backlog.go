@@ -21,23 +21,12 @@ const backlogKeys = 16
 
 // BacklogBatch implements channel.Backlogs. It needs a script, because XRANGE cannot limit bytes.
 func (s *Store) BacklogBatch(ctx context.Context, queries []channel.BacklogQuery) []channel.Result[channel.Backlog] {
-	most := backlogKeys
-	if s.client.Mode() == rueidis.ClientModeCluster || s.isSharded.Load() {
-		most = 1
-	}
-	groups := slices.Collect(slices.Chunk(queries, most))
-	calls := make([]scriptCall, len(groups))
-	for i, group := range groups {
-		calls[i] = s.backlogCall(group)
-	}
-	results := make([]channel.Result[channel.Backlog], 0, len(queries))
-	for i, r := range s.runBatch(ctx, calls) {
-		if len(groups[i]) > 1 && isCrossSlot(r.Err) {
-			s.isSharded.Store(true)
-			results = append(results, s.BacklogBatch(ctx, groups[i])...)
-		} else {
-			results = s.appendBacklogs(results, r, groups[i])
-		}
+	fit := func(queries []channel.BacklogQuery) int { return min(len(queries), backlogKeys) }
+	results := make([]channel.Result[channel.Backlog], len(queries))
+	for i, r := range runMultiKey(ctx, s, queries, fit, s.backlogCall) {
+		key := queries[i].Key
+		parse := func(m rueidis.RedisMessage) (channel.Backlog, error) { return s.parseBacklog(key, m) }
+		results[i] = parseResult(r, parse, "read", key)
 	}
 	return results
 }
@@ -50,22 +39,6 @@ func (s *Store) backlogCall(queries []channel.BacklogQuery) scriptCall {
 		args = append(args, formatMid(q.After), "("+formatID(q.After), strconv.Itoa(q.Limit), strconv.Itoa(q.MaxBytes))
 	}
 	return scriptCall{backlogScript, names, args}
-}
-
-// appendBacklogs parses r, the reply to queries, and appends one result for each query.
-func (s *Store) appendBacklogs(results []channel.Result[channel.Backlog], r reply, queries []channel.BacklogQuery) []channel.Result[channel.Backlog] {
-	replies, _ := r.Value.ToArray()
-	if r.Err == nil && len(replies) != len(queries) {
-		r.Err = fmt.Errorf("%w: backlog.lua replied for %d of %d keys", channel.ErrUnavailable, len(replies), len(queries))
-	}
-	for i, q := range queries {
-		if r.Err == nil {
-			r.Value = replies[i]
-		}
-		parse := func(m rueidis.RedisMessage) (channel.Backlog, error) { return s.parseBacklog(q.Key, m) }
-		results = append(results, parseResult(r, parse, "read", q.Key))
-	}
-	return results
 }
 
 // parseBacklog reads the reply of backlog.lua for one key.

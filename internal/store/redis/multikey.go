@@ -1,0 +1,74 @@
+package redis
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+
+	"github.com/redis/rueidis"
+
+	"gopush/internal/channel"
+)
+
+// runMultiKey runs a script that takes several keys and replies with an array of one value for
+// each. Each item is the request for one key, and gets one reply, in order. fit returns how many
+// leading items fit into one call, at least one, and build returns the call for them.
+//
+// A call for many keys costs Redis much less than one call for each, but all names of a call must
+// be on one server. So each key gets its own call in a Redis Cluster, and behind a proxy that has
+// refused a call for that reason. All calls share one round trip.
+func runMultiKey[T any](ctx context.Context, s *Store, items []T, fit func([]T) int, build func([]T) scriptCall) []reply {
+	replies := make([]reply, 0, len(items))
+	isSharded := s.client.Mode() == rueidis.ClientModeCluster || s.isSharded.Load()
+	var chunks [][]T
+	for len(items) > 0 {
+		n := 1
+		if !isSharded {
+			n = fit(items)
+		}
+		chunks, items = append(chunks, items[:n]), items[n:]
+	}
+	calls := make([]scriptCall, len(chunks))
+	for i, chunk := range chunks {
+		calls[i] = build(chunk)
+	}
+	for i, r := range s.runBatch(ctx, calls) {
+		if len(chunks[i]) > 1 && isCrossSlot(r.Err) {
+			s.isSharded.Store(true)
+			replies = append(replies, runMultiKey(ctx, s, chunks[i], fit, build)...)
+		} else {
+			replies = appendKeyReplies(replies, &calls[i], r, len(chunks[i]))
+		}
+	}
+	return replies
+}
+
+// appendKeyReplies splits r, the reply to a call for n keys, and appends one reply for each key.
+func appendKeyReplies(replies []reply, call *scriptCall, r reply, n int) []reply {
+	var values []rueidis.RedisMessage
+	if r.Err == nil {
+		values, _ = r.Value.ToArray() // any other type of reply has no values
+	}
+	if r.Err == nil && len(values) != n {
+		outcome := channel.ErrUnknown
+		if call.reads {
+			outcome = channel.ErrUnavailable
+		}
+		r.Err = fmt.Errorf("%w: a script replied for %d of %d keys", outcome, len(values), n)
+	}
+	for i := range n {
+		if r.Err == nil {
+			r.Value = values[i]
+		}
+		replies = append(replies, r)
+	}
+	return replies
+}
+
+// isCrossSlot reports whether a call was refused because its names are on different servers. A
+// proxy that presents several servers as one answers in this way.
+func isCrossSlot(err error) bool {
+	var e *rueidis.RedisError
+	return errors.As(err, &e) && strings.HasPrefix(e.Error(), "CROSSSLOT")
+}
