@@ -17,6 +17,7 @@ import (
 
 	"gopush/internal/channel"
 	"gopush/internal/message"
+	"gopush/internal/store"
 )
 
 // remember is how long a key's record is kept after the time of its last ID, its last append, and
@@ -104,6 +105,11 @@ func New(cfg Config) *Store {
 		table: table{byKey: map[string]*record{}}, tokens: map[string]map[[32]byte]token{}, limits: map[string]int64{},
 		owners: map[string]owned{},
 	}
+}
+
+// Traits implements store.Store.
+func (*Store) Traits() store.Traits {
+	return store.Traits{Instant: true, Label: "memory"}
 }
 
 // SetMaxStoredPerKey changes Config.MaxStoredPerKey. A key with more than n messages loses the

@@ -14,6 +14,7 @@ import (
 
 	"gopush/internal/channel"
 	"gopush/internal/message"
+	"gopush/internal/store"
 )
 
 const (
@@ -135,6 +136,11 @@ func Open(cfg Config) (*Store, error) {
 	s.done.Go(s.runSweeper)
 	s.done.Go(s.runReclaimer)
 	return s, nil
+}
+
+// Traits implements store.Store.
+func (*Store) Traits() store.Traits {
+	return store.Traits{Durable: true, Label: "disk"}
 }
 
 // SetMaxStoredPerKey changes Config.MaxStoredPerKey. A key with more than n messages is trimmed at

@@ -15,6 +15,7 @@ import (
 	"github.com/redis/rueidis"
 
 	"gopush/internal/channel"
+	"gopush/internal/store"
 )
 
 const (
@@ -117,6 +118,11 @@ func Open(cfg Config) (*Store, error) {
 	s.ended.Go(func() { s.watch(ctx) })
 	s.ended.Go(func() { s.keepAnnouncing(ctx) })
 	return s, nil
+}
+
+// Traits implements store.Store.
+func (*Store) Traits() store.Traits {
+	return store.Traits{Shared: true, Durable: true, Label: "Redis"}
 }
 
 // SetMaxStoredPerKey changes Config.MaxStoredPerKey. A key with more than n messages loses the
