@@ -146,7 +146,7 @@ func (c *Cluster) Join(ctx context.Context) error {
 	case <-ctx.Done():
 		return fmt.Errorf("join the cluster: %w", withCause(ctx.Err(), c.Healthy()))
 	}
-	_, isStatic := c.cfg.Registry.(Pulse)
+	_, isStatic := c.cfg.Registry.(StaticRegistry)
 	for {
 		if err := c.awaitAdmission(ctx, !isStatic); err != nil {
 			return err
@@ -275,7 +275,7 @@ func (c *Cluster) hasEnoughVotes(others []vote, beats int, onlyJoined bool) bool
 			owners++
 		}
 	}
-	_, isStatic := c.cfg.Registry.(Pulse)
+	_, isStatic := c.cfg.Registry.(StaticRegistry)
 	switch {
 	case count[voteSilent] > 0 && count[voteAccept] == 0 && !isStatic:
 		return beats >= isolatedBeats
@@ -313,7 +313,7 @@ func (c *Cluster) collectVotes(ctx context.Context, onlyJoined bool) (all []vote
 // node's.
 func (c *Cluster) otherNodes() (others []Node) {
 	all := c.registeredNodes()
-	if p, ok := c.cfg.Registry.(Pulse); ok {
+	if p, ok := c.cfg.Registry.(StaticRegistry); ok {
 		all = append(all, p.ListedNodes()...)
 	}
 	self := c.cfg.Self().Name

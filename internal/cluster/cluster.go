@@ -43,9 +43,9 @@ type Config struct {
 	Log *slog.Logger // nil disables logging
 }
 
-// Pulse is implemented by a registry with a static list of nodes. Such a registry has no server, so
-// the cluster tells it which nodes are alive, based on the state of the links.
-type Pulse interface {
+// StaticRegistry is implemented by a registry with a static list of nodes. Such a registry has no
+// server, so the cluster tells it which nodes are alive, based on the state of the links.
+type StaticRegistry interface {
 	MarkAlive(n Node)     // Heard records that n is alive and has joined.
 	MarkDead(name string) // Silent records that the named node does not answer or has left.
 	// ListedNodes returns all other nodes in the list. The cluster keeps dialling all of them, even
@@ -118,7 +118,7 @@ func (c *Cluster) Serve(hub *channel.Hub) *link.Links {
 	c.hub = hub
 	cfg := c.cfg.Links
 	cfg.Keys, cfg.Handler, cfg.Self, cfg.Log = localKeys{hub, c}, linkHandler{c}, c.hello, c.cfg.Log
-	cfg.StoreTimeout, cfg.Lists = c.cfg.StoreTimeout, c.isListed
+	cfg.StoreTimeout, cfg.IsListed = c.cfg.StoreTimeout, c.isListed
 	c.links = link.New(cfg)
 	return c.links
 }

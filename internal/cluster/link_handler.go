@@ -44,7 +44,7 @@ func (c linkHandler) Down(name string, err error) {
 
 // Missed implements link.Handler.
 func (c linkHandler) Missed(name string, n int) {
-	if p, ok := c.cfg.Registry.(Pulse); ok && n >= maxMissedBeats {
+	if p, ok := c.cfg.Registry.(StaticRegistry); ok && n >= maxMissedBeats {
 		p.MarkDead(name)
 	}
 }
@@ -53,7 +53,7 @@ func (c linkHandler) Missed(name string, n int) {
 func (c linkHandler) HelloChanged(_ string, h link.Hello) { c.recordHello(h) }
 
 func (c linkHandler) recordHello(h link.Hello) {
-	p, ok := c.cfg.Registry.(Pulse)
+	p, ok := c.cfg.Registry.(StaticRegistry)
 	switch {
 	case !ok:
 	case h.Joined:
@@ -65,7 +65,7 @@ func (c linkHandler) recordHello(h link.Hello) {
 
 // Left implements link.Handler.
 func (c linkHandler) Left(name string) {
-	if p, ok := c.cfg.Registry.(Pulse); ok {
+	if p, ok := c.cfg.Registry.(StaticRegistry); ok {
 		p.MarkDead(name)
 	}
 }

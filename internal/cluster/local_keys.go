@@ -34,13 +34,13 @@ func (o localKeys) Start(from channel.SinkID, pushes []message.Push, done func([
 // reachTimeout limits the check whether another node is reachable.
 const reachTimeout = 2 * time.Second
 
-// CheckReachable implements link.Keys. It dials a statically listed node at its addresses in the list, and
-// any other node at the addresses in its Hello.
+// CheckReachable implements link.Keys. It dials a statically listed node at its addresses in the
+// list, and any other node at the addresses in its Hello.
 func (o localKeys) CheckReachable(ctx context.Context, h link.Hello) error {
 	ctx, cancel := context.WithTimeout(ctx, reachTimeout)
 	defer cancel()
 	c, addrs := o.cluster, h.Admin
-	if p, ok := c.cfg.Registry.(Pulse); ok {
+	if p, ok := c.cfg.Registry.(StaticRegistry); ok {
 		for _, n := range p.ListedNodes() {
 			if n.Name == h.Name {
 				addrs = n.Admin

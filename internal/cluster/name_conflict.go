@@ -14,7 +14,7 @@ const (
 // watchNameConflict periodically checks whether another process uses this node's name. It does so
 // only for a static list; other registries check names themselves.
 func (c *Cluster) watchNameConflict(ctx context.Context) {
-	if _, ok := c.cfg.Registry.(Pulse); !ok {
+	if _, ok := c.cfg.Registry.(StaticRegistry); !ok {
 		return
 	}
 	tick := time.NewTicker(nameCheckInterval)
@@ -32,7 +32,7 @@ func (c *Cluster) watchNameConflict(ctx context.Context) {
 // checkNameConflict checks which process answers at this node's addresses in the static list. No
 // answer is not an error, because a node may be unable to reach its own advertised addresses.
 func (c *Cluster) checkNameConflict(ctx context.Context) {
-	p, ok := c.cfg.Registry.(Pulse)
+	p, ok := c.cfg.Registry.(StaticRegistry)
 	if !ok {
 		return
 	}

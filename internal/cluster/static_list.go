@@ -41,7 +41,7 @@ var errOwnerUnlinked = fmt.Errorf("%w: check the network, and the addresses in c
 // addListToHello adds this node's weight and the names of the nodes in its ring to h. It does
 // nothing unless the registry is a static list.
 func (c *Cluster) addListToHello(h *link.Hello) {
-	p, ok := c.cfg.Registry.(Pulse)
+	p, ok := c.cfg.Registry.(StaticRegistry)
 	if !ok {
 		return
 	}
@@ -58,7 +58,7 @@ func (c *Cluster) addListToHello(h *link.Hello) {
 // isListed reports whether the node with the given name may be in the cluster. Only a static list
 // excludes nodes; with any other registry, the result is always true.
 func (c *Cluster) isListed(name string) bool {
-	p, ok := c.cfg.Registry.(Pulse)
+	p, ok := c.cfg.Registry.(StaticRegistry)
 	return !ok || name == c.cfg.Self().Name || slices.ContainsFunc(p.ListedNodes(), func(n Node) bool { return n.Name == name })
 }
 
@@ -89,7 +89,7 @@ func (c *Cluster) otherOwners() []string {
 // returns nil if so, and otherwise an error with the reason. The boolean result is false if waiting
 // longer may still change the outcome.
 func (c *Cluster) checkStaticList(others []vote, beats int) (reason error, decided bool) {
-	if _, ok := c.cfg.Registry.(Pulse); !ok {
+	if _, ok := c.cfg.Registry.(StaticRegistry); !ok {
 		return nil, true
 	}
 	self, owners := c.cfg.Self().Name, c.otherOwners()
@@ -147,7 +147,7 @@ func isRefused(reason error) bool { return reason != nil && !errors.Is(reason, E
 // List returns this node's static list in a canonical form, so that the lists of different nodes
 // can be compared as strings. It returns "" for other registries.
 func (c *Cluster) List() string {
-	p, ok := c.cfg.Registry.(Pulse)
+	p, ok := c.cfg.Registry.(StaticRegistry)
 	if !ok {
 		return ""
 	}

@@ -166,7 +166,7 @@ func (v *view) buildRings() (full, owners *ring.Ring) {
 // the list of a static registry, except this node. If a name occurs twice, the first entry provides
 // the addresses.
 func (c *Cluster) linkPeers(lists ...[]Node) (peers []link.Peer) {
-	if p, ok := c.cfg.Registry.(Pulse); ok {
+	if p, ok := c.cfg.Registry.(StaticRegistry); ok {
 		lists = append(lists, p.ListedNodes())
 	}
 	for _, n := range slices.Concat(lists...) {

@@ -43,7 +43,7 @@ func (c *call) maxReplyBytes() int {
 // reserveMemory declares that the command reads keys and holds up to most bytes in memory, and
 // returns most. Such a command waits for the memory budget and for earlier reads.
 func (c *call) reserveMemory(limit int) int {
-	c.step.Most = limit
+	c.step.MaxReplyBytes = limit
 	return limit
 }
 
@@ -54,8 +54,8 @@ const entryBytes = 128
 // A count of 0 means no limit.
 func (c *call) limitReservation(count int) {
 	entrySize := c.limits().MaxMessageBytes + entryBytes
-	if count > 0 && count < c.step.Most/entrySize {
-		c.step.Most = count * entrySize
+	if count > 0 && count < c.step.MaxReplyBytes/entrySize {
+		c.step.MaxReplyBytes = count * entrySize
 	}
 }
 
@@ -100,11 +100,11 @@ func (c *call) schedulePush(p message.Push, answer func(dst []byte, receipts []m
 
 // scheduleWait schedules the blocking read w. It adds the arguments to w.Size, because the read
 // retains data for each of them.
-func (c *call) scheduleWait(w *Waiting) {
+func (c *call) scheduleWait(w *BlockingRead) {
 	for _, arg := range c.args {
 		w.Size += len(arg) + argumentOverheadBytes
 	}
-	w.Most = c.step.Most
+	w.MaxReplyBytes = c.step.MaxReplyBytes
 	c.step.Kind, c.step.Wait = Wait, w
 }
 

@@ -5,26 +5,27 @@ import (
 	"gopush/internal/wire/resp"
 )
 
-// Delivery is a set of flags that selects the wire format of messages for a subscriber. The zero
-// value is the RESP2 format for SUBSCRIBE.
-type Delivery uint8
+// MessageFormat is a set of flags that selects the wire format of messages for a subscriber. The
+// zero value is the RESP2 format for SUBSCRIBE.
+type MessageFormat uint8
 
 const (
-	Pushed    Delivery = 1 << iota // use the RESP3 push type
-	WithID                         // with Pushed, send the message ID as an attribute
-	ToShard                        // for SSUBSCRIBE
-	ToPattern                      // for PSUBSCRIBE
+	AsPush    MessageFormat = 1 << iota // use the RESP3 push type
+	WithID                              // with Pushed, send the message ID as an attribute
+	ToShard                             // for SSUBSCRIBE
+	ToPattern                           // for PSUBSCRIBE
 )
 
-// Delivery returns the format of the messages that c receives through a subscription of kind how.
-func (c *Session) Delivery(how How) (d Delivery) {
+// MessageFormat returns the format of the messages that c receives through a subscription of kind
+// how.
+func (c *Session) MessageFormat(kind SubscriptionKind) (d MessageFormat) {
 	if c.RESP3() {
-		d |= Pushed
+		d |= AsPush
 		if c.Attributes() {
 			d |= WithID
 		}
 	}
-	switch how {
+	switch kind {
 	case Shard:
 		d |= ToShard
 	case Pattern:
@@ -43,18 +44,18 @@ func (c *Session) Delivery(how How) (d Delivery) {
 //	    >3\r\n$8\r\nsmessage\r\n KEY PAYLOAD
 //	with Pushed and WithID:
 //	    |1\r\n+id\r\n$15\r\n1700000000000-4\r\n>3\r\n$7\r\nmessage\r\n KEY PAYLOAD
-func (d Delivery) Append(dst []byte, name string, m *message.Message) []byte {
+func (d MessageFormat) Append(dst []byte, name string, m *message.Message) []byte {
 	elements := 3
 	if d&ToPattern != 0 {
 		elements = 4
 	}
-	if d&(Pushed|WithID) == Pushed|WithID {
+	if d&(AsPush|WithID) == AsPush|WithID {
 		var scratch [len("922337203685477-5807")]byte
 		dst = resp.AppendAttribute(dst, 1)
 		dst = resp.AppendSimple(dst, "id")
 		dst = resp.AppendBulk(dst, message.AppendID(scratch[:0], m.Mid))
 	}
-	if d&Pushed != 0 {
+	if d&AsPush != 0 {
 		dst = resp.AppendPush(dst, elements)
 	} else {
 		dst = resp.AppendArray(dst, elements)

@@ -13,20 +13,20 @@ func TestDeliveries(t *testing.T) {
 	const id, elements = "|1\r\n+id\r\n$15\r\n1700000000000-4\r\n", "$3\r\na b\r\n$9\r\n {\"a\": 1}\r\n"
 	for _, tt := range []struct {
 		name string
-		d    redis.Delivery
+		d    redis.MessageFormat
 		m    *message.Message
 		want string
 	}{
 		{"RESP2", 0, &m, "*3\r\n$7\r\nmessage\r\n" + elements},
 		{"shard", redis.ToShard, &m, "*3\r\n$8\r\nsmessage\r\n" + elements},
-		{"RESP3", redis.Pushed, &m, ">3\r\n$7\r\nmessage\r\n" + elements},
-		{"RESP3, shard", redis.Pushed | redis.ToShard, &m, ">3\r\n$8\r\nsmessage\r\n" + elements},
-		{"with ID", redis.Pushed | redis.WithID, &m, id + ">3\r\n$7\r\nmessage\r\n" + elements},
+		{"RESP3", redis.AsPush, &m, ">3\r\n$7\r\nmessage\r\n" + elements},
+		{"RESP3, shard", redis.AsPush | redis.ToShard, &m, ">3\r\n$8\r\nsmessage\r\n" + elements},
+		{"with ID", redis.AsPush | redis.WithID, &m, id + ">3\r\n$7\r\nmessage\r\n" + elements},
 		{"with ID but RESP2", redis.WithID, &m, "*3\r\n$7\r\nmessage\r\n" + elements},
 		{"fields", 0, &fields, "*3\r\n$7\r\nmessage\r\n$1\r\nk\r\n$16\r\n{\"b\":\"1\",\"a\":\"\"}\r\n"},
 		{"pattern", redis.ToPattern, &m, "*4\r\n$8\r\npmessage\r\n$2\r\na*\r\n" + elements},
-		{"RESP3, pattern", redis.Pushed | redis.ToPattern, &m, ">4\r\n$8\r\npmessage\r\n$2\r\na*\r\n" + elements},
-		{"pattern with ID", redis.Pushed | redis.WithID | redis.ToPattern, &m, id + ">4\r\n$8\r\npmessage\r\n$2\r\na*\r\n" + elements},
+		{"RESP3, pattern", redis.AsPush | redis.ToPattern, &m, ">4\r\n$8\r\npmessage\r\n$2\r\na*\r\n" + elements},
+		{"pattern with ID", redis.AsPush | redis.WithID | redis.ToPattern, &m, id + ">4\r\n$8\r\npmessage\r\n$2\r\na*\r\n" + elements},
 	} {
 		if got := tt.d.Append([]byte("before"), "a*", tt.m); string(got) != "before"+tt.want {
 			t.Errorf("%s: %q, want %q after %q", tt.name, got, tt.want, "before")

@@ -198,13 +198,13 @@ type peer struct {
 	server  *redis.Server
 	session *redis.Session
 	keys    *fakeKeys
-	names   map[redis.How][]string
+	names   map[redis.SubscriptionKind][]string
 	step    redis.Step
 	closed  bool
 }
 
 func connect(t *testing.T, f *fakeNode, s *redis.Server, id int64, trust redis.Trust) *peer {
-	return &peer{t: t, server: s, session: s.NewSession(id, trust), keys: f.keys, names: map[redis.How][]string{}}
+	return &peer{t: t, server: s, session: s.NewSession(id, trust), keys: f.keys, names: map[redis.SubscriptionKind][]string{}}
 }
 
 func (f *fakeNode) connect(t *testing.T, trust redis.Trust) *peer {
@@ -249,15 +249,15 @@ func (c *peer) applyStep(reply []byte) string {
 		reply = append(reply, c.runWork()...)
 	case redis.Subscribe:
 		for _, name := range s.Names {
-			if c.names[s.How] = append(c.names[s.How], string(name)); true {
+			if c.names[s.SubscriptionKind] = append(c.names[s.SubscriptionKind], string(name)); true {
 				c.updateCounts()
 			}
-			reply = c.session.AppendSubscribed(reply, s.How, false, name)
+			reply = c.session.AppendSubscribed(reply, s.SubscriptionKind, false, name)
 		}
 	case redis.Unsubscribe:
 		reply = c.unsubscribe(reply, s)
 	case redis.Reset:
-		c.names = map[redis.How][]string{}
+		c.names = map[redis.SubscriptionKind][]string{}
 		c.updateCounts()
 	case redis.Close:
 		c.closed = true
@@ -272,23 +272,23 @@ func (c *peer) applyStep(reply []byte) string {
 func (c *peer) unsubscribe(reply []byte, s *redis.Step) []byte {
 	names := s.Names
 	if len(names) == 0 {
-		for _, name := range c.names[s.How] {
+		for _, name := range c.names[s.SubscriptionKind] {
 			names = append(names, []byte(name))
 		}
 	}
 	if len(names) == 0 {
-		return c.session.AppendSubscribed(reply, s.How, true, nil)
+		return c.session.AppendSubscribed(reply, s.SubscriptionKind, true, nil)
 	}
 	for _, name := range names {
-		c.names[s.How] = slices.DeleteFunc(c.names[s.How], func(n string) bool { return n == string(name) })
+		c.names[s.SubscriptionKind] = slices.DeleteFunc(c.names[s.SubscriptionKind], func(n string) bool { return n == string(name) })
 		c.updateCounts()
-		reply = c.session.AppendSubscribed(reply, s.How, true, name)
+		reply = c.session.AppendSubscribed(reply, s.SubscriptionKind, true, name)
 	}
 	return reply
 }
 
 func (c *peer) updateCounts() {
-	n := func(how redis.How) int32 { return int32(len(c.names[how])) }
+	n := func(kind redis.SubscriptionKind) int32 { return int32(len(c.names[kind])) }
 	c.session.Subscriptions = redis.Subscriptions{Channels: n(redis.Channel), Shards: n(redis.Shard), Patterns: n(redis.Pattern)}
 }
 

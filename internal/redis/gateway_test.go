@@ -44,7 +44,7 @@ type conn struct {
 	net.Conn
 	gateway *gateway
 	session *redis.Session
-	subs    map[redis.How]map[string]*channel.Channel
+	subs    map[redis.SubscriptionKind]map[string]*channel.Channel
 	out     []byte // not written yet
 	step    redis.Step
 	wait    *wait // set while the connection is blocked
@@ -52,7 +52,7 @@ type conn struct {
 
 // wait is a blocking read.
 type wait struct {
-	*redis.Waiting
+	*redis.BlockingRead
 	after []int64
 	until time.Time // zero means no timeout
 	mute  bool      // the reply is suppressed
@@ -98,7 +98,7 @@ func (g *gateway) accept(l net.Listener) {
 		}
 		g.mu.Lock()
 		g.next++
-		c := &conn{Conn: socket, gateway: g, subs: map[redis.How]map[string]*channel.Channel{}}
+		c := &conn{Conn: socket, gateway: g, subs: map[redis.SubscriptionKind]map[string]*channel.Channel{}}
 		c.session = g.server.NewSession(g.next, redis.Trust{Admin: true, From: localCaller()})
 		g.conns[g.next] = c
 		g.mu.Unlock()
@@ -129,7 +129,7 @@ func (c *conn) executeAll(in []byte) (rest []byte, open bool) {
 		args, n, err := resp.ParseRequest(nil, in, c.gateway.limits, true)
 		switch {
 		case err != nil:
-			c.Write(c.gateway.server.Malformed(nil, err))
+			c.Write(c.gateway.server.AppendProtocolError(nil, err))
 			return nil, false
 		case n == 0:
 			return in, true
@@ -181,77 +181,77 @@ func (c *conn) applyStep(args [][]byte) {
 		}
 	case redis.Subscribe:
 		for _, name := range c.step.Names {
-			c.subscribe(c.step.How, string(name))
-			c.out = c.session.AppendSubscribed(c.out, c.step.How, false, name)
+			c.subscribe(c.step.SubscriptionKind, string(name))
+			c.out = c.session.AppendSubscribed(c.out, c.step.SubscriptionKind, false, name)
 		}
 	case redis.Unsubscribe:
-		c.unsubscribe(c.step.How, c.step.Names)
+		c.unsubscribe(c.step.SubscriptionKind, c.step.Names)
 	case redis.Reset:
 		c.unsubscribeAll()
 	case redis.Wait:
-		c.wait = &wait{Waiting: c.step.Wait, after: slices.Clone(c.step.Wait.After), mute: c.step.Mute, done: make(chan struct{})}
+		c.wait = &wait{BlockingRead: c.step.Wait, after: slices.Clone(c.step.Wait.After), mute: c.step.Mute, done: make(chan struct{})}
 		if c.wait.Block > 0 {
 			c.wait.until = time.Now().Add(c.wait.Block)
 		}
 	}
 }
 
-func (c *conn) subscribe(how redis.How, name string) {
-	of := c.subs[how]
+func (c *conn) subscribe(kind redis.SubscriptionKind, name string) {
+	of := c.subs[kind]
 	if of == nil {
 		of = map[string]*channel.Channel{}
-		c.subs[how] = of
+		c.subs[kind] = of
 	}
 	if of[name] != nil {
 		return
 	}
-	if how == redis.Pattern {
+	if kind == redis.Pattern {
 		of[name], _, _ = c.gateway.hub.SubscribePattern(c.gateway.sink, name, 0)
 	} else {
 		of[name], _, _, _ = c.gateway.hub.Subscribe(c.gateway.sink, name, 0)
 	}
-	*c.counter(how)++
+	*c.counter(kind)++
 }
 
-func (c *conn) counter(how redis.How) *int32 {
+func (c *conn) counter(kind redis.SubscriptionKind) *int32 {
 	s := &c.session.Subscriptions
-	return map[redis.How]*int32{redis.Channel: &s.Channels, redis.Shard: &s.Shards, redis.Pattern: &s.Patterns}[how]
+	return map[redis.SubscriptionKind]*int32{redis.Channel: &s.Channels, redis.Shard: &s.Shards, redis.Pattern: &s.Patterns}[kind]
 }
 
-func (c *conn) unsubscribe(how redis.How, names [][]byte) {
+func (c *conn) unsubscribe(kind redis.SubscriptionKind, names [][]byte) {
 	if len(names) == 0 {
-		for name := range c.subs[how] {
+		for name := range c.subs[kind] {
 			names = append(names, []byte(name))
 		}
 		if len(names) == 0 {
-			c.out = c.session.AppendSubscribed(c.out, how, true, nil)
+			c.out = c.session.AppendSubscribed(c.out, kind, true, nil)
 		}
 	}
 	for _, name := range names {
-		c.drop(how, string(name))
-		c.out = c.session.AppendSubscribed(c.out, how, true, name)
+		c.drop(kind, string(name))
+		c.out = c.session.AppendSubscribed(c.out, kind, true, name)
 	}
 }
 
-func (c *conn) drop(how redis.How, name string) {
-	ch := c.subs[how][name]
+func (c *conn) drop(kind redis.SubscriptionKind, name string) {
+	ch := c.subs[kind][name]
 	switch {
 	case ch == nil:
 		return
-	case how == redis.Pattern:
+	case kind == redis.Pattern:
 		c.gateway.hub.UnsubscribePattern(c.gateway.sink, ch)
 	default:
 		c.gateway.hub.Unsubscribe(c.gateway.sink, ch)
 	}
-	delete(c.subs[how], name)
-	*c.counter(how)--
+	delete(c.subs[kind], name)
+	*c.counter(kind)--
 }
 
 // unsubscribeAll ends all subscriptions.
 func (c *conn) unsubscribeAll() {
-	for how, of := range c.subs {
+	for kind, of := range c.subs {
 		for _, name := range slices.Collect(maps.Keys(of)) {
-			c.drop(how, name)
+			c.drop(kind, name)
 		}
 	}
 }
@@ -277,7 +277,7 @@ func (c *conn) unblock(w *wait) {
 	if c.wait == w {
 		c.wait = nil
 		if !w.mute {
-			c.out = append(c.out, w.None...)
+			c.out = append(c.out, w.TimeoutReply...)
 		}
 		c.gateway.flush()
 	}
@@ -339,20 +339,20 @@ func (g *gateway) deliver() {
 }
 
 func (c *conn) deliver(p post) {
-	how := redis.How(0)
+	kind := redis.SubscriptionKind(0)
 	switch {
 	case p.to.Pattern() && c.subs[redis.Pattern][p.to.Key()] == p.to:
-		how = redis.Pattern
+		kind = redis.Pattern
 	case p.to.Pattern():
 		return
 	case c.subs[redis.Channel][p.to.Key()] != nil:
-		how = redis.Channel
+		kind = redis.Channel
 	case c.subs[redis.Shard][p.to.Key()] != nil:
-		how = redis.Shard
+		kind = redis.Shard
 	default:
 		return
 	}
-	c.out = c.session.Delivery(how).Append(c.out, p.to.Key(), p.m)
+	c.out = c.session.MessageFormat(kind).Append(c.out, p.to.Key(), p.m)
 }
 
 func (g *gateway) Post(ch *channel.Channel, _ uint32, m *message.Message) {

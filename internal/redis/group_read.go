@@ -105,8 +105,8 @@ func (l *groupRead) readsOnlyNew() bool {
 }
 
 // blockingRead returns the blocking read for the command.
-func (l *groupRead) blockingRead(o readOptions, c *call) *Waiting {
-	w := &Waiting{Group: l.read.Group, Block: o.block, None: timeoutReply(c.resp3), Keys: make([]string, 0, len(l.streams))}
+func (l *groupRead) blockingRead(o readOptions, c *call) *BlockingRead {
+	w := &BlockingRead{Group: l.read.Group, Block: o.block, TimeoutReply: timeoutReply(c.resp3), Keys: make([]string, 0, len(l.streams))}
 	seen := newKeySet(len(l.streams))
 	for _, p := range l.streams {
 		if !seen.addOrSeen(p.key) {
@@ -121,7 +121,7 @@ func (l *groupRead) blockingRead(o readOptions, c *call) *Waiting {
 		return r.dst, ok
 	}
 	if l.batches != nil && len(l.streams) == 1 {
-		w.Short = func(ctx context.Context, dst []byte, _ []int64, maxBytes int) ([]byte, bool, bool) {
+		w.TrySmall = func(ctx context.Context, dst []byte, _ []int64, maxBytes int) ([]byte, bool, bool) {
 			r := reply{dst: dst, resp3: isRESP3}
 			found, ok := l.trySmallRead(ctx, &r, maxBytes)
 			stats.countReply(r.dst[len(dst):])

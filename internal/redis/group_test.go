@@ -64,8 +64,8 @@ func TestBlockedXREADGROUPReadsAgain(t *testing.T) {
 	c.want("XGROUP CREATE k g $ MKSTREAM", "+OK\r\n")
 	c.want("XGROUP CREATE l g $ MKSTREAM", "+OK\r\n")
 	w, _ := c.wait("XREADGROUP GROUP g c BLOCK 10 COUNT 1 STREAMS k l k > > >")
-	if !slices.Equal(w.Keys, []string{"k", "l"}) || w.Append != nil || w.Block != 10*time.Millisecond || string(w.None) != "*-1\r\n" {
-		t.Errorf("waits %v for %v, then %q, Append %v", w.Block, w.Keys, w.None, w.Append != nil)
+	if !slices.Equal(w.Keys, []string{"k", "l"}) || w.Append != nil || w.Block != 10*time.Millisecond || string(w.TimeoutReply) != "*-1\r\n" {
+		t.Errorf("waits %v for %v, then %q, Append %v", w.Block, w.Keys, w.TimeoutReply, w.Append != nil)
 	}
 	c.want("XADD l 5-4 msg a", bulk("5-4"))
 	reply, found := w.Try(t.Context(), nil, nil)

@@ -159,12 +159,12 @@ func (s *Session) Tag(key string) uint64 {
 	return 0
 }
 
-// OpensKeys reports whether s must open a key with a token before reading it.
-func (s *Session) OpensKeys() bool { return s.is(needsTokens) }
+// NeedsTokens reports whether s must open a key with a token before reading it.
+func (s *Session) NeedsTokens() bool { return s.is(needsTokens) }
 
-// Opened reports whether s may read key, according to the last check. A key is closed again when a
-// check finds that its token is no longer valid.
-func (s *Session) Opened(key string) bool {
+// HasOpened reports whether s may read key, according to the last check. A key is closed again when
+// a check finds that its token is no longer valid.
+func (s *Session) HasOpened(key string) bool {
 	_, found := s.keyring().find(key)
 	return found || !s.is(needsTokens)
 }

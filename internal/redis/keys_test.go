@@ -180,7 +180,7 @@ func (c *client) doWords(words [][]byte) string {
 		w := c.step.Wait
 		built, found := w.Try(ctx, []byte(reply), append([]int64(nil), w.After...))
 		if !found {
-			return reply + string(w.None)
+			return reply + string(w.TimeoutReply)
 		}
 		return string(built)
 	}

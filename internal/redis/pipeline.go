@@ -150,7 +150,7 @@ func (p *Pipeline) claimMessages(key []byte, ids [][]byte) bool {
 // addWork appends a command that calls the store, and reports whether its reply fits the budget.
 func (p *Pipeline) addWork(step *Step, size int) bool {
 	admin, first := p.session.is(admin), len(p.steps) == 0
-	work, try, budget := step.Work, step.smallRead, step.Most
+	work, try, budget := step.Work, step.smallRead, step.MaxReplyBytes
 	if try != nil && (admin || first) {
 		budget = min(budget, step.smallReadKeys*smallReadBytes)
 	} else if try != nil {
@@ -175,17 +175,17 @@ func (p *Pipeline) addWork(step *Step, size int) bool {
 	return true
 }
 
-// Worthwhile reports whether the pipeline must be run. Otherwise it consists of one command that
+// MustRun reports whether the pipeline must be run. Otherwise it consists of one command that
 // has had no effect yet, and that the caller passes to Command.
-func (p *Pipeline) Worthwhile() bool {
+func (p *Pipeline) MustRun() bool {
 	return len(p.steps) > 1 || p.steps[0].smallRead || p.steps[0].done
 }
 
-// MaxBytes returns the memory that Run needs, in the unit of Step.Most.
+// MaxBytes returns the memory that Run needs, in the unit of Step.MaxReplyBytes.
 func (p *Pipeline) MaxBytes() int { return p.bytes + len(p.steps)*commandBytes }
 
 // Run runs the commands concurrently, and may block. It appends the replies to dst, up to the first
-// command that must be repeated. The owner of the session then calls Session.Await.
+// command that must be repeated. The owner of the session then calls Session.SetPipeline.
 func (p *Pipeline) Run(ctx context.Context, dst []byte) []byte {
 	parallel.Each(len(p.steps), maxPipelined, func(i int) error {
 		s := &p.steps[i]
@@ -204,16 +204,17 @@ func (p *Pipeline) Run(ctx context.Context, dst []byte) []byte {
 	return dst
 }
 
-// Await tells the session that the next requests of its connection are those of p, which has run.
-// The owner of the session calls Skip before it parses a request.
-func (c *Session) Await(p *Pipeline) {
+// SetPipeline tells the session that the next requests of its connection are those of p, which has
+// run. The owner of the session calls Skip before it parses a request.
+func (c *Session) SetPipeline(p *Pipeline) {
 	p.allocatedExtra = c.extra == nil
 	c.ensureExtra().pipeline = p
 }
 
-// Skip returns the total size of the next requests that a pipeline has finished. It appends a reply
-// to dst if one has not been sent yet. If size is 0, the next request must be passed to Command.
-func (c *Session) Skip(dst []byte) (reply []byte, size int) {
+// SkipFinished returns the total size of the next requests that a pipeline has finished. It appends
+// a reply to dst if one has not been sent yet. If size is 0, the next request must be passed to
+// Command.
+func (c *Session) SkipFinished(dst []byte) (reply []byte, size int) {
 	p := c.pipeline()
 	if p == nil {
 		return dst, 0

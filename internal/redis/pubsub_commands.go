@@ -93,7 +93,7 @@ func pubsubSubcommands() []command {
 
 // commandName returns the name of the subscribe command for h, or of the unsubscribe command if off
 // is set.
-func (h How) commandName(unsubscribing bool) string {
+func (h SubscriptionKind) commandName(unsubscribing bool) string {
 	switch {
 	case h == Shard && unsubscribing:
 		return "sunsubscribe"
@@ -109,12 +109,12 @@ func (h How) commandName(unsubscribing bool) string {
 	return "subscribe"
 }
 
-func subscribe(how How) func(*call) {
-	return func(c *call) { c.step.Kind, c.step.How, c.step.Names = Subscribe, how, c.args[1:] }
+func subscribe(kind SubscriptionKind) func(*call) {
+	return func(c *call) { c.step.Kind, c.step.SubscriptionKind, c.step.Names = Subscribe, kind, c.args[1:] }
 }
 
-func unsubscribe(how How) func(*call) {
-	return func(c *call) { c.step.Kind, c.step.How, c.step.Names = Unsubscribe, how, c.args[1:] }
+func unsubscribe(kind SubscriptionKind) func(*call) {
+	return func(c *call) { c.step.Kind, c.step.SubscriptionKind, c.step.Names = Unsubscribe, kind, c.args[1:] }
 }
 
 func psubscribe(c *call) {

@@ -2,9 +2,9 @@ package redis
 
 import "bytes"
 
-// Pushes reports whether the named command pushes a message, ignoring case. Such a command may
+// IsPush reports whether the named command pushes a message, ignoring case. Such a command may
 // start while earlier commands of its connection are still in progress.
-func Pushes(name []byte) bool {
+func IsPush(name []byte) bool {
 	switch len(name) {
 	case len("xadd"):
 		return bytes.EqualFold(name, []byte("xadd"))

@@ -103,13 +103,13 @@ type Client struct {
 // Subscriptions counts a connection's subscriptions by kind.
 type Subscriptions struct{ Channels, Shards, Patterns int32 }
 
-// How is a kind of subscription.
-type How uint8
+// SubscriptionKind is a kind of subscription.
+type SubscriptionKind uint8
 
 const (
-	Channel How = 1 << iota // SUBSCRIBE
-	Shard                   // SSUBSCRIBE; differs from Channel only in the message format
-	Pattern                 // PSUBSCRIBE
+	Channel SubscriptionKind = 1 << iota // SUBSCRIBE
+	Shard                                // SSUBSCRIBE; differs from Channel only in the message format
+	Pattern                              // PSUBSCRIBE
 )
 
 // Kind tells the owner of a connection what to do to complete a command.
@@ -141,12 +141,12 @@ type Step struct {
 	// calls it afterwards.
 	Work func(ctx context.Context, dst []byte) (reply []byte, then func(*Session))
 
-	How   How
-	Names [][]byte // point into the command's arguments
+	SubscriptionKind SubscriptionKind
+	Names            [][]byte // point into the command's arguments
 
-	Wait *Waiting
+	Wait *BlockingRead
 
-	Most int // maximum payload bytes in the reply of Work; 0 means a small reply
+	MaxReplyBytes int // maximum payload bytes in the reply of Work; 0 means a small reply
 
 	// smallRead runs the command with a small budget; see call.try. It may be nil.
 	smallRead     func(ctx context.Context, maxBytes int) (reply []byte, finished bool)
@@ -155,12 +155,12 @@ type Step struct {
 	call call // used during Server.Command, so that a command needs no allocation
 }
 
-// Waiting is a blocking read: XREAD or XREADGROUP with BLOCK.
+// BlockingRead is a blocking read: XREAD or XREADGROUP with BLOCK.
 //
 // The owner of the connection first registers for notifications about newly stored messages of
 // Keys. It then calls Try, and calls it again whenever a message was stored since the previous call
 // began, until Try returns a reply.
-type Waiting struct {
+type BlockingRead struct {
 	Keys []string // Keys are the keys to wait for, without duplicates.
 	// After holds, for each key, the ID after which to read. An element may be message.LastMid
 	// until Try has resolved it. After is nil for a consumer group.
@@ -176,14 +176,14 @@ type Waiting struct {
 	// Try looks for messages and appends the reply if it finds any. It may block. The argument
 	// after is a copy of After, in which Try replaces message.LastMid with the actual ID.
 	Try func(ctx context.Context, dst []byte, after []int64) (reply []byte, found bool)
-	// Short is like Try, but reads at most maxBytes. If that is not enough, ok is false and nothing
+	// TrySmall is like Try, but reads at most maxBytes. If that is not enough, ok is false and nothing
 	// was delivered. Short is nil if there is no such way to read.
-	Short func(ctx context.Context, dst []byte, after []int64, maxBytes int) (reply []byte, found, ok bool)
+	TrySmall func(ctx context.Context, dst []byte, after []int64, maxBytes int) (reply []byte, found, ok bool)
 	// Append appends a reply that consists of the given stored messages of Keys[idempotencyKey]. There
 	// must be at least one message, all must be above After[idempotencyKey], and none in between may
 	// be missing. If Append is nil, Try must be used.
-	Append func(dst []byte, key int, messages []*message.Message) []byte
-	None   []byte // the reply after the timeout
-	Size   int    // approximate memory that the read retains, in bytes
-	Most   int    // like Step.Most, for a reply that is read from the store
+	Append        func(dst []byte, key int, messages []*message.Message) []byte
+	TimeoutReply  []byte // the reply after the timeout
+	Size          int    // approximate memory that the read retains, in bytes
+	MaxReplyBytes int    // like Step.MaxReplyBytes, for a reply that is read from the store
 }

@@ -24,7 +24,7 @@ func (c *call) ensureReceiving() {
 	if c.step.Kind == Check && attempted {
 		c.session.set(receivingStarted, true) // This check is for tokens; remember the earlier one.
 	}
-	listens := c.step.Kind == Subscribe && c.step.How != Pattern || c.step.Kind == Wait
+	listens := c.step.Kind == Subscribe && c.step.SubscriptionKind != Pattern || c.step.Kind == Wait
 	switch {
 	case !listens || c.server.cfg.Far == nil:
 	case redirect != nil:

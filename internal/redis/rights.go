@@ -37,7 +37,7 @@ func requiredRight(c *command) string {
 	switch {
 	case c.rights.has(hidden), c.name == "help", containsWord(unrestrictedCommands, c.fullName):
 		return ""
-	case Pushes([]byte(c.fullName)):
+	case IsPush([]byte(c.fullName)):
 		return pushRight
 	case containsWord(readCommands, c.fullName):
 		return readRight

@@ -119,9 +119,9 @@ func (s *Server) AppendError(dst []byte, err error) []byte {
 	return r.dst
 }
 
-// Malformed appends the error reply for input that is not a valid command. err is the error from
-// resp.ParseRequest.
-func (s *Server) Malformed(dst []byte, err error) []byte {
+// AppendProtocolError appends the error reply for input that is not a valid command. err is the
+// error from resp.ParseRequest.
+func (s *Server) AppendProtocolError(dst []byte, err error) []byte {
 	text := err.Error()
 	if bad := (*resp.Error)(nil); errors.As(err, &bad) {
 		text = bad.Reason

@@ -114,14 +114,14 @@ func (c *Session) Anonymous() bool {
 // AppendSubscribed appends the confirmation of one subscription, or of its end if off is set.
 // c.Subscriptions must already reflect the change. A nil name means that there was no subscription
 // to end.
-func (c *Session) AppendSubscribed(dst []byte, how How, unsubscribing bool, name []byte) []byte {
+func (c *Session) AppendSubscribed(dst []byte, kind SubscriptionKind, unsubscribing bool, name []byte) []byte {
 	r := reply{dst: dst, resp3: c.RESP3()}
 	r.push(3)
 	count := c.Subscriptions.Channels + c.Subscriptions.Patterns
-	if how == Shard {
+	if kind == Shard {
 		count = c.Subscriptions.Shards
 	}
-	r.text(how.commandName(unsubscribing))
+	r.text(kind.commandName(unsubscribing))
 	if name == nil {
 		r.null()
 	} else {

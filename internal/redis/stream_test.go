@@ -279,7 +279,7 @@ func TestXREADWithHugeCountReservesFullReply(t *testing.T) {
 	c := newClient(t)
 	reserved := func(count int) int {
 		c.begin(args(fmt.Sprintf("XREAD COUNT %d STREAMS a b c d 0 0 0 0", count)))
-		return c.step.Most
+		return c.step.MaxReplyBytes
 	}
 	full := c.limits.MaxReplyBytes[1]
 	if got := reserved(1); got <= 0 || got >= full {
@@ -312,7 +312,7 @@ func TestReplyIncludesAtLeastOneMessage(t *testing.T) {
 }
 
 // wait starts a blocking read and calls Try once.
-func (c *client) wait(line string, after ...int64) (*redis.Waiting, []int64) {
+func (c *client) wait(line string, after ...int64) (*redis.BlockingRead, []int64) {
 	c.t.Helper()
 	if reply := c.begin(args(line)); reply != "" || c.step.Kind != redis.Wait {
 		c.t.Fatalf("%s: replied %q, step %d, want Wait", line, reply, c.step.Kind)
@@ -335,8 +335,8 @@ func TestBlockedXREADResolvesPositions(t *testing.T) {
 	c.want("XADD l 6-1 msg old", bulk("6-1"))
 	c.want("XDEL l 6-1", ":1\r\n")
 	w, after := c.wait("XREAD BLOCK 1500 COUNT 2 STREAMS k l none k m $ + $ $ 7-20000", message.LastMid, 0, message.LastMid, 79999)
-	if want := []string{"k", "l", "none", "m"}; !slices.Equal(w.Keys, want) || w.Block != 1500*time.Millisecond || string(w.None) != "*-1\r\n" {
-		t.Errorf("waits %v for %v, then replies %q, want %v", w.Block, w.Keys, w.None, want)
+	if want := []string{"k", "l", "none", "m"}; !slices.Equal(w.Keys, want) || w.Block != 1500*time.Millisecond || string(w.TimeoutReply) != "*-1\r\n" {
+		t.Errorf("waits %v for %v, then replies %q, want %v", w.Block, w.Keys, w.TimeoutReply, want)
 	}
 	if want := []int64{50001, 60001, 0, 79999}; !slices.Equal(after, want) {
 		t.Errorf("waits after %v, want %v", after, want)
@@ -366,8 +366,8 @@ func TestBlockedXREADInRESP3(t *testing.T) {
 	c := newClient(t)
 	c.switchToRESP3()
 	w, _ := c.wait("XREAD BLOCK 0 STREAMS k $", message.LastMid)
-	if w.Block != 0 || string(w.None) != "_\r\n" {
-		t.Errorf("waits %v, then replies %q", w.Block, w.None)
+	if w.Block != 0 || string(w.TimeoutReply) != "_\r\n" {
+		t.Errorf("waits %v, then replies %q", w.Block, w.TimeoutReply)
 	}
 	want := "+before\r\n%1\r\n$1\r\nk\r\n*1\r\n*2\r\n$3\r\n7-4\r\n*2\r\n$3\r\nmsg\r\n$1\r\na\r\n"
 	if got := w.Append([]byte("+before\r\n"), 0, []*message.Message{{Mid: 70004, Payload: []byte("a")}}); string(got) != want {

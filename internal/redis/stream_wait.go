@@ -7,8 +7,8 @@ import (
 )
 
 // blockingRead returns the blocking read for the command.
-func (l *streamRead) blockingRead(o readOptions, c *call) *Waiting {
-	w := &Waiting{Block: o.block, None: timeoutReply(c.resp3), Keys: make([]string, 0, len(l.streams)), After: make([]int64, 0, len(l.streams))}
+func (l *streamRead) blockingRead(o readOptions, c *call) *BlockingRead {
+	w := &BlockingRead{Block: o.block, TimeoutReply: timeoutReply(c.resp3), Keys: make([]string, 0, len(l.streams)), After: make([]int64, 0, len(l.streams))}
 	seen := newKeySet(len(l.streams))
 	for i := range l.streams {
 		p := &l.streams[i]
@@ -25,7 +25,7 @@ func (l *streamRead) blockingRead(o readOptions, c *call) *Waiting {
 		return r.dst, ok
 	}
 	if l.batches != nil {
-		w.Short = func(ctx context.Context, dst []byte, after []int64, maxBytes int) ([]byte, bool, bool) {
+		w.TrySmall = func(ctx context.Context, dst []byte, after []int64, maxBytes int) ([]byte, bool, bool) {
 			all, err := l.find(ctx, after, maxBytes)
 			if err == errNeedsMemory {
 				return dst, false, false

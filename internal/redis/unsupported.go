@@ -22,9 +22,9 @@ wait watch zadd zcard zcount zdiff zdiffstore zincrby zinter zintercard zinterst
 zrandmember zrange zrangebylex zrangebyscore zrangestore zrank zrem zremrangebylex zremrangebyrank zremrangebyscore zrevrange
 zrevrangebylex zrevrangebyscore zrevrank zscan zscore zunion zunionstore`
 
-// Known reports whether name is a Redis command, ignoring case. It is used to detect the protocol
-// from a connection's first command.
-func (s *Server) Known(name []byte) bool {
+// IsCommand reports whether name is a Redis command, ignoring case. It is used to detect the
+// protocol from a connection's first command.
+func (s *Server) IsCommand(name []byte) bool {
 	return s.commands.find(name) != nil || len(name) <= maxCommandNameBytes && s.unsupported[string(bytes.ToLower(name))]
 }
 

@@ -34,10 +34,10 @@ type Config struct {
 	// after other changes.
 	Self func() Hello
 
-	// Lists reports whether the node with the given name is allowed to open a link to this node.
+	// IsListed reports whether the node with the given name is allowed to open a link to this node.
 	// The cluster uses it to refuse nodes that are not in its static list. If Lists is nil, all
 	// nodes are allowed.
-	Lists func(name string) bool
+	IsListed func(name string) bool
 
 	// TLS, if not nil, is used for dialling. An empty ServerName defaults to the host of the
 	// address.

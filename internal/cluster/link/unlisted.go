@@ -12,7 +12,7 @@ import (
 const unlistedBeats = 3
 
 // unlistedNodes remembers the nodes that know the cluster's secret but were refused because they
-// are not in this node's static list (Config.Lists).
+// are not in this node's static list (Config.IsListed).
 type unlistedNodes struct {
 	mu    sync.Mutex
 	nodes map[string]unlistedNode // by name; at most maxRefused
@@ -25,7 +25,7 @@ type unlistedNode struct {
 
 // checkListed returns the refusal for a peer that is not in the static list of this node.
 func (ls *Links) checkListed(peer Hello) error {
-	if ls.cfg.Lists == nil || ls.cfg.Lists(peer.Name) {
+	if ls.cfg.IsListed == nil || ls.cfg.IsListed(peer.Name) {
 		return nil
 	}
 	u := &ls.unlisted

@@ -22,7 +22,7 @@ import (
 	"gopush/internal/cluster/registry"
 )
 
-// Registry implements cluster.Registry and cluster.Pulse with a static list.
+// Registry implements cluster.Registry and cluster.StaticRegistry with a static list.
 type Registry struct {
 	self    cluster.Node
 	listed  map[string]cluster.Node // the list from the setting; never changed

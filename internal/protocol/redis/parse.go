@@ -27,7 +27,7 @@ func (p *Protocol) parseRequest(s gateway.Session, sc *scratch, in []byte, do *g
 	}
 	switch {
 	case err != nil:
-		do.Reply = p.server.Malformed(do.Reply, err)
+		do.Reply = p.server.AppendProtocolError(do.Reply, err)
 		do.Close, n = gateway.BadCommand, len(in)
 	case n == 0:
 		if s.IsProven() && !s.IsPartial() {

@@ -28,6 +28,6 @@ func fillPipeline(pipeline *redis.Pipeline, in []byte, limits resp.Limits, inlin
 func (p *Protocol) runPipeline(c *client, pipeline *redis.Pipeline, do *gateway.Step) {
 	do.MaxReply, do.Busy = pipeline.MaxBytes(), p.busyReply
 	do.Work = func(ctx context.Context, dst []byte) ([]byte, func(gateway.Session)) {
-		return pipeline.Run(ctx, dst), func(gateway.Session) { c.Await(pipeline) }
+		return pipeline.Run(ctx, dst), func(gateway.Session) { c.SetPipeline(pipeline) }
 	}
 }

@@ -48,7 +48,7 @@ func (p *Protocol) Match(first []byte) gateway.Match {
 		return gateway.No
 	case n == 0:
 		return gateway.NeedMore
-	case !wire.IsSub([][]byte{name}) && p.server.Known(name):
+	case !wire.IsSub([][]byte{name}) && p.server.IsCommand(name):
 		return gateway.Yes
 	}
 	return gateway.No
@@ -58,7 +58,7 @@ func (p *Protocol) Match(first []byte) gateway.Match {
 type client struct {
 	*redis.Session
 	connectedAt uint32 // the value of gateway.Session.Now at the first command
-	format      redis.Delivery
+	format      redis.MessageFormat
 	mute        bool // suppresses the error replies of failed subscriptions
 }
 
@@ -87,7 +87,7 @@ func (p *Protocol) Read(s gateway.Session, in []byte, do *gateway.Step) int {
 			return len(in)
 		}
 	}
-	if reply, n := c.Skip(do.Reply); n > 0 {
+	if reply, n := c.SkipFinished(do.Reply); n > 0 {
 		do.Reply = reply
 		p.resetDeadline(s, c)
 		return n
@@ -98,12 +98,12 @@ func (p *Protocol) Read(s gateway.Session, in []byte, do *gateway.Step) int {
 		return n
 	}
 	defer clear(args)
-	if redis.Pushes(args[0]) && !s.HasRoom() || !redis.Pushes(args[0]) && s.IsBusy() {
+	if redis.IsPush(args[0]) && !s.HasRoom() || !redis.IsPush(args[0]) && s.IsBusy() {
 		do.Later = true
 		return 0
 	}
 	if pipeline := p.server.NewPipeline(c.Session, args, n); pipeline != nil {
-		if fillPipeline(pipeline, in[n:], requestLimits(s), s.Kind() == gateway.Admin); pipeline.Worthwhile() {
+		if fillPipeline(pipeline, in[n:], requestLimits(s), s.Kind() == gateway.Admin); pipeline.MustRun() {
 			p.runPipeline(c, pipeline, do)
 			return 0
 		}

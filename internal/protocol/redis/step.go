@@ -44,7 +44,7 @@ func (p *Protocol) applyStep(s gateway.Session, c *client, sc *scratch, do *gate
 // scheduleWork tells the gateway to run a command on a goroutine that may block.
 func (p *Protocol) scheduleWork(c *client, step *redis.Step, do *gateway.Step) {
 	work, mute, isCheck := step.Work, step.Mute, step.Kind == redis.Check
-	do.MaxReply, do.Busy = step.Most, p.busyReply
+	do.MaxReply, do.Busy = step.MaxReplyBytes, p.busyReply
 	if mute {
 		do.Busy = nil
 	}
@@ -70,11 +70,11 @@ func (p *Protocol) scheduleWork(c *client, step *redis.Step, do *gateway.Step) {
 // renewPasses binds the subscriptions of c to its latest tokens, so that they last as long as those
 // tokens are valid.
 func (p *Protocol) renewPasses(s gateway.Session, c *client) {
-	if !c.OpensKeys() {
+	if !c.NeedsTokens() {
 		return
 	}
 	for _, key := range s.Names(gateway.Live | gateway.Shard) {
-		if c.Opened(key) {
+		if c.HasOpened(key) {
 			s.Admit(key, p.server.Pass(c.Session, key))
 		}
 	}
@@ -83,13 +83,13 @@ func (p *Protocol) renewPasses(s gateway.Session, c *client) {
 // hasRevokedSubscription reports whether c subscribes to a key that it may no longer access,
 // because the key's token was revoked.
 func (c *client) hasRevokedSubscription(s gateway.Session) bool {
-	return slices.ContainsFunc(s.Names(gateway.Live|gateway.Shard), func(key string) bool { return !c.Opened(key) })
+	return slices.ContainsFunc(s.Names(gateway.Live|gateway.Shard), func(key string) bool { return !c.HasOpened(key) })
 }
 
 // updateEncoding updates the encoding of the subscriptions if the session's delivery format has
 // changed.
 func (c *client) updateEncoding(s gateway.Session) {
-	if format := c.Delivery(redis.Channel); format != c.format {
+	if format := c.MessageFormat(redis.Channel); format != c.format {
 		c.format = format
 		s.Encode(c.encoding)
 	}
@@ -99,15 +99,15 @@ func (c *client) updateEncoding(s gateway.Session) {
 func (c *client) encoding(ways gateway.Way) gateway.Encoding {
 	switch ways {
 	case gateway.Pattern:
-		return c.Delivery(redis.Pattern)
+		return c.MessageFormat(redis.Pattern)
 	case gateway.Shard:
-		return c.Delivery(redis.Shard)
+		return c.MessageFormat(redis.Shard)
 	}
-	return c.Delivery(redis.Channel) // also for a key with two kinds of subscription
+	return c.MessageFormat(redis.Channel) // also for a key with two kinds of subscription
 }
 
 // toGatewayKind converts a kind of subscription to the gateway's type for it.
-func toGatewayKind(kind redis.How) gateway.Way {
+func toGatewayKind(kind redis.SubscriptionKind) gateway.Way {
 	switch kind {
 	case redis.Shard:
 		return gateway.Shard
@@ -117,7 +117,7 @@ func toGatewayKind(kind redis.How) gateway.Way {
 	return gateway.Live
 }
 
-func toCommandKind(way gateway.Way) redis.How {
+func toCommandKind(way gateway.Way) redis.SubscriptionKind {
 	switch way {
 	case gateway.Shard:
 		return redis.Shard
@@ -129,13 +129,13 @@ func toCommandKind(way gateway.Way) redis.How {
 
 // subscribe executes SUBSCRIBE, SSUBSCRIBE and PSUBSCRIBE.
 func (p *Protocol) subscribe(s gateway.Session, c *client, step *redis.Step, do *gateway.Step) {
-	way, limit := toGatewayKind(step.How), s.Limits().MaxSubscriptions
+	way, limit := toGatewayKind(step.SubscriptionKind), s.Limits().MaxSubscriptions
 	count := int(c.Subscriptions.Channels + c.Subscriptions.Shards + c.Subscriptions.Patterns)
 	c.mute = step.Mute
 	do.Join = make([]gateway.Join, len(step.Names))
 	for i, name := range step.Names {
 		j := &do.Join[i]
-		*j = gateway.Join{Key: string(name), Way: way, Encoding: c.Delivery(step.How), Relay: true}
+		*j = gateway.Join{Key: string(name), Way: way, Encoding: c.MessageFormat(step.SubscriptionKind), Relay: true}
 		j.Admit(p.server.Pass(c.Session, j.Key)) // The command has already checked the token.
 		j.Received()
 		switch {
@@ -184,7 +184,7 @@ func appendTryAgain(dst []byte, retry time.Duration, why gateway.Reason) []byte 
 }
 
 // subscriptionCounter returns a pointer to the counter for subscriptions of the given kind.
-func (c *client) subscriptionCounter(kind redis.How) *int32 {
+func (c *client) subscriptionCounter(kind redis.SubscriptionKind) *int32 {
 	n := &c.Subscriptions
 	switch kind {
 	case redis.Shard:
@@ -197,9 +197,9 @@ func (c *client) subscriptionCounter(kind redis.How) *int32 {
 
 // unsubscribe executes UNSUBSCRIBE, SUNSUBSCRIBE and PUNSUBSCRIBE.
 func unsubscribe(s gateway.Session, c *client, step *redis.Step, do *gateway.Step) {
-	names, way := step.Names, toGatewayKind(step.How)
+	names, way := step.Names, toGatewayKind(step.SubscriptionKind)
 	hasBothKinds := c.Subscriptions.Shards > 0 && c.Subscriptions.Channels > 0
-	if len(names) == 0 && *c.subscriptionCounter(step.How) > 0 {
+	if len(names) == 0 && *c.subscriptionCounter(step.SubscriptionKind) > 0 {
 		for _, name := range s.Names(way) {
 			names = append(names, []byte(name))
 		}
@@ -209,9 +209,9 @@ func unsubscribe(s gateway.Session, c *client, step *redis.Step, do *gateway.Ste
 	}
 	for _, name := range names {
 		if s.Unsubscribe(string(name), way) {
-			*c.subscriptionCounter(step.How)--
+			*c.subscriptionCounter(step.SubscriptionKind)--
 		}
-		do.Reply = c.AppendSubscribed(do.Reply, step.How, true, name)
+		do.Reply = c.AppendSubscribed(do.Reply, step.SubscriptionKind, true, name)
 		if hasBothKinds {
 			s.EncodeKey(string(name), c.encoding)
 		}
@@ -234,15 +234,15 @@ func (p *Protocol) wait(s gateway.Session, c *client, step *redis.Step, do *gate
 		return
 	}
 	do.Wait = &gateway.Wait{
-		Keys: w.Keys, After: w.After, Group: w.Group, Block: w.Block, Try: w.Try, Append: w.Append, Fail: p.server.AppendError, None: w.None,
-		Mute: step.Mute, Size: w.Size, MaxReply: w.Most, RepeatsKey: w.RepeatsKey,
+		Keys: w.Keys, After: w.After, Group: w.Group, Block: w.Block, Try: w.Try, Append: w.Append, Fail: p.server.AppendError, None: w.TimeoutReply,
+		Mute: step.Mute, Size: w.Size, MaxReply: w.MaxReplyBytes, RepeatsKey: w.RepeatsKey,
 	}
-	if short, maxBytes := w.Short, min(w.Most, gateway.ShortReply); short != nil {
+	if short, maxBytes := w.TrySmall, min(w.MaxReplyBytes, gateway.ShortReply); short != nil {
 		do.Wait.Short = func(ctx context.Context, dst []byte, after []int64) ([]byte, bool, bool) {
 			return short(ctx, dst, after, maxBytes)
 		}
 	}
-	if c.OpensKeys() {
+	if c.NeedsTokens() {
 		do.Wait.Passes = make([]message.Pass, len(w.Keys))
 		for i, key := range w.Keys {
 			do.Wait.Passes[i] = p.server.Pass(c.Session, key)
