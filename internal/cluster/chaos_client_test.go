@@ -144,12 +144,12 @@ func (d *chaosSession) post(m *message.Message) {
 }
 
 // deliver passes m to the client. The caller must hold d.mu.
-func (d *chaosSession) deliver(m *message.Message, how string) {
+func (d *chaosSession) deliver(m *message.Message, source string) {
 	if m.Mid <= d.lastID {
 		return
 	}
 	if d.client.resumes && m.Prev > d.lastID {
-		d.client.fail("%s at %s: %d has prev %d, seen %d", how, d.node.name, m.Mid, m.Prev, d.lastID)
+		d.client.fail("%s at %s: %d has prev %d, seen %d", source, d.node.name, m.Mid, m.Prev, d.lastID)
 	}
 	d.lastID = m.Mid
 	d.client.receive(m.Mid)

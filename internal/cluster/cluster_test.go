@@ -56,14 +56,14 @@ func (r *registryView) Run(ctx context.Context, see func([]cluster.Node)) {
 		case <-r.changed:
 		}
 		r.mu.Lock()
-		blind, nodes := r.paused, slices.Clone(r.nodes)
+		paused, nodes := r.paused, slices.Clone(r.nodes)
 		r.mu.Unlock()
 		nodes = slices.CompactFunc(nodes, func(a, b cluster.Node) bool { return a.Name == b.Name })
 		for i := range nodes {
 			nodes[i].Self = nodes[i].Admin[0] == r.self.Admin[0]
 		}
 		same := slices.EqualFunc(nodes, known, func(a, b cluster.Node) bool { return a.Name == b.Name && a.Admin[0] == b.Admin[0] })
-		if !blind && !same && len(nodes) > 0 || first {
+		if !paused && !same && len(nodes) > 0 || first {
 			known = nodes
 			see(nodes)
 		}

@@ -34,9 +34,9 @@ func sections() []section {
 
 // info is INFO [section …].
 func info(c *call) {
-	facts := c.server.cfg.Facts()
+	node := c.server.cfg.Facts()
 	if !c.session.is(admin) {
-		facts = Facts{Version: facts.Version, Started: facts.Started}
+		node = Facts{Version: node.Version, Started: node.Started}
 	}
 	var text strings.Builder
 	for _, s := range sections() {
@@ -47,7 +47,7 @@ func info(c *call) {
 			text.WriteString("\r\n")
 		}
 		text.WriteString("# " + s.name + "\r\n")
-		for _, line := range s.lines(c.server, &facts) {
+		for _, line := range s.lines(c.server, &node) {
 			text.WriteString(line + "\r\n")
 		}
 	}

@@ -15,10 +15,10 @@ type parameter struct{ name, value string }
 // parameters returns the Redis settings that clients commonly query at startup, with values that
 // describe this node.
 func (s *Server) parameters() []parameter {
-	facts, limits := s.cfg.Facts(), s.cfg.Limits()
-	_, port, _ := net.SplitHostPort(facts.Addr)
+	node, limits := s.cfg.Facts(), s.cfg.Limits()
+	_, port, _ := net.SplitHostPort(node.Addr)
 	durable := "no"
-	if facts.Durable {
+	if node.Durable {
 		durable = "yes"
 	}
 	return []parameter{

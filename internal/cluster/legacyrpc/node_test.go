@@ -82,10 +82,10 @@ type node struct {
 func (n *node) Publish(ctx context.Context, pushes []message.Push) []message.Receipt {
 	n.mu.Lock()
 	n.pushed = append(n.pushed, pushes...)
-	held := n.release
+	release := n.release
 	n.mu.Unlock()
-	if held != nil {
-		<-held
+	if release != nil {
+		<-release
 	}
 	return n.Hub.Publish(ctx, pushes)
 }

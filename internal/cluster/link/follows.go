@@ -53,7 +53,7 @@ func (s *sink) dispatch(f followTarget, o op) {
 			s.refuseEmptyKey(f, o)
 			return
 		}
-		ref, g = s.newGroup(f)
+		ref, g = s.newSet(f)
 	}
 	if g.work != nil || o.kind == opFollow {
 		s.submit(ref, g, o)
@@ -91,11 +91,11 @@ func (s *sink) refsFor(f followTarget) map[string]uint32 {
 
 func (s *sink) find(f followTarget) (uint32, *followerSet) {
 	ref := s.refsFor(f)[f.name]
-	return ref, s.groups.at(ref)
+	return ref, s.sets.at(ref)
 }
 
-func (s *sink) newGroup(f followTarget) (uint32, *followerSet) {
-	ref, g := s.groups.alloc()
+func (s *sink) newSet(f followTarget) (uint32, *followerSet) {
+	ref, g := s.sets.alloc()
 	g.name, g.pattern = f.name, f.pattern
 	s.refsFor(f)[f.name] = ref
 	return ref, g
@@ -131,7 +131,7 @@ func (s *sink) runWorkers(ctx context.Context) {
 func (s *sink) runQueuedOps(ctx context.Context, ref uint32) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	g := s.groups.at(ref)
+	g := s.sets.at(ref)
 	for len(g.work.queue) > 0 {
 		o := g.work.queue[0]
 		g.work.queue = g.work.queue[1:]
@@ -147,7 +147,7 @@ func (s *sink) markIdle(ref uint32, g *followerSet) {
 	g.work = nil
 	if len(g.members) == 0 {
 		delete(s.refsFor(followTarget{g.name, g.pattern}), g.name)
-		s.groups.release(ref)
+		s.sets.release(ref)
 	}
 }
 

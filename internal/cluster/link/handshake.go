@@ -333,15 +333,15 @@ func (in *input) parseErrorReply() error {
 		return err
 	}
 	name, rest, _ := strings.Cut(string(text), " ")
-	keptOut := strings.HasSuffix(rest, excludedSuffix)
-	joined := !keptOut && !strings.HasSuffix(rest, noKeysSuffix)
+	excluded := strings.HasSuffix(rest, excludedSuffix)
+	joined := !excluded && !strings.HasSuffix(rest, noKeysSuffix)
 	switch name {
 	case "VERSION":
-		return &refusedError{fmt.Errorf("%w: %s", errVersion, rest), joined, keptOut}
+		return &refusedError{fmt.Errorf("%w: %s", errVersion, rest), joined, excluded}
 	case "SECRET":
-		return &refusedError{fmt.Errorf("%w: %s", errSecret, rest), joined, keptOut}
+		return &refusedError{fmt.Errorf("%w: %s", errSecret, rest), joined, excluded}
 	case "DIFFERS":
-		return &refusedError{&wrappedError{rest, ErrDiffers}, joined, keptOut}
+		return &refusedError{&wrappedError{rest, ErrDiffers}, joined, excluded}
 	}
 	// The server's error text repeats this node's nonce and so differs each time. Replace it with a
 	// fixed text, or each attempt would be logged as a new error.

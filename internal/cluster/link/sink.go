@@ -23,7 +23,7 @@ type sink struct {
 
 	mu      sync.Mutex
 	byIndex []*acceptedConn // links by number; nil marks a free number
-	groups  followerSets
+	sets    followerSets
 	names   [2]map[string]uint32 // group numbers by key ([0]) and by pattern ([1])
 	frame   []byte               // encoded header of the message being posted
 
@@ -43,7 +43,7 @@ func newSink(ls *Links) *sink {
 func (s *sink) Post(ch *channel.Channel, ref uint32, m *message.Message) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	g := s.groups.at(ref)
+	g := s.sets.at(ref)
 	if g == nil || !g.follows(ch) {
 		return // all members have left meanwhile
 	}
@@ -180,8 +180,8 @@ func (s *sink) remove(a *acceptedConn) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	a.closed = true
-	for ref := uint32(1); ref < s.groups.end(); ref++ {
-		if g := s.groups.at(ref); g != nil {
+	for ref := uint32(1); ref < s.sets.end(); ref++ {
+		if g := s.sets.at(ref); g != nil {
 			s.removeMember(ref, g, a)
 		}
 		if ref%setsPerSlab == 0 {
@@ -207,7 +207,7 @@ func (s *sink) drop(key string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	ref := s.names[0][key]
-	g := s.groups.at(ref)
+	g := s.sets.at(ref)
 	if g == nil {
 		return
 	}

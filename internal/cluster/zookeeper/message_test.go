@@ -141,9 +141,9 @@ func TestZnodeOfKilledNodeIsRemoved(t *testing.T) {
 	p := start(t, srv.Addr, "", cluster.Node{Name: "n1", Weight: 1, Admin: []string{"10.0.0.1:6970"}})
 	p.wantReport(t, cluster.Node{Name: "dead", Weight: 1, Admin: []string{"10.0.0.2:6970"}, Legacy: true})
 	dying.Close() // ends its session
-	began := time.Now()
+	started := time.Now()
 	wantRemoved(t, conn, "/gopush-cluster-comet/dead")
-	if took := time.Since(began); took > 15*time.Second {
+	if took := time.Since(started); took > 15*time.Second {
 		t.Errorf("the node is gone after %v, want some seconds", took)
 	}
 }

@@ -125,8 +125,8 @@ func (p *Protocol) Read(s gateway.Session, in []byte, do *gateway.Step) int {
 // now, begin rejects the client with a retry time and returns nil.
 func (p *Protocol) newClient(s gateway.Session, do *gateway.Step) *client {
 	if s.Kind() == gateway.Public {
-		if retry, why := s.Refused(); why != 0 {
-			do.Reply, do.Close = appendTryAgain(do.Reply, retry, why), why
+		if retry, reason := s.Refused(); reason != 0 {
+			do.Reply, do.Close = appendTryAgain(do.Reply, retry, reason), reason
 			return nil
 		}
 	}

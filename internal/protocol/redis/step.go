@@ -179,8 +179,8 @@ func (p *Protocol) Joined(s gateway.Session, dst []byte, joins []gateway.Join) (
 
 // appendTryAgain appends the error for a client that cannot subscribe now. Client libraries retry
 // after a TRYAGAIN error.
-func appendTryAgain(dst []byte, retry time.Duration, why gateway.Reason) []byte {
-	return resp.AppendError(dst, fmt.Sprintf("TRYAGAIN the node is %v, connect again in %d ms", why, retry.Milliseconds()))
+func appendTryAgain(dst []byte, retry time.Duration, reason gateway.Reason) []byte {
+	return resp.AppendError(dst, fmt.Sprintf("TRYAGAIN the node is %v, connect again in %d ms", reason, retry.Milliseconds()))
 }
 
 // subscriptionCounter returns a pointer to the counter for subscriptions of the given kind.
