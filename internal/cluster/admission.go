@@ -42,7 +42,7 @@ const (
 
 // admission is the state of this node's admission to the cluster.
 type admission struct {
-	updateMu    sync.Mutex    // held while the list of nodes is passed to Cluster.see
+	updateMu    sync.Mutex    // held while the list of nodes is passed to Cluster.updateView
 	firstReport chan struct{} // closed when the registry first reports the nodes
 
 	mu          sync.Mutex        // guards the fields below
@@ -231,7 +231,7 @@ func (c *Cluster) confirmAdmission(ctx context.Context) bool {
 	return false
 }
 
-// backOff waits before the other nodes are asked again. The argument "lasted" is the time already
+// backOff waits before the other nodes are asked again. The argument waited is the time already
 // spent waiting. The delay grows with that time, up to one heartbeat interval.
 func (c *Cluster) backOff(ctx context.Context, waited time.Duration) error {
 	timer := time.NewTimer(min(c.heartbeatInterval(), c.heartbeatInterval()/20+waited/4))

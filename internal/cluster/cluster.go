@@ -59,8 +59,8 @@ type StaticRegistry interface {
 	// at these addresses, because nothing else prevents two processes from using the same node name.
 	ListedAddrs() []string
 	// SetNameConflict records whether another process serves under this node's name: a non-nil err
-	// means that one does. This node then stands by until Taken is called with nil. Taken returns the
-	// error of the previous call.
+	// means that one does. This node then stands by until SetNameConflict is called with nil. It
+	// returns the error of the previous call.
 	SetNameConflict(err error) (was error)
 }
 

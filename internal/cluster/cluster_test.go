@@ -31,20 +31,20 @@ const (
 )
 
 // fakeRegistry is an in-process registry. Changes are visible to all nodes immediately, except to
-// nodes that are set to be blind.
+// nodes whose reports are paused.
 type fakeRegistry struct {
 	mu    sync.Mutex
 	nodes []cluster.Node
 	views []*registryView
 }
 
-// registryView is one node's view of the board. It implements cluster.Registry.
+// registryView is one node's view of the fakeRegistry. It implements cluster.Registry.
 type registryView struct {
 	*fakeRegistry
 	self cluster.Node
 
 	changed chan struct{} // capacity 1
-	paused  bool          // guarded by the board's mu
+	paused  bool          // guarded by the fakeRegistry's mu
 }
 
 func (r *registryView) Run(ctx context.Context, see func([]cluster.Node)) {
@@ -77,7 +77,7 @@ func (r *registryView) Join(context.Context) error {
 
 func (r *registryView) Leave(context.Context) error { r.remove(); return nil }
 
-// remove removes the node from the board.
+// remove removes the node from the fakeRegistry.
 func (r *registryView) remove() {
 	r.change(func() {
 		r.nodes = slices.DeleteFunc(r.nodes, func(n cluster.Node) bool { return n.Admin[0] == r.self.Admin[0] })
@@ -86,7 +86,7 @@ func (r *registryView) remove() {
 
 func (r *registryView) Healthy() error { return nil }
 
-// setReporting sets whether r receives changes of the board.
+// setReporting sets whether r receives changes of the fakeRegistry.
 func (r *registryView) setReporting(enabled bool) { r.change(func() { r.paused = !enabled }) }
 
 func (b *fakeRegistry) change(f func()) {

@@ -16,7 +16,7 @@ type Answer func(ctx context.Context, query string) ([]string, error)
 func (c *Cluster) Inform(topic string, answer Answer) { c.inquiryHandlers[topic] = answer }
 
 // Inquire sends a query about topic to the named node, or to all other nodes if the name is empty.
-// It waits until the nodes answer or ctx ends. Each answer is passed to the callback "answered",
+// It waits until the nodes answer or ctx ends. Each answer is passed to onAnswer,
 // one call at a time. Inquire returns the names of the nodes that did not answer or whose answer
 // the callback rejected with an error.
 func (c *Cluster) Inquire(ctx context.Context, node, topic, query string, onAnswer func([]string) error) (missing []string) {

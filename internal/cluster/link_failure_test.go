@@ -28,7 +28,7 @@ type faultyConn struct {
 	net.Conn
 	dialer *faultyDialer
 	addr   string
-	dead   bool // guarded by wire.mu
+	dead   bool // guarded by dialer.mu
 }
 
 func newFaultyDialer() *faultyDialer {
@@ -55,7 +55,7 @@ func (w *faultyDialer) dial(ctx context.Context, addr string) (net.Conn, error) 
 	return c, nil
 }
 
-// cut closes the connections to n and fails new ones, until mend is called.
+// cut closes the connections to n and fails new ones, until restore is called.
 func (w *faultyDialer) cut(n *node) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -67,7 +67,7 @@ func (w *faultyDialer) cut(n *node) {
 	}
 }
 
-// freeze discards the traffic to and from n and fails new connections, until mend is called.
+// freeze discards the traffic to and from n and fails new connections, until restore is called.
 func (w *faultyDialer) freeze(n *node) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -108,7 +108,7 @@ func (c *faultyConn) Read(b []byte) (int, error) {
 
 func (n *node) addr() string { return n.listener.Addr().String() }
 
-// startWithFaultyDialer starts three nodes, the first of which dials through the returned wire.
+// startWithFaultyDialer starts three nodes, the first of which dials through the returned dialer.
 func startWithFaultyDialer(t *testing.T) (*fakeRegistry, sharedStore, []*node, *faultyDialer) {
 	t.Helper()
 	w := newFaultyDialer()
@@ -284,7 +284,7 @@ func TestRelayOfOwnedKeyHasNoEffect(t *testing.T) {
 }
 
 // startStaticNodes starts three nodes with static registries, the first of which dials through the
-// returned wire.
+// returned dialer.
 func startStaticNodes(t *testing.T) ([]*node, *faultyDialer) {
 	t.Helper()
 	w := newFaultyDialer()

@@ -43,7 +43,7 @@ func (v *view) ownsAll(pushes []message.Push) bool {
 	return true
 }
 
-// startPushes sends each push to the owner of its key. If the argument "told" is true, the argument
+// startPushes sends each push to the owner of its key. If flushCaller is true, the argument
 // "from" identifies the caller's sink, and that sink is flushed after the callback has run.
 func (c *Cluster) startPushes(from channel.SinkID, flushCaller bool, pushes []message.Push, done func([]message.Receipt)) ([]message.Receipt, channel.SinkSet) {
 	if reason := c.refusal.Load(); reason != nil {

@@ -13,7 +13,7 @@ import (
 // local channel. A relay exists while the key has local listeners, and for a short time afterwards.
 // To follow a key is to ask its owner for these messages.
 //
-//	want ─> asked ─ Handler.Followed ─> live ─ link down, dropped, new owner ─> asked again
+//	ensureRelay ─> requested ─ Handler.Followed ─> live ─ link down, dropped, new owner ─> requested again
 
 const (
 	relayShards      = 64
@@ -181,8 +181,8 @@ func (c *Cluster) removeRelay(v *view, s *relayShard, key string, r *relay) {
 	c.Stats.Relays.Add(-1)
 }
 
-// removeIdleRelays periodically removes relays that have had no listeners for longer than linger.
-// It runs until ctx ends.
+// removeIdleRelays periodically removes relays that have had no listeners for longer than
+// relayIdleTimeout. It runs until ctx ends.
 func (c *Cluster) removeIdleRelays(ctx context.Context) {
 	tick := time.NewTicker(relayIdleTimeout / 4)
 	defer tick.Stop()
@@ -202,7 +202,7 @@ func (c *Cluster) removeIdleRelays(ctx context.Context) {
 	}
 }
 
-// handleFollowed handles the named node's confirmation of a relay. The argument "released" is the
+// handleFollowed handles the named node's confirmation of a relay. lastEmitted is the
 // last message ID that the node had emitted for key. The node will send all messages with a higher
 // ID.
 func (c *Cluster) handleFollowed(name, key string, lastEmitted int64) {

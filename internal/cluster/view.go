@@ -11,7 +11,7 @@ import (
 
 // view is an immutable snapshot of the nodes and of the assignment of keys to them.
 //
-// A view has two hash rings. The field "homes" is the ring of all registered nodes, including comet
+// A view has two hash rings. fullRing is the ring of all registered nodes, including comet
 // processes of gopush-cluster. Web processes of gopush-cluster route clients and pushes by that
 // ring. The field "ring" is the ring of only the gopush nodes, and determines the owner of a key.
 // It is needed because comet processes cannot order or store messages for gopush. Without comet

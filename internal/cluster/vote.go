@@ -31,7 +31,7 @@ type vote struct {
 	joined          bool // the node owns keys
 	status          voteStatus
 	previousVersion bool  // the node runs the previous version, which compares secrets but not settings
-	reason          error // the reason, unless the stance is accepts
+	reason          error // the reason, unless the status is voteAccept
 }
 
 // isLinked reports whether the two nodes accept each other as members of the same cluster.
@@ -40,7 +40,7 @@ func (o vote) isLinked() bool { return o.status == voteAccept || o.status == vot
 // decideAdmission returns nil if this node may own keys, and otherwise the reason why not. The
 // argument "self" is this node's name, and "joined" is true if it already owns keys. The rules are:
 //
-//   - If any node owns keys, the opinions of nodes without keys are ignored.
+//   - If any node owns keys, the votes of nodes without keys are ignored.
 //   - A node without keys is kept out if any node that owns keys refuses it.
 //   - Otherwise the larger side wins. One side is this node and the nodes that accept it; the other
 //     side is the nodes that refuse it. In a tie, the side with the name that sorts first wins.
@@ -54,8 +54,8 @@ func decideAdmission(self string, joined bool, others []vote) error {
 	return checkReachability(others)
 }
 
-// eligibleVotes returns the opinions that count for admission. If this node or any responding node
-// owns keys, only the opinions of nodes that own keys count. Otherwise all opinions count.
+// eligibleVotes returns the votes that count for admission. If this node or any responding node
+// owns keys, only the votes of nodes that own keys count. Otherwise all votes count.
 func eligibleVotes(joined bool, others []vote) (all []vote) {
 	for _, o := range others {
 		joined = joined || o.joined && o.status != voteSilent && o.status != voteAbsent
@@ -69,7 +69,8 @@ func eligibleVotes(joined bool, others []vote) (all []vote) {
 }
 
 // checkRefusals weighs the nodes that refuse this node against those that accept it, by the rules
-// of verdict. It returns the reason for the refusal if the refusing side wins, and otherwise nil.
+// of decideAdmission. It returns the reason for the refusal if the refusing side wins, and
+// otherwise nil.
 func checkRefusals(self string, joined bool, others []vote) error {
 	var reason error
 	against, lowestAgainst := 0, ""
@@ -111,7 +112,7 @@ func givesUpLast(self string, reason error, others []vote) bool {
 }
 
 // checkReachability returns an error that wraps ErrNotReached if too many other nodes cannot reach
-// this node, or if this node cannot reach too many of them. See verdict for the thresholds.
+// this node, or if this node cannot reach too many of them. See decideAdmission for the thresholds.
 func checkReachability(others []vote) error {
 	count := map[voteStatus]int{}
 	reason := map[voteStatus]error{}

@@ -106,7 +106,7 @@ func (c *call) checkKeys() bool {
 	return len(stale) == 0
 }
 
-// checkKey reports whether key is valid and has at most most bytes. If not, it writes an error
+// checkKey reports whether key is valid and has at most maxBytes bytes. If not, it writes an error
 // reply.
 func (c *call) checkKey(key []byte, maxBytes int) bool {
 	if isPrintableKey(key, maxBytes) {
@@ -119,8 +119,8 @@ func (c *call) checkKey(key []byte, maxBytes int) bool {
 	return err == nil
 }
 
-// isPrintableKey reports whether key consists of 1 to most printable ASCII characters. It is a fast
-// path that accepts most valid keys without an allocation.
+// isPrintableKey reports whether key consists of 1 to maxBytes printable ASCII characters. It is a
+// fast path that accepts most valid keys without an allocation.
 func isPrintableKey(key []byte, maxBytes int) bool {
 	for _, b := range key {
 		if b < ' ' || b >= utf8.RuneSelf-1 {

@@ -31,7 +31,7 @@ func (c *call) syntaxError() { c.error("ERR syntax error") }
 func (c *call) limits() Limits { return c.server.cfg.Limits() }
 
 // maxReplyBytes returns the maximum payload of one reply to this session. It also declares, through
-// reads, that the command may need that much memory.
+// reserveMemory, that the command may need that much memory.
 func (c *call) maxReplyBytes() int {
 	limit := c.limits().MaxReplyBytes
 	if c.session.is(admin) {
@@ -40,8 +40,8 @@ func (c *call) maxReplyBytes() int {
 	return c.reserveMemory(limit[0])
 }
 
-// reserveMemory declares that the command reads keys and holds up to most bytes in memory, and
-// returns most. Such a command waits for the memory budget and for earlier reads.
+// reserveMemory declares that the command reads keys and holds up to limit bytes in memory, and
+// returns limit. Such a command waits for the memory budget and for earlier reads.
 func (c *call) reserveMemory(limit int) int {
 	c.step.MaxReplyBytes = limit
 	return limit
@@ -63,7 +63,8 @@ func (c *call) limitReservation(count int) {
 // if the payloads are empty.
 func maxEntries(maxBytes int) int { return max(maxBytes/entryBytes, 1) }
 
-// limitCount returns count, limited to most. A count of 0 means unlimited and yields most.
+// limitCount returns count, or limit if that is lower. A count of 0 means unlimited and yields
+// limit.
 func limitCount(count, limit int) int {
 	if count == 0 {
 		return limit
@@ -80,7 +81,7 @@ func (c *call) schedule(f func(ctx context.Context, r *reply)) {
 	})
 }
 
-// scheduleThen is like work, but f may return a function that updates the session afterwards.
+// scheduleThen is like schedule, but f may return a function that updates the session afterwards.
 func (c *call) scheduleThen(f func(ctx context.Context, r *reply) func(*Session)) {
 	isRESP3, stats := c.resp3, &c.server.Stats
 	c.step.Kind = Work

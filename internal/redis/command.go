@@ -51,7 +51,7 @@ const (
 	growsGroups                              // may store a consumer group, a consumer or pending entries
 )
 
-// has reports whether r includes all flags in what.
+// has reports whether r includes all of the given flags.
 func (r accessFlags) has(flags accessFlags) bool { return r&flags == flags }
 
 // oneKey describes a command whose first argument is its only key.

@@ -123,8 +123,8 @@ func auth(c *call) {
 	c.authenticate(name, secret, func(r *reply) { r.ok() }, nil)
 }
 
-// authenticate checks secret. If it is valid, authenticate calls welcome to write the reply. It
-// then calls then, unless that is nil, to update the session.
+// authenticate checks secret. If it is valid, authenticate calls writeReply to write the reply. It
+// then calls the last argument, unless that is nil, to update the session.
 func (c *call) authenticate(name, secret string, writeReply func(*reply), then func(*Session)) {
 	if c.session.is(needsTokens) {
 		c.openKey(name, secret, writeReply, then)

@@ -68,8 +68,8 @@ func (g *groupRef) writeError(r *reply, err error) {
 	r.errorReply(err)
 }
 
-// writeKeyOrGroupError is like failed, for commands that check the key before the group. If the key
-// is missing, it writes the error noKey.
+// writeKeyOrGroupError is like writeError, for commands that check the key before the group. If the
+// key is missing, it writes the error noKey.
 func (g *groupRef) writeKeyOrGroupError(r *reply, err error, noKey string) {
 	switch {
 	case errors.Is(err, message.ErrNoKey):

@@ -121,7 +121,7 @@ func (c *Session) setName(name string) {
 const maxNameBytes = 255
 
 // checkName reports whether name is a valid client or library name. If not, it writes an error
-// reply, which is strange if the name has invalid characters.
+// reply, which is invalidText if the name has invalid characters.
 func (c *call) checkName(name []byte, invalidText string) bool {
 	switch {
 	case len(name) > maxNameBytes:

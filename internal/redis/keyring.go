@@ -128,7 +128,7 @@ func (s *Server) authorize(ctx context.Context, o *openedKey) {
 	s.setRecheckTime(o)
 }
 
-// applyTokenChecks applies the results of call.check to the session's keyring.
+// applyTokenChecks applies the results of call.scheduleTokenCheck to the session's keyring.
 func (s *Session) applyTokenChecks(results []openedKey) {
 	ring := &s.ensureExtra().keyring
 	for _, o := range results {

@@ -14,7 +14,7 @@ import (
 //
 // A read does not know the size of its reply in advance. If each read reserved the largest reply,
 // few reads would fit into memory at once. In a pipeline, a read therefore gets a small budget
-// (call.try), and is repeated with the full budget if that is not enough.
+// (call.setSmallRead), and is repeated with the full budget if that is not enough.
 
 const (
 	// maxPipelined is the most commands in a Pipeline.
@@ -48,7 +48,7 @@ type Pipeline struct {
 
 	lastByKey      map[string]*command // for each key, the last command that names it
 	messages       map[keyedID]bool    // the messages that XACK and XDEL commands name
-	allocatedExtra bool                // Session.more exists only to hold the pipeline
+	allocatedExtra bool                // Session.extra exists only to hold the pipeline
 }
 
 type keyedID struct {
@@ -205,7 +205,7 @@ func (p *Pipeline) Run(ctx context.Context, dst []byte) []byte {
 }
 
 // SetPipeline tells the session that the next requests of its connection are those of p, which has
-// run. The owner of the session calls Skip before it parses a request.
+// run. The owner of the session calls SkipFinished before it parses a request.
 func (c *Session) SetPipeline(p *Pipeline) {
 	p.allocatedExtra = c.extra == nil
 	c.ensureExtra().pipeline = p

@@ -91,8 +91,8 @@ func pubsubSubcommands() []command {
 	}
 }
 
-// commandName returns the name of the subscribe command for h, or of the unsubscribe command if off
-// is set.
+// commandName returns the name of the subscribe command for h, or of the unsubscribe command if
+// unsubscribing is set.
 func (h SubscriptionKind) commandName(unsubscribing bool) string {
 	switch {
 	case h == Shard && unsubscribing:

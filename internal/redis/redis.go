@@ -148,7 +148,7 @@ type Step struct {
 
 	MaxReplyBytes int // maximum payload bytes in the reply of Work; 0 means a small reply
 
-	// smallRead runs the command with a small budget; see call.try. It may be nil.
+	// smallRead runs the command with a small budget; see call.setSmallRead. It may be nil.
 	smallRead     func(ctx context.Context, maxBytes int) (reply []byte, finished bool)
 	smallReadKeys int
 

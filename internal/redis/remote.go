@@ -94,8 +94,8 @@ func startReceivingAll(ctx context.Context, remote Far, keys []string) *message.
 	return redirect.Load()
 }
 
-// takeRedirect reports whether approach has already run for the current command, and returns the
-// resulting redirect, if any. It clears both from the session.
+// takeRedirect reports whether scheduleStartReceiving has already run for the current command, and
+// returns the resulting redirect, if any. It clears both from the session.
 func (s *Session) takeRedirect() (attempted bool, redirect *message.WrongNode) {
 	if !s.is(receivingStarted) {
 		return false, nil

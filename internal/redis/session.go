@@ -9,7 +9,7 @@ import (
 
 // Session is the protocol state of a connection. It belongs to the owner of the connection, which
 // also maintains Subscriptions. A node may have millions of sessions, so rarely used fields are
-// kept in more.
+// kept in extra.
 type Session struct {
 	id    int64
 	extra *sessionExtra // nil until one of its fields is needed
@@ -87,7 +87,7 @@ func (c *Session) set(flags state, on bool) {
 	}
 }
 
-// ensureExtra returns c.more, and allocates it if necessary.
+// ensureExtra returns c.extra, and allocates it if necessary.
 func (c *Session) ensureExtra() *sessionExtra {
 	if c.extra == nil {
 		c.extra = &sessionExtra{}
@@ -111,9 +111,9 @@ func (c *Session) Anonymous() bool {
 	return c.is(needsTokens) && len(c.keyring()) == 0
 }
 
-// AppendSubscribed appends the confirmation of one subscription, or of its end if off is set.
-// c.Subscriptions must already reflect the change. A nil name means that there was no subscription
-// to end.
+// AppendSubscribed appends the confirmation of one subscription, or of its end if unsubscribing is
+// set. c.Subscriptions must already reflect the change. A nil name means that there was no
+// subscription to end.
 func (c *Session) AppendSubscribed(dst []byte, kind SubscriptionKind, unsubscribing bool, name []byte) []byte {
 	r := reply{dst: dst, resp3: c.RESP3()}
 	r.push(3)

@@ -30,7 +30,7 @@ type streamID struct{ ms, seq uint64 }
 func maxStreamID() streamID { return streamID{math.MaxUint64, math.MaxUint64} }
 
 // parseID parses MS-SEQ, MS-*, MS, or a message ID written as a single number. For MS alone, the
-// sequence number is the argument missing. anySeq is true for MS-*.
+// sequence number is defaultSeq. anySeq is true for MS-*.
 func parseID(arg []byte, defaultSeq uint64) (id streamID, anySeq, ok bool) {
 	if len(arg) > maxIDBytes {
 		return id, false, false
@@ -60,7 +60,7 @@ func parseOneID(arg []byte) (streamID, bool) {
 }
 
 // parseBound parses one bound of a range: an ID, - or +. If the ID is preceded by "(", the bound is
-// exclusive and without is true. problem is the error reply, or "".
+// exclusive. problem is the error reply, or "".
 func parseBound(arg []byte, defaultSeq uint64) (id streamID, exclusive bool, problem string) {
 	if len(arg) > 1 && arg[0] == '(' {
 		arg, exclusive = arg[1:], true

@@ -22,7 +22,7 @@ func (p *prefetched) within(count, maxBytes int) ([]message.Message, bool) {
 }
 
 // prefetch reads streams in one batch, which holds at most maxBytes. It resolves the positions in
-// at that are message.LastMid. at has an element for each stream, as look.read takes it.
+// at that are message.LastMid. at has an element for each stream, as streamRead.read takes it.
 func (l *streamRead) prefetch(ctx context.Context, streams []streamPosition, at []*int64, maxBytes int) ([]prefetched, error) {
 	var (
 		all              = make([]prefetched, len(streams))

@@ -152,7 +152,8 @@ func (l *streamRead) find(ctx context.Context, after []int64, budget int) (all [
 	return all, nil
 }
 
-// readResult writes the result of look.find, and reports whether there was a message or an error.
+// readResult writes the result of streamRead.find, and reports whether there was a message or an
+// error.
 func (r *reply) readResult(all []streamMessages, err error) bool {
 	if err != nil {
 		r.errorReply(err)
@@ -179,7 +180,7 @@ func payloadSize(messages []message.Message) int {
 }
 
 // read returns the requested messages of one stream, limited to count messages and maxBytes. at is
-// nil, or points to the stream's element of the slice after that look.reply describes.
+// nil, or points to the stream's element of the slice after that streamRead.reply describes.
 func (l *streamRead) read(ctx context.Context, p *streamPosition, at *int64, count, maxBytes int) ([]message.Message, error) {
 	after := p.after
 	if at != nil {

@@ -28,7 +28,7 @@ func (s *Server) IsCommand(name []byte) bool {
 	return s.commands.find(name) != nil || len(name) <= maxCommandNameBytes && s.unsupported[string(bytes.ToLower(name))]
 }
 
-// unsupportedCommandSet returns the names in others as a set.
+// unsupportedCommandSet returns the names in unsupportedCommands as a set.
 func unsupportedCommandSet() map[string]bool {
 	set := make(map[string]bool)
 	for _, name := range strings.Fields(unsupportedCommands) {

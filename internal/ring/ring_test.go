@@ -141,7 +141,8 @@ func TestRingSharesNoMemoryWithCaller(t *testing.T) {
 	}
 }
 
-// drawNodes returns between 1 and most nodes with distinct names and weights from 1 to heaviest.
+// drawNodes returns between 1 and maxNodes nodes with distinct names and weights from 1 to
+// maxWeight.
 func drawNodes(t *rapid.T, maxNodes, maxWeight int) []ring.Node {
 	node := rapid.Custom(func(t *rapid.T) ring.Node {
 		return ring.Node{Name: rapid.StringN(1, 8, -1).Draw(t, "name"), Weight: rapid.IntRange(1, maxWeight).Draw(t, "weight")}

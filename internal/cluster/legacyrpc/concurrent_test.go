@@ -46,8 +46,8 @@ func TestConcurrentCalls(t *testing.T) {
 	callers.Wait()
 }
 
-// countingKeys counts the pushes in progress. It blocks them until their number reaches the limit
-// in the field "most", and records whether the limit is ever exceeded.
+// countingKeys counts the pushes in progress. It blocks them until their number reaches limit, and
+// records whether the limit is ever exceeded.
 type countingKeys struct {
 	legacyrpc.Keys
 	limit      int64

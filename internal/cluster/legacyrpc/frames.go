@@ -42,7 +42,7 @@ type frameReader struct {
 	bytesRead   int // total bytes of the messages read
 	types       typeChecker
 	err         error // the error that ended reading
-	// The field "why" holds the metrics label for err. It is BadValue while err is nil, because a
+	// closeReason holds the metrics label for err. It is BadValue while err is nil, because a
 	// connection that ends without a read error must have ended by an error in gob.
 	closeReason Reason
 

@@ -45,9 +45,9 @@ func (m *messageService) SavePrivates(args *MessageSavePrivatesArgs, reply *Mess
 	})
 }
 
-// idRange returns the range of IDs allowed for a message whose caller requests the ID mid. The IDs
-// of gopush are multiples of message.MidStep, but those of gopush-cluster need not be. The range
-// therefore includes the first multiple that is at least mid. If mid is 0, any ID is allowed.
+// idRange returns the range of IDs allowed for a message whose caller requests the given ID. The
+// IDs of gopush are multiples of message.MidStep, but those of gopush-cluster need not be. The
+// range therefore includes the first multiple that is at least id. If id is 0, any ID is allowed.
 func (s *Server) idRange(id int64) message.Span {
 	if id == 0 {
 		return message.Span{}
@@ -60,7 +60,7 @@ func (s *Server) idRange(id int64) message.Span {
 	return message.Span{First: id, Last: id + message.MidStep - 1}
 }
 
-// Seen converts mid, the ID with which a client received a message, to the ID under which the
+// Seen converts id, the ID with which a client received a message, to the ID under which the
 // message is stored. The two IDs differ only if comet processes of gopush-cluster can deliver
 // messages, or if a comet process has called this server.
 func (s *Server) Seen(id int64) int64 {

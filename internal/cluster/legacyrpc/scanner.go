@@ -5,7 +5,7 @@ package legacyrpc
 const maxUintBytes = 4
 
 // scanner parses gob's primitive encodings from the start of a byte slice. After an error, one of
-// the fields "bad" and "short" is set, and all further values are parsed as zero.
+// the fields invalid and incomplete is set, and all further values are parsed as zero.
 type scanner struct {
 	rest       []byte
 	incomplete bool // the input is incomplete

@@ -35,7 +35,7 @@ type acceptedConn struct {
 	closeReason    firstError
 	droppedFollows []followTarget // dropped follows not yet reported to the peer; guarded by queue.mu
 
-	index  int  // index in sink.to; guarded by sink.mu
+	index  int  // index in sink.byIndex; guarded by sink.mu
 	closed bool // the link has broken and follows nothing; guarded by sink.mu
 }
 
@@ -286,8 +286,8 @@ func (a *acceptedConn) handleHello(text string) bool {
 var errReplaced = errors.New("the node has made another link")
 
 // replyToFollow replies to the peer's request to follow a key or pattern. If err is not nil, the
-// reply is a refusal. Otherwise the reply for a key contains the message ID in the argument
-// "released": all messages with a higher ID will be sent.
+// reply is a refusal. Otherwise the reply for a key contains lastEmitted: all messages with a
+// higher ID will be sent.
 func (a *acceptedConn) replyToFollow(f followTarget, lastEmitted int64, err error) {
 	switch {
 	case !f.pattern && err == nil:

@@ -21,7 +21,7 @@ import (
 type proxy struct {
 	addr       string
 	discarding atomic.Bool // if true, all data is discarded, but the connections stay open
-	// The field "left" is how many more bytes the dialling end may send before the proxy cuts the
+	// bytesUntilCut is how many more bytes the dialling end may send before the proxy cuts the
 	// connection. A negative value means no limit.
 	bytesUntilCut atomic.Int64
 	copying       sync.WaitGroup

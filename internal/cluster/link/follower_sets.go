@@ -9,20 +9,20 @@ import (
 
 // followerSet is the set of links that follow one key or pattern.
 type followerSet struct {
-	name    string           // the key or pattern; "" if the group is not in use
+	name    string           // the key or pattern; "" if the follower set is not in use
 	channel *channel.Channel // the channel of the key or pattern; nil if not known yet
 	members []member
-	work    *setWork // running and queued operations; nil if the group is idle
+	work    *setWork // running and queued operations; nil if the follower set is idle
 	pattern bool
 }
 
-// member is a link in a group.
+// member is a link in a follower set.
 type member struct {
-	link  uint32 // index in sink.to
+	link  uint32 // index in sink.byIndex
 	count uint32 // number of subscribers on the peer
 }
 
-// follows reports whether ch is the channel that the group follows.
+// follows reports whether ch is the channel that the follower set follows.
 func (g *followerSet) follows(ch *channel.Channel) bool {
 	if g.channel != nil {
 		return g.channel == ch
@@ -55,20 +55,20 @@ func (g *followerSet) totalSubscribers() (sum int) {
 	return sum
 }
 
-// setsPerSlab is the number of groups in one allocation. Groups never move in memory.
+// setsPerSlab is the number of follower sets in one allocation. Groups never move in memory.
 const setsPerSlab = 1024
 
-// followerSets allocates groups and numbers them, starting at 1.
+// followerSets allocates follower sets and numbers them, starting at 1.
 type followerSets struct {
 	slabs [][]followerSet
 	free  []uint32
 	next  uint32 // the lowest number that was never used
 }
 
-// end returns a number above those of all groups.
+// end returns a number above those of all follower sets.
 func (s *followerSets) end() uint32 { return max(s.next, 1) }
 
-// at returns the group with the number ref, or nil if it is not in use.
+// at returns the follower set with the number ref, or nil if it is not in use.
 func (s *followerSets) at(ref uint32) *followerSet {
 	if ref == 0 || ref >= s.next {
 		return nil
@@ -79,7 +79,7 @@ func (s *followerSets) at(ref uint32) *followerSet {
 	return nil
 }
 
-// alloc allocates a group and returns it with its number.
+// alloc allocates a follower set and returns it with its number.
 func (s *followerSets) alloc() (uint32, *followerSet) {
 	if n := len(s.free); n > 0 {
 		ref := s.free[n-1]
@@ -95,18 +95,18 @@ func (s *followerSets) alloc() (uint32, *followerSet) {
 	return ref, &s.slabs[ref/setsPerSlab][ref%setsPerSlab]
 }
 
-// release frees a group.
+// release frees a follower set.
 func (s *followerSets) release(ref uint32) {
 	s.slabs[ref/setsPerSlab][ref%setsPerSlab] = followerSet{}
 	s.free = append(s.free, ref)
 }
 
-// setWork is the state of a group's operations, which run one at a time.
+// setWork is the state of a follower set's operations, which run one at a time.
 type setWork struct {
 	queue       []op
 	pendingLink *acceptedConn      // the link whose follow is being set up; may be nil
 	buffered    []*message.Message // messages emitted during the setup
-	bytes       int                // payload bytes in held
+	bytes       int                // payload bytes in buffered
 	lost        bool               // the buffer overflowed or the key was dropped; see maxBuffered
 }
 
@@ -131,8 +131,8 @@ func (w *setWork) startBuffering(a *acceptedConn) {
 	w.pendingLink, w.buffered, w.bytes, w.lost = a, nil, 0, false
 }
 
-// stopBuffering stops buffering messages. It returns the messages emitted since the call to begin,
-// and reports whether any were lost.
+// stopBuffering stops buffering messages. It returns the messages emitted since the call to
+// startBuffering, and reports whether any were lost.
 func (w *setWork) stopBuffering() (buffered []*message.Message, lost bool) {
 	buffered, lost = w.buffered, w.lost
 	w.pendingLink, w.buffered, w.bytes, w.lost = nil, nil, 0, false

@@ -8,12 +8,12 @@ import (
 	"gopush/internal/channel"
 )
 
-// maxWorkers limits the number of groups whose operations run at the same time. The limit is high
-// because following a key may wait for a round trip to the store, and the channels combine
+// maxWorkers limits the number of follower sets whose operations run at the same time. The limit is
+// high because following a key may wait for a round trip to the store, and the channels combine
 // concurrent reads into batches.
 const maxWorkers = 512
 
-// op is an operation on a group, which is the set of links that follow one key or pattern.
+// op is an operation on a follower set, which holds the links that follow one key or pattern.
 type op struct {
 	link  *acceptedConn
 	kind  opKind
@@ -28,7 +28,7 @@ const (
 	opFollow opKind = iota
 	opUnfollow
 	opCount
-	opRelease // unsubscribes from the channel after a member was removed from the group
+	opRelease // unsubscribes from the channel after a member was removed from the follower set
 )
 
 // opOf returns the operation for a command.
@@ -43,7 +43,7 @@ func opOf(command string) opKind {
 }
 
 // dispatch performs o for the key or pattern f. It does so immediately if o cannot block and the
-// group is idle. Otherwise it queues o for a worker.
+// follower set is idle. Otherwise it queues o for a worker.
 func (s *sink) dispatch(f followTarget, o op) {
 	s.mu.Lock()
 	ref, g := s.find(f)
@@ -73,9 +73,9 @@ func (s *sink) dispatch(f followTarget, o op) {
 	}
 }
 
-// refuseEmptyKey handles an operation for which no group exists or can be created, for example
-// because the key is empty. If the operation is a follow request, it replies with an error. Other
-// operations are ignored.
+// refuseEmptyKey handles an operation for which no follower set exists or can be created, for
+// example because the key is empty. If the operation is a follow request, it replies with an error.
+// Other operations are ignored.
 func (s *sink) refuseEmptyKey(f followTarget, o op) {
 	if o.kind == opFollow {
 		o.link.replyToFollow(f, 0, fmt.Errorf("there is no empty key"))
@@ -113,7 +113,8 @@ func (s *sink) submit(ref uint32, g *followerSet, o op) {
 	}
 }
 
-// runWorkers starts a worker for each group with queued operations, until the job queue is closed.
+// runWorkers starts a worker for each follower set with queued operations, until the job queue is
+// closed.
 func (s *sink) runWorkers(ctx context.Context) {
 	var workers sync.WaitGroup
 	slots := make(chan struct{}, maxWorkers)
@@ -127,7 +128,7 @@ func (s *sink) runWorkers(ctx context.Context) {
 	workers.Wait()
 }
 
-// runQueuedOps performs all queued operations of a group.
+// runQueuedOps performs all queued operations of a follower set.
 func (s *sink) runQueuedOps(ctx context.Context, ref uint32) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -142,7 +143,8 @@ func (s *sink) runQueuedOps(ctx context.Context, ref uint32) {
 	s.markIdle(ref, g)
 }
 
-// markIdle marks a group as idle, and frees it if it has no members. The caller must hold s.mu.
+// markIdle marks a follower set as idle, and frees it if it has no members. The caller must hold
+// s.mu.
 func (s *sink) markIdle(ref uint32, g *followerSet) {
 	g.work = nil
 	if len(g.members) == 0 {
@@ -151,9 +153,9 @@ func (s *sink) markIdle(ref uint32, g *followerSet) {
 	}
 }
 
-// perform executes the operation o on the group g. The caller must have set g.work, which excludes
-// other operations. Meanwhile, other goroutines can only post messages to the group or drop its
-// members.
+// perform executes the operation o on the follower set g. The caller must have set g.work, which
+// excludes other operations. Meanwhile, other goroutines can only post messages to the follower set
+// or drop its members.
 func (s *sink) perform(ctx context.Context, ref uint32, g *followerSet, o op) {
 	switch o.kind {
 	case opFollow:
@@ -167,7 +169,7 @@ func (s *sink) perform(ctx context.Context, ref uint32, g *followerSet, o op) {
 	}
 }
 
-// follow makes a link a member of a group.
+// follow makes a link a member of a follower set.
 func (s *sink) follow(ctx context.Context, ref uint32, g *followerSet, o op) {
 	f := followTarget{g.name, g.pattern}
 	s.mu.Lock()
@@ -222,9 +224,9 @@ func (s *sink) unsubscribe(ch *channel.Channel) {
 	}
 }
 
-// completeFollow completes a follow request. It adds the link to the group, confirms the request,
-// and then sends the messages that were emitted during the setup. If the argument "again" is true,
-// the link was already a member, and join only confirms the request.
+// completeFollow completes a follow request. It adds the link to the follower set, confirms the
+// request, and then sends the messages that were emitted during the setup. If isMember is true, the
+// link was already a member, and join only confirms the request.
 //
 // join reports whether the link is now a member. It returns false if the link has broken, or if the
 // follow was dropped during the setup and the peer must repeat it.
@@ -243,7 +245,7 @@ func (s *sink) completeFollow(g *followerSet, a *acceptedConn, ch *channel.Chann
 	}
 	a.replyToFollow(followTarget{g.name, g.pattern}, lastEmitted, nil)
 	if isMember {
-		return true // the link was already a member, so it has received the held messages
+		return true // the link was already a member, so it has received the buffered messages
 	}
 	g.members = append(g.members, member{link: uint32(a.index)})
 	at := &g.members[len(g.members)-1]
@@ -256,7 +258,7 @@ func (s *sink) completeFollow(g *followerSet, a *acceptedConn, ch *channel.Chann
 	return true
 }
 
-// unfollow removes a link from a group.
+// unfollow removes a link from a follower set.
 func (s *sink) unfollow(g *followerSet, o op) {
 	s.mu.Lock()
 	i := g.find(o.link.index)
@@ -270,8 +272,8 @@ func (s *sink) unfollow(g *followerSet, o op) {
 	s.release(g, ch, int64(n))
 }
 
-// release cleans up after a link has left the group. It updates the channel's count of remote
-// subscribers, and undoes the subscription that was made for the link.
+// release cleans up after a link has left the follower set. It updates the channel's count of
+// remote subscribers, and undoes the subscription that was made for the link.
 func (s *sink) release(g *followerSet, ch *channel.Channel, count int64) {
 	if count > 0 {
 		s.updateRemoteCount(g, ch)
@@ -279,7 +281,8 @@ func (s *sink) release(g *followerSet, ch *channel.Channel, count int64) {
 	s.unsubscribe(ch)
 }
 
-// setCount records how many subscribers the peer of o.link has for the group's key or pattern.
+// setCount records how many subscribers the peer of o.link has for the follower set's key or
+// pattern.
 func (s *sink) setCount(g *followerSet, o op) {
 	s.mu.Lock()
 	i := g.find(o.link.index)

@@ -27,7 +27,7 @@ type Handler interface {
 	// Left is called when the peer is leaving. It owns no keys from now on.
 	Left(name string)
 
-	// Followed is called when the peer confirms Link.Follow. The argument "released" is the last
+	// Followed is called when the peer confirms Link.Follow. lastEmitted is the last
 	// message ID that the peer had emitted for key. The peer will send all messages with a higher
 	// ID.
 	Followed(name, key string, lastEmitted int64)
@@ -68,11 +68,11 @@ type Keys interface {
 	Crowded() bool
 	Admit()
 
-	// FollowFor subscribes sink to key on behalf of another node. The argument mid is the last
+	// FollowFor subscribes sink to key on behalf of another node. The argument id is the last
 	// message ID of key that the other node has emitted. The argument "spare" and the result "ref"
 	// are as in channel.Hub.Subscribe.
 	//
-	// The result "released" is a message ID. All messages with a higher ID will be posted to sink,
+	// The result lastEmitted is a message ID. All messages with a higher ID will be posted to sink,
 	// possibly before FollowFor returns. All earlier messages are already in the store, or were
 	// unstored.
 	//

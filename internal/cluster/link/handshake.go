@@ -232,7 +232,7 @@ func newRefusal(target error, code, format string, args ...any) *refusalError {
 	return &refusalError{wrapped: target, code: code, text: fmt.Sprintf(format, args...)}
 }
 
-// refusalWithStatus is like the function refused. If this node owns no keys, it also appends a
+// refusalWithStatus is like newRefusal. If this node owns no keys, it also appends a
 // suffix to the error text that tells the peer so.
 func (ls *Links) refusalWithStatus(target error, code, format string, args ...any) *refusalError {
 	r := newRefusal(target, code, format, args...)

@@ -2,13 +2,13 @@ package link
 
 import "sync"
 
-// jobQueue is a FIFO queue of the numbers of those groups that have operations waiting for a
-// worker. A group is the set of links that follow one key or pattern.
+// jobQueue is a FIFO queue of the numbers of those follower sets that have operations waiting for a
+// worker. A follower set holds the links that follow one key or pattern.
 //
-// Adding a job never blocks. To bound the queue, the goroutine that reads a link calls admit after
-// it adds a job, and so stops reading while the queue holds more than maxJobs. Other goroutines add
-// a job only when they remove a link from a group, so the number of existing follows bounds their
-// jobs.
+// Adding a job never blocks. To bound the queue, the goroutine that reads a link calls waitForSpace
+// after it adds a job, and so stops reading while the queue holds more than maxJobs. Other
+// goroutines add a job only when they remove a link from a follower set, so the number of existing
+// follows bounds their jobs.
 type jobQueue struct {
 	mu       sync.Mutex
 	notEmpty sync.Cond
@@ -37,8 +37,8 @@ func (j *jobQueue) waitForSpace() {
 	}
 }
 
-// take waits for a job and returns its group number. It returns 0 when the queue is closed and
-// empty.
+// take waits for a job and returns its follower set number. It returns 0 when the queue is closed
+// and empty.
 func (j *jobQueue) take() uint32 {
 	j.mu.Lock()
 	defer j.mu.Unlock()

@@ -35,7 +35,7 @@ type Config struct {
 	Self func() Hello
 
 	// IsListed reports whether the node with the given name is allowed to open a link to this node.
-	// The cluster uses it to refuse nodes that are not in its static list. If Lists is nil, all
+	// The cluster uses it to refuse nodes that are not in its static list. If it is nil, all
 	// nodes are allowed.
 	IsListed func(name string) bool
 
@@ -214,7 +214,7 @@ func (ls *Links) startPending(ctx context.Context, wg *sync.WaitGroup) {
 	ls.pending = nil
 }
 
-// wake wakes Run, so that it calls begin.
+// wake wakes Run, so that it calls startPending.
 func (ls *Links) wake() {
 	select {
 	case ls.changed <- struct{}{}:

@@ -28,7 +28,7 @@ type Stats struct {
 // RefusalReason is the reason why a handshake failed.
 type RefusalReason uint8
 
-// Values of Refusal.
+// Values of RefusalReason.
 const (
 	BadSecret RefusalReason = iota
 	BadVersion
@@ -40,7 +40,7 @@ const (
 // BreakReason is the reason why a link ended.
 type BreakReason uint8
 
-// Values of Break.
+// Values of BreakReason.
 const (
 	Closed    BreakReason = iota // closed by either end or by the network
 	Silent                       // no input for three beats

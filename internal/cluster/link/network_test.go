@@ -46,7 +46,7 @@ func (n *node) pipe() net.Conn {
 	return client
 }
 
-// startMemoryPair is like pair, for two nodes on a memoryNetwork.
+// startMemoryPair is like startPair, for two nodes on a memoryNetwork.
 func startMemoryPair(t testing.TB, change func(*link.Config)) (one, two *node, to *link.Link) {
 	t.Helper()
 	network := new(memoryNetwork)

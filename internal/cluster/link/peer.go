@@ -22,8 +22,9 @@ const (
 
 // Link is the dialling end of the link to a peer, which sends requests. Its methods are safe for
 // concurrent use, even with locks held, and those without a context never block. Commands such as
-// Follow, Count and Look are lost if the link is down or breaks before they are written. The caller
-// learns of this through Handler.Down, and must repeat them after Handler.Up.
+// Follow, SetSubscriberCount and NotifyStored are lost if the link is down or breaks before they
+// are written. The caller learns of this through Handler.Down, and must repeat them after
+// Handler.Up.
 type Link struct {
 	name     string // set at creation, never changes
 	links    *Links // set at creation, never changes

@@ -35,7 +35,7 @@ func (c *chunkPool) put(b []byte) { c.pool.Put((*[chunkBytes]byte)(b[:chunkBytes
 // queue holds the data to be written to a connection. A single writer takes everything that was
 // added during its previous write. The queue has no limit of its own; callers enforce theirs.
 type queue struct {
-	chunks     *chunkPool    // chunks, wake and taking are set at creation and never change.
+	chunks     *chunkPool    // chunks, wake and beforeTake are set at creation and never change.
 	wake       chan struct{} // capacity 1
 	beforeTake func()        // called with mu held before the writer takes data; may queue more data
 
@@ -67,7 +67,7 @@ func (q *queue) reserve(n int) []byte {
 	return q.tail.bytes
 }
 
-// commit queues the bytes that the caller has appended to the buffer returned by queue.room. The
+// commit queues the bytes that the caller has appended to the buffer returned by queue.reserve. The
 // caller must hold mu.
 func (q *queue) commit(b []byte) {
 	q.size += len(b) - len(q.tail.bytes)

@@ -22,8 +22,8 @@ func (l *Link) AskReachable(ctx context.Context) (reachError string, asked bool,
 	return values[0], true, nil
 }
 
-// CheckReachable returns nil if the process that h describes is already linked or answers at one of addrs.
-// Otherwise it returns the reason why the process was not found.
+// CheckReachable returns nil if the process that h describes is already linked or answers at one of
+// addrs. Otherwise it returns the reason why the process was not found.
 func (ls *Links) CheckReachable(ctx context.Context, h Hello, addrs []string) error {
 	if l := ls.To(h.Name); l != nil && l.Up() {
 		if linked, _ := l.Hello(); linked.Instance == h.Instance {

@@ -10,7 +10,7 @@ import (
 	"gopush/internal/wire/resp"
 )
 
-// Follow asks the peer to send all messages of key that it emits from now on. The argument mid is
+// Follow asks the peer to send all messages of key that it emits from now on. The argument id is
 // the last message ID of key that this node has emitted. The reply arrives through Handler.Followed
 // or Handler.Refused. Following a key twice is allowed, and the peer replies each time.
 func (l *Link) Follow(key string, id int64) { l.send("FOLLOW", key, strconv.FormatInt(id, 10)) }
@@ -19,9 +19,10 @@ func (l *Link) Follow(key string, id int64) { l.send("FOLLOW", key, strconv.Form
 func (l *Link) Unfollow(key string) { l.send("UNFOLLOW", key) }
 
 // SetSubscriberCount reports to the peer how many local connections subscribe to a followed key.
-// The peer adds the number to its own subscriber count. It is cheap to call Count on every change,
-// because a new number overwrites one that is still queued. The peer resets the number to 0 when a
-// follow starts, so the caller must call Count again after each Handler.Followed.
+// The peer adds the number to its own subscriber count. It is cheap to call SetSubscriberCount on
+// every change, because a new number overwrites one that is still queued. The peer resets the
+// number to 0 when a follow starts, so the caller must call SetSubscriberCount again after each
+// Handler.Followed.
 func (l *Link) SetSubscriberCount(key string, n int) { l.sendCount("COUNT", key, n) }
 
 // FollowPattern asks the peer for the messages of all keys that it owns and that match pattern. The
@@ -31,7 +32,7 @@ func (l *Link) FollowPattern(pattern string) { l.send("PFOLLOW", pattern) }
 // UnfollowPattern cancels FollowPattern. Messages that were already sent still arrive.
 func (l *Link) UnfollowPattern(pattern string) { l.send("PUNFOLLOW", pattern) }
 
-// SetPatternSubscriberCount is like Count, for a pattern.
+// SetPatternSubscriberCount is like SetSubscriberCount, for a pattern.
 func (l *Link) SetPatternSubscriberCount(pattern string, n int) { l.sendCount("PCOUNT", pattern, n) }
 
 // NotifyStored asks the peer to read keys from the store, because another node has stored messages

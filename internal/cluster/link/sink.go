@@ -19,12 +19,12 @@ import (
 type sink struct {
 	links *Links         // set at creation, never changes
 	id    channel.SinkID // set by New
-	jobs  jobQueue       // groups with queued operations, which may block
+	jobs  jobQueue       // follower sets with queued operations, which may block
 
 	mu      sync.Mutex
 	byIndex []*acceptedConn // links by number; nil marks a free number
 	sets    followerSets
-	names   [2]map[string]uint32 // group numbers by key ([0]) and by pattern ([1])
+	names   [2]map[string]uint32 // follower set numbers by key ([0]) and by pattern ([1])
 	frame   []byte               // encoded header of the message being posted
 
 	dirtyMu  sync.Mutex
@@ -39,7 +39,7 @@ func newSink(ls *Links) *sink {
 	return s
 }
 
-// Post implements channel.Sink. It queues m for all links in the group whose number is ref.
+// Post implements channel.Sink. It queues m for all links in the follower set whose number is ref.
 func (s *sink) Post(ch *channel.Channel, ref uint32, m *message.Message) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -160,7 +160,7 @@ func (s *sink) Flush() {
 	s.hasDirty.Store(false)
 }
 
-// add adds a link to s.to, and records its index in the link's number field.
+// add adds a link to s.byIndex, and records its index in the link.
 func (s *sink) add(a *acceptedConn) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -174,8 +174,8 @@ func (s *sink) add(a *acceptedConn) {
 	s.byIndex = append(s.byIndex, a)
 }
 
-// remove removes a link from all groups. It briefly releases the lock after every setsPerSlab
-// groups, so that messages can be posted meanwhile.
+// remove removes a link from all follower sets. It briefly releases the lock after every
+// setsPerSlab follower sets, so that messages can be posted meanwhile.
 func (s *sink) remove(a *acceptedConn) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -192,8 +192,8 @@ func (s *sink) remove(a *acceptedConn) {
 	s.byIndex[a.index] = nil
 }
 
-// removeMember removes the given link from the group g if the link is a member. The caller must
-// hold s.mu.
+// removeMember removes the given link from the follower set g if the link is a member. The caller
+// must hold s.mu.
 func (s *sink) removeMember(ref uint32, g *followerSet, a *acceptedConn) {
 	if i := g.find(a.index); i >= 0 {
 		n := g.members[i].count

@@ -76,7 +76,7 @@ func (ls *Links) probeWith(ctx context.Context, addr, name string, secret []byte
 	return ls.dialHandshake(ctx, &in, name, secret)
 }
 
-// isSelf reports whether peer is this very process, which has dialled itself in Namesake.
+// isSelf reports whether peer is this very process, which has dialled itself in ProbeSelf.
 func (ls *Links) isSelf(peer Hello) bool {
 	self := ls.cfg.Self()
 	return peer.Name == self.Name && peer.Instance == self.Instance

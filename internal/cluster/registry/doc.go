@@ -2,7 +2,7 @@
 // registry, the format of a node's record, the reporting of nodes, and the registry's health.
 //
 //	setting ──Parse──> kind of registry, servers
-//	records ──Decode──> serving nodes ──View──> see
+//	records ──Decode──> serving nodes ──Reporter──> callback of Run
 //
 // A registry compares states instead of following events. One goroutine reads all entries, corrects
 // the entry of this process, and reports the serving nodes if they have changed. Watches, sessions,

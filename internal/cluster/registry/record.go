@@ -42,7 +42,7 @@ func Encode(n cluster.Node, id string) []byte {
 	return marshal(record{RPC: nonNil(n.Admin), TCP: nonNil(n.TCP), WS: nonNil(n.WS), Weight: max(n.Weight, 0), ID: id})
 }
 
-// When gopush registers as a message process, its weight is multiplied by the constant "preferred"
+// When gopush registers as a message process, its weight is multiplied by messageWeightFactor
 // and capped at maxMessageWeight. Processes of gopush-cluster choose a message process at random,
 // by weight, for each message that they store or read. The original message processes do not know
 // the messages that gopush has stored, so they should no longer be chosen. With their usual weight

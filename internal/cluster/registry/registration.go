@@ -7,7 +7,7 @@ import (
 )
 
 // Registration holds the registry entry that a process wants to have. Any goroutine may set the
-// entry with Want, and the registry's goroutine then writes it to the server.
+// entry with Set, and the registry's goroutine then writes it to the server.
 type Registration struct {
 	mu        sync.Mutex
 	data      []byte        // the record to register; nil for none
@@ -16,7 +16,7 @@ type Registration struct {
 }
 
 // Set sets the record to register, or removes the registration if data is nil. The returned
-// channel is closed when the change is applied. It is never closed if another call of Want replaces
+// channel is closed when the change is applied. It is never closed if another call of Set replaces
 // the request first.
 func (c *Registration) Set(data []byte) <-chan struct{} {
 	c.mu.Lock()
@@ -30,8 +30,8 @@ func (c *Registration) Set(data []byte) <-chan struct{} {
 	return done
 }
 
-// Pending returns the record to register and the channel to pass to Fulfilled. It returns nil, nil
-// if there is nothing to do.
+// Pending returns the record to register and the channel to pass to MarkApplied. It returns nil,
+// nil if there is nothing to do.
 func (c *Registration) Pending() (data []byte, done chan struct{}) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -41,8 +41,8 @@ func (c *Registration) Pending() (data []byte, done chan struct{}) {
 	return c.data, c.done
 }
 
-// MarkApplied notifies the caller of Want that its request has been applied. The channel must be
-// one that Wanted returned.
+// MarkApplied notifies the caller of Set that its request has been applied. The channel must be
+// one that Pending returned.
 func (c *Registration) MarkApplied(done chan struct{}) {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -13,12 +13,12 @@ import (
 // row.
 //
 // During a long outage, a registry may have expired all sessions, and the nodes register again
-// shortly after it returns. After such an outage, View therefore keeps reporting all previously
-// known nodes for the duration in the Hold field. A node that has not registered again by then is
+// shortly after it returns. After such an outage, Reporter therefore keeps reporting all previously
+// known nodes for GracePeriod. A node that has not registered again by then is
 // removed.
 //
-// A View must be used by a single goroutine. It is ready for use once the fields See and Hold are
-// set.
+// A Reporter must be used by a single goroutine. It is ready for use once OnChange and GracePeriod
+// are set.
 type Reporter struct {
 	OnChange    func([]cluster.Node) // receives the nodes, sorted by name, and owns the slice
 	GracePeriod time.Duration        // the session timeout
@@ -54,7 +54,7 @@ func (v *Reporter) MarkDataLost(now time.Time) {
 }
 
 // Update passes the nodes that were read from the registry to v.OnChange, if they have changed. The
-// nodes may be in any order but must be distinct. If Show still includes nodes that are missing
+// nodes may be in any order but must be distinct. If Update still includes nodes that are missing
 // after an outage, it returns the delay after which it must be called again to remove them.
 // Otherwise it returns 0.
 func (v *Reporter) Update(now time.Time, nodes []cluster.Node) time.Duration {

@@ -9,7 +9,7 @@ import (
 	"gopush/internal/cluster/registry"
 )
 
-// testReporter is a View with a session timeout of 10 s. The field "told" holds the last report as
+// testReporter is a Reporter with a session timeout of 10 s. lastReport holds the last report as
 // a list of node names, in which ! marks this process.
 type testReporter struct {
 	registry.Reporter
@@ -41,9 +41,9 @@ func (v *testReporter) at(second float64) time.Time {
 	return v.start.Add(time.Duration(second * float64(time.Second)))
 }
 
-// wantUpdate calls Show with the named nodes at the given second. It checks that the report equals
-// the argument "want", in which "nothing" stands for no report. It also checks that Show returns
-// the delay given by the last argument, in seconds.
+// wantUpdate calls Update with the named nodes at the given second. It checks that the report
+// equals the argument "want", in which "nothing" stands for no report. It also checks that Update
+// returns the delay given by the last argument, in seconds.
 func (v *testReporter) wantUpdate(second float64, names, want string, wantDelay float64) {
 	v.t.Helper()
 	v.lastReport = "nothing"

@@ -177,8 +177,8 @@ func (g *group) wantHealth(members []*member, healthy bool) {
 	})
 }
 
-// waitFor polls the given function until it returns nil. If that takes too long (see patience), the
-// test fails with the function's last error.
+// waitFor polls the given function until it returns nil. If that takes too long (see testTimeout),
+// the test fails with the function's last error.
 func (g *group) waitFor(check func() error) {
 	g.t.Helper()
 	deadline := time.After(testTimeout)
@@ -208,7 +208,7 @@ func reportCounts(members []*member) (counts []int) {
 }
 
 // wantAlwaysReported checks that the named nodes were in every report that the given members have
-// received since the counts in marks were taken.
+// received since the given counts were taken.
 func (g *group) wantAlwaysReported(members []*member, counts []int, names ...string) {
 	g.t.Helper()
 	for i, m := range members {
@@ -222,8 +222,8 @@ func (g *group) wantAlwaysReported(members []*member, counts []int, names ...str
 	}
 }
 
-// wantNoReports checks that the given members have received no report since the counts in marks
-// were taken.
+// wantNoReports checks that the given members have received no report since the given counts were
+// taken.
 func (g *group) wantNoReports(members []*member, counts []int) {
 	g.t.Helper()
 	for i, m := range members {

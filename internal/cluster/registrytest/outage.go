@@ -60,7 +60,7 @@ func testServerDataLoss(t *testing.T, g *group) {
 }
 
 // waitOutOutage waits for the duration of a long outage. It then checks that the given members have
-// received no report since the counts that the function marks returned.
+// received no report since the counts that reportCounts returned.
 func (g *group) waitOutOutage(members []*member, before []int) {
 	g.t.Helper()
 	<-time.After(g.outageDuration())

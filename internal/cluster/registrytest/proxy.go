@@ -50,7 +50,7 @@ func (p *Proxy) Break() {
 	}
 }
 
-// Cut closes all current connections, and all new ones until Mend is called.
+// Cut closes all current connections, and all new ones until Restore is called.
 func (p *Proxy) Cut() {
 	p.setCut(true)
 	p.Break()

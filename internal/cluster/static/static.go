@@ -2,7 +2,7 @@
 // cluster.registryView, with the same list on all nodes. There is no server, so the links between
 // the nodes determine which nodes are alive.
 //
-//	links ──Heard, Silent──> listed nodes that are alive ──> see
+//	links ──MarkAlive, MarkDead──> listed nodes that are alive ──> callback of Run
 //
 // Nodes send heartbeats over their links; this package does not know how. At the start, no other
 // node counts as alive, so a listed node that is down or belongs to another cluster never owns a
@@ -34,7 +34,7 @@ type Registry struct {
 	joined       bool  // this node has joined; ignored while another process uses its name
 	nameConflict error // non-nil while another process serves under this node's name
 	// nameHolder describes the other process that serves under this node's name. It is reported in
-	// place of this node while the field "taken" is non-nil.
+	// place of this node while nameConflict is non-nil.
 	nameHolder cluster.Node
 }
 
@@ -104,8 +104,8 @@ func (r *Registry) Weight() int { return r.self.Weight }
 func (r *Registry) ListedAddrs() []string { return r.listed[r.self.Name].Admin }
 
 // SetNameConflict records whether another process serves under this node's name: a non-nil err
-// means that one does. This node then stands by until Taken is called with nil. Taken returns the
-// error of the previous call.
+// means that one does. This node then stands by until SetNameConflict is called with nil. It
+// returns the error of the previous call.
 func (r *Registry) SetNameConflict(err error) (previous error) {
 	r.update(func() {
 		if previous, r.nameConflict = r.nameConflict, err; previous == nil {

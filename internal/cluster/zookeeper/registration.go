@@ -22,9 +22,8 @@ func (c *registration) isWanted() bool {
 	return data != nil
 }
 
-// applyRegistration creates or removes this process's znode as the claim c requests. If the
-// argument "may" is false, the process is not allowed to be registered now, and fulfil removes the
-// znode in any case.
+// applyRegistration creates or removes this process's znode as c requests. If allowed is false, the
+// process is not allowed to be registered now, and applyRegistration removes the znode in any case.
 func (s *session) applyRegistration(c *registration, allowed bool) error {
 	for {
 		if changed, err := s.stepRegistration(c, allowed); err != nil || !changed {
@@ -33,8 +32,8 @@ func (s *session) applyRegistration(c *registration, allowed bool) error {
 	}
 }
 
-// stepRegistration performs one step of fulfil. It reports whether it changed anything, in which
-// case another step is needed.
+// stepRegistration performs one step of applyRegistration. It reports whether it changed anything,
+// in which case another step is needed.
 func (s *session) stepRegistration(c *registration, allowed bool) (changed bool, err error) {
 	data, done := c.Pending()
 	if done == nil {

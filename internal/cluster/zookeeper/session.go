@@ -23,10 +23,10 @@ const (
 	retryDelay = 500 * time.Millisecond
 	// shutdownTimeout is how long requests in progress may take at shutdown.
 	shutdownTimeout = time.Second
-	// A session is replaced if the servers have refused it several times in a row (the constant
-	// "refusals"), over a period of at least minRefusalTimeouts session timeouts. Servers refuse a
-	// session forever if they have lost data that this process has seen. The minimum period is needed
-	// because servers also refuse a session temporarily, while they start or have no quorum.
+	// A session is replaced if the servers have refused it maxRefusals times in a row, over a period
+	// of at least minRefusalTimeouts session timeouts. Servers refuse a session forever if they have
+	// lost data that this process has seen. The minimum period is needed because servers also refuse a
+	// session temporarily, while they start or have no quorum.
 	maxRefusals        = 5
 	minRefusalTimeouts = 5
 )

@@ -91,7 +91,7 @@ func newHistoryResult(last int64) *historyResult {
 	return &historyResult{Publications: []publication{}, Epoch: epoch, Offset: last}
 }
 
-// add appends messages to h, which may grow by most bytes. It returns the bytes that are left, and
+// add appends messages to h, which may grow by maxBytes. It returns the bytes that are left, and
 // reports whether all messages fit. The first message of h always fits.
 func (h *historyResult) add(f format, messages []message.Message, maxBytes int) (left int, fits bool) {
 	for i := range messages {
@@ -104,8 +104,8 @@ func (h *historyResult) add(f format, messages []message.Message, maxBytes int) 
 	return maxBytes, true
 }
 
-// readHistory reads all messages that r asks for. It reports whether their size is within the limit
-// most, in bytes. A single message always counts as within the limit.
+// readHistory reads all messages that r asks for. It reports whether their size is within maxBytes.
+// A single message always counts as within the limit.
 func (p *Protocol) readHistory(ctx context.Context, r *historyRequest, f format, maxBytes int) (result *historyResult, fits bool, err error) {
 	info, err := p.cfg.Keys.Info(ctx, r.Channel)
 	if err != nil {

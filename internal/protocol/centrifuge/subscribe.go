@@ -133,7 +133,7 @@ func containsKey(joins []gateway.Join, key string) bool {
 	return false
 }
 
-// isAllowed reports whether c belongs to the clients that who allows for key.
+// isAllowed reports whether c belongs to the class of clients that is allowed for key.
 func (c *client) isAllowed(s gateway.Session, allowed auth.Who, key string) bool {
 	return allowed.Has(c.user, s.HasToken(key))
 }

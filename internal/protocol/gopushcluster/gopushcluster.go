@@ -147,7 +147,8 @@ func (Protocol) Joined(s gateway.Session, dst []byte, joins []gateway.Join) (ans
 	return dst, false
 }
 
-// extendDeadline extends the connection's deadline by the heartbeat interval plus grace.
+// extendDeadline extends the connection's deadline by the heartbeat interval plus
+// heartbeatGracePeriod.
 func extendDeadline(s gateway.Session) {
 	s.SetDue(time.Duration(s.Period()&^resumedFlag)*time.Second + heartbeatGracePeriod)
 }

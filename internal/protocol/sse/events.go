@@ -59,7 +59,7 @@ func (eventFormat) appendEndNotice(dst []byte, key, reason string, retry time.Du
 
 func (eventFormat) ping() []byte { return []byte(":\n\n") }
 
-// multiKeyEventFormat is like events, but for several keys. Messages of different keys do not
+// multiKeyEventFormat is like eventFormat, but for several keys. Messages of different keys do not
 // arrive in ID order, so the ID of an event lists the position in every key.
 type multiKeyEventFormat struct{ eventFormat }
 

@@ -90,7 +90,7 @@ func requestedKeys(r *http.Request, q url.Values) ([]string, error) {
 }
 
 // valuesPerKey returns one value per key. The request may give a value for each key, a single value
-// for all keys, or no value, in which case every key gets the default none.
+// for all keys, or no value, in which case every key gets fallback.
 func valuesPerKey(keys []string, name string, values []string, fallback string) ([]string, error) {
 	switch len(values) {
 	case len(keys):

@@ -13,7 +13,8 @@ type format interface {
 	gateway.Encoding
 	// appendStart appends the start of the body.
 	appendStart(dst []byte, positions []int64) []byte
-	// appendGapNotice appends a gap notice. If moved is not nil, it holds the client's new positions.
+	// appendGapNotice appends a gap notice. If newPositions is not nil, it holds the client's new
+	// positions.
 	appendGapNotice(dst []byte, key string, first int64, newPositions []int64) []byte
 	// appendEndNotice appends a notice that the subscription to key ends, or that the response ends if
 	// key is empty. The client should wait for retry before its next request; 0 means unknown.

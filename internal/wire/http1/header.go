@@ -5,14 +5,14 @@ import "bytes"
 // headerParser holds the state of a request while its headers are parsed.
 type headerParser struct {
 	*Request
-	length        int  // the Content-Length, or none
+	length        int  // the Content-Length, or noLength
 	hasConnection bool // a Connection header was seen
 }
 
 // noLength is the value of length until a Content-Length header is seen.
 const noLength = -1
 
-// maxName is an upper bound on the length of the header names that field knows.
+// maxName is an upper bound on the length of the header names that parseHeader knows.
 const maxName = 20
 
 // parseHeader parses one header line and reports whether it is strict. A line is strict if its name

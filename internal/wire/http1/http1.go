@@ -73,7 +73,7 @@ func Parse(r *Request, b []byte, max Limits) (n int, strict bool) {
 
 // cutLine returns the first line of b without its CRLF, and the size of the line including the
 // CRLF. line is nil if b contains no line end yet. ok is false if the line does not end in CRLF or
-// is longer than most bytes.
+// is longer than maxBytes.
 func cutLine(b []byte, maxBytes int) (line []byte, size int, ok bool) {
 	i := bytes.IndexByte(b, '\n')
 	switch {

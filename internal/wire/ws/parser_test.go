@@ -79,8 +79,8 @@ func (c parseResult) equal(d parseResult) bool {
 	return true
 }
 
-// parseAllSplits calls listen with the input unsplit, split at each possible offset, and split into
-// single bytes. It checks that all results are the same.
+// parseAllSplits calls parseInPieces with the input unsplit, split at each possible offset, and
+// split into single bytes. It checks that all results are the same.
 func parseAllSplits(t testing.TB, p *ws.Parser, deflate bool, in []byte) parseResult {
 	t.Helper()
 	whole := parseInPieces(t, p, deflate, in)
@@ -335,7 +335,7 @@ func FuzzNext(f *testing.F) {
 	f.Add([]byte("\x81\x05Hello\x8a\x00"), true, true)
 	f.Fuzz(func(t *testing.T, in []byte, deflate, client bool) {
 		if len(in) > 300 {
-			return // hear tries every split, which is too slow for long inputs.
+			return // parseAllSplits tries every split, which is too slow for long inputs.
 		}
 		parseAllSplits(t, &ws.Parser{MaxMessage: 4, Client: client, KeepStart: true}, deflate, in)
 		got := parseAllSplits(t, &ws.Parser{MaxMessage: maxMessage, Client: client}, deflate, in)
