@@ -74,14 +74,14 @@ func TestMisconfiguredNodeIsNotAdmitted(t *testing.T) {
 		{"another store", func(_ *cluster.Config, h *link.Hello) { h.Store = "S2" }, "redis.address leads to different stores: node "},
 		{"another prefix", func(_ *cluster.Config, h *link.Hello) { h.Prefix = "mine:" }, `redis.prefix differs: node `},
 		{"another auth", func(_ *cluster.Config, h *link.Hello) { h.Auth = "token" }, "auth differs: node "},
-		{"an address that leads nowhere", func(_ *cluster.Config, h *link.Hello) { h.Admin = []string{unused} }, "see "},
+		{"an unreachable address", func(_ *cluster.Config, h *link.Hello) { h.Admin = []string{unused} }, "see "},
 	} {
 		t.Run(row.what, func(t *testing.T) {
 			t.Parallel()
 			b, store := new(fakeRegistry), sharedStore{memory.New(memory.Config{})}
 			right, wrong := new(logBuffer), new(logBuffer)
 			nodes := []*node{b.start(t, store, "n1", withLog(right, nil)), b.start(t, store, "n2", withLog(right, nil))}
-			waitFor(t, "all links", func() bool { return allLinked(nodes) })
+			waitFor(t, "all links are up", func() bool { return allLinked(nodes) })
 			var mu sync.Mutex
 			fixed := false
 			n := b.joinInBackground(t, "n0", withLog(wrong, func(h *link.Hello) {
@@ -91,7 +91,7 @@ func TestMisconfiguredNodeIsNotAdmitted(t *testing.T) {
 					row.wrong(nil, h)
 				}
 			}))
-			waitFor(t, "both sides say what differs", func() bool {
+			waitFor(t, "both sides log the difference", func() bool {
 				return right.contains(row.want) && wrong.contains(row.want) && wrong.contains("this node owns no keys") && n.Outside() != nil
 			})
 			if len(nodes[0].Nodes()) != 2 || nodes[0].Stats.RingChanges.Load() > 2 || n.Joined() {
@@ -105,7 +105,7 @@ func TestMisconfiguredNodeIsNotAdmitted(t *testing.T) {
 			mu.Lock()
 			fixed = true
 			mu.Unlock()
-			waitFor(t, "it joins when nothing differs", func() bool { return n.Joined() && n.Outside() == nil })
+			waitFor(t, "the corrected node has joined", func() bool { return n.Joined() && n.Outside() == nil })
 		})
 	}
 }
@@ -126,10 +126,10 @@ func TestMajorityWinsWhenNodesStartTogether(t *testing.T) {
 				})
 			}
 			n, good := start(wrong, "S2"), []*node{start("n1", "S1"), start("n2", "S1")}
-			waitFor(t, "those with one store have joined", func() bool { return good[0].Joined() && good[1].Joined() && len(good[0].Nodes()) == 2 })
-			waitFor(t, "the other one is outside", func() bool { return n.Outside() != nil && !n.Joined() })
+			waitFor(t, "the majority has joined", func() bool { return good[0].Joined() && good[1].Joined() && len(good[0].Nodes()) == 2 })
+			waitFor(t, "the misconfigured node is refused", func() bool { return n.Outside() != nil && !n.Joined() })
 			if r := n.push(t, "k", "x", time.Minute); r.Err == nil {
-				t.Error("the node outside acknowledges a push")
+				t.Error("a node that is not admitted acknowledged a push")
 			}
 		})
 	}
@@ -151,7 +151,7 @@ func TestNodeLeavesWhenStoreIDDiffers(t *testing.T) {
 		}
 	}))
 	nodes = append(nodes, late)
-	waitFor(t, "all links", func() bool { return allLinked(nodes) })
+	waitFor(t, "all links are up", func() bool { return allLinked(nodes) })
 	stayErr := make(chan error, 1)
 	go func() { stayErr <- late.Stay(context.WithoutCancel(t.Context())) }()
 	close(known)
@@ -161,11 +161,11 @@ func TestNodeLeavesWhenStoreIDDiffers(t *testing.T) {
 			t.Errorf("Stay = %v", err)
 		}
 	case <-time.After(testTimeout):
-		t.Fatal("it stays")
+		t.Fatal("Stay did not return")
 	}
 	waitFor(t, "the others own its keys", func() bool { return len(nodes[0].Nodes()) == 2 && !late.Joined() })
 	if r := late.push(t, "k", "x", time.Minute); r.Err == nil {
-		t.Error("the node outside acknowledges a push")
+		t.Error("a node that is not admitted acknowledged a push")
 	}
 }
 

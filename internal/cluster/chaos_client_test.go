@@ -21,7 +21,7 @@ type flakyStore struct {
 	unavailable atomic.Bool
 }
 
-var errStoreDown = fmt.Errorf("%w: away", channel.ErrUnavailable)
+var errStoreDown = fmt.Errorf("%w: injected outage", channel.ErrUnavailable)
 
 func (f *flakyStore) Append(ctx context.Context, entries []channel.Entry) []error {
 	if !f.unavailable.Load() {
@@ -169,14 +169,14 @@ type chaosClient struct {
 }
 
 func (d *chaosClient) fail(format string, args ...any) {
-	d.chaos.fail("device %s of %s (resumes: %v): %s", d.name, d.key, d.resumes, fmt.Sprintf(format, args...))
+	d.chaos.fail("client %s of %s (resumes: %v): %s", d.name, d.key, d.resumes, fmt.Sprintf(format, args...))
 }
 
 func (d *chaosClient) receive(id int64) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if id <= d.lastID {
-		d.fail("sees %d after %d", id, d.lastID)
+		d.fail("received %d after %d", id, d.lastID)
 	}
 	d.lastID = id
 	d.received[id] = true
@@ -256,7 +256,7 @@ func (d *chaosClient) connect() (*chaosSession, int64, bool) {
 		d.lastID, d.received = startID, map[int64]bool{}
 		d.mu.Unlock()
 		for _, m := range s.buffered {
-			s.deliver(m, "held")
+			s.deliver(m, "buffered")
 		}
 		s.live = true
 		return s, startOrder, true
@@ -280,14 +280,14 @@ func (d *chaosSession) resume() bool {
 			return false
 		}
 		if page.Gap {
-			d.client.fail("resume after %d at %s tells of a gap from %d", position, d.node.name, page.From)
+			d.client.fail("resume after %d at %s reports a gap from %d", position, d.node.name, page.From)
 		}
 		first = false
 		d.mu.Lock()
 		for i := range page.Messages {
 			m := &page.Messages[i]
 			for len(d.buffered) > 0 && d.buffered[0].Mid < m.Mid {
-				d.deliver(d.buffered[0], "held")
+				d.deliver(d.buffered[0], "buffered")
 				d.buffered = d.buffered[1:]
 			}
 			d.deliver(m, "read")
@@ -295,7 +295,7 @@ func (d *chaosSession) resume() bool {
 		}
 		if page.Last {
 			for _, m := range d.buffered {
-				d.deliver(m, "held")
+				d.deliver(m, "buffered")
 			}
 			d.live = true
 			d.mu.Unlock()
@@ -326,7 +326,7 @@ func (d *chaosClient) check(startOrder int64) {
 	defer d.mu.Unlock()
 	for _, a := range d.chaos.ackedPushes() {
 		if a.key == d.key && !d.received[a.id] && (d.resumes || a.startOrder > startOrder) {
-			d.fail("did not see %d", a.id)
+			d.fail("did not receive %d", a.id)
 		}
 	}
 }

@@ -127,7 +127,7 @@ func (x *chaos) injectFailure(stop <-chan struct{}) {
 	}
 	what := rand.IntN(7)
 	x.mu.Lock()
-	x.history = append(x.history, fmt.Sprint([]string{"cut", "freeze", "blind", "leave", "away", "kill", "rest"}[what], " ", n.name, " ", other.name))
+	x.history = append(x.history, fmt.Sprint([]string{"cut", "freeze", "stale ring", "leave", "store outage", "kill", "pause"}[what], " ", n.name, " ", other.name))
 	x.mu.Unlock()
 	switch what {
 	case 0:
@@ -241,7 +241,7 @@ func (x *chaos) awaitDelivery(all []*chaosClient) {
 	for _, n := range x.nodes {
 		nodes = append(nodes, n.node)
 	}
-	waitFor(x.t, "all is well again", func() bool { return allLinked(nodes) })
+	waitFor(x.t, "all nodes are linked again", func() bool { return allLinked(nodes) })
 	last := map[string]int64{}
 	for _, a := range x.ackedPushes() {
 		last[a.key] = max(last[a.key], a.id)

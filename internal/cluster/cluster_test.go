@@ -196,7 +196,7 @@ func startThreeNodes(t *testing.T) (*fakeRegistry, sharedStore, []*node) {
 	t.Helper()
 	b, store := new(fakeRegistry), sharedStore{memory.New(memory.Config{MaxStoredPerKey: 100_000})}
 	nodes := []*node{b.start(t, store, "n1", nil), b.start(t, store, "n2", nil), b.start(t, store, "n3", nil)}
-	waitFor(t, "all links", func() bool { return allLinked(nodes) })
+	waitFor(t, "all links are up", func() bool { return allLinked(nodes) })
 	return b, store, nodes
 }
 
@@ -338,7 +338,7 @@ func TestEveryNodeAcceptsPushesAndSubscribers(t *testing.T) {
 		for _, n := range nodes {
 			n.wantPayloads(t, key, want)
 		}
-		waitFor(t, "a live push counts the subscribers of all nodes", func() bool { return nodes[0].push(t, key, "", 0).Subscribers == 3 })
+		waitFor(t, "an unstored push counts the subscribers of all nodes", func() bool { return nodes[0].push(t, key, "", 0).Subscribers == 3 })
 		if counts, err := nodes[2].CountSubscribers(t.Context(), []string{key}); err != nil || counts[0] != 3 {
 			t.Errorf("%d subscribers, %v; want 3", counts[0], err)
 		}
@@ -390,7 +390,7 @@ func TestPatternsMatchKeysOfAllNodes(t *testing.T) {
 		nodes[2].push(t, key, key, time.Minute)
 	}
 	for _, n := range nodes[:2] {
-		waitFor(t, n.name+" sees all keys by its pattern", func() bool { return stored(n) >= 3 })
+		waitFor(t, n.name+" has received all keys through its pattern", func() bool { return stored(n) >= 3 })
 	}
 	if got := stored(nodes[1]); got != 3 {
 		t.Errorf("the pattern's subscriber was posted %d messages, want 3", got)
@@ -408,7 +408,7 @@ func TestSubscriptionsSurviveLossOfOwner(t *testing.T) {
 	nodes[2].kill()
 	waitFor(t, "the link is down", func() bool { return !nodes[0].links.To("n3").Up() })
 	if r := nodes[0].push(t, key, "lost?", time.Minute); !errors.Is(r.Err, message.ErrUnreachable) || !errors.Is(r.Err, message.ErrUnavailable) {
-		t.Fatalf("a push whose owner is gone was answered %+v", r)
+		t.Fatalf("a push whose owner is dead returned %+v", r)
 	}
 	nodes[2].registry.remove()
 	waitFor(t, "the ring changes", func() bool { return len(nodes[0].Nodes()) == 2 && len(nodes[1].Nodes()) == 2 })
@@ -446,11 +446,11 @@ func TestTwoOwnersKeepMessagesInOrder(t *testing.T) {
 	t.Parallel()
 	b, store := new(fakeRegistry), sharedStore{memory.New(memory.Config{MaxStoredPerKey: 100_000})}
 	nodes := []*node{b.start(t, store, "n1", nil), b.start(t, store, "n2", nil)}
-	waitFor(t, "all links", func() bool { return allLinked(nodes) })
+	waitFor(t, "all links are up", func() bool { return allLinked(nodes) })
 	nodes[0].registry.setReporting(false)
 	nodes[1].registry.setReporting(false)
 	third := b.start(t, store, "n3", nil)
-	waitFor(t, "the third node is one", third.Joined)
+	waitFor(t, "the third node has joined", third.Joined)
 	key := ""
 	for k := 0; key == ""; k++ {
 		if candidate := fmt.Sprint("key", k); third.Owns(candidate) && nodes[0].Owns(candidate) {
@@ -481,12 +481,12 @@ func TestTwoOwnersKeepMessagesInOrder(t *testing.T) {
 	pushers.Wait()
 	nodes[0].registry.setReporting(true)
 	nodes[1].registry.setReporting(true)
-	waitFor(t, "all links", func() bool { return allLinked(nodes) })
+	waitFor(t, "all links are up", func() bool { return allLinked(nodes) })
 	if len(acknowledged) != 300 {
 		t.Errorf("%d pushes were acknowledged, want 300", len(acknowledged))
 	}
 	for _, n := range nodes {
-		waitFor(t, n.name+" sees all", func() bool { return len(n.sink.messages(key)) >= len(acknowledged) })
+		waitFor(t, n.name+" has received all messages", func() bool { return len(n.sink.messages(key)) >= len(acknowledged) })
 		before := int64(0)
 		for _, m := range n.sink.messages(key) {
 			if m.Mid <= before {
@@ -512,7 +512,7 @@ func TestStandbyProcessTakesOver(t *testing.T) {
 		return l != nil && l.Up() && second.links.To("n2").Up()
 	})
 	key := ownedKeys([]*node{first, other})[0]
-	waitFor(t, "the nodes are known to it", func() bool { _, known := second.Owner(key); return known })
+	waitFor(t, "the standby process knows the nodes", func() bool { _, known := second.Owner(key); return known })
 	if second.Joined() || second.Owns(key) {
 		t.Fatal("the process that stands by owns keys")
 	}
@@ -527,12 +527,12 @@ func TestStandbyProcessTakesOver(t *testing.T) {
 	first.kill()
 	first.registry.remove()
 	waitFor(t, "it takes over", second.Joined)
-	waitFor(t, "it is known to", func() bool {
+	waitFor(t, "the other node forwards to the new process", func() bool {
 		r := other.push(t, key, "3", time.Minute)
 		return r.Err == nil
 	})
 	for _, n := range []*node{second, other} {
-		waitFor(t, n.name+" sees all", func() bool { return joinPayloads(n.sink.messages(key)) == "0123" })
+		waitFor(t, n.name+" has received all messages", func() bool { return joinPayloads(n.sink.messages(key)) == "0123" })
 	}
 }
 
@@ -552,14 +552,14 @@ func TestSubscribersAreRedirectedWithoutRelaying(t *testing.T) {
 	b, store := new(fakeRegistry), sharedStore{memory.New(memory.Config{})}
 	refuse := func(cfg *cluster.Config) { cfg.Refuse = true }
 	nodes := []*node{b.start(t, store, "n1", refuse), b.start(t, store, "n2", refuse)}
-	waitFor(t, "all links", func() bool { return allLinked(nodes) })
+	waitFor(t, "all links are up", func() bool { return allLinked(nodes) })
 	key := ownedKeys(nodes)[1]
 	if nodes[0].Near(key) {
-		t.Fatal("a key of another node is near")
+		t.Fatal("the node is receiving a key of another node")
 	}
 	var wrong *message.WrongNode
 	if err := nodes[0].Approach(t.Context(), key); !asWrongNode(err, &wrong) || wrong.Admin != nodes[1].listener.Addr().String() {
-		t.Errorf("approaching it: %v", err)
+		t.Errorf("starting to receive it: %v", err)
 	}
 	if err := nodes[1].Approach(t.Context(), key); err != nil || !nodes[1].Near(key) {
 		t.Errorf("at its owner: %v", err)
@@ -599,7 +599,7 @@ func TestRelayReceivesMessagesOfTwoOwners(t *testing.T) {
 	takeTurnsOften := func(cfg *cluster.Config) { cfg.StoreTimeout = time.Second }
 	b, store := new(fakeRegistry), delayedStore{memory.New(memory.Config{MaxStoredPerKey: 100_000})}
 	nodes := []*node{b.start(t, store, "n1", takeTurnsOften), b.start(t, store, "n2", takeTurnsOften)}
-	waitFor(t, "all links", func() bool { return allLinked(nodes) })
+	waitFor(t, "all links are up", func() bool { return allLinked(nodes) })
 	all := []*node{nodes[0], nodes[1]}
 	// Find keys that move from n1 to n3 when n3 joins.
 	with := ring.New([]ring.Node{{Name: "n1", Weight: 1}, {Name: "n2", Weight: 1}, {Name: "n3", Weight: 1}})
@@ -647,7 +647,7 @@ func TestRelayReceivesMessagesOfTwoOwners(t *testing.T) {
 	begin(third)
 	time.Sleep(100 * time.Millisecond)
 	nodes[0].registry.setReporting(true)
-	waitFor(t, "all links", func() bool { return allLinked(all) })
+	waitFor(t, "all links are up", func() bool { return allLinked(all) })
 	time.Sleep(30 * time.Millisecond)
 	stop()
 	pushers.Wait()
@@ -658,7 +658,7 @@ func TestRelayReceivesMessagesOfTwoOwners(t *testing.T) {
 			return last.Err == nil
 		})
 		for _, n := range nodes {
-			waitFor(t, n.name+" sees the last", func() bool {
+			waitFor(t, n.name+" has received the last message", func() bool {
 				got := n.sink.messages(key)
 				return len(got) > 0 && got[len(got)-1].Mid >= last.Mid
 			})

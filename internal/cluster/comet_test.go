@@ -31,11 +31,11 @@ func TestCometProcessesOwnNoKeys(t *testing.T) {
 	b.register(cometNode("comet1"))
 	b.register(cometNode("comet2"))
 	nodes := []*node{b.start(t, store, "n1", nil)}
-	waitFor(t, "n1 sees all", func() bool { return len(nodes[0].Nodes()) == 3 })
+	waitFor(t, "n1 knows all nodes", func() bool { return len(nodes[0].Nodes()) == 3 })
 	pushToAll(t, nodes, 1)
 
 	nodes = append(nodes, b.start(t, store, "n2", nil))
-	waitFor(t, "both see all", func() bool {
+	waitFor(t, "both nodes know all nodes", func() bool {
 		return len(nodes[0].Nodes()) == 4 && len(nodes[1].Nodes()) == 4 && nodes[0].hasLink("n2") && nodes[1].hasLink("n1")
 	})
 	pushToAll(t, nodes, 2)
@@ -53,7 +53,7 @@ func TestCometProcessesOwnNoKeys(t *testing.T) {
 	if err := nodes[0].Leave(t.Context()); err != nil {
 		t.Fatal(err)
 	}
-	waitFor(t, "nobody is there", func() bool { return len(nodes[0].Nodes()) == 2 })
+	waitFor(t, "only the comet processes are left", func() bool { return len(nodes[0].Nodes()) == 2 })
 	pushToAll(t, nodes[:1], 4) // as from processes that have not yet noticed that n1 has left
 }
 
@@ -77,7 +77,7 @@ func TestSubscribersAreRedirectedToCometProcess(t *testing.T) {
 	b, store := new(fakeRegistry), sharedStore{memory.New(memory.Config{MaxStoredPerKey: 100})}
 	n := b.start(t, store, "n1", nil)
 	b.register(cometNode("comet1"))
-	waitFor(t, "n1 sees both", func() bool { return len(n.Nodes()) == 2 })
+	waitFor(t, "n1 knows both nodes", func() bool { return len(n.Nodes()) == 2 })
 	keysByNode := map[string]int{}
 	for i := range 100 {
 		key := fmt.Sprint("key", i)
@@ -89,7 +89,7 @@ func TestSubscribersAreRedirectedToCometProcess(t *testing.T) {
 		wrong, refused := errors.AsType[*message.WrongNode](g.Approach(t.Context(), key))
 		switch {
 		case refused != assigned.Legacy, g.Near(key) == assigned.Legacy:
-			t.Errorf("%q belongs to %s: refused %t, near %t", key, assigned.Name, refused, g.Near(key))
+			t.Errorf("%q belongs to %s: refused %t, receiving %t", key, assigned.Name, refused, g.Near(key))
 		case refused && wrong.TCP != "127.0.0.1:2":
 			t.Errorf("subscribers of %q are sent to %q, want 127.0.0.1:2", key, wrong.TCP)
 		}
@@ -110,14 +110,14 @@ func TestSubscribersAreClosedWhenKeyMovesToCometProcess(t *testing.T) {
 	t.Parallel()
 	b, store := new(fakeRegistry), sharedStore{memory.New(memory.Config{MaxStoredPerKey: 100})}
 	n := b.start(t, store, "n1", nil)
-	waitFor(t, "n1 sees itself", func() bool { return len(n.Nodes()) == 1 })
+	waitFor(t, "n1 is in its ring", func() bool { return len(n.Nodes()) == 1 })
 	keys := make([]string, 100)
 	for i := range keys {
 		keys[i] = fmt.Sprint("key", i)
 		n.subscribe(t, keys[i])
 	}
 	b.register(cometNode("comet1"))
-	waitFor(t, "n1 sees both", func() bool { return len(n.Nodes()) == 2 })
+	waitFor(t, "n1 knows both nodes", func() bool { return len(n.Nodes()) == 2 })
 	for _, key := range keys {
 		assigned, _ := n.Owner(key)
 		if assigned.Legacy {

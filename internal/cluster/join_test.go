@@ -20,7 +20,7 @@ func TestJoiningNodeAcceptsPushesImmediately(t *testing.T) {
 	t.Parallel()
 	b, store := new(fakeRegistry), sharedStore{memory.New(memory.Config{})}
 	nodes := []*node{b.start(t, store, "n1", nil), b.start(t, store, "n2", nil)}
-	waitFor(t, "all links", func() bool { return allLinked(nodes) })
+	waitFor(t, "all links are up", func() bool { return allLinked(nodes) })
 	// the listener never answers
 	dead := cluster.Node{Name: "n3", Weight: 1, Admin: []string{listen(t).Addr().String()}}
 	b.change(func() { b.nodes = append(b.nodes, dead) })
@@ -44,7 +44,7 @@ func TestJoiningNodeAcceptsPushesImmediately(t *testing.T) {
 // unreachableRegistry is a registry that cannot be reached.
 type unreachableRegistry struct{ *registryView }
 
-func (unreachableRegistry) Healthy() error { return errors.New("the registry is away") }
+func (unreachableRegistry) Healthy() error { return errors.New("the registry is unreachable") }
 
 func (unreachableRegistry) Leave(ctx context.Context) error { <-ctx.Done(); return ctx.Err() }
 
@@ -63,7 +63,7 @@ func TestRefusedNodeKeepsKeysWhileRegistryIsUnreachable(t *testing.T) {
 		})(cfg)
 		cfg.Registry = unreachableRegistry{cfg.Registry.(*registryView)}
 	})
-	waitFor(t, "all links", func() bool { return allLinked(append(nodes, n)) })
+	waitFor(t, "all links are up", func() bool { return allLinked(append(nodes, n)) })
 	key := ownedKeys([]*node{n})[0]
 	ctx, cancel := context.WithCancel(t.Context())
 	stayed := make(chan error, 1)

@@ -114,7 +114,7 @@ func startWithFaultyDialer(t *testing.T) (*fakeRegistry, sharedStore, []*node, *
 	w := newFaultyDialer()
 	b, store := new(fakeRegistry), sharedStore{memory.New(memory.Config{MaxStoredPerKey: 100_000})}
 	nodes := []*node{b.start(t, store, "n1", w.install), b.start(t, store, "n2", nil), b.start(t, store, "n3", nil)}
-	waitFor(t, "all links", func() bool { return allLinked(nodes) })
+	waitFor(t, "all links are up", func() bool { return allLinked(nodes) })
 	return b, store, nodes, w
 }
 
@@ -147,10 +147,10 @@ func TestMessageOfOldOwnerReachesNewOwner(t *testing.T) {
 	t.Parallel()
 	b, store := new(fakeRegistry), sharedStore{memory.New(memory.Config{MaxStoredPerKey: 100_000})}
 	nodes := []*node{b.start(t, store, "n1", nil), b.start(t, store, "n2", nil)}
-	waitFor(t, "all links", func() bool { return allLinked(nodes) })
+	waitFor(t, "all links are up", func() bool { return allLinked(nodes) })
 	nodes[0].registry.setReporting(false)
 	third := b.start(t, store, "n3", nil)
-	waitFor(t, "the third node is one", third.Joined)
+	waitFor(t, "the third node has joined", third.Joined)
 	key := ""
 	for k := 0; key == ""; k++ {
 		if candidate := fmt.Sprint("key", k); third.Owns(candidate) && nodes[0].Owns(candidate) {
@@ -170,10 +170,10 @@ func TestForeignWriteIsReportedToNewOwner(t *testing.T) {
 	t.Parallel()
 	b, store := new(fakeRegistry), sharedStore{memory.New(memory.Config{})}
 	nodes := []*node{b.start(t, store, "n1", nil), b.start(t, store, "n2", nil)}
-	waitFor(t, "all links", func() bool { return allLinked(nodes) })
+	waitFor(t, "all links are up", func() bool { return allLinked(nodes) })
 	nodes[0].registry.setReporting(false)
 	third := b.start(t, store, "n3", nil)
-	waitFor(t, "the third node is one", third.Joined)
+	waitFor(t, "the third node has joined", third.Joined)
 	key := ""
 	for k := 0; key == ""; k++ {
 		if candidate := fmt.Sprint("key", k); third.Owns(candidate) && !nodes[0].Owns(candidate) {
@@ -183,7 +183,7 @@ func TestForeignWriteIsReportedToNewOwner(t *testing.T) {
 	third.subscribe(t, key)
 	nodes[0].subscribe(t, key)
 	nodes[0].storeLocally(t, key, "1")
-	waitFor(t, "the second node was told", func() bool { return nodes[0].Stats.ForeignWrites.Load() == 1 })
+	waitFor(t, "the former owner was notified", func() bool { return nodes[0].Stats.ForeignWrites.Load() == 1 })
 	nodes[0].registry.setReporting(true)
 	third.wantPayloads(t, key, "1")
 }
@@ -198,7 +198,7 @@ func TestSubscribeWhileOwnerHangsLosesNoMessage(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), 50*time.Millisecond)
 	defer cancel()
 	if err := nodes[0].Approach(ctx, key); err == nil {
-		t.Fatal("a key is near whose owner hangs")
+		t.Fatal("started to receive a key whose owner hangs")
 	}
 	if _, _, _, err := nodes[0].Subscribe(nodes[0].sink.id, key, 1); err != nil {
 		t.Fatal(err)
@@ -261,7 +261,7 @@ func TestRingChangeEndsRelaysOfOwnedKeys(t *testing.T) {
 	for g := range 4 {
 		for i := range 50 {
 			key := fmt.Sprint("key", g, " ", i)
-			waitFor(t, key+" is near its owner", func() bool { n.Approach(t.Context(), key); return n.Near(key) })
+			waitFor(t, key+" is received by its owner", func() bool { n.Approach(t.Context(), key); return n.Near(key) })
 		}
 	}
 }
@@ -279,7 +279,7 @@ func TestRelayOfOwnedKeyHasNoEffect(t *testing.T) {
 	}
 	n.push(t, key, "1", time.Minute)
 	if got := joinPayloads(n.sink.messages("key*")); got != "1" {
-		t.Errorf("the pattern's subscriber sees %q, want 1", got)
+		t.Errorf("the pattern's subscriber received %q, want 1", got)
 	}
 }
 
@@ -308,7 +308,7 @@ func startStaticNodes(t *testing.T) ([]*node, *faultyDialer) {
 			}
 		}))
 	}
-	waitFor(t, "all links", func() bool { return allLinked(nodes) })
+	waitFor(t, "all links are up", func() bool { return allLinked(nodes) })
 	return nodes, w
 }
 
@@ -316,7 +316,7 @@ func TestStaticNodeReturnsToRingAfterOutage(t *testing.T) {
 	t.Parallel()
 	nodes, w := startStaticNodes(t)
 	w.cut(nodes[2])
-	waitFor(t, "n1 does without n3", func() bool { return len(nodes[0].Nodes()) == 2 })
+	waitFor(t, "n1 has removed n3 from its ring", func() bool { return len(nodes[0].Nodes()) == 2 })
 	w.restore(nodes[2])
 	waitFor(t, "n1 has n3 in its ring again", func() bool { return len(nodes[0].Nodes()) == 3 })
 }
@@ -328,10 +328,10 @@ func TestSubscribeDuringOwnerChangeLosesNoMessage(t *testing.T) {
 	w := newFaultyDialer()
 	b, store := new(fakeRegistry), sharedStore{memory.New(memory.Config{})}
 	nodes := []*node{b.start(t, store, "n1", w.install), b.start(t, store, "n2", nil)}
-	waitFor(t, "all links", func() bool { return allLinked(nodes) })
+	waitFor(t, "all links are up", func() bool { return allLinked(nodes) })
 	key := ownedKeys(nodes)[0]
 	if err := nodes[0].Approach(t.Context(), key); err != nil || !nodes[0].Near(key) {
-		t.Fatal("not near its owner", err)
+		t.Fatal("the owner is not receiving its key", err)
 	}
 	nodes[0].registry.remove() // n1 relays from now on
 	waitFor(t, "the other node owns it", func() bool { return nodes[1].Owns(key) && !nodes[0].Owns(key) })

@@ -24,12 +24,12 @@ func TestPatternReceivesForeignWriteOnce(t *testing.T) {
 	nodes[1].storeLocally(t, key, "1")
 	nodes[2].wantPayloads(t, key, "1")
 	nodes[2].push(t, key, "2", time.Minute)
-	waitFor(t, "the pattern sees both", func() bool {
+	waitFor(t, "the pattern has received both messages", func() bool {
 		s := joinPayloads(nodes[0].sink.messages("key*"))
 		return strings.Contains(s, "1") && strings.Contains(s, "2")
 	})
 	// the messages come from two nodes over separate links
 	if got := joinPayloads(nodes[0].sink.messages("key*")); got != "12" && got != "21" {
-		t.Errorf("the pattern's subscriber sees %q, want 1 and 2", got)
+		t.Errorf("the pattern's subscriber received %q, want 1 and 2", got)
 	}
 }

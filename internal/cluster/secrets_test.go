@@ -33,7 +33,7 @@ func TestOneNodeKeepsServingWhenAllSecretsDiffer(t *testing.T) {
 	for _, name := range []string{"n1", "n2", "n3"} {
 		nodes = append(nodes, b.start(t, store, name, withLog(log, nil)))
 	}
-	waitFor(t, "all links", func() bool { return allLinked(nodes) })
+	waitFor(t, "all links are up", func() bool { return allLinked(nodes) })
 	first, others := nodes[0], nodes[1:]
 	key := ownedKeys(nodes)[0]
 	for _, n := range nodes {

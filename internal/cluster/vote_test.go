@@ -56,7 +56,7 @@ func TestDecideAdmission(t *testing.T) {
 		{"nodes of the previous version alone", "n1", false, []vote{old(joined(is("n2", voteAccept))), old(joined(is("n3", voteAccept)))}, true},
 	} {
 		if err := decideAdmission(row.self, row.joined, row.others); (err == nil) != row.in {
-			t.Errorf("%s: verdict(%s, joined %v, %v) = %v, want it in: %v", row.what, row.self, row.joined, row.others, err, row.in)
+			t.Errorf("%s: decideAdmission(%s, joined %v, %v) = %v, want it in: %v", row.what, row.self, row.joined, row.others, err, row.in)
 		}
 	}
 }

@@ -24,7 +24,7 @@ func TestPublicConnectionsOpenKeysWithTokens(t *testing.T) {
 	t.Parallel()
 	c := newFakeNode().withTokens(map[string]string{"k": "secret", "l": "other"}).connect(t, redis.Trust{})
 	if !c.session.Anonymous() {
-		t.Error("a connection that showed no token is not anonymous")
+		t.Error("a connection that sent no token is not anonymous")
 	}
 	c.wantReplies(
 		row{"PING", noAuth},
@@ -84,7 +84,7 @@ func TestPublicConnectionsCannotRunAdminCommands(t *testing.T) {
 	c.wantReplies(row{"AUTH any thing", "+OK"}, row{"EXISTS k", ":0"}, row{"INFO stats", "$0\r\n"})
 	for _, secret := range []string{"6970", "n1", "connected_clients"} {
 		if got := c.send("INFO"); strings.Contains(got, secret) {
-			t.Errorf("INFO tells a stranger %q: %s", secret, got)
+			t.Errorf("INFO shows a public client %q: %s", secret, got)
 		}
 	}
 }
@@ -178,7 +178,7 @@ func TestAPIKeysAreCheckedAgainByHash(t *testing.T) {
 	f.secrets["ops"] = "changed"
 	c.wantReplies(row{"PING", noAuth})
 	if !c.session.Anonymous() {
-		t.Error("an admin whose API key is none any more is not anonymous")
+		t.Error("an admin whose API key is no longer valid is not anonymous")
 	}
 }
 

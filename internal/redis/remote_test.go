@@ -52,7 +52,7 @@ func (f *fakeRemote) wantStarted(t *testing.T, want ...string) {
 	t.Helper()
 	slices.Sort(f.started)
 	if !slices.Equal(f.started, want) {
-		t.Errorf("approached %q, want %q", f.started, want)
+		t.Errorf("started to receive %q, want %q", f.started, want)
 	}
 	f.started = nil
 }
@@ -137,7 +137,7 @@ func TestConcurrentStartsAreLimited(t *testing.T) {
 	f.admin(t).send("SUBSCRIBE " + strings.Join(names, " "))
 	remote.wantStarted(t, names...)
 	if remote.maxActive > 32 {
-		t.Errorf("%d keys were approached at once, want at most 32", remote.maxActive)
+		t.Errorf("%d keys were started at once, want at most 32", remote.maxActive)
 	}
 }
 

@@ -87,7 +87,7 @@ func TestChangeIsReportedAfterCompaction(t *testing.T) {
 	}()
 	t.Cleanup(func() { stop(); <-ended })
 	if first := <-reports; len(first) > 0 {
-		t.Fatalf("told of %v, want nobody", first)
+		t.Fatalf("reported %v, want no nodes", first)
 	}
 	lease, err := c.Grant(ctx, 3600)
 	if err != nil {
@@ -105,7 +105,7 @@ func TestChangeIsReportedAfterCompaction(t *testing.T) {
 		}
 		proxy.Restore()
 		if nodes := <-reports; nodes[len(nodes)-1].Name != name {
-			t.Errorf("told of %v, want %s last", nodes, name)
+			t.Errorf("reported %v, want %s last", nodes, name)
 		}
 	}
 }

@@ -21,7 +21,7 @@ func TestPushPrivate(t *testing.T) {
 	call(t, c, "CometRPC.PushPrivate", &CometPushPrivateArgs{Key: "k", Msg: []byte(`{"a":1}`), Expire: 60}, &ret, "")
 	call(t, c, "CometRPC.PushPrivate", &CometPushPrivateArgs{Key: "k", Msg: []byte(`"live"`)}, &ret, "")
 	if got := n.pushed[1]; got.Expire != 0 || string(got.Payload) != `"live"` {
-		t.Errorf("a push with Expire 0 was %+v, want live only", got)
+		t.Errorf("a push with Expire 0 was %+v, want it unstored", got)
 	}
 	if got := n.pushed[0]; got.Expire != time.Minute || got.GID != message.Private || got.Mids != (message.Span{}) {
 		t.Errorf("a push with Expire 60 was %+v", got)
@@ -191,7 +191,7 @@ func TestCloseRevokesTokensAndKicks(t *testing.T) {
 		t.Errorf("the token of a closed key: %v, want an unknown key", err)
 	}
 	if msgs, _ := getStored(t, c, "k", 0); len(msgs) != 1 {
-		t.Errorf("stored for a closed key: %q, want what was there", msgs)
+		t.Errorf("stored for a closed key: %q, want the message", msgs)
 	}
 }
 

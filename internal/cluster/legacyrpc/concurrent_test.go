@@ -97,7 +97,7 @@ func TestCallsInProgressAreLimited(t *testing.T) {
 				}
 			}
 			if k.exceeded.Load() {
-				t.Errorf("more than %d calls were under way", tt.most)
+				t.Errorf("more than %d calls were in progress", tt.most)
 			}
 		})
 	}
@@ -119,12 +119,12 @@ func TestCloseAnswersCallsInProgress(t *testing.T) {
 	}
 	select {
 	case <-closed:
-		t.Error("Close returned while a call was under way")
+		t.Error("Close returned while a call was in progress")
 	default:
 	}
 	close(n.release)
 	if <-push.Done; push.Error != nil {
-		t.Errorf("a push that was under way: %v, want an answer", push.Error)
+		t.Errorf("a push that was in progress: %v, want an answer", push.Error)
 	}
 	<-closed
 	if err := n.dial(t).Call("CometRPC.Ping", 0, new(int)); err == nil {

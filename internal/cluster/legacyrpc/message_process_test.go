@@ -172,7 +172,7 @@ func TestResumeWithRoundedIDSkipsDeliveredMessage(t *testing.T) {
 		call(t, c, "MessageRPC.SavePrivate", &MessageSavePrivateArgs{Key: "k", Msg: []byte(msg), MsgId: seen + int64(i)*100, Expire: 60}, &ret, "")
 	}
 	if msgs, _ := getStored(t, c, "k", seen); !slices.Equal(msgs, []string{"2"}) {
-		t.Errorf("stored after the first, as a client has its mid: %q, want the second alone", msgs)
+		t.Errorf("stored after the first, with the ID that the client received: %q, want the second alone", msgs)
 	}
 }
 

@@ -152,7 +152,7 @@ func TestSavePrivate(t *testing.T) {
 	}
 	for i, id := range ids {
 		if id%4 != 0 || i > 0 && id <= ids[i-1] {
-			t.Errorf("mids are %d, want multiples of 4 that increase", ids)
+			t.Errorf("IDs are %d, want multiples of 4 that increase", ids)
 		}
 	}
 	save("6", -1, "parameter error")
@@ -168,7 +168,7 @@ func TestSavePrivate(t *testing.T) {
 		call(t, c, "MessageRPC.SavePrivate", args, &ret, "")
 	}
 	if msgs, ids := getStored(t, c, "k", 0); len(msgs) != 7 || ids[6] >= message.MidAt(time.Now().Add(time.Hour)) {
-		t.Errorf("stored: %q %d, want seven, with mids of now", msgs, ids)
+		t.Errorf("stored: %q %d, want seven, with current IDs", msgs, ids)
 	}
 }
 

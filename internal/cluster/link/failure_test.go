@@ -166,7 +166,7 @@ func TestCutAtAnyInstantAnswersEachCallOnce(t *testing.T) {
 	one.handler.waitEvent(t, "up n2 n2")
 	publish(t, to, message.Push{Key: "k"})
 	if stored, limit := two.keys.Hub.Stats.Stored.Load(), int64(rounds*calls-failed[0]); stored > limit {
-		t.Errorf("%d pushes were carried out, %d were sent", stored, limit)
+		t.Errorf("%d pushes were applied, %d were sent", stored, limit)
 	}
 }
 
@@ -199,7 +199,7 @@ func TestBothEndsDetectSilentPeer(t *testing.T) {
 		if d := time.Since(started); d > 2*time.Second {
 			t.Errorf("found after %v, want 300 ms", d)
 		}
-		waitFor(t, "the follow was taken back", func() bool { return two.keys.Subscribers("k") == 0 })
+		waitFor(t, "the follow was removed", func() bool { return two.keys.Subscribers("k") == 0 })
 		if d := time.Since(started); d > 2*time.Second {
 			t.Errorf("found at the other end after %v, want 300 ms", d)
 		}
@@ -256,9 +256,9 @@ func TestAddingAndRemovingPeers(t *testing.T) {
 	one.links.SetPeers(nil)
 	one.handler.waitEvent(t, "down n2")
 	if one.links.To("n2") != nil || to.Up() {
-		t.Error("who is no peer any more is linked")
+		t.Error("a former peer is still linked")
 	}
-	waitFor(t, "the follow was taken back", func() bool { return two.keys.Subscribers("k") == 0 })
+	waitFor(t, "the follow was removed", func() bool { return two.keys.Subscribers("k") == 0 })
 	for range 20 {
 		one.links.SetPeers([]link.Peer{{Name: "n2", Addrs: []string{two.addr}}})
 		one.links.SetPeers(nil)

@@ -30,7 +30,7 @@ func TestFeedClient(t *testing.T) {
 		}
 		two.keys.mu.Lock()
 		if len(two.keys.fed) != 2 || two.keys.fed[0] != limit || two.keys.fed[1] != "x" {
-			t.Errorf("the node got %d commands that are not what was sent", len(two.keys.fed))
+			t.Errorf("the node got %d commands that differ from those sent", len(two.keys.fed))
 		}
 		two.keys.mu.Unlock()
 		if _, err := to.FeedClient(t.Context(), []byte("known"), make([]byte, link.MaxFeed+1)); !errors.Is(err, message.ErrTooLarge) || !to.Up() {

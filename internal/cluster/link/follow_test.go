@@ -45,7 +45,7 @@ func TestFollowDeliversAllEmittedMessages(t *testing.T) {
 	for i, at := range []int{0, 1, 3, 4} {
 		m, p, r := got[i], pushes[at], receipts[at]
 		if m.Key != "k" || m.Mid != r.Mid || m.GID != p.GID || m.Form != p.Form || string(m.Payload) != string(p.Payload) || m.Stored() != r.Stored {
-			t.Errorf("message %d = %.100v, want %.100v with mid %d", i, m, p, r.Mid)
+			t.Errorf("message %d = %.100v, want %.100v with ID %d", i, m, p, r.Mid)
 		}
 	}
 	if got[2].Prev != receipts[1].Mid {
@@ -56,7 +56,7 @@ func TestFollowDeliversAllEmittedMessages(t *testing.T) {
 	if _, err := to.Stats(t.Context()); err != nil {
 		t.Fatal(err)
 	}
-	waitFor(t, "nobody follows", func() bool { return two.keys.Subscribers("k") == 0 })
+	waitFor(t, "the key has no followers", func() bool { return two.keys.Subscribers("k") == 0 })
 }
 
 // waitFor polls ok until it returns true, and fails the test after testTimeout.
@@ -64,7 +64,7 @@ func waitFor(t testing.TB, what string, ok func() bool) {
 	t.Helper()
 	for end := time.Now().Add(testTimeout); !ok(); time.Sleep(time.Millisecond) {
 		if time.Now().After(end) {
-			t.Fatalf("never so: %s", what)
+			t.Fatalf("timed out waiting until %s", what)
 		}
 	}
 }
@@ -89,7 +89,7 @@ func TestRefusedFollowReportsError(t *testing.T) {
 	to.Follow("k", 0) // the link still works
 	one.handler.waitEvent(t, "followed k")
 	if n := two.keys.Subscribers("elsewhere"); n != 0 {
-		t.Errorf("%d follow what was refused", n)
+		t.Errorf("a refused key has %d followers", n)
 	}
 }
 
@@ -145,7 +145,7 @@ func TestRepeatedFollowIsConfirmedEachTime(t *testing.T) {
 	two.push(t, message.Push{Key: "k", Payload: []byte("p")})
 	one.handler.wait(t, "a message", func() bool { return one.handler.count == 1 })
 	to.Unfollow("k")
-	waitFor(t, "nobody follows", func() bool { return two.keys.Subscribers("k") == 0 })
+	waitFor(t, "the key has no followers", func() bool { return two.keys.Subscribers("k") == 0 })
 }
 
 func TestDropNotifiesFollowers(t *testing.T) {
@@ -154,9 +154,9 @@ func TestDropNotifiesFollowers(t *testing.T) {
 	to.Follow("k", 0)
 	one.handler.waitEvent(t, "followed k")
 	two.links.Drop("k")
-	two.links.Drop("nobody's")
+	two.links.Drop("unfollowed")
 	one.handler.waitEvent(t, "dropped k")
-	waitFor(t, "nobody follows", func() bool { return two.keys.Subscribers("k") == 0 })
+	waitFor(t, "the key has no followers", func() bool { return two.keys.Subscribers("k") == 0 })
 	to.Follow("k", 0)
 	one.handler.waitEvent(t, "followed k")
 }
@@ -297,7 +297,7 @@ func TestFullQueueDropsFollowAndNotifiesPeer(t *testing.T) {
 		two.push(t, message.Push{Key: "hot", Payload: payload})
 		return two.links.Stats.Dropped.Load() >= 2
 	})
-	waitFor(t, "nobody follows hot", func() bool { return two.keys.Subscribers("hot") == 0 && two.keys.Patterns() == 0 })
+	waitFor(t, "hot has no followers", func() bool { return two.keys.Subscribers("hot") == 0 && two.keys.Patterns() == 0 })
 	close(release)
 	one.handler.wait(t, "both drops", func() bool {
 		return slices.Contains(one.handler.events, "dropped hot") && slices.Contains(one.handler.events, "pdropped h*")
@@ -311,7 +311,7 @@ func TestFullQueueDropsFollowAndNotifiesPeer(t *testing.T) {
 		return len(one.handler.messages["hot"]) == before+1 && len(one.handler.messages["cold"]) == 1
 	})
 	if ids := one.handler.ids("hot"); ids[len(ids)-1] != last || !slices.IsSorted(ids) {
-		t.Error("what came of hot is not in order")
+		t.Error("the messages of hot are not in order")
 	}
 	if !to.Up() {
 		t.Error("the link broke")

@@ -25,12 +25,12 @@ func TestPublishForwardsAllPushFields(t *testing.T) {
 		name string
 		push message.Push
 	}{
-		{"live only", message.Push{Key: "a", Payload: []byte("p")}},
+		{"unstored", message.Push{Key: "a", Payload: []byte("p")}},
 		{"empty", message.Push{Key: "a", Payload: []byte{}}},
 		{"stored", message.Push{Key: "b", Payload: []byte("p"), Expire: time.Hour}},
 		{"fields", message.Push{Key: "b", Payload: []byte("*2\r\n$1\r\na\r\n$1\r\nb\r\n"), Form: message.Fields, Expire: time.Hour}},
 		{"public", message.Push{Key: "b", Payload: []byte("p"), GID: message.Public, Expire: time.Hour}},
-		{"a mid of its own", message.Push{Key: "c", Payload: []byte("p"), Expire: time.Hour, Mids: message.Span{First: id, Last: id + 400}}},
+		{"an explicit ID", message.Push{Key: "c", Payload: []byte("p"), Expire: time.Hour, Mids: message.Span{First: id, Last: id + 400}}},
 		{"large", message.Push{Key: "d", Payload: big, Expire: time.Hour}},
 		{"a key of any bytes", message.Push{Key: "ključ $1\\", Payload: []byte("\r\n\x00"), Expire: time.Hour}},
 	}
@@ -47,7 +47,7 @@ func TestPublishForwardsAllPushFields(t *testing.T) {
 			t.Errorf("%s: stored is %.200v, %v", tt.name, m, err)
 		}
 		if tt.push.Mids.First != 0 && r[0].Mid != id {
-			t.Errorf("%s: mid = %d, want %d", tt.name, r[0].Mid, id)
+			t.Errorf("%s: ID = %d, want %d", tt.name, r[0].Mid, id)
 		}
 	}
 	once := message.Push{Key: "e", Payload: []byte("p"), Expire: time.Hour, IdemKey: []byte("once")}
@@ -57,7 +57,7 @@ func TestPublishForwardsAllPushFields(t *testing.T) {
 	}
 	once.Expire = 0
 	if r := publish(t, to, once)[0]; !errors.Is(r.Err, message.ErrIdemKey) {
-		t.Errorf("a live-only push with an idempotency key is answered %+v", r)
+		t.Errorf("an unstored push with an idempotency key is answered %+v", r)
 	}
 	publish(t, to, message.Push{Key: "e", Payload: []byte("p"), Expire: time.Hour, Trim: message.Trim{Keep: -1}})
 	if info, err := two.keys.Info(t.Context(), "e"); err != nil || info.Stored != 0 {
@@ -77,7 +77,7 @@ func TestPublishAnswersEachPushWithItsError(t *testing.T) {
 	}{
 		{"none", nil, nil},
 		{"a bad key", []message.Push{ok, {Key: "\n"}, ok}, []error{nil, message.ErrKey, nil}},
-		{"a mid that is past", []message.Push{{Key: "k", Expire: time.Hour, Mids: past}, ok}, []error{message.ErrMid, message.ErrSkipped}},
+		{"an ID in the past", []message.Push{{Key: "k", Expire: time.Hour, Mids: past}, ok}, []error{message.ErrMid, message.ErrSkipped}},
 		{"too large", []message.Push{{Key: "k", Payload: make([]byte, 2<<20)}}, []error{message.ErrTooLarge}},
 		{"a long key", []message.Push{{Key: strings.Repeat("k", 40<<10)}}, []error{message.ErrTooLarge}},
 	}
@@ -129,7 +129,7 @@ func TestPublishKeepsTheOrderOfCalls(t *testing.T) {
 	// here.
 	for i := 3; i < calls; i += 3 {
 		if ids[i] <= ids[i-3] {
-			t.Fatalf("call %d got mid %d, call %d before it %d", i, ids[i], i-3, ids[i-3])
+			t.Fatalf("call %d got ID %d, call %d before it %d", i, ids[i], i-3, ids[i-3])
 		}
 	}
 }
@@ -174,7 +174,7 @@ func TestPublishWithoutLinkFailsImmediately(t *testing.T) {
 		}
 	}
 	if one.links.To("nobody") != nil {
-		t.Error("there is a link to nobody")
+		t.Error("To returned a link for an unknown node")
 	}
 	if _, err := one.links.To("gone").Kick(t.Context(), "a"); !errors.Is(err, message.ErrUnavailable) {
 		t.Errorf("Kick = %v", err)

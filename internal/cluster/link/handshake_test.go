@@ -251,7 +251,7 @@ func TestLinksOverTLS(t *testing.T) {
 		}
 	}
 	one.handler.wait(t, "200 messages", func() bool { return one.handler.count == 200 })
-	waitFor(t, "a certificate of nobody's is refused", func() bool { return strings.Contains(strict.links.To("n2").Err().Error(), "certificate") })
+	waitFor(t, "an untrusted certificate is refused", func() bool { return strings.Contains(strict.links.To("n2").Err().Error(), "certificate") })
 }
 
 // newCertificate returns a certificate for 127.0.0.1 and a pool that trusts it.

@@ -37,7 +37,7 @@ func TestInquireRequiresFeature(t *testing.T) {
 	for {
 		if c := s.readCommand(t); len(c) != 1 || c[0] != "BEAT" {
 			if c[0] != "LOOK" {
-				t.Errorf("the peer is told %q, want LOOK and nothing before it", c)
+				t.Errorf("the peer received %q, want LOOK and nothing before it", c)
 			}
 			return
 		}

@@ -229,7 +229,7 @@ func (h *handler) wait(t testing.TB, what string, ok func() bool) {
 	defer h.mu.Unlock()
 	for !ok() {
 		if what == "" {
-			t.Fatalf("never came: %s; told: %q, %d messages", wanted, h.events, h.count)
+			t.Fatalf("timed out waiting for %s; events: %q, %d messages", wanted, h.events, h.count)
 		}
 		h.changed.Wait()
 	}

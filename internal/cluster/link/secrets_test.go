@@ -52,7 +52,7 @@ func (m *memoryNetwork) mesh(t *testing.T, change func(*link.Config), names ...s
 	for i, n := range nodes {
 		n.links.SetPeers(slices.Delete(slices.Clone(peers), i, i+1))
 	}
-	waitFor(t, "all links", func() bool { return allUp(nodes) })
+	waitFor(t, "all links are up", func() bool { return allUp(nodes) })
 	return nodes
 }
 
@@ -97,7 +97,7 @@ func TestSecretIsChangedWhileLinksStayUp(t *testing.T) {
 		timer.links.SetPeers([]link.Peer{{Name: "n1", Addrs: []string{nodes[0].addr}}})
 		timer.handler.waitEvent(t, "up n1 n1")
 		if strings.Contains(log.String(), "level=WARN") {
-			t.Errorf("somebody warns:\n%s", log)
+			t.Errorf("a warning was logged:\n%s", log)
 		}
 	})
 }
@@ -122,7 +122,7 @@ func TestNodeLinksDuringSecretChange(t *testing.T) {
 				peer.handler.waitEvent(t, "up n2 n2")
 				time.Sleep(300 * time.Millisecond) // a refusal is logged after 100 ms
 				if strings.Contains(log.String(), "level=WARN") {
-					t.Errorf("somebody warns:\n%s", log)
+					t.Errorf("a warning was logged:\n%s", log)
 				}
 			})
 		})
@@ -138,7 +138,7 @@ func TestNodeWithOldSecretIsDisconnected(t *testing.T) {
 		nodes[0].links.SetSecrets([]byte(newSecret), nil)
 		for i, n := range nodes {
 			other := []string{"n2", "n1"}[i]
-			waitFor(t, other+" is not linked, and it is said why", func() bool {
+			waitFor(t, other+" is not linked, and the error names the secret", func() bool {
 				l := n.links.To(other)
 				return !l.Up() && strings.Contains(l.Err().Error(), "set the same cluster.secret on all nodes")
 			})

@@ -88,7 +88,7 @@ func TestRepliesToCommands(t *testing.T) {
 		name, say string // commands separated by semicolons; _ is an empty word
 		want      []string
 	}{
-		{"live only", "PUSH k p", []string{"receipts 0 0 " + id + " 0 0"}},
+		{"unstored", "PUSH k p", []string{"receipts 0 0 " + id + " 0 0"}},
 		{"stored", "PUSH k p 3600000000000", []string{"receipts 0 0 " + id + " 1 0"}},
 		{"all words", "PUSH k p 3600000000000 1 1 0 idem 40000000000000000 40000000000000000 3 4; STATS 1", []string{"receipts 0 0 -MIDAHEAD .* 0 0|answer 1 .*", ".*"}},
 		{"two calls", "PUSH k p; PUSH k p", []string{"receipts 0 0 .*", "receipts 1 0 .*"}},
@@ -97,27 +97,27 @@ func TestRepliesToCommands(t *testing.T) {
 		{"follow", "FOLLOW k 0", []string{`followed k \d+`}},
 		{"follow nothing", "FOLLOW _ 0", []string{"refused  -ERR there is no empty key"}},
 		{"a pattern", "PFOLLOW k*", []string{`pfollowed k\*`}},
-		{"count of what nobody follows", "COUNT k 1; UNFOLLOW k; PCOUNT k 1; PUNFOLLOW k; STATS 7", []string{"answer 7 0 {.*}"}},
+		{"count of a key that is not followed", "COUNT k 1; UNFOLLOW k; PCOUNT k 1; PUNFOLLOW k; STATS 7", []string{"answer 7 0 {.*}"}},
 		{"a count with zeros", "FOLLOW k 0; COUNT k 0000000007; STATS 7", []string{`followed k \d+|answer 7 .*`, ".*"}},
 		{"kick", "KICK 5 k 18446744073709551615", []string{"answer 5 0 101"}},
 		{"kick that fails", "KICK 5 fails", []string{"failed 5 -UNKNOWN outcome unknown: kick"}},
 		{"subscribers", "SUBSCRIBERS a k l", []string{"answer a 0 0 0"}},
 		{"subscribed", "SUBSCRIBED a * 0", []string{"answer a 0"}},
 		{"commands of a client", "FEED 3 known x", []string{"answer 3 0 1"}},
-		{"what has no answer", "BEAT; LOOK k; REVOKED k; REVOKED k 1; HELLO {\"name\":\"n9\"}; STATS 1", []string{"answer 1 .*"}},
+		{"commands without an answer", "BEAT; LOOK k; REVOKED k; REVOKED k 1; HELLO {\"name\":\"n9\"}; STATS 1", []string{"answer 1 .*"}},
 
 		{"an unknown command", "SHOUT k", []string{"bye malformed: SHOUT of 1 words"}},
 		{"no payload", "PUSH k", []string{"bye malformed: PUSH"}},
 		{"too many words", "PUSH k p 0 0 0 0 0 0 0 0 0 0", []string{"bye malformed: PUSH"}},
 		{"no number", "PUSH k p 1h", []string{"bye malformed: PUSH"}},
 		{"negative expire", "PUSH k p -1", []string{"bye malformed: PUSH"}},
-		{"a mid that is none", "FOLLOW k last", []string{"bye malformed: FOLLOW of 2 words"}},
-		{"tags that are none", "KICK 1 k x", []string{"bye malformed: KICK of 3 words"}},
-		{"revoked tags that are none", "REVOKED k x", []string{"bye malformed: REVOKED of 2 words"}},
+		{"an invalid ID", "FOLLOW k last", []string{"bye malformed: FOLLOW of 2 words"}},
+		{"invalid tags", "KICK 1 k x", []string{"bye malformed: KICK of 3 words"}},
+		{"invalid revoked tags", "REVOKED k x", []string{"bye malformed: REVOKED of 2 words"}},
 		{"no key to follow", "FOLLOW", []string{"bye malformed: FOLLOW of 0 words"}},
 		{"another one's hello", `HELLO {"name":"n1"}`, []string{"bye malformed: HELLO of 1 words"}},
 		{"too many commands of a client", "FEED 3 known " + strings.Repeat("x", link.MaxFeed+1), []string{"bye malformed: FEED of 3 words"}},
-		{"a limit that is none", "SUBSCRIBED 1 * x", []string{"bye malformed: SUBSCRIBED of 3 words"}},
+		{"an invalid limit", "SUBSCRIBED 1 * x", []string{"bye malformed: SUBSCRIBED of 3 words"}},
 	}
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
@@ -134,11 +134,11 @@ func TestRepliesToCommands(t *testing.T) {
 			}
 			for _, want := range tt.want {
 				if got := s.nextFrame(t); !regexp.MustCompile("^(" + want + ")$").MatchString(got) {
-					t.Errorf("said %s; came %q, want %q", tt.say, got, want)
+					t.Errorf("sent %s; received %q, want %q", tt.say, got, want)
 				}
 			}
 			if strings.HasPrefix(tt.want[0], "bye") && s.readAll(t) != "" {
-				t.Error("more came after bye")
+				t.Error("received data after bye")
 			}
 		})
 	}

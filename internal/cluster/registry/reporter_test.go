@@ -23,7 +23,7 @@ func newTestReporter(t *testing.T) *testReporter {
 	v.GracePeriod = 10 * time.Second
 	v.OnChange = func(nodes []cluster.Node) {
 		if v.lastReport = formatNodes(nodes); v.lastReport == "" {
-			v.lastReport = "nobody"
+			v.lastReport = "no nodes"
 		}
 	}
 	return v
@@ -54,19 +54,19 @@ func (v *testReporter) wantUpdate(second float64, names, want string, wantDelay 
 	}
 	wait := v.Update(v.at(second), nodes)
 	if v.lastReport != want || wait != time.Duration(wantDelay*float64(time.Second)) {
-		v.t.Errorf("Show(%q) after %v s told %q, again after %v; want %q, again after %v s", names, second, v.lastReport, wait, want, wantDelay)
+		v.t.Errorf("Update(%q) after %v s reported %q, again after %v; want %q, again after %v s", names, second, v.lastReport, wait, want, wantDelay)
 	}
 }
 
 func TestOnlyChangesAreReported(t *testing.T) {
 	t.Parallel()
 	v := newTestReporter(t)
-	v.wantUpdate(0, "", "nobody", 0)
+	v.wantUpdate(0, "", "no nodes", 0)
 	v.wantUpdate(1, "", "nothing", 0)
 	v.wantUpdate(2, "b a!", "a! b", 0)
 	v.wantUpdate(3, "a! b", "nothing", 0)
 	v.wantUpdate(4, "a b", "a b", 0)
-	v.wantUpdate(5, "", "nobody", 0)
+	v.wantUpdate(5, "", "no nodes", 0)
 }
 
 func TestNodesAreKeptForGracePeriodAfterOutage(t *testing.T) {

@@ -18,7 +18,7 @@ func RunWithGrantedTimeout(t *testing.T, k Kind, granted time.Duration) {
 	for end := time.Now().Add(2 * granted); time.Now().Before(end); time.Sleep(5 * time.Millisecond) {
 		for _, m := range all {
 			if err := m.Healthy(); err != nil {
-				t.Fatalf("%s has lost the registry, which is there: %v", m.node.Name, err)
+				t.Fatalf("%s is unhealthy while the server is up: %v", m.node.Name, err)
 			}
 		}
 	}
@@ -27,6 +27,6 @@ func RunWithGrantedTimeout(t *testing.T, k Kind, granted time.Duration) {
 	all[0].kill()
 	g.wantReported(all[1:], all[1:])
 	if took := time.Since(killed); took < granted/3 {
-		t.Errorf("the node was gone %v after its process had been killed, want no sooner than its session of %v can have ended", took, granted)
+		t.Errorf("the node was removed %v after its process had been killed, want no sooner than its session of %v can have ended", took, granted)
 	}
 }

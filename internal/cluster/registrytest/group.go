@@ -78,10 +78,10 @@ func (m *member) record(nodes []cluster.Node) {
 	defer m.mu.Unlock()
 	byName := func(a, b cluster.Node) int { return strings.Compare(a.Name, b.Name) }
 	if !slices.IsSortedFunc(nodes, byName) || len(slices.CompactFunc(slices.Clone(nodes), func(a, b cluster.Node) bool { return a.Name == b.Name })) < len(nodes) {
-		m.g.t.Errorf("%s is told of %v, want each name once, in order", m.node.Name, nodes)
+		m.g.t.Errorf("%s got the report %v, want each name once, in order", m.node.Name, nodes)
 	}
 	if n := len(m.reports); n > 0 && reflect.DeepEqual(m.reports[n-1], nodes) {
-		m.g.t.Errorf("%s is told of %v twice in a row", m.node.Name, nodes)
+		m.g.t.Errorf("%s got the report %v twice in a row", m.node.Name, nodes)
 	}
 	m.reports = append(m.reports, slices.Clone(nodes))
 	clear(nodes) // the callback owns the slice, so the registry must tolerate this
@@ -156,7 +156,7 @@ func (g *group) wantReported(members []*member, s serving) {
 		for _, m := range members {
 			want := s.nodesFor(m)
 			if got, count := m.lastReport(); count == 0 || !reflect.DeepEqual(got, want) && len(got)+len(want) > 0 {
-				return fmt.Errorf("%s of %v was told, the %d. time, of\n  %+v\nwant\n  %+v", m.node.Name, m.node.Admin, count, got, want)
+				return fmt.Errorf("%s of %v got as report %d\n  %+v\nwant\n  %+v", m.node.Name, m.node.Admin, count, got, want)
 			}
 		}
 		return nil
@@ -215,7 +215,7 @@ func (g *group) wantAlwaysReported(members []*member, counts []int, names ...str
 		for _, nodes := range m.reportsSince(counts[i]) {
 			for _, name := range names {
 				if !slices.ContainsFunc(nodes, func(n cluster.Node) bool { return n.Name == name }) {
-					g.t.Errorf("%s was told of %+v, without %s, which was there all the time", m.node.Name, nodes, name)
+					g.t.Errorf("%s got the report %+v, without %s, which never left", m.node.Name, nodes, name)
 				}
 			}
 		}
@@ -228,7 +228,7 @@ func (g *group) wantNoReports(members []*member, counts []int) {
 	g.t.Helper()
 	for i, m := range members {
 		if reports := m.reportsSince(counts[i]); len(reports) > 0 {
-			g.t.Errorf("%s was told of %+v, and nothing had changed", m.node.Name, reports)
+			g.t.Errorf("%s got the report %+v, and nothing had changed", m.node.Name, reports)
 		}
 	}
 }
@@ -249,7 +249,7 @@ func (g *group) startJoined(names ...string) (joined []*member) {
 	g.waitFor(func() error {
 		for _, m := range joined {
 			if nodes, _ := m.lastReport(); !containsAll(nodes, names) {
-				return fmt.Errorf("%s was told of %+v, want %q among them", m.node.Name, nodes, names)
+				return fmt.Errorf("%s got the report %+v, want %q among them", m.node.Name, nodes, names)
 			}
 		}
 		return nil

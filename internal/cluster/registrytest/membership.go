@@ -22,7 +22,7 @@ func testJoinAndLeave(t *testing.T, g *group) {
 		late := g.open(fmt.Sprint("late", i)) // a new process must never see the node that has left
 		g.wantReported([]*member{late}, all[i+1:])
 		if _, count := late.lastReport(); count != 1 {
-			t.Errorf("who came after Leave of %s was told of %+v, want the end alone", m.node.Name, late.reportsSince(0))
+			t.Errorf("a process started after Leave of %s got the reports %+v, want only the final one", m.node.Name, late.reportsSince(0))
 		}
 		g.wantReported(all, all[i+1:])
 	}
@@ -39,7 +39,7 @@ func testKill(t *testing.T, g *group) {
 	all[0].kill()
 	g.wantReported(all[1:], all[1:])
 	if took := time.Since(before); took < g.kind.Timeout/3 {
-		t.Errorf("who was killed left after %v, want no sooner than its session of %v can have ended", took, g.kind.Timeout)
+		t.Errorf("the killed process was removed after %v, want no sooner than its session of %v can have ended", took, g.kind.Timeout)
 	}
 }
 
@@ -90,7 +90,7 @@ func testBrokenConnection(t *testing.T, g *group) {
 	g.wantReported(all, append(serving{last}, all...))
 	for i, m := range all {
 		if reports := m.reportsSince(before[i]); len(reports) != 1 {
-			t.Errorf("%s was told of %+v, want the fourth node alone", m.node.Name, reports)
+			t.Errorf("%s got the report %+v, want the fourth node alone", m.node.Name, reports)
 		}
 	}
 }
@@ -146,7 +146,7 @@ func testTwoPrefixes(t *testing.T, g *group) {
 	for _, m := range all {
 		for _, nodes := range m.reportsSince(0) {
 			if len(nodes) > 0 && nodes[len(nodes)-1].Name == "n3" {
-				t.Errorf("%s was told of %+v, want none of another prefix", m.node.Name, nodes)
+				t.Errorf("%s got the report %+v, want none of another prefix", m.node.Name, nodes)
 			}
 		}
 	}
@@ -175,7 +175,7 @@ func testCancelledJoin(t *testing.T, g *group) {
 	g.wantReported(all, all[1:])
 	for _, nodes := range watcher.reportsSince(0) {
 		if nodes[0].Name == "n1" {
-			t.Errorf("was told of %+v, want never who gave up joining", nodes)
+			t.Errorf("got the report %+v, want it without the cancelled join", nodes)
 		}
 	}
 	m.join()

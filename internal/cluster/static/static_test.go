@@ -66,21 +66,21 @@ func TestReportsNodesMarkedAlive(t *testing.T) {
 		want string
 	}{
 		{"start", func() {}, ""},
-		{"Heard of all", func() { r.MarkAlive(cluster.Node{Name: "a"}); r.MarkAlive(cluster.Node{Name: "c"}) }, "a c"},
+		{"MarkAlive of all", func() { r.MarkAlive(cluster.Node{Name: "a"}); r.MarkAlive(cluster.Node{Name: "c"}) }, "a c"},
 		{"Join", func() { _ = r.Join(ctx) }, "a b! c"},
-		{"Silent(c)", func() { r.MarkDead("c") }, "a b!"},
-		{"Silent of itself and of strangers, Silent(a)", func() { r.MarkDead("b"); r.MarkDead("x"); r.MarkDead("a") }, "b!"},
-		{"Heard(c)", func() { r.MarkAlive(cluster.Node{Name: "c"}) }, "b! c"},
-		{"Heard of strangers, Heard(a)", func() { r.MarkAlive(cluster.Node{Name: "x"}); r.MarkAlive(cluster.Node{Name: "a"}) }, "a b! c"},
+		{"MarkDead(c)", func() { r.MarkDead("c") }, "a b!"},
+		{"MarkDead of itself and of unlisted nodes, MarkDead(a)", func() { r.MarkDead("b"); r.MarkDead("x"); r.MarkDead("a") }, "b!"},
+		{"MarkAlive(c)", func() { r.MarkAlive(cluster.Node{Name: "c"}) }, "b! c"},
+		{"MarkAlive of unlisted nodes, MarkAlive(a)", func() { r.MarkAlive(cluster.Node{Name: "x"}); r.MarkAlive(cluster.Node{Name: "a"}) }, "a b! c"},
 		{"Leave", func() { _ = r.Leave(ctx) }, "a c"},
-		{"Heard of itself, Silent(a)", func() { r.MarkAlive(cluster.Node{Name: "b"}); r.MarkDead("a") }, "c"},
+		{"MarkAlive of itself, MarkDead(a)", func() { r.MarkAlive(cluster.Node{Name: "b"}); r.MarkDead("a") }, "c"},
 		{"Join again", func() { _ = r.Join(ctx) }, "b! c"},
 	} {
 		step.do()
 		got := names(<-reports)
 		// If a step makes two changes, the first may be reported separately.
 		for ; got != step.want; got = names(<-reports) {
-			t.Logf("%s: told of %q first", step.what, got)
+			t.Logf("%s: reported %q first", step.what, got)
 		}
 	}
 	if err := r.Healthy(); err != nil {
@@ -100,7 +100,7 @@ func TestNodeCombinesAnnouncedAndListedFields(t *testing.T) {
 		{Name: "b", Weight: 2, Admin: []string{"h:2"}, TCP: []string{"h:6"}, WS: []string{"h:7"}, Self: true},
 	}
 	if diff := cmp.Diff(want, <-reports); diff != "" {
-		t.Errorf("after Join and Heard(a), told of (-want +got):\n%s", diff)
+		t.Errorf("after Join and MarkAlive(a), reported (-want +got):\n%s", diff)
 	}
 	r.MarkAlive(cluster.Node{Name: "a"})
 	if got := (<-reports)[0].Weight; got != 3 {
@@ -122,7 +122,7 @@ func TestUnchangedNodesAreNotReportedAgain(t *testing.T) {
 		select {
 		case nodes := <-reports:
 			if now := fmt.Sprint(nodes); now == last {
-				t.Fatalf("told of %s twice in a row", now)
+				t.Fatalf("reported %s twice in a row", now)
 			} else {
 				last = now
 			}

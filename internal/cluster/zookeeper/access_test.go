@@ -60,10 +60,10 @@ func TestZnodesBelongToConfiguredUser(t *testing.T) {
 	const dir = "/gopush-cluster-comet/n1"
 	children, _, err := anonymous.Children(dir)
 	if err != nil || len(children) != 1 {
-		t.Fatalf("a stranger reads the children %v, %v, want one", children, err)
+		t.Fatalf("an anonymous client reads the children %v, %v, want one", children, err)
 	}
 	if _, _, err := anonymous.Get(dir + "/" + children[0]); err != nil {
-		t.Errorf("a stranger reads a process: %v", err)
+		t.Errorf("an anonymous client reads a process: %v", err)
 	}
 	for what, err := range map[string]error{
 		"create": errOf(anonymous.Create(dir+"/9999999999", []byte("{}"), zk.FlagEphemeral, zk.WorldACL(zk.PermAll))), "delete": anonymous.Delete(dir+"/"+children[0], -1),
@@ -71,7 +71,7 @@ func TestZnodesBelongToConfiguredUser(t *testing.T) {
 		"create a node": errOf(anonymous.Create("/gopush-cluster-comet/n9", nil, 0, zk.WorldACL(zk.PermAll))),
 	} {
 		if err != zk.ErrNoAuth {
-			t.Errorf("a stranger may %s: %v, want %v", what, err, zk.ErrNoAuth)
+			t.Errorf("an anonymous client may %s: %v, want %v", what, err, zk.ErrNoAuth)
 		}
 	}
 	// The registry is unhealthy only while it tries to register, so check that before Join ends.

@@ -53,7 +53,7 @@ func (p *process) wantReport(t *testing.T, want ...cluster.Node) {
 				return
 			}
 		case <-p.ctx.Done():
-			t.Fatalf("told last of (-want +got):\n%s", cmp.Diff(want, got))
+			t.Fatalf("last report (-want +got):\n%s", cmp.Diff(want, got))
 		}
 	}
 }
@@ -129,7 +129,7 @@ func wantChild[T any](t *testing.T, conn *zk.Conn, parent string, want T) {
 		t.Fatal(err)
 	}
 	if diff := cmp.Diff(want, got); diff != "" {
-		t.Errorf("%s says %s (-want +got):\n%s", parent, data, diff)
+		t.Errorf("%s contains %s (-want +got):\n%s", parent, data, diff)
 	}
 }
 
@@ -147,7 +147,7 @@ func wantRemoved(t *testing.T, conn *zk.Conn, path string) {
 		select {
 		case <-changed:
 		case <-time.After(time.Minute):
-			t.Fatalf("%s is there still", path)
+			t.Fatalf("%s still exists", path)
 		}
 	}
 }
@@ -164,7 +164,7 @@ func TestNodesWithoutProcessesAreRemoved(t *testing.T) {
 	p.wantReport(t, cluster.Node{Name: "alive", Weight: 1, Admin: []string{"10.0.0.2:6970"}, Legacy: true})
 	wantRemoved(t, conn, "/gopush-cluster-comet/dead")
 	if exists, _, err := conn.Exists("/gopush-cluster-comet/alive"); err != nil || !exists {
-		t.Errorf("a node with a process: there %t, %v", exists, err)
+		t.Errorf("a node with a process: exists %t, %v", exists, err)
 	}
 }
 
@@ -196,7 +196,7 @@ func TestDeletedRegistrationIsRecreated(t *testing.T) {
 			select {
 			case <-changed:
 			case <-p.ctx.Done():
-				t.Fatal("what was removed is not there again")
+				t.Fatal("the deleted znode was not created again")
 			}
 		}
 	}

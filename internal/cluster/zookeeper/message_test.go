@@ -89,7 +89,7 @@ func TestMessageProcessesOmitsGopush(t *testing.T) {
 	}
 	for deadline := time.Now().Add(time.Minute); len(p.MessageProcesses()) > 0; time.Sleep(time.Millisecond) {
 		if time.Now().After(deadline) {
-			t.Fatalf("MessageProcesses() = %q, want none: it has gone", p.MessageProcesses())
+			t.Fatalf("MessageProcesses() = %q, want none: the process has left", p.MessageProcesses())
 		}
 	}
 }
@@ -144,6 +144,6 @@ func TestZnodeOfKilledNodeIsRemoved(t *testing.T) {
 	started := time.Now()
 	wantRemoved(t, conn, "/gopush-cluster-comet/dead")
 	if took := time.Since(started); took > 15*time.Second {
-		t.Errorf("the node is gone after %v, want some seconds", took)
+		t.Errorf("the node was removed after %v, want some seconds", took)
 	}
 }

@@ -40,11 +40,11 @@ func TestSessionSurvivesSilentServers(t *testing.T) {
 		proxy.Thaw()
 	}
 	if after, _, err := conn.Children("/gopush-cluster-comet/n1"); err != nil || len(after) != 1 || after[0] != before[0] {
-		t.Errorf("registered before as %q, after as %q, %v; want the session to have gone on", before, after, err)
+		t.Errorf("registered before as %q, after as %q, %v; want the session to have survived", before, after, err)
 	}
 	select {
 	case nodes := <-watcher.reports:
-		t.Errorf("told of %v, want nothing", nodes)
+		t.Errorf("reported %v, want nothing", nodes)
 	default:
 	}
 }

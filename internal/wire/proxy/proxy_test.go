@@ -172,7 +172,7 @@ func TestClient(t *testing.T) {
 	for _, forged := range []string{`for=127.0.0.1;x="`, `for=127.0.0.1;x="\`, `for="127.0.0.1`} {
 		for _, h := range []http.Header{{"Forwarded": {forged, "for=1.2.3.4"}}, {"Forwarded": {forged + ", for=1.2.3.4"}}} {
 			if client, forwarded, _ := proxy.Client(netip.MustParseAddr("10.0.0.1"), h, trusted); client.IsLoopback() || !forwarded {
-				t.Errorf("%q: %v, which the stranger says of himself", h, client)
+				t.Errorf("%q: %v, which the client has forged", h, client)
 			}
 		}
 	}

@@ -40,10 +40,10 @@ func TestNextInflates(t *testing.T) {
 			t.Parallel()
 			got := parseAllSplits(t, &ws.Parser{MaxMessage: maxMessage}, true, []byte(tt.in))
 			if tt.code != 0 && got.err.Code != tt.code {
-				t.Errorf("%x is heard as %+v, want close code %d", tt.in, got, tt.code)
+				t.Errorf("%x is parsed as %+v, want close code %d", tt.in, got, tt.code)
 			}
 			if want := (parseResult{messages: []parsedMessage{{Op: ws.Text, Payload: tt.want}}}); tt.code == 0 && !got.equal(want) {
-				t.Errorf("%x is heard as %+v, want %+v", tt.in, got, want)
+				t.Errorf("%x is parsed as %+v, want %+v", tt.in, got, want)
 			}
 		})
 	}
@@ -60,7 +60,7 @@ func TestNextStopsInflatingAtItsLimit(t *testing.T) { // not parallel: it measur
 	runtime.ReadMemStats(&after)
 	var closing *ws.CloseError
 	if !errors.As(err, &closing) || closing.Code != ws.CloseTooBig {
-		t.Errorf("%d bytes deflated to %d are heard as %v, want close code 1009", size, len(bomb), err)
+		t.Errorf("%d bytes deflated to %d are parsed as %v, want close code 1009", size, len(bomb), err)
 	}
 	if took := after.TotalAlloc - before.TotalAlloc; took > size/16 {
 		t.Errorf("refusing a message of %d bytes, with a limit of %d, allocated %d", size, len(bomb), took)
@@ -72,7 +72,7 @@ func TestNextInflatesUpToItsLimit(t *testing.T) {
 	for size, code := range map[int]int{maxMessage: 0, maxMessage + 1: ws.CloseTooBig} {
 		in := frame(fin|rsv1|text, string(new(ws.Deflater).Append(nil, bytes.Repeat([]byte("x"), size))))
 		if got := parseInPieces(t, &ws.Parser{MaxMessage: maxMessage}, true, []byte(in)); got.err.Code != code {
-			t.Errorf("%d bytes deflated, with a limit of %d, are heard as %v, want close code %d", size, maxMessage, got.err, code)
+			t.Errorf("%d bytes deflated, with a limit of %d, are parsed as %v, want close code %d", size, maxMessage, got.err, code)
 		}
 	}
 }

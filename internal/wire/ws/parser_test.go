@@ -88,11 +88,11 @@ func parseAllSplits(t testing.TB, p *ws.Parser, deflate bool, in []byte) parseRe
 	for cut := range in {
 		each[cut] = cut
 		if got := parseInPieces(t, p, deflate, in, cut); !got.equal(whole) {
-			t.Fatalf("%x cut at %d is heard as %+v, uncut as %+v", in, cut, got, whole)
+			t.Fatalf("%x cut at %d is parsed as %+v, uncut as %+v", in, cut, got, whole)
 		}
 	}
 	if got := parseInPieces(t, p, deflate, in, each...); !got.equal(whole) {
-		t.Fatalf("%x byte by byte is heard as %+v, at once as %+v", in, got, whole)
+		t.Fatalf("%x byte by byte is parsed as %+v, at once as %+v", in, got, whole)
 	}
 	return whole
 }
@@ -145,7 +145,7 @@ func TestNextParsesMessages(t *testing.T) {
 			t.Parallel()
 			want := parseResult{messages: tt.want}
 			if got := parseAllSplits(t, &ws.Parser{MaxMessage: maxMessage}, false, []byte(tt.in)); !got.equal(want) {
-				t.Errorf("%x is heard as %+v, want %+v", tt.in, got, want)
+				t.Errorf("%x is parsed as %+v, want %+v", tt.in, got, want)
 			}
 		})
 	}
@@ -189,10 +189,10 @@ func TestNextDetectsErrors(t *testing.T) {
 			t.Parallel()
 			p := &ws.Parser{MaxMessage: maxMessage}
 			if got := parseAllSplits(t, p, false, []byte(tt.in)); got.err.Code != tt.code || got.err.Reason == "" {
-				t.Errorf("%x is heard as %+v, want close code %d", tt.in, got, tt.code)
+				t.Errorf("%x is parsed as %+v, want close code %d", tt.in, got, tt.code)
 			}
 			if got := parseInPieces(t, p, false, []byte(tt.in[:len(tt.in)-1])); got.err.Code != 0 {
-				t.Errorf("%x is heard as %+v, want no mistake yet", tt.in[:len(tt.in)-1], got)
+				t.Errorf("%x is parsed as %+v, want no error yet", tt.in[:len(tt.in)-1], got)
 			}
 		})
 	}
@@ -209,7 +209,7 @@ func TestNextRejectsUnsendableCloseCodes(t *testing.T) {
 		got := parseInPieces(t, &ws.Parser{}, false, []byte(in))
 		want := good[code] || 3000 <= code && code < 5000
 		if (got.err.Code == 0) != want || got.err.Code != 0 && got.err.Code != ws.CloseProtocol {
-			t.Errorf("close code %d is heard as %+v, want allowed: %v", code, got, want)
+			t.Errorf("close code %d is parsed as %+v, want allowed: %v", code, got, want)
 		}
 	}
 }
@@ -218,10 +218,10 @@ func TestClientParserRejectsMaskedFrames(t *testing.T) {
 	t.Parallel()
 	p := &ws.Parser{MaxMessage: maxMessage, Client: true}
 	if got := parseAllSplits(t, p, false, []byte("\x81\x02{}")); !got.equal(parseResult{messages: []parsedMessage{{Op: ws.Text, Payload: "{}"}}}) {
-		t.Errorf("a frame from the server is heard as %+v", got)
+		t.Errorf("a frame from the server is parsed as %+v", got)
 	}
 	if got := parseAllSplits(t, p, false, []byte("\x81\x82")); got.err.Code != ws.CloseProtocol {
-		t.Errorf("a masked frame from the server is heard as %+v, want close code 1002", got)
+		t.Errorf("a masked frame from the server is parsed as %+v, want close code 1002", got)
 	}
 }
 
@@ -247,7 +247,7 @@ func TestNextParsesRFCExamples(t *testing.T) {
 			t.Parallel()
 			p := &ws.Parser{MaxMessage: 1 << 16, Client: tt.client}
 			if got := parseInPieces(t, p, false, []byte(tt.in)); !got.equal(parseResult{messages: []parsedMessage{tt.want}}) {
-				t.Errorf("%.40x is heard as %+v, want %+v", tt.in, got, tt.want)
+				t.Errorf("%.40x is parsed as %+v, want %+v", tt.in, got, tt.want)
 			}
 		})
 	}
@@ -281,7 +281,7 @@ func TestFrameRoundTrip(t *testing.T) {
 		cut := rapid.IntRange(0, len(wire)).Draw(rt, "cut")
 		p := &ws.Parser{MaxMessage: 2000, Client: client}
 		if got := parseInPieces(t, p, true, wire, cut); !got.equal(want) {
-			rt.Fatalf("%x cut at %d is heard as %+v, want %+v", wire, cut, got, want)
+			rt.Fatalf("%x cut at %d is parsed as %+v, want %+v", wire, cut, got, want)
 		}
 	})
 }
@@ -356,7 +356,7 @@ func checkMessage(t *testing.T, s parsedMessage) {
 		again = ws.AppendMasked(nil, ws.Close, false, [4]byte{9, 8, 7, 6}, ws.AppendCloseBody(nil, s.Code, s.Reason))
 	}
 	if got := parseInPieces(t, &ws.Parser{MaxMessage: maxMessage}, false, again); !got.equal(parseResult{messages: []parsedMessage{s}}) {
-		t.Fatalf("%+v is sent as %x, which is heard as %+v", s, again, got)
+		t.Fatalf("%+v is sent as %x, which is parsed as %+v", s, again, got)
 	}
 }
 
