@@ -13,7 +13,7 @@ import (
 // local channel. A relay exists while the key has local listeners, and for a short time afterwards.
 // To follow a key is to ask its owner for these messages.
 //
-//	ensureRelay ─> requested ─ Handler.Followed ─> live ─ link down, dropped, new owner ─> requested again
+//	requested ─ Handler.Followed ─> live ─ link down, dropped, new owner ─> requested again
 
 const (
 	relayShards      = 64

@@ -55,7 +55,7 @@ func (g *followerSet) totalSubscribers() (sum int) {
 	return sum
 }
 
-// setsPerSlab is the number of follower sets in one allocation. Groups never move in memory.
+// setsPerSlab is the number of follower sets in one allocation. The sets never move in memory.
 const setsPerSlab = 1024
 
 // followerSets allocates follower sets and numbers them, starting at 1.

@@ -37,8 +37,8 @@ func (j *jobQueue) waitForSpace() {
 	}
 }
 
-// take waits for a job and returns its follower set number. It returns 0 when the queue is closed
-// and empty.
+// take waits for a job and returns the number of its follower set. It returns 0 when the queue is
+// closed and empty.
 func (j *jobQueue) take() uint32 {
 	j.mu.Lock()
 	defer j.mu.Unlock()
