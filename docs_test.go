@@ -18,8 +18,8 @@ var (
 	citation    = regexp.MustCompile(`docs/[\w/-]+\.md`)
 )
 
-// pages returns the text of each page by its path.
-func pages(t *testing.T) map[string]string {
+// readPages returns the text of each page by its path.
+func readPages(t *testing.T) map[string]string {
 	t.Helper()
 	all := map[string]string{}
 	for _, pattern := range []string{"*.md", "docs/*.md", "docs/*/*.md"} {
@@ -48,9 +48,9 @@ func anchors(page string) map[string]bool {
 	return found
 }
 
-func TestLinksOfPagesLeadSomewhere(t *testing.T) {
+func TestDocLinksResolve(t *testing.T) {
 	t.Parallel()
-	all := pages(t)
+	all := readPages(t)
 	for path, text := range all {
 		text = codeSpan.ReplaceAllString(codeBlock.ReplaceAllString(text, ""), "code")
 		for _, found := range link.FindAllStringSubmatch(text, -1) {

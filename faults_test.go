@@ -8,7 +8,7 @@ import (
 )
 
 // Fault injection is compiled in only with the build tag proof.
-func TestOnlyTheTagProofHasFaults(t *testing.T) {
+func TestFaultInjectionRequiresProofTag(t *testing.T) {
 	t.Parallel()
 	for _, c := range []struct {
 		tags string

@@ -17,22 +17,22 @@ const connectTimeout = 10 * time.Second
 
 // scheme describes the transport that the scheme of an address selects.
 type scheme struct {
-	port      string // default port
-	http      string // URL scheme for HTTP requests to the same listener
-	secure    bool   // whether the connection uses TLS
-	webSocket bool   // whether the connection uses WebSocket instead of RESP
+	port       string // default port
+	httpScheme string // URL scheme for HTTP requests to the same listener
+	secure     bool   // whether the connection uses TLS
+	webSocket  bool   // whether the connection uses WebSocket instead of RESP
 }
 
 func schemeOf(name string) (s scheme, known bool) {
 	switch name {
 	case "tcp":
-		return scheme{port: "6969", http: "http"}, true
+		return scheme{port: "6969", httpScheme: "http"}, true
 	case "tls":
-		return scheme{port: "6969", http: "https", secure: true}, true
+		return scheme{port: "6969", httpScheme: "https", secure: true}, true
 	case "ws":
-		return scheme{port: "80", http: "http", webSocket: true}, true
+		return scheme{port: "80", httpScheme: "http", webSocket: true}, true
 	case "wss":
-		return scheme{port: "443", http: "https", webSocket: true, secure: true}, true
+		return scheme{port: "443", httpScheme: "https", webSocket: true, secure: true}, true
 	}
 	return scheme{}, false
 }
@@ -58,23 +58,23 @@ func parseAddresses(s string) (all []address, err error) {
 
 // parseAddress parses the address s. all is the list that contains s; errors quote it.
 func parseAddress(s, all string) (address, error) {
-	shown := redact(all)
+	redacted := redact(all)
 	if !strings.Contains(s, "://") {
 		s = "tcp://" + s
 	}
 	u, err := url.Parse(s)
 	if err != nil {
-		return address{}, fmt.Errorf("address %q: %w", shown, parseError(all, err))
+		return address{}, fmt.Errorf("address %q: %w", redacted, parseError(all, err))
 	}
 	sch, known := schemeOf(u.Scheme)
 	if !known || u.Hostname() == "" {
-		return address{}, fmt.Errorf("address %q: want HOST:PORT, or tcp://, tls://, ws:// or wss:// before it", shown)
+		return address{}, fmt.Errorf("address %q: want HOST:PORT, or tcp://, tls://, ws:// or wss:// before it", redacted)
 	}
 	if u.RawQuery != "" || u.User != nil || (u.Path != "" && !sch.webSocket) {
-		return address{}, fmt.Errorf("address %q: want only a host and port, and a path for ws:// and wss://", shown)
+		return address{}, fmt.Errorf("address %q: want only a host and port, and a path for ws:// and wss://", redacted)
 	}
 	host := net.JoinHostPort(u.Hostname(), cmp.Or(u.Port(), sch.port))
-	base := &url.URL{Scheme: sch.http, Host: host, Path: cmp.Or(u.Path, "/")}
+	base := &url.URL{Scheme: sch.httpScheme, Host: host, Path: cmp.Or(u.Path, "/")}
 	return address{scheme: sch, host: host, base: base}, nil
 }
 
@@ -113,9 +113,9 @@ func parseError(addrs string, err error) error {
 // connectTimeout after the start of the call, until the caller sets another one.
 func (a address) dial(ctx context.Context, cfg *Config) (net.Conn, error) {
 	deadline := time.Now().Add(connectTimeout)
-	limited, cancel := context.WithDeadline(ctx, deadline)
+	timeoutCtx, cancel := context.WithDeadline(ctx, deadline)
 	defer cancel()
-	raw, err := cfg.Dial(limited, "tcp", a.host)
+	raw, err := cfg.Dial(timeoutCtx, "tcp", a.host)
 	if err != nil {
 		return nil, err
 	}
@@ -123,25 +123,25 @@ func (a address) dial(ctx context.Context, cfg *Config) (net.Conn, error) {
 		raw.Close()
 		return nil, err
 	}
-	conn := &boundConn{Conn: raw, release: context.AfterFunc(ctx, func() { raw.Close() })}
+	conn := &contextConn{Conn: raw, stopWatching: context.AfterFunc(ctx, func() { raw.Close() })}
 	if !a.secure {
 		return conn, nil
 	}
-	secured := tls.Client(conn, cfg.tlsFor(a))
-	if err := secured.HandshakeContext(limited); err != nil {
+	tlsConn := tls.Client(conn, cfg.tlsFor(a))
+	if err := tlsConn.HandshakeContext(timeoutCtx); err != nil {
 		conn.Close()
 		return nil, fmt.Errorf("TLS with %s: %w", a.host, err)
 	}
-	return secured, nil
+	return tlsConn, nil
 }
 
-// boundConn is a connection that is closed when a context ends.
-type boundConn struct {
+// contextConn is a connection that is closed when a context ends.
+type contextConn struct {
 	net.Conn
-	release func() bool // stops watching the context
+	stopWatching func() bool // stops watching the context
 }
 
-func (c *boundConn) Close() error {
-	c.release()
+func (c *contextConn) Close() error {
+	c.stopWatching()
 	return c.Conn.Close()
 }

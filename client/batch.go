@@ -36,105 +36,105 @@ func (p *Publisher) PushAll(ctx context.Context, pushes []Push) ([]Result, error
 		}
 	}
 	b := p.newBatch(pushes)
-	err := p.carry(ctx, slices.ContainsFunc(b.pushes, repeatable), func(ctx context.Context, base *url.URL) error { return p.pushSome(ctx, base, b) })
-	if err != nil && !b.answered {
+	err := p.send(ctx, slices.ContainsFunc(b.pushes, isRetryable), func(ctx context.Context, base *url.URL) error { return p.pushRemaining(ctx, base, b) })
+	if err != nil && !b.hasResults {
 		return nil, fmt.Errorf("push %d messages: %w", len(pushes), err)
 	}
 	return b.results, nil
 }
 
-func repeatable(push Push) bool { return push.repeatable() }
+func isRetryable(push Push) bool { return push.isRetryable() }
 
 // batch holds the state of one PushAll call across retries.
 type batch struct {
-	pushes   []Push
-	results  []Result
-	left     []int  // indexes of the pushes that still have to be sent
-	doubt    []bool // for each push, whether an earlier attempt may have stored it
-	answered bool   // whether any request has returned results
+	pushes      []Push
+	results     []Result
+	remaining   []int  // indexes of the pushes that still have to be sent
+	maybeStored []bool // for each push, whether an earlier attempt may have stored it
+	hasResults  bool   // whether any request has returned results
 }
 
 func (p *Publisher) newBatch(pushes []Push) *batch {
-	b := &batch{pushes: slices.Clone(pushes), results: make([]Result, len(pushes)), left: make([]int, len(pushes)), doubt: make([]bool, len(pushes))}
+	b := &batch{pushes: slices.Clone(pushes), results: make([]Result, len(pushes)), remaining: make([]int, len(pushes)), maybeStored: make([]bool, len(pushes))}
 	for i := range b.pushes {
-		p.name(&b.pushes[i])
-		b.left[i] = i
+		p.prepare(&b.pushes[i])
+		b.remaining[i] = i
 	}
 	return b
 }
 
-// pushSome sends the remaining pushes of b in one request. It returns nil if none of them needs a
-// retry.
-func (p *Publisher) pushSome(ctx context.Context, base *url.URL, b *batch) error {
-	if len(b.left) == 0 { // None of the failed pushes may be retried.
+// pushRemaining sends the remaining pushes of b in one request. It returns nil if none of them
+// needs a retry.
+func (p *Publisher) pushRemaining(ctx context.Context, base *url.URL, b *batch) error {
+	if len(b.remaining) == 0 { // None of the failed pushes may be retried.
 		return nil
 	}
 	body, err := json.Marshal(b.body())
 	if err != nil {
 		return err
 	}
-	var answer struct {
+	var response struct {
 		Results []batchResult `json:"results"`
 	}
-	err = p.call(ctx, request{url: endpoint(base), contentType: "application/json", body: body}, &answer)
-	if err == nil && len(answer.Results) != len(b.left) {
-		err = fmt.Errorf("%w: %d results came", errProtocol, len(answer.Results))
+	err = p.call(ctx, request{url: pushEndpoint(base), contentType: "application/json", body: body}, &response)
+	if err == nil && len(response.Results) != len(b.remaining) {
+		err = fmt.Errorf("%w: %d results came", errProtocol, len(response.Results))
 	}
 	if err != nil {
-		b.lost(err)
+		b.recordFailure(err)
 		return err
 	}
-	b.answered = true
-	return b.take(answer.Results)
+	b.hasResults = true
+	return b.recordResults(response.Results)
 }
 
-// lost records that a whole request failed with err. It sets the result of each remaining push, and
-// removes the pushes that must not be retried from b.left.
-func (b *batch) lost(err error) {
-	refusal, ok := errors.AsType[*Error](err)
+// recordFailure records that a whole request failed with err. It sets the result of each remaining
+// push, and removes the pushes that must not be retried from b.remaining.
+func (b *batch) recordFailure(err error) {
+	serverErr, ok := errors.AsType[*Error](err)
 	if !ok {
-		refusal = &Error{Code: CodeUnknown, Message: err.Error()}
+		serverErr = &Error{Code: CodeUnknown, Message: err.Error()}
 	}
-	for _, i := range b.left {
-		b.results[i] = Result{Key: b.pushes[i].Key, Err: doubted(refusal, b.doubt[i])}
-		b.doubt[i] = b.doubt[i] || mayBeTaken(err)
+	for _, i := range b.remaining {
+		b.results[i] = Result{Key: b.pushes[i].Key, Err: withUnknownOutcome(serverErr, b.maybeStored[i])}
+		b.maybeStored[i] = b.maybeStored[i] || mayBeStored(err)
 	}
-	b.left = slices.DeleteFunc(b.left, func(i int) bool { return !b.pushes[i].repeatable() })
+	b.remaining = slices.DeleteFunc(b.remaining, func(i int) bool { return !b.pushes[i].isRetryable() })
 }
 
-// take records the results of the pushes that were just sent, and keeps those that need a retry in
-// b.left. It returns the error of the first such push, or nil if there is none.
-func (b *batch) take(results []batchResult) (again error) {
-	sent := b.left
-	b.left = nil
-	waiting := map[string]bool{} // keys with a push that will be retried
+// recordResults records the results of the pushes that were just sent, and keeps those that need a
+// retry in b.remaining. It returns the error of the first such push, or nil if there is none.
+func (b *batch) recordResults(results []batchResult) (retryErr error) {
+	sent := b.remaining
+	b.remaining = nil
+	hasRetry := map[string]bool{} // keys with a push that will be retried
 	// judged has the keys with a push that the server refused as invalid. Later pushes to such a
 	// key were skipped in every attempt, so their outcome is certain.
-	judged := map[string]bool{}
+	hasInvalidPush := map[string]bool{}
 	for n, i := range sent {
 		push, r := &b.pushes[i], &results[n]
-		judged[push.Key] = judged[push.Key] || r.Error != nil && r.Error.judges()
-		b.results[i] = r.result(push.Key, b.doubt[i] && !judged[push.Key])
-		skipped := r.Error != nil && r.Error.Code == CodeSkipped && waiting[push.Key]
-		if r.Error == nil || !push.repeatable() || !r.Error.passes() && !skipped {
+		hasInvalidPush[push.Key] = hasInvalidPush[push.Key] || r.Error != nil && r.Error.isInvalidMessage()
+		b.results[i] = r.result(push.Key, b.maybeStored[i] && !hasInvalidPush[push.Key])
+		skipped := r.Error != nil && r.Error.Code == CodeSkipped && hasRetry[push.Key]
+		if r.Error == nil || !push.isRetryable() || !r.Error.isTemporary() && !skipped {
 			continue
 		}
-		waiting[push.Key] = true
-		b.doubt[i] = b.doubt[i] || r.Error.Unknown()
-		if b.left = append(b.left, i); again == nil {
-			again = r.Error
+		hasRetry[push.Key] = true
+		b.maybeStored[i] = b.maybeStored[i] || r.Error.Unknown()
+		if b.remaining = append(b.remaining, i); retryErr == nil {
+			retryErr = r.Error
 		}
 	}
-	return again
+	return retryErr
 }
 
 // body returns the request body for the remaining pushes of b.
 func (b *batch) body() batchBody {
-	items := make([]batchItem, len(b.left))
-	for n, i := range b.left {
+	items := make([]batchItem, len(b.remaining))
+	for n, i := range b.remaining {
 		push := &b.pushes[i]
 		items[n] = batchItem{
-			Key: push.Key, Base64: base64.StdEncoding.EncodeToString(push.Payload), Expire: push.seconds(), IdempotencyKey: push.IdempotencyKey,
+			Key: push.Key, Base64: base64.StdEncoding.EncodeToString(push.Payload), Expire: push.expireSeconds(), IdempotencyKey: push.IdempotencyKey,
 		}
 	}
 	return batchBody{items}
@@ -159,9 +159,9 @@ type batchResult struct {
 
 // result converts r to the Result of a push to key. doubt means that an earlier attempt may have
 // stored the message.
-func (r *batchResult) result(key string, doubt bool) Result {
+func (r *batchResult) result(key string, maybeStored bool) Result {
 	if r.Error != nil {
-		return Result{Key: key, Err: doubted(r.Error, doubt)}
+		return Result{Key: key, Err: withUnknownOutcome(r.Error, maybeStored)}
 	}
 	return Result{Key: key, Receipt: r.Receipt}
 }

@@ -73,8 +73,8 @@ type Config struct {
 	OnGap func(Gap)
 }
 
-// check validates c and sets the defaults of its unset fields.
-func (c *Config) check() error {
+// validate validates c and sets the defaults of its unset fields.
+func (c *Config) validate() error {
 	if err := message.CheckKey(c.Key, message.MaxKeyBytes); err != nil {
 		return err
 	}
@@ -90,11 +90,11 @@ func (c *Config) check() error {
 	if c.MaxMessageBytes < 0 {
 		return fmt.Errorf("MaxMessageBytes %d: want at least 0", c.MaxMessageBytes)
 	}
-	c.fillIn()
+	c.setDefaults()
 	return nil
 }
 
-func (c *Config) fillIn() {
+func (c *Config) setDefaults() {
 	if c.MaxMessageBytes == 0 {
 		c.MaxMessageBytes = defaultMaxMessage
 	}
@@ -117,12 +117,12 @@ func (c *Config) fillIn() {
 
 // tlsFor returns the TLS settings for a connection to a.
 func (c *Config) tlsFor(a address) *tls.Config {
-	settings := &tls.Config{}
+	tlsConfig := &tls.Config{}
 	if c.TLS != nil {
-		settings = c.TLS.Clone()
+		tlsConfig = c.TLS.Clone()
 	}
-	if settings.ServerName == "" {
-		settings.ServerName = a.base.Hostname()
+	if tlsConfig.ServerName == "" {
+		tlsConfig.ServerName = a.base.Hostname()
 	}
-	return settings
+	return tlsConfig
 }

@@ -28,13 +28,14 @@ var (
 // another connection may succeed.
 var errProtocol = errors.New("not the gopush protocol: the address may belong to another server, or need another scheme")
 
-// permanent wraps an error after which Subscribe returns instead of reconnecting.
-type permanent struct{ error }
+// permanentError wraps an error after which Subscribe returns instead of reconnecting.
+type permanentError struct{ error }
 
-func (p permanent) Unwrap() error { return p.error }
+func (p permanentError) Unwrap() error { return p.error }
 
-// refusal converts the code in a server's error reply, such as the "a" of "-a", to an error.
-func refusal(reply []byte) error {
+// parseErrorReply converts the code in a server's error reply, such as the "a" of "-a", to an
+// error.
+func parseErrorReply(reply []byte) error {
 	switch string(reply) {
 	case "a":
 		return ErrToken

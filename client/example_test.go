@@ -63,8 +63,8 @@ func ExamplePublisher_Push() {
 	ctx, cancel := context.WithTimeout(context.Background(), 5*time.Second)
 	defer cancel()
 	receipt, err := backend.Push(ctx, "alice", []byte(`{"text":"hi"}`), client.Expire(time.Hour))
-	if refusal, ok := errors.AsType[*client.Error](err); ok && !refusal.Unknown() {
-		log.Fatalf("not pushed: %v", refusal)
+	if serverErr, ok := errors.AsType[*client.Error](err); ok && !serverErr.Unknown() {
+		log.Fatalf("not pushed: %v", serverErr)
 	} else if err != nil {
 		log.Fatalf("perhaps pushed: %v", err)
 	}

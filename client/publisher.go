@@ -19,8 +19,8 @@ import (
 	"gopush/internal/message"
 )
 
-// maxAnswerBytes limits the size of a response. Each result of a batch takes 100 to 600 bytes.
-const maxAnswerBytes = 64 << 20
+// maxResponseBytes limits the size of a response. Each result of a batch takes 100 to 600 bytes.
+const maxResponseBytes = 64 << 20
 
 // LiveOnly is the Expire value for a message that is not stored. Such a message reaches only the
 // clients that are connected when it is pushed.
@@ -58,10 +58,10 @@ type PublisherConfig struct {
 
 // Publisher pushes messages and manages tokens. Several goroutines may use it at the same time.
 type Publisher struct {
-	bases  []*url.URL
-	at     atomic.Uint32 // index in bases of the next address to try, modulo len(bases)
-	apiKey string
-	http   *http.Client
+	bases     []*url.URL
+	addrIndex atomic.Uint32 // index in bases of the next address to try, modulo len(bases)
+	apiKey    string
+	http      *http.Client
 
 	retryFor, tryTimeout time.Duration // a negative retryFor disables retries and tryTimeout
 	backoff              func(attempt int) time.Duration
@@ -105,10 +105,10 @@ func parseBase(addr, all string) (*url.URL, error) {
 
 // newHTTPClient returns the default HTTP client of a Publisher. The client allows many idle
 // connections to one host, so that each concurrent caller can reuse a connection.
-func newHTTPClient(secured *tls.Config) *http.Client {
+func newHTTPClient(tlsConfig *tls.Config) *http.Client {
 	transport := http.DefaultTransport.(*http.Transport).Clone()
-	if secured != nil {
-		transport.TLSClientConfig = secured.Clone()
+	if tlsConfig != nil {
+		transport.TLSClientConfig = tlsConfig.Clone()
 	}
 	transport.MaxIdleConnsPerHost = transport.MaxIdleConns
 	return &http.Client{
@@ -176,20 +176,20 @@ func (p *Publisher) Push(ctx context.Context, key string, payload []byte, option
 	if err := message.CheckKey(key, message.MaxKeyBytes); err != nil {
 		return Receipt{}, fmt.Errorf("push: %w", err)
 	}
-	p.name(&push)
+	p.prepare(&push)
 	var receipt Receipt
 	try := func(ctx context.Context, base *url.URL) error {
 		return p.call(ctx, request{url: pushURL(base, &push), contentType: "application/octet-stream", idempotencyKey: push.IdempotencyKey, body: payload}, &receipt)
 	}
-	if err := p.carry(ctx, push.repeatable(), try); err != nil {
+	if err := p.send(ctx, push.isRetryable(), try); err != nil {
 		return Receipt{}, fmt.Errorf("push to %q: %w", key, err)
 	}
 	return receipt, nil
 }
 
-// name gives push a random idempotency key if it has none, is stored and may be retried. If p has
-// retries disabled, name sets push.Once.
-func (p *Publisher) name(push *Push) {
+// prepare gives push a random idempotency key if it has none, is stored and may be retried. If p
+// has retries disabled, name sets push.Once.
+func (p *Publisher) prepare(push *Push) {
 	if p.retryFor < 0 {
 		push.Once = true
 	}
@@ -198,20 +198,20 @@ func (p *Publisher) name(push *Push) {
 	}
 }
 
-// repeatable reports whether push may be retried. Publisher.name must have been called for it.
-func (push *Push) repeatable() bool { return !push.Once && push.IdempotencyKey != "" }
+// isRetryable reports whether push may be retried. Publisher.prepare must have been called for it.
+func (push *Push) isRetryable() bool { return !push.Once && push.IdempotencyKey != "" }
 
-// carry calls try with retries if repeatable is true, and otherwise once.
-func (p *Publisher) carry(ctx context.Context, repeatable bool, try func(context.Context, *url.URL) error) error {
-	if !repeatable {
+// send calls try with retries if repeatable is true, and otherwise once.
+func (p *Publisher) send(ctx context.Context, isRetryable bool, try func(context.Context, *url.URL) error) error {
+	if !isRetryable {
 		return p.tryOnce(ctx, 0, try)
 	}
-	return p.repeat(ctx, try)
+	return p.retry(ctx, try)
 }
 
-// seconds returns Expire in whole seconds, as the server expects it, or nil for the server's
+// expireSeconds returns Expire in whole seconds, as the server expects it, or nil for the server's
 // default.
-func (p *Push) seconds() *int64 {
+func (p *Push) expireSeconds() *int64 {
 	if p.Expire == 0 {
 		return nil
 	}
@@ -222,7 +222,7 @@ func (p *Push) seconds() *int64 {
 	return &s
 }
 
-func endpoint(base *url.URL) *url.URL { return base.JoinPath("v1/push") }
+func pushEndpoint(base *url.URL) *url.URL { return base.JoinPath("v1/push") }
 
 // withKey appends key to the path of u. It percent-encodes the key, so that keys such as "a/b", "."
 // and ".." are not interpreted as paths.
@@ -234,8 +234,8 @@ func withKey(u *url.URL, key string) *url.URL {
 }
 
 func pushURL(base *url.URL, push *Push) *url.URL {
-	u := withKey(endpoint(base), push.Key)
-	if s := push.seconds(); s != nil {
+	u := withKey(pushEndpoint(base), push.Key)
+	if s := push.expireSeconds(); s != nil {
 		u.RawQuery = "expire=" + strconv.FormatInt(*s, 10)
 	}
 	return u
@@ -273,14 +273,14 @@ func (p *Publisher) call(ctx context.Context, r request, out any) error {
 		return err
 	}
 	defer resp.Body.Close()
-	answer, err := io.ReadAll(io.LimitReader(resp.Body, maxAnswerBytes))
+	response, err := io.ReadAll(io.LimitReader(resp.Body, maxResponseBytes))
 	if err != nil {
 		return err
 	}
 	if resp.StatusCode != http.StatusOK {
-		return newError(resp, answer)
+		return newError(resp, response)
 	}
-	if err := json.Unmarshal(answer, out); err != nil {
+	if err := json.Unmarshal(response, out); err != nil {
 		return fmt.Errorf("%w: answer: %w", errProtocol, err)
 	}
 	return nil

@@ -16,9 +16,9 @@ import (
 
 const receiptJSON = `{"id":"1700000000000-4","stored":true,"subscribers":3}`
 
-// publisherAt returns a Publisher without retries, for a test server that handles requests with
-// serve.
-func publisherAt(t *testing.T, apiKey string, serve http.HandlerFunc) *client.Publisher {
+// newTestPublisher returns a Publisher without retries, for a test server that handles requests
+// with serve.
+func newTestPublisher(t *testing.T, apiKey string, serve http.HandlerFunc) *client.Publisher {
 	t.Helper()
 	server := httptest.NewServer(serve)
 	t.Cleanup(server.Close)
@@ -44,7 +44,7 @@ func TestPushSendsAnyKeyAndBytes(t *testing.T) {
 		t.Run(key, func(t *testing.T) {
 			t.Parallel()
 			payload := []byte("\x00\xff any bytes")
-			p := publisherAt(t, "", func(w http.ResponseWriter, r *http.Request) {
+			p := newTestPublisher(t, "", func(w http.ResponseWriter, r *http.Request) {
 				got, _ := io.ReadAll(r.Body)
 				if r.Method != "POST" || r.RequestURI != target || string(got) != string(payload) {
 					t.Errorf("Push(%q) sent %s %s with %q, want POST %s with %q", key, r.Method, r.RequestURI, got, target, payload)
@@ -72,7 +72,7 @@ func TestPushExpiry(t *testing.T) {
 		{[]client.PushOption{client.Expire(time.Minute)}, "expire=60"},
 		{[]client.PushOption{client.Expire(time.Minute + 1)}, "expire=61"},
 	} {
-		p := publisherAt(t, "", func(w http.ResponseWriter, r *http.Request) {
+		p := newTestPublisher(t, "", func(w http.ResponseWriter, r *http.Request) {
 			if r.URL.RawQuery != tc.query {
 				t.Errorf("Push sent the query %q, want %q", r.URL.RawQuery, tc.query)
 			}
@@ -87,7 +87,7 @@ func TestPushExpiry(t *testing.T) {
 func TestPublisherSendsItsAPIKey(t *testing.T) {
 	t.Parallel()
 	for apiKey, header := range map[string]string{"": "", "secret": "Bearer secret"} {
-		p := publisherAt(t, apiKey, func(w http.ResponseWriter, r *http.Request) {
+		p := newTestPublisher(t, apiKey, func(w http.ResponseWriter, r *http.Request) {
 			if got := r.Header.Get("Authorization"); got != header {
 				t.Errorf("Push with the API key %q sent Authorization %q, want %q", apiKey, got, header)
 			}
@@ -123,15 +123,15 @@ func TestPushRefusals(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			p := publisherAt(t, "", func(w http.ResponseWriter, r *http.Request) {
+			p := newTestPublisher(t, "", func(w http.ResponseWriter, r *http.Request) {
 				w.Header().Set("Location", "/elsewhere")
 				w.WriteHeader(tc.status)
 				io.WriteString(w, tc.body)
 			})
 			_, err := p.Push(t.Context(), "k", []byte("x"))
-			refusal, ok := errors.AsType[*client.Error](err)
-			if !ok || *refusal != tc.want || err.Error() != tc.text {
-				t.Errorf("Push = %v (%+v), want %q (%+v)", err, refusal, tc.text, tc.want)
+			serverErr, ok := errors.AsType[*client.Error](err)
+			if !ok || *serverErr != tc.want || err.Error() != tc.text {
+				t.Errorf("Push = %v (%+v), want %q (%+v)", err, serverErr, tc.text, tc.want)
 			}
 		})
 	}
@@ -161,7 +161,7 @@ func TestUnknownOutcomes(t *testing.T) {
 func TestPushIsTriedOnce(t *testing.T) {
 	t.Parallel()
 	var calls atomic.Int32
-	p := publisherAt(t, "", func(w http.ResponseWriter, r *http.Request) {
+	p := newTestPublisher(t, "", func(w http.ResponseWriter, r *http.Request) {
 		io.Copy(io.Discard, r.Body)
 		if calls.Add(1) == 1 {
 			io.WriteString(w, receiptJSON)
@@ -181,7 +181,7 @@ func TestPushIsTriedOnce(t *testing.T) {
 func TestPushAll(t *testing.T) {
 	t.Parallel()
 	const want = `{"messages":[{"key":"a/b","base64":"AP8="},{"key":"b","base64":"","expire":60},{"key":"b","base64":"eA==","expire":0}]}`
-	p := publisherAt(t, "", func(w http.ResponseWriter, r *http.Request) {
+	p := newTestPublisher(t, "", func(w http.ResponseWriter, r *http.Request) {
 		got, _ := io.ReadAll(r.Body)
 		if r.RequestURI != "/v1/push" || r.Header.Get("Content-Type") != "application/json" || string(got) != want {
 			t.Errorf("PushAll sent %s %s, want %s", r.RequestURI, got, want)
@@ -202,20 +202,20 @@ func TestPushAll(t *testing.T) {
 	}
 	var codes []string
 	for _, r := range results[1:] {
-		refusal, _ := errors.AsType[*client.Error](r.Err)
-		codes = append(codes, r.Key+" "+refusal.Code)
+		serverErr, _ := errors.AsType[*client.Error](r.Err)
+		codes = append(codes, r.Key+" "+serverErr.Code)
 	}
 	if want := []string{"b too_large", "b skipped"}; !slices.Equal(codes, want) {
 		t.Errorf("results after the first are %q, want %q", codes, want)
 	}
 }
 
-func TestPushAllAnswersThatFitNoCall(t *testing.T) {
+func TestPushAllRejectsMalformedResponses(t *testing.T) {
 	t.Parallel()
-	for name, answer := range map[string]string{"no JSON": "ok", "too few": `{"results":[]}`} {
+	for name, response := range map[string]string{"no JSON": "ok", "too few": `{"results":[]}`} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			p := publisherAt(t, "", func(w http.ResponseWriter, r *http.Request) { io.WriteString(w, answer) })
+			p := newTestPublisher(t, "", func(w http.ResponseWriter, r *http.Request) { io.WriteString(w, response) })
 			if results, err := p.PushAll(t.Context(), []client.Push{{Key: "k"}}); err == nil {
 				t.Errorf("PushAll = %+v, want an error", results)
 			}
@@ -225,7 +225,7 @@ func TestPushAllAnswersThatFitNoCall(t *testing.T) {
 
 func TestBadKeysAreNotSent(t *testing.T) {
 	t.Parallel()
-	p := publisherAt(t, "", func(http.ResponseWriter, *http.Request) { t.Error("a call was made") })
+	p := newTestPublisher(t, "", func(http.ResponseWriter, *http.Request) { t.Error("a call was made") })
 	for _, key := range []string{"", "a\nb", "\xff", strings.Repeat("k", 256)} {
 		if _, err := p.Push(t.Context(), key, nil); err == nil || !strings.Contains(err.Error(), "bad key") {
 			t.Errorf("Push(%.10q) = %v, want a bad key", key, err)
@@ -236,7 +236,7 @@ func TestBadKeysAreNotSent(t *testing.T) {
 	}
 }
 
-func TestMistakesInPublisherConfig(t *testing.T) {
+func TestNewPublisherRejectsInvalidAddress(t *testing.T) {
 	t.Parallel()
 	for _, addr := range []string{"127.0.0.1:6970", "tcp://a:1", "http://", "http://a/?key=k", "http://a/#x", "http://a:b"} {
 		if _, err := client.NewPublisher(client.PublisherConfig{Addr: addr}); err == nil {
@@ -245,7 +245,7 @@ func TestMistakesInPublisherConfig(t *testing.T) {
 	}
 }
 
-func TestPublisherBehindAPath(t *testing.T) {
+func TestPublisherKeepsPathPrefix(t *testing.T) {
 	t.Parallel()
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if r.RequestURI != "/behind/v1/push/k%2F1" {

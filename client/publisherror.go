@@ -59,14 +59,14 @@ func (e *Error) Unknown() bool {
 }
 
 // newError builds an Error from a failed response and its body, answer.
-func newError(resp *http.Response, answer []byte) *Error {
+func newError(resp *http.Response, response []byte) *Error {
 	var body struct {
 		Error Error `json:"error"`
 	}
-	if err := json.Unmarshal(answer, &body); err != nil || body.Error.Code == "" {
-		body.Error = Error{Message: fmt.Sprintf("%.200q", answer)}
+	if err := json.Unmarshal(response, &body); err != nil || body.Error.Code == "" {
+		body.Error = Error{Message: fmt.Sprintf("%.200q", response)}
 	}
 	body.Error.Status = resp.StatusCode
-	body.Error.RetryAfter, _ = retryAfter(resp)
+	body.Error.RetryAfter, _ = parseRetryAfter(resp)
 	return &body.Error
 }

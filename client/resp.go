@@ -11,17 +11,17 @@ import (
 	"gopush/internal/wire/resp"
 )
 
-// respStream is the transport for TCP. See docs/reference/protocol.md, "Subscribe over TCP".
-type respStream struct {
-	stream
+// respTransport is the transport for TCP. See docs/reference/protocol.md, "Subscribe over TCP".
+type respTransport struct {
+	bufferedConn
 	limit int // maximum size of a message, in bytes
 }
 
 func (s *subscription) openRESP(conn net.Conn) (transport, error) {
-	t := &respStream{stream: stream{Conn: conn}, limit: s.cfg.MaxMessageBytes}
+	t := &respTransport{bufferedConn: bufferedConn{Conn: conn}, limit: s.cfg.MaxMessageBytes}
 	cmd := resp.AppendArray(nil, 6)
 	for _, arg := range []string{
-		"sub", s.cfg.Key, heartbeatSeconds(s.cfg.Heartbeat), s.cfg.Token, version, strconv.FormatInt(s.last, 10),
+		"sub", s.cfg.Key, heartbeatSeconds(s.cfg.Heartbeat), s.cfg.Token, protocolVersion, strconv.FormatInt(s.lastID, 10),
 	} {
 		cmd = resp.AppendBulk(cmd, arg)
 	}
@@ -30,17 +30,17 @@ func (s *subscription) openRESP(conn net.Conn) (transport, error) {
 
 func heartbeatSeconds(d time.Duration) string { return strconv.Itoa(int(d / time.Second)) }
 
-func (t *respStream) next() (kind byte, data []byte, err error) {
+func (t *respTransport) next() (kind byte, data []byte, err error) {
 	for {
-		kind, data, n, err := resp.ParseReply(t.unused(), t.limit)
+		kind, data, n, err := resp.ParseReply(t.unparsed(), t.limit)
 		if err != nil {
-			if _, _, _, other := resp.ParseReply(t.unused(), math.MaxInt32); other == nil {
-				err = tooLarge(err)
+			if _, _, _, other := resp.ParseReply(t.unparsed(), math.MaxInt32); other == nil {
+				err = tooLargeError(err)
 			}
 			return 0, nil, err
 		}
 		if n > 0 {
-			t.used += n
+			t.parsed += n
 			return kind, data, nil
 		}
 		if err := t.fill(); err == io.EOF {
@@ -51,9 +51,9 @@ func (t *respStream) next() (kind byte, data []byte, err error) {
 	}
 }
 
-// tooLarge adds the remedy to the error for a message above Config.MaxMessageBytes.
-func tooLarge(err error) error {
+// tooLargeError adds the remedy to the error for a message above Config.MaxMessageBytes.
+func tooLargeError(err error) error {
 	return fmt.Errorf("%w: raise Config.MaxMessageBytes, or this fails again until the message has expired", err)
 }
 
-func (t *respStream) beat() error { return t.send([]byte{'h'}) }
+func (t *respTransport) sendHeartbeat() error { return t.send([]byte{'h'}) }

@@ -30,21 +30,22 @@ func (s script) dial(t *testing.T) func(context.Context, string, string) (net.Co
 		if next == len(s) {
 			t.Fatalf("client made connection %d, the script has %d", next+1, len(s))
 		}
-		ours, theirs := net.Pipe()
+		serverEnd, clientEnd := net.Pipe()
 		serve := s[next]
 		next++
 		peers.Go(func() {
-			defer ours.Close()
-			serve(&peer{t, ours, bufio.NewReader(ours)})
+			defer serverEnd.Close()
+			serve(&peer{t, serverEnd, bufio.NewReader(serverEnd)})
 		})
-		return socket{theirs}, nil
+		return pipeSocket{clientEnd}, nil
 	}
 }
 
-// socket wraps a pipe so that, like a real socket, it accepts deadlines after the peer has closed.
-type socket struct{ net.Conn }
+// pipeSocket wraps a pipe so that, like a real socket, it accepts deadlines after the peer has
+// closed.
+type pipeSocket struct{ net.Conn }
 
-func (s socket) SetReadDeadline(t time.Time) error {
+func (s pipeSocket) SetReadDeadline(t time.Time) error {
 	if err := s.Conn.SetReadDeadline(t); !errors.Is(err, io.ErrClosedPipe) {
 		return err
 	}
@@ -69,15 +70,15 @@ func (p *peer) want(text string) {
 }
 
 // wantSub reads a subscription to key "k" that resumes after mid.
-func (p *peer) wantSub(mid int64) {
+func (p *peer) wantSub(id int64) {
 	p.t.Helper()
-	p.want(sub("k", "30", "", mid))
+	p.want(subCommand("k", "30", "", id))
 }
 
-func sub(key, heartbeat, token string, mid int64) string {
+func subCommand(key, heartbeat, token string, id int64) string {
 	var b strings.Builder
 	b.WriteString("*6\r\n")
-	for _, arg := range []string{"sub", key, heartbeat, token, "1", strconv.FormatInt(mid, 10)} {
+	for _, arg := range []string{"sub", key, heartbeat, token, "1", strconv.FormatInt(id, 10)} {
 		fmt.Fprintf(&b, "$%d\r\n%s\r\n", len(arg), arg)
 	}
 	return b.String()
@@ -87,15 +88,15 @@ func sub(key, heartbeat, token string, mid int64) string {
 func (p *peer) send(text string) { io.WriteString(p.Conn, text) }
 
 // sendMessages writes a message for each ID in mids. Each message has the preceding ID as its prev.
-func (p *peer) sendMessages(prev int64, mids ...int64) {
-	for _, mid := range mids {
-		p.send(bulk(body(`"m"`, mid, prev)))
-		prev = mid
+func (p *peer) sendMessages(prev int64, ids ...int64) {
+	for _, id := range ids {
+		p.send(bulk(messageJSON(`"m"`, id, prev)))
+		prev = id
 	}
 }
 
-func body(msg string, mid, prev int64) string {
-	return fmt.Sprintf(`{"msg":%s,"mid":%d,"gid":0,"prev":%d}`, msg, mid, prev)
+func messageJSON(msg string, id, prev int64) string {
+	return fmt.Sprintf(`{"msg":%s,"mid":%d,"gid":0,"prev":%d}`, msg, id, prev)
 }
 
 func bulk(data string) string { return fmt.Sprintf("$%d\r\n%s\r\n", len(data), data) }
@@ -122,16 +123,16 @@ func noPause(int) time.Duration { return 0 }
 // errDone is returned by callbacks to end a subscription.
 var errDone = errors.New("done")
 
-// config returns a Config that subscribes to "k" at the script, after ID 0 and without backoff.
-func config(t *testing.T, s script) client.Config {
+// newConfig returns a Config that subscribes to "k" at the script, after ID 0 and without backoff.
+func newConfig(t *testing.T, s script) client.Config {
 	return client.Config{Addr: "tcp://server", Key: "k", After: "0", Dial: s.dial(t), Backoff: noPause}
 }
 
 // collect subscribes until the message with the ID last arrives, and returns all received IDs.
-func collect(t *testing.T, cfg client.Config, last int64) (mids []int64) {
+func collect(t *testing.T, cfg client.Config, last int64) (ids []int64) {
 	t.Helper()
 	err := client.Subscribe(t.Context(), cfg, func(m client.Message) error {
-		mids = append(mids, m.Mid)
+		ids = append(ids, m.Mid)
 		if m.Mid == last {
 			return errDone
 		}
@@ -140,5 +141,5 @@ func collect(t *testing.T, cfg client.Config, last int64) (mids []int64) {
 	if err != errDone {
 		t.Errorf("Subscribe = %v, want the callback's %v", err, errDone)
 	}
-	return mids
+	return ids
 }

@@ -13,10 +13,10 @@ import (
 
 const (
 	// A connection that lasts for settled resets the count of reconnect attempts.
-	settled = 10 * time.Second
-	// toldToGo replaces settled if the server ended the connection with a retry time.
-	toldToGo   = time.Second
-	replyGrace = 15 * time.Second // how late a heartbeat reply may be
+	stableUptime = 10 * time.Second
+	// stableUptimeAfterNotice replaces settled if the server ended the connection with a retry time.
+	stableUptimeAfterNotice = time.Second
+	heartbeatGrace          = 15 * time.Second // how late a heartbeat reply may be
 )
 
 // Subscribe calls handle for each message of cfg.Key, in order, each once. It returns when:
@@ -45,26 +45,26 @@ type subscription struct {
 	addrs  []address // at least one
 	handle func(Message) error
 
-	turn    int       // index of the current address in addrs
-	located bool      // whether last is known
-	last    int64     // ID of the last delivered message, or the start position
-	told    int64     // end of the gap that was reported since the last delivery, or noGap
-	lastUp  time.Time // when the last subscribed connection ended; zero if there was none
+	addrIndex      int       // index of the current address in addrs
+	hasPosition    bool      // whether last is known
+	lastID         int64     // ID of the last delivered message, or the start position
+	reportedGap    int64     // end of the gap that was reported since the last delivery, or noGap
+	disconnectedAt time.Time // when the last subscribed connection ended; zero if there was none
 
 	random func(time.Duration) time.Duration // returns a uniformly distributed value in [0, n)
 }
 
 func newSubscription(cfg Config, handle func(Message) error) (*subscription, error) {
-	if err := cfg.check(); err != nil {
+	if err := cfg.validate(); err != nil {
 		return nil, err
 	}
 	addrs, err := parseAddresses(cfg.Addr)
 	if err != nil {
 		return nil, err
 	}
-	s := &subscription{cfg: cfg, addrs: addrs, handle: handle, located: cfg.After != "", told: noGap, random: rand.N[time.Duration]}
-	if s.located {
-		if s.last, err = message.ParseID(cfg.After); err != nil {
+	s := &subscription{cfg: cfg, addrs: addrs, handle: handle, hasPosition: cfg.After != "", reportedGap: noGap, random: rand.N[time.Duration]}
+	if s.hasPosition {
+		if s.lastID, err = message.ParseID(cfg.After); err != nil {
 			return nil, fmt.Errorf("resume after: %w", err)
 		}
 	}
@@ -72,23 +72,23 @@ func newSubscription(cfg Config, handle func(Message) error) (*subscription, err
 }
 
 // addr returns the address to connect to now.
-func (s *subscription) addr() *address { return &s.addrs[s.turn] }
+func (s *subscription) addr() *address { return &s.addrs[s.addrIndex] }
 
 // run connects and reconnects until ctx ends or a permanent error occurs.
 func (s *subscription) run(ctx context.Context) error {
 	for attempt := 0; ; attempt++ {
-		up, err := s.connect(ctx)
-		if final := new(permanent); errors.As(err, final) {
-			return final.error
+		uptime, err := s.connect(ctx)
+		if permanent := new(permanentError); errors.As(err, permanent) {
+			return permanent.error
 		}
 		if ctx.Err() != nil {
 			return ctx.Err()
 		}
-		if up >= settled || up >= toldToGo && errors.Is(err, ErrLater) {
+		if uptime >= stableUptime || uptime >= stableUptimeAfterNotice && errors.Is(err, ErrLater) {
 			attempt = 0
 		}
-		pause := s.pause(attempt, err)
-		s.turn = (s.turn + 1) % len(s.addrs)
+		pause := s.reconnectDelay(attempt, err)
+		s.addrIndex = (s.addrIndex + 1) % len(s.addrs)
 		s.cfg.OnDisconnect(err, pause)
 		if err := sleep(ctx, pause); err != nil {
 			return err
@@ -109,30 +109,30 @@ func sleep(ctx context.Context, pause time.Duration) error {
 
 // connect makes one connection and receives messages until it ends. It returns how long the
 // connection was subscribed and why it ended.
-func (s *subscription) connect(ctx context.Context) (up time.Duration, err error) {
-	if err := s.locate(ctx); err != nil {
+func (s *subscription) connect(ctx context.Context) (uptime time.Duration, err error) {
+	if err := s.initPosition(ctx); err != nil {
 		return 0, err
 	}
 	t, err := s.dial(ctx)
 	if err != nil {
-		return 0, s.final(err)
+		return 0, s.markPermanent(err)
 	}
-	s.cfg.OnConnect(message.FormatID(s.last))
+	s.cfg.OnConnect(message.FormatID(s.lastID))
 	since := time.Now()
 	defer s.keepAlive(t)()
 	err = s.receive(t)
-	s.lastUp = time.Now()
-	return s.lastUp.Sub(since), s.final(err)
+	s.disconnectedAt = time.Now()
+	return s.disconnectedAt.Sub(since), s.markPermanent(err)
 }
 
-// final marks err as permanent if it is a refusal that reconnecting cannot fix.
-func (s *subscription) final(err error) error {
+// markPermanent marks err as permanent if it is a refusal that reconnecting cannot fix.
+func (s *subscription) markPermanent(err error) error {
 	// The server may still count the previous connection as a subscriber of the key.
-	counted := time.Since(s.lastUp) < s.cfg.Heartbeat+replyGrace
+	mayStillCount := time.Since(s.disconnectedAt) < s.cfg.Heartbeat+heartbeatGrace
 	switch {
 	case errors.Is(err, ErrToken), errors.Is(err, ErrRefused),
-		errors.Is(err, ErrUnknownKey) && !counted:
-		return permanent{err}
+		errors.Is(err, ErrUnknownKey) && !mayStillCount:
+		return permanentError{err}
 	}
 	return err
 }
@@ -140,8 +140,8 @@ func (s *subscription) final(err error) error {
 // keepAlive sends heartbeats until the returned function is called, which closes t.
 func (s *subscription) keepAlive(t transport) (end func()) {
 	done := make(chan struct{})
-	var beats sync.WaitGroup
-	beats.Go(func() {
+	var wg sync.WaitGroup
+	wg.Go(func() {
 		tick := time.NewTicker(s.cfg.Heartbeat)
 		defer tick.Stop()
 		for {
@@ -150,7 +150,7 @@ func (s *subscription) keepAlive(t transport) (end func()) {
 				return
 			case <-tick.C:
 			}
-			if t.beat() != nil {
+			if t.sendHeartbeat() != nil {
 				t.Close() // This makes receive fail.
 				return
 			}
@@ -159,7 +159,7 @@ func (s *subscription) keepAlive(t transport) (end func()) {
 	return func() {
 		close(done)
 		t.Close()
-		beats.Wait()
+		wg.Wait()
 	}
 }
 
@@ -174,9 +174,9 @@ func (s *subscription) receive(t transport) error {
 		case '$':
 			err = s.deliver(data)
 		case '-':
-			err = refusal(data)
+			err = parseErrorReply(data)
 		default:
-			err = s.notice(data)
+			err = s.handleNotice(data)
 		}
 		if err != nil {
 			return err
@@ -187,15 +187,15 @@ func (s *subscription) receive(t transport) error {
 // deliver passes a message to the callback, unless the message was delivered before.
 func (s *subscription) deliver(data []byte) error {
 	m, err := decodeMessage(s.cfg.Key, data)
-	if err != nil || m.Mid <= s.last {
+	if err != nil || m.Mid <= s.lastID {
 		return err
 	}
-	if m.Prev > max(s.last, s.told) {
-		s.tellGap(m.Mid)
+	if m.Prev > max(s.lastID, s.reportedGap) {
+		s.reportGap(m.Mid)
 	}
 	if err := s.handle(m); err != nil {
-		return permanent{err}
+		return permanentError{err}
 	}
-	s.last, s.told = m.Mid, noGap
+	s.lastID, s.reportedGap = m.Mid, noGap
 	return nil
 }

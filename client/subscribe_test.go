@@ -17,7 +17,7 @@ import (
 	"gopush/internal/wire"
 )
 
-func wantMids(t *testing.T, got []int64, want ...int64) {
+func wantIDs(t *testing.T, got []int64, want ...int64) {
 	t.Helper()
 	if !slices.Equal(got, want) {
 		t.Errorf("delivered %v, want %v", got, want)
@@ -27,14 +27,14 @@ func wantMids(t *testing.T, got []int64, want ...int64) {
 func TestResumesAfterTheLastMessageDelivered(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		cfg := config(t, script{
+		cfg := newConfig(t, script{
 			func(p *peer) { p.wantSub(40); p.send("+h\r\n"); p.sendMessages(40, 44, 48) },
 			func(p *peer) { p.wantSub(48); p.send("+h\r\n"); p.sendMessages(48, 52) },
 			func(p *peer) { p.wantSub(52) },
 			func(p *peer) { p.wantSub(52); p.send("+h\r\n"); p.sendMessages(52, 56); p.drain() },
 		})
 		cfg.After = "0-40"
-		wantMids(t, collect(t, cfg, 56), 44, 48, 52, 56)
+		wantIDs(t, collect(t, cfg, 56), 44, 48, 52, 56)
 	})
 }
 
@@ -42,7 +42,7 @@ func TestResumesAfterTheLastMessageDelivered(t *testing.T) {
 func TestSeveralAddressesAreTriedInTurn(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		cfg := config(t, script{
+		cfg := newConfig(t, script{
 			func(p *peer) { p.wantSub(0); p.send("+h\r\n"); p.sendMessages(0, 4) },
 			func(p *peer) { p.wantSub(4); p.send("-n\r\n") },
 			func(p *peer) {},
@@ -55,33 +55,33 @@ func TestSeveralAddressesAreTriedInTurn(t *testing.T) {
 			return dial(ctx, network, addr)
 		}
 		cfg.Addr = "a:1, tcp://b,c:3"
-		wantMids(t, collect(t, cfg, 8), 4, 8)
+		wantIDs(t, collect(t, cfg, 8), 4, 8)
 		if want := []string{"a:1", "b:6969", "c:3", "a:1"}; !slices.Equal(dialled, want) {
 			t.Errorf("connected to %v, want %v", dialled, want)
 		}
 	})
 }
 
-func TestDropsWhatItHad(t *testing.T) {
+func TestDuplicateMessagesAreDropped(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		cfg := config(t, script{
+		cfg := newConfig(t, script{
 			func(p *peer) { p.wantSub(0); p.send("+h\r\n"); p.sendMessages(0, 4, 8, 8, 4) },
 			func(p *peer) { p.wantSub(8); p.send("+h\r\n"); p.sendMessages(0, 4, 8, 12); p.drain() },
 		})
-		wantMids(t, collect(t, cfg, 12), 4, 8, 12)
+		wantIDs(t, collect(t, cfg, 12), 4, 8, 12)
 	})
 }
 
 // Messages that are pushed while the first connection is down must still arrive, even if that
 // connection delivered nothing. So the client keeps the server time from before it as its position.
-func TestBeginsNowAndKeepsThatPosition(t *testing.T) {
+func TestStartPositionSurvivesReconnect(t *testing.T) {
 	t.Parallel()
 	const now = 17000000000000003
 	const position = 17000000000000000 - 4
 	synctest.Test(t, func(t *testing.T) {
 		var connects []string
-		cfg := config(t, script{
+		cfg := newConfig(t, script{
 			func(p *peer) {}, // closes without sending the time
 			func(p *peer) { p.answerTime(now) },
 			func(p *peer) { p.wantSub(position); p.send("+h\r\n") },
@@ -89,7 +89,7 @@ func TestBeginsNowAndKeepsThatPosition(t *testing.T) {
 		})
 		cfg.After = ""
 		cfg.OnConnect = func(after string) { connects = append(connects, after) }
-		wantMids(t, collect(t, cfg, now+1), now+1)
+		wantIDs(t, collect(t, cfg, now+1), now+1)
 		if want := []string{"1699999999999-9996", "1699999999999-9996"}; !slices.Equal(connects, want) {
 			t.Errorf("OnConnect told %q, want %q", connects, want)
 		}
@@ -114,9 +114,9 @@ func TestErrorsOfDialAreReportedUnchanged(t *testing.T) {
 	}
 }
 
-func TestServerTimeThatIsNone(t *testing.T) {
+func TestInvalidTimeResponseIsRetried(t *testing.T) {
 	t.Parallel()
-	for name, answer := range map[string]string{
+	for name, response := range map[string]string{
 		"not HTTP":   "+h\r\n",
 		"not found":  "HTTP/1.1 404 Not Found\r\nContent-Length: 0\r\n\r\n",
 		"not JSON":   "HTTP/1.1 200 OK\r\nContent-Length: 2\r\n\r\nok",
@@ -128,32 +128,32 @@ func TestServerTimeThatIsNone(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			synctest.Test(t, func(t *testing.T) {
-				cfg := config(t, script{
-					func(p *peer) { http.ReadRequest(p.in); p.send(answer) },
+				cfg := newConfig(t, script{
+					func(p *peer) { http.ReadRequest(p.in); p.send(response) },
 					func(p *peer) { p.answerTime(1000) },
 					func(p *peer) { p.wantSub(996); p.send("+h\r\n"); p.sendMessages(0, 1004); p.drain() },
 				})
 				cfg.After = ""
-				wantMids(t, collect(t, cfg, 1004), 1004)
+				wantIDs(t, collect(t, cfg, 1004), 1004)
 			})
 		})
 	}
 }
 
-func TestCallbackErrorEndsAndLeavesTheMessage(t *testing.T) {
+func TestCallbackErrorStopsDelivery(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		cfg := config(t, script{
+		cfg := newConfig(t, script{
 			func(p *peer) { p.wantSub(0); p.send("+h\r\n"); p.sendMessages(0, 4, 8, 12); p.drain() },
 		})
-		wantMids(t, collect(t, cfg, 8), 4, 8)
+		wantIDs(t, collect(t, cfg, 8), 4, 8)
 	})
 }
 
-func TestCallbackErrorIsNoRefusal(t *testing.T) {
+func TestCallbackErrorIsReturnedUnchanged(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		cfg := config(t, script{func(p *peer) { p.wantSub(0); p.send("+h\r\n"); p.sendMessages(0, 4); p.drain() }})
+		cfg := newConfig(t, script{func(p *peer) { p.wantSub(0); p.send("+h\r\n"); p.sendMessages(0, 4); p.drain() }})
 		err := client.Subscribe(t.Context(), cfg, func(client.Message) error { return io.ErrUnexpectedEOF })
 		if err != io.ErrUnexpectedEOF {
 			t.Errorf("Subscribe = %v, want the callback's error itself", err)
@@ -166,7 +166,7 @@ func TestRefusals(t *testing.T) {
 	refuse := func(text string) func(*peer) {
 		return func(p *peer) { p.wantSub(0); p.send(text) }
 	}
-	welcome := func(p *peer) { p.wantSub(0); p.send("+h\r\n") }
+	accept := func(p *peer) { p.wantSub(0); p.send("+h\r\n") }
 	stall := func(p *peer) { p.wantSub(0); time.Sleep(9 * time.Second) }
 	for name, tc := range map[string]struct {
 		script script
@@ -175,17 +175,17 @@ func TestRefusals(t *testing.T) {
 		"token":                           {script{refuse("-a\r\n")}, client.ErrToken},
 		"parameters":                      {script{refuse("-p\r\n")}, client.ErrRefused},
 		"unknown key":                     {script{refuse("-c\r\n")}, client.ErrUnknownKey},
-		"token revoked":                   {script{welcome, refuse("-a\r\n")}, client.ErrToken},
+		"token revoked":                   {script{accept, refuse("-a\r\n")}, client.ErrToken},
 		"refused while subscribed":        {script{refuse("+h\r\n-a\r\n")}, client.ErrToken},
 		"other node is tried again":       {script{refuse("-n\r\n"), refuse("-p\r\n")}, client.ErrRefused},
 		"unknown error is tried again":    {script{refuse("-zzz\r\n"), refuse("-p\r\n")}, client.ErrRefused},
-		"full after a drop tried again":   {script{welcome, refuse("-c\r\n"), refuse("-a\r\n")}, client.ErrToken},
-		"unknown key long after the drop": {script{welcome, stall, stall, stall, stall, stall, refuse("-c\r\n")}, client.ErrUnknownKey},
+		"full after a drop tried again":   {script{accept, refuse("-c\r\n"), refuse("-a\r\n")}, client.ErrToken},
+		"unknown key long after the drop": {script{accept, stall, stall, stall, stall, stall, refuse("-c\r\n")}, client.ErrUnknownKey},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			synctest.Test(t, func(t *testing.T) {
-				cfg := config(t, tc.script)
+				cfg := newConfig(t, tc.script)
 				cfg.Backoff = func(int) time.Duration { return time.Second }
 				err := client.Subscribe(t.Context(), cfg, func(client.Message) error { return errDone })
 				if !errors.Is(err, tc.want) {
@@ -198,7 +198,7 @@ func TestRefusals(t *testing.T) {
 
 func TestGaps(t *testing.T) {
 	t.Parallel()
-	message := func(mid, prev int64) string { return bulk(body("1", mid, prev)) }
+	message := func(id, prev int64) string { return bulk(messageJSON("1", id, prev)) }
 	gap := func(after, from string) client.Gap { return client.Gap{After: "0-" + after, From: "0-" + from} }
 	for name, tc := range map[string]struct {
 		conns []string // what the server sends on each connection after +h
@@ -230,7 +230,7 @@ func TestGaps(t *testing.T) {
 					s = append(s, func(p *peer) { p.want("*6\r\n"); go p.drain(); p.send("+h\r\n" + text) })
 				}
 				var gaps []client.Gap
-				cfg := config(t, s)
+				cfg := newConfig(t, s)
 				cfg.After = "0-40"
 				cfg.OnGap = func(g client.Gap) { gaps = append(gaps, g) }
 				collect(t, cfg, 100)
@@ -252,8 +252,8 @@ func TestHeartbeats(t *testing.T) {
 				t.Errorf("heartbeat after %v, want %v", since, at)
 			}
 		}
-		cfg := config(t, script{func(p *peer) {
-			p.want(sub("k", "60", "", 0))
+		cfg := newConfig(t, script{func(p *peer) {
+			p.want(subCommand("k", "60", "", 0))
 			p.send("+h\r\n")
 			wantAt(p, time.Minute)
 			p.send("+h\r\n")
@@ -267,16 +267,16 @@ func TestHeartbeats(t *testing.T) {
 		ctx, cancel := context.WithCancel(t.Context())
 		cfg.OnDisconnect = func(err error, _ time.Duration) { cancel() }
 		client.Subscribe(ctx, cfg, nil)
-		if gaveUp := time.Since(start); gaveUp != 3*time.Minute+15*time.Second {
-			t.Errorf("gave a silent server up after %v, want the heartbeat and 15 s after its last byte", gaveUp)
+		if elapsed := time.Since(start); elapsed != 3*time.Minute+15*time.Second {
+			t.Errorf("gave a silent server up after %v, want the heartbeat and 15 s after its last byte", elapsed)
 		}
 	})
 }
 
-func TestStaysAliveWhileTheCallbackRuns(t *testing.T) {
+func TestHeartbeatsContinueWhileCallbackRuns(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		cfg := config(t, script{func(p *peer) {
+		cfg := newConfig(t, script{func(p *peer) {
 			p.wantSub(0)
 			p.send("+h\r\n")
 			p.sendMessages(0, 4)
@@ -286,9 +286,9 @@ func TestStaysAliveWhileTheCallbackRuns(t *testing.T) {
 			go p.drain()
 			p.sendMessages(4, 8)
 		}})
-		var mids []int64
+		var ids []int64
 		err := client.Subscribe(t.Context(), cfg, func(m client.Message) error {
-			mids = append(mids, m.Mid)
+			ids = append(ids, m.Mid)
 			if m.Mid == 8 {
 				return errDone
 			}
@@ -298,11 +298,11 @@ func TestStaysAliveWhileTheCallbackRuns(t *testing.T) {
 		if err != errDone {
 			t.Errorf("Subscribe = %v, want %v", err, errDone)
 		}
-		wantMids(t, mids, 4, 8)
+		wantIDs(t, ids, 4, 8)
 	})
 }
 
-func TestBackoffCountsAttemptsInARow(t *testing.T) {
+func TestBackoffCountsConsecutiveAttempts(t *testing.T) {
 	t.Parallel()
 	refuse := func(p *peer) {}
 	stay := func(d time.Duration) func(*peer) {
@@ -312,7 +312,7 @@ func TestBackoffCountsAttemptsInARow(t *testing.T) {
 		var attempts []int
 		var pauses []time.Duration
 		ctx, cancel := context.WithCancel(t.Context())
-		cfg := config(t, script{refuse, refuse, stay(9 * time.Second), stay(10 * time.Second), refuse})
+		cfg := newConfig(t, script{refuse, refuse, stay(9 * time.Second), stay(10 * time.Second), refuse})
 		cfg.Backoff = func(attempt int) time.Duration {
 			attempts = append(attempts, attempt)
 			return time.Duration(attempt+1) * time.Hour
@@ -360,7 +360,7 @@ func TestContextEndsEveryWait(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			synctest.Test(t, func(t *testing.T) {
-				cfg := config(t, serve)
+				cfg := newConfig(t, serve)
 				cfg.After, cfg.Backoff = "", func(int) time.Duration { return time.Hour }
 				ctx, cancel := context.WithTimeout(t.Context(), 5*time.Second)
 				defer cancel()
@@ -374,12 +374,12 @@ func TestContextEndsEveryWait(t *testing.T) {
 	}
 }
 
-func TestServerThatIsNotGopush(t *testing.T) {
+func TestProtocolViolationCausesReconnect(t *testing.T) {
 	t.Parallel()
 	for name, text := range map[string]string{
 		"not RESP":         "HTTP/1.1 400 Bad Request\r\n\r\n",
 		"wrong welcome":    "+OK\r\n",
-		"message first":    bulk(body("1", 4, 0)),
+		"message first":    bulk(messageJSON("1", 4, 0)),
 		"no JSON":          "+h\r\n" + bulk("hello"),
 		"no mid":           "+h\r\n" + bulk(`{"msg":1}`),
 		"no msg":           "+h\r\n" + bulk(`{"mid":4}`),
@@ -393,13 +393,13 @@ func TestServerThatIsNotGopush(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			synctest.Test(t, func(t *testing.T) {
-				cfg := config(t, script{
+				cfg := newConfig(t, script{
 					func(p *peer) { p.wantSub(0); p.send(text); p.drain() },
 					func(p *peer) { p.wantSub(0); p.send("+h\r\n"); p.sendMessages(0, 8); p.drain() },
 				})
 				cfg.MaxMessageBytes = 1024
 				start := time.Now()
-				wantMids(t, collect(t, cfg, 8), 8)
+				wantIDs(t, collect(t, cfg, 8), 8)
 				if took := time.Since(start); took > 10*time.Second {
 					t.Errorf("connected again after %v, want at most the 10s that connecting may take", took)
 				}
@@ -411,28 +411,28 @@ func TestServerThatIsNotGopush(t *testing.T) {
 func TestUnknownNoticesAreIgnored(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		cfg := config(t, script{func(p *peer) {
+		cfg := newConfig(t, script{func(p *peer) {
 			p.wantSub(0)
 			p.send("+h\r\n+later 5\r\n+h\r\n")
 			p.sendMessages(0, 4)
 			p.drain()
 		}})
-		wantMids(t, collect(t, cfg, 4), 4)
+		wantIDs(t, collect(t, cfg, 4), 4)
 	})
 }
 
-func TestBytesMayComeOneAtATime(t *testing.T) {
+func TestRepliesMayArriveByteByByte(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		text := "+h\r\n+g 8\r\n" + bulk(body(`"ä\r\n$3\r\n"`, 8, 4)) + "+h\r\n" + bulk(body(`{"a":[1,2]}`, 12, 8))
-		cfg := config(t, script{func(p *peer) {
+		text := "+h\r\n+g 8\r\n" + bulk(messageJSON(`"ä\r\n$3\r\n"`, 8, 4)) + "+h\r\n" + bulk(messageJSON(`{"a":[1,2]}`, 12, 8))
+		cfg := newConfig(t, script{func(p *peer) {
 			p.wantSub(0)
 			for i := range len(text) {
 				p.send(text[i : i+1])
 			}
 			p.drain()
 		}})
-		wantMids(t, collect(t, cfg, 12), 8, 12)
+		wantIDs(t, collect(t, cfg, 12), 8, 12)
 	})
 }
 
@@ -451,7 +451,11 @@ func TestPayloads(t *testing.T) {
 		`"` + long + `"`:           {long, true},
 	} {
 		synctest.Test(t, func(t *testing.T) {
-			cfg := config(t, script{func(p *peer) { p.wantSub(0); p.send("+h\r\n" + bulk(body(msg, 17000000000000004, 8))); p.drain() }})
+			cfg := newConfig(t, script{func(p *peer) {
+				p.wantSub(0)
+				p.send("+h\r\n" + bulk(messageJSON(msg, 17000000000000004, 8)))
+				p.drain()
+			}})
 			client.Subscribe(t.Context(), cfg, func(m client.Message) error {
 				if string(m.Payload) != want.payload || m.Text != want.text {
 					t.Errorf("msg %.50s: Payload %.50q, Text %v, want %.50q, %v", msg, m.Payload, m.Text, want.payload, want.text)
@@ -471,7 +475,7 @@ func TestFieldsAreAnObject(t *testing.T) {
 	payload := message.AppendFields(nil, [][]byte{[]byte("b"), []byte(`"1"`), []byte("a"), nil, []byte("b"), []byte("2")})
 	m := message.Message{Key: "k", Mid: 17000000000000004, Prev: 8, Form: message.Fields, Payload: payload}
 	synctest.Test(t, func(t *testing.T) {
-		cfg := config(t, script{func(p *peer) { p.wantSub(0); p.send("+h\r\n" + string(wire.Prev.Append(nil, "", &m))); p.drain() }})
+		cfg := newConfig(t, script{func(p *peer) { p.wantSub(0); p.send("+h\r\n" + string(wire.Prev.Append(nil, "", &m))); p.drain() }})
 		client.Subscribe(t.Context(), cfg, func(m client.Message) error {
 			if want := `{"b":"\"1\"","a":"","b":"2"}`; string(m.Payload) != want || m.Text || m.ID != "1700000000000-4" {
 				t.Errorf("message is %+v, Payload %q, want %q", m, m.Payload, want)
@@ -481,7 +485,7 @@ func TestFieldsAreAnObject(t *testing.T) {
 	})
 }
 
-func TestMistakesInConfig(t *testing.T) {
+func TestSubscribeRejectsInvalidConfig(t *testing.T) {
 	t.Parallel()
 	for name, tc := range map[string]struct {
 		change func(*client.Config)
@@ -504,7 +508,7 @@ func TestMistakesInConfig(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			cfg := config(t, nil)
+			cfg := newConfig(t, nil)
 			tc.change(&cfg)
 			err := client.Subscribe(t.Context(), cfg, nil)
 			if err == nil || !strings.Contains(err.Error(), tc.want) {

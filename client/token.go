@@ -25,12 +25,12 @@ type Token struct {
 // seconds. Zero means the server's default, 30 days. If the server has auth = none, the error is an
 // *Error with CodeNoTokens.
 func (p *Publisher) CreateToken(ctx context.Context, key string, lifetime time.Duration) (Token, error) {
-	ask := map[string]int64{}
+	input := map[string]int64{}
 	if lifetime != 0 {
-		ask["lifetime"] = int64((lifetime + time.Second - 1) / time.Second)
+		input["lifetime"] = int64((lifetime + time.Second - 1) / time.Second)
 	}
 	var token Token
-	if err := p.callTokens(ctx, http.MethodPost, key, ask, &token); err != nil {
+	if err := p.callTokens(ctx, http.MethodPost, key, input, &token); err != nil {
 		return Token{}, fmt.Errorf("create a token for %q: %w", key, err)
 	}
 	return token, nil
@@ -64,20 +64,20 @@ func (p *Publisher) revoke(ctx context.Context, key string, which any) (done Rev
 
 // callTokens sends a request to the token endpoint of key, and decodes the response into answer.
 // ask is the request body, or nil. All token requests can be retried safely.
-func (p *Publisher) callTokens(ctx context.Context, method, key string, ask, answer any) error {
+func (p *Publisher) callTokens(ctx context.Context, method, key string, input, response any) error {
 	if err := message.CheckKey(key, message.MaxKeyBytes); err != nil {
 		return err
 	}
 	var body []byte
-	if ask != nil {
+	if input != nil {
 		var err error
-		if body, err = json.Marshal(ask); err != nil {
+		if body, err = json.Marshal(input); err != nil {
 			return err
 		}
 	}
-	return p.carry(ctx, p.retryFor >= 0, func(ctx context.Context, base *url.URL) error {
+	return p.send(ctx, p.retryFor >= 0, func(ctx context.Context, base *url.URL) error {
 		u := withKey(base.JoinPath("v1/keys"), key)
 		u.RawPath, u.Path = u.RawPath+"/tokens", u.Path+"/tokens"
-		return p.call(ctx, request{method: method, url: u, contentType: "application/json", body: body}, answer)
+		return p.call(ctx, request{method: method, url: u, contentType: "application/json", body: body}, response)
 	})
 }

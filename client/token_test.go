@@ -13,7 +13,7 @@ import (
 func TestTokensAreCreatedAndRevoked(t *testing.T) {
 	t.Parallel()
 	var request string
-	p := publisherAt(t, "secret", func(w http.ResponseWriter, r *http.Request) {
+	p := newTestPublisher(t, "secret", func(w http.ResponseWriter, r *http.Request) {
 		body, _ := io.ReadAll(r.Body)
 		request = r.Method + " " + r.RequestURI + " " + string(body) + " " + r.Header.Get("Authorization")
 		if r.Method == http.MethodPost {
@@ -44,14 +44,14 @@ func TestTokensAreCreatedAndRevoked(t *testing.T) {
 	}
 }
 
-func TestAServerWithoutTokensSaysSo(t *testing.T) {
+func TestCreateTokenReportsDisabledTokens(t *testing.T) {
 	t.Parallel()
-	p := publisherAt(t, "", func(w http.ResponseWriter, _ *http.Request) {
+	p := newTestPublisher(t, "", func(w http.ResponseWriter, _ *http.Request) {
 		w.WriteHeader(http.StatusConflict)
 		io.WriteString(w, `{"error":{"code":"auth_none","message":"why"}}`)
 	})
 	_, err := p.CreateToken(t.Context(), "k", 0)
-	if refusal, ok := errors.AsType[*client.Error](err); !ok || refusal.Code != client.CodeNoTokens {
+	if serverErr, ok := errors.AsType[*client.Error](err); !ok || serverErr.Code != client.CodeNoTokens {
 		t.Errorf("CreateToken = %v, want an *Error with code %s", err, client.CodeNoTokens)
 	}
 }

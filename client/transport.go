@@ -9,9 +9,9 @@ import (
 )
 
 const (
-	version      = "1" // asks for payloads as JSON values
-	readBytes    = 4 << 10
-	writeTimeout = 10 * time.Second
+	protocolVersion = "1" // asks for payloads as JSON values
+	readBytes       = 4 << 10
+	writeTimeout    = 10 * time.Second
 )
 
 // transport is a connection that carries the subscriber protocol, over TCP or WebSocket. Only the
@@ -20,10 +20,10 @@ type transport interface {
 	// next waits for the server's next reply and returns its kind ('+', '-' or '$') and its
 	// content. The content is valid until the next call.
 	next() (kind byte, data []byte, err error)
-	// beat sends a heartbeat.
-	beat() error
-	// patience sets the read timeout of next.
-	patience(time.Duration)
+	// sendHeartbeat sends a heartbeat.
+	sendHeartbeat() error
+	// setReadTimeout sets the read timeout of next.
+	setReadTimeout(time.Duration)
 	Close() error
 }
 
@@ -35,13 +35,13 @@ func (s *subscription) dial(ctx context.Context) (transport, error) {
 	}
 	t, err := s.open(conn)
 	if err == nil {
-		err = welcome(t)
+		err = readConfirmation(t)
 	}
 	if err != nil {
 		conn.Close()
 		return nil, fmt.Errorf("subscribe at %s: %w", s.addr().host, err)
 	}
-	t.patience(s.cfg.Heartbeat + replyGrace)
+	t.setReadTimeout(s.cfg.Heartbeat + heartbeatGrace)
 	return t, nil
 }
 
@@ -52,41 +52,41 @@ func (s *subscription) open(conn net.Conn) (transport, error) {
 	return s.openRESP(conn)
 }
 
-// welcome reads the server's first reply, and returns nil if it confirms the subscription.
-func welcome(t transport) error {
+// readConfirmation reads the server's first reply, and returns nil if it confirms the subscription.
+func readConfirmation(t transport) error {
 	kind, data, err := t.next()
 	switch {
 	case err != nil:
 		return err
 	case kind == '-':
-		return refusal(data)
-	case kind == '+' && retryNotice(data) != nil:
-		return retryNotice(data)
+		return parseErrorReply(data)
+	case kind == '+' && parseRetryNotice(data) != nil:
+		return parseRetryNotice(data)
 	case kind != '+' || string(data) != "h":
 		return fmt.Errorf("%w: first reply %c%.64q", errProtocol, kind, data)
 	}
 	return nil
 }
 
-// stream is a connection with a read buffer.
-type stream struct {
+// bufferedConn is a connection with a read buffer.
+type bufferedConn struct {
 	net.Conn
-	wait time.Duration // read timeout of fill; if 0, the deadline that dial set applies
-	buf  []byte        // the parser limits its size to Config.MaxMessageBytes
-	used int           // number of bytes at the start of buf that are already parsed
+	readTimeout time.Duration // read timeout of fill; if 0, the deadline that dial set applies
+	buf         []byte        // the parser limits its size to Config.MaxMessageBytes
+	parsed      int           // number of bytes at the start of buf that are already parsed
 }
 
-func (s *stream) patience(d time.Duration) { s.wait = d }
+func (s *bufferedConn) setReadTimeout(d time.Duration) { s.readTimeout = d }
 
-// unused returns the buffered bytes that are not parsed yet. They are valid until the next fill.
-func (s *stream) unused() []byte { return s.buf[s.used:] }
+// unparsed returns the buffered bytes that are not parsed yet. They are valid until the next fill.
+func (s *bufferedConn) unparsed() []byte { return s.buf[s.parsed:] }
 
 // fill reads from the connection once and appends the bytes to the buffer.
-func (s *stream) fill() error {
-	s.buf = append(s.buf[:0], s.unused()...)
-	s.used = 0
-	if s.wait > 0 {
-		if err := s.SetReadDeadline(time.Now().Add(s.wait)); err != nil {
+func (s *bufferedConn) fill() error {
+	s.buf = append(s.buf[:0], s.unparsed()...)
+	s.parsed = 0
+	if s.readTimeout > 0 {
+		if err := s.SetReadDeadline(time.Now().Add(s.readTimeout)); err != nil {
 			return err
 		}
 	}
@@ -102,7 +102,7 @@ func (s *stream) fill() error {
 }
 
 // send writes p in a single call, so that concurrent writes do not interleave.
-func (s *stream) send(p []byte) error {
+func (s *bufferedConn) send(p []byte) error {
 	if err := s.SetWriteDeadline(time.Now().Add(writeTimeout)); err != nil {
 		return err
 	}

@@ -23,8 +23,8 @@ import (
 	"gopush/internal/wire/ws"
 )
 
-// certified returns a server's TLS configuration, and a client configuration that trusts it.
-func certified(t *testing.T) (server, trusting *tls.Config) {
+// newTLSConfigs returns a server's TLS configuration, and a client configuration that trusts it.
+func newTLSConfigs(t *testing.T) (server, clientConfig *tls.Config) {
 	t.Helper()
 	s := httptest.NewTLSServer(nil)
 	defer s.Close()
@@ -32,14 +32,14 @@ func certified(t *testing.T) (server, trusting *tls.Config) {
 }
 
 // listen serves the script on a loopback listener and returns the listener's address.
-func (s script) listen(t *testing.T, settings *tls.Config) (addr string) {
+func (s script) listen(t *testing.T, tlsConfig *tls.Config) (addr string) {
 	t.Helper()
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
 	}
-	if settings != nil {
-		l = tls.NewListener(l, settings)
+	if tlsConfig != nil {
+		l = tls.NewListener(l, tlsConfig)
 	}
 	done := make(chan struct{})
 	t.Cleanup(func() { l.Close(); <-done })
@@ -59,7 +59,7 @@ func (s script) listen(t *testing.T, settings *tls.Config) (addr string) {
 
 func TestOverRealSockets(t *testing.T) {
 	t.Parallel()
-	server, trusting := certified(t)
+	server, clientConfig := newTLSConfigs(t)
 	for name, tc := range map[string]struct {
 		scheme string
 		server *tls.Config
@@ -72,23 +72,23 @@ func TestOverRealSockets(t *testing.T) {
 			t.Parallel()
 			addr := script{
 				func(p *peer) { p.answerTime(1000) },
-				func(p *peer) { p.want(sub("k", "30", "secret", 996)); p.send("+h\r\n"); p.sendMessages(0, 1004) },
+				func(p *peer) { p.want(subCommand("k", "30", "secret", 996)); p.send("+h\r\n"); p.sendMessages(0, 1004) },
 				func(p *peer) {
-					p.want(sub("k", "30", "secret", 1004))
+					p.want(subCommand("k", "30", "secret", 1004))
 					p.send("+h\r\n")
 					p.sendMessages(1004, 1008)
 					p.drain()
 				},
 			}.listen(t, tc.server)
-			cfg := client.Config{Addr: tc.scheme + addr, Key: "k", Token: "secret", TLS: trusting, Backoff: noPause}
-			wantMids(t, collect(t, cfg, 1008), 1004, 1008)
+			cfg := client.Config{Addr: tc.scheme + addr, Key: "k", Token: "secret", TLS: clientConfig, Backoff: noPause}
+			wantIDs(t, collect(t, cfg, 1008), 1004, 1008)
 		})
 	}
 }
 
-func TestRefusesAServerThatItDoesNotTrust(t *testing.T) {
+func TestUntrustedCertificateIsRefused(t *testing.T) {
 	t.Parallel()
-	server, _ := certified(t)
+	server, _ := newTLSConfigs(t)
 	addr := script{func(p *peer) { p.drain() }}.listen(t, server)
 	ctx, cancel := context.WithCancel(t.Context())
 	var reason error
@@ -101,21 +101,22 @@ func TestRefusesAServerThatItDoesNotTrust(t *testing.T) {
 	}
 }
 
-// device is the server's end of a WebSocket. It uses an independent implementation of RFC 6455.
-type device struct {
+// webSocketPeer is the server's end of a WebSocket. It uses an independent implementation of RFC
+// 6455.
+type webSocketPeer struct {
 	t *testing.T
 	*websocket.Conn
 }
 
-func (d device) send(texts ...string) {
+func (d webSocketPeer) send(texts ...string) {
 	for _, text := range texts {
 		d.Write(d.t.Context(), websocket.MessageText, []byte(text))
 	}
 }
 
-// webSocketServer starts a server that answers time requests and accepts WebSockets at /behind/sub.
-// It calls serve with each WebSocket and the query of its request.
-func webSocketServer(t *testing.T, start func(http.Handler) *httptest.Server, serve func(d device, query url.Values)) (host string) {
+// startWebSocketServer starts a server that answers time requests and accepts WebSockets at
+// /behind/sub. It calls serve with each WebSocket and the query of its request.
+func startWebSocketServer(t *testing.T, start func(http.Handler) *httptest.Server, serve func(d webSocketPeer, query url.Values)) (host string) {
 	t.Helper()
 	mux := http.NewServeMux()
 	mux.HandleFunc("GET /behind/1/time/get", func(w http.ResponseWriter, r *http.Request) {
@@ -128,7 +129,7 @@ func webSocketServer(t *testing.T, start func(http.Handler) *httptest.Server, se
 			return
 		}
 		defer conn.CloseNow()
-		serve(device{t, conn}, r.URL.Query())
+		serve(webSocketPeer{t, conn}, r.URL.Query())
 	})
 	server := start(mux)
 	t.Cleanup(server.Close)
@@ -137,28 +138,28 @@ func webSocketServer(t *testing.T, start func(http.Handler) *httptest.Server, se
 
 func TestOverWebSocket(t *testing.T) {
 	t.Parallel()
-	_, trusting := certified(t)
+	_, clientConfig := newTLSConfigs(t)
 	for scheme, start := range map[string]func(http.Handler) *httptest.Server{
 		"ws": httptest.NewServer, "wss": httptest.NewTLSServer,
 	} {
 		t.Run(scheme, func(t *testing.T) {
 			t.Parallel()
 			next, conns := int64(1000), 0
-			host := webSocketServer(t, start, func(d device, query url.Values) {
+			host := startWebSocketServer(t, start, func(d webSocketPeer, query url.Values) {
 				want := url.Values{"key": {"a b&c"}, "heartbeat": {"30"}, "ver": {"1"}, "mid": {fmt.Sprint(next - 4)}, "token": {"se=cret"}}
 				if query.Encode() != want.Encode() {
 					t.Errorf("subscribed with %v, want %v", query, want)
 				}
-				d.send("+h\r\n", "+g 500\r\n", body(`"x"`, next, 0), body(`"y"`, next+4, next))
+				d.send("+h\r\n", "+g 500\r\n", messageJSON(`"x"`, next, 0), messageJSON(`"y"`, next+4, next))
 				if next, conns = next+8, conns+1; conns == 2 {
 					d.Read(t.Context()) // until the client closes
 				}
 				d.Close(websocket.StatusGoingAway, "restart")
 			})
-			cfg := client.Config{Addr: scheme + "://" + host + "/behind", Key: "a b&c", Token: "se=cret", TLS: trusting, Backoff: noPause}
+			cfg := client.Config{Addr: scheme + "://" + host + "/behind", Key: "a b&c", Token: "se=cret", TLS: clientConfig, Backoff: noPause}
 			var reasons []string
 			cfg.OnDisconnect = func(err error, _ time.Duration) { reasons = append(reasons, err.Error()) }
-			wantMids(t, collect(t, cfg, 1012), 1000, 1004, 1008, 1012)
+			wantIDs(t, collect(t, cfg, 1012), 1000, 1004, 1008, 1012)
 			if want := []string{`closed by the server with code 1001, "restart": EOF`}; !slices.Equal(reasons, want) {
 				t.Errorf("OnDisconnect told %q, want %q", reasons, want)
 			}
@@ -166,16 +167,16 @@ func TestOverWebSocket(t *testing.T) {
 	}
 }
 
-func TestOnDisconnectSaysThatTheServerClosed(t *testing.T) {
+func TestOnDisconnectReportsCloseByServer(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		cfg := config(t, script{
+		cfg := newConfig(t, script{
 			func(p *peer) { p.wantSub(0); p.send("+h\r\n"); p.sendMessages(0, 4) },
 			func(p *peer) { p.wantSub(4); p.send("+h\r\n"); p.sendMessages(4, 8); p.drain() },
 		})
 		var reason error
 		cfg.OnDisconnect = func(err error, _ time.Duration) { reason = err }
-		wantMids(t, collect(t, cfg, 8), 4, 8)
+		wantIDs(t, collect(t, cfg, 8), 4, 8)
 		if !errors.Is(reason, io.EOF) || reason.Error() != "closed by the server: EOF" {
 			t.Errorf("OnDisconnect got %v, want that the server closed the connection", reason)
 		}
@@ -184,16 +185,16 @@ func TestOnDisconnectSaysThatTheServerClosed(t *testing.T) {
 
 func TestWebSocketAnswersPings(t *testing.T) {
 	t.Parallel()
-	host := webSocketServer(t, httptest.NewServer, func(d device, _ url.Values) {
+	host := startWebSocketServer(t, httptest.NewServer, func(d webSocketPeer, _ url.Values) {
 		ctx := d.CloseRead(t.Context())
 		d.send("+h\r\n")
 		if err := d.Ping(ctx); err != nil {
 			t.Errorf("ping: %v", err)
 		}
-		d.send(body(`"x"`, 1000, 0))
+		d.send(messageJSON(`"x"`, 1000, 0))
 		<-ctx.Done()
 	})
-	wantMids(t, collect(t, client.Config{Addr: "ws://" + host + "/behind", Key: "k"}, 1000), 1000)
+	wantIDs(t, collect(t, client.Config{Addr: "ws://" + host + "/behind", Key: "k"}, 1000), 1000)
 }
 
 func TestWebSocketRefusals(t *testing.T) {
@@ -201,7 +202,7 @@ func TestWebSocketRefusals(t *testing.T) {
 	for text, want := range map[string]error{"-a\r\n": client.ErrToken, "-p\r\n": client.ErrRefused, "-c\r\n": client.ErrUnknownKey} {
 		t.Run(text[:2], func(t *testing.T) {
 			t.Parallel()
-			host := webSocketServer(t, httptest.NewServer, func(d device, _ url.Values) {
+			host := startWebSocketServer(t, httptest.NewServer, func(d webSocketPeer, _ url.Values) {
 				d.send(text)
 				d.Close(websocket.StatusPolicyViolation, "refused")
 			})
@@ -217,7 +218,7 @@ func TestWebSocketHeartbeat(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		start := time.Now()
-		cfg := config(t, script{func(p *peer) {
+		cfg := newConfig(t, script{func(p *peer) {
 			p.acceptWebSocket()
 			p.send("\x81\x04+h\r\n")
 			frame := make([]byte, 7)
@@ -225,12 +226,12 @@ func TestWebSocketHeartbeat(t *testing.T) {
 			if frame[0] != 0x81 || frame[1] != 0x81 || frame[2]^frame[6] != 'h' || time.Since(start) != 30*time.Second {
 				t.Errorf("after %v came % x, want a masked text h after 30s", time.Since(start), frame)
 			}
-			message := body("1", 4, 0)
+			message := messageJSON("1", 4, 0)
 			p.send("\x81" + string(rune(len(message))) + message)
 			p.drain()
 		}})
 		cfg.Addr = "ws://server"
-		wantMids(t, collect(t, cfg, 4), 4)
+		wantIDs(t, collect(t, cfg, 4), 4)
 	})
 }
 
@@ -245,7 +246,7 @@ func (p *peer) acceptWebSocket() {
 		ws.AcceptKey(req.Header.Get("Sec-WebSocket-Key")) + "\r\n\r\n")
 }
 
-func TestServerThatIsNoWebSocket(t *testing.T) {
+func TestWebSocketViolationCausesReconnect(t *testing.T) {
 	t.Parallel()
 	accept := func(more string) func(*peer) {
 		return func(p *peer) {
@@ -270,15 +271,15 @@ func TestServerThatIsNoWebSocket(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			synctest.Test(t, func(t *testing.T) {
-				cfg := config(t, script{serve, func(p *peer) {
+				cfg := newConfig(t, script{serve, func(p *peer) {
 					p.acceptWebSocket()
-					message := body("1", 4, 0)
+					message := messageJSON("1", 4, 0)
 					p.send("\x82\x01x\x81\x04+h\r\n\x81" + string(rune(len(message))) + message)
 					p.drain()
 				}})
 				cfg.Addr, cfg.MaxMessageBytes = "ws://server", 1024
 				start := time.Now()
-				wantMids(t, collect(t, cfg, 4), 4)
+				wantIDs(t, collect(t, cfg, 4), 4)
 				if took := time.Since(start); took != 0 {
 					t.Errorf("connected again after %v, want at once", took)
 				}

@@ -17,39 +17,39 @@ import (
 	"gopush/internal/wire/ws"
 )
 
-// webSocket is the transport for WebSocket. See docs/reference/protocol.md, "Subscribe over
-// WebSocket".
-type webSocket struct {
-	stream
-	parser ws.Parser
-	part   *ws.Assembly // the partly received message, or nil
+// webSocketTransport is the transport for WebSocket. See docs/reference/protocol.md, "Subscribe
+// over WebSocket".
+type webSocketTransport struct {
+	bufferedConn
+	parser  ws.Parser
+	partial *ws.Assembly // the partly received message, or nil
 }
 
 func (s *subscription) openWebSocket(conn net.Conn) (transport, error) {
-	req := s.addr().request("sub")
+	req := s.addr().newRequest("sub")
 	query := url.Values{
 		"key":       {s.cfg.Key},
 		"heartbeat": {heartbeatSeconds(s.cfg.Heartbeat)},
-		"ver":       {version},
-		"mid":       {strconv.FormatInt(s.last, 10)},
+		"ver":       {protocolVersion},
+		"mid":       {strconv.FormatInt(s.lastID, 10)},
 	}
 	if s.cfg.Token != "" {
 		query.Set("token", s.cfg.Token)
 	}
 	req.URL.RawQuery = query.Encode()
-	early, err := upgrade(conn, req)
+	buffered, err := upgrade(conn, req)
 	if err != nil {
 		return nil, err
 	}
-	return &webSocket{
-		stream: stream{Conn: conn, buf: early},
-		parser: ws.Parser{MaxMessage: s.cfg.MaxMessageBytes, Client: true},
+	return &webSocketTransport{
+		bufferedConn: bufferedConn{Conn: conn, buf: buffered},
+		parser:       ws.Parser{MaxMessage: s.cfg.MaxMessageBytes, Client: true},
 	}, nil
 }
 
 // upgrade performs the WebSocket handshake on conn with req. It returns the bytes that were read
 // beyond the server's response. See RFC 6455 section 4.1.
-func upgrade(conn net.Conn, req *http.Request) (early []byte, err error) {
+func upgrade(conn net.Conn, req *http.Request) (buffered []byte, err error) {
 	var nonce [16]byte
 	rand.Read(nonce[:])
 	key := base64.StdEncoding.EncodeToString(nonce[:])
@@ -57,22 +57,22 @@ func upgrade(conn net.Conn, req *http.Request) (early []byte, err error) {
 	req.Header.Set("Upgrade", "websocket")
 	req.Header.Set("Sec-WebSocket-Version", "13")
 	req.Header.Set("Sec-WebSocket-Key", key)
-	resp, rest, err := exchange(conn, req)
+	resp, rest, err := roundTrip(conn, req)
 	if err != nil {
 		return nil, err
 	}
 	if err := checkUpgrade(resp, key); err != nil {
 		return nil, err
 	}
-	early, err = rest.Peek(rest.Buffered())
-	return slices.Clone(early), err
+	buffered, err = rest.Peek(rest.Buffered())
+	return slices.Clone(buffered), err
 }
 
 // checkUpgrade returns nil if resp accepts the handshake whose Sec-WebSocket-Key was key.
 func checkUpgrade(resp *http.Response, key string) error {
 	switch {
 	case resp.StatusCode != http.StatusSwitchingProtocols:
-		return withRetry(fmt.Errorf("%w: the server answered a WebSocket handshake with HTTP status %s", errProtocol, resp.Status), resp)
+		return withRetryAfter(fmt.Errorf("%w: the server answered a WebSocket handshake with HTTP status %s", errProtocol, resp.Status), resp)
 	case !strings.EqualFold(resp.Header.Get("Upgrade"), "websocket"),
 		resp.Header.Get("Sec-WebSocket-Accept") != ws.AcceptKey(key),
 		resp.Header.Get("Sec-WebSocket-Extensions") != "",
@@ -82,24 +82,24 @@ func checkUpgrade(resp *http.Response, key string) error {
 	return nil
 }
 
-func (w *webSocket) next() (kind byte, data []byte, err error) {
+func (w *webSocketTransport) next() (kind byte, data []byte, err error) {
 	for {
-		msg, n, part, err := w.parser.Next(w.unused(), w.part, false)
-		if mistake, ok := errors.AsType[*ws.CloseError](err); ok && mistake.Code == ws.CloseTooBig {
-			err = tooLarge(err)
+		msg, n, part, err := w.parser.Next(w.unparsed(), w.partial, false)
+		if closeErr, ok := errors.AsType[*ws.CloseError](err); ok && closeErr.Code == ws.CloseTooBig {
+			err = tooLargeError(err)
 		}
 		if err != nil {
 			return 0, nil, err
 		}
-		w.part = part
-		w.used += n
+		w.partial = part
+		w.parsed += n
 		switch {
 		case n == 0:
 			err = w.fill()
 		case msg.Op == ws.Text:
-			return reply(msg.Payload)
+			return splitReply(msg.Payload)
 		default:
-			err = w.control(msg)
+			err = w.handleControl(msg)
 		}
 		if err != nil {
 			return 0, nil, err
@@ -107,9 +107,9 @@ func (w *webSocket) next() (kind byte, data []byte, err error) {
 	}
 }
 
-// reply splits a text message into the kind and content that next returns. The text is a reply such
-// as "+h\r\n" or "-p\r\n", or the bare JSON of a message.
-func reply(text []byte) (kind byte, data []byte, err error) {
+// splitReply splits a text message into the kind and content that next returns. The text is a reply
+// such as "+h\r\n" or "-p\r\n", or the bare JSON of a message.
+func splitReply(text []byte) (kind byte, data []byte, err error) {
 	switch {
 	case len(text) == 0:
 		return 0, nil, fmt.Errorf("%w: empty message", errProtocol)
@@ -119,32 +119,32 @@ func reply(text []byte) (kind byte, data []byte, err error) {
 	return '$', text, nil
 }
 
-// control handles ping and close frames, and ignores other frames.
-func (w *webSocket) control(msg ws.Message) error {
+// handleControl handles ping and close frames, and ignores other frames.
+func (w *webSocketTransport) handleControl(msg ws.Message) error {
 	switch msg.Op {
 	case ws.Ping:
 		return w.sendFrame(ws.Pong, msg.Payload)
 	case ws.Close:
 		// The close frame is sent out of courtesy. The connection ends even if sending fails.
-		return errors.Join(closed(msg), w.sendFrame(ws.Close, nil))
+		return errors.Join(closeFrameError(msg), w.sendFrame(ws.Close, nil))
 	}
 	return nil
 }
 
-// closed returns the error for the server's close frame.
-func closed(msg ws.Message) error {
+// closeFrameError returns the error for the server's close frame.
+func closeFrameError(msg ws.Message) error {
 	if msg.Reason == "" {
 		return fmt.Errorf("closed by the server with code %d: %w", msg.Code, io.EOF)
 	}
-	if err := retryReason(msg.Reason); err != nil {
+	if err := parseCloseReason(msg.Reason); err != nil {
 		return fmt.Errorf("closed by the server with code %d: %w", msg.Code, err)
 	}
 	return fmt.Errorf("closed by the server with code %d, %q: %w", msg.Code, msg.Reason, io.EOF)
 }
 
-func (w *webSocket) beat() error { return w.sendFrame(ws.Text, []byte{'h'}) }
+func (w *webSocketTransport) sendHeartbeat() error { return w.sendFrame(ws.Text, []byte{'h'}) }
 
-func (w *webSocket) sendFrame(op ws.Op, payload []byte) error {
+func (w *webSocketTransport) sendFrame(op ws.Op, payload []byte) error {
 	var mask [4]byte
 	rand.Read(mask[:])
 	return w.send(ws.AppendMasked(nil, op, false, mask, payload))

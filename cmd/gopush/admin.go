@@ -15,12 +15,12 @@ import (
 
 // newPublisher returns a Publisher for the admin listeners at addr. apiKey may be empty. Failed
 // calls are retried for retryFor, or never if it is negative.
-func newPublisher(addr, apiKey string, secured *tlsFlags, retryFor time.Duration) (*client.Publisher, error) {
-	apiKey, err := checkSecret(apiKey)
+func newPublisher(addr, apiKey string, certs *tlsFlags, retryFor time.Duration) (*client.Publisher, error) {
+	apiKey, err := normalizeAPIKey(apiKey)
 	if err != nil {
 		return nil, err
 	}
-	settings, err := secured.config()
+	settings, err := certs.config()
 	if err != nil {
 		return nil, err
 	}
@@ -44,42 +44,43 @@ type adminFlag struct {
 	tls         *tlsFlags
 }
 
-// advise adds advice to the errors that new users commonly meet.
-func (f adminFlag) advise(ctx context.Context, err error) error {
-	refusal, refused := errors.AsType[*client.Error](err)
+// addAdvice adds advice to the errors that new users commonly meet.
+func (f adminFlag) addAdvice(ctx context.Context, err error) error {
+	serverErr, isServerErr := errors.AsType[*client.Error](err)
 	switch {
 	case errors.Is(err, syscall.ECONNREFUSED):
-		return fmt.Errorf("%w; start a node with %s serve, or name one with %s", err, program(), f.name)
-	case refused && refusal.Code == "api_key_missing":
+		return fmt.Errorf("%w; start a node with %s serve, or name one with %s", err, programName(), f.name)
+	case isServerErr && serverErr.Code == "api_key_missing":
 		return fmt.Errorf("%w; here: set the variable GOPUSH_API_KEY to the secret", err)
-	case refused && refusal.Code == "api_key_wrong":
+	case isServerErr && serverErr.Code == "api_key_wrong":
 		return fmt.Errorf("%w; here: set the variable GOPUSH_API_KEY to it, without quotation marks", err)
-	case isStrange(err) && ctx.Err() == nil:
-		secured, tlsErr := f.tls.config()
+	case suggestsWrongServer(err) && ctx.Err() == nil:
+		certs, tlsErr := f.tls.config()
 		if tlsErr != nil {
 			return err
 		}
-		if wrong := (question{"http", "v1/push", secured}).wrongAddress(ctx, f.value); wrong != nil {
-			return fmt.Errorf("%s: %w", f.name, wrong)
+		if addrErr := (probe{"http", "v1/push", certs}).diagnoseAddresses(ctx, f.value); addrErr != nil {
+			return fmt.Errorf("%s: %w", f.name, addrErr)
 		}
 	}
 	return err
 }
 
-// isStrange reports whether err suggests that the address does not belong to a gopush node.
-func isStrange(err error) bool {
-	if refusal, ok := errors.AsType[*client.Error](err); ok {
-		return refusal.Code == ""
+// suggestsWrongServer reports whether err suggests that the address does not belong to a gopush
+// node.
+func suggestsWrongServer(err error) bool {
+	if serverErr, ok := errors.AsType[*client.Error](err); ok {
+		return serverErr.Code == ""
 	}
-	_, noJSON := errors.AsType[*json.SyntaxError](err)
-	_, broken := errors.AsType[*url.Error](err)
-	return noJSON || broken && !isUnreachable(err)
+	_, isNotJSON := errors.AsType[*json.SyntaxError](err)
+	_, isBroken := errors.AsType[*url.Error](err)
+	return isNotJSON || isBroken && !isUnreachable(err)
 }
 
-// adviseSubscriber adds advice on creating a token if err may be due to a missing token.
-func adviseSubscriber(err error) error {
+// addTokenAdvice adds advice on creating a token if err may be due to a missing token.
+func addTokenAdvice(err error) error {
 	if errors.Is(err, client.ErrToken) || errors.Is(err, client.ErrUnknownKey) {
-		return fmt.Errorf("%w; create a token with %s token KEY, and set the variable GOPUSH_TOKEN to it, without quotation marks", err, program())
+		return fmt.Errorf("%w; create a token with %s token KEY, and set the variable GOPUSH_TOKEN to it, without quotation marks", err, programName())
 	}
 	return err
 }

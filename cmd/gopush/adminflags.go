@@ -16,10 +16,10 @@ type adminFlags struct {
 // get sends a GET request for path and returns the response body. If the node refuses the request,
 // the error is a *client.Error.
 func (f *adminFlags) get(ctx context.Context, path string) (io.ReadCloser, error) {
-	return askAdmin(ctx, f.Admin, path, f.APIKey, &f.TLS)
+	return adminGet(ctx, f.Admin, path, f.APIKey, &f.TLS)
 }
 
-// advise adds advice to the errors that new users commonly meet.
-func (f *adminFlags) advise(ctx context.Context, err error) error {
-	return adminFlag{"--admin", f.Admin, &f.TLS}.advise(ctx, err)
+// addAdvice adds advice to the errors that new users commonly meet.
+func (f *adminFlags) addAdvice(ctx context.Context, err error) error {
+	return adminFlag{"--admin", f.Admin, &f.TLS}.addAdvice(ctx, err)
 }

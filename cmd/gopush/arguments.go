@@ -13,15 +13,15 @@ import (
 	"gopush/internal/charset"
 )
 
-// firstWord is a positional argument after which other arguments may begin with a dash, such as the
-// message -5, a list item or a token.
-type firstWord string
+// leadingArg is a positional argument after which other arguments may begin with a dash, such as
+// the message -5, a list item or a token.
+type leadingArg string
 
 // flagLike matches arguments that look like a flag, whether or not the flag exists.
 var flagLike = regexp.MustCompile(`^--?[a-z][a-z0-9.-]*(=|$)`)
 
 // Decode is called by kong. It marks all following arguments that cannot be flags as positional.
-func (w *firstWord) Decode(ctx *kong.DecodeContext) error {
+func (w *leadingArg) Decode(ctx *kong.DecodeContext) error {
 	if err := ctx.Scan.PopValueInto("string", (*string)(w)); err != nil {
 		return err
 	}
@@ -35,7 +35,7 @@ func (w *firstWord) Decode(ctx *kong.DecodeContext) error {
 		if !flagLike.MatchString(text) {
 			tokens[i].Type = kong.PositionalArgumentToken
 		} else if len(text) > 2 && text[1] != '-' && text != "-help" {
-			return fmt.Errorf("%s is no flag; if it is not meant as one, write -- before it: %s -- %s", text, *w, quoted(text))
+			return fmt.Errorf("%s is no flag; if it is not meant as one, write -- before it: %s -- %s", text, *w, shellQuote(text))
 		}
 	}
 	for i := range tokens {
@@ -44,9 +44,9 @@ func (w *firstWord) Decode(ctx *kong.DecodeContext) error {
 	return nil
 }
 
-// advise adds hints to a parse error of kong: for example, that a supposed flag may be a key or a
-// message, or that a word processor has changed the dashes or quotes of a copied command.
-func (line commandLine) advise(err error) error {
+// addAdvice adds hints to a parse error of kong: for example, that a supposed flag may be a key or
+// a message, or that a word processor has changed the dashes or quotes of a copied command.
+func (line commandLine) addAdvice(err error) error {
 	parse, ok := errors.AsType[*kong.ParseError](err)
 	if !ok {
 		return err
@@ -65,15 +65,15 @@ func (line commandLine) advise(err error) error {
 			return fmt.Errorf("%w; “ and ” are not quotation marks for a shell: write ' or \"", err)
 		}
 	}
-	if command := path(parse.Context); strings.HasPrefix(err.Error(), "unknown flag ") && command != "gopush" && command != "gopush serve" {
+	if command := commandPath(parse.Context); strings.HasPrefix(err.Error(), "unknown flag ") && command != "gopush" && command != "gopush serve" {
 		return fmt.Errorf("%w; if it is not meant as a flag, write -- before it, and all flags before that", err)
 	}
 	return err
 }
 
-// checkText returns an error if an argument is not valid UTF-8. kong would silently replace the
+// checkUTF8 returns an error if an argument is not valid UTF-8. kong would silently replace the
 // invalid bytes with U+FFFD.
-func (line commandLine) checkText() error {
+func (line commandLine) checkUTF8() error {
 	for i, argument := range line {
 		if !utf8.ValidString(argument) {
 			return fmt.Errorf("argument %d is not UTF-8; type it as UTF-8, or push bytes from standard input with --bytes", i+1)
@@ -82,14 +82,14 @@ func (line commandLine) checkText() error {
 	return nil
 }
 
-// warnOfKey prints a warning if key contains characters that are probably unintended. The key is
-// still used unchanged, because such characters are valid.
-func warnOfKey(screen io.Writer, key string) {
-	odd := charset.Mistyped(key)
-	if err := charset.CheckSecret(key); odd == "" && err != nil {
-		odd = err.Error()
+// warnIfKeyMistyped prints a warning if key contains characters that are probably unintended. The
+// key is still used unchanged, because such characters are valid.
+func warnIfKeyMistyped(stderr io.Writer, key string) {
+	problem := charset.Mistyped(key)
+	if err := charset.CheckSecret(key); problem == "" && err != nil {
+		problem = err.Error()
 	}
-	if odd != "" {
-		fmt.Fprintf(screen, "gopush: warning: key %q: %s\n", key, odd)
+	if problem != "" {
+		fmt.Fprintf(stderr, "gopush: warning: key %q: %s\n", key, problem)
 	}
 }

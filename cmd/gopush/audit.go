@@ -18,7 +18,7 @@ type auditCmd struct {
 	Key   string `arg:"" optional:"" help:"List only the actions that affected this key."`
 	Limit int    `default:"100" placeholder:"N" help:"Number of actions to list, at most 1000 (${default})."`
 
-	askFlags `embed:""`
+	queryFlags `embed:""`
 }
 
 // Help returns the text that is printed after the command's description.
@@ -50,7 +50,7 @@ func (c *auditCmd) Run(ctx context.Context, app *kong.Kong, line commandLine) er
 		q.Set("key", c.Key)
 	}
 	var page auditPage
-	if printed, err := c.ask(ctx, app, line, "/v1/audit?"+q.Encode(), &page); printed || err != nil {
+	if printed, err := c.query(ctx, app, line, "/v1/audit?"+q.Encode(), &page); printed || err != nil {
 		return err
 	}
 	rows := make([][]string, len(page.Entries))
@@ -60,16 +60,16 @@ func (c *auditCmd) Run(ctx context.Context, app *kong.Kong, line commandLine) er
 		if e.More > 0 {
 			keys += fmt.Sprintf(" and %d more", e.More)
 		}
-		rows[i] = []string{e.Time.Local().Format(time.DateTime), e.By, e.Address, e.Node, e.Action, keys, e.Reason, resultText(e.Result)}
+		rows[i] = []string{e.Time.Local().Format(time.DateTime), e.By, e.Address, e.Node, e.Action, keys, e.Reason, formatResult(e.Result)}
 	}
 	if err := printTable(app.Stdout, []string{"TIME", "BY", "ADDRESS", "NODE", "ACTION", "KEYS", "REASON", "RESULT"}, rows); err != nil {
 		return err
 	}
-	return printRest(app.Stderr, page.Missing, page.Next, "raise --limit, or name a key")
+	return printIncompleteNote(app.Stderr, page.Missing, page.Next, "raise --limit, or name a key")
 }
 
-// resultText formats the result of an action as text: {"deleted":14} becomes "deleted: 14".
-func resultText(result json.RawMessage) string {
+// formatResult formats the result of an action as text: {"deleted":14} becomes "deleted: 14".
+func formatResult(result json.RawMessage) string {
 	var fields map[string]json.RawMessage
 	if json.Unmarshal(result, &fields) != nil {
 		return strings.Trim(string(result), `"`)

@@ -32,18 +32,18 @@ func (*backupCmd) Help() string {
 `
 }
 
-// silence is how long the command waits for data before it gives up. A working node sends data
-// continuously.
-const silence = time.Minute
+// backupIdleTimeout is how long the command waits for data before it gives up. A working node sends
+// data continuously.
+const backupIdleTimeout = time.Minute
 
-var errSilent = fmt.Errorf("the node has sent nothing for %v", silence)
+var errBackupIdle = fmt.Errorf("the node has sent nothing for %v", backupIdleTimeout)
 
 // Run writes the backup.
 func (b *backupCmd) Run(ctx context.Context, app *kong.Kong, line commandLine) error {
-	if err := line.checkText(); err != nil {
+	if err := line.checkUTF8(); err != nil {
 		return err
 	}
-	ctx, stop := untilHangup(ctx)
+	ctx, stop := cancelOnHangup(ctx)
 	defer stop()
 	if b.File == "-" {
 		if isTerminal(os.Stdout) {
@@ -59,18 +59,18 @@ func (b *backupCmd) Run(ctx context.Context, app *kong.Kong, line commandLine) e
 	defer file.discard()
 	written, err := b.copyTo(ctx, file, app.Stderr)
 	if err == nil {
-		err = file.keep()
+		err = file.commit()
 	}
 	if err != nil {
 		return err
 	}
-	_, err = fmt.Fprintf(app.Stdout, "wrote %s to %s\n", size(int(written)), b.File)
+	_, err = fmt.Fprintf(app.Stdout, "wrote %s to %s\n", formatSize(int(written)), b.File)
 	return err
 }
 
-// untilHangup returns a context that also ends on SIGHUP, when the terminal or SSH connection is
+// cancelOnHangup returns a context that also ends on SIGHUP, when the terminal or SSH connection is
 // closed. This lets the command remove its incomplete output.
-func untilHangup(ctx context.Context) (context.Context, context.CancelFunc) {
+func cancelOnHangup(ctx context.Context) (context.Context, context.CancelFunc) {
 	if signal.Ignored(syscall.SIGHUP) { // for example, under nohup
 		return context.WithCancel(ctx)
 	}
@@ -78,22 +78,22 @@ func untilHangup(ctx context.Context) (context.Context, context.CancelFunc) {
 }
 
 // copyTo writes the backup to w, and returns its size.
-func (b *backupCmd) copyTo(ctx context.Context, w, screen io.Writer) (written int64, err error) {
+func (b *backupCmd) copyTo(ctx context.Context, w, stderr io.Writer) (written int64, err error) {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
-	silent := time.AfterFunc(silence, func() { cancel(errSilent) })
-	defer silent.Stop()
+	idleTimer := time.AfterFunc(backupIdleTimeout, func() { cancel(errBackupIdle) })
+	defer idleTimer.Stop()
 	body, err := b.get(ctx, "/v1/backup")
 	if err != nil {
-		return 0, b.advise(ctx, err)
+		return 0, b.addAdvice(ctx, err)
 	}
 	defer body.Close()
-	line := newStatusLine(screen)
-	defer line.end()
+	line := newStatusLine(stderr)
+	defer line.clear()
 	err = node.CopyBackup(w, body, func(copied int64, percent int) {
-		silent.Reset(silence)
+		idleTimer.Reset(backupIdleTimeout)
 		written = copied
-		line.show("%s, %d %%", size(int(copied)), percent)
+		line.show("%s, %d %%", formatSize(int(copied)), percent)
 	})
 	if cause := context.Cause(ctx); err != nil && cause != nil {
 		err = cause
@@ -101,19 +101,19 @@ func (b *backupCmd) copyTo(ctx context.Context, w, screen io.Writer) (written in
 	return written, err
 }
 
-// advise adds advice to err. Both an older node and the wrong listener respond with not_found, so
-// advise checks the address to tell them apart.
-func (b *backupCmd) advise(ctx context.Context, err error) error {
-	refusal, ok := errors.AsType[*client.Error](err)
-	if !ok || refusal.Code != "not_found" {
-		return b.adminFlags.advise(ctx, err)
+// addAdvice adds advice to err. Both an older node and the wrong listener respond with not_found,
+// so advise checks the address to tell them apart.
+func (b *backupCmd) addAdvice(ctx context.Context, err error) error {
+	serverErr, ok := errors.AsType[*client.Error](err)
+	if !ok || serverErr.Code != "not_found" {
+		return b.adminFlags.addAdvice(ctx, err)
 	}
 	settings, err := b.TLS.config()
 	if err != nil {
 		return err
 	}
-	if wrong := (question{"http", "v1/push", settings}).wrongAddress(ctx, b.Admin); wrong != nil {
-		return fmt.Errorf("--admin: %w", wrong)
+	if addrErr := (probe{"http", "v1/push", settings}).diagnoseAddresses(ctx, b.Admin); addrErr != nil {
+		return fmt.Errorf("--admin: %w", addrErr)
 	}
 	return errors.New("this node runs an older version, which makes no backups: stop it, and copy its data folder")
 }

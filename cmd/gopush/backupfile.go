@@ -16,17 +16,17 @@ type backupFile struct {
 	unsynced  int // bytes written since the last sync
 }
 
-// syncEvery is the number of bytes after which the file is synced. If the node uses the same disk,
+// syncBytes is the number of bytes after which the file is synced. If the node uses the same disk,
 // its pushes may have to wait until that many bytes are written.
-const syncEvery = 4 << 20
+const syncBytes = 4 << 20
 
 // createBackup creates the temporary file for a backup. It fails if name already exists.
 func createBackup(name string) (*backupFile, error) {
 	if name == "" {
-		return nil, errNoFile
+		return nil, errEmptyFileName
 	}
 	if _, err := os.Lstat(name); err == nil {
-		return nil, errExists(name)
+		return nil, fileExistsError(name)
 	}
 	f, err := os.CreateTemp(filepath.Dir(name), filepath.Base(name)+".*.partial")
 	if err != nil {
@@ -35,30 +35,30 @@ func createBackup(name string) (*backupFile, error) {
 	return &backupFile{temporary: f, name: name}, nil
 }
 
-var errNoFile = errors.New("the name of the file is empty, as a variable that is not set")
+var errEmptyFileName = errors.New("the name of the file is empty, as a variable that is not set")
 
-func errExists(name string) error {
+func fileExistsError(name string) error {
 	return fmt.Errorf("%s exists: name a new file, or remove this one", name)
 }
 
 // Write implements io.Writer.
 func (f *backupFile) Write(p []byte) (int, error) {
 	n, err := f.temporary.Write(p)
-	if f.unsynced += n; err == nil && f.unsynced >= syncEvery {
+	if f.unsynced += n; err == nil && f.unsynced >= syncBytes {
 		f.unsynced = 0
 		err = f.temporary.Sync()
 	}
 	return n, err
 }
 
-// keep syncs and closes the file, and gives it its final name.
-func (f *backupFile) keep() error {
+// commit syncs and closes the file, and gives it its final name.
+func (f *backupFile) commit() error {
 	if err := errors.Join(f.temporary.Sync(), f.temporary.Close()); err != nil {
 		return err
 	}
 	err := os.Link(f.temporary.Name(), f.name) // Unlike Rename, Link never overwrites a file.
 	if errors.Is(err, fs.ErrExist) {
-		return errExists(f.name)
+		return fileExistsError(f.name)
 	}
 	if err != nil { // Some file systems do not support hard links.
 		return os.Rename(f.temporary.Name(), f.name)

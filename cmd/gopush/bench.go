@@ -86,13 +86,13 @@ func (f *benchFlags) check() error {
 	if slices.Contains(f.Subject, "other") != (f.Other != "") {
 		return errors.New("to measure another binary, give --subject other and --other together")
 	}
-	return errors.Join(atLeast("runs", f.Runs, 1), atLeast("processes", f.Processes, 0), atLeast("nodes", f.Nodes, 2))
+	return errors.Join(checkAtLeast("runs", f.Runs, 1), checkAtLeast("processes", f.Processes, 0), checkAtLeast("nodes", f.Nodes, 2))
 }
 
-// atLeast returns an error if the value of a flag is less than least.
-func atLeast(flag string, value, least int) error {
-	if value < least {
-		return fmt.Errorf("--%s=%d: want at least %d", flag, value, least)
+// checkAtLeast returns an error if the value of a flag is less than least.
+func checkAtLeast(flag string, value, minimum int) error {
+	if value < minimum {
+		return fmt.Errorf("--%s=%d: want at least %d", flag, value, minimum)
 	}
 	return nil
 }
@@ -124,7 +124,7 @@ func (f *benchFlags) subjects() (names []string) {
 				names = append(names, s+" "+string(p))
 			}
 		case "redis":
-			names = append(names, f.redis()...)
+			names = append(names, f.redisSubjects()...)
 		default:
 			names = append(names, s)
 		}
@@ -132,9 +132,9 @@ func (f *benchFlags) subjects() (names []string) {
 	return names
 }
 
-// redis returns the subjects for a Redis server: "redis streams" if streams are selected, and
-// "redis" (SUBSCRIBE and PUBLISH) unless streams are selected without the redis protocol.
-func (f *benchFlags) redis() (names []string) {
+// redisSubjects returns the subjects for a Redis server: "redis streams" if streams are selected,
+// and "redis" (SUBSCRIBE and PUBLISH) unless streams are selected without the redis protocol.
+func (f *benchFlags) redisSubjects() (names []string) {
 	streams := slices.Contains(f.Protocol, bench.Streams)
 	if !streams || slices.Contains(f.Protocol, bench.Redis) {
 		names = append(names, "redis")

@@ -19,7 +19,7 @@ func (r fakeReport) WriteTable(w io.Writer) error {
 	return err
 }
 
-func TestBenchPrintsWhatFailedAndFails(t *testing.T) {
+func TestBenchPrintsReportAndFailsAfterFailedCheck(t *testing.T) {
 	t.Parallel()
 	failed := fmt.Errorf("%w: 3 lost", bench.ErrFailed)
 	for _, tt := range []struct {
@@ -43,7 +43,7 @@ func TestBenchPrintsWhatFailedAndFails(t *testing.T) {
 	}
 }
 
-func TestSubjectsAreServersInTheirProtocols(t *testing.T) {
+func TestSubjectsCombineServersAndProtocols(t *testing.T) {
 	t.Parallel()
 	for _, tt := range []struct {
 		servers   []string

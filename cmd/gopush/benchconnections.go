@@ -65,7 +65,7 @@ func (b *benchConnectCmd) Validate() error {
 	if err := checkRate(b.Rate, "connections"); err != nil {
 		return err
 	}
-	return errors.Join(b.benchFlags.check(), atLeast("connections", b.Connections, 1))
+	return errors.Join(b.benchFlags.check(), checkAtLeast("connections", b.Connections, 1))
 }
 
 // Run performs the measurement and prints the report.
@@ -97,8 +97,8 @@ func (*benchResumeCmd) Help() string {
 
 // Validate checks the flags. It is called by kong.
 func (b *benchResumeCmd) Validate() error {
-	return errors.Join(b.benchFlags.check(), atLeast("connections", b.Connections, 1),
-		atLeast("backlog", b.Backlog, 1), atLeast("size", b.Size, bench.MinPayload))
+	return errors.Join(b.benchFlags.check(), checkAtLeast("connections", b.Connections, 1),
+		checkAtLeast("backlog", b.Backlog, 1), checkAtLeast("size", b.Size, bench.MinPayload))
 }
 
 // Run performs the measurement and prints the report.

@@ -42,8 +42,8 @@ func (b *benchFailoverCmd) Validate() error {
 	if time.Duration(b.SessionTimeout) < time.Second {
 		return fmt.Errorf("--session-timeout=%v: want at least 1s", time.Duration(b.SessionTimeout))
 	}
-	return errors.Join(atLeast("runs", b.Runs, 1), atLeast("nodes", b.Nodes, 2), atLeast("connections", b.Connections, 1),
-		atLeast("publishers", b.Publishers, 1), atLeast("size", b.Size, bench.MinPayload))
+	return errors.Join(checkAtLeast("runs", b.Runs, 1), checkAtLeast("nodes", b.Nodes, 2), checkAtLeast("connections", b.Connections, 1),
+		checkAtLeast("publishers", b.Publishers, 1), checkAtLeast("size", b.Size, bench.MinPayload))
 }
 
 // Run performs the measurement and prints the report.

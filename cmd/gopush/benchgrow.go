@@ -37,7 +37,7 @@ func (b *benchGrowCmd) Validate() error {
 	if b.During <= 0 {
 		return fmt.Errorf("--during=%v: want a positive duration", b.During)
 	}
-	return errors.Join(atLeast("per-key", b.PerKey, 1), atLeast("size", b.Size, bench.MinPayload))
+	return errors.Join(checkAtLeast("per-key", b.PerKey, 1), checkAtLeast("size", b.Size, bench.MinPayload))
 }
 
 // Run performs the measurement and prints the report.

@@ -40,7 +40,7 @@ func (b *benchKeysCmd) Validate() error {
 	if b.Duration <= 0 || b.Pause < 0 {
 		return errors.New("--duration must be positive, and --pause must not be negative")
 	}
-	return errors.Join(b.check(), atLeast("keys", b.Keys, 1), atLeast("in-flight", b.InFlight, 1), atLeast("size", b.Size, bench.MinPayload))
+	return errors.Join(b.check(), checkAtLeast("keys", b.Keys, 1), checkAtLeast("in-flight", b.InFlight, 1), checkAtLeast("size", b.Size, bench.MinPayload))
 }
 
 // Run performs the measurement and prints the report.

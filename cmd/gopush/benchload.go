@@ -12,20 +12,20 @@ import (
 	"gopush/internal/bench"
 )
 
-// benchLoad holds the flags of measurements that push messages.
-type benchLoad struct {
+// benchLoadFlags holds the flags of measurements that push messages.
+type benchLoadFlags struct {
 	Messages int `short:"m" placeholder:"N" help:"Number of messages per run. Default: enough for a run of a few seconds."`
 	Size     int `default:"128" help:"Size of a payload in bytes."`
 	Batch    int `default:"1" help:"Number of messages that a publisher writes in one call."`
 }
 
 // check validates the flags.
-func (l *benchLoad) check() error {
-	return errors.Join(atLeast("messages", l.Messages, 0), atLeast("size", l.Size, bench.MinPayload), atLeast("batch", l.Batch, 1))
+func (l *benchLoadFlags) check() error {
+	return errors.Join(checkAtLeast("messages", l.Messages, 0), checkAtLeast("size", l.Size, bench.MinPayload), checkAtLeast("batch", l.Batch, 1))
 }
 
-// fill copies the flags to c. messages is the default for --messages.
-func (l *benchLoad) fill(c *bench.LoadConfig, messages int) {
+// applyTo copies the flags to c. messages is the default for --messages.
+func (l *benchLoadFlags) applyTo(c *bench.LoadConfig, messages int) {
 	c.Messages, c.Size, c.Batch = l.Messages, l.Size, l.Batch
 	if c.Messages == 0 {
 		c.Messages = messages
@@ -41,7 +41,7 @@ func (f *benchFlags) measure(ctx context.Context, app *kong.Kong, done func(), c
 
 type benchBroadcastCmd struct {
 	benchFlags
-	benchLoad
+	benchLoadFlags
 	Connections int     `short:"n" default:"10000" help:"Number of subscribers. All of them subscribe to the same key."`
 	Pipelined   bool    `help:"Push without waiting for each answer, with as many messages per write as the window allows."`
 	Window      int     `default:"1" help:"Number of messages in flight. With 1, a message is pushed when all subscribers have received the previous message."`
@@ -66,7 +66,7 @@ func (b *benchBroadcastCmd) Validate() error {
 	if b.Stalled >= b.Connections {
 		return fmt.Errorf("--stalled=%d: want fewer than the %d connections", b.Stalled, b.Connections)
 	}
-	return errors.Join(b.benchFlags.check(), b.benchLoad.check(), atLeast("connections", b.Connections, 1), atLeast("stalled", b.Stalled, 0), checkPace(b.Window, b.Rate, b.Batch))
+	return errors.Join(b.benchFlags.check(), b.benchLoadFlags.check(), checkAtLeast("connections", b.Connections, 1), checkAtLeast("stalled", b.Stalled, 0), checkPace(b.Window, b.Rate, b.Batch))
 }
 
 // Run performs the measurement and prints the report.
@@ -79,7 +79,7 @@ func (b *benchBroadcastCmd) Run(ctx context.Context, app *kong.Kong) error {
 		Config: cfg, Shared: true, Connections: b.Connections, Publishers: 1, Pipelined: b.Pipelined, Window: b.Window, Rate: b.Rate, Stalled: b.Stalled,
 	}
 	const deliveries = 500_000
-	b.fill(&c, max(20, deliveries/b.Connections)*b.Batch)
+	b.applyTo(&c, max(20, deliveries/b.Connections)*b.Batch)
 	if c.Rate > 0 {
 		c.Window = 0
 	}
@@ -107,7 +107,7 @@ func checkPace(window int, rate float64, batch int) error {
 
 type benchUnicastCmd struct {
 	benchFlags
-	benchLoad
+	benchLoadFlags
 	Connections int     `short:"n" default:"2000" help:"Number of subscribers, each with its own key."`
 	Publishers  int     `short:"p" default:"4" help:"Number of publishers, each with its own connection and keys."`
 	Pipelined   bool    `help:"Push without waiting for each answer, with as many messages per write as the window allows."`
@@ -133,8 +133,8 @@ func (b *benchUnicastCmd) Validate() error {
 	if b.Publishers > b.Connections {
 		return fmt.Errorf("--publishers=%d: want at most %d, one for each key", b.Publishers, b.Connections)
 	}
-	return errors.Join(b.benchFlags.check(), b.benchLoad.check(), atLeast("connections", b.Connections, 1), atLeast("publishers", b.Publishers, 1),
-		atLeast("expire", b.Expire, 0), checkPace(b.Window, b.Rate, b.Batch))
+	return errors.Join(b.benchFlags.check(), b.benchLoadFlags.check(), checkAtLeast("connections", b.Connections, 1), checkAtLeast("publishers", b.Publishers, 1),
+		checkAtLeast("expire", b.Expire, 0), checkPace(b.Window, b.Rate, b.Batch))
 }
 
 // Run performs the measurement and prints the report.
@@ -148,7 +148,7 @@ func (b *benchUnicastCmd) Run(ctx context.Context, app *kong.Kong) error {
 		Random: b.Random, Expire: b.Expire, Window: b.Window, Rate: b.Rate,
 	}
 	const messages = 60_000
-	b.fill(&c, messages)
+	b.applyTo(&c, messages)
 	if c.Rate > 0 {
 		c.Window = 0
 	}
@@ -157,7 +157,7 @@ func (b *benchUnicastCmd) Run(ctx context.Context, app *kong.Kong) error {
 
 type benchMixedCmd struct {
 	benchFlags
-	benchLoad
+	benchLoadFlags
 	Connections int           `short:"n" default:"2000" help:"Number of subscribers, each with its own key."`
 	Publishers  int           `short:"p" default:"16" help:"Number of publishers, each with its own connection and keys."`
 	Expire      int           `default:"3600" help:"How long messages are stored, in seconds."`
@@ -183,8 +183,8 @@ func (b *benchMixedCmd) Validate() error {
 	if b.Rate <= 0 || b.Churn <= 0 || b.Away < 0 {
 		return fmt.Errorf("--rate=%g --churn=%g --away=%s: want a positive rate and churn, and a time that is not negative", b.Rate, b.Churn, b.Away)
 	}
-	return errors.Join(b.benchFlags.check(), b.benchLoad.check(), atLeast("connections", b.Connections, 1), atLeast("publishers", b.Publishers, 1),
-		atLeast("expire", b.Expire, 1))
+	return errors.Join(b.benchFlags.check(), b.benchLoadFlags.check(), checkAtLeast("connections", b.Connections, 1), checkAtLeast("publishers", b.Publishers, 1),
+		checkAtLeast("expire", b.Expire, 1))
 }
 
 // Run performs the measurement and prints the report.
@@ -198,6 +198,6 @@ func (b *benchMixedCmd) Run(ctx context.Context, app *kong.Kong) error {
 		Rate: b.Rate, Churn: b.Churn, Away: b.Away,
 	}
 	const seconds = 10
-	b.fill(&c, int(seconds*b.Rate))
+	b.applyTo(&c, int(seconds*b.Rate))
 	return b.measure(ctx, app, done, c)
 }

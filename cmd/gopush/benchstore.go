@@ -12,7 +12,7 @@ import (
 
 type benchStoreCmd struct {
 	benchFlags
-	benchLoad
+	benchLoadFlags
 	Keys       int `short:"k" default:"1000" help:"Number of keys. The publishers push to them in round-robin order."`
 	Publishers int `short:"p" default:"8" help:"Number of publishers. Each publisher has its own connection and keys, and keeps --batch pushes in flight."`
 }
@@ -31,7 +31,7 @@ func (b *benchStoreCmd) Validate() error {
 	if b.Publishers > b.Keys {
 		return fmt.Errorf("--publishers=%d: want at most %d, one for each key", b.Publishers, b.Keys)
 	}
-	return errors.Join(b.benchFlags.check(), b.benchLoad.check(), atLeast("keys", b.Keys, 1), atLeast("publishers", b.Publishers, 1))
+	return errors.Join(b.benchFlags.check(), b.benchLoadFlags.check(), checkAtLeast("keys", b.Keys, 1), checkAtLeast("publishers", b.Publishers, 1))
 }
 
 // Run performs the measurement and prints the report.

@@ -23,7 +23,7 @@ type connectionsCmd struct {
 	Newest  bool   `help:"List the newest connections first, instead of the slowest."`
 	Limit   int    `default:"100" placeholder:"N" help:"Number of connections to list, at most 1000 (${default})."`
 
-	askFlags `embed:""`
+	queryFlags `embed:""`
 }
 
 // Help returns the text that is printed after the command's description.
@@ -54,17 +54,17 @@ type connectionPage struct {
 // Run prints the connections.
 func (c *connectionsCmd) Run(ctx context.Context, app *kong.Kong, line commandLine) error {
 	var page connectionPage
-	if printed, err := c.ask(ctx, app, line, "/v1/connections?"+c.parameters(), &page); printed || err != nil {
+	if printed, err := c.query(ctx, app, line, "/v1/connections?"+c.queryString(), &page); printed || err != nil {
 		return err
 	}
 	if err := page.print(app.Stdout, time.Now()); err != nil {
 		return err
 	}
-	return printRest(app.Stderr, page.Missing, page.Next, "raise --limit, or add a filter")
+	return printIncompleteNote(app.Stderr, page.Missing, page.Next, "raise --limit, or add a filter")
 }
 
-// parameters returns the query string for the request.
-func (c *connectionsCmd) parameters() string {
+// queryString returns the query string for the request.
+func (c *connectionsCmd) queryString() string {
 	q := url.Values{"limit": {strconv.Itoa(c.Limit)}}
 	for name, value := range map[string]string{"key": c.Key, "address": c.Address, "node": c.Node, "speaks": c.Speaks} {
 		if value != "" {
@@ -85,22 +85,22 @@ func (p *connectionPage) print(out io.Writer, now time.Time) error {
 	rows := make([][]string, len(p.Connections))
 	for i := range p.Connections {
 		c := &p.Connections[i]
-		keys := cut(strings.Join(c.Keys, ", "))
+		keys := truncateKey(strings.Join(c.Keys, ", "))
 		if more := c.Subscriptions - len(c.Keys); more > 0 {
 			keys += fmt.Sprintf(" and %d more", more)
 		}
-		speaks := orDash(c.Speaks)
+		protocol := orDash(c.Speaks)
 		if c.TLS {
-			speaks += ", TLS"
+			protocol += ", TLS"
 		}
-		rows[i] = []string{keys, c.Address, speaks, c.Node, age(now.Sub(c.Connected)), size(c.QueuedBytes), ageOfMessage(c.SentUpTo, now)}
+		rows[i] = []string{keys, c.Address, protocol, c.Node, formatAge(now.Sub(c.Connected)), formatSize(c.QueuedBytes), formatMessageAge(c.SentUpTo, now)}
 	}
 	return printTable(out, []string{"KEY", "ADDRESS", "SPEAKS", "NODE", "CONNECTED", "QUEUED", "SENT UP TO"}, rows)
 }
 
-// cell escapes tabs and control characters in text, so that it is safe to print in a table.
-func cell(text string) string {
-	return strings.ReplaceAll(string(appendVisible(nil, []byte(text))), "\t", `\t`)
+// escapeCell escapes tabs and control characters in text, so that it is safe to print in a table.
+func escapeCell(text string) string {
+	return strings.ReplaceAll(string(appendEscaped(nil, []byte(text))), "\t", `\t`)
 }
 
 func orDash(text string) string {
@@ -110,17 +110,17 @@ func orDash(text string) string {
 	return text
 }
 
-// ageOfMessage returns how long ago the message with the given ID was pushed.
-func ageOfMessage(id string, now time.Time) string {
-	mid, err := message.ParseID(id)
+// formatMessageAge returns how long ago the message with the given ID was pushed.
+func formatMessageAge(id string, now time.Time) string {
+	numericID, err := message.ParseID(id)
 	if err != nil {
 		return "-"
 	}
-	return age(now.Sub(message.MidTime(mid))) + " ago"
+	return formatAge(now.Sub(message.MidTime(numericID))) + " ago"
 }
 
-// age formats a duration for people, such as "2 h 5 min".
-func age(d time.Duration) string {
+// formatAge formats a duration for people, such as "2 h 5 min".
+func formatAge(d time.Duration) string {
 	d = max(d, 0) // The node's clock may be ahead.
 	switch hours, minutes := int(d.Hours()), int(d.Minutes()); {
 	case minutes == 0:

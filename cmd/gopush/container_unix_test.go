@@ -12,9 +12,9 @@ import (
 	"gopush/internal/testenv"
 )
 
-// engine is a script that replaces podman. For build, it checks that the files exist. For run, it
-// validates the variables with gopush check-config. For exec, it checks the command line.
-const engine = `#!/bin/sh -e
+// fakePodman is a script that replaces podman. For build, it checks that the files exist. For run,
+// it validates the variables with gopush check-config. For exec, it checks the command line.
+const fakePodman = `#!/bin/sh -e
 verb=$1; shift
 case $verb in
 build)
@@ -49,26 +49,26 @@ func TestCommandsOfTheContainerfile(t *testing.T) {
 		}
 	}
 	dir := t.TempDir()
-	if err := os.WriteFile(filepath.Join(dir, "podman"), []byte(engine), 0o700); err != nil {
+	if err := os.WriteFile(filepath.Join(dir, "podman"), []byte(fakePodman), 0o700); err != nil {
 		t.Fatal(err)
 	}
 	shell := exec.Command("sh", "-e")
 	shell.Dir, shell.Stdin = "../..", strings.NewReader(commands.String())
 	shell.Env = append(os.Environ(), "PATH="+dir+string(os.PathListSeparator)+os.Getenv("PATH"))
-	told, err := shell.CombinedOutput()
+	output, err := shell.CombinedOutput()
 	if err != nil {
-		t.Fatalf("%s%v\n%s", &commands, err, told)
+		t.Fatalf("%s%v\n%s", &commands, err, output)
 	}
 	for _, want := range []string{"built\n", "\npublic = [\":6969\"]\n", "\napi_keys = [\"backend:***\"]\n", "Usage: gopush token "} {
-		if !strings.Contains(string(told), want) {
-			t.Errorf("the commands did not print %q:\n%s", want, told)
+		if !strings.Contains(string(output), want) {
+			t.Errorf("the commands did not print %q:\n%s", want, output)
 		}
 	}
 }
 
-// TestContainerHasAllThatIsBuilt checks that the Containerfile copies all sources that the binary
-// needs.
-func TestContainerHasAllThatIsBuilt(t *testing.T) {
+// TestContainerfileCopiesAllSources checks that the Containerfile copies all sources that the
+// binary needs.
+func TestContainerfileCopiesAllSources(t *testing.T) {
 	t.Parallel()
 	text, err := os.ReadFile("../../packaging/Containerfile")
 	if err != nil {
@@ -81,7 +81,7 @@ func TestContainerHasAllThatIsBuilt(t *testing.T) {
 		}
 	}
 	list := exec.Command("go", "list", "-deps", "-f", `{{with .Module}}{{if .Main}}{{$.Dir}}{{end}}{{end}}`, "gopush/cmd/gopush")
-	folders, err := list.Output()
+	dirs, err := list.Output()
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -89,10 +89,10 @@ func TestContainerHasAllThatIsBuilt(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	for _, folder := range strings.Fields(string(folders)) {
-		below, err := filepath.Rel(root, folder)
-		if top, _, _ := strings.Cut(below, string(filepath.Separator)); err != nil || !copied[top] {
-			t.Errorf("gopush needs %s, which the Containerfile does not copy: %v", below, copied)
+	for _, dir := range strings.Fields(string(dirs)) {
+		relative, err := filepath.Rel(root, dir)
+		if top, _, _ := strings.Cut(relative, string(filepath.Separator)); err != nil || !copied[top] {
+			t.Errorf("gopush needs %s, which the Containerfile does not copy: %v", relative, copied)
 		}
 	}
 }

@@ -40,7 +40,7 @@ func (*healthCmd) Help() string {
 
 // Run checks the health of the node.
 func (h *healthCmd) Run(ctx context.Context, app *kong.Kong) error {
-	secured, err := h.TLS.config()
+	tlsConfig, err := h.TLS.config()
 	if err != nil {
 		return err
 	}
@@ -49,12 +49,12 @@ func (h *healthCmd) Run(ctx context.Context, app *kong.Kong) error {
 		if addr, err = h.configuredAddress(); err != nil {
 			return err
 		}
-		if secured == nil {
-			secured = new(tls.Config)
+		if tlsConfig == nil {
+			tlsConfig = new(tls.Config)
 		}
 		// The node runs on this machine, but its certificate is issued for its public name and
 		// would not match the local address. Skipping the check is safe because no secret is sent.
-		secured.InsecureSkipVerify = h.TLS.CA == ""
+		tlsConfig.InsecureSkipVerify = h.TLS.CA == ""
 	}
 	path := "/readyz"
 	if h.Live {
@@ -62,18 +62,18 @@ func (h *healthCmd) Run(ctx context.Context, app *kong.Kong) error {
 	}
 	ctx, cancel := context.WithTimeout(ctx, time.Duration(h.Timeout))
 	defer cancel()
-	req, err := newGet(ctx, addr, path)
+	req, err := newGetRequest(ctx, addr, path)
 	if err != nil {
 		return fmt.Errorf("--ops: %w", err)
 	}
-	resp, err := (&http.Transport{TLSClientConfig: secured, DisableKeepAlives: true}).RoundTrip(req)
+	resp, err := (&http.Transport{TLSClientConfig: tlsConfig, DisableKeepAlives: true}).RoundTrip(req)
 	if err != nil {
 		return fmt.Errorf("no answer from %s: %w", req.URL.Host, err)
 	}
 	defer resp.Body.Close()
 	// The status matters, so read errors are ignored.
 	body, _ := io.ReadAll(io.LimitReader(resp.Body, 4<<10))
-	text := cell(strings.Join(strings.Fields(string(body)), " "))
+	text := escapeCell(strings.Join(strings.Fields(string(body)), " "))
 	switch resp.StatusCode {
 	case http.StatusOK:
 		_, err = fmt.Fprintln(app.Stdout, text)
@@ -89,7 +89,7 @@ func (h *healthCmd) configuredAddress() (string, error) {
 	line := commandLine{"serve", "--config", h.Config}
 	if h.Config == "" {
 		first, _ := os.ReadFile("/proc/1/cmdline") // exists only on Linux
-		line = serveLine(string(first), filepath.Base(os.Args[0]))
+		line = findServeArgs(string(first), filepath.Base(os.Args[0]))
 	}
 	// Mistakes in other settings do not matter: a running node keeps its old configuration.
 	parsed, _, err := line.parse()
@@ -102,11 +102,11 @@ func (h *healthCmd) configuredAddress() (string, error) {
 	return localURL(parsed.Serve.Config.Ops[0])
 }
 
-// serveLine returns "serve" and the flags that follow it in cmdline. cmdline is the command line of
-// a container's first process, in which each argument ends with a NUL byte. That process is either
-// the program itself or an init process that starts the program. For any other process, serveLine
-// returns only "serve".
-func serveLine(cmdline, program string) commandLine {
+// findServeArgs returns "serve" and the flags that follow it in cmdline. cmdline is the command
+// line of a container's first process, in which each argument ends with a NUL byte. That process is
+// either the program itself or an init process that starts the program. For any other process,
+// findServeArgs returns only "serve".
+func findServeArgs(cmdline, program string) commandLine {
 	args := strings.Split(strings.TrimSuffix(cmdline, "\x00"), "\x00")
 	for i := 1; i < len(args); i++ {
 		if args[i] == "serve" && filepath.Base(args[i-1]) == program {

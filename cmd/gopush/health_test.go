@@ -5,7 +5,7 @@ import (
 	"testing"
 )
 
-func TestServeLineOfAContainer(t *testing.T) {
+func TestFindServeArgs(t *testing.T) {
 	t.Parallel()
 	for cmdline, want := range map[string]commandLine{
 		"/gopush\x00serve\x00--ops\x00:9000\x00":                      {"serve", "--ops", ":9000"},
@@ -13,7 +13,7 @@ func TestServeLineOfAContainer(t *testing.T) {
 		"/bin/other\x00serve\x00--port=1\x00":                         {"serve"},
 		"":                                                            {"serve"},
 	} {
-		if got := serveLine(cmdline, "gopush"); !slices.Equal(got, want) {
+		if got := findServeArgs(cmdline, "gopush"); !slices.Equal(got, want) {
 			t.Errorf("serveLine(%q) = %q, want %q", cmdline, got, want)
 		}
 	}

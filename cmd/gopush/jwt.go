@@ -74,15 +74,15 @@ func (t *tokenCmd) printJWT(app *kong.Kong) error {
 	if err != nil {
 		return err
 	}
-	if t.printsAlone(app) {
+	if t.isQuiet(app) {
 		_, err = fmt.Fprintln(app.Stdout, token)
 		return err
 	}
-	return t.explainJWT(app.Stdout, token, lifetime)
+	return t.printJWTWithExamples(app.Stdout, token, lifetime)
 }
 
-// explainJWT prints the token with examples of its use.
-func (t *tokenCmd) explainJWT(out io.Writer, token string, lifetime config.Duration) error {
+// printJWTWithExamples prints the token with examples of its use.
+func (t *tokenCmd) printJWTWithExamples(out io.Writer, token string, lifetime config.Duration) error {
 	user := "a client without a user"
 	if t.User != "" {
 		user = fmt.Sprintf("user %q", t.User)
@@ -93,7 +93,7 @@ func (t *tokenCmd) explainJWT(out io.Writer, token string, lifetime config.Durat
 With it, %s can connect for %s. Keep it secret: it cannot be revoked.
 Connect in JavaScript, with the package centrifuge:
   new Centrifuge("%s/connection/websocket", {token: "%s"}).connect()
-`, token, user, lifetime, webSocketURL(t.public()), token)
+`, token, user, lifetime, webSocketURL(t.publicAddr()), token)
 		return err
 	}
 	_, err := fmt.Fprintf(out, `%s
@@ -103,6 +103,6 @@ Subscribe in a terminal:
   %s sub%s --token %s %s
 Subscribe in JavaScript, with the package centrifuge:
   centrifuge.newSubscription(%q, {token: "%s"}).subscribe()
-`, token, user, t.Key, lifetime, program(), t.addrFlag(), token, quoted(t.Key), t.Key, token)
+`, token, user, t.Key, lifetime, programName(), t.addrFlag(), token, shellQuote(t.Key), t.Key, token)
 	return err
 }

@@ -18,7 +18,7 @@ type keysCmd struct {
 	Prefix string `arg:"" optional:"" help:"List only the keys that begin with this prefix, sorted by name."`
 	Limit  int    `default:"100" placeholder:"N" help:"Number of keys to list, at most 1000 (${default})."`
 
-	askFlags `embed:""`
+	queryFlags `embed:""`
 }
 
 // Help returns the text that is printed after the command's description.
@@ -42,12 +42,12 @@ type keyPage struct {
 	Missing []string
 }
 
-// cut shortens a key for a table, because a very long key would push the other columns out of
-// sight. The output of --json has the complete key.
-func cut(key string) string {
-	const widest = 60
-	if runes := []rune(key); len(runes) > widest {
-		return string(runes[:widest-1]) + "…"
+// truncateKey shortens a key for a table, because a very long key would push the other columns out
+// of sight. The output of --json has the complete key.
+func truncateKey(key string) string {
+	const maxWidth = 60
+	if runes := []rune(key); len(runes) > maxWidth {
+		return string(runes[:maxWidth-1]) + "…"
 	}
 	return key
 }
@@ -66,11 +66,11 @@ func (c *keysCmd) Run(ctx context.Context, app *kong.Kong, line commandLine) err
 	for isFirst := true; isFirst || page.Next != "" && len(page.Keys) < c.Limit; isFirst = false {
 		var next keyPage
 		q.Set("after", page.Next)
-		printed, err := c.ask(ctx, app, line, "/v1/keys?"+q.Encode(), &next)
-		if refusal, ok := errors.AsType[*client.Error](err); ok && q.Has("idle") && strings.Contains(refusal.Message, `"idle"`) {
+		printed, err := c.query(ctx, app, line, "/v1/keys?"+q.Encode(), &next)
+		if serverErr, ok := errors.AsType[*client.Error](err); ok && q.Has("idle") && strings.Contains(serverErr.Message, `"idle"`) {
 			fmt.Fprintln(app.Stderr, "gopush: idle keys are missing, because the node runs an older version: name a prefix to list them")
 			q.Del("idle")
-			printed, err = c.ask(ctx, app, line, "/v1/keys?"+q.Encode(), &next)
+			printed, err = c.query(ctx, app, line, "/v1/keys?"+q.Encode(), &next)
 		}
 		if printed || err != nil {
 			return err
@@ -81,11 +81,11 @@ func (c *keysCmd) Run(ctx context.Context, app *kong.Kong, line commandLine) err
 	rows := make([][]string, len(page.Keys))
 	for i, k := range page.Keys {
 		rows[i] = []string{
-			cut(k.Key), strconv.Itoa(k.Subscribers), strconv.FormatFloat(k.Pushes, 'f', -1, 64), strconv.Itoa(k.Stored), ageOfMessage(k.Last, time.Now()),
+			truncateKey(k.Key), strconv.Itoa(k.Subscribers), strconv.FormatFloat(k.Pushes, 'f', -1, 64), strconv.Itoa(k.Stored), formatMessageAge(k.Last, time.Now()),
 		}
 	}
 	if err := printTable(app.Stdout, []string{"KEY", "SUBSCRIBERS", "PUSHES", "STORED", "LAST STORED"}, rows); err != nil {
 		return err
 	}
-	return printRest(app.Stderr, page.Missing, page.Next, "raise --limit, or name a longer prefix")
+	return printIncompleteNote(app.Stderr, page.Missing, page.Next, "raise --limit, or name a longer prefix")
 }

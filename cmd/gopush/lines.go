@@ -9,26 +9,26 @@ import (
 )
 
 const (
-	maxLineBytes  = 64 << 20  // the highest value of max_message_bytes
-	maxBatchLines = 1000      // the most messages that one request may have
-	inputBytes    = 256 << 10 // size of the read buffer, which roughly limits a batch
+	maxLineBytes    = 64 << 20  // the highest value of max_message_bytes
+	maxBatchLines   = 1000      // the most messages that one request may have
+	inputBufferSize = 256 << 10 // size of the read buffer, which roughly limits a batch
 )
 
-// appendedMark is a byte-order mark. Windows programs put one at the start of each file, so
+// byteOrderMark is a byte-order mark. Windows programs put one at the start of each file, so
 // concatenated files have marks in the middle.
-var appendedMark = []byte("\ufeff")
+var byteOrderMark = []byte("\ufeff")
 
-// line is one line of an input.
-type line struct {
+// inputLine is one line of an input.
+type inputLine struct {
 	number int // counted from 1
 	text   []byte
 }
 
-// batch is a sequence of input lines.
-type batch []line
+// lineBatch is a sequence of input lines.
+type lineBatch []inputLine
 
 // String returns the range of line numbers, such as "lines 3 to 7".
-func (b batch) String() string {
+func (b lineBatch) String() string {
 	first, last := b[0].number, b[len(b)-1].number
 	if last == first {
 		return fmt.Sprintf("line %d", last)
@@ -40,36 +40,36 @@ func (b batch) String() string {
 // file is read in large batches and typed input line by line.
 type lineReader struct {
 	in    *bufio.Reader
-	read  int      // number of lines read so far
-	bytes bool     // raw mode: keep byte-order marks, and never split lines at a lone CR
+	count int      // number of lines read so far
+	isRaw bool     // raw mode: keep byte-order marks, and never split lines at a lone CR
 	rest  [][]byte // lines that are split off but not returned yet
 }
 
 func newLineReader(r io.Reader) *lineReader {
-	return &lineReader{in: bufio.NewReaderSize(r, inputBytes)}
+	return &lineReader{in: bufio.NewReaderSize(r, inputBufferSize)}
 }
 
-// next waits for a line, and returns it together with the following lines that are already
+// nextBatch waits for a line, and returns it together with the following lines that are already
 // available. After the last line, the error is io.EOF. The batch is valid even if there is an
 // error, and may then be empty.
-func (l *lineReader) next() (b batch, err error) {
+func (l *lineReader) nextBatch() (b lineBatch, err error) {
 	for {
-		text, err := l.line()
+		text, err := l.nextLine()
 		if err != nil {
 			return b, err
 		}
-		if !l.bytes {
-			text = bytes.TrimPrefix(text, appendedMark)
+		if !l.isRaw {
+			text = bytes.TrimPrefix(text, byteOrderMark)
 		}
-		b = append(b, line{l.read, text})
-		if len(b) == maxBatchLines || !l.ready() {
+		b = append(b, inputLine{l.count, text})
+		if len(b) == maxBatchLines || !l.hasBufferedLine() {
 			return b, nil
 		}
 	}
 }
 
-// ready reports whether another complete line is buffered.
-func (l *lineReader) ready() bool {
+// hasBufferedLine reports whether another complete line is buffered.
+func (l *lineReader) hasBufferedLine() bool {
 	if len(l.rest) > 0 {
 		return true
 	}
@@ -77,14 +77,14 @@ func (l *lineReader) ready() bool {
 	return err == nil && bytes.IndexByte(waiting, '\n') >= 0
 }
 
-// line returns the next line without its LF or CR LF. The last line needs no line end. If the input
-// has no LF at all, CR ends a line, as in files from spreadsheets on a Mac. Otherwise a lone CR
-// stays in its line, as in the output of progress bars.
-func (l *lineReader) line() ([]byte, error) {
+// nextLine returns the next line without its LF or CR LF. The last line needs no line end. If the
+// input has no LF at all, CR ends a line, as in files from spreadsheets on a Mac. Otherwise a lone
+// CR stays in its line, as in the output of progress bars.
+func (l *lineReader) nextLine() ([]byte, error) {
 	if len(l.rest) > 0 {
 		line := l.rest[0]
 		l.rest = l.rest[1:]
-		l.read++
+		l.count++
 		return line, nil
 	}
 	var line []byte
@@ -93,16 +93,16 @@ func (l *lineReader) line() ([]byte, error) {
 		line = append(line, part...)
 		switch {
 		case len(line) > maxLineBytes:
-			return nil, fmt.Errorf("line %d is longer than %d bytes", l.read+1, maxLineBytes)
+			return nil, fmt.Errorf("line %d is longer than %d bytes", l.count+1, maxLineBytes)
 		case errors.Is(err, bufio.ErrBufferFull):
 			continue
 		case err != nil && (err != io.EOF || len(line) == 0):
 			return nil, err
 		}
-		l.read++
+		l.count++
 		line = bytes.TrimSuffix(line, []byte("\n"))
 		line = bytes.TrimSuffix(line, []byte("\r"))
-		if err == io.EOF && l.read == 1 && !l.bytes {
+		if err == io.EOF && l.count == 1 && !l.isRaw {
 			all := bytes.Split(line, []byte("\r"))
 			line, l.rest = all[0], all[1:]
 		}

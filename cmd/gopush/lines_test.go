@@ -15,7 +15,7 @@ func readAll(t *testing.T, in io.Reader) (batches []string, err error) {
 	t.Helper()
 	lines, next := newLineReader(in), 1
 	for {
-		b, err := lines.next()
+		b, err := lines.nextBatch()
 		if len(b) > 0 {
 			var text []string
 			for _, ln := range b {
@@ -35,7 +35,7 @@ func readAll(t *testing.T, in io.Reader) (batches []string, err error) {
 
 func TestLines(t *testing.T) {
 	t.Parallel()
-	long := strings.Repeat("x", inputBytes+10)
+	long := strings.Repeat("x", inputBufferSize+10)
 	thousand := strings.Repeat("\n", maxBatchLines)
 	for name, tc := range map[string]struct {
 		in   io.Reader
@@ -65,19 +65,19 @@ func TestLines(t *testing.T) {
 	}
 }
 
-func TestInputThatFails(t *testing.T) {
+func TestLineReaderReportsErrors(t *testing.T) {
 	t.Parallel()
-	broken := errors.New("broken")
-	got, err := readAll(t, io.MultiReader(strings.NewReader("a\nb"), iotest.ErrReader(broken)))
-	if err != broken || !cmp.Equal(got, []string{"a"}) {
-		t.Errorf("read %q, then %v, want the whole line and %v", got, err, broken)
+	isBroken := errors.New("broken")
+	got, err := readAll(t, io.MultiReader(strings.NewReader("a\nb"), iotest.ErrReader(isBroken)))
+	if err != isBroken || !cmp.Equal(got, []string{"a"}) {
+		t.Errorf("read %q, then %v, want the whole line and %v", got, err, isBroken)
 	}
-	_, err = readAll(t, io.LimitReader(zeros{}, maxLineBytes+inputBytes))
+	_, err = readAll(t, io.LimitReader(zeroReader{}, maxLineBytes+inputBufferSize))
 	if err == nil || !strings.Contains(err.Error(), "line 1 is longer than") {
 		t.Errorf("a line without end: %v, want that it is too long", err)
 	}
 }
 
-type zeros struct{}
+type zeroReader struct{}
 
-func (zeros) Read(p []byte) (int, error) { return len(p), nil }
+func (zeroReader) Read(p []byte) (int, error) { return len(p), nil }

@@ -56,7 +56,7 @@ func (*cli) Help() string {
     gopush serve
     gopush sub hello
     gopush push hello 'first message'
-`, "gopush", program())
+`, "gopush", programName())
 }
 
 // Exit codes. Go exits with 2 after a panic, so a node needs a different code for errors that a
@@ -78,10 +78,10 @@ func run(args []string) int {
 	}
 	c, command, err := commandLine(args).parse()
 	if err != nil {
-		c.complain(err)
-		return usageCode(err)
+		c.reportError(err)
+		return usageExitCode(err)
 	}
-	if path(command) == "gopush help" {
+	if commandPath(command) == "gopush help" {
 		return run(append(c.HelpCmd.Command, "--help"))
 	}
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
@@ -89,7 +89,7 @@ func run(args []string) int {
 	context.AfterFunc(ctx, stop) // A second signal ends the process immediately.
 	command.BindTo(ctx, (*context.Context)(nil))
 	if err := command.Run(); err != nil {
-		c.complain(err)
+		c.reportError(err)
 		if errors.Is(err, node.ErrIncompatible) {
 			return exitConfig
 		}
@@ -98,26 +98,26 @@ func run(args []string) int {
 	return exitOK
 }
 
-// usageCode returns the exit code for a command line that parse refuses.
-func usageCode(err error) int {
-	if parse, ok := errors.AsType[*kong.ParseError](err); ok && path(parse.Context) == "gopush serve" {
+// usageExitCode returns the exit code for a command line that parse refuses.
+func usageExitCode(err error) int {
+	if parse, ok := errors.AsType[*kong.ParseError](err); ok && commandPath(parse.Context) == "gopush serve" {
 		return exitConfig
 	}
 	return exitUsage
 }
 
-// complain prints the error that ended a command. If the command is a node that logs JSON, the
+// reportError prints the error that ended a command. If the command is a node that logs JSON, the
 // error is printed as a JSON log line.
-func (c *cli) complain(err error) {
+func (c *cli) reportError(err error) {
 	if c != nil && c.Serve.Config.LogFormat == "json" {
-		logger(os.Stderr, "json", nil).Error("gopush has ended", "err", err)
+		newLogger(os.Stderr, "json", nil).Error("gopush has ended", "err", err)
 		return
 	}
-	complain(onScreen(os.Stderr), err)
+	printError(escapeIfTerminal(os.Stderr), err)
 }
 
-// complain prints err. After a usage error, it also points to --help.
-func complain(w io.Writer, err error) {
+// printError prints err. After a usage error, it also points to --help.
+func printError(w io.Writer, err error) {
 	text := fmt.Sprintln("gopush:", err)
 	if _, ok := errors.AsType[*client.Error](err); ok {
 		// A single write makes screen escape the line breaks in a server's message.
@@ -129,13 +129,13 @@ func complain(w io.Writer, err error) {
 	}
 	if parse, ok := errors.AsType[*kong.ParseError](err); ok {
 		if _, ok := errors.AsType[config.Mistakes](err); !ok {
-			fmt.Fprintf(w, "Run \"%s%s --help\" for more.\n", program(), strings.TrimPrefix(path(parse.Context), "gopush"))
+			fmt.Fprintf(w, "Run \"%s%s --help\" for more.\n", programName(), strings.TrimPrefix(commandPath(parse.Context), "gopush"))
 		}
 	}
 }
 
-// path returns the name of the selected command, such as "gopush serve".
-func path(ctx *kong.Context) string {
+// commandPath returns the name of the selected command, such as "gopush serve".
+func commandPath(ctx *kong.Context) string {
 	if ctx == nil || ctx.Selected() == nil {
 		return "gopush"
 	}
@@ -161,5 +161,5 @@ func (line commandLine) parse() (*cli, *kong.Context, error) {
 		return nil, nil, err
 	}
 	command, err := parser.Parse(line)
-	return &c, command, line.advise(err)
+	return &c, command, line.addAdvice(err)
 }

@@ -28,14 +28,14 @@ func (p *progress) add(size int) {
 	p.bytes += size
 }
 
-// show updates the progress line, at most once every showEvery.
+// show updates the progress line, at most once every statusInterval.
 func (p *progress) show() { p.statusLine.show("%s", p) }
 
 // String returns the number, size and rate of the pushed messages.
 func (p *progress) String() string {
 	took := time.Since(p.start)
 	return fmt.Sprintf("%s, %s, in %.1f s: %.0f messages/s",
-		count(p.lines, "message"), size(p.bytes), took.Seconds(), float64(p.lines)/max(took.Seconds(), 1e-3))
+		formatCount(p.lines, "message"), formatSize(p.bytes), took.Seconds(), float64(p.lines)/max(took.Seconds(), 1e-3))
 }
 
 // summary returns the final line of output. failed is the number of refused lines.
@@ -43,22 +43,22 @@ func (p *progress) summary(failed int) string {
 	if failed == 0 {
 		return "pushed " + p.String()
 	}
-	return fmt.Sprintf("pushed %s; %s refused", p, count(failed, "line"))
+	return fmt.Sprintf("pushed %s; %s refused", p, formatCount(failed, "line"))
 }
 
-// count formats a number with its noun, such as "1 line" or "3 lines".
-func count(n int, what string) string {
+// formatCount formats a number with its noun, such as "1 line" or "3 lines".
+func formatCount(n int, what string) string {
 	if n == 1 {
 		return "1 " + what
 	}
 	return fmt.Sprintf("%d %ss", n, what)
 }
 
-// size formats a number of bytes with a unit.
-func size(bytes int) string {
+// formatSize formats a number of bytes with a unit.
+func formatSize(bytes int) string {
 	switch b := float64(bytes); {
 	case bytes < 1<<10:
-		return count(bytes, "byte")
+		return formatCount(bytes, "byte")
 	case bytes < 1<<20:
 		return fmt.Sprintf("%.1f KiB", b/(1<<10))
 	case bytes < 1<<30:

@@ -18,14 +18,14 @@ import (
 )
 
 type pushCmd struct {
-	Key     firstWord        `arg:"" help:"Key to push to."`
-	Message *string          `arg:"" optional:"" help:"Message to push. If it is omitted or is -, each line of standard input is pushed as a message."`
-	Expire  *config.Duration `placeholder:"TIME" help:"How long the node stores the message for clients that are offline, such as 90s, 12h or 7d. With 0, the message is not stored, and only connected clients receive it. Default: the node's default_expire."`
-	Idem    string           `name:"idempotency-key" placeholder:"KEY" help:"Idempotency key. If you repeat the command with the same value, the message is stored only once (see idempotency_window). Line N of standard input uses KEY#N. Cannot be combined with --expire 0."`
-	Bytes   bool             `help:"Push the lines as raw bytes. Without this flag, the input must be text: UTF-8, or UTF-16 with a byte-order mark."`
-	Retry   config.Duration  `default:"0s" placeholder:"TIME" help:"How long to retry a failed push, such as 30s (${default}). The message is stored only once."`
-	Addr    string           `aliases:"admin" default:"127.0.0.1:6970" placeholder:"ADDR" help:"Admin listener of a node: HOST:PORT, http://HOST:PORT or https://HOST:PORT (${default}). For a cluster, give several addresses separated by commas."`
-	APIKey  string           `env:"GOPUSH_API_KEY" placeholder:"SECRET" help:"API key, if the listener requires one. Prefer the environment variable, because other users of this machine can see flags in the process list"`
+	Key            leadingArg       `arg:"" help:"Key to push to."`
+	Message        *string          `arg:"" optional:"" help:"Message to push. If it is omitted or is -, each line of standard input is pushed as a message."`
+	Expire         *config.Duration `placeholder:"TIME" help:"How long the node stores the message for clients that are offline, such as 90s, 12h or 7d. With 0, the message is not stored, and only connected clients receive it. Default: the node's default_expire."`
+	IdempotencyKey string           `name:"idempotency-key" placeholder:"KEY" help:"Idempotency key. If you repeat the command with the same value, the message is stored only once (see idempotency_window). Line N of standard input uses KEY#N. Cannot be combined with --expire 0."`
+	Bytes          bool             `help:"Push the lines as raw bytes. Without this flag, the input must be text: UTF-8, or UTF-16 with a byte-order mark."`
+	Retry          config.Duration  `default:"0s" placeholder:"TIME" help:"How long to retry a failed push, such as 30s (${default}). The message is stored only once."`
+	Addr           string           `aliases:"admin" default:"127.0.0.1:6970" placeholder:"ADDR" help:"Admin listener of a node: HOST:PORT, http://HOST:PORT or https://HOST:PORT (${default}). For a cluster, give several addresses separated by commas."`
+	APIKey         string           `env:"GOPUSH_API_KEY" placeholder:"SECRET" help:"API key, if the listener requires one. Prefer the environment variable, because other users of this machine can see flags in the process list"`
 
 	TLS tlsFlags `embed:""`
 }
@@ -44,32 +44,32 @@ func (*pushCmd) Help() string {
 
 // Run pushes the message, or the lines of standard input.
 func (p *pushCmd) Run(ctx context.Context, app *kong.Kong, line commandLine) error {
-	if err := line.checkText(); err != nil {
+	if err := line.checkUTF8(); err != nil {
 		return err
 	}
-	warnOfKey(app.Stderr, string(p.Key))
+	warnIfKeyMistyped(app.Stderr, string(p.Key))
 	publisher, err := newPublisher(p.Addr, p.APIKey, &p.TLS, p.retryFor())
 	if err != nil {
 		return err
 	}
 	flag := adminFlag{"--addr", p.Addr, &p.TLS}
 	if p.Message != nil && *p.Message != "-" {
-		warnOfJSON(app.Stderr, *p.Message)
-		return flag.advise(ctx, p.pushOne(ctx, publisher, onScreen(app.Stdout)))
+		warnIfInvalidJSON(app.Stderr, *p.Message)
+		return flag.addAdvice(ctx, p.pushOne(ctx, publisher, escapeIfTerminal(app.Stdout)))
 	}
 	if isTerminal(os.Stdin) {
 		fmt.Fprintln(app.Stderr, "gopush: each line that you type is pushed; Ctrl-D ends")
 	}
-	lines := &linePusher{cmd: p, publisher: publisher, progress: newProgress(app.Stderr), complaints: onScreen(app.Stderr)}
+	lines := &linePusher{cmd: p, publisher: publisher, progress: newProgress(app.Stderr), warnings: escapeIfTerminal(app.Stderr)}
 	err = lines.push(ctx, os.Stdin)
-	lines.progress.end()
+	lines.progress.clear()
 	fmt.Fprintln(app.Stdout, lines.progress.summary(lines.failed))
-	return flag.advise(ctx, err)
+	return flag.addAdvice(ctx, err)
 }
 
 // pushOne pushes the message of the command line.
 func (p *pushCmd) pushOne(ctx context.Context, publisher *client.Publisher, out io.Writer) error {
-	receipt, err := publisher.Push(ctx, string(p.Key), []byte(*p.Message), client.Expire(p.expire()), client.IdempotencyKey(p.Idem))
+	receipt, err := publisher.Push(ctx, string(p.Key), []byte(*p.Message), client.Expire(p.expire()), client.IdempotencyKey(p.IdempotencyKey))
 	if err != nil {
 		return err
 	}
@@ -80,18 +80,18 @@ func (p *pushCmd) pushOne(ctx context.Context, publisher *client.Publisher, out 
 	case receipt.Stored:
 		stored = "stored"
 	}
-	_, err = fmt.Fprintf(out, "%s %s, sent to %s\n", receipt.ID, stored, count(receipt.Subscribers, "subscriber"))
+	_, err = fmt.Fprintf(out, "%s %s, sent to %s\n", receipt.ID, stored, formatCount(receipt.Subscribers, "subscriber"))
 	return err
 }
 
-// warnOfJSON prints a warning if text begins like a JSON object but is not valid JSON. This often
-// happens because Windows shells remove quotation marks.
-func warnOfJSON(screen io.Writer, text string) {
+// warnIfInvalidJSON prints a warning if text begins like a JSON object but is not valid JSON. This
+// often happens because Windows shells remove quotation marks.
+func warnIfInvalidJSON(stderr io.Writer, text string) {
 	if typed := strings.TrimLeft(text, "' ["); !strings.HasPrefix(typed, "{") {
 		return
 	}
 	if err := json.Unmarshal([]byte(text), new(json.RawMessage)); err != nil {
-		fmt.Fprintf(screen, "gopush: warning: the message is not JSON, so it is pushed as text: %v; in cmd and PowerShell, write \\\" for each quotation mark within\n", err)
+		fmt.Fprintf(stderr, "gopush: warning: the message is not JSON, so it is pushed as text: %v; in cmd and PowerShell, write \\\" for each quotation mark within\n", err)
 	}
 }
 
@@ -103,14 +103,14 @@ func (p *pushCmd) decode(in io.Reader) io.Reader {
 	return charset.NewReader(in)
 }
 
-var errNoText = errors.New("not UTF-8; save the text as UTF-8, or push bytes with --bytes")
+var errNotUTF8 = errors.New("not UTF-8; save the text as UTF-8, or push bytes with --bytes")
 
-// checkText returns an error if a line is not UTF-8 text, unless --bytes is set.
-func (p *pushCmd) checkText(text []byte) error {
+// checkUTF8 returns an error if a line is not UTF-8 text, unless --bytes is set.
+func (p *pushCmd) checkUTF8(text []byte) error {
 	if p.Bytes || charset.Check(text) == nil {
 		return nil
 	}
-	return errNoText
+	return errNotUTF8
 }
 
 // retryFor converts --retry to a value for client.PublisherConfig.RetryFor.
@@ -121,12 +121,12 @@ func (p *pushCmd) retryFor() time.Duration {
 	return time.Duration(p.Retry)
 }
 
-// idemKey returns the idempotency key of a line, or "" without --idempotency-key.
-func (p *pushCmd) idemKey(line int) string {
-	if p.Idem == "" {
+// idempotencyKey returns the idempotency key of a line, or "" without --idempotency-key.
+func (p *pushCmd) idempotencyKey(line int) string {
+	if p.IdempotencyKey == "" {
 		return ""
 	}
-	return fmt.Sprintf("%s#%d", p.Idem, line)
+	return fmt.Sprintf("%s#%d", p.IdempotencyKey, line)
 }
 
 // expire converts --expire to a value for client.Push.Expire.

@@ -20,9 +20,9 @@ import (
 // fakeNode accepts batches as POST /v1/push does. It refuses the lines "large" and "full", each
 // with its own error code, and skips the following lines of the request.
 type fakeNode struct {
-	t     *testing.T
-	calls int
-	taken []string
+	t        *testing.T
+	calls    int
+	accepted []string
 }
 
 func (n *fakeNode) ServeHTTP(w http.ResponseWriter, r *http.Request) {
@@ -41,7 +41,7 @@ func (n *fakeNode) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		case failed:
 			code = "skipped"
 		case code == "":
-			n.taken = append(n.taken, string(m.Base64))
+			n.accepted = append(n.accepted, string(m.Base64))
 			results = append(results, `{"key":"k","id":"1-0","stored":true,"subscribers":1}`)
 			continue
 		}
@@ -51,53 +51,53 @@ func (n *fakeNode) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	fmt.Fprintf(w, `{"results":[%s]}`, strings.Join(results, ","))
 }
 
-// linesTo returns a linePusher for the server at url.
-func linesTo(t *testing.T, url string, complaints io.Writer) *linePusher {
+// newTestLinePusher returns a linePusher for the server at url.
+func newTestLinePusher(t *testing.T, url string, warnings io.Writer) *linePusher {
 	t.Helper()
 	publisher, err := client.NewPublisher(client.PublisherConfig{Addr: url, RetryFor: -1})
 	if err != nil {
 		t.Fatal(err)
 	}
-	return &linePusher{cmd: &pushCmd{Key: "k"}, publisher: publisher, progress: newProgress(complaints), complaints: complaints}
+	return &linePusher{cmd: &pushCmd{Key: "k"}, publisher: publisher, progress: newProgress(warnings), warnings: warnings}
 }
 
 func TestPushLines(t *testing.T) {
 	t.Parallel()
 	for name, tc := range map[string]struct {
-		in, taken        string
-		complaints, fail string
-		failed, calls    int
+		in, accepted   string
+		warnings, fail string
+		failed, calls  int
 	}{
-		"all":     {in: "a\nb\n\nc\n", taken: "a|b||c", calls: 1},
+		"all":     {in: "a\nb\n\nc\n", accepted: "a|b||c", calls: 1},
 		"nothing": {},
 		"a line that is too large is told, the others go on": {
-			in: "a\nlarge\nb\nlarge\nlarge\nc\n", taken: "a|b|c", calls: 4, failed: 3,
-			complaints: "gopush: line 2: too_large: why\ngopush: line 4: too_large: why\ngopush: line 5: too_large: why\n",
-			fail:       "3 lines refused",
+			in: "a\nlarge\nb\nlarge\nlarge\nc\n", accepted: "a|b|c", calls: 4, failed: 3,
+			warnings: "gopush: line 2: too_large: why\ngopush: line 4: too_large: why\ngopush: line 5: too_large: why\n",
+			fail:     "3 lines refused",
 		},
-		"UTF-16 with a mark and CR LF, as PowerShell writes it": {in: "\xff\xfea\x00\r\x00\n\x00\x60\x4f\r\x00\n\x00", taken: "a|你", calls: 1},
+		"UTF-16 with a mark and CR LF, as PowerShell writes it": {in: "\xff\xfea\x00\r\x00\n\x00\x60\x4f\r\x00\n\x00", accepted: "a|你", calls: 1},
 		"a JSON document of several lines": {
-			in: "{\r\n  \"a\": 1\r\n}\r\n", taken: "{|  \"a\": 1|}", calls: 1,
-			complaints: "gopush: warning: each line is a message, and the first one begins a JSON document; to push it as one, make it a line: jq -c . FILE\n",
+			in: "{\r\n  \"a\": 1\r\n}\r\n", accepted: "{|  \"a\": 1|}", calls: 1,
+			warnings: "gopush: warning: each line is a message, and the first one begins a JSON document; to push it as one, make it a line: jq -c . FILE\n",
 		},
-		"UTF-8 with a mark": {in: "\ufeffé\r\n\r\n", taken: "é|", calls: 1},
+		"UTF-8 with a mark": {in: "\ufeffé\r\n\r\n", accepted: "é|", calls: 1},
 		"what is not UTF-8 is told, the others go on": {
-			in: "a\nb\xfcro\n\xff\nb\n", taken: "a|b", calls: 1, failed: 2,
-			complaints: "gopush: line 2: " + errNoText.Error() + "\ngopush: line 3: " + errNoText.Error() + "\n",
-			fail:       "2 lines refused",
+			in: "a\nb\xfcro\n\xff\nb\n", accepted: "a|b", calls: 1, failed: 2,
+			warnings: "gopush: line 2: " + errNotUTF8.Error() + "\ngopush: line 3: " + errNotUTF8.Error() + "\n",
+			fail:     "2 lines refused",
 		},
 		"half a character of UTF-16": {
-			in: "\xff\xfea\x00\x3d\xd8\n\x00b\x00", taken: "b", calls: 1, failed: 1,
-			complaints: "gopush: line 1: " + errNoText.Error() + "\n",
-			fail:       "1 line refused",
+			in: "\xff\xfea\x00\x3d\xd8\n\x00b\x00", accepted: "b", calls: 1, failed: 1,
+			warnings: "gopush: line 1: " + errNotUTF8.Error() + "\n",
+			fail:     "1 line refused",
 		},
 		"it ends where the node takes no more": {
-			in: "a\nlarge\nb\nfull\nc\n", taken: "a|b", calls: 2, failed: 1,
-			complaints: "gopush: line 2: too_large: why\n",
-			fail:       "line 4: not pushed: unavailable: why; to continue later, push the output of tail -n +4",
+			in: "a\nlarge\nb\nfull\nc\n", accepted: "a|b", calls: 2, failed: 1,
+			warnings: "gopush: line 2: too_large: why\n",
+			fail:     "line 4: not pushed: unavailable: why; to continue later, push the output of tail -n +4",
 		},
 		"it ends where the outcome is unknown": {
-			in: "a\nlost\nb\n", taken: "a", calls: 1,
+			in: "a\nlost\nb\n", accepted: "a", calls: 1,
 			fail: "line 2: may or may not have been pushed: unknown: why",
 		},
 	} {
@@ -106,21 +106,21 @@ func TestPushLines(t *testing.T) {
 			n := &fakeNode{t: t}
 			server := httptest.NewServer(n)
 			defer server.Close()
-			var complaints bytes.Buffer
-			lines := linesTo(t, server.URL, &complaints)
+			var warnings bytes.Buffer
+			lines := newTestLinePusher(t, server.URL, &warnings)
 			err := lines.push(t.Context(), strings.NewReader(tc.in))
-			if diff := cmp.Diff(tc.taken, strings.Join(n.taken, "|")); diff != "" {
+			if diff := cmp.Diff(tc.accepted, strings.Join(n.accepted, "|")); diff != "" {
 				t.Errorf("the node took (-want +got):\n%s", diff)
 			}
-			if diff := cmp.Diff(tc.complaints, complaints.String()); diff != "" {
+			if diff := cmp.Diff(tc.warnings, warnings.String()); diff != "" {
 				t.Errorf("complaints (-want +got):\n%s", diff)
 			}
 			if fmt.Sprint(err) == "<nil>" != (tc.fail == "") || !strings.Contains(fmt.Sprint(err), tc.fail) {
 				t.Errorf("push = %v, want %q", err, tc.fail)
 			}
-			if n.calls != tc.calls || lines.failed != tc.failed || lines.progress.lines != len(n.taken) {
+			if n.calls != tc.calls || lines.failed != tc.failed || lines.progress.lines != len(n.accepted) {
 				t.Errorf("%d calls, %d lines failed, %d pushed, want %d, %d and %d",
-					n.calls, lines.failed, lines.progress.lines, tc.calls, tc.failed, len(n.taken))
+					n.calls, lines.failed, lines.progress.lines, tc.calls, tc.failed, len(n.accepted))
 			}
 		})
 	}
@@ -131,11 +131,11 @@ func TestPushBytes(t *testing.T) {
 	n := &fakeNode{t: t}
 	server := httptest.NewServer(n)
 	defer server.Close()
-	lines := linesTo(t, server.URL, io.Discard)
+	lines := newTestLinePusher(t, server.URL, io.Discard)
 	lines.cmd.Bytes = true
 	const in = "\ufeffa|\xff\xfe\x00"
-	if err := lines.push(t.Context(), strings.NewReader(strings.ReplaceAll(in, "|", "\n"))); err != nil || strings.Join(n.taken, "|") != in {
-		t.Errorf("with --bytes the node took %q, %v, want %q", n.taken, err, in)
+	if err := lines.push(t.Context(), strings.NewReader(strings.ReplaceAll(in, "|", "\n"))); err != nil || strings.Join(n.accepted, "|") != in {
+		t.Errorf("with --bytes the node took %q, %v, want %q", n.accepted, err, in)
 	}
 }
 
@@ -143,33 +143,33 @@ func TestManyRefusedLinesAreOnlyCounted(t *testing.T) {
 	t.Parallel()
 	server := httptest.NewServer(&fakeNode{t: t})
 	defer server.Close()
-	var complaints bytes.Buffer
-	err := linesTo(t, server.URL, &complaints).push(t.Context(), strings.NewReader(strings.Repeat("large\n", 100)))
-	if got := strings.Count(complaints.String(), "\n"); got != maxComplaints || err.Error() != "100 lines refused" {
-		t.Errorf("%d complaints and %v, want %d and that 100 lines were refused", got, err, maxComplaints)
+	var warnings bytes.Buffer
+	err := newTestLinePusher(t, server.URL, &warnings).push(t.Context(), strings.NewReader(strings.Repeat("large\n", 100)))
+	if got := strings.Count(warnings.String(), "\n"); got != maxReportedLines || err.Error() != "100 lines refused" {
+		t.Errorf("%d complaints and %v, want %d and that 100 lines were refused", got, err, maxReportedLines)
 	}
 }
 
-func TestPushWithoutAnAnswer(t *testing.T) {
+func TestPushWithoutResponse(t *testing.T) {
 	t.Parallel()
 	server := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) { panic(http.ErrAbortHandler) }))
-	err := linesTo(t, server.URL, io.Discard).push(t.Context(), strings.NewReader("a\nb\n"))
+	err := newTestLinePusher(t, server.URL, io.Discard).push(t.Context(), strings.NewReader("a\nb\n"))
 	if want := "lines 1 to 2: may or may not have been pushed"; err == nil || !strings.Contains(err.Error(), want) {
 		t.Errorf("push = %v, want %q", err, want)
 	}
 	server.Close()
 	// The closed server's port is not used, because another test may have taken it by now.
-	const nobody = "http://127.0.0.1:1"
-	err = linesTo(t, nobody, io.Discard).push(t.Context(), strings.NewReader("a\n"))
+	const unreachable = "http://127.0.0.1:1"
+	err = newTestLinePusher(t, unreachable, io.Discard).push(t.Context(), strings.NewReader("a\n"))
 	if want := "line 1: not pushed"; err == nil || !strings.Contains(err.Error(), want) {
 		t.Errorf("push to nobody = %v, want %q", err, want)
 	}
 }
 
-// answering is an http.RoundTripper that responds to every request with the same body.
-type answering string
+// fixedResponse is an http.RoundTripper that responds to every request with the same body.
+type fixedResponse string
 
-func (a answering) RoundTrip(*http.Request) (*http.Response, error) {
+func (a fixedResponse) RoundTrip(*http.Request) (*http.Response, error) {
 	return &http.Response{StatusCode: http.StatusOK, Body: io.NopCloser(strings.NewReader(string(a)))}, nil
 }
 
@@ -178,9 +178,9 @@ func TestPushIsInterruptedWhileItWaitsForALine(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		in, typed := io.Pipe()
 		defer typed.Close()
-		lines := linesTo(t, "http://node", io.Discard)
+		lines := newTestLinePusher(t, "http://node", io.Discard)
 		lines.publisher, _ = client.NewPublisher(client.PublisherConfig{
-			HTTPClient: &http.Client{Transport: answering(`{"results":[{"key":"k","id":"1-0"}]}`)},
+			HTTPClient: &http.Client{Transport: fixedResponse(`{"results":[{"key":"k","id":"1-0"}]}`)},
 		})
 		ctx, cancel := context.WithCancel(t.Context())
 		go func() {
@@ -198,7 +198,7 @@ func TestPushIsInterruptedWhileItWaitsForALine(t *testing.T) {
 func TestSizes(t *testing.T) {
 	t.Parallel()
 	for bytes, want := range map[int]string{0: "0 bytes", 1: "1 byte", 1023: "1023 bytes", 1536: "1.5 KiB", 3 << 20: "3.0 MiB", 5 << 30: "5.0 GiB"} {
-		if got := size(bytes); got != want {
+		if got := formatSize(bytes); got != want {
 			t.Errorf("size(%d) = %q, want %q", bytes, got, want)
 		}
 	}

@@ -12,31 +12,31 @@ import (
 	"gopush/client"
 )
 
-// maxComplaints is how many refused lines are reported one by one.
-const maxComplaints = 20
+// maxReportedLines is how many refused lines are reported one by one.
+const maxReportedLines = 20
 
 // linePusher pushes each line of its input as a message, in order.
 type linePusher struct {
-	cmd        *pushCmd
-	publisher  *client.Publisher
-	progress   *progress
-	complaints io.Writer // where refused lines are reported
-	failed     int       // number of refused lines
+	cmd       *pushCmd
+	publisher *client.Publisher
+	progress  *progress
+	warnings  io.Writer // where refused lines are reported
+	failed    int       // number of refused lines
 }
 
 // push pushes lines until the input ends, ctx ends, or the node stops accepting messages.
 func (l *linePusher) push(ctx context.Context, in io.Reader) error {
-	batches := make(chan batch)
+	batches := make(chan lineBatch)
 	ended := make(chan error, 1)
 	// Reading from a terminal cannot be interrupted. If ctx ends first, the reading goroutine runs
 	// until the process exits.
 	lines := newLineReader(l.cmd.decode(in))
-	lines.bytes = l.cmd.Bytes
+	lines.isRaw = l.cmd.Bytes
 	go func() { ended <- readBatches(ctx, lines, batches) }()
 	for {
 		select {
 		case b := <-batches:
-			l.warnOfDocument(b[0])
+			l.warnIfJSONDocument(b[0])
 			if err := l.pushBatch(ctx, b); err != nil {
 				return err
 			}
@@ -48,18 +48,18 @@ func (l *linePusher) push(ctx context.Context, in io.Reader) error {
 	}
 }
 
-// warnOfDocument warns if the input looks like a multi-line JSON document, because each of its
+// warnIfJSONDocument warns if the input looks like a multi-line JSON document, because each of its
 // lines would become a separate message.
-func (l *linePusher) warnOfDocument(first line) {
+func (l *linePusher) warnIfJSONDocument(first inputLine) {
 	if text := strings.TrimSpace(string(first.text)); first.number == 1 && (text == "{" || text == "[") {
-		fmt.Fprintln(l.complaints, "gopush: warning: each line is a message, and the first one begins a JSON document; to push it as one, make it a line: jq -c . FILE")
+		fmt.Fprintln(l.warnings, "gopush: warning: each line is a message, and the first one begins a JSON document; to push it as one, make it a line: jq -c . FILE")
 	}
 }
 
 // readBatches sends batches of lines to the channel until the input or ctx ends.
-func readBatches(ctx context.Context, lines *lineReader, batches chan<- batch) error {
+func readBatches(ctx context.Context, lines *lineReader, batches chan<- lineBatch) error {
 	for {
-		b, err := lines.next()
+		b, err := lines.nextBatch()
 		if len(b) > 0 {
 			select {
 			case batches <- b:
@@ -79,21 +79,21 @@ func readBatches(ctx context.Context, lines *lineReader, batches chan<- batch) e
 // result returns the command's error after the input has ended. err is the read error, or nil.
 func (l *linePusher) result(err error) error {
 	if err == nil && l.failed > 0 {
-		return fmt.Errorf("%s refused", count(l.failed, "line"))
+		return fmt.Errorf("%s refused", formatCount(l.failed, "line"))
 	}
 	return err
 }
 
 // pushBatch pushes b. If the node refuses a line, it skips the following lines, so pushBatch sends
 // those in another request.
-func (l *linePusher) pushBatch(ctx context.Context, b batch) error {
-	b = slices.DeleteFunc(b, l.refuses)
+func (l *linePusher) pushBatch(ctx context.Context, b lineBatch) error {
+	b = slices.DeleteFunc(b, l.rejectIfNotText)
 	for len(b) > 0 {
-		results, err := l.publisher.PushAll(ctx, l.pushes(b))
+		results, err := l.publisher.PushAll(ctx, l.toPushes(b))
 		if err != nil {
-			return fmt.Errorf("%s: %s: %w", b, outcome(err), err)
+			return fmt.Errorf("%s: %s: %w", b, describeOutcome(err), err)
 		}
-		done, err := l.take(b, results)
+		done, err := l.countResults(b, results)
 		if err != nil {
 			return err
 		}
@@ -103,59 +103,59 @@ func (l *linePusher) pushBatch(ctx context.Context, b batch) error {
 	return nil
 }
 
-// refuses reports whether a line is not valid text. It also counts and prints such a line.
-func (l *linePusher) refuses(ln line) bool {
-	err := l.cmd.checkText(ln.text)
+// rejectIfNotText reports whether a line is not valid text. It also counts and prints such a line.
+func (l *linePusher) rejectIfNotText(ln inputLine) bool {
+	err := l.cmd.checkUTF8(ln.text)
 	if err != nil {
-		l.refuse(ln.number, err)
+		l.reportRefused(ln.number, err)
 	}
 	return err != nil
 }
 
-func (l *linePusher) pushes(b batch) []client.Push {
+func (l *linePusher) toPushes(b lineBatch) []client.Push {
 	pushes := make([]client.Push, len(b))
 	for i, ln := range b {
-		pushes[i] = client.Push{Key: string(l.cmd.Key), Payload: ln.text, Expire: l.cmd.expire(), IdempotencyKey: l.cmd.idemKey(ln.number)}
+		pushes[i] = client.Push{Key: string(l.cmd.Key), Payload: ln.text, Expire: l.cmd.expire(), IdempotencyKey: l.cmd.idempotencyKey(ln.number)}
 	}
 	return pushes
 }
 
-// take counts the results of a request up to the first skipped line, and returns how many it
-// counted. An error means that the node does not accept more messages now.
-func (l *linePusher) take(b batch, results []client.Result) (done int, err error) {
+// countResults counts the results of a request up to the first skipped line, and returns how many
+// it counted. An error means that the node does not accept more messages now.
+func (l *linePusher) countResults(b lineBatch, results []client.Result) (done int, err error) {
 	for i, result := range results {
-		refusal, refused := errors.AsType[*client.Error](result.Err)
+		serverErr, isServerErr := errors.AsType[*client.Error](result.Err)
 		switch {
-		case !refused:
+		case !isServerErr:
 			l.progress.add(len(b[i].text))
-		case refusal.Code == client.CodeSkipped && i > 0:
+		case serverErr.Code == client.CodeSkipped && i > 0:
 			return i, nil
-		case refusal.Code == client.CodeTooLarge:
-			l.refuse(b[i].number, refusal)
+		case serverErr.Code == client.CodeTooLarge:
+			l.reportRefused(b[i].number, serverErr)
 		default:
 			line := b[i].number
 			return i, fmt.Errorf("line %d: %s: %w; to continue later, push the output of tail -n +%d: this line and those after it, none of which was pushed",
-				line, outcome(refusal), refusal, line)
+				line, describeOutcome(serverErr), serverErr, line)
 		}
 	}
 	return len(results), nil
 }
 
-// refuse counts a refused line and prints the reason, for at most maxComplaints lines.
-func (l *linePusher) refuse(number int, reason error) {
+// reportRefused counts a refused line and prints the reason, for at most maxReportedLines lines.
+func (l *linePusher) reportRefused(number int, reason error) {
 	l.failed++
-	l.progress.end()
+	l.progress.clear()
 	switch {
-	case l.failed < maxComplaints:
-		fmt.Fprintf(l.complaints, "gopush: line %d: %v\n", number, reason)
-	case l.failed == maxComplaints:
-		fmt.Fprintf(l.complaints, "gopush: line %d: %v; more of them are only counted\n", number, reason)
+	case l.failed < maxReportedLines:
+		fmt.Fprintf(l.warnings, "gopush: line %d: %v\n", number, reason)
+	case l.failed == maxReportedLines:
+		fmt.Fprintf(l.warnings, "gopush: line %d: %v; more of them are only counted\n", number, reason)
 	}
 }
 
-// outcome describes what happened to pushes that failed with err.
-func outcome(err error) string {
-	if refusal, ok := errors.AsType[*client.Error](err); ok && !refusal.Unknown() {
+// describeOutcome describes what happened to pushes that failed with err.
+func describeOutcome(err error) string {
+	if serverErr, ok := errors.AsType[*client.Error](err); ok && !serverErr.Unknown() {
 		return "not pushed"
 	}
 	if isUnreachable(err) {

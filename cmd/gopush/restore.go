@@ -31,13 +31,13 @@ func (*restoreCmd) Help() string {
 
 // Run restores the backup into the data directory.
 func (r *restoreCmd) Run(ctx context.Context, app *kong.Kong, line commandLine) error {
-	if err := line.checkText(); err != nil {
+	if err := line.checkUTF8(); err != nil {
 		return err
 	}
-	ctx, stop := untilHangup(ctx)
+	ctx, stop := cancelOnHangup(ctx)
 	defer stop()
 	if r.File == "" || r.Data == "" {
-		return errNoFile
+		return errEmptyFileName
 	}
 	in := os.Stdin
 	if r.File != "-" {
@@ -51,12 +51,12 @@ func (r *restoreCmd) Run(ctx context.Context, app *kong.Kong, line commandLine) 
 		return err
 	}
 	status := newStatusLine(app.Stderr)
-	restored, err := node.Restore(r.Data, untilDone{ctx, in}, func(percent int) { status.show("%d %%", percent) })
-	status.end()
+	restored, err := node.Restore(r.Data, contextReader{ctx, in}, func(percent int) { status.show("%d %%", percent) })
+	status.clear()
 	if err != nil {
 		return err
 	}
-	if err := giveToOwner(r.Data); err != nil {
+	if err := chownToDirOwner(r.Data); err != nil {
 		return fmt.Errorf("the data is restored, but does not belong to the owner of %s: %w", r.Data, err)
 	}
 	_, err = fmt.Fprintf(app.Stdout, "restored %s, as it was at %s\n", r.Data, restored.Taken.Format(time.DateTime))
@@ -76,13 +76,13 @@ func checkLink(dir string) error {
 	return nil
 }
 
-// untilDone is a reader that fails once ctx has ended.
-type untilDone struct {
+// contextReader is a reader that fails once ctx has ended.
+type contextReader struct {
 	ctx context.Context
 	io.Reader
 }
 
-func (r untilDone) Read(p []byte) (int, error) {
+func (r contextReader) Read(p []byte) (int, error) {
 	if r.ctx.Err() != nil {
 		return 0, context.Cause(r.ctx)
 	}

@@ -2,5 +2,5 @@
 
 package main
 
-// giveToOwner does nothing, because files on these systems inherit access from their directory.
-func giveToOwner(string) error { return nil }
+// chownToDirOwner does nothing, because files on these systems inherit access from their directory.
+func chownToDirOwner(string) error { return nil }

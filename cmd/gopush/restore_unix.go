@@ -9,9 +9,9 @@ import (
 	"syscall"
 )
 
-// giveToOwner makes the owner of dir the owner of all files in it, if this process runs as root.
-// The node needs this because it runs as its own user.
-func giveToOwner(dir string) error {
+// chownToDirOwner makes the owner of dir the owner of all files in it, if this process runs as
+// root. The node needs this because it runs as its own user.
+func chownToDirOwner(dir string) error {
 	info, err := os.Stat(dir)
 	if err != nil || os.Geteuid() != 0 {
 		return err

@@ -86,7 +86,7 @@ func (c *ringCmd) Run(ctx context.Context, app *kong.Kong) error {
 	case isTerminal(os.Stdin):
 		fmt.Fprintln(app.Stderr, "gopush: each line that you type is a key; Ctrl-D ends")
 	}
-	return printOwnersOf(ctx, app.Stdout, r, os.Stdin)
+	return printOwnersOfLines(ctx, app.Stdout, r, os.Stdin)
 }
 
 func printShares(out io.Writer, r *ring.Ring) error {
@@ -112,10 +112,10 @@ func printOwners(out io.Writer, r *ring.Ring, keys []string) error {
 	return err
 }
 
-// printOwnersOf prints the owner of each line of in, one batch at a time. It stops when in or ctx
-// ends, or at the first line that is not a valid key.
-func printOwnersOf(ctx context.Context, out io.Writer, r *ring.Ring, in io.Reader) error {
-	batches := make(chan batch)
+// printOwnersOfLines prints the owner of each line of in, one batch at a time. It stops when in or
+// ctx ends, or at the first line that is not a valid key.
+func printOwnersOfLines(ctx context.Context, out io.Writer, r *ring.Ring, in io.Reader) error {
+	batches := make(chan lineBatch)
 	ended := make(chan error, 1)
 	// Reading from a terminal cannot be interrupted. If ctx ends first, this goroutine runs until
 	// the process exits.
@@ -135,7 +135,7 @@ func printOwnersOf(ctx context.Context, out io.Writer, r *ring.Ring, in io.Reade
 }
 
 // printBatch prints the owners of the lines in b, up to the first line that is not a valid key.
-func printBatch(out io.Writer, r *ring.Ring, b batch) error {
+func printBatch(out io.Writer, r *ring.Ring, b lineBatch) error {
 	var text bytes.Buffer
 	var bad error
 	for _, ln := range b {

@@ -40,9 +40,9 @@ func (s *serveCmd) Run(ctx context.Context, app *kong.Kong, line commandLine) er
 
 	level := new(slog.LevelVar)
 	level.Set(s.Config.LogLevel)
-	log := logger(app.Stderr, s.Config.LogFormat, level)
+	log := newLogger(app.Stderr, s.Config.LogFormat, level)
 	slog.SetDefault(log) // for libraries that write with package log
-	warn(s.Config, log)
+	logWarnings(s.Config, log)
 	n, err := node.Open(ctx, s.Config, log, level)
 	if err != nil && ctx.Err() != nil {
 		return nil // A signal has interrupted the wait for the store.
@@ -51,21 +51,21 @@ func (s *serveCmd) Run(ctx context.Context, app *kong.Kong, line commandLine) er
 		return fmt.Errorf("start: %w", err)
 	}
 	initial := s.Config
-	manager := systemd{os.Getenv("NOTIFY_SOCKET"), log}
+	manager := systemdNotifier{os.Getenv("NOTIFY_SOCKET"), log}
 
 	running, ended := context.WithCancel(ctx)
-	var beside sync.WaitGroup
-	beside.Go(func() {
+	var wg sync.WaitGroup
+	wg.Go(func() {
 		select {
 		case <-n.Ready():
-			announce(app.Stdout, log, initial, n.Addrs())
+			announceReady(app.Stdout, log, initial, n.Addrs())
 			manager.ready(nil)
 		case <-running.Done():
 		}
 		<-running.Done()
 		manager.stopping()
 	})
-	beside.Go(func() {
+	wg.Go(func() {
 		for range hangups {
 			manager.reloading()
 			err := s.reload(ctx, line, n, log)
@@ -78,7 +78,7 @@ func (s *serveCmd) Run(ctx context.Context, app *kong.Kong, line commandLine) er
 	ended()
 	signal.Stop(hangups)
 	close(hangups)
-	beside.Wait()
+	wg.Wait()
 	return err
 }
 
@@ -96,13 +96,13 @@ func isClosed(c <-chan struct{}) bool {
 func (s *serveCmd) reload(ctx context.Context, line commandLine, n *node.Node, log *slog.Logger) error {
 	parsed, _, err := line.parse()
 	if err != nil {
-		s.keepOld(&parsed.Serve, n, log, err)
+		s.keepOldConfig(&parsed.Serve, n, log, err)
 		return err
 	}
 	reloaded, fixed := config.Changes(s.Config, parsed.Serve.Config)
 	next := config.Reloaded(s.Config, parsed.Serve.Config)
 	if err := n.Reload(ctx, next); err != nil {
-		s.keepOld(&parsed.Serve, n, log, err)
+		s.keepOldConfig(&parsed.Serve, n, log, err)
 		return err
 	}
 	s.Config = next
@@ -110,32 +110,32 @@ func (s *serveCmd) reload(ctx context.Context, line commandLine, n *node.Node, l
 	if len(fixed) > 0 {
 		log.Warn("settings changed that need a restart", "settings", fixed)
 	}
-	warn(s.Config, log)
+	logWarnings(s.Config, log)
 	return nil
 }
 
-// keepOld keeps the current configuration, because next has failed with err. It still applies the
-// API keys of next if they could be read, so that a removed API key does not stay valid because of
-// an unrelated mistake.
-func (s *serveCmd) keepOld(next *serveCmd, n *node.Node, log *slog.Logger, err error) {
+// keepOldConfig keeps the current configuration, because next has failed with err. It still applies
+// the API keys of next if they could be read, so that a removed API key does not stay valid because
+// of an unrelated mistake.
+func (s *serveCmd) keepOldConfig(next *serveCmd, n *node.Node, log *slog.Logger, err error) {
 	n.KeepOld(err)
-	if with, differs := s.Config.WithAPIKeys(next.Config); differs && next.KnowsAPIKeys() {
-		s.Config = with
-		n.SetAPIKeys(with)
-		log.Warn("API keys reloaded, and nothing else", "api_keys", len(with.APIKeys)+len(with.APIKeysRead)+len(with.APIKeysPush))
+	if updated, differs := s.Config.WithAPIKeys(next.Config); differs && next.HasValidAPIKeys() {
+		s.Config = updated
+		n.SetAPIKeys(updated)
+		log.Warn("API keys reloaded, and nothing else", "api_keys", len(updated.APIKeys)+len(updated.APIKeysRead)+len(updated.APIKeysPush))
 	}
 	log.Error("configuration not reloaded; the old one stays", "error", err)
 }
 
-// warn logs the settings of c that are valid but probably unintended.
-func warn(c config.Config, log *slog.Logger) {
+// logWarnings logs the settings of c that are valid but probably unintended.
+func logWarnings(c config.Config, log *slog.Logger) {
 	for _, warning := range c.Warnings() {
 		log.Warn(warning.Text, "setting", warning.Setting, "value", warning.Value)
 	}
 }
 
-// logger returns a logger that writes to w in the given format, "json" or "text".
-func logger(w io.Writer, format string, level slog.Leveler) *slog.Logger {
+// newLogger returns a logger that writes to w in the given format, "json" or "text".
+func newLogger(w io.Writer, format string, level slog.Leveler) *slog.Logger {
 	options := &slog.HandlerOptions{Level: level}
 	if format == "json" {
 		return slog.New(slog.NewJSONHandler(w, options))

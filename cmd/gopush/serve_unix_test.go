@@ -19,15 +19,16 @@ import (
 	"time"
 )
 
-// serving is a running gopush serve process.
-type serving struct {
+// nodeProcess is a running gopush serve process.
+type nodeProcess struct {
 	*exec.Cmd
 	greeting string        // standard output up to the last suggested command
 	log      *bufio.Reader // standard error
 }
 
-// serve starts a node and waits for its greeting. Listeners that args do not set get free ports.
-func serve(t *testing.T, args ...string) *serving {
+// startNode starts a node and waits for its greeting. Listeners that args do not set get free
+// ports.
+func startNode(t *testing.T, args ...string) *nodeProcess {
 	t.Helper()
 	for _, kind := range []string{"--public=", "--admin=", "--ops="} {
 		if !slices.ContainsFunc(args, func(arg string) bool { return strings.HasPrefix(arg, kind) }) {
@@ -35,7 +36,7 @@ func serve(t *testing.T, args ...string) *serving {
 		}
 	}
 	args = append([]string{"serve"}, args...)
-	s := &serving{Cmd: exec.Command("gopush", args...)}
+	s := &nodeProcess{Cmd: exec.Command("gopush", args...)}
 	s.Dir = t.TempDir()
 	stdout, err := s.StdoutPipe()
 	if err != nil {
@@ -52,12 +53,12 @@ func serve(t *testing.T, args ...string) *serving {
 	t.Cleanup(func() { watchdog.Stop(); _ = s.Process.Kill(); _ = s.Wait() })
 
 	s.log = bufio.NewReader(stderr)
-	s.greeting = until(t, bufio.NewReader(stdout), "/readyz")
+	s.greeting = readUntil(t, bufio.NewReader(stdout), "/readyz")
 	return s
 }
 
-// until reads lines up to and including the first one that contains want.
-func until(t *testing.T, r *bufio.Reader, want string) (read string) {
+// readUntil reads lines up to and including the first one that contains want.
+func readUntil(t *testing.T, r *bufio.Reader, want string) (read string) {
 	t.Helper()
 	for {
 		line, err := r.ReadString('\n')
@@ -71,34 +72,34 @@ func until(t *testing.T, r *bufio.Reader, want string) (read string) {
 	}
 }
 
-func (s *serving) signal(t *testing.T, sig os.Signal) {
+func (s *nodeProcess) signal(t *testing.T, sig os.Signal) {
 	t.Helper()
 	if err := s.Process.Signal(sig); err != nil {
 		t.Fatal(err)
 	}
 }
 
-func TestServeIsReadyWhenItGreetsAndStopsWithZero(t *testing.T) {
+func TestServeIsReadyAfterGreetingAndExitsWithZero(t *testing.T) {
 	t.Parallel()
 	for _, sig := range []syscall.Signal{syscall.SIGTERM, syscall.SIGINT} {
-		s := serve(t)
+		s := startNode(t)
 		url := regexp.MustCompile(`curl (\S+)`).FindStringSubmatch(s.greeting)[1]
-		answer, err := http.Get(url)
+		response, err := http.Get(url)
 		if err != nil {
 			t.Fatalf("%s, as the greeting says: %v", url, err)
 		}
-		if err := answer.Body.Close(); err != nil || answer.StatusCode != http.StatusOK {
-			t.Errorf("GET %s = %s, %v; want 200", url, answer.Status, err)
+		if err := response.Body.Close(); err != nil || response.StatusCode != http.StatusOK {
+			t.Errorf("GET %s = %s, %v; want 200", url, response.Status, err)
 		}
 		s.signal(t, sig)
-		told, _ := io.ReadAll(s.log)
+		output, _ := io.ReadAll(s.log)
 		if err := s.Wait(); err != nil {
-			t.Errorf("after %s: %v, want exit code 0\n%s", sig, err, told)
+			t.Errorf("after %s: %v, want exit code 0\n%s", sig, err, output)
 		}
 	}
 }
 
-func TestHangupTakesOverWhatItCanAndSaysWhatItCannot(t *testing.T) {
+func TestSIGHUPReloadsSettingsAndReportsFixedOnes(t *testing.T) {
 	t.Parallel()
 	file := filepath.Join(t.TempDir(), "gopush.toml")
 	rewrite := func(text string) {
@@ -107,25 +108,25 @@ func TestHangupTakesOverWhatItCanAndSaysWhatItCannot(t *testing.T) {
 		}
 	}
 	rewrite("store = 'memory'")
-	s := serve(t, "--config", file)
+	s := startNode(t, "--config", file)
 
 	rewrite("store = 'pebble'\nlog_level = 'debug'\nmax_pending_messages = 10")
 	s.signal(t, syscall.SIGHUP)
-	until(t, s.log, `msg="configuration reloaded" changed="[max_pending_messages log_level]"`)
-	until(t, s.log, `msg="settings changed that need a restart" settings=[store]`)
+	readUntil(t, s.log, `msg="configuration reloaded" changed="[max_pending_messages log_level]"`)
+	readUntil(t, s.log, `msg="settings changed that need a restart" settings=[store]`)
 
 	rewrite("log_level = 'loud'")
 	s.signal(t, syscall.SIGHUP)
-	until(t, s.log, `msg="configuration not reloaded; the old one stays" error="1 mistake`)
+	readUntil(t, s.log, `msg="configuration not reloaded; the old one stays" error="1 mistake`)
 
 	s.signal(t, syscall.SIGTERM)
-	told, _ := io.ReadAll(s.log)
+	output, _ := io.ReadAll(s.log)
 	if err := s.Wait(); err != nil {
-		t.Errorf("after three reloads and SIGTERM: %v, want exit code 0\n%s", err, told)
+		t.Errorf("after three reloads and SIGTERM: %v, want exit code 0\n%s", err, output)
 	}
 }
 
-func TestAnAddressInUseIsNamedAndEndsWithOne(t *testing.T) {
+func TestServeReportsAddressInUseAndExitsWithOne(t *testing.T) {
 	t.Parallel()
 	taken, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
@@ -134,9 +135,9 @@ func TestAnAddressInUseIsNamedAndEndsWithOne(t *testing.T) {
 	defer taken.Close()
 	command := exec.Command("gopush", "serve", "--store=memory", "--admin=", "--ops=", "--public", taken.Addr().String())
 	command.Dir = t.TempDir()
-	told, err := command.CombinedOutput()
+	output, err := command.CombinedOutput()
 	exit, ok := errors.AsType[*exec.ExitError](err)
-	if !ok || exit.ExitCode() != exitFailure || !strings.Contains(string(told), taken.Addr().String()) {
-		t.Errorf("serve on an address in use: %v\n%s\nwant exit code 1 and the address named", err, told)
+	if !ok || exit.ExitCode() != exitFailure || !strings.Contains(string(output), taken.Addr().String()) {
+		t.Errorf("serve on an address in use: %v\n%s\nwant exit code 1 and the address named", err, output)
 	}
 }

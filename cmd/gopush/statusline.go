@@ -9,8 +9,8 @@ import (
 
 // statusLine shows progress in one line that is updated in place. It works only on a terminal.
 type statusLine struct {
-	out   io.Writer // nil if the output is not a terminal
-	shown time.Time
+	out       io.Writer // nil if the output is not a terminal
+	updatedAt time.Time
 }
 
 func newStatusLine(out io.Writer) *statusLine {
@@ -20,20 +20,20 @@ func newStatusLine(out io.Writer) *statusLine {
 	return &statusLine{}
 }
 
-// showEvery is the minimum time between updates of the line.
-const showEvery = 200 * time.Millisecond
+// statusInterval is the minimum time between updates of the line.
+const statusInterval = 200 * time.Millisecond
 
-// show replaces the text of the line, unless it was updated less than showEvery ago.
+// show replaces the text of the line, unless it was updated less than statusInterval ago.
 func (l *statusLine) show(format string, args ...any) {
-	if l.out == nil || time.Since(l.shown) < showEvery {
+	if l.out == nil || time.Since(l.updatedAt) < statusInterval {
 		return
 	}
-	l.shown = time.Now()
+	l.updatedAt = time.Now()
 	fmt.Fprintf(l.out, "\r"+format+"\x1b[K", args...)
 }
 
-// end erases the line.
-func (l *statusLine) end() {
+// clear erases the line.
+func (l *statusLine) clear() {
 	if l.out != nil {
 		fmt.Fprint(l.out, "\r\x1b[K")
 	}

@@ -51,40 +51,40 @@ func (*subCmd) Help() string {
 
 // Run prints messages until ctx ends, --count is reached, or the server refuses a key.
 func (s *subCmd) Run(ctx context.Context, app *kong.Kong, line commandLine) error {
-	if err := line.checkText(); err != nil {
+	if err := line.checkUTF8(); err != nil {
 		return err
 	}
 	if err := charset.CheckSecret(s.Token); err != nil {
 		return fmt.Errorf("--token or GOPUSH_TOKEN: %w", err)
 	}
-	secured, err := s.TLS.config()
+	tlsConfig, err := s.TLS.config()
 	if err != nil {
 		return err
 	}
 	running, stop := context.WithCancelCause(ctx)
 	messages := make(chan client.Message)
-	status := log.New(onScreen(app.Stderr), "gopush: ", 0)
+	status := log.New(escapeIfTerminal(app.Stderr), "gopush: ", 0)
 	var subscriptions sync.WaitGroup
 	for _, key := range s.Keys {
-		warnOfKey(app.Stderr, key)
-		subscriptions.Go(func() { stop(s.subscribe(running, key, secured, messages, status)) })
+		warnIfKeyMistyped(app.Stderr, key)
+		subscriptions.Go(func() { stop(s.subscribe(running, key, tlsConfig, messages, status)) })
 	}
-	err = s.print(running, onScreen(app.Stdout), messages)
+	err = s.print(running, escapeIfTerminal(app.Stdout), messages)
 	stop(nil)
 	subscriptions.Wait()
 	if ctx.Err() != nil {
 		return nil // An interrupt is a normal way to end the command.
 	}
-	return adviseSubscriber(err)
+	return addTokenAdvice(err)
 }
 
 // subscribe sends the messages of key to the channel until ctx ends or the subscription is refused.
-func (s *subCmd) subscribe(ctx context.Context, key string, secured *tls.Config, messages chan<- client.Message, status *log.Logger) error {
-	ctx, giveUp := context.WithCancelCause(ctx)
-	defer giveUp(nil)
+func (s *subCmd) subscribe(ctx context.Context, key string, tlsConfig *tls.Config, messages chan<- client.Message, status *log.Logger) error {
+	ctx, cancel := context.WithCancelCause(ctx)
+	defer cancel(nil)
 	connected, advised := false, false
 	cfg := client.Config{
-		Addr: s.Addr, Key: key, Token: s.Token, After: s.After, Heartbeat: time.Duration(s.Heartbeat), TLS: secured,
+		Addr: s.Addr, Key: key, Token: s.Token, After: s.After, Heartbeat: time.Duration(s.Heartbeat), TLS: tlsConfig,
 		MaxMessageBytes: maxWireBytes,
 		OnConnect: func(after string) {
 			connected = true
@@ -95,14 +95,14 @@ func (s *subCmd) subscribe(ctx context.Context, key string, secured *tls.Config,
 		},
 		OnDisconnect: func(err error, pause time.Duration) {
 			if !connected {
-				if wrong := s.wrongAddress(ctx, err, secured); wrong != nil {
-					giveUp(wrong)
+				if addrErr := s.diagnoseAddress(ctx, err, tlsConfig); addrErr != nil {
+					cancel(addrErr)
 					return
 				}
 			}
 			if !connected && !advised && errors.Is(err, syscall.ECONNREFUSED) {
 				advised = true
-				err = fmt.Errorf("%w; start a node with %s serve, or name one with --addr", err, program())
+				err = fmt.Errorf("%w; start a node with %s serve, or name one with --addr", err, programName())
 			}
 			status.Printf("%q: %v; reconnecting in %v", key, err, pause.Round(time.Millisecond))
 		},
@@ -116,7 +116,7 @@ func (s *subCmd) subscribe(ctx context.Context, key string, secured *tls.Config,
 		}
 	})
 	if errors.Is(err, client.ErrRefused) {
-		err = cmp.Or(s.wrongAddress(ctx, err, secured), err)
+		err = cmp.Or(s.diagnoseAddress(ctx, err, tlsConfig), err)
 	}
 	if ctx.Err() != nil {
 		err = context.Cause(ctx)
@@ -124,9 +124,9 @@ func (s *subCmd) subscribe(ctx context.Context, key string, secured *tls.Config,
 	return fmt.Errorf("key %q: %w", key, err)
 }
 
-// wrongAddress checks whether a mistake in --addr explains why the first connection failed with
+// diagnoseAddress checks whether a mistake in --addr explains why the first connection failed with
 // err. It returns that mistake, or nil.
-func (s *subCmd) wrongAddress(ctx context.Context, err error, secured *tls.Config) error {
+func (s *subCmd) diagnoseAddress(ctx context.Context, err error, tlsConfig *tls.Config) error {
 	if isUnreachable(err) || errors.Is(err, client.ErrLater) {
 		return nil
 	}
@@ -134,7 +134,7 @@ func (s *subCmd) wrongAddress(ctx context.Context, err error, secured *tls.Confi
 	if s.After == "" {
 		path = "1/time/get" // the client asks for the time first
 	}
-	return question{"tcp", path, secured}.wrongAddress(ctx, s.Addr)
+	return probe{"tcp", path, tlsConfig}.diagnoseAddresses(ctx, s.Addr)
 }
 
 // print writes a line for each message until ctx ends or --count is reached.
@@ -142,7 +142,7 @@ func (s *subCmd) print(ctx context.Context, out io.Writer, messages <-chan clien
 	for printed := 0; s.Count <= 0 || printed < s.Count; printed++ {
 		select {
 		case m := <-messages:
-			if _, err := fmt.Fprintln(out, s.line(m)); err != nil {
+			if _, err := fmt.Fprintln(out, s.formatMessage(m)); err != nil {
 				return err
 			}
 		case <-ctx.Done():
@@ -152,20 +152,20 @@ func (s *subCmd) print(ctx context.Context, out io.Writer, messages <-chan clien
 	return nil
 }
 
-// line formats a message for output.
-func (s *subCmd) line(m client.Message) string {
+// formatMessage formats a message for output.
+func (s *subCmd) formatMessage(m client.Message) string {
 	switch {
 	case s.JSON:
-		return jsonLine(m)
+		return formatJSON(m)
 	case len(s.Keys) > 1:
-		return m.Key + "\t" + oneLine(m)
+		return m.Key + "\t" + formatPayload(m)
 	}
-	return oneLine(m)
+	return formatPayload(m)
 }
 
-// oneLine returns the payload of m. It quotes text that has line breaks or could control a
+// formatPayload returns the payload of m. It quotes text that has line breaks or could control a
 // terminal.
-func oneLine(m client.Message) string {
+func formatPayload(m client.Message) string {
 	text := string(m.Payload)
 	if m.Text && strings.ContainsFunc(text, func(r rune) bool { return unicode.IsControl(r) && r != '\t' }) {
 		return strconv.Quote(text)
@@ -173,7 +173,7 @@ func oneLine(m client.Message) string {
 	return text
 }
 
-func jsonLine(m client.Message) string {
+func formatJSON(m client.Message) string {
 	payload := json.RawMessage(m.Payload)
 	if m.Text {
 		payload = encodeJSON(string(m.Payload))

@@ -71,7 +71,7 @@ func TestSubEndsWhenAKeyIsRefused(t *testing.T) {
 	}
 }
 
-func TestLinesOfMessages(t *testing.T) {
+func TestSubFormatsMessages(t *testing.T) {
 	t.Parallel()
 	one, two := []string{"k"}, []string{"k", "other"}
 	text := func(s string) client.Message {
@@ -94,7 +94,7 @@ func TestLinesOfMessages(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			if got := tc.cmd.line(tc.m); got != tc.want {
+			if got := tc.cmd.formatMessage(tc.m); got != tc.want {
 				t.Errorf("line = %s, want %s", got, tc.want)
 			}
 		})

@@ -29,7 +29,7 @@ import (
 func TestSuggestedCommandsWork(t *testing.T) {
 	t.Parallel()
 	testenv.Program(t, "curl")
-	secured := "?" + certificate(t, "localhost", "push.example.com")
+	tlsQuery := "?" + newCertificateQuery(t, "localhost", "push.example.com")
 	secret := "GOPUSH_API_KEY=a-long-secret"
 	for name, tt := range map[string]struct {
 		args []string
@@ -42,12 +42,12 @@ func TestSuggestedCommandsWork(t *testing.T) {
 		"API keys on loopback":  {[]string{"--api-keys-on-loopback", "--api-keys=web:a-long-secret"}, secret, []string{"sub", "push", "curl"}},
 		"tokens and API keys":   {[]string{"--admin=0.0.0.0:0", "--api-keys=web:a-long-secret", "--auth=token"}, secret, []string{"token", "sub", "push", "curl"}},
 		"tokens and no admin":   {[]string{"--auth=token", "--admin="}, "", []string{"curl"}},
-		"TLS":                   {[]string{"--auth=token", "--public=0.0.0.0:0" + secured, "--admin=127.0.0.1:0" + secured, "--ops=127.0.0.1:0" + secured}, "", []string{"token", "sub", "push", "curl"}},
-		"TLS for another place": {[]string{"--public=127.0.0.1:0?" + certificate(t, "*.example.com")}, "", []string{"push", "curl"}},
+		"TLS":                   {[]string{"--auth=token", "--public=0.0.0.0:0" + tlsQuery, "--admin=127.0.0.1:0" + tlsQuery, "--ops=127.0.0.1:0" + tlsQuery}, "", []string{"token", "sub", "push", "curl"}},
+		"TLS for another place": {[]string{"--public=127.0.0.1:0?" + newCertificateQuery(t, "*.example.com")}, "", []string{"push", "curl"}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			s := serve(t, append(tt.args, "--store=memory")...)
+			s := startNode(t, append(tt.args, "--store=memory")...)
 			_, text, _ := strings.Cut(s.greeting, "Try in another terminal:\n")
 			if (tt.env == "") == strings.Contains(text, "GOPUSH_API_KEY") {
 				t.Errorf("the greeting mentions GOPUSH_API_KEY: %v\n%s", tt.env == "", s.greeting)
@@ -76,7 +76,7 @@ func TestSuggestedCommandsWork(t *testing.T) {
 				t.Errorf("the greeting suggests %q, want %q:\n%s", got, tt.want, s.greeting)
 			}
 			if slices.Contains(got, "sub") {
-				until(t, shell.received, "first message")
+				readUntil(t, shell.received, "first message")
 			}
 		})
 	}
@@ -97,8 +97,8 @@ func (s *shell) command(line string) *exec.Cmd {
 
 func (s *shell) run(t *testing.T, line string) {
 	t.Helper()
-	if told, err := s.command(line).CombinedOutput(); err != nil {
-		t.Errorf("%s: %v\n%s", line, err, told)
+	if output, err := s.command(line).CombinedOutput(); err != nil {
+		t.Errorf("%s: %v\n%s", line, err, output)
 	}
 }
 
@@ -120,13 +120,13 @@ func (s *shell) subscribe(t *testing.T, line string) {
 	}
 	watchdog := time.AfterFunc(time.Minute, func() { _ = c.Process.Kill() })
 	t.Cleanup(func() { watchdog.Stop(); _ = c.Process.Kill(); _ = c.Wait() })
-	until(t, bufio.NewReader(stderr), "subscribed to")
+	readUntil(t, bufio.NewReader(stderr), "subscribed to")
 	s.received = bufio.NewReader(stdout)
 }
 
-// certificate creates a certificate for hosts, and also for 127.0.0.1 if hosts includes localhost.
-// It returns the query of an address that uses the certificate.
-func certificate(t *testing.T, hosts ...string) string {
+// newCertificateQuery creates a certificate for hosts, and also for 127.0.0.1 if hosts includes
+// localhost. It returns the query of an address that uses the certificate.
+func newCertificateQuery(t *testing.T, hosts ...string) string {
 	t.Helper()
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	if err != nil {
@@ -159,16 +159,16 @@ func certificate(t *testing.T, hosts ...string) string {
 // A person gets the token with examples of its use. A script gets only the token.
 func TestTokenCommand(t *testing.T) {
 	t.Parallel()
-	s := serve(t, "--store=memory", "--auth=token")
+	s := startNode(t, "--store=memory", "--auth=token")
 	_, admin, _ := strings.Cut(s.greeting, "  admin   ")
 	admin, _, _ = strings.Cut(admin, " ")
 	run := func(args ...string) string {
 		t.Helper()
-		told, err := exec.Command("gopush", append([]string{"token", "--admin", admin}, args...)...).CombinedOutput()
+		output, err := exec.Command("gopush", append([]string{"token", "--admin", admin}, args...)...).CombinedOutput()
 		if err != nil {
-			t.Errorf("gopush token %q: %v\n%s", args, err, told)
+			t.Errorf("gopush token %q: %v\n%s", args, err, output)
 		}
-		return string(told)
+		return string(output)
 	}
 	token := strings.TrimSpace(run("a b"))
 	if strings.ContainsAny(token, " \n") || len(token) < 20 {
@@ -179,7 +179,7 @@ func TestTokenCommand(t *testing.T) {
 	}
 	var out strings.Builder
 	cmd := tokenCmd{Key: "a b", adminFlags: adminFlags{Admin: "https://push.example.com:6970"}}
-	if err := cmd.explain(&out, client.Token{Text: "abc"}); err != nil {
+	if err := cmd.printWithExamples(&out, client.Token{Text: "abc"}); err != nil {
 		t.Fatal(err)
 	}
 	for _, want := range []string{"sub --addr push.example.com:6969 --token abc 'a b'\n", `new WebSocket("ws://push.example.com:6969/sub?key=a+b&heartbeat=60&ver=1&token=abc")`} {
@@ -189,7 +189,7 @@ func TestTokenCommand(t *testing.T) {
 	}
 }
 
-func TestWhatIsSaidOfAJWT(t *testing.T) {
+func TestJWTIsPrintedWithExamples(t *testing.T) {
 	t.Parallel()
 	for _, tt := range []struct {
 		cmd  tokenCmd
@@ -203,7 +203,7 @@ func TestWhatIsSaidOfAJWT(t *testing.T) {
 		},
 	} {
 		var out strings.Builder
-		if err := tt.cmd.explainJWT(&out, "a.b.c", jwtLifetime); err != nil {
+		if err := tt.cmd.printJWTWithExamples(&out, "a.b.c", jwtLifetime); err != nil {
 			t.Fatal(err)
 		}
 		for _, want := range tt.want {

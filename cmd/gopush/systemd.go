@@ -7,36 +7,36 @@ import (
 	"strings"
 )
 
-// systemd notifies systemd of the node's state if the process was started with Type=notify-reload;
-// see sd_notify(3). As a result, "systemctl start" and "systemctl reload" return when the node is
-// ready, and "systemctl status" shows why a reload failed.
-type systemd struct {
+// systemdNotifier notifies systemd of the node's state if the process was started with
+// Type=notify-reload; see sd_notify(3). As a result, "systemctl start" and "systemctl reload"
+// return when the node is ready, and "systemctl status" shows why a reload failed.
+type systemdNotifier struct {
 	socket string // value of NOTIFY_SOCKET; if empty, nothing is sent
 	log    *slog.Logger
 }
 
-// inOneLine joins the lines of an error, because STATUS must be a single line.
-var inOneLine = strings.NewReplacer(":\n  ", ": ", "\n  ", "; ", "\n", "; ")
+// lineJoiner joins the lines of an error, because STATUS must be a single line.
+var lineJoiner = strings.NewReplacer(":\n  ", ": ", "\n  ", "; ", "\n", "; ")
 
 // ready reports that the node is serving. failure is the error of the last reload, or nil.
-func (s systemd) ready(failure error) {
+func (s systemdNotifier) ready(failure error) {
 	status := ""
 	if failure != nil {
-		status = "configuration not reloaded; the old one stays: " + inOneLine.Replace(failure.Error())
+		status = "configuration not reloaded; the old one stays: " + lineJoiner.Replace(failure.Error())
 	}
 	s.notify("READY=1\nSTATUS=" + status)
 }
 
 // reloading reports that the node is reloading its configuration. The caller must call ready
 // afterwards.
-func (s systemd) reloading() {
+func (s systemdNotifier) reloading() {
 	s.notify(fmt.Sprintf("RELOADING=1\nMONOTONIC_USEC=%d", monotonic().Microseconds()))
 }
 
-func (s systemd) stopping() { s.notify("STOPPING=1") }
+func (s systemdNotifier) stopping() { s.notify("STOPPING=1") }
 
 // notify sends state, which has one VARIABLE=value per line, in a single datagram.
-func (s systemd) notify(state string) {
+func (s systemdNotifier) notify(state string) {
 	if s.socket == "" {
 		return
 	}

@@ -15,18 +15,18 @@ func printTable(out io.Writer, titles []string, rows [][]string) error {
 	for _, row := range rows {
 		cells := make([]string, len(row))
 		for i := range row {
-			cells[i] = cell(orDash(row[i]))
+			cells[i] = escapeCell(orDash(row[i]))
 		}
 		fmt.Fprintln(table, strings.Join(cells, "\t"))
 	}
 	return table.Flush()
 }
 
-// printRest prints why a list is incomplete: the nodes in missing have not responded, or there is a
-// next page. advice tells the user how to see more rows.
-func printRest(out io.Writer, missing []string, next, advice string) error {
+// printIncompleteNote prints why a list is incomplete: the nodes in missing have not responded, or
+// there is a next page. advice tells the user how to see more rows.
+func printIncompleteNote(out io.Writer, missing []string, next, advice string) error {
 	for _, node := range missing {
-		if _, err := fmt.Fprintf(out, "gopush: node %s has not answered: what it knows is missing\n", cell(node)); err != nil {
+		if _, err := fmt.Fprintf(out, "gopush: node %s has not answered: what it knows is missing\n", escapeCell(node)); err != nil {
 			return err
 		}
 	}

@@ -21,7 +21,7 @@ import (
 
 type tokenCmd struct {
 	Key      string          `kong:"-"` // set by Validate
-	Named    firstWord       `arg:"" optional:"" name:"key" help:"Key that the token allows a client to subscribe to. Omit it only for a connection token (--jwt)."`
+	KeyArg   leadingArg      `arg:"" optional:"" name:"key" help:"Key that the token allows a client to subscribe to. Omit it only for a connection token (--jwt)."`
 	Token    *string         `arg:"" optional:"" help:"With --revoke: the token to revoke. Default: all tokens of the key."`
 	Lifetime config.Duration `placeholder:"TIME" help:"How long the token stays valid without being used, such as 12h or 30d (default: 30d). With --jwt, the token expires after this time even if it is used (default: 1h)."`
 	Revoke   bool            `help:"Revoke tokens, and disconnect the subscribers that use them."`
@@ -54,7 +54,7 @@ With --jwt, the command signs the token itself, as your backend would for the Ce
 
 // Validate sets t.Key and checks the flags. It is called by kong.
 func (t *tokenCmd) Validate() error {
-	t.Key = string(t.Named)
+	t.Key = string(t.KeyArg)
 	switch {
 	case t.JWT && t.Revoke:
 		return errors.New("JWTs cannot be revoked: they expire")
@@ -70,10 +70,10 @@ func (t *tokenCmd) Validate() error {
 
 // Run creates a token and prints it, or revokes tokens.
 func (t *tokenCmd) Run(ctx context.Context, app *kong.Kong, line commandLine) error {
-	if err := line.checkText(); err != nil {
+	if err := line.checkUTF8(); err != nil {
 		return err
 	}
-	warnOfKey(app.Stderr, t.Key)
+	warnIfKeyMistyped(app.Stderr, t.Key)
 	if t.JWT {
 		return t.printJWT(app)
 	}
@@ -82,24 +82,24 @@ func (t *tokenCmd) Run(ctx context.Context, app *kong.Kong, line commandLine) er
 		return err
 	}
 	if t.Revoke {
-		return t.advise(ctx, t.revoke(ctx, publisher, app.Stdout))
+		return t.addAdvice(ctx, t.revoke(ctx, publisher, app.Stdout))
 	}
 	t.Lifetime = cmp.Or(t.Lifetime, tokenLifetime)
 	token, err := publisher.CreateToken(ctx, t.Key, time.Duration(t.Lifetime))
 	if err != nil {
-		return t.advise(ctx, err)
+		return t.addAdvice(ctx, err)
 	}
-	if t.printsAlone(app) {
-		_, err = fmt.Fprintln(onScreen(app.Stdout), token.Text)
+	if t.isQuiet(app) {
+		_, err = fmt.Fprintln(escapeIfTerminal(app.Stdout), token.Text)
 		return err
 	}
-	token.Text = string(appendVisible(nil, []byte(token.Text)))
-	return t.explain(app.Stdout, token)
+	token.Text = string(appendEscaped(nil, []byte(token.Text)))
+	return t.printWithExamples(app.Stdout, token)
 }
 
-// printsAlone reports whether to print only the token, because --quiet is set or the output is not
+// isQuiet reports whether to print only the token, because --quiet is set or the output is not
 // a terminal.
-func (t *tokenCmd) printsAlone(app *kong.Kong) bool {
+func (t *tokenCmd) isQuiet(app *kong.Kong) bool {
 	out, ok := app.Stdout.(*os.File)
 	return t.Quiet || !ok || !isTerminal(out)
 }
@@ -119,12 +119,12 @@ func (t *tokenCmd) revoke(ctx context.Context, publisher *client.Publisher, out 
 			return fmt.Errorf("there is no such token: %w", err)
 		}
 	}
-	_, err = fmt.Fprintf(out, "revoked %s, disconnected %s\n", count(done.Revoked, "token"), count(done.Closed, "subscriber"))
+	_, err = fmt.Fprintf(out, "revoked %s, disconnected %s\n", formatCount(done.Revoked, "token"), formatCount(done.Closed, "subscriber"))
 	return err
 }
 
-// explain prints the token with examples of its use.
-func (t *tokenCmd) explain(out io.Writer, token client.Token) error {
+// printWithExamples prints the token with examples of its use.
+func (t *tokenCmd) printWithExamples(out io.Writer, token client.Token) error {
 	_, err := fmt.Fprintf(out, `%s
 
 It opens the key %q until no client has used it for %s. Keep it secret.
@@ -132,37 +132,37 @@ Subscribe in a terminal:
   %s sub%s --token %s %s
 Subscribe in a browser: open about:blank and paste this into the console:
   %s
-`, token.Text, t.Key, t.Lifetime, program(), t.addrFlag(), quoted(token.Text), quoted(t.Key), browserLine(t.public(), t.Key, token.Text))
+`, token.Text, t.Key, t.Lifetime, programName(), t.addrFlag(), shellQuote(token.Text), shellQuote(t.Key), browserSnippet(t.publicAddr(), t.Key, token.Text))
 	return err
 }
 
 // addrFlag returns the --addr flag for gopush sub, or "" if the default address works.
 func (t *tokenCmd) addrFlag() string {
-	if public := t.public(); public != config.Default().Public[0].HostPort {
-		return " --addr " + quoted(public)
+	if public := t.publicAddr(); public != config.Default().Public[0].HostPort {
+		return " --addr " + shellQuote(public)
 	}
 	return ""
 }
 
-// public returns the address at which clients subscribe. It is --public if that is set, and
+// publicAddr returns the address at which clients subscribe. It is --public if that is set, and
 // otherwise the host of --admin with the default port.
-func (t *tokenCmd) public() string {
+func (t *tokenCmd) publicAddr() string {
 	if t.Public != "" {
 		return t.Public
 	}
-	usual := config.Default().Public[0].HostPort
+	defaultAddr := config.Default().Public[0].HostPort
 	first, _, _ := strings.Cut(nodeURL(t.Admin), ",")
 	at, err := url.Parse(first)
 	if err != nil || at.Hostname() == "" {
-		return usual
+		return defaultAddr
 	}
-	_, port, _ := net.SplitHostPort(usual)
+	_, port, _ := net.SplitHostPort(defaultAddr)
 	return net.JoinHostPort(at.Hostname(), port)
 }
 
-// browserLine returns JavaScript that subscribes to key and logs each message. The code also sends
-// heartbeats, because browsers do not do so themselves.
-func browserLine(public, key, token string) string {
+// browserSnippet returns JavaScript that subscribes to key and logs each message. The code also
+// sends heartbeats, because browsers do not do so themselves.
+func browserSnippet(public, key, token string) string {
 	return fmt.Sprintf(`ws = new WebSocket("%s/sub?key=%s&heartbeat=60&ver=1&token=%s"); ws.onmessage = e => console.log(e.data); setInterval(() => ws.send("h"), 25000)`,
 		webSocketURL(public), url.QueryEscape(key), url.QueryEscape(token))
 }

@@ -16,7 +16,7 @@ import (
 type topCmd struct {
 	Once bool `help:"Print the state once and exit. This is the default if the output is not a terminal."`
 
-	askFlags `embed:""`
+	queryFlags `embed:""`
 }
 
 // Help returns the text that is printed after the command's description.
@@ -29,29 +29,29 @@ func (*topCmd) Help() string {
 `
 }
 
-// topEvery is the interval between status requests.
-const topEvery = time.Second
+// topInterval is the interval between status requests.
+const topInterval = time.Second
 
 // Run shows the state until ctx ends, or once.
 func (c *topCmd) Run(ctx context.Context, app *kong.Kong, line commandLine) error {
-	if err := line.checkText(); err != nil {
+	if err := line.checkUTF8(); err != nil {
 		return err
 	}
-	text, err := c.ask(ctx)
+	text, err := c.fetchStatus(ctx)
 	if err != nil {
-		return c.advise(ctx, err)
+		return c.addAdvice(ctx, err)
 	}
 	if c.JSON {
-		_, err = fmt.Fprintf(onScreen(app.Stdout), "%s\n", text)
+		_, err = fmt.Fprintf(escapeIfTerminal(app.Stdout), "%s\n", text)
 		return err
 	}
-	v := topView{at: c.Admin[strings.LastIndex(c.Admin, "@")+1:]} // without a user and password
-	if err := v.take(text, time.Now()); err != nil {
+	v := topView{addr: c.Admin[strings.LastIndex(c.Admin, "@")+1:]} // without a user and password
+	if err := v.update(text, time.Now()); err != nil {
 		return err
 	}
 	terminal, ok := app.Stdout.(*os.File)
 	if c.Once || !ok || !isTerminal(terminal) {
-		_, err = io.WriteString(app.Stdout, v.text(0, 0, time.Now()))
+		_, err = io.WriteString(app.Stdout, v.render(0, 0, time.Now()))
 		return err
 	}
 	return c.redraw(ctx, terminal, &v)
@@ -60,25 +60,25 @@ func (c *topCmd) Run(ctx context.Context, app *kong.Kong, line commandLine) erro
 // These escape sequences switch to the terminal's alternate screen and hide the cursor, and undo
 // both.
 const (
-	enterPage = "\x1b[?1049h\x1b[?25l"
-	leavePage = "\x1b[?25h\x1b[?1049l"
+	enterAltScreen = "\x1b[?1049h\x1b[?25l"
+	leaveAltScreen = "\x1b[?25h\x1b[?1049l"
 )
 
 // redraw shows v every second until ctx ends. The last state stays on the terminal.
 func (c *topCmd) redraw(ctx context.Context, terminal *os.File, v *topView) error {
 	defer enableEscapes(terminal)()
-	if _, err := io.WriteString(terminal, enterPage); err != nil {
+	if _, err := io.WriteString(terminal, enterAltScreen); err != nil {
 		return err
 	}
 	defer func() {
 		width, _ := terminalSize(terminal)
-		io.WriteString(terminal, leavePage+v.text(width, 0, time.Now()))
+		io.WriteString(terminal, leaveAltScreen+v.render(width, 0, time.Now()))
 	}()
-	ticker := time.NewTicker(topEvery)
+	ticker := time.NewTicker(topInterval)
 	defer ticker.Stop()
 	for {
 		width, height := terminalSize(terminal)
-		page := strings.ReplaceAll(v.text(width, height, time.Now()), "\n", "\x1b[K\r\n")
+		page := strings.ReplaceAll(v.render(width, height, time.Now()), "\n", "\x1b[K\r\n")
 		if _, err := io.WriteString(terminal, "\x1b[H"+page+"\x1b[J"); err != nil {
 			return err
 		}
@@ -87,11 +87,11 @@ func (c *topCmd) redraw(ctx context.Context, terminal *os.File, v *topView) erro
 			return nil
 		case <-ticker.C:
 		}
-		if text, err := c.ask(ctx); err == nil {
-			err = v.take(text, time.Now())
-			v.fail(err, time.Now())
+		if text, err := c.fetchStatus(ctx); err == nil {
+			err = v.update(text, time.Now())
+			v.setError(err, time.Now())
 		} else if ctx.Err() == nil {
-			v.fail(err, time.Now())
+			v.setError(err, time.Now())
 		}
 	}
 }
@@ -105,9 +105,9 @@ func terminalSize(terminal *os.File) (width, height int) {
 	return width, height
 }
 
-// ask returns the body of the response to GET /v1/status. If the node refuses the request, the
-// error is a *client.Error.
-func (c *topCmd) ask(ctx context.Context) ([]byte, error) {
+// fetchStatus returns the body of the response to GET /v1/status. If the node refuses the request,
+// the error is a *client.Error.
+func (c *topCmd) fetchStatus(ctx context.Context) ([]byte, error) {
 	ctx, cancel := context.WithTimeout(ctx, 5*time.Second)
 	defer cancel()
 	return c.read(ctx, "/v1/status")
@@ -139,27 +139,27 @@ type topNode struct {
 
 // topView holds the displayed state: the last response, and the error if later requests failed.
 type topView struct {
-	at     string // address of the node
-	status topStatus
-	when   time.Time // time of the last response
-	err    error     // error of the last request, or nil
-	since  time.Time // when the requests began to fail
+	addr         string // address of the node
+	status       topStatus
+	updatedAt    time.Time // time of the last response
+	err          error     // error of the last request, or nil
+	failingSince time.Time // when the requests began to fail
 }
 
-// take decodes a response and makes it the current status.
-func (v *topView) take(text []byte, now time.Time) error {
+// update decodes a response and makes it the current status.
+func (v *topView) update(text []byte, now time.Time) error {
 	var s topStatus
 	if err := json.Unmarshal(text, &s); err != nil {
 		return fmt.Errorf("what the node answers: %w", err)
 	}
-	v.status, v.when = s, now
+	v.status, v.updatedAt = s, now
 	return nil
 }
 
-// fail records the result of a request. A nil err clears the previous error.
-func (v *topView) fail(err error, now time.Time) {
+// setError records the result of a request. A nil err clears the previous error.
+func (v *topView) setError(err error, now time.Time) {
 	if v.err == nil {
-		v.since = now
+		v.failingSince = now
 	}
 	v.err = err
 }

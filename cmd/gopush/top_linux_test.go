@@ -19,9 +19,9 @@ func TestTopRedrawsATerminalAndRestoresIt(t *testing.T) {
 	terminal, shown := openTerminal(t)
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()
-	asked := new(atomic.Int64)
+	requests := new(atomic.Int64)
 	node := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		switch n := asked.Add(1); {
+		switch n := requests.Add(1); {
 		case r.URL.Path != "/v1/status":
 			http.NotFound(w, r)
 		case n == 2:
@@ -30,7 +30,7 @@ func TestTopRedrawsATerminalAndRestoresIt(t *testing.T) {
 			cancel()
 			fallthrough
 		default:
-			io.WriteString(w, night)
+			io.WriteString(w, failingStatus)
 		}
 	}))
 	defer node.Close()
@@ -45,16 +45,16 @@ func TestTopRedrawsATerminalAndRestoresIt(t *testing.T) {
 		}
 		page <- all.String()
 	}()
-	c := topCmd{askFlags: askFlags{adminFlags: adminFlags{Admin: node.URL}}}
+	c := topCmd{queryFlags: queryFlags{adminFlags: adminFlags{Admin: node.URL}}}
 	if err := c.Run(ctx, &kong.Kong{Stdout: terminal, Stderr: terminal}, nil); err != nil {
 		t.Error(err)
 	}
 	io.WriteString(terminal, "the end\n")
 	got := <-page
-	begin, rest, _ := strings.Cut(got, enterPage)
-	drawn, last, restored := strings.Cut(rest, leavePage)
+	begin, rest, _ := strings.Cut(got, enterAltScreen)
+	drawn, last, restored := strings.Cut(rest, leaveAltScreen)
 	if begin != "" || !restored || !strings.HasPrefix(last, "FAILING, ") {
-		t.Errorf("the terminal got %q, want %q, the pages, %q and the last state", got, enterPage, leavePage)
+		t.Errorf("the terminal got %q, want %q, the pages, %q and the last state", got, enterAltScreen, leaveAltScreen)
 	}
 	if n := strings.Count(drawn, "\x1b[H"); n < 3 || strings.Count(drawn, "NO ANSWER from ") != 1 {
 		t.Errorf("%d pages were drawn, want 3 or more, one of them without an answer:\n%q", n, drawn)

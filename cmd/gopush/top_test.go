@@ -9,8 +9,8 @@ import (
 	"github.com/google/go-cmp/cmp"
 )
 
-// night is a status response with problems. A node name in it contains an escape sequence.
-const night = `{"state":"failing","problems":[
+// failingStatus is a status response with problems. A node name in it contains an escape sequence.
+const failingStatus = `{"state":"failing","problems":[
 	{"code":"down","level":"critical","node":"n2","since":"2026-12-24T03:01:00Z","text":"n2 does not answer.","do":"Start the server."},
 	{"code":"memory_near_limit","level":"warning","node":"n\u001b[2J3","since":"2026-12-22T03:04:30Z","text":"214 clients of n\u001b[2J3 do not read fast enough and use 91 % of the memory for connections.","do":"Look at them."}
 ], "nodes":[
@@ -18,20 +18,20 @@ const night = `{"state":"failing","problems":[
 	{"name":"n\u001b[2J3","state":"not_ready","connections":137204,"deliveries":0,"p99_ms":null,"queued_bytes":91,"queued_max_bytes":100,"cpu":1.44,"memory_bytes":4402341478}
 ], "needs":[], "missing":["n2"]}`
 
-func nightView(t *testing.T) *topView {
+func newFailingView(t *testing.T) *topView {
 	t.Helper()
-	v := &topView{at: "n1:6970"}
-	if err := v.take([]byte(night), nightTime()); err != nil {
+	v := &topView{addr: "n1:6970"}
+	if err := v.update([]byte(failingStatus), statusTime()); err != nil {
 		t.Fatal(err)
 	}
 	return v
 }
 
-func nightTime() time.Time { return time.Date(2026, 12, 24, 3, 12, 40, 0, time.UTC).Local() }
+func statusTime() time.Time { return time.Date(2026, 12, 24, 3, 12, 40, 0, time.UTC).Local() }
 
-func TestTopSaysFirstWhetherSomethingIsWrong(t *testing.T) {
+func TestTopShowsProblemsFirst(t *testing.T) {
 	t.Parallel()
-	now := nightTime()
+	now := statusTime()
 	want := `FAILING, with 2 things to look at   275,415 connections   6,204 deliveries/s   99 % within 2.8 ms   ` + now.Format(time.TimeOnly) + `
 !! since ` + now.Add(-700*time.Second).Format("15:04") + `  n2 does not answer. Start the server.
 !  since ` + time.Date(2026, 12, 22, 3, 4, 30, 0, time.UTC).Local().Format("2 Jan 15:04") +
@@ -41,7 +41,7 @@ n1             138,211         6,204  2.8 ms     4 %   31 %  1.9 GiB  serving
 n\x1b[2J3      137,204             0       -    91 %  144 %  4.1 GiB  not ready
 n2                   -             -       -       -      -        -  no answer
 `
-	if diff := cmp.Diff(want, nightView(t).text(0, 0, now)); diff != "" {
+	if diff := cmp.Diff(want, newFailingView(t).render(0, 0, now)); diff != "" {
 		t.Errorf("gopush top prints something else:\n%s", diff)
 	}
 }
@@ -49,9 +49,9 @@ n2                   -             -       -       -      -        -  no answer
 // The page fits the terminal's width and height, and always shows the state of each node.
 func TestTopFitsTheTerminal(t *testing.T) {
 	t.Parallel()
-	v := nightView(t)
+	v := newFailingView(t)
 	for _, width := range []int{60, 80, 100, 200} {
-		text := v.text(width, 0, nightTime())
+		text := v.render(width, 0, statusTime())
 		for line := range strings.Lines(text) {
 			if n := utf8.RuneCountInString(strings.TrimSuffix(line, "\n")); n > width {
 				t.Errorf("with %d columns, a line has %d: %s", width, n, line)
@@ -61,30 +61,30 @@ func TestTopFitsTheTerminal(t *testing.T) {
 			t.Errorf("with %d columns, the states are missing:\n%s", width, text)
 		}
 	}
-	if text := v.text(80, 6, nightTime()); strings.Count(text, "\n") != 5 {
+	if text := v.render(80, 6, statusTime()); strings.Count(text, "\n") != 5 {
 		t.Errorf("with 6 lines, the text is:\n%s", text)
 	}
 }
 
 // While the node does not respond, the page shows since when, together with the last state. It
 // returns to normal when the node responds again.
-func TestTopGoesOnWhenTheNodeIsBack(t *testing.T) {
+func TestTopRecoversWhenNodeRespondsAgain(t *testing.T) {
 	t.Parallel()
-	v, now := nightView(t), nightTime()
+	v, now := newFailingView(t), statusTime()
 	for range 3 { // The time of the first failure must be shown.
 		now = now.Add(time.Second)
-		v.fail(errTest("connection\x1b refused"), now)
+		v.setError(stringError("connection\x1b refused"), now)
 	}
-	began := nightTime().Add(time.Second).Format(time.TimeOnly)
-	if text := v.text(0, 0, now); !strings.HasPrefix(text, "NO ANSWER from n1:6970 since "+began+`: connection\x1b refused`+"\nWhat follows is from "+nightTime().Format(time.TimeOnly)) {
+	began := statusTime().Add(time.Second).Format(time.TimeOnly)
+	if text := v.render(0, 0, now); !strings.HasPrefix(text, "NO ANSWER from n1:6970 since "+began+`: connection\x1b refused`+"\nWhat follows is from "+statusTime().Format(time.TimeOnly)) {
 		t.Errorf("without an answer, the text is:\n%s", text)
 	}
-	v.fail(nil, now)
-	if text := v.text(0, 0, now); !strings.HasPrefix(text, "FAILING, ") {
+	v.setError(nil, now)
+	if text := v.render(0, 0, now); !strings.HasPrefix(text, "FAILING, ") {
 		t.Errorf("with an answer again, the text is:\n%s", text)
 	}
 }
 
-type errTest string
+type stringError string
 
-func (e errTest) Error() string { return string(e) }
+func (e stringError) Error() string { return string(e) }

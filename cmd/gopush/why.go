@@ -18,7 +18,7 @@ type whyCmd struct {
 	Key string `arg:"" help:"The key that the message was pushed to."`
 	ID  string `arg:"" optional:"" name:"id" help:"The message ID from the response to the push. Without an ID, the command lists the stored messages of the key."`
 
-	askFlags `embed:""`
+	queryFlags `embed:""`
 }
 
 // Help returns the text that is printed after the command's description.
@@ -52,7 +52,7 @@ type event struct {
 	Text string
 }
 
-func (e event) String() string { return timeOf(e.Time, time.Now()) + "  " + cell(e.Text) }
+func (e event) String() string { return formatTime(e.Time, time.Now()) + "  " + escapeCell(e.Text) }
 
 // outcomes is the response of GET /v1/why for all messages of a key.
 type outcomes struct {
@@ -62,32 +62,32 @@ type outcomes struct {
 	More     bool
 }
 
-// answered is implemented by both kinds of response.
-type answered interface {
+// whyResponse is implemented by both kinds of response.
+type whyResponse interface {
 	print(out, errs io.Writer) error
 	isDelivered() bool
 }
 
 // Run prints the outcome of one message, or of the stored messages of a key.
 func (c *whyCmd) Run(ctx context.Context, app *kong.Kong, line commandLine) error {
-	q, answer := url.Values{"key": {c.Key}}, answered(new(outcomes))
+	q, response := url.Values{"key": {c.Key}}, whyResponse(new(outcomes))
 	if c.ID != "" {
 		q.Set("id", c.ID)
-		answer = new(explanation)
+		response = new(explanation)
 	}
-	printed, err := c.ask(ctx, app, line, "/v1/why?"+q.Encode(), answer)
+	printed, err := c.query(ctx, app, line, "/v1/why?"+q.Encode(), response)
 	if err == nil && !printed {
-		err = answer.print(app.Stdout, app.Stderr)
+		err = response.print(app.Stdout, app.Stderr)
 	}
-	if all, isList := answer.(*outcomes); err == nil && !printed && isList && len(all.Messages) == 0 {
+	if all, isList := response.(*outcomes); err == nil && !printed && isList && len(all.Messages) == 0 {
 		// Ask about an arbitrary message, because that response lists similar keys.
 		q.Set("id", message.FormatID(message.MidAt(time.Now())))
 		other := new(explanation)
-		if _, err = c.ask(ctx, app, line, "/v1/why?"+q.Encode(), other); err == nil && len(other.Similar) > 0 {
-			fmt.Fprintln(app.Stderr, "gopush: similar keys are "+cell(strings.Join(other.Similar, ", ")))
+		if _, err = c.query(ctx, app, line, "/v1/why?"+q.Encode(), other); err == nil && len(other.Similar) > 0 {
+			fmt.Fprintln(app.Stderr, "gopush: similar keys are "+escapeCell(strings.Join(other.Similar, ", ")))
 		}
 	}
-	if err == nil && !answer.isDelivered() {
+	if err == nil && !response.isDelivered() {
 		app.Exit(exitFailure)
 	}
 	return err
@@ -99,12 +99,12 @@ func (e *explanation) isDelivered() bool { return isDelivered(e.Outcome) }
 
 // print prints the explanation, the advice and the events.
 func (e *explanation) print(out, _ io.Writer) error {
-	text := cell(e.Text)
+	text := escapeCell(e.Text)
 	if e.Do != "" {
-		text += "\n" + cell(e.Do)
+		text += "\n" + escapeCell(e.Do)
 	}
 	if len(e.Similar) > 0 {
-		text += "\nSimilar keys: " + cell(strings.Join(e.Similar, ", "))
+		text += "\nSimilar keys: " + escapeCell(strings.Join(e.Similar, ", "))
 	}
 	for _, step := range e.Events {
 		text += "\n" + step.String()
@@ -113,8 +113,8 @@ func (e *explanation) print(out, _ io.Writer) error {
 	return err
 }
 
-// timeOf formats t in local time, with the date unless it is today.
-func timeOf(t, now time.Time) string {
+// formatTime formats t in local time, with the date unless it is today.
+func formatTime(t, now time.Time) string {
 	t = t.Local()
 	if t.Format(time.DateOnly) == now.Format(time.DateOnly) {
 		return t.Format("15:04:05.000")
@@ -136,16 +136,16 @@ func (o *outcomes) print(out, errs io.Writer) error {
 	if len(o.Messages) == 0 {
 		fmt.Fprintln(errs, "gopush: no message is stored for this key")
 	}
-	for _, refusal := range o.Refusals {
-		fmt.Fprintln(out, refusal)
+	for _, serverErr := range o.Refusals {
+		fmt.Fprintln(out, serverErr)
 	}
 	table := tabwriter.NewWriter(out, 0, 0, 3, ' ', 0)
 	for _, m := range o.Messages {
 		at := ""
 		if id, err := message.ParseID(m.ID); err == nil {
-			at = timeOf(message.MidTime(id), time.Now())
+			at = formatTime(message.MidTime(id), time.Now())
 		}
-		fmt.Fprintln(table, strings.Join([]string{cell(m.ID), at, cell(m.Outcome), cell(m.Text)}, "\t"))
+		fmt.Fprintln(table, strings.Join([]string{escapeCell(m.ID), at, escapeCell(m.Outcome), escapeCell(m.Text)}, "\t"))
 	}
 	if err := table.Flush(); err != nil {
 		return err
@@ -154,5 +154,5 @@ func (o *outcomes) print(out, errs io.Writer) error {
 	if o.More {
 		next = "more"
 	}
-	return printRest(errs, o.Missing, next, "older messages can be asked for by their ID")
+	return printIncompleteNote(errs, o.Missing, next, "older messages can be asked for by their ID")
 }

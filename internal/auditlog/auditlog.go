@@ -36,7 +36,7 @@ func (a Action) Log(log *slog.Logger) {
 		attributes = append(attributes, "addr", a.Address)
 	}
 	if a.Reason != "" {
-		attributes = append(attributes, "reason", shorten(a.Reason, MaxReasonBytes))
+		attributes = append(attributes, "reason", truncate(a.Reason, MaxReasonBytes))
 	}
 	log.Info("done by an administrator", append(attributes, "result", a.Result)...)
 }

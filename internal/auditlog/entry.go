@@ -18,18 +18,18 @@ type Entry struct {
 	By       string          `json:"by"` // name of the API key
 	Address  string          `json:"address,omitempty"`
 	Action   string          `json:"action"`
-	Keys     []string        `json:"keys,omitempty"` // at most maxKeptKeys
+	Keys     []string        `json:"keys,omitempty"` // at most maxEntryKeys
 	More     int             `json:"more_keys,omitempty"`
-	Messages []string        `json:"messages,omitempty"` // at most maxKeptKeys IDs; empty means all
+	Messages []string        `json:"messages,omitempty"` // at most maxEntryKeys IDs; empty means all
 	Reason   string          `json:"reason,omitempty"`   // reason that the administrator gave
 	Result   json.RawMessage `json:"result"`
 }
 
-// place builds the ID of e from its time and node.
-func (e *Entry) place() string { return strconv.FormatInt(e.Time.UnixMicro(), 10) + "-" + e.Node }
+// formatID builds the ID of e from its time and node.
+func (e *Entry) formatID() string { return strconv.FormatInt(e.Time.UnixMicro(), 10) + "-" + e.Node }
 
-// parsePlace returns an entry with the time and node in id. ok is false if id is malformed.
-func parsePlace(id string) (e Entry, ok bool) {
+// parseID returns an entry with the time and node in id. ok is false if id is malformed.
+func parseID(id string) (e Entry, ok bool) {
 	micros, node, _ := strings.Cut(id, "-")
 	n, err := strconv.ParseInt(micros, 10, 64)
 	return Entry{Time: time.UnixMicro(n), Node: node}, err == nil
@@ -41,8 +41,8 @@ func (e *Entry) Compare(f *Entry) int {
 	return cmp.Or(f.Time.Compare(e.Time), cmp.Compare(e.Node, f.Node))
 }
 
-// line returns e as JSON. Encoding an Entry cannot fail.
-func (e *Entry) line() []byte {
+// marshal returns e as JSON. Encoding an Entry cannot fail.
+func (e *Entry) marshal() []byte {
 	text, err := json.Marshal(e)
 	if err != nil {
 		panic(err)
@@ -52,25 +52,25 @@ func (e *Entry) line() []byte {
 
 // Size limits of an entry.
 const (
-	maxKeptKeys      = 20 // also limits the message IDs
-	MaxReasonBytes   = 1000
-	maxKeptResultLen = 1000
+	maxEntryKeys   = 20 // also limits the message IDs
+	MaxReasonBytes = 1000
+	maxResultBytes = 1000
 )
 
-// entry converts a to an Entry within the size limits. The caller sets the ID, time and node.
-func (a *Action) entry() Entry {
+// toEntry converts a to an Entry within the size limits. The caller sets the ID, time and node.
+func (a *Action) toEntry() Entry {
 	result, err := json.Marshal(a.Result)
-	if err != nil || len(result) > maxKeptResultLen {
-		result, _ = json.Marshal(shorten(fmt.Sprint(a.Result), maxKeptResultLen))
+	if err != nil || len(result) > maxResultBytes {
+		result, _ = json.Marshal(truncate(fmt.Sprint(a.Result), maxResultBytes))
 	}
 	return Entry{
-		By: a.By, Address: a.Address, Action: a.What, Reason: shorten(a.Reason, MaxReasonBytes), Result: result,
-		Keys: slices.Clone(a.Keys[:min(len(a.Keys), maxKeptKeys)]), More: max(0, len(a.Keys)-maxKeptKeys),
-		Messages: slices.Clone(a.Messages[:min(len(a.Messages), maxKeptKeys)]),
+		By: a.By, Address: a.Address, Action: a.What, Reason: truncate(a.Reason, MaxReasonBytes), Result: result,
+		Keys: slices.Clone(a.Keys[:min(len(a.Keys), maxEntryKeys)]), More: max(0, len(a.Keys)-maxEntryKeys),
+		Messages: slices.Clone(a.Messages[:min(len(a.Messages), maxEntryKeys)]),
 	}
 }
 
-// shorten truncates text to at most the given number of bytes, and removes invalid UTF-8.
-func shorten(text string, most int) string {
-	return strings.ToValidUTF8(text[:min(len(text), most)], "")
+// truncate truncates text to at most the given number of bytes, and removes invalid UTF-8.
+func truncate(text string, maxBytes int) string {
+	return strings.ToValidUTF8(text[:min(len(text), maxBytes)], "")
 }

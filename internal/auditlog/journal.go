@@ -16,7 +16,7 @@ import (
 // Journal keeps the most recent actions of administrators in memory. It also writes them to two
 // files in a directory, so that they survive a restart:
 //
-//	audit.jsonl      the newest entries, one per line; renamed when it has keptActions lines
+//	audit.jsonl      the newest entries, one per line; renamed when it has maxEntries lines
 //	audit.old.jsonl  the previous audit.jsonl
 //
 // The zero value keeps entries only in memory. A Journal is safe for concurrent use.
@@ -25,22 +25,22 @@ type Journal struct {
 
 	mu      sync.Mutex // guards the next three fields
 	node    string
-	entries []Entry // oldest first, at most keptActions
-	waiting []byte  // lines that are not written to the file yet
+	entries []Entry // oldest first, at most maxEntries
+	pending []byte  // lines that are not written to the file yet
 
-	writing sync.Mutex // held while files are written; guards the following fields
-	dir     string     // empty if the journal has no files
-	lines   int        // number of lines in newestActions
-	broken  bool       // whether newestActions may end with an incomplete line
+	fileMu         sync.Mutex // held while files are written; guards the following fields
+	dir            string     // empty if the journal has no files
+	lines          int        // number of lines in currentFile
+	hasPartialLine bool       // whether currentFile may end with an incomplete line
 }
 
-// keptActions is how many actions a journal keeps. With keys and reasons of typical size, they take
+// maxEntries is how many actions a journal keeps. With keys and reasons of typical size, they take
 // 3 MB.
-const keptActions = 10_000
+const maxEntries = 10_000
 
 const (
-	newestActions = "audit.jsonl"
-	olderActions  = "audit.old.jsonl"
+	currentFile  = "audit.jsonl"
+	previousFile = "audit.old.jsonl"
 
 	// maxJournalBytes limits how much is read from the end of a file. The files that a journal
 	// writes are smaller.
@@ -51,25 +51,25 @@ const (
 // If dir is "" or does not exist, entries are kept only in memory. Damaged lines are skipped. After
 // an error, j is still usable, but lacks the entries that could not be read.
 func (j *Journal) Open(dir, node string) error {
-	older, oldErr := readActions(dir, olderActions)
-	newest, err := readActions(dir, newestActions)
+	older, oldErr := readEntries(dir, previousFile)
+	newest, err := readEntries(dir, currentFile)
 	all := append(older, newest...)
 	slices.SortFunc(all, func(a, b Entry) int { return b.Compare(&a) })
 
-	j.writing.Lock()
-	defer j.writing.Unlock()
+	j.fileMu.Lock()
+	defer j.fileMu.Unlock()
 	j.mu.Lock()
 	defer j.mu.Unlock()
-	j.node, j.entries = node, slices.Clone(all[max(0, len(all)-keptActions):])
-	j.dir, j.lines, j.broken = dir, len(newest), true
+	j.node, j.entries = node, slices.Clone(all[max(0, len(all)-maxEntries):])
+	j.dir, j.lines, j.hasPartialLine = dir, len(newest), true
 	return errors.Join(oldErr, err)
 }
 
-func readActions(dir, name string) (all []Entry, err error) {
+func readEntries(dir, name string) (all []Entry, err error) {
 	if dir == "" {
 		return nil, nil
 	}
-	text, err := readEnd(dir, name)
+	text, err := readTail(dir, name)
 	for line := range bytes.Lines(text) {
 		var e Entry
 		if json.Unmarshal(line, &e) == nil && !e.Time.IsZero() && e.Action != "" {
@@ -79,8 +79,8 @@ func readActions(dir, name string) (all []Entry, err error) {
 	return all, err
 }
 
-// readEnd returns the last maxJournalBytes of a file, or nil if the file does not exist.
-func readEnd(dir, name string) ([]byte, error) {
+// readTail returns the last maxJournalBytes of a file, or nil if the file does not exist.
+func readTail(dir, name string) ([]byte, error) {
 	file, err := os.OpenInRoot(dir, name)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil, nil
@@ -98,45 +98,45 @@ func readEnd(dir, name string) ([]byte, error) {
 
 // Add records an action. If it returns an error, the action is kept only in memory.
 func (j *Journal) Add(a Action) error {
-	e := a.entry()
+	e := a.toEntry()
 	j.mu.Lock()
 	e.Node, e.Time = j.node, time.Now().UTC().Truncate(time.Microsecond)
 	if last := len(j.entries) - 1; last >= 0 && !e.Time.After(j.entries[last].Time) {
 		e.Time = j.entries[last].Time.Add(time.Microsecond)
 	}
-	e.ID = e.place()
-	if j.entries = append(j.entries, e); len(j.entries) > keptActions {
+	e.ID = e.formatID()
+	if j.entries = append(j.entries, e); len(j.entries) > maxEntries {
 		j.entries = j.entries[1:]
 	}
-	j.waiting = append(append(j.waiting, e.line()...), '\n')
+	j.pending = append(append(j.pending, e.marshal()...), '\n')
 	j.mu.Unlock()
-	return j.write()
+	return j.flush()
 }
 
-// write appends the waiting lines to the file, unless another caller has already done so. It does
+// flush appends the waiting lines to the file, unless another caller has already done so. It does
 // not sync the file, so the last few seconds may be missing after a power failure.
-func (j *Journal) write() error {
-	j.writing.Lock()
-	defer j.writing.Unlock()
+func (j *Journal) flush() error {
+	j.fileMu.Lock()
+	defer j.fileMu.Unlock()
 	j.mu.Lock()
-	lines := j.waiting
-	j.waiting = nil
+	lines := j.pending
+	j.pending = nil
 	j.mu.Unlock()
 	if j.dir == "" || len(lines) == 0 {
 		return nil
 	}
-	if j.broken {
+	if j.hasPartialLine {
 		lines = append([]byte{'\n'}, lines...)
 	}
-	err := j.append(lines)
-	if j.broken = err != nil; err != nil {
+	err := j.appendToFile(lines)
+	if j.hasPartialLine = err != nil; err != nil {
 		return fmt.Errorf("keep what administrators do: %w", err)
 	}
 	return nil
 }
 
-// append appends lines to the newest file, and first rotates that file if it is full.
-func (j *Journal) append(lines []byte) error {
+// appendToFile appends lines to the newest file, and first rotates that file if it is full.
+func (j *Journal) appendToFile(lines []byte) error {
 	root, err := os.OpenRoot(j.dir) // prevents symbolic links from leaving the directory
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil // A node without the embedded store may have no data directory.
@@ -145,13 +145,13 @@ func (j *Journal) append(lines []byte) error {
 		return err
 	}
 	defer root.Close()
-	if j.lines >= keptActions {
-		if err := root.Rename(newestActions, olderActions); err != nil && !errors.Is(err, fs.ErrNotExist) {
+	if j.lines >= maxEntries {
+		if err := root.Rename(currentFile, previousFile); err != nil && !errors.Is(err, fs.ErrNotExist) {
 			return err
 		}
 		j.lines = 0
 	}
-	file, err := root.OpenFile(newestActions, os.O_APPEND|os.O_CREATE|os.O_WRONLY, 0o600)
+	file, err := root.OpenFile(currentFile, os.O_APPEND|os.O_CREATE|os.O_WRONLY, 0o600)
 	if err != nil {
 		return err
 	}
@@ -167,7 +167,7 @@ var ErrID = errors.New("this is not the ID of an entry")
 // about that key. If after is not empty, it returns only entries that follow the entry with that
 // ID. That entry may belong to another node, or may no longer exist.
 func (j *Journal) Find(key, after string, limit int) (found []Entry, err error) {
-	last, ok := parsePlace(after)
+	last, ok := parseID(after)
 	if !ok && after != "" {
 		return nil, ErrID
 	}

@@ -11,7 +11,7 @@ import (
 	"gopush/internal/auditlog"
 )
 
-func open(t *testing.T, dir string) *auditlog.Journal {
+func openJournal(t *testing.T, dir string) *auditlog.Journal {
 	t.Helper()
 	j := new(auditlog.Journal)
 	if err := j.Open(dir, "n1"); err != nil {
@@ -33,11 +33,11 @@ func find(t *testing.T, j *auditlog.Journal, key string, limit int) []auditlog.E
 func TestJournalIsBounded(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
-	j := open(t, dir)
+	j := openJournal(t, dir)
 	const actions = 31_000
-	var adding sync.WaitGroup
+	var wg sync.WaitGroup
 	for w := range 4 {
-		adding.Go(func() {
+		wg.Go(func() {
 			for i := w; i < actions; i += 4 {
 				if err := j.Add(auditlog.Action{What: "delete", Keys: []string{fmt.Sprint(i)}}); err != nil {
 					t.Error(err)
@@ -45,8 +45,8 @@ func TestJournalIsBounded(t *testing.T) {
 			}
 		})
 	}
-	adding.Wait()
-	for name, j := range map[string]*auditlog.Journal{"the same": j, "a new one": open(t, dir)} {
+	wg.Wait()
+	for name, j := range map[string]*auditlog.Journal{"the same": j, "a new one": openJournal(t, dir)} {
 		found := find(t, j, "", actions)
 		if len(found) != 10_000 {
 			t.Errorf("%s has %d actions, want 10000", name, len(found))
@@ -80,17 +80,17 @@ func TestJournalOpensDamagedFiles(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
-		if err := open(t, dir).Add(auditlog.Action{What: "delete", Result: 1}); err != nil {
+		if err := openJournal(t, dir).Add(auditlog.Action{What: "delete", Result: 1}); err != nil {
 			t.Errorf("%s: %v", name, err)
 		}
-		if found := find(t, open(t, dir), "", 9); len(found) != 1 || found[0].Action != "delete" || string(found[0].Result) != "1" {
+		if found := find(t, openJournal(t, dir), "", 9); len(found) != 1 || found[0].Action != "delete" || string(found[0].Result) != "1" {
 			t.Errorf("%s: found %+v, want the action that came then", name, found)
 		}
 	}
 }
 
 // If its directory cannot be written, the journal still works in memory.
-func TestJournalWithoutItsFolder(t *testing.T) {
+func TestJournalWorksInMemoryIfDirectoryIsUnusable(t *testing.T) {
 	t.Parallel()
 	file := filepath.Join(t.TempDir(), "file")
 	if err := os.WriteFile(file, nil, 0o600); err != nil {
@@ -107,9 +107,9 @@ func TestJournalWithoutItsFolder(t *testing.T) {
 }
 
 // An entry stays small, however many keys and however long a reason the action has.
-func TestJournalShortensEntries(t *testing.T) {
+func TestJournalTruncatesEntries(t *testing.T) {
 	t.Parallel()
-	j := open(t, "")
+	j := openJournal(t, "")
 	keys := make([]string, 5000)
 	for i := range keys {
 		keys[i] = fmt.Sprint("key", i)

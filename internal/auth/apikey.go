@@ -30,9 +30,9 @@ func (k *APIKey) May(right string) error {
 	if slices.Contains(k.Rights, right) {
 		return nil
 	}
-	having := "api_keys"
+	settings := "api_keys"
 	if right != Admin {
-		having = "api_keys_" + right + " or api_keys"
+		settings = "api_keys_" + right + " or api_keys"
 	}
-	return fmt.Errorf("the API key %s lacks the right %s, it has only %s; use one of the setting %s", k.Name, right, strings.Join(k.Rights, ", "), having)
+	return fmt.Errorf("the API key %s lacks the right %s, it has only %s; use one of the setting %s", k.Name, right, strings.Join(k.Rights, ", "), settings)
 }

@@ -18,16 +18,16 @@ import (
 	"gopush/internal/store/memory"
 )
 
-// twoNodes returns two nodes that share a store. asked counts the store accesses of node a.
-func twoNodes(t testing.TB) (a, b *auth.Tokens, asked *store, c *clock) {
+// newTwoNodes returns two nodes that share a store. asked counts the store accesses of node a.
+func newTwoNodes(t testing.TB) (a, b *auth.Tokens, counted *spyStore, c *fakeClock) {
 	t.Helper()
-	c = &clock{now: time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)}
+	c = &fakeClock{now: time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)}
 	shared := memory.New(memory.Config{Now: c.Now})
-	asked = &store{Store: shared}
-	return auth.NewSharedTokens(asked, c.Now, nil), auth.NewSharedTokens(shared, c.Now, nil), asked, c
+	counted = &spyStore{Store: shared}
+	return auth.NewSharedTokens(counted, c.Now, nil), auth.NewSharedTokens(shared, c.Now, nil), counted, c
 }
 
-func (s *store) wantReads(t *testing.T, want int, when string) {
+func (s *spyStore) wantReads(t *testing.T, want int, when string) {
 	t.Helper()
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -45,25 +45,25 @@ func revoke(t testing.TB, tokens *auth.Tokens, key string, which ...string) (tag
 	return tags
 }
 
-func TestSharedStoreIsAskedAboutAGoodTokenOnceInFiveSeconds(t *testing.T) {
+func TestValidTokenIsCachedForFiveSeconds(t *testing.T) {
 	t.Parallel()
-	a, b, s, c := twoNodes(t)
+	a, b, s, c := newTwoNodes(t)
 	register(t, b, "k", "a", 0)
 	wantCheck(t, a, "k", "a", nil)
-	c.step(auth.CacheTime - 1)
+	c.advance(auth.CacheTime - 1)
 	wantCheck(t, a, "k", "a", nil)
 	s.wantReads(t, 1, "two checks within 5 s")
 	if n := a.CachedChecks(); n != 1 {
 		t.Errorf("CachedChecks() = %d, want 1", n)
 	}
-	c.step(1)
+	c.advance(1)
 	wantCheck(t, a, "k", "a", nil)
 	s.wantReads(t, 2, "a third after 5 s")
 }
 
-func TestStoreOfOneNodeIsAskedEachTime(t *testing.T) {
+func TestUnsharedStoreIsReadForEveryCheck(t *testing.T) {
 	t.Parallel()
-	tokens, s, _ := open(t)
+	tokens, s, _ := newTokens(t)
 	register(t, tokens, "k", "a", 0)
 	for range 3 {
 		wantCheck(t, tokens, "k", "a", nil)
@@ -71,36 +71,36 @@ func TestStoreOfOneNodeIsAskedEachTime(t *testing.T) {
 	s.wantReads(t, 3, "three checks")
 }
 
-func TestTokenRevokedElsewhereUnheardIsRefusedAfterFiveSeconds(t *testing.T) {
+func TestRemoteRevocationWithoutNoticeAppliesAfterFiveSeconds(t *testing.T) {
 	t.Parallel()
-	a, b, _, c := twoNodes(t)
+	a, b, _, c := newTwoNodes(t)
 	register(t, b, "k", "a", 0)
 	register(t, b, "k", "other", 0)
 	wantCheck(t, a, "k", "a", nil)
-	c.step(time.Second)
+	c.advance(time.Second)
 	revoke(t, b, "k", "a")
-	c.step(auth.CacheTime - time.Second)
+	c.advance(auth.CacheTime - time.Second)
 	wantCheck(t, a, "k", "a", message.ErrToken)
 }
 
 // The cache time starts before the store is read, because the store's response may be delayed.
-func TestFiveSecondsBeginBeforeTheStoreIsAsked(t *testing.T) {
+func TestCacheTimeStartsBeforeStoreIsRead(t *testing.T) {
 	t.Parallel()
-	a, b, s, c := twoNodes(t)
+	a, b, s, c := newTwoNodes(t)
 	register(t, b, "k", "a", 0)
-	s.read = func() {
-		s.read = nil
+	s.afterRead = func() {
+		s.afterRead = nil
 		revoke(t, b, "k", "a")
-		c.step(4 * time.Second)
+		c.advance(4 * time.Second)
 	}
 	wantCheck(t, a, "k", "a", nil)
-	c.step(time.Second)
+	c.advance(time.Second)
 	wantCheck(t, a, "k", "a", message.ErrUnknownKey)
 }
 
-func TestForgottenTokenIsRefusedAtOnce(t *testing.T) {
+func TestForgetRemovesTokenFromCache(t *testing.T) {
 	t.Parallel()
-	a, b, s, _ := twoNodes(t)
+	a, b, s, _ := newTwoNodes(t)
 	for _, token := range []string{"a", "b", "c"} {
 		register(t, b, "k", token, 0)
 		wantCheck(t, a, "k", token, nil)
@@ -121,12 +121,12 @@ func TestForgottenTokenIsRefusedAtOnce(t *testing.T) {
 
 // Node b notifies other nodes only after the store has deleted the tokens, so node a does not find
 // them again after it has forgotten them.
-func TestOtherNodesAreToldWhenTheStoreHasIt(t *testing.T) {
+func TestOtherNodesAreNotifiedAfterStoreDeletesToken(t *testing.T) {
 	t.Parallel()
-	a, _, s, c := twoNodes(t)
-	var told []string
+	a, _, s, c := newTwoNodes(t)
+	var notified []string
 	b := auth.NewSharedTokens(s, c.Now, func(key string, tags []uint64) {
-		told = append(told, fmt.Sprint(key, " ", len(tags)))
+		notified = append(notified, fmt.Sprint(key, " ", len(tags)))
 		a.Forget(key, tags...)
 	})
 	for _, token := range []string{"a", "b", "c"} {
@@ -135,21 +135,21 @@ func TestOtherNodesAreToldWhenTheStoreHasIt(t *testing.T) {
 	}
 	tags := revoke(t, b, "k", "a")
 	wantCheck(t, a, "k", "a", message.ErrToken)
-	s.deleted = message.ErrUnknown
+	s.deleteErr = message.ErrUnknown
 	b.Revoke(t.Context(), "k", "b")
 	wantCheck(t, a, "k", "b", message.ErrToken)
-	s.deleted = nil
+	s.deleteErr = nil
 	revoke(t, b, "k")
 	wantCheck(t, a, "k", "c", message.ErrUnknownKey)
 	b.Forget("k", tags...)
-	if diff := cmp.Diff([]string{"k 1", "k 1", "k 0"}, told); diff != "" {
+	if diff := cmp.Diff([]string{"k 1", "k 1", "k 0"}, notified); diff != "" {
 		t.Errorf("told (-want +got):\n%s", diff)
 	}
 }
 
-func TestTokenRevokedHereIsRefusedAtOnce(t *testing.T) {
+func TestLocalRevocationAppliesImmediately(t *testing.T) {
 	t.Parallel()
-	a, _, _, _ := twoNodes(t)
+	a, _, _, _ := newTwoNodes(t)
 	register(t, a, "k", "a", 0)
 	wantCheck(t, a, "k", "a", nil)
 	revoke(t, a, "k", "a")
@@ -157,13 +157,13 @@ func TestTokenRevokedHereIsRefusedAtOnce(t *testing.T) {
 }
 
 // A failed revocation still clears the cache, because the store may have applied it.
-func TestRevocationThatFailsIsForgottenAllTheSame(t *testing.T) {
+func TestFailedRevocationClearsCache(t *testing.T) {
 	t.Parallel()
-	a, b, s, _ := twoNodes(t)
+	a, b, s, _ := newTwoNodes(t)
 	register(t, b, "k", "a", 0)
 	wantCheck(t, a, "k", "a", nil)
-	s.deleted = errors.New("perhaps")
-	if _, _, err := a.Revoke(t.Context(), "k", "a"); !errors.Is(err, s.deleted) {
+	s.deleteErr = errors.New("perhaps")
+	if _, _, err := a.Revoke(t.Context(), "k", "a"); !errors.Is(err, s.deleteErr) {
 		t.Errorf("Revoke = %v, want the store's error", err)
 	}
 	wantCheck(t, a, "k", "a", message.ErrUnknownKey)
@@ -171,13 +171,13 @@ func TestRevocationThatFailsIsForgottenAllTheSame(t *testing.T) {
 
 // A check that overlaps with a revocation is not cached. A caller that sees Revocations change
 // checks its token again, and must then be refused.
-func TestCheckUnderWayDuringARevocationIsNotRemembered(t *testing.T) {
+func TestCheckConcurrentWithRevocationIsNotCached(t *testing.T) {
 	t.Parallel()
-	a, b, s, _ := twoNodes(t)
+	a, b, s, _ := newTwoNodes(t)
 	register(t, b, "k", "a", 0)
 	before := a.Revocations()
-	s.read = func() {
-		s.read = nil
+	s.afterRead = func() {
+		s.afterRead = nil
 		a.Forget("k", revoke(t, b, "k", "a")...)
 	}
 	wantCheck(t, a, "k", "a", nil)
@@ -187,9 +187,9 @@ func TestCheckUnderWayDuringARevocationIsNotRemembered(t *testing.T) {
 	wantCheck(t, a, "k", "a", message.ErrUnknownKey)
 }
 
-func TestRefusalsAreNotRemembered(t *testing.T) {
+func TestRefusalsAreNotCached(t *testing.T) {
 	t.Parallel()
-	a, b, _, _ := twoNodes(t)
+	a, b, _, _ := newTwoNodes(t)
 	wantCheck(t, a, "k", "a", message.ErrUnknownKey)
 	register(t, b, "k", "b", 0)
 	wantCheck(t, a, "k", "a", message.ErrToken)
@@ -197,43 +197,43 @@ func TestRefusalsAreNotRemembered(t *testing.T) {
 	wantCheck(t, a, "k", "a", nil)
 }
 
-func TestFailingStoreIsAskedAgainAndNothingIsRememberedOfIt(t *testing.T) {
+func TestStoreErrorsAreNotCached(t *testing.T) {
 	t.Parallel()
-	a, b, s, c := twoNodes(t)
+	a, b, s, c := newTwoNodes(t)
 	register(t, b, "k", "a", 0)
 	wantCheck(t, a, "k", "a", nil)
-	s.fail = message.ErrUnavailable
+	s.readErr = message.ErrUnavailable
 	wantCheck(t, a, "k", "a", nil)
-	c.step(auth.CacheTime)
+	c.advance(auth.CacheTime)
 	wantCheck(t, a, "k", "a", message.ErrUnavailable)
-	s.fail = nil
+	s.readErr = nil
 	wantCheck(t, a, "k", "a", nil)
 }
 
 // A token with a lifetime of seconds stays valid while it is used continuously, despite the cache.
-func TestUseRenewsAsWithoutACache(t *testing.T) {
+func TestCacheDoesNotPreventRenewal(t *testing.T) {
 	t.Parallel()
-	a, b, _, c := twoNodes(t)
+	a, b, _, c := newTwoNodes(t)
 	register(t, b, "k", "a", 2*time.Second)
 	for range 50 {
 		wantCheck(t, a, "k", "a", nil)
-		c.step(1900 * time.Millisecond)
+		c.advance(1900 * time.Millisecond)
 	}
-	c.step(2 * time.Second)
+	c.advance(2 * time.Second)
 	wantCheck(t, a, "k", "a", message.ErrToken)
 }
 
-// TestTwoNodesAgreeWithOneThatRemembersNothing applies the same operations to two nodes with a
+// TestTwoCachingNodesAgreeWithUncachedNode applies the same operations to two nodes with a
 // shared store and to one node without a cache. Their results must be equal, except during the five
 // seconds after a revocation that the other node was not notified of.
-func TestTwoNodesAgreeWithOneThatRemembersNothing(t *testing.T) {
+func TestTwoCachingNodesAgreeWithUncachedNode(t *testing.T) {
 	t.Parallel()
 	rapid.Check(t, func(r *rapid.T) {
-		a, b, _, c := twoNodes(t)
+		a, b, _, c := newTwoNodes(t)
 		nodes := []*auth.Tokens{a, b}
 		one := auth.NewTokens(memory.New(memory.Config{Now: c.Now}), c.Now)
-		unheard := map[string]time.Time{} // when a token was revoked at the other node
-		draw := func(what string, most int) int { return rapid.IntRange(0, most).Draw(r, what) }
+		unnotified := map[string]time.Time{} // when a token was revoked at the other node
+		draw := func(what string, limit int) int { return rapid.IntRange(0, limit).Draw(r, what) }
 		for range draw("steps", 60) {
 			token, at := fmt.Sprint("t", draw("token", 2)), draw("node", 1)
 			switch draw("action", 9) {
@@ -244,20 +244,20 @@ func TestTwoNodesAgreeWithOneThatRemembersNothing(t *testing.T) {
 				a.Forget("k") // Otherwise the previous lifetime may stay cached for five seconds.
 				b.Forget("k")
 			case 1, 2:
-				c.step(time.Duration(draw("ms", 6000)) * time.Millisecond)
+				c.advance(time.Duration(draw("ms", 6000)) * time.Millisecond)
 			case 3:
 				tags := revoke(t, nodes[at], "k", token)
 				revoke(t, one, "k", token)
 				if draw("heard", 1) == 1 {
 					nodes[1-at].Forget("k", tags...)
 				} else {
-					unheard[fmt.Sprint(1-at, token)] = c.Now()
+					unnotified[fmt.Sprint(1-at, token)] = c.Now()
 				}
 			default:
 				_, got := nodes[at].Check(t.Context(), "k", token)
 				_, want := one.Check(t.Context(), "k", token)
-				since, some := unheard[fmt.Sprint(at, token)]
-				if (got == nil) != (want == nil) && !(got == nil && some && c.Now().Sub(since) < auth.CacheTime) {
+				since, wasRevoked := unnotified[fmt.Sprint(at, token)]
+				if (got == nil) != (want == nil) && !(got == nil && wasRevoked && c.Now().Sub(since) < auth.CacheTime) {
 					r.Fatalf("Check(%q) at node %d = %v, want %v", token, at, got, want)
 				}
 			}
@@ -267,11 +267,11 @@ func TestTwoNodesAgreeWithOneThatRemembersNothing(t *testing.T) {
 
 func TestUseAndRevokeAtDifferentNodes(t *testing.T) {
 	t.Parallel()
-	a, b, _, c := twoNodes(t)
+	a, b, _, c := newTwoNodes(t)
 	for i := range 50 {
 		token := fmt.Sprint("t", i)
 		register(t, b, "k", token, time.Hour)
-		c.step(30 * time.Minute)
+		c.advance(30 * time.Minute)
 		var wg sync.WaitGroup
 		for range 4 {
 			wg.Go(func() { a.Check(t.Context(), "k", token) })
@@ -284,21 +284,21 @@ func TestUseAndRevokeAtDifferentNodes(t *testing.T) {
 	}
 }
 
-// everything is a store in which every token is valid.
-type everything struct {
+// acceptAllStore is a store in which every token is valid.
+type acceptAllStore struct {
 	auth.Store
 	now func() time.Time
 }
 
-func (e everything) Token(context.Context, string, [32]byte) (time.Duration, time.Time, bool, error) {
+func (e acceptAllStore) Token(context.Context, string, [32]byte) (time.Duration, time.Time, bool, error) {
 	return auth.DefaultLifetime, e.now().Add(auth.DefaultLifetime), true, nil
 }
 
 // Without a bound, checking 200,000 tokens of the longest keys within five seconds would use 80 MB.
 func TestCacheIsBounded(t *testing.T) {
-	c := &clock{now: time.Now()}
-	tokens := auth.NewSharedTokens(everything{now: c.Now}, c.Now, nil)
-	before := heap()
+	c := &fakeClock{now: time.Now()}
+	tokens := auth.NewSharedTokens(acceptAllStore{now: c.Now}, c.Now, nil)
+	before := heapBytes()
 	for i := range 200_000 {
 		key := fmt.Sprintf("%0255d", i)
 		wantCheck(t, tokens, key, "a", nil)
@@ -306,7 +306,7 @@ func TestCacheIsBounded(t *testing.T) {
 			wantCheck(t, tokens, key, "a", nil)
 		}
 	}
-	if grown := heap() - before; grown > 16<<20 {
+	if grown := heapBytes() - before; grown > 16<<20 {
 		t.Errorf("the heap grew by %d bytes, want at most 16 MiB", grown)
 	}
 	if n := tokens.CachedChecks(); n != 200 {
@@ -315,7 +315,7 @@ func TestCacheIsBounded(t *testing.T) {
 	wantCheck(t, tokens, strings.Repeat("x", 255), "a", nil)
 }
 
-func heap() int64 {
+func heapBytes() int64 {
 	runtime.GC()
 	var m runtime.MemStats
 	runtime.ReadMemStats(&m)
@@ -323,7 +323,7 @@ func heap() int64 {
 }
 
 func BenchmarkCheckCached(b *testing.B) {
-	a, other, _, _ := twoNodes(b)
+	a, other, _, _ := newTwoNodes(b)
 	token := register(b, other, "k", "", 0)
 	b.ReportAllocs()
 	for b.Loop() {

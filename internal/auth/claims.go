@@ -28,8 +28,8 @@ type claims struct {
 	Info       json.RawMessage
 	Base64Info string      // replaces info
 	Channel    jwtkey.Text // only in subscription tokens
-	Channels   list
-	Subs       subs
+	Channels   stringList
+	Subs       subscriptions
 }
 
 // parseClaims reads the payload of a token.
@@ -40,7 +40,7 @@ func parseClaims(payload []byte) (*claims, error) {
 		ExpireAt json.RawMessage `json:"expire_at"`
 	}
 	if json.Unmarshal(payload, &members) != nil {
-		return nil, refuse(ErrMalformed, "its payload is not a JSON object")
+		return nil, withDetail(ErrMalformed, "its payload is not a JSON object")
 	}
 	const text, seconds = "a string", "a time in seconds since 1970"
 	c := &claims{Info: members.Info}
@@ -62,7 +62,7 @@ func parseClaims(payload []byte) (*claims, error) {
 		{"subs", members.Subs, &c.Subs, "an object"},
 	} {
 		if claim.value != nil && json.Unmarshal(claim.value, claim.into) != nil {
-			return nil, refuse(ErrMalformed, "its claim %s is not %s", claim.name, claim.want)
+			return nil, withDetail(ErrMalformed, "its claim %s is not %s", claim.name, claim.want)
 		}
 	}
 	return c, nil
@@ -72,9 +72,9 @@ func parseClaims(payload []byte) (*claims, error) {
 // or a string with such a number or with a time in the format of RFC 3339.
 type date int64
 
-// lastDate is the end of the year 9999. Later dates are reduced to it, so that they cannot
+// maxDate is the end of the year 9999. Later dates are reduced to it, so that they cannot
 // overflow.
-const lastDate = 253402300799
+const maxDate = 253402300799
 
 func (d *date) UnmarshalJSON(value []byte) error {
 	text := strings.Trim(string(value), `"`)
@@ -86,7 +86,7 @@ func (d *date) UnmarshalJSON(value []byte) error {
 	if err != nil || math.IsNaN(seconds) {
 		return errors.New("not a date")
 	}
-	*d = date(min(max(seconds, -1), lastDate))
+	*d = date(min(max(seconds, -1), maxDate))
 	return nil
 }
 
@@ -94,12 +94,12 @@ func (d date) time() time.Time { return time.Unix(int64(d), 0) }
 
 func (d date) String() string { return d.time().UTC().Format(time.RFC3339) }
 
-// A list is a JSON array of strings. It may also be a JSON object whose values are the strings. PHP
-// writes such an object for an array from which an element was removed, and Lua writes one for an
-// empty array.
-type list []string
+// A stringList is a JSON array of strings. It may also be a JSON object whose values are the
+// strings. PHP writes such an object for an array from which an element was removed, and Lua writes
+// one for an empty array.
+type stringList []string
 
-func (l *list) UnmarshalJSON(value []byte) error {
+func (l *stringList) UnmarshalJSON(value []byte) error {
 	var elements []jwtkey.Text
 	if value[0] == '{' {
 		var object map[int]jwtkey.Text
@@ -123,13 +123,13 @@ func (a *audience) UnmarshalJSON(value []byte) error {
 	if value[0] != '[' && value[0] != '{' {
 		value = slices.Concat([]byte("["), value, []byte("]"))
 	}
-	return json.Unmarshal(value, (*list)(a))
+	return json.Unmarshal(value, (*stringList)(a))
 }
 
-// subs has the options of server-side subscriptions by key. PHP writes an empty map as [].
-type subs map[string]json.RawMessage
+// subscriptions has the options of server-side subscriptions by key. PHP writes an empty map as [].
+type subscriptions map[string]json.RawMessage
 
-func (s *subs) UnmarshalJSON(value []byte) error {
+func (s *subscriptions) UnmarshalJSON(value []byte) error {
 	if string(compactJSON(value)) == "[]" {
 		return nil
 	}
@@ -142,7 +142,7 @@ func (s *subs) UnmarshalJSON(value []byte) error {
 func (c *claims) expires(now time.Time) (time.Time, error) {
 	end := c.ExpiresAt
 	if end != nil && !now.Before(end.time()) {
-		return time.Time{}, refuse(ErrExpired, "its claim exp is %v", *end)
+		return time.Time{}, withDetail(ErrExpired, "its claim exp is %v", *end)
 	}
 	if c.ExpireAt != nil {
 		end = c.ExpireAt
@@ -151,7 +151,7 @@ func (c *claims) expires(now time.Time) (time.Time, error) {
 	case end == nil || *end == 0:
 		return time.Time{}, nil
 	case !now.Before(end.time()):
-		return time.Time{}, refuse(ErrExpired, "its claim expire_at is %v", *end)
+		return time.Time{}, withDetail(ErrExpired, "its claim expire_at is %v", *end)
 	}
 	return end.time(), nil
 }
@@ -193,7 +193,7 @@ func (c *claims) info() (json.RawMessage, error) {
 	}
 	info, err := jwtkey.DecodeBase64(c.Base64Info)
 	if err != nil || !json.Valid(info) {
-		return nil, refuse(ErrMalformed, "its claim b64info is not JSON in base64")
+		return nil, withDetail(ErrMalformed, "its claim b64info is not JSON in base64")
 	}
 	return compactJSON(info), nil
 }

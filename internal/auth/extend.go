@@ -20,19 +20,19 @@ import (
 // store while the client uses it here. Other connections and nodes need this, because they see only
 // the store.
 
-// life holds the midpoint and the end of a token's lifetime, counted from its last renewal.
-type life struct {
-	half, expires time.Time
+// lifespan holds the midpoint and the end of a token's lifetime, counted from its last renewal.
+type lifespan struct {
+	midpoint, expires time.Time
 }
 
-func lifeOf(lifetime time.Duration, renewed time.Time) life {
-	return life{renewed.Add(lifetime / 2), renewed.Add(lifetime)}
+func newLifespan(lifetime time.Duration, renewed time.Time) lifespan {
+	return lifespan{renewed.Add(lifetime / 2), renewed.Add(lifetime)}
 }
 
-// nextLook returns how long after now a connection must check its token again.
-func (l life) nextLook(now time.Time) time.Duration {
-	if now.Before(l.half) {
-		return l.half.Sub(now)
+// untilNextCheck returns how long after now a connection must check its token again.
+func (l lifespan) untilNextCheck(now time.Time) time.Duration {
+	if now.Before(l.midpoint) {
+		return l.midpoint.Sub(now)
 	}
 	return max(l.expires.Sub(now), 1)
 }
@@ -55,8 +55,8 @@ func (t *Tokens) Extend(ctx context.Context, key string, pass message.Pass, idle
 	case err != nil:
 		return message.Pass{}, fmt.Errorf("look at a token of %q again: %w", key, err)
 	case !found:
-		return message.Pass{}, t.refusal(ctx, key)
-	case now.Before(used.Add(lifetime)) && (used.Sub(renewed) > lifetime/renewPart || !now.Before(expires)):
+		return message.Pass{}, t.notFoundError(ctx, key)
+	case now.Before(used.Add(lifetime)) && (used.Sub(renewed) > lifetime/renewDivisor || !now.Before(expires)):
 		renewed = used
 		err = t.renew(ctx, key, pass.Hash, used)
 	case !now.Before(expires):
@@ -68,6 +68,6 @@ func (t *Tokens) Extend(ctx context.Context, key string, pass message.Pass, idle
 	if err != nil {
 		t.renewErrors.Add(1)
 	}
-	pass.Again = lifeOf(lifetime, renewed).nextLook(now)
+	pass.Again = newLifespan(lifetime, renewed).untilNextCheck(now)
 	return pass, nil
 }

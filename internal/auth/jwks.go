@@ -17,10 +17,10 @@ import (
 )
 
 const (
-	jwksRefresh  = 10 * time.Minute // interval of the regular fetches, which detect withdrawn keys
-	jwksRetry    = 10 * time.Second // interval of the regular fetches while there is a problem
-	jwksTimeout  = 3 * time.Second  // timeout of one fetch; clients wait 5 s for a reply
-	maxJWKSBytes = 1 << 20
+	jwksRefreshInterval = 10 * time.Minute // interval of the regular fetches, which detect withdrawn keys
+	jwksRetryInterval   = 10 * time.Second // interval of the regular fetches while there is a problem
+	jwksTimeout         = 3 * time.Second  // timeout of one fetch; clients wait 5 s for a reply
+	maxJWKSBytes        = 1 << 20
 
 	// Anybody can send tokens that no known key has signed. Such tokens cause at most jwksBurst
 	// fetches in a row, and then one fetch per jwksPause.
@@ -41,15 +41,15 @@ type jwks struct {
 	log     *slog.Logger
 	onFetch func() // called after each fetch, before the callers that wait for it continue
 
-	mu        sync.Mutex
-	set       jwtkey.Set
-	fetchedAt time.Time     // when set was fetched
-	triedAt   time.Time     // when the last fetch began; zero if the next one is due at once
-	failure   error         // error of the last fetch
-	fetching  chan struct{} // closed when the fetch in progress ends; nil if there is none
-	begun     uint64        // number of fetches that have begun
-	ended     uint64        // number of fetches that have ended
-	paidUntil time.Time     // for the rate limit; each fetch for a token advances it by jwksPause
+	mu             sync.Mutex
+	set            jwtkey.Set
+	fetchedAt      time.Time     // when set was fetched
+	triedAt        time.Time     // when the last fetch began; zero if the next one is due at once
+	lastErr        error         // error of the last fetch
+	fetching       chan struct{} // closed when the fetch in progress ends; nil if there is none
+	fetchesStarted uint64        // number of fetches that have begun
+	fetchesEnded   uint64        // number of fetches that have ended
+	rateLimitTime  time.Time     // for the rate limit; each fetch for a token advances it by jwksPause
 
 	// misses remembers the tokens that no known key has signed. It maps the hash of each token to
 	// the value that the counter begun had when the token was first seen.
@@ -79,11 +79,11 @@ func secureClient(client *http.Client) *http.Client {
 func (s *jwks) keys(maxAge time.Duration) (keys []jwtkey.Key, tooOld bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return s.set.Keys, maxAge > 0 && s.failure != nil && len(s.set.Keys) > 0 && s.now().Sub(s.fetchedAt) >= maxAge
+	return s.set.Keys, maxAge > 0 && s.lastErr != nil && len(s.set.Keys) > 0 && s.now().Sub(s.fetchedAt) >= maxAge
 }
 
-// usable returns the keys unless they are too old.
-func (s *jwks) usable(maxAge time.Duration) []jwtkey.Key {
+// usableKeys returns the keys unless they are too old.
+func (s *jwks) usableKeys(maxAge time.Duration) []jwtkey.Key {
 	if keys, tooOld := s.keys(maxAge); !tooOld {
 		return keys
 	}
@@ -100,7 +100,7 @@ func (s *jwks) risks() []string {
 func (s *jwks) lastFailure() error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return s.failure
+	return s.lastErr
 }
 
 // problem returns the error of the last fetch. If that fetch succeeded but the set has no usable
@@ -108,10 +108,10 @@ func (s *jwks) lastFailure() error {
 func (s *jwks) problem() error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.failure != nil || s.ended == 0 {
-		return s.failure
+	if s.lastErr != nil || s.fetchesEnded == 0 {
+		return s.lastErr
 	}
-	if err := s.set.Empty(); err != nil {
+	if err := s.set.CheckNotEmpty(); err != nil {
 		return fmt.Errorf("%s: %w", jwtkey.RedactURL(s.url), err)
 	}
 	return nil
@@ -129,7 +129,7 @@ func (s *jwks) refresh(ctx context.Context, interval time.Duration) bool {
 	s.mu.Lock()
 	due := s.fetching == nil && s.now().Sub(s.triedAt) >= interval
 	if due {
-		s.begin()
+		s.markFetchStarted()
 	}
 	s.mu.Unlock()
 	if due {
@@ -138,7 +138,7 @@ func (s *jwks) refresh(ctx context.Context, interval time.Duration) bool {
 	return due
 }
 
-var errFetchedJustNow = errors.New("no known key has signed the token, and the keys were fetched just now: try again in some seconds")
+var errRateLimited = errors.New("no known key has signed the token, and the keys were fetched just now: try again in some seconds")
 
 // refreshFor is called when no known key has signed t. It starts a fetch if the rate limit allows
 // one, or waits for the fetch in progress. It returns nil if a fetch has ended since t was first
@@ -151,21 +151,21 @@ func (s *jwks) refreshFor(ctx context.Context, t *jws) error {
 		if s.misses == nil || len(s.misses) == maxMisses {
 			s.misses = map[[sha256.Size]byte]uint64{}
 		}
-		firstSeen, s.misses[name] = s.begun, s.begun
+		firstSeen, s.misses[name] = s.fetchesStarted, s.fetchesStarted
 	}
-	now, fetching, judged := s.now(), s.fetching, s.ended > firstSeen
-	mine := fetching == nil && s.paidUntil.Sub(now) <= (jwksBurst-1)*jwksPause
-	if mine {
-		if s.paidUntil.Before(now) {
-			s.paidUntil = now
+	now, fetching, fetchedSince := s.now(), s.fetching, s.fetchesEnded > firstSeen
+	shouldFetch := fetching == nil && s.rateLimitTime.Sub(now) <= (jwksBurst-1)*jwksPause
+	if shouldFetch {
+		if s.rateLimitTime.Before(now) {
+			s.rateLimitTime = now
 		}
-		s.paidUntil = s.paidUntil.Add(jwksPause)
-		s.begin()
+		s.rateLimitTime = s.rateLimitTime.Add(jwksPause)
+		s.markFetchStarted()
 	}
 	s.mu.Unlock()
 
 	switch {
-	case mine:
+	case shouldFetch:
 		s.fetch(context.WithoutCancel(ctx)) // other clients wait for this fetch too
 	case fetching != nil:
 		select {
@@ -173,16 +173,17 @@ func (s *jwks) refreshFor(ctx context.Context, t *jws) error {
 		case <-ctx.Done():
 			return fmt.Errorf("%s does not answer: %w", jwtkey.RedactURL(s.url), ctx.Err())
 		}
-	case !judged:
-		return errFetchedJustNow
+	case !fetchedSince:
+		return errRateLimited
 	}
 	return nil
 }
 
-// begin records the start of a fetch. The caller holds s.mu, and calls fetch after releasing it.
-func (s *jwks) begin() {
+// markFetchStarted records the start of a fetch. The caller holds s.mu, and calls fetch after
+// releasing it.
+func (s *jwks) markFetchStarted() {
 	s.triedAt, s.fetching = s.now(), make(chan struct{})
-	s.begun++
+	s.fetchesStarted++
 }
 
 // fetch downloads the set, and wakes the callers that wait for it.
@@ -192,8 +193,8 @@ func (s *jwks) fetch(ctx context.Context) {
 		err = fmt.Errorf("%s: %w", jwtkey.RedactURL(s.url), err)
 	}
 	s.mu.Lock()
-	before, failed, first := s.set, s.failure != nil, s.ended == 0
-	if s.failure = err; err == nil {
+	before, failed, first := s.set, s.lastErr != nil, s.fetchesEnded == 0
+	if s.lastErr = err; err == nil {
 		s.set, s.fetchedAt = set, s.now()
 	}
 	s.mu.Unlock()
@@ -203,7 +204,7 @@ func (s *jwks) fetch(ctx context.Context) {
 	s.mu.Lock()
 	close(s.fetching)
 	s.fetching = nil
-	s.ended++
+	s.fetchesEnded++
 	s.mu.Unlock()
 
 	switch {
@@ -216,7 +217,7 @@ func (s *jwks) fetch(ctx context.Context) {
 }
 
 func (s *jwks) logSet(set *jwtkey.Set) {
-	if err := set.Empty(); err != nil {
+	if err := set.CheckNotEmpty(); err != nil {
 		s.log.Warn("jwt.jwks_url has no usable key, so the tokens of the provider are refused", "err", err)
 	} else {
 		s.log.Info("keys of jwt.jwks_url fetched", "keys", len(set.Keys), "skipped", set.Skipped)

@@ -39,13 +39,13 @@ type provider struct {
 func newProvider(t testing.TB, keys map[string]any) *provider {
 	t.Helper()
 	p := &provider{status: http.StatusOK, body: jwksOf(keys)}
-	server := httptest.NewServer(http.HandlerFunc(p.answer))
+	server := httptest.NewServer(http.HandlerFunc(p.serve))
 	t.Cleanup(server.Close)
 	p.url = server.URL
 	return p
 }
 
-func (p *provider) answer(w http.ResponseWriter, _ *http.Request) {
+func (p *provider) serve(w http.ResponseWriter, _ *http.Request) {
 	p.fetches.Add(1)
 	p.mu.Lock()
 	status, body, wait := p.status, p.body, p.wait
@@ -93,7 +93,7 @@ func jwksOf(keys map[string]any) string {
 	return string(set)
 }
 
-func withJWKS(t testing.TB, p *provider, c *clock) *auth.JWT {
+func newJWKSVerifier(t testing.TB, p *provider, c *fakeClock) *auth.JWT {
 	t.Helper()
 	return newJWT(t, auth.JWTConfig{JWKSURL: p.url, Now: c.Now})
 }
@@ -105,19 +105,20 @@ func wantUser(t *testing.T, j *auth.JWT, token, when string) {
 	}
 }
 
-// wantNotKnown checks that the token fails with a temporary error, after which a client may retry.
-func wantNotKnown(t *testing.T, j *auth.JWT, token, when string) {
+// wantTemporaryError checks that the token fails with a temporary error, after which a client may
+// retry.
+func wantTemporaryError(t *testing.T, j *auth.JWT, token, when string) {
 	t.Helper()
 	if _, err := j.Connection(t.Context(), token); err == nil || errors.Is(err, message.ErrToken) {
 		t.Errorf("%s: %v, want an error that does not blame the token", when, err)
 	}
 }
 
-func TestJWKSHasAKeyForEachAlgorithm(t *testing.T) {
+func TestJWKSSupportsEveryPublicKeyAlgorithm(t *testing.T) {
 	t.Parallel()
 	keys := signingKeys(t)
 	p := newProvider(t, keys)
-	j := withJWKS(t, p, &clock{now: jwtStart})
+	j := newJWKSVerifier(t, p, &fakeClock{now: jwtStart})
 	for method, key := range keys {
 		token := sign(t, method, key, method, `{"sub":"42"}`)
 		if strings.HasPrefix(method, "HS") {
@@ -157,19 +158,19 @@ func TestKeysMayShareAKeyIDOrHaveNone(t *testing.T) {
 	first, second, unnamed := newKey(), newKey(), newKey()
 	p := newProvider(t, nil)
 	p.publish(http.StatusOK, strings.ReplaceAll(jwksOf(map[string]any{"same": first, "twin": second, "": unnamed}), `"twin"`, `"same"`))
-	j := withJWKS(t, p, &clock{now: jwtStart})
+	j := newJWKSVerifier(t, p, &fakeClock{now: jwtStart})
 	wantUser(t, j, signEdDSA(t, first, "same"), "the first key")
 	wantUser(t, j, signEdDSA(t, second, "same"), "the second key")
 	wantUser(t, j, signEdDSA(t, unnamed, "any"), "a key without an ID")
 	p.wantFetches(t, 1, "three known keys")
 }
 
-func TestANewKeyWorksAtOnce(t *testing.T) {
+func TestNewSigningKeyWorksImmediately(t *testing.T) {
 	t.Parallel()
 	for _, kid := range []string{"old", "new", ""} {
 		old, next := newKey(), newKey()
 		p := newProvider(t, map[string]any{"old": old})
-		j := withJWKS(t, p, &clock{now: jwtStart})
+		j := newJWKSVerifier(t, p, &fakeClock{now: jwtStart})
 		wantUser(t, j, signEdDSA(t, old, "old"), "at first")
 		p.publish(http.StatusOK, jwksOf(map[string]any{kid: next}))
 		wantUser(t, j, signEdDSA(t, next, kid), fmt.Sprintf("a new key with the kid %q", kid))
@@ -179,9 +180,9 @@ func TestANewKeyWorksAtOnce(t *testing.T) {
 
 func TestUnknownKeysCauseFewFetches(t *testing.T) {
 	t.Parallel()
-	c, known := &clock{now: jwtStart}, newKey()
+	c, known := &fakeClock{now: jwtStart}, newKey()
 	p := newProvider(t, map[string]any{"a": known})
-	j := withJWKS(t, p, c)
+	j := newJWKSVerifier(t, p, c)
 	wantUser(t, j, signEdDSA(t, known, "a"), "at first")
 	for range 3 {
 		wantCause(t, j, signEdDSA(t, newKey(), "a"), auth.ErrSignature, "after a fetch")
@@ -189,21 +190,21 @@ func TestUnknownKeysCauseFewFetches(t *testing.T) {
 	var waiting []string
 	for i := range 20 {
 		waiting = append(waiting, signEdDSA(t, newKey(), fmt.Sprint(i)))
-		wantNotKnown(t, j, waiting[i], "without a fetch")
+		wantTemporaryError(t, j, waiting[i], "without a fetch")
 	}
 	p.wantFetches(t, 4, "within the pause")
-	c.step(5 * time.Second)
+	c.advance(5 * time.Second)
 	for _, token := range waiting {
 		wantCause(t, j, token, auth.ErrNoKey, "one fetch later")
 	}
 	p.wantFetches(t, 5, "after the pause")
 }
 
-func TestKnownKeysWorkWhileTheProviderDoesNot(t *testing.T) {
+func TestKnownKeysWorkDuringProviderOutage(t *testing.T) {
 	t.Parallel()
-	c, key := &clock{now: jwtStart}, newKey()
+	c, key := &fakeClock{now: jwtStart}, newKey()
 	p := newProvider(t, map[string]any{"a": key})
-	j := withJWKS(t, p, c)
+	j := newJWKSVerifier(t, p, c)
 	known, unknown := signEdDSA(t, key, "a"), signEdDSA(t, newKey(), "b")
 	wantUser(t, j, known, "at first")
 	for name, answer := range map[string]struct {
@@ -217,9 +218,9 @@ func TestKnownKeysWorkWhileTheProviderDoesNot(t *testing.T) {
 		"too many bytes":   {http.StatusOK, `{"keys":[]}` + strings.Repeat(" ", 1<<20)},
 	} {
 		p.publish(answer.status, answer.body)
-		c.step(time.Hour)
+		c.advance(time.Hour)
 		wantUser(t, j, known, name)
-		wantNotKnown(t, j, unknown, name)
+		wantTemporaryError(t, j, unknown, name)
 		if j.KeySetProblem() == nil {
 			t.Errorf("%s: KeySetProblem() = nil", name)
 		}
@@ -230,12 +231,12 @@ func TestKnownKeysWorkWhileTheProviderDoesNot(t *testing.T) {
 func TestASetWithoutUsableKeysWithdrawsAllKeys(t *testing.T) {
 	t.Parallel()
 	for _, set := range []string{`{"keys":[]}`, `{"keys":null}`, `{"keys":[{"kty":"OKP","crv":"Ed448","x":"AA"}]}`} {
-		c, key := &clock{now: jwtStart}, newKey()
+		c, key := &fakeClock{now: jwtStart}, newKey()
 		p := newProvider(t, map[string]any{"a": key})
-		j, token := withJWKS(t, p, c), signEdDSA(t, key, "a")
+		j, token := newJWKSVerifier(t, p, c), signEdDSA(t, key, "a")
 		connection, _ := j.Connection(t.Context(), token)
 		p.publish(http.StatusOK, set)
-		c.step(10 * time.Minute)
+		c.advance(10 * time.Minute)
 		wantCause(t, j, token, auth.ErrWithdrawn, set)
 		if connection.Signer == 0 || j.Trusts(connection.Signer) || j.KeySetProblem() == nil {
 			t.Errorf("%s: Trusts(%d) = %v and the problem is %v, want false and a problem", set, connection.Signer, j.Trusts(connection.Signer), j.KeySetProblem())
@@ -254,14 +255,14 @@ func TestRunWithdrawsKeys(t *testing.T) {
 		"withdrawn": {http.StatusOK, 10 * time.Minute, auth.ErrWithdrawn},
 		"too old":   {http.StatusBadGateway, time.Hour, auth.ErrKeySet},
 	} {
-		c, key := &clock{now: jwtStart}, newKey()
+		c, key := &fakeClock{now: jwtStart}, newKey()
 		p := newProvider(t, map[string]any{"a": key})
 		ctx, stop := context.WithTimeout(t.Context(), time.Minute)
 		j := newJWT(t, auth.JWTConfig{JWKSURL: p.url, JWKSMaxAge: time.Hour, Now: c.Now, OnWithdraw: stop})
 		token := signEdDSA(t, key, "a")
 		connection, _ := j.Connection(t.Context(), token)
 		p.publish(tt.status, `{"keys":[]}`)
-		c.step(tt.after)
+		c.advance(tt.after)
 		j.Run(ctx)
 		if connection.Signer == 0 || j.Trusts(connection.Signer) {
 			t.Errorf("%s: the signer %d is still trusted", name, connection.Signer)
@@ -288,22 +289,22 @@ func TestErrorsDoNotContainSecretsOfTheURL(t *testing.T) {
 func TestAWithdrawnKeyIsRefusedAfterTenMinutes(t *testing.T) {
 	t.Parallel()
 	keys := signingKeys(t)
-	c := &clock{now: jwtStart}
+	c := &fakeClock{now: jwtStart}
 	p := newProvider(t, map[string]any{"a": keys["RS256"]})
-	j := withJWKS(t, p, c)
+	j := newJWKSVerifier(t, p, c)
 	token := sign(t, "RS256", keys["RS256"], "a", `{"sub":"42"}`)
 	wantUser(t, j, token, "at first")
 	p.publish(http.StatusOK, jwksOf(map[string]any{"b": keys["ES256"]}))
-	c.step(10 * time.Minute)
+	c.advance(10 * time.Minute)
 	wantCause(t, j, token, auth.ErrWithdrawn, "after ten minutes")
 }
 
-func TestOneFetchAtATime(t *testing.T) {
+func TestConcurrentChecksShareOneFetch(t *testing.T) {
 	t.Parallel()
 	keys := signingKeys(t)
 	p := newProvider(t, map[string]any{"a": keys["RS256"]})
 	p.wait = make(chan struct{})
-	j := withJWKS(t, p, &clock{now: jwtStart})
+	j := newJWKSVerifier(t, p, &fakeClock{now: jwtStart})
 	token := sign(t, "RS256", keys["RS256"], "a", `{"sub":"42"}`)
 	var clients sync.WaitGroup
 	for i := range 10 {
@@ -316,7 +317,7 @@ func TestOneFetchAtATime(t *testing.T) {
 
 // A redirect from HTTPS to HTTP is refused. Anybody on the network path could forge the response,
 // and could then sign tokens.
-func TestRedirectsStaySecure(t *testing.T) {
+func TestRedirectFromHTTPSToHTTPIsRefused(t *testing.T) {
 	t.Parallel()
 	keys := signingKeys(t)
 	p := newProvider(t, map[string]any{"a": keys["RS256"]})
@@ -326,7 +327,7 @@ func TestRedirectsStaySecure(t *testing.T) {
 	defer plain.Close()
 	defer secure.Close()
 	wantUser(t, newJWT(t, auth.JWTConfig{JWKSURL: plain.URL}), token, "a redirect from HTTP to HTTP")
-	wantNotKnown(t, newJWT(t, auth.JWTConfig{JWKSURL: secure.URL, Client: secure.Client()}), token, "a redirect from HTTPS to HTTP")
+	wantTemporaryError(t, newJWT(t, auth.JWTConfig{JWKSURL: secure.URL, Client: secure.Client()}), token, "a redirect from HTTPS to HTTP")
 	p.wantFetches(t, 1, "two redirects")
 }
 
@@ -338,17 +339,17 @@ func FuzzJWKS(f *testing.F) {
 	f.Add([]byte(`{"keys":[{"kty":"EC","kid":"a","crv":"P-256","x":"AA","y":"AA"},{"kty":"RSA","kid":"a","n":"AA","e":"AA"},1,null]}`))
 	tokens := []string{sign(f, "ES256", keys["ES256"], "a", `{}`), sign(f, "RS256", keys["RS256"], "a", `{}`)}
 	f.Fuzz(func(t *testing.T, set []byte) {
-		j := newJWT(t, auth.JWTConfig{JWKSURL: "http://provider.test/", Client: &http.Client{Transport: answers(set)}})
+		j := newJWT(t, auth.JWTConfig{JWKSURL: "http://provider.test/", Client: &http.Client{Transport: fixedResponse(set)}})
 		for _, token := range tokens {
 			j.Connection(t.Context(), token)
 		}
 	})
 }
 
-// answers is a transport that answers every request with this body.
-type answers []byte
+// fixedResponse is a transport that answers every request with this body.
+type fixedResponse []byte
 
-func (a answers) RoundTrip(r *http.Request) (*http.Response, error) {
+func (a fixedResponse) RoundTrip(r *http.Request) (*http.Response, error) {
 	w := httptest.NewRecorder()
 	w.Write(a)
 	response := w.Result()
@@ -366,15 +367,15 @@ func FuzzClaims(f *testing.F) {
 	j := newHMAC(f)
 	f.Fuzz(func(t *testing.T, claims []byte) {
 		token := signBytes(t, claims)
-		c, notConnection := j.Connection(t.Context(), token)
-		s, notSubscription := j.Subscription(t.Context(), token)
+		c, connectionErr := j.Connection(t.Context(), token)
+		s, subscriptionErr := j.Subscription(t.Context(), token)
 		keys := c.Channels
 		switch {
-		case notConnection == nil && notSubscription == nil:
+		case connectionErr == nil && subscriptionErr == nil:
 			t.Fatalf("%q is good for a connection and for a subscription", claims)
-		case notSubscription == nil:
+		case subscriptionErr == nil:
 			keys = []string{s.Key}
-		case notConnection != nil:
+		case connectionErr != nil:
 			return
 		}
 		for _, info := range []json.RawMessage{c.Info, s.Info} {

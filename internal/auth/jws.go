@@ -27,14 +27,14 @@ type jws struct {
 // parseJWS decodes a token. Its errors wrap ErrMalformed.
 func parseJWS(token string) (*jws, error) {
 	if !LooksLikeJWT(token) {
-		return nil, refuse(ErrMalformed, "it does not consist of three parts in base64 with dots between them")
+		return nil, withDetail(ErrMalformed, "it does not consist of three parts in base64 with dots between them")
 	}
-	token = bareToken(token)
+	token = trimToken(token)
 	var parts [3][]byte
 	for i, part := range strings.Split(token, ".") {
 		var err error
 		if parts[i], err = jwtkey.DecodeBase64(part); err != nil {
-			return nil, refuse(ErrMalformed, "its part %d is not base64", i+1)
+			return nil, withDetail(ErrMalformed, "its part %d is not base64", i+1)
 		}
 	}
 	var header struct {
@@ -43,10 +43,10 @@ func parseJWS(token string) (*jws, error) {
 		Crit []string
 	}
 	if json.Unmarshal(parts[0], &header) != nil {
-		return nil, refuse(ErrMalformed, "its header is not a JSON object with an algorithm")
+		return nil, withDetail(ErrMalformed, "its header is not a JSON object with an algorithm")
 	}
 	if len(header.Crit) > 0 { // RFC 7515, section 4.1.11
-		return nil, refuse(ErrMalformed, "its header demands extensions (crit)")
+		return nil, withDetail(ErrMalformed, "its header demands extensions (crit)")
 	}
 	var keyID jwtkey.Text
 	_ = json.Unmarshal(header.Kid, &keyID) // A missing or invalid kid leaves keyID empty.
@@ -55,7 +55,7 @@ func parseJWS(token string) (*jws, error) {
 		signed: token[:strings.LastIndexByte(token, '.')], payload: parts[1], signature: parts[2],
 	}
 	if t.method = jwt.GetSigningMethod(t.algorithm); t.method == nil || t.algorithm == "none" {
-		return nil, refuse(ErrMalformed, "its algorithm %.16q is not supported", header.Alg)
+		return nil, withDetail(ErrMalformed, "its algorithm %.16q is not supported", header.Alg)
 	}
 	return t, nil
 }
@@ -63,17 +63,17 @@ func parseJWS(token string) (*jws, error) {
 // isSymmetric reports whether t is signed with a shared secret.
 func (t *jws) isSymmetric() bool { return strings.HasPrefix(t.algorithm, "HS") }
 
-// fits reports whether key may have signed t. Key IDs are optional on both sides, and several keys
-// may have the same ID: RFC 7517, section 4.5.
-func (t *jws) fits(key jwtkey.Key) bool {
+// matchesKey reports whether key may have signed t. Key IDs are optional on both sides, and several
+// keys may have the same ID: RFC 7517, section 4.5.
+func (t *jws) matchesKey(key jwtkey.Key) bool {
 	return (t.keyID == "" || key.ID == "" || t.keyID == key.ID) && slices.Contains(key.Algorithms, t.algorithm)
 }
 
-// signerIn returns the key that signed t, if it is one of keys.
-func (t *jws) signerIn(keys []jwtkey.Key) (jwtkey.Key, bool) {
+// findSigningKey returns the key that signed t, if it is one of keys.
+func (t *jws) findSigningKey(keys []jwtkey.Key) (jwtkey.Key, bool) {
 	attempts := 0
 	for _, key := range keys {
-		if !t.fits(key) {
+		if !t.matchesKey(key) {
 			continue
 		}
 		if t.method.Verify(t.signed, t.signature, key.Material) == nil {
@@ -86,22 +86,22 @@ func (t *jws) signerIn(keys []jwtkey.Key) (jwtkey.Key, bool) {
 	return jwtkey.Key{}, false
 }
 
-// refusal returns the error for a token that none of keys has signed.
-func (t *jws) refusal(keys []jwtkey.Key) error {
+// refusalError returns the error for a token that none of keys has signed.
+func (t *jws) refusalError(keys []jwtkey.Key) error {
 	switch {
-	case slices.ContainsFunc(keys, t.fits):
-		return refuse(ErrSignature, "its algorithm is %s", t.algorithm)
+	case slices.ContainsFunc(keys, t.matchesKey):
+		return withDetail(ErrSignature, "its algorithm is %s", t.algorithm)
 	case t.isSymmetric():
-		return refuse(ErrNoKey, "its algorithm %s needs jwt.hmac_secret", t.algorithm)
+		return withDetail(ErrNoKey, "its algorithm %s needs jwt.hmac_secret", t.algorithm)
 	case t.keyID != "":
-		return refuse(ErrNoKey, "neither jwt.public_key nor jwt.jwks_url has a key for %s with the kid %.64q", t.algorithm, t.keyID)
+		return withDetail(ErrNoKey, "neither jwt.public_key nor jwt.jwks_url has a key for %s with the kid %.64q", t.algorithm, t.keyID)
 	}
-	return refuse(ErrNoKey, "neither jwt.public_key nor jwt.jwks_url has a key for %s", t.algorithm)
+	return withDetail(ErrNoKey, "neither jwt.public_key nor jwt.jwks_url has a key for %s", t.algorithm)
 }
 
-// bareToken returns token without white space around it, and without the prefix "Bearer " that
+// trimToken returns token without white space around it, and without the prefix "Bearer " that
 // applications copy from their Authorization header.
-func bareToken(token string) string {
+func trimToken(token string) string {
 	token = strings.TrimSpace(token)
 	if scheme, rest, ok := strings.Cut(token, " "); ok && strings.EqualFold(scheme, "Bearer") {
 		return strings.TrimSpace(rest)
@@ -111,7 +111,7 @@ func bareToken(token string) string {
 
 // LooksLikeJWT reports whether token has the three parts of a JWT. It checks nothing else.
 func LooksLikeJWT(token string) bool {
-	token = bareToken(token)
+	token = trimToken(token)
 	dots, length := 0, 0 // length is that of the current part
 	for i := range len(token) {
 		switch c := token[i]; {

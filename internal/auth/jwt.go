@@ -64,7 +64,7 @@ func NewJWT(cfg JWTConfig) (*JWT, error) {
 		return nil, err
 	}
 	j.keys.Store(keys)
-	j.review()
+	j.updateSigners()
 	return j, nil
 }
 
@@ -99,12 +99,12 @@ func (j *JWT) Connection(ctx context.Context, token string) (Connection, error) 
 		return Connection{}, err
 	}
 	if c.Channel != "" {
-		return Connection{}, refuse(ErrKind, "it has the claim channel, so it is a subscription token and cannot connect")
+		return Connection{}, withDetail(ErrKind, "it has the claim channel, so it is a subscription token and cannot connect")
 	}
 	connection := Connection{User: string(c.Subject), Channels: c.channels(), Signer: signer, Data: c.data()}
 	for _, key := range connection.Channels {
 		if err := message.CheckKey(key, message.MaxKeyBytes); err != nil {
-			return Connection{}, refuse(ErrMalformed, "claim channels or subs: %v", err)
+			return Connection{}, withDetail(ErrMalformed, "claim channels or subs: %v", err)
 		}
 	}
 	if connection.Info, err = c.info(); err != nil {
@@ -132,10 +132,10 @@ func (j *JWT) Subscription(ctx context.Context, token string) (Subscription, err
 	}
 	s := Subscription{User: string(c.Subject), Key: string(c.Channel), Signer: signer}
 	if s.Key == "" {
-		return Subscription{}, refuse(ErrKind, "it has no claim channel, so it is a connection token and cannot subscribe")
+		return Subscription{}, withDetail(ErrKind, "it has no claim channel, so it is a connection token and cannot subscribe")
 	}
 	if err := message.CheckKey(s.Key, message.MaxKeyBytes); err != nil {
-		return Subscription{}, refuse(ErrMalformed, "claim channel: %v", err)
+		return Subscription{}, withDetail(ErrMalformed, "claim channel: %v", err)
 	}
 	if s.Info, err = c.info(); err != nil {
 		return Subscription{}, err
@@ -176,14 +176,14 @@ func (j *JWT) verify(ctx context.Context, token string) (*claims, Signer, error)
 		return nil, 0, err
 	}
 	if now := j.now(); c.NotBefore != nil && now.Add(clockSkew).Before(c.NotBefore.time()) {
-		return nil, 0, refuse(ErrTooEarly, "its claim nbf is %v, and the time is %v", *c.NotBefore, date(now.Unix()))
+		return nil, 0, withDetail(ErrTooEarly, "its claim nbf is %v, and the time is %v", *c.NotBefore, date(now.Unix()))
 	}
 	from := &origin{key.Fingerprint, t.algorithm, string(c.Issuer), c.Audience}
-	signer, err := j.signers.number(from)
+	signer, err := j.signers.signerFor(from)
 	// The key may also be so new that j.signers does not know it yet.
 	if errors.Is(err, ErrWithdrawn) {
-		j.review()
-		signer, err = j.signers.number(from)
+		j.updateSigners()
+		signer, err = j.signers.signerFor(from)
 	}
 	return c, signer, err
 }

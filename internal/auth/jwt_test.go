@@ -182,7 +182,7 @@ func TestExpiredTokens(t *testing.T) {
 func TestAudienceAndIssuer(t *testing.T) {
 	t.Parallel()
 	j := newJWT(t, auth.JWTConfig{HMACSecret: []byte(hmacSecret), Audience: "push", Issuer: "shop"})
-	for claims, good := range map[string]bool{
+	for claims, valid := range map[string]bool{
 		`{"aud":"push","iss":"shop"}`:         true,
 		`{"aud":["crm","push"],"iss":"shop"}`: true,
 		`{"aud":"crm","iss":"shop"}`:          false,
@@ -193,10 +193,10 @@ func TestAudienceAndIssuer(t *testing.T) {
 	} {
 		token := signHMAC(t, claims)
 		_, err := j.Connection(t.Context(), token)
-		if good && err != nil {
+		if valid && err != nil {
 			t.Errorf("%s: %v, want it accepted", claims, err)
 		}
-		if !good {
+		if !valid {
 			wantRefused(t, claims, token, err)
 		}
 	}
@@ -240,7 +240,7 @@ func configOf(t testing.TB, key any) auth.JWTConfig {
 	return auth.JWTConfig{PublicKey: publicPEM(t, key)}
 }
 
-func TestAKeyIsForItsOwnAlgorithmsOnly(t *testing.T) {
+func TestKeyVerifiesOnlyItsOwnAlgorithms(t *testing.T) {
 	t.Parallel()
 	keys := signingKeys(t)
 	for checked, key := range keys {
@@ -264,9 +264,9 @@ func TestForgedTokens(t *testing.T) {
 	keys := signingKeys(t)
 	public := publicPEM(t, keys["RS256"])
 	j := newJWT(t, auth.JWTConfig{PublicKey: public})
-	good := sign(t, "RS256", keys["RS256"], "", `{"sub":"42"}`)
+	valid := sign(t, "RS256", keys["RS256"], "", `{"sub":"42"}`)
 	other := sign(t, "RS256", keys["RS256"], "", `{"sub":"43"}`)
-	parts, others := strings.Split(good, "."), strings.Split(other, ".")
+	parts, others := strings.Split(valid, "."), strings.Split(other, ".")
 	critical := jwt.New(jwt.SigningMethodRS256)
 	critical.Header["crit"] = []string{"exp"}
 	withCrit, err := critical.SignedString(keys["RS256"])
@@ -277,10 +277,10 @@ func TestForgedTokens(t *testing.T) {
 		"an HMAC with the public key":   sign(t, "HS256", public, "", `{"sub":"42"}`),
 		"no algorithm":                  sign(t, "none", jwt.UnsafeAllowNoneSignatureType, "", `{"sub":"42"}`),
 		"claims of another token":       parts[0] + "." + others[1] + "." + parts[2],
-		"a signature that is cut":       good[:len(good)-4],
+		"a signature that is cut":       valid[:len(valid)-4],
 		"no signature":                  parts[0] + "." + parts[1] + ".",
-		"a part more":                   good + ".e30",
-		"a line break":                  good[:20] + "\n" + good[20:],
+		"a part more":                   valid + ".e30",
+		"a line break":                  valid[:20] + "\n" + valid[20:],
 		"extensions that are not known": withCrit,
 		"nothing":                       "",
 		"another key":                   sign(t, "ES256", keys["ES256"], "", `{"sub":"42"}`),
@@ -314,12 +314,12 @@ func signText(t *testing.T, encoding *base64.Encoding, method string, key any, h
 	return text + "." + encoding.EncodeToString(signature)
 }
 
-func TestTokensAsClientsSendThem(t *testing.T) {
+func TestCommonTokenVariantsAreAccepted(t *testing.T) {
 	t.Parallel()
 	const claims = `{"sub":"42","info":"???>>>"}`
-	_, edwards, _ := ed25519.GenerateKey(rand.Reader)
+	_, edKey, _ := ed25519.GenerateKey(rand.Reader)
 	secret := []byte(hmacSecret)
-	j, token := newJWT(t, auth.JWTConfig{HMACSecret: secret, PublicKey: publicPEM(t, edwards)}), signHMAC(t, claims)
+	j, token := newJWT(t, auth.JWTConfig{HMACSecret: secret, PublicKey: publicPEM(t, edKey)}), signHMAC(t, claims)
 	for name, token := range map[string]string{
 		"Bearer":            "Bearer " + token,
 		"bearer":            "bearer  " + token,
@@ -328,7 +328,7 @@ func TestTokensAsClientsSendThem(t *testing.T) {
 		"standard base64":   signText(t, base64.StdEncoding, "HS256", secret, `{"alg": "HS256"}`, claims),
 		"null in a header":  signText(t, base64.RawURLEncoding, "HS256", secret, `{"alg":"HS256","kid":null,"crit":null,"typ":null}`, claims),
 		"a numeric kid":     signText(t, base64.RawURLEncoding, "HS256", secret, `{"alg":"HS256","kid":7,"typ":"at+jwt"}`, claims),
-		"algorithm Ed25519": signText(t, base64.RawURLEncoding, "EdDSA", edwards, `{"alg":"Ed25519"}`, claims),
+		"algorithm Ed25519": signText(t, base64.RawURLEncoding, "EdDSA", edKey, `{"alg":"Ed25519"}`, claims),
 	} {
 		wantUser(t, j, token, name)
 		if s, ok := j.Peek(token); !ok || s.User != "42" {
@@ -352,14 +352,14 @@ func TestEncodedSecrets(t *testing.T) {
 
 func TestRefusalsNameTheirCause(t *testing.T) {
 	t.Parallel()
-	_, edwards, _ := ed25519.GenerateKey(rand.Reader)
+	_, edKey, _ := ed25519.GenerateKey(rand.Reader)
 	j := newJWT(t, auth.JWTConfig{HMACSecret: []byte(hmacSecret), Audience: "push", Issuer: "shop"})
 	valid := func(more string) string { return `{"aud":"push","iss":"shop",` + more + `}` }
 	for token, want := range map[string]error{
 		"undefined": auth.ErrMalformed,
 		signHMAC(t, valid(`"channel":"k","exp":"soon"`)):                       auth.ErrMalformed,
 		sign(t, "HS256", []byte("another secret"), "", valid(`"channel":"k"`)): auth.ErrSignature,
-		sign(t, "EdDSA", edwards, "", valid(`"channel":"k"`)):                  auth.ErrNoKey,
+		sign(t, "EdDSA", edKey, "", valid(`"channel":"k"`)):                    auth.ErrNoKey,
 		signHMAC(t, `{"channel":"k","iss":"shop","aud":"blog"}`):               auth.ErrAudience,
 		signHMAC(t, `{"channel":"k","aud":"push"}`):                            auth.ErrIssuer,
 		signHMAC(t, valid(`"channel":"k","nbf":1767229200`)):                   auth.ErrTooEarly,
@@ -384,8 +384,8 @@ func TestLooksLikeJWT(t *testing.T) {
 			t.Errorf("LooksLikeJWT(%q) = %v, want %v", text, got, want)
 		}
 	}
-	good := true
-	if n := testing.AllocsPerRun(10, func() { good = good && auth.LooksLikeJWT(token) }); n != 0 {
+	valid := true
+	if n := testing.AllocsPerRun(10, func() { valid = valid && auth.LooksLikeJWT(token) }); n != 0 {
 		t.Errorf("LooksLikeJWT: %v allocations, want 0", n)
 	}
 }

@@ -38,7 +38,7 @@ func (j *JWT) newKeys(cfg JWTConfig) (*jwtKeys, error) {
 	case old != nil && old.remote != nil && old.remote.url == cfg.JWKSURL:
 		keys.remote = old.remote
 	default:
-		keys.remote = &jwks{url: cfg.JWKSURL, client: j.client, now: j.now, log: j.log, onFetch: j.review}
+		keys.remote = &jwks{url: cfg.JWKSURL, client: j.client, now: j.now, log: j.log, onFetch: j.updateSigners}
 	}
 	return keys, nil
 }
@@ -61,7 +61,7 @@ func (j *JWT) Replace(ctx context.Context, cfg JWTConfig) error {
 		keys.remote.refresh(ctx, 0)
 	}
 	j.keys.Store(keys)
-	j.review()
+	j.updateSigners()
 	return nil
 }
 
@@ -74,10 +74,10 @@ func (j *JWT) Run(ctx context.Context) {
 		if keys := j.keys.Load(); keys.remote != nil {
 			interval := keys.refreshInterval()
 			if keys.remote.problem() != nil {
-				interval = min(interval, jwksRetry)
+				interval = min(interval, jwksRetryInterval)
 			}
 			keys.remote.refresh(ctx, interval)
-			j.review() // the set may have reached its age limit
+			j.updateSigners() // the set may have reached its age limit
 		}
 		select {
 		case <-ctx.Done():
@@ -91,9 +91,9 @@ func (j *JWT) Run(ctx context.Context) {
 // before the set reaches its age limit.
 func (k *jwtKeys) refreshInterval() time.Duration {
 	if k.maxAge == 0 {
-		return jwksRefresh
+		return jwksRefreshInterval
 	}
-	return min(jwksRefresh, k.maxAge/3)
+	return min(jwksRefreshInterval, k.maxAge/3)
 }
 
 // KeySetProblem returns why the key set cannot be fetched or has no usable key, or nil.
@@ -120,7 +120,7 @@ func (j *JWT) KeySetRisks() []string {
 // findKey returns the key that signed t.
 func (j *JWT) findKey(ctx context.Context, t *jws) (jwtkey.Key, error) {
 	keys := j.keys.Load()
-	if key, ok := t.signerIn(keys.local); ok {
+	if key, ok := t.findSigningKey(keys.local); ok {
 		return key, nil
 	}
 	tried := keys.local
@@ -134,13 +134,13 @@ func (j *JWT) findKey(ctx context.Context, t *jws) (jwtkey.Key, error) {
 			unavailable = err
 		}
 	}
-	if _, ok := t.signerIn(j.signers.withdrawnKeys()); ok {
+	if _, ok := t.findSigningKey(j.signers.withdrawnKeys()); ok {
 		return jwtkey.Key{}, ErrWithdrawn
 	}
 	if unavailable != nil {
 		return jwtkey.Key{}, unavailable
 	}
-	return jwtkey.Key{}, t.refusal(tried)
+	return jwtkey.Key{}, t.refusalError(tried)
 }
 
 // findRemote looks in the provider's key set for the key that signed t. If no key matches,
@@ -150,14 +150,14 @@ func (j *JWT) findKey(ctx context.Context, t *jws) (jwtkey.Key, error) {
 func (k *jwtKeys) findRemote(ctx context.Context, t *jws) (key jwtkey.Key, tried []jwtkey.Key, err error) {
 	// Usually Run has already refreshed the set, and this call does nothing.
 	fetched := k.remote.refresh(context.WithoutCancel(ctx), k.refreshInterval())
-	tried = k.remote.usable(k.maxAge)
-	if key, ok := t.signerIn(tried); ok {
+	tried = k.remote.usableKeys(k.maxAge)
+	if key, ok := t.findSigningKey(tried); ok {
 		return key, nil, nil
 	}
 	if !fetched {
 		err = k.remote.refreshFor(ctx, t)
-		tried = k.remote.usable(k.maxAge)
-		if key, ok := t.signerIn(tried); ok {
+		tried = k.remote.usableKeys(k.maxAge)
+		if key, ok := t.findSigningKey(tried); ok {
 			return key, nil, nil
 		}
 	}
@@ -170,8 +170,8 @@ func (k *jwtKeys) findRemote(ctx context.Context, t *jws) (key jwtkey.Key, tried
 	return key, tried, ErrSignature
 }
 
-// review withdraws the signers that the current keys no longer accept.
-func (j *JWT) review() {
+// updateSigners withdraws the signers that the current keys no longer accept.
+func (j *JWT) updateSigners() {
 	if j.signers.update(j.keys.Load) && j.onWithdraw != nil {
 		j.onWithdraw()
 	}

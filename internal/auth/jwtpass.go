@@ -23,9 +23,9 @@ import (
 // expires, the field contains only the digest and the signer.
 
 const (
-	passSigner  = 4
-	passDigest  = 8
-	passExpires = 16
+	passSignerOffset  = 4
+	passExpiresOffset = 8
+	passSealOffset    = 16
 )
 
 // Admit checks a subscription token for key and returns a pass. It returns the same errors as
@@ -35,17 +35,17 @@ func (j *JWT) Admit(ctx context.Context, key, token string) (message.Pass, error
 	case token == "":
 		return message.Pass{}, message.ErrToken
 	case !j.Enabled():
-		return message.Pass{}, refuse(ErrNoKey, "jwt.hmac_secret, jwt.public_key and jwt.jwks_url are not set")
+		return message.Pass{}, withDetail(ErrNoKey, "jwt.hmac_secret, jwt.public_key and jwt.jwks_url are not set")
 	}
 	s, err := j.Subscription(ctx, token)
 	switch {
 	case err != nil:
 		return message.Pass{}, err
 	case s.Key != key:
-		return message.Pass{}, refuse(ErrOtherKey, "its claim channel is %q", s.Key)
+		return message.Pass{}, withDetail(ErrOtherKey, "its claim channel is %q", s.Key)
 	}
 	hash := sha256.Sum256([]byte(token))
-	binary.BigEndian.PutUint32(hash[passSigner:], uint32(s.Signer))
+	binary.BigEndian.PutUint32(hash[passSignerOffset:], uint32(s.Signer))
 	if s.Expires.IsZero() {
 		return message.Pass{Hash: hash}, nil
 	}
@@ -60,9 +60,9 @@ func (j *JWT) IsWithdrawn(tag uint64) bool { return j.signers.isWithdrawn(Signer
 
 // jwtPass returns the pass for a token with the given digest. expires must be later than now.
 func jwtPass(digest [sha256.Size]byte, expires, now time.Time) message.Pass {
-	binary.BigEndian.PutUint64(digest[passDigest:], uint64(expires.Unix()))
-	seal := sha256.Sum256(digest[:passExpires])
-	copy(digest[passExpires:], seal[:])
+	binary.BigEndian.PutUint64(digest[passExpiresOffset:], uint64(expires.Unix()))
+	checksum := sha256.Sum256(digest[:passSealOffset])
+	copy(digest[passSealOffset:], checksum[:])
 	return message.Pass{Hash: digest, Again: min(expires.Sub(now), MaxLifetime)}
 }
 
@@ -86,11 +86,11 @@ func (j *JWT) Extend(_ context.Context, _ string, pass message.Pass, _ time.Dura
 // jwtExpiry returns when the token of pass expires. ok is false if the token is not a JWT or never
 // expires.
 func jwtExpiry(pass message.Pass) (expires time.Time, ok bool) {
-	seal := sha256.Sum256(pass.Hash[:passExpires])
-	if [passExpires]byte(seal[:]) != [passExpires]byte(pass.Hash[passExpires:]) {
+	checksum := sha256.Sum256(pass.Hash[:passSealOffset])
+	if [passSealOffset]byte(checksum[:]) != [passSealOffset]byte(pass.Hash[passSealOffset:]) {
 		return time.Time{}, false
 	}
-	return time.Unix(int64(binary.BigEndian.Uint64(pass.Hash[passDigest:])), 0), true
+	return time.Unix(int64(binary.BigEndian.Uint64(pass.Hash[passExpiresOffset:])), 0), true
 }
 
 // AcceptJWTs makes t accept the subscription tokens that j verifies, in addition to registered
@@ -104,7 +104,7 @@ func (t *Tokens) admitJWT(ctx context.Context, key, token string) (message.Pass,
 	if err == nil || len(token) > MaxTokenBytes {
 		return pass, err
 	}
-	registered, other := t.admit(ctx, key, token)
+	registered, other := t.admitRegistered(ctx, key, token)
 	isUnknown := errors.Is(other, message.ErrToken) && !errors.Is(other, ErrExpired) || errors.Is(other, message.ErrUnknownKey)
 	if _, isJWT := t.jwt.Peek(token); isUnknown && (isJWT || t.jwt.Enabled()) {
 		return message.Pass{}, err // The JWT error is more specific.

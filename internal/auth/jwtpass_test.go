@@ -9,17 +9,17 @@ import (
 	"gopush/internal/message"
 )
 
-// withJWTs returns a Tokens that also accepts JWTs that are signed with hmacSecret.
-func withJWTs(t *testing.T) (*auth.Tokens, *store, *clock) {
+// newTokensWithJWT returns a Tokens that also accepts JWTs that are signed with hmacSecret.
+func newTokensWithJWT(t *testing.T) (*auth.Tokens, *spyStore, *fakeClock) {
 	t.Helper()
-	tokens, s, c := open(t)
+	tokens, s, c := newTokens(t)
 	tokens.AcceptJWTs(newJWT(t, auth.JWTConfig{HMACSecret: []byte(hmacSecret), Now: c.Now}))
 	return tokens, s, c
 }
 
-func TestASubscriptionTokenOpensItsKey(t *testing.T) {
+func TestSubscriptionTokenIsValidForItsKeyOnly(t *testing.T) {
 	t.Parallel()
-	tokens, s, _ := withJWTs(t)
+	tokens, s, _ := newTokensWithJWT(t)
 	token := signHMAC(t, `{"sub":"42","channel":"k"}`)
 	wantCheck(t, tokens, "k", token, nil)
 	wantCheck(t, tokens, "other", token, message.ErrToken)
@@ -29,48 +29,48 @@ func TestASubscriptionTokenOpensItsKey(t *testing.T) {
 	if pass, err := tokens.Admit(t.Context(), "k", token); err != nil || pass.Tag() == 0 || pass.Again != 0 {
 		t.Errorf("Admit = %+v, %v, want a pass that needs no other look", pass, err)
 	}
-	if n := s.putsSoFar(); n != 0 {
+	if n := s.writeCount(); n != 0 {
 		t.Errorf("%d writes for JWTs, want none", n)
 	}
 }
 
-func TestAJWTIsNoTokenWithoutASetting(t *testing.T) {
+func TestJWTIsRefusedUnlessEnabled(t *testing.T) {
 	t.Parallel()
-	tokens, _, _ := open(t)
+	tokens, _, _ := newTokens(t)
 	register(t, tokens, "k", "a", 0)
 	wantCheck(t, tokens, "k", signHMAC(t, `{"channel":"k"}`), message.ErrToken)
 }
 
 func TestRegisteredTokensMayLookLikeJWTs(t *testing.T) {
 	t.Parallel()
-	tokens, s, _ := withJWTs(t)
+	tokens, s, _ := newTokensWithJWT(t)
 	register(t, tokens, "k", "a.b.c", 0)
 	register(t, tokens, "k", "plain", 0)
 	wantCheck(t, tokens, "k", "a.b.c", nil)
 	wantCheck(t, tokens, "k", "plain", nil)
 	wantCheck(t, tokens, "k", "a.b.d", message.ErrToken)
-	s.fail = message.ErrUnavailable
+	s.readErr = message.ErrUnavailable
 	wantCheck(t, tokens, "k", "a.b.c", message.ErrUnavailable)
 }
 
 // A connection ends when its JWT expires, no matter how much the client sends or when the token is
 // checked.
-func TestAConnectionEndsWithItsJWT(t *testing.T) {
+func TestConnectionEndsWhenJWTExpires(t *testing.T) {
 	t.Parallel()
-	tokens, s, c := withJWTs(t)
+	tokens, s, c := newTokensWithJWT(t)
 	token := signHMAC(t, `{"channel":"k","exp":1767229200}`)
-	s.fail = message.ErrUnavailable // A JWT must not need the store.
+	s.readErr = message.ErrUnavailable // A JWT must not need the store.
 	conn := connect(t, tokens, c, token)
 	if got := conn.pass.Again; got != time.Hour {
 		t.Errorf("the token is looked at after %v, want its lifetime, 1h", got)
 	}
-	c.step(10 * time.Minute)
+	c.advance(10 * time.Minute)
 	pass, err := tokens.Extend(t.Context(), "k", conn.pass, 0)
 	if err != nil || pass.Again != 50*time.Minute || pass.Hash != conn.pass.Hash {
 		t.Errorf("Extend after 10 minutes = %+v, %v, want the same pass for 50 minutes", pass, err)
 	}
 	conn.pass = pass
-	if got := conn.end(time.Minute, 1000); got != 50*time.Minute {
+	if got := conn.runUntilClosed(time.Minute, 1000); got != 50*time.Minute {
 		t.Errorf("the connection ended %v later, want 50m", got)
 	}
 	if _, err := tokens.Extend(t.Context(), "k", pass, 0); !errors.Is(err, auth.ErrExpired) {
@@ -80,7 +80,7 @@ func TestAConnectionEndsWithItsJWT(t *testing.T) {
 
 func TestJWTsWithoutRegisteredTokens(t *testing.T) {
 	t.Parallel()
-	c := &clock{now: jwtStart}
+	c := &fakeClock{now: jwtStart}
 	j := newJWT(t, auth.JWTConfig{HMACSecret: []byte(hmacSecret), Now: c.Now})
 	for _, token := range []string{"", "a", "a.b.c"} {
 		if _, err := j.Admit(t.Context(), "k", token); !errors.Is(err, message.ErrToken) {

@@ -17,8 +17,8 @@ const (
 
 // Has reports whether a client belongs to w. user is the user in the client's connection token, or
 // "" if there is none. invited is true if the client has sent a token for the key.
-func (w Who) Has(user string, invited bool) bool {
-	return w == Everybody || w == Users && user != "" || w == Invited && invited
+func (w Who) Has(user string, hasToken bool) bool {
+	return w == Everybody || w == Users && user != "" || w == Invited && hasToken
 }
 
 // Rule says what clients may do with the keys that begin with Prefix.
@@ -89,8 +89,8 @@ func (r Rule) excludes(key, user string) bool {
 func (r Rules) Else(others Rules) Rules {
 	all := slices.Clone(r)
 	for _, other := range others {
-		isDecided := func(rule Rule) bool { return strings.HasPrefix(other.Prefix, rule.Prefix) }
-		if !slices.ContainsFunc(r, isDecided) {
+		isCovered := func(rule Rule) bool { return strings.HasPrefix(other.Prefix, rule.Prefix) }
+		if !slices.ContainsFunc(r, isCovered) {
 			all = append(all, other)
 		}
 	}

@@ -83,7 +83,7 @@ func TestDefaultsAreForKeysWithoutARule(t *testing.T) {
 	}
 }
 
-func TestWhoHasARight(t *testing.T) {
+func TestClientClassMembership(t *testing.T) {
 	t.Parallel()
 	for _, tt := range []struct {
 		user    string
@@ -95,9 +95,9 @@ func TestWhoHasARight(t *testing.T) {
 		{"42", false, map[auth.Who]bool{everybody: true, users: true}},
 		{"42", true, map[auth.Who]bool{everybody: true, users: true, withToken: true}},
 	} {
-		for _, who := range []auth.Who{nobody, withToken, users, everybody} {
-			if got := who.Has(tt.user, tt.invited); got != tt.want[who] {
-				t.Errorf("Who(%d).Has(%q, %v) = %v, want %v", who, tt.user, tt.invited, got, tt.want[who])
+		for _, class := range []auth.Who{nobody, withToken, users, everybody} {
+			if got := class.Has(tt.user, tt.invited); got != tt.want[class] {
+				t.Errorf("Who(%d).Has(%q, %v) = %v, want %v", class, tt.user, tt.invited, got, tt.want[class])
 			}
 		}
 	}

@@ -40,8 +40,8 @@ type origin struct {
 	audience  []string
 }
 
-// name returns a string that identifies o uniquely.
-func (o *origin) name() string {
+// id returns a string that identifies o uniquely.
+func (o *origin) id() string {
 	return fmt.Sprintf("%s%s%q%q", o.key[:], o.algorithm, o.issuer, o.audience)
 }
 
@@ -55,16 +55,16 @@ type signers struct {
 	known            []jwtkey.Key // accepted, and the keys of a key set that is too old
 	withdrawn        []jwtkey.Key // the newest first; replaced as a whole
 	audience, issuer string
-	byName           map[string]Signer
+	byID             map[string]Signer
 	origins          map[Signer]*origin
 	last             Signer
 }
 
-// number returns the signer of o, or why tokens of o are not accepted.
-func (s *signers) number(o *origin) (Signer, error) {
-	name := o.name()
+// signerFor returns the signer of o, or why tokens of o are not accepted.
+func (s *signers) signerFor(o *origin) (Signer, error) {
+	name := o.id()
 	s.mu.RLock()
-	signer := s.byName[name]
+	signer := s.byID[name]
 	s.mu.RUnlock()
 	if signer != 0 {
 		return signer, nil
@@ -77,16 +77,16 @@ func (s *signers) number(o *origin) (Signer, error) {
 	}
 	if len(s.origins) >= maxOrigins {
 		o = &origin{o.key, o.algorithm, s.issuer, []string{s.audience}}
-		name = o.name()
+		name = o.id()
 	}
 	if s.origins == nil {
-		s.byName, s.origins = map[string]Signer{}, map[Signer]*origin{}
+		s.byID, s.origins = map[string]Signer{}, map[Signer]*origin{}
 	}
-	if s.byName[name] == 0 {
+	if s.byID[name] == 0 {
 		s.last++
-		s.byName[name], s.origins[s.last] = s.last, o
+		s.byID[name], s.origins[s.last] = s.last, o
 	}
-	return s.byName[name], nil
+	return s.byID[name], nil
 }
 
 // check returns why tokens of o are not accepted, or nil. The caller holds s.mu.
@@ -98,9 +98,9 @@ func (s *signers) check(o *origin) error {
 	case !slices.ContainsFunc(s.accepted, signed):
 		return ErrWithdrawn
 	case s.issuer != "" && o.issuer != s.issuer:
-		return refuse(ErrIssuer, "its claim iss is %.200q, want %q", o.issuer, s.issuer)
+		return withDetail(ErrIssuer, "its claim iss is %.200q, want %q", o.issuer, s.issuer)
 	case s.audience != "" && !slices.Contains(o.audience, s.audience):
-		return refuse(ErrAudience, "its claim aud is %.200q, want %q", o.audience, s.audience)
+		return withDetail(ErrAudience, "its claim aud is %.200q, want %q", o.audience, s.audience)
 	}
 	return nil
 }
@@ -130,7 +130,7 @@ func (s *signers) update(current func() *jwtKeys) (withdrew bool) {
 	for signer, o := range s.origins {
 		if s.check(o) != nil {
 			delete(s.origins, signer)
-			delete(s.byName, o.name())
+			delete(s.byID, o.id())
 			withdrew = true
 		}
 	}

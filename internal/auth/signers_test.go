@@ -53,7 +53,7 @@ func TestReplaceWithdrawsOnlyTheSignersThatFail(t *testing.T) {
 				t.Errorf("%s: for the token %s, IsWithdrawn = %v and Admit = %v, want withdrawn: %v", name, token, j.IsWithdrawn(tag), err, want)
 			}
 		}
-		if moved := j.Withdrawals() > 0; moved != (tt.withdrawn != nil) {
+		if hasGrown := j.Withdrawals() > 0; hasGrown != (tt.withdrawn != nil) {
 			t.Errorf("%s: Withdrawals() = %d", name, j.Withdrawals())
 		}
 	}
@@ -94,7 +94,7 @@ func TestAnyNumberOfAudiencesIsAcceptedAndWithdrawn(t *testing.T) {
 // A check that began before a key was withdrawn is repeated, because Revocations has grown.
 func TestAWithdrawnKeyCountsAsARevocation(t *testing.T) {
 	t.Parallel()
-	tokens, _, c := open(t)
+	tokens, _, c := newTokens(t)
 	j := newJWT(t, auth.JWTConfig{HMACSecret: []byte(hmacSecret), Now: c.Now})
 	tokens.AcceptJWTs(j)
 	pass, err := tokens.Admit(t.Context(), "k", signHMAC(t, `{"channel":"k","exp":1767229200}`))

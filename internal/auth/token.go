@@ -24,10 +24,10 @@ const (
 	// MaxTokenBytes is the maximum length of a registered token.
 	MaxTokenBytes = 255
 
-	mintedBytes = 20 // 159 of the bits are random; see mint
-	// A use renews a token only if more than 1/renewPart of its lifetime has passed since the last
+	generatedTokenBytes = 20 // 159 of the bits are random; see mint
+	// A use renews a token only if more than 1/renewDivisor of its lifetime has passed since the last
 	// renewal.
-	renewPart = 16
+	renewDivisor = 16
 )
 
 // ErrRegister is wrapped by the error that Register returns for an invalid token or lifetime.
@@ -55,12 +55,12 @@ type Store interface {
 // Tokens registers, checks and revokes the tokens that allow clients to subscribe. A key may have
 // several tokens. Each expires when it has not been used for its lifetime.
 type Tokens struct {
-	store Store                           // set by NewTokens, never changed
-	now   func() time.Time                // set by NewTokens, never changed
-	tell  func(key string, tags []uint64) // notifies other nodes of a revocation; may be nil
-	jwt   *JWT                            // set by AcceptJWTs; if nil, JWTs are refused
-	log   *slog.Logger                    // set by LogChecks, or nil
-	cache cache
+	store  Store                           // set by NewTokens, never changed
+	now    func() time.Time                // set by NewTokens, never changed
+	notify func(key string, tags []uint64) // notifies other nodes of a revocation; may be nil
+	jwt    *JWT                            // set by AcceptJWTs; if nil, JWTs are refused
+	log    *slog.Logger                    // set by LogChecks, or nil
+	cache  cache
 
 	renewErrors  atomic.Uint64
 	cachedChecks atomic.Uint64
@@ -77,10 +77,10 @@ func NewTokens(store Store, now func() time.Time) *Tokens {
 //
 // tell is called when tokens are revoked at this node. It must make the other nodes call Forget
 // with the same arguments, and must not wait for them. tell may be nil.
-func NewSharedTokens(store Store, now func() time.Time, tell func(key string, tags []uint64)) *Tokens {
+func NewSharedTokens(store Store, now func() time.Time, notify func(key string, tags []uint64)) *Tokens {
 	t := NewTokens(store, now)
-	t.cache.most = maxCached
-	t.tell = tell
+	t.cache.capacity = maxCachedTokens
+	t.notify = notify
 	return t
 }
 
@@ -93,7 +93,7 @@ func (t *Tokens) Register(ctx context.Context, key, token string, lifetime time.
 		lifetime = DefaultLifetime
 	}
 	if token == "" {
-		token = mint()
+		token = generateToken()
 	}
 	if err := checkRegistration(token, lifetime); err != nil {
 		return "", time.Time{}, err
@@ -105,8 +105,8 @@ func (t *Tokens) Register(ctx context.Context, key, token string, lifetime time.
 	return token, expires, nil
 }
 
-func mint() string {
-	b := make([]byte, mintedBytes)
+func generateToken() string {
+	b := make([]byte, generatedTokenBytes)
 	rand.Read(b) // Read never returns an error; it crashes the program instead.
 	// Make the token begin with a letter. On a command line, a leading dash would look like a flag.
 	b[0] &= 0x7f
@@ -149,14 +149,14 @@ func (t *Tokens) Admit(ctx context.Context, key, token string) (message.Pass, er
 	if t.jwt != nil && LooksLikeJWT(token) {
 		return t.admitJWT(ctx, key, token)
 	}
-	return t.admit(ctx, key, token)
+	return t.admitRegistered(ctx, key, token)
 }
 
-func (t *Tokens) admit(ctx context.Context, key, token string) (message.Pass, error) {
+func (t *Tokens) admitRegistered(ctx context.Context, key, token string) (message.Pass, error) {
 	hash, now, revocations := hashOf(key, token), t.now(), t.cache.revocations.Load()
-	if again, good := t.cache.good(key, hash, now); good {
+	if recheckIn, isCached := t.cache.lookup(key, hash, now); isCached {
 		t.cachedChecks.Add(1)
-		return message.Pass{Hash: hash, Again: again}, nil
+		return message.Pass{Hash: hash, Again: recheckIn}, nil
 	}
 	lifetime, expires, found, err := t.store.Token(ctx, key, hash)
 	renewed := expires.Add(-lifetime)
@@ -164,22 +164,22 @@ func (t *Tokens) admit(ctx context.Context, key, token string) (message.Pass, er
 	case err != nil:
 		return message.Pass{}, fmt.Errorf("check a token of %q: %w", key, err)
 	case !found:
-		return message.Pass{}, t.refusal(ctx, key)
+		return message.Pass{}, t.notFoundError(ctx, key)
 	case !now.Before(expires):
 		return message.Pass{}, ErrExpired
-	case now.Sub(renewed) > lifetime/renewPart:
+	case now.Sub(renewed) > lifetime/renewDivisor:
 		renewed, err = now, t.renew(ctx, key, hash, now)
 	}
-	life := lifeOf(lifetime, renewed)
+	span := newLifespan(lifetime, renewed)
 	switch {
 	case errors.Is(err, message.ErrToken):
 		return message.Pass{}, err
 	case err != nil:
 		t.renewErrors.Add(1)
 	default:
-		t.cache.put(key, goodToken{hash, earlier(now.Add(CacheTime), renewed.Add(lifetime/renewPart)), life}, revocations, now)
+		t.cache.put(key, cachedToken{hash, earlier(now.Add(CacheTime), renewed.Add(lifetime/renewDivisor)), span}, revocations, now)
 	}
-	return message.Pass{Hash: hash, Again: life.nextLook(now)}, nil
+	return message.Pass{Hash: hash, Again: span.untilNextCheck(now)}, nil
 }
 
 func earlier(a, b time.Time) time.Time {
@@ -189,9 +189,9 @@ func earlier(a, b time.Time) time.Time {
 	return b
 }
 
-// refusal returns the error for a token that is not stored: message.ErrToken if key has other
+// notFoundError returns the error for a token that is not stored: message.ErrToken if key has other
 // tokens, and message.ErrUnknownKey if it has none.
-func (t *Tokens) refusal(ctx context.Context, key string) error {
+func (t *Tokens) notFoundError(ctx context.Context, key string) error {
 	switch has, err := t.store.HasTokens(ctx, key); {
 	case err != nil:
 		return fmt.Errorf("look for tokens of %q: %w", key, err)
@@ -227,8 +227,8 @@ func (t *Tokens) Revoke(ctx context.Context, key string, tokens ...string) (tags
 	}
 	n, err = t.store.DeleteTokens(ctx, key, hashes...)
 	t.Forget(key, tags...) // The tokens may have been deleted even if err is not nil.
-	if t.tell != nil {
-		t.tell(key, slices.Clone(tags))
+	if t.notify != nil {
+		t.notify(key, slices.Clone(tags))
 	}
 	if err != nil {
 		return nil, n, fmt.Errorf("revoke tokens of %q: %w", key, err)
@@ -239,7 +239,7 @@ func (t *Tokens) Revoke(ctx context.Context, key string, tokens ...string) (tags
 // Forget removes revoked tokens from the cache: the tokens of key with the given tags, or all
 // tokens of key if no tag is given. It does not notify other nodes. Forget increments Revocations,
 // so the caller must call it before closing the connections that use these tokens.
-func (t *Tokens) Forget(key string, tags ...uint64) { t.cache.revoked(key, tags) }
+func (t *Tokens) Forget(key string, tags ...uint64) { t.cache.invalidate(key, tags) }
 
 // Revocations counts the calls of Revoke and Forget that have taken effect. It also grows when a
 // signer of JWTs is withdrawn.

@@ -17,84 +17,84 @@ import (
 	"gopush/internal/store/memory"
 )
 
-// clock is a fake clock that a test advances.
-type clock struct {
+// fakeClock is a fake clock that a test advances.
+type fakeClock struct {
 	mu  sync.Mutex
 	now time.Time
 }
 
-func (c *clock) Now() time.Time {
+func (c *fakeClock) Now() time.Time {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.now
 }
 
-func (c *clock) step(d time.Duration) {
+func (c *fakeClock) advance(d time.Duration) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.now = c.now.Add(d)
 }
 
-// store wraps the memory store. It counts reads and writes, and fails on demand.
-type store struct {
+// spyStore wraps the memory store. It counts reads and writes, and fails on demand.
+type spyStore struct {
 	auth.Store
-	mu      sync.Mutex
-	puts    int
-	reads   int
-	fail    error  // returned by Token
-	broken  error  // returned by PutToken and RenewToken
-	deleted error  // returned by DeleteTokens after it has deleted the tokens
-	read    func() // called after each read of a token
+	mu        sync.Mutex
+	writes    int
+	reads     int
+	readErr   error  // returned by Token
+	writeErr  error  // returned by PutToken and RenewToken
+	deleteErr error  // returned by DeleteTokens after it has deleted the tokens
+	afterRead func() // called after each read of a token
 }
 
-func (s *store) PutToken(ctx context.Context, key string, hash [32]byte, lifetime time.Duration, expires time.Time) error {
-	if err := s.write(); err != nil {
+func (s *spyStore) PutToken(ctx context.Context, key string, hash [32]byte, lifetime time.Duration, expires time.Time) error {
+	if err := s.countWrite(); err != nil {
 		return err
 	}
 	return s.Store.PutToken(ctx, key, hash, lifetime, expires)
 }
 
-func (s *store) RenewToken(ctx context.Context, key string, hash [32]byte, now time.Time) (bool, error) {
-	if err := s.write(); err != nil {
+func (s *spyStore) RenewToken(ctx context.Context, key string, hash [32]byte, now time.Time) (bool, error) {
+	if err := s.countWrite(); err != nil {
 		return false, err
 	}
 	return s.Store.RenewToken(ctx, key, hash, now)
 }
 
-// write counts a write and returns the error that it should fail with, if any.
-func (s *store) write() error {
+// countWrite counts a write and returns the error that it should fail with, if any.
+func (s *spyStore) countWrite() error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.puts++
-	return s.broken
+	s.writes++
+	return s.writeErr
 }
 
-func (s *store) Token(ctx context.Context, key string, hash [32]byte) (time.Duration, time.Time, bool, error) {
+func (s *spyStore) Token(ctx context.Context, key string, hash [32]byte) (time.Duration, time.Time, bool, error) {
 	s.mu.Lock()
 	s.reads++
 	s.mu.Unlock()
 	lifetime, expires, found, err := s.Store.Token(ctx, key, hash)
-	if s.read != nil {
-		s.read()
+	if s.afterRead != nil {
+		s.afterRead()
 	}
-	return lifetime, expires, found, errors.Join(err, s.fail)
+	return lifetime, expires, found, errors.Join(err, s.readErr)
 }
 
-func (s *store) DeleteTokens(ctx context.Context, key string, hashes ...[32]byte) (int, error) {
+func (s *spyStore) DeleteTokens(ctx context.Context, key string, hashes ...[32]byte) (int, error) {
 	n, err := s.Store.DeleteTokens(ctx, key, hashes...)
-	return n, errors.Join(err, s.deleted)
+	return n, errors.Join(err, s.deleteErr)
 }
 
-func (s *store) putsSoFar() int {
+func (s *spyStore) writeCount() int {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return s.puts
+	return s.writes
 }
 
-func open(t testing.TB) (*auth.Tokens, *store, *clock) {
+func newTokens(t testing.TB) (*auth.Tokens, *spyStore, *fakeClock) {
 	t.Helper()
-	c := &clock{now: time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)}
-	s := &store{Store: memory.New(memory.Config{Now: c.Now})}
+	c := &fakeClock{now: time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)}
+	s := &spyStore{Store: memory.New(memory.Config{Now: c.Now})}
 	return auth.NewTokens(s, c.Now), s, c
 }
 
@@ -118,9 +118,9 @@ func wantCheck(t *testing.T, tokens *auth.Tokens, key, token string, want error)
 	}
 }
 
-func TestTokenIsGoodForItsKeyOnly(t *testing.T) {
+func TestTokenIsValidForItsKeyOnly(t *testing.T) {
 	t.Parallel()
-	tokens, _, _ := open(t)
+	tokens, _, _ := newTokens(t)
 	wantCheck(t, tokens, "k", "a", message.ErrUnknownKey)
 	wantCheck(t, tokens, "k", "", message.ErrUnknownKey)
 	register(t, tokens, "k", "a", 0)
@@ -134,9 +134,9 @@ func TestTokenIsGoodForItsKeyOnly(t *testing.T) {
 	wantCheck(t, tokens, "third", "a", message.ErrUnknownKey)
 }
 
-func TestMintedTokensAreLongAndSafeInURLs(t *testing.T) {
+func TestGeneratedTokensAreLongAndSafeInURLs(t *testing.T) {
 	t.Parallel()
-	tokens, _, c := open(t)
+	tokens, _, c := newTokens(t)
 	seen := map[string]bool{}
 	for range 100 {
 		token, expires, err := tokens.Register(t.Context(), "k", "", 0)
@@ -154,7 +154,7 @@ func TestMintedTokensAreLongAndSafeInURLs(t *testing.T) {
 	}
 }
 
-func TestRegisterRefuses(t *testing.T) {
+func TestRegisterRefusesInvalidTokenOrLifetime(t *testing.T) {
 	t.Parallel()
 	tests := []struct {
 		name, token string
@@ -170,7 +170,7 @@ func TestRegisterRefuses(t *testing.T) {
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
 			t.Parallel()
-			tokens, _, _ := open(t)
+			tokens, _, _ := newTokens(t)
 			_, _, err := tokens.Register(t.Context(), "k", tt.token, tt.lifetime)
 			if !errors.Is(err, auth.ErrRegister) || strings.Contains(fmt.Sprint(err), tt.token) {
 				t.Errorf("Register(%q, %v) = %v, want ErrRegister without the token", tt.token, tt.lifetime, err)
@@ -182,44 +182,44 @@ func TestRegisterRefuses(t *testing.T) {
 
 func TestTokenExpiresAndUseRenewsIt(t *testing.T) {
 	t.Parallel()
-	tokens, s, c := open(t)
+	tokens, s, c := newTokens(t)
 	register(t, tokens, "k", "a", 16*time.Hour)
 	register(t, tokens, "k", "unused", 16*time.Hour)
-	c.step(time.Hour)
+	c.advance(time.Hour)
 	wantCheck(t, tokens, "k", "a", nil)
-	if n := s.putsSoFar(); n != 2 {
+	if n := s.writeCount(); n != 2 {
 		t.Errorf("a use within a sixteenth of the lifetime: %d writes, want the 2 of registering", n)
 	}
-	c.step(time.Second)
+	c.advance(time.Second)
 	wantCheck(t, tokens, "k", "a", nil)
 	wantCheck(t, tokens, "k", "a", nil)
-	if n := s.putsSoFar(); n != 3 {
+	if n := s.writeCount(); n != 3 {
 		t.Errorf("two uses after a sixteenth of the lifetime: %d writes, want one more than 2", n)
 	}
-	c.step(16*time.Hour - time.Second)
+	c.advance(16*time.Hour - time.Second)
 	wantCheck(t, tokens, "k", "a", nil)
 	wantCheck(t, tokens, "k", "unused", message.ErrToken)
-	c.step(16 * time.Hour)
+	c.advance(16 * time.Hour)
 	wantCheck(t, tokens, "k", "a", message.ErrToken)
 }
 
 func TestFailedRenewalDoesNotFailTheCheck(t *testing.T) {
 	t.Parallel()
-	tokens, s, c := open(t)
+	tokens, s, c := newTokens(t)
 	register(t, tokens, "k", "a", time.Hour)
-	s.broken = message.ErrUnavailable
-	c.step(30 * time.Minute)
+	s.writeErr = message.ErrUnavailable
+	c.advance(30 * time.Minute)
 	wantCheck(t, tokens, "k", "a", nil)
 	if n := tokens.RenewErrors(); n != 1 {
 		t.Errorf("RenewErrors() = %d, want 1", n)
 	}
 }
 
-func TestCheckTellsAFailingStoreFromABadToken(t *testing.T) {
+func TestCheckDistinguishesStoreErrorFromBadToken(t *testing.T) {
 	t.Parallel()
-	tokens, s, _ := open(t)
+	tokens, s, _ := newTokens(t)
 	register(t, tokens, "k", "a-secret", 0)
-	s.fail = message.ErrUnavailable
+	s.readErr = message.ErrUnavailable
 	_, err := tokens.Check(t.Context(), "k", "a-secret")
 	if !errors.Is(err, message.ErrUnavailable) || errors.Is(err, message.ErrToken) {
 		t.Errorf("Check with a failing store = %v, want ErrUnavailable", err)
@@ -231,7 +231,7 @@ func TestCheckTellsAFailingStoreFromABadToken(t *testing.T) {
 
 func TestRevoke(t *testing.T) {
 	t.Parallel()
-	tokens, _, _ := open(t)
+	tokens, _, _ := newTokens(t)
 	ctx := t.Context()
 	for _, token := range []string{"a", "b", "c"} {
 		register(t, tokens, "k", token, 0)
@@ -251,7 +251,7 @@ func TestRevoke(t *testing.T) {
 
 func TestTagsDifferByKeyAndToken(t *testing.T) {
 	t.Parallel()
-	tokens, _, _ := open(t)
+	tokens, _, _ := newTokens(t)
 	seen := map[uint64]string{}
 	for _, kt := range [][2]string{{"k", "a"}, {"k", "b"}, {"ka", "b"}, {"l", "a"}, {"k", "ab"}} {
 		register(t, tokens, kt[0], kt[1], 0)
@@ -263,14 +263,14 @@ func TestTagsDifferByKeyAndToken(t *testing.T) {
 	}
 }
 
-func TestRenewalDoesNotBringARevokedTokenBack(t *testing.T) {
+func TestRenewalDoesNotRestoreRevokedToken(t *testing.T) {
 	t.Parallel()
-	tokens, s, c := open(t)
+	tokens, s, c := newTokens(t)
 	register(t, tokens, "k", "a", time.Hour)
 	register(t, tokens, "k", "b", time.Hour)
-	c.step(30 * time.Minute)
-	s.read = func() { // Revoke the token between the read and the renewal of the check below.
-		s.read = nil
+	c.advance(30 * time.Minute)
+	s.afterRead = func() { // Revoke the token between the read and the renewal of the check below.
+		s.afterRead = nil
 		if _, n, err := tokens.Revoke(t.Context(), "k", "a"); n != 1 || err != nil {
 			t.Errorf("Revoke = %d, %v, want 1", n, err)
 		}
@@ -281,11 +281,11 @@ func TestRenewalDoesNotBringARevokedTokenBack(t *testing.T) {
 
 func TestUseAndRevokeAtTheSameTime(t *testing.T) {
 	t.Parallel()
-	tokens, _, c := open(t)
+	tokens, _, c := newTokens(t)
 	for i := range 50 {
 		token := fmt.Sprint("t", i)
 		register(t, tokens, "k", token, time.Hour)
-		c.step(30 * time.Minute)
+		c.advance(30 * time.Minute)
 		var wg sync.WaitGroup
 		for range 4 {
 			wg.Go(func() { tokens.Check(t.Context(), "k", token) })
@@ -299,7 +299,7 @@ func TestUseAndRevokeAtTheSameTime(t *testing.T) {
 }
 
 func BenchmarkCheck(b *testing.B) {
-	tokens, _, _ := open(b)
+	tokens, _, _ := newTokens(b)
 	token := register(b, tokens, "k", "", 0)
 	b.ReportAllocs()
 	for b.Loop() {
@@ -313,7 +313,7 @@ func BenchmarkCheck(b *testing.B) {
 // 159 bits are random.
 func TestGeneratedTokensHave159RandomBits(t *testing.T) {
 	t.Parallel()
-	tokens, _, _ := open(t)
+	tokens, _, _ := newTokens(t)
 	var everSet, everClear [20]byte
 	for range 100 { // The chance that any random bit never changes is below 2^-91.
 		token := register(t, tokens, "k", "", 0)

@@ -23,15 +23,15 @@ import (
 
 // Byte-order marks: U+FEFF as the first character of a text.
 const (
-	markUTF8    = "\xef\xbb\xbf"
-	markUTF16LE = "\xff\xfe"
-	markUTF16BE = "\xfe\xff"
-	markUTF32LE = "\xff\xfe\x00\x00"
-	markUTF32BE = "\x00\x00\xfe\xff"
+	bomUTF8    = "\xef\xbb\xbf"
+	bomUTF16LE = "\xff\xfe"
+	bomUTF16BE = "\xfe\xff"
+	bomUTF32LE = "\xff\xfe\x00\x00"
+	bomUTF32BE = "\x00\x00\xfe\xff"
 )
 
-// endOfFile is Ctrl-Z, with which some programs for DOS and Windows still end a text.
-const endOfFile = 0x1a
+// ctrlZ is Ctrl-Z, with which some programs for DOS and Windows still end a text.
+const ctrlZ = 0x1a
 
 // ErrUnknown is wrapped by the error that From returns for an unknown charset.
 var ErrUnknown = errors.New("unknown charset")
@@ -50,62 +50,62 @@ func (e *Error) Error() string {
 // IsPlain reports whether b is valid UTF-8 with no byte-order mark, no NUL and no final Ctrl-Z.
 // Decode returns such text unchanged. IsPlain does not allocate.
 func IsPlain(b []byte) bool {
-	return utf8.Valid(b) && !bytes.HasPrefix(b, []byte(markUTF8)) && bytes.IndexByte(b, 0) < 0 && !endsFile(b)
+	return utf8.Valid(b) && !bytes.HasPrefix(b, []byte(bomUTF8)) && bytes.IndexByte(b, 0) < 0 && !endsWithCtrlZ(b)
 }
 
-func endsFile(b []byte) bool { return len(b) > 0 && b[len(b)-1] == endOfFile }
+func endsWithCtrlZ(b []byte) bool { return len(b) > 0 && b[len(b)-1] == ctrlZ }
 
 // Decode converts b from UTF-8 or UTF-16 to UTF-8, and removes a byte-order mark and a final
 // Ctrl-Z. The result may share memory with b. Any error is an *Error.
 func Decode(b []byte) ([]byte, error) {
-	if hasPrefix(b, markUTF32LE) || hasPrefix(b, markUTF32BE) {
+	if hasPrefix(b, bomUTF32LE) || hasPrefix(b, bomUTF32BE) {
 		return nil, &Error{1, 1, "UTF-32 is not supported"}
 	}
-	text, order := begin(b)
+	text, order := detectEncoding(b)
 	if order != nil {
 		return decodeUTF16(text, order)
 	}
-	return check(text, "not UTF-8")
+	return validateText(text, "not UTF-8")
 }
 
-// begin returns b without its byte-order mark. order is the byte order if b is UTF-16, and nil
-// otherwise.
-func begin(b []byte) (text []byte, order binary.ByteOrder) {
+// detectEncoding returns b without its byte-order mark. order is the byte order if b is UTF-16, and
+// nil otherwise.
+func detectEncoding(b []byte) (text []byte, order binary.ByteOrder) {
 	switch {
-	case hasPrefix(b, markUTF16LE):
-		return b[len(markUTF16LE):], binary.LittleEndian
-	case hasPrefix(b, markUTF16BE):
-		return b[len(markUTF16BE):], binary.BigEndian
+	case hasPrefix(b, bomUTF16LE):
+		return b[len(bomUTF16LE):], binary.LittleEndian
+	case hasPrefix(b, bomUTF16BE):
+		return b[len(bomUTF16BE):], binary.BigEndian
 	case len(b) < 4:
-	case isLetter(b[0]) && b[0] != '\n' && b[1] == 0 && isLetter(b[2]) && b[3] == 0:
+	case isASCIIText(b[0]) && b[0] != '\n' && b[1] == 0 && isASCIIText(b[2]) && b[3] == 0:
 		return b, binary.LittleEndian
-	case b[0] == 0 && isLetter(b[1]) && b[2] == 0 && isLetter(b[3]):
+	case b[0] == 0 && isASCIIText(b[1]) && b[2] == 0 && isASCIIText(b[3]):
 		return b, binary.BigEndian
 	}
-	return bytes.TrimPrefix(b, []byte(markUTF8)), nil
+	return bytes.TrimPrefix(b, []byte(bomUTF8)), nil
 }
 
-// Lines normalizes the lines of text. If text contains no LF, Lines replaces each CR with LF,
-// because spreadsheets on a Mac end lines with CR only. It also removes byte-order marks after an
-// LF, which appear when files are concatenated.
-func Lines(text []byte) []byte {
+// NormalizeLines normalizes the lines of text. If text contains no LF, Lines replaces each CR with
+// LF, because spreadsheets on a Mac end lines with CR only. It also removes byte-order marks after
+// an LF, which appear when files are concatenated.
+func NormalizeLines(text []byte) []byte {
 	if bytes.IndexByte(text, '\n') < 0 {
 		text = bytes.ReplaceAll(text, []byte{'\r'}, []byte{'\n'})
 	}
-	return bytes.ReplaceAll(text, []byte("\n"+markUTF8), []byte{'\n'})
+	return bytes.ReplaceAll(text, []byte("\n"+bomUTF8), []byte{'\n'})
 }
 
-// isLetter reports whether b is an ASCII character that text can begin with: a printable character,
-// a tab or a line end.
-func isLetter(b byte) bool { return b >= ' ' && b <= '~' || b == '\t' || b == '\r' || b == '\n' }
+// isASCIIText reports whether b is an ASCII character that text can begin with: a printable
+// character, a tab or a line end.
+func isASCIIText(b byte) bool { return b >= ' ' && b <= '~' || b == '\t' || b == '\r' || b == '\n' }
 
 // Check returns an error if text is not valid UTF-8 or looks like UTF-16.
 func Check(text []byte) error {
-	_, err := check(text, "not UTF-8")
+	_, err := validateText(text, "not UTF-8")
 	return err
 }
 
-func hasPrefix(b []byte, mark string) bool { return bytes.HasPrefix(b, []byte(mark)) }
+func hasPrefix(b []byte, bom string) bool { return bytes.HasPrefix(b, []byte(bom)) }
 
 // From is like Decode, but for text in the named charset. It accepts every name that browsers know.
 // A byte-order mark takes precedence over the name. The error wraps ErrUnknown or is an *Error.
@@ -120,7 +120,7 @@ func From(name string, b []byte) ([]byte, error) {
 		return nil, fmt.Errorf("%w %q", ErrUnknown, name)
 	}
 	switch {
-	case isMarked(b), canonical == "utf-8":
+	case hasBOM(b), canonical == "utf-8":
 		return Decode(b)
 	case canonical == "utf-16le":
 		return decodeUTF16(b, binary.LittleEndian)
@@ -139,19 +139,20 @@ func From(name string, b []byte) ([]byte, error) {
 	if at := bytes.Index(text, []byte("\uFFFD")); at >= 0 {
 		return nil, errorAt(text[:at], "not "+name)
 	}
-	return check(text, "not "+name)
+	return validateText(text, "not "+name)
 }
 
-func isMarked(b []byte) bool {
-	return hasPrefix(b, markUTF8) || hasPrefix(b, markUTF16LE) || hasPrefix(b, markUTF16BE)
+func hasBOM(b []byte) bool {
+	return hasPrefix(b, bomUTF8) || hasPrefix(b, bomUTF16LE) || hasPrefix(b, bomUTF16BE)
 }
 
-// check returns text without leading byte-order marks and without a final Ctrl-Z. It fails with
-// problem if text is not UTF-8, and also fails if about a quarter or more of the bytes are NUL.
-func check(text []byte, problem string) ([]byte, error) {
+// validateText returns text without leading byte-order marks and without a final Ctrl-Z. It fails
+// with problem if text is not UTF-8, and also fails if about a quarter or more of the bytes are
+// NUL.
+func validateText(text []byte, problem string) ([]byte, error) {
 	// There are several marks if a program has added one to text that already had one.
-	for hasPrefix(text, markUTF8) {
-		text = text[len(markUTF8):]
+	for hasPrefix(text, bomUTF8) {
+		text = text[len(bomUTF8):]
 	}
 	if !utf8.Valid(text) {
 		return nil, errorAt(text[:validPrefix(text)], problem)
@@ -160,7 +161,7 @@ func check(text []byte, problem string) ([]byte, error) {
 	if nuls := bytes.Count(text, []byte{0}); nuls > 0 && nuls >= len(text)/4 {
 		return nil, errorAt(text[:bytes.IndexByte(text, 0)], "NUL characters, as UTF-16 without a byte-order mark has")
 	}
-	if endsFile(text) {
+	if endsWithCtrlZ(text) {
 		text = text[:len(text)-1]
 	}
 	return text, nil

@@ -25,9 +25,9 @@ func utf16Of(order binary.AppendByteOrder, text string) string {
 	return string(b)
 }
 
-func TestTextIsReadHoweverItWasSaved(t *testing.T) {
+func TestDecodeDetectsEncoding(t *testing.T) {
 	t.Parallel()
-	for name, saved := range map[string]string{
+	for name, input := range map[string]string{
 		"UTF-8":                 greeting,
 		"UTF-8 with a mark":     "\ufeff" + greeting,
 		"UTF-16, little endian": utf16Of(binary.LittleEndian, greeting),
@@ -40,13 +40,13 @@ func TestTextIsReadHoweverItWasSaved(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			got, err := charset.Decode([]byte(saved))
+			got, err := charset.Decode([]byte(input))
 			if string(got) != greeting || err != nil {
-				t.Errorf("Decode(%q) = %q, %v, want %q", saved, got, err, greeting)
+				t.Errorf("Decode(%q) = %q, %v, want %q", input, got, err, greeting)
 			}
 			for how, in := range map[string]io.Reader{
-				"whole": strings.NewReader(saved), "byte by byte": iotest.OneByteReader(strings.NewReader(saved)),
-				"the end with the last bytes": iotest.DataErrReader(strings.NewReader(saved)),
+				"whole": strings.NewReader(input), "byte by byte": iotest.OneByteReader(strings.NewReader(input)),
+				"the end with the last bytes": iotest.DataErrReader(strings.NewReader(input)),
 			} {
 				if got, err := io.ReadAll(charset.NewReader(in)); string(got) != greeting || err != nil {
 					t.Errorf("NewReader, %s: %q, %v, want %q", how, got, err, greeting)
@@ -56,7 +56,7 @@ func TestTextIsReadHoweverItWasSaved(t *testing.T) {
 	}
 }
 
-func TestWhatIsNoText(t *testing.T) {
+func TestDecodeReportsPositionOfInvalidText(t *testing.T) {
 	t.Parallel()
 	for name, tt := range map[string]struct{ saved, want string }{
 		"Latin-1":                      {"a\nGr\xfc\xdfe", "line 2, column 3: not UTF-8; save the text as UTF-8"},
@@ -79,7 +79,7 @@ func TestWhatIsNoText(t *testing.T) {
 	}
 }
 
-func TestACharsetThatWasNamed(t *testing.T) {
+func TestDecodeNamedCharset(t *testing.T) {
 	t.Parallel()
 	for _, tt := range []struct{ name, body, want, problem string }{
 		{"utf-8", "é", "é", ""},
@@ -110,7 +110,7 @@ func TestACharsetThatWasNamed(t *testing.T) {
 	}
 }
 
-func TestOnlyCertainTextIsMarked(t *testing.T) {
+func TestBinaryDataWithBOMIsNotText(t *testing.T) {
 	t.Parallel()
 	for _, tt := range []struct {
 		body, want string
@@ -155,7 +155,7 @@ func TestInvisibleCharacters(t *testing.T) {
 func TestLines(t *testing.T) {
 	t.Parallel()
 	for text, want := range map[string]string{"a\rb\r": "a\nb\n", "a\r\nb": "a\r\nb", "10%\r20%\n": "10%\r20%\n", "a": "a"} {
-		if got := string(charset.Lines([]byte(text))); got != want {
+		if got := string(charset.NormalizeLines([]byte(text))); got != want {
 			t.Errorf("Lines(%q) = %q, want %q", text, got, want)
 		}
 	}
@@ -169,7 +169,7 @@ func TestTrim(t *testing.T) {
 }
 
 // A typed line is returned immediately, however short it is.
-func TestAReaderDoesNotWaitForMore(t *testing.T) {
+func TestReaderReturnsShortLineImmediately(t *testing.T) {
 	t.Parallel()
 	for _, typed := range []string{"\n", "\xff\xfe\n\x00", "\ufeff\n"} {
 		in, out := io.Pipe()
@@ -202,7 +202,7 @@ func FuzzDecode(f *testing.F) {
 		if marked, ok := charset.Marked(b); ok && (err != nil || !bytes.Equal(marked, text)) {
 			t.Fatalf("Marked(%q) = %q; Decode = %q, %v", b, marked, text, err)
 		}
-		read, readErr := io.ReadAll(charset.NewReader(&pieces{in: bytes.NewReader(b)}))
+		read, readErr := io.ReadAll(charset.NewReader(&chunkedReader{in: bytes.NewReader(b)}))
 		if readErr != nil || err == nil && !bytes.Equal(read, text) {
 			t.Fatalf("NewReader(%q) returned %q, %v; Decode %q", b, read, readErr, text)
 		}
@@ -214,13 +214,13 @@ func FuzzDecode(f *testing.F) {
 	})
 }
 
-// pieces is a reader that returns 0 to 4 bytes at a time.
-type pieces struct {
+// chunkedReader is a reader that returns 0 to 4 bytes at a time.
+type chunkedReader struct {
 	in    io.Reader
 	reads int
 }
 
-func (p *pieces) Read(b []byte) (int, error) {
+func (p *chunkedReader) Read(b []byte) (int, error) {
 	p.reads++
 	return p.in.Read(b[:min(len(b), p.reads%5)])
 }

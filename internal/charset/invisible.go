@@ -21,8 +21,8 @@ func CheckVisible(s string) error {
 	}
 	var before rune
 	for _, r := range s {
-		if r != ' ' && isInvisible(r) && !joins(before, r) {
-			return fmt.Errorf("it has an invisible character, %s; type it anew", nameOf(r))
+		if r != ' ' && isInvisible(r) && !isJoiner(before, r) {
+			return fmt.Errorf("it has an invisible character, %s; type it anew", describeRune(r))
 		}
 		before = r
 	}
@@ -43,8 +43,8 @@ func Mistyped(s string) string {
 	return ""
 }
 
-// joins reports whether r combines with the preceding character, as in emoji and in Persian.
-func joins(before, r rune) bool {
+// isJoiner reports whether r combines with the preceding character, as in emoji and in Persian.
+func isJoiner(before, r rune) bool {
 	const nonJoiner, joiner = '\u200c', '\u200d'
 	return (r == nonJoiner || r == joiner || unicode.Is(unicode.Variation_Selector, r)) && before > unicode.MaxLatin1
 }
@@ -65,7 +65,7 @@ func CheckSecret(s string) error {
 	return CheckVisible(s)
 }
 
-func nameOf(r rune) string {
+func describeRune(r rune) string {
 	name, known := map[rune]string{
 		'\t': "tab", '\n': "line feed", '\r': "carriage return", '\u00a0': "no-break space", '\u200b': "zero-width space", '\ufeff': "byte-order mark",
 	}[r]

@@ -7,18 +7,18 @@ import (
 	"unicode/utf16"
 )
 
-// inputBytes is the number of bytes of UTF-16 that are read at a time.
-const inputBytes = 32 << 10
+// readSize is the number of bytes of UTF-16 that are read at a time.
+const readSize = 32 << 10
 
 // reader decodes a stream of text. See NewReader.
 type reader struct {
-	in    io.Reader
-	order binary.ByteOrder // byte order of UTF-16 input; if nil, the input is passed through
-	begun bool             // whether the encoding has been detected
-	raw   []byte           // input that is not decoded yet: an incomplete mark or character
-	text  []byte           // decoded text that Read has not returned yet
-	held  bool             // whether an endOfFile byte is held back because it may be the last
-	err   error            // error returned by in
+	in              io.Reader
+	order           binary.ByteOrder // byte order of UTF-16 input; if nil, the input is passed through
+	isDetected      bool             // whether the encoding has been detected
+	raw             []byte           // input that is not decoded yet: an incomplete mark or character
+	text            []byte           // decoded text that Read has not returned yet
+	hasPendingCtrlZ bool             // whether an ctrlZ byte is held back because it may be the last
+	err             error            // error returned by in
 }
 
 // NewReader returns a reader that decodes in as Decode does, and returns text as soon as it
@@ -32,12 +32,12 @@ func (r *reader) Read(p []byte) (int, error) {
 		if r.err != nil {
 			return 0, r.err
 		}
-		if !r.begun || r.order != nil || r.held {
+		if !r.isDetected || r.order != nil || r.hasPendingCtrlZ {
 			r.fill()
 			continue
 		}
 		n, err := r.in.Read(p)
-		if r.held = endsFile(p[:n]); !r.held {
+		if r.hasPendingCtrlZ = endsWithCtrlZ(p[:n]); !r.hasPendingCtrlZ {
 			return n, err
 		}
 		if r.err = err; n > 1 {
@@ -51,52 +51,52 @@ func (r *reader) Read(p []byte) (int, error) {
 
 // fill reads from r.in once and decodes all complete characters.
 func (r *reader) fill() {
-	b := make([]byte, len(r.raw)+inputBytes)
+	b := make([]byte, len(r.raw)+readSize)
 	copy(b, r.raw)
 	n, err := r.in.Read(b[len(r.raw):])
 	b = b[:len(r.raw)+n]
 	r.raw, r.err = nil, err
-	if !r.begun && err == nil && mayBeMark(b) {
+	if !r.isDetected && err == nil && needsMoreInput(b) {
 		r.raw = b
 		return
 	}
-	if !r.begun {
-		b, r.order = begin(b)
-		r.begun = true
+	if !r.isDetected {
+		b, r.order = detectEncoding(b)
+		r.isDetected = true
 	}
 	if r.order == nil {
-		r.hold(b)
+		r.setOutput(b)
 		return
 	}
-	whole := len(b)
+	complete := len(b)
 	if err == nil {
-		whole = wholeUTF16(b, r.order)
+		complete = completeUTF16Length(b, r.order)
 	}
-	r.raw = b[whole:]
-	r.hold(appendUTF16(nil, b[:whole], r.order))
+	r.raw = b[complete:]
+	r.setOutput(appendUTF16(nil, b[:complete], r.order))
 }
 
-// hold sets text as the next output of Read. It holds back a final endOfFile byte until more input
+// setOutput sets text as the next output of Read. It holds back a final ctrlZ byte until more input
 // follows.
-func (r *reader) hold(text []byte) {
-	if r.held && len(text) > 0 {
-		text = append([]byte{endOfFile}, text...)
-		r.held = false
+func (r *reader) setOutput(text []byte) {
+	if r.hasPendingCtrlZ && len(text) > 0 {
+		text = append([]byte{ctrlZ}, text...)
+		r.hasPendingCtrlZ = false
 	}
-	if endsFile(text) {
+	if endsWithCtrlZ(text) {
 		text = text[:len(text)-1]
-		r.held = true
+		r.hasPendingCtrlZ = true
 	}
 	r.text = text
 }
 
-// mayBeMark reports whether more input is needed to detect the encoding, because b ends within a
-// byte-order mark or within the two ASCII characters that identify unmarked UTF-16. It returns
+// needsMoreInput reports whether more input is needed to detect the encoding, because b ends within
+// a byte-order mark or within the two ASCII characters that identify unmarked UTF-16. It returns
 // false for a single LF, so that an empty line typed by a user is not delayed.
-func mayBeMark(b []byte) bool {
+func needsMoreInput(b []byte) bool {
 	switch len(b) {
 	case 1:
-		if b[0] != '\n' && (b[0] == 0 || isLetter(b[0])) {
+		if b[0] != '\n' && (b[0] == 0 || isASCIIText(b[0])) {
 			return true
 		}
 	case 2, 3:
@@ -104,16 +104,17 @@ func mayBeMark(b []byte) bool {
 			return true
 		}
 	}
-	for _, mark := range []string{markUTF8, markUTF16LE, markUTF16BE} {
-		if len(b) < len(mark) && strings.HasPrefix(mark, string(b)) {
+	for _, bom := range []string{bomUTF8, bomUTF16LE, bomUTF16BE} {
+		if len(b) < len(bom) && strings.HasPrefix(bom, string(b)) {
 			return true
 		}
 	}
 	return false
 }
 
-// wholeUTF16 returns the length of the longest prefix of b that consists of complete characters.
-func wholeUTF16(b []byte, order binary.ByteOrder) int {
+// completeUTF16Length returns the length of the longest prefix of b that consists of complete
+// characters.
+func completeUTF16Length(b []byte, order binary.ByteOrder) int {
 	n := len(b) &^ 1
 	if n >= 2 && utf16.IsSurrogate(rune(order.Uint16(b[n-2:]))) && order.Uint16(b[n-2:]) < 0xdc00 {
 		n -= 2

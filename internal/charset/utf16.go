@@ -6,17 +6,17 @@ import (
 	"unicode/utf8"
 )
 
-// notUTF8 replaces invalid UTF-16 in the output. This byte never occurs in valid UTF-8.
-const notUTF8 = 0xff
+// invalidByte replaces invalid UTF-16 in the output. This byte never occurs in valid UTF-8.
+const invalidByte = 0xff
 
 // decodeUTF16 returns the UTF-16 text b, which has no mark, as UTF-8.
 func decodeUTF16(b []byte, order binary.ByteOrder) ([]byte, error) {
 	text := appendUTF16(make([]byte, 0, len(b)), b, order)
-	return check(text, "not UTF-16")
+	return validateText(text, "not UTF-16")
 }
 
 // appendUTF16 converts the UTF-16 text b to UTF-8 and appends it to dst. Each incomplete character
-// becomes notUTF8.
+// becomes invalidByte.
 func appendUTF16(dst, b []byte, order binary.ByteOrder) []byte {
 	for len(b) >= 2 {
 		r := rune(order.Uint16(b))
@@ -27,13 +27,13 @@ func appendUTF16(dst, b []byte, order binary.ByteOrder) []byte {
 			}
 		}
 		if utf16.IsSurrogate(r) {
-			dst = append(dst, notUTF8)
+			dst = append(dst, invalidByte)
 			continue
 		}
 		dst = utf8.AppendRune(dst, r)
 	}
 	if len(b) > 0 {
-		dst = append(dst, notUTF8)
+		dst = append(dst, invalidByte)
 	}
 	return dst
 }

@@ -45,22 +45,23 @@ func (a Address) String() string {
 	if !a.TLS() {
 		return a.HostPort
 	}
-	text := a.HostPort + "?tls_cert=" + escape(a.TLSCert) + "&tls_key=" + escape(a.TLSKey)
+	text := a.HostPort + "?tls_cert=" + escapeFileName(a.TLSCert) + "&tls_key=" + escapeFileName(a.TLSKey)
 	if a.ClientCA != "" {
-		text += "&tls_client_ca=" + escape(a.ClientCA)
+		text += "&tls_client_ca=" + escapeFileName(a.ClientCA)
 	}
 	return text
 }
 
-// escape percent-encodes a file name for the query of an address. It leaves slashes unescaped.
-func escape(file string) string {
+// escapeFileName percent-encodes a file name for the query of an address. It leaves slashes
+// unescaped.
+func escapeFileName(file string) string {
 	return strings.NewReplacer("%2F", "/", "+", "%20").Replace(url.QueryEscape(file))
 }
 
-// fileOf resolves a file name from the query of an address. A plus sign is literal, because mkcert
-// creates names such as localhost+2.pem. Earlier versions printed a space as a plus sign, so fileOf
-// returns the name with spaces if only that file exists.
-func fileOf(name string) string {
+// resolveFileName resolves a file name from the query of an address. A plus sign is literal,
+// because mkcert creates names such as localhost+2.pem. Earlier versions printed a space as a plus
+// sign, so resolveFileName returns the name with spaces if only that file exists.
+func resolveFileName(name string) string {
 	spaced := strings.ReplaceAll(name, "+", " ")
 	if _, err := os.Stat(name); err != nil {
 		if _, err := os.Stat(spaced); err == nil {
@@ -103,11 +104,11 @@ func (a *Address) setTLS(query string) error {
 	for name := range values {
 		switch name {
 		case "tls_cert":
-			a.TLSCert = fileOf(values.Get(name))
+			a.TLSCert = resolveFileName(values.Get(name))
 		case "tls_key":
-			a.TLSKey = fileOf(values.Get(name))
+			a.TLSKey = resolveFileName(values.Get(name))
 		case "tls_client_ca":
-			a.ClientCA = fileOf(values.Get(name))
+			a.ClientCA = resolveFileName(values.Get(name))
 		default:
 			return fmt.Errorf("%q is not known behind an address; tls_cert, tls_key and tls_client_ca are", name)
 		}
@@ -127,7 +128,7 @@ func isHost(name string) bool {
 	return !strings.ContainsAny(name, "/;,#<>*@\"'`\\(){}$") && !strings.ContainsFunc(name, func(r rune) bool { return r <= ' ' })
 }
 
-// isService reports whether port could be a service name, as in /etc/services.
-func isService(port string) bool {
+// isServiceName reports whether port could be a service name, as in /etc/services.
+func isServiceName(port string) bool {
 	return port != "" && strings.Trim(strings.ToLower(port), "abcdefghijklmnopqrstuvwxyz0123456789-_") == "" && strings.Trim(port, "0123456789") != ""
 }

@@ -18,8 +18,8 @@ type APIKey struct {
 
 var errAPIKey = errors.New("an API key is NAME:SECRET, the name without blanks and quotation marks, the secret of 8 bytes or more")
 
-// minSecret is the minimum length of a secret in bytes. Shorter secrets are easy to guess.
-const minSecret = 8
+// minAPIKeySecret is the minimum length of a secret in bytes. Shorter secrets are easy to guess.
+const minAPIKeySecret = 8
 
 // String returns the key with its secret masked.
 func (k APIKey) String() string { return k.Name + ":***" }
@@ -33,7 +33,7 @@ func (k APIKey) MarshalText() ([]byte, error) { return []byte(k.String()), nil }
 // UnmarshalText implements encoding.TextUnmarshaler. Its error does not quote the text.
 func (k *APIKey) UnmarshalText(text []byte) error {
 	name, secret, found := strings.Cut(strings.TrimSpace(string(text)), ":")
-	if !found || name == "" || strings.ContainsAny(name, " \t\"'") || len(secret) < minSecret {
+	if !found || name == "" || strings.ContainsAny(name, " \t\"'") || len(secret) < minAPIKeySecret {
 		return errAPIKey
 	}
 	*k = APIKey{Name: name, Secret: secret}
@@ -43,12 +43,12 @@ func (k *APIKey) UnmarshalText(text []byte) error {
 // readAPIKeys reads a file with one API key per line. It skips empty lines and lines that begin
 // with #. Errors contain the line number, but never the content of the line.
 func readAPIKeys(file string) ([]APIKey, error) {
-	_, text, err := readSaved(file)
+	_, text, err := readRawAndText(file)
 	if err != nil {
 		return nil, err
 	}
 	var keys []APIKey
-	for i, line := range strings.Split(string(charset.Lines(text)), "\n") {
+	for i, line := range strings.Split(string(charset.NormalizeLines(text)), "\n") {
 		line = strings.TrimSpace(line)
 		if line == "" || strings.HasPrefix(line, "#") {
 			continue
@@ -78,17 +78,17 @@ func (c *Config) HasAPIKeys() bool { return len(c.APIKeys)+len(c.APIKeysRead)+le
 
 // WithAPIKeys returns a copy of c with the API keys of from, and reports whether they differ from
 // the API keys of c.
-func (c Config) WithAPIKeys(from Config) (with Config, differs bool) {
-	mine, others := c.apiKeyLists(), from.apiKeyLists()
-	for i := range mine {
-		differs = differs || !slices.Equal(*mine[i].keys, *others[i].keys)
-		*mine[i].keys = *others[i].keys
+func (c Config) WithAPIKeys(from Config) (updated Config, differs bool) {
+	own, others := c.apiKeyLists(), from.apiKeyLists()
+	for i := range own {
+		differs = differs || !slices.Equal(*own[i].keys, *others[i].keys)
+		*own[i].keys = *others[i].keys
 	}
 	return c, differs
 }
 
-// readKeys reads the API key files and appends their API keys to the corresponding settings.
-func (f *Flags) readKeys(l *loader) {
+// readAPIKeyFiles reads the API key files and appends their API keys to the corresponding settings.
+func (f *Flags) readAPIKeyFiles(l *loader) {
 	for _, list := range f.Config.apiKeyLists() {
 		if list.file == "" {
 			continue
@@ -103,20 +103,20 @@ func (f *Flags) readKeys(l *loader) {
 
 // checkAPIKeys reports duplicate names, and secrets that appear in lists with different rights.
 func (c *Config) checkAPIKeys(add func(name, text string)) {
-	listsOfNames, listsOfSecrets := map[string]string{}, map[string]string{}
+	listByName, listBySecret := map[string]string{}, map[string]string{}
 	for _, list := range c.apiKeyLists() {
 		for _, key := range *list.keys {
-			switch other := listsOfNames[key.Name]; other {
+			switch other := listByName[key.Name]; other {
 			case "":
 			case list.name:
 				add(list.name, "the name "+key.Name+" is given twice")
 			default:
 				add(list.name, "the name "+key.Name+" is in "+other+", too: an API key has the rights of one list")
 			}
-			if other := listsOfSecrets[key.Secret]; other != "" && other != list.name {
+			if other := listBySecret[key.Secret]; other != "" && other != list.name {
 				add(list.name, "the secret of "+key.Name+" is in "+other+", too: an API key has the rights of one list; create another secret with openssl rand -hex 32")
 			}
-			listsOfNames[key.Name], listsOfSecrets[key.Secret] = list.name, list.name
+			listByName[key.Name], listBySecret[key.Secret] = list.name, list.name
 		}
 	}
 }

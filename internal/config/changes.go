@@ -10,10 +10,10 @@ import (
 // an address may have changed even if no setting has.
 func Changes(old, next Config) (reloadable, fixed []string) {
 	for _, s := range settings() {
-		before, after := s.of(&old), s.of(&next)
+		before, after := s.value(&old), s.value(&next)
 		switch {
 		case reflect.DeepEqual(before.Interface(), after.Interface()):
-		case s.reloadable(before, after):
+		case s.isReloadable(before, after):
 			reloadable = append(reloadable, s.name)
 		default:
 			fixed = append(fixed, s.name)
@@ -28,25 +28,26 @@ func Reloaded(old, next Config) Config {
 	names, _ := Changes(old, next)
 	for _, s := range settings() {
 		if slices.Contains(names, s.name) {
-			s.of(&old).Set(s.of(&next))
+			s.value(&old).Set(s.value(&next))
 		}
 	}
 	return old
 }
 
-// reloadable reports whether the setting's reload tag allows the change from before to after.
-func (s setting) reloadable(before, after reflect.Value) bool {
+// isReloadable reports whether the setting's reload tag allows the change from before to after.
+func (s setting) isReloadable(before, after reflect.Value) bool {
 	switch s.Tag.Get("reload") {
 	case "yes":
 		return true
 	case "tls":
-		return reflect.DeepEqual(withoutFiles(before), withoutFiles(after))
+		return reflect.DeepEqual(withoutTLSFiles(before), withoutTLSFiles(after))
 	}
 	return false
 }
 
-// withoutFiles returns the addresses without their TLS file names, keeping only whether TLS is on.
-func withoutFiles(addresses reflect.Value) (kept []Address) {
+// withoutTLSFiles returns the addresses without their TLS file names, keeping only whether TLS is
+// on.
+func withoutTLSFiles(addresses reflect.Value) (kept []Address) {
 	for _, a := range addresses.Interface().([]Address) {
 		if a.TLS() {
 			a.TLSCert, a.TLSKey, a.ClientCA = "on", "on", ""

@@ -15,9 +15,9 @@ import (
 	"gopush/internal/config"
 )
 
-func TestChangesTellWhatARunningNodeTakesOver(t *testing.T) {
+func TestChangesSeparatesReloadableFromFixedSettings(t *testing.T) {
 	t.Parallel()
-	a, b := certificate(t), certificate(t)
+	a, b := newCertificateQuery(t), newCertificateQuery(t)
 	for _, row := range []struct {
 		name              string
 		old, next         []string
@@ -30,7 +30,7 @@ func TestChangesTellWhatARunningNodeTakesOver(t *testing.T) {
 		{"rights of an API key", []string{"--api-keys=web:12345678"}, []string{"--api-keys-read=web:12345678"}, []string{"api_keys", "api_keys_read"}, nil},
 		{"secret of an API key", []string{"--api-keys=web:12345678"}, []string{"--api-keys=web:12345679"}, []string{"api_keys"}, nil},
 		{"other certificate", []string{"--ops=127.0.0.1:1" + a}, []string{"--ops=127.0.0.1:1" + b}, []string{"ops"}, nil},
-		{"peers must show a certificate", []string{"--ops=127.0.0.1:1" + a}, []string{"--ops=127.0.0.1:1" + a + "&tls_client_ca=" + file(a)}, []string{"ops"}, nil},
+		{"peers must show a certificate", []string{"--ops=127.0.0.1:1" + a}, []string{"--ops=127.0.0.1:1" + a + "&tls_client_ca=" + certFileOf(a)}, []string{"ops"}, nil},
 		{"other port", []string{"--ops=127.0.0.1:1"}, []string{"--ops=127.0.0.1:2"}, nil, []string{"ops"}},
 		{"TLS turned on", []string{"--ops=127.0.0.1:1"}, []string{"--ops=127.0.0.1:1" + a}, nil, []string{"ops"}},
 		{"one more address", nil, []string{"--public=127.0.0.1:6969,127.0.0.1:1"}, nil, []string{"public"}},
@@ -54,9 +54,9 @@ func TestChangesTellWhatARunningNodeTakesOver(t *testing.T) {
 	}
 }
 
-// file returns the certificate file in the query of an address.
-func file(behind string) string {
-	cert, _, _ := strings.Cut(strings.TrimPrefix(behind, "?tls_cert="), "&")
+// certFileOf returns the certificate file in the query of an address.
+func certFileOf(suffix string) string {
+	cert, _, _ := strings.Cut(strings.TrimPrefix(suffix, "?tls_cert="), "&")
 	return cert
 }
 
@@ -69,9 +69,9 @@ func load(t *testing.T, args []string) config.Config {
 	return c
 }
 
-// certificate creates a certificate and its private key, and returns the query of an address that
-// uses them.
-func certificate(t *testing.T) string {
+// newCertificateQuery creates a certificate and its private key, and returns the query of an
+// address that uses them.
+func newCertificateQuery(t *testing.T) string {
 	t.Helper()
 	public, private, err := ed25519.GenerateKey(rand.Reader)
 	if err != nil {
@@ -92,5 +92,5 @@ func certificate(t *testing.T) string {
 func writePEM(t *testing.T, kind string, der []byte) string {
 	t.Helper()
 	text := string(pem.EncodeToMemory(&pem.Block{Type: kind, Bytes: der}))
-	return filepath.ToSlash(write(t, strings.ToLower(kind[:4])+".pem", text))
+	return filepath.ToSlash(writeFile(t, strings.ToLower(kind[:4])+".pem", text))
 }

@@ -10,10 +10,10 @@ import (
 	"gopush/internal/config"
 )
 
-// member has valid settings for a node in a cluster.
-var member = []string{"--store=redis", "--redis.address=127.0.0.1:6379", "--cluster.registry=etcd://127.0.0.1:2379", "--cluster.secret=0123456789abcdef"}
+// clusterArgs has valid settings for a node in a cluster.
+var clusterArgs = []string{"--store=redis", "--redis.address=127.0.0.1:6379", "--cluster.registry=etcd://127.0.0.1:2379", "--cluster.secret=0123456789abcdef"}
 
-func TestSettingsOfAPartComeFromEverySource(t *testing.T) {
+func TestSectionSettingsComeFromEverySource(t *testing.T) {
 	t.Parallel()
 	for _, row := range []struct {
 		name, file string
@@ -31,7 +31,7 @@ func TestSettingsOfAPartComeFromEverySource(t *testing.T) {
 	} {
 		t.Run(row.name, func(t *testing.T) {
 			t.Parallel()
-			c, err := config.Load(append([]string{"--config", write(t, "gopush.toml", row.file)}, row.args...), row.environ)
+			c, err := config.Load(append([]string{"--config", writeFile(t, "gopush.toml", row.file)}, row.args...), row.environ)
 			if err != nil || c.ClusterWeight != row.want {
 				t.Errorf("file %q, environment %q, flags %q: cluster.weight = %d, %v; want %d", row.file, row.environ, row.args, c.ClusterWeight, err, row.want)
 			}
@@ -39,12 +39,12 @@ func TestSettingsOfAPartComeFromEverySource(t *testing.T) {
 	}
 }
 
-// TestWhatKeepsANodeFromAClusterIsTold has a row for each validation rule. Each error must name the
+// TestClusterMistakesAreReported has a row for each validation rule. Each error must name the
 // setting and say what to do.
-func TestWhatKeepsANodeFromAClusterIsTold(t *testing.T) {
+func TestClusterMistakesAreReported(t *testing.T) {
 	t.Parallel()
-	peers := certificate(t)
-	peers += "&tls_client_ca=" + file(peers)
+	peers := newCertificateQuery(t)
+	peers += "&tls_client_ca=" + certFileOf(peers)
 	for _, row := range []struct {
 		name string
 		args []string // appended to member
@@ -93,7 +93,7 @@ func TestWhatKeepsANodeFromAClusterIsTold(t *testing.T) {
 	} {
 		t.Run(row.name, func(t *testing.T) {
 			t.Parallel()
-			_, err := config.Load(append(member[:len(member):len(member)], row.args...), nil)
+			_, err := config.Load(append(clusterArgs[:len(clusterArgs):len(clusterArgs)], row.args...), nil)
 			if got := fmt.Sprint(err); !strings.Contains(got, row.want) || strings.Count(got, "\n") > 1 {
 				t.Errorf("%q:\n%s\nwant one line with\n  %s", row.args, got, row.want)
 			}
@@ -101,7 +101,7 @@ func TestWhatKeepsANodeFromAClusterIsTold(t *testing.T) {
 	}
 }
 
-func TestASharedStoreNeedsAnAddress(t *testing.T) {
+func TestRedisStoreRequiresAddress(t *testing.T) {
 	t.Parallel()
 	_, err := config.Load([]string{"--store=redis"}, nil)
 	if want := "redis.address: missing: store = redis needs the HOST:PORT"; !strings.Contains(fmt.Sprint(err), want) {
@@ -109,7 +109,7 @@ func TestASharedStoreNeedsAnAddress(t *testing.T) {
 	}
 }
 
-func TestAnAddressOfRedisNeedsTheStore(t *testing.T) {
+func TestRedisAddressRequiresRedisStore(t *testing.T) {
 	t.Parallel()
 	_, err := config.Load([]string{"--redis.address=a:6379"}, nil)
 	if want := "redis.address = [\"a:6379\"] (--redis.address): is given, and store = pebble: nothing would be kept in that Redis; set store = redis"; !strings.Contains(fmt.Sprint(err), want) {
@@ -117,9 +117,9 @@ func TestAnAddressOfRedisNeedsTheStore(t *testing.T) {
 	}
 }
 
-func TestWhatMayBeInAClusterLoads(t *testing.T) {
+func TestValidClusterSettingsLoad(t *testing.T) {
 	t.Parallel()
-	pair := certificate(t)
+	pair := newCertificateQuery(t)
 	for _, args := range [][]string{
 		nil,
 		{"--cluster.registry=zookeeper://a:2181,b:2181/prefix"},
@@ -130,15 +130,15 @@ func TestWhatMayBeInAClusterLoads(t *testing.T) {
 		{"--cluster.tls", "--advertise-admin=push.example.com:6970"},
 		{"--redis.address=a:1", "--redis.address=b:1", "--redis.sentinel-master=m", "--redis.wait-replicas=1", "--relay=off"},
 	} {
-		if _, err := config.Load(append(member[:len(member):len(member)], args...), nil); err != nil {
+		if _, err := config.Load(append(clusterArgs[:len(clusterArgs):len(clusterArgs)], args...), nil); err != nil {
 			t.Errorf("%q: %v", args, err)
 		}
 	}
 }
 
-func TestUnknownLinesOfATableAreTold(t *testing.T) {
+func TestUnknownSettingsInSectionAreReported(t *testing.T) {
 	t.Parallel()
-	file := write(t, "gopush.toml", "[cluster]\nregistri = 'x'\n[cluster.weight]\na = 1\n[clutter]\nb = 1")
+	file := writeFile(t, "gopush.toml", "[cluster]\nregistri = 'x'\n[cluster.weight]\na = 1\n[clutter]\nb = 1")
 	_, err := config.Load([]string{"--config", file}, nil)
 	want := `3 mistakes in the configuration:
   cluster.registri (FILE:2): no such setting; did you mean cluster.registry?
@@ -151,31 +151,31 @@ func TestUnknownLinesOfATableAreTold(t *testing.T) {
 
 func TestSecretsMayBeInFiles(t *testing.T) {
 	t.Parallel()
-	c, err := config.Load([]string{"--cluster.secret-file", write(t, "cluster", "0123 456789abcdef\r\n"), "--redis.password-file", write(t, "redis", "pass word")}, nil)
+	c, err := config.Load([]string{"--cluster.secret-file", writeFile(t, "cluster", "0123 456789abcdef\r\n"), "--redis.password-file", writeFile(t, "redis", "pass word")}, nil)
 	if err != nil || c.ClusterSecret != "0123 456789abcdef" || c.RedisPassword != "pass word" {
 		t.Errorf("cluster.secret, redis.password = %q, %q, %v", string(c.ClusterSecret), string(c.RedisPassword), err)
 	}
 	for name, text := range map[string]string{"an empty file": "\n", "two lines": "hush-1\nhush-2\n"} {
-		_, err := config.Load([]string{"--cluster.secret-file", write(t, "cluster", text)}, nil)
+		_, err := config.Load([]string{"--cluster.secret-file", writeFile(t, "cluster", text)}, nil)
 		if got := fmt.Sprint(err); !strings.Contains(got, "must hold one line, the secret") || strings.Contains(got, "hush") {
 			t.Errorf("%s: %v", name, err)
 		}
 	}
 }
 
-func TestSecretsOfAClusterAreNeverTold(t *testing.T) {
+func TestClusterSecretsAreNeverPrinted(t *testing.T) {
 	t.Parallel()
-	c, err := config.Load(append(member[:len(member):len(member)], "--cluster.secret=hush-hush-hush-hush", "--redis.password=hush",
+	c, err := config.Load(append(clusterArgs[:len(clusterArgs):len(clusterArgs)], "--cluster.secret=hush-hush-hush-hush", "--redis.password=hush",
 		"--cluster.registry-username=a", "--cluster.registry-password=hush"), nil)
 	if err != nil {
 		t.Fatal(err)
 	}
-	_, short := config.Load(append(member[:len(member):len(member)], "--cluster.secret=hush"), nil)
-	for what, told := range map[string]string{
+	_, short := config.Load(append(clusterArgs[:len(clusterArgs):len(clusterArgs)], "--cluster.secret=hush"), nil)
+	for what, output := range map[string]string{
 		"TOML": c.TOML(), "Map": fmt.Sprint(c.Map()), "%v": fmt.Sprintf("%v", c), "%#v": fmt.Sprintf("%#v", c), "a short one": fmt.Sprint(short),
 	} {
-		if strings.Contains(told, "hush") {
-			t.Errorf("%s tells a secret: %s", what, told)
+		if strings.Contains(output, "hush") {
+			t.Errorf("%s tells a secret: %s", what, output)
 		}
 	}
 	if want := "cluster.secret = \"***\""; !strings.Contains(c.TOML(), want) {

@@ -17,59 +17,59 @@ import (
 
 // readFile reads the settings in a TOML file, and records any error as a mistake.
 func (l *loader) readFile(file string) {
-	l.file, l.lines = file, map[string]string{}
+	l.file, l.fileValues = file, map[string]string{}
 	var values map[string]any
 	var meta toml.MetaData
 	text, err := readText(file)
-	l.numbers = lineNumbers(text)
+	l.lineNumbers = lineNumbers(text)
 	if err == nil {
 		meta, err = toml.Decode(text, &values)
 	}
 	if err != nil {
-		l.add(Mistake{From: file, Text: describe(err, text)})
+		l.add(Mistake{From: file, Text: describeFileError(err, text)})
 		return
 	}
 	// Visit the keys in file order. A key such as part.name is handled together with the whole
 	// table named part.
 	for _, key := range meta.Keys() {
 		if value, ok := values[key[0]]; ok {
-			l.readTop(key[0], value)
+			l.readTopLevel(key[0], value)
 			delete(values, key[0])
 		}
 	}
 }
 
-// readTop reads a top-level TOML value, which is either a setting or a table of settings.
-func (l *loader) readTop(name string, value any) {
+// readTopLevel reads a top-level TOML value, which is either a setting or a table of settings.
+func (l *loader) readTopLevel(name string, value any) {
 	table, ok := value.(map[string]any)
-	if !ok || !isPart(name) {
-		l.readLine(name, value)
+	if !ok || !isSection(name) {
+		l.readValue(name, value)
 		return
 	}
 	for _, inner := range slices.Sorted(maps.Keys(table)) {
-		l.readLine(name+"."+inner, table[inner])
+		l.readValue(name+"."+inner, table[inner])
 	}
 }
 
 // readText reads a text file and converts it to UTF-8.
 func readText(file string) (string, error) {
-	saved, err := os.ReadFile(file)
+	raw, err := os.ReadFile(file)
 	if err != nil {
 		return "", err
 	}
-	text, err := charset.Decode(saved)
-	return string(charset.Lines(text)), err
+	text, err := charset.Decode(raw)
+	return string(charset.NormalizeLines(text)), err
 }
 
-// describe returns a message for an error from reading or parsing a file whose content is text. For
-// a syntax error, the message includes the line number.
-func describe(err error, text string) string {
+// describeFileError returns a message for an error from reading or parsing a file whose content is
+// text. For a syntax error, the message includes the line number.
+func describeFileError(err error, text string) string {
 	if syntax, ok := errors.AsType[toml.ParseError](err); ok {
-		if wrong := mistyped(text, syntax.Position.Line); wrong != "" {
-			return fmt.Sprintf("line %d: %s", syntax.Position.Line, wrong)
+		if problem := mistypedInLine(text, syntax.Position.Line); problem != "" {
+			return fmt.Sprintf("line %d: %s", syntax.Position.Line, problem)
 		}
 		message := strings.TrimSuffix(withoutQuoted(syntax.Message), ".")
-		return fmt.Sprintf("line %d: %s%s", syntax.Position.Line, message, remedy(message))
+		return fmt.Sprintf("line %d: %s%s", syntax.Position.Line, message, syntaxAdvice(message))
 	}
 	if path, ok := errors.AsType[*fs.PathError](err); ok {
 		return path.Err.Error()
@@ -77,9 +77,9 @@ func describe(err error, text string) string {
 	return err.Error()
 }
 
-// remedy returns advice to append to the message of a TOML syntax error, or "" if the message needs
-// none.
-func remedy(message string) string {
+// syntaxAdvice returns advice to append to the message of a TOML syntax error, or "" if the message
+// needs none.
+func syntaxAdvice(message string) string {
 	switch {
 	case strings.Contains(message, "invalid escape"):
 		return `; write \\ for \, or put the text in single quotes`
@@ -92,8 +92,8 @@ func remedy(message string) string {
 	return "; text stands in quotes"
 }
 
-// mistyped calls charset.Mistyped for the line of text with the given number, counted from 1.
-func mistyped(text string, number int) string {
+// mistypedInLine calls charset.Mistyped for the line of text with the given number, counted from 1.
+func mistypedInLine(text string, number int) string {
 	lines := strings.Split(text, "\n")
 	if number < 1 || number > len(lines) {
 		return ""
@@ -112,19 +112,19 @@ func withoutQuoted(message string) string {
 	return strings.Join(parts, "")
 }
 
-func (l *loader) readLine(name string, value any) {
-	known := names()
-	_, isSection := value.(map[string]any)
+func (l *loader) readValue(name string, value any) {
+	known := settingNames()
+	_, isTable := value.(map[string]any)
 	if !slices.Contains(known, name) {
-		l.add(unknownLine(name, l.place(name), known, isSection))
+		l.add(unknownInFile(name, l.position(name), known, isTable))
 		return
 	}
 	text, err := flagText(value)
 	if err != nil {
-		l.add(Mistake{Setting: name, From: l.place(name), Text: err.Error()})
+		l.add(Mistake{Setting: name, From: l.position(name), Text: err.Error()})
 		return
 	}
-	l.lines[name] = text
+	l.fileValues[name] = text
 }
 
 // flagText converts a TOML value to the text that the corresponding flag would take.
@@ -145,5 +145,5 @@ func flagText(value any) (string, error) {
 		}
 		return kong.JoinEscaped(list, ','), nil
 	}
-	return "", errors.New("wants a string, a number, true or false, or a list of strings" + onlySections)
+	return "", errors.New("wants a string, a number, true or false, or a list of strings" + sectionsHint)
 }

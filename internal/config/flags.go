@@ -12,14 +12,14 @@ type Flags struct {
 	File   string `name:"config" env:"GOPUSH_CONFIG" placeholder:"FILE" help:"TOML file with settings, such as packaging/gopush.example.toml. Environment variables and flags override the file."`
 	Config Config `embed:""`
 
-	keysRead bool // whether the API keys were read without a mistake
+	apiKeysRead bool // whether the API keys were read without a mistake
 }
 
 // Options returns the kong options for commands that embed Flags. With them, the parser reads
 // settings from flags, from the variables in environ ("NAME=value", as from os.Environ), and from
 // the file that --config names.
 func Options(environ []string) []kong.Option {
-	l := &loader{environ: environ, attached: map[*kong.Flag]setting{}, from: map[string]string{}}
+	l := &loader{environ: environ, settingByFlag: map[*kong.Flag]setting{}, sources: map[string]string{}}
 	return []kong.Option{
 		kong.ExplicitGroups(groups()),
 		kong.Bind(l),
@@ -81,8 +81,8 @@ func (f *Flags) BeforeResolve(ctx *kong.Context, l *loader) error {
 		if path.Flag.Name == "config" {
 			file = ctx.Value(path).String()
 		}
-		if s, ok := l.attached[path.Flag]; ok {
-			l.from[s.name] = s.flag()
+		if s, ok := l.settingByFlag[path.Flag]; ok {
+			l.sources[s.name] = s.flag()
 		}
 	}
 	if file = charset.Trim(unquote(file)); file != "" {
@@ -95,22 +95,22 @@ func (f *Flags) BeforeResolve(ctx *kong.Context, l *loader) error {
 // validates the configuration and returns all mistakes.
 func (f *Flags) AfterApply(l *loader) error {
 	l.checkVariables()
-	f.readKeys(l)
-	f.keysRead = !l.mistakes.touch("api_key")
+	f.readAPIKeyFiles(l)
+	f.apiKeysRead = !l.mistakes.mayConcern("api_key")
 	f.readSecrets(l)
 	for _, mistake := range f.Config.Validate() {
 		l.add(mistake)
 	}
 	if len(l.mistakes) > 0 {
-		l.explain()
+		l.addHints()
 		return l.mistakes
 	}
 	return nil
 }
 
-// KnowsAPIKeys reports whether the API keys in Config were read correctly, even if other settings
-// have mistakes.
-func (f *Flags) KnowsAPIKeys() bool { return f.keysRead }
+// HasValidAPIKeys reports whether the API keys in Config were read correctly, even if other
+// settings have mistakes.
+func (f *Flags) HasValidAPIKeys() bool { return f.apiKeysRead }
 
 // takesSettings marks a command that embeds Flags.
 func (f *Flags) takesSettings() {}

@@ -42,7 +42,7 @@ func FuzzFile(f *testing.F) {
 		f.Add(text)
 	}
 	f.Fuzz(func(t *testing.T, text string) {
-		_, err := config.Load([]string{"--config", write(t, "gopush.toml", text)}, nil)
+		_, err := config.Load([]string{"--config", writeFile(t, "gopush.toml", text)}, nil)
 		names := strings.Contains(text, "cluster.secret = \"SECRET") || strings.Contains(text, "api_keys = \"SECRET")
 		if err != nil && names && strings.Contains(err.Error(), "SECRETSECRET") && !strings.Contains(strings.Replace(text, "SECRETSECRET", "", 1), "SECRETSECRET") {
 			t.Errorf("%q: a secret is told: %v", text, err)

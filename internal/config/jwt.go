@@ -19,7 +19,7 @@ func (c *Config) HasJWT() bool {
 func (c *Config) checkJWT(add func(name, text string)) {
 	for _, s := range c.jwtSecrets() {
 		if *s.secret != "" && len(*s.secret) < jwtkey.MinSecretBytes {
-			add(s.name, textShortSecret)
+			add(s.name, shortSecretMessage)
 		}
 	}
 	if _, err := c.publicKeys(); err != nil {
@@ -33,7 +33,7 @@ func (c *Config) checkJWT(add func(name, text string)) {
 	}
 }
 
-const textShortSecret = "must be 16 bytes or more: every client could guess a shorter one; create it with openssl rand -hex 32"
+const shortSecretMessage = "must be 16 bytes or more: every client could guess a shorter one; create it with openssl rand -hex 32"
 
 // jwtSecret is a setting with a secret for JWTs, and the file that it may come from.
 type jwtSecret struct {
@@ -77,7 +77,7 @@ func (c Config) ReadJWTKeys() (JWTKeys, error) {
 			return JWTKeys{}, fmt.Errorf("%s_file: %w", s.name, err)
 		}
 		if len(*s.secret) < jwtkey.MinSecretBytes {
-			return JWTKeys{}, fmt.Errorf("%s_file: the secret %s", s.name, textShortSecret)
+			return JWTKeys{}, fmt.Errorf("%s_file: the secret %s", s.name, shortSecretMessage)
 		}
 	}
 	public, err := c.readPublicKey()
@@ -115,8 +115,8 @@ func isKeyText(value string) bool {
 	return err == nil || set.Private || strings.Contains(value, "-----BEGIN") || strings.Contains(value, `kty`) && strings.Contains(value, "{")
 }
 
-// mayBeSecret reports whether a value of jwt.public_key may contain a private key.
-func mayBeSecret(value string) bool {
+// mayContainPrivateKey reports whether a value of jwt.public_key may contain a private key.
+func mayContainPrivateKey(value string) bool {
 	set, err := jwtkey.Parse([]byte(value))
 	return set.Private || err != nil && isKeyText(value)
 }
@@ -147,12 +147,12 @@ func (c Config) AccessWarnings() (found Mistakes) {
 		switch {
 		case c.HasJWT():
 		case slices.Contains(rights, "users"):
-			add("rules", fmt.Sprintf("the rule for %q grants rights to users, but no client is a user without a key for JWTs; "+doSetJWTKey, r.Prefix))
+			add("rules", fmt.Sprintf("the rule for %q grants rights to users, but no client is a user without a key for JWTs; "+setJWTKeyAdvice, r.Prefix))
 		case slices.Contains(rights, "token") && c.Auth == "none":
-			add("rules", fmt.Sprintf("the rule for %q needs a token, but no token is valid with auth = none and without a key for JWTs; "+doSetJWTKey, r.Prefix))
+			add("rules", fmt.Sprintf("the rule for %q needs a token, but no token is valid with auth = none and without a key for JWTs; "+setJWTKeyAdvice, r.Prefix))
 		}
 	}
 	return found
 }
 
-const doSetJWTKey = "set jwt.hmac_secret, jwt.public_key or jwt.jwks_url"
+const setJWTKeyAdvice = "set jwt.hmac_secret, jwt.public_key or jwt.jwks_url"

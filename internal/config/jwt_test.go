@@ -20,7 +20,7 @@ func keyPair(t *testing.T) (public, private string) {
 	return base64.StdEncoding.EncodeToString(publicDER), base64.StdEncoding.EncodeToString(privateDER)
 }
 
-func inPEM(label, body string) string {
+func wrapPEM(label, body string) string {
 	return "-----BEGIN " + label + "-----\n" + body + "\n-----END " + label + "-----\n"
 }
 
@@ -36,12 +36,12 @@ func TestAccessWarnings(t *testing.T) {
 		{[]string{"GOPUSH_AUTH=token", "GOPUSH_RULES=a=subscribe:users"}, "no client is a user"},
 		{[]string{"GOPUSH_AUTH=token", "GOPUSH_RULES=a=subscribe:token"}, ""},
 		{[]string{"GOPUSH_RULES=a=subscribe:everybody publish:token"}, "no token is valid"},
-		{[]string{"GOPUSH_JWT_PUBLIC_KEY=" + inPEM("PUBLIC KEY", public)}, ""},
+		{[]string{"GOPUSH_JWT_PUBLIC_KEY=" + wrapPEM("PUBLIC KEY", public)}, ""},
 		{[]string{"GOPUSH_JWT_PUBLIC_KEY=" + public}, ""},
-		{[]string{"GOPUSH_JWT_PUBLIC_KEY=" + write(t, "key", "\ufeff"+inPEM("PUBLIC KEY", public))}, ""},
-		{[]string{"GOPUSH_JWT_PUBLIC_KEY=" + write(t, "key", inPEM("PRIVATE KEY", private))}, "contains a private key"},
-		{[]string{"GOPUSH_JWT_PUBLIC_KEY=" + inPEM("PUBLIC KEY", public) + inPEM("PUBLIC KEY", public[4:])}, "ignores key 2"},
-		{[]string{"GOPUSH_JWT_HMAC_SECRET=" + inPEM("PUBLIC KEY", public)}, "put a public key into jwt.public_key"},
+		{[]string{"GOPUSH_JWT_PUBLIC_KEY=" + writeFile(t, "key", "\ufeff"+wrapPEM("PUBLIC KEY", public))}, ""},
+		{[]string{"GOPUSH_JWT_PUBLIC_KEY=" + writeFile(t, "key", wrapPEM("PRIVATE KEY", private))}, "contains a private key"},
+		{[]string{"GOPUSH_JWT_PUBLIC_KEY=" + wrapPEM("PUBLIC KEY", public) + wrapPEM("PUBLIC KEY", public[4:])}, "ignores key 2"},
+		{[]string{"GOPUSH_JWT_HMAC_SECRET=" + wrapPEM("PUBLIC KEY", public)}, "put a public key into jwt.public_key"},
 	} {
 		c, err := config.Load(nil, tt.environ)
 		found := c.Warnings()
@@ -57,8 +57,8 @@ func TestSecretsInKeysAndURLsAreNotPrinted(t *testing.T) {
 	_, private := keyPair(t)
 	private = private[:24] + secret + private[24+len(secret):] // any bytes are a valid seed
 	for _, variable := range []string{
-		"GOPUSH_JWT_PUBLIC_KEY=" + inPEM("PRIVATE KEY", private),
-		"GOPUSH_JWT_PUBLIC_KEY=" + inPEM("PRIVATE KEY", private[4:]),
+		"GOPUSH_JWT_PUBLIC_KEY=" + wrapPEM("PRIVATE KEY", private),
+		"GOPUSH_JWT_PUBLIC_KEY=" + wrapPEM("PRIVATE KEY", private[4:]),
 		"GOPUSH_JWT_PUBLIC_KEY=" + private,
 		`GOPUSH_JWT_PUBLIC_KEY={"kty":"oct","k":"` + secret + `"}`,
 		`GOPUSH_JWT_PUBLIC_KEY={"kty":"EC","d":"` + secret,

@@ -14,8 +14,8 @@ import (
 	"gopush/internal/config"
 )
 
-// write creates a temporary file that contains text, and returns its path.
-func write(t *testing.T, name, text string) string {
+// writeFile creates a temporary file that contains text, and returns its path.
+func writeFile(t *testing.T, name, text string) string {
 	t.Helper()
 	file := filepath.Join(t.TempDir(), name)
 	if err := os.WriteFile(file, []byte(text), 0o600); err != nil {
@@ -40,7 +40,7 @@ func TestLaterSourcesOverrideEarlierOnes(t *testing.T) {
 	} {
 		t.Run(row.name, func(t *testing.T) {
 			t.Parallel()
-			args := []string{"--config", write(t, "gopush.toml", row.file)}
+			args := []string{"--config", writeFile(t, "gopush.toml", row.file)}
 			if row.flag != "" {
 				args = append(args, row.flag)
 			}
@@ -55,7 +55,7 @@ func TestLaterSourcesOverrideEarlierOnes(t *testing.T) {
 
 func TestListsAreReplacedNotExtended(t *testing.T) {
 	t.Parallel()
-	file := write(t, "gopush.toml", `public = ["127.0.0.1:1", "127.0.0.1:2"]
+	file := writeFile(t, "gopush.toml", `public = ["127.0.0.1:1", "127.0.0.1:2"]
 admin = "127.0.0.1:3,127.0.0.1:4"
 ops = []`)
 	c, err := config.Load([]string{"--config", file, "--public", "127.0.0.1:5", "--public", "127.0.0.1:6"},
@@ -77,7 +77,7 @@ func TestPortZeroMayBeListenedOnTwice(t *testing.T) {
 	}
 }
 
-func TestDefaultIsWhatLoadGivesUntold(t *testing.T) {
+func TestLoadWithoutSourcesEqualsDefault(t *testing.T) {
 	t.Parallel()
 	c, err := config.Load(nil, nil)
 	if err != nil {
@@ -88,9 +88,9 @@ func TestDefaultIsWhatLoadGivesUntold(t *testing.T) {
 	}
 }
 
-// TestEachMistakeIsToldByName has a row for each validation rule. Each error must name the setting
-// and its source, and say what to do.
-func TestEachMistakeIsToldByName(t *testing.T) {
+// TestEachMistakeNamesItsSetting has a row for each validation rule. Each error must name the
+// setting and its source, and say what to do.
+func TestEachMistakeNamesItsSetting(t *testing.T) {
 	t.Parallel()
 	for _, row := range []struct {
 		name, file string
@@ -136,8 +136,8 @@ func TestEachMistakeIsToldByName(t *testing.T) {
 		{"unknown word behind an address", "", nil, []string{"--public=:1?cert=c.pem"}, `"cert" is not known behind an address`},
 		{"TLS files that are not there", "", nil, []string{"--admin=127.0.0.1:1?tls_cert=/no/c.pem&tls_key=/no/k.pem"}, "certificate of 127.0.0.1:1: open /no/c.pem"},
 		{"who signs for peers, without TLS", "", nil, []string{"--admin=127.0.0.1:1?tls_client_ca=ca.pem"}, "tls_client_ca is for TLS"},
-		{"who signs for peers is nowhere", "", nil, []string{"--ops=127.0.0.1:1" + certificate(t) + "&tls_client_ca=/no/ca.pem"}, "open /no/ca.pem"},
-		{"who signs for peers is nobody", "", nil, []string{"--ops=127.0.0.1:1" + certificate(t) + "&tls_client_ca=load_test.go"}, "no certificate (PEM) is in load_test.go"},
+		{"who signs for peers is nowhere", "", nil, []string{"--ops=127.0.0.1:1" + newCertificateQuery(t) + "&tls_client_ca=/no/ca.pem"}, "open /no/ca.pem"},
+		{"who signs for peers is nobody", "", nil, []string{"--ops=127.0.0.1:1" + newCertificateQuery(t) + "&tls_client_ca=load_test.go"}, "no certificate (PEM) is in load_test.go"},
 		{"version of TLS", "", nil, []string{"--tls-min-version=1.1"}, "must be one of 1.2, 1.3"},
 		{"one address twice", "", nil, []string{"--public=127.0.0.1:6970"}, `admin = ["127.0.0.1:6970"]: 127.0.0.1:6970 is an address of public already`},
 		{"admin beyond loopback", "", nil, []string{"--admin=0.0.0.0:6970"}, "api_keys: missing: admin = 0.0.0.0:6970 is beyond loopback"},
@@ -158,7 +158,7 @@ func TestEachMistakeIsToldByName(t *testing.T) {
 	} {
 		t.Run(row.name, func(t *testing.T) {
 			t.Parallel()
-			file := write(t, "gopush.toml", row.file)
+			file := writeFile(t, "gopush.toml", row.file)
 			_, err := config.Load(append([]string{"--config", file}, row.args...), row.environ)
 			got := strings.ReplaceAll(fmt.Sprintln(err), file, "FILE")
 			if !strings.Contains(got, row.want) {
@@ -171,29 +171,29 @@ func TestEachMistakeIsToldByName(t *testing.T) {
 	}
 }
 
-func TestAllMistakesAreToldAtOnce(t *testing.T) {
+func TestAllMistakesAreReportedTogether(t *testing.T) {
 	t.Parallel()
-	file := write(t, "gopush.toml", "nonsense = 1\nmax_key_bytes = 0\nloops = 'x'")
+	file := writeFile(t, "gopush.toml", "nonsense = 1\nmax_key_bytes = 0\nloops = 'x'")
 	_, err := config.Load([]string{"--config", file, "--engine=warp", "--max-head-bytes=?", "--ops=1.2.3.4:5"},
 		[]string{"GOPUSH_NONSENSE=1", "GOPUSH_MIN_HEARTBEAT=soon"})
 	mistakes, ok := errors.AsType[config.Mistakes](err)
 	if !ok {
 		t.Fatalf("Load = %v, want mistakes", err)
 	}
-	var told []string
+	var output []string
 	for _, m := range mistakes {
-		told = append(told, m.Setting)
+		output = append(output, m.Setting)
 	}
-	slices.Sort(told)
+	slices.Sort(output)
 	want := []string{"GOPUSH_NONSENSE", "api_keys", "engine", "loops", "max_head_bytes", "max_key_bytes", "min_heartbeat", "nonsense"}
-	if diff := cmp.Diff(want, told); diff != "" {
+	if diff := cmp.Diff(want, output); diff != "" {
 		t.Errorf("settings told as mistaken (-want +got):\n%s\n%v", diff, err)
 	}
 }
 
 func TestAPIKeysComeFromFlagsAndFile(t *testing.T) {
 	t.Parallel()
-	keys := write(t, "keys", "# backends\n\nbilling:a-long-secret\n  chat:another-secret \n")
+	keys := writeFile(t, "keys", "# backends\n\nbilling:a-long-secret\n  chat:another-secret \n")
 	c, err := config.Load([]string{"--api-keys=web:secret-of-web", "--api-keys-file", keys, "--admin=0.0.0.0:6970"}, nil)
 	if err != nil {
 		t.Fatal(err)
@@ -213,8 +213,8 @@ func TestAPIKeysComeFromFlagsAndFile(t *testing.T) {
 func TestAPIKeysWithFewerRightsComeFromFlagsAndFile(t *testing.T) {
 	t.Parallel()
 	c, err := config.Load([]string{
-		"--api-keys-read=a:secret-of-a", "--api-keys-read-file", write(t, "readers", "b:secret-of-b"),
-		"--api-keys-push=c:secret-of-c", "--api-keys-push-file", write(t, "pushers", "d:secret-of-d"), "--admin=0.0.0.0:6970",
+		"--api-keys-read=a:secret-of-a", "--api-keys-read-file", writeFile(t, "readers", "b:secret-of-b"),
+		"--api-keys-push=c:secret-of-c", "--api-keys-push-file", writeFile(t, "pushers", "d:secret-of-d"), "--admin=0.0.0.0:6970",
 	}, nil)
 	if err != nil {
 		t.Fatal(err)
@@ -225,21 +225,21 @@ func TestAPIKeysWithFewerRightsComeFromFlagsAndFile(t *testing.T) {
 	}
 }
 
-func TestSecretsAreNeverTold(t *testing.T) {
+func TestAPIKeySecretsAreNeverPrinted(t *testing.T) {
 	t.Parallel()
-	file := write(t, "keys", "web:hush-hush-1\nbroken hush-hush-2\n")
+	file := writeFile(t, "keys", "web:hush-hush-1\nbroken hush-hush-2\n")
 	c, err := config.Load([]string{"--api-keys=a:hush-hush-3"}, nil)
 	if err != nil {
 		t.Fatal(err)
 	}
 	_, badFile := config.Load([]string{"--api-keys-file", file}, nil)
 	_, badKey := config.Load([]string{"--api-keys=hush-hush-4"}, nil)
-	for what, told := range map[string]string{
+	for what, output := range map[string]string{
 		"TOML": c.TOML(), "Map": fmt.Sprint(c.Map()), "%v": fmt.Sprintf("%v", c), "%#v": fmt.Sprintf("%#v", c),
 		"a broken file of keys": badFile.Error(), "a broken key": badKey.Error(),
 	} {
-		if strings.Contains(told, "hush") {
-			t.Errorf("%s tells a secret: %s", what, told)
+		if strings.Contains(output, "hush") {
+			t.Errorf("%s tells a secret: %s", what, output)
 		}
 	}
 	if want := "a:***"; !strings.Contains(c.TOML(), want) {

@@ -11,15 +11,15 @@ import (
 // loader holds the sources of settings during one parse. It is a kong resolver: for a setting that
 // no flag has set, it returns the environment variable, or else the value in the file.
 type loader struct {
-	environ  []string
-	attached map[*kong.Flag]setting
-	foreign  []string // environment variables of flags that are not settings
+	environ        []string
+	settingByFlag  map[*kong.Flag]setting
+	otherVariables []string // environment variables of flags that are not settings
 
-	file     string            // value of --config; empty if there is no file
-	numbers  map[string]int    // line number of each setting in the file; see lineNumbers
-	lines    map[string]string // values in the file by setting name, formatted as flag values
-	from     map[string]string // source of each value, by setting name
-	mistakes Mistakes
+	file        string            // value of --config; empty if there is no file
+	lineNumbers map[string]int    // line number of each setting in the file; see lineNumbers
+	fileValues  map[string]string // values in the file by setting name, formatted as flag values
+	sources     map[string]string // source of each value, by setting name
+	mistakes    Mistakes
 }
 
 // attach finds the flags that are settings in kong's model. It runs before anything is parsed.
@@ -40,9 +40,9 @@ func (l *loader) attachNode(node *kong.Node) {
 		}
 	}
 	for _, flag := range node.Flags {
-		l.foreign = append(l.foreign, flag.Envs...)
+		l.otherVariables = append(l.otherVariables, flag.Envs...)
 		if s, ok := byFlag["--"+flag.Name]; ok {
-			l.attached[flag] = s
+			l.settingByFlag[flag] = s
 			flag.Mapper = mapper{flag.Mapper, l, s}
 		}
 	}
@@ -53,16 +53,16 @@ func (l *loader) Validate(*kong.Application) error { return nil }
 
 // Resolve implements kong.Resolver.
 func (l *loader) Resolve(_ *kong.Context, _ *kong.Path, flag *kong.Flag) (any, error) {
-	s, ok := l.attached[flag]
+	s, ok := l.settingByFlag[flag]
 	if !ok {
 		return nil, nil
 	}
 	if value, ok := l.variable(s); ok {
-		l.from[s.name] = s.variable()
+		l.sources[s.name] = s.variable()
 		return value, nil
 	}
-	if value, ok := l.lines[s.name]; ok {
-		l.from[s.name] = l.place(s.name)
+	if value, ok := l.fileValues[s.name]; ok {
+		l.sources[s.name] = l.position(s.name)
 		return value, nil
 	}
 	return nil, nil
@@ -76,9 +76,9 @@ var userInURL = regexp.MustCompile(`://\S*@`)
 func (l *loader) add(m Mistake) {
 	m.Text = userInURL.ReplaceAllString(m.Text, "://")
 	if m.From == "" {
-		m.From = l.from[m.Setting]
+		m.From = l.sources[m.Setting]
 	}
-	if m.Setting == "" || !l.mistakes.about(m.Setting) {
+	if m.Setting == "" || !l.mistakes.hasSetting(m.Setting) {
 		l.mistakes = append(l.mistakes, m)
 	}
 }
@@ -96,7 +96,7 @@ func (m mapper) Decode(ctx *kong.DecodeContext, target reflect.Value) error {
 	token := ctx.Scan.Peek()
 	if value, ok := token.Value.(string); ok && token.IsValue() {
 		ctx.Scan.Pop()
-		ctx.Scan.PushTyped(m.setting.tidy(value), token.Type)
+		ctx.Scan.PushTyped(m.setting.normalize(value), token.Type)
 	}
 	err := m.Mapper.Decode(ctx, target)
 	if err == nil || !token.IsValue() {
@@ -104,14 +104,14 @@ func (m mapper) Decode(ctx *kong.DecodeContext, target reflect.Value) error {
 	}
 	mistake := Mistake{
 		Setting: m.setting.name,
-		From:    m.loader.from[m.setting.name],
-		Text:    m.setting.wants(err),
+		From:    m.loader.sources[m.setting.name],
+		Text:    m.setting.describeExpected(err),
 	}
 	if mistake.From == "" {
 		mistake.From = m.setting.flag()
 	}
-	if !m.setting.secret() {
-		mistake.Value = withoutUsers(fmt.Sprintf("%q", token.String()))
+	if !m.setting.isSecret() {
+		mistake.Value = maskUserInfo(fmt.Sprintf("%q", token.String()))
 	}
 	m.loader.add(mistake)
 	return nil

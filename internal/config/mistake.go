@@ -45,8 +45,8 @@ func (m Mistakes) Error() string {
 	return fmt.Sprintf("%d %s in the configuration:\n%s", len(m), noun, strings.Join(lines, "\n"))
 }
 
-// about reports whether m contains a mistake of the given setting.
-func (m Mistakes) about(setting string) bool {
+// hasSetting reports whether m contains a mistake of the given setting.
+func (m Mistakes) hasSetting(setting string) bool {
 	for _, mistake := range m {
 		if mistake.Setting == setting && setting != "" {
 			return true
@@ -55,43 +55,45 @@ func (m Mistakes) about(setting string) bool {
 	return false
 }
 
-// touch reports whether a mistake may concern a setting whose name contains part. That is the case
-// if the mistake names or suggests such a setting, or if a whole file could not be read.
-func (m Mistakes) touch(part string) bool {
+// mayConcern reports whether a mistake may concern a setting whose name contains part. That is the
+// case if the mistake names or suggests such a setting, or if a whole file could not be read.
+func (m Mistakes) mayConcern(part string) bool {
 	return slices.ContainsFunc(m, func(mistake Mistake) bool {
 		return mistake.Setting == "" || strings.Contains(mistake.Setting, part) || strings.Contains(mistake.Text, part)
 	})
 }
 
-// unknown returns the mistake for an unknown setting name. It suggests the most similar known name.
-func unknown(name, from string, known []string) Mistake {
+// unknownSetting returns the mistake for an unknown setting name. It suggests the most similar
+// known name.
+func unknownSetting(name, from string, known []string) Mistake {
 	text := "no such setting"
-	if near := nearest(name, known); near != "" {
-		text += "; did you mean " + near + "?"
+	if closest := closestName(name, known); closest != "" {
+		text += "; did you mean " + closest + "?"
 	}
 	return Mistake{Setting: name, From: from, Text: text}
 }
 
-const onlySections = "; the only sections are [cluster], [jwt] and [redis]"
+const sectionsHint = "; the only sections are [cluster], [jwt] and [redis]"
 
-// unknownLine returns the mistake for an unknown setting or section in the file. In TOML, every
+// unknownInFile returns the mistake for an unknown setting or section in the file. In TOML, every
 // line below a section header belongs to that section, so the setting may merely be misplaced.
-func unknownLine(name, from string, known []string, isSection bool) Mistake {
-	mistake := unknown(name, from, known)
+func unknownInFile(name, from string, known []string, isTable bool) Mistake {
+	mistake := unknownSetting(name, from, known)
 	if _, inner, _ := strings.Cut(name, "."); slices.Contains(known, inner) {
 		mistake.Text = "no such setting; did you mean " + inner + "? Put it above the first [section]"
-	} else if isSection {
-		mistake.Text += onlySections
+	} else if isTable {
+		mistake.Text += sectionsHint
 	}
 	return mistake
 }
 
-// nearest returns the known name with the smallest edit distance to name, or "" if none is close.
-func nearest(name string, known []string) string {
-	best, fewest := "", 1+len(name)/6
+// closestName returns the known name with the smallest edit distance to name, or "" if none is
+// close.
+func closestName(name string, known []string) string {
+	best, maxDistance := "", 1+len(name)/6
 	for _, candidate := range known {
-		if n := edits(name, candidate); n <= fewest || isSwapped(name, candidate) {
-			best, fewest = candidate, n-1
+		if n := editDistance(name, candidate); n <= maxDistance || isSwapped(name, candidate) {
+			best, maxDistance = candidate, n-1
 		}
 	}
 	return best
@@ -111,8 +113,8 @@ func isSwapped(a, b string) bool {
 	return false
 }
 
-// edits counts the bytes to insert, delete or replace to turn a into b (Levenshtein).
-func edits(a, b string) int {
+// editDistance counts the bytes to insert, delete or replace to turn a into b (Levenshtein).
+func editDistance(a, b string) int {
 	row := make([]int, len(b)+1)
 	for j := range row {
 		row[j] = j

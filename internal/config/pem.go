@@ -20,8 +20,8 @@ func LoadPair(certificate, key string) (tls.Certificate, error) {
 		return pair, nil
 	}
 	for _, file := range []string{certificate, key} {
-		if odd := oddPEM(file); odd != "" {
-			return pair, fmt.Errorf("%w; %s", err, odd)
+		if problem := diagnosePEM(file); problem != "" {
+			return pair, fmt.Errorf("%w; %s", err, problem)
 		}
 	}
 	if strings.Contains(err.Error(), "does not match") {
@@ -38,33 +38,33 @@ func LoadCAs(file string) (*x509.CertPool, error) {
 	}
 	pool := x509.NewCertPool()
 	if !pool.AppendCertsFromPEM(text) {
-		return nil, noPEM("certificate", file)
+		return nil, missingPEMError("certificate", file)
 	}
 	return pool, nil
 }
 
-// noPEM returns the error for a file that contains no PEM block of the given kind.
-func noPEM(kind, file string) error {
+// missingPEMError returns the error for a file that contains no PEM block of the given kind.
+func missingPEMError(kind, file string) error {
 	text := "no " + kind + " (PEM) is in " + file
-	if odd := oddPEM(file); odd != "" {
-		text += "; " + odd
+	if problem := diagnosePEM(file); problem != "" {
+		text += "; " + problem
 	}
 	return errors.New(text)
 }
 
-// oddPEM explains why a PEM file cannot be used or is only partly readable. It returns "" if it
-// finds no problem or cannot read the file.
-func oddPEM(file string) string {
-	saved, err := os.ReadFile(file)
+// diagnosePEM explains why a PEM file cannot be used or is only partly readable. It returns "" if
+// it finds no problem or cannot read the file.
+func diagnosePEM(file string) string {
+	raw, err := os.ReadFile(file)
 	if err != nil {
 		return ""
 	}
-	text, err := charset.Decode(saved)
+	text, err := charset.Decode(raw)
 	if err != nil {
-		text = saved
+		text = raw
 	}
 	found, encrypted := 0, false
-	for block, rest := pem.Decode(saved); block != nil; block, rest = pem.Decode(rest) {
+	for block, rest := pem.Decode(raw); block != nil; block, rest = pem.Decode(rest) {
 		encrypted = encrypted || block.Type == "ENCRYPTED PRIVATE KEY" || block.Headers["DEK-Info"] != ""
 		found++
 	}
@@ -78,20 +78,20 @@ func oddPEM(file string) string {
 		return file + " is empty"
 	case seen == 0:
 		return file + " has no line -----BEGIN …-----: if it is binary (DER or PKCS #12), convert it to PEM with openssl"
-	case !bytes.Equal(text, saved), bytes.Contains(saved, []byte("\ufeff")):
+	case !bytes.Equal(text, raw), bytes.Contains(raw, []byte("\ufeff")):
 		return file + " was saved with a byte-order mark or as UTF-16: save it as ASCII, or UTF-8 without a mark"
 	}
 	return fmt.Sprintf("of %d certificates or keys in %s, %d can be read: each -----BEGIN …----- and -----END …----- needs a line of its own, without spaces or quotation marks before it", seen, file, found)
 }
 
-// warningsOfPEM returns warnings about PEM files with content that would be ignored.
-func (c Config) warningsOfPEM() (found Mistakes) {
+// pemWarnings returns warnings about PEM files with content that would be ignored.
+func (c Config) pemWarnings() (found Mistakes) {
 	add := func(setting, file string) {
 		if file == "" {
 			return
 		}
-		if odd := oddPEM(file); odd != "" {
-			found = append(found, Mistake{Setting: setting, Text: odd})
+		if problem := diagnosePEM(file); problem != "" {
+			found = append(found, Mistake{Setting: setting, Text: problem})
 		}
 	}
 	for _, kind := range c.listeners() {
@@ -101,7 +101,7 @@ func (c Config) warningsOfPEM() (found Mistakes) {
 		}
 	}
 	for _, s := range settings() {
-		if file, ok := s.of(&c).Interface().(string); ok && strings.Contains(s.Tag.Get("help"), "(PEM)") {
+		if file, ok := s.value(&c).Interface().(string); ok && strings.Contains(s.Tag.Get("help"), "(PEM)") {
 			add(s.name, file)
 		}
 	}

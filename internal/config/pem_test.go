@@ -12,7 +12,7 @@ import (
 )
 
 // A certificate that is visible in its file is either used, or the error explains why it is not.
-func TestCertificatesAsTheyAreSaved(t *testing.T) {
+func TestUnreadableCertificateIsExplained(t *testing.T) {
 	t.Parallel()
 	text := certificateAndKey(t)
 	block, _ := pem.Decode([]byte(text))
@@ -20,7 +20,7 @@ func TestCertificatesAsTheyAreSaved(t *testing.T) {
 	for name, tt := range map[string]struct{ text, want string }{
 		"CR LF":                     {crlf, ""},
 		"with a mark":               {"\ufeff" + text, "byte-order mark"},
-		"UTF-16":                    {savedForms(text)["UTF-16"], "byte-order mark or as UTF-16"},
+		"UTF-16":                    {encodings(text)["UTF-16"], "byte-order mark or as UTF-16"},
 		"indented as in YAML":       {"  " + strings.ReplaceAll(text, "\n", "\n  "), "a line of its own"},
 		"with \\n as in JSON":       {strings.ReplaceAll(text, "\n", `\n`), "a line of its own"},
 		"in quotation marks":        {`"` + text + `"`, "quotation marks"},
@@ -30,12 +30,12 @@ func TestCertificatesAsTheyAreSaved(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			odd := write(t, "odd.pem", tt.text)
-			_, err := config.Load([]string{"--public", "127.0.0.1:1?tls_cert=" + odd + "&tls_key=" + odd}, nil)
+			problem := writeFile(t, "odd.pem", tt.text)
+			_, err := config.Load([]string{"--public", "127.0.0.1:1?tls_cert=" + problem + "&tls_key=" + problem}, nil)
 			if (err == nil) != (tt.want == "") || !strings.Contains(fmt.Sprint(err), tt.want) {
 				t.Errorf("a certificate: %v, want %q", err, tt.want)
 			}
-			_, err = config.Load([]string{"--store", "redis", "--redis.address", "a:1", "--redis.tls", "--redis.tls-ca", odd}, nil)
+			_, err = config.Load([]string{"--store", "redis", "--redis.address", "a:1", "--redis.tls", "--redis.tls-ca", problem}, nil)
 			if err != nil && !strings.Contains(err.Error(), tt.want) {
 				t.Errorf("a file of CAs: %v, want %q", err, tt.want)
 			}
@@ -45,7 +45,7 @@ func TestCertificatesAsTheyAreSaved(t *testing.T) {
 
 // If only a part of a PEM file can be read, as can happen after cat a.pem b.pem, there is a
 // warning.
-func TestCertificatesThatArePassedOver(t *testing.T) {
+func TestSkippedPEMBlocksCauseWarning(t *testing.T) {
 	t.Parallel()
 	one := certificateAndKey(t)
 	for name, tt := range map[string]struct{ text, want string }{
@@ -54,14 +54,14 @@ func TestCertificatesThatArePassedOver(t *testing.T) {
 		"the first with a mark":     {"\ufeff" + one + one, "byte-order mark"},
 		"the second behind a space": {one + " " + one, "a line of its own"},
 	} {
-		file := write(t, "ca.pem", tt.text)
+		file := writeFile(t, "ca.pem", tt.text)
 		c, err := config.Load([]string{"--store", "redis", "--redis.address", "a:1", "--redis.tls", "--redis.tls-ca", file}, nil)
 		if err != nil {
 			t.Errorf("%s: %v", name, err)
 			continue
 		}
-		if said := c.Warnings().Error(); !strings.Contains(said, tt.want) || tt.want == "" && strings.Contains(said, "redis.tls_ca") {
-			t.Errorf("%s: warnings %q, want %q", name, said, tt.want)
+		if warnings := c.Warnings().Error(); !strings.Contains(warnings, tt.want) || tt.want == "" && strings.Contains(warnings, "redis.tls_ca") {
+			t.Errorf("%s: warnings %q, want %q", name, warnings, tt.want)
 		}
 	}
 }
@@ -70,7 +70,7 @@ func TestCertificatesThatArePassedOver(t *testing.T) {
 func certificateAndKey(t *testing.T) string {
 	t.Helper()
 	var a config.Address
-	if err := a.UnmarshalText([]byte("h:1" + certificate(t))); err != nil {
+	if err := a.UnmarshalText([]byte("h:1" + newCertificateQuery(t))); err != nil {
 		t.Fatal(err)
 	}
 	var both string
@@ -86,10 +86,10 @@ func certificateAndKey(t *testing.T) string {
 
 // A plus sign in a file name can be literal, as in mkcert's localhost+2.pem. It can also stand for
 // a space, because earlier versions printed spaces that way.
-func TestNamesOfCertificatesHaveAPlus(t *testing.T) {
+func TestCertificateFileNameMayContainPlus(t *testing.T) {
 	t.Parallel()
 	both := certificateAndKey(t)
-	plus, space := write(t, "localhost+2.pem", both), write(t, "my own.pem", both)
+	plus, space := writeFile(t, "localhost+2.pem", both), writeFile(t, "my own.pem", both)
 	for written, want := range map[string]string{plus: plus, space: space, strings.ReplaceAll(space, " ", "+"): space, strings.ReplaceAll(space, " ", "%20"): space} {
 		c, err := config.Load([]string{"--public", "127.0.0.1:1?tls_cert=" + written + "&tls_key=" + written}, nil)
 		if err != nil || c.Public[0].TLSCert != want {

@@ -13,14 +13,14 @@ import (
 func (c Config) Map() map[string]any {
 	values := map[string]any{}
 	for _, s := range settings() {
-		values[s.name] = s.printed(&c)
+		values[s.name] = s.printableValue(&c)
 	}
 	return values
 }
 
 // TOML returns c as a file that sets everything, with a comment for each setting. Secrets are
 // masked.
-func (c Config) TOML() string { return strings.TrimPrefix(c.print(""), "\n") }
+func (c Config) TOML() string { return strings.TrimPrefix(c.formatTOML(""), "\n") }
 
 // Example returns a file that shows every setting with its default, each commented out.
 func Example() string {
@@ -35,25 +35,25 @@ func Example() string {
 # A duration needs a unit (250ms, 5s, 12h, 7d).
 # "gopush check-config --config FILE" checks a file. On SIGHUP, a running node applies the settings
 # marked [reload], and the new certificates of the settings marked [reload: certificates].
-` + c.print("# ")
+` + c.formatTOML("# ")
 }
 
-// print formats all settings as TOML, with a title above each group and a comment above each
+// formatTOML formats all settings as TOML, with a title above each group and a comment above each
 // setting. Each setting's line begins with prefix.
-func (c *Config) print(prefix string) string {
+func (c *Config) formatTOML(prefix string) string {
 	var out strings.Builder
 	group := ""
 	for _, s := range settings() {
 		if group != s.Tag.Get("group") {
 			group = s.Tag.Get("group")
-			fmt.Fprintf(&out, "\n## %s\n", title(group))
+			fmt.Fprintf(&out, "\n## %s\n", groupTitle(group))
 		}
-		fmt.Fprintf(&out, "\n%s%s%s\n", wrap(s.comment()), prefix, line(s.name, s.printed(c)))
+		fmt.Fprintf(&out, "\n%s%s%s\n", wrapComment(s.comment()), prefix, formatAssignment(s.name, s.printableValue(c)))
 	}
 	return out.String()
 }
 
-func title(group string) string {
+func groupTitle(group string) string {
 	for _, g := range groups() {
 		if g.Key == group {
 			return strings.TrimSuffix(g.Title, ":")
@@ -62,8 +62,8 @@ func title(group string) string {
 	return group
 }
 
-// line formats `name = value` as TOML.
-func line(name string, value any) string {
+// formatAssignment formats `name = value` as TOML.
+func formatAssignment(name string, value any) string {
 	var out bytes.Buffer
 	encoder := toml.NewEncoder(&out)
 	if err := encoder.Encode(map[string]any{"value": value}); err != nil {
@@ -77,11 +77,11 @@ func line(name string, value any) string {
 // comment says what the setting does, its range, and whether SIGHUP applies it.
 func (s setting) comment() string {
 	text := s.Tag.Get("help")
-	switch least, most := s.Tag.Get("min"), s.Tag.Get("max"); {
-	case least != "" && most != "":
-		text += " " + least + " to " + most + "."
-	case least != "":
-		text += " " + least + " or more."
+	switch minimum, maximum := s.Tag.Get("min"), s.Tag.Get("max"); {
+	case minimum != "" && maximum != "":
+		text += " " + minimum + " to " + maximum + "."
+	case minimum != "":
+		text += " " + minimum + " or more."
 	}
 	switch s.Tag.Get("reload") {
 	case "yes":
@@ -92,8 +92,8 @@ func (s setting) comment() string {
 	return text
 }
 
-// wrap breaks a text into comment lines of at most 100 bytes where words allow.
-func wrap(text string) string {
+// wrapComment breaks a text into comment lines of at most 100 bytes where words allow.
+func wrapComment(text string) string {
 	var out strings.Builder
 	width := 0
 	for word := range strings.FieldsSeq(text) {

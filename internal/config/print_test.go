@@ -57,7 +57,7 @@ func TestExampleShowsTheDefaults(t *testing.T) {
 	if len(lines) != len(defaults) {
 		t.Fatalf("the example shows %d settings, there are %d", len(lines), len(defaults))
 	}
-	c, err := config.Load([]string{"--config", write(t, "gopush.toml", strings.Join(lines, ""))}, nil)
+	c, err := config.Load([]string{"--config", writeFile(t, "gopush.toml", strings.Join(lines, ""))}, nil)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -76,7 +76,7 @@ func TestPrintedConfigurationLoadsAgain(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	got, err := config.Load([]string{"--config", write(t, "gopush.toml", want.TOML())}, nil)
+	got, err := config.Load([]string{"--config", writeFile(t, "gopush.toml", want.TOML())}, nil)
 	if err != nil {
 		t.Fatalf("%v\n%s", err, want.TOML())
 	}

@@ -50,43 +50,44 @@ func Reference() string {
 	for _, s := range settings() {
 		if group != s.Tag.Get("group") {
 			group = s.Tag.Get("group")
-			fmt.Fprintf(&page, "\n## %s\n\n| Setting | Description | Default | Values | Reload |\n| --- | --- | --- | --- | --- |\n", title(group))
+			fmt.Fprintf(&page, "\n## %s\n\n| Setting | Description | Default | Values | Reload |\n| --- | --- | --- | --- | --- |\n", groupTitle(group))
 		}
 		fmt.Fprintf(&page, "| `%s`<br>`%s`<br>`%s` | %s | %s | %s | %s |\n",
-			s.name, s.flag(), s.variable(), inTable(s.Tag.Get("help")), s.printedDefault(&defaults), s.values(), s.reloads())
+			s.name, s.flag(), s.variable(), escapeTableCell(s.Tag.Get("help")), s.printedDefault(&defaults), s.allowedValues(), s.reloadColumn())
 	}
 	return page.String()
 }
 
-// inTable escapes the characters that are special in Markdown tables or HTML.
-func inTable(text string) string {
+// escapeTableCell escapes the characters that are special in Markdown tables or HTML.
+func escapeTableCell(text string) string {
 	return strings.NewReplacer("|", `\|`, "*", `\*`, "[", `\[`, "<", "&lt;", "&", "&amp;").Replace(text)
 }
 
 func (s setting) printedDefault(defaults *Config) string {
-	if text := strings.Trim(fmt.Sprint(plain(s.of(defaults))), "[]"); text != "" {
+	if text := strings.Trim(fmt.Sprint(tomlValue(s.value(defaults))), "[]"); text != "" {
 		return "`" + text + "`"
 	}
 	return "empty"
 }
 
-// values describes the allowed values of the setting: a list of words, a range, or a placeholder.
-func (s setting) values() string {
-	least, most := s.Tag.Get("min"), s.Tag.Get("max")
+// allowedValues describes the allowed values of the setting: a list of words, a range, or a
+// placeholder.
+func (s setting) allowedValues() string {
+	minimum, maximum := s.Tag.Get("min"), s.Tag.Get("max")
 	switch words := s.Tag.Get("oneof"); {
 	case s.Type.Kind() == reflect.Bool:
 		return "`true`, `false`"
 	case words != "":
 		return "`" + strings.ReplaceAll(words, ",", "`, `") + "`"
-	case most != "":
-		return least + " to " + most
-	case least != "":
-		return least + " or more"
+	case maximum != "":
+		return minimum + " to " + maximum
+	case minimum != "":
+		return minimum + " or more"
 	}
 	return s.Tag.Get("placeholder")
 }
 
-func (s setting) reloads() string {
+func (s setting) reloadColumn() string {
 	switch s.Tag.Get("reload") {
 	case "yes":
 		return "yes"

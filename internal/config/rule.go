@@ -15,8 +15,8 @@ type Rule struct {
 	Subscribe, Publish, History string // nobody, token, users or everybody
 }
 
-// holders lists the classes of clients that a right can be granted to.
-var holders = [...]string{"nobody", "token", "users", "everybody"}
+// clientClasses lists the classes of clients that a right can be granted to.
+var clientClasses = [...]string{"nobody", "token", "users", "everybody"}
 
 var errRule = errors.New("a rule is PREFIX=subscribe:WHO publish:WHO history:WHO, each WHO nobody, token, users or everybody, as chat/=subscribe:users publish:users")
 
@@ -44,7 +44,7 @@ func (r *Rule) UnmarshalText(text []byte) error {
 	if len(rights) == 0 {
 		return errRule
 	}
-	read.complete()
+	read.setDefaults()
 	*r = read
 	return nil
 }
@@ -52,16 +52,16 @@ func (r *Rule) UnmarshalText(text []byte) error {
 // grant sets a right in r from text such as "publish:users". It returns false if the text is
 // invalid or the right is already set.
 func (r *Rule) grant(right string) bool {
-	action, holder, _ := strings.Cut(right, ":")
+	action, class, _ := strings.Cut(right, ":")
 	field := map[string]*string{"subscribe": &r.Subscribe, "publish": &r.Publish, "history": &r.History}[action]
-	if field == nil || *field != "" || !slices.Contains(holders[:], holder) {
+	if field == nil || *field != "" || !slices.Contains(clientClasses[:], class) {
 		return false
 	}
-	*field = holder
+	*field = class
 	return true
 }
 
-func (r *Rule) complete() {
+func (r *Rule) setDefaults() {
 	if r.Subscribe == "" {
 		r.Subscribe = "token"
 	}

@@ -31,13 +31,13 @@ func TestRulesAreRead(t *testing.T) {
 	}
 }
 
-func TestRulesOfAllSources(t *testing.T) {
+func TestRulesComeFromEverySource(t *testing.T) {
 	t.Parallel()
 	want := []config.Rule{
 		{Prefix: "chat/", Subscribe: "users", Publish: "users", History: "users"},
 		{Prefix: "news/", Subscribe: "everybody", Publish: "nobody", History: "everybody"},
 	}
-	file := write(t, "gopush.toml", `rules = ["chat/=subscribe:users publish:users", "news/=subscribe:everybody"]`)
+	file := writeFile(t, "gopush.toml", `rules = ["chat/=subscribe:users publish:users", "news/=subscribe:everybody"]`)
 	for name, sources := range map[string]struct{ args, environ []string }{
 		"file":     {args: []string{"--config", file}},
 		"variable": {environ: []string{"GOPUSH_RULES=chat/=subscribe:users publish:users,news/=subscribe:everybody"}},

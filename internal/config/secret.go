@@ -54,37 +54,37 @@ func (f *Flags) readSecrets(l *loader) {
 func (f *Flags) readClusterSecrets(l *loader) {
 	c := &f.Config
 	c.ClusterOldSecret, _ = l.readSecret("cluster.old_secret", c.ClusterOldSecret, c.ClusterOldSecretFile)
-	saved, text := l.readSecret("cluster.secret", c.ClusterSecret, c.ClusterSecretFile)
-	c.ClusterSecret = saved
+	raw, text := l.readSecret("cluster.secret", c.ClusterSecret, c.ClusterSecretFile)
+	c.ClusterSecret = raw
 	if visible := Secret(norm.NFC.String(charset.Trim(string(text)))); len(visible) >= minClusterSecret {
 		c.ClusterSecret = visible
 	}
-	if subtle.ConstantTimeCompare([]byte(saved), []byte(c.ClusterSecret)) == 0 && c.ClusterOldSecret == "" {
-		c.ClusterOldSecret = saved
+	if subtle.ConstantTimeCompare([]byte(raw), []byte(c.ClusterSecret)) == 0 && c.ClusterOldSecret == "" {
+		c.ClusterOldSecret = raw
 	}
 }
 
 // readSecret returns the secret for the setting name. The secret is either given directly or read
 // from file, which is the value of the setting with the suffix _file. saved has the original bytes,
 // and text has them decoded to UTF-8.
-func (l *loader) readSecret(name string, given Secret, file string) (saved, text Secret) {
+func (l *loader) readSecret(name string, given Secret, file string) (raw, text Secret) {
 	if file == "" {
 		return given, given
 	}
-	saved, text, err := readSecretFile(file)
+	raw, text, err := readSecretFile(file)
 	switch {
 	case given != "":
 		l.add(Mistake{Setting: name, Text: "is given, and so is " + name + "_file: leave one out"})
 	case err != nil:
 		l.add(Mistake{Setting: name, From: name + "_file", Text: err.Error()})
 	}
-	return saved, text
+	return raw, text
 }
 
 // readSecretFile reads a one-line secret and removes the line end. saved has the original bytes,
 // and text has them decoded to UTF-8. Errors do not contain the secret.
-func readSecretFile(file string) (saved, text Secret, err error) {
-	b, decoded, err := readSaved(file)
+func readSecretFile(file string) (raw, text Secret, err error) {
+	b, decoded, err := readRawAndText(file)
 	if err != nil {
 		return "", "", err
 	}
@@ -97,20 +97,20 @@ func readSecretFile(file string) (saved, text Secret, err error) {
 
 // isBlank reports whether file can be read and contains nothing but white space.
 func isBlank(file string) bool {
-	_, text, err := readSaved(file)
+	_, text, err := readRawAndText(file)
 	return err == nil && strings.TrimSpace(string(text)) == ""
 }
 
-// readSaved returns the content of a file with secrets, both unchanged and decoded to UTF-8 without
-// a byte-order mark. If the content is not text, both results are the same, because a secret may
-// consist of any bytes.
-func readSaved(file string) (saved, text []byte, err error) {
-	saved, err = os.ReadFile(file)
+// readRawAndText returns the content of a file with secrets, both unchanged and decoded to UTF-8
+// without a byte-order mark. If the content is not text, both results are the same, because a
+// secret may consist of any bytes.
+func readRawAndText(file string) (raw, text []byte, err error) {
+	raw, err = os.ReadFile(file)
 	if err != nil {
 		return nil, nil, err
 	}
-	if text, err = charset.Decode(saved); err != nil {
-		text = saved
+	if text, err = charset.Decode(raw); err != nil {
+		text = raw
 	}
-	return saved, text, nil
+	return raw, text, nil
 }

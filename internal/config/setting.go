@@ -24,15 +24,15 @@ func settings() []setting {
 	for _, field := range reflect.VisibleFields(reflect.TypeFor[Config]()) {
 		name := strings.ReplaceAll(field.Tag.Get("name"), "-", "_")
 		if name == "" {
-			name = snake(field.Name)
+			name = snakeCase(field.Name)
 		}
 		all = append(all, setting{field, name})
 	}
 	return all
 }
 
-// snake turns MaxKeyBytes into max_key_bytes.
-func snake(camel string) string {
+// snakeCase turns MaxKeyBytes into max_key_bytes.
+func snakeCase(camel string) string {
 	var name strings.Builder
 	for i, r := range camel {
 		if i > 0 && unicode.IsUpper(r) {
@@ -43,8 +43,8 @@ func snake(camel string) string {
 	return name.String()
 }
 
-// names lists the names of all settings in their order.
-func names() []string {
+// settingNames lists the names of all settings in their order.
+func settingNames() []string {
 	var all []string
 	for _, s := range settings() {
 		all = append(all, s.name)
@@ -52,10 +52,10 @@ func names() []string {
 	return all
 }
 
-// isPart reports whether name is a section, that is, whether settings of the form name.some_name
+// isSection reports whether name is a section, that is, whether settings of the form name.some_name
 // exist.
-func isPart(name string) bool {
-	return slices.ContainsFunc(names(), func(s string) bool { return strings.HasPrefix(s, name+".") })
+func isSection(name string) bool {
+	return slices.ContainsFunc(settingNames(), func(s string) bool { return strings.HasPrefix(s, name+".") })
 }
 
 func (s setting) flag() string { return "--" + strings.ReplaceAll(s.name, "_", "-") }
@@ -64,28 +64,30 @@ func (s setting) variable() string {
 	return variablePrefix + strings.ToUpper(strings.ReplaceAll(s.name, ".", "_"))
 }
 
-// of returns the setting's value in c.
-func (s setting) of(c *Config) reflect.Value { return reflect.ValueOf(c).Elem().FieldByIndex(s.Index) }
+// value returns the setting's value in c.
+func (s setting) value(c *Config) reflect.Value {
+	return reflect.ValueOf(c).Elem().FieldByIndex(s.Index)
+}
 
-// secret reports whether the setting's value must not appear in messages.
-func (s setting) secret() bool {
+// isSecret reports whether the setting's value must not appear in messages.
+func (s setting) isSecret() bool {
 	return s.Type == reflect.TypeFor[[]APIKey]() || s.Type == reflect.TypeFor[Secret]()
 }
 
-// printed returns the value of the setting in c as it may be printed.
-func (s setting) printed(c *Config) any {
+// printableValue returns the value of the setting in c as it may be printed.
+func (s setting) printableValue(c *Config) any {
 	switch {
-	case s.name == "jwt.public_key" && mayBeSecret(c.JWTPublicKey):
+	case s.name == "jwt.public_key" && mayContainPrivateKey(c.JWTPublicKey):
 		return masked
 	case s.name == "jwt.jwks_url" && c.JWKSURL != "":
 		return jwtkey.RedactURL(c.JWKSURL)
 	}
-	return plain(s.of(c))
+	return tomlValue(s.value(c))
 }
 
-// plain converts v to a value for the TOML file: a number, a bool, a string, or a list of them.
+// tomlValue converts v to a value for the TOML file: a number, a bool, a string, or a list of them.
 // Secrets are masked.
-func plain(v reflect.Value) any {
+func tomlValue(v reflect.Value) any {
 	switch value := v.Interface().(type) {
 	case slog.Level:
 		return strings.ToLower(value.String())
@@ -102,7 +104,7 @@ func plain(v reflect.Value) any {
 	}
 	list := make([]any, v.Len())
 	for i := range list {
-		list[i] = plain(v.Index(i))
+		list[i] = tomlValue(v.Index(i))
 	}
 	return list
 }

@@ -19,8 +19,8 @@ import (
 func (c Config) Validate() Mistakes {
 	var found Mistakes
 	add := func(name, text string) {
-		if !found.about(name) {
-			found = append(found, Mistake{Setting: name, Value: valueOf(&c, name), Text: text})
+		if !found.hasSetting(name) {
+			found = append(found, Mistake{Setting: name, Value: formatValue(&c, name), Text: text})
 		}
 	}
 	for _, s := range settings() {
@@ -41,22 +41,22 @@ func (c Config) Validate() Mistakes {
 	return found
 }
 
-// valueOf returns the value of a setting in TOML syntax, or "" if it is the zero value. The part of
-// an address before an @ is masked, because it may be a password.
-func valueOf(c *Config, name string) string {
+// formatValue returns the value of a setting in TOML syntax, or "" if it is the zero value. The
+// part of an address before an @ is masked, because it may be a password.
+func formatValue(c *Config, name string) string {
 	for _, s := range settings() {
-		if v := s.of(c); s.name == name && !v.IsZero() {
-			_, value, _ := strings.Cut(line(name, s.printed(c)), " = ")
-			return withoutUsers(value)
+		if v := s.value(c); s.name == name && !v.IsZero() {
+			_, value, _ := strings.Cut(formatAssignment(name, s.printableValue(c)), " = ")
+			return maskUserInfo(value)
 		}
 	}
 	return ""
 }
 
-// withoutUsers masks the text before each @, back to the start of the address. An address starts
+// maskUserInfo masks the text before each @, back to the start of the address. An address starts
 // after "://" or a double quote. Other characters cannot mark the start, because a password may
 // contain them.
-func withoutUsers(text string) string {
+func maskUserInfo(text string) string {
 	masked := ""
 	for {
 		before, after, found := strings.Cut(text, "@")
@@ -75,23 +75,23 @@ func withoutUsers(text string) string {
 // check validates the setting's value in c against the tags oneof, min and max. It returns a
 // description of the mistake, or "" if the value is valid.
 func (s setting) check(c *Config) string {
-	v := s.of(c)
+	v := s.value(c)
 	if v.Interface() == Secret(masked) {
 		return "gopush check-config masks secrets: write the secret itself"
 	}
-	if oneof := s.Tag.Get("oneof"); oneof != "" && !contains(oneof, v.String()) {
+	if oneof := s.Tag.Get("oneof"); oneof != "" && !listContains(oneof, v.String()) {
 		return "must be one of " + strings.ReplaceAll(oneof, ",", ", ")
 	}
-	if least := s.Tag.Get("min"); least != "" && v.Int() < bound(v.Type(), least) {
-		return "must be " + least + " or more"
+	if minimum := s.Tag.Get("min"); minimum != "" && v.Int() < parseBound(v.Type(), minimum) {
+		return "must be " + minimum + " or more"
 	}
-	if most := s.Tag.Get("max"); most != "" && v.Int() > bound(v.Type(), most) {
-		return "must be " + most + " or less"
+	if maximum := s.Tag.Get("max"); maximum != "" && v.Int() > parseBound(v.Type(), maximum) {
+		return "must be " + maximum + " or less"
 	}
 	return ""
 }
 
-func contains(list, word string) bool {
+func listContains(list, word string) bool {
 	for candidate := range strings.SplitSeq(list, ",") {
 		if candidate == word {
 			return true
@@ -100,9 +100,9 @@ func contains(list, word string) bool {
 	return false
 }
 
-// bound parses the text of a min or max tag as a value of type t. It panics if the text is invalid,
-// because that is a bug in Config and not a user's mistake.
-func bound(t reflect.Type, text string) int64 {
+// parseBound parses the text of a min or max tag as a value of type t. It panics if the text is
+// invalid, because that is a bug in Config and not a user's mistake.
+func parseBound(t reflect.Type, text string) int64 {
 	target := reflect.New(t)
 	if u, ok := target.Interface().(encoding.TextUnmarshaler); ok {
 		if err := u.UnmarshalText([]byte(text)); err != nil {
@@ -122,8 +122,8 @@ func (c *Config) checkListeners(add func(name, text string)) {
 	seen := map[string]string{}
 	for _, kind := range c.listeners() {
 		for _, a := range kind.addresses {
-			other, twice := seen[a.HostPort]
-			if _, port, _ := net.SplitHostPort(a.HostPort); twice && port != "0" {
+			other, isDuplicate := seen[a.HostPort]
+			if _, port, _ := net.SplitHostPort(a.HostPort); isDuplicate && port != "0" {
 				add(kind.name, a.HostPort+" is an address of "+other+" already")
 			}
 			seen[a.HostPort] = kind.name
@@ -143,13 +143,13 @@ func (c *Config) checkListeners(add func(name, text string)) {
 	}
 }
 
-type listener struct {
+type listenerKind struct {
 	name      string
 	addresses []Address
 }
 
-func (c *Config) listeners() []listener {
-	return []listener{{"public", c.Public}, {"admin", c.Admin}, {"ops", c.Ops}}
+func (c *Config) listeners() []listenerKind {
+	return []listenerKind{{"public", c.Public}, {"admin", c.Admin}, {"ops", c.Ops}}
 }
 
 // minMemory is the smallest allowed max_memory_bytes. Even a few connections may legitimately use
@@ -224,18 +224,18 @@ func checkOrigins(name string, list []string, add func(name, text string)) {
 func checkHostPorts(name string, list []string, add func(name, text string)) {
 	for _, hostPort := range list {
 		if host, _, err := net.SplitHostPort(hostPort); err != nil || host == "" {
-			add(name, eachHostPort)
+			add(name, hostPortMessage)
 		}
 	}
 }
 
-const eachHostPort = "each must be HOST:PORT, as push.example.com:6969, with commas between them"
+const hostPortMessage = "each must be HOST:PORT, as push.example.com:6969, with commas between them"
 
-// isReachable reports whether hostPort looks like an address that a client could connect to. The
-// port may be a service name.
-func isReachable(hostPort string) bool {
+// isValidHostPort reports whether hostPort looks like an address that a client could connect to.
+// The port may be a service name.
+func isValidHostPort(hostPort string) bool {
 	port, ok := portOf(hostPort)
-	return ok && (isNumber(port, 65535) || isService(port))
+	return ok && (isNumber(port, 65535) || isServiceName(port))
 }
 
 // portOf returns the port of HOST:PORT. ok is false if hostPort has another form or an invalid
@@ -245,8 +245,9 @@ func portOf(hostPort string) (port string, ok bool) {
 	return port, err == nil && host != "" && isHost(host)
 }
 
-// wants describes the values that s accepts. err is the error from parsing an invalid value.
-func (s setting) wants(err error) string {
+// describeExpected describes the values that s accepts. err is the error from parsing an invalid
+// value.
+func (s setting) describeExpected(err error) string {
 	t := s.Type
 	if t.Kind() == reflect.Slice {
 		t = t.Elem()

@@ -35,11 +35,11 @@ func (c *Config) checkCluster(add func(name, text string)) {
 	if c.ClusterOldSecret != "" && len(c.ClusterOldSecret) < minClusterSecret {
 		add("cluster.old_secret", "must be 16 bytes or more, as cluster.secret")
 	}
-	c.checkReach(add)
+	c.checkReachability(add)
 }
 
-// checkReach reports settings that would keep other nodes from connecting to this node.
-func (c *Config) checkReach(add func(name, text string)) {
+// checkReachability reports settings that would keep other nodes from connecting to this node.
+func (c *Config) checkReachability(add func(name, text string)) {
 	if len(c.Admin) == 0 {
 		add("admin", "missing: other nodes of a cluster connect to an admin address")
 	}
@@ -47,7 +47,7 @@ func (c *Config) checkReach(add func(name, text string)) {
 		if len(c.AdvertiseAdmin) > 0 {
 			break
 		}
-		if a.everywhere() {
+		if a.isWildcard() {
 			add("advertise_admin", "missing: admin = "+a.HostPort+" does not say where other nodes reach this one; set advertise_admin = HOST:PORT")
 		}
 		if a.TLS() && !c.ClusterTLS {
@@ -151,7 +151,7 @@ func (c *Config) checkRegistryAccess(add func(name, text string)) {
 func checkRegistry(url, node string, add func(name, text string)) {
 	const forms = "must be zookeeper://HOST:PORT,...[/PREFIX], etcd://HOST:PORT,...[/PREFIX] or static:NAME=HOST:PORT[*WEIGHT],..."
 	if list, ok := strings.CutPrefix(url, "static:"); ok {
-		checkStatic(list, node, add)
+		checkStaticRegistry(list, node, add)
 		return
 	}
 	scheme, rest, ok := strings.Cut(url, "://")
@@ -165,22 +165,22 @@ func checkRegistry(url, node string, add func(name, text string)) {
 		return
 	}
 	for host := range strings.SplitSeq(hosts, ",") {
-		if !dialable(host) {
+		if !isDialable(host) {
 			add("cluster.registry", forms)
 			return
 		}
 	}
 }
 
-// checkStatic checks that a static registry is well formed, has no duplicates and includes this
-// node.
-func checkStatic(list, node string, add func(name, text string)) {
+// checkStaticRegistry checks that a static registry is well formed, has no duplicates and includes
+// this node.
+func checkStaticRegistry(list, node string, add func(name, text string)) {
 	seen, at := map[string]bool{}, map[string]string{}
 	for element := range strings.SplitSeq(list, ",") {
 		name, addr, _ := strings.Cut(element, "=")
 		addr, weight, weighted := strings.Cut(addr, "*")
 		switch {
-		case name == "" || !dialable(addr) || weighted && !isNumber(weight, maxClusterWeight):
+		case name == "" || !isDialable(addr) || weighted && !isNumber(weight, maxClusterWeight):
 			add("cluster.registry", "each node must be NAME=HOST:PORT, its admin address, perhaps with its weight, 1 to 1000, as static:a=10.0.0.1:6970,b=10.0.0.2:6970*2")
 			return
 		case seen[name]:
@@ -197,20 +197,20 @@ func checkStatic(list, node string, add func(name, text string)) {
 	}
 }
 
-// dialable reports whether addr is HOST:PORT with a port that can be dialled.
-func dialable(addr string) bool {
+// isDialable reports whether addr is HOST:PORT with a port that can be dialled.
+func isDialable(addr string) bool {
 	port, ok := portOf(addr)
 	return ok && isNumber(port, 65535)
 }
 
 // isNumber reports whether text is a number from 1 to most.
-func isNumber(text string, most int) bool {
+func isNumber(text string, maximum int) bool {
 	n, err := strconv.Atoi(text)
-	return err == nil && n >= 1 && n <= most
+	return err == nil && n >= 1 && n <= maximum
 }
 
-// everywhere reports whether a is a wildcard address, which cannot be advertised to other nodes.
-func (a Address) everywhere() bool {
+// isWildcard reports whether a is a wildcard address, which cannot be advertised to other nodes.
+func (a Address) isWildcard() bool {
 	host, _, err := net.SplitHostPort(a.HostPort)
 	if err != nil || host == "" {
 		return true

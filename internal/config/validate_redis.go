@@ -13,8 +13,8 @@ func (c *Config) checkRedis(add func(name, text string)) {
 	if c.Store != "redis" && len(c.RedisAddress) > 0 && c.ClusterRegistry == "" {
 		add("redis.address", "is given, and store = "+c.Store+": nothing would be kept in that Redis; set store = redis, or leave it out")
 	}
-	if len(c.RedisAddress) > 0 && !slices.ContainsFunc(c.RedisAddress, isReachable) {
-		add("redis.address", eachHostPort)
+	if len(c.RedisAddress) > 0 && !slices.ContainsFunc(c.RedisAddress, isValidHostPort) {
+		add("redis.address", hostPortMessage)
 	} else {
 		checkHostPorts("redis.address", c.RedisAddress, add)
 	}

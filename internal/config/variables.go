@@ -42,17 +42,17 @@ func unquote(value string) string {
 
 // checkVariables reports unknown environment variables that have the prefix of gopush.
 func (l *loader) checkVariables() {
-	known := slices.Clone(l.foreign)
+	known := slices.Clone(l.otherVariables)
 	for _, s := range settings() {
 		known = append(known, s.variable())
 	}
 	for _, pair := range l.environ {
 		name, value, _ := strings.Cut(pair, "=")
-		if !strings.HasPrefix(name, variablePrefix) || value == "" || slices.Contains(known, name) || isOfService(pair) {
+		if !strings.HasPrefix(name, variablePrefix) || value == "" || slices.Contains(known, name) || isKubernetesVariable(pair) {
 			continue
 		}
-		mistake := unknown(name, "the environment", known)
-		mistake.Text += "; " + unset(name)
+		mistake := unknownSetting(name, "the environment", known)
+		mistake.Text += "; " + unsetHint(name)
 		l.mistakes = append(l.mistakes, mistake)
 	}
 }
@@ -63,5 +63,6 @@ func (l *loader) checkVariables() {
 // probably meant it as a setting.
 var serviceVariable = regexp.MustCompile(`^[A-Z0-9_]+_(SERVICE_HOST|SERVICE_PORT(_[A-Z0-9_]+)?|PORT_\d+_(TCP|UDP|SCTP)(_PROTO|_PORT|_ADDR)?)=|^[A-Z0-9_]+_PORT=(tcp|udp|sctp)://`)
 
-// isOfService reports whether pair, NAME=VALUE, is a Kubernetes service variable and not a setting.
-func isOfService(pair string) bool { return serviceVariable.MatchString(pair) }
+// isKubernetesVariable reports whether pair, NAME=VALUE, is a Kubernetes service variable and not a
+// setting.
+func isKubernetesVariable(pair string) bool { return serviceVariable.MatchString(pair) }

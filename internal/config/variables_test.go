@@ -13,7 +13,7 @@ import (
 // docker compose passes unset variables on as empty ones.
 func TestEmptyVariablesAreUnset(t *testing.T) {
 	t.Parallel()
-	file := write(t, "gopush.toml", "data = '/data'\nauth = 'token'\nmax_arguments = 10\nallowed_hosts = ['a']\napi_keys = ['web:secret-of-web']\n[redis]\npassword = 'secret'")
+	file := writeFile(t, "gopush.toml", "data = '/data'\nauth = 'token'\nmax_arguments = 10\nallowed_hosts = ['a']\napi_keys = ['web:secret-of-web']\n[redis]\npassword = 'secret'")
 	fromFile := load(t, []string{"--config", file})
 	var all []string
 	for name := range config.Default().Map() {
@@ -30,7 +30,7 @@ func TestEmptyVariablesAreUnset(t *testing.T) {
 // Unlike a shell, docker run --env-file leaves quotation marks in values.
 func TestVariablesInQuotationMarks(t *testing.T) {
 	t.Parallel()
-	file := write(t, "gopush.toml", "data = '/data'\nlog_level = 'debug'\napi_keys = ['web:secret-of-web']\nallowed_hosts = ['a', 'b']")
+	file := writeFile(t, "gopush.toml", "data = '/data'\nlog_level = 'debug'\napi_keys = ['web:secret-of-web']\nallowed_hosts = ['a', 'b']")
 	want := load(t, []string{"--config", file})
 	for _, quote := range []string{"", `"`, "'"} {
 		var environ []string
@@ -44,7 +44,7 @@ func TestVariablesInQuotationMarks(t *testing.T) {
 	if c, err := config.Load(nil, []string{"GOPUSH_STORE=redis", "GOPUSH_REDIS_ADDRESS=127.0.0.1:1", `GOPUSH_REDIS_PASSWORD="p"`}); err != nil || string(c.RedisPassword) != `"p"` {
 		t.Errorf("a password in quotation marks: %v; want it as it is", err)
 	}
-	keys := write(t, "keys", "\"web:secret-of-web\"\r\n")
+	keys := writeFile(t, "keys", "\"web:secret-of-web\"\r\n")
 	if _, err := config.Load([]string{"--api-keys-file", keys}, nil); !strings.Contains(fmt.Sprint(err), "keys:1: ") {
 		t.Errorf("an API key that a spreadsheet has put in quotation marks: %v, want the line as a mistake", err)
 	}
@@ -52,7 +52,7 @@ func TestVariablesInQuotationMarks(t *testing.T) {
 
 // Kubernetes sets variables for each service in a namespace, and Docker for each linked container.
 // For a service named gopush, these variables have the prefix GOPUSH_.
-func TestVariablesOfOthersAreNoMistakes(t *testing.T) {
+func TestKubernetesServiceVariablesAreIgnored(t *testing.T) {
 	t.Parallel()
 	others := []string{
 		"GOPUSH_SERVICE_HOST=10.0.0.11", "GOPUSH_SERVICE_PORT=6969", "GOPUSH_SERVICE_PORT_ADMIN_API=6970", "GOPUSH_PORT=tcp://10.0.0.11:6969",

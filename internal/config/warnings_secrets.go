@@ -8,33 +8,33 @@ import (
 	"gopush/internal/charset"
 )
 
-// warningsOfSecrets warns about secrets that are probably mistyped. They are still used unchanged,
+// secretWarnings warns about secrets that are probably mistyped. They are still used unchanged,
 // because other programs may have the same values.
-func (c Config) warningsOfSecrets() (found Mistakes) {
-	add := func(setting, whose, text string) {
+func (c Config) secretWarnings() (found Mistakes) {
+	add := func(setting, subject, text string) {
 		if text != "" {
-			found = append(found, Mistake{Setting: setting, Text: whose + text + ", unless it belongs to the secret"})
+			found = append(found, Mistake{Setting: setting, Text: subject + text + ", unless it belongs to the secret"})
 		}
 	}
 	for _, s := range settings() {
-		secret, ok := s.of(&c).Interface().(Secret)
+		secret, ok := s.value(&c).Interface().(Secret)
 		if !ok {
 			continue
 		}
 		if s.name == "cluster.secret" || s.name == "cluster.old_secret" {
 			secret = Secret(charset.Trim(string(secret))) // as readClusterSecrets does
 		}
-		add(s.name, "", oddSecret(string(secret)))
+		add(s.name, "", diagnoseSecret(string(secret)))
 	}
 	for _, list := range c.apiKeyLists() {
 		if list.file != "" && len(*list.keys) == 0 {
 			found = append(found, Mistake{Setting: list.name + "_file", Value: list.file, Text: "there is no API key in this file"})
 		}
 		for _, key := range *list.keys {
-			text := oddSecret(key.Secret)
-			if behind := behindSecret.FindString(key.Secret); strings.HasSuffix(behind, "#") {
+			text := diagnoseSecret(key.Secret)
+			if suffix := textAfterSecret.FindString(key.Secret); strings.HasSuffix(suffix, "#") {
 				text = "it has a # behind a space; in a file, a comment has a line of its own"
-			} else if behind != "" {
+			} else if suffix != "" {
 				text = "it has another NAME:SECRET in it; write a comma between API keys, or in a file a line for each"
 			}
 			add(list.name, "the secret of "+key.Name+": ", text)
@@ -43,24 +43,24 @@ func (c Config) warningsOfSecrets() (found Mistakes) {
 	return found
 }
 
-// behindSecret matches the start of a comment or of another API key that follows a secret.
-var behindSecret = regexp.MustCompile(`\s#|[,;\s]\s*[\w-]+:`)
+// textAfterSecret matches the start of a comment or of another API key that follows a secret.
+var textAfterSecret = regexp.MustCompile(`\s#|[,;\s]\s*[\w-]+:`)
 
-// isVariable matches a secret that is an unexpanded shell variable or command. It must match the
-// whole secret, because a real secret may contain a $.
-var isVariable = regexp.MustCompile(`^\$(\{[^}]*\}|\([^)]*\)|[A-Z_]+)$`)
+// wholeShellExpansion matches a secret that is an unexpanded shell variable or command. It must
+// match the whole secret, because a real secret may contain a $.
+var wholeShellExpansion = regexp.MustCompile(`^\$(\{[^}]*\}|\([^)]*\)|[A-Z_]+)$`)
 
-// oddSecret describes a probably unintended part of secret, such as quotation marks or invisible
-// characters, or returns "" if there is none. The result does not contain the secret. Binary
-// secrets are assumed to be intentional.
-func oddSecret(secret string) string {
+// diagnoseSecret describes a probably unintended part of secret, such as quotation marks or
+// invisible characters, or returns "" if there is none. The result does not contain the secret.
+// Binary secrets are assumed to be intentional.
+func diagnoseSecret(secret string) string {
 	if !utf8.ValidString(secret) {
 		return ""
 	}
 	if unquote(secret) != secret {
 		return "it stands in quotation marks, which a shell takes away, and docker run --env-file does not; leave them out"
 	}
-	if isVariable.MatchString(secret) {
+	if wholeShellExpansion.MatchString(secret) {
 		return "it is the name of a variable, which nothing has replaced, and can be guessed; write what it stands for"
 	}
 	if err := charset.CheckSecret(secret); err != nil {

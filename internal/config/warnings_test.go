@@ -7,7 +7,7 @@ import (
 	"gopush/internal/config"
 )
 
-func TestWarnings(t *testing.T) {
+func TestWideTrustedProxiesCauseWarning(t *testing.T) {
 	t.Parallel()
 	for network, want := range map[string]string{
 		"0.0.0.0/0": "everybody", "::/0": "everybody", "128.0.0.0/1": "much of the internet", "2000::/3": "much of the internet",
@@ -23,7 +23,7 @@ func TestWarnings(t *testing.T) {
 	}
 }
 
-func TestTooLittleFreeSpaceToDelete(t *testing.T) {
+func TestLowMinFreeBytesCausesWarning(t *testing.T) {
 	t.Parallel()
 	for free, want := range map[string]string{"1MiB": "min_free_bytes = 1MiB: to delete messages from a full disk", "0": "", "64MiB": "", "256MiB": ""} {
 		c, err := config.Load([]string{"--min-free-bytes", free}, nil)
@@ -59,7 +59,7 @@ func TestRulesDoNotProtectOpenKeys(t *testing.T) {
 	}
 }
 
-func TestAPIKeysOnLoopbackNeedsSome(t *testing.T) {
+func TestAPIKeysOnLoopbackRequiresAPIKeys(t *testing.T) {
 	t.Parallel()
 	_, err := config.Load([]string{"--api-keys-on-loopback"}, nil)
 	if err == nil || !strings.Contains(err.Error(), "api_keys: missing: api_keys_on_loopback = true") {

@@ -38,25 +38,25 @@ func RunCluster(ctx context.Context, cfg ClusterConfig) (report ClusterReport, e
 	defer fail(nil)
 
 	c := &clusterRun{cfg: cfg, progress: &progress{out: cfg.Out, terminal: cfg.Terminal}}
-	c.progress.say("text: %s lines of %s", thousands(len(cfg.Text.Lines)), cfg.Text.Name)
-	c.ensemble, err = startEnsemble(ctx, cfg, dir)
+	c.progress.printf("text: %s lines of %s", withCommas(len(cfg.Text.Lines)), cfg.Text.Name)
+	c.processes, err = startCluster(ctx, cfg, dir)
 	if err != nil {
 		return ClusterReport{}, err
 	}
-	defer c.ensemble.close()
-	c.progress.say("store: redis-server, process %d, %s", c.ensemble.store.Process.Pid, c.ensemble.storeAddr)
-	for i, n := range c.ensemble.nodes {
-		c.progress.say("node %s: process %d, public %s, admin %s", nodeName(i), n.pid(), n.public, n.admin)
+	defer c.processes.close()
+	c.progress.printf("store: redis-server, process %d, %s", c.processes.store.Process.Pid, c.processes.storeAddr)
+	for i, n := range c.processes.nodes {
+		c.progress.printf("node %s: process %d, public %s, admin %s", nodeName(i), n.pid(), n.public, n.admin)
 	}
 
 	lines := payloads(cfg.Text.Lines)
-	journal := newJournal(cfg.Rooms, len(lines))
-	c.fleet = newFleet(cfg.Devices, cfg.Rooms, c.ensemble.publics(), lines, journal, fail)
-	defer c.fleet.end()
-	if c.pushers, err = newPushers(c.ensemble.admins(), cfg.Rooms, lines, journal); err != nil {
+	times := newPushTimes(cfg.Rooms, len(lines))
+	c.clients = newSubscriberGroup(cfg.Devices, cfg.Rooms, c.processes.publicAddrs(), lines, times, fail)
+	defer c.clients.stop()
+	if c.pusher, err = newClusterPusher(c.processes.adminAddrs(), cfg.Rooms, lines, times); err != nil {
 		return ClusterReport{}, err
 	}
-	report, err = c.all(ctx)
+	report, err = c.execute(ctx)
 	if ctx.Err() != nil {
 		err = context.Cause(ctx) // Report the cause, not the error that resulted from it.
 	}
@@ -65,49 +65,49 @@ func RunCluster(ctx context.Context, cfg ClusterConfig) (report ClusterReport, e
 
 // clusterRun holds the state of one RunCluster call.
 type clusterRun struct {
-	cfg      ClusterConfig
-	ensemble *ensemble
-	pushers  *pushers
-	fleet    *fleet
-	progress *progress
+	cfg       ClusterConfig
+	processes *clusterProcesses
+	pusher    *clusterPusher
+	clients   *subscriberGroup
+	progress  *progress
 }
 
-// all connects the clients, pushes all lines, waits for their delivery and returns the report.
-func (c *clusterRun) all(ctx context.Context) (ClusterReport, error) {
-	began := time.Now()
-	watched, unwatch := context.WithCancel(ctx)
-	watching := c.progress.watch(watched, c.status)
+// execute connects the clients, pushes all lines, waits for their delivery and returns the report.
+func (c *clusterRun) execute(ctx context.Context) (ClusterReport, error) {
+	start := time.Now()
+	watchCtx, stopWatching := context.WithCancel(ctx)
+	watching := c.progress.watch(watchCtx, c.status)
 	defer watching.Wait()
-	defer unwatch()
+	defer stopWatching()
 
-	if err := c.fleet.connect(ctx, connectTime); err != nil {
+	if err := c.clients.connect(ctx, connectTimeout); err != nil {
 		return ClusterReport{}, err
 	}
-	tcp, webSocket := c.fleet.protocols()
-	c.progress.say("devices: %s connected, %s TCP and %s WebSocket, in %s rooms, on %d nodes",
-		thousands(tcp+webSocket), thousands(tcp), thousands(webSocket), thousands(c.cfg.Rooms), clusterNodes)
+	tcp, webSocket := c.clients.countProtocols()
+	c.progress.printf("devices: %s connected, %s TCP and %s WebSocket, in %s rooms, on %d nodes",
+		withCommas(tcp+webSocket), withCommas(tcp), withCommas(webSocket), withCommas(c.cfg.Rooms), clusterNodes)
 	if err := c.pushAll(ctx); err != nil {
 		return ClusterReport{}, err
 	}
-	c.progress.say("all lines are pushed; waiting for the devices")
-	if err := c.fleet.settle(ctx); err != nil {
+	c.progress.printf("all lines are pushed; waiting for the devices")
+	if err := c.clients.waitForDelivery(ctx); err != nil {
 		return ClusterReport{}, err
 	}
-	took := time.Since(began)
-	if err := sleep(ctx, afterglow); err != nil {
+	took := time.Since(start)
+	if err := sleep(ctx, duplicateWait); err != nil {
 		return ClusterReport{}, err
 	}
-	c.fleet.end()
+	c.clients.stop()
 	return c.report(took), nil
 }
 
 // pushAll passes every line to the pushers, and triggers the scheduled events between lines.
 func (c *clusterRun) pushAll(ctx context.Context) error {
-	pushing, stop := context.WithCancel(ctx)
+	pushCtx, stop := context.WithCancel(ctx)
 	defer stop()
-	ended := c.pushers.run(pushing, c.cfg.Rate)
-	tick, untick := pace(c.cfg.Rate)
-	defer untick()
+	ended := c.pusher.run(pushCtx, c.cfg.Rate)
+	tick, stopTicker := newPacer(c.cfg.Rate)
+	defer stopTicker()
 	for line := range c.cfg.Text.Lines {
 		select {
 		case <-tick:
@@ -116,9 +116,9 @@ func (c *clusterRun) pushAll(ctx context.Context) error {
 			<-ended
 			return context.Cause(ctx)
 		}
-		err := c.happen(ctx, line)
+		err := c.triggerEvent(ctx, line)
 		if err == nil {
-			err = c.pushers.push(ctx, line)
+			err = c.pusher.push(ctx, line)
 		}
 		if err != nil {
 			stop()
@@ -126,29 +126,29 @@ func (c *clusterRun) pushAll(ctx context.Context) error {
 			return err
 		}
 	}
-	c.pushers.end()
+	c.pusher.finish()
 	<-ended
 	return context.Cause(ctx)
 }
 
-// happen triggers the event that is scheduled before the given line, if any: clients disconnect, a
-// node is killed, the clients reconnect, or the node restarts.
-func (c *clusterRun) happen(ctx context.Context, line int) error {
-	count, at := len(c.cfg.Text.Lines), thousands(line+1)
+// triggerEvent triggers the event that is scheduled before the given line, if any: clients
+// disconnect, a node is killed, the clients reconnect, or the node restarts.
+func (c *clusterRun) triggerEvent(ctx context.Context, line int) error {
+	count, at := len(c.cfg.Text.Lines), withCommas(line+1)
 	switch line {
 	case count / 5:
-		n := c.fleet.leave()
-		c.progress.say("line %s: %s devices are gone", at, thousands(n))
+		n := c.clients.disconnectThird()
+		c.progress.printf("line %s: %s devices are gone", at, withCommas(n))
 	case count * 2 / 5:
-		c.progress.say("line %s: kill -9 of node %s", at, nodeName(victim))
-		c.pushers.killed()
-		c.ensemble.nodes[victim].kill()
+		c.progress.printf("line %s: kill -9 of node %s", at, nodeName(killedNode))
+		c.pusher.recordKill()
+		c.processes.nodes[killedNode].kill()
 	case count * 3 / 5:
-		n := c.fleet.comeBack(ctx)
-		c.progress.say("line %s: %s devices come back", at, thousands(n))
+		n := c.clients.reconnectThird(ctx)
+		c.progress.printf("line %s: %s devices come back", at, withCommas(n))
 	case count * 4 / 5:
-		c.progress.say("line %s: node %s is started again", at, nodeName(victim))
-		return c.ensemble.nodes[victim].startAgain(ctx)
+		c.progress.printf("line %s: node %s is started again", at, nodeName(killedNode))
+		return c.processes.nodes[killedNode].restart(ctx)
 	}
 	return nil
 }
@@ -156,12 +156,12 @@ func (c *clusterRun) happen(ctx context.Context, line int) error {
 // status returns the progress line.
 func (c *clusterRun) status() string {
 	return fmt.Sprintf("%s of %s pushes acknowledged, %s devices connected, %s delivered",
-		thousands(int(c.pushers.acknowledged.Load())), thousands(len(c.cfg.Text.Lines)*c.cfg.Rooms),
-		thousands(int(c.fleet.connected.Load())), thousands(int(c.fleet.delivered.Load())))
+		withCommas(int(c.pusher.acknowledged.Load())), withCommas(len(c.cfg.Text.Lines)*c.cfg.Rooms),
+		withCommas(int(c.clients.connected.Load())), withCommas(int(c.clients.delivered.Load())))
 }
 
-// victim is the index of the node that is killed.
-const victim = 1
+// killedNode is the index of the node that is killed.
+const killedNode = 1
 
 func nodeName(i int) string { return fmt.Sprintf("n%d", i+1) }
 
@@ -170,19 +170,19 @@ func nodeName(i int) string { return fmt.Sprintf("n%d", i+1) }
 func (c *clusterRun) report(took time.Duration) ClusterReport {
 	r := ClusterReport{
 		Text: c.cfg.Text.Name, Lines: len(c.cfg.Text.Lines), Rooms: c.cfg.Rooms, Devices: c.cfg.Devices, Nodes: clusterNodes,
-		Counts: c.fleet.counts(), Gaps: int(c.fleet.gaps.Load()), Reconnects: int(c.fleet.reconnects.Load()),
-		Live: c.fleet.live.summary(), CaughtUp: c.fleet.caughtUp.summary(),
-		Acknowledged: int(c.pushers.acknowledged.Load()), Refused: int(c.pushers.refused.Load()),
-		Session: c.cfg.Session, Recovered: c.pushers.recovered(), Took: took,
+		Counts: c.clients.counts(), Gaps: int(c.clients.gaps.Load()), Reconnects: int(c.clients.reconnects.Load()),
+		Live: c.clients.live.summary(), CaughtUp: c.clients.caughtUp.summary(),
+		Acknowledged: int(c.pusher.acknowledged.Load()), Refused: int(c.pusher.refused.Load()),
+		Session: c.cfg.Session, Recovered: c.pusher.recoveryTime(), Took: took,
 	}
-	for _, d := range c.fleet.devices {
-		for _, line := range c.pushers.rooms[d.room].unanswered {
-			if !d.tally.Came(line) {
+	for _, d := range c.clients.subscribers {
+		for _, line := range c.pusher.rooms[d.room].unanswered {
+			if !d.tally.HasReceived(line) {
 				r.Lost--
 			}
 		}
 	}
-	for _, room := range c.pushers.rooms {
+	for _, room := range c.pusher.rooms {
 		r.Unanswered += len(room.unanswered)
 	}
 	return r

@@ -33,16 +33,16 @@ func (r *ClusterReport) Err() error {
 func (r *ClusterReport) Print(out io.Writer) error {
 	t := tabwriter.NewWriter(out, 0, 0, 2, ' ', tabwriter.AlignRight)
 	row := func(name string, n int, note string, args ...any) {
-		fmt.Fprintf(t, "%-12s\t%s\t  "+note+"\n", append([]any{name, thousands(n)}, args...)...)
+		fmt.Fprintf(t, "%-12s\t%s\t  "+note+"\n", append([]any{name, withCommas(n)}, args...)...)
 	}
 	fmt.Fprintln(t)
 	row("acknowledged", r.Acknowledged, "of %s pushes: %s lines of %s to each of %s rooms, at %d nodes in turn",
-		thousands(r.Lines*r.Rooms), thousands(r.Lines), r.Text, thousands(r.Rooms), r.Nodes)
+		withCommas(r.Lines*r.Rooms), withCommas(r.Lines), r.Text, withCommas(r.Rooms), r.Nodes)
 	row("refused", r.Refused, "attempts after kill -9 of a node, made again")
 	row("unanswered", r.Unanswered, "pushes whose answer was cut off by it: they may have come")
-	row("delivered", r.Delivered, "of %s, to %s devices on all nodes", thousands(r.Lines*r.Devices), thousands(r.Devices))
+	row("delivered", r.Delivered, "of %s, to %s devices on all nodes", withCommas(r.Lines*r.Devices), withCommas(r.Devices))
 	row("lost", r.Lost, "were acknowledged and never came")
-	row("doubled", r.Doubled, "came again")
+	row("doubled", r.Duplicated, "came again")
 	row("out of order", r.OutOfOrder, "came after a later line")
 	row("altered", r.Altered, "are no line that was pushed")
 	row("gaps", r.Gaps, "told to devices by a node")

@@ -26,10 +26,10 @@ const (
 	// MaxRooms is the maximum number of rooms. It equals the number of messages that one batch push
 	// can carry.
 	MaxRooms = 1000
-	// connectTime is the time within which all clients must make their first connection.
-	connectTime = time.Minute
-	// afterglow is how long clients keep listening after the last line, to detect duplicates.
-	afterglow = 500 * time.Millisecond
+	// connectTimeout is the time within which all clients must make their first connection.
+	connectTimeout = time.Minute
+	// duplicateWait is how long clients keep listening after the last line, to detect duplicates.
+	duplicateWait = 500 * time.Millisecond
 )
 
 // Config configures Run. All fields are required except Rate and Terminal.
@@ -59,69 +59,69 @@ func Run(ctx context.Context, cfg Config) (report Report, err error) {
 	ctx, fail := context.WithCancelCause(ctx)
 	defer fail(nil)
 	p := &progress{out: cfg.Out, terminal: cfg.Terminal}
-	p.say("text: %s lines of %s", thousands(len(cfg.Text.Lines)), cfg.Text.Name)
+	p.printf("text: %s lines of %s", withCommas(len(cfg.Text.Lines)), cfg.Text.Name)
 	if err := n.start(ctx); err != nil {
 		return Report{}, err
 	}
-	p.say("node: process %d, store %s, public %s, admin %s", n.pid(), cfg.Store, n.public, n.admin)
+	p.printf("node: process %d, store %s, public %s, admin %s", n.pid(), cfg.Store, n.public, n.admin)
 
 	lines := payloads(cfg.Text.Lines)
-	journal := newJournal(cfg.Rooms, len(lines))
-	pusher, err := newPusher(n.admin, lines, journal)
+	times := newPushTimes(cfg.Rooms, len(lines))
+	pusher, err := newPusher(n.admin, lines, times)
 	if err != nil {
 		return Report{}, err
 	}
-	fleet := newFleet(cfg.Devices, cfg.Rooms, []string{n.public}, lines, journal, fail)
-	defer fleet.end()
-	r := &run{cfg: cfg, node: n, pusher: pusher, fleet: fleet, progress: p}
-	report, err = r.all(ctx)
+	clients := newSubscriberGroup(cfg.Devices, cfg.Rooms, []string{n.public}, lines, times, fail)
+	defer clients.stop()
+	r := &singleNodeRun{cfg: cfg, node: n, pusher: pusher, clients: clients, progress: p}
+	report, err = r.execute(ctx)
 	if ctx.Err() != nil {
 		err = context.Cause(ctx) // Report the cause, not the error that resulted from it.
 	}
 	return report, err
 }
 
-// run holds the state of one Run call.
-type run struct {
+// singleNodeRun holds the state of one Run call.
+type singleNodeRun struct {
 	cfg      Config
 	node     *node
 	pusher   *pusher
-	fleet    *fleet
+	clients  *subscriberGroup
 	progress *progress
 }
 
-// all connects the clients, pushes all lines, waits for their delivery and returns the report.
-func (r *run) all(ctx context.Context) (Report, error) {
-	began := time.Now()
-	watched, unwatch := context.WithCancel(ctx)
-	watching := r.progress.watch(watched, r.status)
+// execute connects the clients, pushes all lines, waits for their delivery and returns the report.
+func (r *singleNodeRun) execute(ctx context.Context) (Report, error) {
+	start := time.Now()
+	watchCtx, stopWatching := context.WithCancel(ctx)
+	watching := r.progress.watch(watchCtx, r.status)
 	defer watching.Wait()
-	defer unwatch()
+	defer stopWatching()
 
-	if err := r.fleet.connect(ctx, connectTime); err != nil {
+	if err := r.clients.connect(ctx, connectTimeout); err != nil {
 		return Report{}, err
 	}
-	tcp, webSocket := r.fleet.protocols()
-	r.progress.say("devices: %s connected, %s TCP and %s WebSocket, in %s rooms",
-		thousands(tcp+webSocket), thousands(tcp), thousands(webSocket), thousands(r.cfg.Rooms))
+	tcp, webSocket := r.clients.countProtocols()
+	r.progress.printf("devices: %s connected, %s TCP and %s WebSocket, in %s rooms",
+		withCommas(tcp+webSocket), withCommas(tcp), withCommas(webSocket), withCommas(r.cfg.Rooms))
 	if err := r.pushAll(ctx); err != nil {
 		return Report{}, err
 	}
-	r.progress.say("all lines are pushed; waiting for the devices")
-	if err := r.fleet.settle(ctx); err != nil {
+	r.progress.printf("all lines are pushed; waiting for the devices")
+	if err := r.clients.waitForDelivery(ctx); err != nil {
 		return Report{}, err
 	}
-	took := time.Since(began)
-	if err := sleep(ctx, afterglow); err != nil {
+	took := time.Since(start)
+	if err := sleep(ctx, duplicateWait); err != nil {
 		return Report{}, err
 	}
-	r.fleet.end()
+	r.clients.stop()
 	return r.report(took), nil
 }
 
 // pushAll pushes every line, and triggers the scheduled events between lines.
-func (r *run) pushAll(ctx context.Context) error {
-	tick, stop := pace(r.cfg.Rate)
+func (r *singleNodeRun) pushAll(ctx context.Context) error {
+	tick, stop := newPacer(r.cfg.Rate)
 	defer stop()
 	for line := range r.cfg.Text.Lines {
 		select {
@@ -129,52 +129,53 @@ func (r *run) pushAll(ctx context.Context) error {
 		case <-ctx.Done():
 			return context.Cause(ctx)
 		}
-		r.happen(ctx, line)
+		r.triggerEvent(ctx, line)
 		if err := r.push(ctx, line); err != nil {
 			return fmt.Errorf("push line %d: %w", line+1, err)
 		}
 	}
-	return r.node.recovered()
+	return r.node.waitForRestart()
 }
 
-// happen triggers the event that is scheduled before the given line, if any: clients disconnect,
-// the node crashes, or the clients reconnect.
-func (r *run) happen(ctx context.Context, line int) {
-	count, at := len(r.cfg.Text.Lines), thousands(line+1)
+// triggerEvent triggers the event that is scheduled before the given line, if any: clients
+// disconnect, the node crashes, or the clients reconnect.
+func (r *singleNodeRun) triggerEvent(ctx context.Context, line int) {
+	count, at := len(r.cfg.Text.Lines), withCommas(line+1)
 	switch line {
 	case count / 5:
-		n := r.fleet.leave()
-		r.progress.say("line %s: %s devices are gone", at, thousands(n))
+		n := r.clients.disconnectThird()
+		r.progress.printf("line %s: %s devices are gone", at, withCommas(n))
 	case count / 2:
-		r.progress.say("line %s: kill -9 of the node", at)
+		r.progress.printf("line %s: kill -9 of the node", at)
 		r.node.crash(ctx) // runs concurrently with the next push
 	case count * 3 / 4:
-		n := r.fleet.comeBack(ctx)
-		r.progress.say("line %s: %s devices come back", at, thousands(n))
+		n := r.clients.reconnectThird(ctx)
+		r.progress.printf("line %s: %s devices come back", at, withCommas(n))
 	}
 }
 
 // push pushes a line. If the node's crash interrupts the push, it waits for the restart and
 // retries.
-func (r *run) push(ctx context.Context, line int) error {
+func (r *singleNodeRun) push(ctx context.Context, line int) error {
 	_, err := r.pusher.push(ctx, line)
-	if err == nil || !uncertain(err) || !r.node.crashing() {
+	if err == nil || !isOutcomeUnknown(err) || !r.node.isRestarting() {
 		return err
 	}
-	if err := r.node.recovered(); err != nil {
+	if err := r.node.waitForRestart(); err != nil {
 		return err
 	}
-	had, err := r.pusher.push(ctx, line)
+	duplicates, err := r.pusher.push(ctx, line)
 	if err != nil {
 		return err
 	}
-	r.progress.say("line %s: the node is back after %v; its answer was cut off, %d of %d rooms had it; going on from there",
-		thousands(line+1), r.node.down.Round(time.Millisecond), had, r.cfg.Rooms)
+	r.progress.printf("line %s: the node is back after %v; its answer was cut off, %d of %d rooms had it; going on from there",
+		withCommas(line+1), r.node.downtime.Round(time.Millisecond), duplicates, r.cfg.Rooms)
 	return nil
 }
 
-// pace returns a channel that ticks rate times per second. If rate is 0, the channel never blocks.
-func pace(rate int) (tick <-chan time.Time, stop func()) {
+// newPacer returns a channel that ticks rate times per second. If rate is 0, the channel never
+// blocks.
+func newPacer(rate int) (tick <-chan time.Time, stop func()) {
 	if rate == 0 {
 		always := make(chan time.Time)
 		close(always)
@@ -185,18 +186,18 @@ func pace(rate int) (tick <-chan time.Time, stop func()) {
 }
 
 // status returns the progress line.
-func (r *run) status() string {
+func (r *singleNodeRun) status() string {
 	return fmt.Sprintf("%s of %s lines, %s devices connected, %s delivered",
-		thousands(int(r.pusher.done.Load())), thousands(len(r.cfg.Text.Lines)),
-		thousands(int(r.fleet.connected.Load())), thousands(int(r.fleet.delivered.Load())))
+		withCommas(int(r.pusher.done.Load())), withCommas(len(r.cfg.Text.Lines)),
+		withCommas(int(r.clients.connected.Load())), withCommas(int(r.clients.delivered.Load())))
 }
 
-func (r *run) report(took time.Duration) Report {
+func (r *singleNodeRun) report(took time.Duration) Report {
 	return Report{
 		Text: r.cfg.Text.Name, Lines: len(r.cfg.Text.Lines), Rooms: r.cfg.Rooms, Devices: r.cfg.Devices,
-		Counts: r.fleet.counts(), Gaps: int(r.fleet.gaps.Load()), Reconnects: int(r.fleet.reconnects.Load()),
-		Live: r.fleet.live.summary(), CaughtUp: r.fleet.caughtUp.summary(),
-		Down: r.node.down, Took: took,
+		Counts: r.clients.counts(), Gaps: int(r.clients.gaps.Load()), Reconnects: int(r.clients.reconnects.Load()),
+		Live: r.clients.live.summary(), CaughtUp: r.clients.caughtUp.summary(),
+		Down: r.node.downtime, Took: took,
 	}
 }
 

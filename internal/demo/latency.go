@@ -50,24 +50,24 @@ func (l *latencies) summary() Latency {
 	}
 }
 
-// journal records when each line was pushed to each room. Pushers write it, and clients read it.
-type journal struct {
-	began time.Time        // never changed
+// pushTimes records when each line was pushed to each room. Pushers write it, and clients read it.
+type pushTimes struct {
+	start time.Time        // never changed
 	at    [][]atomic.Int64 // start of each push in nanoseconds since began, by room and line
 }
 
-func newJournal(rooms, lines int) *journal {
-	j := &journal{began: time.Now(), at: make([][]atomic.Int64, rooms)}
+func newPushTimes(rooms, lines int) *pushTimes {
+	j := &pushTimes{start: time.Now(), at: make([][]atomic.Int64, rooms)}
 	for room := range j.at {
 		j.at[room] = make([]atomic.Int64, lines)
 	}
 	return j
 }
 
-func (j *journal) now() time.Duration { return time.Since(j.began) }
+func (j *pushTimes) now() time.Duration { return time.Since(j.start) }
 
-func (j *journal) note(room, line int) { j.at[room][line].Store(int64(j.now())) }
+func (j *pushTimes) record(room, line int) { j.at[room][line].Store(int64(j.now())) }
 
-func (j *journal) pushed(room, line int) time.Duration {
+func (j *pushTimes) pushedAt(room, line int) time.Duration {
 	return time.Duration(j.at[room][line].Load())
 }

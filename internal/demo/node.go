@@ -17,10 +17,10 @@ import (
 )
 
 const (
-	startTime = 30 * time.Second // time within which a node must print its addresses
-	// restarts is the number of attempts to restart a node. A restart can fail, because an outgoing
+	startTimeout = 30 * time.Second // time within which a node must print its addresses
+	// maxRestarts is the number of attempts to restart a node. A restart can fail, because an outgoing
 	// connection on this machine may have taken the node's port while it was down.
-	restarts     = 10
+	maxRestarts  = 10
 	restartPause = 100 * time.Millisecond
 )
 
@@ -33,8 +33,8 @@ type node struct {
 	process *exec.Cmd      // most recent process; nil before the first start
 	output  sync.WaitGroup // waits until the process has exited and its output is read
 
-	restart chan error    // receives the result of a restart; nil if none is in progress
-	down    time.Duration // time from the kill until the node listened again; 0 before the kill
+	restartResult chan error    // receives the result of a restart; nil if none is in progress
+	downtime      time.Duration // time from the kill until the node listened again; 0 before the kill
 }
 
 // newNode returns a node that can store a text with the given number of lines. flags are additional
@@ -52,21 +52,21 @@ func (n *node) pid() int { return n.process.Process.Pid }
 // start starts the process and waits until it listens. The node reuses its previous addresses, if
 // it has any, and otherwise picks free ports.
 func (n *node) start(ctx context.Context) error {
-	listens, err := n.launch()
+	addrs, err := n.launch()
 	if err != nil {
 		return fmt.Errorf("start a node: %w", err)
 	}
-	timeout := time.NewTimer(startTime)
+	timeout := time.NewTimer(startTimeout)
 	defer timeout.Stop()
 	select {
-	case at, ok := <-listens:
+	case at, ok := <-addrs:
 		if !ok {
 			return errors.New("start a node: it ended before it listened; what it says stands above")
 		}
 		n.public, n.admin = at[0], at[1]
 		return nil
 	case <-timeout.C:
-		return fmt.Errorf("start a node: it did not listen within %v", startTime)
+		return fmt.Errorf("start a node: it did not listen within %v", startTimeout)
 	case <-ctx.Done():
 		return context.Cause(ctx)
 	}
@@ -81,7 +81,7 @@ func (n *node) launch() (<-chan [2]string, error) {
 	process := exec.Command(n.command[0], args...)
 	process.Env = withoutSettings(os.Environ())
 	process.Stderr = os.Stderr
-	endWithParent(process)
+	killWithParent(process)
 	stdout, err := process.StdoutPipe()
 	if err != nil {
 		return nil, err
@@ -90,13 +90,13 @@ func (n *node) launch() (<-chan [2]string, error) {
 		return nil, err
 	}
 	n.process = process
-	listens := make(chan [2]string, 1)
+	addrs := make(chan [2]string, 1)
 	n.output.Go(func() {
-		read(stdout, listens)
+		scanAddresses(stdout, addrs)
 		process.Wait() // The exit status does not matter, because the node is always killed.
-		close(listens)
+		close(addrs)
 	})
-	return listens, nil
+	return addrs, nil
 }
 
 // withoutSettings removes the GOPUSH_ variables, so that the node runs with default settings.
@@ -104,9 +104,9 @@ func withoutSettings(environ []string) []string {
 	return slices.DeleteFunc(environ, func(v string) bool { return strings.HasPrefix(v, "GOPUSH_") })
 }
 
-// read scans the output of a node for its addresses and sends them to listens. It then discards the
-// remaining output.
-func read(stdout io.Reader, listens chan<- [2]string) {
+// scanAddresses scans the output of a node for its addresses and sends them to listens. It then
+// discards the remaining output.
+func scanAddresses(stdout io.Reader, addrs chan<- [2]string) {
 	var at [2]string
 	for lines := bufio.NewScanner(stdout); lines.Scan(); {
 		fields := strings.Fields(lines.Text())
@@ -119,7 +119,7 @@ func read(stdout io.Reader, listens chan<- [2]string) {
 		}
 		at[i] = fields[1]
 		if at[0] != "" && at[1] != "" {
-			listens <- at
+			addrs <- at
 		}
 	}
 }
@@ -135,18 +135,18 @@ func (n *node) kill() {
 // crash kills the node in the background and restarts it with the same addresses and data. Call
 // recovered to wait for the restart.
 func (n *node) crash(ctx context.Context) {
-	n.restart = make(chan error, 1)
+	n.restartResult = make(chan error, 1)
 	go func() { // This goroutine ends after it sends its result. recovered and close wait for that.
-		began := time.Now()
+		start := time.Now()
 		n.kill()
-		err := n.startAgain(ctx)
-		n.down = time.Since(began)
-		n.restart <- err
+		err := n.restart(ctx)
+		n.downtime = time.Since(start)
+		n.restartResult <- err
 	}()
 }
 
-func (n *node) startAgain(ctx context.Context) (err error) {
-	for range restarts {
+func (n *node) restart(ctx context.Context) (err error) {
+	for range maxRestarts {
 		if err = n.start(ctx); err == nil || ctx.Err() != nil {
 			return err
 		}
@@ -158,21 +158,21 @@ func (n *node) startAgain(ctx context.Context) (err error) {
 	return err
 }
 
-// crashing reports whether crash was called and recovered has not been called since.
-func (n *node) crashing() bool { return n.restart != nil }
+// isRestarting reports whether crash was called and recovered has not been called since.
+func (n *node) isRestarting() bool { return n.restartResult != nil }
 
-// recovered waits for the restart after a crash, if there was one, and returns its error.
-func (n *node) recovered() error {
-	if n.restart == nil {
+// waitForRestart waits for the restart after a crash, if there was one, and returns its error.
+func (n *node) waitForRestart() error {
+	if n.restartResult == nil {
 		return nil
 	}
-	err := <-n.restart
-	n.restart = nil
+	err := <-n.restartResult
+	n.restartResult = nil
 	return err
 }
 
 // close stops the process permanently. If a restart is in progress, its context must have ended.
 func (n *node) close() {
-	n.recovered() // It does not matter whether the restart succeeded.
+	n.waitForRestart() // It does not matter whether the restart succeeded.
 	n.kill()
 }

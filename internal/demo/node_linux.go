@@ -5,7 +5,7 @@ import (
 	"syscall"
 )
 
-// endWithParent makes the kernel kill the child process when this process exits for any reason.
-func endWithParent(process *exec.Cmd) {
+// killWithParent makes the kernel kill the child process when this process exits for any reason.
+func killWithParent(process *exec.Cmd) {
 	process.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
 }

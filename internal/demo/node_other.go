@@ -4,5 +4,5 @@ package demo
 
 import "os/exec"
 
-// endWithParent does nothing. It is implemented only for Linux.
-func endWithParent(*exec.Cmd) {}
+// killWithParent does nothing. It is implemented only for Linux.
+func killWithParent(*exec.Cmd) {}

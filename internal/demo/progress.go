@@ -30,8 +30,8 @@ type progress struct {
 	shown bool       // whether the last line currently shows a status
 }
 
-// say prints an event on its own line.
-func (p *progress) say(format string, args ...any) {
+// printf prints an event on its own line.
+func (p *progress) printf(format string, args ...any) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.clear()
@@ -59,7 +59,7 @@ func (p *progress) watch(ctx context.Context, status func() string) *sync.WaitGr
 
 func (p *progress) show(status string) {
 	if !p.terminal {
-		p.say("%s", status)
+		p.printf("%s", status)
 		return
 	}
 	p.mu.Lock()
@@ -76,8 +76,8 @@ func (p *progress) clear() {
 	}
 }
 
-// thousands returns n with commas: 1,234,567.
-func thousands(n int) string {
+// withCommas returns n with commas: 1,234,567.
+func withCommas(n int) string {
 	s := strconv.Itoa(n)
 	for i := len(s) - 3; i > 0; i -= 3 {
 		s = s[:i] + "," + s[i:]

@@ -16,18 +16,18 @@ const callTimeout = 20 * time.Second
 // pusher acts as the backend: it pushes each line to every room, in order. Only the goroutine of
 // Run uses its fields, except for done.
 type pusher struct {
-	api     *client.Publisher
-	lines   [][]byte
-	next    []int // for each room, the first line that is not known to be stored
-	journal *journal
+	api       *client.Publisher
+	lines     [][]byte
+	next      []int // for each room, the first line that is not known to be stored
+	pushTimes *pushTimes
 
 	done atomic.Int64 // lines pushed to every room, for the progress line
 }
 
-func newPusher(admin string, lines [][]byte, j *journal) (*pusher, error) {
+func newPusher(admin string, lines [][]byte, j *pushTimes) (*pusher, error) {
 	api, err := client.NewPublisher(client.PublisherConfig{Addr: "http://" + admin, RetryFor: -1})
 	return &pusher{
-		api: api, lines: lines, next: make([]int, len(j.at)), journal: j,
+		api: api, lines: lines, next: make([]int, len(j.at)), pushTimes: j,
 	}, err
 }
 
@@ -37,14 +37,14 @@ func roomKey(room int) string { return fmt.Sprintf("room-%d", room) }
 // push pushes a line in one request to all rooms that are not known to have it. It returns the
 // number of rooms that had already stored the line. It can safely be called again after an
 // uncertain error, because each push has an idempotency key.
-func (p *pusher) push(ctx context.Context, line int) (had int, err error) {
+func (p *pusher) push(ctx context.Context, line int) (duplicates int, err error) {
 	var rooms []int
 	var pushes []client.Push
 	for room, next := range p.next {
 		if next <= line {
 			rooms = append(rooms, room)
 			pushes = append(pushes, client.Push{Key: roomKey(room), Payload: p.lines[line], IdempotencyKey: fmt.Sprint("line ", line)})
-			p.journal.note(room, line)
+			p.pushTimes.record(room, line)
 		}
 	}
 	ctx, cancel := context.WithTimeout(ctx, callTimeout)
@@ -55,19 +55,19 @@ func (p *pusher) push(ctx context.Context, line int) (had int, err error) {
 			p.next[rooms[i]] = line + 1
 		}
 		if result.Duplicate {
-			had++
+			duplicates++
 		}
 		err = errors.Join(err, result.Err)
 	}
 	if err == nil {
 		p.done.Store(int64(line + 1))
 	}
-	return had, err
+	return duplicates, err
 }
 
-// uncertain reports whether a push that failed with err may still have been stored. That is true of
-// every error except a definite refusal by the node.
-func uncertain(err error) bool {
+// isOutcomeUnknown reports whether a push that failed with err may still have been stored. That is
+// true of every error except a definite refusal by the node.
+func isOutcomeUnknown(err error) bool {
 	refused, ok := errors.AsType[*client.Error](err)
 	return !ok || refused.Unknown()
 }

@@ -21,26 +21,26 @@ type Report struct {
 
 // Err returns nil if every client received every line once, in order and unaltered.
 func (r *Report) Err() error {
-	wrong := r.Counts
-	wrong.Delivered = 0
-	if wrong == (Counts{}) {
+	violations := r.Counts
+	violations.Delivered = 0
+	if violations == (Counts{}) {
 		return nil
 	}
 	return fmt.Errorf("broken promises: %d lost, %d doubled, %d out of order, %d altered",
-		r.Lost, r.Doubled, r.OutOfOrder, r.Altered)
+		r.Lost, r.Duplicated, r.OutOfOrder, r.Altered)
 }
 
 // Print writes the report as a table.
 func (r *Report) Print(out io.Writer) error {
 	t := tabwriter.NewWriter(out, 0, 0, 2, ' ', tabwriter.AlignRight)
 	row := func(name string, n int, note string, args ...any) {
-		fmt.Fprintf(t, "%-12s\t%s\t  "+note+"\n", append([]any{name, thousands(n)}, args...)...)
+		fmt.Fprintf(t, "%-12s\t%s\t  "+note+"\n", append([]any{name, withCommas(n)}, args...)...)
 	}
 	fmt.Fprintln(t)
-	row("pushed", r.Lines*r.Rooms, "%s lines of %s to each of %s rooms", thousands(r.Lines), r.Text, thousands(r.Rooms))
-	row("delivered", r.Delivered, "of %s, to %s devices", thousands(r.Lines*r.Devices), thousands(r.Devices))
+	row("pushed", r.Lines*r.Rooms, "%s lines of %s to each of %s rooms", withCommas(r.Lines), r.Text, withCommas(r.Rooms))
+	row("delivered", r.Delivered, "of %s, to %s devices", withCommas(r.Lines*r.Devices), withCommas(r.Devices))
 	row("lost", r.Lost, "never came")
-	row("doubled", r.Doubled, "came again")
+	row("doubled", r.Duplicated, "came again")
 	row("out of order", r.OutOfOrder, "came after a later line")
 	row("altered", r.Altered, "are no line that was pushed")
 	row("gaps", r.Gaps, "told to devices by the node")
@@ -57,5 +57,5 @@ func (l *Latency) print(t io.Writer, name, since string) {
 	for _, d := range []time.Duration{l.P50, l.P90, l.P99, l.P999, l.Max} {
 		fmt.Fprintf(t, "%.1f ms\t", float64(d)/float64(time.Millisecond))
 	}
-	fmt.Fprintf(t, "%s\t  %s\n", thousands(l.Count), since)
+	fmt.Fprintf(t, "%s\t  %s\n", withCommas(l.Count), since)
 }

@@ -6,7 +6,7 @@ import "bytes"
 type Counts struct {
 	Delivered  int // distinct lines that were received
 	Lost       int // lines that were never received
-	Doubled    int // messages that duplicated a received line
+	Duplicated int // messages that duplicated a received line
 	OutOfOrder int // lines that arrived after a later line
 	Altered    int // messages that match no pushed line
 }
@@ -15,48 +15,48 @@ type Counts struct {
 func (c *Counts) Add(o Counts) {
 	c.Delivered += o.Delivered
 	c.Lost += o.Lost
-	c.Doubled += o.Doubled
+	c.Duplicated += o.Duplicated
 	c.OutOfOrder += o.OutOfOrder
 	c.Altered += o.Altered
 }
 
 // Tally compares each message that one client receives with the pushed lines, by number and text.
 type Tally struct {
-	pushed [][]byte // payload of each line; shared, never changed
-	came   []bool   // for each line, whether it was received
-	next   int      // the line after the highest received line
-	counts Counts   // all counts except Lost
+	pushed   [][]byte // payload of each line; shared, never changed
+	received []bool   // for each line, whether it was received
+	next     int      // the line after the highest received line
+	counts   Counts   // all counts except Lost
 }
 
 // NewTally returns a Tally for a client that should receive every payload in pushed once and in
 // order. The caller must not modify pushed afterwards.
 func NewTally(pushed [][]byte) *Tally {
-	return &Tally{pushed: pushed, came: make([]bool, len(pushed))}
+	return &Tally{pushed: pushed, received: make([]bool, len(pushed))}
 }
 
-// Take counts a message. It returns the message's line number, or -1 if it matches no line, and
+// Record counts a message. It returns the message's line number, or -1 if it matches no line, and
 // reports whether the line is received for the first time.
-func (t *Tally) Take(payload []byte) (line int, isNew bool) {
+func (t *Tally) Record(payload []byte) (line int, isNew bool) {
 	line, known := t.find(payload)
 	switch {
 	case !known:
 		t.counts.Altered++
 		return -1, false
-	case t.came[line]:
-		t.counts.Doubled++
+	case t.received[line]:
+		t.counts.Duplicated++
 		return line, false
 	case line < t.next:
 		t.counts.OutOfOrder++
 	default:
 		t.next = line + 1
 	}
-	t.came[line] = true
+	t.received[line] = true
 	t.counts.Delivered++
 	return line, true
 }
 
-// Came reports whether a line was received.
-func (t *Tally) Came(line int) bool { return t.came[line] }
+// HasReceived reports whether a line was received.
+func (t *Tally) HasReceived(line int) bool { return t.received[line] }
 
 // find returns the number of the line whose payload equals payload.
 func (t *Tally) find(payload []byte) (line int, known bool) {

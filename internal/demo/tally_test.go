@@ -19,7 +19,7 @@ var pushed = [][]byte{
 	[]byte(`{"line":4,"text":"<é>"}`),
 }
 
-func TestTallyFindsWhatWentWrong(t *testing.T) {
+func TestTallyCountsLostDuplicatedAndReorderedLines(t *testing.T) {
 	t.Parallel()
 	for _, row := range []struct {
 		name string
@@ -31,22 +31,22 @@ func TestTallyFindsWhatWentWrong(t *testing.T) {
 		{"the first lost", []int{1, 2, 3, 4}, demo.Counts{Delivered: 4, Lost: 1}},
 		{"one lost", []int{0, 1, 3, 4}, demo.Counts{Delivered: 4, Lost: 1}},
 		{"the last lost", []int{0, 1, 2, 3}, demo.Counts{Delivered: 4, Lost: 1}},
-		{"one doubled at once", []int{0, 1, 1, 2, 3, 4}, demo.Counts{Delivered: 5, Doubled: 1}},
-		{"one doubled later", []int{0, 1, 2, 3, 4, 0}, demo.Counts{Delivered: 5, Doubled: 1}},
-		{"one tripled", []int{0, 1, 2, 2, 2, 3, 4}, demo.Counts{Delivered: 5, Doubled: 2}},
+		{"one doubled at once", []int{0, 1, 1, 2, 3, 4}, demo.Counts{Delivered: 5, Duplicated: 1}},
+		{"one doubled later", []int{0, 1, 2, 3, 4, 0}, demo.Counts{Delivered: 5, Duplicated: 1}},
+		{"one tripled", []int{0, 1, 2, 2, 2, 3, 4}, demo.Counts{Delivered: 5, Duplicated: 2}},
 		{"two swapped", []int{0, 2, 1, 3, 4}, demo.Counts{Delivered: 5, OutOfOrder: 1}},
 		{"two swapped at the end", []int{0, 1, 2, 4, 3}, demo.Counts{Delivered: 5, OutOfOrder: 1}},
 		{"one late", []int{1, 2, 3, 4, 0}, demo.Counts{Delivered: 5, OutOfOrder: 1}},
 		{"one early", []int{4, 0, 1, 2, 3}, demo.Counts{Delivered: 5, OutOfOrder: 4}},
-		{"two again after a resume too far back", []int{0, 1, 2, 1, 2, 3, 4}, demo.Counts{Delivered: 5, Doubled: 2}},
-		{"one lost, one doubled", []int{0, 0, 2, 3, 4}, demo.Counts{Delivered: 4, Lost: 1, Doubled: 1}},
-		{"a late one doubled", []int{0, 2, 1, 1, 3, 4}, demo.Counts{Delivered: 5, OutOfOrder: 1, Doubled: 1}},
+		{"two again after a resume too far back", []int{0, 1, 2, 1, 2, 3, 4}, demo.Counts{Delivered: 5, Duplicated: 2}},
+		{"one lost, one doubled", []int{0, 0, 2, 3, 4}, demo.Counts{Delivered: 4, Lost: 1, Duplicated: 1}},
+		{"a late one doubled", []int{0, 2, 1, 1, 3, 4}, demo.Counts{Delivered: 5, OutOfOrder: 1, Duplicated: 1}},
 	} {
 		t.Run(row.name, func(t *testing.T) {
 			t.Parallel()
 			tally := demo.NewTally(pushed)
 			for _, line := range row.came {
-				if got, _ := tally.Take(pushed[line]); got != line {
+				if got, _ := tally.Record(pushed[line]); got != line {
 					t.Errorf("Take(%s) is line %d, want %d", pushed[line], got, line)
 				}
 			}
@@ -68,8 +68,8 @@ func TestTallyFindsAlteredMessages(t *testing.T) {
 		t.Run(payload, func(t *testing.T) {
 			t.Parallel()
 			tally := demo.NewTally(pushed)
-			tally.Take(pushed[0])
-			if line, isNew := tally.Take([]byte(payload)); isNew {
+			tally.Record(pushed[0])
+			if line, isNew := tally.Record([]byte(payload)); isNew {
 				t.Errorf("Take(%q) is line %d, want none", payload, line)
 			}
 			want := demo.Counts{Delivered: 1, Lost: 4, Altered: 1}
@@ -86,25 +86,25 @@ func TestTallyAgreesWithItsDefinition(t *testing.T) {
 	t.Parallel()
 	random := rand.New(rand.NewPCG(1, 2))
 	for range 1000 {
-		came := make([]int, random.IntN(12))
-		for i := range came {
-			came[i] = random.IntN(len(pushed))
+		received := make([]int, random.IntN(12))
+		for i := range received {
+			received[i] = random.IntN(len(pushed))
 		}
 		tally := demo.NewTally(pushed)
-		for _, line := range came {
-			tally.Take(pushed[line])
+		for _, line := range received {
+			tally.Record(pushed[line])
 		}
-		if diff := cmp.Diff(countsOf(came), tally.Counts()); diff != "" {
-			t.Fatalf("lines %v came (-want +got):\n%s", came, diff)
+		if diff := cmp.Diff(countsOf(received), tally.Counts()); diff != "" {
+			t.Fatalf("lines %v came (-want +got):\n%s", received, diff)
 		}
 	}
 }
 
-func countsOf(came []int) (c demo.Counts) {
+func countsOf(received []int) (c demo.Counts) {
 	times, latest := map[int]int{}, -1
-	for _, line := range came {
+	for _, line := range received {
 		if times[line]++; times[line] > 1 {
-			c.Doubled++
+			c.Duplicated++
 		} else if line < latest {
 			c.OutOfOrder++
 		}
@@ -115,13 +115,13 @@ func countsOf(came []int) (c demo.Counts) {
 	return c
 }
 
-func TestReportFailsOnEveryKindOfWrong(t *testing.T) {
+func TestReportFailsOnEveryKindOfViolation(t *testing.T) {
 	t.Parallel()
 	good := demo.Report{Counts: demo.Counts{Delivered: 5}, Gaps: 1, Reconnects: 2}
 	if err := good.Err(); err != nil {
 		t.Errorf("Err() = %v with nothing wrong, want nil", err)
 	}
-	for i, counts := range []demo.Counts{{Lost: 1}, {Doubled: 1}, {OutOfOrder: 1}, {Altered: 1}} {
+	for i, counts := range []demo.Counts{{Lost: 1}, {Duplicated: 1}, {OutOfOrder: 1}, {Altered: 1}} {
 		r := demo.Report{Counts: counts}
 		numbers := [4]int{}
 		numbers[i] = 1

@@ -17,8 +17,8 @@ const (
 	// MinLines is the minimum length of a text, so that lines are pushed before and after each
 	// event.
 	MinLines = 10
-	// enough is the number of lines at which SystemText accepts a text.
-	enough = 2000
+	// minSystemTextLines is the number of lines at which SystemText accepts a text.
+	minSystemTextLines = 2000
 	// maxLineBytes limits a line, so that its copies for all rooms fit into one request.
 	maxLineBytes = 64 << 10
 )
@@ -31,9 +31,9 @@ type Text struct {
 
 // ReadText returns up to most lines from the start of a file. It fails if there are fewer than
 // MinLines.
-func ReadText(file string, most int) (Text, error) {
+func ReadText(file string, maxLines int) (Text, error) {
 	t := Text{Name: file}
-	err := t.addFile(file, most)
+	err := t.addFile(file, maxLines)
 	if err == nil && len(t.Lines) < MinLines {
 		err = fmt.Errorf("%s has only %d lines; give a text of at least %d", file, len(t.Lines), MinLines)
 	}
@@ -42,24 +42,24 @@ func ReadText(file string, most int) (Text, error) {
 
 // SystemText returns up to most lines of a text that it finds on this machine. It tries the list of
 // installed packages, then the system logs, and then the Go sources.
-func SystemText(ctx context.Context, most int) (Text, error) {
-	want := min(most, enough)
+func SystemText(ctx context.Context, maxLines int) (Text, error) {
+	want := min(maxLines, minSystemTextLines)
 	for _, pattern := range []string{
 		"/var/lib/dpkg/status", "/lib/apk/db/installed", "/usr/lib/apk/db/installed",
 	} {
-		if t, ok := firstFile(pattern, most, want); ok {
+		if t, ok := firstFile(pattern, maxLines, want); ok {
 			return t, nil
 		}
 	}
-	if t, err := rpmText(ctx, most); err == nil && len(t.Lines) >= want {
+	if t, err := rpmText(ctx, maxLines); err == nil && len(t.Lines) >= want {
 		return t, nil
 	}
 	for _, pattern := range []string{"/var/log/syslog", "/var/log/messages", "/var/log/*.log"} {
-		if t, ok := firstFile(pattern, most, want); ok {
+		if t, ok := firstFile(pattern, maxLines, want); ok {
 			return t, nil
 		}
 	}
-	if t, err := goText(ctx, most); err == nil && len(t.Lines) >= want {
+	if t, err := goText(ctx, maxLines); err == nil && len(t.Lines) >= want {
 		return t, nil
 	}
 	return Text{}, fmt.Errorf("no text of %d lines found on this system: give a file", want)
@@ -67,11 +67,11 @@ func SystemText(ctx context.Context, most int) (Text, error) {
 
 // firstFile returns up to most lines of the first readable file that matches pattern and has at
 // least want lines.
-func firstFile(pattern string, most, want int) (Text, bool) {
+func firstFile(pattern string, maxLines, want int) (Text, bool) {
 	files, _ := filepath.Glob(pattern)
 	for _, file := range files {
 		t := Text{Name: file}
-		if t.addFile(file, most) == nil && len(t.Lines) >= want {
+		if t.addFile(file, maxLines) == nil && len(t.Lines) >= want {
 			return t, true
 		}
 	}
@@ -79,17 +79,17 @@ func firstFile(pattern string, most, want int) (Text, bool) {
 }
 
 // rpmText returns rpm's descriptions of all packages. It runs rpm because the database is binary.
-func rpmText(ctx context.Context, most int) (Text, error) {
+func rpmText(ctx context.Context, maxLines int) (Text, error) {
 	out, err := exec.CommandContext(ctx, "rpm", "--query", "--all", "--info").Output()
 	if err != nil {
 		return Text{}, err
 	}
 	t := Text{Name: "rpm --query --all --info"}
-	return t, t.add(strings.NewReader(string(out)), most)
+	return t, t.add(strings.NewReader(string(out)), maxLines)
 }
 
 // goText returns lines from the source files of the Go installation.
-func goText(ctx context.Context, most int) (Text, error) {
+func goText(ctx context.Context, maxLines int) (Text, error) {
 	root, err := exec.CommandContext(ctx, "go", "env", "GOROOT").Output()
 	if err != nil {
 		return Text{}, err
@@ -99,30 +99,30 @@ func goText(ctx context.Context, most int) (Text, error) {
 		switch {
 		case err != nil:
 			return err
-		case len(t.Lines) >= most:
+		case len(t.Lines) >= maxLines:
 			return filepath.SkipAll
 		case filepath.Ext(file) != ".go":
 			return nil
 		}
-		return t.addFile(file, most)
+		return t.addFile(file, maxLines)
 	})
 	return t, err
 }
 
-func (t *Text) addFile(file string, most int) error {
+func (t *Text) addFile(file string, maxLines int) error {
 	f, err := os.Open(file)
 	if err != nil {
 		return err
 	}
 	defer f.Close()
-	return t.add(f, most)
+	return t.add(f, maxLines)
 }
 
 // add appends lines from r until t has most lines.
-func (t *Text) add(r io.Reader, most int) error {
+func (t *Text) add(r io.Reader, maxLines int) error {
 	lines := bufio.NewScanner(r)
 	lines.Buffer(nil, maxLineBytes)
-	for len(t.Lines) < most && lines.Scan() {
+	for len(t.Lines) < maxLines && lines.Scan() {
 		t.Lines = append(t.Lines, lines.Text())
 	}
 	err := lines.Err()

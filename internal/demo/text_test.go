@@ -47,7 +47,7 @@ func TestReadText(t *testing.T) {
 	}
 }
 
-func TestReadTextKeepsLinesAsTheyAre(t *testing.T) {
+func TestReadTextPreservesLines(t *testing.T) {
 	t.Parallel()
 	want := []string{"", "  a ", "\tb", "{}", "é", "\xff", "", "x", "y", "z"}
 	file := filepath.Join(t.TempDir(), "text")
@@ -60,7 +60,7 @@ func TestReadTextKeepsLinesAsTheyAre(t *testing.T) {
 	}
 }
 
-func TestReadTextOfNoFile(t *testing.T) {
+func TestReadTextFailsForMissingFile(t *testing.T) {
 	t.Parallel()
 	if _, err := demo.ReadText(filepath.Join(t.TempDir(), "none"), 100); !os.IsNotExist(err) {
 		t.Errorf("ReadText of no file = %v, want that it does not exist", err)

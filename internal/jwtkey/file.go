@@ -25,8 +25,8 @@ import (
 // all keys. Set.Private is valid even after an error.
 func Parse(data []byte) (Set, error) {
 	set, err := parse(data)
-	if errors.Is(err, errForm) {
-		if decoded, notBase64 := DecodeBase64(compact(asText(data))); notBase64 == nil {
+	if errors.Is(err, errUnknownFormat) {
+		if decoded, decodeErr := DecodeBase64(stripSpace(normalizeText(data))); decodeErr == nil {
 			set, err = parse(decoded)
 		}
 	}
@@ -37,14 +37,14 @@ func Parse(data []byte) (Set, error) {
 		set.Risks = append(set.Risks, "it contains a private key, with which anybody who reads it can sign tokens; "+
 			"give the node only the public key (openssl pkey -in FILE -pubout)")
 	}
-	if len(set.Keys)+len(set.Skipped) == 0 && strings.HasPrefix(asText(data), "{") {
+	if len(set.Keys)+len(set.Skipped) == 0 && strings.HasPrefix(normalizeText(data), "{") {
 		set.Risks = append(set.Risks, "its JWK Set is empty, so it verifies no token; add a key or remove the setting")
 		return set, nil
 	}
-	return set, set.Empty()
+	return set, set.CheckNotEmpty()
 }
 
-var errForm = errors.New("it contains no public key or certificate as PEM, DER, JWK or JWK Set")
+var errUnknownFormat = errors.New("it contains no public key or certificate as PEM, DER, JWK or JWK Set")
 
 func parse(data []byte) (Set, error) {
 	var set Set
@@ -52,7 +52,7 @@ func parse(data []byte) (Set, error) {
 		set.addEntries([]derEntry{entry})
 		return set, nil
 	}
-	text := asText(data)
+	text := normalizeText(data)
 	switch {
 	case text == "":
 		return set, errors.New("it is empty")
@@ -64,24 +64,25 @@ func parse(data []byte) (Set, error) {
 	case strings.HasPrefix(text, "ssh-"), strings.HasPrefix(text, "ecdsa-sha2-"):
 		return set, errors.New("it contains an SSH key; convert it with ssh-keygen -e -m PKCS8 -f FILE")
 	}
-	return set, errForm
+	return set, errUnknownFormat
 }
 
 // commentLine matches a line that is commented out. A key in such lines must not be used.
 var commentLine = regexp.MustCompile(`(?m)^[ \t]*(#|;|// ).*$`)
 
-// asText returns data as UTF-8 without comments, and without the quotation marks that a file of
-// environment variables leaves around a value.
-func asText(data []byte) string {
+// normalizeText returns data as UTF-8 without comments, and without the quotation marks that a file
+// of environment variables leaves around a value.
+func normalizeText(data []byte) string {
 	if text, err := charset.Decode(data); err == nil {
 		data = text
 	}
-	text := commentLine.ReplaceAllString(string(charset.Lines(data)), "")
+	text := commentLine.ReplaceAllString(string(charset.NormalizeLines(data)), "")
 	return charset.Trim(strings.Trim(charset.Trim(text), `"'`))
 }
 
-// compact removes white space from base64 text, including line ends that are escaped as \n or \r.
-func compact(text string) string {
+// stripSpace removes white space from base64 text, including line ends that are escaped as \n or
+// \r.
+func stripSpace(text string) string {
 	text = strings.NewReplacer(`\n`, "", `\r`, "").Replace(text)
 	return strings.Join(strings.FieldsFunc(text, unicode.IsSpace), "")
 }
@@ -100,7 +101,7 @@ func parsePEM(text string) (entries []derEntry) {
 	for _, block := range strings.Split(text, "-----BEGIN")[1:] {
 		label, body, _ := strings.Cut(block, "-----")
 		body, _, complete := strings.Cut(body, "-----END")
-		der, err := DecodeBase64(compact(body))
+		der, err := DecodeBase64(stripSpace(body))
 		var entry derEntry
 		switch {
 		case strings.HasSuffix(label, "PARAMETERS"): // openssl ecparam writes them before the key
@@ -151,7 +152,7 @@ func parseDER(der []byte) derEntry {
 // authorities that issued the certificate must not be able to sign tokens.
 func (s *Set) addEntries(entries []derEntry) {
 	for i, entry := range entries {
-		if slices.ContainsFunc(entries, entry.issued) {
+		if slices.ContainsFunc(entries, entry.isIssuerOf) {
 			continue
 		}
 		s.Private = s.Private || entry.private
@@ -167,8 +168,8 @@ func (e derEntry) key() (Key, error) {
 	return newKey(e.public)
 }
 
-// issued reports whether e is the certificate of the authority that issued other.
-func (e derEntry) issued(other derEntry) bool {
+// isIssuerOf reports whether e is the certificate of the authority that issued other.
+func (e derEntry) isIssuerOf(other derEntry) bool {
 	a, b := e.certificate, other.certificate
 	return a != nil && b != nil && bytes.Equal(a.RawSubject, b.RawIssuer) && !bytes.Equal(b.RawSubject, b.RawIssuer)
 }

@@ -20,14 +20,14 @@ import (
 // or an object that maps key IDs to certificates in PEM, as Firebase publishes it. A set without
 // usable keys is not an error: the provider has withdrawn all keys.
 func ParseSet(data []byte) (Set, error) {
-	set, err := parseJSON([]byte(asText(data)), false)
+	set, err := parseJSON([]byte(normalizeText(data)), false)
 	if err == nil && set.Private {
 		set.Risks = append(set.Risks, "it publishes a private key or a secret, with which anybody can sign tokens; replace that key")
 	}
 	return set, err
 }
 
-var errNoSet = errors.New(`it is not a JWK Set: there is no list "keys"`)
+var errNotJWKSet = errors.New(`it is not a JWK Set: there is no list "keys"`)
 
 // parseJSON returns the keys in the JSON text. If isFile is true, text may contain several JSON
 // values in a row, and parseJSON reads all of them. Otherwise it reads only the first value.
@@ -41,7 +41,7 @@ func parseJSON(text []byte, isFile bool) (Set, error) {
 			break
 		}
 		if err != nil { // The text of err may quote a part of a private key.
-			return Set{}, invalidJSON(text)
+			return Set{}, jsonSyntaxError(text)
 		}
 		if err := set.addJSON(value); err != nil {
 			return Set{}, err
@@ -50,8 +50,8 @@ func parseJSON(text []byte, isFile bool) (Set, error) {
 	return set, nil
 }
 
-// invalidJSON returns an error that names the line in which text stops being one JSON value.
-func invalidJSON(text []byte) error {
+// jsonSyntaxError returns an error that names the line in which text stops being one JSON value.
+func jsonSyntaxError(text []byte) error {
 	end := len(text)
 	if syntax, ok := errors.AsType[*json.SyntaxError](json.Unmarshal(text, new(json.RawMessage))); ok {
 		end = min(end, int(syntax.Offset))
@@ -64,7 +64,7 @@ func (s *Set) addJSON(value json.RawMessage) error {
 	if json.Unmarshal(value, &object) != nil || object == nil {
 		var list []json.RawMessage
 		if json.Unmarshal(value, &list) != nil || list == nil {
-			return errNoSet
+			return errNotJWKSet
 		}
 		s.addJWKs(list)
 		return nil
@@ -88,7 +88,7 @@ func (s *Set) addKeysMember(value json.RawMessage) error {
 	if json.Unmarshal(value, &list) != nil {
 		var object map[string]json.RawMessage
 		if json.Unmarshal(value, &object) != nil {
-			return errNoSet
+			return errNotJWKSet
 		}
 		for _, name := range slices.Sorted(maps.Keys(object)) {
 			list = append(list, object[name])
@@ -102,16 +102,16 @@ func (s *Set) addKeysMember(value json.RawMessage) error {
 // a certificate or key in PEM format as its value.
 func (s *Set) addCertificates(object map[string]json.RawMessage) error {
 	if len(object) == 0 {
-		return errNoSet
+		return errNotJWKSet
 	}
 	for _, id := range slices.Sorted(maps.Keys(object)) {
 		var text string
 		if json.Unmarshal(object[id], &text) != nil {
-			return errNoSet
+			return errNotJWKSet
 		}
 		entries := parsePEM(text)
 		if len(entries) == 0 {
-			return errNoSet
+			return errNotJWKSet
 		}
 		key, err := entries[0].key()
 		key.ID, s.Private = id, s.Private || entries[0].private
@@ -173,7 +173,7 @@ func (k *jwk) key() (Key, error) {
 	if k.Use == "enc" || !forSignatures {
 		return Key{}, errors.New("it is not meant for signatures")
 	}
-	public, err := k.public()
+	public, err := k.publicKey()
 	if err != nil {
 		return Key{}, err
 	}
@@ -191,29 +191,29 @@ func (k *jwk) key() (Key, error) {
 	return key, nil
 }
 
-var errNumbers = errors.New("its numbers are missing or invalid")
+var errBadParameters = errors.New("its numbers are missing or invalid")
 
-func (k *jwk) public() (any, error) {
+func (k *jwk) publicKey() (any, error) {
 	switch {
 	case k.N == "" && k.X == "" && len(k.Certificates) > 0:
-		der, err := DecodeBase64(compact(k.Certificates[0]))
+		der, err := DecodeBase64(stripSpace(k.Certificates[0]))
 		if err != nil {
 			return nil, errors.New(`its member "x5c" is not base64`)
 		}
 		entry := parseDER(der)
 		return entry.public, entry.err
 	case k.Type == "RSA":
-		n, e := number(k.N), number(k.E)
+		n, e := decodeBigInt(k.N), decodeBigInt(k.E)
 		if n == nil || e == nil || e.BitLen() > 31 {
-			return nil, errNumbers
+			return nil, errBadParameters
 		}
 		return &rsa.PublicKey{N: n, E: int(e.Int64())}, nil
 	case k.Type == "EC":
-		return k.ecdsa()
+		return k.ecdsaKey()
 	case k.Type == "OKP" && k.Curve == "Ed25519":
 		x, err := DecodeBase64(k.X)
 		if err != nil || len(x) != ed25519.PublicKeySize {
-			return nil, errNumbers
+			return nil, errBadParameters
 		}
 		return ed25519.PublicKey(x), nil
 	case k.Type == "oct":
@@ -222,30 +222,31 @@ func (k *jwk) public() (any, error) {
 	return nil, errKeyType
 }
 
-// ecdsa accepts coordinates with too few or too many leading zeros. RFC 7518 forbids both, but
+// ecdsaKey accepts coordinates with too few or too many leading zeros. RFC 7518 forbids both, but
 // libraries that convert them from big integers write both.
-func (k *jwk) ecdsa() (any, error) {
+func (k *jwk) ecdsaKey() (any, error) {
 	curve := map[string]elliptic.Curve{"P-256": elliptic.P256(), "P-384": elliptic.P384(), "P-521": elliptic.P521()}[k.Curve]
 	if curve == nil {
 		return nil, errKeyType
 	}
 	size := (curve.Params().BitSize + 7) / 8
 	point := []byte{4} // an uncompressed point: SEC 1, section 2.3.3
-	for _, coordinate := range []*big.Int{number(k.X), number(k.Y)} {
+	for _, coordinate := range []*big.Int{decodeBigInt(k.X), decodeBigInt(k.Y)} {
 		if coordinate == nil || coordinate.BitLen() > 8*size {
-			return nil, errNumbers
+			return nil, errBadParameters
 		}
 		point = append(point, coordinate.FillBytes(make([]byte, size))...)
 	}
 	public, err := ecdsa.ParseUncompressedPublicKey(curve, point)
 	if err != nil {
-		return nil, errNumbers
+		return nil, errBadParameters
 	}
 	return public, nil
 }
 
-// number decodes a big-endian integer from base64. It returns nil if text is empty or invalid.
-func number(text string) *big.Int {
+// decodeBigInt decodes a big-endian integer from base64. It returns nil if text is empty or
+// invalid.
+func decodeBigInt(text string) *big.Int {
 	b, err := DecodeBase64(text)
 	if err != nil || len(b) == 0 {
 		return nil

@@ -36,7 +36,7 @@ func publicDER(key crypto.Signer) []byte { return must(x509.MarshalPKIXPublicKey
 
 func publicPEM(key crypto.Signer) string { return toPEM("PUBLIC KEY", publicDER(key)) }
 
-func certificate(name string, key crypto.Signer, issuer string, issuerKey crypto.Signer) []byte {
+func newCertificate(name string, key crypto.Signer, issuer string, issuerKey crypto.Signer) []byte {
 	named := func(name string) *x509.Certificate {
 		return &x509.Certificate{SerialNumber: big.NewInt(1), Subject: pkix.Name{CommonName: name}}
 	}
@@ -68,7 +68,7 @@ func TestParseReadsKeysInEveryForm(t *testing.T) {
 	r, ec, other := must(rsa.GenerateKey(rand.Reader, 2048)), newECDSA(), newECDSA()
 	_, ed, _ := ed25519.GenerateKey(rand.Reader)
 	text, std := publicPEM(ec), base64.StdEncoding.EncodeToString
-	selfSigned := certificate("a", ec, "a", ec)
+	selfSigned := newCertificate("a", ec, "a", ec)
 	type keys = []crypto.Signer
 	for name, tt := range map[string]struct {
 		content string
@@ -77,8 +77,8 @@ func TestParseReadsKeysInEveryForm(t *testing.T) {
 		"three keys":         {publicPEM(r) + "\nThe next key:\n" + text + publicPEM(ed), keys{r, ec, ed}},
 		"PKCS #1":            {toPEM("RSA PUBLIC KEY", x509.MarshalPKCS1PublicKey(&r.PublicKey)), keys{r}},
 		"a wrong label":      {toPEM("RSA PUBLIC KEY", publicDER(r)), keys{r}},
-		"two certificates":   {toPEM("CERTIFICATE", selfSigned) + toPEM("CERTIFICATE", certificate("a", other, "a", other)), keys{ec, other}},
-		"a chain":            {toPEM("CERTIFICATE", certificate("a", ec, "ca", other)) + toPEM("CERTIFICATE", certificate("ca", other, "ca", other)), keys{ec}},
+		"two certificates":   {toPEM("CERTIFICATE", selfSigned) + toPEM("CERTIFICATE", newCertificate("a", other, "a", other)), keys{ec, other}},
+		"a chain":            {toPEM("CERTIFICATE", newCertificate("a", ec, "ca", other)) + toPEM("CERTIFICATE", newCertificate("ca", other, "ca", other)), keys{ec}},
 		"DER":                {string(publicDER(r)), keys{r}},
 		"a DER certificate":  {string(selfSigned), keys{ec}},
 		"bare base64":        {std(publicDER(r)) + "\n", keys{r}},
@@ -126,7 +126,7 @@ func TestRiskyKeysAreUsedWithAWarning(t *testing.T) {
 	}
 }
 
-func TestParseExplainsWhatItCannotRead(t *testing.T) {
+func TestParseErrorsExplainTheProblem(t *testing.T) {
 	t.Parallel()
 	const secret = "aHVudGVyMg"
 	ec := newECDSA()
@@ -154,7 +154,7 @@ func TestParseExplainsWhatItCannotRead(t *testing.T) {
 	}
 }
 
-func TestParseSetSkipsWhatItCannotUse(t *testing.T) {
+func TestParseSetSkipsUnusableKeys(t *testing.T) {
 	t.Parallel()
 	ec := newECDSA()
 	set, err := jwtkey.ParseSet([]byte(`{"keys":[null,1,{"kty":"AKP"},{"kty":"oct","k":"AAAA"},` + ecJWK(newECDSA(), `,"use":"enc"`) + "," + ecJWK(ec, `,"alg":"ES256"`) + "]}"))

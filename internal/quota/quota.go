@@ -28,12 +28,13 @@ var (
 )
 
 const (
-	// burst is the longest time for which a client can save up unused allowance to spend at once.
-	burst = 10 * time.Second
+	// burstDuration is the longest time for which a client can save up unused allowance to spend at
+	// once.
+	burstDuration = 10 * time.Second
 
-	// overhead is how many bytes a message costs besides its key and payload. Without it, tiny
+	// messageOverhead is how many bytes a message costs besides its key and payload. Without it, tiny
 	// messages to ever new keys would be almost free, although the store keeps a record for each.
-	overhead = 256
+	messageOverhead = 256
 )
 
 // Limits says how much clients may publish. The zero value allows everything.
@@ -78,8 +79,8 @@ type Limiter struct {
 	counters map[error]prometheus.Counter // counters of refused, indexed by Admit's error
 
 	mu      sync.Mutex
-	clients clients // guarded by mu
-	space   space   // guarded by mu
+	clients usageTable    // guarded by mu
+	space   spaceEstimate // guarded by mu
 }
 
 // New returns a limiter. It keeps no reserve until Run is called.
@@ -123,7 +124,7 @@ func (l *Limiter) Admit(p Publish) error {
 func (l *Limiter) AdmitGroupWrite() error {
 	half := (l.cfg.Limits().Reserve + 1) / 2
 	l.mu.Lock()
-	refused := l.space.isWithin(half, 0)
+	refused := l.space.isBelowReserve(half, 0)
 	l.mu.Unlock()
 	if !refused {
 		return nil
@@ -134,12 +135,12 @@ func (l *Limiter) AdmitGroupWrite() error {
 }
 
 func (l *Limiter) charge(p Publish, limits Limits) error {
-	id, cost := l.clientOf(p), p.Bytes+len(p.Key)+overhead
+	id, cost := l.clientID(p), p.Bytes+len(p.Key)+messageOverhead
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	u := l.clients.get(id).at(time.Since(l.started), limits)
+	u := l.clients.get(id).drained(time.Since(l.started), limits)
 	charged, err := u.add(cost, limits)
-	if err == nil && p.Stored && !l.space.take(int64(cost), limits.Reserve) {
+	if err == nil && p.Stored && !l.space.tryUse(int64(cost), limits.Reserve) {
 		err = ErrReserve
 	}
 	if err == nil {
@@ -152,9 +153,9 @@ func (l *Limiter) charge(p Publish, limits Limits) error {
 	return err
 }
 
-// clientOf returns the ID under which the usage of p's client is kept. It is a hash, so that long
+// clientID returns the ID under which the usage of p's client is kept. It is a hash, so that long
 // user names take no memory. The seed is secret, so a client cannot provoke a collision.
-func (l *Limiter) clientOf(p Publish) uint64 {
+func (l *Limiter) clientID(p Publish) uint64 {
 	if p.User != "" {
 		return maphash.String(l.seed, p.User)
 	}

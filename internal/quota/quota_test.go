@@ -22,9 +22,9 @@ func newLimiter(limits *Limits) *Limiter {
 	})
 }
 
-// expectAdmitted publishes p until it is refused, and checks the number of admissions and the
+// wantAdmitted publishes p until it is refused, and checks the number of admissions and the
 // error.
-func expectAdmitted(t *testing.T, l *Limiter, p Publish, want int, wantErr error) {
+func wantAdmitted(t *testing.T, l *Limiter, p Publish, want int, wantErr error) {
 	t.Helper()
 	for n := range want + 1 {
 		if err := l.Admit(p); err != nil {
@@ -42,33 +42,33 @@ func address(text string) fair.Address { return fair.AddressOf(netip.MustParseAd
 func TestRateAllowsBurstAndThenRefills(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l, p := newLimiter(&Limits{Rate: 10}), Publish{User: "ada"}
-		expectAdmitted(t, l, p, 100, ErrRate)
+		wantAdmitted(t, l, p, 100, ErrRate)
 		time.Sleep(time.Second)
-		expectAdmitted(t, l, p, 10, ErrRate)
+		wantAdmitted(t, l, p, 10, ErrRate)
 		time.Sleep(time.Hour)
-		expectAdmitted(t, l, p, 100, ErrRate)
+		wantAdmitted(t, l, p, 100, ErrRate)
 	})
 }
 
-func TestLargestMessagePassesAndLeavesRoomForSmallOnes(t *testing.T) {
+func TestLargestMessageLeavesAllowanceForSmallOnes(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := newLimiter(&Limits{Bytes: 1000, MaxMessageBytes: 1 << 20})
 		large := Publish{User: "ada", Bytes: 1 << 20}
-		expectAdmitted(t, l, large, 1, ErrBytes)
-		expectAdmitted(t, l, Publish{User: "ada", Bytes: 1000 - overhead}, 10, ErrBytes)
+		wantAdmitted(t, l, large, 1, ErrBytes)
+		wantAdmitted(t, l, Publish{User: "ada", Bytes: 1000 - messageOverhead}, 10, ErrBytes)
 		time.Sleep(1060 * time.Second)
-		expectAdmitted(t, l, large, 1, ErrBytes)
+		wantAdmitted(t, l, large, 1, ErrBytes)
 	})
 }
 
 func TestTinyMessagesCostTheirKeyAndOverhead(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := newLimiter(&Limits{Bytes: 1000})
-		expectAdmitted(t, l, Publish{User: "ada", Key: string(make([]byte, 243)), Bytes: 1}, 21, ErrBytes)
+		wantAdmitted(t, l, Publish{User: "ada", Key: string(make([]byte, 243)), Bytes: 1}, 21, ErrBytes)
 	})
 }
 
-func TestClientIsUserOrElseAddress(t *testing.T) {
+func TestClientIsIdentifiedByUserOrAddress(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := newLimiter(&Limits{Rate: 1})
 		for _, c := range []struct {
@@ -84,7 +84,7 @@ func TestClientIsUserOrElseAddress(t *testing.T) {
 			{"", "2001:db8::2", 0},
 			{"", "2001:db8:0:1::1", 10},
 		} {
-			expectAdmitted(t, l, Publish{User: c.user, Address: address(c.address)}, c.want, ErrRate)
+			wantAdmitted(t, l, Publish{User: c.user, Address: address(c.address)}, c.want, ErrRate)
 		}
 	})
 }
@@ -93,9 +93,9 @@ func TestNewLimitsApplyAtOnce(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		limits := Limits{Rate: 1}
 		l, p := newLimiter(&limits), Publish{User: "ada"}
-		expectAdmitted(t, l, p, 10, ErrRate)
+		wantAdmitted(t, l, p, 10, ErrRate)
 		limits.Rate = 3
-		expectAdmitted(t, l, p, 20, ErrRate)
+		wantAdmitted(t, l, p, 20, ErrRate)
 		limits.Rate = 0
 		if err := l.Admit(p); err != nil {
 			t.Errorf("Admit without limits = %v", err)
@@ -106,17 +106,17 @@ func TestNewLimitsApplyAtOnce(t *testing.T) {
 func TestMemoryIsBoundedAndActiveClientsAreRemembered(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l, flooder := newLimiter(&Limits{Rate: 1}), Publish{User: "flooder"}
-		expectAdmitted(t, l, flooder, 10, ErrRate)
-		for i := range 3 * generation {
+		wantAdmitted(t, l, flooder, 10, ErrRate)
+		for i := range 3 * generationSize {
 			if err := l.Admit(Publish{User: strconv.Itoa(i)}); err != nil {
 				t.Fatalf("first publish of user %d: %v", i, err)
 			}
 			if i%1000 == 0 {
-				expectAdmitted(t, l, flooder, 0, ErrRate)
+				wantAdmitted(t, l, flooder, 0, ErrRate)
 			}
 		}
-		if n := len(l.clients.newer) + len(l.clients.older); n > 2*generation {
-			t.Errorf("%d clients are remembered, want at most %d", n, 2*generation)
+		if n := len(l.clients.current) + len(l.clients.previous); n > 2*generationSize {
+			t.Errorf("%d clients are remembered, want at most %d", n, 2*generationSize)
 		}
 	})
 }
@@ -132,13 +132,13 @@ func TestReserveHoldsBetweenMeasurements(t *testing.T) {
 		}
 		go l.Run(t.Context())
 		nextMeasurement := func() {
-			time.Sleep(measureEvery)
+			time.Sleep(measureInterval)
 			synctest.Wait()
 		}
 		synctest.Wait()
 
-		p := Publish{User: "ada", Bytes: 1000 - overhead, Stored: true}
-		expectAdmitted(t, l, p, 75, ErrReserve)
+		p := Publish{User: "ada", Bytes: 1000 - messageOverhead, Stored: true}
+		wantAdmitted(t, l, p, 75, ErrReserve)
 		if n := measured.Load(); n != 1 {
 			t.Errorf("the store was measured %d times, want once", n)
 		}
@@ -146,10 +146,10 @@ func TestReserveHoldsBetweenMeasurements(t *testing.T) {
 			t.Errorf("Admit of an unstored message = %v", err)
 		}
 		nextMeasurement() // This measurement does not include the writes yet.
-		expectAdmitted(t, l, p, 0, ErrReserve)
+		wantAdmitted(t, l, p, 0, ErrReserve)
 		free.Store(30_000)
 		nextMeasurement()
-		expectAdmitted(t, l, p, 5, ErrReserve)
+		wantAdmitted(t, l, p, 5, ErrReserve)
 
 		for _, c := range []struct {
 			free int64

@@ -13,8 +13,8 @@ type usage struct {
 	updated         time.Duration // time of the last update, relative to the limiter's creation
 }
 
-// at returns u after its buckets have drained until now.
-func (u usage) at(now time.Duration, limits Limits) usage {
+// drained returns u after its buckets have drained until now.
+func (u usage) drained(now time.Duration, limits Limits) usage {
 	seconds := (now - u.updated).Seconds()
 	return usage{
 		messages: max(u.messages-seconds*float64(limits.Rate), 0),
@@ -27,39 +27,39 @@ func (u usage) at(now time.Duration, limits Limits) usage {
 // ErrRate or ErrBytes.
 func (u usage) add(cost int, limits Limits) (usage, error) {
 	if limits.Rate > 0 {
-		if u.messages++; u.messages > float64(limits.Rate)*burst.Seconds() {
+		if u.messages++; u.messages > float64(limits.Rate)*burstDuration.Seconds() {
 			return u, ErrRate
 		}
 	}
 	if limits.Bytes > 0 {
-		largest := limits.MaxMessageBytes + message.MaxKeyBytes + overhead
-		if u.bytes += float64(cost); u.bytes > float64(limits.Bytes)*burst.Seconds()+float64(largest) {
+		largest := limits.MaxMessageBytes + message.MaxKeyBytes + messageOverhead
+		if u.bytes += float64(cost); u.bytes > float64(limits.Bytes)*burstDuration.Seconds()+float64(largest) {
 			return u, ErrBytes
 		}
 	}
 	return u, nil
 }
 
-// generation is the maximum number of entries in each of the two maps in clients. Two full maps
+// generationSize is the maximum number of entries in each of the two maps in clients. Two full maps
 // take about 5 MB.
-const generation = 50_000
+const generationSize = 50_000
 
-// clients keeps the usage of the clients that have published most recently. When the newer map is
-// full, it replaces the older one. So a client is forgotten, and gets a new burst, only if at least
-// a generation of other clients has published since its last attempt.
-type clients struct{ newer, older map[uint64]usage }
+// usageTable keeps the usage of the clients that have published most recently. When the newer map
+// is full, it replaces the older one. So a client is forgotten, and gets a new burst, only if at
+// least a generation of other clients has published since its last attempt.
+type usageTable struct{ current, previous map[uint64]usage }
 
 // get returns the usage of a client, which is zero if the client is unknown.
-func (c *clients) get(id uint64) usage {
-	if u, ok := c.newer[id]; ok {
+func (c *usageTable) get(id uint64) usage {
+	if u, ok := c.current[id]; ok {
 		return u
 	}
-	return c.older[id]
+	return c.previous[id]
 }
 
-func (c *clients) put(id uint64, u usage) {
-	if c.newer == nil || len(c.newer) == generation {
-		c.older, c.newer = c.newer, make(map[uint64]usage)
+func (c *usageTable) put(id uint64, u usage) {
+	if c.current == nil || len(c.current) == generationSize {
+		c.previous, c.current = c.current, make(map[uint64]usage)
 	}
-	c.newer[id] = u
+	c.current[id] = u
 }

@@ -9,34 +9,34 @@ import (
 // current time to a file. After a restart, that time shows approximately when the connections
 // ended.
 const (
-	aliveName  = "ALIVE" // the file, which holds a time in Unix ms
-	aliveEvery = 10 * time.Second
-	aliveFor   = 15 * time.Second // how long a node may outlive a note; allows for a late write
+	aliveFileName = "ALIVE" // the file, which holds a time in Unix ms
+	aliveInterval = 10 * time.Second
+	aliveMargin   = 15 * time.Second // how long a node may outlive a note; allows for a late write
 )
 
-// noteAlive writes the current time to the file. If that fails, it removes the file, because the
-// old time would be misleading.
-func (f *files) noteAlive() {
-	if err := f.create(f.path(aliveName), binary.BigEndian.AppendUint64(nil, uint64(f.cfg.Now().UnixMilli()))); err != nil {
-		f.remove(aliveName)
+// writeAliveTime writes the current time to the file. If that fails, it removes the file, because
+// the old time would be misleading.
+func (d *directory) writeAliveTime() {
+	if err := d.create(d.path(aliveFileName), binary.BigEndian.AppendUint64(nil, uint64(d.cfg.Now().UnixMilli()))); err != nil {
+		d.remove(aliveFileName)
 	}
 }
 
-// lastAlive returns the time that noteAlive last wrote, or 0.
-func (f *files) lastAlive() int64 {
-	if b, err := readAll(f.in, f.path(aliveName)); err == nil && len(b) == 8 {
+// readAliveTime returns the time that writeAliveTime last wrote, or 0.
+func (d *directory) readAliveTime() int64 {
+	if b, err := readFile(d.fs, d.path(aliveFileName)); err == nil && len(b) == 8 {
 		return int64(binary.BigEndian.Uint64(b))
 	}
 	return 0
 }
 
-// setGone estimates when the connection h ended, assuming that its node was killed. The entry e
-// records the node's next start.
-func (h *history) setGone(e *entry) {
-	h.restarted = time.UnixMilli(e.at).UTC()
-	h.GoneBy = h.restarted
-	if until := e.alive + aliveFor.Milliseconds(); until > h.at {
-		h.GoneBy = time.UnixMilli(min(until, e.at)).UTC()
-		h.AliveAt = time.UnixMilli(max(e.alive, h.at+1)).UTC()
+// estimateKillTime estimates when the connection h ended, assuming that its node was killed. The
+// entry e records the node's next start.
+func (r *partialRecord) estimateKillTime(e *entry) {
+	r.restartedAt = time.UnixMilli(e.at).UTC()
+	r.GoneBy = r.restartedAt
+	if until := e.lastAlive + aliveMargin.Milliseconds(); until > r.firstAt {
+		r.GoneBy = time.UnixMilli(min(until, e.at)).UTC()
+		r.AliveAt = time.UnixMilli(max(e.lastAlive, r.firstAt+1)).UTC()
 	}
 }

@@ -17,65 +17,65 @@ import (
 // few hours old, so they need 5 bytes.
 
 const (
-	nameSize       = 8
-	connectionSize = 5
-	timeSize       = 6
-	headSize       = nameSize + 1 + connectionSize + timeSize
-	positionName   = 4 // bytes of a key's name that are stored in positions
+	nameSize         = 8
+	connectionSize   = 5
+	timeSize         = 6
+	headerSize       = nameSize + 1 + connectionSize + timeSize
+	positionNameSize = 4 // bytes of a key's name that are stored in positions
 )
 
 // append appends the encoding of e to dst.
 func (e *entry) append(dst []byte) []byte {
-	var b [maxEntry]byte
+	var b [maxEntrySize]byte
 	binary.BigEndian.PutUint64(b[:], e.name)
-	marked := e.marks
-	if e.from == 0 {
-		marked |= fromZero
+	flagBits := e.flags
+	if e.startID == 0 {
+		flagBits |= flagNoStartID
 	}
-	b[nameSize] = byte(e.kind) | byte(marked)
+	b[nameSize] = byte(e.kind) | byte(flagBits)
 	putConnection(b[nameSize+1:], e.connection)
 	binary.BigEndian.PutUint16(b[nameSize+1+connectionSize:], uint16(e.at>>32))
 	binary.BigEndian.PutUint32(b[nameSize+1+connectionSize+2:], uint32(e.at))
-	rest := b[:headSize]
+	rest := b[:headerSize]
 	switch e.kind {
-	case begun:
-		rest = append(rest, e.speaks)
+	case kindBegin:
+		rest = append(rest, e.protocol)
 		rest = binary.BigEndian.AppendUint32(rest, e.token)
 		rest = appendAddress(rest, e.address)
-		rest = e.appendFrom(rest)
-	case further:
-		rest = e.appendFrom(rest)
-	case ended:
+		rest = e.appendStartID(rest)
+	case kindAdditional:
+		rest = e.appendStartID(rest)
+	case kindEnd:
 		rest = append(rest, e.reason)
-		rest = binary.AppendUvarint(rest, uint64(e.lasted))
+		rest = binary.AppendUvarint(rest, uint64(e.connectedSeconds))
 		rest = binary.AppendUvarint(rest, uint64(e.unsent))
 		rest = binary.AppendUvarint(rest, uint64(e.unacknowledged+1))
 		rest = e.appendID(rest, e.sent)
 		rest = e.appendID(rest, e.confirmed)
-		if e.marks&silent != 0 {
-			rest = binary.AppendUvarint(rest, uint64(e.silence))
+		if e.flags&flagIdle != 0 {
+			rest = binary.AppendUvarint(rest, uint64(e.idleSeconds))
 		}
-	case refused:
-		rest = append(rest, e.reason, e.speaks)
+	case kindRefusal:
+		rest = append(rest, e.reason, e.protocol)
 		rest = binary.AppendUvarint(rest, uint64(e.count))
 		rest = binary.BigEndian.AppendUint32(rest, e.token)
 		rest = appendAddress(rest, e.address)
-		rest = binary.AppendUvarint(rest, uint64(e.spread))
-	case started:
-		rest = binary.AppendUvarint(rest, uint64(e.alive))
+		rest = binary.AppendUvarint(rest, uint64(e.spanMillis))
+	case kindNodeStart:
+		rest = binary.AppendUvarint(rest, uint64(e.lastAlive))
 	}
 	dst = binary.AppendUvarint(dst, uint64(len(rest)+len(e.positions)))
 	return append(append(dst, rest...), e.positions...)
 }
 
-// maxEntry is an upper bound for the size of an entry without positions.
-const maxEntry = 96
+// maxEntrySize is an upper bound for the size of an entry without positions.
+const maxEntrySize = 96
 
-func (e *entry) appendFrom(dst []byte) []byte {
-	if e.from == 0 {
+func (e *entry) appendStartID(dst []byte) []byte {
+	if e.startID == 0 {
 		return dst
 	}
-	return binary.AppendVarint(dst, e.from-midAt(e.at))
+	return binary.AppendVarint(dst, e.startID-idAt(e.at))
 }
 
 // appendID appends an ID that may be 0.
@@ -83,24 +83,24 @@ func (e *entry) appendID(dst []byte, id int64) []byte {
 	if id == 0 {
 		return append(dst, 0)
 	}
-	distance := id - midAt(e.at)
+	distance := id - idAt(e.at)
 	if distance >= 0 {
 		distance++ // 0 is reserved for "no ID"
 	}
 	return binary.AppendVarint(dst, distance)
 }
 
-func (e *entry) id(distance int64) int64 {
+func (e *entry) decodeID(distance int64) int64 {
 	switch {
 	case distance == 0:
 		return 0
 	case distance > 0:
 		distance--
 	}
-	return distance + midAt(e.at)
+	return distance + idAt(e.at)
 }
 
-func midAt(ms int64) int64 { return ms * int64(time.Millisecond/message.MidTick) }
+func idAt(ms int64) int64 { return ms * int64(time.Millisecond/message.MidTick) }
 
 // appendPosition adds the ID of the last message of a key that was sent before the connection
 // ended.
@@ -111,15 +111,15 @@ func (e *entry) appendPosition(name uint64, sent int64) {
 
 // positionOf returns the position that e holds for the key with the given name, if there is one.
 func (e *entry) positionOf(name uint64) (sent int64, ok bool) {
-	for b := e.positions; len(b) > positionName; {
-		distance, n := binary.Varint(b[positionName:])
+	for b := e.positions; len(b) > positionNameSize; {
+		distance, n := binary.Varint(b[positionNameSize:])
 		if n <= 0 {
 			return 0, false
 		}
 		if binary.BigEndian.Uint32(b) == uint32(name>>32) {
-			return e.id(distance), true
+			return e.decodeID(distance), true
 		}
-		b = b[positionName+n:]
+		b = b[positionNameSize+n:]
 	}
 	return 0, false
 }
@@ -131,11 +131,11 @@ func appendAddress(dst []byte, a netip.AddrPort) []byte {
 	ip := a.Addr().Unmap()
 	dst = append(dst, byte(ip.BitLen()/8))
 	if ip.Is4() {
-		four := ip.As4()
-		dst = append(dst, four[:]...)
+		ip4 := ip.As4()
+		dst = append(dst, ip4[:]...)
 	} else {
-		sixteen := ip.As16()
-		dst = append(dst, sixteen[:]...)
+		ip16 := ip.As16()
+		dst = append(dst, ip16[:]...)
 	}
 	return binary.BigEndian.AppendUint16(dst, a.Port())
 }
@@ -143,53 +143,53 @@ func appendAddress(dst []byte, a netip.AddrPort) []byte {
 // errDamaged means that a file is incomplete or corrupted.
 var errDamaged = errors.New("the file is damaged")
 
-// split returns the first entry of b without its size prefix, and the remaining bytes.
-func split(b []byte) (first, rest []byte, err error) {
+// splitEntry returns the first entry of b without its size prefix, and the remaining bytes.
+func splitEntry(b []byte) (first, rest []byte, err error) {
 	size, n := binary.Uvarint(b)
-	if n <= 0 || size < headSize || size > uint64(len(b)-n) {
+	if n <= 0 || size < headerSize || size > uint64(len(b)-n) {
 		return nil, nil, errDamaged
 	}
 	return b[n : n+int(size)], b[n+int(size):], nil
 }
 
-func nameIn(b []byte) uint64 { return binary.BigEndian.Uint64(b) }
+func entryName(b []byte) uint64 { return binary.BigEndian.Uint64(b) }
 
-// parse decodes an entry returned by split. The positions of e alias b.
-func parse(b []byte) (e entry, err error) {
-	r := reader{b: b}
-	head := r.take(headSize)
-	if head == nil {
+// parseEntry decodes an entry returned by split. The positions of e alias b.
+func parseEntry(b []byte) (e entry, err error) {
+	r := decoder{b: b}
+	header := r.next(headerSize)
+	if header == nil {
 		return e, errDamaged
 	}
-	e.name = nameIn(head)
-	e.kind, e.marks = kind(marks(head[nameSize])&kindBits), marks(head[nameSize])&^kindBits
-	at := head[nameSize+1:]
+	e.name = entryName(header)
+	e.kind, e.flags = kind(flags(header[nameSize])&kindMask), flags(header[nameSize])&^kindMask
+	at := header[nameSize+1:]
 	e.connection = uint64(at[0])<<32 | uint64(binary.BigEndian.Uint32(at[1:]))
 	at = at[connectionSize:]
 	e.at = int64(binary.BigEndian.Uint16(at))<<32 | int64(binary.BigEndian.Uint32(at[2:]))
 	switch e.kind {
-	case begun:
-		e.speaks, e.token, e.address = r.byte(), r.uint32(), r.address()
-		e.from = e.readFrom(&r)
-	case further:
-		e.from = e.readFrom(&r)
-	case ended:
-		e.reason, e.lasted, e.unsent = r.byte(), uint32(r.uvarint()), uint32(r.uvarint())
+	case kindBegin:
+		e.protocol, e.token, e.address = r.byte(), r.uint32(), r.address()
+		e.startID = e.readStartID(&r)
+	case kindAdditional:
+		e.startID = e.readStartID(&r)
+	case kindEnd:
+		e.reason, e.connectedSeconds, e.unsent = r.byte(), uint32(r.uvarint()), uint32(r.uvarint())
 		e.unacknowledged = int64(r.uvarint()) - 1
-		e.sent, e.confirmed = e.id(r.varint()), e.id(r.varint())
-		if e.marks&silent != 0 {
-			e.silence = uint32(r.uvarint())
+		e.sent, e.confirmed = e.decodeID(r.varint()), e.decodeID(r.varint())
+		if e.flags&flagIdle != 0 {
+			e.idleSeconds = uint32(r.uvarint())
 		}
 		e.positions = r.b
-	case refused:
-		e.reason, e.speaks, e.count = r.byte(), r.byte(), uint32(r.uvarint())
+	case kindRefusal:
+		e.reason, e.protocol, e.count = r.byte(), r.byte(), uint32(r.uvarint())
 		e.token, e.address = r.uint32(), r.address()
 		if len(r.b) > 0 { // the first version did not write this field
-			e.spread = uint32(r.uvarint())
+			e.spanMillis = uint32(r.uvarint())
 		}
-	case started:
+	case kindNodeStart:
 		if len(r.b) > 0 {
-			e.alive = int64(r.uvarint())
+			e.lastAlive = int64(r.uvarint())
 		}
 	default:
 		return e, errDamaged
@@ -200,64 +200,64 @@ func parse(b []byte) (e entry, err error) {
 	return e, nil
 }
 
-func (e *entry) readFrom(r *reader) int64 {
-	if e.marks&fromZero != 0 {
+func (e *entry) readStartID(r *decoder) int64 {
+	if e.flags&flagNoStartID != 0 {
 		return 0
 	}
-	return r.varint() + midAt(e.at)
+	return r.varint() + idAt(e.at)
 }
 
-// reader decodes values from b. It sets failed if b is too short or malformed.
-type reader struct {
+// decoder decodes values from b. It sets failed if b is too short or malformed.
+type decoder struct {
 	b      []byte
 	failed bool
 }
 
-func (r *reader) take(n int) []byte {
+func (r *decoder) next(n int) []byte {
 	if r.failed || len(r.b) < n {
 		r.failed = true
 		return nil
 	}
-	taken := r.b[:n]
+	data := r.b[:n]
 	r.b = r.b[n:]
-	return taken
+	return data
 }
 
-func (r *reader) byte() uint8 {
-	if b := r.take(1); b != nil {
+func (r *decoder) byte() uint8 {
+	if b := r.next(1); b != nil {
 		return b[0]
 	}
 	return 0
 }
 
-func (r *reader) uint32() uint32 {
-	if b := r.take(4); b != nil {
+func (r *decoder) uint32() uint32 {
+	if b := r.next(4); b != nil {
 		return binary.BigEndian.Uint32(b)
 	}
 	return 0
 }
 
-func (r *reader) uvarint() uint64 {
+func (r *decoder) uvarint() uint64 {
 	v, n := binary.Uvarint(r.b)
-	r.take(max(n, 0))
+	r.next(max(n, 0))
 	r.failed = r.failed || n <= 0
 	return v
 }
 
-func (r *reader) varint() int64 {
+func (r *decoder) varint() int64 {
 	v, n := binary.Varint(r.b)
-	r.take(max(n, 0))
+	r.next(max(n, 0))
 	r.failed = r.failed || n <= 0
 	return v
 }
 
-func (r *reader) address() (a netip.AddrPort) {
+func (r *decoder) address() (a netip.AddrPort) {
 	size := r.byte()
 	if size == 0 {
 		return a
 	}
-	ip, ok := netip.AddrFromSlice(r.take(int(size)))
-	port := r.take(2)
+	ip, ok := netip.AddrFromSlice(r.next(int(size)))
+	port := r.next(2)
 	if r.failed || !ok {
 		r.failed = true
 		return a

@@ -10,69 +10,69 @@ import (
 type entry struct {
 	name       uint64 // lookup key: a result of nameOf or nameOfConnection
 	kind       kind
-	marks      marks
+	flags      flags
 	connection uint64 // only 40 bits are stored
 	at         int64  // in Unix ms
 
-	speaks  uint8 // the protocol, as an index into speeches
-	address netip.AddrPort
-	token   uint32
-	from    int64 // start ID: the subscription was sent only messages above it
+	protocol uint8 // the protocol, as an index into speeches
+	address  netip.AddrPort
+	token    uint32
+	startID  int64 // start ID: the subscription was sent only messages above it
 
-	reason         uint8  // index into reasons
-	count          uint32 // number of refused attempts
-	spread         uint32 // ms between the first and the last refused attempt
-	lasted         uint32 // seconds since the connection was accepted
-	alive          int64  // for started: Unix ms of the node's last sign of life, or 0
-	silence        uint32 // with the mark silent: seconds since the client's last request
-	sent           int64  // ID of the last message sent; 0 if unknown
-	confirmed      int64
-	unsent         uint32
-	unacknowledged int64 // in bytes; -1 if unknown
-	positions      []byte
+	reason           uint8  // index into reasons
+	count            uint32 // number of refused attempts
+	spanMillis       uint32 // ms between the first and the last refused attempt
+	connectedSeconds uint32 // seconds since the connection was accepted
+	lastAlive        int64  // for started: Unix ms of the node's last sign of life, or 0
+	idleSeconds      uint32 // with the mark silent: seconds since the client's last request
+	sent             int64  // ID of the last message sent; 0 if unknown
+	confirmed        int64
+	unsent           uint32
+	unacknowledged   int64 // in bytes; -1 if unknown
+	positions        []byte
 }
 
 type kind uint8
 
 const (
-	// begun records the first subscription of a connection. Under the connection's own name, it
+	// kindBegin records the first subscription of a connection. Under the connection's own name, it
 	// holds the data that all its subscriptions share.
-	begun   kind = iota
-	further      // a connection subscribed to an additional key
-	ended        // a subscription ended or, under the connection's name, all of them
-	refused      // a connection was not allowed to subscribe
-	started      // the node started
+	kindBegin      kind = iota
+	kindAdditional      // a connection subscribed to an additional key
+	kindEnd             // a subscription ended or, under the connection's name, all of them
+	kindRefusal         // a connection was not allowed to subscribe
+	kindNodeStart       // the node started
 	numKinds
 )
 
-// marks are flags that share a byte with the kind.
-type marks uint8
+// flags are flags that share a byte with the kind.
+type flags uint8
 
 const (
-	resumed marks = 1 << (3 + iota) // the client asked for the stored messages after from
-	proxied
-	skipped
-	fromZero // the field from is 0 and is omitted
-	silent   // the field silence is present
+	flagResumed flags = 1 << (3 + iota) // the client asked for the stored messages after from
+	flagProxied
+	flagSkipped
+	flagNoStartID // the field from is 0 and is omitted
+	flagIdle      // the field silence is present
 
-	kindBits = marks(1<<3 - 1)
+	kindMask = flags(1<<3 - 1)
 )
 
 // Names of entries that belong to no single key.
 const (
-	ofNode   = 0 // starts of the node
-	ofOthers = 1 // subscriptions to patterns, and to keys without their own entry
+	nameNode      = 0 // starts of the node
+	nameOtherKeys = 1 // subscriptions to patterns, and to keys without their own entry
 )
 
-// unnamed is the name for refusals whose key is unknown. It cannot collide with a real key, because
-// keys are never empty.
-var unnamed = nameOf("")
+// nameUnknownKey is the name for refusals whose key is unknown. It cannot collide with a real key,
+// because keys are never empty.
+var nameUnknownKey = nameOf("")
 
 // nameOf returns the name under which the entries about key are stored. It uses a cryptographic
 // hash, so that a client cannot construct a key that collides with another.
 func nameOf(key string) uint64 {
 	sum := sha256.Sum256([]byte(key))
-	return max(binary.BigEndian.Uint64(sum[:]), ofOthers+1)
+	return max(binary.BigEndian.Uint64(sum[:]), nameOtherKeys+1)
 }
 
 // nameOfConnection returns the name for the entries about a connection with several keys.

@@ -19,30 +19,30 @@ import (
 func FuzzParse(f *testing.F) {
 	at := time.Date(2026, 12, 24, 3, 0, 0, 0, time.UTC).UnixMilli()
 	for _, e := range []entry{
-		{name: 7, kind: begun, connection: 1<<40 - 1, at: at, speaks: 2, token: 9, address: netip.MustParseAddrPort("[2001:db8::1]:80"), from: midAt(at) - 400, marks: resumed | proxied},
-		{name: 7, kind: begun, at: at, address: netip.MustParseAddrPort("192.0.2.1:80")},
-		{name: 7, kind: further, at: at, from: 1},
-		{name: 7, kind: ended, at: at, reason: 3, lasted: 70, sent: midAt(at), confirmed: midAt(at) - 4, unsent: 1, unacknowledged: -1, marks: skipped},
-		{name: 7, kind: refused, at: at, count: 3, spread: 59_000},
-		{name: ofNode, kind: started, at: at},
+		{name: 7, kind: kindBegin, connection: 1<<40 - 1, at: at, protocol: 2, token: 9, address: netip.MustParseAddrPort("[2001:db8::1]:80"), startID: idAt(at) - 400, flags: flagResumed | flagProxied},
+		{name: 7, kind: kindBegin, at: at, address: netip.MustParseAddrPort("192.0.2.1:80")},
+		{name: 7, kind: kindAdditional, at: at, startID: 1},
+		{name: 7, kind: kindEnd, at: at, reason: 3, connectedSeconds: 70, sent: idAt(at), confirmed: idAt(at) - 4, unsent: 1, unacknowledged: -1, flags: flagSkipped},
+		{name: 7, kind: kindRefusal, at: at, count: 3, spanMillis: 59_000},
+		{name: nameNode, kind: kindNodeStart, at: at},
 	} {
 		f.Add(e.append(nil))
 	}
 	f.Fuzz(func(t *testing.T, b []byte) {
-		first, _, err := split(b)
+		first, _, err := splitEntry(b)
 		if err != nil {
 			return
 		}
-		e, err := parse(first)
+		e, err := parseEntry(first)
 		if err != nil {
 			return
 		}
 		e.positionOf(7)
-		again, _, err := split(e.append(nil))
+		encoded, _, err := splitEntry(e.append(nil))
 		if err != nil {
 			t.Fatalf("%+v is written as %x, which cannot be split", e, e.append(nil))
 		}
-		got, err := parse(again)
+		got, err := parseEntry(encoded)
 		if err != nil || fmt.Sprint(got) != fmt.Sprint(e) {
 			t.Fatalf("%+v is read again as %+v, %v", e, got, err)
 		}
@@ -56,37 +56,37 @@ func FuzzFiles(f *testing.F) {
 		entries = (&entry{name: 5 + i/10, connection: i}).append(entries)
 	}
 	log := appendBlock(nil, entries)
-	table, err := sorted(log)
+	table, err := buildTable(log)
 	if err != nil {
 		f.Fatal(err)
 	}
 	f.Add(log, true)
 	f.Add(table, true)
 	f.Add(entries, false)
-	f.Fuzz(func(t *testing.T, content []byte, isWhole bool) {
-		if !isWhole { // wrap the content in a block with a valid checksum
+	f.Fuzz(func(t *testing.T, content []byte, isComplete bool) {
+		if !isComplete { // wrap the content in a block with a valid checksum
 			content = appendBlock(nil, content)
 		}
 		disk := vfs.NewMem()
-		for _, which := range []file{{began: 1}, {began: 1, table: true}} {
-			which.size = int64(len(content))
-			w, err := disk.Create(which.name(), vfs.WriteCategoryUnspecified)
+		for _, target := range []file{{createdAt: 1}, {createdAt: 1, isTable: true}} {
+			target.size = int64(len(content))
+			w, err := disk.Create(target.name(), vfs.WriteCategoryUnspecified)
 			if err == nil {
 				_, err = w.Write(slices.Clone(content))
 			}
 			if err = errors.Join(err, w.Close()); err != nil {
 				t.Fatal(err)
 			}
-			_ = which.find(disk, "", []uint64{0, 6, 7}, func(b []byte) { _, _ = parse(b) })
+			_ = target.find(disk, "", []uint64{0, 6, 7}, func(b []byte) { _, _ = parseEntry(b) })
 		}
-		if table, err := sorted(content[:whole(content)]); err == nil && len(table)%blockSize != 0 {
+		if table, err := buildTable(content[:intactLength(content)]); err == nil && len(table)%blockSize != 0 {
 			t.Fatalf("a table has %d bytes", len(table))
 		}
 	})
 }
 
 // A table contains all entries of its log, and keeps the order of entries with the same name.
-func TestATableHasWhatItsLogHas(t *testing.T) {
+func TestTableContainsAllEntriesOfItsLog(t *testing.T) {
 	t.Parallel()
 	disk := vfs.NewMem()
 	var log []byte
@@ -96,20 +96,20 @@ func TestATableHasWhatItsLogHas(t *testing.T) {
 		want[name] = append(want[name], i)
 		log = appendBlock(log, (&entry{name: name, connection: i}).append(nil))
 	}
-	table, err := sorted(log)
+	table, err := buildTable(log)
 	if err != nil {
 		t.Fatal(err)
 	}
-	f := files{in: disk}
-	which := file{table: true, size: int64(len(table))}
-	if err := f.create(which.name(), table); err != nil {
+	f := directory{fs: disk}
+	target := file{isTable: true, size: int64(len(table))}
+	if err := f.create(target.name(), table); err != nil {
 		t.Fatal(err)
 	}
 	for name := range uint64(13_000 / 7) {
 		name *= 7
 		var got []uint64
-		err := which.find(disk, "", []uint64{name}, func(b []byte) {
-			e, _ := parse(b)
+		err := target.find(disk, "", []uint64{name}, func(b []byte) {
+			e, _ := parseEntry(b)
 			got = append(got, e.connection)
 		})
 		if err != nil || !slices.Equal(got, want[name]) {
@@ -123,7 +123,7 @@ func TestATableHasWhatItsLogHas(t *testing.T) {
 func TestRecordsAreSmall(t *testing.T) {
 	t.Parallel()
 	const connections, keys = 20_000, 50
-	alone, further := storeOf(t), storeOf(t)
+	singleKey, multiKey := openStore(t), openStore(t)
 	clients := make([]Connection, connections)
 	for i := range clients {
 		clients[i] = Connection{ID: 1<<32 | rand.Uint64N(1<<32), Address: netip.AddrPortFrom(netip.AddrFrom4([4]byte{192, 0, byte(i >> 8), byte(i)}), 40000), Speaks: "websocket"}
@@ -131,34 +131,34 @@ func TestRecordsAreSmall(t *testing.T) {
 			clients[i].Address = netip.AddrPortFrom(netip.AddrFrom16([16]byte{32, 1, byte(i >> 8), byte(i)}), 40000)
 		}
 	}
-	ago := func(most time.Duration) int64 { return midAt(time.Now().Add(-rand.N(most)).UnixMilli()) }
-	how := &End{Reason: "heartbeat_timeout", Lasted: time.Hour, Unacknowledged: 300}
+	ago := func(limit time.Duration) int64 { return idAt(time.Now().Add(-rand.N(limit)).UnixMilli()) }
+	end := &End{Reason: "heartbeat_timeout", Lasted: time.Hour, Unacknowledged: 300}
 	for i := range clients {
-		alone.unlimited()
+		singleKey.disableRateLimit()
 		key := fmt.Sprint("user", i)
-		alone.Begin(&clients[i], &Subscription{Key: key, Token: 77777, Resumed: true, From: ago(24 * time.Hour)})
-		alone.End(clients[i].ID, how, Position{Key: key, Sent: ago(time.Hour)})
+		singleKey.Begin(&clients[i], &Subscription{Key: key, Token: 77777, Resumed: true, From: ago(24 * time.Hour)})
+		singleKey.End(clients[i].ID, end, Position{Key: key, Sent: ago(time.Hour)})
 	}
 	for i := range clients[:connections/keys] {
-		further.unlimited()
-		further.Share(&clients[i], 7)
+		multiKey.disableRateLimit()
+		multiKey.Share(&clients[i], 7)
 		at := make([]Position, keys)
 		for j := range at {
 			at[j] = Position{Key: fmt.Sprint("room", i, j), Sent: ago(time.Hour)}
-			further.BeginFurther(clients[i].ID, &Subscription{Key: at[j].Key, Resumed: true, From: ago(24 * time.Hour)})
+			multiKey.BeginFurther(clients[i].ID, &Subscription{Key: at[j].Key, Resumed: true, From: ago(24 * time.Hour)})
 		}
-		further.EndAll(clients[i].ID, how, at)
+		multiKey.EndAll(clients[i].ID, end, at)
 	}
-	for what, s := range map[string]*Store{"connections": alone, "keys": further} {
-		most := map[string]int{"connections": 100, "keys": 40}[what]
+	for what, s := range map[string]*Store{"connections": singleKey, "keys": multiKey} {
+		limit := map[string]int{"connections": 100, "keys": 40}[what]
 		log := appendBlock(nil, s.pending)
-		table, err := sorted(log)
+		table, err := buildTable(log)
 		if err != nil {
 			t.Fatal(err)
 		}
-		each := len(table) / connections
-		if t.Logf("%s: %d bytes each", what, each); each > most {
-			t.Errorf("a million %s are %d MB, want at most %d", what, each, most)
+		bytesEach := len(table) / connections
+		if t.Logf("%s: %d bytes each", what, bytesEach); bytesEach > limit {
+			t.Errorf("a million %s are %d MB, want at most %d", what, bytesEach, limit)
 		}
 		if bytes.Equal(table, log) {
 			t.Error("a table is its log")
@@ -166,14 +166,14 @@ func TestRecordsAreSmall(t *testing.T) {
 	}
 }
 
-func storeOf(t *testing.T) *Store {
+func openStore(t *testing.T) *Store {
 	t.Helper()
 	s := Open(Config{Keep: time.Hour, MaxBytes: 1 << 30})
 	t.Cleanup(s.Close)
 	return s
 }
 
-func (s *Store) unlimited() { s.credit = 1 << 40 }
+func (s *Store) disableRateLimit() { s.tokens = 1 << 40 }
 
 // BenchmarkConnection measures the cost of recording one subscription and its end, including the
 // background writes.
@@ -189,7 +189,7 @@ func BenchmarkConnection(b *testing.B) {
 	b.ReportAllocs()
 	for i := range b.N {
 		s.mu.Lock()
-		s.unlimited()
+		s.disableRateLimit()
 		s.mu.Unlock()
 		client.ID = uint64(i) % (1 << 40)
 		s.Begin(&client, &Subscription{Key: "user-17", Token: 5, From: 1797908711204})

@@ -21,47 +21,48 @@ import (
 //
 //	block: size (4 bytes) | checksum (4 bytes) | entries
 const (
-	blockHead = 8
-	blockSize = 4 << 10
+	blockHeaderSize = 8
+	blockSize       = 4 << 10
 
-	logSuffix   = ".log"
-	tableSuffix = ".table"
-	halfSuffix  = ".half" // a table that is being written
-	version     = "1"     // format version; each file name begins with it and a dash
+	logSuffix     = ".log"
+	tableSuffix   = ".table"
+	tempSuffix    = ".half" // a table that is being written
+	formatVersion = "1"     // format version; each file name begins with it and a dash
 )
 
 // file is a log or a table.
 type file struct {
-	began int64 // in Unix ms; unique among the files
-	table bool
-	size  int64
+	createdAt int64 // in Unix ms; unique among the files
+	isTable   bool
+	size      int64
 }
 
 func (f *file) name() string {
 	suffix := logSuffix
-	if f.table {
+	if f.isTable {
 		suffix = tableSuffix
 	}
-	return version + "-" + strconv.FormatInt(f.began, 10) + suffix
+	return formatVersion + "-" + strconv.FormatInt(f.createdAt, 10) + suffix
 }
 
-// parseName parses a file name, and reports whether it names a log or table of this format version.
-func parseName(name string) (f file, ok bool) {
-	base, isOurs := strings.CutPrefix(name, version+"-")
-	if base, f.table = strings.CutSuffix(base, tableSuffix); !f.table {
+// parseFileName parses a file name, and reports whether it names a log or table of this format
+// version.
+func parseFileName(name string) (f file, ok bool) {
+	base, isValid := strings.CutPrefix(name, formatVersion+"-")
+	if base, f.isTable = strings.CutSuffix(base, tableSuffix); !f.isTable {
 		base, ok = strings.CutSuffix(base, logSuffix)
-		isOurs = isOurs && ok
+		isValid = isValid && ok
 	}
 	var err error
-	f.began, err = strconv.ParseInt(base, 10, 64)
-	return f, isOurs && err == nil && f.began >= 0
+	f.createdAt, err = strconv.ParseInt(base, 10, 64)
+	return f, isValid && err == nil && f.createdAt >= 0
 }
 
 // isOtherVersion reports whether a file name begins with another format version and a dash.
 func isOtherVersion(name string) bool {
 	prefix, _, found := strings.Cut(name, "-")
 	_, err := strconv.ParseUint(prefix, 10, 32)
-	return found && err == nil && prefix != version
+	return found && err == nil && prefix != formatVersion
 }
 
 // appendBlock appends a block with entries.
@@ -73,26 +74,26 @@ func appendBlock(dst, entries []byte) []byte {
 
 func castagnoli() *crc32.Table { return crc32.MakeTable(crc32.Castagnoli) }
 
-// block returns the entries of the block that b begins with, and the size of the whole block.
-func block(b []byte) (entries []byte, size int, err error) {
-	if len(b) < blockHead {
+// parseBlock returns the entries of the block that b begins with, and the size of the whole block.
+func parseBlock(b []byte) (entries []byte, size int, err error) {
+	if len(b) < blockHeaderSize {
 		return nil, 0, errDamaged
 	}
 	n := binary.BigEndian.Uint32(b)
-	if uint64(n) > uint64(len(b)-blockHead) || n == 0 {
+	if uint64(n) > uint64(len(b)-blockHeaderSize) || n == 0 {
 		return nil, 0, errDamaged
 	}
-	entries = b[blockHead : blockHead+int(n)]
+	entries = b[blockHeaderSize : blockHeaderSize+int(n)]
 	if crc32.Checksum(entries, castagnoli()) != binary.BigEndian.Uint32(b[4:]) {
 		return nil, 0, errDamaged
 	}
-	return entries, blockHead + int(n), nil
+	return entries, blockHeaderSize + int(n), nil
 }
 
-// whole returns the length of the leading part of log that consists of intact blocks.
-func whole(log []byte) (size int) {
+// intactLength returns the length of the leading part of log that consists of intact blocks.
+func intactLength(log []byte) (size int) {
 	for {
-		_, n, err := block(log[size:])
+		_, n, err := parseBlock(log[size:])
 		if err != nil {
 			return size
 		}
@@ -100,17 +101,17 @@ func whole(log []byte) (size int) {
 	}
 }
 
-// each calls do for each entry of a log, in order and without the size prefix.
-func each(log []byte, do func(entry []byte)) error {
+// forEachEntry calls do for each entry of a log, in order and without the size prefix.
+func forEachEntry(log []byte, do func(entry []byte)) error {
 	for len(log) > 0 {
-		entries, n, err := block(log)
+		entries, n, err := parseBlock(log)
 		if err != nil {
 			return err
 		}
 		log = log[n:]
 		for len(entries) > 0 {
 			var first []byte
-			if first, entries, err = split(entries); err != nil {
+			if first, entries, err = splitEntry(entries); err != nil {
 				return err
 			}
 			do(first)
@@ -119,28 +120,28 @@ func each(log []byte, do func(entry []byte)) error {
 	return nil
 }
 
-// sorted converts the contents of a log into a table.
-func sorted(log []byte) ([]byte, error) {
+// buildTable converts the contents of a log into a table.
+func buildTable(log []byte) ([]byte, error) {
 	var all [][]byte
-	if err := each(log, func(e []byte) { all = append(all, e) }); err != nil {
+	if err := forEachEntry(log, func(e []byte) { all = append(all, e) }); err != nil {
 		return nil, err
 	}
-	slices.SortStableFunc(all, func(a, b []byte) int { return cmp.Compare(nameIn(a), nameIn(b)) })
+	slices.SortStableFunc(all, func(a, b []byte) int { return cmp.Compare(entryName(a), entryName(b)) })
 	table := make([]byte, 0, len(log)+len(log)/32+blockSize)
 	var entries []byte
-	end := func() {
+	endBlock := func() {
 		table = appendBlock(table, entries)
 		table = append(table, make([]byte, -len(table)&(blockSize-1))...)
 		entries = entries[:0]
 	}
 	for _, e := range all {
-		if len(entries) > 0 && len(entries)+len(e)+binary.MaxVarintLen16 > blockSize-blockHead {
-			end()
+		if len(entries) > 0 && len(entries)+len(e)+binary.MaxVarintLen16 > blockSize-blockHeaderSize {
+			endBlock()
 		}
 		entries = append(binary.AppendUvarint(entries, uint64(len(e))), e...)
 	}
 	if len(entries) > 0 {
-		end()
+		endBlock()
 	}
 	return table, nil
 }
@@ -148,13 +149,13 @@ func sorted(log []byte) ([]byte, error) {
 // find calls do for each entry of f whose name is in names, which must be sorted. Entries with the
 // same name are passed in the order they were written. The argument of do is valid only during the
 // call.
-func (f *file) find(in vfs.FS, dir string, names []uint64, do func(entry []byte)) error {
-	r, err := in.Open(in.PathJoin(dir, f.name()))
+func (f *file) find(disk vfs.FS, dir string, names []uint64, do func(entry []byte)) error {
+	r, err := disk.Open(disk.PathJoin(dir, f.name()))
 	if err != nil {
 		return err
 	}
-	if f.table {
-		t := table{r, f.size / blockSize, make([]byte, blockSize)}
+	if f.isTable {
+		t := tableReader{r, f.size / blockSize, make([]byte, blockSize)}
 		for _, name := range names {
 			if err = t.find(name, do); err != nil {
 				break
@@ -171,44 +172,44 @@ func findInLog(r io.ReaderAt, size int64, names []uint64, do func(entry []byte))
 	if n, err := r.ReadAt(log, 0); n < len(log) {
 		return fmt.Errorf("%w: %w", errDamaged, err)
 	}
-	return each(log, func(e []byte) {
-		if _, wanted := slices.BinarySearch(names, nameIn(e)); wanted {
+	return forEachEntry(log, func(e []byte) {
+		if _, wanted := slices.BinarySearch(names, entryName(e)); wanted {
 			do(e)
 		}
 	})
 }
 
-// table is an open table file.
-type table struct {
+// tableReader is an open table file.
+type tableReader struct {
 	io.ReaderAt
 	blocks int64
 	buffer []byte
 }
 
-// read returns the entries of a block.
-func (t *table) read(number int64) ([]byte, error) {
+// readBlock returns the entries of a block.
+func (t *tableReader) readBlock(number int64) ([]byte, error) {
 	if n, err := t.ReadAt(t.buffer, number*blockSize); n < blockSize {
 		return nil, fmt.Errorf("%w: %w", errDamaged, err)
 	}
-	entries, _, err := block(t.buffer)
+	entries, _, err := parseBlock(t.buffer)
 	return entries, err
 }
 
-// begin returns the block at which a search for name must start: the last block whose first entry
-// has a smaller name, or block 0.
-func (t *table) begin(name uint64) (number int64, err error) {
+// firstBlock returns the block at which a search for name must start: the last block whose first
+// entry has a smaller name, or block 0.
+func (t *tableReader) firstBlock(name uint64) (number int64, err error) {
 	low, high := int64(0), t.blocks
 	for low+1 < high {
 		middle := (low + high) / 2
-		entries, err := t.read(middle)
+		entries, err := t.readBlock(middle)
 		if err != nil {
 			return 0, err
 		}
-		first, _, err := split(entries)
+		first, _, err := splitEntry(entries)
 		if err != nil {
 			return 0, err
 		}
-		if nameIn(first) < name {
+		if entryName(first) < name {
 			low = middle
 		} else {
 			high = middle
@@ -217,22 +218,22 @@ func (t *table) begin(name uint64) (number int64, err error) {
 	return low, nil
 }
 
-func (t *table) find(name uint64, do func(entry []byte)) error {
-	number, err := t.begin(name)
+func (t *tableReader) find(name uint64, do func(entry []byte)) error {
+	number, err := t.firstBlock(name)
 	if err != nil {
 		return err
 	}
 	for ; number < t.blocks; number++ {
-		entries, err := t.read(number)
+		entries, err := t.readBlock(number)
 		if err != nil {
 			return err
 		}
 		for len(entries) > 0 {
 			var e []byte
-			if e, entries, err = split(entries); err != nil {
+			if e, entries, err = splitEntry(entries); err != nil {
 				return err
 			}
-			switch at := nameIn(e); {
+			switch at := entryName(e); {
 			case at == name:
 				do(e)
 			case at > name:
@@ -243,9 +244,9 @@ func (t *table) find(name uint64, do func(entry []byte)) error {
 	return nil
 }
 
-// readAll returns the contents of a file.
-func readAll(in vfs.FS, name string) ([]byte, error) {
-	r, err := in.Open(name)
+// readFile returns the contents of a file.
+func readFile(disk vfs.FS, name string) ([]byte, error) {
+	r, err := disk.Open(name)
 	if err != nil {
 		return nil, err
 	}

@@ -33,37 +33,37 @@ type Stats struct {
 }
 
 const (
-	writeDelay  = 200 * time.Millisecond // maximum time that entries are buffered
-	refusalTime = time.Minute            // period during which refusals are combined into one entry
+	writeDelay    = 200 * time.Millisecond // maximum time that entries are buffered
+	refusalPeriod = time.Minute            // period during which refusals are combined into one entry
 
 	// Entries beyond rate per second are dropped. A burst of up to burst seconds' worth of entries
 	// is allowed, because all clients of a node may reconnect at once.
-	rate  = 5000
-	burst = 10
+	maxEntriesPerSecond = 5000
+	burstSeconds        = 10
 )
 
 // Store keeps connection records. The methods that add records never wait for the disk.
 type Store struct {
 	Stats Stats
 
-	cfg       Config // cfg and the channels are set by Open and never changed
-	wake      chan struct{}
-	questions chan question
-	ended     chan struct{} // closed by Close
-	end       sync.Once
+	cfg          Config // cfg and the channels are set by Open and never changed
+	wake         chan struct{}
+	listRequests chan listRequest
+	closed       chan struct{} // closed by Close
+	closeOnce    sync.Once
 
-	files files // owned by the goroutine that calls Run
+	dir directory // owned by the goroutine that calls Run
 
-	mu       sync.Mutex         // guards all below
-	pending  []byte             // encoded entries that wait to be written
-	count    int64              // number of entries in pending
-	credit   int64              // token bucket of the rate limit, in thousandths of an entry
-	credited int64              // when credit was last refilled, in Unix ms
-	refusals map[refusal]*entry // refusals of the current minute; nil if there are none
+	mu         sync.Mutex            // guards all below
+	pending    []byte                // encoded entries that wait to be written
+	count      int64                 // number of entries in pending
+	tokens     int64                 // token bucket of the rate limit, in thousandths of an entry
+	refilledAt int64                 // when credit was last refilled, in Unix ms
+	refusals   map[refusalKey]*entry // refusals of the current minute; nil if there are none
 }
 
-// question is a reader's request to Run for the list of files.
-type question struct {
+// listRequest is a reader's request to Run for the list of files.
+type listRequest struct {
 	damaged *file // a file that the reader has found damaged, or nil
 	files   chan<- []file
 }
@@ -77,9 +77,9 @@ func Open(cfg Config) *Store {
 	if cfg.Log == nil {
 		cfg.Log = slog.New(slog.DiscardHandler)
 	}
-	s := &Store{cfg: cfg, wake: make(chan struct{}, 1), questions: make(chan question), ended: make(chan struct{}), credit: burst * rate * 1000}
-	s.files = openFiles(&s.cfg)
-	s.add(&entry{kind: started, alive: s.files.lastAlive()})
+	s := &Store{cfg: cfg, wake: make(chan struct{}, 1), listRequests: make(chan listRequest), closed: make(chan struct{}), tokens: burstSeconds * maxEntriesPerSecond * 1000}
+	s.dir = openDirectory(&s.cfg)
+	s.add(&entry{kind: kindNodeStart, lastAlive: s.dir.readAliveTime()})
 	return s
 }
 
@@ -87,59 +87,59 @@ func Open(cfg Config) *Store {
 func (s *Store) Run(ctx context.Context) {
 	defer s.Close()
 	var write, count <-chan time.Time
-	s.files.noteAlive()
-	alive := time.NewTicker(aliveEvery)
+	s.dir.writeAliveTime()
+	alive := time.NewTicker(aliveInterval)
 	defer alive.Stop()
 	for {
 		select {
 		case <-ctx.Done():
-			s.endRefusals()
-			s.write()
+			s.flushRefusals()
+			s.flush()
 			return
 		case <-s.wake:
 			if write == nil {
 				write = time.After(writeDelay)
 			}
 			if count == nil && s.hasRefusals() {
-				count = time.After(refusalTime)
+				count = time.After(refusalPeriod)
 			}
 		case <-alive.C:
-			s.files.noteAlive()
+			s.dir.writeAliveTime()
 		case <-count:
 			count = nil
-			s.endRefusals()
+			s.flushRefusals()
 		case <-write:
 			write = nil
-			s.write()
-		case q := <-s.questions:
+			s.flush()
+		case q := <-s.listRequests:
 			if q.damaged != nil {
-				s.files.giveUp(q.damaged, errDamaged)
+				s.dir.removeDamaged(q.damaged, errDamaged)
 			}
-			s.write()
-			q.files <- s.files.list()
+			s.flush()
+			q.files <- s.dir.list()
 		}
 	}
 }
 
 // Close releases the store's files. Call it only if Run is not used.
 func (s *Store) Close() {
-	s.end.Do(func() {
-		close(s.ended)
-		s.files.close()
+	s.closeOnce.Do(func() {
+		close(s.closed)
+		s.dir.close()
 	})
 }
 
-// write writes the pending entries.
-func (s *Store) write() {
+// flush writes the pending entries.
+func (s *Store) flush() {
 	s.mu.Lock()
 	entries, count := s.pending, s.count
 	s.pending, s.count = nil, 0
 	s.mu.Unlock()
 	if count == 0 {
-		s.files.prune()
+		s.dir.prune()
 		return
 	}
-	if s.files.write(entries) {
+	if s.dir.write(entries) {
 		s.Stats.Written.Add(count)
 	} else {
 		s.Stats.Dropped.Add(count)
@@ -154,7 +154,7 @@ func (s *Store) add(e *entry) {
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if !s.mayAdd(e.at) {
+	if !s.takeToken(e.at) {
 		s.Stats.Dropped.Add(1)
 		return
 	}
@@ -172,13 +172,13 @@ func (s *Store) notify() {
 	}
 }
 
-// mayAdd reports whether the rate limit allows another entry at now, and if so counts it. The
+// takeToken reports whether the rate limit allows another entry at now, and if so counts it. The
 // caller holds s.mu.
-func (s *Store) mayAdd(now int64) bool {
-	s.credit = min(s.credit+max(now-s.credited, 0)*rate, burst*rate*1000)
-	if s.credited = now; s.credit < 1000 {
+func (s *Store) takeToken(now int64) bool {
+	s.tokens = min(s.tokens+max(now-s.refilledAt, 0)*maxEntriesPerSecond, burstSeconds*maxEntriesPerSecond*1000)
+	if s.refilledAt = now; s.tokens < 1000 {
 		return false
 	}
-	s.credit -= 1000
+	s.tokens -= 1000
 	return true
 }

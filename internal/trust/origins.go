@@ -16,20 +16,20 @@ func HasOrigin(allowed []string, origin string) bool {
 	if slices.Contains(allowed, origin) {
 		return true
 	}
-	origin = plainOrigin(origin)
+	origin = normalizeOrigin(origin)
 	return slices.ContainsFunc(allowed, func(pattern string) bool {
-		scheme, domain, wild := strings.Cut(plainOrigin(pattern), "*.")
-		if !wild {
+		scheme, domain, isWildcard := strings.Cut(normalizeOrigin(pattern), "*.")
+		if !isWildcard {
 			return scheme == "*" || scheme == origin
 		}
-		name, below := strings.CutSuffix(origin, "."+domain)
-		name, same := strings.CutPrefix(name, scheme)
-		return below && same && name != "" && !strings.ContainsAny(name, "/:@")
+		name, isSubdomain := strings.CutSuffix(origin, "."+domain)
+		name, isSameScheme := strings.CutPrefix(name, scheme)
+		return isSubdomain && isSameScheme && name != "" && !strings.ContainsAny(name, "/:@")
 	})
 }
 
-// plainOrigin normalizes an origin to the form that browsers send.
-func plainOrigin(text string) string {
+// normalizeOrigin normalizes an origin to the form that browsers send.
+func normalizeOrigin(text string) string {
 	text = strings.ToLower(strings.TrimSuffix(text, "/"))
 	for scheme, port := range map[string]string{"http://": ":80", "https://": ":443"} {
 		if strings.HasPrefix(text, scheme) {

@@ -7,7 +7,7 @@ import (
 	"gopush/internal/trust"
 )
 
-func TestOriginsAsPeopleWriteThem(t *testing.T) {
+func TestHasOriginNormalizesEntries(t *testing.T) {
 	t.Parallel()
 	for _, tt := range []struct {
 		allowed, origin string
@@ -47,7 +47,7 @@ func TestOriginsAsPeopleWriteThem(t *testing.T) {
 	}
 }
 
-func TestOriginsThatNoBrowserSends(t *testing.T) {
+func TestCheckOriginRefusesEntriesThatCannotMatch(t *testing.T) {
 	t.Parallel()
 	for text, want := range map[string]string{
 		"":                                "SCHEME://HOST",

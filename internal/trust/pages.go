@@ -24,11 +24,11 @@ func (p Pages) Allow(origin string, from Caller) bool {
 	if len(p.Allowed) > 0 {
 		return HasOrigin(p.Allowed, origin)
 	}
-	return !p.Guarded || !from.Local() || !isWebSite(origin)
+	return !p.Guarded || !from.Local() || !isRemoteSite(origin)
 }
 
-// isWebSite reports whether origin appears to be a web site on another machine.
-func isWebSite(origin string) bool {
+// isRemoteSite reports whether origin appears to be a web site on another machine.
+func isRemoteSite(origin string) bool {
 	u, err := url.Parse(origin)
 	if err != nil {
 		return true

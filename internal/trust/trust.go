@@ -76,8 +76,8 @@ func (c Caller) Behind(h http.Header) Caller {
 // Of returns the Caller that the listener has attached to conn, or an untrusted caller if there is
 // none.
 func Of(conn any) Caller {
-	if judged, ok := conn.(interface{ Caller() Caller }); ok {
-		return judged.Caller()
+	if holder, ok := conn.(interface{ Caller() Caller }); ok {
+		return holder.Caller()
 	}
 	return Caller{}
 }

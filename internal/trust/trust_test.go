@@ -13,7 +13,7 @@ var (
 	remote   = netip.MustParseAddr("203.0.113.7")
 )
 
-func TestOnlyAPeerOnLoopbackThatSpeaksForItselfIsLocal(t *testing.T) {
+func TestOnlyUnforwardedLoopbackPeerIsLocal(t *testing.T) {
 	t.Parallel()
 	for _, tt := range []struct {
 		name string
@@ -42,7 +42,7 @@ func TestOnlyAPeerOnLoopbackThatSpeaksForItselfIsLocal(t *testing.T) {
 	}
 }
 
-func TestARequestThatAProxyPassedOnIsNotLocal(t *testing.T) {
+func TestForwardedRequestIsNotLocal(t *testing.T) {
 	t.Parallel()
 	c := new(trust.Rule).Judge(trust.Connection{Listener: loopback, Peer: loopback})
 	for field, want := range map[string]bool{
@@ -55,7 +55,7 @@ func TestARequestThatAProxyPassedOnIsNotLocal(t *testing.T) {
 	}
 }
 
-func TestPages(t *testing.T) {
+func TestPagesAllowOnlyPermittedOrigins(t *testing.T) {
 	t.Parallel()
 	local := new(trust.Rule).Judge(trust.Connection{Listener: loopback, Peer: loopback})
 	site := "https://site.example"

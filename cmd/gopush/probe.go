@@ -17,26 +17,26 @@ import (
 	"time"
 )
 
-// identifyTimeout limits the time for finding out what kind of server is at an address.
+// probeTimeout limits the time for finding out what kind of server is at an address.
 //
 // A wrong port or scheme looks like an outage: the connection breaks, or the response makes no
 // sense. So a command whose first connection fails probes the address, and exits with an error if
 // the address is certainly wrong.
 
-const identifyTimeout = 5 * time.Second
+const probeTimeout = 5 * time.Second
 
-// question is a probe request that the expected kind of listener can answer.
-type question struct {
-	scheme  string // default for addresses without a scheme
-	path    string
-	secured *tls.Config
+// probe is a probe request that the expected kind of listener can answer.
+type probe struct {
+	scheme    string // default for addresses without a scheme
+	path      string
+	tlsConfig *tls.Config
 }
 
-// wrongAddress probes the comma-separated addrs, and returns an error for the first address that is
-// not the expected kind of listener. It returns nil if it finds no certain mistake, which includes
-// the cases that nothing responds or that a proxy reports an outage.
-func (q question) wrongAddress(ctx context.Context, addrs string) error {
-	ctx, cancel := context.WithTimeout(ctx, identifyTimeout)
+// diagnoseAddresses probes the comma-separated addrs, and returns an error for the first address
+// that is not the expected kind of listener. It returns nil if it finds no certain mistake, which
+// includes the cases that nothing responds or that a proxy reports an outage.
+func (q probe) diagnoseAddresses(ctx context.Context, addrs string) error {
+	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
 	defer cancel()
 	for addr := range strings.SplitSeq(addrs, ",") {
 		if addr = strings.TrimSpace(addr); !strings.Contains(addr, "://") {
@@ -49,18 +49,18 @@ func (q question) wrongAddress(ctx context.Context, addrs string) error {
 		if at.Port() == "" && (at.Scheme == "tcp" || at.Scheme == "tls") {
 			at.Host += ":6969"
 		}
-		if err := q.identify(ctx, at); err != nil {
+		if err := q.diagnose(ctx, at); err != nil {
 			return fmt.Errorf("cannot use %s: %w", at.Host, err)
 		}
 	}
 	return nil
 }
 
-// sameWithTLS maps each plain scheme to its TLS variant.
-var sameWithTLS = map[string]string{"tcp": "tls", "ws": "wss", "http": "https"}
+// tlsSchemes maps each plain scheme to its TLS variant.
+var tlsSchemes = map[string]string{"tcp": "tls", "ws": "wss", "http": "https"}
 
-// adviceOnCertificate returns advice for a certificate that was refused with err.
-func adviceOnCertificate(err error) string {
+// certificateAdvice returns advice for a certificate that was refused with err.
+func certificateAdvice(err error) string {
 	if other, ok := errors.AsType[x509.HostnameError](err); ok {
 		names := other.Certificate.DNSNames
 		for _, ip := range other.Certificate.IPAddresses {
@@ -77,44 +77,44 @@ func adviceOnCertificate(err error) string {
 	return "; name the file with its CA with --tls-ca"
 }
 
-// identify probes one address, and returns an error if it is certainly wrong.
-func (q question) identify(ctx context.Context, at *url.URL) error {
-	secure, isPlain := sameWithTLS[at.Scheme]
-	answer, err := q.ask(ctx, at, !isPlain, q.secured)
+// diagnose probes one address, and returns an error if it is certainly wrong.
+func (q probe) diagnose(ctx context.Context, at *url.URL) error {
+	secure, isPlain := tlsSchemes[at.Scheme]
+	response, err := q.get(ctx, at, !isPlain, q.tlsConfig)
 	if untrusted, ok := errors.AsType[*tls.CertificateVerificationError](err); ok {
-		return fmt.Errorf("%w%s", untrusted, adviceOnCertificate(untrusted))
+		return fmt.Errorf("%w%s", untrusted, certificateAdvice(untrusted))
 	}
 	if alert, ok := errors.AsType[*net.OpError](err); ok && alert.Op == "remote error" {
 		return fmt.Errorf("it refuses the TLS handshake: %w; it may need a client certificate (--tls-cert)", alert.Err)
 	}
-	if err == nil && answer.status != http.StatusBadRequest {
-		return answer.judge(q.path)
+	if err == nil && response.status != http.StatusBadRequest {
+		return response.check(q.path)
 	}
 	if !isPlain {
-		if _, err := q.ask(ctx, at, false, nil); err == nil {
+		if _, err := q.get(ctx, at, false, nil); err == nil {
 			return fmt.Errorf("it does not use TLS: write %s://%s", withoutTLS(at.Scheme), at.Host)
 		}
 	}
 	if err != nil {
-		if other := otherServer(ctx, at.Host); other != nil {
+		if other := detectOtherServer(ctx, at.Host); other != nil {
 			return other
 		}
 	}
 	if isPlain {
 		// This is safe: no secret is sent, and the response is not used.
-		anyone := &tls.Config{InsecureSkipVerify: true}
-		if _, err := q.ask(ctx, at, true, anyone); err == nil {
+		insecure := &tls.Config{InsecureSkipVerify: true}
+		if _, err := q.get(ctx, at, true, insecure); err == nil {
 			return fmt.Errorf("it uses TLS: write %s://%s", secure, at.Host)
 		}
 	}
 	if err != nil {
 		return nil
 	}
-	return answer.judge(q.path)
+	return response.check(q.path)
 }
 
 func withoutTLS(scheme string) string {
-	for plain, secure := range sameWithTLS {
+	for plain, secure := range tlsSchemes {
 		if secure == scheme {
 			return plain
 		}
@@ -122,15 +122,15 @@ func withoutTLS(scheme string) string {
 	return scheme
 }
 
-// httpAnswer is the response to a probe.
-type httpAnswer struct {
+// probeResponse is the response to a probe.
+type probeResponse struct {
 	status   int
 	text     string // status code and text, such as "404 Not Found"
 	location string // target of a redirect
 	body     []byte
 }
 
-func (q question) ask(ctx context.Context, at *url.URL, overTLS bool, secured *tls.Config) (a httpAnswer, err error) {
+func (q probe) get(ctx context.Context, at *url.URL, overTLS bool, tlsConfig *tls.Config) (a probeResponse, err error) {
 	u := url.URL{Scheme: "http", Host: at.Host, Path: cmp.Or(at.Path, "/")}
 	if overTLS {
 		u.Scheme = "https"
@@ -139,19 +139,19 @@ func (q question) ask(ctx context.Context, at *url.URL, overTLS bool, secured *t
 	if err != nil {
 		return a, err
 	}
-	transport := &http.Transport{TLSClientConfig: secured, DisableKeepAlives: true}
+	transport := &http.Transport{TLSClientConfig: tlsConfig, DisableKeepAlives: true}
 	resp, err := transport.RoundTrip(req) // follows no redirects
 	if err != nil {
 		return a, err
 	}
 	defer resp.Body.Close()
 	body, err := io.ReadAll(io.LimitReader(resp.Body, 4<<10))
-	return httpAnswer{resp.StatusCode, resp.Status, resp.Header.Get("Location"), body}, err
+	return probeResponse{resp.StatusCode, resp.Status, resp.Header.Get("Location"), body}, err
 }
 
-// judge returns nil if the response may come from the expected listener, or from a proxy that
+// check returns nil if the response may come from the expected listener, or from a proxy that
 // cannot reach that listener now. Otherwise it returns an error that describes the mistake.
-func (a httpAnswer) judge(path string) error {
+func (a probeResponse) check(path string) error {
 	var gopush struct {
 		Error struct{ Code, Message string }
 		Data  struct{ TimeID int64 }
@@ -171,9 +171,9 @@ func (a httpAnswer) judge(path string) error {
 	return fmt.Errorf("this is another web server, or a proxy that does not pass /%s on to gopush (HTTP status %s)", path, a.text)
 }
 
-// otherServer returns an error if host, which does not respond to HTTP, is a Redis or ZooKeeper
-// server.
-func otherServer(ctx context.Context, host string) error {
+// detectOtherServer returns an error if host, which does not respond to HTTP, is a Redis or
+// ZooKeeper server.
+func detectOtherServer(ctx context.Context, host string) error {
 	for _, server := range []struct {
 		name, command string
 		answers       []string
@@ -181,17 +181,17 @@ func otherServer(ctx context.Context, host string) error {
 		{"Redis", "PING\r\n", []string{"+PONG", "-NOAUTH", "-DENIED"}},
 		{"ZooKeeper", "srvr", []string{"Zookeeper version", "srvr is not"}},
 	} {
-		answer := exchange(ctx, host, server.command)
-		if slices.ContainsFunc(server.answers, func(known string) bool { return strings.HasPrefix(answer, known) }) {
+		response := sendCommand(ctx, host, server.command)
+		if slices.ContainsFunc(server.answers, func(known string) bool { return strings.HasPrefix(response, known) }) {
 			return fmt.Errorf("this is %s, not gopush", server.name)
 		}
 	}
 	return nil
 }
 
-// exchange sends command to host. It returns the bytes that arrive until the connection closes, or
-// for at most half a second.
-func exchange(ctx context.Context, host, command string) string {
+// sendCommand sends command to host. It returns the bytes that arrive until the connection closes,
+// or for at most half a second.
+func sendCommand(ctx context.Context, host, command string) string {
 	conn, err := new(net.Dialer).DialContext(ctx, "tcp", host)
 	if err != nil {
 		return ""
@@ -202,6 +202,6 @@ func exchange(ctx context.Context, host, command string) string {
 		return ""
 	}
 	// Bytes that arrived before an error are still used.
-	answer, _ := io.ReadAll(io.LimitReader(conn, 4<<10))
-	return string(answer)
+	response, _ := io.ReadAll(io.LimitReader(conn, 4<<10))
+	return string(response)
 }

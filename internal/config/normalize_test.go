@@ -13,11 +13,11 @@ import (
 
 // The white space and quotes that copying, YAML or environment files add around a value are
 // ignored.
-func TestWhatStandsAroundAValueDoesNotCount(t *testing.T) {
+func TestSpaceAndQuotesAroundValueAreIgnored(t *testing.T) {
 	t.Parallel()
 	value := map[string]string{
 		"MAX_ARGUMENTS": "100", "API_KEYS_ON_LOOPBACK": "true", "LOG_LEVEL": "debug", "LOG_FORMAT": "json", "MAX_MESSAGE_BYTES": "2MiB", "DEFAULT_EXPIRE": "12h",
-		"API_KEYS_FILE": write(t, "keys", "web:secret-of-web"), "JWT_JWKS_URL": "https://login.example.com/jwks.json",
+		"API_KEYS_FILE": writeFile(t, "keys", "web:secret-of-web"), "JWT_JWKS_URL": "https://login.example.com/jwks.json",
 		"ALLOWED_ORIGINS": "https://a.example", "TRUSTED_PROXIES": "10.0.0.5/32", "ADVERTISE_TCP": "push.example.com:6969", "PUBLIC": "127.0.0.1:1",
 	}
 	load := func(around string) config.Config {
@@ -33,7 +33,7 @@ func TestWhatStandsAroundAValueDoesNotCount(t *testing.T) {
 	}
 	want := load("%s")
 	for _, around := range []string{"%s\r", "%s\n", "%s ", " %s", "%s\t", "%s\u00a0", "\ufeff%s", "%s\u200b", "\"%s\"\r", "'%s' "} {
-		if diff := cmp.Diff(shown(want), shown(load(around))); diff != "" {
+		if diff := cmp.Diff(formatWithSecrets(want), formatWithSecrets(load(around))); diff != "" {
 			t.Errorf("%q around values (-want +got):\n%s", around, diff)
 		}
 	}
@@ -41,7 +41,7 @@ func TestWhatStandsAroundAValueDoesNotCount(t *testing.T) {
 
 // Lists may have spaces after commas, one element per line as in YAML, or quotes around each
 // element.
-func TestListsAsPeopleWriteThem(t *testing.T) {
+func TestListsAcceptCommonSeparatorsAndQuotes(t *testing.T) {
 	t.Parallel()
 	lists := map[string][]string{
 		"GOPUSH_ALLOWED_HOSTS": {"a.example", "b.example"}, "GOPUSH_ALLOWED_ORIGINS": {"https://a.example", "https://b.example"},
@@ -65,7 +65,7 @@ func TestListsAsPeopleWriteThem(t *testing.T) {
 	}
 	for _, separator := range []string{", ", " , ", "\n", "\r\n", ",\n", ",,"} {
 		for _, quote := range []string{"", `"`, "'"} {
-			if diff := cmp.Diff(shown(want), shown(load(separator, quote))); diff != "" {
+			if diff := cmp.Diff(formatWithSecrets(want), formatWithSecrets(load(separator, quote))); diff != "" {
 				t.Errorf("%s%q%s between elements (-want +got):\n%s", quote, separator, quote, diff)
 			}
 		}
@@ -83,9 +83,9 @@ func TestNumbersAreDecimal(t *testing.T) {
 }
 
 // The name of the configuration file is unquoted and trimmed like other values.
-func TestTheNameOfTheFileIsReadAsOtherValues(t *testing.T) {
+func TestConfigFileNameIsNormalized(t *testing.T) {
 	t.Parallel()
-	file := write(t, "gopush.toml", "node = 'a'")
+	file := writeFile(t, "gopush.toml", "node = 'a'")
 	for _, around := range []string{`"%s"`, "%s\r", "%s "} {
 		// kong reads GOPUSH_CONFIG from the real environment, so this test uses the flag.
 		if c, err := config.Load([]string{"--config", fmt.Sprintf(around, file)}, nil); err != nil || c.Node != "a" {
@@ -94,7 +94,7 @@ func TestTheNameOfTheFileIsReadAsOtherValues(t *testing.T) {
 	}
 }
 
-func TestAddressesThatCannotBeDialled(t *testing.T) {
+func TestUndialableAddressesAreReported(t *testing.T) {
 	t.Parallel()
 	for _, address := range []string{"a:", "a:99999", "a:0", "a:1/0", "a:1;b:2", "<host>:1", "a b:1", "redis://a:1", "a:1 # main", "p@a:1", "${REDIS_HOST}:1"} {
 		_, err := config.Load([]string{"--store", "redis", "--redis.address", address}, nil)
@@ -126,7 +126,7 @@ func TestAddressesThatCannotBeDialled(t *testing.T) {
 }
 
 // Values that are valid but probably unintended cause a warning, which does not contain the secret.
-func TestWarningsOfSecretsAndHosts(t *testing.T) {
+func TestSuspiciousSecretsAndHostsCauseWarning(t *testing.T) {
 	t.Parallel()
 	for environ, want := range map[string]string{
 		`GOPUSH_JWT_HMAC_SECRET="0123456789abcdef"`:     "jwt.hmac_secret: it stands in quotation marks",
@@ -158,18 +158,18 @@ func TestWarningsOfSecretsAndHosts(t *testing.T) {
 			t.Errorf("%q: %v", environ, err)
 			continue
 		}
-		said := ""
+		warnings := ""
 		if found := c.Warnings(); len(found) > 0 {
-			said = found.Error()
+			warnings = found.Error()
 		}
-		if !strings.Contains(said, want) || want == "" && said != "" || strings.Contains(said, "0123456789") {
-			t.Errorf("%q: warnings %q, want %q", environ, said, want)
+		if !strings.Contains(warnings, want) || want == "" && warnings != "" || strings.Contains(warnings, "0123456789") {
+			t.Errorf("%q: warnings %q, want %q", environ, warnings, want)
 		}
 	}
 }
 
-// shown returns a configuration as text, including the secrets of its API keys.
-func shown(c config.Config) string {
+// formatWithSecrets returns a configuration as text, including the secrets of its API keys.
+func formatWithSecrets(c config.Config) string {
 	text := c.TOML()
 	for _, key := range c.APIKeys {
 		text += key.Name + ":" + key.Secret + "\n"
@@ -181,22 +181,22 @@ func shown(c config.Config) string {
 // refused.
 func TestMaskedSecretsAreNotUsed(t *testing.T) {
 	t.Parallel()
-	file := write(t, "gopush.toml", load(t, []string{"--store=redis", "--redis.address=a:1", "--redis.password=pw"}).TOML())
+	file := writeFile(t, "gopush.toml", load(t, []string{"--store=redis", "--redis.address=a:1", "--redis.password=pw"}).TOML())
 	if _, err := config.Load([]string{"--config", file}, nil); !strings.Contains(fmt.Sprint(err), "check-config masks secrets") {
 		t.Errorf("a printed configuration: %v, want that its secrets are masked", err)
 	}
 }
 
 // An API key file may be empty because exporting the API keys has failed.
-func TestAFileWithoutAPIKeysIsWarnedOf(t *testing.T) {
+func TestEmptyAPIKeyFileCausesWarning(t *testing.T) {
 	t.Parallel()
-	c := load(t, []string{"--api-keys-push-file", write(t, "keys", "# none\n")})
-	if said := c.Warnings().Error(); !strings.Contains(said, "api_keys_push_file") || !strings.Contains(said, "no API key") {
-		t.Errorf("warnings %q, want that there is no API key", said)
+	c := load(t, []string{"--api-keys-push-file", writeFile(t, "keys", "# none\n")})
+	if warnings := c.Warnings().Error(); !strings.Contains(warnings, "api_keys_push_file") || !strings.Contains(warnings, "no API key") {
+		t.Errorf("warnings %q, want that there is no API key", warnings)
 	}
 }
 
-func TestListsOfARegistryHaveSpaces(t *testing.T) {
+func TestRegistryListMayContainSpaces(t *testing.T) {
 	t.Parallel()
 	for written, want := range map[string]string{
 		"static:a=10.0.0.1:1, b=10.0.0.2:1": "static:a=10.0.0.1:1,b=10.0.0.2:1", "zookeeper://10.0.0.1:1 ,10.0.0.2:1/x ": "zookeeper://10.0.0.1:1,10.0.0.2:1/x",

@@ -29,12 +29,12 @@ func lineNumbers(text string) map[string]int {
 	return lines
 }
 
-// place returns the position of a setting in the file, such as "gopush.toml:12".
-func (l *loader) place(name string) string {
-	number := l.numbers[name]
+// position returns the position of a setting in the file, such as "gopush.toml:12".
+func (l *loader) position(name string) string {
+	number := l.lineNumbers[name]
 	if number == 0 {
 		part, _, _ := strings.Cut(name, ".") // for inline tables: cluster = { weight = 2 }
-		number = l.numbers[part]
+		number = l.lineNumbers[part]
 	}
 	if number == 0 {
 		return l.file
@@ -42,10 +42,10 @@ func (l *loader) place(name string) string {
 	return fmt.Sprintf("%s:%d", l.file, number)
 }
 
-// explain adds hints to each mistake: the sources of the other settings that it mentions, and how
+// addHints adds hints to each mistake: the sources of the other settings that it mentions, and how
 // to unset the variables involved. A variable that was exported for another node is easily
 // forgotten.
-func (l *loader) explain() {
+func (l *loader) addHints() {
 	for i := range l.mistakes {
 		m := &l.mistakes[i]
 		notes := ""
@@ -53,34 +53,34 @@ func (l *loader) explain() {
 			notes = "; the user that gopush runs as must be allowed to read it (with packaging/gopush.service: group gopush-secrets, mode 0640)"
 		}
 		if strings.HasPrefix(m.From, variablePrefix) {
-			notes += "; " + unset(m.From)
+			notes += "; " + unsetHint(m.From)
 		}
 		for _, s := range settings() {
-			from := l.from[s.name]
-			if from == "" || from == s.flag() || s.name == m.Setting || !l.names(m.Text, s) {
+			from := l.sources[s.name]
+			if from == "" || from == s.flag() || s.name == m.Setting || !l.mentions(m.Text, s) {
 				continue
 			}
 			notes += fmt.Sprintf("; %s is set by %s", s.name, from)
 			if from == s.variable() {
-				notes += " (" + unset(from) + ")"
+				notes += " (" + unsetHint(from) + ")"
 			}
 		}
 		m.Text += notes
 	}
 }
 
-func unset(variable string) string { return "to remove the variable: unset " + variable }
+func unsetHint(variable string) string { return "to remove the variable: unset " + variable }
 
-// names reports whether text mentions the setting s. Names such as "store" are also ordinary words,
-// so they count only in the form "name = value".
-func (l *loader) names(text string, s setting) bool {
+// mentions reports whether text mentions the setting s. Names such as "store" are also ordinary
+// words, so they count only in the form "name = value".
+func (l *loader) mentions(text string, s setting) bool {
 	if strings.ContainsAny(s.name, "._") {
 		_, after, found := strings.Cut(text, s.name)
 		return found && !strings.HasPrefix(after, "_") && !strings.HasPrefix(after, ".")
 	}
 	value, found := l.variable(s)
 	if !found {
-		value = l.lines[s.name]
+		value = l.fileValues[s.name]
 	}
 	for part := range strings.SplitSeq(value, ",") {
 		if part, _, _ = strings.Cut(part, "?"); part != "" && strings.Contains(text, s.name+" = "+part) {

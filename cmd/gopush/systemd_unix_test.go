@@ -12,16 +12,16 @@ import (
 	"testing"
 )
 
-// unit holds the settings in packaging/gopush.service by name.
-type unit map[string]string
+// systemdUnit holds the settings in packaging/gopush.service by name.
+type systemdUnit map[string]string
 
-func readUnit(t *testing.T) unit {
+func readUnit(t *testing.T) systemdUnit {
 	t.Helper()
 	text, err := os.ReadFile("../../packaging/gopush.service")
 	if err != nil {
 		t.Fatal(err)
 	}
-	u := unit{}
+	u := systemdUnit{}
 	for line := range strings.Lines(string(text)) {
 		if name, value, ok := strings.Cut(strings.TrimSpace(line), "="); ok && !strings.HasPrefix(name, "#") {
 			u[name] = value
@@ -30,9 +30,9 @@ func readUnit(t *testing.T) unit {
 	return u
 }
 
-// restarts reports whether systemd would restart a process that ended in the given state. See
+// wouldRestart reports whether systemd would restart a process that ended in the given state. See
 // systemd.service(5), "Restart=".
-func (u unit) restarts(t *testing.T, ended *os.ProcessState) bool {
+func (u systemdUnit) wouldRestart(t *testing.T, ended *os.ProcessState) bool {
 	t.Helper()
 	if u["Restart"] != "on-failure" || u["StartLimitIntervalSec"] != "0" {
 		t.Fatalf("the unit has Restart=%s and StartLimitIntervalSec=%s, want on-failure and 0", u["Restart"], u["StartLimitIntervalSec"])
@@ -47,38 +47,38 @@ func (u unit) restarts(t *testing.T, ended *os.ProcessState) bool {
 }
 
 // The packaged systemd unit restarts a node after every kind of crash.
-func TestACrashIsRestarted(t *testing.T) {
+func TestUnitRestartsAfterCrash(t *testing.T) {
 	t.Parallel()
 	u := readUnit(t)
 	for _, sig := range []syscall.Signal{syscall.SIGABRT, syscall.SIGSEGV, syscall.SIGKILL} {
-		s := serve(t)
+		s := startNode(t)
 		s.signal(t, sig)
 		_ = s.Wait()
-		if !u.restarts(t, s.ProcessState) {
+		if !u.wouldRestart(t, s.ProcessState) {
 			t.Errorf("a node that ended with %q after %v is not started again", s.ProcessState, sig)
 		}
 	}
 	panics := exec.Command("panics")
-	if text, _ := panics.CombinedOutput(); !strings.Contains(string(text), "panic: ") || !u.restarts(t, panics.ProcessState) {
+	if text, _ := panics.CombinedOutput(); !strings.Contains(string(text), "panic: ") || !u.wouldRestart(t, panics.ProcessState) {
 		t.Errorf("a process that panics ends with %q and is not started again:\n%s", panics.ProcessState, text)
 	}
 }
 
 // The unit does not restart a node that has an invalid configuration or was stopped with SIGTERM.
-func TestAWrongConfigurationIsNotRestarted(t *testing.T) {
+func TestUnitDoesNotRestartAfterInvalidConfiguration(t *testing.T) {
 	t.Parallel()
 	u := readUnit(t)
 	for _, args := range [][]string{{"--store=tape"}, {"--no-such-flag"}, {"--config=missing.toml"}, {"extra"}, {"--auth=token", "--store"}} {
 		command := exec.Command("gopush", append([]string{"serve"}, args...)...)
 		command.Dir = t.TempDir()
 		text, err := command.CombinedOutput()
-		if err == nil || u.restarts(t, command.ProcessState) {
+		if err == nil || u.wouldRestart(t, command.ProcessState) {
 			t.Errorf("gopush serve %q ended with %q, which the unit restarts:\n%s", args, command.ProcessState, text)
 		}
 	}
-	s := serve(t)
+	s := startNode(t)
 	s.signal(t, syscall.SIGTERM)
-	if _ = s.Wait(); u.restarts(t, s.ProcessState) {
+	if _ = s.Wait(); u.wouldRestart(t, s.ProcessState) {
 		t.Errorf("after SIGTERM the node ended with %q, which the unit restarts", s.ProcessState)
 	}
 }
@@ -90,13 +90,13 @@ func TestTheUnitReloadsWithOnlyAShell(t *testing.T) {
 	if !strings.HasPrefix(reload, "/bin/sh ") {
 		t.Fatalf("ExecReload=%s needs a program that minimal systems lack", reload)
 	}
-	s := serve(t)
+	s := startNode(t)
 	command := exec.Command("/bin/sh", "-c", reload)
 	command.Env = []string{"PATH=" + t.TempDir(), "MAINPID=" + strconv.Itoa(s.Process.Pid)}
 	if text, err := command.CombinedOutput(); err != nil {
 		t.Fatalf("%s: %v\n%s", reload, err, text)
 	}
-	until(t, s.log, "configuration reloaded")
+	readUntil(t, s.log, "configuration reloaded")
 }
 
 // A target waits for the units that it wants, unless they have no default dependencies. See

@@ -14,19 +14,19 @@ import (
 // retryPause is how long a pusher waits after a refusal.
 const retryPause = 50 * time.Millisecond
 
-// pushers act as the backends of a cluster, one for each room. Each pusher sends its lines in
+// clusterPusher act as the backends of a cluster, one for each room. Each pusher sends its lines in
 // order, and waits for the response before it sends the next line. It uses a different node for
 // each line, regardless of which node owns the room. A push that was certainly not stored is
 // retried at the next node. A push without a response is not retried, because it may have been
 // stored.
-type pushers struct {
-	nodes   []*client.Publisher
-	rooms   []*roomPusher
-	lines   [][]byte
-	journal *journal
+type clusterPusher struct {
+	nodes     []*client.Publisher
+	rooms     []*roomPusher
+	lines     [][]byte
+	pushTimes *pushTimes
 
 	acknowledged, refused atomic.Int64 // counts of pushes, for the progress line and the report
-	fell                  atomic.Int64 // time of the kill by the journal's clock; 0 before the kill
+	killedAt              atomic.Int64 // time of the kill by the journal's clock; 0 before the kill
 }
 
 // roomPusher pushes to one room.
@@ -37,13 +37,13 @@ type roomPusher struct {
 	// unanswered lists the lines whose push got no response. The pusher's goroutine owns it until
 	// that goroutine ends.
 	unanswered []int
-	// again is the time, by the journal's clock, of the first acknowledgment of a push that started
-	// after the kill. It is 0 until then.
-	again atomic.Int64
+	// recoveredAt is the time, by the journal's clock, of the first acknowledgment of a push that
+	// started after the kill. It is 0 until then.
+	recoveredAt atomic.Int64
 }
 
-func newPushers(admins []string, rooms int, lines [][]byte, j *journal) (*pushers, error) {
-	p := &pushers{lines: lines, journal: j}
+func newClusterPusher(admins []string, rooms int, lines [][]byte, j *pushTimes) (*clusterPusher, error) {
+	p := &clusterPusher{lines: lines, pushTimes: j}
 	for _, addr := range admins {
 		node, err := client.NewPublisher(client.PublisherConfig{Addr: "http://" + addr, RetryFor: -1})
 		if err != nil {
@@ -61,26 +61,26 @@ func newPushers(admins []string, rooms int, lines [][]byte, j *journal) (*pusher
 // either because ctx has ended or because end was called and all lines are pushed. If rate is
 // positive, lines are queued for a pusher that is delayed. Otherwise push blocks until the pusher
 // is ready.
-func (p *pushers) run(ctx context.Context, rate int) (ended <-chan struct{}) {
-	waiting := 0
+func (p *clusterPusher) run(ctx context.Context, rate int) (ended <-chan struct{}) {
+	queueSize := 0
 	if rate > 0 {
-		waiting = len(p.lines)
+		queueSize = len(p.lines)
 	}
-	var working sync.WaitGroup
+	var wg sync.WaitGroup
 	for _, r := range p.rooms {
-		r.lines = make(chan int, waiting)
-		working.Go(func() { p.work(ctx, r) })
+		r.lines = make(chan int, queueSize)
+		wg.Go(func() { p.work(ctx, r) })
 	}
 	done := make(chan struct{})
 	go func() {
-		working.Wait()
+		wg.Wait()
 		close(done)
 	}()
 	return done
 }
 
 // push hands a line to all pushers.
-func (p *pushers) push(ctx context.Context, line int) error {
+func (p *clusterPusher) push(ctx context.Context, line int) error {
 	for _, r := range p.rooms {
 		select {
 		case r.lines <- line:
@@ -91,55 +91,56 @@ func (p *pushers) push(ctx context.Context, line int) error {
 	return nil
 }
 
-// end tells the pushers that there are no more lines.
-func (p *pushers) end() {
+// finish tells the pushers that there are no more lines.
+func (p *clusterPusher) finish() {
 	for _, r := range p.rooms {
 		close(r.lines)
 	}
 }
 
-// killed records the current time as the time of the kill.
-func (p *pushers) killed() { p.fell.Store(int64(p.journal.now())) }
+// recordKill records the current time as the time of the kill.
+func (p *clusterPusher) recordKill() { p.killedAt.Store(int64(p.pushTimes.now())) }
 
-// recovered returns the time from the kill until every room had a push acknowledged again.
-func (p *pushers) recovered() (longest time.Duration) {
+// recoveryTime returns the time from the kill until every room had a push acknowledged again.
+func (p *clusterPusher) recoveryTime() (longest time.Duration) {
 	for _, r := range p.rooms {
-		longest = max(longest, time.Duration(r.again.Load()-p.fell.Load()))
+		longest = max(longest, time.Duration(r.recoveredAt.Load()-p.killedAt.Load()))
 	}
 	return longest
 }
 
 // work is the goroutine of one pusher.
-func (p *pushers) work(ctx context.Context, r *roomPusher) {
+func (p *clusterPusher) work(ctx context.Context, r *roomPusher) {
 	for {
 		select {
 		case line, ok := <-r.lines:
 			if !ok {
 				return
 			}
-			p.carry(ctx, r, line)
+			p.pushWithRetry(ctx, r, line)
 		case <-ctx.Done():
 			return
 		}
 	}
 }
 
-// carry pushes a line, and retries until the push is acknowledged or its outcome is unknown.
-func (p *pushers) carry(ctx context.Context, r *roomPusher, line int) {
-	p.journal.note(r.room, line)
-	for turn := r.room + line; ctx.Err() == nil; turn++ {
-		began := p.journal.now()
-		err := p.once(ctx, p.nodes[turn%len(p.nodes)], r.room, line)
+// pushWithRetry pushes a line, and retries until the push is acknowledged or its outcome is
+// unknown.
+func (p *clusterPusher) pushWithRetry(ctx context.Context, r *roomPusher, line int) {
+	p.pushTimes.record(r.room, line)
+	for attempt := r.room + line; ctx.Err() == nil; attempt++ {
+		start := p.pushTimes.now()
+		err := p.pushOnce(ctx, p.nodes[attempt%len(p.nodes)], r.room, line)
 		switch {
 		case err == nil:
 			p.acknowledged.Add(1)
-			if fell := p.fell.Load(); fell > 0 && int64(began) > fell && r.again.Load() == 0 {
-				r.again.Store(int64(p.journal.now()))
+			if killedAt := p.killedAt.Load(); killedAt > 0 && int64(start) > killedAt && r.recoveredAt.Load() == 0 {
+				r.recoveredAt.Store(int64(p.pushTimes.now()))
 			}
 			return
 		case ctx.Err() != nil:
 			return
-		case !refusedBeforeTaken(err):
+		case !isCertainlyNotStored(err):
 			r.unanswered = append(r.unanswered, line)
 			return
 		}
@@ -150,18 +151,18 @@ func (p *pushers) carry(ctx context.Context, r *roomPusher, line int) {
 	}
 }
 
-func (p *pushers) once(ctx context.Context, at *client.Publisher, room, line int) error {
+func (p *clusterPusher) pushOnce(ctx context.Context, at *client.Publisher, room, line int) error {
 	ctx, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()
 	_, err := at.Push(ctx, roomKey(room), p.lines[line])
 	return err
 }
 
-// refusedBeforeTaken reports whether a push that failed with err was certainly not stored, because
-// a node refused it or no node was reached.
-func refusedBeforeTaken(err error) bool {
+// isCertainlyNotStored reports whether a push that failed with err was certainly not stored,
+// because a node refused it or no node was reached.
+func isCertainlyNotStored(err error) bool {
 	if failed, ok := errors.AsType[*net.OpError](err); ok && failed.Op == "dial" {
 		return true
 	}
-	return !uncertain(err)
+	return !isOutcomeUnknown(err)
 }

@@ -44,55 +44,55 @@ func (s *Subscription) name() uint64 { return nameOrOthers(s.Key) }
 
 func nameOrOthers(key string) uint64 {
 	if key == "" {
-		return ofOthers
+		return nameOtherKeys
 	}
 	return nameOf(key)
 }
 
-func (s *Subscription) marks() (m marks) {
+func (s *Subscription) flags() (m flags) {
 	if s.Resumed {
-		m = resumed
+		m = flagResumed
 	}
 	return m
 }
 
 // Begin records the first subscription of a connection.
-func (s *Store) Begin(c *Connection, to *Subscription) { s.begin(c, to, to.name()) }
+func (s *Store) Begin(c *Connection, sub *Subscription) { s.addBegin(c, sub, sub.name()) }
 
 // Share writes the separate entry that a connection with several keys needs. Call it before the
 // connection subscribes to its second key, and then call BeginFurther for that key and all further
 // ones.
 func (s *Store) Share(c *Connection, token uint32) {
-	s.begin(c, &Subscription{Token: token}, nameOfConnection(c.ID))
+	s.addBegin(c, &Subscription{Token: token}, nameOfConnection(c.ID))
 }
 
-func (s *Store) begin(c *Connection, to *Subscription, name uint64) {
-	e := entry{name: name, kind: begun, marks: to.marks(), connection: c.ID, speaks: place(speeches, c.Speaks), address: c.Address, token: to.Token, from: to.From}
+func (s *Store) addBegin(c *Connection, sub *Subscription, name uint64) {
+	e := entry{name: name, kind: kindBegin, flags: sub.flags(), connection: c.ID, protocol: indexOf(protocols, c.Speaks), address: c.Address, token: sub.Token, startID: sub.From}
 	if c.Proxied {
-		e.marks |= proxied
+		e.flags |= flagProxied
 	}
 	s.add(&e)
 }
 
 // BeginFurther records that a connection has subscribed to another key.
-func (s *Store) BeginFurther(connection uint64, to *Subscription) {
-	s.add(&entry{name: to.name(), kind: further, marks: to.marks(), connection: connection, from: to.From})
+func (s *Store) BeginFurther(connection uint64, sub *Subscription) {
+	s.add(&entry{name: sub.name(), kind: kindAdditional, flags: sub.flags(), connection: connection, startID: sub.From})
 }
 
 // End records the end of one subscription, or of a connection that has only one.
-func (s *Store) End(connection uint64, how *End, at Position) {
-	e := how.entry(connection, nameOrOthers(at.Key))
-	e.sent, e.confirmed = at.Sent, at.Confirmed
+func (s *Store) End(connection uint64, end *End, position Position) {
+	e := end.toEntry(connection, nameOrOthers(position.Key))
+	e.sent, e.confirmed = position.Sent, position.Confirmed
 	s.add(&e)
 }
 
 // EndAll records the end of a connection for which Share was called. The slice at holds the
 // positions of up to MaxPositions subscriptions.
-func (s *Store) EndAll(connection uint64, how *End, at []Position) {
-	e := how.entry(connection, nameOfConnection(connection))
+func (s *Store) EndAll(connection uint64, end *End, position []Position) {
+	e := end.toEntry(connection, nameOfConnection(connection))
 	e.at = s.cfg.Now().UnixMilli() // set first, because positions are encoded relative to it
-	for i := range at {
-		e.appendPosition(nameOrOthers(at[i].Key), at[i].Sent)
+	for i := range position {
+		e.appendPosition(nameOrOthers(position[i].Key), position[i].Sent)
 	}
 	s.add(&e)
 }
@@ -100,16 +100,16 @@ func (s *Store) EndAll(connection uint64, how *End, at []Position) {
 // MaxPositions is the maximum number of keys that are recorded individually for one connection.
 const MaxPositions = 64
 
-func (h *End) entry(connection, name uint64) entry {
+func (end *End) toEntry(connection, name uint64) entry {
 	e := entry{
-		name: name, kind: ended, connection: connection, reason: place(reasons, h.Reason), lasted: uint32(h.Lasted / time.Second),
-		unsent: uint32(h.Unsent), unacknowledged: int64(h.Unacknowledged),
+		name: name, kind: kindEnd, connection: connection, reason: indexOf(reasons, end.Reason), connectedSeconds: uint32(end.Lasted / time.Second),
+		unsent: uint32(end.Unsent), unacknowledged: int64(end.Unacknowledged),
 	}
-	if h.Skipped {
-		e.marks |= skipped
+	if end.Skipped {
+		e.flags |= flagSkipped
 	}
-	if h.Silent > 0 {
-		e.marks, e.silence = e.marks|silent, uint32(h.Silent/time.Second)
+	if end.Silent > 0 {
+		e.flags, e.idleSeconds = e.flags|flagIdle, uint32(end.Silent/time.Second)
 	}
 	return e
 }
@@ -137,8 +137,8 @@ func (s *Store) reasonOf(r *Refusal) string {
 	return r.Reason
 }
 
-// refusal identifies refused attempts that are counted in one entry.
-type refusal struct {
+// refusalKey identifies refused attempts that are counted in one entry.
+type refusalKey struct {
 	name    uint64
 	address netip.Addr
 	reason  uint8
@@ -151,7 +151,7 @@ const maxRefusals = 512
 // Refuse records a failed attempt to subscribe. Attempts with the same address, key and reason are
 // combined into one entry, which appears a minute later.
 func (s *Store) Refuse(r *Refusal) {
-	name, now := refusal{nameOf(r.Key), r.Address.Addr(), place(reasons, s.reasonOf(r))}, s.cfg.Now().UnixMilli()
+	name, now := refusalKey{nameOf(r.Key), r.Address.Addr(), indexOf(reasons, s.reasonOf(r))}, s.cfg.Now().UnixMilli()
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	e := s.refusals[name]
@@ -161,14 +161,14 @@ func (s *Store) Refuse(r *Refusal) {
 			return
 		}
 		if s.refusals == nil {
-			s.refusals = make(map[refusal]*entry)
+			s.refusals = make(map[refusalKey]*entry)
 			s.notify()
 		}
-		e = &entry{name: name.name, kind: refused, at: now, speaks: place(speeches, r.Speaks), address: r.Address}
+		e = &entry{name: name.name, kind: kindRefusal, at: now, protocol: indexOf(protocols, r.Speaks), address: r.Address}
 		s.refusals[name] = e
 	}
 	e.count++
-	e.spread = uint32(max(now-e.at, 0))
+	e.spanMillis = uint32(max(now-e.at, 0))
 	e.reason, e.token = name.reason, TokenOf(r.Token)
 }
 
@@ -187,8 +187,8 @@ func (s *Store) hasRefusals() bool {
 	return s.refusals != nil
 }
 
-// endRefusals queues the refusals counted so far for writing.
-func (s *Store) endRefusals() {
+// flushRefusals queues the refusals counted so far for writing.
+func (s *Store) flushRefusals() {
 	s.mu.Lock()
 	all := s.refusals
 	s.refusals = nil
@@ -198,8 +198,8 @@ func (s *Store) endRefusals() {
 	}
 }
 
-// refusalsOf returns the refusals for a name that are still being counted.
-func (s *Store) refusalsOf(name uint64) (all []entry) {
+// pendingRefusals returns the refusals for a name that are still being counted.
+func (s *Store) pendingRefusals(name uint64) (all []entry) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for r, e := range s.refusals {

@@ -13,27 +13,28 @@ import (
 	"time"
 )
 
-// storeAge is how long the store must have been running before the first client connects. A new
+// minStoreAge is how long the store must have been running before the first client connects. A new
 // subscription starts one second in the past, because the clocks of nodes may differ by that much.
 // If the store did not exist at that time, the client would get a gap notice.
-const storeAge = 1100 * time.Millisecond
+const minStoreAge = 1100 * time.Millisecond
 
-// ensemble holds the processes of a cluster: its nodes and the redis-server that they share.
-type ensemble struct {
-	store     *exec.Cmd
-	storeAddr string
-	ended     chan struct{} // closed when the store's process has exited
-	nodes     []*node
+// clusterProcesses holds the processes of a cluster: its nodes and the redis-server that they
+// share.
+type clusterProcesses struct {
+	store       *exec.Cmd
+	storeAddr   string
+	storeExited chan struct{} // closed when the store's process has exited
+	nodes       []*node
 }
 
-// startEnsemble starts the store and the nodes on free local ports, and waits until the nodes
+// startCluster starts the store and the nodes on free local ports, and waits until the nodes
 // listen.
-func startEnsemble(ctx context.Context, cfg ClusterConfig, dir string) (*ensemble, error) {
+func startCluster(ctx context.Context, cfg ClusterConfig, dir string) (*clusterProcesses, error) {
 	ports, err := freePorts(1 + clusterNodes)
 	if err != nil {
 		return nil, err
 	}
-	e := &ensemble{}
+	e := &clusterProcesses{}
 	if err := e.startStore(ctx, ports[0], dir); err != nil {
 		return nil, err
 	}
@@ -54,7 +55,7 @@ func startEnsemble(ctx context.Context, cfg ClusterConfig, dir string) (*ensembl
 	if err := e.startNodes(ctx); err != nil {
 		return nil, errors.Join(err, e.close())
 	}
-	if err := sleep(ctx, storeAge); err != nil {
+	if err := sleep(ctx, minStoreAge); err != nil {
 		return nil, errors.Join(err, e.close())
 	}
 	return e, nil
@@ -65,7 +66,7 @@ func startEnsemble(ctx context.Context, cfg ClusterConfig, dir string) (*ensembl
 func newSecret() string { return fmt.Sprintf("%016x%016x", rand.Uint64(), rand.Uint64()) }
 
 // startNodes starts all nodes concurrently, because each node waits for the others.
-func (e *ensemble) startNodes(ctx context.Context) error {
+func (e *clusterProcesses) startNodes(ctx context.Context) error {
 	errs := make([]error, len(e.nodes))
 	var starting sync.WaitGroup
 	for i, n := range e.nodes {
@@ -81,22 +82,22 @@ func (e *ensemble) startNodes(ctx context.Context) error {
 }
 
 // startStore starts a redis-server, which keeps running for the whole demo.
-func (e *ensemble) startStore(ctx context.Context, addr, dir string) error {
+func (e *clusterProcesses) startStore(ctx context.Context, addr, dir string) error {
 	program, err := exec.LookPath("redis-server")
 	if err != nil {
 		return errors.New("redis-server is not installed, and the nodes of a cluster need a store that they share: install it with " +
 			"\"apt-get install redis-server\", \"dnf install redis\" or \"brew install redis\"")
 	}
 	host, port, _ := net.SplitHostPort(addr)
-	e.storeAddr, e.ended = addr, make(chan struct{})
+	e.storeAddr, e.storeExited = addr, make(chan struct{})
 	e.store = exec.Command(program, "--bind", host, "--port", port, "--dir", dir, "--save", "", "--appendonly", "yes", "--logfile", filepath.Join(dir, "redis.log"))
-	endWithParent(e.store)
+	killWithParent(e.store)
 	if err := e.store.Start(); err != nil {
 		return fmt.Errorf("start redis-server: %w", err)
 	}
 	go func() { // This goroutine ends when the process exits. close waits for it.
 		e.store.Wait()
-		close(e.ended)
+		close(e.storeExited)
 	}()
 	if err := e.awaitStore(ctx); err != nil {
 		log, _ := os.ReadFile(filepath.Join(dir, "redis.log"))
@@ -106,15 +107,15 @@ func (e *ensemble) startStore(ctx context.Context, addr, dir string) error {
 }
 
 // awaitStore waits until the store accepts connections.
-func (e *ensemble) awaitStore(ctx context.Context) error {
-	ctx, cancel := context.WithTimeout(ctx, startTime)
+func (e *clusterProcesses) awaitStore(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(ctx, startTimeout)
 	defer cancel()
 	for {
 		if c, err := net.Dial("tcp", e.storeAddr); err == nil {
 			return c.Close()
 		}
 		select {
-		case <-e.ended:
+		case <-e.storeExited:
 			return errors.New("it ended")
 		case <-time.After(restartPause / 10):
 		case <-ctx.Done():
@@ -123,16 +124,16 @@ func (e *ensemble) awaitStore(ctx context.Context) error {
 	}
 }
 
-// publics returns the addresses that clients connect to.
-func (e *ensemble) publics() (all []string) {
+// publicAddrs returns the addresses that clients connect to.
+func (e *clusterProcesses) publicAddrs() (all []string) {
 	for _, n := range e.nodes {
 		all = append(all, n.public)
 	}
 	return all
 }
 
-// admins returns the addresses that backends connect to.
-func (e *ensemble) admins() (all []string) {
+// adminAddrs returns the addresses that backends connect to.
+func (e *clusterProcesses) adminAddrs() (all []string) {
 	for _, n := range e.nodes {
 		all = append(all, n.admin)
 	}
@@ -140,13 +141,13 @@ func (e *ensemble) admins() (all []string) {
 }
 
 // close ends all processes.
-func (e *ensemble) close() error {
+func (e *clusterProcesses) close() error {
 	for _, n := range e.nodes {
 		n.kill()
 	}
 	if e.store != nil && e.store.Process != nil {
 		e.store.Process.Kill()
-		<-e.ended
+		<-e.storeExited
 	}
 	return nil
 }

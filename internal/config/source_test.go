@@ -33,7 +33,7 @@ func TestMistakesNameTheSourceOfOtherSettings(t *testing.T) {
 	} {
 		t.Run(row.name, func(t *testing.T) {
 			t.Parallel()
-			file := write(t, "gopush.toml", row.file)
+			file := writeFile(t, "gopush.toml", row.file)
 			_, err := config.Load(append([]string{"--config", file}, row.args...), row.environ)
 			if err == nil {
 				t.Fatal("the configuration is accepted")

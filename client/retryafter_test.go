@@ -20,13 +20,13 @@ import (
 
 // The client waits for the server's retry time, to the millisecond. After repeated failures, it
 // waits at least for the backoff.
-func TestComesBackWhenItIsTold(t *testing.T) {
+func TestReconnectWaitsForRetryTime(t *testing.T) {
 	t.Parallel()
 	after := func(d time.Duration, text string) func(*peer) {
 		return func(p *peer) { p.wantSub(0); p.send("+h\r\n"); time.Sleep(d); p.send(text) }
 	}
 	refuse := func(text string) func(*peer) { return func(p *peer) { p.wantSub(0); p.send(text) } }
-	gone := func(*peer) {}
+	disconnect := func(*peer) {}
 	const backoff = time.Hour // added for each consecutive attempt
 	for _, row := range []struct {
 		name   string
@@ -41,13 +41,13 @@ func TestComesBackWhenItIsTold(t *testing.T) {
 		{"sent on and on", script{after(0, "+r 0\r\n"), after(0, "+r 0\r\n")}, []time.Duration{0, backoff}},
 		{"for days", script{refuse("+r 999999999999\r\n")}, []time.Duration{10 * time.Minute}},
 		{"before now", script{refuse("+r -5\r\n")}, []time.Duration{0}},
-		{"lost, then told", script{gone, after(time.Second, "+r 20\r\n")}, []time.Duration{0, 20 * time.Millisecond}},
+		{"lost, then told", script{disconnect, after(time.Second, "+r 20\r\n")}, []time.Duration{0, 20 * time.Millisecond}},
 	} {
 		t.Run(row.name, func(t *testing.T) {
 			t.Parallel()
 			synctest.Test(t, func(t *testing.T) {
 				ctx, cancel := context.WithCancel(t.Context())
-				cfg := config(t, row.server)
+				cfg := newConfig(t, row.server)
 				cfg.Backoff = func(attempt int) time.Duration { return time.Duration(attempt) * backoff }
 				var got []time.Duration
 				cfg.OnDisconnect = func(err error, pause time.Duration) {
@@ -68,20 +68,20 @@ func TestComesBackWhenItIsTold(t *testing.T) {
 
 // firstDisconnect subscribes until a connection ends, and returns the pause and the error that
 // OnDisconnect received.
-func firstDisconnect(t *testing.T, cfg client.Config) (pause time.Duration, why error) {
+func firstDisconnect(t *testing.T, cfg client.Config) (pause time.Duration, cause error) {
 	t.Helper()
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()
-	cfg.OnDisconnect = func(err error, d time.Duration) { why, pause = err, d; cancel() }
+	cfg.OnDisconnect = func(err error, d time.Duration) { cause, pause = err, d; cancel() }
 	if err := client.Subscribe(ctx, cfg, nil); err != context.Canceled {
 		t.Errorf("Subscribe = %v, want %v", err, context.Canceled)
 	}
-	return pause, why
+	return pause, cause
 }
 
-func TestComesBackWhenAWebSocketSays(t *testing.T) {
+func TestReconnectWaitsForRetryTimeInCloseFrame(t *testing.T) {
 	t.Parallel()
-	host := webSocketServer(t, httptest.NewServer, func(d device, _ url.Values) {
+	host := startWebSocketServer(t, httptest.NewServer, func(d webSocketPeer, _ url.Values) {
 		d.send("+h\r\n")
 		d.Close(websocket.StatusGoingAway, "draining, retry-after-ms=2500")
 	})
@@ -92,7 +92,7 @@ func TestComesBackWhenAWebSocketSays(t *testing.T) {
 }
 
 // Many clients get the same Retry-After in whole seconds, so each adds up to one second of jitter.
-func TestComesBackWhenHTTPSays(t *testing.T) {
+func TestReconnectWaitsForRetryAfterHeader(t *testing.T) {
 	t.Parallel()
 	for path, header := range map[string]string{"/sub": "3", "/1/time/get": "3", "date": time.Now().Add(time.Hour).UTC().Format(http.TimeFormat)} {
 		t.Run(strings.Trim(path, "/"), func(t *testing.T) {
@@ -104,16 +104,16 @@ func TestComesBackWhenHTTPSays(t *testing.T) {
 			}))
 			t.Cleanup(server.Close)
 			cfg := client.Config{Addr: strings.Replace(server.URL, "http:", "ws:", 1), Key: "k", After: "0", Backoff: noPause}
-			least := 3 * time.Second
+			minPause := 3 * time.Second
 			switch path {
 			case "/1/time/get":
 				cfg.After = ""
 			case "date":
-				least = 10 * time.Minute
+				minPause = 10 * time.Minute
 			}
 			pause, err := firstDisconnect(t, cfg)
-			if !errors.Is(err, client.ErrLater) || pause < least || pause >= least+time.Second {
-				t.Errorf("pause %v after %v, want %v to a second more", pause, err, least)
+			if !errors.Is(err, client.ErrLater) || pause < minPause || pause >= minPause+time.Second {
+				t.Errorf("pause %v after %v, want %v to a second more", pause, err, minPause)
 			}
 		})
 	}

@@ -7,10 +7,10 @@ import (
 
 // Each row of the table "What clients share", on whichever page it is, names a test in which one
 // client address exhausts that resource.
-func TestWhatClientsShareIsFilledByATest(t *testing.T) {
+func TestEverySharedResourceNamesATest(t *testing.T) {
 	t.Parallel()
 	section, found := "", false
-	for _, page := range pages(t) {
+	for _, page := range readPages(t) {
 		if _, after, has := strings.Cut(page, "\n## What clients share\n"); has {
 			section, found = after, true
 		}
@@ -19,26 +19,26 @@ func TestWhatClientsShareIsFilledByATest(t *testing.T) {
 		t.Fatal("no page has a list of what clients share")
 	}
 	section, _, _ = strings.Cut(section, "\n## ")
-	rows := rowsOf(section)
+	rows := tableRows(section)
 	if len(rows) < 10 {
 		t.Errorf("the list has %d rows, want more", len(rows))
 	}
-	there := declaredTests(t)
+	existing := declaredTests(t)
 	for _, row := range rows {
 		tests := namedTest.FindAllString(row, -1)
 		if len(tests) == 0 {
 			t.Errorf("no test fills %s", row)
 		}
 		for _, name := range tests {
-			if !there[strings.Trim(name, "`")] {
+			if !existing[strings.Trim(name, "`")] {
 				t.Errorf("%s is nowhere: %s", name, row)
 			}
 		}
 	}
 }
 
-// rowsOf returns the rows of all tables in text, without their header rows.
-func rowsOf(text string) (rows []string) {
+// tableRows returns the rows of all tables in text, without their header rows.
+func tableRows(text string) (rows []string) {
 	body := false
 	for line := range strings.Lines(text) {
 		switch {

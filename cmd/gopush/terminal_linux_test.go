@@ -38,7 +38,7 @@ func openTerminal(t *testing.T) (terminal *os.File, shown *bufio.Reader) {
 }
 
 // A server cannot control a subscriber's terminal with escape sequences in a text or a JSON value.
-func TestServersDoNotSteerTheTerminal(t *testing.T) {
+func TestServerCannotControlTerminal(t *testing.T) {
 	t.Parallel()
 	terminal, shown := openTerminal(t)
 	reply := "+h\r\n" + bulk("{\"msg\":\"\\u001b[2J\",\"mid\":4,\"gid\":0,\"prev\":0}") + bulk("{\"msg\":[\"\u009b2J\u202e\"],\"mid\":8,\"gid\":0,\"prev\":4}")

@@ -9,7 +9,7 @@ import (
 	"gopush/client"
 )
 
-func TestScreenEscapesWhatSteersATerminal(t *testing.T) {
+func TestTerminalControlCharactersAreEscaped(t *testing.T) {
 	t.Parallel()
 	for name, tc := range map[string]struct{ line, want string }{
 		"text":                  {"a\tb ä 日本 שלום 👩‍👧\n", "a\tb ä 日本 שלום 👩‍👧\n"},
@@ -24,7 +24,7 @@ func TestScreenEscapesWhatSteersATerminal(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			var got bytes.Buffer
-			n, err := screen{&got}.Write([]byte(tc.line))
+			n, err := escapingWriter{&got}.Write([]byte(tc.line))
 			if got.String() != tc.want || n != len(tc.line) || err != nil {
 				t.Errorf("Write(%q) = %d, %v, and showed %q, want %q", tc.line, n, err, got.String(), tc.want)
 			}
@@ -32,17 +32,17 @@ func TestScreenEscapesWhatSteersATerminal(t *testing.T) {
 	}
 }
 
-func TestWhatNoTerminalReadsStaysAsItIs(t *testing.T) {
+func TestNonTerminalOutputIsNotEscaped(t *testing.T) {
 	t.Parallel()
 	var out bytes.Buffer
-	fmt.Fprint(onScreen(&out), "\x1b\u202e\x9b\n\n")
+	fmt.Fprint(escapeIfTerminal(&out), "\x1b\u202e\x9b\n\n")
 	if want := "\x1b\u202e\x9b\n\n"; out.String() != want {
 		t.Errorf("wrote %q, want %q", out.String(), want)
 	}
 }
 
 // A server's error is shown as one line. gopush's own errors may have several lines.
-func TestComplaintsOnAScreen(t *testing.T) {
+func TestErrorsAreEscapedOnTerminal(t *testing.T) {
 	t.Parallel()
 	for _, tc := range []struct {
 		err  error
@@ -52,7 +52,7 @@ func TestComplaintsOnAScreen(t *testing.T) {
 		{fmt.Errorf("push: %w", &client.Error{Code: "c", Message: "a\nb\x1b"}), "gopush: push: c: a\\nb\\x1b\n"},
 	} {
 		var got bytes.Buffer
-		complain(screen{&got}, tc.err)
+		printError(escapingWriter{&got}, tc.err)
 		if got.String() != tc.want {
 			t.Errorf("complain(%q) showed %q, want %q", tc.err, got.String(), tc.want)
 		}

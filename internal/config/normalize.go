@@ -12,13 +12,13 @@ import (
 	"gopush/internal/charset"
 )
 
-// tidy normalizes a value of s by trimming white space and invisible characters. The elements of a
-// list may also be quoted or on separate lines, as in YAML. Passwords and names stay unchanged,
-// because data may already be stored under a name.
-func (s setting) tidy(value string) string {
+// normalize normalizes a value of s by trimming white space and invisible characters. The elements
+// of a list may also be quoted or on separate lines, as in YAML. Passwords and names stay
+// unchanged, because data may already be stored under a name.
+func (s setting) normalize(value string) string {
 	switch {
 	case s.Type.Kind() == reflect.Slice:
-		return s.tidyList(value)
+		return s.normalizeList(value)
 	case s.isFreeText():
 		return value
 	}
@@ -27,18 +27,18 @@ func (s setting) tidy(value string) string {
 		return cmp.Or(strings.TrimLeft(value, "0"), value) // kong would parse 0100 as octal, 64
 	}
 	if s.Tag.Get("placeholder") == "URL" { // A registry URL contains a list of addresses.
-		return aroundComma.ReplaceAllString(value, ",")
+		return spacesAroundComma.ReplaceAllString(value, ",")
 	}
 	return value
 }
 
-var aroundComma = regexp.MustCompile(`\s*,\s*`)
+var spacesAroundComma = regexp.MustCompile(`\s*,\s*`)
 
-func (s setting) tidyList(value string) string {
+func (s setting) normalizeList(value string) string {
 	lines := strings.FieldsFunc(value, func(r rune) bool { return r == '\n' || r == '\r' })
 	list := kong.SplitEscaped(strings.Join(lines, ","), ',')
 	for i, element := range list {
-		if !s.secret() {
+		if !s.isSecret() {
 			element = charset.Trim(element)
 		}
 		list[i] = unquote(element)

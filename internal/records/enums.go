@@ -5,7 +5,7 @@ import "slices"
 // Files store protocols and reasons as indexes into these lists. Add new words only at the end and
 // never remove one, because existing files depend on the indexes.
 var (
-	speeches = []string{"", "tcp", "websocket", "centrifuge", "redis", "http", "stream"}
+	protocols = []string{"", "tcp", "websocket", "centrifuge", "redis", "http", "stream"}
 
 	reasons = []string{
 		"", Unsubscribed, "peer_closed", "failed", "slow", "max_memory", "heartbeat_timeout", "first_packet_timeout", "bad_command", "bad_handshake",
@@ -17,13 +17,13 @@ var (
 	}
 )
 
-// place returns the index of word in words, or 0 if it is not found.
-func place(words []string, word string) uint8 { return uint8(max(slices.Index(words, word), 0)) }
+// indexOf returns the index of word in words, or 0 if it is not found.
+func indexOf(values []string, value string) uint8 { return uint8(max(slices.Index(values, value), 0)) }
 
-// wordAt returns the word at an index, or "" for an index that a later version has added.
-func wordAt(words []string, place uint8) string {
-	if int(place) < len(words) {
-		return words[place]
+// valueAt returns the word at an index, or "" for an index that a later version has added.
+func valueAt(values []string, index uint8) string {
+	if int(index) < len(values) {
+		return values[index]
 	}
 	return ""
 }

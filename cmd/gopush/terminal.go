@@ -9,24 +9,24 @@ import (
 	"unicode/utf8"
 )
 
-// screen writes text from a server to a terminal. It escapes all characters that could control the
-// terminal or reorder the displayed text, as in \x1b[2J.
-type screen struct{ terminal io.Writer }
+// escapingWriter writes text from a server to a terminal. It escapes all characters that could
+// control the terminal or reorder the displayed text, as in \x1b[2J.
+type escapingWriter struct{ terminal io.Writer }
 
-// onScreen returns a writer for untrusted text. It wraps out in a screen if out is a terminal, and
-// otherwise returns out unchanged.
-func onScreen(out io.Writer) io.Writer {
+// escapeIfTerminal returns a writer for untrusted text. It wraps out in a screen if out is a
+// terminal, and otherwise returns out unchanged.
+func escapeIfTerminal(out io.Writer) io.Writer {
 	if f, ok := out.(*os.File); ok && isTerminal(f) {
-		return screen{out}
+		return escapingWriter{out}
 	}
 	return out
 }
 
 // Write writes one line. It also escapes line breaks within the line, because the text after them
 // would look like gopush's own output.
-func (s screen) Write(line []byte) (int, error) {
+func (s escapingWriter) Write(line []byte) (int, error) {
 	text, end := bytes.CutSuffix(line, []byte("\n"))
-	shown := appendVisible(make([]byte, 0, len(line)+1), text)
+	shown := appendEscaped(make([]byte, 0, len(line)+1), text)
 	if end {
 		shown = append(shown, '\n')
 	}
@@ -36,8 +36,8 @@ func (s screen) Write(line []byte) (int, error) {
 	return len(line), nil
 }
 
-// appendVisible appends text to dst, and escapes everything that could control a terminal.
-func appendVisible(dst, text []byte) []byte {
+// appendEscaped appends text to dst, and escapes everything that could control a terminal.
+func appendEscaped(dst, text []byte) []byte {
 	for len(text) > 0 {
 		r, size := utf8.DecodeRune(text)
 		switch {
@@ -45,7 +45,7 @@ func appendVisible(dst, text []byte) []byte {
 		case r == utf8.RuneError && size == 1:
 			dst = append(dst, `\x`...)
 			dst = append(dst, strconv.FormatUint(uint64(text[0]), 16)...)
-		case steers(r):
+		case isTerminalControl(r):
 			quoted := strconv.QuoteRuneToASCII(r)
 			dst = append(dst, quoted[1:len(quoted)-1]...)
 		default:
@@ -56,8 +56,8 @@ func appendVisible(dst, text []byte) []byte {
 	return dst
 }
 
-// steers reports whether r is a control character other than a tab, or changes the direction of the
-// following text.
-func steers(r rune) bool {
+// isTerminalControl reports whether r is a control character other than a tab, or changes the
+// direction of the following text.
+func isTerminalControl(r rune) bool {
 	return unicode.IsControl(r) && r != '\t' || '\u202a' <= r && r <= '\u202e' || '\u2066' <= r && r <= '\u2069'
 }

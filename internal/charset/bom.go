@@ -9,7 +9,7 @@ import (
 // is UTF-16, it has at least two Latin-1 characters, such as quotation marks or line ends. Fewer
 // than one in ten million random messages meet these conditions.
 func Marked(b []byte) (text []byte, ok bool) {
-	if !isMarked(b) {
+	if !hasBOM(b) {
 		return nil, false
 	}
 	text, err := Decode(b)
@@ -25,7 +25,7 @@ func Marked(b []byte) (text []byte, ok bool) {
 			latin++
 		}
 	}
-	if latin < 2 && !hasPrefix(b, markUTF8) {
+	if latin < 2 && !hasPrefix(b, bomUTF8) {
 		return nil, false
 	}
 	return text, true

@@ -13,29 +13,29 @@ import (
 	"gopush/internal/charset"
 )
 
-// askAdmin sends a GET request for path to the admin listener at addr, and returns the response
+// adminGet sends a GET request for path to the admin listener at addr, and returns the response
 // body. If the node refuses the request, the error is a *client.Error.
-func askAdmin(ctx context.Context, addr, path, apiKey string, secured *tlsFlags) (io.ReadCloser, error) {
-	secret, err := checkSecret(apiKey)
+func adminGet(ctx context.Context, addr, path, apiKey string, certs *tlsFlags) (io.ReadCloser, error) {
+	secret, err := normalizeAPIKey(apiKey)
 	if err != nil {
 		return nil, err
 	}
-	settings, err := secured.config()
+	settings, err := certs.config()
 	if err != nil {
 		return nil, err
 	}
-	req, err := newGet(ctx, addr, path)
+	req, err := newGetRequest(ctx, addr, path)
 	if err != nil {
 		return nil, fmt.Errorf("--admin: %w", err)
 	}
 	if secret != "" {
 		req.Header.Set("Authorization", "Bearer "+secret)
 	}
-	asker := &http.Client{
+	httpClient := &http.Client{
 		Transport:     &http.Transport{Proxy: http.ProxyFromEnvironment, TLSClientConfig: settings, DisableKeepAlives: true},
 		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
 	}
-	resp, err := asker.Do(req)
+	resp, err := httpClient.Do(req)
 	if err != nil {
 		return nil, err
 	}
@@ -43,13 +43,13 @@ func askAdmin(ctx context.Context, addr, path, apiKey string, secured *tlsFlags)
 		return resp.Body, nil
 	}
 	defer resp.Body.Close()
-	return nil, refusalOf(resp)
+	return nil, responseError(resp)
 }
 
-// newGet returns a GET request for path at the listener addr. If addr contains a user and password,
-// newGet moves them to the Authorization header, so that errors that quote the URL do not show
-// them.
-func newGet(ctx context.Context, addr, path string) (*http.Request, error) {
+// newGetRequest returns a GET request for path at the listener addr. If addr contains a user and
+// password, newGetRequest moves them to the Authorization header, so that errors that quote the URL
+// do not show them.
+func newGetRequest(ctx context.Context, addr, path string) (*http.Request, error) {
 	addr = nodeURL(addr)
 	// NewPublisher is called only to validate the address.
 	if _, err := client.NewPublisher(client.PublisherConfig{Addr: addr}); err != nil {
@@ -67,9 +67,9 @@ func newGet(ctx context.Context, addr, path string) (*http.Request, error) {
 	return req, nil
 }
 
-// checkSecret trims apiKey as a node trims its own API keys, and refuses invisible characters in
-// it.
-func checkSecret(apiKey string) (string, error) {
+// normalizeAPIKey trims apiKey as a node trims its own API keys, and refuses invisible characters
+// in it.
+func normalizeAPIKey(apiKey string) (string, error) {
 	secret := charset.Trim(apiKey)
 	if err := charset.CheckVisible(secret); err != nil {
 		return "", fmt.Errorf("--api-key or GOPUSH_API_KEY: %w", err)
@@ -77,13 +77,13 @@ func checkSecret(apiKey string) (string, error) {
 	return secret, nil
 }
 
-// refusalOf converts a failed response to a *client.Error.
-func refusalOf(resp *http.Response) error {
+// responseError converts a failed response to a *client.Error.
+func responseError(resp *http.Response) error {
 	text, _ := io.ReadAll(io.LimitReader(resp.Body, 4<<10)) // Even a partial body is useful.
-	var answer struct{ Error client.Error }
-	if json.Unmarshal(text, &answer) != nil || answer.Error.Code == "" {
-		answer.Error = client.Error{Message: fmt.Sprintf("%.200q", text)}
+	var response struct{ Error client.Error }
+	if json.Unmarshal(text, &response) != nil || response.Error.Code == "" {
+		response.Error = client.Error{Message: fmt.Sprintf("%.200q", text)}
 	}
-	answer.Error.Status = resp.StatusCode
-	return &answer.Error
+	response.Error.Status = resp.StatusCode
+	return &response.Error
 }

@@ -11,8 +11,8 @@ import (
 	"gopush/internal/config"
 )
 
-// savedForms returns text with the various encodings and line ends that editors use.
-func savedForms(text string) map[string]string {
+// encodings returns text with the various encodings and line ends that editors use.
+func encodings(text string) map[string]string {
 	crlf := strings.ReplaceAll(text, "\n", "\r\n")
 	var little, big strings.Builder
 	for _, unit := range utf16.Encode([]rune("\ufeff" + crlf)) {
@@ -25,15 +25,15 @@ func savedForms(text string) map[string]string {
 	}
 }
 
-func TestFilesAreReadHoweverTheyWereSaved(t *testing.T) {
+func TestFilesAreReadInEveryEncoding(t *testing.T) {
 	t.Parallel()
-	secrets, keys := savedForms("büro-secret-0123456789\n"), savedForms("web:secret-of-web\n# backends\n\nbilling:a-long-secret\n")
-	for name, file := range savedForms("node = \"büro\"\nmax_arguments = 10\n") {
+	secrets, keys := encodings("büro-secret-0123456789\n"), encodings("web:secret-of-web\n# backends\n\nbilling:a-long-secret\n")
+	for name, file := range encodings("node = \"büro\"\nmax_arguments = 10\n") {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			c, err := config.Load([]string{
-				"--config", write(t, "gopush.toml", file), "--redis.password-file", write(t, "secret", secrets[name]),
-				"--api-keys-file", write(t, "keys", keys[name]),
+				"--config", writeFile(t, "gopush.toml", file), "--redis.password-file", writeFile(t, "secret", secrets[name]),
+				"--api-keys-file", writeFile(t, "keys", keys[name]),
 			}, nil)
 			if err != nil {
 				t.Fatal(err)
@@ -50,9 +50,9 @@ func TestFilesAreReadHoweverTheyWereSaved(t *testing.T) {
 }
 
 // The error for an invisible or mistyped character in a file names the problem.
-func TestWhatCannotBeSeenIsRefused(t *testing.T) {
+func TestInvisibleOrMistypedCharactersAreReported(t *testing.T) {
 	t.Parallel()
-	file := func(name, text string) []string { return []string{"--" + name, write(t, "file", text)} }
+	file := func(name, text string) []string { return []string{"--" + name, writeFile(t, "file", text)} }
 	for name, tt := range map[string]struct {
 		args, environ []string
 		want          string
@@ -74,7 +74,7 @@ func TestWhatCannotBeSeenIsRefused(t *testing.T) {
 
 // A name with an invisible character is accepted with a warning, because a directory or Redis
 // prefix with that name may already hold data.
-func TestInvisibleCharactersOfSettingsAreWarnedOf(t *testing.T) {
+func TestInvisibleCharactersInValuesCauseWarning(t *testing.T) {
 	t.Parallel()
 	for name, environ := range map[string]string{"redis.prefix": "GOPUSH_REDIS_PREFIX=gopush:\r", "data": "GOPUSH_DATA=/srv/go\u00a0push"} {
 		c, err := config.Load(nil, []string{environ})
@@ -82,14 +82,14 @@ func TestInvisibleCharactersOfSettingsAreWarnedOf(t *testing.T) {
 			t.Errorf("%q: %v", environ, err)
 			continue
 		}
-		if said := c.Warnings().Error(); !strings.Contains(said, name) || !strings.Contains(said, "invisible character") {
-			t.Errorf("%q: warnings %q", environ, said)
+		if warnings := c.Warnings().Error(); !strings.Contains(warnings, name) || !strings.Contains(warnings, "invisible character") {
+			t.Errorf("%q: warnings %q", environ, warnings)
 		}
 	}
 }
 
 // Invisible characters and invalid UTF-8 may be part of a secret, so they are kept.
-func TestSecretsAreTakenAsTheyAre(t *testing.T) {
+func TestSecretsAreNotNormalized(t *testing.T) {
 	t.Parallel()
 	for _, secret := range []string{"a secret ", " a secret", "a secret\t", "a\u00a0secret", "a\u200bsecret", "a\rsecret", "s\xfcss secret"} {
 		got, err := config.Load([]string{"--redis.password", secret}, nil)
@@ -99,9 +99,9 @@ func TestSecretsAreTakenAsTheyAre(t *testing.T) {
 		if strings.Contains(secret, "\r") {
 			continue // A secret file must not have several lines.
 		}
-		keys := write(t, "keys", "# for the b\xfcro\nweb:0"+secret+"0\n")
+		keys := writeFile(t, "keys", "# for the b\xfcro\nweb:0"+secret+"0\n")
 		got, err = config.Load([]string{
-			"--redis.password-file", write(t, "redis", secret+"\n"), "--cluster.registry-password-file", write(t, "registry", secret+"\r\n"), "--api-keys-file", keys,
+			"--redis.password-file", writeFile(t, "redis", secret+"\n"), "--cluster.registry-password-file", writeFile(t, "registry", secret+"\r\n"), "--api-keys-file", keys,
 		}, nil)
 		if err != nil || string(got.RedisPassword) != secret || string(got.RegistryPassword) != secret || got.APIKeys[0].Secret != "0"+secret+"0" {
 			t.Errorf("%q in a file: %q, %q, %q, %v", secret, string(got.RedisPassword), string(got.RegistryPassword), got.APIKeys, err)
@@ -111,10 +111,10 @@ func TestSecretsAreTakenAsTheyAre(t *testing.T) {
 
 // A cluster secret that earlier versions accepted still works, even if it has invisible characters
 // inside, or would be shorter than 16 bytes after trimming.
-func TestAClusterSecretThatWorkedStillWorks(t *testing.T) {
+func TestClusterSecretOfEarlierVersionsStillWorks(t *testing.T) {
 	t.Parallel()
 	for _, secret := range []string{"0123456789\t0123456789", "0123456789abcde ", "0123456789 b\xfcro", "0123456789\ufeff0123456789"} {
-		got, err := config.Load([]string{"--cluster.secret-file", write(t, "secret", secret+"\n")}, nil)
+		got, err := config.Load([]string{"--cluster.secret-file", writeFile(t, "secret", secret+"\n")}, nil)
 		if err != nil || string(got.ClusterSecret) != secret || got.ClusterOldSecret != "" {
 			t.Errorf("%q: secret %q, old %q, %v", secret, string(got.ClusterSecret), string(got.ClusterOldSecret), err)
 		}
@@ -123,19 +123,19 @@ func TestAClusterSecretThatWorkedStillWorks(t *testing.T) {
 
 // Invisible characters around the cluster secret are removed, so that all nodes get the same
 // secret. Nodes of earlier versions keep these characters, and are still accepted.
-func TestTheClusterSecretIsWhatCanBeSeen(t *testing.T) {
+func TestClusterSecretIsNormalized(t *testing.T) {
 	t.Parallel()
 	const secret = "ein Geheimnis für alle"
-	for _, saved := range []string{strings.ReplaceAll(secret, "ü", "u\u0308"), secret + " ", "\ufeff" + secret, secret + "\t", "\u00a0" + secret} {
+	for _, raw := range []string{strings.ReplaceAll(secret, "ü", "u\u0308"), secret + " ", "\ufeff" + secret, secret + "\t", "\u00a0" + secret} {
 		for from, c := range map[string]func() (config.Config, error){
 			"file": func() (config.Config, error) {
-				return config.Load([]string{"--cluster.secret-file", write(t, "secret", saved+"\r\n")}, nil)
+				return config.Load([]string{"--cluster.secret-file", writeFile(t, "secret", raw+"\r\n")}, nil)
 			},
-			"variable": func() (config.Config, error) { return config.Load(nil, []string{"GOPUSH_CLUSTER_SECRET=" + saved}) },
+			"variable": func() (config.Config, error) { return config.Load(nil, []string{"GOPUSH_CLUSTER_SECRET=" + raw}) },
 		} {
 			got, err := c()
-			if err != nil || got.ClusterSecret != secret || string(got.ClusterOldSecret) != saved {
-				t.Errorf("%s %+q: secret %+q, old %+q, %v", from, saved, string(got.ClusterSecret), string(got.ClusterOldSecret), err)
+			if err != nil || got.ClusterSecret != secret || string(got.ClusterOldSecret) != raw {
+				t.Errorf("%s %+q: secret %+q, old %+q, %v", from, raw, string(got.ClusterSecret), string(got.ClusterOldSecret), err)
 			}
 		}
 	}
@@ -146,11 +146,11 @@ func TestTheClusterSecretIsWhatCanBeSeen(t *testing.T) {
 }
 
 // Concatenated files from Windows programs have a byte-order mark at the start of each part.
-func TestFilesBehindEachOther(t *testing.T) {
+func TestConcatenatedFilesAreRead(t *testing.T) {
 	t.Parallel()
 	c, err := config.Load([]string{
-		"--config", write(t, "gopush.toml", "\ufeffnode = 'a'\r\n"+"\ufeffmax_arguments = 10\r\n"),
-		"--api-keys-file", write(t, "keys", "\ufeffweb:secret-of-web\r\n"+"\ufeff# old: web:secret-of-nobody\r\nbilling:a-long-secret\r\n"),
+		"--config", writeFile(t, "gopush.toml", "\ufeffnode = 'a'\r\n"+"\ufeffmax_arguments = 10\r\n"),
+		"--api-keys-file", writeFile(t, "keys", "\ufeffweb:secret-of-web\r\n"+"\ufeff# old: web:secret-of-nobody\r\nbilling:a-long-secret\r\n"),
 	}, nil)
 	if err != nil {
 		t.Fatal(err)

@@ -8,12 +8,12 @@ import (
 	"unicode/utf8"
 )
 
-// text renders the page for a terminal of the given width and height; 0 means no limit. Text that
+// render renders the page for a terminal of the given width and height; 0 means no limit. Text that
 // comes from nodes is escaped, so that it cannot control the terminal.
-func (v *topView) text(width, height int, now time.Time) string {
+func (v *topView) render(width, height int, now time.Time) string {
 	lines := v.headline(width, now)
 	for i := range v.status.Problems {
-		lines = append(lines, wrap(v.status.Problems[i].format(now), width, "   ")...)
+		lines = append(lines, wrapWords(v.status.Problems[i].format(now), width, "   ")...)
 	}
 	lines = append(lines, v.table(width)...)
 	if height > 1 && len(lines) >= height {
@@ -26,9 +26,9 @@ func (v *topView) text(width, height int, now time.Time) string {
 // totals of all nodes.
 func (v *topView) headline(width int, now time.Time) (lines []string) {
 	if v.err != nil {
-		text := fmt.Sprintf("NO ANSWER from %s since %s: %s", cell(v.at), v.since.Format(time.TimeOnly), cell(v.err.Error()))
-		lines = append(wrap(text, width, "   "), fmt.Sprintf("What follows is from %s.", v.when.Format(time.TimeOnly)))
-		now = v.when
+		text := fmt.Sprintf("NO ANSWER from %s since %s: %s", escapeCell(v.addr), v.failingSince.Format(time.TimeOnly), escapeCell(v.err.Error()))
+		lines = append(wrapWords(text, width, "   "), fmt.Sprintf("What follows is from %s.", v.updatedAt.Format(time.TimeOnly)))
+		now = v.updatedAt
 	}
 	connections, deliveries, slowest := int64(0), 0.0, -1.0
 	for _, n := range v.status.Nodes {
@@ -38,11 +38,11 @@ func (v *topView) headline(width int, now time.Time) (lines []string) {
 			slowest = max(slowest, *n.P99)
 		}
 	}
-	parts := []string{v.summary(), thousands(connections) + " connections", thousands(int64(deliveries+0.5)) + " deliveries/s"}
+	parts := []string{v.summary(), withCommas(connections) + " connections", withCommas(int64(deliveries+0.5)) + " deliveries/s"}
 	if slowest >= 0 {
-		parts = append(parts, "99 % within "+millis(slowest))
+		parts = append(parts, "99 % within "+formatMillis(slowest))
 	}
-	return append(lines, fold(append(parts, now.Format(time.TimeOnly)), width)...)
+	return append(lines, joinToWidth(append(parts, now.Format(time.TimeOnly)), width)...)
 }
 
 // summary returns the overall state and the number of problems.
@@ -67,11 +67,12 @@ func (p *topProblem) format(now time.Time) string {
 	if p.Level == "critical" {
 		mark = "!!"
 	}
-	return fmt.Sprintf("%s since %s  %s %s", mark, clock(p.Since, now), cell(p.Text), cell(p.Do))
+	return fmt.Sprintf("%s since %s  %s %s", mark, formatClock(p.Since, now), escapeCell(p.Text), escapeCell(p.Do))
 }
 
-// clock formats when as a time of day. It adds the date if when is 12 hours or more before now.
-func clock(when, now time.Time) string {
+// formatClock formats when as a time of day. It adds the date if when is 12 hours or more before
+// now.
+func formatClock(when, now time.Time) string {
 	when = when.Local()
 	if now.Sub(when) < 12*time.Hour {
 		return when.Format("15:04")
@@ -82,26 +83,28 @@ func clock(when, now time.Time) string {
 // column is a column of the node table. If the terminal is too narrow, columns with a lower rank
 // are dropped first. Columns with rank 0 are never dropped.
 type column struct {
-	name string
-	rank int
-	cell func(n *topNode) string
+	name     string
+	priority int
+	cell     func(n *topNode) string
 }
 
 func topColumns() []column {
 	return []column{
-		{"NODE", 0, func(n *topNode) string { return cell(n.Name) }},
-		{"CONNECTIONS", 0, func(n *topNode) string { return thousands(n.Connections) }},
-		{"DELIVERIES/S", 0, func(n *topNode) string { return thousands(int64(n.Deliveries + 0.5)) }},
+		{"NODE", 0, func(n *topNode) string { return escapeCell(n.Name) }},
+		{"CONNECTIONS", 0, func(n *topNode) string { return withCommas(n.Connections) }},
+		{"DELIVERIES/S", 0, func(n *topNode) string { return withCommas(int64(n.Deliveries + 0.5)) }},
 		{"99 %", 3, func(n *topNode) string {
 			if n.P99 == nil {
 				return "-"
 			}
-			return millis(*n.P99)
+			return formatMillis(*n.P99)
 		}},
-		{"QUEUED", 4, func(n *topNode) string { return percent(float64(n.QueuedBytes) / float64(max(n.QueuedMaxBytes, 1))) }},
-		{"CPU", 2, func(n *topNode) string { return percent(n.CPU) }},
-		{"MEMORY", 1, func(n *topNode) string { return size(int(n.MemoryBytes)) }},
-		{"STATE", 0, func(n *topNode) string { return cell(strings.ReplaceAll(n.State, "_", " ")) }},
+		{"QUEUED", 4, func(n *topNode) string {
+			return formatPercent(float64(n.QueuedBytes) / float64(max(n.QueuedMaxBytes, 1)))
+		}},
+		{"CPU", 2, func(n *topNode) string { return formatPercent(n.CPU) }},
+		{"MEMORY", 1, func(n *topNode) string { return formatSize(int(n.MemoryBytes)) }},
+		{"STATE", 0, func(n *topNode) string { return escapeCell(strings.ReplaceAll(n.State, "_", " ")) }},
 	}
 }
 
@@ -113,16 +116,16 @@ func (v *topView) table(width int) []string {
 		if width == 0 || !slices.ContainsFunc(lines, func(line string) bool { return utf8.RuneCountInString(line) > width }) {
 			return lines
 		}
-		least := -1
+		lowest := -1
 		for i, c := range columns {
-			if c.rank > 0 && (least < 0 || c.rank < columns[least].rank) {
-				least = i
+			if c.priority > 0 && (lowest < 0 || c.priority < columns[lowest].priority) {
+				lowest = i
 			}
 		}
-		if least < 0 {
+		if lowest < 0 {
 			return lines
 		}
-		columns = append(columns[:least], columns[least+1:]...)
+		columns = append(columns[:lowest], columns[lowest+1:]...)
 	}
 }
 
@@ -140,7 +143,7 @@ func (v *topView) rows(columns []column) []string {
 		rows = append(rows, row)
 	}
 	for _, name := range v.status.Missing {
-		row := []string{cell(name)}
+		row := []string{escapeCell(name)}
 		for range columns[2:] {
 			row = append(row, "-")
 		}
@@ -176,8 +179,8 @@ func align(rows [][]string) (lines []string) {
 	return lines
 }
 
-// fold joins parts into as few lines as fit into width.
-func fold(parts []string, width int) (lines []string) {
+// joinToWidth joins parts into as few lines as fit into width.
+func joinToWidth(parts []string, width int) (lines []string) {
 	for _, part := range parts {
 		last := len(lines) - 1
 		if last >= 0 && (width == 0 || utf8.RuneCountInString(lines[last]+part)+3 <= width) {
@@ -189,8 +192,8 @@ func fold(parts []string, width int) (lines []string) {
 	return lines
 }
 
-// wrap breaks text into lines between words. All lines after the first begin with indent.
-func wrap(text string, width int, indent string) (lines []string) {
+// wrapWords breaks text into lines between words. All lines after the first begin with indent.
+func wrapWords(text string, width int, indent string) (lines []string) {
 	line := ""
 	for word := range strings.SplitSeq(text, " ") {
 		if width > 0 && line != "" && utf8.RuneCountInString(line+word)+1 > width {
@@ -206,8 +209,8 @@ func wrap(text string, width int, indent string) (lines []string) {
 	return append(lines, line)
 }
 
-// thousands formats n with commas, as in 18,419.
-func thousands(n int64) string {
+// withCommas formats n with commas, as in 18,419.
+func withCommas(n int64) string {
 	text := fmt.Sprint(n)
 	for at := len(text) - 3; at > 0; at -= 3 {
 		text = text[:at] + "," + text[at:]
@@ -215,10 +218,10 @@ func thousands(n int64) string {
 	return text
 }
 
-func percent(part float64) string { return fmt.Sprintf("%.0f %%", 100*part) }
+func formatPercent(part float64) string { return fmt.Sprintf("%.0f %%", 100*part) }
 
-// millis formats a time in milliseconds with a unit and only a few significant digits.
-func millis(ms float64) string {
+// formatMillis formats a time in milliseconds with a unit and only a few significant digits.
+func formatMillis(ms float64) string {
 	if ms < 10 {
 		return fmt.Sprintf("%.1f ms", ms)
 	}

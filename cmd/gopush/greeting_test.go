@@ -10,7 +10,7 @@ import (
 	"gopush/internal/node"
 )
 
-func TestGreetingNamesWhatListensAndWhatToTry(t *testing.T) {
+func TestGreetingListsListenersAndCommands(t *testing.T) {
 	t.Parallel()
 	for _, row := range []struct {
 		name               string
@@ -20,35 +20,35 @@ func TestGreetingNamesWhatListensAndWhatToTry(t *testing.T) {
 		without            string
 	}{
 		{
-			"as it comes", nil, bound("127.0.0.1:6969"), bound("127.0.0.1:6970"), bound("127.0.0.1:6971"),
+			"as it comes", nil, tcpAddrs("127.0.0.1:6969"), tcpAddrs("127.0.0.1:6970"), tcpAddrs("127.0.0.1:6971"),
 			[]string{"store ./gopush-data", "public  127.0.0.1:6969", "admin   127.0.0.1:6970", "console http://127.0.0.1:6970/", "ops     127.0.0.1:6971", "  gopush sub hello\n", "  gopush push hello ", "  curl http://127.0.0.1:6971/readyz\n"},
 			"--addr",
 		},
 		{
 			"other ports, every address",
 			[]string{"--store=memory"},
-			bound("0.0.0.0:1", "[::1]:2"), bound("127.0.0.1:3"), nil,
+			tcpAddrs("0.0.0.0:1", "[::1]:2"), tcpAddrs("127.0.0.1:3"), nil,
 			[]string{"store memory", "public  0.0.0.0:1", "public  [::1]:2", "gopush sub --addr 127.0.0.1:1 hello", "gopush push --addr 127.0.0.1:3 hello"},
 			"curl",
 		},
 		{
 			"no console",
 			[]string{"--console=off"},
-			bound("127.0.0.1:1"), bound("127.0.0.1:3"), nil,
+			tcpAddrs("127.0.0.1:1"), tcpAddrs("127.0.0.1:3"), nil,
 			[]string{"admin   127.0.0.1:3"},
 			"console",
 		},
 		{
 			"node of a cluster",
 			[]string{"--store=redis", "--redis.address=a:1", "--node=n1", "--cluster.registry=static:n1=127.0.0.1:3", "--cluster.secret=0123456789abcdef"},
-			bound("127.0.0.1:1"), bound("127.0.0.1:3"), nil,
+			tcpAddrs("127.0.0.1:1"), tcpAddrs("127.0.0.1:3"), nil,
 			[]string{"store redis, auth none, in a cluster\n"},
 			"no cluster",
 		},
 		{
 			"shared store without a registry",
 			[]string{"--store=redis", "--redis.address=a:1"},
-			bound("127.0.0.1:1"), bound("127.0.0.1:3"), nil,
+			tcpAddrs("127.0.0.1:1"), tcpAddrs("127.0.0.1:3"), nil,
 			[]string{"store redis, auth none, no cluster (cluster.registry is not set)\n"},
 			"in a cluster",
 		},
@@ -60,8 +60,8 @@ func TestGreetingNamesWhatListensAndWhatToTry(t *testing.T) {
 				t.Fatal(err)
 			}
 			var out strings.Builder
-			greet(&out, c, node.Addrs{Public: row.public, Admin: row.admin, Ops: row.ops})
-			text := strings.ReplaceAll(out.String(), program(), "gopush")
+			printGreeting(&out, c, node.Addrs{Public: row.public, Admin: row.admin, Ops: row.ops})
+			text := strings.ReplaceAll(out.String(), programName(), "gopush")
 			for _, want := range row.want {
 				if !strings.Contains(text, want) {
 					t.Errorf("greeting has no %q:\n%s", want, text)
@@ -81,7 +81,7 @@ func TestGreetingNamesTheAddressesWithTLS(t *testing.T) {
 	c.Public = []config.Address{{HostPort: "127.0.0.1:1", TLSCert: "c", TLSKey: "k"}, {HostPort: "127.0.0.1:2"}}
 	c.Admin = []config.Address{{HostPort: "127.0.0.1:3", TLSCert: "c", TLSKey: "k"}}
 	var out strings.Builder
-	greet(&out, c, node.Addrs{Public: bound("127.0.0.1:1", "127.0.0.1:2"), Admin: bound("127.0.0.1:3")})
+	printGreeting(&out, c, node.Addrs{Public: tcpAddrs("127.0.0.1:1", "127.0.0.1:2"), Admin: tcpAddrs("127.0.0.1:3")})
 	for _, want := range []string{
 		"127.0.0.1:1            clients subscribe, TLS\n",
 		"127.0.0.1:2            clients subscribe\n",
@@ -92,7 +92,7 @@ func TestGreetingNamesTheAddressesWithTLS(t *testing.T) {
 	}
 }
 
-func bound(addresses ...string) (all []net.Addr) {
+func tcpAddrs(addresses ...string) (all []net.Addr) {
 	for _, a := range addresses {
 		all = append(all, net.TCPAddrFromAddrPort(netip.MustParseAddrPort(a)))
 	}

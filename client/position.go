@@ -1,0 +1,65 @@
+package client
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"io"
+	"net"
+	"net/http"
+
+	"gopush/internal/message"
+)
+
+// maxTimeResponseBytes limits how many bytes are read of the response to a time request.
+const maxTimeResponseBytes = 4 << 10
+
+// initPosition sets the start position to the server's current time, unless the position is already
+// known. The message IDs of a key come from the same clock and only grow, so every later message
+// has a higher ID. See docs/reference/gopush-cluster.md.
+func (s *subscription) initPosition(ctx context.Context) error {
+	if s.hasPosition {
+		return nil
+	}
+	conn, err := s.addr().dial(ctx, &s.cfg)
+	if err != nil {
+		return err // err already contains the address.
+	}
+	defer conn.Close()
+	now, err := s.serverTime(conn)
+	if err != nil {
+		return fmt.Errorf("ask %s for its time: %w", s.addr().host, err)
+	}
+	s.lastID, s.hasPosition = now&^(message.MidStep-1)-message.MidStep, true
+	return nil
+}
+
+// serverTime asks the node for its clock, in ticks of 100 ns since the Unix epoch.
+func (s *subscription) serverTime(conn net.Conn) (int64, error) {
+	resp, _, err := roundTrip(conn, s.addr().newRequest("1/time/get"))
+	if err != nil {
+		return 0, err
+	}
+	defer resp.Body.Close()
+	switch resp.StatusCode {
+	case http.StatusOK:
+	case http.StatusNotFound:
+		return 0, withRetryAfter(fmt.Errorf("HTTP status %s: this is no public listener of a node (an admin listener takes pushes, a public one subscribers)", resp.Status), resp)
+	default:
+		return 0, withRetryAfter(fmt.Errorf("HTTP status %s", resp.Status), resp)
+	}
+	var response struct {
+		Ret  int `json:"ret"`
+		Data struct {
+			TimeID int64 `json:"timeid"`
+		} `json:"data"`
+	}
+	body := io.LimitReader(resp.Body, maxTimeResponseBytes)
+	if err := json.NewDecoder(body).Decode(&response); err != nil {
+		return 0, fmt.Errorf("%w: time: %w", errProtocol, err)
+	}
+	if response.Ret != 0 || response.Data.TimeID < message.MidStep {
+		return 0, fmt.Errorf("%w: time %d, ret %d", errProtocol, response.Data.TimeID, response.Ret)
+	}
+	return response.Data.TimeID, nil
+}

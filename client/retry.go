@@ -1,0 +1,134 @@
+package client
+
+import (
+	"context"
+	"crypto/rand"
+	"crypto/tls"
+	"errors"
+	"net"
+	"net/http"
+	"net/url"
+	"time"
+)
+
+const (
+	defaultRetryFor   = 30 * time.Second
+	defaultTryTimeout = 10 * time.Second
+)
+
+// newIdempotencyKey returns a random, unique idempotency key.
+func newIdempotencyKey() string { return rand.Text() }
+
+// retry calls try for each address in turn until it succeeds or fails permanently. It gives up
+// when ctx ends, or when the retry time would run out during the next pause. It returns the error
+// of the last attempt, changed by doubted if an earlier attempt may have stored the message.
+func (p *Publisher) retry(ctx context.Context, try func(context.Context, *url.URL) error) error {
+	deadline := time.Now().Add(p.retryFor)
+	if d, ok := ctx.Deadline(); ok && d.Before(deadline) {
+		deadline = d
+	}
+	maybeStored := false
+	for attempt := 0; ; attempt++ {
+		err := p.tryOnce(ctx, p.tryTimeout, try)
+		if err == nil || ctx.Err() != nil || !isTemporary(err) {
+			return withUnknownOutcome(err, maybeStored)
+		}
+		pause := p.retryDelay(attempt, err)
+		if time.Now().Add(pause).After(deadline) || !wait(ctx, pause) {
+			return withUnknownOutcome(err, maybeStored)
+		}
+		maybeStored = maybeStored || mayBeStored(err)
+	}
+}
+
+// tryOnce calls try with the current address. If try fails with a temporary error, the next address
+// becomes the current one. A timeout of 0 means no timeout.
+func (p *Publisher) tryOnce(ctx context.Context, timeout time.Duration, try func(context.Context, *url.URL) error) error {
+	if timeout > 0 {
+		timeoutCtx, cancel := context.WithTimeout(ctx, timeout)
+		defer cancel()
+		ctx = timeoutCtx
+	}
+	at := p.addrIndex.Load()
+	err := try(ctx, p.bases[int(at)%len(p.bases)])
+	if err != nil && isTemporary(err) {
+		p.addrIndex.CompareAndSwap(at, at+1)
+	}
+	return err
+}
+
+// retryDelay returns how long to wait after an attempt that failed with err. attempt counts from 0.
+// There is no pause until every address was tried in this round. After that, the pause is the
+// backoff plus the server's retry time.
+func (p *Publisher) retryDelay(attempt int, err error) time.Duration {
+	round, index := attempt/len(p.bases), attempt%len(p.bases)
+	if index < len(p.bases)-1 {
+		return 0
+	}
+	pause := p.backoff(round)
+	if serverErr, ok := errors.AsType[*Error](err); ok {
+		pause += serverErr.RetryAfter
+	}
+	return pause
+}
+
+// isTemporary reports whether err is temporary, so that a retry may succeed.
+func isTemporary(err error) bool {
+	if serverErr, ok := errors.AsType[*Error](err); ok {
+		return serverErr.isTemporary()
+	}
+	_, untrusted := errors.AsType[*tls.CertificateVerificationError](err)
+	return !untrusted
+}
+
+func (e *Error) isTemporary() bool {
+	return e.Status >= http.StatusInternalServerError || e.Status == http.StatusTooManyRequests || e.Code == CodeUnavailable || e.Unknown()
+}
+
+// mayBeStored reports whether an attempt that failed with err may have stored the message.
+func mayBeStored(err error) bool {
+	if serverErr, ok := errors.AsType[*Error](err); ok {
+		return serverErr.Unknown()
+	}
+	op, ok := errors.AsType[*net.OpError](err)
+	return !ok || op.Op != "dial" // If dialing failed, nothing was sent.
+}
+
+// withUnknownOutcome returns the error to report for a push whose last attempt failed with err.
+// doubt means that an earlier attempt may have stored the message. In that case, a refusal becomes
+// CodeUnknown, because it says nothing about the earlier attempt. A refusal of the message as
+// invalid is kept, because it applies to every attempt.
+func withUnknownOutcome(err error, maybeStored bool) error {
+	serverErr, ok := errors.AsType[*Error](err)
+	if !maybeStored || !ok || serverErr.Unknown() || serverErr.isInvalidMessage() {
+		return err
+	}
+	return &Error{
+		Status: serverErr.Status, Code: CodeUnknown, RetryAfter: serverErr.RetryAfter,
+		Message: "an earlier try may have been taken; the last one: " + serverErr.Error(),
+	}
+}
+
+// isInvalidMessage reports whether e refuses the message itself, so that every attempt would have
+// failed.
+func (e *Error) isInvalidMessage() bool {
+	switch e.Status {
+	case http.StatusBadRequest, http.StatusRequestEntityTooLarge:
+		return true
+	case 0:
+		return !e.isTemporary() && e.Code != CodeSkipped
+	}
+	return false
+}
+
+// wait sleeps for d. It returns false if ctx ends first.
+func wait(ctx context.Context, d time.Duration) bool {
+	timer := time.NewTimer(d)
+	defer timer.Stop()
+	select {
+	case <-timer.C:
+		return true
+	case <-ctx.Done():
+		return false
+	}
+}

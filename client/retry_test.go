@@ -1,0 +1,299 @@
+package client_test
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"net/http/httptest"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"gopush/client"
+)
+
+// fakeServer is a test server that records its requests and responds by calling serve.
+type fakeServer struct {
+	*httptest.Server
+	mu       sync.Mutex
+	received []string // idempotency keys, or bodies of batches
+	serve    func(n int, w http.ResponseWriter, r *http.Request)
+}
+
+func newFakeServer(t *testing.T, serve func(n int, w http.ResponseWriter, r *http.Request)) *fakeServer {
+	b := &fakeServer{serve: serve}
+	b.Server = httptest.NewServer(b)
+	t.Cleanup(b.Close)
+	return b
+}
+
+func (b *fakeServer) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	body, _ := io.ReadAll(r.Body)
+	what := r.Header.Get("Idempotency-Key")
+	if r.URL.Path == "/v1/push" {
+		what = string(body)
+	}
+	b.mu.Lock()
+	n := len(b.received)
+	b.received = append(b.received, what)
+	b.mu.Unlock()
+	b.serve(n, w, r)
+}
+
+func (b *fakeServer) requests() []string {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return slices.Clone(b.received)
+}
+
+// newRetryingPublisher returns a Publisher with a backoff of zero. turns records the arguments of
+// the Backoff calls.
+func newRetryingPublisher(t *testing.T, cfg client.PublisherConfig) (p *client.Publisher, rounds *[]int) {
+	t.Helper()
+	rounds = new([]int)
+	cfg.Backoff = func(attempt int) time.Duration { *rounds = append(*rounds, attempt); return 0 }
+	p, err := client.NewPublisher(cfg)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return p, rounds
+}
+
+// respondInOrder returns a handler that uses the given responses in order, and then repeats the
+// last one.
+func respondInOrder(all ...func(http.ResponseWriter)) func(int, http.ResponseWriter, *http.Request) {
+	return func(n int, w http.ResponseWriter, _ *http.Request) { all[min(n, len(all)-1)](w) }
+}
+
+func respondStored(w http.ResponseWriter) { io.WriteString(w, receiptJSON) }
+
+func dropConnection(http.ResponseWriter) { panic(http.ErrAbortHandler) }
+
+func respondError(status int, code string, header ...string) func(http.ResponseWriter) {
+	return func(w http.ResponseWriter) {
+		if len(header) > 0 {
+			w.Header().Set("Retry-After", header[0])
+		}
+		w.WriteHeader(status)
+		fmt.Fprintf(w, `{"error":{"code":%q,"message":"m"}}`, code)
+	}
+}
+
+func TestStoredPushIsRetriedUntilAcknowledged(t *testing.T) {
+	t.Parallel()
+	for name, tc := range map[string]struct {
+		fail    func(http.ResponseWriter)
+		options []client.PushOption
+		tries   int
+	}{
+		"the connection breaks": {dropConnection, nil, 3},
+		"outcome unknown":       {respondError(504, client.CodeUnknown), nil, 3},
+		"internal":              {respondError(500, "internal"), nil, 3},
+		"a proxy":               {func(w http.ResponseWriter) { w.WriteHeader(502) }, nil, 3},
+		"unavailable":           {respondError(503, client.CodeUnavailable), nil, 3},
+		"too many":              {respondError(429, "slow_down"), nil, 3},
+		"no JSON":               {func(w http.ResponseWriter) { io.WriteString(w, "{") }, nil, 3},
+		"its own key":           {dropConnection, []client.PushOption{client.IdempotencyKey("mine")}, 3},
+		"refused for good":      {respondError(413, client.CodeTooLarge), nil, 1},
+		"once":                  {dropConnection, []client.PushOption{client.Once()}, 1},
+		"live only":             {dropConnection, []client.PushOption{client.Expire(client.LiveOnly)}, 1},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			b := newFakeServer(t, respondInOrder(tc.fail, tc.fail, respondStored))
+			p, rounds := newRetryingPublisher(t, client.PublisherConfig{Addr: b.URL, HTTPClient: &http.Client{Transport: &http.Transport{DisableKeepAlives: true}}})
+			_, err := p.Push(t.Context(), "k", []byte("x"), tc.options...)
+			requests := b.requests()
+			if len(requests) != tc.tries || (err == nil) != (tc.tries == 3) || len(*rounds) != tc.tries-1 {
+				t.Errorf("Push = %v after %q, %v pauses; want %d tries", err, requests, *rounds, tc.tries)
+			}
+			slices.Sort(requests)
+			if one := slices.Compact(requests); len(one) != 1 || (one[0] == "") != (name == "once" || name == "live only") || name == "its own key" && one[0] != "mine" {
+				t.Errorf("the idempotency keys are %q", one)
+			}
+		})
+	}
+}
+
+func TestEachPushHasUniqueIdempotencyKey(t *testing.T) {
+	t.Parallel()
+	b := newFakeServer(t, respondInOrder(respondStored))
+	p, _ := newRetryingPublisher(t, client.PublisherConfig{Addr: b.URL})
+	for range 100 {
+		p.Push(t.Context(), "k", nil)
+	}
+	requests := b.requests()
+	slices.Sort(requests)
+	if n := len(slices.Compact(requests)); n != 100 || len(requests[0]) < 20 {
+		t.Errorf("100 pushes have %d idempotency keys, such as %q", n, requests[0])
+	}
+}
+
+func TestRetryAfterIsHonoured(t *testing.T) {
+	t.Parallel()
+	b := newFakeServer(t, respondInOrder(respondError(503, client.CodeUnavailable, "1"), respondStored))
+	p, _ := newRetryingPublisher(t, client.PublisherConfig{Addr: b.URL})
+	began := time.Now()
+	if _, err := p.Push(t.Context(), "k", nil); err != nil || time.Since(began) < time.Second {
+		t.Errorf("Push = %v after %v, want it after a second", err, time.Since(began))
+	}
+	b = newFakeServer(t, respondInOrder(respondError(503, client.CodeUnavailable, "60")))
+	p, _ = newRetryingPublisher(t, client.PublisherConfig{Addr: b.URL})
+	_, err := p.Push(t.Context(), "k", nil)
+	if err == nil || len(b.requests()) != 1 || !strings.Contains(err.Error(), "unavailable") {
+		t.Errorf("Push = %v after %d tries, want the refusal at once, since the pause would be longer than RetryFor", err, len(b.requests()))
+	}
+}
+
+func TestTheNextAddressIsTried(t *testing.T) {
+	t.Parallel()
+	down := httptest.NewServer(nil)
+	down.Close()
+	silent := newFakeServer(t, func(_ int, _ http.ResponseWriter, r *http.Request) { <-r.Context().Done() })
+	full := newFakeServer(t, respondInOrder(respondError(503, client.CodeUnavailable, "60")))
+	uptime := newFakeServer(t, respondInOrder(respondStored))
+	p, rounds := newRetryingPublisher(t, client.PublisherConfig{Addr: strings.Join([]string{down.URL, silent.URL, full.URL, uptime.URL}, ", "), TryTimeout: 50 * time.Millisecond})
+	for range 3 {
+		if _, err := p.Push(t.Context(), "k", nil); err != nil {
+			t.Errorf("Push: %v", err)
+		}
+	}
+	if len(silent.requests()) != 1 || len(full.requests()) != 1 || len(uptime.requests()) != 3 || len(*rounds) != 0 {
+		t.Errorf("asked are %d, %d and %d times, %d pauses; want the one that answers to stay",
+			len(silent.requests()), len(full.requests()), len(uptime.requests()), len(*rounds))
+	}
+	if _, err := client.NewPublisher(client.PublisherConfig{Addr: uptime.URL + ",tcp://a:1"}); err == nil {
+		t.Error("NewPublisher with a bad second address = nil, want an error")
+	}
+}
+
+func TestRetriesEndAfterRetryFor(t *testing.T) {
+	t.Parallel()
+	b := newFakeServer(t, respondInOrder(dropConnection))
+	p, err := client.NewPublisher(client.PublisherConfig{Addr: b.URL, RetryFor: time.Second, Backoff: func(int) time.Duration { return 10 * time.Millisecond }})
+	if err != nil {
+		t.Fatal(err)
+	}
+	if _, err := p.Push(t.Context(), "k", nil); err == nil || len(b.requests()) < 2 {
+		t.Errorf("Push = %v after %d tries, want several, and an error", err, len(b.requests()))
+	}
+}
+
+// The failed pushes of a batch are retried in order and with the same idempotency keys. Pushes that
+// must not be retried are sent only once.
+func TestFailedPushesOfBatchAreRetried(t *testing.T) {
+	t.Parallel()
+	const ok = `{"key":"x","id":"1-4","stored":true}`
+	failed := func(code string) string { return `{"key":"x","error":{"code":"` + code + `","message":""}}` }
+	rounds := [][]string{
+		nil, // the response is lost
+		{ok, failed("unavailable"), failed("skipped"), failed("too_large"), failed("skipped"), ok},
+		{failed("unknown"), failed("skipped")},
+		{`{"key":"x","id":"1-8","stored":true,"duplicate":true}`, ok},
+	}
+	b := newFakeServer(t, func(n int, w http.ResponseWriter, _ *http.Request) {
+		if rounds[n] == nil {
+			dropConnection(w)
+		}
+		fmt.Fprintf(w, `{"results":[%s]}`, strings.Join(rounds[n], ","))
+	})
+	p, _ := newRetryingPublisher(t, client.PublisherConfig{Addr: b.URL, HTTPClient: &http.Client{Transport: &http.Transport{DisableKeepAlives: true}}})
+	results, err := p.PushAll(t.Context(), []client.Push{
+		{Key: "a"},
+		{Key: "b", IdempotencyKey: "mine"},
+		{Key: "b"},
+		{Key: "live", Expire: client.LiveOnly},
+		{Key: "c"},
+		{Key: "c"},
+		{Key: "d"},
+	})
+	if err != nil || len(results) != 7 {
+		t.Fatalf("PushAll = %+v, %v", results, err)
+	}
+	var got []string
+	for _, r := range results {
+		one := r.Key + " " + r.ID
+		if r.Err != nil {
+			one = r.Key + " " + r.Err.(*client.Error).Code
+		}
+		got = append(got, one)
+	}
+	want := []string{"a 1-4", "b 1-8", "b 1-4", "live unknown", "c too_large", "c skipped", "d 1-4"}
+	if !slices.Equal(got, want) || !results[1].Duplicate {
+		t.Errorf("the results are %q, want %q", got, want)
+	}
+	sent := map[string]string{} // idempotency key of each push
+	var shape []string
+	for _, body := range b.requests() {
+		var call struct {
+			Messages []struct {
+				Key     string
+				IdemKey string `json:"idempotency_key"`
+			}
+		}
+		if err := json.Unmarshal([]byte(body), &call); err != nil {
+			t.Fatal(err)
+		}
+		line := ""
+		for i, m := range call.Messages {
+			line += m.Key
+			if i > 0 && (m.Key == "live") != (m.IdemKey == "") {
+				t.Errorf("%s has the idempotency key %q", m.Key, m.IdemKey)
+			}
+			sent[m.IdemKey] += m.Key
+		}
+		shape = append(shape, line)
+	}
+	if want := []string{"abblivecc" + "d", "abbccd", "bb", "bb"}; !slices.Equal(shape, want) {
+		t.Errorf("sent are %q, want %q", shape, want)
+	}
+	if sent["mine"] != "bbbb" || len(sent) != 7 {
+		t.Errorf("the idempotency keys are %q, want the same in each call", sent)
+	}
+}
+
+// If an earlier attempt may have stored a message, a later refusal leaves the outcome unknown,
+// unless the server refuses the message itself.
+func TestRefusalAfterLostResponseHasUnknownOutcome(t *testing.T) {
+	t.Parallel()
+	unknown := func(w http.ResponseWriter) {
+		io.WriteString(w, `{"results":[{"key":"k","error":{"code":"unknown","message":"m"}}]}`)
+	}
+	for name, tc := range map[string]struct {
+		first, then func(http.ResponseWriter)
+		batch, want bool
+	}{
+		"a wrong API key":               {dropConnection, respondError(401, "api_key_wrong"), false, true},
+		"a wrong API key for a batch":   {dropConnection, respondError(401, "api_key_wrong"), true, true},
+		"one of a batch":                {unknown, respondError(401, "api_key_wrong"), true, true},
+		"too large":                     {dropConnection, respondError(413, "too_large"), false, false},
+		"no doubt, and a wrong API key": {respondError(503, "unavailable"), respondError(401, "api_key_wrong"), false, false},
+		"a batch, and a wrong API key":  {respondError(503, "unavailable"), respondError(401, "api_key_wrong"), true, false},
+		"a batch whose message is refused": {dropConnection, func(w http.ResponseWriter) {
+			io.WriteString(w, `{"results":[{"key":"k","error":{"code":"too_large","message":"m"}}]}`)
+		}, true, false},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			b := newFakeServer(t, respondInOrder(tc.first, tc.then))
+			p, _ := newRetryingPublisher(t, client.PublisherConfig{Addr: b.URL})
+			var err error
+			if tc.batch {
+				var results []client.Result
+				if results, err = p.PushAll(t.Context(), []client.Push{{Key: "k"}}); err == nil {
+					err = results[0].Err
+				}
+			} else {
+				_, err = p.Push(t.Context(), "k", nil)
+			}
+			serverErr, ok := errors.AsType[*client.Error](err)
+			if !ok || serverErr.Unknown() != tc.want {
+				t.Errorf("%v: certain %v, want %v", err, ok && !serverErr.Unknown(), !tc.want)
+			}
+		})
+	}
+}

@@ -1,0 +1,70 @@
+package main
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"strings"
+	"time"
+
+	"github.com/alecthomas/kong"
+
+	"gopush/client"
+)
+
+// queryFlags are the flags of commands that query a node for operators. Any node answers for the
+// whole cluster.
+type queryFlags struct {
+	JSON bool `name:"json" help:"Print the node's response as JSON."`
+
+	adminFlags `embed:""`
+}
+
+// query sends a GET request for path and decodes the response into answer. With --json, it also
+// prints the response, and printed is true.
+func (f *queryFlags) query(ctx context.Context, app *kong.Kong, line commandLine, path string, response any) (printed bool, err error) {
+	if err := line.checkUTF8(); err != nil {
+		return false, err
+	}
+	text, err := f.read(ctx, path)
+	if err != nil {
+		return false, f.addAdvice(ctx, err)
+	}
+	if err := json.Unmarshal(text, response); err != nil {
+		return false, fmt.Errorf("what the node answers: %w", err)
+	}
+	if f.JSON {
+		_, err = fmt.Fprintf(escapeIfTerminal(app.Stdout), "%s\n", text)
+	}
+	return f.JSON, err
+}
+
+// read returns the body of the response to a GET request for path. If the node refuses the request,
+// the error is a *client.Error.
+func (f *queryFlags) read(ctx context.Context, path string) ([]byte, error) {
+	ctx, cancel := context.WithTimeout(ctx, 30*time.Second)
+	defer cancel()
+	body, err := f.get(ctx, path)
+	if err != nil {
+		return nil, err
+	}
+	defer body.Close()
+	return io.ReadAll(body)
+}
+
+// isOlderNode reports whether err means that the node is too old to know the requested path. Public
+// and ops listeners do not know the path either, but their errors say which listener they are.
+func isOlderNode(err error) bool {
+	serverErr, ok := errors.AsType[*client.Error](err)
+	return ok && serverErr.Code == "not_found" && !strings.Contains(serverErr.Message, "this is a public listener") && !strings.Contains(serverErr.Message, "this is an ops listener")
+}
+
+// addAdvice adds advice to err, including the case that the node runs an older version.
+func (f *queryFlags) addAdvice(ctx context.Context, err error) error {
+	if isOlderNode(err) {
+		return fmt.Errorf("%w; an older version of gopush cannot answer this", err)
+	}
+	return f.adminFlags.addAdvice(ctx, err)
+}

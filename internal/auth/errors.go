@@ -1,0 +1,37 @@
+package auth
+
+import (
+	"errors"
+	"fmt"
+
+	"gopush/internal/message"
+)
+
+// The causes for which a token is refused. Each wraps message.ErrToken. The errors that this
+// package returns wrap one of them and add details, but never a token or a secret.
+var (
+	// ErrExpired means that the token was valid once. Its client should fetch a new one.
+	ErrExpired = withDetail(message.ErrToken, "it has expired")
+	// ErrWithdrawn means that the key that signed the token is no longer accepted. It wraps
+	// ErrExpired, so that clients fetch a new token after a key rotation instead of giving up.
+	ErrWithdrawn = withDetail(ErrExpired, "the key that signed it was withdrawn")
+
+	ErrMalformed = withDetail(message.ErrToken, "it is not a valid JWT")
+	ErrNoKey     = withDetail(message.ErrToken, "the node has no key to verify it")
+	ErrSignature = withDetail(message.ErrToken, "it was signed with another key or secret")
+	ErrAudience  = withDetail(message.ErrToken, "its audience is not jwt.audience")
+	ErrIssuer    = withDetail(message.ErrToken, "its issuer is not jwt.issuer")
+	ErrTooEarly  = withDetail(message.ErrToken, "it is not valid yet")
+	ErrKind      = withDetail(message.ErrToken, "it is the wrong kind of token")
+	ErrOtherKey  = withDetail(message.ErrToken, "it is for another key")
+	ErrOtherUser = withDetail(message.ErrToken, "its claim sub is not the user of the connection")
+)
+
+// ErrKeySet means that a token cannot be verified now, because the keys of the identity provider
+// are not available. It does not wrap message.ErrToken: the client may try again.
+var ErrKeySet = errors.New("the keys of jwt.jwks_url are not available")
+
+// withDetail returns an error that wraps cause and adds a detail.
+func withDetail(cause error, format string, args ...any) error {
+	return fmt.Errorf("%w: %s", cause, fmt.Sprintf(format, args...))
+}
