@@ -33,7 +33,7 @@ func TestCredentialsAreComparedInConstantTime(t *testing.T) {
 			checked++
 			ast.Inspect(file, func(n ast.Node) bool {
 				if what := unsafeComparison(n); what != "" {
-					t.Errorf("%v: %s takes longer the more of a credential is right: use subtle.ConstantTimeCompare", p.fileset.Position(n.Pos()), what)
+					t.Errorf("%v: %s does not compare the credential in constant time: use subtle.ConstantTimeCompare", p.fileset.Position(n.Pos()), what)
 				}
 				return true
 			})
@@ -106,7 +106,7 @@ func TestTestsNamedInSecurityDocExist(t *testing.T) {
 	named := regexp.MustCompile("`((?:Test|Fuzz)\\w+)`?").FindAllStringSubmatch(string(doc), -1)
 	for _, name := range named {
 		if !existing[name[1]] {
-			t.Errorf("docs/security.md names %s, which is nowhere", name[1])
+			t.Errorf("docs/security.md names %s, which does not exist", name[1])
 		}
 	}
 	if len(named) < 30 {
@@ -152,7 +152,7 @@ func TestEverySecurityClaimNamesATest(t *testing.T) {
 	}
 	const sample = "- Users cannot push. They may read.\n  <!-- `TestA` -->\n- It never ends, and only I know.\n\nOnly a. Only b.\n<!-- `TestA` -->\n"
 	if got := untestedClaims(sample); len(got) != 2 || got[0] != "It never ends, and only I know" || got[1] != "Only b" {
-		t.Errorf("of %q untested are %q, want the sentence without a test, and the second of two with one", sample, got)
+		t.Errorf("untestedClaims(%q) = %q, want the sentence without a test, and the second of two with one", sample, got)
 	}
 }
 

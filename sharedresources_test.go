@@ -27,11 +27,11 @@ func TestEverySharedResourceNamesATest(t *testing.T) {
 	for _, row := range rows {
 		tests := namedTest.FindAllString(row, -1)
 		if len(tests) == 0 {
-			t.Errorf("no test fills %s", row)
+			t.Errorf("this row names no test: %s", row)
 		}
 		for _, name := range tests {
 			if !existing[strings.Trim(name, "`")] {
-				t.Errorf("%s is nowhere: %s", name, row)
+				t.Errorf("%s does not exist: %s", name, row)
 			}
 		}
 	}

@@ -174,7 +174,7 @@ func TestPushIsTriedOnce(t *testing.T) {
 	}
 	_, err := p.Push(t.Context(), "k", []byte("x"))
 	if _, refused := errors.AsType[*client.Error](err); err == nil || refused || calls.Load() != 2 {
-		t.Errorf("Push without an answer = %v after %d calls, want an error that is no refusal after 2", err, calls.Load())
+		t.Errorf("Push without an answer = %v after %d calls, want an error that is not a refusal after 2", err, calls.Load())
 	}
 }
 

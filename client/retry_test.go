@@ -98,9 +98,9 @@ func TestStoredPushIsRetriedUntilAcknowledged(t *testing.T) {
 		"too many":              {respondError(429, "slow_down"), nil, 3},
 		"no JSON":               {func(w http.ResponseWriter) { io.WriteString(w, "{") }, nil, 3},
 		"its own key":           {dropConnection, []client.PushOption{client.IdempotencyKey("mine")}, 3},
-		"refused for good":      {respondError(413, client.CodeTooLarge), nil, 1},
+		"refused permanently":   {respondError(413, client.CodeTooLarge), nil, 1},
 		"once":                  {dropConnection, []client.PushOption{client.Once()}, 1},
-		"live only":             {dropConnection, []client.PushOption{client.Expire(client.LiveOnly)}, 1},
+		"unstored":              {dropConnection, []client.PushOption{client.Expire(client.LiveOnly)}, 1},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -112,7 +112,7 @@ func TestStoredPushIsRetriedUntilAcknowledged(t *testing.T) {
 				t.Errorf("Push = %v after %q, %v pauses; want %d tries", err, requests, *rounds, tc.tries)
 			}
 			slices.Sort(requests)
-			if one := slices.Compact(requests); len(one) != 1 || (one[0] == "") != (name == "once" || name == "live only") || name == "its own key" && one[0] != "mine" {
+			if one := slices.Compact(requests); len(one) != 1 || (one[0] == "") != (name == "once" || name == "unstored") || name == "its own key" && one[0] != "mine" {
 				t.Errorf("the idempotency keys are %q", one)
 			}
 		})
@@ -163,7 +163,7 @@ func TestTheNextAddressIsTried(t *testing.T) {
 		}
 	}
 	if len(silent.requests()) != 1 || len(full.requests()) != 1 || len(uptime.requests()) != 3 || len(*rounds) != 0 {
-		t.Errorf("asked are %d, %d and %d times, %d pauses; want the one that answers to stay",
+		t.Errorf("the servers got %d, %d and %d requests, with %d pauses; want the working server to stay in use",
 			len(silent.requests()), len(full.requests()), len(uptime.requests()), len(*rounds))
 	}
 	if _, err := client.NewPublisher(client.PublisherConfig{Addr: uptime.URL + ",tcp://a:1"}); err == nil {
@@ -249,7 +249,7 @@ func TestFailedPushesOfBatchAreRetried(t *testing.T) {
 		shape = append(shape, line)
 	}
 	if want := []string{"abblivecc" + "d", "abbccd", "bb", "bb"}; !slices.Equal(shape, want) {
-		t.Errorf("sent are %q, want %q", shape, want)
+		t.Errorf("the requests have the keys %q, want %q", shape, want)
 	}
 	if sent["mine"] != "bbbb" || len(sent) != 7 {
 		t.Errorf("the idempotency keys are %q, want the same in each call", sent)
@@ -267,12 +267,12 @@ func TestRefusalAfterLostResponseHasUnknownOutcome(t *testing.T) {
 		first, then func(http.ResponseWriter)
 		batch, want bool
 	}{
-		"a wrong API key":               {dropConnection, respondError(401, "api_key_wrong"), false, true},
-		"a wrong API key for a batch":   {dropConnection, respondError(401, "api_key_wrong"), true, true},
-		"one of a batch":                {unknown, respondError(401, "api_key_wrong"), true, true},
-		"too large":                     {dropConnection, respondError(413, "too_large"), false, false},
-		"no doubt, and a wrong API key": {respondError(503, "unavailable"), respondError(401, "api_key_wrong"), false, false},
-		"a batch, and a wrong API key":  {respondError(503, "unavailable"), respondError(401, "api_key_wrong"), true, false},
+		"a wrong API key":                  {dropConnection, respondError(401, "api_key_wrong"), false, true},
+		"a wrong API key for a batch":      {dropConnection, respondError(401, "api_key_wrong"), true, true},
+		"one of a batch":                   {unknown, respondError(401, "api_key_wrong"), true, true},
+		"too large":                        {dropConnection, respondError(413, "too_large"), false, false},
+		"not stored, then a wrong API key": {respondError(503, "unavailable"), respondError(401, "api_key_wrong"), false, false},
+		"a batch, and a wrong API key":     {respondError(503, "unavailable"), respondError(401, "api_key_wrong"), true, false},
 		"a batch whose message is refused": {dropConnection, func(w http.ResponseWriter) {
 			io.WriteString(w, `{"results":[{"key":"k","error":{"code":"too_large","message":"m"}}]}`)
 		}, true, false},

@@ -33,15 +33,15 @@ func TestReconnectWaitsForRetryTime(t *testing.T) {
 		server script
 		pauses []time.Duration
 	}{
-		{"told to go", script{after(20*time.Second, "+r 1500\r\n")}, []time.Duration{1500 * time.Millisecond}},
-		{"told to go at once", script{after(time.Second, "+r 0\r\n")}, []time.Duration{0}},
-		{"not welcome", script{refuse("+r 700\r\n")}, []time.Duration{700 * time.Millisecond}},
-		{"told to go at each connection", script{after(time.Second, "+r 0\r\n"), after(time.Second, "+r 5\r\n")}, []time.Duration{0, 5 * time.Millisecond}},
-		{"never welcome", script{refuse("+r 0\r\n"), refuse("+r 0\r\n"), refuse("+r 7200000\r\n")}, []time.Duration{0, 1 * backoff, 2 * backoff}},
-		{"sent on and on", script{after(0, "+r 0\r\n"), after(0, "+r 0\r\n")}, []time.Duration{0, backoff}},
-		{"for days", script{refuse("+r 999999999999\r\n")}, []time.Duration{10 * time.Minute}},
-		{"before now", script{refuse("+r -5\r\n")}, []time.Duration{0}},
-		{"lost, then told", script{disconnect, after(time.Second, "+r 20\r\n")}, []time.Duration{0, 20 * time.Millisecond}},
+		{"disconnect notice", script{after(20*time.Second, "+r 1500\r\n")}, []time.Duration{1500 * time.Millisecond}},
+		{"disconnect notice without a delay", script{after(time.Second, "+r 0\r\n")}, []time.Duration{0}},
+		{"rejected with a retry time", script{refuse("+r 700\r\n")}, []time.Duration{700 * time.Millisecond}},
+		{"disconnect notice on each connection", script{after(time.Second, "+r 0\r\n"), after(time.Second, "+r 5\r\n")}, []time.Duration{0, 5 * time.Millisecond}},
+		{"rejected every time", script{refuse("+r 0\r\n"), refuse("+r 0\r\n"), refuse("+r 7200000\r\n")}, []time.Duration{0, 1 * backoff, 2 * backoff}},
+		{"disconnected immediately every time", script{after(0, "+r 0\r\n"), after(0, "+r 0\r\n")}, []time.Duration{0, backoff}},
+		{"retry time of days", script{refuse("+r 999999999999\r\n")}, []time.Duration{10 * time.Minute}},
+		{"negative retry time", script{refuse("+r -5\r\n")}, []time.Duration{0}},
+		{"lost connection, then disconnect notice", script{disconnect, after(time.Second, "+r 20\r\n")}, []time.Duration{0, 20 * time.Millisecond}},
 	} {
 		t.Run(row.name, func(t *testing.T) {
 			t.Parallel()

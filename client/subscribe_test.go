@@ -91,7 +91,7 @@ func TestStartPositionSurvivesReconnect(t *testing.T) {
 		cfg.OnConnect = func(after string) { connects = append(connects, after) }
 		wantIDs(t, collect(t, cfg, now+1), now+1)
 		if want := []string{"1699999999999-9996", "1699999999999-9996"}; !slices.Equal(connects, want) {
-			t.Errorf("OnConnect told %q, want %q", connects, want)
+			t.Errorf("OnConnect got %q, want %q", connects, want)
 		}
 	})
 }
@@ -204,15 +204,15 @@ func TestGaps(t *testing.T) {
 		conns []string // what the server sends on each connection after +h
 		want  []client.Gap
 	}{
-		"none":                              {[]string{message(44, 40) + message(48, 44) + message(100, 48)}, nil},
-		"live-only messages between":        {[]string{message(44, 40) + message(48, 40) + message(100, 44)}, nil},
-		"notice":                            {[]string{"+g 60\r\n" + message(60, 56) + message(100, 60)}, []client.Gap{gap("40", "60")}},
-		"notice twice in a row":             {[]string{"+g 60\r\n", "+g 60\r\n" + message(100, 56)}, []client.Gap{gap("40", "60")}},
-		"notice that grew":                  {[]string{"+g 60\r\n", "+g 80\r\n" + message(100, 76)}, []client.Gap{gap("40", "60"), gap("40", "80")}},
-		"nothing left, then a live message": {[]string{"+g 60\r\n" + message(100, 60)}, []client.Gap{gap("40", "60")}},
-		"no record of the key":              {[]string{"+g 0\r\n", "+g 0\r\n" + message(100, 0)}, []client.Gap{gap("40", "0")}},
-		"told by prev":                      {[]string{message(100, 60)}, []client.Gap{gap("40", "100")}},
-		"told by prev after the notice":     {[]string{"+g 60\r\n" + message(100, 80)}, []client.Gap{gap("40", "60"), gap("40", "100")}},
+		"none":                                   {[]string{message(44, 40) + message(48, 44) + message(100, 48)}, nil},
+		"unstored messages between":              {[]string{message(44, 40) + message(48, 40) + message(100, 44)}, nil},
+		"notice":                                 {[]string{"+g 60\r\n" + message(60, 56) + message(100, 60)}, []client.Gap{gap("40", "60")}},
+		"notice twice in a row":                  {[]string{"+g 60\r\n", "+g 60\r\n" + message(100, 56)}, []client.Gap{gap("40", "60")}},
+		"notice that grew":                       {[]string{"+g 60\r\n", "+g 80\r\n" + message(100, 76)}, []client.Gap{gap("40", "60"), gap("40", "80")}},
+		"nothing left, then an unstored message": {[]string{"+g 60\r\n" + message(100, 60)}, []client.Gap{gap("40", "60")}},
+		"no record of the key":                   {[]string{"+g 0\r\n", "+g 0\r\n" + message(100, 0)}, []client.Gap{gap("40", "0")}},
+		"detected by prev":                       {[]string{message(100, 60)}, []client.Gap{gap("40", "100")}},
+		"detected by prev after the notice":      {[]string{"+g 60\r\n" + message(100, 80)}, []client.Gap{gap("40", "60"), gap("40", "100")}},
 		"the record is lost after a delivery": {
 			[]string{"+g 60\r\n" + message(60, 56), "+g 0\r\n" + message(100, 0)},
 			[]client.Gap{gap("40", "60"), gap("60", "0")},
@@ -235,7 +235,7 @@ func TestGaps(t *testing.T) {
 				cfg.OnGap = func(g client.Gap) { gaps = append(gaps, g) }
 				collect(t, cfg, 100)
 				if !slices.Equal(gaps, tc.want) {
-					t.Errorf("OnGap told %v, want %v", gaps, tc.want)
+					t.Errorf("OnGap got %v, want %v", gaps, tc.want)
 				}
 			})
 		})
@@ -268,7 +268,7 @@ func TestHeartbeats(t *testing.T) {
 		cfg.OnDisconnect = func(err error, _ time.Duration) { cancel() }
 		client.Subscribe(ctx, cfg, nil)
 		if elapsed := time.Since(start); elapsed != 3*time.Minute+15*time.Second {
-			t.Errorf("gave a silent server up after %v, want the heartbeat and 15 s after its last byte", elapsed)
+			t.Errorf("gave up on a silent server after %v, want the heartbeat and 15 s after its last byte", elapsed)
 		}
 	})
 }
@@ -351,11 +351,11 @@ func TestFullJitter(t *testing.T) {
 func TestContextEndsEveryWait(t *testing.T) {
 	t.Parallel()
 	for name, serve := range map[string]script{
-		"refused":               {func(p *peer) {}},
-		"the time is not told":  {func(p *peer) { p.drain() }},
-		"no welcome":            {func(p *peer) { p.answerTime(1000) }, func(p *peer) { p.drain() }},
-		"nothing is pushed":     {func(p *peer) { p.answerTime(1000) }, func(p *peer) { p.wantSub(996); p.send("+h\r\n"); p.drain() }},
-		"nothing is read there": {func(p *peer) { p.answerTime(1000) }, func(p *peer) { time.Sleep(time.Hour) }},
+		"refused":              {func(p *peer) {}},
+		"no time response":     {func(p *peer) { p.drain() }},
+		"no confirmation":      {func(p *peer) { p.answerTime(1000) }, func(p *peer) { p.drain() }},
+		"nothing is pushed":    {func(p *peer) { p.answerTime(1000) }, func(p *peer) { p.wantSub(996); p.send("+h\r\n"); p.drain() }},
+		"server does not read": {func(p *peer) { p.answerTime(1000) }, func(p *peer) { time.Sleep(time.Hour) }},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -377,18 +377,18 @@ func TestContextEndsEveryWait(t *testing.T) {
 func TestProtocolViolationCausesReconnect(t *testing.T) {
 	t.Parallel()
 	for name, text := range map[string]string{
-		"not RESP":         "HTTP/1.1 400 Bad Request\r\n\r\n",
-		"wrong welcome":    "+OK\r\n",
-		"message first":    bulk(messageJSON("1", 4, 0)),
-		"no JSON":          "+h\r\n" + bulk("hello"),
-		"no mid":           "+h\r\n" + bulk(`{"msg":1}`),
-		"no msg":           "+h\r\n" + bulk(`{"mid":4}`),
-		"bad gap":          "+h\r\n+g x\r\n",
-		"negative gap":     "+h\r\n+g -1\r\n",
-		"length too large": "+h\r\n$1025\r\n",
-		"endless line":     "+h\r\n+" + strings.Repeat("x", 2000),
-		"nothing at all":   "",
-		"half a welcome":   "+h",
+		"not RESP":               "HTTP/1.1 400 Bad Request\r\n\r\n",
+		"wrong confirmation":     "+OK\r\n",
+		"message first":          bulk(messageJSON("1", 4, 0)),
+		"no JSON":                "+h\r\n" + bulk("hello"),
+		"no mid":                 "+h\r\n" + bulk(`{"msg":1}`),
+		"no msg":                 "+h\r\n" + bulk(`{"mid":4}`),
+		"bad gap":                "+h\r\n+g x\r\n",
+		"negative gap":           "+h\r\n+g -1\r\n",
+		"length too large":       "+h\r\n$1025\r\n",
+		"endless line":           "+h\r\n+" + strings.Repeat("x", 2000),
+		"nothing at all":         "",
+		"truncated confirmation": "+h",
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()

@@ -97,7 +97,7 @@ func TestUntrustedCertificateIsRefused(t *testing.T) {
 		OnDisconnect: func(err error, _ time.Duration) { reason = err; cancel() },
 	}, nil)
 	if _, ok := errors.AsType[*tls.CertificateVerificationError](reason); !ok {
-		t.Errorf("OnDisconnect told %v, want that the certificate is not trusted", reason)
+		t.Errorf("OnDisconnect got %v, want that the certificate is not trusted", reason)
 	}
 }
 
@@ -161,7 +161,7 @@ func TestOverWebSocket(t *testing.T) {
 			cfg.OnDisconnect = func(err error, _ time.Duration) { reasons = append(reasons, err.Error()) }
 			wantIDs(t, collect(t, cfg, 1012), 1000, 1004, 1008, 1012)
 			if want := []string{`closed by the server with code 1001, "restart": EOF`}; !slices.Equal(reasons, want) {
-				t.Errorf("OnDisconnect told %q, want %q", reasons, want)
+				t.Errorf("OnDisconnect got %q, want %q", reasons, want)
 			}
 		})
 	}
@@ -224,7 +224,7 @@ func TestWebSocketHeartbeat(t *testing.T) {
 			frame := make([]byte, 7)
 			io.ReadFull(p.in, frame)
 			if frame[0] != 0x81 || frame[1] != 0x81 || frame[2]^frame[6] != 'h' || time.Since(start) != 30*time.Second {
-				t.Errorf("after %v came % x, want a masked text h after 30s", time.Since(start), frame)
+				t.Errorf("after %v, the client sent % x, want a masked text h after 30s", time.Since(start), frame)
 			}
 			message := messageJSON("1", 4, 0)
 			p.send("\x81" + string(rune(len(message))) + message)
@@ -257,16 +257,16 @@ func TestWebSocketViolationCausesReconnect(t *testing.T) {
 		}
 	}
 	for name, serve := range map[string]func(*peer){
-		"plain HTTP":       func(p *peer) { http.ReadRequest(p.in); p.send("HTTP/1.1 404 Not Found\r\n\r\n") },
-		"no HTTP":          func(p *peer) { http.ReadRequest(p.in); p.send("+h\r\n") },
-		"wrong key":        accept("Sec-WebSocket-Accept: x\r\n"),
-		"not asked for":    accept("Sec-WebSocket-Extensions: permessage-deflate\r\n"),
-		"empty text":       func(p *peer) { p.acceptWebSocket(); go p.drain(); p.send("\x81\x00") },
-		"masked":           func(p *peer) { p.acceptWebSocket(); go p.drain(); p.send("\x81\x81\x00\x00\x00\x00h") },
-		"too large":        func(p *peer) { p.acceptWebSocket(); go p.drain(); p.send("\x81\x7e\xff\xff") },
-		"cut off":          func(p *peer) { p.acceptWebSocket(); p.send("\x81\x04+h") },
-		"closed at once":   func(p *peer) { p.acceptWebSocket(); go p.drain(); p.send("\x88\x00") },
-		"welcome is wrong": func(p *peer) { p.acceptWebSocket(); p.send("\x81\x03abc") },
+		"plain HTTP":         func(p *peer) { http.ReadRequest(p.in); p.send("HTTP/1.1 404 Not Found\r\n\r\n") },
+		"no HTTP":            func(p *peer) { http.ReadRequest(p.in); p.send("+h\r\n") },
+		"wrong key":          accept("Sec-WebSocket-Accept: x\r\n"),
+		"not asked for":      accept("Sec-WebSocket-Extensions: permessage-deflate\r\n"),
+		"empty text":         func(p *peer) { p.acceptWebSocket(); go p.drain(); p.send("\x81\x00") },
+		"masked":             func(p *peer) { p.acceptWebSocket(); go p.drain(); p.send("\x81\x81\x00\x00\x00\x00h") },
+		"too large":          func(p *peer) { p.acceptWebSocket(); go p.drain(); p.send("\x81\x7e\xff\xff") },
+		"cut off":            func(p *peer) { p.acceptWebSocket(); p.send("\x81\x04+h") },
+		"closed at once":     func(p *peer) { p.acceptWebSocket(); go p.drain(); p.send("\x88\x00") },
+		"wrong confirmation": func(p *peer) { p.acceptWebSocket(); p.send("\x81\x03abc") },
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()

@@ -30,14 +30,14 @@ func TestBenchPrintsReportAndFailsAfterFailedCheck(t *testing.T) {
 	}{
 		{"a table", false, failed, "3 lost\n"},
 		{"JSON", true, failed, "{\n  \"lost\": 3\n}\n"},
-		{"nothing of what was not measured", false, io.ErrUnexpectedEOF, ""},
+		{"no report if the measurement did not finish", false, io.ErrUnexpectedEOF, ""},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			t.Parallel()
 			var out strings.Builder
 			err := (&benchFlags{JSON: tt.json}).print(&out, fakeReport{Lost: 3}, tt.err)
 			if out.String() != tt.want || !errors.Is(err, tt.err) {
-				t.Errorf("print wrote %q and answered %v, want %q and %v", out.String(), err, tt.want, tt.err)
+				t.Errorf("print wrote %q and returned %v, want %q and %v", out.String(), err, tt.want, tt.err)
 			}
 		})
 	}

@@ -20,7 +20,7 @@ func TestGreetingListsListenersAndCommands(t *testing.T) {
 		without            string
 	}{
 		{
-			"as it comes", nil, tcpAddrs("127.0.0.1:6969"), tcpAddrs("127.0.0.1:6970"), tcpAddrs("127.0.0.1:6971"),
+			"defaults", nil, tcpAddrs("127.0.0.1:6969"), tcpAddrs("127.0.0.1:6970"), tcpAddrs("127.0.0.1:6971"),
 			[]string{"store ./gopush-data", "public  127.0.0.1:6969", "admin   127.0.0.1:6970", "console http://127.0.0.1:6970/", "ops     127.0.0.1:6971", "  gopush sub hello\n", "  gopush push hello ", "  curl http://127.0.0.1:6971/readyz\n"},
 			"--addr",
 		},

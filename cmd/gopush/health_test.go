@@ -14,7 +14,7 @@ func TestFindServeArgs(t *testing.T) {
 		"":                                                            {"serve"},
 	} {
 		if got := findServeArgs(cmdline, "gopush"); !slices.Equal(got, want) {
-			t.Errorf("serveLine(%q) = %q, want %q", cmdline, got, want)
+			t.Errorf("findServeArgs(%q) = %q, want %q", cmdline, got, want)
 		}
 	}
 }

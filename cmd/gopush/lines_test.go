@@ -41,16 +41,16 @@ func TestLines(t *testing.T) {
 		in   io.Reader
 		want []string
 	}{
-		"nothing":                      {strings.NewReader(""), nil},
-		"all that came is a batch":     {strings.NewReader("a\nb\n"), []string{"a|b"}},
-		"line by line":                 {io.MultiReader(strings.NewReader("a\n"), strings.NewReader("b\nc")), []string{"a", "b", "c"}},
-		"CR LF":                        {strings.NewReader("a\r\nb\r\n"), []string{"a|b"}},
-		"a file behind another":        {strings.NewReader("a\r\n\ufeffb\r\n"), []string{"a|b"}},
-		"empty lines are messages":     {strings.NewReader("\n\na\n"), []string{"||a"}},
-		"no end of the last line":      {strings.NewReader("a\nb"), []string{"a", "b"}},
-		"a line in pieces":             {iotest.OneByteReader(strings.NewReader("abc\nd")), []string{"abc", "d"}},
-		"longer than the buffer":       {strings.NewReader(long + "\nb\n"), []string{long + "|b"}},
-		"no more than a call may have": {strings.NewReader(thousand + "b\n"), []string{strings.Repeat("|", maxBatchLines-1), "b"}},
+		"nothing":                        {strings.NewReader(""), nil},
+		"available lines form one batch": {strings.NewReader("a\nb\n"), []string{"a|b"}},
+		"line by line":                   {io.MultiReader(strings.NewReader("a\n"), strings.NewReader("b\nc")), []string{"a", "b", "c"}},
+		"CR LF":                          {strings.NewReader("a\r\nb\r\n"), []string{"a|b"}},
+		"concatenated files":             {strings.NewReader("a\r\n\ufeffb\r\n"), []string{"a|b"}},
+		"empty lines are messages":       {strings.NewReader("\n\na\n"), []string{"||a"}},
+		"no end of the last line":        {strings.NewReader("a\nb"), []string{"a", "b"}},
+		"a line in pieces":               {iotest.OneByteReader(strings.NewReader("abc\nd")), []string{"abc", "d"}},
+		"longer than the buffer":         {strings.NewReader(long + "\nb\n"), []string{long + "|b"}},
+		"batch size is limited":          {strings.NewReader(thousand + "b\n"), []string{strings.Repeat("|", maxBatchLines-1), "b"}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()

@@ -70,7 +70,7 @@ func TestPushLines(t *testing.T) {
 	}{
 		"all":     {in: "a\nb\n\nc\n", accepted: "a|b||c", calls: 1},
 		"nothing": {},
-		"a line that is too large is told, the others go on": {
+		"a line that is too large is reported, and the others are pushed": {
 			in: "a\nlarge\nb\nlarge\nlarge\nc\n", accepted: "a|b|c", calls: 4, failed: 3,
 			warnings: "gopush: line 2: too_large: why\ngopush: line 4: too_large: why\ngopush: line 5: too_large: why\n",
 			fail:     "3 lines refused",
@@ -81,7 +81,7 @@ func TestPushLines(t *testing.T) {
 			warnings: "gopush: warning: each line is a message, and the first one begins a JSON document; to push it as one, make it a line: jq -c . FILE\n",
 		},
 		"UTF-8 with a mark": {in: "\ufeffé\r\n\r\n", accepted: "é|", calls: 1},
-		"what is not UTF-8 is told, the others go on": {
+		"invalid UTF-8 is reported, and the other lines are pushed": {
 			in: "a\nb\xfcro\n\xff\nb\n", accepted: "a|b", calls: 1, failed: 2,
 			warnings: "gopush: line 2: " + errNotUTF8.Error() + "\ngopush: line 3: " + errNotUTF8.Error() + "\n",
 			fail:     "2 lines refused",
@@ -91,12 +91,12 @@ func TestPushLines(t *testing.T) {
 			warnings: "gopush: line 1: " + errNotUTF8.Error() + "\n",
 			fail:     "1 line refused",
 		},
-		"it ends where the node takes no more": {
+		"stops when the node is unavailable": {
 			in: "a\nlarge\nb\nfull\nc\n", accepted: "a|b", calls: 2, failed: 1,
 			warnings: "gopush: line 2: too_large: why\n",
 			fail:     "line 4: not pushed: unavailable: why; to continue later, push the output of tail -n +4",
 		},
-		"it ends where the outcome is unknown": {
+		"stops when the outcome is unknown": {
 			in: "a\nlost\nb\n", accepted: "a", calls: 1,
 			fail: "line 2: may or may not have been pushed: unknown: why",
 		},
@@ -110,10 +110,10 @@ func TestPushLines(t *testing.T) {
 			lines := newTestLinePusher(t, server.URL, &warnings)
 			err := lines.push(t.Context(), strings.NewReader(tc.in))
 			if diff := cmp.Diff(tc.accepted, strings.Join(n.accepted, "|")); diff != "" {
-				t.Errorf("the node took (-want +got):\n%s", diff)
+				t.Errorf("the node accepted (-want +got):\n%s", diff)
 			}
 			if diff := cmp.Diff(tc.warnings, warnings.String()); diff != "" {
-				t.Errorf("complaints (-want +got):\n%s", diff)
+				t.Errorf("warnings (-want +got):\n%s", diff)
 			}
 			if fmt.Sprint(err) == "<nil>" != (tc.fail == "") || !strings.Contains(fmt.Sprint(err), tc.fail) {
 				t.Errorf("push = %v, want %q", err, tc.fail)
@@ -135,7 +135,7 @@ func TestPushBytes(t *testing.T) {
 	lines.cmd.Bytes = true
 	const in = "\ufeffa|\xff\xfe\x00"
 	if err := lines.push(t.Context(), strings.NewReader(strings.ReplaceAll(in, "|", "\n"))); err != nil || strings.Join(n.accepted, "|") != in {
-		t.Errorf("with --bytes the node took %q, %v, want %q", n.accepted, err, in)
+		t.Errorf("with --bytes the node accepted %q, %v, want %q", n.accepted, err, in)
 	}
 }
 
@@ -146,7 +146,7 @@ func TestManyRefusedLinesAreOnlyCounted(t *testing.T) {
 	var warnings bytes.Buffer
 	err := newTestLinePusher(t, server.URL, &warnings).push(t.Context(), strings.NewReader(strings.Repeat("large\n", 100)))
 	if got := strings.Count(warnings.String(), "\n"); got != maxReportedLines || err.Error() != "100 lines refused" {
-		t.Errorf("%d complaints and %v, want %d and that 100 lines were refused", got, err, maxReportedLines)
+		t.Errorf("%d warnings and %v, want %d and that 100 lines were refused", got, err, maxReportedLines)
 	}
 }
 
@@ -162,7 +162,7 @@ func TestPushWithoutResponse(t *testing.T) {
 	const unreachable = "http://127.0.0.1:1"
 	err = newTestLinePusher(t, unreachable, io.Discard).push(t.Context(), strings.NewReader("a\n"))
 	if want := "line 1: not pushed"; err == nil || !strings.Contains(err.Error(), want) {
-		t.Errorf("push to nobody = %v, want %q", err, want)
+		t.Errorf("push to an unreachable node = %v, want %q", err, want)
 	}
 }
 
@@ -199,7 +199,7 @@ func TestSizes(t *testing.T) {
 	t.Parallel()
 	for bytes, want := range map[int]string{0: "0 bytes", 1: "1 byte", 1023: "1023 bytes", 1536: "1.5 KiB", 3 << 20: "3.0 MiB", 5 << 30: "5.0 GiB"} {
 		if got := formatSize(bytes); got != want {
-			t.Errorf("size(%d) = %q, want %q", bytes, got, want)
+			t.Errorf("formatSize(%d) = %q, want %q", bytes, got, want)
 		}
 	}
 }

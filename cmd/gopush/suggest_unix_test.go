@@ -36,14 +36,14 @@ func TestSuggestedCommandsWork(t *testing.T) {
 		env  string   // variable that the greeting tells the user to set
 		want []string // suggested commands, in order
 	}{
-		"as it comes":           {nil, "", []string{"sub", "push", "curl"}},
-		"tokens":                {[]string{"--auth=token"}, "", []string{"token", "sub", "push", "curl"}},
-		"API keys":              {[]string{"--admin=0.0.0.0:0", "--api-keys=web:a-long-secret"}, secret, []string{"sub", "push", "curl"}},
-		"API keys on loopback":  {[]string{"--api-keys-on-loopback", "--api-keys=web:a-long-secret"}, secret, []string{"sub", "push", "curl"}},
-		"tokens and API keys":   {[]string{"--admin=0.0.0.0:0", "--api-keys=web:a-long-secret", "--auth=token"}, secret, []string{"token", "sub", "push", "curl"}},
-		"tokens and no admin":   {[]string{"--auth=token", "--admin="}, "", []string{"curl"}},
-		"TLS":                   {[]string{"--auth=token", "--public=0.0.0.0:0" + tlsQuery, "--admin=127.0.0.1:0" + tlsQuery, "--ops=127.0.0.1:0" + tlsQuery}, "", []string{"token", "sub", "push", "curl"}},
-		"TLS for another place": {[]string{"--public=127.0.0.1:0?" + newCertificateQuery(t, "*.example.com")}, "", []string{"push", "curl"}},
+		"defaults":             {nil, "", []string{"sub", "push", "curl"}},
+		"tokens":               {[]string{"--auth=token"}, "", []string{"token", "sub", "push", "curl"}},
+		"API keys":             {[]string{"--admin=0.0.0.0:0", "--api-keys=web:a-long-secret"}, secret, []string{"sub", "push", "curl"}},
+		"API keys on loopback": {[]string{"--api-keys-on-loopback", "--api-keys=web:a-long-secret"}, secret, []string{"sub", "push", "curl"}},
+		"tokens and API keys":  {[]string{"--admin=0.0.0.0:0", "--api-keys=web:a-long-secret", "--auth=token"}, secret, []string{"token", "sub", "push", "curl"}},
+		"tokens and no admin":  {[]string{"--auth=token", "--admin="}, "", []string{"curl"}},
+		"TLS":                  {[]string{"--auth=token", "--public=0.0.0.0:0" + tlsQuery, "--admin=127.0.0.1:0" + tlsQuery, "--ops=127.0.0.1:0" + tlsQuery}, "", []string{"token", "sub", "push", "curl"}},
+		"TLS for another host": {[]string{"--public=127.0.0.1:0?" + newCertificateQuery(t, "*.example.com")}, "", []string{"push", "curl"}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -184,7 +184,7 @@ func TestTokenCommand(t *testing.T) {
 	}
 	for _, want := range []string{"sub --addr push.example.com:6969 --token abc 'a b'\n", `new WebSocket("ws://push.example.com:6969/sub?key=a+b&heartbeat=60&ver=1&token=abc")`} {
 		if !strings.Contains(out.String(), want) {
-			t.Errorf("what a person reads has no %q:\n%s", want, out.String())
+			t.Errorf("the output lacks %q:\n%s", want, out.String())
 		}
 	}
 }
@@ -208,7 +208,7 @@ func TestJWTIsPrintedWithExamples(t *testing.T) {
 		}
 		for _, want := range tt.want {
 			if !strings.Contains(out.String(), want) {
-				t.Errorf("%+v: what a person reads has no %q:\n%s", tt.cmd, want, out.String())
+				t.Errorf("%+v: the output lacks %q:\n%s", tt.cmd, want, out.String())
 			}
 		}
 	}

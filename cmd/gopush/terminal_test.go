@@ -54,7 +54,7 @@ func TestErrorsAreEscapedOnTerminal(t *testing.T) {
 		var got bytes.Buffer
 		printError(escapingWriter{&got}, tc.err)
 		if got.String() != tc.want {
-			t.Errorf("complain(%q) showed %q, want %q", tc.err, got.String(), tc.want)
+			t.Errorf("printError(%q) showed %q, want %q", tc.err, got.String(), tc.want)
 		}
 	}
 }

@@ -46,7 +46,7 @@ func TestJournalIsBounded(t *testing.T) {
 		})
 	}
 	wg.Wait()
-	for name, j := range map[string]*auditlog.Journal{"the same": j, "a new one": openJournal(t, dir)} {
+	for name, j := range map[string]*auditlog.Journal{"the same journal": j, "a reopened journal": openJournal(t, dir)} {
 		found := find(t, j, "", actions)
 		if len(found) != 10_000 {
 			t.Errorf("%s has %d actions, want 10000", name, len(found))
@@ -59,7 +59,7 @@ func TestJournalIsBounded(t *testing.T) {
 	}
 	files, err := filepath.Glob(filepath.Join(dir, "*"))
 	if err != nil || len(files) != 2 {
-		t.Errorf("there are the files %q, %v; want 2", files, err)
+		t.Errorf("files = %q, %v; want 2", files, err)
 	}
 	for _, file := range files {
 		if text, err := os.ReadFile(file); err != nil || strings.Count(string(text), "\n") > 10_100 {
@@ -84,7 +84,7 @@ func TestJournalOpensDamagedFiles(t *testing.T) {
 			t.Errorf("%s: %v", name, err)
 		}
 		if found := find(t, openJournal(t, dir), "", 9); len(found) != 1 || found[0].Action != "delete" || string(found[0].Result) != "1" {
-			t.Errorf("%s: found %+v, want the action that came then", name, found)
+			t.Errorf("%s: found %+v, want only the action that was added", name, found)
 		}
 	}
 }
@@ -99,7 +99,7 @@ func TestJournalWorksInMemoryIfDirectoryIsUnusable(t *testing.T) {
 	j := new(auditlog.Journal)
 	_ = j.Open(file, "n1")
 	if err := j.Add(auditlog.Action{What: "delete"}); err == nil {
-		t.Error("no error says that the file cannot be written")
+		t.Error("Add = nil, want an error because the file cannot be written")
 	}
 	if found := find(t, j, "", 9); len(found) != 1 {
 		t.Errorf("found %v, want the action from memory", found)
@@ -120,7 +120,7 @@ func TestJournalTruncatesEntries(t *testing.T) {
 	}
 	e := find(t, j, "key19", 1)[0]
 	if len(e.Keys) != 20 || e.More != 4980 || len(e.Reason) != 1000 || len(e.Result) > 1010 {
-		t.Errorf("kept are %d keys and %d more, a reason of %d bytes, a result of %d", len(e.Keys), e.More, len(e.Reason), len(e.Result))
+		t.Errorf("the entry has %d keys and %d more, a reason of %d bytes, a result of %d", len(e.Keys), e.More, len(e.Reason), len(e.Result))
 	}
 }
 

@@ -108,7 +108,7 @@ func TestForgetRemovesTokenFromCache(t *testing.T) {
 	before := a.Revocations()
 	a.Forget("k", revoke(t, b, "k", "a", "never registered")...)
 	if a.Revocations() == before {
-		t.Error("Forget did not move Revocations")
+		t.Error("Forget did not increment Revocations")
 	}
 	wantCheck(t, a, "k", "a", message.ErrToken)
 	s.wantReads(t, 4, "three tokens, one of them forgotten")
@@ -143,7 +143,7 @@ func TestOtherNodesAreNotifiedAfterStoreDeletesToken(t *testing.T) {
 	wantCheck(t, a, "k", "c", message.ErrUnknownKey)
 	b.Forget("k", tags...)
 	if diff := cmp.Diff([]string{"k 1", "k 1", "k 0"}, notified); diff != "" {
-		t.Errorf("told (-want +got):\n%s", diff)
+		t.Errorf("notifications (-want +got):\n%s", diff)
 	}
 }
 
@@ -182,7 +182,7 @@ func TestCheckConcurrentWithRevocationIsNotCached(t *testing.T) {
 	}
 	wantCheck(t, a, "k", "a", nil)
 	if a.Revocations() == before {
-		t.Fatal("Revocations has not moved")
+		t.Fatal("Revocations was not incremented")
 	}
 	wantCheck(t, a, "k", "a", message.ErrUnknownKey)
 }
@@ -248,7 +248,7 @@ func TestTwoCachingNodesAgreeWithUncachedNode(t *testing.T) {
 			case 3:
 				tags := revoke(t, nodes[at], "k", token)
 				revoke(t, one, "k", token)
-				if draw("heard", 1) == 1 {
+				if draw("notified", 1) == 1 {
 					nodes[1-at].Forget("k", tags...)
 				} else {
 					unnotified[fmt.Sprint(1-at, token)] = c.Now()
@@ -279,7 +279,7 @@ func TestUseAndRevokeAtDifferentNodes(t *testing.T) {
 		wg.Go(func() { a.Forget("k", revoke(t, b, "k", token)...) })
 		wg.Wait()
 		if _, err := a.Check(t.Context(), "k", token); err == nil {
-			t.Fatalf("token %d is good after it was revoked and forgotten, want it refused", i)
+			t.Fatalf("token %d is valid after it was revoked and forgotten, want it refused", i)
 		}
 	}
 }
@@ -310,7 +310,7 @@ func TestCacheIsBounded(t *testing.T) {
 		t.Errorf("the heap grew by %d bytes, want at most 16 MiB", grown)
 	}
 	if n := tokens.CachedChecks(); n != 200 {
-		t.Errorf("CachedChecks() = %d, want the 200 that came right after another of their token", n)
+		t.Errorf("CachedChecks() = %d, want the 200 repeated checks", n)
 	}
 	wantCheck(t, tokens, strings.Repeat("x", 255), "a", nil)
 }

@@ -115,7 +115,7 @@ func TestUsesAndRevocationsAtOtherNodesCount(t *testing.T) {
 	silent = connect(t, a, c, "a")
 	revoke(t, b, "k", "a")
 	if got := silent.runUntilClosed(time.Minute, 1000); got > 30*time.Minute {
-		t.Errorf("the connection ended %v after its token was revoked unheard, want half of its lifetime at most", got)
+		t.Errorf("the connection ended %v after its token was revoked without notice, want half of its lifetime at most", got)
 	}
 }
 

@@ -372,7 +372,7 @@ func FuzzClaims(f *testing.F) {
 		keys := c.Channels
 		switch {
 		case connectionErr == nil && subscriptionErr == nil:
-			t.Fatalf("%q is good for a connection and for a subscription", claims)
+			t.Fatalf("%q is valid for a connection and for a subscription", claims)
 		case subscriptionErr == nil:
 			keys = []string{s.Key}
 		case connectionErr != nil:

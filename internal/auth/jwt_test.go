@@ -279,7 +279,7 @@ func TestForgedTokens(t *testing.T) {
 		"claims of another token":       parts[0] + "." + others[1] + "." + parts[2],
 		"a signature that is cut":       valid[:len(valid)-4],
 		"no signature":                  parts[0] + "." + parts[1] + ".",
-		"a part more":                   valid + ".e30",
+		"an extra part":                 valid + ".e30",
 		"a line break":                  valid[:20] + "\n" + valid[20:],
 		"extensions that are not known": withCrit,
 		"nothing":                       "",
@@ -299,7 +299,7 @@ func TestWithoutKeysNoTokenIsValid(t *testing.T) {
 		t.Error("Enabled() = true without keys")
 	}
 	if _, err := auth.NewJWT(auth.JWTConfig{PublicKey: []byte("key")}); err == nil {
-		t.Error("NewJWT succeeds with a public key that is none, want an error")
+		t.Error("NewJWT succeeds with an invalid public key, want an error")
 	}
 }
 

@@ -27,7 +27,7 @@ func TestSubscriptionTokenIsValidForItsKeyOnly(t *testing.T) {
 	wantCheck(t, tokens, "k", signHMAC(t, `{"channel":"k","exp":1}`), auth.ErrExpired)
 	wantCheck(t, tokens, "k", token+"0", message.ErrToken)
 	if pass, err := tokens.Admit(t.Context(), "k", token); err != nil || pass.Tag() == 0 || pass.Again != 0 {
-		t.Errorf("Admit = %+v, %v, want a pass that needs no other look", pass, err)
+		t.Errorf("Admit = %+v, %v, want a pass that needs no further check", pass, err)
 	}
 	if n := s.writeCount(); n != 0 {
 		t.Errorf("%d writes for JWTs, want none", n)
@@ -62,7 +62,7 @@ func TestConnectionEndsWhenJWTExpires(t *testing.T) {
 	s.readErr = message.ErrUnavailable // A JWT must not need the store.
 	conn := connect(t, tokens, c, token)
 	if got := conn.pass.Again; got != time.Hour {
-		t.Errorf("the token is looked at after %v, want its lifetime, 1h", got)
+		t.Errorf("the token is checked again after %v, want its lifetime, 1h", got)
 	}
 	c.advance(10 * time.Minute)
 	pass, err := tokens.Extend(t.Context(), "k", conn.pass, 0)

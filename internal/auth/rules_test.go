@@ -67,11 +67,11 @@ func TestDefaultsAreForKeysWithoutARule(t *testing.T) {
 		name, prefix, key string
 		want              auth.Who
 	}{
-		{"a rule for all", "", "$a", nobody},
-		{"a rule for the same", "$", "$a", nobody},
-		{"a rule for fewer", "$b", "$a", withToken},
-		{"a rule for fewer, and this one", "$a", "$a", nobody},
-		{"a rule for others", "chat/", "news", everybody},
+		{"rule for all keys", "", "$a", nobody},
+		{"rule for the same prefix", "$", "$a", nobody},
+		{"rule for a longer prefix that does not match", "$b", "$a", withToken},
+		{"rule for a longer prefix that matches", "$a", "$a", nobody},
+		{"rule for other keys", "chat/", "news", everybody},
 	} {
 		rules := auth.Rules{{Prefix: tt.prefix}}.Else(defaults)
 		if got := rules.For(tt.key).Subscribe; got != tt.want {

@@ -63,7 +63,7 @@ func TestAFailedReplaceChangesNothing(t *testing.T) {
 	t.Parallel()
 	j := newHMAC(t)
 	if err := j.Replace(t.Context(), auth.JWTConfig{PublicKey: []byte("not a key")}); err == nil {
-		t.Error("Replace succeeds with a public key that is none")
+		t.Error("Replace succeeds with an invalid public key")
 	}
 	wantUser(t, j, signHMAC(t, `{"sub":"42"}`), "after the failure")
 }

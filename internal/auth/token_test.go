@@ -144,7 +144,7 @@ func TestGeneratedTokensAreLongAndSafeInURLs(t *testing.T) {
 			t.Fatalf("Register without a token: %v", err)
 		}
 		if b, err := base64.RawURLEncoding.DecodeString(token); err != nil || len(b)*8 < 128 || seen[token] {
-			t.Fatalf("Register minted %q, want 128 new bits or more in URL-safe base64", token)
+			t.Fatalf("Register generated %q, want 128 new bits or more in URL-safe base64", token)
 		}
 		if want := c.Now().Add(auth.DefaultLifetime); !expires.Equal(want) {
 			t.Fatalf("Register = expires %v, want %v", expires, want)
@@ -293,7 +293,7 @@ func TestUseAndRevokeAtTheSameTime(t *testing.T) {
 		wg.Go(func() { tokens.Revoke(t.Context(), "k", token) })
 		wg.Wait()
 		if _, err := tokens.Check(t.Context(), "k", token); err == nil {
-			t.Fatalf("token %d is good after Revoke, want it refused", i)
+			t.Fatalf("token %d is valid after Revoke, want it refused", i)
 		}
 	}
 }

@@ -46,7 +46,7 @@ func TestDecodeDetectsEncoding(t *testing.T) {
 			}
 			for how, in := range map[string]io.Reader{
 				"whole": strings.NewReader(input), "byte by byte": iotest.OneByteReader(strings.NewReader(input)),
-				"the end with the last bytes": iotest.DataErrReader(strings.NewReader(input)),
+				"EOF with the last bytes": iotest.DataErrReader(strings.NewReader(input)),
 			} {
 				if got, err := io.ReadAll(charset.NewReader(in)); string(got) != greeting || err != nil {
 					t.Errorf("NewReader, %s: %q, %v, want %q", how, got, err, greeting)
@@ -59,15 +59,15 @@ func TestDecodeDetectsEncoding(t *testing.T) {
 func TestDecodeReportsPositionOfInvalidText(t *testing.T) {
 	t.Parallel()
 	for name, tt := range map[string]struct{ saved, want string }{
-		"Latin-1":                      {"a\nGr\xfc\xdfe", "line 2, column 3: not UTF-8; save the text as UTF-8"},
-		"behind letters of two bytes":  {"éé\xfc", "line 1, column 3: not UTF-8"},
-		"half a character at the end":  {"é\xc3", "line 1, column 2: not UTF-8"},
-		"half a character of UTF-16":   {"\xff\xfea\x00\x3d\xd8b\x00", "line 1, column 2: not UTF-16"},
-		"half a unit of UTF-16":        {"\xff\xfea\x00b", "line 1, column 2: not UTF-16"},
-		"UTF-16 that begins with 你":    {"\x60\x4fh\x00i\x00", "line 1, column 4: NUL characters, as UTF-16 without"},
-		"UTF-32":                       {"\xff\xfe\x00\x00a\x00\x00\x00", "UTF-32 is not supported"},
-		"UTF-32, big endian":           {"\x00\x00\xfe\xff\x00\x00\x00a", "UTF-32 is not supported"},
-		"a surrogate that is no UTF-8": {"\xed\xa0\x80", "line 1, column 1: not UTF-8"},
+		"Latin-1":                     {"a\nGr\xfc\xdfe", "line 2, column 3: not UTF-8; save the text as UTF-8"},
+		"after two-byte letters":      {"éé\xfc", "line 1, column 3: not UTF-8"},
+		"half a character at the end": {"é\xc3", "line 1, column 2: not UTF-8"},
+		"half a character of UTF-16":  {"\xff\xfea\x00\x3d\xd8b\x00", "line 1, column 2: not UTF-16"},
+		"half a unit of UTF-16":       {"\xff\xfea\x00b", "line 1, column 2: not UTF-16"},
+		"UTF-16 that begins with 你":   {"\x60\x4fh\x00i\x00", "line 1, column 4: NUL characters, as UTF-16 without"},
+		"UTF-32":                      {"\xff\xfe\x00\x00a\x00\x00\x00", "UTF-32 is not supported"},
+		"UTF-32, big endian":          {"\x00\x00\xfe\xff\x00\x00\x00a", "UTF-32 is not supported"},
+		"a surrogate in UTF-8":        {"\xed\xa0\x80", "line 1, column 1: not UTF-8"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -164,7 +164,7 @@ func TestLines(t *testing.T) {
 func TestTrim(t *testing.T) {
 	t.Parallel()
 	if got := charset.Trim("\ufeff\u00a0 a\u00a0b \t\r\n\u200b"); got != "a\u00a0b" {
-		t.Errorf("Trim = %+q, want what can be seen, and what is between", got)
+		t.Errorf("Trim = %+q, want only the ends trimmed", got)
 	}
 }
 

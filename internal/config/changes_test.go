@@ -30,7 +30,7 @@ func TestChangesSeparatesReloadableFromFixedSettings(t *testing.T) {
 		{"rights of an API key", []string{"--api-keys=web:12345678"}, []string{"--api-keys-read=web:12345678"}, []string{"api_keys", "api_keys_read"}, nil},
 		{"secret of an API key", []string{"--api-keys=web:12345678"}, []string{"--api-keys=web:12345679"}, []string{"api_keys"}, nil},
 		{"other certificate", []string{"--ops=127.0.0.1:1" + a}, []string{"--ops=127.0.0.1:1" + b}, []string{"ops"}, nil},
-		{"peers must show a certificate", []string{"--ops=127.0.0.1:1" + a}, []string{"--ops=127.0.0.1:1" + a + "&tls_client_ca=" + certFileOf(a)}, []string{"ops"}, nil},
+		{"client certificates required", []string{"--ops=127.0.0.1:1" + a}, []string{"--ops=127.0.0.1:1" + a + "&tls_client_ca=" + certFileOf(a)}, []string{"ops"}, nil},
 		{"other port", []string{"--ops=127.0.0.1:1"}, []string{"--ops=127.0.0.1:2"}, nil, []string{"ops"}},
 		{"TLS turned on", []string{"--ops=127.0.0.1:1"}, []string{"--ops=127.0.0.1:1" + a}, nil, []string{"ops"}},
 		{"one more address", nil, []string{"--public=127.0.0.1:6969,127.0.0.1:1"}, nil, []string{"public"}},
@@ -45,7 +45,7 @@ func TestChangesSeparatesReloadableFromFixedSettings(t *testing.T) {
 			}
 			left, _ := config.Changes(config.Reloaded(old, next), next)
 			if len(left) > 0 {
-				t.Errorf("Reloaded(%q, %q) did not take over %q", row.old, row.next, left)
+				t.Errorf("Reloaded(%q, %q) did not apply %q", row.old, row.next, left)
 			}
 			if _, changed := config.Changes(old, config.Reloaded(old, next)); len(changed) > 0 {
 				t.Errorf("Reloaded(%q, %q) changed %q, which it must not", row.old, row.next, changed)

@@ -55,14 +55,14 @@ func TestClusterMistakesAreReported(t *testing.T) {
 		{"no secret", []string{"--cluster.secret="}, "cluster.secret (--cluster.secret): missing: the nodes of a cluster prove it to each other; set cluster.secret or cluster.secret_file"},
 		{"short secret", []string{"--cluster.secret=fifteen-bytes.."}, `cluster.secret = "***" (--cluster.secret): must be 16 bytes or more`},
 		{"secret twice", []string{"--cluster.secret-file=/no/file"}, "cluster.secret (--cluster.secret): is given, and so is cluster.secret_file"},
-		{"no file of a password", []string{"--redis.password-file=/no/file"}, "redis.password (redis.password_file): open /no/file"},
+		{"missing password file", []string{"--redis.password-file=/no/file"}, "redis.password (redis.password_file): open /no/file"},
 		{"address without port", []string{"--redis.address=redis"}, `redis.address = ["127.0.0.1:6379", "redis"] (--redis.address): each must be HOST:PORT`},
 		{"braces in the prefix", []string{"--redis.prefix={a}"}, "redis.prefix"},
 		{"a user with an odd password", []string{"--cluster.registry=etcd://root:hu/s,h=1@a:1"}, `cluster.registry = "etcd://***@a:1" (--cluster.registry): must be zookeeper://`},
 		{"a user in the registry", []string{"--cluster.registry=etcd://root:hush@a:1"}, `cluster.registry = "etcd://***@a:1" (--cluster.registry): must name no user: that is cluster.registry_username`},
 		{"a user without a password", []string{"--cluster.registry-username=a"}, "cluster.registry_password: missing: cluster.registry_username has one"},
 		{"a password without a user", []string{"--cluster.registry-password=hush"}, "cluster.registry_username: missing"},
-		{"a user of a list", []string{"--cluster.registry=static:a=h:1", "--node=a", "--cluster.registry-username=a", "--cluster.registry-password=hush"}, "is a list of nodes, which has no server"},
+		{"a user for a static registry", []string{"--cluster.registry=static:a=h:1", "--node=a", "--cluster.registry-username=a", "--cluster.registry-password=hush"}, "is a list of nodes, which has no server"},
 		{"certificates without TLS", []string{"--cluster.registry-tls-ca=ca.pem"}, "cluster.registry_tls: must be true"},
 		{"half of a certificate", []string{"--cluster.registry-tls", "--cluster.registry-tls-cert=a"}, "cluster.registry_tls_key: cluster.registry_tls_cert and cluster.registry_tls_key are given together"},
 		{"no certificate", []string{"--cluster.registry-tls", "--cluster.registry-tls-cert=/no/a", "--cluster.registry-tls-key=/no/b"}, "cluster.registry_tls_cert = \"/no/a\" (--cluster.registry-tls-cert): open /no/a"},
@@ -74,22 +74,22 @@ func TestClusterMistakesAreReported(t *testing.T) {
 		{"static with too much weight", []string{"--cluster.registry=static:a=h:1*1001"}, "its weight, 1 to 1000"},
 		{"static without a port", []string{"--cluster.registry=static:a=h:0"}, "each node must be NAME=HOST:PORT"},
 		{"static with an address twice", []string{"--cluster.registry=static:a=h:1,b=h:1*2"}, "the nodes a and b have one address, h:1"},
-		{"registry with a port that is none", []string{"--cluster.registry=etcd://a:http"}, "must be zookeeper://"},
+		{"registry with an invalid port", []string{"--cluster.registry=etcd://a:http"}, "must be zookeeper://"},
 		{"TLS without certificates", []string{"--cluster.tls"}, "admin = [\"127.0.0.1:6970\"]: must have ?tls_cert=FILE"},
-		{"who signs is nowhere", []string{"--cluster.tls", "--advertise-admin=a:1", "--cluster.tls-ca=/no/ca.pem"}, "cluster.tls_ca = \"/no/ca.pem\" (--cluster.tls-ca): open /no/ca.pem"},
-		{"who signs is nobody", []string{"--cluster.tls", "--advertise-admin=a:1", "--cluster.tls-ca=cluster_test.go"}, "no certificate (PEM) is in cluster_test.go"},
-		{"a certificate for others, without its key", []string{"--cluster.tls", "--advertise-admin=a:1", "--cluster.tls-cert=c.pem"}, "and cluster.tls_key are given together"},
-		{"a certificate for others, without TLS", []string{"--cluster.tls-cert=c.pem", "--cluster.tls-key=k.pem"}, "cluster.tls_cert = \"c.pem\" (--cluster.tls-cert): is given, and cluster.tls = false"},
-		{"a certificate for others is nowhere", []string{"--cluster.tls", "--advertise-admin=a:1", "--cluster.tls-cert=/no/c.pem", "--cluster.tls-key=/no/k.pem"}, "open /no/c.pem"},
-		{"others ask for a certificate", []string{"--cluster.tls", "--advertise-admin=a:1", "--admin=127.0.0.1:6970" + peers}, "cluster.tls_cert: missing"},
-		{"who signs, without TLS", []string{"--cluster.tls-ca=ca.pem"}, "cluster.tls_ca = \"ca.pem\" (--cluster.tls-ca): is given, and cluster.tls = false"},
+		{"missing CA file", []string{"--cluster.tls", "--advertise-admin=a:1", "--cluster.tls-ca=/no/ca.pem"}, "cluster.tls_ca = \"/no/ca.pem\" (--cluster.tls-ca): open /no/ca.pem"},
+		{"CA file without a certificate", []string{"--cluster.tls", "--advertise-admin=a:1", "--cluster.tls-ca=cluster_test.go"}, "no certificate (PEM) is in cluster_test.go"},
+		{"client certificate without its key", []string{"--cluster.tls", "--advertise-admin=a:1", "--cluster.tls-cert=c.pem"}, "and cluster.tls_key are given together"},
+		{"client certificate without TLS", []string{"--cluster.tls-cert=c.pem", "--cluster.tls-key=k.pem"}, "cluster.tls_cert = \"c.pem\" (--cluster.tls-cert): is given, and cluster.tls = false"},
+		{"missing client certificate file", []string{"--cluster.tls", "--advertise-admin=a:1", "--cluster.tls-cert=/no/c.pem", "--cluster.tls-key=/no/k.pem"}, "open /no/c.pem"},
+		{"other nodes require a client certificate", []string{"--cluster.tls", "--advertise-admin=a:1", "--admin=127.0.0.1:6970" + peers}, "cluster.tls_cert: missing"},
+		{"CA file without TLS", []string{"--cluster.tls-ca=ca.pem"}, "cluster.tls_ca = \"ca.pem\" (--cluster.tls-ca): is given, and cluster.tls = false"},
 		{"static without this node", []string{"--cluster.registry=static:a=h:1", "--node=b"}, "must name this node too: node = b"},
 		{"weight", []string{"--cluster.weight=0"}, "cluster.weight (--cluster.weight): must be 1 or more"},
 		{"no admin listener", []string{"--admin="}, "admin = [] (--admin): missing: other nodes"},
-		{"admin everywhere", []string{"--admin=:6970", "--api-keys=a:12345678"}, "advertise_admin: missing: admin = :6970 does not say where"},
-		{"admin everywhere, in six", []string{"--admin=[::]:6970", "--api-keys=a:12345678"}, "advertise_admin: missing: admin = [::]:6970 does not say where"},
+		{"admin on all addresses", []string{"--admin=:6970", "--api-keys=a:12345678"}, "advertise_admin: missing: admin = :6970 does not say where"},
+		{"admin on all IPv6 addresses", []string{"--admin=[::]:6970", "--api-keys=a:12345678"}, "advertise_admin: missing: admin = [::]:6970 does not say where"},
 		{"name with a slash", []string{"--node=a/b"}, `node = "a/b" (--node): the name of a node in a cluster`},
-		{"net/rpc for nobody", []string{"--legacy-rpc=on", "--admin=10.0.0.1:6970", "--api-keys=a:12345678"}, "trusted_networks: missing: legacy_rpc = on"},
+		{"net/rpc without trusted networks", []string{"--legacy-rpc=on", "--admin=10.0.0.1:6970", "--api-keys=a:12345678"}, "trusted_networks: missing: legacy_rpc = on"},
 	} {
 		t.Run(row.name, func(t *testing.T) {
 			t.Parallel()
@@ -175,7 +175,7 @@ func TestClusterSecretsAreNeverPrinted(t *testing.T) {
 		"TOML": c.TOML(), "Map": fmt.Sprint(c.Map()), "%v": fmt.Sprintf("%v", c), "%#v": fmt.Sprintf("%#v", c), "a short one": fmt.Sprint(short),
 	} {
 		if strings.Contains(output, "hush") {
-			t.Errorf("%s tells a secret: %s", what, output)
+			t.Errorf("%s reveals a secret: %s", what, output)
 		}
 	}
 	if want := "cluster.secret = \"***\""; !strings.Contains(c.TOML(), want) {

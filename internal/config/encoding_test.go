@@ -20,7 +20,7 @@ func encodings(text string) map[string]string {
 		big.Write([]byte{byte(unit >> 8), byte(unit)})
 	}
 	return map[string]string{
-		"as it is": text, "CR LF": crlf, "with a mark": "\ufeff" + text, "with two marks": "\ufeff\ufeff" + text, "with a mark and CR LF": "\ufeff" + crlf,
+		"unchanged": text, "CR LF": crlf, "with a mark": "\ufeff" + text, "with two marks": "\ufeff\ufeff" + text, "with a mark and CR LF": "\ufeff" + crlf,
 		"UTF-16": little.String(), "UTF-16, big endian": big.String(), "without a last line end": strings.TrimSuffix(text, "\n"),
 	}
 }

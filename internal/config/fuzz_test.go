@@ -45,7 +45,7 @@ func FuzzFile(f *testing.F) {
 		_, err := config.Load([]string{"--config", writeFile(t, "gopush.toml", text)}, nil)
 		names := strings.Contains(text, "cluster.secret = \"SECRET") || strings.Contains(text, "api_keys = \"SECRET")
 		if err != nil && names && strings.Contains(err.Error(), "SECRETSECRET") && !strings.Contains(strings.Replace(text, "SECRETSECRET", "", 1), "SECRETSECRET") {
-			t.Errorf("%q: a secret is told: %v", text, err)
+			t.Errorf("%q: the error reveals a secret: %v", text, err)
 		}
 	})
 }

@@ -121,11 +121,11 @@ func TestEachMistakeNamesItsSetting(t *testing.T) {
 		{"short secret for JWTs", "", []string{"GOPUSH_JWT_HMAC_SECRET=0123456789abcde"}, nil, "jwt.hmac_secret = \"***\" (GOPUSH_JWT_HMAC_SECRET): must be 16 bytes or more"},
 		{"no file with the secret for JWTs", "[jwt]\nhmac_secret_file = '/no/secret'", nil, nil, "jwt.hmac_secret (jwt.hmac_secret_file): open /no/secret"},
 		{"no public key", "[jwt]\npublic_key = '/no/key'", nil, nil, `jwt.public_key = "/no/key" (FILE:2): open /no/key`},
-		{"a public key that is none", "", nil, []string{"--jwt.public-key=load_test.go"}, `jwt.public_key = "load_test.go" (--jwt.public-key): it contains no public key or certificate`},
-		{"where keys are", "", nil, []string{"--jwt.jwks-url=example.com/keys"}, `jwt.jwks_url = "example.com/keys" (--jwt.jwks-url): must be https://HOST/PATH`},
+		{"invalid public key", "", nil, []string{"--jwt.public-key=load_test.go"}, `jwt.public_key = "load_test.go" (--jwt.public-key): it contains no public key or certificate`},
+		{"JWKS URL without a scheme", "", nil, []string{"--jwt.jwks-url=example.com/keys"}, `jwt.jwks_url = "example.com/keys" (--jwt.jwks-url): must be https://HOST/PATH`},
 		{"audience without keys", "jwt.audience = 'push'", nil, nil, "jwt.hmac_secret: missing"},
 		{"network", "trusted_networks = ['10.0.0.1']", nil, nil, `trusted_networks = "10.0.0.1" (FILE:1): a network is ADDRESS/BITS`},
-		{"header required of nobody", "", nil, []string{"--proxy-protocol=required"}, "proxy_protocol = \"required\" (--proxy-protocol): needs trusted_proxies"},
+		{"PROXY header required without trusted proxies", "", nil, []string{"--proxy-protocol=required"}, "proxy_protocol = \"required\" (--proxy-protocol): needs trusted_proxies"},
 		{"no cache", "", nil, []string{"--cache-bytes=0"}, "cache_bytes (--cache-bytes): must be 1 or more"},
 		{"address", "", nil, []string{"--public=6969"}, `public = "6969" (--public): an address is HOST:PORT`},
 		{"word", "", nil, []string{"--store=sqlite"}, `store = "sqlite" (--store): must be one of pebble, memory, redis`},
@@ -133,11 +133,11 @@ func TestEachMistakeNamesItsSetting(t *testing.T) {
 		{"above the range", "", []string{"GOPUSH_MAX_KEY_BYTES=256"}, nil, "max_key_bytes = 256 (GOPUSH_MAX_KEY_BYTES): must be 255 or less"},
 		{"negative number", "max_connections = -1", nil, nil, "max_connections = -1 (FILE:1): must be 0 or more"},
 		{"TLS certificate without key", "", nil, []string{"--public=:1?tls_cert=c.pem"}, "tls_cert and tls_key are given together"},
-		{"unknown word behind an address", "", nil, []string{"--public=:1?cert=c.pem"}, `"cert" is not known behind an address`},
-		{"TLS files that are not there", "", nil, []string{"--admin=127.0.0.1:1?tls_cert=/no/c.pem&tls_key=/no/k.pem"}, "certificate of 127.0.0.1:1: open /no/c.pem"},
-		{"who signs for peers, without TLS", "", nil, []string{"--admin=127.0.0.1:1?tls_client_ca=ca.pem"}, "tls_client_ca is for TLS"},
-		{"who signs for peers is nowhere", "", nil, []string{"--ops=127.0.0.1:1" + newCertificateQuery(t) + "&tls_client_ca=/no/ca.pem"}, "open /no/ca.pem"},
-		{"who signs for peers is nobody", "", nil, []string{"--ops=127.0.0.1:1" + newCertificateQuery(t) + "&tls_client_ca=load_test.go"}, "no certificate (PEM) is in load_test.go"},
+		{"unknown parameter of an address", "", nil, []string{"--public=:1?cert=c.pem"}, `"cert" is not known behind an address`},
+		{"missing TLS files", "", nil, []string{"--admin=127.0.0.1:1?tls_cert=/no/c.pem&tls_key=/no/k.pem"}, "certificate of 127.0.0.1:1: open /no/c.pem"},
+		{"client CA without TLS", "", nil, []string{"--admin=127.0.0.1:1?tls_client_ca=ca.pem"}, "tls_client_ca is for TLS"},
+		{"missing client CA file", "", nil, []string{"--ops=127.0.0.1:1" + newCertificateQuery(t) + "&tls_client_ca=/no/ca.pem"}, "open /no/ca.pem"},
+		{"client CA file without a certificate", "", nil, []string{"--ops=127.0.0.1:1" + newCertificateQuery(t) + "&tls_client_ca=load_test.go"}, "no certificate (PEM) is in load_test.go"},
 		{"version of TLS", "", nil, []string{"--tls-min-version=1.1"}, "must be one of 1.2, 1.3"},
 		{"one address twice", "", nil, []string{"--public=127.0.0.1:6970"}, `admin = ["127.0.0.1:6970"]: 127.0.0.1:6970 is an address of public already`},
 		{"admin beyond loopback", "", nil, []string{"--admin=0.0.0.0:6970"}, "api_keys: missing: admin = 0.0.0.0:6970 is beyond loopback"},
@@ -165,7 +165,7 @@ func TestEachMistakeNamesItsSetting(t *testing.T) {
 				t.Errorf("file %q, environment %q, flags %q:\n%s\nwant a line with\n  %s", row.file, row.environ, row.args, got, row.want)
 			}
 			if strings.Count(got, "\n") > 2 {
-				t.Errorf("one mistake, told as more:\n%s", got)
+				t.Errorf("one mistake is reported as several:\n%s", got)
 			}
 		})
 	}
@@ -187,7 +187,7 @@ func TestAllMistakesAreReportedTogether(t *testing.T) {
 	slices.Sort(output)
 	want := []string{"GOPUSH_NONSENSE", "api_keys", "engine", "loops", "max_head_bytes", "max_key_bytes", "min_heartbeat", "nonsense"}
 	if diff := cmp.Diff(want, output); diff != "" {
-		t.Errorf("settings told as mistaken (-want +got):\n%s\n%v", diff, err)
+		t.Errorf("settings with mistakes (-want +got):\n%s\n%v", diff, err)
 	}
 }
 
@@ -239,7 +239,7 @@ func TestAPIKeySecretsAreNeverPrinted(t *testing.T) {
 		"a broken file of keys": badFile.Error(), "a broken key": badKey.Error(),
 	} {
 		if strings.Contains(output, "hush") {
-			t.Errorf("%s tells a secret: %s", what, output)
+			t.Errorf("%s reveals a secret: %s", what, output)
 		}
 	}
 	if want := "a:***"; !strings.Contains(c.TOML(), want) {

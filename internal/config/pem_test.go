@@ -49,10 +49,10 @@ func TestSkippedPEMBlocksCauseWarning(t *testing.T) {
 	t.Parallel()
 	one := certificateAndKey(t)
 	for name, tt := range map[string]struct{ text, want string }{
-		"two files":                 {one + one, ""},
-		"the second with a mark":    {one + "\ufeff" + one, "byte-order mark"},
-		"the first with a mark":     {"\ufeff" + one + one, "byte-order mark"},
-		"the second behind a space": {one + " " + one, "a line of its own"},
+		"two files":                {one + one, ""},
+		"the second with a mark":   {one + "\ufeff" + one, "byte-order mark"},
+		"the first with a mark":    {"\ufeff" + one + one, "byte-order mark"},
+		"the second after a space": {one + " " + one, "a line of its own"},
 	} {
 		file := writeFile(t, "ca.pem", tt.text)
 		c, err := config.Load([]string{"--store", "redis", "--redis.address", "a:1", "--redis.tls", "--redis.tls-ca", file}, nil)

@@ -26,7 +26,7 @@ func TestRulesAreRead(t *testing.T) {
 	}
 	for _, text := range []string{"", "chat/", "chat/=", "a=subscribe", "a=subscribe:", "a=subscribe:all", "a=read:users", "a=publish:users publish:users", "a=Publish:users"} {
 		if err := new(config.Rule).UnmarshalText([]byte(text)); err == nil {
-			t.Errorf("%q is taken", text)
+			t.Errorf("%q is accepted, want an error", text)
 		}
 	}
 }

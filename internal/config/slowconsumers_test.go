@@ -18,7 +18,7 @@ func TestSlowConsumersAreRead(t *testing.T) {
 	}
 	for _, text := range []string{"", "drop", "a=", "a=Drop", "a=keep"} {
 		if err := new(config.SlowConsumers).UnmarshalText([]byte(text)); err == nil {
-			t.Errorf("%q is taken", text)
+			t.Errorf("%q is accepted, want an error", text)
 		}
 	}
 	mistakes := config.Config{SlowConsumers: []config.SlowConsumers{{Prefix: "a", Policy: "drop"}, {Prefix: "a", Policy: "close"}}}.Validate()
@@ -27,6 +27,6 @@ func TestSlowConsumersAreRead(t *testing.T) {
 		found = found || m.Setting == "slow_consumers"
 	}
 	if !found {
-		t.Errorf("a prefix with two policies is taken: %v", mistakes)
+		t.Errorf("a prefix with two policies is accepted: %v", mistakes)
 	}
 }

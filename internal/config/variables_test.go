@@ -23,7 +23,7 @@ func TestEmptyVariablesAreUnset(t *testing.T) {
 		t.Errorf("empty variables are not as if they were unset: %v\n%s", err, cmp.Diff(config.Default(), c))
 	}
 	if c, err := config.Load([]string{"--config", file}, append(all, "GOPUSH_LOOOPS=")); err != nil || !cmp.Equal(fromFile, c) {
-		t.Errorf("with all variables empty, the file counts for less: %v\n%s", err, cmp.Diff(fromFile, c))
+		t.Errorf("with all variables empty, the file's values are not used: %v\n%s", err, cmp.Diff(fromFile, c))
 	}
 }
 
@@ -65,7 +65,7 @@ func TestKubernetesServiceVariablesAreIgnored(t *testing.T) {
 	for _, mistake := range []string{"GOPUSH_PORT=7000", "GOPUSH_ADMIN_PORT=7000", "GOPUSH_SERVICE=1", "GOPUSH_LOG_LEVL=debug"} {
 		name, _, _ := strings.Cut(mistake, "=")
 		if _, err := config.Load(nil, append(others, mistake)); !strings.Contains(fmt.Sprint(err), name+" (the environment): no such setting") {
-			t.Errorf("%s is not told as a mistake: %v", mistake, err)
+			t.Errorf("%s is not reported as a mistake: %v", mistake, err)
 		}
 	}
 }

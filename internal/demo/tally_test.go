@@ -31,16 +31,16 @@ func TestTallyCountsLostDuplicatedAndReorderedLines(t *testing.T) {
 		{"the first lost", []int{1, 2, 3, 4}, demo.Counts{Delivered: 4, Lost: 1}},
 		{"one lost", []int{0, 1, 3, 4}, demo.Counts{Delivered: 4, Lost: 1}},
 		{"the last lost", []int{0, 1, 2, 3}, demo.Counts{Delivered: 4, Lost: 1}},
-		{"one doubled at once", []int{0, 1, 1, 2, 3, 4}, demo.Counts{Delivered: 5, Duplicated: 1}},
-		{"one doubled later", []int{0, 1, 2, 3, 4, 0}, demo.Counts{Delivered: 5, Duplicated: 1}},
+		{"one duplicated immediately", []int{0, 1, 1, 2, 3, 4}, demo.Counts{Delivered: 5, Duplicated: 1}},
+		{"one duplicated later", []int{0, 1, 2, 3, 4, 0}, demo.Counts{Delivered: 5, Duplicated: 1}},
 		{"one tripled", []int{0, 1, 2, 2, 2, 3, 4}, demo.Counts{Delivered: 5, Duplicated: 2}},
 		{"two swapped", []int{0, 2, 1, 3, 4}, demo.Counts{Delivered: 5, OutOfOrder: 1}},
 		{"two swapped at the end", []int{0, 1, 2, 4, 3}, demo.Counts{Delivered: 5, OutOfOrder: 1}},
 		{"one late", []int{1, 2, 3, 4, 0}, demo.Counts{Delivered: 5, OutOfOrder: 1}},
 		{"one early", []int{4, 0, 1, 2, 3}, demo.Counts{Delivered: 5, OutOfOrder: 4}},
 		{"two again after a resume too far back", []int{0, 1, 2, 1, 2, 3, 4}, demo.Counts{Delivered: 5, Duplicated: 2}},
-		{"one lost, one doubled", []int{0, 0, 2, 3, 4}, demo.Counts{Delivered: 4, Lost: 1, Duplicated: 1}},
-		{"a late one doubled", []int{0, 2, 1, 1, 3, 4}, demo.Counts{Delivered: 5, OutOfOrder: 1, Duplicated: 1}},
+		{"one lost, one duplicated", []int{0, 0, 2, 3, 4}, demo.Counts{Delivered: 4, Lost: 1, Duplicated: 1}},
+		{"a late one duplicated", []int{0, 2, 1, 1, 3, 4}, demo.Counts{Delivered: 5, OutOfOrder: 1, Duplicated: 1}},
 	} {
 		t.Run(row.name, func(t *testing.T) {
 			t.Parallel()
@@ -51,7 +51,7 @@ func TestTallyCountsLostDuplicatedAndReorderedLines(t *testing.T) {
 				}
 			}
 			if diff := cmp.Diff(row.want, tally.Counts()); diff != "" {
-				t.Errorf("lines %v came (-want +got):\n%s", row.came, diff)
+				t.Errorf("counts after lines %v (-want +got):\n%s", row.came, diff)
 			}
 		})
 	}
@@ -74,7 +74,7 @@ func TestTallyFindsAlteredMessages(t *testing.T) {
 			}
 			want := demo.Counts{Delivered: 1, Lost: 4, Altered: 1}
 			if diff := cmp.Diff(want, tally.Counts()); diff != "" {
-				t.Errorf("%q came (-want +got):\n%s", payload, diff)
+				t.Errorf("counts after %q (-want +got):\n%s", payload, diff)
 			}
 		})
 	}
@@ -95,7 +95,7 @@ func TestTallyAgreesWithItsDefinition(t *testing.T) {
 			tally.Record(pushed[line])
 		}
 		if diff := cmp.Diff(countsOf(received), tally.Counts()); diff != "" {
-			t.Fatalf("lines %v came (-want +got):\n%s", received, diff)
+			t.Fatalf("counts after lines %v (-want +got):\n%s", received, diff)
 		}
 	}
 }

@@ -20,13 +20,13 @@ func TestReadText(t *testing.T) {
 		lines         int
 		err           string
 	}{
-		{"as it is, empty lines too", ten, 100, 10, ""},
+		{"empty lines are kept", ten, 100, 10, ""},
 		{"no more than wanted", ten + ten, 15, 15, ""},
 		{"a last line without an end", ten + "end", 100, 11, ""},
-		{"bytes that are no text", ten + "\xff\x00\n", 100, 11, ""},
+		{"invalid UTF-8", ten + "\xff\x00\n", 100, 11, ""},
 		{"too few lines", "a\nb\n", 100, 0, "has only 2 lines; give a text of at least 10"},
 		{"a line too long", ten + strings.Repeat("x", 1<<17), 100, 0, "line 11 is longer than 65536 bytes; give another text"},
-		{"a line too long behind what is wanted", ten + strings.Repeat("x", 1<<17), 10, 10, ""},
+		{"a line too long after the limit", ten + strings.Repeat("x", 1<<17), 10, 10, ""},
 	} {
 		t.Run(row.name, func(t *testing.T) {
 			t.Parallel()
@@ -63,7 +63,7 @@ func TestReadTextPreservesLines(t *testing.T) {
 func TestReadTextFailsForMissingFile(t *testing.T) {
 	t.Parallel()
 	if _, err := demo.ReadText(filepath.Join(t.TempDir(), "none"), 100); !os.IsNotExist(err) {
-		t.Errorf("ReadText of no file = %v, want that it does not exist", err)
+		t.Errorf("ReadText of a missing file = %v, want that it does not exist", err)
 	}
 }
 

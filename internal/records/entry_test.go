@@ -161,7 +161,7 @@ func TestRecordsAreSmall(t *testing.T) {
 			t.Errorf("a million %s are %d MB, want at most %d", what, bytesEach, limit)
 		}
 		if bytes.Equal(table, log) {
-			t.Error("a table is its log")
+			t.Error("the table equals its log")
 		}
 	}
 }

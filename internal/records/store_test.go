@@ -132,11 +132,11 @@ func TestBeginAndEndAreRecorded(t *testing.T) {
 			first := records.Record{
 				Connection: 7<<32 | 9, Address: addrIPv4, Proxied: true, Speaks: "websocket", Token: 0xcafe, Began: began, After: id, Unacknowledged: -1,
 			}
-			wantRecords(t, "after its beginning a connection is", s.query("a"), first)
+			wantRecords(t, "records after Begin", s.query("a"), first)
 			ended := c.advance(time.Hour)
 			s.End(7<<32|9, &records.End{Reason: "slow", Lasted: time.Hour, Unsent: 3, Unacknowledged: 412, Skipped: true}, records.Position{Key: "a", Sent: id + 8, Confirmed: id + 4})
 			first.Ended, first.Reason, first.Unsent, first.Unacknowledged, first.Skipped, first.Sent, first.Confirmed = ended, "slow", 3, 412, true, id+8, id+4
-			wantRecords(t, "after its end a connection is", s.query("a"), first)
+			wantRecords(t, "records after End", s.query("a"), first)
 
 			c.advance(time.Second)
 			second := records.Record{Connection: 8, Address: addrIPv6, Speaks: "tcp", Began: c.Now(), After: records.AfterNothing, Unacknowledged: -1}
@@ -144,15 +144,15 @@ func TestBeginAndEndAreRecorded(t *testing.T) {
 			third := second
 			third.Connection, third.After, third.Began = 9, records.AfterAll, c.advance(time.Second)
 			s.Begin(&records.Connection{ID: 9, Address: addrIPv6, Speaks: "tcp"}, &records.Subscription{Key: "a", Resumed: true})
-			wantRecords(t, "three connections are", s.query("a"), third, second, first)
-			wantRecords(t, "another key has", s.query("b"))
+			wantRecords(t, "records of three connections", s.query("a"), third, second, first)
+			wantRecords(t, "records of another key", s.query("b"))
 			if s.close(); dir == "" {
 				return
 			}
 			second.GoneBy = c.advance(time.Minute)
 			third.GoneBy = second.GoneBy
 			s = startStore(t, records.Config{Dir: dir, Now: c.Now})
-			wantRecords(t, "after a restart they are", s.query("a"), third, second, first)
+			wantRecords(t, "records after a restart", s.query("a"), third, second, first)
 			if got := s.log.String(); got != "" {
 				t.Errorf("a restart logs %s", got)
 			}
@@ -188,14 +188,14 @@ func TestConnectionWithSeveralKeysHasPositionForEach(t *testing.T) {
 		change(&r)
 		return r
 	}
-	wantRecords(t, "the first key has", s.query("a"), with(func(r *records.Record) { r.Sent, r.Token = id+8, 0 }))
-	wantRecords(t, "a key without messages has", s.query("b"), want)
-	wantRecords(t, "a key that resumed has", s.query("c"), with(func(r *records.Record) { r.Sent, r.After = id+12, id }))
-	wantRecords(t, "a key that was left has", s.query("d"),
+	wantRecords(t, "records of the first key", s.query("a"), with(func(r *records.Record) { r.Sent, r.Token = id+8, 0 }))
+	wantRecords(t, "records of a key without messages", s.query("b"), want)
+	wantRecords(t, "records of a resumed key", s.query("c"), with(func(r *records.Record) { r.Sent, r.After = id+12, id }))
+	wantRecords(t, "records of an unsubscribed key", s.query("d"),
 		with(func(r *records.Record) {
 			r.Sent, r.Ended, r.Reason, r.Unacknowledged = id+4, left, records.Unsubscribed, -1
 		}), uncertain)
-	wantRecords(t, "any other key has", s.query("e"), uncertain)
+	wantRecords(t, "records of any other key", s.query("e"), uncertain)
 }
 
 // Connection numbers are reused after a restart. A connection that ended when its node was killed
@@ -229,9 +229,9 @@ func TestConnectionIDsReusedAfterRestartAreKeptApart(t *testing.T) {
 		AliveAt: began.Add(time.Millisecond), GoneBy: began.Add(15 * time.Second),
 	}
 	later := records.Record{Connection: 5, Address: addrIPv6, Speaks: "centrifuge", Began: encoded, After: records.AfterNothing, Ended: ended, Reason: "peer_closed", Sent: id + 8}
-	wantRecords(t, "the two connections are", s.query("a"), later, killed)
+	wantRecords(t, "records of both connections", s.query("a"), later, killed)
 	if (&killed).Continue(&later) {
-		t.Error("a connection that was killed goes on as another one")
+		t.Error("Continue completed the record of a killed connection with a later connection")
 	}
 }
 
@@ -253,14 +253,14 @@ func TestRefusalsAreAggregated(t *testing.T) {
 	options := cmp.Options{sorted, cmpopts.IgnoreFields(records.Record{}, "From"), cmpopts.EquateComparable(netip.AddrPort{})}
 	want := []records.Record{first, second}
 	if diff := cmp.Diff(want, s.query("a"), options); diff != "" {
-		t.Errorf("while they are counted, refusals are (-want +got):\n%s", diff)
+		t.Errorf("pending refusals (-want +got):\n%s", diff)
 	}
 	for i := range 100_000 {
 		s.Refuse(&records.Refusal{Key: fmt.Sprint("any", i), Address: addrIPv6, Reason: "busy"})
 	}
 	s.close()
 	if written := s.Stats.Written.Load(); written > 1000 {
-		t.Errorf("100,000 refusals for keys that nobody has are %d entries, want few", written)
+		t.Errorf("100,000 refusals for arbitrary keys wrote %d entries, want few", written)
 	}
 }
 
@@ -344,7 +344,7 @@ func TestRecordsAreDroppedAboveRateLimitOrOnFullDisk(t *testing.T) {
 	}
 	disk.TestingSetDiskUsage(vfs.DiskUsage{AvailBytes: 100, TotalBytes: 1000})
 	if report(s, 10); s.Stats.Written.Load() != 10 {
-		t.Errorf("when there is room again %d of 10 records are written", s.Stats.Written.Load())
+		t.Errorf("with free space again, %d of 10 records are written", s.Stats.Written.Load())
 	}
 }
 
@@ -370,7 +370,7 @@ func TestStoreOpensWithDamagedFiles(t *testing.T) {
 		"a byte is wrong":    func(b []byte) []byte { b[len(b)/2]++; return b },
 		"the end is missing": func(b []byte) []byte { return b[:len(b)-5] },
 		"half is missing":    func(b []byte) []byte { return b[:len(b)/2] },
-		"all is missing":     func([]byte) []byte { return nil },
+		"empty file":         func([]byte) []byte { return nil },
 		"zeros":              func(b []byte) []byte { clear(b); return b },
 		"zeros at the end":   func(b []byte) []byte { return append(b, make([]byte, 5000)...) },
 		"text":               func([]byte) []byte { return []byte("hello\n") },

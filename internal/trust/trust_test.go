@@ -34,11 +34,11 @@ func TestOnlyUnforwardedLoopbackPeerIsLocal(t *testing.T) {
 			t.Errorf("%s: local %v, needs an API key %v, want local %v", tt.name, c.Local(), c.NeedsKey(), tt.want)
 		}
 		if rule.AskLocal(true); !c.NeedsKey() || c.Local() != tt.want {
-			t.Errorf("%s, when local programs are asked too: local %v, needs an API key %v", tt.name, c.Local(), c.NeedsKey())
+			t.Errorf("%s, when local programs need an API key: local %v, needs an API key %v", tt.name, c.Local(), c.NeedsKey())
 		}
 	}
 	if !(trust.Caller{}).NeedsKey() {
-		t.Error("a caller that nobody judged needs no API key")
+		t.Error("the zero Caller needs no API key")
 	}
 }
 
@@ -67,22 +67,22 @@ func TestPagesAllowOnlyPermittedOrigins(t *testing.T) {
 		want   bool
 	}{
 		{"a web site, guarded", trust.Pages{Guarded: true}, local, site, false},
-		{"a web site that begins well", trust.Pages{Guarded: true}, local, "http://localhost.evil.example", false},
+		{"a web site whose name begins with localhost", trust.Pages{Guarded: true}, local, "http://localhost.evil.example", false},
 		{"a web site in the network", trust.Pages{Guarded: true}, local, "http://192.168.1.1", false},
-		{"what is no origin", trust.Pages{Guarded: true}, local, "http://%zz", false},
+		{"an invalid origin", trust.Pages{Guarded: true}, local, "http://%zz", false},
 		{"a web site behind a proxy", trust.Pages{Guarded: true}, trust.Caller{}, site, true},
 		{"a web site, where subscribers need tokens", trust.Pages{}, local, site, true},
 		{"a development server", trust.Pages{Guarded: true}, local, "http://localhost:3000", true},
-		{"one by address", trust.Pages{Guarded: true}, local, "http://127.0.0.1:8080", true},
-		{"one by IPv6", trust.Pages{Guarded: true}, local, "https://[::1]:8443", true},
-		{"one by the address that it prints", trust.Pages{Guarded: true}, local, "http://0.0.0.0:8000", true},
-		{"one with a name of its own", trust.Pages{Guarded: true}, local, "http://shop.localhost:3000", true},
+		{"a development server by IP address", trust.Pages{Guarded: true}, local, "http://127.0.0.1:8080", true},
+		{"a development server by IPv6 address", trust.Pages{Guarded: true}, local, "https://[::1]:8443", true},
+		{"a development server at 0.0.0.0", trust.Pages{Guarded: true}, local, "http://0.0.0.0:8000", true},
+		{"a subdomain of localhost", trust.Pages{Guarded: true}, local, "http://shop.localhost:3000", true},
 		{"a file, or a console", trust.Pages{Guarded: true}, local, "null", true},
-		{"a file, as older browsers say", trust.Pages{Guarded: true}, local, "file://", true},
+		{"a file in an older browser", trust.Pages{Guarded: true}, local, "file://", true},
 		{"an app that shows its own pages", trust.Pages{Guarded: true}, local, "capacitor://localhost", true},
 		{"an allowed web site", trust.Pages{Allowed: []string{site}, Guarded: true}, local, site, true},
-		{"a development server beside it", trust.Pages{Allowed: []string{site}, Guarded: true}, local, "http://localhost:3000", false},
-		{"a file beside it", trust.Pages{Allowed: []string{site}, Guarded: true}, local, "null", false},
+		{"a development server that is not listed", trust.Pages{Allowed: []string{site}, Guarded: true}, local, "http://localhost:3000", false},
+		{"a file that is not listed", trust.Pages{Allowed: []string{site}, Guarded: true}, local, "null", false},
 		{"another web site behind a proxy", trust.Pages{Allowed: []string{site}}, trust.Caller{}, "https://other.example", false},
 	} {
 		if got := tt.pages.Allow(tt.origin, tt.from); got != tt.want {
