@@ -108,8 +108,8 @@ func (b *batch) recordResults(results []batchResult) (retryErr error) {
 	sent := b.remaining
 	b.remaining = nil
 	hasRetry := map[string]bool{} // keys with a push that will be retried
-	// judged has the keys with a push that the server refused as invalid. Later pushes to such a
-	// key were skipped in every attempt, so their outcome is certain.
+	// hasInvalidPush has the keys with a push that the server refused as invalid. Later pushes to such
+	// a key were skipped in every attempt, so their outcome is certain.
 	hasInvalidPush := map[string]bool{}
 	for n, i := range sent {
 		push, r := &b.pushes[i], &results[n]
@@ -157,8 +157,8 @@ type batchResult struct {
 	Error *Error `json:"error"`
 }
 
-// result converts r to the Result of a push to key. doubt means that an earlier attempt may have
-// stored the message.
+// result converts r to the Result of a push to key. maybeStored means that an earlier attempt may
+// have stored the message.
 func (r *batchResult) result(key string, maybeStored bool) Result {
 	if r.Error != nil {
 		return Result{Key: key, Err: withUnknownOutcome(r.Error, maybeStored)}

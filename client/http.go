@@ -7,7 +7,8 @@ import (
 	"net/http"
 )
 
-// maxHandshakeBytes limits the size of an HTTP response that exchange reads, including its headers.
+// maxHandshakeBytes limits the size of an HTTP response that roundTrip reads, including its
+// headers.
 const maxHandshakeBytes = 64 << 10
 
 // newRequest returns a GET request for path, relative to the base URL of a.

@@ -188,7 +188,7 @@ func (p *Publisher) Push(ctx context.Context, key string, payload []byte, option
 }
 
 // prepare gives push a random idempotency key if it has none, is stored and may be retried. If p
-// has retries disabled, name sets push.Once.
+// has retries disabled, prepare sets push.Once.
 func (p *Publisher) prepare(push *Push) {
 	if p.retryFor < 0 {
 		push.Once = true
@@ -201,7 +201,7 @@ func (p *Publisher) prepare(push *Push) {
 // isRetryable reports whether push may be retried. Publisher.prepare must have been called for it.
 func (push *Push) isRetryable() bool { return !push.Once && push.IdempotencyKey != "" }
 
-// send calls try with retries if repeatable is true, and otherwise once.
+// send calls try with retries if isRetryable is true, and otherwise once.
 func (p *Publisher) send(ctx context.Context, isRetryable bool, try func(context.Context, *url.URL) error) error {
 	if !isRetryable {
 		return p.tryOnce(ctx, 0, try)

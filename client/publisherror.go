@@ -58,7 +58,7 @@ func (e *Error) Unknown() bool {
 	return false
 }
 
-// newError builds an Error from a failed response and its body, answer.
+// newError builds an Error from a failed response and its body.
 func newError(resp *http.Response, response []byte) *Error {
 	var body struct {
 		Error Error `json:"error"`

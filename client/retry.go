@@ -21,7 +21,8 @@ func newIdempotencyKey() string { return rand.Text() }
 
 // retry calls try for each address in turn until it succeeds or fails permanently. It gives up
 // when ctx ends, or when the retry time would run out during the next pause. It returns the error
-// of the last attempt, changed by doubted if an earlier attempt may have stored the message.
+// of the last attempt, changed by withUnknownOutcome if an earlier attempt may have stored the
+// message.
 func (p *Publisher) retry(ctx context.Context, try func(context.Context, *url.URL) error) error {
 	deadline := time.Now().Add(p.retryFor)
 	if d, ok := ctx.Deadline(); ok && d.Before(deadline) {
@@ -95,9 +96,9 @@ func mayBeStored(err error) bool {
 }
 
 // withUnknownOutcome returns the error to report for a push whose last attempt failed with err.
-// doubt means that an earlier attempt may have stored the message. In that case, a refusal becomes
-// CodeUnknown, because it says nothing about the earlier attempt. A refusal of the message as
-// invalid is kept, because it applies to every attempt.
+// maybeStored means that an earlier attempt may have stored the message. In that case, a refusal
+// becomes CodeUnknown, because it says nothing about the earlier attempt. A refusal of the message
+// as invalid is kept, because it applies to every attempt.
 func withUnknownOutcome(err error, maybeStored bool) error {
 	serverErr, ok := errors.AsType[*Error](err)
 	if !maybeStored || !ok || serverErr.Unknown() || serverErr.isInvalidMessage() {

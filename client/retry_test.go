@@ -50,7 +50,7 @@ func (b *fakeServer) requests() []string {
 	return slices.Clone(b.received)
 }
 
-// newRetryingPublisher returns a Publisher with a backoff of zero. turns records the arguments of
+// newRetryingPublisher returns a Publisher with a backoff of zero. rounds records the arguments of
 // the Backoff calls.
 func newRetryingPublisher(t *testing.T, cfg client.PublisherConfig) (p *client.Publisher, rounds *[]int) {
 	t.Helper()

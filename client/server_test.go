@@ -69,7 +69,7 @@ func (p *peer) want(text string) {
 	}
 }
 
-// wantSub reads a subscription to key "k" that resumes after mid.
+// wantSub reads a subscription to key "k" that resumes after id.
 func (p *peer) wantSub(id int64) {
 	p.t.Helper()
 	p.want(subCommand("k", "30", "", id))
@@ -87,7 +87,7 @@ func subCommand(key, heartbeat, token string, id int64) string {
 // send writes text. It ignores errors, because the client may have disconnected.
 func (p *peer) send(text string) { io.WriteString(p.Conn, text) }
 
-// sendMessages writes a message for each ID in mids. Each message has the preceding ID as its prev.
+// sendMessages writes a message for each ID in ids. Each message has the preceding ID as its prev.
 func (p *peer) sendMessages(prev int64, ids ...int64) {
 	for _, id := range ids {
 		p.send(bulk(messageJSON(`"m"`, id, prev)))

@@ -12,9 +12,10 @@ import (
 )
 
 const (
-	// A connection that lasts for settled resets the count of reconnect attempts.
+	// A connection that lasts for stableUptime resets the count of reconnect attempts.
 	stableUptime = 10 * time.Second
-	// stableUptimeAfterNotice replaces settled if the server ended the connection with a retry time.
+	// stableUptimeAfterNotice replaces stableUptime if the server ended the connection with a retry
+	// time.
 	stableUptimeAfterNotice = time.Second
 	heartbeatGrace          = 15 * time.Second // how late a heartbeat reply may be
 )
@@ -46,7 +47,7 @@ type subscription struct {
 	handle func(Message) error
 
 	addrIndex      int       // index of the current address in addrs
-	hasPosition    bool      // whether last is known
+	hasPosition    bool      // whether lastID is known
 	lastID         int64     // ID of the last delivered message, or the start position
 	reportedGap    int64     // end of the gap that was reported since the last delivery, or noGap
 	disconnectedAt time.Time // when the last subscribed connection ended; zero if there was none

@@ -62,8 +62,8 @@ func (p *Publisher) revoke(ctx context.Context, key string, which any) (done Rev
 	return done, nil
 }
 
-// callTokens sends a request to the token endpoint of key, and decodes the response into answer.
-// ask is the request body, or nil. All token requests can be retried safely.
+// callTokens sends a request to the token endpoint of key, and decodes the response body into
+// response. input is the request body, or nil. All token requests can be retried safely.
 func (p *Publisher) callTokens(ctx context.Context, method, key string, input, response any) error {
 	if err := message.CheckKey(key, message.MaxKeyBytes); err != nil {
 		return err

@@ -15,7 +15,7 @@ const (
 )
 
 // transport is a connection that carries the subscriber protocol, over TCP or WebSocket. Only the
-// goroutine of Subscribe calls next. beat and Close may be called concurrently with next.
+// goroutine of Subscribe calls next. sendHeartbeat and Close may be called concurrently with next.
 type transport interface {
 	// next waits for the server's next reply and returns its kind ('+', '-' or '$') and its
 	// content. The content is valid until the next call.

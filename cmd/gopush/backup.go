@@ -102,7 +102,7 @@ func (b *backupCmd) copyTo(ctx context.Context, w, stderr io.Writer) (written in
 }
 
 // addAdvice adds advice to err. Both an older node and the wrong listener respond with not_found,
-// so advise checks the address to tell them apart.
+// so addAdvice checks the address to tell them apart.
 func (b *backupCmd) addAdvice(ctx context.Context, err error) error {
 	serverErr, ok := errors.AsType[*client.Error](err)
 	if !ok || serverErr.Code != "not_found" {

@@ -70,7 +70,7 @@ func (f *backupFile) commit() error {
 	return nil
 }
 
-// discard removes the temporary file. It does not affect a file that keep has named.
+// discard removes the temporary file. It does not affect a file that commit has named.
 func (f *backupFile) discard() {
 	f.temporary.Close()
 	os.Remove(f.temporary.Name())

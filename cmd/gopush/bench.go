@@ -89,7 +89,7 @@ func (f *benchFlags) check() error {
 	return errors.Join(checkAtLeast("runs", f.Runs, 1), checkAtLeast("processes", f.Processes, 0), checkAtLeast("nodes", f.Nodes, 2))
 }
 
-// checkAtLeast returns an error if the value of a flag is less than least.
+// checkAtLeast returns an error if the value of a flag is less than minimum.
 func checkAtLeast(flag string, value, minimum int) error {
 	if value < minimum {
 		return fmt.Errorf("--%s=%d: want at least %d", flag, value, minimum)

@@ -120,7 +120,7 @@ func (c *cli) reportError(err error) {
 func printError(w io.Writer, err error) {
 	text := fmt.Sprintln("gopush:", err)
 	if _, ok := errors.AsType[*client.Error](err); ok {
-		// A single write makes screen escape the line breaks in a server's message.
+		// A single write makes escapingWriter escape the line breaks in a server's message.
 		io.WriteString(w, text)
 	} else {
 		for line := range strings.Lines(text) {

@@ -25,7 +25,7 @@ import (
 
 const probeTimeout = 5 * time.Second
 
-// probe is a probe request that the expected kind of listener can answer.
+// probe is a request that the expected kind of listener can answer.
 type probe struct {
 	scheme    string // default for addresses without a scheme
 	path      string

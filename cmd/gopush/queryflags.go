@@ -22,7 +22,7 @@ type queryFlags struct {
 	adminFlags `embed:""`
 }
 
-// query sends a GET request for path and decodes the response into answer. With --json, it also
+// query sends a GET request for path and decodes the body into response. With --json, it also
 // prints the response, and printed is true.
 func (f *queryFlags) query(ctx context.Context, app *kong.Kong, line commandLine, path string, response any) (printed bool, err error) {
 	if err := line.checkUTF8(); err != nil {

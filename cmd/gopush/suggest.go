@@ -115,7 +115,7 @@ func verifiableHost(a config.Address, addr netip.Addr) (host, ca string, ok bool
 }
 
 // flags returns the flags that a command needs to reach l, or "" if l is at the default address,
-// usual. name is the address flag, and scheme is the scheme to use with TLS.
+// defaultAddr. name is the address flag, and scheme is the scheme to use with TLS.
 func (l *listener) flags(name, scheme string, defaultAddr config.Address) string {
 	switch {
 	case l.TLS() && l.ca != "":

@@ -13,8 +13,8 @@ import (
 // control the terminal or reorder the displayed text, as in \x1b[2J.
 type escapingWriter struct{ terminal io.Writer }
 
-// escapeIfTerminal returns a writer for untrusted text. It wraps out in a screen if out is a
-// terminal, and otherwise returns out unchanged.
+// escapeIfTerminal returns a writer for untrusted text. It wraps out in an escapingWriter if out is
+// a terminal, and otherwise returns out unchanged.
 func escapeIfTerminal(out io.Writer) io.Writer {
 	if f, ok := out.(*os.File); ok && isTerminal(f) {
 		return escapingWriter{out}

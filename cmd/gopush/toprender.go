@@ -80,8 +80,8 @@ func formatClock(when, now time.Time) string {
 	return when.Format("2 Jan 15:04")
 }
 
-// column is a column of the node table. If the terminal is too narrow, columns with a lower rank
-// are dropped first. Columns with rank 0 are never dropped.
+// column is a column of the node table. If the terminal is too narrow, columns with a lower
+// priority are dropped first. Columns with priority 0 are never dropped.
 type column struct {
 	name     string
 	priority int

@@ -70,7 +70,7 @@ func (a *Action) toEntry() Entry {
 	}
 }
 
-// truncate truncates text to at most the given number of bytes, and removes invalid UTF-8.
+// truncate cuts text to at most maxBytes, and removes invalid UTF-8.
 func truncate(text string, maxBytes int) string {
 	return strings.ToValidUTF8(text[:min(len(text), maxBytes)], "")
 }

@@ -21,7 +21,7 @@ import (
 //
 // The zero value keeps entries only in memory. A Journal is safe for concurrent use.
 type Journal struct {
-	// A goroutine that needs both locks takes writing first.
+	// A goroutine that needs both locks takes fileMu first.
 
 	mu      sync.Mutex // guards the next three fields
 	node    string
@@ -113,7 +113,7 @@ func (j *Journal) Add(a Action) error {
 	return j.flush()
 }
 
-// flush appends the waiting lines to the file, unless another caller has already done so. It does
+// flush appends the pending lines to the file, unless another caller has already done so. It does
 // not sync the file, so the last few seconds may be missing after a power failure.
 func (j *Journal) flush() error {
 	j.fileMu.Lock()

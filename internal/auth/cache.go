@@ -27,10 +27,10 @@ type cache struct {
 	revocations atomic.Uint64 // incremented only while mu is held
 
 	mu sync.Mutex
-	// When young is full or older than CacheTime, it replaces old, and a new young begins.
+	// When current is full or older than CacheTime, it becomes previous.
 	current, previous generation
-	size              int       // number of tokens in young
-	rotatedAt         time.Time // when young was created
+	size              int       // number of tokens in current
+	rotatedAt         time.Time // when current was created
 }
 
 // generation maps each key to its valid tokens. A key has only a few, so a slice is sufficient.
@@ -42,7 +42,7 @@ type cachedToken struct {
 	lifespan   lifespan
 }
 
-// lookup reports whether the token is cached as valid. If so, again is the time after which a
+// lookup reports whether the token is cached as valid. If so, recheckIn is the time after which a
 // connection that uses the token must check it again.
 func (c *cache) lookup(key string, hash [32]byte, now time.Time) (recheckIn time.Duration, ok bool) {
 	if c.capacity == 0 {

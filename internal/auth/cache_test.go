@@ -18,7 +18,7 @@ import (
 	"gopush/internal/store/memory"
 )
 
-// newTwoNodes returns two nodes that share a store. asked counts the store accesses of node a.
+// newTwoNodes returns two nodes that share a store. counted counts the store accesses of node a.
 func newTwoNodes(t testing.TB) (a, b *auth.Tokens, counted *spyStore, c *fakeClock) {
 	t.Helper()
 	c = &fakeClock{now: time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)}

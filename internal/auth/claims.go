@@ -116,7 +116,7 @@ func (l *stringList) UnmarshalJSON(value []byte) error {
 	return nil
 }
 
-// An audience is a list, or a single string: RFC 7519, section 4.1.3.
+// An audience is a stringList, or a single string: RFC 7519, section 4.1.3.
 type audience []string
 
 func (a *audience) UnmarshalJSON(value []byte) error {

@@ -52,7 +52,7 @@ type jwks struct {
 	rateLimitTime  time.Time     // for the rate limit; each fetch for a token advances it by jwksPause
 
 	// misses remembers the tokens that no known key has signed. It maps the hash of each token to
-	// the value that the counter begun had when the token was first seen.
+	// the value that fetchesStarted had when the token was first seen.
 	misses map[[sha256.Size]byte]uint64
 }
 

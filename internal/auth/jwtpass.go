@@ -13,12 +13,12 @@ import (
 // JWTs are not kept in any store. The Hash field of a JWT's pass therefore carries the information
 // that the node needs later, at these byte offsets:
 //
-//	0        4        8          16      32
-//	│ digest │ signer │ expires  │ seal  │
+//	0        4        8          16         32
+//	│ digest │ signer │ expires  │ checksum │
 //
 // The digest is the start of the token's SHA-256 hash. The first 8 bytes of the field are the tag,
 // which every subscription keeps anyway, so finding the subscriptions of a withdrawn key costs no
-// memory. Expires is in Unix seconds. The seal is the digest of the first 16 bytes, and
+// memory. Expires is in Unix seconds. The checksum is the digest of the first 16 bytes, and
 // distinguishes the hash of a JWT from the hash of a registered token. For a token that never
 // expires, the field contains only the digest and the signer.
 

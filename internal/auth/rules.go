@@ -16,7 +16,7 @@ const (
 )
 
 // Has reports whether a client belongs to w. user is the user in the client's connection token, or
-// "" if there is none. invited is true if the client has sent a token for the key.
+// "" if there is none. hasToken is true if the client has sent a token for the key.
 func (w Who) Has(user string, hasToken bool) bool {
 	return w == Everybody || w == Users && user != "" || w == Invited && hasToken
 }

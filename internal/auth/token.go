@@ -24,7 +24,7 @@ const (
 	// MaxTokenBytes is the maximum length of a registered token.
 	MaxTokenBytes = 255
 
-	generatedTokenBytes = 20 // 159 of the bits are random; see mint
+	generatedTokenBytes = 20 // 159 of the bits are random; see generateToken
 	// A use renews a token only if more than 1/renewDivisor of its lifetime has passed since the last
 	// renewal.
 	renewDivisor = 16
@@ -75,8 +75,8 @@ func NewTokens(store Store, now func() time.Time) *Tokens {
 // NewSharedTokens is like NewTokens, but for a remote store that several nodes share. Valid tokens
 // are cached for CacheTime.
 //
-// tell is called when tokens are revoked at this node. It must make the other nodes call Forget
-// with the same arguments, and must not wait for them. tell may be nil.
+// notify is called when tokens are revoked at this node. It must make the other nodes call Forget
+// with the same arguments, and must not wait for them. notify may be nil.
 func NewSharedTokens(store Store, now func() time.Time, notify func(key string, tags []uint64)) *Tokens {
 	t := NewTokens(store, now)
 	t.cache.capacity = maxCachedTokens

@@ -85,7 +85,7 @@ func detectEncoding(b []byte) (text []byte, order binary.ByteOrder) {
 	return bytes.TrimPrefix(b, []byte(bomUTF8)), nil
 }
 
-// NormalizeLines normalizes the lines of text. If text contains no LF, Lines replaces each CR with
+// NormalizeLines normalizes the lines of text. If text contains no LF, it replaces each CR with
 // LF, because spreadsheets on a Mac end lines with CR only. It also removes byte-order marks after
 // an LF, which appear when files are concatenated.
 func NormalizeLines(text []byte) []byte {

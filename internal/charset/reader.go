@@ -17,7 +17,7 @@ type reader struct {
 	isDetected      bool             // whether the encoding has been detected
 	raw             []byte           // input that is not decoded yet: an incomplete mark or character
 	text            []byte           // decoded text that Read has not returned yet
-	hasPendingCtrlZ bool             // whether an ctrlZ byte is held back because it may be the last
+	hasPendingCtrlZ bool             // whether a ctrlZ byte is held back because it may be the last
 	err             error            // error returned by in
 }
 

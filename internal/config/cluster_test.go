@@ -47,7 +47,7 @@ func TestClusterMistakesAreReported(t *testing.T) {
 	peers += "&tls_client_ca=" + certFileOf(peers)
 	for _, row := range []struct {
 		name string
-		args []string // appended to member
+		args []string // appended to clusterArgs
 		want string
 	}{
 		{"embedded store", []string{"--store=pebble"}, `store = "pebble" (--store): the nodes of a cluster share one store, and only one node can use this one: set store = redis and redis.address`},

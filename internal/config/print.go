@@ -67,7 +67,7 @@ func formatAssignment(name string, value any) string {
 	var out bytes.Buffer
 	encoder := toml.NewEncoder(&out)
 	if err := encoder.Encode(map[string]any{"value": value}); err != nil {
-		// plain returns only values that TOML can encode.
+		// tomlValue returns only values that TOML can encode.
 		panic("config: " + name + ": " + err.Error())
 	}
 	// The name is added here, because the encoder would quote a name with a dot.

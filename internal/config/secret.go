@@ -65,7 +65,7 @@ func (f *Flags) readClusterSecrets(l *loader) {
 }
 
 // readSecret returns the secret for the setting name. The secret is either given directly or read
-// from file, which is the value of the setting with the suffix _file. saved has the original bytes,
+// from file, which is the value of the setting with the suffix _file. raw has the original bytes,
 // and text has them decoded to UTF-8.
 func (l *loader) readSecret(name string, given Secret, file string) (raw, text Secret) {
 	if file == "" {
@@ -81,7 +81,7 @@ func (l *loader) readSecret(name string, given Secret, file string) (raw, text S
 	return raw, text
 }
 
-// readSecretFile reads a one-line secret and removes the line end. saved has the original bytes,
+// readSecretFile reads a one-line secret and removes the line end. raw has the original bytes,
 // and text has them decoded to UTF-8. Errors do not contain the secret.
 func readSecretFile(file string) (raw, text Secret, err error) {
 	b, decoded, err := readRawAndText(file)

@@ -203,7 +203,7 @@ func isDialable(addr string) bool {
 	return ok && isNumber(port, 65535)
 }
 
-// isNumber reports whether text is a number from 1 to most.
+// isNumber reports whether text is a number from 1 to maximum.
 func isNumber(text string, maximum int) bool {
 	n, err := strconv.Atoi(text)
 	return err == nil && n >= 1 && n <= maximum

@@ -14,11 +14,11 @@ import (
 // retryPause is how long a pusher waits after a refusal.
 const retryPause = 50 * time.Millisecond
 
-// clusterPusher act as the backends of a cluster, one for each room. Each pusher sends its lines in
-// order, and waits for the response before it sends the next line. It uses a different node for
-// each line, regardless of which node owns the room. A push that was certainly not stored is
-// retried at the next node. A push without a response is not retried, because it may have been
-// stored.
+// clusterPusher acts as the backends of a cluster. It runs one pusher for each room. Each pusher
+// sends its lines in order, and waits for the response before it sends the next line. It uses a
+// different node for each line, regardless of which node owns the room. A push that was certainly
+// not stored is retried at the next node. A push without a response is not retried, because it may
+// have been stored.
 type clusterPusher struct {
 	nodes     []*client.Publisher
 	rooms     []*roomPusher
@@ -26,7 +26,7 @@ type clusterPusher struct {
 	pushTimes *pushTimes
 
 	acknowledged, refused atomic.Int64 // counts of pushes, for the progress line and the report
-	killedAt              atomic.Int64 // time of the kill by the journal's clock; 0 before the kill
+	killedAt              atomic.Int64 // time of the kill by the clock of pushTimes; 0 before the kill
 }
 
 // roomPusher pushes to one room.
@@ -37,7 +37,7 @@ type roomPusher struct {
 	// unanswered lists the lines whose push got no response. The pusher's goroutine owns it until
 	// that goroutine ends.
 	unanswered []int
-	// recoveredAt is the time, by the journal's clock, of the first acknowledgment of a push that
+	// recoveredAt is the time, by the clock of pushTimes, of the first acknowledgment of a push that
 	// started after the kill. It is 0 until then.
 	recoveredAt atomic.Int64
 }
@@ -58,7 +58,7 @@ func newClusterPusher(admins []string, rooms int, lines [][]byte, j *pushTimes) 
 }
 
 // run starts a pusher for each room. The returned channel is closed when all pushers have ended,
-// either because ctx has ended or because end was called and all lines are pushed. If rate is
+// either because ctx has ended or because finish was called and all lines are pushed. If rate is
 // positive, lines are queued for a pusher that is delayed. Otherwise push blocks until the pusher
 // is ready.
 func (p *clusterPusher) run(ctx context.Context, rate int) (ended <-chan struct{}) {

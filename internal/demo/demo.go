@@ -2,10 +2,10 @@
 //
 //	text ─> pusher ──POST /v1/push──> node ──TCP, WebSocket──> clients ─> Tally ─> Report
 //
-// Each client (type device) subscribes to one key (a room), using package client and a real socket.
-// During the run, a third of the clients disconnect for a while. The node, a child process, is
-// killed as with kill -9 and restarted with its stored data. In a cluster, one node is killed and
-// the others take over its keys.
+// Each client (type subscriber) subscribes to one key (a room), using package client and a real
+// socket. During the run, a third of the clients disconnect for a while. The node, a child process,
+// is killed as with kill -9 and restarted with its stored data. In a cluster, one node is killed
+// and the others take over its keys.
 //
 // Every received message is compared with what was pushed. When Run returns, no process or
 // directory is left behind. The package uses a node only as users do, through its command line and

@@ -53,7 +53,7 @@ func (l *latencies) summary() Latency {
 // pushTimes records when each line was pushed to each room. Pushers write it, and clients read it.
 type pushTimes struct {
 	start time.Time        // never changed
-	at    [][]atomic.Int64 // start of each push in nanoseconds since began, by room and line
+	at    [][]atomic.Int64 // start of each push in nanoseconds since start, by room and line
 }
 
 func newPushTimes(rooms, lines int) *pushTimes {

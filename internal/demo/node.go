@@ -104,7 +104,7 @@ func withoutSettings(environ []string) []string {
 	return slices.DeleteFunc(environ, func(v string) bool { return strings.HasPrefix(v, "GOPUSH_") })
 }
 
-// scanAddresses scans the output of a node for its addresses and sends them to listens. It then
+// scanAddresses scans the output of a node for its addresses and sends them to addrs. It then
 // discards the remaining output.
 func scanAddresses(stdout io.Reader, addrs chan<- [2]string) {
 	var at [2]string
@@ -133,10 +133,10 @@ func (n *node) kill() {
 }
 
 // crash kills the node in the background and restarts it with the same addresses and data. Call
-// recovered to wait for the restart.
+// waitForRestart afterwards.
 func (n *node) crash(ctx context.Context) {
 	n.restartResult = make(chan error, 1)
-	go func() { // This goroutine ends after it sends its result. recovered and close wait for that.
+	go func() { // waitForRestart and close wait for the result of this goroutine.
 		start := time.Now()
 		n.kill()
 		err := n.restart(ctx)
@@ -158,7 +158,7 @@ func (n *node) restart(ctx context.Context) (err error) {
 	return err
 }
 
-// isRestarting reports whether crash was called and recovered has not been called since.
+// isRestarting reports whether crash was called and waitForRestart has not been called since.
 func (n *node) isRestarting() bool { return n.restartResult != nil }
 
 // waitForRestart waits for the restart after a crash, if there was one, and returns its error.

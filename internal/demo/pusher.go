@@ -35,8 +35,8 @@ func newPusher(admin string, lines [][]byte, j *pushTimes) (*pusher, error) {
 func roomKey(room int) string { return fmt.Sprintf("room-%d", room) }
 
 // push pushes a line in one request to all rooms that are not known to have it. It returns the
-// number of rooms that had already stored the line. It can safely be called again after an
-// uncertain error, because each push has an idempotency key.
+// number of rooms that had already stored the line. It can safely be called again after an error
+// with an unknown outcome, because each push has an idempotency key.
 func (p *pusher) push(ctx context.Context, line int) (duplicates int, err error) {
 	var rooms []int
 	var pushes []client.Push

@@ -17,10 +17,10 @@ type subscriber struct {
 	room  int
 	tally *Tally
 
-	// The goroutine that runs Subscribe owns these fields. While the client is offline, the fleet
-	// owns them.
+	// The goroutine that runs Subscribe owns these fields. While the client is offline, the
+	// subscriberGroup owns them.
 	after       string        // ID of the last received message, or the start position
-	connectedAt time.Duration // when the connection was made, by the journal's clock
+	connectedAt time.Duration // when the connection was made, by the clock of pushTimes
 	isConnected bool          // whether the client is connected
 	connections int           // number of connections so far
 
@@ -44,7 +44,7 @@ func (d *subscriber) start(ctx context.Context) {
 	})
 }
 
-// stop cancels the subscription, which closes the connection. Call stopped to wait for that.
+// stop cancels the subscription, which closes the connection. Call wait to wait for that.
 func (d *subscriber) stop() {
 	if d.cancel != nil {
 		d.cancel()

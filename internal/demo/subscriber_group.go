@@ -8,8 +8,8 @@ import (
 	"time"
 )
 
-// settle checks the deliveries every deliveryPollInterval. If none has occurred for quiet or
-// idleTimeoutOffline, the missing lines count as lost.
+// waitForDelivery checks the deliveries every deliveryPollInterval. If none has occurred for
+// idleTimeout or idleTimeoutOffline, the missing lines count as lost.
 const (
 	deliveryPollInterval = 50 * time.Millisecond
 	idleTimeout          = 3 * time.Second  // if all clients are connected
@@ -111,13 +111,13 @@ func (f *subscriberGroup) offlineThird() []*subscriber {
 	return f.subscribers[:(len(f.subscribers)+2)/3]
 }
 
-// disconnectThird disconnects the leavers and returns their number.
+// disconnectThird disconnects the clients of offlineThird and returns their number.
 func (f *subscriberGroup) disconnectThird() int {
 	stopAll(f.offlineThird())
 	return len(f.offlineThird())
 }
 
-// reconnectThird reconnects the leavers and returns their number.
+// reconnectThird reconnects the clients of offlineThird and returns their number.
 func (f *subscriberGroup) reconnectThird(ctx context.Context) int {
 	for _, d := range f.offlineThird() {
 		d.start(ctx)

@@ -29,7 +29,7 @@ type Text struct {
 	Lines []string // without line ends; a line may be empty or invalid UTF-8
 }
 
-// ReadText returns up to most lines from the start of a file. It fails if there are fewer than
+// ReadText returns up to maxLines lines from the start of a file. It fails if there are fewer than
 // MinLines.
 func ReadText(file string, maxLines int) (Text, error) {
 	t := Text{Name: file}
@@ -40,8 +40,8 @@ func ReadText(file string, maxLines int) (Text, error) {
 	return t, err
 }
 
-// SystemText returns up to most lines of a text that it finds on this machine. It tries the list of
-// installed packages, then the system logs, and then the Go sources.
+// SystemText returns up to maxLines lines of a text that it finds on this machine. It tries the
+// list of installed packages, then the system logs, and then the Go sources.
 func SystemText(ctx context.Context, maxLines int) (Text, error) {
 	want := min(maxLines, minSystemTextLines)
 	for _, pattern := range []string{
@@ -65,7 +65,7 @@ func SystemText(ctx context.Context, maxLines int) (Text, error) {
 	return Text{}, fmt.Errorf("no text of %d lines found on this system: give a file", want)
 }
 
-// firstFile returns up to most lines of the first readable file that matches pattern and has at
+// firstFile returns up to maxLines lines of the first readable file that matches pattern and has at
 // least want lines.
 func firstFile(pattern string, maxLines, want int) (Text, bool) {
 	files, _ := filepath.Glob(pattern)
@@ -118,7 +118,7 @@ func (t *Text) addFile(file string, maxLines int) error {
 	return t.add(f, maxLines)
 }
 
-// add appends lines from r until t has most lines.
+// add appends lines from r until t has maxLines lines.
 func (t *Text) add(r io.Reader, maxLines int) error {
 	lines := bufio.NewScanner(r)
 	lines.Buffer(nil, maxLineBytes)

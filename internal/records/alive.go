@@ -11,7 +11,7 @@ import (
 const (
 	aliveFileName = "ALIVE" // the file, which holds a time in Unix ms
 	aliveInterval = 10 * time.Second
-	aliveMargin   = 15 * time.Second // how long a node may outlive a note; allows for a late write
+	aliveMargin   = 15 * time.Second // how long a node may run after the recorded time
 )
 
 // writeAliveTime writes the current time to the file. If that fails, it removes the file, because
@@ -30,7 +30,7 @@ func (d *directory) readAliveTime() int64 {
 	return 0
 }
 
-// estimateKillTime estimates when the connection h ended, assuming that its node was killed. The
+// estimateKillTime estimates when the connection r ended, assuming that its node was killed. The
 // entry e records the node's next start.
 func (r *partialRecord) estimateKillTime(e *entry) {
 	r.restartedAt = time.UnixMilli(e.at).UTC()

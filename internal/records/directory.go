@@ -29,7 +29,7 @@ type directory struct {
 	maxBytes int64
 
 	files     []file   // the oldest first
-	log       vfs.File // the open log, which is the last element of all; may be nil
+	log       vfs.File // the open log, which is the last element of files; may be nil
 	isFailing bool     // writing fails, and a warning was logged
 
 	foreign []foreignFile // the oldest first
@@ -99,7 +99,7 @@ func (d *directory) open() (err error) {
 	return nil
 }
 
-// addForeign adds the named file to f.foreign, unless it is not a regular file.
+// addForeign adds the named file to d.foreign, unless it is not a regular file.
 func (d *directory) addForeign(name string) {
 	if info, err := d.fs.Stat(d.path(name)); err == nil && info.Mode().IsRegular() {
 		d.foreign = append(d.foreign, foreignFile{name, info.Size(), info.ModTime()})
@@ -108,7 +108,7 @@ func (d *directory) addForeign(name string) {
 
 func (d *directory) path(name string) string { return d.fs.PathJoin(d.dir, name) }
 
-// recoverFile checks the file f.files[i], left by an earlier process, and reports whether it is
+// recoverFile checks the file d.files[i], left by an earlier process, and reports whether it is
 // usable. It converts a log into a table, which is quick because logs are small.
 func (d *directory) recoverFile(i int) bool {
 	found := &d.files[i]

@@ -11,7 +11,7 @@ import (
 
 // An entry is encoded as follows, with sizes in bytes:
 //
-//	size | name 8 | kind and marks 1 | connection 5 | time 6 | fields that depend on the kind
+//	size | name 8 | kind and flags 1 | connection 5 | time 6 | fields that depend on the kind
 //
 // Message IDs are encoded as their distance from the time of the entry. Most IDs are less than a
 // few hours old, so they need 5 bytes.
@@ -154,7 +154,7 @@ func splitEntry(b []byte) (first, rest []byte, err error) {
 
 func entryName(b []byte) uint64 { return binary.BigEndian.Uint64(b) }
 
-// parseEntry decodes an entry returned by split. The positions of e alias b.
+// parseEntry decodes an entry returned by splitEntry. The positions of e alias b.
 func parseEntry(b []byte) (e entry, err error) {
 	r := decoder{b: b}
 	header := r.next(headerSize)

@@ -8,23 +8,23 @@ import (
 
 // entry is one event of a connection, as it is stored in the files.
 type entry struct {
-	name       uint64 // lookup key: a result of nameOf or nameOfConnection
+	name       uint64 // hash by which the entry is found; see nameOf
 	kind       kind
 	flags      flags
 	connection uint64 // only 40 bits are stored
 	at         int64  // in Unix ms
 
-	protocol uint8 // the protocol, as an index into speeches
+	protocol uint8 // index into protocols
 	address  netip.AddrPort
 	token    uint32
-	startID  int64 // start ID: the subscription was sent only messages above it
+	startID  int64 // the subscription was sent only messages above it
 
 	reason           uint8  // index into reasons
 	count            uint32 // number of refused attempts
 	spanMillis       uint32 // ms between the first and the last refused attempt
 	connectedSeconds uint32 // seconds since the connection was accepted
-	lastAlive        int64  // for started: Unix ms of the node's last sign of life, or 0
-	idleSeconds      uint32 // with the mark silent: seconds since the client's last request
+	lastAlive        int64  // kindNodeStart: result of readAliveTime
+	idleSeconds      uint32 // with flagIdle: seconds since the client's last request
 	sent             int64  // ID of the last message sent; 0 if unknown
 	confirmed        int64
 	unsent           uint32
@@ -45,15 +45,15 @@ const (
 	numKinds
 )
 
-// flags are flags that share a byte with the kind.
+// flags are bits that share a byte with the kind.
 type flags uint8
 
 const (
-	flagResumed flags = 1 << (3 + iota) // the client asked for the stored messages after from
+	flagResumed flags = 1 << (3 + iota) // the client asked for the stored messages after startID
 	flagProxied
 	flagSkipped
-	flagNoStartID // the field from is 0 and is omitted
-	flagIdle      // the field silence is present
+	flagNoStartID // startID is 0 and is omitted
+	flagIdle      // idleSeconds is present
 
 	kindMask = flags(1<<3 - 1)
 )

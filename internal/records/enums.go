@@ -2,7 +2,7 @@ package records
 
 import "slices"
 
-// Files store protocols and reasons as indexes into these lists. Add new words only at the end and
+// Files store protocols and reasons as indexes into these lists. Add new values only at the end and
 // never remove one, because existing files depend on the indexes.
 var (
 	protocols = []string{"", "tcp", "websocket", "centrifuge", "redis", "http", "stream"}
@@ -17,10 +17,10 @@ var (
 	}
 )
 
-// indexOf returns the index of word in words, or 0 if it is not found.
+// indexOf returns the index of value in values, or 0 if it is not found.
 func indexOf(values []string, value string) uint8 { return uint8(max(slices.Index(values, value), 0)) }
 
-// valueAt returns the word at an index, or "" for an index that a later version has added.
+// valueAt returns the value at an index, or "" for an index that a later version has added.
 func valueAt(values []string, index uint8) string {
 	if int(index) < len(values) {
 		return values[index]

@@ -151,7 +151,7 @@ func assembleRecords(all []entry) (found []*partialRecord) {
 	return found
 }
 
-// newPartialRecord starts a record with the entry e. If e is of kind ended, the entry for the start
+// newPartialRecord starts a record with the entry e. If e is of kindEnd, the entry for the start
 // of the subscription no longer exists.
 func newPartialRecord(e *entry) *partialRecord {
 	r := &partialRecord{firstAt: e.at, hasConnectionEntry: e.kind == kindAdditional}
@@ -233,7 +233,7 @@ func (s *Store) complete(ctx context.Context, all []*partialRecord, name uint64,
 	return nil
 }
 
-// complete fills in h from the entries of its connection. It ignores entries after a restart of the
+// complete fills in r from the entries of its connection. It ignores entries after a restart of the
 // node, because the connection number may have been reused.
 func (r *partialRecord) complete(all []entry, name uint64) {
 	if r.Perhaps {

@@ -36,7 +36,7 @@ const (
 	writeDelay    = 200 * time.Millisecond // maximum time that entries are buffered
 	refusalPeriod = time.Minute            // period during which refusals are combined into one entry
 
-	// Entries beyond rate per second are dropped. A burst of up to burst seconds' worth of entries
+	// Entries beyond maxEntriesPerSecond are dropped. A burst of up to burstSeconds' worth of entries
 	// is allowed, because all clients of a node may reconnect at once.
 	maxEntriesPerSecond = 5000
 	burstSeconds        = 10
@@ -58,7 +58,7 @@ type Store struct {
 	pending    []byte                // encoded entries that wait to be written
 	count      int64                 // number of entries in pending
 	tokens     int64                 // token bucket of the rate limit, in thousandths of an entry
-	refilledAt int64                 // when credit was last refilled, in Unix ms
+	refilledAt int64                 // when tokens was last refilled, in Unix ms
 	refusals   map[refusalKey]*entry // refusals of the current minute; nil if there are none
 }
 

@@ -86,7 +86,7 @@ func (s *Store) End(connection uint64, end *End, position Position) {
 	s.add(&e)
 }
 
-// EndAll records the end of a connection for which Share was called. The slice at holds the
+// EndAll records the end of a connection for which Share was called. The last argument holds the
 // positions of up to MaxPositions subscriptions.
 func (s *Store) EndAll(connection uint64, end *End, position []Position) {
 	e := end.toEntry(connection, nameOfConnection(connection))
