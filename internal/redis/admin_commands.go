@@ -1,10 +1,10 @@
 package redis
 
 // adminCommands returns the commands that concern the node itself.
-func adminCommands() []command {
+func adminCommands() []definition {
 	group := func(summary, since string) commandDoc { return commandDoc{summary, since, "server"} }
 	const admins, aclAdmin = "admin noscript loading stale", "admin slow dangerous"
-	return []command{
+	return []definition{
 		{
 			name: "info", arity: -1, flags: "loading stale", categories: "slow dangerous",
 			docs: group("Get information and statistics about the server", "1.0.0"), run: info,
@@ -19,7 +19,7 @@ func adminCommands() []command {
 		},
 		{
 			name: "config", arity: -2, categories: "slow", docs: group("A container for server configuration commands", "2.0.0"),
-			subcommands: []command{
+			subcommands: []definition{
 				{
 					name: "get", arity: -3, flags: admins, categories: aclAdmin, rights: adminOnly,
 					docs: group("Get the values of configuration parameters", "2.0.0"), run: configGet,

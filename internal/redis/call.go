@@ -14,8 +14,8 @@ type call struct {
 	reply
 	server  *Server
 	session *Session
-	command *command // the command or subcommand that args name
-	args    [][]byte // includes the command and subcommand names; owned by the caller
+	command *definition // the command or subcommand that args name
+	args    [][]byte    // includes the command and subcommand names; owned by the caller
 	step    *Step
 }
 

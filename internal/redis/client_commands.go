@@ -9,15 +9,15 @@ import (
 )
 
 // clientCommands returns the CLIENT command with its subcommands.
-func clientCommands() []command {
+func clientCommands() []definition {
 	const flags, admins = "noscript loading stale", "admin noscript loading stale"
 	const aclAdmin = "admin slow dangerous connection"
 	const noPause = " is not supported: a node never holds commands back; to move its clients to other nodes, drain it"
 	group := func(summary, since string) commandDoc { return commandDoc{summary, since, "connection"} }
-	slow := func(name string, arity int, summary, since string, do func(*call)) command {
-		return command{name: name, arity: arity, flags: flags, categories: aclSlow, docs: group(summary, since), run: do}
+	slow := func(name string, arity int, summary, since string, do func(*call)) definition {
+		return definition{name: name, arity: arity, flags: flags, categories: aclSlow, docs: group(summary, since), run: do}
 	}
-	subcommands := []command{
+	subcommands := []definition{
 		slow("id", 2, "Returns the client ID for the current connection", "5.0.0", func(c *call) { c.int(c.session.id) }),
 		slow("getname", 2, "Get the current connection name", "2.6.9", clientGetName),
 		slow("setname", 3, "Set the current connection name", "2.6.9", clientSetName),
@@ -95,7 +95,7 @@ func clientCommands() []command {
 			"    Assign the name <name> to the current connection.",
 		}),
 	}
-	return []command{{
+	return []definition{{
 		name: "client", arity: -2, categories: "slow",
 		docs: group("A container for client connection commands", "2.4.0"), subcommands: subcommands,
 	}}

@@ -8,14 +8,14 @@ import (
 )
 
 // commandCommands returns the COMMAND command with its subcommands.
-func commandCommands() []command {
+func commandCommands() []definition {
 	const flags = "loading stale"
 	group := func(summary, since string) commandDoc { return commandDoc{summary, since, "server"} }
-	entry := func(name string, arity int, summary, since string, do func(*call)) command {
-		return command{name: name, arity: arity, flags: flags, categories: aclSlow, docs: group(summary, since), run: do}
+	entry := func(name string, arity int, summary, since string, do func(*call)) definition {
+		return definition{name: name, arity: arity, flags: flags, categories: aclSlow, docs: group(summary, since), run: do}
 	}
 	whole := entry("command", -1, "Get array of Redis command details", "2.8.13", commandAll)
-	whole.subcommands = []command{
+	whole.subcommands = []definition{
 		entry("count", 2, "Get total number of Redis commands", "2.8.13", func(c *call) { c.int(int64(len(c.server.supportedCommands()))) }),
 		entry("docs", -2, "Get array of specific Redis command documentation", "7.0.0", commandDocs),
 		entry("info", -2, "Get array of specific Redis command details, or all when no argument is given.", "2.8.13", commandInfo),
@@ -40,14 +40,14 @@ func commandCommands() []command {
 			"    Return the keys from a full Redis command.",
 		}),
 	}
-	return []command{whole}
+	return []definition{whole}
 }
 
 // supportedCommands returns the supported commands in the order of their numbers.
-func (s *Server) supportedCommands() []*command { return s.commands.supported(s.numbered) }
+func (s *Server) supportedCommands() []*definition { return s.commands.supported(s.numbered) }
 
 // supported returns the commands in numbered that belong to t and are not marked unlisted.
-func (t table) supported(numbered []*command) (in []*command) {
+func (t table) supported(numbered []*definition) (in []*definition) {
 	for _, c := range numbered {
 		if t[c.name] == c && !c.rights.has(hidden) {
 			in = append(in, c)
@@ -58,7 +58,7 @@ func (t table) supported(numbered []*command) (in []*command) {
 
 // findByFullName returns the supported command with the given name, ignoring case, or nil. A
 // subcommand is named as in "client|list".
-func (s *Server) findByFullName(name []byte) *command {
+func (s *Server) findByFullName(name []byte) *definition {
 	parent, sub, isSub := strings.Cut(string(name), "|")
 	c := s.commands.find([]byte(parent))
 	if c != nil && isSub {
@@ -98,7 +98,7 @@ func commandInfo(c *call) {
 
 // writeCommandInfo writes the entry for k in a reply to COMMAND. Tips and key specifications are
 // empty.
-func (c *call) writeCommandInfo(k *command) {
+func (c *call) writeCommandInfo(k *definition) {
 	c.array(10)
 	c.text(k.fullName)
 	c.int(int64(k.arity))
@@ -156,7 +156,7 @@ func commandDocs(c *call) {
 	if c.rejectTooManyNames() {
 		return
 	}
-	var found []*command
+	var found []*definition
 	for _, name := range c.args[2:] {
 		if k := c.server.findByFullName(name); k != nil {
 			found = append(found, k)
@@ -169,7 +169,7 @@ func commandDocs(c *call) {
 }
 
 // writeDocs writes the reply to COMMAND DOCS for commands.
-func (c *call) writeDocs(commands []*command) {
+func (c *call) writeDocs(commands []*definition) {
 	c.mapHeader(len(commands))
 	for _, k := range commands {
 		c.text(k.fullName)
@@ -194,21 +194,21 @@ func (c *call) writeDocs(commands []*command) {
 
 // commandList is COMMAND LIST [FILTERBY ACLCAT category | PATTERN pattern | MODULE name].
 func commandList(c *call) {
-	var keep func(*command) bool
+	var keep func(*definition) bool
 	switch args := c.args[2:]; {
 	case len(args) == 0:
-		keep = func(k *command) bool { return k.fullName == k.name }
+		keep = func(k *definition) bool { return k.fullName == k.name }
 	case len(args) != 3 || !equalFold(args[0], "FILTERBY"):
 		c.syntaxError()
 		return
 	case equalFold(args[1], "ACLCAT"):
 		category := strings.ToLower(string(args[2]))
-		keep = func(k *command) bool { return slices.Contains(strings.Fields(k.categories), category) }
+		keep = func(k *definition) bool { return slices.Contains(strings.Fields(k.categories), category) }
 	case equalFold(args[1], "PATTERN"):
 		pattern := strings.ToLower(string(args[2]))
-		keep = func(k *command) bool { return message.Match(pattern, k.fullName) }
+		keep = func(k *definition) bool { return message.Match(pattern, k.fullName) }
 	case equalFold(args[1], "MODULE"):
-		keep = func(*command) bool { return false }
+		keep = func(*definition) bool { return false }
 	default:
 		c.syntaxError()
 		return

@@ -17,9 +17,9 @@ const (
 const redisVersion = "7.0.15"
 
 // connectionCommands returns the commands that concern the connection itself.
-func connectionCommands() []command {
+func connectionCommands() []definition {
 	group := func(summary, since string) commandDoc { return commandDoc{summary, since, "connection"} }
-	return []command{
+	return []definition{
 		{
 			name: "auth", arity: -2, flags: flagsAlways, categories: aclFast, rights: beforeAuth,
 			docs: group("Opens a key with a token; with an API key on an admin listener", "1.0.0"), run: auth,

@@ -138,9 +138,9 @@ func sendCommand(t *testing.T, conn net.Conn, in *bufio.Reader, words [][]byte) 
 	t.Helper()
 	const mark = "$15\r\nend-of-exchange\r\n"
 	var out bytes.Buffer
-	for _, command := range [][][]byte{words, args("ECHO end-of-exchange")} {
-		fmt.Fprintf(&out, "*%d\r\n", len(command))
-		for _, word := range command {
+	for _, cmd := range [][][]byte{words, args("ECHO end-of-exchange")} {
+		fmt.Fprintf(&out, "*%d\r\n", len(cmd))
+		for _, word := range cmd {
 			out.WriteString(bulk(string(word)))
 		}
 	}

@@ -1,9 +1,9 @@
 package redis
 
 // consumerGroupCommands returns the commands for consumer groups.
-func consumerGroupCommands() []command {
+func consumerGroupCommands() []definition {
 	const fast = "write stream fast"
-	return []command{
+	return []definition{
 		{
 			name: "xgroup", arity: -2, categories: "slow", subcommands: xgroupSubcommands(),
 			docs: commandDoc{"A container for consumer groups commands", "5.0.0", "stream"},
@@ -33,9 +33,9 @@ func consumerGroupCommands() []command {
 
 // xgroupSubcommands returns the subcommands of XGROUP. Public clients may create groups and
 // consumers. The subcommands that could damage another client's group are limited to admins.
-func xgroupSubcommands() []command {
+func xgroupSubcommands() []definition {
 	const write = "write stream slow"
-	return []command{
+	return []definition{
 		{
 			name: "create", arity: -5, flags: "write denyoom", categories: write, keys: subKey(), rights: growsGroups, run: xgroupCreate,
 			docs: commandDoc{"Create a consumer group.", "5.0.0", "stream"},

@@ -12,11 +12,11 @@ import (
 )
 
 // keyCommands returns the generic commands for keys.
-func keyCommands() []command {
+func keyCommands() []definition {
 	const read, aclRead = "readonly fast", "keyspace read fast"
 	group := func(summary, since string) commandDoc { return commandDoc{summary, since, "generic"} }
 	all := keySpec{first: 1, last: -1, step: 1}
-	return []command{
+	return []definition{
 		{
 			name: "exists", arity: -2, flags: read, categories: aclRead, keys: all,
 			docs: group("Determine if a key exists", "1.0.0"), run: exists,
@@ -53,7 +53,7 @@ func keyCommands() []command {
 		{
 			name: "memory", arity: -2, categories: "slow",
 			docs: commandDoc{"A container for memory diagnostics commands", "4.0.0", "server"},
-			subcommands: []command{
+			subcommands: []definition{
 				{
 					name: "usage", arity: -3, flags: "readonly", categories: "read slow", keys: subKey(),
 					docs: commandDoc{"Estimate the memory usage of a key", "4.0.0", "server"}, run: memoryUsage,

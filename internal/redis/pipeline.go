@@ -46,9 +46,9 @@ type Pipeline struct {
 	steps   []pipelineStep
 	bytes   int // sum of the reply budgets
 
-	lastByKey      map[string]*command // for each key, the last command that names it
-	messages       map[keyedID]bool    // the messages that XACK and XDEL commands name
-	allocatedExtra bool                // Session.extra exists only to hold the pipeline
+	lastByKey      map[string]*definition // for each key, the last command that names it
+	messages       map[keyedID]bool       // the messages that XACK and XDEL commands name
+	allocatedExtra bool                   // Session.extra exists only to hold the pipeline
 }
 
 type keyedID struct {
@@ -72,7 +72,7 @@ func (s *Server) NewPipeline(c *Session, args [][]byte, size int) *Pipeline {
 	if s.cfg.Batches == nil || c.state&(muted|mutedOnce|receivingStarted) != 0 || c.pipeline() != nil || s.findPipelined(args) == nil {
 		return nil
 	}
-	p := &Pipeline{server: s, session: c, lastByKey: map[string]*command{}}
+	p := &Pipeline{server: s, session: c, lastByKey: map[string]*definition{}}
 	if !p.Add(args, size) {
 		return nil
 	}
@@ -80,7 +80,7 @@ func (s *Server) NewPipeline(c *Session, args [][]byte, size int) *Pipeline {
 }
 
 // findPipelined returns the command that args name, or nil if it cannot be part of a pipeline.
-func (s *Server) findPipelined(args [][]byte) *command {
+func (s *Server) findPipelined(args [][]byte) *definition {
 	c := s.commands.find(args[0])
 	if c != nil && c.subcommands != nil && len(args) > 1 {
 		c = c.byName.find(args[1])
@@ -99,8 +99,8 @@ func (s *Server) findPipelined(args [][]byte) *command {
 // Add appends the next command of the connection, a request of size bytes, and reports whether it
 // could. If it could not, the command has had no effect, and no further command may be added.
 func (p *Pipeline) Add(args [][]byte, size int) bool {
-	command := p.server.findPipelined(args)
-	if command == nil || len(p.steps) == maxPipelined || !p.claimKeys(command, args) {
+	cmd := p.server.findPipelined(args)
+	if cmd == nil || len(p.steps) == maxPipelined || !p.claimKeys(cmd, args) {
 		return false
 	}
 	var step Step
@@ -119,7 +119,7 @@ func (p *Pipeline) Add(args [][]byte, size int) bool {
 
 // claimKeys records the keys of a command. It reports whether the command is independent of the
 // earlier ones: it names other keys, or it acknowledges or deletes other messages of their key.
-func (p *Pipeline) claimKeys(c *command, args [][]byte) bool {
+func (p *Pipeline) claimKeys(c *definition, args [][]byte) bool {
 	first, end, step := c.keyRange(args)
 	commutes := c.name == "xack" && p.claimMessages(args[1], args[3:]) || c.name == "xdel" && p.claimMessages(args[1], args[2:])
 	for i := first; i < end; i += step {

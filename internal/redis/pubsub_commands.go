@@ -13,11 +13,11 @@ import (
 const maxChannelNames = 10_000
 
 // pubsubCommands returns the pub/sub commands.
-func pubsubCommands() []command {
+func pubsubCommands() []definition {
 	const flags, acl = "pubsub noscript loading stale", "pubsub slow"
 	group := func(summary, since string) commandDoc { return commandDoc{summary, since, "pubsub"} }
 	all := keySpec{first: 1, last: -1, step: 1}
-	return []command{
+	return []definition{
 		{
 			name: "subscribe", arity: -2, flags: flags, categories: acl, keys: all, rights: inSubscriberMode | keysAreChannels,
 			docs: group("Listen for messages published to the given channels", "2.0.0"), run: subscribe(Channel),
@@ -56,11 +56,11 @@ func pubsubCommands() []command {
 	}
 }
 
-func pubsubSubcommands() []command {
+func pubsubSubcommands() []definition {
 	const flags, acl = "pubsub loading stale", "pubsub slow"
 	group := func(summary, since string) commandDoc { return commandDoc{summary, since, "pubsub"} }
 	some := keySpec{first: 2, last: -1, step: 1}
-	return []command{
+	return []definition{
 		{name: "channels", arity: -2, flags: flags, categories: acl, rights: adminOnly, docs: group("List active channels", "2.8.0"), run: pubsubChannels},
 		{name: "shardchannels", arity: -2, flags: flags, categories: acl, rights: adminOnly, docs: group("List active shard channels", "7.0.0"), run: pubsubChannels},
 		{
@@ -215,10 +215,10 @@ func (c *call) subcommandSyntaxError() {
 }
 
 // helpCommand returns the HELP subcommand of parent, which replies with lines.
-func helpCommand(parent, categories string, lines []string) command {
+func helpCommand(parent, categories string, lines []string) definition {
 	lines = append([]string{strings.ToUpper(parent) + " <subcommand> [<arg> [value] [opt] ...]. Subcommands are:"}, lines...)
 	lines = append(lines, "HELP", "    Prints this help.")
-	return command{
+	return definition{
 		name: "help", arity: 2, flags: "loading stale", categories: categories,
 		docs: commandDoc{"Show helpful text about the different subcommands", "5.0.0", "server"},
 		run: func(c *call) {

@@ -2,7 +2,7 @@ package redis
 
 // refusedCommands returns well-known commands that gopush does not support. Each replies with an
 // error that explains why.
-func refusedCommands() []command {
+func refusedCommands() []definition {
 	const pipeline = " is not supported: gopush has no transactions; pipeline the commands without"
 	const scripts = " is not supported: gopush runs no scripts"
 	const expiry = " is not supported: messages expire one by one; give XADD the option EXPIRE seconds"
@@ -27,9 +27,9 @@ func refusedCommands() []command {
 		{"persist", "PERSIST" + expiry},
 		{"cluster", "This instance has cluster support disabled"},
 	}
-	commands := make([]command, len(reasons))
+	commands := make([]definition, len(reasons))
 	for i, r := range reasons {
-		commands[i] = command{name: r.name, arity: -1, rights: hidden, run: replyUnsupported(r.reason)}
+		commands[i] = definition{name: r.name, arity: -1, rights: hidden, run: replyUnsupported(r.reason)}
 	}
 	return commands
 }

@@ -33,7 +33,7 @@ client|info client|reply client|no-touch client|no-evict client|capa client|getr
 
 // requiredRight returns the right that an API key needs for a command, or "" if it needs none. A
 // command that is in no list needs the admin right, so that new commands are restricted by default.
-func requiredRight(c *command) string {
+func requiredRight(c *definition) string {
 	switch {
 	case c.rights.has(hidden), c.name == "help", containsWord(unrestrictedCommands, c.fullName):
 		return ""

@@ -132,7 +132,7 @@ func (c *Session) AppendSubscribed(dst []byte, kind SubscriptionKind, unsubscrib
 }
 
 // setLastCommand remembers which command c ran last.
-func (c *Session) setLastCommand(command *command) { c.lastCommand = command.number }
+func (c *Session) setLastCommand(cmd *definition) { c.lastCommand = cmd.number }
 
 // advanceMute reports whether the reply to the current command is suppressed, and advances the
 // CLIENT REPLY state to the next command.

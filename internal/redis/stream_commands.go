@@ -1,9 +1,9 @@
 package redis
 
 // streamCommands returns the commands for streams.
-func streamCommands() []command {
+func streamCommands() []definition {
 	const write, read = "write stream fast", "read stream slow"
-	return []command{
+	return []definition{
 		{
 			name: "xadd", arity: -5, flags: "write denyoom fast", categories: write, keys: oneKey(), rights: adminOnly, run: xadd,
 			docs: commandDoc{"Appends a new entry to a stream", "5.0.0", "stream"},
@@ -44,9 +44,9 @@ func streamCommands() []command {
 }
 
 // streamInfoCommands are the subcommands of XINFO.
-func streamInfoCommands() []command {
+func streamInfoCommands() []definition {
 	const read = "read stream slow"
-	return []command{
+	return []definition{
 		{
 			name: "consumers", arity: 4, flags: "readonly", categories: read, keys: subKey(), run: xinfoConsumers,
 			docs: commandDoc{"List the consumers in a consumer group", "5.0.0", "stream"},

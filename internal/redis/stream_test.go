@@ -429,11 +429,11 @@ func TestKeysOfReadsAreChecked(t *testing.T) {
 func TestPublicClientsReadOnly(t *testing.T) {
 	t.Parallel()
 	c := newClientWithTrust(t, redis.Trust{})
-	for line, command := range map[string]string{
+	for line, cmd := range map[string]string{
 		"XADD k * a b": "xadd", "XADD k NOMKSTREAM * a b": "xadd", "XDEL k 1": "xdel", "XTRIM k MAXLEN 1": "xtrim", "XSETID k 1": "xsetid",
 		"XGROUP DESTROY k g": "xgroup|destroy", "XGROUP SETID k g 0": "xgroup|setid", "XGROUP DELCONSUMER k g c": "xgroup|delconsumer",
 	} {
-		if got := c.do(line); !strings.HasPrefix(got, "-NOPERM ") || !strings.Contains(got, command) {
+		if got := c.do(line); !strings.HasPrefix(got, "-NOPERM ") || !strings.Contains(got, cmd) {
 			t.Errorf("%s replied %q, want NOPERM", line, got)
 		}
 	}

@@ -1,7 +1,7 @@
 package redis
 
-// command is an entry of the table of commands.
-type command struct {
+// definition is an entry of the table of commands.
+type definition struct {
 	name       string // in lower case; for a subcommand, without the parent's name
 	arity      int    // argument count including the names; -n means at least n
 	flags      string // space-separated flags for COMMAND INFO
@@ -10,7 +10,7 @@ type command struct {
 	rights     accessFlags
 
 	run         func(*call)
-	subcommands []command // if set, do is usually nil
+	subcommands []definition // if set, do is usually nil
 	docs        commandDoc
 
 	// The remaining fields are set by table.add. full is the qualified name, such as "client|list".
@@ -61,16 +61,16 @@ func oneKey() keySpec { return keySpec{first: 1, last: 1, step: 1} }
 func subKey() keySpec { return keySpec{first: 2, last: 2, step: 1} }
 
 // table maps lower-case names to commands.
-type table map[string]*command
+type table map[string]*definition
 
 // maxCommandNameBytes is the length of the longest name of a command or subcommand.
 const maxCommandNameBytes = 32
 
 // newTable returns the table of all commands, and a list of all commands and subcommands in the
 // order of their numbers.
-func newTable() (table, []*command) {
-	t, numbered := table{}, []*command(nil)
-	for _, commands := range [][]command{
+func newTable() (table, []*definition) {
+	t, numbered := table{}, []*definition(nil)
+	for _, commands := range [][]definition{
 		connectionCommands(), clientCommands(), commandCommands(), adminCommands(), pubsubCommands(), keyCommands(),
 		streamCommands(), consumerGroupCommands(), refusedCommands(),
 	} {
@@ -81,7 +81,7 @@ func newTable() (table, []*command) {
 
 // add inserts commands into t and sets their derived fields. It appends them and their subcommands
 // to numbered, and returns the result.
-func (t table) add(numbered []*command, commands []command, parent string) []*command {
+func (t table) add(numbered []*definition, commands []definition, parent string) []*definition {
 	for i := range commands {
 		c := &commands[i]
 		t[c.name] = c
@@ -98,7 +98,7 @@ func (t table) add(numbered []*command, commands []command, parent string) []*co
 }
 
 // find returns the command with the given name, ignoring case, or nil.
-func (t table) find(name []byte) *command {
+func (t table) find(name []byte) *definition {
 	if len(name) > maxCommandNameBytes {
 		return nil
 	}
@@ -113,11 +113,11 @@ func (t table) find(name []byte) *command {
 }
 
 // acceptsArgCount reports whether the command accepts n arguments.
-func (c *command) acceptsArgCount(n int) bool { return n == c.arity || c.arity < 0 && n >= -c.arity }
+func (c *definition) acceptsArgCount(n int) bool { return n == c.arity || c.arity < 0 && n >= -c.arity }
 
 // keyRange returns the indexes of the keys in args: first, first+step and so on, up to but not
 // including end.
-func (c *command) keyRange(args [][]byte) (first, end, step int) {
+func (c *definition) keyRange(args [][]byte) (first, end, step int) {
 	k := c.keys
 	if k.find != nil {
 		k.first, k.last, k.step = k.find(args)
