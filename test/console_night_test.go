@@ -1,39 +1,21 @@
 package test
 
 import (
-	"context"
-	"encoding/json"
-	"fmt"
 	"net/http"
 	"net/http/httptest"
 	"net/http/httputil"
-	"net/netip"
 	"net/url"
 	"strings"
 	"testing"
-	"time"
 
-	"gopush/internal/message"
-	"gopush/internal/trust"
-	"gopush/internal/web"
+	"gopush/internal/admin/admintest"
 )
 
-// badNight is a fake backend for the console. It simulates a cluster in trouble: one node is short
-// of memory, one is drained, and Redis lacks a replica. A test cannot create that state quickly
-// with real nodes. The fake uses the API's own types, so the page is tested against the real
-// format.
-type badNight struct{ at time.Time }
-
-// serveBadNight returns the URL of a console that shows the data of badNight. Other requests, such
-// as pushes, are forwarded to n.
+// serveBadNight returns the URL of a console that shows a simulated cluster with several problems.
+// It forwards other requests, such as pushes, to n.
 func serveBadNight(t *testing.T, n *node) string {
 	t.Helper()
-	s := badNight{time.Now().UTC().Truncate(time.Second)}
-	operators := web.Admin(web.Config{
-		Settings:    func() *web.Settings { return &web.Settings{MaxKeyBytes: 255} },
-		Connections: s, Health: s, Directory: keysOfNight{s}, Explainer: s, Audit: auditOfNight{s},
-	})
-	local := new(trust.Rule).Judge(trust.Connection{Listener: netip.MustParseAddr("127.0.0.1"), Peer: netip.MustParseAddr("127.0.0.1")})
+	operators := admintest.TroubledCluster()
 	target, err := url.Parse(n.adminURL(""))
 	if err != nil {
 		t.Fatal(err)
@@ -47,7 +29,7 @@ func serveBadNight(t *testing.T, n *node) string {
 		switch first, _, _ := strings.Cut(path, "/"); {
 		case r.Method != http.MethodGet:
 		case first == "status", first == "stats", first == "connections", first == "why", first == "audit", path == "keys", strings.HasSuffix(path, "/connections"), strings.HasSuffix(path, "/groups"):
-			operators.ServeHTTP(w, r.WithContext(trust.NewContext(r.Context(), local)))
+			operators.ServeHTTP(w, r)
 			return
 		}
 		rest.ServeHTTP(w, r)
@@ -59,142 +41,4 @@ func serveBadNight(t *testing.T, n *node) string {
 	return server.URL
 }
 
-func (s badNight) ago(d time.Duration) time.Time { return s.at.Add(-d) }
-
-// id returns the ID of a message that was pushed the given time ago.
-func (s badNight) id(ago time.Duration) string { return fmt.Sprintf("%d-4", s.ago(ago).UnixMilli()) }
-
-func (s badNight) Status(context.Context) web.Status {
-	node := func(name string, connections int64, deliveries, p99 float64, queued int64) web.NodeStatus {
-		half := 0.4
-		return web.NodeStatus{
-			Name: name, Address: "10.0.0." + name[1:] + ":6970", State: "serving", Version: "1.4.2", Started: s.ago(17 * 24 * time.Hour), Connections: connections, Pushes: 428, Deliveries: deliveries,
-			P50: &half, P99: &p99, QueuedBytes: queued, QueuedMaxBytes: 2147e6, CPU: 0.31, MemoryBytes: 1900e6, Share: 0.333,
-		}
-	}
-	nodes := []web.NodeStatus{node("n1", 138211, 6204, 2.8, 96e6), node("n2", 0, 0, 2.9, 0), node("n3", 137204, 6097, 9.6, 1953e6)}
-	nodes[1].State, nodes[1].P50, nodes[1].P99 = "drained", nil, nil
-	return web.Status{
-		Time: time.Now(), State: "working", Nodes: nodes, Missing: []string{"n4"},
-		Problems: []web.Problem{
-			{Code: "down", Level: "critical", Node: "n4", Since: s.ago(time.Minute), Text: "n4 does not answer. Its clients reconnect to other nodes.", Do: "Start it, or take it out of the registry."},
-			{Code: "store_unhealthy", Level: "warning", Since: s.ago(14 * time.Minute), Text: "Redis has lost a replica. Pushes go on with the other one. If that goes too, they are refused.", Do: "Bring back 10.0.1.13:6379."},
-			{Code: "memory_near_limit", Level: "warning", Node: "n3", Since: s.ago(8 * time.Minute), Text: "n3 is short of memory for slow clients. 214 do not read and use 91 % of it.", Do: "At 100 % the slowest are disconnected, and resume later."},
-			{Code: "certificate_expires", Level: "note", Since: s.ago(26 * time.Hour), Text: "The certificate of push.example.com ends in 6 days.", Do: "Replace its files on n1, n2 and n3. They are read again within seconds."},
-		},
-		Needs: []web.Need{{Name: "Redis", State: "failing", Text: "1 of 2 replicas"}, {Name: "ZooKeeper", State: "working", Text: "3 of 3 servers"}, {Name: "disk", State: "working", Text: "38 % full"}},
-	}
-}
-
-func (s badNight) Charts(_ context.Context, minutes int) web.Charts {
-	c := web.Charts{Step: minutes * 60 / 180, Closed: map[string]int64{"peer_closed": 1911, "heartbeat_timeout": 604, "failed": 233, "slow": 87, "token_refused": 41, "kicked": 2}}
-	c.From = s.ago(time.Duration(180*c.Step) * time.Second)
-	for i := range 180 {
-		values := func(base, swing float64) *float64 { v := base + swing*float64((i*37)%11-5)/5; return &v }
-		c.Deliveries, c.Pushes = append(c.Deliveries, values(18419, 900)), append(c.Pushes, values(1284, 90))
-		c.P50, c.P99, c.Connections = append(c.P50, values(0.4, 0.02)), append(c.P99, values(4.2, 0.5)), append(c.Connections, values(412700, 100))
-	}
-	c.Deliveries[40], c.P99[40], c.P50[40] = nil, nil, nil
-	return c
-}
-
-func (badNight) Watch(ctx context.Context, send func(web.Latest) error) error {
-	half, most := 0.4, 4.7
-	ticker := time.NewTicker(time.Second)
-	defer ticker.Stop()
-	for {
-		if err := send(web.Latest{Time: time.Now(), Pushes: 1284, Deliveries: 18419, Connections: 412806, P50: &half, P99: &most, Problems: 4}); err != nil {
-			return err
-		}
-		select {
-		case <-ctx.Done():
-			return nil
-		case <-ticker.C:
-		}
-	}
-}
-
-// strangeKey contains markup and control characters that would take effect if a page or a terminal
-// showed it without escaping.
-const strangeKey = `<img src=x onerror=alert(1)>"'&\` + "\u202e\u2028"
-
-func (s badNight) Find(_ context.Context, q web.ConnectionQuery) (web.ConnectionPage, error) {
-	var page web.ConnectionPage
-	for i := range q.Limit {
-		c := web.Connection{
-			ID: fmt.Sprintf("n3-%d", i), Node: "n3", Address: fmt.Sprintf("203.0.113.%d:%d", i%250+1, 40000+7*i), Speaks: web.Speech()[i%6], TLS: i%3 > 0, Connected: s.ago(time.Duration(i*i+1) * time.Minute),
-			Keys: []string{fmt.Sprintf("user-%d", 3071+977*i)}, Subscriptions: 1, QueuedBytes: max(0, 1048576-30000*i), QueuedMessages: max(0, 913-26*i), SentUpTo: s.id(time.Duration(i) * 19 * time.Second),
-		}
-		if i == 3 {
-			c.Keys, c.Subscriptions = []string{strangeKey, "room-7", "room-8"}, 42
-		}
-		page.Connections = append(page.Connections, c)
-	}
-	page.Next = "more"
-	return page, nil
-}
-
-func (badNight) Close(context.Context, string) ([]string, error) { return []string{}, nil }
-
-// keysOfNight implements web.Directory, whose Find differs from that of web.Connections.
-type keysOfNight struct{ badNight }
-
-func (s keysOfNight) Find(_ context.Context, q web.KeyQuery) (web.KeyPage, error) {
-	var page web.KeyPage
-	for i, key := range []string{"room-lobby", "room-match-118", strangeKey, "user-3071", "ticker/eur", strings.Repeat("long-", 50), "user-42"} {
-		if strings.HasPrefix(key, q.Prefix) {
-			page.Keys = append(page.Keys, web.KeyRow{Key: key, Subscribers: 18240 >> (2 * i), Stored: 1000 - 130*i, Pushes: 14.23 / float64(i+1), Last: s.id(time.Duration(i) * time.Minute)})
-		}
-	}
-	return page, nil
-}
-
-func (s badNight) Groups(context.Context, string) ([]web.ConsumerGroup, error) {
-	return []web.ConsumerGroup{{Name: "mailer", ReadUpTo: s.id(11 * time.Hour), Waiting: 4, Pending: 1, Consumers: 1, Seen: s.ago(11 * time.Hour)}}, nil
-}
-
-func (s badNight) Why(_ context.Context, key string, id int64) (web.Explanation, error) {
-	return web.Explanation{
-		Key: key, ID: message.FormatID(id), Outcome: "late", Text: "Delivered 4 min 11 s late. It was sent at once, but the client had lost its network. At 03:07:40 the client returned, but its token had expired.",
-		Do: "Have the app ask for a new token before the old one expires.",
-		Events: []web.Event{
-			{Time: s.ago(8 * time.Minute), Text: "pushed and stored, kept until 29 Dec 03:05"},
-			{Time: s.ago(8 * time.Minute), Node: "n1", Text: "sent to 198.51.100.23:51922 (WebSocket), never acknowledged: the last 412 B"},
-			{Time: s.ago(7 * time.Minute), Node: "n1", Text: "198.51.100.23:51922 closed: no heartbeat for 65 s"},
-			{Time: s.ago(330 * time.Second), Node: "n2", Text: "203.0.113.80:40112 refused: its token had expired"},
-			{Time: s.ago(229 * time.Second), Node: "n3", Text: "203.0.113.80:40388 connected (WebSocket), received it, acknowledged"},
-		},
-	}, nil
-}
-
-func (s badNight) Outcomes(_ context.Context, key string, _ int) (web.Outcomes, error) {
-	o := web.Outcomes{Key: key}
-	for i, outcome := range []string{"delivered", "late", "late", "unconfirmed", "waiting", "gone", "not_stored", "unknown"} {
-		o.Messages = append(o.Messages, web.Outcome{ID: s.id(time.Duration(i*4) * time.Minute), Outcome: outcome, Text: outcome})
-	}
-	return o, nil
-}
-
-// Connections implements web.Explainer. It returns past connections.
-func (s badNight) Connections(context.Context, string, int) (web.PastConnections, error) {
-	closed := s.ago(7 * time.Minute)
-	refused := s.ago(330 * time.Second)
-	return web.PastConnections{Since: s.ago(7 * 24 * time.Hour), Connections: []web.PastConnection{
-		{Node: "n3", Address: "203.0.113.80:40388", Speaks: "websocket", Connected: s.ago(229 * time.Second), ResumedAfter: s.id(5 * time.Hour), SentUpTo: s.id(0), AcknowledgedUpTo: s.id(0)},
-		{Node: "n2", Address: "203.0.113.80:40112", Speaks: "websocket", Connected: refused, Ended: &refused, Refused: 3, Reason: "its token had expired"},
-		// This client does not read its messages.
-		{Node: "n2", Address: "192.0.2.60:4000", Speaks: "tcp", Connected: s.ago(5 * time.Hour), SentUpTo: s.id(0), AcknowledgedUpTo: s.id(5 * time.Hour)},
-		{Node: "n1", Address: "198.51.100.23:51922", Speaks: "websocket", Connected: s.ago(5 * time.Hour), Ended: &closed, Reason: "no heartbeat for 65 s", ResumedAfter: s.id(6 * time.Hour), SentUpTo: s.id(7 * time.Minute), AcknowledgedUpTo: s.id(5 * time.Hour)},
-	}}, nil
-}
-
-// auditOfNight implements web.Audit.
-type auditOfNight struct{ badNight }
-
-func (s auditOfNight) Find(context.Context, string, string, int) (web.AuditPage, error) {
-	return web.AuditPage{Entries: []web.AuditEntry{
-		{Time: s.ago(2 * time.Minute), Node: "n1", By: "support", Address: "10.0.9.14:4711", Action: "revoke tokens", Keys: []string{"user-3310"}, Reason: "lost phone", Result: json.RawMessage(`{"revoked":1,"closed":1}`)},
-		{Time: s.ago(11 * time.Minute), Node: "n3", By: "ops", Address: "10.0.9.2:5151", Action: "disconnect clients", Keys: []string{strangeKey}, Reason: strangeKey, Result: json.RawMessage(`{"closed":230}`)},
-		{Time: s.ago(26 * time.Hour), Node: "n2", By: "backend", Address: "10.0.2.20:9", Action: "delete messages", Keys: []string{"a", "b", "c"}, More: 14, Result: json.RawMessage(`{"deleted":14}`)},
-	}}, nil
-}
+const strangeKey = admintest.MarkupKey
