@@ -15,7 +15,7 @@ import (
 // must be allowed to differ, because operators change them one node at a time. Three rules keep the
 // rings equal:
 //
-//   - A node refuses links from nodes that are not in its list (link.Config.Lists).
+//   - A node refuses links from nodes that are not in its list (link.Config.IsListed).
 //   - A node joins only when it has links in both directions with all nodes that own keys. It
 //     learns of owners that are missing from its list when they try to dial it, and from
 //     Hello.Owners.

@@ -13,7 +13,7 @@ import (
 // xreadgroup implements
 //
 //	XREADGROUP GROUP group consumer [COUNT count] [BLOCK milliseconds] [NOACK]
-//	           STREAMS key [idempotencyKey ...] id [id ...]
+//	           STREAMS key [key ...] id [id ...]
 func xreadgroup(c *call) {
 	o, problem := parseReadOptions(c.args, true)
 	if problem != "" {

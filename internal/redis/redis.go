@@ -179,8 +179,8 @@ type BlockingRead struct {
 	// TrySmall is like Try, but reads at most maxBytes. If that is not enough, ok is false and nothing
 	// was delivered. Short is nil if there is no such way to read.
 	TrySmall func(ctx context.Context, dst []byte, after []int64, maxBytes int) (reply []byte, found, ok bool)
-	// Append appends a reply that consists of the given stored messages of Keys[idempotencyKey]. There
-	// must be at least one message, all must be above After[idempotencyKey], and none in between may
+	// Append appends a reply that consists of the given stored messages of Keys[key]. There
+	// must be at least one message, all must be above After[key], and none in between may
 	// be missing. If Append is nil, Try must be used.
 	Append        func(dst []byte, key int, messages []*message.Message) []byte
 	TimeoutReply  []byte // the reply after the timeout

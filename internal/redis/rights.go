@@ -5,7 +5,7 @@ import (
 	"strings"
 )
 
-// APIKey is the API key with which an admin has authenticated. *hasAuth.APIKey implements it.
+// APIKey is the API key with which an admin has authenticated. *auth.APIKey implements it.
 type APIKey interface {
 	String() string // returns the API key's name
 	// May returns nil if the API key has the right, which is "read", "push" or "admin". Otherwise

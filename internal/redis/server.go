@@ -16,7 +16,7 @@ type Server struct {
 	cfg         Config
 	commands    table
 	unsupported map[string]bool // the Redis commands that gopush does not implement
-	numbered    []*definition   // indexed by execute.number - 1
+	numbered    []*definition   // indexed by definition.number - 1
 	scanCursors *scanCursors    // the SCAN cursors
 }
 

@@ -17,7 +17,7 @@ type Session struct {
 	Subscriptions Subscriptions // maintained by the code that applies the steps
 
 	state       state
-	lastCommand uint16 // execute.number of the last command, or 0
+	lastCommand uint16 // definition.number of the last command, or 0
 }
 
 // state holds the flags of a session.

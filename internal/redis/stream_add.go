@@ -28,7 +28,7 @@ const textIDAhead = "ERR The ID specified in XADD is more than an hour ahead of 
 //
 //	XADD key [NOMKSTREAM] [IDMP producer id | IDMPAUTO producer]
 //	     [MAXLEN|MINID [=|~] threshold [LIMIT count]] [EXPIRE seconds]
-//	     *|id field value [payloadField value ...]
+//	     *|id field value [field value ...]
 func xadd(c *call) {
 	a := xaddOptions{expire: math.MaxInt64}
 	at, problem := a.parseOptions(c.args)

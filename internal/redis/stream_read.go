@@ -10,7 +10,7 @@ import (
 	"gopush/internal/message"
 )
 
-// xread is XREAD [COUNT count] [BLOCK milliseconds] STREAMS key [idempotencyKey ...] id [id ...].
+// xread is XREAD [COUNT count] [BLOCK milliseconds] STREAMS key [key ...] id [id ...].
 func xread(c *call) {
 	o, problem := parseReadOptions(c.args, false)
 	if problem != "" {

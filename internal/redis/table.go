@@ -10,7 +10,7 @@ type definition struct {
 	rights     accessFlags
 
 	run         func(*call)
-	subcommands []definition // if set, do is usually nil
+	subcommands []definition // if set, run is usually nil
 	docs        commandDoc
 
 	// The remaining fields are set by table.add. full is the qualified name, such as "client|list".

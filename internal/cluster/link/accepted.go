@@ -19,9 +19,9 @@ import (
 type acceptedConn struct {
 	links        *Links // set at creation, never changes
 	sink         *sink
-	peer         Hello     // the peer's last Hello; written by the reader with linkSink.mu held
+	peer         Hello     // the peer's last Hello; written by the reader with links.mu held
 	peerMaxBytes int       // max_message_bytes of the peer
-	upSince      time.Time // when the link came up; set before it is added to Links.acceptedConn
+	upSince      time.Time // when the link came up; set before it is added to Links.accepted
 
 	in        input           // this group of fields is owned by the reader
 	call      []message.Push  // pushes of a call that is not complete yet
@@ -137,7 +137,7 @@ func (ls *Links) addAccepted(a *acceptedConn) {
 	ls.redialNow(a.peer.Name)
 }
 
-// replaceAccepted adds the link to ls.acceptedConn. It closes any older link from the same peer
+// replaceAccepted adds the link to ls.accepted. It closes any older link from the same peer
 // process, because a process dials again only after it has abandoned its previous link.
 func (ls *Links) replaceAccepted(a *acceptedConn) {
 	ls.mu.Lock()

@@ -64,7 +64,7 @@ func TestRepeatedRefusalIsLoggedOnce(t *testing.T) {
 	}
 }
 
-// A node without cluster.registryView answers like Redis, with an error that contains the random
+// A node without cluster.registry answers like Redis, with an error that contains the random
 // nonce.
 func TestErrorNamesMissingRegistryOfPeer(t *testing.T) {
 	t.Parallel()

@@ -28,7 +28,7 @@ const (
 type Link struct {
 	name     string // set at creation, never changes
 	links    *Links // set at creation, never changes
-	running  bool   // guarded by linkSink.mu
+	running  bool   // guarded by links.mu
 	peerLeft bool   // the link went down after the peer had left; owned by Link.run
 
 	current atomic.Pointer[dialledConn] // nil: the link is down

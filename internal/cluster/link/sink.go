@@ -84,7 +84,7 @@ func appendMessage(b []byte, g *followerSet, m *message.Message) []byte {
 	return appendBulkHeader(b, len(m.Payload))
 }
 
-// write queues s.readFrame and payload for a member, and reports whether its queue had space. The
+// write queues s.frame and payload for a member, and reports whether its queue had space. The
 // caller must hold s.mu.
 func (s *sink) write(g *followerSet, to *member, payload []byte) bool {
 	a := s.byIndex[to.link]
@@ -100,7 +100,7 @@ func (s *sink) write(g *followerSet, to *member, payload []byte) bool {
 	return true
 }
 
-// writeTo queues s.readFrame and payload for the given link, without checking the queue's size
+// writeTo queues s.frame and payload for the given link, without checking the queue's size
 // limit. The caller must hold s.mu.
 func (s *sink) writeTo(a *acceptedConn, payload []byte) {
 	a.queue.mu.Lock()

@@ -24,7 +24,7 @@ const (
 // MaxWeight is the largest weight of a node. Entries with a larger weight are rejected.
 const MaxWeight = 1000
 
-// Setting is the parsed value of cluster.registryView.
+// Setting is the parsed value of cluster.registry.
 type Setting struct {
 	Kind    Kind
 	Servers []string       // HOST:PORT of at least one server; empty for Static
@@ -32,7 +32,7 @@ type Setting struct {
 	Nodes   []cluster.Node // name, weight and admin address of each node; only for Static
 }
 
-// Parse parses the value of cluster.registryView, which has one of these forms:
+// Parse parses the value of cluster.registry, which has one of these forms:
 //
 //	zookeeper://HOST:PORT,...[/PREFIX]
 //	etcd://HOST:PORT,...[/PREFIX]

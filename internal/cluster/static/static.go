@@ -1,5 +1,5 @@
 // Package static implements the registry of a cluster whose nodes are listed in the setting
-// cluster.registryView, with the same list on all nodes. There is no server, so the links between
+// cluster.registry, with the same list on all nodes. There is no server, so the links between
 // the nodes determine which nodes are alive.
 //
 //	links ──MarkAlive, MarkDead──> listed nodes that are alive ──> callback of Run

@@ -16,7 +16,7 @@ type registration struct {
 	dir string
 }
 
-// isWanted reports whether this process currently wants to have an entry under cfg.dir.
+// isWanted reports whether this process currently wants to have an entry under c.dir.
 func (c *registration) isWanted() bool {
 	data, _ := c.Pending()
 	return data != nil

@@ -24,7 +24,7 @@ func fillPipeline(pipeline *redis.Pipeline, in []byte, limits resp.Limits, inlin
 }
 
 // runPipeline tells the gateway to run pipeline. The requests stay in the input until it has run,
-// because some of them may have to be repeated. Session.Skip then consumes the others.
+// because some of them may have to be repeated. Session.SkipFinished then consumes the others.
 func (p *Protocol) runPipeline(c *client, pipeline *redis.Pipeline, do *gateway.Step) {
 	do.MaxReply, do.Busy = pipeline.MaxBytes(), p.busyReply
 	do.Work = func(ctx context.Context, dst []byte) ([]byte, func(gateway.Session)) {
