@@ -7,6 +7,8 @@ import (
 	"slices"
 	"sync"
 	"time"
+
+	"gopush/internal/store"
 )
 
 // An appender takes channels with waiting pushes, stores all those pushes in one call, and emits
@@ -41,7 +43,7 @@ const appendShare = 4
 // appender reuses its batch to avoid allocations.
 type batch struct {
 	works   []work
-	entries []Entry
+	entries []store.Entry
 	since   time.Time // arrival time of the oldest push to be stored
 	bytes   int
 	timeout timeout
@@ -77,8 +79,8 @@ type work struct {
 	// pushes are the pushes taken from the channel's queue. After build, the slice holds only the
 	// pushes to be stored and the unstored pushes that come after the first stored one.
 	pushes  []*pending
-	entries []Entry // one for each stored push, in order; a part of batch.entries
-	results []error // one for each entry
+	entries []store.Entry // one for each stored push, in order; a part of batch.entries
+	results []error       // one for each entry
 
 	unclaimed  bool // the key was not claimed for this append: see unclaimed.go
 	emitsLater bool // a loader will read the stored messages from the store and emit them
@@ -200,6 +202,6 @@ func (h *Hub) overdue(b *batch, ctx context.Context) {
 	h.runAppender(b)
 }
 
-var errOverdue = fmt.Errorf("%w: the store has not answered in time", ErrUnknown)
+var errOverdue = fmt.Errorf("%w: the store has not answered in time", store.ErrUnknown)
 
-func isUnknown(err error) bool { return errors.Is(err, ErrUnknown) }
+func isUnknown(err error) bool { return errors.Is(err, store.ErrUnknown) }

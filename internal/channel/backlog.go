@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"gopush/internal/message"
+	"gopush/internal/store"
 )
 
 // Most clients that resume have missed a few small messages, or none. A shared store can return
@@ -21,21 +22,21 @@ const backlogMessages = 256
 var ErrNotShort = errors.New("the backlog cannot be read at once")
 
 // newBacklogReader returns a batcher for the store of cfg, or nil if it does not implement
-// Backlogs.
-func newBacklogReader(cfg *Config) *batcher[BacklogQuery, Backlog] {
-	if s, ok := cfg.Store.(Backlogs); ok {
-		return &batcher[BacklogQuery, Backlog]{call: s.BacklogBatch, timeout: cfg.StoreTimeout}
+// BacklogBatcher.
+func newBacklogReader(cfg *Config) *batcher[store.BacklogQuery, store.Backlog] {
+	if s, ok := cfg.Store.(store.BacklogBatcher); ok {
+		return &batcher[store.BacklogQuery, store.Backlog]{call: s.BacklogBatch, timeout: cfg.StoreTimeout}
 	}
 	return nil
 }
 
 // Backlog returns the stored messages of key after mid, if they fit on one page. It returns
-// ErrNotShort if they do not, or if the store does not implement Backlogs.
-func (h *Hub) Backlog(ctx context.Context, key string, mid int64) (Backlog, error) {
+// ErrNotShort if they do not, or if the store does not implement BacklogBatcher.
+func (h *Hub) Backlog(ctx context.Context, key string, mid int64) (store.Backlog, error) {
 	if h.backlogs == nil {
-		return Backlog{}, ErrNotShort
+		return store.Backlog{}, ErrNotShort
 	}
-	b, err := h.backlogs.do(ctx, BacklogQuery{Key: key, After: mid, Limit: backlogMessages, MaxBytes: pageBytes})
+	b, err := h.backlogs.do(ctx, store.BacklogQuery{Key: key, After: mid, Limit: backlogMessages, MaxBytes: pageBytes})
 	if err == nil && b.TooLong {
 		err = ErrNotShort
 	}

@@ -13,10 +13,11 @@ import (
 	"time"
 
 	"gopush/internal/channel"
+	"gopush/internal/store"
 	"gopush/internal/store/memory"
 )
 
-// backlogStore adds channel.Backlogs to the memory store.
+// backlogStore adds store.BacklogBatcher to the memory store.
 type backlogStore struct {
 	*memory.Store
 	calls     atomic.Int64           // number of calls of BacklogBatch and Info
@@ -25,12 +26,12 @@ type backlogStore struct {
 
 func newBacklogStore() *backlogStore { return &backlogStore{Store: memory.New(memory.Config{})} }
 
-func (s *backlogStore) Info(ctx context.Context, key string) (channel.Info, error) {
+func (s *backlogStore) Info(ctx context.Context, key string) (store.Info, error) {
 	s.calls.Add(1)
 	return s.Store.Info(ctx, key)
 }
 
-func (s *backlogStore) BacklogBatch(ctx context.Context, queries []channel.BacklogQuery) (results []channel.Result[channel.Backlog]) {
+func (s *backlogStore) BacklogBatch(ctx context.Context, queries []store.BacklogQuery) (results []store.Result[store.Backlog]) {
 	s.calls.Add(1)
 	for _, q := range queries {
 		info, errInfo := s.Store.Info(ctx, q.Key)
@@ -39,11 +40,11 @@ func (s *backlogStore) BacklogBatch(ctx context.Context, queries []channel.Backl
 		for _, m := range found {
 			size += len(m.Payload)
 		}
-		b := channel.Backlog{Last: info.Last, Since: info.Since, TooLong: len(found) > q.Limit || size > q.MaxBytes}
+		b := store.Backlog{Last: info.Last, Since: info.Since, TooLong: len(found) > q.Limit || size > q.MaxBytes}
 		if !b.TooLong {
 			b.Messages = found
 		}
-		results = append(results, channel.Result[channel.Backlog]{Value: b, Err: errors.Join(errInfo, errRange)})
+		results = append(results, store.Result[store.Backlog]{Value: b, Err: errors.Join(errInfo, errRange)})
 	}
 	if f := s.afterRead.Swap(nil); f != nil {
 		(*f)()
@@ -92,16 +93,16 @@ func TestResumeShortAgreesWithResume(t *testing.T) {
 // stored in between.
 func TestClientIsCurrentUntilAMessageIsStored(t *testing.T) {
 	t.Parallel()
-	store := newBacklogStore()
-	earlier, _ := open(t, store, 1, nil)
+	backend := newBacklogStore()
+	earlier, _ := open(t, backend, 1, nil)
 	last := publish(t, earlier, push("k", "1", time.Hour))[0].Mid
-	h, _ := open(t, store, 1, nil)
+	h, _ := open(t, backend, 1, nil)
 	if h.IsCurrent("k", last) {
 		t.Error("IsCurrent is true before the store was read")
 	}
-	store.calls.Store(0)
+	backend.calls.Store(0)
 	p, err := h.ResumeShort(t.Context(), "k", 0, true)
-	if calls := store.calls.Load(); err != nil || textOf(p.Messages) != "1" || !p.Last || calls != 1 {
+	if calls := backend.calls.Load(); err != nil || textOf(p.Messages) != "1" || !p.Last || calls != 1 {
 		t.Fatalf("ResumeShort = %+v, %v after %d calls of the store, want the message after one", p, err, calls)
 	}
 	if !h.IsCurrent("k", last) || h.IsCurrent("k", last-1) {
@@ -118,15 +119,15 @@ func TestClientIsCurrentUntilAMessageIsStored(t *testing.T) {
 // dropped.
 func TestPushDuringShortResumeIsNotForgotten(t *testing.T) {
 	t.Parallel()
-	store := newBacklogStore()
-	h, _ := open(t, store, 1, nil)
+	backend := newBacklogStore()
+	h, _ := open(t, backend, 1, nil)
 	pushAndForget := func() {
 		publish(t, h, push("k", "1", time.Hour))
 		for i := range 20_000 {
 			_ = h.Load(t.Context(), fmt.Sprint("other", i))
 		}
 	}
-	store.afterRead.Store(&pushAndForget)
+	backend.afterRead.Store(&pushAndForget)
 	p, err := h.ResumeShort(t.Context(), "k", 0, true)
 	if !errors.Is(err, channel.ErrNotShort) && textOf(p.Messages) != "1" && h.IsCurrent("k", 0) {
 		t.Errorf("ResumeShort = %+v, %v, and the client is current without the message", p, err)
@@ -137,12 +138,12 @@ func TestPushDuringShortResumeIsNotForgotten(t *testing.T) {
 // are posted to it.
 func TestResumeShortOfBusyKey(t *testing.T) {
 	t.Parallel()
-	store := newBacklogStore()
-	h, sinks := open(t, store, 1, nil)
+	backend := newBacklogStore()
+	h, sinks := open(t, backend, 1, nil)
 	first := publish(t, h, push("k", "1", time.Hour))[0].Mid
 	c, _, _ := subscribe(t, h, sinks[0], "k", 1)
 	pushMore := func() { publish(t, h, push("k", "2", time.Hour)) }
-	store.afterRead.Store(&pushMore)
+	backend.afterRead.Store(&pushMore)
 	p, err := h.ResumeShort(t.Context(), "k", 0, true)
 	if err != nil || textOf(p.Messages) != "1" || !p.Last || p.Gap || p.Upto != first || textOf(sinks[0].of(c)) != "2" {
 		t.Errorf("ResumeShort = %+v, %v, and %q was posted", p, err, textOf(sinks[0].of(c)))
@@ -151,17 +152,17 @@ func TestResumeShortOfBusyKey(t *testing.T) {
 
 func TestResumeShortAtRelay(t *testing.T) {
 	t.Parallel()
-	store := newBacklogStore()
-	owner, _ := open(t, store, 1, nil)
+	backend := newBacklogStore()
+	owner, _ := open(t, backend, 1, nil)
 	last := publish(t, owner, push("k", "1", time.Hour))[0].Mid
-	relay, _ := open(t, store, 1, func(c *channel.Config) { c.Node, c.Owns = "relay", func(string) bool { return false } })
+	relay, _ := open(t, backend, 1, func(c *channel.Config) { c.Node, c.Owns = "relay", func(string) bool { return false } })
 	for _, key := range []string{"k", "behind"} {
 		relay.Relay(key)
 		relay.Followed(key, last)
 	}
-	store.calls.Store(0)
+	backend.calls.Store(0)
 	p, err := relay.ResumeShort(t.Context(), "k", 0, true)
-	if calls := store.calls.Load(); err != nil || textOf(p.Messages) != "1" || calls != 1 || !relay.IsCurrent("k", last) {
+	if calls := backend.calls.Load(); err != nil || textOf(p.Messages) != "1" || calls != 1 || !relay.IsCurrent("k", last) {
 		t.Errorf("ResumeShort = %+v, %v after %d calls of the store, want the message after one", p, err, calls)
 	}
 	publish(t, owner, push("behind", "not fed yet", time.Hour))

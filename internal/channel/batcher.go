@@ -6,6 +6,8 @@ import (
 	"slices"
 	"sync"
 	"time"
+
+	"gopush/internal/store"
 )
 
 // Bounds of a batcher. Requests beyond them wait for a later call.
@@ -18,8 +20,8 @@ const (
 // on an idle node is sent at once. Under load, a call takes all the requests that are waiting, so
 // throughput does not depend on the round-trip time.
 type batcher[Q, A any] struct {
-	call    func(context.Context, []Q) []Result[A] // returns one result for each query, in order
-	timeout time.Duration                          // for requests whose context has no deadline
+	call    func(context.Context, []Q) []store.Result[A] // returns one result for each query, in order
+	timeout time.Duration                                // for requests whose context has no deadline
 
 	mu      sync.Mutex
 	waiting []*request[Q, A] // at most one for each goroutine that has called do; guarded by mu
@@ -30,13 +32,13 @@ type batcher[Q, A any] struct {
 type request[Q, A any] struct {
 	ctx    context.Context
 	query  Q
-	result chan Result[A] // buffered, so that sending never blocks
+	result chan store.Result[A] // buffered, so that sending never blocks
 }
 
 // do returns the answer to query. If ctx ends first, the error is ErrUnavailable, and the store may
 // still execute the query.
 func (b *batcher[Q, A]) do(ctx context.Context, query Q) (answer A, err error) {
-	r := &request[Q, A]{ctx, query, make(chan Result[A], 1)}
+	r := &request[Q, A]{ctx, query, make(chan store.Result[A], 1)}
 	b.mu.Lock()
 	b.waiting = append(b.waiting, r)
 	if len(b.waiting)%maxBatchRequests == 1 && b.callers < maxBatchCalls {
@@ -48,7 +50,7 @@ func (b *batcher[Q, A]) do(ctx context.Context, query Q) (answer A, err error) {
 	case result := <-r.result:
 		return result.Value, result.Err
 	case <-ctx.Done():
-		return answer, fmt.Errorf("%w: %w", ErrUnavailable, ctx.Err())
+		return answer, fmt.Errorf("%w: %w", store.ErrUnavailable, ctx.Err())
 	}
 }
 
@@ -99,13 +101,13 @@ func (b *batcher[Q, A]) send(requests []*request[Q, A]) {
 
 // useBatches sets h.info and h.claim. They use the store's batch operations if it has them.
 func (h *Hub) useBatches() {
-	if s, ok := h.cfg.Store.(Batches); ok {
-		h.info = (&batcher[string, Info]{call: s.InfoBatch, timeout: h.cfg.StoreTimeout}).do
-		h.claim = (&batcher[Claim, Info]{call: s.OwnBatch, timeout: h.cfg.StoreTimeout}).do
+	if s, ok := h.cfg.Store.(store.RecordBatcher); ok {
+		h.info = (&batcher[string, store.Info]{call: s.InfoBatch, timeout: h.cfg.StoreTimeout}).do
+		h.claim = (&batcher[store.Claim, store.Info]{call: s.OwnBatch, timeout: h.cfg.StoreTimeout}).do
 		return
 	}
 	h.info = h.cfg.Store.Info
-	h.claim = func(ctx context.Context, c Claim) (Info, error) {
+	h.claim = func(ctx context.Context, c store.Claim) (store.Info, error) {
 		return h.clock.epoch.store.Own(ctx, c.Key, c.Owner)
 	}
 }

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"gopush/internal/message"
+	"gopush/internal/store"
 )
 
 // infoBatchKeys is the most keys that Infos passes to the store in one call.
@@ -28,13 +29,13 @@ func (h *Hub) Infos(ctx context.Context, keys []string) ([]message.KeyInfo, erro
 	return infos, nil
 }
 
-// infoBatch reads the records of many keys. It uses one batch call if the store implements Batches,
+// infoBatch reads the records of many keys. It uses one batch call if the store implements RecordBatcher,
 // and otherwise one call per key.
-func (h *Hub) infoBatch(ctx context.Context, keys []string) []Result[Info] {
-	if b, ok := h.cfg.Store.(Batches); ok {
+func (h *Hub) infoBatch(ctx context.Context, keys []string) []store.Result[store.Info] {
+	if b, ok := h.cfg.Store.(store.RecordBatcher); ok {
 		return b.InfoBatch(ctx, keys)
 	}
-	results := make([]Result[Info], len(keys))
+	results := make([]store.Result[store.Info], len(keys))
 	for i, key := range keys {
 		results[i].Value, results[i].Err = h.cfg.Store.Info(ctx, key)
 	}

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"gopush/internal/message"
+	"gopush/internal/store"
 )
 
 // build moves pushes from the queue of w's channel into b and assigns their IDs in order. Unstored
@@ -19,7 +20,7 @@ func (h *Hub) build(b *batch, w *work) (touched SinkSet) {
 	h.takePushes(b, w)
 	touched = h.buildEntries(b, w)
 	if w.unclaimed = w.unclaimed && len(w.entries) > 0; w.unclaimed {
-		w.entries[0].Prev = AnyPrev
+		w.entries[0].Prev = store.AnyPrev
 		w.channel.state |= unclaimed
 	}
 	return touched
@@ -108,8 +109,8 @@ func (h *Hub) mintNext(w *work, newest int64, p *pending, now time.Time) error {
 }
 
 // add appends an entry for p, which must have its ID.
-func (b *batch) add(p *pending, prev int64, owner *Owner) {
-	b.entries = append(b.entries, Entry{
+func (b *batch) add(p *pending, prev int64, owner *store.Owner) {
+	b.entries = append(b.entries, store.Entry{
 		IdemKey: p.push.IdemKey, Trim: p.push.Trim, Owner: owner,
 		Message: message.Message{
 			Key: p.push.Key, Mid: p.mid, Prev: prev, GID: p.push.GID, Expires: p.expires(), Form: p.push.Form, Text: p.push.Text, Payload: p.push.Payload,
@@ -127,10 +128,10 @@ func (h *Hub) storable(c *Channel, p *pending, now time.Time) bool {
 		return false
 	// An unowned key passes this check: it is either appended to without a claim, or loaded first.
 	case c.state&(loaded|unowned) == 0:
-		p.fail(fmt.Errorf("%w: the key's last message could not be read", ErrUnavailable))
+		p.fail(fmt.Errorf("%w: the key's last message could not be read", store.ErrUnavailable))
 		return false
 	case now.Sub(p.since) > h.cfg.StoreTimeout-h.cfg.StoreTimeout/appendShare:
-		p.fail(fmt.Errorf("%w: waited too long for its turn, store_timeout is %v", ErrUnavailable, h.cfg.StoreTimeout))
+		p.fail(fmt.Errorf("%w: waited too long for its turn, store_timeout is %v", store.ErrUnavailable, h.cfg.StoreTimeout))
 		return false
 	}
 	return true

@@ -16,6 +16,7 @@ import (
 
 	"gopush/internal/channel"
 	"gopush/internal/message"
+	"gopush/internal/store"
 	"gopush/internal/store/memory"
 )
 
@@ -66,9 +67,9 @@ func (s *sink) of(c *channel.Channel) []message.Message {
 }
 
 // open returns a running hub that uses the given store and has n sinks.
-func open(t testing.TB, store channel.Store, n int, set func(*channel.Config)) (*channel.Hub, []*sink) {
+func open(t testing.TB, backend store.Store, n int, set func(*channel.Config)) (*channel.Hub, []*sink) {
 	t.Helper()
-	cfg := channel.Config{Store: store, Node: "n"}
+	cfg := channel.Config{Store: backend, Node: "n"}
 	if set != nil {
 		set(&cfg)
 	}
@@ -238,21 +239,21 @@ func TestSubscribersAreLimited(t *testing.T) {
 // failing is a store whose Append the test provides.
 type failing struct {
 	*memory.Store
-	append func(ctx context.Context, entries []channel.Entry) []error
+	append func(ctx context.Context, entries []store.Entry) []error
 }
 
-func (f *failing) Append(ctx context.Context, entries []channel.Entry) []error {
+func (f *failing) Append(ctx context.Context, entries []store.Entry) []error {
 	return f.append(ctx, entries)
 }
 
-func all(entries []channel.Entry, err error) []error {
+func all(entries []store.Entry, err error) []error {
 	return slices.Repeat([]error{err}, len(entries))
 }
 
 func TestAFailedPushIsNotDelivered(t *testing.T) {
 	t.Parallel()
 	s := &failing{Store: memory.New(memory.Config{})}
-	s.append = func(_ context.Context, e []channel.Entry) []error { return all(e, channel.ErrUnavailable) }
+	s.append = func(_ context.Context, e []store.Entry) []error { return all(e, store.ErrUnavailable) }
 	h, sinks := open(t, s, 1, nil)
 	c, _, _ := subscribe(t, h, sinks[0], "k", 1)
 	if r := publish(t, h, push("k", "lost", time.Minute))[0]; !errors.Is(r.Err, message.ErrUnavailable) {
@@ -272,11 +273,11 @@ func TestAnUnknownOutcomeIsLookedUp(t *testing.T) {
 	t.Parallel()
 	s := &failing{Store: memory.New(memory.Config{})}
 	first := true
-	s.append = func(ctx context.Context, e []channel.Entry) []error {
+	s.append = func(ctx context.Context, e []store.Entry) []error {
 		results := s.Store.Append(ctx, e)
 		if first {
 			first = false
-			return all(e, channel.ErrUnknown)
+			return all(e, store.ErrUnknown)
 		}
 		return results
 	}
@@ -301,8 +302,8 @@ func TestAnUnknownOutcomeIsLookedUp(t *testing.T) {
 func TestWhatMayBeStoredIsNotSkipped(t *testing.T) {
 	t.Parallel()
 	s := &failing{Store: memory.New(memory.Config{})}
-	results := []error{channel.ErrUnknown, channel.ErrUnknown, channel.ErrOrder}
-	s.append = func(_ context.Context, e []channel.Entry) []error {
+	results := []error{store.ErrUnknown, store.ErrUnknown, store.ErrOrder}
+	s.append = func(_ context.Context, e []store.Entry) []error {
 		defer func() { results = results[len(e):] }()
 		return results[:len(e)]
 	}
@@ -320,11 +321,11 @@ func TestWhatMayBeStoredIsNotSkipped(t *testing.T) {
 func TestEntriesOfAnUnknownOutcomeAreTheStores(t *testing.T) {
 	t.Parallel()
 	s := &failing{Store: memory.New(memory.Config{})}
-	var kept, was []channel.Entry
-	s.append = func(ctx context.Context, e []channel.Entry) []error {
+	var kept, was []store.Entry
+	s.append = func(ctx context.Context, e []store.Entry) []error {
 		if kept == nil {
 			kept, was = e, slices.Clone(e)
-			return all(e, channel.ErrUnknown)
+			return all(e, store.ErrUnknown)
 		}
 		return s.Store.Append(ctx, e)
 	}
@@ -351,7 +352,7 @@ func TestTwoOwnersAreFenced(t *testing.T) {
 
 func testTwoOwners(t *testing.T, exclusively bool) {
 	m := memory.New(memory.Config{})
-	s := channel.Store(m)
+	s := store.Store(m)
 	if exclusively {
 		s = exclusive{m, m}
 	}
@@ -394,9 +395,9 @@ func TestAStalledStoreHoldsALivePushForStoreTimeoutAtMost(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		s := &failing{Store: memory.New(memory.Config{})}
-		s.append = func(ctx context.Context, e []channel.Entry) []error {
+		s.append = func(ctx context.Context, e []store.Entry) []error {
 			<-ctx.Done()
-			return all(e, channel.ErrUnknown)
+			return all(e, store.ErrUnknown)
 		}
 		h, sinks := open(t, s, 1, func(c *channel.Config) { c.StoreTimeout = 2 * time.Second })
 		c, _, _ := subscribe(t, h, sinks[0], "k", 1)
@@ -592,14 +593,14 @@ func TestAStoreMayLoseWhatItDidNotAcknowledge(t *testing.T) {
 	h, sinks := open(t, s, 1, nil)
 	subscribe(t, h, sinks[0], "k", 1)
 	kept := publish(t, h, push("k", "kept", time.Minute))[0]
-	s.append = func(_ context.Context, e []channel.Entry) []error {
+	s.append = func(_ context.Context, e []store.Entry) []error {
 		s.seen = []message.Message{e[0].Message}
-		s.append = func(_ context.Context, e []channel.Entry) []error {
+		s.append = func(_ context.Context, e []store.Entry) []error {
 			s.seen = nil // the visible message is lost
 			s.append = s.Store.Append
-			return all(e, channel.ErrUnavailable)
+			return all(e, store.ErrUnavailable)
 		}
-		return all(e, channel.ErrUnknown)
+		return all(e, store.ErrUnknown)
 	}
 	publish(t, h, push("k", "lost", time.Minute))
 	publish(t, h, push("k", "refused", time.Minute))
@@ -625,7 +626,7 @@ func (l *losing) Range(ctx context.Context, key string, from, to int64, reverse 
 	return l.Store.Range(ctx, key, from, to, reverse, limit, maxBytes)
 }
 
-func (l *losing) Info(ctx context.Context, key string) (channel.Info, error) {
+func (l *losing) Info(ctx context.Context, key string) (store.Info, error) {
 	info, err := l.Store.Info(ctx, key)
 	if len(l.seen) > 0 {
 		info.Last = l.seen[0].Mid

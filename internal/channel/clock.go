@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"gopush/internal/message"
+	"gopush/internal/store"
 )
 
 // The floor (the lower bound for message IDs) can be ahead of the clock, for example after a
@@ -41,8 +42,8 @@ const (
 type clock struct {
 	now   func() time.Time
 	node  string
-	store Limits // nil if the store keeps no limits
-	epoch *epoch // nil if the store is not shared
+	store store.IDLimits // nil if the store keeps no limits
+	epoch *epoch         // nil if the store is not shared
 
 	// These are limitAhead, limitRenew and limitReserve, or their shared variants, in ID units.
 	// They never change.
@@ -68,7 +69,7 @@ func newClock(ctx context.Context, cfg Config) (*clock, error) {
 	if cfg.Owns != nil {
 		k.ahead, k.renewAt, k.reserve = midsOf(sharedAhead), midsOf(sharedRenew), midsOf(sharedReserve)
 	}
-	limits, ok := cfg.Store.(Limits)
+	limits, ok := cfg.Store.(store.IDLimits)
 	if !ok {
 		k.limit.Store(math.MaxInt64)
 		return k, nil
@@ -79,7 +80,7 @@ func newClock(ctx context.Context, cfg Config) (*clock, error) {
 		return k, err
 	}
 	k.rise(limit)
-	if epochs, ok := cfg.Store.(Epochs); ok && !cfg.Instant {
+	if epochs, ok := cfg.Store.(store.Epochs); ok && !cfg.Instant {
 		k.epoch = newEpoch(epochs, cfg.StoreTimeout)
 		if limit > 0 {
 			k.unquiet() // an abandoned append of an earlier process may still arrive
@@ -156,7 +157,7 @@ func (k *clock) unlock() { <-k.mu }
 // set stores limit durably, and then allows IDs up to it. The caller holds mu.
 func (k *clock) set(ctx context.Context, limit int64) error {
 	if k.epoch != nil {
-		return k.setIn(ctx, Epoch{Number: k.epoch.owner.Load().Epoch}, limit)
+		return k.setIn(ctx, store.Epoch{Number: k.epoch.owner.Load().Epoch}, limit)
 	}
 	if err := k.store.SetMidLimit(ctx, k.node, limit); err != nil {
 		return err

@@ -167,7 +167,7 @@
 // while new messages keep arriving.
 //
 // Most backlogs fit on one page. [Hub.ResumeShort] reads them in one round trip if the store
-// implements [Backlogs] (backlog.go). If the store is [Replicated], a resume waits for the replicas
+// implements [BacklogBatcher] (backlog.go). If the store is [Replicated], a resume waits for the replicas
 // before it returns a message that is less than a minute old and that the channel does not know
 // yet, because a failover could still lose it (replicated.go).
 //

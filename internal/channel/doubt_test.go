@@ -10,8 +10,8 @@ import (
 	"testing/synctest"
 	"time"
 
-	"gopush/internal/channel"
 	"gopush/internal/message"
+	"gopush/internal/store"
 	"gopush/internal/store/memory"
 )
 
@@ -22,35 +22,35 @@ type leaving struct {
 	away atomic.Bool
 }
 
-func (s *leaving) Append(ctx context.Context, e []channel.Entry) []error {
+func (s *leaving) Append(ctx context.Context, e []store.Entry) []error {
 	switch {
 	case s.away.Load():
-		return all(e, channel.ErrUnavailable)
+		return all(e, store.ErrUnavailable)
 	case string(e[0].Payload) == "unknown":
 		s.Store.Append(ctx, e)
 		s.away.Store(true)
-		return all(e, channel.ErrUnknown)
+		return all(e, store.ErrUnknown)
 	}
 	return s.Store.Append(ctx, e)
 }
 
-func (s *leaving) Info(ctx context.Context, key string) (channel.Info, error) {
+func (s *leaving) Info(ctx context.Context, key string) (store.Info, error) {
 	if s.away.Load() {
-		return channel.Info{}, channel.ErrUnavailable
+		return store.Info{}, store.ErrUnavailable
 	}
 	return s.Store.Info(ctx, key)
 }
 
-func (s *leaving) Own(ctx context.Context, key string, owner channel.Owner) (channel.Info, error) {
+func (s *leaving) Own(ctx context.Context, key string, owner store.Owner) (store.Info, error) {
 	if s.away.Load() {
-		return channel.Info{}, channel.ErrUnavailable
+		return store.Info{}, store.ErrUnavailable
 	}
 	return s.Store.Own(ctx, key, owner)
 }
 
 func (s *leaving) Range(ctx context.Context, key string, from, to int64, reverse bool, limit, maxBytes int) ([]message.Message, error) {
 	if s.away.Load() {
-		return nil, channel.ErrUnavailable
+		return nil, store.ErrUnavailable
 	}
 	return s.Store.Range(ctx, key, from, to, reverse, limit, maxBytes)
 }
@@ -68,7 +68,7 @@ func TestLiveMessagesLeaveRoomForTheUnknownOne(t *testing.T) {
 		want := "first "
 		publish(t, h, push("k", "first", time.Minute))
 		time.Sleep(time.Millisecond)
-		if r := publish(t, h, push("k", "unknown", time.Minute))[0]; !errors.Is(r.Err, channel.ErrUnknown) {
+		if r := publish(t, h, push("k", "unknown", time.Minute))[0]; !errors.Is(r.Err, store.ErrUnknown) {
 			t.Fatalf("the push of which nothing is known: %v", r.Err)
 		}
 		for i := range 20 {
@@ -109,7 +109,7 @@ func TestALiveMessageFailsRatherThanHideTheUnknownOne(t *testing.T) {
 		// The clock stands still, so this push gets the very next ID and leaves no unused ID below
 		// it.
 		publish(t, h, push("k", "unknown", time.Minute))
-		if r := publish(t, h, push("k", "live", 0))[0]; !errors.Is(r.Err, channel.ErrUnavailable) {
+		if r := publish(t, h, push("k", "live", 0))[0]; !errors.Is(r.Err, store.ErrUnavailable) {
 			t.Errorf("a live-only push for which there is no room: %+v, want ErrUnavailable", r)
 		}
 		s.away.Store(false)
@@ -152,15 +152,15 @@ type stalling struct {
 	goOn chan struct{}
 }
 
-func (s *stalling) Append(ctx context.Context, e []channel.Entry) []error {
+func (s *stalling) Append(ctx context.Context, e []store.Entry) []error {
 	<-s.goOn
 	return s.Store.Append(context.WithoutCancel(ctx), e)
 }
 
-// exclusive is a store that is not shared: it hides the methods of channel.Epochs.
+// exclusive is a store that is not shared: it hides the methods of store.Epochs.
 type exclusive struct {
-	channel.Store
-	channel.Limits
+	store.Store
+	store.IDLimits
 }
 
 // An abandoned append may still succeed until its call returns. Until then, a read that does not
@@ -175,7 +175,7 @@ func TestLiveMessagesLeaveRoomForWhatIsStillBeingStored(t *testing.T) {
 		s.goOn <- struct{}{}
 		publish(t, h, push("k", "first", time.Minute))
 		time.Sleep(time.Millisecond)
-		if r := publish(t, h, push("k", "unknown", time.Minute))[0]; !errors.Is(r.Err, channel.ErrUnknown) {
+		if r := publish(t, h, push("k", "unknown", time.Minute))[0]; !errors.Is(r.Err, store.ErrUnknown) {
 			t.Fatalf("the push of which nothing is known: %v", r.Err)
 		}
 		for range 3 {

@@ -5,6 +5,7 @@ import (
 	"fmt"
 
 	"gopush/internal/message"
+	"gopush/internal/store"
 )
 
 // A push whose idempotency key was stored before is acknowledged with the original ID, and nothing
@@ -26,9 +27,9 @@ func checkIdemKey(p *message.Push) error {
 	return nil
 }
 
-// duplicateOf returns the original ID if err is a *Duplicate, and otherwise 0.
+// duplicateOf returns the original ID if err is a *DuplicateError, and otherwise 0.
 func duplicateOf(err error) (first int64) {
-	var d *Duplicate
+	var d *store.DuplicateError
 	if err != nil && errors.As(err, &d) {
 		return d.Mid
 	}

@@ -14,6 +14,7 @@ import (
 
 	"gopush/internal/channel"
 	"gopush/internal/message"
+	"gopush/internal/store"
 	"gopush/internal/store/memory"
 )
 
@@ -121,11 +122,11 @@ type forgetful struct {
 	mute chan bool // buffered; each value makes one append report ErrUnknown
 }
 
-func (s *forgetful) Append(ctx context.Context, entries []channel.Entry) []error {
+func (s *forgetful) Append(ctx context.Context, entries []store.Entry) []error {
 	results := s.Store.Append(ctx, entries)
 	select {
 	case <-s.mute:
-		return slices.Repeat([]error{channel.ErrUnknown}, len(entries))
+		return slices.Repeat([]error{store.ErrUnknown}, len(entries))
 	default:
 		return results
 	}
@@ -137,7 +138,7 @@ func TestAPushOfUnknownOutcomeIsRepeated(t *testing.T) {
 	h, sinks := open(t, s, 1, nil)
 	c, _, barrier := subscribe(t, h, sinks[0], "k", 1)
 	s.mute <- true
-	if r := publish(t, h, idem("a", "k", "0"))[0]; !errors.Is(r.Err, channel.ErrUnknown) {
+	if r := publish(t, h, idem("a", "k", "0"))[0]; !errors.Is(r.Err, store.ErrUnknown) {
 		t.Fatalf("the first receipt is %+v, want ErrUnknown", r)
 	}
 	again := publish(t, h, idem("a", "k", "0"), idem("b", "k", "1"))
@@ -208,15 +209,15 @@ func TestConcurrentPushesWithOneKeyAreStoredOnce(t *testing.T) {
 // keys.
 type unsteady struct{ *memory.Store }
 
-func (s unsteady) Append(ctx context.Context, entries []channel.Entry) []error {
+func (s unsteady) Append(ctx context.Context, entries []store.Entry) []error {
 	switch rand.IntN(8) {
 	case 0:
-		return slices.Repeat([]error{channel.ErrUnavailable}, len(entries))
+		return slices.Repeat([]error{store.ErrUnavailable}, len(entries))
 	case 1:
-		return slices.Repeat([]error{channel.ErrUnknown}, len(entries))
+		return slices.Repeat([]error{store.ErrUnknown}, len(entries))
 	case 2:
 		s.Store.Append(ctx, entries)
-		return slices.Repeat([]error{channel.ErrUnknown}, len(entries))
+		return slices.Repeat([]error{store.ErrUnknown}, len(entries))
 	case 3: // unknown outcome for some keys
 		var lost [3]bool
 		for i := range lost {
@@ -225,7 +226,7 @@ func (s unsteady) Append(ctx context.Context, entries []channel.Entry) []error {
 		results := s.Store.Append(ctx, entries)
 		for i := range entries {
 			if results[i] == nil && lost[int(entries[i].Key[0])%3] {
-				results[i] = channel.ErrUnknown
+				results[i] = store.ErrUnknown
 			}
 		}
 		return results
@@ -279,7 +280,7 @@ func TestEachPushIsStoredOnce(t *testing.T) {
 		}
 		checkStoredOnce(t, key, found, pushers)
 		for i := range all {
-			if err := publish(t, all[i], push(key, "wakes up who has not seen the last", time.Minute))[0].Err; err != nil && !errors.Is(err, channel.ErrUnknown) && !errors.Is(err, channel.ErrUnavailable) {
+			if err := publish(t, all[i], push(key, "wakes up who has not seen the last", time.Minute))[0].Err; err != nil && !errors.Is(err, store.ErrUnknown) && !errors.Is(err, store.ErrUnavailable) {
 				t.Error(err)
 			}
 			checkPosted(t, sinks[i].of(channels[i][key]))

@@ -10,13 +10,14 @@ import (
 	"time"
 
 	"gopush/internal/message"
+	"gopush/internal/store"
 )
 
 // Among the nodes that share a store, only one owns a key at a time. A node claims a key in the
 // store once per epoch, before it orders the key's messages:
 //
 //	unowned ─ Own ─> owned ─ a new epoch begins ─> unowned
-//	           └─ *Owned: another node owns the key; begin a new epoch and try again
+//	           └─ *OwnedError: another node owns the key; begin a new epoch and try again
 //
 // After an append with an unknown outcome, the node claims the key again in its next generation.
 // From then on the store refuses that append if it has not applied it yet. Only then can the node
@@ -54,14 +55,14 @@ const (
 
 // errUnread is the error of a push if the messages that another node stored for its key cannot be
 // read.
-var errUnread = fmt.Errorf("%w: what another node stored for the key could not be read", ErrUnavailable)
+var errUnread = fmt.Errorf("%w: what another node stored for the key could not be read", store.ErrUnavailable)
 
 // epoch is a node's view of the current epoch.
 type epoch struct {
-	store Epochs
+	store store.Epochs
 	// owner identifies this process in claims and entries. Its Epoch is 0 before the first epoch
 	// and while the node changes epochs.
-	owner  atomic.Pointer[Owner]
+	owner  atomic.Pointer[store.Owner]
 	disown func() // invalidates the claims of all channels
 	// quiet is the time, as an ID, after which no abandoned append of this process or an earlier
 	// one can reach the store.
@@ -70,15 +71,15 @@ type epoch struct {
 	begun time.Time     // when this node last began an epoch; guarded by clock.mu
 }
 
-func newEpoch(store Epochs, timeout time.Duration) *epoch {
-	e := &epoch{store: store, disown: func() {}, every: timeout / beginShare}
-	e.owner.Store(&Owner{Name: rand.Text()})
+func newEpoch(backend store.Epochs, timeout time.Duration) *epoch {
+	e := &epoch{store: backend, disown: func() {}, every: timeout / beginShare}
+	e.owner.Store(&store.Owner{Name: rand.Text()})
 	return e
 }
 
 // setIn durably stores limit as the node's ID limit in the given epoch, and then allows IDs up to
 // it. If that epoch is over, the node enters the current epoch instead. The caller holds k.mu.
-func (k *clock) setIn(ctx context.Context, in Epoch, limit int64) error {
+func (k *clock) setIn(ctx context.Context, in store.Epoch, limit int64) error {
 	for {
 		is, err := k.epoch.store.SetLimitIn(ctx, in.Number, k.node, limit)
 		if err != nil {
@@ -98,7 +99,7 @@ func (k *clock) setIn(ctx context.Context, in Epoch, limit int64) error {
 }
 
 // firstLimit returns the ID limit with which this node enters the given epoch.
-func (k *clock) firstLimit(in Epoch) int64 {
+func (k *clock) firstLimit(in store.Epoch) int64 {
 	floor := max(in.Floor, k.floor.Load()) // at the start, the node's floor can be the higher one
 	return max(k.limit.Load(), floor+midsOf(epochAhead), message.MidAt(k.now())+k.ahead)
 }
@@ -106,21 +107,21 @@ func (k *clock) firstLimit(in Epoch) int64 {
 // lost reports whether the store had lost this node's ID limit when the given epoch began. The
 // floor of that epoch is then too low, so other nodes could assign IDs that are not above those of
 // this node. The caller holds k.mu.
-func (k *clock) lost(in Epoch) bool {
+func (k *clock) lost(in store.Epoch) bool {
 	return in.Number != k.epoch.owner.Load().Epoch && in.Floor < k.limit.Load()
 }
 
 // enter moves the node into the given epoch and allows IDs up to limit. It raises the floor first
 // and the limit last, so that no ID is assigned until all old claims are invalid. The caller holds
 // k.mu.
-func (k *clock) enter(in Epoch, limit int64) {
+func (k *clock) enter(in store.Epoch, limit int64) {
 	if before := k.epoch.owner.Load(); in.Number != before.Epoch {
 		// Use epoch 0 until the old claims have been invalidated. The store refuses an append in
 		// epoch 0 for any claimed key.
-		k.epoch.owner.Store(&Owner{Name: before.Name})
+		k.epoch.owner.Store(&store.Owner{Name: before.Name})
 		k.rise(in.Floor)
 		k.epoch.disown()
-		defer k.epoch.owner.Store(&Owner{Name: before.Name, Epoch: in.Number})
+		defer k.epoch.owner.Store(&store.Owner{Name: before.Name, Epoch: in.Number})
 	}
 	k.limit.Store(limit)
 }
@@ -132,14 +133,14 @@ func (k *clock) entering() bool { return k.epoch != nil && k.epoch.owner.Load().
 // doubt records that an append made as the given owner has an unknown outcome. Later claims use a
 // higher generation, so that the store refuses that append if it arrives late. owner is nil if the
 // store has no epochs.
-func (k *clock) doubt(owner *Owner) {
+func (k *clock) doubt(owner *store.Owner) {
 	if owner == nil {
 		return
 	}
 	k.unquiet()
 	for {
 		is := k.epoch.owner.Load()
-		next := Owner{Name: is.Name, Epoch: is.Epoch, Generation: owner.Generation + 1}
+		next := store.Owner{Name: is.Name, Epoch: is.Epoch, Generation: owner.Generation + 1}
 		if is.Epoch != owner.Epoch || is.Generation > owner.Generation || k.epoch.owner.CompareAndSwap(is, &next) {
 			return
 		}
@@ -194,12 +195,12 @@ func (k *clock) begin(ctx context.Context, known int64) error {
 
 // own claims key, beginning new epochs as necessary. After that, the store refuses abandoned
 // appends to the key. own returns the Owner of the claim and the key's record.
-func (h *Hub) own(ctx context.Context, key string) (*Owner, Info, error) {
+func (h *Hub) own(ctx context.Context, key string) (*store.Owner, store.Info, error) {
 	for e := h.clock.epoch; ; {
 		owner := e.owner.Load()
-		owned, info, err := (*Owned)(nil), Info{}, error(&Owned{})
+		owned, info, err := (*store.OwnedError)(nil), store.Info{}, error(&store.OwnedError{})
 		if owner.Epoch > 0 {
-			if info, err = h.claim(ctx, Claim{Key: key, Owner: *owner}); errors.As(err, &owned) {
+			if info, err = h.claim(ctx, store.Claim{Key: key, Owner: *owner}); errors.As(err, &owned) {
 				h.Stats.Disowned.Add(1)
 			}
 		}
@@ -212,7 +213,7 @@ func (h *Hub) own(ctx context.Context, key string) (*Owner, Info, error) {
 		// Do not wrap err. If it is ErrUnknown, that refers to the claim, and must not make the
 		// outcome of the push look unknown.
 		if err != nil {
-			return nil, Info{}, fmt.Errorf("%w: whether this node owns the key could not be settled: %v", ErrUnavailable, err)
+			return nil, store.Info{}, fmt.Errorf("%w: whether this node owns the key could not be settled: %v", store.ErrUnavailable, err)
 		}
 	}
 }
@@ -234,7 +235,7 @@ func (h *Hub) disown() {
 // ownFor claims the channel's key, and returns the key's last stored ID as last. The caller must
 // then read the messages that other nodes have stored up to that ID. If that read fails, it is
 // retried later.
-func (h *Hub) ownFor(ctx context.Context, at place) (owner *Owner, last int64, err error) {
+func (h *Hub) ownFor(ctx context.Context, at place) (owner *store.Owner, last int64, err error) {
 	owner, info, err := h.own(ctx, at.channel.key)
 	if err != nil {
 		return nil, 0, err
@@ -255,7 +256,7 @@ func (h *Hub) ownFor(ctx context.Context, at place) (owner *Owner, last int64, e
 // It returns errUnread if the channel has not yet read the stored messages up to the ID last. It
 // returns nil, but leaves the bit set, if the epoch has changed since the claim or if the store may
 // again have unread messages. The bucket is locked.
-func (h *Hub) owned(c *Channel, owner *Owner, last int64) error {
+func (h *Hub) owned(c *Channel, owner *store.Owner, last int64) error {
 	if c.state&loaded == 0 || c.stored < last {
 		return errUnread
 	}
@@ -266,7 +267,7 @@ func (h *Hub) owned(c *Channel, owner *Owner, last int64) error {
 }
 
 // owner returns this process's identity for appends, or nil if the store has no epochs.
-func (h *Hub) owner() *Owner {
+func (h *Hub) owner() *store.Owner {
 	if h.clock.epoch == nil {
 		return nil
 	}
@@ -294,7 +295,7 @@ func (h *Hub) doubts(c *Channel) bool {
 // node has abandoned can take effect any more. The argument owner is the identity under which the
 // key has just been claimed, or nil. A new claim makes the store refuse abandoned appends. If c is
 // a relay, the claim by the key's next owner has that effect. The bucket is locked.
-func (h *Hub) final(c *Channel, owner *Owner) bool {
+func (h *Hub) final(c *Channel, owner *store.Owner) bool {
 	if h.clock.epoch == nil {
 		return h.givenUp.Load() == 0 // a blocked append may still succeed
 	}
@@ -325,4 +326,4 @@ func (h *Hub) failUnowned(c *Channel, err error) (touched SinkSet) {
 	return touched
 }
 
-func isOwned(err error) bool { return errors.As(err, new(*Owned)) }
+func isOwned(err error) bool { return errors.As(err, new(*store.OwnedError)) }

@@ -13,6 +13,7 @@ import (
 
 	"gopush/internal/channel"
 	"gopush/internal/message"
+	"gopush/internal/store"
 	"gopush/internal/store/memory"
 )
 
@@ -29,56 +30,56 @@ type picky struct {
 	infos, owns, begun, appends, limits atomic.Int64
 }
 
-func (s *picky) Append(ctx context.Context, entries []channel.Entry) []error {
+func (s *picky) Append(ctx context.Context, entries []store.Entry) []error {
 	s.appends.Add(1)
 	if s.unknown.Load() {
-		return all(entries, channel.ErrUnknown)
+		return all(entries, store.ErrUnknown)
 	}
 	return s.Store.Append(ctx, entries)
 }
 
 func (s *picky) Range(ctx context.Context, key string, from, to int64, reverse bool, limit, maxBytes int) ([]message.Message, error) {
 	if s.unread.Load() || s.away.Load() {
-		return nil, channel.ErrUnavailable
+		return nil, store.ErrUnavailable
 	}
 	return s.Store.Range(ctx, key, from, to, reverse, limit, maxBytes)
 }
 
-func (s *picky) Info(ctx context.Context, key string) (channel.Info, error) {
+func (s *picky) Info(ctx context.Context, key string) (store.Info, error) {
 	s.infos.Add(1)
 	if s.away.Load() || s.blank.Load() {
-		return channel.Info{}, channel.ErrUnavailable
+		return store.Info{}, store.ErrUnavailable
 	}
 	return s.Store.Info(ctx, key)
 }
 
-func (s *picky) Own(ctx context.Context, key string, owner channel.Owner) (channel.Info, error) {
+func (s *picky) Own(ctx context.Context, key string, owner store.Owner) (store.Info, error) {
 	s.owns.Add(1)
 	if s.away.Load() {
-		return channel.Info{}, channel.ErrUnavailable
+		return store.Info{}, store.ErrUnavailable
 	}
 	if s.refuse.Load() {
-		return channel.Info{}, &channel.Owned{Epoch: owner.Epoch}
+		return store.Info{}, &store.OwnedError{Epoch: owner.Epoch}
 	}
 	return s.Store.Own(ctx, key, owner)
 }
 
-func (s *picky) BeginEpoch(ctx context.Context, known int64) (channel.Epoch, error) {
+func (s *picky) BeginEpoch(ctx context.Context, known int64) (store.Epoch, error) {
 	s.begun.Add(1)
 	if s.away.Load() {
-		return channel.Epoch{}, channel.ErrUnavailable
+		return store.Epoch{}, store.ErrUnavailable
 	}
 	return s.Store.BeginEpoch(ctx, known)
 }
 
-func (s *picky) SetLimitIn(ctx context.Context, epoch int64, node string, limit int64) (channel.Epoch, error) {
+func (s *picky) SetLimitIn(ctx context.Context, epoch int64, node string, limit int64) (store.Epoch, error) {
 	s.limits.Add(1)
 	if s.away.Load() {
-		return channel.Epoch{}, channel.ErrUnavailable
+		return store.Epoch{}, store.ErrUnavailable
 	}
 	if s.stuck.Load() {
 		<-ctx.Done()
-		return channel.Epoch{}, ctx.Err()
+		return store.Epoch{}, ctx.Err()
 	}
 	return s.Store.SetLimitIn(ctx, epoch, node, limit)
 }
@@ -86,9 +87,9 @@ func (s *picky) SetLimitIn(ctx context.Context, epoch int64, node string, limit 
 func newPicky() *picky { return &picky{Store: memory.New(memory.Config{})} }
 
 // owner opens a hub that acts as the owner of all keys.
-func owner(t *testing.T, store channel.Store, name string) (*channel.Hub, *sink) {
+func owner(t *testing.T, backend store.Store, name string) (*channel.Hub, *sink) {
 	t.Helper()
-	h, sinks := open(t, store, 1, func(c *channel.Config) {
+	h, sinks := open(t, backend, 1, func(c *channel.Config) {
 		c.Node, c.StoreTimeout, c.Owns = name, time.Second, func(string) bool { return true }
 	})
 	return h, sinks[0]
@@ -114,7 +115,7 @@ func TestALivePushPassesNothingThatCannotBeRead(t *testing.T) {
 		c, _, _ := subscribe(t, a, sink, "k", 1)
 		publish(t, a, push("k", "1", time.Hour))
 		s.unknown.Store(true)
-		if r := publish(t, a, ahead("k", "unknown", 30*time.Minute))[0]; !errors.Is(r.Err, channel.ErrUnknown) {
+		if r := publish(t, a, ahead("k", "unknown", 30*time.Minute))[0]; !errors.Is(r.Err, store.ErrUnknown) {
 			t.Fatalf("the push of which nothing is known: %+v", r)
 		}
 		s.unknown.Store(false)
@@ -123,7 +124,7 @@ func TestALivePushPassesNothingThatCannotBeRead(t *testing.T) {
 			t.Fatal(r.Err)
 		}
 		before := s.appends.Load()
-		if r := publish(t, a, push("k", "3", time.Hour))[0]; !errors.Is(r.Err, channel.ErrUnavailable) {
+		if r := publish(t, a, push("k", "3", time.Hour))[0]; !errors.Is(r.Err, store.ErrUnavailable) {
 			t.Errorf("push after one that cannot be read: %+v, want ErrUnavailable", r)
 		}
 		if n := s.appends.Load() - before; n > 2 {
@@ -151,7 +152,7 @@ func TestWhatANewOwnerCouldNotReadComesLater(t *testing.T) {
 		publish(t, a, push("k", "1", time.Hour))
 		publish(t, b, push("k", "2", time.Hour))
 		s.unread.Store(true)
-		if r := publish(t, a, push("k", "3", time.Hour))[0]; !errors.Is(r.Err, channel.ErrUnavailable) {
+		if r := publish(t, a, push("k", "3", time.Hour))[0]; !errors.Is(r.Err, store.ErrUnavailable) {
 			t.Errorf("push after one that cannot be read: %+v, want ErrUnavailable", r)
 		}
 		s.unread.Store(false)
@@ -185,7 +186,7 @@ func TestAKeyThatCannotBeOwned(t *testing.T) {
 		a, _ := owner(t, s, "a")
 		began := time.Now()
 		r := publish(t, a, push("k", "", time.Hour))[0]
-		if took := time.Since(began); !errors.Is(r.Err, channel.ErrUnavailable) || took > 1100*time.Millisecond {
+		if took := time.Since(began); !errors.Is(r.Err, store.ErrUnavailable) || took > 1100*time.Millisecond {
 			t.Errorf("push %+v after %v", r, took)
 		}
 		if owns, begun := s.owns.Load(), s.begun.Load(); owns > 12 || begun > 12 {
@@ -298,9 +299,9 @@ func TestALivePushBelowTheUnknownOneStaysBelowTheLimit(t *testing.T) {
 // limitless is like the leaving store, but also refuses to set ID limits while it is unreachable.
 type limitless struct{ *leaving }
 
-func (s limitless) SetLimitIn(ctx context.Context, epoch int64, node string, limit int64) (channel.Epoch, error) {
+func (s limitless) SetLimitIn(ctx context.Context, epoch int64, node string, limit int64) (store.Epoch, error) {
 	if s.away.Load() {
-		return channel.Epoch{}, channel.ErrUnavailable
+		return store.Epoch{}, store.ErrUnavailable
 	}
 	return s.Store.SetLimitIn(ctx, epoch, node, limit)
 }

@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"gopush/internal/message"
+	"gopush/internal/store"
 )
 
 // A store may lose the record of a key together with all its messages, for example when a full
@@ -30,7 +31,7 @@ func (h *Hub) forgotten(c *Channel, since, last int64) bool {
 // forget reports whether the store has lost the record of the channel's key. If so, it resets the
 // channel's last stored ID to match the store. The slice found holds the stored messages that are
 // newer than the last one the channel knew.
-func (h *Hub) forget(at place, info Info, found []message.Message) bool {
+func (h *Hub) forget(at place, info store.Info, found []message.Message) bool {
 	at.bucket.mu.Lock()
 	defer at.bucket.mu.Unlock()
 	last := info.Last

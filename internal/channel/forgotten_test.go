@@ -12,6 +12,7 @@ import (
 
 	"gopush/internal/channel"
 	"gopush/internal/message"
+	"gopush/internal/store"
 	"gopush/internal/store/memory"
 )
 
@@ -22,7 +23,7 @@ type evicting struct {
 	upto atomic.Int64 // messages up to this ID are evicted
 }
 
-func (s *evicting) Append(ctx context.Context, entries []channel.Entry) []error {
+func (s *evicting) Append(ctx context.Context, entries []store.Entry) []error {
 	entries = slices.Clone(entries)
 	for i := range entries {
 		e := &entries[i]
@@ -36,7 +37,7 @@ func (s *evicting) Append(ctx context.Context, entries []channel.Entry) []error 
 	results := s.Store.Append(ctx, entries)
 	if string(entries[0].Payload) == "in doubt" {
 		s.upto.Store(entries[0].Mid)
-		return all(entries, channel.ErrUnknown)
+		return all(entries, store.ErrUnknown)
 	}
 	return results
 }
@@ -60,20 +61,20 @@ func (s *evicting) Range(ctx context.Context, key string, from, to int64, revers
 	return found, err
 }
 
-func (s *evicting) Info(ctx context.Context, key string) (channel.Info, error) {
+func (s *evicting) Info(ctx context.Context, key string) (store.Info, error) {
 	info, err := s.Store.Info(ctx, key)
 	return s.left(info), err
 }
 
-func (s *evicting) Own(ctx context.Context, key string, owner channel.Owner) (channel.Info, error) {
+func (s *evicting) Own(ctx context.Context, key string, owner store.Owner) (store.Info, error) {
 	info, err := s.Store.Own(ctx, key, owner)
 	return s.left(info), err
 }
 
 // left returns what remains of info after the eviction.
-func (s *evicting) left(info channel.Info) channel.Info {
+func (s *evicting) left(info store.Info) store.Info {
 	if info.Last <= s.upto.Load() {
-		info = channel.Info{Since: info.Since}
+		info = store.Info{Since: info.Since}
 	}
 	info.Since = max(info.Since, s.upto.Load())
 	return info
@@ -87,10 +88,10 @@ func TestSubscribersAreToldOfWhatTheStoreForgotBeforeTheNextOwnerReadIt(t *testi
 	for _, at := range []string{"owner", "relay"} {
 		t.Run(at, func(t *testing.T) {
 			t.Parallel()
-			store := &evicting{Store: memory.New(memory.Config{})}
-			third := members(t, &shared{Store: store}, "c")[0]
-			a, b, c := cutOff(t, &shared{Store: store})
-			store.upto.Store(a.push(t, "k", "gone", time.Minute).Mid)
+			backend := &evicting{Store: memory.New(memory.Config{})}
+			third := members(t, &shared{Store: backend}, "c")[0]
+			a, b, c := cutOff(t, &shared{Store: backend})
+			backend.upto.Store(a.push(t, "k", "gone", time.Minute).Mid)
 			next := b
 			if at == "relay" {
 				next = third
@@ -117,7 +118,7 @@ func TestSubscribersAreToldOfWhatWasInDoubtAndIsForgotten(t *testing.T) {
 	if r := publish(t, h, push("k", "1", time.Minute))[0]; r.Err != nil {
 		t.Fatal(r.Err)
 	}
-	if r := publish(t, h, push("k", "in doubt", time.Minute))[0]; !errors.Is(r.Err, channel.ErrUnknown) {
+	if r := publish(t, h, push("k", "in doubt", time.Minute))[0]; !errors.Is(r.Err, store.ErrUnknown) {
 		t.Fatalf("the push of which nothing is known: %+v", r)
 	}
 	if r := publish(t, h, push("k", "2", time.Minute))[0]; r.Err != nil {
@@ -141,21 +142,21 @@ func (s *sink) wantOpen(t *testing.T) {
 
 // fedMember returns two nodes that share one store. Node a owns the key "k", and node b relays it
 // to a subscriber.
-func fedMember(t *testing.T) (store *evicting, a, b *member, c *channel.Channel) {
+func fedMember(t *testing.T) (backend *evicting, a, b *member, c *channel.Channel) {
 	t.Helper()
-	store = &evicting{Store: memory.New(memory.Config{})}
-	all := members(t, &shared{Store: store}, "a", "b")
+	backend = &evicting{Store: memory.New(memory.Config{})}
+	all := members(t, &shared{Store: backend}, "a", "b")
 	a, b = all[0], all[1]
 	b.follow(t, a, "k")
 	b.placed(t, "k")
-	return store, a, b, b.subscribe(t, "k")
+	return backend, a, b, b.subscribe(t, "k")
 }
 
 // While one node keeps ordering a key, an eviction does not disconnect its subscribers or those of
 // its relays, because they have missed nothing.
 func TestSubscribersStayThoughTheStoreForgetsWhatTheyHave(t *testing.T) {
 	t.Parallel()
-	store, a, b, c := fedMember(t)
+	backend, a, b, c := fedMember(t)
 	a.subscribe(t, "k")
 	for i := range 5 {
 		r := a.push(t, "k", "1", time.Minute)
@@ -163,7 +164,7 @@ func TestSubscribersStayThoughTheStoreForgetsWhatTheyHave(t *testing.T) {
 			t.Fatal(r.Err)
 		}
 		b.sees(t, c, i+1)
-		store.upto.Store(r.Mid + 1) // the eviction happens just after the push
+		backend.upto.Store(r.Mid + 1) // the eviction happens just after the push
 	}
 	a.sink.wantOpen(t)
 	b.sink.wantOpen(t)
@@ -172,10 +173,10 @@ func TestSubscribersStayThoughTheStoreForgetsWhatTheyHave(t *testing.T) {
 // A key that never had a stored message looks like an evicted one, but its subscribers stay.
 func TestSubscribersOfAKeyWithoutMessagesStay(t *testing.T) {
 	t.Parallel()
-	store, a, b, c := fedMember(t)
+	backend, a, b, c := fedMember(t)
 	a.push(t, "k", "live", 0)
 	b.sees(t, c, 1)
-	store.upto.Store(a.push(t, "another key", "1", time.Minute).Mid)
+	backend.upto.Store(a.push(t, "another key", "1", time.Minute).Mid)
 	b.owner.Store(&b.name)
 	b.Reown()
 	if r := b.push(t, "k", "1", time.Minute); r.Err != nil {
@@ -195,14 +196,14 @@ func TestSubscribersStayWhenAKeyIsOldEnoughToBeForgotten(t *testing.T) {
 		t.Run(fmt.Sprint(test.days, " days"), func(t *testing.T) {
 			t.Parallel()
 			synctest.Test(t, func(t *testing.T) {
-				store := &evicting{Store: memory.New(memory.Config{})}
-				h, sinks := open(t, store, 1, nil)
+				backend := &evicting{Store: memory.New(memory.Config{})}
+				h, sinks := open(t, backend, 1, nil)
 				subscribe(t, h, sinks[0], "k", 1)
 				if r := publish(t, h, push("k", "1", time.Minute))[0]; r.Err != nil {
 					t.Fatal(r.Err)
 				}
 				time.Sleep(time.Duration(test.days) * 24 * time.Hour)
-				store.upto.Store(message.MidAt(time.Now()))
+				backend.upto.Store(message.MidAt(time.Now()))
 				h.Look("k")
 				synctest.Wait()
 				if closed := len(sinks[0].after) > 0; closed != test.closed {

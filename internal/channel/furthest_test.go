@@ -12,11 +12,11 @@ import (
 // clock after a restart.
 func TestWhatIsPushedIsNotBeyond(t *testing.T) {
 	t.Parallel()
-	clock, store := newClock(), memory.New(memory.Config{})
-	before, _ := open(t, store, 1, clock.set)
+	clock, backend := newClock(), memory.New(memory.Config{})
+	before, _ := open(t, backend, 1, clock.set)
 	publish(t, before, push("k", "before", 0))
 	// The IDs of this second hub start above the ID limit of the first hub.
-	h, sinks := open(t, store, 1, func(c *channel.Config) { clock.set(c) })
+	h, sinks := open(t, backend, 1, func(c *channel.Config) { clock.set(c) })
 	subscribe(t, h, sinks[0], "k", 1)
 	for i := range 100 {
 		r := publish(t, h, push("k", "x", 0))[0]

@@ -10,19 +10,20 @@ import (
 
 	"gopush/internal/channel"
 	"gopush/internal/message"
+	"gopush/internal/store"
 )
 
 // tardy is a shared store that returns ErrUnknown for an append of the message "late". It applies
 // that append only when the test calls its land method.
 type tardy struct {
 	*picky
-	kept atomic.Pointer[[]channel.Entry]
+	kept atomic.Pointer[[]store.Entry]
 }
 
-func (s *tardy) Append(ctx context.Context, entries []channel.Entry) []error {
+func (s *tardy) Append(ctx context.Context, entries []store.Entry) []error {
 	if string(entries[0].Payload) == "late" {
 		s.kept.Store(&entries)
-		return all(entries, channel.ErrUnknown)
+		return all(entries, store.ErrUnknown)
 	}
 	return s.picky.Append(ctx, entries)
 }
@@ -32,7 +33,7 @@ func (s *tardy) land(t *testing.T) error { return s.picky.Append(t.Context(), *s
 // giveUp pushes a message to k whose outcome is unknown.
 func giveUp(t *testing.T, a *channel.Hub, expire time.Duration) {
 	t.Helper()
-	if r := publish(t, a, push("k", "late", expire))[0]; !errors.Is(r.Err, channel.ErrUnknown) {
+	if r := publish(t, a, push("k", "late", expire))[0]; !errors.Is(r.Err, store.ErrUnknown) {
 		t.Fatalf("the push of which nothing is known: %+v", r)
 	}
 }
@@ -184,16 +185,16 @@ type partly struct {
 	gone atomic.Bool
 }
 
-func (s *partly) Own(ctx context.Context, key string, owner channel.Owner) (channel.Info, error) {
+func (s *partly) Own(ctx context.Context, key string, owner store.Owner) (store.Info, error) {
 	if key == "k" && s.gone.Load() {
-		return channel.Info{}, channel.ErrUnavailable
+		return store.Info{}, store.ErrUnavailable
 	}
 	return s.tardy.Own(ctx, key, owner)
 }
 
-func (s *partly) Info(ctx context.Context, key string) (channel.Info, error) {
+func (s *partly) Info(ctx context.Context, key string) (store.Info, error) {
 	if key == "k" && s.gone.Load() {
-		return channel.Info{}, channel.ErrUnavailable
+		return store.Info{}, store.ErrUnavailable
 	}
 	return s.tardy.Info(ctx, key)
 }
@@ -240,9 +241,9 @@ func TestAPartOfTheStoreIsAway(t *testing.T) {
 }
 
 // alone opens a hub that shares its store with no other node.
-func alone(t *testing.T, store channel.Store) (*channel.Hub, *sink) {
+func alone(t *testing.T, backend store.Store) (*channel.Hub, *sink) {
 	t.Helper()
-	h, sinks := open(t, store, 1, func(c *channel.Config) { c.StoreTimeout = time.Second })
+	h, sinks := open(t, backend, 1, func(c *channel.Config) { c.StoreTimeout = time.Second })
 	return h, sinks[0]
 }
 
@@ -302,7 +303,7 @@ func TestANodeAloneWithoutItsStore(t *testing.T) {
 		if r := publish(t, a, push("k", "live", 0))[0]; r.Err != nil {
 			t.Errorf("live-only push to a key that is owned: %+v", r)
 		}
-		if r := publish(t, a, push("l", "live", 0))[0]; !errors.Is(r.Err, channel.ErrUnavailable) {
+		if r := publish(t, a, push("l", "live", 0))[0]; !errors.Is(r.Err, store.ErrUnavailable) {
 			t.Errorf("live-only push to a key that is not owned: %+v", r)
 		}
 		s.away.Store(false)

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"gopush/internal/message"
+	"gopush/internal/store"
 )
 
 // numBuckets is a power of two, large enough that publishers seldom contend for a lock.
@@ -20,7 +21,7 @@ var ErrSubscribers = errors.New("max_subscribers_per_key reached")
 
 // Config configures a hub. The limits are named after the corresponding settings.
 type Config struct {
-	Store Store // required; not closed by the hub
+	Store store.Store // required; not closed by the hub
 	// Instant means that Store never blocks, like the memory store. The pushing goroutine then
 	// appends the message itself instead of waking an appender.
 	Instant bool
@@ -82,10 +83,10 @@ type Hub struct {
 
 	// info and claim call Store.Info and Epochs.Own, in batches if the store allows it. Open sets
 	// them.
-	info  func(ctx context.Context, key string) (Info, error)
-	claim func(ctx context.Context, c Claim) (Info, error)
+	info  func(ctx context.Context, key string) (store.Info, error)
+	claim func(ctx context.Context, c store.Claim) (store.Info, error)
 
-	backlogs *batcher[BacklogQuery, Backlog] // nil if the store does not implement Backlogs
+	backlogs *batcher[store.BacklogQuery, store.Backlog] // nil if the store does not implement BacklogBatcher
 }
 
 // Open returns a hub that uses cfg.Store. Stored pushes complete only while Run is running.

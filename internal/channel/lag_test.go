@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"gopush/internal/channel"
+	"gopush/internal/store"
 	"gopush/internal/store/memory"
 )
 
@@ -18,19 +19,19 @@ type frozenLimits struct {
 	isFrozen atomic.Bool
 }
 
-func (s *frozenLimits) SetLimitIn(ctx context.Context, epoch int64, node string, limit int64) (channel.Epoch, error) {
+func (s *frozenLimits) SetLimitIn(ctx context.Context, epoch int64, node string, limit int64) (store.Epoch, error) {
 	if s.isFrozen.Load() {
-		return channel.Epoch{}, channel.ErrUnavailable
+		return store.Epoch{}, store.ErrUnavailable
 	}
 	return s.Store.SetLimitIn(ctx, epoch, node, limit)
 }
 
 // laggingOwner returns the owner of all keys, whose ID limit is a minute behind the clock.
-func laggingOwner(t *testing.T, store *frozenLimits) (*channel.Hub, *sink) {
+func laggingOwner(t *testing.T, backend *frozenLimits) (*channel.Hub, *sink) {
 	t.Helper()
-	h, sink := owner(t, store, "owner")
+	h, sink := owner(t, backend, "owner")
 	publish(t, h, push("other", "x", time.Hour))
-	store.isFrozen.Store(true)
+	backend.isFrozen.Store(true)
 	time.Sleep(time.Minute)
 	publish(t, h, push("other", "x", 0))
 	synctest.Wait()
@@ -45,13 +46,13 @@ func TestStoredMessageIsAboveEarlierStartPositionsWhileIDsLag(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			synctest.Test(t, func(t *testing.T) {
-				store := &frozenLimits{Store: memory.New(memory.Config{})}
-				h, _ := laggingOwner(t, store)
-				store.isFrozen.Store(false)
-				relay, sinks := open(t, store, 1, func(c *channel.Config) {
+				backend := &frozenLimits{Store: memory.New(memory.Config{})}
+				h, _ := laggingOwner(t, backend)
+				backend.isFrozen.Store(false)
+				relay, sinks := open(t, backend, 1, func(c *channel.Config) {
 					c.Node, c.Owns = "relay", func(string) bool { return false }
 				})
-				store.isFrozen.Store(staysFrozen)
+				backend.isFrozen.Store(staysFrozen)
 				_, _, start := subscribe(t, relay, sinks[0], "k", 1)
 				position := relay.SharedPosition()
 
@@ -73,8 +74,8 @@ func TestStoredMessageIsAboveEarlierStartPositionsWhileIDsLag(t *testing.T) {
 func TestUnstoredMessagesContinueAfterAStoredMessageAboveTheLimit(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		store := &frozenLimits{Store: memory.New(memory.Config{})}
-		h, sink := laggingOwner(t, store)
+		backend := &frozenLimits{Store: memory.New(memory.Config{})}
+		h, sink := laggingOwner(t, backend)
 		c, _, start := subscribe(t, h, sink, "k", 1)
 		subscribe(t, h, sink, "other", 2)
 		for range 4096 { // These keys reach every bucket.
@@ -85,7 +86,7 @@ func TestUnstoredMessagesContinueAfterAStoredMessageAboveTheLimit(t *testing.T) 
 			t.Errorf("an unstored push to another key failed: %v", r.Err)
 		}
 
-		store.isFrozen.Store(false)
+		backend.isFrozen.Store(false)
 		publish(t, h, push("k", "2", 0), push("k", "3", time.Hour))
 		if got := textOf(sink.of(c)); got != "123" {
 			t.Errorf("the subscriber got %q, want 123", got)

@@ -10,6 +10,7 @@ import (
 
 	"gopush/internal/channel"
 	"gopush/internal/message"
+	"gopush/internal/store"
 	"gopush/internal/store/memory"
 )
 
@@ -27,24 +28,24 @@ func halt(gate *atomic.Pointer[chan struct{}]) {
 	}
 }
 
-func (s *halting) Own(ctx context.Context, key string, owner channel.Owner) (channel.Info, error) {
+func (s *halting) Own(ctx context.Context, key string, owner store.Owner) (store.Info, error) {
 	halt(&s.own)
 	return s.tardy.Own(ctx, key, owner)
 }
 
-func (s *halting) Info(ctx context.Context, key string) (channel.Info, error) {
+func (s *halting) Info(ctx context.Context, key string) (store.Info, error) {
 	defer halt(&s.info)
 	return s.tardy.Info(ctx, key)
 }
 
 // startsAgain returns a restarted single node. Its previous process stored one message of the key
 // "k", and then abandoned an append. The last result is the ID of the stored message.
-func startsAgain(t *testing.T, store channel.Store) (a *channel.Hub, sink *sink, first int64) {
+func startsAgain(t *testing.T, backend store.Store) (a *channel.Hub, sink *sink, first int64) {
 	t.Helper()
-	before, _ := alone(t, store)
+	before, _ := alone(t, backend)
 	first = publish(t, before, push("k", "1", time.Hour))[0].Mid
 	giveUp(t, before, time.Hour)
-	a, sink = alone(t, store)
+	a, sink = alone(t, backend)
 	return a, sink, first
 }
 
@@ -229,8 +230,8 @@ func TestALiveMessageOfANodeThatHasStartedHidesNothing(t *testing.T) {
 // A node may have stored and emitted messages of a key that it does not own. Its high-water mark
 // does not move back when the owner reports a lower one.
 func TestAPlaceIsNotBeforeWhatWasReleased(t *testing.T) {
-	store := &shared{Store: memory.New(memory.Config{})}
-	all := members(t, store, "a", "b")
+	backend := &shared{Store: memory.New(memory.Config{})}
+	all := members(t, backend, "a", "b")
 	b := all[1]
 	resume := func() channel.Page {
 		page, err := b.Resume(t.Context(), "k", 0, true)
@@ -242,7 +243,7 @@ func TestAPlaceIsNotBeforeWhatWasReleased(t *testing.T) {
 	c := b.subscribe(t, "k")
 	var once sync.Once
 	// The key is still empty, so this resume loads the relay without giving it a position.
-	store.owning = func() { once.Do(func() { resume() }) }
+	backend.owning = func() { once.Do(func() { resume() }) }
 	r := b.push(t, "k", "stored here", time.Minute)
 	b.sees(t, c, 1)
 	if _, err := b.Delete(t.Context(), "k", r.Mid); r.Err != nil || err != nil {

@@ -16,6 +16,7 @@ import (
 
 	"gopush/internal/channel"
 	"gopush/internal/message"
+	"gopush/internal/store"
 	"gopush/internal/store/memory"
 )
 
@@ -101,16 +102,16 @@ func ask[T any](ctx context.Context, s *lossy, f func(ctx context.Context) (T, e
 		value, err := f(context.WithoutCancel(ctx))
 		got <- answer{value, err}
 	}); err != nil {
-		return *new(T), fmt.Errorf("%w: %w", channel.ErrUnavailable, err)
+		return *new(T), fmt.Errorf("%w: %w", store.ErrUnavailable, err)
 	}
 	a := <-got
 	return a.value, a.err
 }
 
-func (s *lossy) Append(ctx context.Context, entries []channel.Entry) []error {
+func (s *lossy) Append(ctx context.Context, entries []store.Entry) []error {
 	results, err := ask(ctx, s, func(ctx context.Context) ([]error, error) { return s.kept.Append(ctx, entries), nil })
 	if err != nil {
-		return all(entries, channel.ErrUnknown)
+		return all(entries, store.ErrUnknown)
 	}
 	return results
 }
@@ -121,26 +122,26 @@ func (s *lossy) Range(ctx context.Context, key string, from, to int64, reverse b
 	})
 }
 
-func (s *lossy) Info(ctx context.Context, key string) (channel.Info, error) {
-	return ask(ctx, s, func(ctx context.Context) (channel.Info, error) { return s.Store.Info(ctx, key) })
+func (s *lossy) Info(ctx context.Context, key string) (store.Info, error) {
+	return ask(ctx, s, func(ctx context.Context) (store.Info, error) { return s.Store.Info(ctx, key) })
 }
 
-func (s *lossy) Own(ctx context.Context, key string, owner channel.Owner) (channel.Info, error) {
-	return ask(ctx, s, func(ctx context.Context) (channel.Info, error) { return s.Store.Own(ctx, key, owner) })
+func (s *lossy) Own(ctx context.Context, key string, owner store.Owner) (store.Info, error) {
+	return ask(ctx, s, func(ctx context.Context) (store.Info, error) { return s.Store.Own(ctx, key, owner) })
 }
 
-func (s *lossy) BeginEpoch(ctx context.Context, known int64) (channel.Epoch, error) {
+func (s *lossy) BeginEpoch(ctx context.Context, known int64) (store.Epoch, error) {
 	if s.calm {
 		return s.Store.BeginEpoch(ctx, known)
 	}
-	return ask(ctx, s, func(ctx context.Context) (channel.Epoch, error) { return s.Store.BeginEpoch(ctx, known) })
+	return ask(ctx, s, func(ctx context.Context) (store.Epoch, error) { return s.Store.BeginEpoch(ctx, known) })
 }
 
-func (s *lossy) SetLimitIn(ctx context.Context, epoch int64, node string, limit int64) (channel.Epoch, error) {
+func (s *lossy) SetLimitIn(ctx context.Context, epoch int64, node string, limit int64) (store.Epoch, error) {
 	if s.calm {
 		return s.Store.SetLimitIn(ctx, epoch, node, limit)
 	}
-	return ask(ctx, s, func(ctx context.Context) (channel.Epoch, error) { return s.Store.SetLimitIn(ctx, epoch, node, limit) })
+	return ask(ctx, s, func(ctx context.Context) (store.Epoch, error) { return s.Store.SetLimitIn(ctx, epoch, node, limit) })
 }
 
 // Store calls are delayed or lost at random, for a single node or for up to three nodes that all
@@ -169,7 +170,7 @@ type kept struct {
 	stay []int64 // IDs of the messages that outlive the test
 }
 
-func (s *kept) Append(ctx context.Context, entries []channel.Entry) []error {
+func (s *kept) Append(ctx context.Context, entries []store.Entry) []error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	results := s.Store.Append(ctx, entries)
@@ -250,12 +251,12 @@ func pushLate(t *testing.T, numNodes int, seed uint64) {
 
 // start starts a process of the node. If the last argument is true, the process gets a permanent
 // subscriber of the key "k".
-func (n *lateNode) start(t *testing.T, store *lossy, heard bool) {
-	p := &process{store: store}
+func (n *lateNode) start(t *testing.T, backend *lossy, heard bool) {
+	p := &process{store: backend}
 	if n.isAlone {
-		p.hub, p.sink = alone(t, store)
+		p.hub, p.sink = alone(t, backend)
 	} else {
-		p.hub, p.sink = owner(t, store, n.name)
+		p.hub, p.sink = owner(t, backend, n.name)
 	}
 	if heard {
 		p.channel, _, p.barrier = subscribe(t, p.hub, p.sink, "k", 1)

@@ -5,7 +5,7 @@ import (
 	"errors"
 	"sync/atomic"
 
-	"gopush/internal/channel"
+	"gopush/internal/store"
 	"gopush/internal/store/memory"
 )
 
@@ -16,9 +16,9 @@ type noLimits struct {
 	limit atomic.Int64
 }
 
-func (s *noLimits) SetLimitIn(ctx context.Context, epoch int64, node string, limit int64) (channel.Epoch, error) {
+func (s *noLimits) SetLimitIn(ctx context.Context, epoch int64, node string, limit int64) (store.Epoch, error) {
 	if s.fail.Load() {
-		return channel.Epoch{}, errors.New("no")
+		return store.Epoch{}, errors.New("no")
 	}
 	s.limit.Store(limit)
 	return s.Store.SetLimitIn(ctx, epoch, node, limit)

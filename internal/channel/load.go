@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"gopush/internal/message"
+	"gopush/internal/store"
 )
 
 // A loader handles channels that need a store call before their pushes can get IDs. It reads the
@@ -82,7 +83,7 @@ func (h *Hub) prepare(at place) (err error) {
 	if needsOnlyIDs {
 		return h.reserveIDs(ctx, at)
 	}
-	var owner *Owner
+	var owner *store.Owner
 	var last int64
 	if wants {
 		owner, last, err = h.ownFor(ctx, at)
@@ -296,7 +297,7 @@ func holed(found []message.Message, from int64) bool {
 // stored reads one page of the messages of key whose ID is greater than the argument after. The
 // messages are meant to be emitted, so it uses RangeFirm if the store has that method.
 func (h *Hub) stored(ctx context.Context, key string, after int64) ([]message.Message, error) {
-	if s, ok := h.cfg.Store.(Firm); ok {
+	if s, ok := h.cfg.Store.(store.DurableReader); ok {
 		return s.RangeFirm(ctx, key, after+1, pageBytes)
 	}
 	return h.cfg.Store.Range(ctx, key, after+1, math.MaxInt64, false, 0, pageBytes)
@@ -322,7 +323,7 @@ func (h *Hub) releaseAgain(c *Channel, m *message.Message, ours bool) (touched S
 //
 // If the argument final is true, the read was conclusive, and the channel's doubtful bit is
 // cleared.
-func (h *Hub) takeLast(at place, info Info, found int64, final bool) (touched SinkSet) {
+func (h *Hub) takeLast(at place, info store.Info, found int64, final bool) (touched SinkSet) {
 	at.bucket.mu.Lock()
 	defer at.bucket.mu.Unlock()
 	c := at.channel

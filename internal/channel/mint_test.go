@@ -305,9 +305,9 @@ func TestWhoSubscribesMeanwhileSeesNoOrderBroken(t *testing.T) {
 // only a pattern receives.
 func TestTheLimitIsMovedForWhatOnlyAPatternSees(t *testing.T) {
 	t.Parallel()
-	clock, store := newClock(), memory.New(memory.Config{})
-	h, sinks := open(t, store, 1, clock.set)
-	limit, err := store.MidLimit(t.Context())
+	clock, backend := newClock(), memory.New(memory.Config{})
+	h, sinks := open(t, backend, 1, clock.set)
+	limit, err := backend.MidLimit(t.Context())
 	if err != nil {
 		t.Fatal(err)
 	}

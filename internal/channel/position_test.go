@@ -7,6 +7,7 @@ import (
 
 	"gopush/internal/channel"
 	"gopush/internal/message"
+	"gopush/internal/store"
 	"gopush/internal/store/memory"
 )
 
@@ -18,7 +19,7 @@ type unwell struct {
 
 func (s *unwell) Healthy() error {
 	if s.away.Load() {
-		return channel.ErrUnavailable
+		return store.ErrUnavailable
 	}
 	return nil
 }
@@ -27,16 +28,16 @@ func (s *unwell) Healthy() error {
 // old messages of other nodes.
 func TestPositionOfAnIdleNode(t *testing.T) {
 	t.Parallel()
-	clock, store := newClock(), &unwell{Store: memory.New(memory.Config{})}
-	h, _ := open(t, store, 1, func(c *channel.Config) { clock.set(c); c.Owns = func(string) bool { return true } })
+	clock, backend := newClock(), &unwell{Store: memory.New(memory.Config{})}
+	h, _ := open(t, backend, 1, func(c *channel.Config) { clock.set(c); c.Owns = func(string) bool { return true } })
 	for _, expire := range []time.Duration{0, time.Minute} {
 		publish(t, h, push("k", "before", time.Minute))
 		clock.move(time.Hour)
-		store.away.Store(true)
+		backend.away.Store(true)
 		if position := h.Position(); position >= clock.mid()-message.MidAt(time.Unix(1, 0)) {
 			t.Errorf("Position = %d while the store is away: mids of others fall behind the clock", position)
 		}
-		store.away.Store(false)
+		backend.away.Store(false)
 		position := h.Position()
 		if old := clock.mid() - message.MidAt(time.Unix(1, 0)); position < old {
 			t.Errorf("after an hour without a push Position = %d, want at least %d, a second ago", position, old)

@@ -6,17 +6,18 @@ import (
 	"time"
 
 	"gopush/internal/message"
+	"gopush/internal/store"
 )
 
 // errLimit is the error of a push that needs an ID above the limit.
-var errLimit = fmt.Errorf("%w: the mid limit could not be renewed", ErrUnavailable)
+var errLimit = fmt.Errorf("%w: the mid limit could not be renewed", store.ErrUnavailable)
 
 // errUnowned is the error of a push whose key has not been claimed.
-var errUnowned = fmt.Errorf("%w: the node does not own the key", ErrUnavailable)
+var errUnowned = fmt.Errorf("%w: the node does not own the key", store.ErrUnavailable)
 
 // errDoubt is the error of an unstored push that cannot get an ID below that of an earlier message
 // whose append has an unknown outcome. A higher ID could make subscribers miss that message.
-var errDoubt = fmt.Errorf("%w: the store does not say whether a message before it is stored", ErrUnavailable)
+var errDoubt = fmt.Errorf("%w: the store does not say whether a message before it is stored", store.ErrUnavailable)
 
 // pending is a push in progress.
 type pending struct {
@@ -154,7 +155,7 @@ func (h *Hub) enqueue(at place, p *pending, now time.Time) {
 		if !next.put(c) {
 			x.queue = nil // p was the only push
 			c.tidy()
-			p.fail(fmt.Errorf("%w: the node is stopping", ErrUnavailable))
+			p.fail(fmt.Errorf("%w: the node is stopping", store.ErrUnavailable))
 			return
 		}
 		c.state |= scheduled

@@ -5,6 +5,7 @@ import (
 	"math"
 
 	"gopush/internal/message"
+	"gopush/internal/store"
 )
 
 // pageBytes is how many bytes of payload are read from the store at a time for one reader.
@@ -232,7 +233,7 @@ func (h *Hub) Position() int64 {
 // client that resumed from such a position would get a gap notice.
 func (h *Hub) SharedPosition() int64 {
 	moment := h.Moment()
-	if s, ok := h.cfg.Store.(Dated); ok {
+	if s, ok := h.cfg.Store.(store.Dated); ok {
 		moment = max(moment, s.Created())
 	}
 	return min(h.Position(), moment)
@@ -245,7 +246,7 @@ func (h *Hub) SharedPosition() int64 {
 func (h *Hub) Furthest() int64 { return h.clock.furthest() }
 
 func (h *Hub) storeHealthy() bool {
-	s, tells := h.cfg.Store.(Health)
+	s, tells := h.cfg.Store.(store.Health)
 	return !tells || s.Healthy() == nil
 }
 

@@ -13,13 +13,14 @@ import (
 
 	"gopush/internal/channel"
 	"gopush/internal/message"
+	"gopush/internal/store"
 	"gopush/internal/store/memory"
 )
 
 // Store is a store that several hubs can share.
 type Store interface {
-	channel.Store
-	channel.Epochs
+	store.Store
+	store.Epochs
 }
 
 // shared is a store for several hubs. It has hooks, and can be made unreachable.
@@ -32,11 +33,11 @@ type shared struct {
 	stored func() // if set, called after Append has stored
 }
 
-func (s *shared) Append(ctx context.Context, entries []channel.Entry) []error {
+func (s *shared) Append(ctx context.Context, entries []store.Entry) []error {
 	if s.away.Load() {
 		errs := make([]error, len(entries))
 		for i := range errs {
-			errs[i] = channel.ErrUnavailable
+			errs[i] = store.ErrUnavailable
 		}
 		return errs
 	}
@@ -49,7 +50,7 @@ func (s *shared) Append(ctx context.Context, entries []channel.Entry) []error {
 
 func (s *shared) Range(ctx context.Context, key string, from, to int64, reverse bool, limit, maxBytes int) ([]message.Message, error) {
 	if s.away.Load() {
-		return nil, channel.ErrUnavailable
+		return nil, store.ErrUnavailable
 	}
 	if s.ranged != nil {
 		s.ranged()
@@ -57,9 +58,9 @@ func (s *shared) Range(ctx context.Context, key string, from, to int64, reverse 
 	return s.Store.Range(ctx, key, from, to, reverse, limit, maxBytes)
 }
 
-func (s *shared) Info(ctx context.Context, key string) (channel.Info, error) {
+func (s *shared) Info(ctx context.Context, key string) (store.Info, error) {
 	if s.away.Load() {
-		return channel.Info{}, channel.ErrUnavailable
+		return store.Info{}, store.ErrUnavailable
 	}
 	if s.before != nil {
 		s.before()
@@ -67,23 +68,23 @@ func (s *shared) Info(ctx context.Context, key string) (channel.Info, error) {
 	return s.Store.Info(ctx, key)
 }
 
-func (s *shared) BeginEpoch(ctx context.Context, known int64) (channel.Epoch, error) {
+func (s *shared) BeginEpoch(ctx context.Context, known int64) (store.Epoch, error) {
 	if s.away.Load() {
-		return channel.Epoch{}, channel.ErrUnavailable
+		return store.Epoch{}, store.ErrUnavailable
 	}
 	return s.Store.BeginEpoch(ctx, known)
 }
 
-func (s *shared) SetLimitIn(ctx context.Context, epoch int64, node string, limit int64) (channel.Epoch, error) {
+func (s *shared) SetLimitIn(ctx context.Context, epoch int64, node string, limit int64) (store.Epoch, error) {
 	if s.away.Load() {
-		return channel.Epoch{}, channel.ErrUnavailable
+		return store.Epoch{}, store.ErrUnavailable
 	}
 	return s.Store.SetLimitIn(ctx, epoch, node, limit)
 }
 
-func (s *shared) Own(ctx context.Context, key string, owner channel.Owner) (channel.Info, error) {
+func (s *shared) Own(ctx context.Context, key string, owner store.Owner) (store.Info, error) {
 	if s.away.Load() {
-		return channel.Info{}, channel.ErrUnavailable
+		return store.Info{}, store.ErrUnavailable
 	}
 	if s.before != nil {
 		s.before()
@@ -184,25 +185,25 @@ func (f *feeder) begin(key string, upto int64) {
 	f.Flush()
 }
 
-func members(t *testing.T, store *shared, names ...string) []*member {
+func members(t *testing.T, backend *shared, names ...string) []*member {
 	t.Helper()
-	return membersWith(t, store, func(*member) {}, names...)
+	return membersWith(t, backend, func(*member) {}, names...)
 }
 
 // membersWith is like the function members, but calls the given function for each member, so that
 // the test can attach more sinks.
-func membersWith(t *testing.T, store *shared, attach func(*member), names ...string) []*member {
+func membersWith(t *testing.T, backend *shared, attach func(*member), names ...string) []*member {
 	t.Helper()
 	all := make([]*member, len(names))
 	for i, name := range names {
 		m := &member{
-			name: name, store: store, out: &feeder{filled: make(chan struct{}, 1)},
+			name: name, store: backend, out: &feeder{filled: make(chan struct{}, 1)},
 			sink: &sink{posted: make(map[*channel.Channel][]message.Message)},
 		}
 		m.owner.Store(&names[0])
 		var err error
 		m.Hub, err = channel.Open(t.Context(), channel.Config{
-			Store: store, Node: name, StoreTimeout: 200 * time.Millisecond,
+			Store: backend, Node: name, StoreTimeout: 200 * time.Millisecond,
 			Owns: func(string) bool { return *m.owner.Load() == name },
 		})
 		if err != nil {
@@ -315,9 +316,9 @@ func (m *member) placed(t *testing.T, key string) {
 
 // cutOff returns the owner of the key "k", a relay, and the relay's channel. The link between the
 // two nodes broke after the relay's subscriber had received the message "1".
-func cutOff(t *testing.T, store *shared) (owner, relay *member, c *channel.Channel) {
+func cutOff(t *testing.T, backend *shared) (owner, relay *member, c *channel.Channel) {
 	t.Helper()
-	all := members(t, store, "a", "b")
+	all := members(t, backend, "a", "b")
 	owner, relay = all[0], all[1]
 	relay.follow(t, owner, "k")
 	relay.placed(t, "k")
@@ -374,10 +375,10 @@ func TestARelayThatFindsAHoleInWhatItMissedTellsItsSubscribers(t *testing.T) {
 // the relay. The next message reaches the relay before it has finished reading the store.
 func TestARelayThatHoldsWhatFollowsAHoleTellsItsSubscribers(t *testing.T) {
 	t.Parallel()
-	store := &shared{Store: memory.New(memory.Config{})}
-	a, b, c := cutOff(t, store)
+	backend := &shared{Store: memory.New(memory.Config{})}
+	a, b, c := cutOff(t, backend)
 	var read sync.Once
-	store.ranged = func() {
+	backend.ranged = func() {
 		read.Do(func() {
 			gone := a.push(t, "k", "gone", time.Minute)
 			if _, err := a.Delete(t.Context(), "k", gone.Mid); err != nil || gone.Err != nil {
@@ -513,8 +514,8 @@ func TestAResumeAtARelayTellsWhatIsGoneBeforeTheNextMessage(t *testing.T) {
 	for name, left := range map[string]bool{"all": false, "the last": true} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			store := &shared{Store: memory.New(memory.Config{})}
-			all := members(t, store, "a", "b")
+			backend := &shared{Store: memory.New(memory.Config{})}
+			all := members(t, backend, "a", "b")
 			a, b := all[0], all[1]
 			seen := a.push(t, "k", "1", time.Minute)
 			gone := a.push(t, "k", "2", time.Minute)
@@ -527,7 +528,7 @@ func TestAResumeAtARelayTellsWhatIsGoneBeforeTheNextMessage(t *testing.T) {
 			}
 			b.follow(t, a, "k")
 			b.placed(t, "k")
-			store.stored = func() {
+			backend.stored = func() {
 				b.subscribe(t, "k")
 				b.tellsAllIsGone(t, "k", seen.Mid, gone.Mid)
 			}
@@ -542,8 +543,8 @@ func TestAResumeAtARelayTellsWhatIsGoneBeforeTheNextMessage(t *testing.T) {
 // determine the gap, so it disconnects the client before it posts that message.
 func TestAResumeAtARelayOfWhichNobodyCanTellWhatIsGone(t *testing.T) {
 	t.Parallel()
-	store := &shared{Store: memory.New(memory.Config{})}
-	all := members(t, store, "a", "b")
+	backend := &shared{Store: memory.New(memory.Config{})}
+	all := members(t, backend, "a", "b")
 	a, b := all[0], all[1]
 	seen := a.push(t, "k", "1", time.Minute)
 	gone := a.push(t, "k", "2", time.Minute)
@@ -552,7 +553,7 @@ func TestAResumeAtARelayOfWhichNobodyCanTellWhatIsGone(t *testing.T) {
 	}
 	b.follow(t, a, "k")
 	b.placed(t, "k")
-	store.stored = func() {
+	backend.stored = func() {
 		b.subscribe(t, "k")
 		if _, err := a.Delete(t.Context(), "k"); err != nil {
 			t.Error(err)
@@ -574,8 +575,8 @@ func TestAResumeAtARelayOfWhichNobodyCanTellWhatIsGone(t *testing.T) {
 // a gap notice.
 func TestAResumeAtARelayThatTookOverAKeyTellsThatAllIsGone(t *testing.T) {
 	t.Parallel()
-	store := &shared{Store: memory.New(memory.Config{})}
-	all := members(t, store, "a", "b")
+	backend := &shared{Store: memory.New(memory.Config{})}
+	all := members(t, backend, "a", "b")
 	a, b := all[0], all[1]
 	b.follow(t, a, "k")
 	b.placed(t, "k")
@@ -587,7 +588,7 @@ func TestAResumeAtARelayThatTookOverAKeyTellsThatAllIsGone(t *testing.T) {
 		t.Fatal(err, seen.Err, gone.Err)
 	}
 	var resumed atomic.Bool
-	store.owning = func() { // At this point the gap is known, and nothing has been emitted.
+	backend.owning = func() { // At this point the gap is known, and nothing has been emitted.
 		if resumed.Swap(true) {
 			return
 		}
@@ -657,13 +658,13 @@ func TestWhoSubscribesWhileTheStoreIsAskedMissesNothing(t *testing.T) {
 	t.Parallel()
 	asked, answer := make(chan struct{}), make(chan struct{})
 	var reads atomic.Int64
-	store := &shared{Store: memory.New(memory.Config{}), before: func() {
+	backend := &shared{Store: memory.New(memory.Config{}), before: func() {
 		if reads.Add(1) == 1 {
 			close(asked)
 			<-answer
 		}
 	}}
-	all := members(t, store, "a", "b")
+	all := members(t, backend, "a", "b")
 	a, b := all[0], all[1]
 	pushed := make(chan message.Receipt, 1)
 	go func() {
@@ -709,13 +710,13 @@ func TestWhoFollowsAfterALookIsToldOfTheStray(t *testing.T) {
 	t.Parallel()
 	stored, back := make(chan struct{}), make(chan struct{})
 	var appends atomic.Int64
-	store := &shared{Store: memory.New(memory.Config{}), stored: func() {
+	backend := &shared{Store: memory.New(memory.Config{}), stored: func() {
 		if appends.Add(1) == 2 {
 			close(stored)
 			<-back
 		}
 	}}
-	all := members(t, store, "a", "b")
+	all := members(t, backend, "a", "b")
 	a, b := all[0], all[1]
 	a.push(t, "k", "0", time.Minute) // the bucket keeps this channel
 	pushed := make(chan message.Receipt, 1)
@@ -737,9 +738,9 @@ func TestWhoFollowsAfterALookIsToldOfTheStray(t *testing.T) {
 // limited is like the shared store, but also refuses to set ID limits while it is unreachable.
 type limited struct{ *shared }
 
-func (s limited) SetLimitIn(ctx context.Context, epoch int64, node string, limit int64) (channel.Epoch, error) {
+func (s limited) SetLimitIn(ctx context.Context, epoch int64, node string, limit int64) (store.Epoch, error) {
 	if s.away.Load() {
-		return channel.Epoch{}, channel.ErrUnavailable
+		return store.Epoch{}, store.ErrUnavailable
 	}
 	return s.Store.SetLimitIn(ctx, epoch, node, limit)
 }
@@ -791,7 +792,7 @@ func TestALivePushToAKeyThatIsNotOwned(t *testing.T) {
 	clock.move(time.Minute)
 	c, _, _ := subscribe(t, h, sinks[0], "k", 1)
 	heard, unheard := publish(t, h, push("k", "x", 0))[0], publish(t, h, push("unheard", "x", 0))[0]
-	if !errors.Is(heard.Err, channel.ErrUnavailable) || unheard.Err != nil {
+	if !errors.Is(heard.Err, store.ErrUnavailable) || unheard.Err != nil {
 		t.Errorf("while the store is away: %v, want ErrUnavailable; to a key without subscribers: %v", heard.Err, unheard.Err)
 	}
 	s.away.Store(false)
@@ -890,8 +891,8 @@ func (r *reign) change(t *testing.T, random *rand.Rand, away int) {
 }
 
 func throughChanges(t *testing.T, random *rand.Rand) {
-	store := &shared{Store: memory.New(memory.Config{MaxStoredPerKey: 100_000})}
-	all := members(t, store, "a", "b")
+	backend := &shared{Store: memory.New(memory.Config{MaxStoredPerKey: 100_000})}
+	all := members(t, backend, "a", "b")
 	channels := make([]*channel.Channel, len(all))
 	all[1].follow(t, all[0], "k")
 	all[1].placed(t, "k")
@@ -921,7 +922,7 @@ func throughChanges(t *testing.T, random *rand.Rand) {
 			}
 		})
 	}
-	r := reign{all: all, store: store}
+	r := reign{all: all, store: backend}
 	for range 20 {
 		r.change(t, random, 1)
 		time.Sleep(time.Millisecond)
@@ -994,7 +995,7 @@ func TestWhatAStaleOwnerStoredIsReportedThoughItsChannelIsGone(t *testing.T) {
 	for some := range slices.Chunk(pushes, 100) {
 		for i, r := range a.Publish(t.Context(), some) {
 			// Retry pushes that exceeded store_timeout.
-			for ; errors.Is(r.Err, channel.ErrUnavailable) && t.Context().Err() == nil; r = a.Publish(t.Context(), some[i:i+1])[0] {
+			for ; errors.Is(r.Err, store.ErrUnavailable) && t.Context().Err() == nil; r = a.Publish(t.Context(), some[i:i+1])[0] {
 			}
 			if r.Err != nil {
 				t.Fatal(r.Err)

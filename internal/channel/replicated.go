@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"gopush/internal/message"
+	"gopush/internal/store"
 )
 
 // failoverTime is the age from which a message is delivered without waiting for the replicas. If
@@ -16,16 +17,16 @@ const failoverTime = time.Minute
 // store has just returned. It waits for the replicas only if that message is recent and the channel
 // does not know it yet.
 func (h *Hub) confirmLast(ctx context.Context, key string, last int64) error {
-	store, ok := h.cfg.Store.(Replicated)
+	backend, ok := h.cfg.Store.(store.Replicated)
 	if !ok || last < message.MidAt(h.clock.now().Add(-failoverTime)) || last <= h.snapshotOf(key).stored {
 		return nil
 	}
-	return store.AwaitReplicas(ctx, key)
+	return backend.AwaitReplicas(ctx, key)
 }
 
 // confirmedInfo is like Store.Info, but also calls confirmLast, so that the returned Info.Last is
 // safe to use as the position of subscribers.
-func (h *Hub) confirmedInfo(ctx context.Context, key string) (Info, error) {
+func (h *Hub) confirmedInfo(ctx context.Context, key string) (store.Info, error) {
 	info, err := h.info(ctx, key)
 	if err == nil {
 		err = h.confirmLast(ctx, key, info.Last)

@@ -8,6 +8,7 @@ import (
 	"slices"
 
 	"gopush/internal/message"
+	"gopush/internal/store"
 )
 
 // settle emits the messages of w that were stored, and the unstored ones between them, in order. It
@@ -123,10 +124,10 @@ func (h *Hub) settlePushes(w *work) (touched SinkSet, fenced bool) {
 			w.channel.state |= unowned
 			w.requeueFrom(i, 0)
 			return touched, false
-		case errors.Is(err, ErrOrder) && broken == nil && repeated:
+		case errors.Is(err, store.ErrOrder) && broken == nil && repeated:
 			w.requeueFrom(i, 0)
 			return touched, false
-		case errors.Is(err, ErrOrder) && broken == nil && p.fenced < maxFenced:
+		case errors.Is(err, store.ErrOrder) && broken == nil && p.fenced < maxFenced:
 			w.requeueFrom(i, 0)
 			return touched, true
 		default:
@@ -140,14 +141,14 @@ func (h *Hub) settlePushes(w *work) (touched SinkSet, fenced bool) {
 }
 
 // nextResult removes the next entry and its result from w.
-func (w *work) nextResult() (e *Entry, err error) {
+func (w *work) nextResult() (e *store.Entry, err error) {
 	e, err = &w.entries[0], w.results[0]
 	w.entries, w.results = w.entries[1:], w.results[1:]
 	return e, err
 }
 
 // settleStored emits a message that was stored, and acknowledges its push.
-func (h *Hub) settleStored(w *work, p *pending, e *Entry) (touched SinkSet) {
+func (h *Hub) settleStored(w *work, p *pending, e *store.Entry) (touched SinkSet) {
 	c := w.channel
 	switch {
 	case h.cfg.Owns == nil:
@@ -174,7 +175,7 @@ func (h *Hub) settleStored(w *work, p *pending, e *Entry) (touched SinkSet) {
 // key's first failed entry in this append, or nil if no earlier entry failed. settleFailed returns
 // the value to pass as broken for the next entry.
 func (c *Channel) settleFailed(p *pending, err, broken error) error {
-	maybe := errors.Is(err, ErrUnknown)
+	maybe := errors.Is(err, store.ErrUnknown)
 	err = firstError(err, broken)
 	c.failStored(p, err, maybe)
 	return cmp.Or(broken, err)
@@ -184,11 +185,11 @@ func (c *Channel) settleFailed(p *pending, err, broken error) error {
 // only because an earlier entry did, the result is the earlier entry's error, which is passed as
 // broken.
 func firstError(err, broken error) error {
-	if errors.Is(err, ErrOrder) && broken != nil {
+	if errors.Is(err, store.ErrOrder) && broken != nil {
 		return broken
 	}
-	if errors.Is(err, ErrOrder) {
-		return fmt.Errorf("%w: another node keeps appending to this key", ErrUnavailable)
+	if errors.Is(err, store.ErrOrder) {
+		return fmt.Errorf("%w: another node keeps appending to this key", store.ErrUnavailable)
 	}
 	return err
 }
@@ -215,7 +216,7 @@ func (c *Channel) doubt() int64 {
 // failStored fails a stored push with err. The argument maybe means that the message may be in the
 // store. The push is then never reported as skipped, even if an earlier push failed.
 func (c *Channel) failStored(p *pending, err error, maybe bool) {
-	if errors.Is(err, ErrUnknown) {
+	if errors.Is(err, store.ErrUnknown) {
 		c.fallIntoDoubt(p.mid)
 		if c.state&relayed != 0 {
 			c.state |= behind

@@ -12,15 +12,16 @@ import (
 	"time"
 
 	"gopush/internal/channel"
+	"gopush/internal/store"
 	"gopush/internal/store/memory"
 )
 
 // stalled is a store whose Info blocks until its context ends.
 type stalled struct{ *memory.Store }
 
-func (s *stalled) Info(ctx context.Context, key string) (channel.Info, error) {
+func (s *stalled) Info(ctx context.Context, key string) (store.Info, error) {
 	<-ctx.Done()
-	return channel.Info{}, errors.Join(channel.ErrUnavailable, ctx.Err())
+	return store.Info{}, errors.Join(store.ErrUnavailable, ctx.Err())
 }
 
 func TestAStalledStoreHoldsLivePushesToManyKeysForStoreTimeoutAtMost(t *testing.T) {
@@ -51,7 +52,7 @@ type gated struct {
 	answer chan func([]error) []error
 }
 
-func (s *gated) Append(ctx context.Context, entries []channel.Entry) []error {
+func (s *gated) Append(ctx context.Context, entries []store.Entry) []error {
 	results := s.Store.Append(ctx, entries)
 	return (<-s.answer)(results)
 }
@@ -60,7 +61,7 @@ func asItIs(results []error) []error { return results }
 
 func unknown(results []error) []error {
 	for i := range results {
-		results[i] = channel.ErrUnknown
+		results[i] = store.ErrUnknown
 	}
 	return results
 }
@@ -156,7 +157,7 @@ func TestAPushThatWaitedTooLongFailsAlone(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var calls atomic.Int64
 		s := &failing{Store: memory.New(memory.Config{})}
-		s.append = func(ctx context.Context, e []channel.Entry) []error {
+		s.append = func(ctx context.Context, e []store.Entry) []error {
 			takes := 200 * time.Millisecond
 			if calls.Add(1) == 1 {
 				takes = 1900 * time.Millisecond
@@ -165,7 +166,7 @@ func TestAPushThatWaitedTooLongFailsAlone(t *testing.T) {
 			case <-time.After(takes):
 				return s.Store.Append(ctx, e)
 			case <-ctx.Done():
-				return all(e, channel.ErrUnknown)
+				return all(e, store.ErrUnknown)
 			}
 		}
 		h, _ := open(t, s, 1, func(c *channel.Config) { c.StoreTimeout = 2 * time.Second })
@@ -180,7 +181,7 @@ func TestAPushThatWaitedTooLongFailsAlone(t *testing.T) {
 		}
 		start("busy", nil)
 		time.Sleep(50 * time.Millisecond)
-		start("busy", channel.ErrUnavailable)
+		start("busy", store.ErrUnavailable)
 		time.Sleep(1800 * time.Millisecond)
 		for i := range 5 {
 			start(fmt.Sprint("fresh", i), nil)
@@ -195,7 +196,7 @@ func TestABatchIsBounded(t *testing.T) {
 		const bound = 5 << 20 // 4 MiB and one message
 		var calls, most atomic.Int64
 		s := &failing{Store: memory.New(memory.Config{})}
-		s.append = func(ctx context.Context, e []channel.Entry) []error {
+		s.append = func(ctx context.Context, e []store.Entry) []error {
 			if calls.Add(1) == 1 {
 				time.Sleep(time.Second)
 			}
@@ -231,7 +232,7 @@ type hanging struct {
 	release chan struct{}
 }
 
-func (s *hanging) Append(ctx context.Context, entries []channel.Entry) []error {
+func (s *hanging) Append(ctx context.Context, entries []store.Entry) []error {
 	results := s.Store.Append(ctx, entries)
 	if s.calls.Add(1) == 1 {
 		<-s.release
@@ -258,7 +259,7 @@ func TestAnAppendThatDoesNotComeBackIsGivenUp(t *testing.T) {
 			})
 			synctest.Wait()
 		}
-		start("k", "hangs", time.Minute, channel.ErrUnknown)
+		start("k", "hangs", time.Minute, store.ErrUnknown)
 		time.Sleep(time.Second)
 		start("k", "live", 0, nil)
 		start("other", "behind", time.Minute, nil)

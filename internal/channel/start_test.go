@@ -8,8 +8,8 @@ import (
 	"testing"
 	"time"
 
-	"gopush/internal/channel"
 	"gopush/internal/message"
+	"gopush/internal/store"
 	"gopush/internal/store/memory"
 )
 
@@ -60,7 +60,7 @@ type held struct {
 	may chan struct{}
 }
 
-func (s held) Append(ctx context.Context, entries []channel.Entry) []error {
+func (s held) Append(ctx context.Context, entries []store.Entry) []error {
 	<-s.may
 	return s.Store.Append(ctx, entries)
 }
@@ -77,11 +77,11 @@ func TestStartTellsLaterWhatHasToWait(t *testing.T) {
 	} {
 		t.Run(row.name, func(t *testing.T) {
 			t.Parallel()
-			store := held{memory.New(memory.Config{}), make(chan struct{})}
-			h, sinks := open(t, store, 1, nil)
+			backend := held{memory.New(memory.Config{}), make(chan struct{})}
+			h, sinks := open(t, backend, 1, nil)
 			l := newLate(sinks[0])
 			got, posted := h.Start(sinks[0].id, row.pushes, l.done)
-			close(store.may) // Unblock the store only now, or Start might complete synchronously.
+			close(backend.may) // Unblock the store only now, or Start might complete synchronously.
 			if got != nil {
 				t.Fatalf("Start = %+v at once", got)
 			}
@@ -100,12 +100,12 @@ func TestStartTellsLaterWhatHasToWait(t *testing.T) {
 // unreadable is a store whose Info and Own always fail.
 type unreadable struct{ *memory.Store }
 
-func (unreadable) Info(context.Context, string) (channel.Info, error) {
-	return channel.Info{}, channel.ErrUnavailable
+func (unreadable) Info(context.Context, string) (store.Info, error) {
+	return store.Info{}, store.ErrUnavailable
 }
 
-func (unreadable) Own(context.Context, string, channel.Owner) (channel.Info, error) {
-	return channel.Info{}, channel.ErrUnavailable
+func (unreadable) Own(context.Context, string, store.Owner) (store.Info, error) {
+	return store.Info{}, store.ErrUnavailable
 }
 
 // A push that fails before its append also gets a receipt, and its sink is flushed.

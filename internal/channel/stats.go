@@ -5,6 +5,7 @@ import (
 	"sync/atomic"
 
 	"gopush/internal/message"
+	"gopush/internal/store"
 )
 
 // Stats contains the counters of a hub. Any goroutine may read them.
@@ -43,9 +44,9 @@ func (h *Hub) count(r *message.Receipt) {
 		}
 	case errors.Is(r.Err, message.ErrSkipped):
 		s.Skipped.Add(1)
-	case errors.Is(r.Err, ErrUnavailable):
+	case errors.Is(r.Err, store.ErrUnavailable):
 		s.Failed.Add(1)
-	case errors.Is(r.Err, ErrUnknown):
+	case errors.Is(r.Err, store.ErrUnknown):
 		s.Unknown.Add(1)
 	default:
 		s.Refused.Add(1)

@@ -179,10 +179,10 @@ func TestWhoResumesIsToldThroughChangesOfOwner(t *testing.T) {
 
 func toldThroughChanges(t *testing.T, seed uint64) {
 	random := rand.New(rand.NewPCG(seed, 2))
-	store := &shared{Store: memory.New(memory.Config{MaxStoredPerKey: 100_000})}
+	backend := &shared{Store: memory.New(memory.Config{MaxStoredPerKey: 100_000})}
 	const devices = 6
 	sinks := make([][]*deviceSink, devices)
-	all := membersWith(t, store, func(m *member) {
+	all := membersWith(t, backend, func(m *member) {
 		for i := range sinks {
 			s := new(deviceSink)
 			s.id = m.Attach(s)
@@ -225,7 +225,7 @@ func toldThroughChanges(t *testing.T, seed uint64) {
 		random := rand.New(rand.NewPCG(seed, uint64(20+i)))
 		group.Go(func() { d.run(running, random) })
 	}
-	r := reign{all: all, store: store}
+	r := reign{all: all, store: backend}
 	for range 60 {
 		r.change(t, random, 3)
 		time.Sleep(time.Duration(random.IntN(25)) * time.Millisecond)

@@ -12,6 +12,7 @@ import (
 
 	"gopush/internal/channel"
 	"gopush/internal/message"
+	"gopush/internal/store"
 	"gopush/internal/store/memory"
 )
 
@@ -29,23 +30,23 @@ func (s *distant) travel() {
 	time.Sleep(roundTrip)
 }
 
-func (s *distant) Append(ctx context.Context, entries []channel.Entry) []error {
+func (s *distant) Append(ctx context.Context, entries []store.Entry) []error {
 	s.travel()
 	return s.Store.Append(ctx, entries)
 }
 
-func (s *distant) InfoBatch(ctx context.Context, keys []string) []channel.Result[channel.Info] {
+func (s *distant) InfoBatch(ctx context.Context, keys []string) []store.Result[store.Info] {
 	s.travel()
-	results := make([]channel.Result[channel.Info], len(keys))
+	results := make([]store.Result[store.Info], len(keys))
 	for i, key := range keys {
 		results[i].Value, results[i].Err = s.Info(ctx, key)
 	}
 	return results
 }
 
-func (s *distant) OwnBatch(ctx context.Context, claims []channel.Claim) []channel.Result[channel.Info] {
+func (s *distant) OwnBatch(ctx context.Context, claims []store.Claim) []store.Result[store.Info] {
 	s.travel()
-	results := make([]channel.Result[channel.Info], len(claims))
+	results := make([]store.Result[store.Info], len(claims))
 	for i, c := range claims {
 		results[i].Value, results[i].Err = s.Own(ctx, c.Key, c.Owner)
 	}
@@ -110,9 +111,9 @@ func TestPushesToManyKeysShareRoundTrips(t *testing.T) {
 // and before later ones, also if another client resumes meanwhile or the outcome is unknown.
 func TestSubscriberDuringUnclaimedAppendGetsTheMessage(t *testing.T) {
 	t.Parallel()
-	hubs := map[string]func(*testing.T, channel.Store) (*channel.Hub, *sink){
+	hubs := map[string]func(*testing.T, store.Store) (*channel.Hub, *sink){
 		"single node": alone,
-		"cluster":     func(t *testing.T, s channel.Store) (*channel.Hub, *sink) { return owner(t, s, "a") },
+		"cluster":     func(t *testing.T, s store.Store) (*channel.Hub, *sink) { return owner(t, s, "a") },
 	}
 	answers := map[string]func([]error) []error{"stored": asItIs, "unknown": unknown}
 	for hubName, openHub := range hubs {
@@ -192,7 +193,7 @@ func TestLateUnclaimedAppendIsRefusedAfterALaterOne(t *testing.T) {
 		h, _ := alone(t, s)
 		giveUp(t, h, time.Hour)
 		mustStore(t, h, push("k", "next", time.Hour))
-		if err := s.land(t); !errors.Is(err, channel.ErrOrder) {
+		if err := s.land(t); !errors.Is(err, store.ErrOrder) {
 			t.Errorf("the late append = %v, want ErrOrder", err)
 		}
 	})
