@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"gopush/internal/store"
@@ -21,6 +22,29 @@ import (
 //
 // Store.Append may block on a disk, and nothing can interrupt that. If the call has not returned by
 // its deadline, another goroutine takes over as the appender; see overdue.
+type appender struct {
+	queue   readyQueue     // channels with pushes to store
+	running sync.WaitGroup // all appender goroutines, including those blocked in an abandoned append
+	givenUp atomic.Int32   // abandoned appends that have not returned and may still succeed
+	turns   sync.Pool      // buffers (*turnHere) for Config.Instant
+}
+
+// start starts the appender goroutines.
+func (a *appender) start(h *Hub) {
+	n := 1
+	if h.clock.epoch != nil {
+		n = sharedAppenders
+	}
+	for range n {
+		a.running.Go(func() { a.runAppender(h, new(batch)) })
+	}
+}
+
+// stop waits until the queued pushes are stored and all appender goroutines have ended.
+func (a *appender) stop() {
+	a.queue.close()
+	a.running.Wait()
+}
 
 // sharedAppenders is how many appends to a shared store may be in progress. With more than one, a
 // push does not wait for the round trip of the previous batch, and the node and the store work at
@@ -88,14 +112,14 @@ type work struct {
 
 // runAppender stores batches until the hub is closed and no push waits, or until another goroutine
 // has taken over because an append was overdue.
-func (h *Hub) runAppender(b *batch) {
+func (a *appender) runAppender(h *Hub, b *batch) {
 	var channels []*Channel
 	for {
-		if channels = h.appending.take(channels, maxBatchChannels); len(channels) == 0 {
+		if channels = a.queue.take(channels, maxBatchChannels); len(channels) == 0 {
 			b.timeout.end()
 			return
 		}
-		if !h.turn(b, channels) {
+		if !a.turn(h, b, channels) {
 			return
 		}
 		clear(channels)
@@ -104,30 +128,30 @@ func (h *Hub) runAppender(b *batch) {
 
 // turn processes one batch: it stores and emits the pushes that wait in the given channels. It
 // returns false if the append took too long and another appender has taken over b.
-func (h *Hub) turn(b *batch, channels []*Channel) bool {
+func (a *appender) turn(h *Hub, b *batch, channels []*Channel) bool {
 	b.begin(len(channels), h.clock.now())
 	for i, c := range channels {
 		w := &b.works[i]
-		w.place = h.placeOf(c)
-		h.Flush(h.build(b, w))
+		w.place = h.table.placeOf(c)
+		h.Flush(a.build(h, b, w))
 	}
 	if entries := b.entries; len(entries) > 0 {
 		ctx := b.storeUntil(h) // from here on, another appender may take over b
 		results := h.cfg.Store.Append(ctx, entries)
 		if !b.stored(ctx) {
-			h.givenUp.Add(-1)
+			a.givenUp.Add(-1)
 			return false
 		}
-		h.finish(b, results)
+		a.finish(h, b, results)
 	} else {
-		h.finish(b, nil)
+		a.finish(h, b, nil)
 	}
 	return true
 }
 
 // finish applies the results of the append to the channels of b: it emits the stored messages and
 // completes the pushes.
-func (h *Hub) finish(b *batch, results []error) {
+func (a *appender) finish(h *Hub, b *batch, results []error) {
 	kept := slices.ContainsFunc(results, isUnknown) // the store may still use the entries
 	var touched SinkSet
 	var conflicts []place
@@ -137,7 +161,7 @@ func (h *Hub) finish(b *batch, results []error) {
 		n := len(w.entries)
 		w.entries, entries = entries[:n], entries[n:]
 		w.results, results = results[:n], results[n:]
-		posted, conflict := h.settle(w)
+		posted, conflict := a.settle(h, w)
 		if touched |= posted; conflict {
 			conflicts = append(conflicts, w.place)
 		}
@@ -145,16 +169,16 @@ func (h *Hub) finish(b *batch, results []error) {
 	h.Flush(touched)
 	b.end(kept)
 	if len(conflicts) > 0 {
-		h.resolveConflicts(conflicts)
+		a.resolveConflicts(h, conflicts)
 	}
 }
 
 // resolveConflicts calls resolveConflict for each key to which another node has appended. The calls
 // run concurrently, because after a failover every key may have a conflict.
-func (h *Hub) resolveConflicts(conflicts []place) {
+func (a *appender) resolveConflicts(h *Hub, conflicts []place) {
 	var readers sync.WaitGroup
 	for _, at := range conflicts {
-		readers.Go(func() { h.resolveConflict(at) })
+		readers.Go(func() { a.resolveConflict(h, at) })
 	}
 	readers.Wait()
 }
@@ -162,8 +186,8 @@ func (h *Hub) resolveConflicts(conflicts []place) {
 // storeUntil marks an append as in progress and returns its context, which ends shortly before the
 // oldest push of b times out.
 func (b *batch) storeUntil(h *Hub) context.Context {
-	deadline, slack := h.deadline(b.since)
-	ctx := b.timeout.until(deadline, slack, h.cfg.StoreTimeout/grace, func(ctx context.Context) { h.overdue(b, ctx) })
+	deadline, slack := h.appender.deadline(h, b.since)
+	ctx := b.timeout.until(deadline, slack, h.cfg.StoreTimeout/grace, func(ctx context.Context) { h.appender.overdue(h, b, ctx) })
 	b.mu.Lock()
 	b.storing = ctx
 	b.mu.Unlock()
@@ -184,22 +208,22 @@ func (b *batch) stored(ctx context.Context) bool {
 
 // overdue takes over b if the append with the context ctx has not returned. It fails the pushes
 // with ErrUnknown, and then continues as the appender.
-func (h *Hub) overdue(b *batch, ctx context.Context) {
+func (a *appender) overdue(h *Hub, b *batch, ctx context.Context) {
 	b.mu.Lock()
 	mine := b.storing == ctx
 	if mine {
 		b.storing = nil
-		h.givenUp.Add(1)
+		a.givenUp.Add(1)
 		// This Add cannot race with Wait, because the blocked appender is still counted.
-		h.appenders.Add(1)
+		a.running.Add(1)
 	}
 	b.mu.Unlock()
 	if !mine {
 		return
 	}
-	defer h.appenders.Done()
-	h.finish(b, slices.Repeat([]error{errOverdue}, len(b.entries)))
-	h.runAppender(b)
+	defer a.running.Done()
+	a.finish(h, b, slices.Repeat([]error{errOverdue}, len(b.entries)))
+	a.runAppender(h, b)
 }
 
 var errOverdue = fmt.Errorf("%w: the store has not answered in time", store.ErrUnknown)

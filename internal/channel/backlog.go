@@ -21,22 +21,13 @@ const backlogMessages = 256
 // has to read it page by page instead.
 var ErrNotShort = errors.New("the backlog cannot be read at once")
 
-// newBacklogReader returns a batcher for the store of cfg, or nil if it does not implement
-// BacklogBatcher.
-func newBacklogReader(cfg *Config) *batcher[store.BacklogQuery, store.Backlog] {
-	if s, ok := cfg.Store.(store.BacklogBatcher); ok {
-		return &batcher[store.BacklogQuery, store.Backlog]{call: s.BacklogBatch, timeout: cfg.StoreTimeout}
-	}
-	return nil
-}
-
 // Backlog returns the stored messages of key after mid, if they fit on one page. It returns
 // ErrNotShort if they do not, or if the store does not implement BacklogBatcher.
 func (h *Hub) Backlog(ctx context.Context, key string, mid int64) (store.Backlog, error) {
-	if h.backlogs == nil {
+	if h.reader.backlogs == nil {
 		return store.Backlog{}, ErrNotShort
 	}
-	b, err := h.backlogs.do(ctx, store.BacklogQuery{Key: key, After: mid, Limit: backlogMessages, MaxBytes: pageBytes})
+	b, err := h.reader.backlogs.do(ctx, store.BacklogQuery{Key: key, After: mid, Limit: backlogMessages, MaxBytes: pageBytes})
 	if err == nil && b.TooLong {
 		err = ErrNotShort
 	}
@@ -47,21 +38,21 @@ func (h *Hub) Backlog(ctx context.Context, key string, mid int64) (store.Backlog
 // payload. If that is not possible, it returns ErrNotShort, and the caller has to call Resume.
 func (h *Hub) ResumeShort(ctx context.Context, key string, mid int64, first bool) (Page, error) {
 	if h.cfg.Owns == nil {
-		defer h.unpin(h.pin(key))
+		defer h.table.unpin(h.table.pin(key))
 	} else if h.elsewhere(key) {
 		if err := h.Load(ctx, key); err != nil {
 			return Page{}, err
 		}
 	}
-	before := h.snapshotOf(key)
+	before := h.table.snapshotOf(key)
 	b, err := h.Backlog(ctx, key, mid)
 	if err == nil {
-		err = h.confirmLast(ctx, key, b.Last)
+		err = h.reader.confirmLast(h, ctx, key, b.Last)
 	}
 	if err != nil {
 		return Page{}, err
 	}
-	upto, last, ok := h.standingBy(key, b.Last, before)
+	upto, last, ok := h.reader.standingBy(h, key, b.Last, before)
 	if !ok {
 		return Page{}, ErrNotShort
 	}
@@ -73,7 +64,7 @@ func (h *Hub) ResumeShort(ctx context.Context, key string, mid int64, first bool
 	if !p.Last {
 		return Page{}, ErrNotShort // The newest message has expired or was deleted.
 	}
-	return h.finishPage(ctx, key, mid, last, first, p)
+	return h.reader.finishPage(h, ctx, key, mid, last, first, p)
 }
 
 // snapshot is the state of a channel at one moment. The zero value stands for a key without a
@@ -83,8 +74,8 @@ type snapshot struct {
 	state            state
 }
 
-func (h *Hub) snapshotOf(key string) snapshot {
-	at := h.lock(key)
+func (t *table) snapshotOf(key string) snapshot {
+	at := t.lock(key)
 	defer at.bucket.mu.Unlock()
 	if c := at.bucket.find(at.hash, key); c != nil {
 		return snapshot{c.released, c.stored, c.state}
@@ -103,14 +94,14 @@ func (s snapshot) knowsLast() bool {
 // stored is the key's last ID, which the caller has just read from the store. The argument before
 // is a snapshot of the channel from before that read. ok reports whether the read included every
 // stored message with an ID of at most upto.
-func (h *Hub) standingBy(key string, stored int64, before snapshot) (upto, last int64, ok bool) {
-	upto, last, known := h.released(key, stored)
+func (r *reader) standingBy(h *Hub, key string, stored int64, before snapshot) (upto, last int64, ok bool) {
+	upto, last, known := r.released(h, key, stored)
 	switch {
 	// The channel knows its high-water mark, but not the last stored ID. This is typical of a
 	// relay.
 	case !known:
 		isUnchanged := before.state&placed != 0 && before.released == upto
-		return upto, stored, isUnchanged && stored <= upto && h.noteLast(key, upto, stored)
+		return upto, stored, isUnchanged && stored <= upto && r.noteLast(h, key, upto, stored)
 	// Newer messages were emitted while the store was being read. Subscribers receive those
 	// directly, so the page only has to reach the snapshot taken before the read.
 	case last > stored:
@@ -123,7 +114,7 @@ func (h *Hub) standingBy(key string, stored int64, before snapshot) (upto, last 
 // receive all later messages without reading the store. IsCurrent itself never calls the store, and
 // returns false if only the store could tell.
 func (h *Hub) IsCurrent(key string, mid int64) bool {
-	s := h.snapshotOf(key)
+	s := h.table.snapshotOf(key)
 	return s.knowsLast() && s.stored <= mid && h.elsewhere(key) == (s.state&relayed != 0)
 }
 
@@ -131,15 +122,15 @@ func (h *Hub) IsCurrent(key string, mid int64) bool {
 // no messages. The channel thus sees all pushes made during the read, and can safely cache the last
 // ID that the read returns. A client that subscribes afterwards uses the cached ID and needs no
 // second read.
-func (h *Hub) pin(key string) place {
-	at := h.lock(key)
+func (t *table) pin(key string) place {
+	at := t.lock(key)
 	defer at.bucket.mu.Unlock()
 	at.channel = at.bucket.open(at.hash, key)
 	at.channel.more().pins++
 	return at
 }
 
-func (h *Hub) unpin(at place) {
+func (t *table) unpin(at place) {
 	at.bucket.mu.Lock()
 	defer at.bucket.mu.Unlock()
 	at.channel.extra.pins--

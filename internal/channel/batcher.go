@@ -98,16 +98,3 @@ func (b *batcher[Q, A]) send(requests []*request[Q, A]) {
 		requests[i].result <- result
 	}
 }
-
-// useBatches sets h.info and h.claim. They use the store's batch operations if it has them.
-func (h *Hub) useBatches() {
-	if s, ok := h.cfg.Store.(store.RecordBatcher); ok {
-		h.info = (&batcher[string, store.Info]{call: s.InfoBatch, timeout: h.cfg.StoreTimeout}).do
-		h.claim = (&batcher[store.Claim, store.Info]{call: s.OwnBatch, timeout: h.cfg.StoreTimeout}).do
-		return
-	}
-	h.info = h.cfg.Store.Info
-	h.claim = func(ctx context.Context, c store.Claim) (store.Info, error) {
-		return h.clock.epoch.store.Own(ctx, c.Key, c.Owner)
-	}
-}

@@ -15,15 +15,11 @@ const infoBatchKeys = 1024
 func (h *Hub) Infos(ctx context.Context, keys []string) ([]message.KeyInfo, error) {
 	infos := make([]message.KeyInfo, 0, len(keys))
 	for batch := range slices.Chunk(keys, infoBatchKeys) {
-		for i, r := range h.infoBatch(ctx, batch) {
+		for i, r := range h.reader.infoBatch(ctx, batch) {
 			if r.Err != nil {
 				return nil, r.Err
 			}
-			info := r.Value
-			infos = append(infos, message.KeyInfo{
-				Subscribers: h.Subscribers(batch[i]), Last: info.Last, Stored: info.Length,
-				First: info.First, Added: info.Added, Exists: info.Exists,
-			})
+			infos = append(infos, h.keyInfo(batch[i], r.Value))
 		}
 	}
 	return infos, nil
@@ -31,13 +27,13 @@ func (h *Hub) Infos(ctx context.Context, keys []string) ([]message.KeyInfo, erro
 
 // infoBatch reads the records of many keys. It uses one batch call if the store implements RecordBatcher,
 // and otherwise one call per key.
-func (h *Hub) infoBatch(ctx context.Context, keys []string) []store.Result[store.Info] {
-	if b, ok := h.cfg.Store.(store.RecordBatcher); ok {
+func (r *reader) infoBatch(ctx context.Context, keys []string) []store.Result[store.Info] {
+	if b, ok := r.store.(store.RecordBatcher); ok {
 		return b.InfoBatch(ctx, keys)
 	}
 	results := make([]store.Result[store.Info], len(keys))
 	for i, key := range keys {
-		results[i].Value, results[i].Err = h.cfg.Store.Info(ctx, key)
+		results[i].Value, results[i].Err = r.store.Info(ctx, key)
 	}
 	return results
 }

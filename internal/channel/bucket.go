@@ -34,11 +34,11 @@ const shrinkFrom = 256
 
 // hash returns the seeded hash of key. The seed prevents untrusted clients from choosing keys that
 // collide.
-func (h *Hub) hash(key string) uint64 { return maphash.String(h.seed, key) }
+func (t *table) hash(key string) uint64 { return maphash.String(t.seed, key) }
 
 // bucketOf returns the bucket for a hash, selected by its high bits.
-func (h *Hub) bucketOf(hash uint64) *bucket {
-	return &h.buckets[hash>>(64-bits.Len(uint(len(h.buckets)-1)))]
+func (t *table) bucketOf(hash uint64) *bucket {
+	return &t.buckets[hash>>(64-bits.Len(uint(len(t.buckets)-1)))]
 }
 
 // find returns the channel of key, or nil.
@@ -148,4 +148,20 @@ func (b *bucket) shrink() {
 		channels[hash] = c
 	}
 	b.channels, b.peak = channels, len(channels)
+}
+
+// A table contains the channels of all keys. It is divided into buckets, each with its own lock.
+type table struct {
+	seed    maphash.Seed // never changes
+	buckets []bucket
+}
+
+// init allocates the buckets. New channels begin in the state initial, and treat all IDs up to
+// floor as used.
+func (t *table) init(floor int64, initial state) {
+	t.seed, t.buckets = maphash.MakeSeed(), make([]bucket, numBuckets)
+	for i := range t.buckets {
+		b := &t.buckets[i]
+		b.channels, b.last, b.fresh = make(map[uint64]*Channel), floor, initial
+	}
 }

@@ -13,12 +13,12 @@ import (
 // build moves pushes from the queue of w's channel into b and assigns their IDs in order. Unstored
 // messages that come before the first stored one need not wait for the append, so build emits them
 // immediately.
-func (h *Hub) build(b *batch, w *work) (touched SinkSet) {
+func (a *appender) build(h *Hub, b *batch, w *work) (touched SinkSet) {
 	w.bucket.mu.Lock()
 	defer w.bucket.mu.Unlock()
-	w.unclaimed = h.canAppendUnclaimed(w.channel)
-	h.takePushes(b, w)
-	touched = h.buildEntries(b, w)
+	w.unclaimed = a.canAppendUnclaimed(h, w.channel)
+	w.takePushes(b)
+	touched = a.buildEntries(h, b, w)
 	if w.unclaimed = w.unclaimed && len(w.entries) > 0; w.unclaimed {
 		w.entries[0].Prev = store.AnyPrev
 		w.channel.state |= unclaimed
@@ -28,7 +28,7 @@ func (h *Hub) build(b *batch, w *work) (touched SinkSet) {
 
 // takePushes moves pushes from the channel's queue to w until the batch is full. It may take none;
 // the rest waits for the next batch.
-func (h *Hub) takePushes(b *batch, w *work) {
+func (w *work) takePushes(b *batch) {
 	x := w.channel.extra
 	n := 0
 	for n < len(x.queue) && b.bytes < maxBatchBytes {
@@ -47,7 +47,7 @@ func (h *Hub) takePushes(b *batch, w *work) {
 //
 // A push goes back into the channel's queue, together with all later pushes, if the key must be
 // claimed first, or if the push is unstored and needs a higher ID limit.
-func (h *Hub) buildEntries(b *batch, w *work) (touched SinkSet) {
+func (a *appender) buildEntries(h *Hub, b *batch, w *work) (touched SinkSet) {
 	now := h.clock.now() // not earlier than the arrival of any push in w
 	w.channel.trustStore()
 	first, prev, newest := len(b.entries), w.channel.stored, w.channel.newest()
@@ -62,11 +62,11 @@ func (h *Hub) buildEntries(b *batch, w *work) (touched SinkSet) {
 			}
 			continue
 		}
-		if p.push.Expire > 0 && !h.storable(w.channel, p, now) {
+		if p.push.Expire > 0 && !a.storable(h, w.channel, p, now) {
 			touched |= p.call.from
 			continue
 		}
-		err := h.mintNext(w, newest, p, now)
+		err := h.clock.mintNext(w, newest, p, now)
 		if (errors.Is(err, errLimit) && p.push.Expire == 0 || errors.Is(err, errUnowned)) && p.fenced < maxFenced {
 			w.requeue(w.pushes[i:])
 			break
@@ -83,12 +83,12 @@ func (h *Hub) buildEntries(b *batch, w *work) (touched SinkSet) {
 			p.fail(err)
 			touched |= p.call.from
 		case p.push.Expire > 0:
-			b.add(p, prev, h.owner())
+			b.add(p, prev, h.clock.owner())
 			kept, prev = append(kept, p), p.mid
 		case len(b.entries) > first:
 			kept = append(kept, p)
 		default:
-			touched |= h.releaseLive(w.channel, p) | p.call.from
+			touched |= h.emitter.releaseLive(w.channel, p) | p.call.from
 		}
 	}
 	w.pushes = kept
@@ -98,14 +98,14 @@ func (h *Hub) buildEntries(b *batch, w *work) (touched SinkSet) {
 
 // mintNext assigns an ID to p. newest is the key's highest ID, including those already assigned in
 // w.
-func (h *Hub) mintNext(w *work, newest int64, p *pending, now time.Time) error {
+func (k *clock) mintNext(w *work, newest int64, p *pending, now time.Time) error {
 	if p.push.Expire == 0 {
-		return h.mintLive(w.bucket, w.channel, newest, p, now)
+		return k.mintLive(w.bucket, w.channel, newest, p, now)
 	}
 	if w.channel.state&unowned != 0 && !w.unclaimed {
 		return errUnowned
 	}
-	return h.mintOwned(w.bucket, w.channel, newest, p, now)
+	return k.mintOwned(w.bucket, w.channel, newest, p, now)
 }
 
 // add appends an entry for p, which must have its ID.
@@ -122,7 +122,7 @@ func (b *batch) add(p *pending, prev int64, owner *store.Owner) {
 }
 
 // storable reports whether p may be appended now. If not, it fails p.
-func (h *Hub) storable(c *Channel, p *pending, now time.Time) bool {
+func (a *appender) storable(h *Hub, c *Channel, p *pending, now time.Time) bool {
 	switch {
 	case p.skipped():
 		return false

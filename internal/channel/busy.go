@@ -79,8 +79,8 @@ func (h *Hub) Busiest(limit int) (all []BusyKey) {
 	now := h.clock.now()
 	since := time.Duration(now.UnixNano()) % busyTime
 	perPush := 1 / (onePush * (busyTime + since).Seconds())
-	for i := range h.buckets {
-		b := &h.buckets[i]
+	for i := range h.table.buckets {
+		b := &h.table.buckets[i]
 		b.mu.Lock()
 		b.busy.age(now)
 		for at, key := range b.busy.keys {

@@ -9,7 +9,7 @@ import (
 
 // A call tracks the pushes of one Start or Publish.
 type call struct {
-	hub      *Hub
+	stats    *Stats
 	from     SinkSet                 // sinks to flush when a receipt is completed asynchronously
 	done     func([]message.Receipt) // called on asynchronous completion; may be nil
 	late     sync.WaitGroup          // lets Publish wait for asynchronous completion
@@ -27,7 +27,7 @@ type callOfOne struct {
 	onePending [1]pending
 }
 
-func (h *Hub) newCall(pushes int, from SinkSet, done func([]message.Receipt)) *call {
+func newCall(stats *Stats, pushes int, from SinkSet, done func([]message.Receipt)) *call {
 	var c *call
 	if pushes == 1 {
 		one := new(callOfOne)
@@ -36,7 +36,7 @@ func (h *Hub) newCall(pushes int, from SinkSet, done func([]message.Receipt)) *c
 	} else {
 		c = &call{receipts: make([]message.Receipt, pushes), pending: make([]pending, pushes)}
 	}
-	c.hub, c.from, c.done = h, from, done
+	c.stats, c.from, c.done = stats, from, done
 	c.late.Add(1)
 	c.left.Store(int32(pushes) + 1)
 	return c
@@ -67,6 +67,6 @@ func (c *call) answered() {
 
 func (c *call) count() {
 	for i := range c.receipts {
-		c.hub.count(&c.receipts[i])
+		c.stats.count(&c.receipts[i])
 	}
 }

@@ -45,6 +45,9 @@ type clock struct {
 	store store.IDLimits // nil if the store keeps no limits
 	epoch *epoch         // nil if the store is not shared
 
+	inCluster bool      // other nodes assign IDs, too
+	patterns  *patterns // shows whether a message to a key without subscribers is received at all
+
 	// These are limitAhead, limitRenew and limitReserve, or their shared variants, in ID units.
 	// They never change.
 	ahead, renewAt, reserve int64
@@ -61,8 +64,9 @@ type clock struct {
 }
 
 // newClock reads the stored ID limits and writes this node's first limit.
-func newClock(ctx context.Context, cfg Config) (*clock, error) {
+func newClock(ctx context.Context, cfg Config, patterns *patterns) (*clock, error) {
 	k := &clock{
+		inCluster: cfg.Owns != nil, patterns: patterns,
 		now: cfg.Now, node: cfg.Node, mu: make(chan struct{}, 1), renew: make(chan struct{}, 1), log: cfg.Log, timeout: cfg.StoreTimeout,
 		ahead: midsOf(limitAhead), renewAt: midsOf(limitRenew), reserve: midsOf(limitReserve),
 	}

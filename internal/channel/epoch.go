@@ -195,12 +195,12 @@ func (k *clock) begin(ctx context.Context, known int64) error {
 
 // own claims key, beginning new epochs as necessary. After that, the store refuses abandoned
 // appends to the key. own returns the Owner of the claim and the key's record.
-func (h *Hub) own(ctx context.Context, key string) (*store.Owner, store.Info, error) {
+func (l *loader) own(h *Hub, ctx context.Context, key string) (*store.Owner, store.Info, error) {
 	for e := h.clock.epoch; ; {
 		owner := e.owner.Load()
 		owned, info, err := (*store.OwnedError)(nil), store.Info{}, error(&store.OwnedError{})
 		if owner.Epoch > 0 {
-			if info, err = h.claim(ctx, store.Claim{Key: key, Owner: *owner}); errors.As(err, &owned) {
+			if info, err = l.claim(ctx, store.Claim{Key: key, Owner: *owner}); errors.As(err, &owned) {
 				h.Stats.Disowned.Add(1)
 			}
 		}
@@ -219,9 +219,9 @@ func (h *Hub) own(ctx context.Context, key string) (*store.Owner, store.Info, er
 }
 
 // disown marks all channels as unowned, so that their keys are claimed again.
-func (h *Hub) disown() {
-	for i := range h.buckets {
-		b := &h.buckets[i]
+func (t *table) disown() {
+	for i := range t.buckets {
+		b := &t.buckets[i]
 		b.mu.Lock()
 		for _, c := range b.channels {
 			for ; c != nil; c = c.next {
@@ -235,8 +235,8 @@ func (h *Hub) disown() {
 // ownFor claims the channel's key, and returns the key's last stored ID as last. The caller must
 // then read the messages that other nodes have stored up to that ID. If that read fails, it is
 // retried later.
-func (h *Hub) ownFor(ctx context.Context, at place) (owner *store.Owner, last int64, err error) {
-	owner, info, err := h.own(ctx, at.channel.key)
+func (l *loader) ownFor(h *Hub, ctx context.Context, at place) (owner *store.Owner, last int64, err error) {
+	owner, info, err := l.own(h, ctx, at.channel.key)
 	if err != nil {
 		return nil, 0, err
 	}
@@ -246,7 +246,7 @@ func (h *Hub) ownFor(ctx context.Context, at place) (owner *store.Owner, last in
 	if c.state&doubtful != 0 {
 		return owner, info.Last, nil
 	}
-	h.learned(c, info.Last)
+	l.learned(h, c, info.Last)
 	return owner, info.Last, nil
 }
 
@@ -256,28 +256,28 @@ func (h *Hub) ownFor(ctx context.Context, at place) (owner *store.Owner, last in
 // It returns errUnread if the channel has not yet read the stored messages up to the ID last. It
 // returns nil, but leaves the bit set, if the epoch has changed since the claim or if the store may
 // again have unread messages. The bucket is locked.
-func (h *Hub) owned(c *Channel, owner *store.Owner, last int64) error {
+func (k *clock) owned(c *Channel, owner *store.Owner, last int64) error {
 	if c.state&loaded == 0 || c.stored < last {
 		return errUnread
 	}
-	if c.state&behind == 0 && h.clock.epoch.owner.Load().Epoch == owner.Epoch {
+	if c.state&behind == 0 && k.epoch.owner.Load().Epoch == owner.Epoch {
 		c.state &^= unowned
 	}
 	return nil
 }
 
 // owner returns this process's identity for appends, or nil if the store has no epochs.
-func (h *Hub) owner() *store.Owner {
-	if h.clock.epoch == nil {
+func (k *clock) owner() *store.Owner {
+	if k.epoch == nil {
 		return nil
 	}
-	return h.clock.epoch.owner.Load()
+	return k.epoch.owner.Load()
 }
 
 // unrivalled reports whether unstored messages may be emitted without a claim while the store is
 // unreachable. That is safe on a single node if no abandoned append can still reach the store.
-func (h *Hub) unrivalled() bool {
-	return h.cfg.Owns == nil && message.MidAt(h.clock.now()) >= h.clock.epoch.quiet.Load()
+func (k *clock) unrivalled() bool {
+	return !k.inCluster && message.MidAt(k.now()) >= k.epoch.quiet.Load()
 }
 
 // wantsOwner reports whether the pushes that wait in c need a claim. The bucket is locked.
@@ -287,17 +287,17 @@ func (c *Channel) wantsOwner() bool {
 
 // doubts reports whether the key of c must be claimed again to settle an append with an unknown
 // outcome. The bucket is locked.
-func (h *Hub) doubts(c *Channel) bool {
-	return h.clock.epoch != nil && c.state&(doubtful|relayed) == doubtful
+func (k *clock) doubts(c *Channel) bool {
+	return k.epoch != nil && c.state&(doubtful|relayed) == doubtful
 }
 
 // final reports whether the next read of the store is conclusive for c, because no append that this
 // node has abandoned can take effect any more. The argument owner is the identity under which the
 // key has just been claimed, or nil. A new claim makes the store refuse abandoned appends. If c is
 // a relay, the claim by the key's next owner has that effect. The bucket is locked.
-func (h *Hub) final(c *Channel, owner *store.Owner) bool {
+func (l *loader) final(h *Hub, c *Channel, owner *store.Owner) bool {
 	if h.clock.epoch == nil {
-		return h.givenUp.Load() == 0 // a blocked append may still succeed
+		return h.appender.givenUp.Load() == 0 // a blocked append may still succeed
 	}
 	return owner != nil || c.state&relayed != 0
 }
@@ -306,7 +306,7 @@ func (p *pending) stored() bool { return p.push.Expire > 0 }
 
 // failUnowned fails the waiting pushes that need a claim, if err means that the claim has failed.
 // The bucket is locked.
-func (h *Hub) failUnowned(c *Channel, err error) (touched SinkSet) {
+func (l *loader) failUnowned(h *Hub, c *Channel, err error) (touched SinkSet) {
 	if err == nil || errors.Is(err, errLimit) || !c.wantsOwner() {
 		return 0
 	}
@@ -315,7 +315,7 @@ func (h *Hub) failUnowned(c *Channel, err error) (touched SinkSet) {
 		switch {
 		case p.repeats:
 			p.answerDuplicate()
-		case p.stored() || heard && !h.unrivalled():
+		case p.stored() || heard && !h.clock.unrivalled():
 			p.fail(err)
 		default:
 			return false

@@ -11,11 +11,11 @@ import "gopush/internal/message"
 // the newest ID that this node has seen, or 0, and the caller must ask the store. Messages with a
 // higher ID will be posted to the sink, unless another node has stored them.
 func (h *Hub) Follow(sink SinkID, key string, spare uint32) (c *Channel, ref uint32, last int64, known bool, err error) {
-	if err := message.CheckKey(key, int(h.maxKey.Load())); err != nil {
+	if err := message.CheckKey(key, int(h.limits.maxKey.Load())); err != nil {
 		return nil, 0, 0, false, err
 	}
-	hash := h.hash(key)
-	b := h.bucketOf(hash)
+	hash := h.table.hash(key)
+	b := h.table.bucketOf(hash)
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	c = b.open(hash, key)
@@ -29,8 +29,8 @@ func (h *Hub) Follow(sink SinkID, key string, spare uint32) (c *Channel, ref uin
 // Unfollow undoes one Follow of sink. Messages that were posted earlier may still be in the sink's
 // queue.
 func (h *Hub) Unfollow(sink SinkID, c *Channel) {
-	hash := h.hash(c.key)
-	b := h.bucketOf(hash)
+	hash := h.table.hash(c.key)
+	b := h.table.bucketOf(hash)
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	c.extra.followers--

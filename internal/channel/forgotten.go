@@ -24,21 +24,21 @@ const remembered = 29 * 24 * time.Hour
 // The argument since is the key's Info.Since. The argument last is the Prev of the first message in
 // the store that is newer than c.stored or, if there is no such message, the key's last ID. The
 // result is false for a key that never had a stored message. The bucket is locked.
-func (h *Hub) forgotten(c *Channel, since, last int64) bool {
+func (l *loader) forgotten(h *Hub, c *Channel, since, last int64) bool {
 	return c.state&loaded != 0 && last < c.stored && c.stored < since && c.stored > message.MidAt(h.clock.now().Add(-remembered))
 }
 
 // forget reports whether the store has lost the record of the channel's key. If so, it resets the
 // channel's last stored ID to match the store. The slice found holds the stored messages that are
 // newer than the last one the channel knew.
-func (h *Hub) forget(at place, info store.Info, found []message.Message) bool {
+func (l *loader) forget(h *Hub, at place, info store.Info, found []message.Message) bool {
 	at.bucket.mu.Lock()
 	defer at.bucket.mu.Unlock()
 	last := info.Last
 	if len(found) > 0 {
 		last = found[0].Prev
 	}
-	if !h.forgotten(at.channel, info.Since, last) {
+	if !l.forgotten(h, at.channel, info.Since, last) {
 		return false
 	}
 	at.channel.stored = last

@@ -4,17 +4,17 @@ package channel
 // never blocks, does their work in the calling goroutine.
 func (h *Hub) haveStored() {
 	if !h.cfg.Instant {
-		h.loading.wake()
-		h.appending.wake()
+		h.loader.queue.wake()
+		h.appender.queue.wake()
 		return
 	}
-	t, ok := h.turns.Get().(*turnHere)
+	t, ok := h.appender.turns.Get().(*turnHere)
 	if !ok {
 		t = new(turnHere)
 	}
-	h.loadHere(t)
-	h.appendHere(t)
-	h.turns.Put(t)
+	h.loader.loadHere(h, t)
+	h.appender.appendHere(h, t)
+	h.appender.turns.Put(t)
 }
 
 // turnHere holds the buffers that haveStored reuses.
@@ -24,17 +24,17 @@ type turnHere struct {
 }
 
 // loadHere does the work of the loaders.
-func (h *Hub) loadHere(t *turnHere) {
-	for t.channels = h.loading.takeNow(t.channels, 1); len(t.channels) > 0; t.channels = h.loading.takeNow(t.channels, 1) {
-		h.load(h.placeOf(t.channels[0]))
+func (l *loader) loadHere(h *Hub, t *turnHere) {
+	for t.channels = l.queue.takeNow(t.channels, 1); len(t.channels) > 0; t.channels = l.queue.takeNow(t.channels, 1) {
+		l.load(h, h.table.placeOf(t.channels[0]))
 	}
 	clear(t.channels)
 }
 
 // appendHere does the work of the appender.
-func (h *Hub) appendHere(t *turnHere) {
-	for t.channels = h.appending.takeNow(t.channels, maxBatchChannels); len(t.channels) > 0; t.channels = h.appending.takeNow(t.channels, maxBatchChannels) {
-		h.turn(&t.batch, t.channels)
+func (a *appender) appendHere(h *Hub, t *turnHere) {
+	for t.channels = a.queue.takeNow(t.channels, maxBatchChannels); len(t.channels) > 0; t.channels = a.queue.takeNow(t.channels, maxBatchChannels) {
+		a.turn(h, &t.batch, t.channels)
 		clear(t.channels)
 	}
 }

@@ -3,10 +3,8 @@ package channel
 import (
 	"context"
 	"errors"
-	"hash/maphash"
 	"log/slog"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"gopush/internal/message"
@@ -60,99 +58,74 @@ func setDefault[T int | time.Duration](v *T, to T) {
 	}
 }
 
-// Hub contains all channels of a node.
+// Hub contains all channels of a node. Its state is divided among its parts. A method of a part
+// that calls other parts takes the hub as its first parameter.
 type Hub struct {
 	Stats Stats
 
-	cfg       Config // cfg, clock, seed and buckets are set by Open and never change.
-	clock     *clock
-	seed      maphash.Seed
-	buckets   []bucket
-	maxKey    atomic.Int64 // max_key_bytes, may be reloaded
-	maxBytes  atomic.Int64 // max_message_bytes, may be reloaded
-	maxSubs   atomic.Int64 // max_subscribers_per_key, may be reloaded
-	patterns  patterns
-	sinks     []Sink         // set by Attach, before Run
-	loading   readyQueue     // channels that wait for a loader
-	appending readyQueue     // channels with pushes to store
-	appenders sync.WaitGroup // all appenders, including those blocked in an abandoned append
-	givenUp   atomic.Int32   // abandoned appends that have not returned and may still succeed
-	recent    recent         // keys that this node has recently appended to
-	strays    strays         // keys that this node appended to although another node owns them
-	turns     sync.Pool      // buffers (*turnHere) for Config.Instant
+	cfg Config // set by Open; never changes
 
-	// info and claim call Store.Info and Epochs.Own, in batches if the store allows it. Open sets
-	// them.
-	info  func(ctx context.Context, key string) (store.Info, error)
-	claim func(ctx context.Context, c store.Claim) (store.Info, error)
-
-	backlogs *batcher[store.BacklogQuery, store.Backlog] // nil if the store does not implement BacklogBatcher
+	table    table    // finds and locks the channel of a key
+	limits   limits   // rejects pushes and subscribers that exceed a setting
+	clock    *clock   // assigns message IDs
+	emitter  emitter  // posts messages to subscribers
+	loader   loader   // brings channels up to date with the store
+	appender appender // stores pushes
+	reader   reader   // reads the store, mainly for clients that resume
+	relays   relays   // handles keys that other nodes own
 }
 
 // Open returns a hub that uses cfg.Store. Stored pushes complete only while Run is running.
 func Open(ctx context.Context, cfg Config) (*Hub, error) {
 	cfg.setDefaults()
-	k, err := newClock(ctx, cfg)
-	if err != nil {
+	h := &Hub{cfg: cfg}
+	var err error
+	if h.clock, err = newClock(ctx, cfg, &h.emitter.patterns); err != nil {
 		return nil, err
 	}
-	h := &Hub{cfg: cfg, clock: k, seed: maphash.MakeSeed(), buckets: make([]bucket, numBuckets)}
+	var initial state
+	if h.clock.epoch != nil {
+		initial, h.clock.epoch.disown = unowned, h.table.disown
+	}
+	h.table.init(h.clock.floor.Load(), initial)
 	h.SetLimits(cfg.MaxKeyBytes, cfg.MaxMessageBytes, cfg.MaxSubscribersPerKey)
-	for i := range h.buckets {
-		h.buckets[i].channels = make(map[uint64]*Channel)
-		h.buckets[i].last = k.floor.Load()
-		if k.epoch != nil {
-			h.buckets[i].fresh = unowned
-		}
-	}
-	if k.epoch != nil {
-		k.epoch.disown = h.disown
-	}
-	h.useBatches()
-	h.backlogs = newBacklogReader(&cfg)
-	h.patterns.most = cfg.MaxPatterns
-	h.loading.init()
-	h.appending.init()
-	h.strays.init()
+	h.emitter.stats, h.emitter.patterns.most = &h.Stats, cfg.MaxPatterns
+	h.loader.init(&cfg)
+	h.appender.queue.init()
+	h.reader.init(&cfg)
+	h.relays.strays.init()
 	return h, nil
 }
 
 // SetLimits changes the limits for keys, messages and subscribers while the hub runs. A
 // maxSubscribersPerKey of 0 means no limit.
 func (h *Hub) SetLimits(maxKeyBytes, maxMessageBytes, maxSubscribersPerKey int) {
-	h.maxKey.Store(int64(maxKeyBytes))
-	h.maxBytes.Store(int64(maxMessageBytes))
-	h.maxSubs.Store(int64(maxSubscribersPerKey))
+	h.limits.maxKey.Store(int64(maxKeyBytes))
+	h.limits.maxBytes.Store(int64(maxMessageBytes))
+	h.limits.maxSubs.Store(int64(maxSubscribersPerKey))
 }
 
 // Attach registers s and returns its ID. All sinks, at most MaxSinks, must be attached before the
 // first call of Run, Subscribe or Publish.
 func (h *Hub) Attach(s Sink) SinkID {
-	if len(h.sinks) == MaxSinks {
+	if len(h.emitter.sinks) == MaxSinks {
 		panic("channel: too many sinks")
 	}
-	h.sinks = append(h.sinks, s)
-	return SinkID(len(h.sinks) - 1)
+	h.emitter.sinks = append(h.emitter.sinks, s)
+	return SinkID(len(h.emitter.sinks) - 1)
 }
 
 // Run stores pushes and renews the ID limit until ctx ends. It completes the stored pushes that are
 // in progress before it returns.
 func (h *Hub) Run(ctx context.Context) {
 	var loaders, wg sync.WaitGroup
-	loaders.Go(h.runLoaders)
-	appenders := 1
-	if h.clock.epoch != nil {
-		appenders = sharedAppenders
-	}
-	for range appenders {
-		h.appenders.Go(func() { h.runAppender(new(batch)) })
-	}
+	loaders.Go(func() { h.loader.runLoaders(h) })
+	h.appender.start(h)
 	wg.Go(func() { h.clock.run(ctx) })
 	<-ctx.Done()
-	h.loading.close()
+	h.loader.queue.close()
 	loaders.Wait()
-	h.appending.close()
-	h.appenders.Wait()
+	h.appender.stop()
 	wg.Wait()
 }
 
@@ -164,12 +137,12 @@ func (h *Hub) Run(ctx context.Context) {
 // For the sink's first subscriber of the key, ref is the argument spare. For later subscribers, it
 // is the number already in use.
 func (h *Hub) Subscribe(sink SinkID, key string, spare uint32) (c *Channel, ref uint32, barrier int64, err error) {
-	hash := h.hash(key)
-	b := h.bucketOf(hash)
+	hash := h.table.hash(key)
+	b := h.table.bucketOf(hash)
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	c = b.open(hash, key)
-	if most := h.maxSubs.Load(); most > 0 && int64(c.own()) >= most {
+	if most := h.limits.maxSubs.Load(); most > 0 && int64(c.own()) >= most {
 		return nil, 0, 0, ErrSubscribers
 	}
 	h.heard(b, c)
@@ -183,8 +156,8 @@ func (h *Hub) Subscribe(sink SinkID, key string, spare uint32) (c *Channel, ref 
 // Unsubscribe undoes one Subscribe of sink. Messages that were posted earlier may still be in the
 // sink's queue.
 func (h *Hub) Unsubscribe(sink SinkID, c *Channel) {
-	hash := h.hash(c.key)
-	b := h.bucketOf(hash)
+	hash := h.table.hash(c.key)
+	b := h.table.bucketOf(hash)
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	c.leave(sink)
@@ -209,14 +182,14 @@ func (h *Hub) Kick(ctx context.Context, key string, tags ...uint64) (int, error)
 // will send its count on the Go channel that it is given. It is called with the bucket locked, and
 // must not block.
 func (h *Hub) closeSubscribed(ctx context.Context, key string, closes func(sink Sink, c *Channel, ref uint32, closed chan<- int) bool) (int, error) {
-	hash := h.hash(key)
-	b := h.bucketOf(hash)
+	hash := h.table.hash(key)
+	b := h.table.bucketOf(hash)
 	closed := make(chan int, MaxSinks)
 	var touched SinkSet
 	b.mu.Lock()
 	if c := b.find(hash, key); c != nil {
 		c.each(func(s slot) {
-			if closes(h.sinks[s.sink], c, s.ref, closed) {
+			if closes(h.emitter.sinks[s.sink], c, s.ref, closed) {
 				touched.add(s.sink)
 			}
 		})

@@ -4,7 +4,7 @@ package channel
 // reported by Weigh. listeners additionally includes blocking reads, other nodes that follow the
 // key, and reads of the store that keep the channel alive (see pin).
 func (h *Hub) Listening(key string) (subscribers, listeners int) {
-	at := h.lock(key)
+	at := h.table.lock(key)
 	defer at.bucket.mu.Unlock()
 	if c := at.bucket.find(at.hash, key); c != nil {
 		return c.receivers(), c.listeners()
@@ -14,7 +14,7 @@ func (h *Hub) Listening(key string) (subscribers, listeners int) {
 
 // OwnSubscribers returns how many connections of this node subscribe to key.
 func (h *Hub) OwnSubscribers(key string) int {
-	at := h.lock(key)
+	at := h.table.lock(key)
 	defer at.bucket.mu.Unlock()
 	if c := at.bucket.find(at.hash, key); c != nil {
 		return c.own()

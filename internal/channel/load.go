@@ -16,6 +16,21 @@ import (
 // key's last ID if that is unknown or in doubt, claims the key, and raises the ID limit. It then
 // emits the unstored pushes at the head of the queue, so that they do not wait for the commits of
 // other keys, and passes the rest to an appender.
+type loader struct {
+	queue readyQueue // channels that wait for a loader
+	// claim registers this node as the owner of a key. It is nil if the store has no epochs.
+	claim func(ctx context.Context, c store.Claim) (store.Info, error)
+}
+
+func (l *loader) init(cfg *Config) {
+	l.queue.init()
+	switch s := cfg.Store.(type) {
+	case store.RecordBatcher:
+		l.claim = (&batcher[store.Claim, store.Info]{call: s.OwnBatch, timeout: cfg.StoreTimeout}).do
+	case store.Epochs:
+		l.claim = func(ctx context.Context, c store.Claim) (store.Info, error) { return s.Own(ctx, c.Key, c.Owner) }
+	}
+}
 
 // maxSharedLoaders is how many channels are loaded from a shared store at the same time. Their
 // calls are batched, so a loader costs a goroutine and, if it has to read messages, one page.
@@ -23,7 +38,7 @@ const maxSharedLoaders = 512
 
 // runLoaders loads the channels in the queue h.loading until the hub is closed. It starts loader
 // goroutines on demand, so an idle node has none.
-func (h *Hub) runLoaders() {
+func (l *loader) runLoaders(h *Hub) {
 	most := max(2, runtime.GOMAXPROCS(0)) // a local store is limited by the CPU
 	if h.clock.epoch != nil {
 		most = maxSharedLoaders
@@ -32,26 +47,26 @@ func (h *Hub) runLoaders() {
 	defer loaders.Wait()
 	for slots := make(chan struct{}, most); ; {
 		slots <- struct{}{}
-		next := h.loading.take(nil, 1)
+		next := l.queue.take(nil, 1)
 		if len(next) == 0 {
 			return
 		}
 		loaders.Go(func() {
-			for ; len(next) > 0; next = h.loading.takeNow(next, 1) {
-				h.load(h.placeOf(next[0]))
+			for ; len(next) > 0; next = l.queue.takeNow(next, 1) {
+				l.load(h, h.table.placeOf(next[0]))
 			}
 			<-slots
 		})
 	}
 }
 
-func (h *Hub) load(at place) {
-	err := h.prepare(at)
+func (l *loader) load(h *Hub, at place) {
+	err := l.prepare(h, at)
 	at.bucket.mu.Lock()
-	touched := h.failUnowned(at.channel, err)
+	touched := l.failUnowned(h, at.channel, err)
 	touched |= h.releaseFirst(at, err)
 	if at.channel.waits() {
-		h.appending.again(at.channel)
+		h.appender.queue.again(at.channel)
 	} else {
 		touched |= h.free(at)
 	}
@@ -66,37 +81,37 @@ type place struct {
 	bucket  *bucket
 }
 
-func (h *Hub) placeOf(c *Channel) place {
-	hash := h.hash(c.key)
-	return place{c, hash, h.bucketOf(hash)}
+func (t *table) placeOf(c *Channel) place {
+	hash := t.hash(c.key)
+	return place{c, hash, t.bucketOf(hash)}
 }
 
 // prepare makes the blocking calls that must precede the assignment of IDs. As far as necessary, it
 // claims the key, reads it from the store, and raises the ID limit. It returns errLimit if the
 // limit cannot be raised, and another error if a claim that is needed cannot be completed.
-func (h *Hub) prepare(at place) (err error) {
-	ctx, cancel := h.untilTimeout(at)
+func (l *loader) prepare(h *Hub, at place) (err error) {
+	ctx, cancel := l.untilTimeout(h, at)
 	defer cancel()
 	at.bucket.mu.Lock()
-	wants, needsOnlyIDs := at.channel.wantsOwner() || h.doubts(at.channel), h.canAppendUnclaimed(at.channel)
+	wants, needsOnlyIDs := at.channel.wantsOwner() || h.clock.doubts(at.channel), h.appender.canAppendUnclaimed(h, at.channel)
 	at.bucket.mu.Unlock()
 	if needsOnlyIDs {
-		return h.reserveIDs(ctx, at)
+		return l.reserveIDs(h, ctx, at)
 	}
 	var owner *store.Owner
 	var last int64
 	if wants {
-		owner, last, err = h.ownFor(ctx, at)
+		owner, last, err = l.ownFor(h, ctx, at)
 	}
 	at.bucket.mu.Lock()
-	state, from, readsOn, final := at.channel.state, at.channel.stored, h.readsOn(at.channel), h.final(at.channel, owner)
+	state, from, readsOn, final := at.channel.state, at.channel.stored, l.readsOn(h, at.channel), l.final(h, at.channel, owner)
 	at.bucket.mu.Unlock()
 	if !state.certain() && !readsOn {
-		readsOn = h.learn(ctx, at, state, from, final)
+		readsOn = l.learn(h, ctx, at, state, from, final)
 	}
 	unread := error(nil)
 	if readsOn {
-		unread = h.readOn(ctx, at, final) // a failed read is retried later
+		unread = l.readOn(h, ctx, at, final) // a failed read is retried later
 	}
 	at.bucket.mu.Lock()
 	switch {
@@ -108,18 +123,18 @@ func (h *Hub) prepare(at place) (err error) {
 	case unread != nil:
 		err = errUnread
 	default:
-		err = h.owned(at.channel, owner, last)
+		err = h.clock.owned(at.channel, owner, last)
 	}
 	at.bucket.mu.Unlock()
 	if err != nil {
 		return err
 	}
-	return h.reserveIDs(ctx, at)
+	return l.reserveIDs(h, ctx, at)
 }
 
 // reserveIDs moves the ID limit if the pushes that wait in the channel need that. It returns
 // errLimit if the limit cannot be moved.
-func (h *Hub) reserveIDs(ctx context.Context, at place) error {
+func (l *loader) reserveIDs(h *Hub, ctx context.Context, at place) error {
 	at.bucket.mu.Lock()
 	waits, need := at.channel.waits(), int64(0)
 	if waits {
@@ -135,19 +150,19 @@ func (h *Hub) reserveIDs(ctx context.Context, at place) error {
 // untilTimeout returns a context that ends store_timeout after the channel's oldest waiting push
 // arrived, or store_timeout from now if no push waits. An unstored message is thus never delayed
 // for longer than that, however many channels wait for a loader while the store stalls.
-func (h *Hub) untilTimeout(at place) (context.Context, context.CancelFunc) {
+func (l *loader) untilTimeout(h *Hub, at place) (context.Context, context.CancelFunc) {
 	since := h.clock.now()
 	at.bucket.mu.Lock()
 	if at.channel.waits() {
 		since = at.channel.extra.queue[0].since
 	}
 	at.bucket.mu.Unlock()
-	return h.timeout(since)
+	return l.timeout(h, since)
 }
 
 // timeout returns a context that ends store_timeout after the given time. If the store never
 // blocks, the context has no deadline, which saves a timer.
-func (h *Hub) timeout(since time.Time) (context.Context, context.CancelFunc) {
+func (l *loader) timeout(h *Hub, since time.Time) (context.Context, context.CancelFunc) {
 	if h.cfg.Instant {
 		return context.Background(), func() {}
 	}
@@ -156,32 +171,32 @@ func (h *Hub) timeout(since time.Time) (context.Context, context.CancelFunc) {
 
 // readsOn reports whether c needs a call of readOn, because other nodes may have stored messages
 // that its listeners have not seen. The bucket is locked.
-func (h *Hub) readsOn(c *Channel) bool {
+func (l *loader) readsOn(h *Hub, c *Channel) bool {
 	shared := h.cfg.Owns != nil && c.listeners() > 0
 	return c.state&behind != 0 || c.state&loaded == 0 && (shared || c.state&relayed != 0)
 }
 
 // learn updates the channel from the store. It reports whether the caller must call readOn instead,
 // because the channel has gained a listener in the meantime.
-func (h *Hub) learn(ctx context.Context, at place, state state, from int64, final bool) (readsOn bool) {
+func (l *loader) learn(h *Hub, ctx context.Context, at place, state state, from int64, final bool) (readsOn bool) {
 	if state&loaded != 0 {
 		// if this fails, the next append detects any missed message by ErrOrder
-		_ = h.catchUp(ctx, at, from, final)
+		_ = l.catchUp(h, ctx, at, from, final)
 		return false
 	}
-	info, err := h.confirmedInfo(ctx, at.channel.key)
+	info, err := h.reader.confirmedInfo(h, ctx, at.channel.key)
 	if err != nil {
 		return false
 	}
 	at.bucket.mu.Lock()
 	defer at.bucket.mu.Unlock()
-	return h.learned(at.channel, info.Last)
+	return l.learned(h, at.channel, info.Last)
 }
 
 // learned records that the store has reported last as the key's last ID. If listeners may have
 // missed messages, it sets the channel's behind bit instead and returns true; the missed messages
 // must then be read with readOn. The bucket is locked.
-func (h *Hub) learned(c *Channel, last int64) (readsOn bool) {
+func (l *loader) learned(h *Hub, c *Channel, last int64) (readsOn bool) {
 	switch {
 	case c.state&loaded == 0 || last <= c.stored:
 	case c.listeners() > 0:
@@ -190,7 +205,7 @@ func (h *Hub) learned(c *Channel, last int64) (readsOn bool) {
 		c.state &^= loaded
 	}
 	switch {
-	case h.readsOn(c):
+	case l.readsOn(h, c):
 		c.state |= behind
 		return true
 	case c.state&loaded == 0:
@@ -221,27 +236,27 @@ func (c *Channel) trustStore() {
 // by another owner, or by this node in an append with an unknown outcome. If some of them no longer
 // exist, the subscribers are disconnected, and get a gap notice when they resume. The argument
 // final is what Hub.final returned before the read.
-func (h *Hub) catchUp(ctx context.Context, at place, from int64, final bool) error {
+func (l *loader) catchUp(h *Hub, ctx context.Context, at place, from int64, final bool) error {
 	c := at.channel
 	at.bucket.mu.Lock()
 	ours := c.state&doubtful != 0 // Messages of this node have not been posted to patterns yet.
 	at.bucket.mu.Unlock()
 	for first, last := true, from; ; first = false {
-		found, err := h.stored(ctx, c.key, from)
+		found, err := h.reader.stored(ctx, c.key, from)
 		if err != nil {
 			return err
 		}
-		h.Flush(h.releaseAll(at, found, ours, at.lacks(found, from, first)))
+		h.Flush(h.emitter.releaseAll(at, found, ours, at.lacks(found, from, first)))
 		if len(found) > 0 {
 			from = found[len(found)-1].Mid
 			continue
 		}
-		info, err := h.info(ctx, c.key)
+		info, err := h.reader.info(ctx, c.key)
 		if err != nil {
 			return err
 		}
 		if info.Last <= max(last, from) {
-			h.Flush(h.takeLast(at, info, from, final))
+			h.Flush(l.takeLast(h, at, info, from, final))
 			return nil
 		}
 		// That message may have been stored after the page was read, so read again.
@@ -253,15 +268,15 @@ func (h *Hub) catchUp(ctx context.Context, at place, from int64, final bool) err
 // that the subscribers have missed other messages; they are then disconnected first. The argument
 // ours means that this node appended the messages; they are then also posted to pattern
 // subscribers.
-func (h *Hub) releaseAll(at place, found []message.Message, ours, gone bool) (touched SinkSet) {
+func (e *emitter) releaseAll(at place, found []message.Message, ours, gone bool) (touched SinkSet) {
 	c := at.channel
 	at.bucket.mu.Lock()
 	defer at.bucket.mu.Unlock()
 	if gone {
-		touched = h.tearOff(c)
+		touched = e.tearOff(c)
 	}
 	for i := range found {
-		touched |= h.releaseAgain(c, &found[i], ours)
+		touched |= e.releaseAgain(c, &found[i], ours)
 	}
 	return touched
 }
@@ -296,20 +311,20 @@ func holed(found []message.Message, from int64) bool {
 
 // stored reads one page of the messages of key whose ID is greater than the argument after. The
 // messages are meant to be emitted, so it uses RangeFirm if the store has that method.
-func (h *Hub) stored(ctx context.Context, key string, after int64) ([]message.Message, error) {
-	if s, ok := h.cfg.Store.(store.DurableReader); ok {
+func (r *reader) stored(ctx context.Context, key string, after int64) ([]message.Message, error) {
+	if s, ok := r.store.(store.DurableReader); ok {
 		return s.RangeFirm(ctx, key, after+1, pageBytes)
 	}
-	return h.cfg.Store.Range(ctx, key, after+1, math.MaxInt64, false, 0, pageBytes)
+	return r.store.Range(ctx, key, after+1, math.MaxInt64, false, 0, pageBytes)
 }
 
 // releaseAgain emits m, which was read from the store. If the argument ours is true, it also posts
 // m to pattern subscribers. The bucket is locked.
-func (h *Hub) releaseAgain(c *Channel, m *message.Message, ours bool) (touched SinkSet) {
+func (e *emitter) releaseAgain(c *Channel, m *message.Message, ours bool) (touched SinkSet) {
 	if ours {
-		touched, _ = h.release(c, m)
+		touched, _ = e.release(c, m)
 	} else {
-		touched, _ = h.releaseFound(c, m)
+		touched, _ = e.releaseFound(c, m)
 	}
 	return touched
 }
@@ -323,12 +338,12 @@ func (h *Hub) releaseAgain(c *Channel, m *message.Message, ours bool) (touched S
 //
 // If the argument final is true, the read was conclusive, and the channel's doubtful bit is
 // cleared.
-func (h *Hub) takeLast(at place, info store.Info, found int64, final bool) (touched SinkSet) {
+func (l *loader) takeLast(h *Hub, at place, info store.Info, found int64, final bool) (touched SinkSet) {
 	at.bucket.mu.Lock()
 	defer at.bucket.mu.Unlock()
 	c := at.channel
-	if info.Last > found || c.state&doubtful != 0 && h.forgotten(c, info.Since, info.Last) {
-		touched = h.tearOff(c)
+	if info.Last > found || c.state&doubtful != 0 && l.forgotten(h, c, info.Since, info.Last) {
+		touched = h.emitter.tearOff(c)
 		c.released = max(c.released, info.Last)
 	}
 	c.stored = info.Last
@@ -345,9 +360,9 @@ func (h *Hub) releaseFirst(at place, why error) (touched SinkSet) {
 	now := h.clock.now() // not earlier than the arrival of any waiting push
 	for c := at.channel; c.waits() && c.extra.queue[0].push.Expire == 0; {
 		p := c.extra.queue[0]
-		err := h.mintLive(at.bucket, c, c.newest(), p, now)
-		if errors.Is(err, errUnowned) && why != nil && h.unrivalled() {
-			err = h.mintHeard(at.bucket, c, c.newest(), p, now)
+		err := h.clock.mintLive(at.bucket, c, c.newest(), p, now)
+		if errors.Is(err, errUnowned) && why != nil && h.clock.unrivalled() {
+			err = h.clock.mintHeard(at.bucket, c, c.newest(), p, now)
 		}
 		if (errors.Is(err, errLimit) || errors.Is(err, errUnowned)) && why == nil {
 			return touched
@@ -358,7 +373,7 @@ func (h *Hub) releaseFirst(at place, why error) (touched SinkSet) {
 		c.extra.queue = c.extra.queue[1:]
 		touched |= p.call.from
 		if err == nil {
-			touched |= h.releaseLive(c, p)
+			touched |= h.emitter.releaseLive(c, p)
 		} else {
 			p.fail(err)
 		}

@@ -36,21 +36,21 @@ func (c *Channel) newest() int64 { return max(c.released, c.stored) }
 // mint assigns p an ID above newest, the highest ID of its key. It fails with errLimit if the ID
 // limit must be raised first, and with message.ErrMid or message.ErrMidAhead if an explicit ID is
 // not acceptable. The bucket is locked.
-func (h *Hub) mint(b *bucket, newest int64, p *pending, now time.Time) error {
+func (k *clock) mint(b *bucket, newest int64, p *pending, now time.Time) error {
 	if p.push.Mids != (message.Span{}) {
 		return p.mintExplicit(newest, now)
 	}
-	if p.stored() && h.cfg.Owns != nil && h.clock.lags(now) {
+	if p.stored() && k.inCluster && k.lags(now) {
 		// Subscribers on other nodes may have started at a position that they took from the clock
 		// (Moment), and would skip a lower ID. The message therefore follows the clock past the
 		// limit, like a message of a key that is ahead. The store remembers its ID.
-		h.clock.requestRenewal()
-		return h.mintAhead(max(newest, b.last, message.MidAt(now)), p)
+		k.requestRenewal()
+		return k.mintAhead(max(newest, b.last, message.MidAt(now)), p)
 	}
-	if newest > b.last && newest > h.clock.time(now) {
-		return h.mintAhead(newest, p)
+	if newest > b.last && newest > k.time(now) {
+		return k.mintAhead(newest, p)
 	}
-	mid, ok := h.clock.next(now, max(newest, b.last))
+	mid, ok := k.next(now, max(newest, b.last))
 	if !ok {
 		return errLimit
 	}
@@ -61,15 +61,15 @@ func (h *Hub) mint(b *bucket, newest int64, p *pending, now time.Time) error {
 // mintLive assigns an ID to the unstored push p. If c has no subscribers, the ID comes from
 // mintUnseen and ignores the key's own IDs. The message then does not block a later push with an
 // explicit ID, and needs no ID limit ahead of the clock. The bucket is locked.
-func (h *Hub) mintLive(b *bucket, c *Channel, newest int64, p *pending, now time.Time) error {
+func (k *clock) mintLive(b *bucket, c *Channel, newest int64, p *pending, now time.Time) error {
 	if c.subscribers() > 0 {
 		p.unseen = false
 		if c.state&unowned != 0 {
 			return errUnowned
 		}
-		return h.mintHeard(b, c, newest, p, now)
+		return k.mintHeard(b, c, newest, p, now)
 	}
-	if !h.mintUnseen(b, p, now) {
+	if !k.mintUnseen(b, p, now) {
 		return errLimit
 	}
 	p.unseen = p.mid <= newest
@@ -78,18 +78,18 @@ func (h *Hub) mintLive(b *bucket, c *Channel, newest int64, p *pending, now time
 
 // mintHeard assigns an ID to an unstored push whose key has subscribers. If an append to the key
 // has an unknown outcome, the new ID is below the IDs of that append. The bucket is locked.
-func (h *Hub) mintHeard(b *bucket, c *Channel, newest int64, p *pending, now time.Time) error {
+func (k *clock) mintHeard(b *bucket, c *Channel, newest int64, p *pending, now time.Time) error {
 	if doubt := c.doubt(); doubt > 0 && newest == c.newest() {
-		return h.mintBelow(doubt, max(newest, h.clock.floor.Load()), p)
+		return k.mintBelow(doubt, max(newest, k.floor.Load()), p)
 	}
-	return h.mintOwned(b, c, newest, p, now)
+	return k.mintOwned(b, c, newest, p, now)
 }
 
 // mintOwned is like mint for a claimed key. It fails with errUnowned if the node is changing
 // epochs.
-func (h *Hub) mintOwned(b *bucket, c *Channel, newest int64, p *pending, now time.Time) error {
-	err := h.mint(b, newest, p, now)
-	if errors.Is(err, errLimit) && h.clock.entering() {
+func (k *clock) mintOwned(b *bucket, c *Channel, newest int64, p *pending, now time.Time) error {
+	err := k.mint(b, newest, p, now)
+	if errors.Is(err, errLimit) && k.entering() {
 		c.state |= unowned // Hub.disown is about to set this bit in all channels.
 		return errUnowned
 	}
@@ -100,11 +100,11 @@ func (h *Hub) mintOwned(b *bucket, c *Channel, newest int64, p *pending, now tim
 // a message whose append has an unknown outcome. If the new ID would not be lower than that,
 // mintBelow returns errDoubt: the message may turn out to be stored, and a subscriber that had seen
 // a higher ID would never get it.
-func (h *Hub) mintBelow(doubt, newest int64, p *pending) error {
+func (k *clock) mintBelow(doubt, newest int64, p *pending) error {
 	if align(newest+message.MidStep) >= doubt {
 		return errDoubt
 	}
-	return h.mintAhead(newest, p)
+	return k.mintAhead(newest, p)
 }
 
 // overtake is called when a later push has got the explicit ID mid. Waiting unstored pushes with
@@ -120,9 +120,9 @@ func overtake(waiting []*pending, mid int64) {
 
 // mintAhead assigns p the ID after newest, which may be ahead of the clock. For an unstored push,
 // it fails with errLimit if that ID exceeds the limit.
-func (h *Hub) mintAhead(newest int64, p *pending) error {
+func (k *clock) mintAhead(newest int64, p *pending) error {
 	mid := align(newest + message.MidStep)
-	if p.push.Expire == 0 && mid > h.clock.limit.Load() {
+	if p.push.Expire == 0 && mid > k.limit.Load() {
 		return errLimit
 	}
 	p.mid = mid
@@ -166,11 +166,11 @@ func (at place) mostMid(now time.Time) int64 {
 // mintUnseen assigns an ID to an unstored message whose key has no subscribers, and reports whether
 // it succeeded. At the ID limit, it fails only if a pattern matches the key. Otherwise nobody sees
 // the message, so the bucket's last ID can be reused. The bucket is locked.
-func (h *Hub) mintUnseen(b *bucket, p *pending, now time.Time) bool {
-	mid, ok := h.clock.next(now, b.last)
+func (k *clock) mintUnseen(b *bucket, p *pending, now time.Time) bool {
+	mid, ok := k.next(now, b.last)
 	if ok {
 		b.last = mid
 	}
 	p.mid = b.last
-	return ok || !h.matches(p.push.Key)
+	return ok || !k.patterns.matches(p.push.Key)
 }

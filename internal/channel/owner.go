@@ -17,14 +17,14 @@ import (
 // have appended to and no longer owns. The caller must tell the new owners of those keys to read
 // the store; see Look.
 func (h *Hub) Reown() (relays, left []string) {
-	for i := range h.buckets {
-		relays, left = h.reown(&h.buckets[i], relays, left)
+	for i := range h.table.buckets {
+		relays, left = h.relays.reown(h, &h.table.buckets[i], relays, left)
 	}
-	h.loading.wake()
-	return relays, append(left, h.recent.take(h.elsewhere)...)
+	h.loader.queue.wake()
+	return relays, append(left, h.relays.recent.take(h.elsewhere)...)
 }
 
-func (h *Hub) reown(b *bucket, relays, left []string) (_, _ []string) {
+func (r *relays) reown(h *Hub, b *bucket, relays, left []string) (_, _ []string) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	var idle []place
@@ -43,7 +43,7 @@ func (h *Hub) reown(b *bucket, relays, left []string) (_, _ []string) {
 				// While it was a relay, the channel may have cleared its doubtful bit without
 				// claiming the key. So require a new claim.
 				c.state = c.state&^(relayed|placed) | b.fresh
-				h.fallBehind(c)
+				h.loader.fallBehind(c)
 			}
 			if c.state&relayed != 0 && elsewhere {
 				relays = append(relays, c.key)
@@ -77,7 +77,7 @@ func (at place) unknow() {
 func (h *Hub) heard(b *bucket, c *Channel) {
 	switch {
 	case h.elsewhere(c.key):
-		h.heardAfar(c)
+		h.relays.heardAfar(h, c)
 	case h.cfg.Owns != nil:
 		if c.state&(used|loaded) == 0 && c.listeners() == 0 {
 			c.released = min(c.released, h.Moment())
@@ -96,29 +96,29 @@ func (h *Hub) heard(b *bucket, c *Channel) {
 // FollowFor may block until ctx ends while it reads the store. Each call must be undone by one
 // UnfollowFor.
 func (h *Hub) FollowFor(ctx context.Context, sink SinkID, key string, mid int64, spare uint32) (c *Channel, ref uint32, released int64, err error) {
-	if err := message.CheckKey(key, int(h.maxKey.Load())); err != nil {
+	if err := message.CheckKey(key, int(h.limits.maxKey.Load())); err != nil {
 		return nil, 0, 0, err
 	}
 	_ = h.Load(ctx, key) // new messages are posted even if this fails
-	at := h.lock(key)
+	at := h.table.lock(key)
 	c = at.bucket.open(at.hash, key)
 	h.heard(at.bucket, c)
 	if mid > c.newest() {
 		at.bucket.last = max(at.bucket.last, min(mid, h.clock.most()))
 		if !h.elsewhere(key) {
-			h.fallBehind(c)
+			h.loader.fallBehind(c)
 		}
 	}
 	c.more().links++
 	ref, released = c.join(sink, spare), c.released
 	at.bucket.mu.Unlock()
-	h.loading.wake()
+	h.loader.queue.wake()
 	return c, ref, released, nil
 }
 
 // UnfollowFor undoes one FollowFor of sink.
 func (h *Hub) UnfollowFor(sink SinkID, c *Channel) {
-	at := h.lock(c.key)
+	at := h.table.lock(c.key)
 	defer at.bucket.mu.Unlock()
 	c.extra.links--
 	c.leave(sink)
@@ -129,10 +129,10 @@ func (h *Hub) UnfollowFor(sink SinkID, c *Channel) {
 // belong to a key or a pattern.
 func (h *Hub) Weigh(sink SinkID, c *Channel, n int) {
 	if c.pattern {
-		h.patterns.weigh(sink, c, n)
+		h.emitter.patterns.weigh(sink, c, n)
 		return
 	}
-	at := h.lock(c.key)
+	at := h.table.lock(c.key)
 	defer at.bucket.mu.Unlock()
 	c.weigh(sink, n)
 }
@@ -146,7 +146,7 @@ func (c *Channel) weigh(sink SinkID, n int) {
 
 // Strays waits until this node has appended to keys that another node owns, and returns those keys.
 // The caller must tell their owners to read the store (Look). Strays returns nil if ctx ends.
-func (h *Hub) Strays(ctx context.Context) []string { return h.strays.take(ctx) }
+func (h *Hub) Strays(ctx context.Context) []string { return h.relays.strays.take(ctx) }
 
 // strays is a set of keys that this node has written to without owning them.
 type strays struct {
@@ -180,4 +180,11 @@ func (s *strays) take(ctx context.Context) (keys []string) {
 		s.mu.Unlock()
 	}
 	return keys
+}
+
+// relays turns channels into relays when another node owns their keys, and back. It also remembers
+// the keys whose owners may not know all messages that this node has stored.
+type relays struct {
+	recent recent // keys that this node has recently appended to as their owner
+	strays strays // keys that this node appended to although another node owns them
 }

@@ -58,10 +58,10 @@ func (c *Channel) asPattern() pattern {
 // channel (see Channel.Pattern), in order for each key. A sink may therefore get one message
 // through several channels. ref and spare are as in Subscribe.
 func (h *Hub) SubscribePattern(sink SinkID, text string, spare uint32) (c *Channel, ref uint32, err error) {
-	if most := int(h.maxKey.Load()); len(text) > most {
+	if most := int(h.limits.maxKey.Load()); len(text) > most {
 		return nil, 0, fmt.Errorf("%w: a pattern of %d bytes, max_key_bytes is %d", message.ErrKey, len(text), most)
 	}
-	p := &h.patterns
+	p := &h.emitter.patterns
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	list := slices.Clone(p.all())
@@ -82,7 +82,7 @@ func (h *Hub) SubscribePattern(sink SinkID, text string, spare uint32) (c *Chann
 // UnsubscribePattern undoes one SubscribePattern of sink. A message that is being emitted
 // concurrently may still be posted.
 func (h *Hub) UnsubscribePattern(sink SinkID, c *Channel) {
-	p := &h.patterns
+	p := &h.emitter.patterns
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	c.leave(sink)
@@ -101,7 +101,7 @@ func (h *Hub) FollowPatternFor(sink SinkID, text string, spare uint32) (c *Chann
 	if err != nil {
 		return nil, 0, err
 	}
-	p := &h.patterns
+	p := &h.emitter.patterns
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	c.more().links++
@@ -111,7 +111,7 @@ func (h *Hub) FollowPatternFor(sink SinkID, text string, spare uint32) (c *Chann
 
 // UnfollowPatternFor undoes one FollowPatternFor of sink.
 func (h *Hub) UnfollowPatternFor(sink SinkID, c *Channel) {
-	p := &h.patterns
+	p := &h.emitter.patterns
 	p.mu.Lock()
 	c.extra.links--
 	p.mu.Unlock()
@@ -138,14 +138,14 @@ func (p *patterns) recount(c *Channel) {
 // given by text. The argument named but is the sink that leads to the other nodes. That sink is
 // skipped, because those nodes get the message directly.
 func (h *Hub) FeedPattern(text string, m *message.Message, but SinkID) (touched SinkSet) {
-	all := h.patterns.all()
+	all := h.emitter.patterns.all()
 	i := slices.IndexFunc(all, func(p pattern) bool { return p.channel.key == text })
 	if i < 0 {
 		return 0
 	}
 	for _, s := range all[i].slots {
 		if s.sink != but {
-			h.sinks[s.sink].Post(all[i].channel, s.ref, m)
+			h.emitter.sinks[s.sink].Post(all[i].channel, s.ref, m)
 			touched.add(s.sink)
 		}
 	}
@@ -153,17 +153,17 @@ func (h *Hub) FeedPattern(text string, m *message.Message, but SinkID) (touched 
 }
 
 // Patterns returns the number of distinct patterns that have subscribers.
-func (h *Hub) Patterns() int { return len(h.patterns.all()) }
+func (h *Hub) Patterns() int { return len(h.emitter.patterns.all()) }
 
 // matches reports whether key matches any pattern that has subscribers.
-func (h *Hub) matches(key string) bool {
-	return slices.ContainsFunc(h.patterns.all(), func(p pattern) bool { return message.Match(p.channel.key, key) })
+func (ps *patterns) matches(key string) bool {
+	return slices.ContainsFunc(ps.all(), func(p pattern) bool { return message.Match(p.channel.key, key) })
 }
 
 // postPatterns posts m to the subscribers of all patterns that match its key, and returns their
 // number. The key's bucket is locked.
-func (h *Hub) postPatterns(m *message.Message) (touched SinkSet, subscribers int) {
-	all := h.patterns.all()
+func (e *emitter) postPatterns(m *message.Message) (touched SinkSet, subscribers int) {
+	all := e.patterns.all()
 	for i := range all {
 		p := &all[i]
 		if !message.Match(p.channel.key, m.Key) {
@@ -171,7 +171,7 @@ func (h *Hub) postPatterns(m *message.Message) (touched SinkSet, subscribers int
 		}
 		subscribers += p.count
 		for _, s := range p.slots {
-			h.sinks[s.sink].Post(p.channel, s.ref, m)
+			e.sinks[s.sink].Post(p.channel, s.ref, m)
 			touched.add(s.sink)
 		}
 	}

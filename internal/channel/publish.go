@@ -3,6 +3,7 @@ package channel
 import (
 	"context"
 	"fmt"
+	"sync/atomic"
 	"time"
 
 	"gopush/internal/message"
@@ -43,7 +44,7 @@ type pending struct {
 // store_timeout. It ignores ctx, so that the caller learns the outcome of every push.
 func (h *Hub) Publish(ctx context.Context, pushes []message.Push) []message.Receipt {
 	h.Admit()
-	c := h.newCall(len(pushes), 0, nil)
+	c := newCall(&h.Stats, len(pushes), 0, nil)
 	h.Flush(h.start(c, pushes))
 	if !c.started() {
 		c.late.Wait()
@@ -63,7 +64,7 @@ func (h *Hub) Publish(ctx context.Context, pushes []message.Push) []message.Rece
 // SinkSet to Flush; storing begins only then. The pushes must not be modified until the receipts
 // arrive.
 func (h *Hub) Start(from SinkID, pushes []message.Push, done func([]message.Receipt)) (receipts []message.Receipt, posted SinkSet) {
-	c := h.newCall(len(pushes), 1<<from, done)
+	c := newCall(&h.Stats, len(pushes), 1<<from, done)
 	posted = h.start(c, pushes)
 	if !c.started() {
 		return nil, posted
@@ -93,12 +94,12 @@ func (h *Hub) start(c *call, pushes []message.Push) (posted SinkSet) {
 
 // startOne emits p if that is possible at once, and otherwise queues it.
 func (h *Hub) startOne(p *pending) (touched SinkSet) {
-	if err := h.check(p.push); err != nil {
+	if err := h.limits.check(p.push); err != nil {
 		p.fail(err)
 		return 0
 	}
-	hash := h.hash(p.push.Key)
-	b := h.bucketOf(hash)
+	hash := h.table.hash(p.push.Key)
+	b := h.table.bucketOf(hash)
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	if p.skipped() {
@@ -109,10 +110,10 @@ func (h *Hub) startOne(p *pending) (touched SinkSet) {
 	c := b.find(hash, p.push.Key)
 	atOnce := p.push.Expire == 0 && !h.clock.late(now)
 	switch {
-	case atOnce && unheard(c) && h.mintUnseen(b, p, now):
-		touched = h.releaseUnseen(p)
-	case atOnce && c != nil && c.idle() && c.state.minting() && h.mint(b, c.newest(), p, now) == nil:
-		touched = h.releaseLive(c, p)
+	case atOnce && unheard(c) && h.clock.mintUnseen(b, p, now):
+		touched = h.emitter.releaseUnseen(p)
+	case atOnce && c != nil && c.idle() && c.state.minting() && h.clock.mint(b, c.newest(), p, now) == nil:
+		touched = h.emitter.releaseLive(c, p)
 	default:
 		c = b.open(hash, p.push.Key)
 		h.enqueue(place{c, hash, b}, p, now)
@@ -121,8 +122,8 @@ func (h *Hub) startOne(p *pending) (touched SinkSet) {
 	return touched
 }
 
-func (h *Hub) check(p *message.Push) error {
-	if err := message.CheckKey(p.Key, int(h.maxKey.Load())); err != nil {
+func (l *limits) check(p *message.Push) error {
+	if err := message.CheckKey(p.Key, int(l.maxKey.Load())); err != nil {
 		return err
 	}
 	if p.Mids != (message.Span{}) && p.Expire == 0 {
@@ -133,7 +134,7 @@ func (h *Hub) check(p *message.Push) error {
 			return err
 		}
 	}
-	if most := h.maxBytes.Load(); int64(len(p.Payload)) > most {
+	if most := l.maxBytes.Load(); int64(len(p.Payload)) > most {
 		return fmt.Errorf("%w: %d bytes, max_message_bytes is %d", message.ErrTooLarge, len(p.Payload), most)
 	}
 	return nil
@@ -147,9 +148,9 @@ func (h *Hub) enqueue(at place, p *pending, now time.Time) {
 	x := c.more()
 	x.queue = append(x.queue, p)
 	if c.state&scheduled == 0 {
-		next := &h.loading
+		next := &h.loader.queue
 		if h.ready(at, now) {
-			next = &h.appending
+			next = &h.appender.queue
 		}
 		p.call.storing = true
 		if !next.put(c) {
@@ -166,7 +167,7 @@ func (h *Hub) enqueue(at place, p *pending, now time.Time) {
 // locked.
 func (h *Hub) ready(at place, now time.Time) bool {
 	c := at.channel
-	return (c.state.minting() || h.canAppendUnclaimed(c)) && h.clock.reaches(now, at.mostMid(now))
+	return (c.state.minting() || h.appender.canAppendUnclaimed(h, c)) && h.clock.reaches(now, at.mostMid(now))
 }
 
 // unheard reports whether c is nil, or has neither subscribers nor work in progress. An unstored
@@ -176,11 +177,11 @@ func unheard(c *Channel) bool { return c == nil || c.idle() && c.subscribers() =
 // releaseUnseen emits an unstored message to pattern subscribers only. Any subscribers of the key
 // itself arrived after the message. Prev is not set, because pattern subscribers do not resume. The
 // bucket is locked.
-func (h *Hub) releaseUnseen(p *pending) (touched SinkSet) {
+func (e *emitter) releaseUnseen(p *pending) (touched SinkSet) {
 	subscribers := 0
-	if h.matches(p.push.Key) {
+	if e.patterns.matches(p.push.Key) {
 		m := &message.Message{Key: p.push.Key, Mid: p.mid, GID: p.push.GID, Form: p.push.Form, Text: p.push.Text, Payload: p.push.Payload}
-		touched, subscribers = h.postPatterns(m)
+		touched, subscribers = e.postPatterns(m)
 	}
 	p.done(p.mid, false, subscribers)
 	return touched
@@ -188,30 +189,30 @@ func (h *Hub) releaseUnseen(p *pending) (touched SinkSet) {
 
 // releaseLive emits an unstored message that has its ID, and acknowledges the push. The bucket is
 // locked.
-func (h *Hub) releaseLive(c *Channel, p *pending) (touched SinkSet) {
+func (e *emitter) releaseLive(c *Channel, p *pending) (touched SinkSet) {
 	if p.skipped() {
 		return 0
 	}
 	if p.unseen || c.subscribers() == 0 {
-		return h.releaseUnseen(p)
+		return e.releaseUnseen(p)
 	}
 	if c.state&loaded == 0 {
-		h.Stats.Unresolved.Add(1) // the store cannot be read, but the message is still delivered
+		e.stats.Unresolved.Add(1) // the store cannot be read, but the message is still delivered
 	}
 	m := &message.Message{Key: p.push.Key, Mid: p.mid, Prev: c.stored, GID: p.push.GID, Form: p.push.Form, Text: p.push.Text, Payload: p.push.Payload}
-	touched, subscribers := h.release(c, m)
+	touched, subscribers := e.release(c, m)
 	p.done(m.Mid, false, subscribers)
 	return touched
 }
 
 // release emits m, which was pushed on this node, to the subscribers of its key and of matching
 // patterns, and returns their number. The bucket is locked.
-func (h *Hub) release(c *Channel, m *message.Message) (touched SinkSet, subscribers int) {
-	touched, released := h.releaseFound(c, m)
+func (e *emitter) release(c *Channel, m *message.Message) (touched SinkSet, subscribers int) {
+	touched, released := e.releaseFound(c, m)
 	if !released {
 		return 0, 0
 	}
-	posted, more := h.postPatterns(m)
+	posted, more := e.postPatterns(m)
 	return touched | posted, c.receivers() + more
 }
 
@@ -219,18 +220,18 @@ func (h *Hub) release(c *Channel, m *message.Message) (touched SinkSet, subscrib
 // message whose ID is not above the high-water mark. It does not post to pattern subscribers: if m
 // comes from the key's owner or from the store, the node that accepted the push has already done
 // so. The bucket is locked.
-func (h *Hub) releaseFound(c *Channel, m *message.Message) (touched SinkSet, released bool) {
+func (e *emitter) releaseFound(c *Channel, m *message.Message) (touched SinkSet, released bool) {
 	if m.Stored() {
 		c.stored = max(c.stored, m.Mid)
 	}
 	if m.Mid <= c.released {
-		h.Stats.Late.Add(1)
+		e.stats.Late.Add(1)
 		return 0, false
 	}
 	c.released = m.Mid
 	c.state |= used
 	c.each(func(s slot) {
-		h.sinks[s.sink].Post(c, s.ref, m)
+		e.sinks[s.sink].Post(c, s.ref, m)
 		touched.add(s.sink)
 	})
 	return touched, true
@@ -254,4 +255,19 @@ func (p *pending) fail(err error) {
 func (p *pending) done(mid int64, stored bool, subscribers int) {
 	*p.receipt = message.Receipt{Mid: mid, Stored: stored, Subscribers: subscribers}
 	p.call.answered()
+}
+
+// An emitter posts messages to the sinks that have subscribers of their key or of a matching
+// pattern.
+type emitter struct {
+	sinks    []Sink // set by Attach, before Run
+	patterns patterns
+	stats    *Stats
+}
+
+// limits contains the settings that may be reloaded while the hub runs.
+type limits struct {
+	maxKey   atomic.Int64 // max_key_bytes
+	maxBytes atomic.Int64 // max_message_bytes
+	maxSubs  atomic.Int64 // max_subscribers_per_key; 0 means no limit
 }

@@ -41,7 +41,7 @@ func (h *Hub) Resume(ctx context.Context, key string, mid int64, first bool) (Pa
 			return Page{}, err
 		}
 	}
-	upto, last, since, err := h.standing(ctx, key)
+	upto, last, since, err := h.reader.standing(h, ctx, key)
 	if err != nil {
 		return Page{}, err
 	}
@@ -54,7 +54,7 @@ func (h *Hub) Resume(ctx context.Context, key string, mid int64, first bool) (Pa
 			return Page{}, err
 		}
 	}
-	return h.finishPage(ctx, key, mid, last, first, newPage(found, mid, upto, last, since))
+	return h.reader.finishPage(h, ctx, key, mid, last, first, newPage(found, mid, upto, last, since))
 }
 
 // newPage builds a Page from the messages that were found with mid < ID <= upto. The argument last
@@ -71,10 +71,10 @@ func newPage(found []message.Message, mid, upto, last, since int64) Page {
 
 // finishPage completes the page p and updates the statistics. On the first page of a resume, it
 // also checks for gaps with findGap.
-func (h *Hub) finishPage(ctx context.Context, key string, mid, last int64, first bool, p Page) (_ Page, err error) {
+func (r *reader) finishPage(h *Hub, ctx context.Context, key string, mid, last int64, first bool, p Page) (_ Page, err error) {
 	if first {
 		h.Stats.Resumes.Add(1)
-		err = h.findGap(ctx, key, mid, last, p.Since, &p)
+		err = r.findGap(ctx, key, mid, last, p.Since, &p)
 	}
 	if p.Gap {
 		h.Stats.Gaps.Add(1)
@@ -92,9 +92,9 @@ func (h *Hub) finishPage(ctx context.Context, key string, mid, last int64, first
 // The argument stored is the key's last ID, as just read from the store. A channel that is not
 // loaded may adopt this ID, so that it can later detect messages that resumed subscribers have
 // missed.
-func (h *Hub) released(key string, stored int64) (upto, last int64, known bool) {
-	hash := h.hash(key)
-	b := h.bucketOf(hash)
+func (r *reader) released(h *Hub, key string, stored int64) (upto, last int64, known bool) {
+	hash := h.table.hash(key)
+	b := h.table.bucketOf(hash)
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	c := b.find(hash, key)
@@ -117,22 +117,22 @@ func (h *Hub) released(key string, stored int64) (upto, last int64, known bool) 
 
 // standing returns the same IDs as Hub.released, but makes whatever store calls are needed to
 // determine them. It also returns the key's Info.Since.
-func (h *Hub) standing(ctx context.Context, key string) (upto, last, since int64, err error) {
+func (r *reader) standing(h *Hub, ctx context.Context, key string) (upto, last, since int64, err error) {
 	for {
-		info, err := h.confirmedInfo(ctx, key)
+		info, err := r.confirmedInfo(h, ctx, key)
 		if err != nil {
 			return 0, 0, 0, err
 		}
-		upto, last, known := h.released(key, info.Last)
-		if !known && h.awaitUnclaimed(ctx, key) {
+		upto, last, known := r.released(h, key, info.Last)
+		if !known && r.awaitUnclaimed(h, ctx, key) {
 			continue
 		}
 		if !known {
-			if last, known, err = h.lastUpto(ctx, key, upto); known && !h.noteLast(key, upto, last) {
+			if last, known, err = r.lastUpto(ctx, key, upto); known && !r.noteLast(h, key, upto, last) {
 				continue
 			}
 		}
-		if err != nil || known || h.tear(key, upto) {
+		if err != nil || known || h.relays.tear(h, key, upto) {
 			return upto, last, info.Since, err
 		}
 	}
@@ -144,12 +144,12 @@ func (h *Hub) standing(ctx context.Context, key string) (upto, last, since int64
 //
 // lastUpto reads the key's record again, because a record read before upto was determined may be
 // outdated.
-func (h *Hub) lastUpto(ctx context.Context, key string, upto int64) (last int64, known bool, err error) {
-	info, err := h.info(ctx, key)
+func (r *reader) lastUpto(ctx context.Context, key string, upto int64) (last int64, known bool, err error) {
+	info, err := r.info(ctx, key)
 	if err != nil || info.Last <= upto {
 		return info.Last, err == nil, err
 	}
-	above, err := h.cfg.Store.Range(ctx, key, upto+1, math.MaxInt64, false, 1, 0)
+	above, err := r.store.Range(ctx, key, upto+1, math.MaxInt64, false, 1, 0)
 	if err != nil || len(above) == 0 || above[0].Prev > upto {
 		return 0, false, err
 	}
@@ -159,8 +159,8 @@ func (h *Hub) lastUpto(ctx context.Context, key string, upto int64) (last int64,
 // noteLast sets the channel's last stored ID to the argument last, which was determined for the
 // high-water mark upto. It returns false if the mark has moved or the channel was loaded in the
 // meantime.
-func (h *Hub) noteLast(key string, upto, last int64) bool {
-	at := h.lock(key)
+func (r *reader) noteLast(h *Hub, key string, upto, last int64) bool {
+	at := h.table.lock(key)
 	defer at.bucket.mu.Unlock()
 	c := at.bucket.find(at.hash, key)
 	if c == nil || c.released != upto || c.state&loaded != 0 {
@@ -175,29 +175,29 @@ func (h *Hub) noteLast(key string, upto, last int64) bool {
 // longer exists. It sets the channel's behind bit, so that a loader disconnects the subscribers
 // before it emits later messages. It returns false if the mark has moved in the meantime, or if the
 // channel is not a relay.
-func (h *Hub) tear(key string, upto int64) bool {
-	at := h.lock(key)
+func (r *relays) tear(h *Hub, key string, upto int64) bool {
+	at := h.table.lock(key)
 	c := at.bucket.find(at.hash, key)
 	torn := c != nil && c.released == upto && c.state&relayed != 0
 	if torn {
-		h.fallBehind(c)
+		h.loader.fallBehind(c)
 	}
 	at.bucket.mu.Unlock()
-	h.loading.wake()
+	h.loader.queue.wake()
 	return torn
 }
 
 // findGap checks on the first page whether messages after mid are missing at the start or the end
 // of the backlog. Gaps in the middle are visible in the prev of the messages. last is the key's
 // last stored ID, and since is its Info.Since.
-func (h *Hub) findGap(ctx context.Context, key string, mid, last, since int64, p *Page) error {
+func (r *reader) findGap(ctx context.Context, key string, mid, last, since int64, p *Page) error {
 	switch {
 	case mid > 0 && mid < since && mid != last:
 		p.Gap = true
 	case len(p.Messages) > 0 && p.Messages[0].Prev > mid:
 		p.Gap = true
 	case !p.Last:
-		newest, err := h.cfg.Store.Range(ctx, key, mid+1, p.Upto, true, 1, 0)
+		newest, err := r.store.Range(ctx, key, mid+1, p.Upto, true, 1, 0)
 		if err != nil {
 			return err
 		}
@@ -218,7 +218,7 @@ func (h *Hub) Position() int64 {
 	position := h.clock.time(now)
 	switch {
 	case h.cfg.Owns == nil:
-	case h.clock.late(now) && h.storeHealthy():
+	case h.clock.late(now) && h.reader.storeHealthy():
 		position = message.MidAt(now)
 	default:
 		// The floor of a new epoch can put this node's IDs ahead of the clock. Other nodes may not
@@ -245,8 +245,8 @@ func (h *Hub) SharedPosition() int64 {
 // excludes.
 func (h *Hub) Furthest() int64 { return h.clock.furthest() }
 
-func (h *Hub) storeHealthy() bool {
-	s, tells := h.cfg.Store.(store.Health)
+func (r *reader) storeHealthy() bool {
+	s, tells := r.store.(store.Health)
 	return !tells || s.Healthy() == nil
 }
 
@@ -281,8 +281,8 @@ func (h *Hub) CountKeys(ctx context.Context) (int, error) { return h.cfg.Store.C
 
 // Subscribers returns how many connections are subscribed to key.
 func (h *Hub) Subscribers(key string) int {
-	hash := h.hash(key)
-	b := h.bucketOf(hash)
+	hash := h.table.hash(key)
+	b := h.table.bucketOf(hash)
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	if c := b.find(hash, key); c != nil {
@@ -296,8 +296,8 @@ func (h *Hub) Subscribers(key string) int {
 // a time.
 func (h *Hub) Subscribed(pattern string, limit int) (keys []string) {
 	var some []string
-	for i := range h.buckets {
-		some = h.buckets[i].appendSubscribed(some[:0])
+	for i := range h.table.buckets {
+		some = h.table.buckets[i].appendSubscribed(some[:0])
 		for _, key := range some {
 			if !message.Match(pattern, key) {
 				continue
@@ -312,8 +312,34 @@ func (h *Hub) Subscribed(pattern string, limit int) (keys []string) {
 
 // Info returns the store's record of key and its number of subscribers.
 func (h *Hub) Info(ctx context.Context, key string) (message.KeyInfo, error) {
-	info, err := h.info(ctx, key)
+	info, err := h.reader.info(ctx, key)
+	return h.keyInfo(key, info), err
+}
+
+// A reader makes the hub's reads of the store. Its main job is to find out how far a client that
+// resumes has to read, and whether messages are missing. Its fields never change.
+type reader struct {
+	store store.Store
+	// info is store.Info. Concurrent calls are combined if the store implements RecordBatcher.
+	info func(ctx context.Context, key string) (store.Info, error)
+	// backlogs is nil if the store does not implement BacklogBatcher.
+	backlogs *batcher[store.BacklogQuery, store.Backlog]
+}
+
+func (r *reader) init(cfg *Config) {
+	r.store, r.info = cfg.Store, cfg.Store.Info
+	if s, ok := cfg.Store.(store.RecordBatcher); ok {
+		r.info = (&batcher[string, store.Info]{call: s.InfoBatch, timeout: cfg.StoreTimeout}).do
+	}
+	if s, ok := cfg.Store.(store.BacklogBatcher); ok {
+		r.backlogs = &batcher[store.BacklogQuery, store.Backlog]{call: s.BacklogBatch, timeout: cfg.StoreTimeout}
+	}
+}
+
+// keyInfo combines the store's record of key with the key's number of subscribers.
+func (h *Hub) keyInfo(key string, info store.Info) message.KeyInfo {
 	return message.KeyInfo{
-		Subscribers: h.Subscribers(key), Last: info.Last, Stored: info.Length, First: info.First, Added: info.Added, Exists: info.Exists,
-	}, err
+		Subscribers: h.Subscribers(key), Last: info.Last, Stored: info.Length,
+		First: info.First, Added: info.Added, Exists: info.Exists,
+	}
 }

@@ -36,9 +36,9 @@ func (h *Hub) elsewhere(key string) bool { return h.cfg.Owns != nil && !h.cfg.Ow
 // becomeRelay makes c a relay without waiting for Reown. If this node may have appended to the key,
 // the key is added to h.strays, so that its new owner is told to read the store. The bucket is
 // locked.
-func (h *Hub) becomeRelay(c *Channel) {
+func (r *relays) becomeRelay(c *Channel) {
 	if c.state&relayed == 0 && c.state&(loaded|used) != 0 {
-		h.strays.add(c.key)
+		r.strays.add(c.key)
 	}
 	c.relay()
 }
@@ -66,8 +66,8 @@ func (h *Hub) Moment() int64 { return message.MidAt(h.clock.now().Add(-maxSkew))
 // the relay has no position (no valid high-water mark) yet, it starts at Hub.Moment. Messages that
 // are stored before the owner starts sending are read from the store later, when the relay gets its
 // position. The bucket is locked.
-func (h *Hub) heardAfar(c *Channel) {
-	if h.becomeRelay(c); c.state&placed == 0 && c.listeners() == 0 {
+func (r *relays) heardAfar(h *Hub, c *Channel) {
+	if r.becomeRelay(c); c.state&placed == 0 && c.listeners() == 0 {
 		// The channel may have emitted messages that this node stored itself. The high-water mark
 		// must not move back before these messages, or a resume would not detect that they are
 		// missing.
@@ -78,11 +78,11 @@ func (h *Hub) heardAfar(c *Channel) {
 // place gives the relay c its position: the feed continues after mid. If listeners started before
 // mid, the messages in between are read from the store. The bucket is locked, and the caller must
 // wake the loaders.
-func (h *Hub) place(c *Channel, mid int64) {
+func (r *relays) place(h *Hub, c *Channel, mid int64) {
 	c.state |= placed
 	switch {
 	case c.listeners() > 0 && mid > c.released:
-		h.fallBehind(c)
+		h.loader.fallBehind(c)
 	// The listeners have seen messages that this node emitted itself, so the high-water mark must
 	// not move back.
 	case c.listeners() > 0 && c.state&used != 0:
@@ -95,11 +95,11 @@ func (h *Hub) place(c *Channel, mid int64) {
 // It returns the channel's high-water mark, or 0 if it has no position. If this node has become the
 // key's owner in the meantime, the channel does not become a relay.
 func (h *Hub) Relay(key string) (released int64) {
-	at := h.lock(key)
+	at := h.table.lock(key)
 	defer at.bucket.mu.Unlock()
 	at.channel = at.bucket.open(at.hash, key)
 	if h.elsewhere(key) {
-		h.becomeRelay(at.channel)
+		h.relays.becomeRelay(at.channel)
 	}
 	if at.channel.state&(relayed|placed) != relayed {
 		released = at.channel.released
@@ -111,7 +111,7 @@ func (h *Hub) Relay(key string) (released int64) {
 // Unrelay undoes Relay and returns true. If key has listeners or work in progress, it does nothing
 // and returns false.
 func (h *Hub) Unrelay(key string) bool {
-	at := h.lock(key)
+	at := h.table.lock(key)
 	defer at.bucket.mu.Unlock()
 	c := at.bucket.find(at.hash, key)
 	switch {
@@ -141,7 +141,7 @@ func (at place) unplace() {
 // for a relay that has its position, and for a key of this node whose last stored ID is known for
 // certain.
 func (h *Hub) Placed(key string) bool {
-	at := h.lock(key)
+	at := h.table.lock(key)
 	defer at.bucket.mu.Unlock()
 	c := at.bucket.find(at.hash, key)
 	if h.elsewhere(key) {
@@ -157,32 +157,32 @@ func (h *Hub) Load(ctx context.Context, key string) error {
 	if h.Placed(key) {
 		return nil
 	}
-	info, err := h.confirmedInfo(ctx, key)
+	info, err := h.reader.confirmedInfo(h, ctx, key)
 	if err != nil {
 		return err
 	}
-	at := h.lock(key)
+	at := h.table.lock(key)
 	at.channel = at.bucket.open(at.hash, key)
 	if h.elsewhere(key) {
-		h.becomeRelay(at.channel)
+		h.relays.becomeRelay(at.channel)
 	}
 	if at.channel.state&(placed|behind|scheduled|loaded) == 0 {
-		h.loadAs(at.channel, info.Last)
+		h.relays.loadAs(h, at.channel, info.Last)
 	}
 	at.bucket.forget(at.hash, at.channel)
 	at.bucket.mu.Unlock()
-	h.loading.wake()
+	h.loader.queue.wake()
 	return nil
 }
 
 // loadAs records that last is the key's last stored ID, or schedules a read if listeners have
 // missed messages. The bucket is locked, and the caller must wake the loaders.
-func (h *Hub) loadAs(c *Channel, last int64) {
+func (r *relays) loadAs(h *Hub, c *Channel, last int64) {
 	switch {
 	case c.state&relayed != 0:
-		h.place(c, last)
+		r.place(h, c, last)
 	case c.listeners() > 0 && last > c.released:
-		h.fallBehind(c)
+		h.loader.fallBehind(c)
 	default:
 		c.released = max(c.released, last)
 	}
@@ -197,7 +197,7 @@ func (h *Hub) loadAs(c *Channel, last int64) {
 // is the owner's high-water mark, and Feed will deliver the messages with higher IDs. Earlier
 // messages that this node has not emitted are read from the store.
 func (h *Hub) Followed(key string, upto int64) {
-	at := h.lock(key)
+	at := h.table.lock(key)
 	c := at.bucket.find(at.hash, key)
 	if c == nil || c.state&relayed == 0 {
 		at.bucket.mu.Unlock()
@@ -206,28 +206,28 @@ func (h *Hub) Followed(key string, upto int64) {
 	c.state |= fedAnew
 	switch {
 	case c.state&placed == 0:
-		h.place(c, upto)
+		h.relays.place(h, c, upto)
 	case upto > c.released:
-		h.fallBehind(c)
+		h.loader.fallBehind(c)
 	}
 	at.bucket.mu.Unlock()
-	h.loading.wake()
+	h.loader.queue.wake()
 }
 
 // fallBehind schedules a read of the stored messages that c has not emitted. The bucket is locked,
 // and the caller must wake the loaders.
-func (h *Hub) fallBehind(c *Channel) {
+func (l *loader) fallBehind(c *Channel) {
 	c.state |= behind
 	if c.state&scheduled != 0 {
 		c.more().again = true // a read in progress may have started too early
 	}
-	h.schedule(c)
+	l.schedule(c)
 }
 
 // schedule queues c for a loader, unless it is scheduled already. The bucket is locked, and the
 // caller must wake the loaders.
-func (h *Hub) schedule(c *Channel) {
-	if c.state&scheduled == 0 && h.loading.put(c) {
+func (l *loader) schedule(c *Channel) {
+	if c.state&scheduled == 0 && l.queue.put(c) {
 		c.state |= scheduled
 	}
 }
@@ -236,14 +236,14 @@ func (h *Hub) schedule(c *Channel) {
 // If the channel is not a relay, m is not emitted, but may trigger a read of the store. The caller
 // must pass touched to Flush after one or more calls.
 func (h *Hub) Feed(m *message.Message) (touched SinkSet) {
-	at := h.lock(m.Key)
+	at := h.table.lock(m.Key)
 	defer at.bucket.mu.Unlock()
 	c := at.bucket.find(at.hash, m.Key)
 	switch {
 	case c == nil || c.state&relayed != 0 && c.state&placed == 0:
 		return 0
 	case c.state&relayed == 0:
-		return h.fedAsOwner(c, m)
+		return h.relays.fedAsOwner(h, c, m)
 	case c.state&(scheduled|behind) != 0:
 		c.hold(m)
 		return 0
@@ -251,7 +251,7 @@ func (h *Hub) Feed(m *message.Message) (touched SinkSet) {
 		// The owner did not feed an earlier stored message, or fed it over a link that broke. That
 		// message must be read before m is emitted.
 		c.hold(m)
-		h.fallBehind(c)
+		h.loader.fallBehind(c)
 		return toStore
 	case c.state&fedAnew != 0 && m.Stored() && m.Mid > c.released:
 		c.state &^= fedAnew
@@ -259,35 +259,35 @@ func (h *Hub) Feed(m *message.Message) (touched SinkSet) {
 		// key before the new owner read it. Check the store before emitting m.
 		if c.state&loaded != 0 && m.Prev < c.stored {
 			c.hold(m)
-			h.fallBehind(c)
+			h.loader.fallBehind(c)
 			return toStore
 		}
 	}
-	return h.releaseFed(c, m)
+	return h.emitter.releaseFed(c, m)
 }
 
 // fedAsOwner handles a message that arrived through Feed for a key that this node owns. This
 // happens if another node also considers itself the owner. If listeners need the message, it is
 // read from the store.
-func (h *Hub) fedAsOwner(c *Channel, m *message.Message) SinkSet {
+func (r *relays) fedAsOwner(h *Hub, c *Channel, m *message.Message) SinkSet {
 	if m.Mid <= c.newest() || !m.Stored() || c.listeners() == 0 {
 		return 0
 	}
-	h.fallBehind(c)
+	h.loader.fallBehind(c)
 	return toStore
 }
 
 // releaseFed emits m unless it is at or below the high-water mark. The bucket is locked.
-func (h *Hub) releaseFed(c *Channel, m *message.Message) (touched SinkSet) {
+func (e *emitter) releaseFed(c *Channel, m *message.Message) (touched SinkSet) {
 	if m.Mid <= c.released {
 		return 0
 	}
 	// If the condition holds, the subscribers have missed the stored message before m. That message
 	// was stored late, or after this node had read the store.
 	if m.Prev > c.released || c.state&loaded != 0 && m.Prev > c.stored {
-		touched = h.tearOff(c)
+		touched = e.tearOff(c)
 	}
-	posted, _ := h.releaseFound(c, m)
+	posted, _ := e.releaseFound(c, m)
 	c.stored = max(c.stored, m.Prev)
 	c.state |= loaded
 	return touched | posted
@@ -312,7 +312,7 @@ func (c *Channel) hold(m *message.Message) {
 
 // releaseHeld emits the messages that were held back from the feed, as far as their IDs are less
 // than the argument below. The bucket is locked.
-func (h *Hub) releaseHeld(c *Channel, below int64) (touched SinkSet) {
+func (e *emitter) releaseHeld(c *Channel, below int64) (touched SinkSet) {
 	x := c.extra
 	if x == nil {
 		return 0
@@ -321,7 +321,7 @@ func (h *Hub) releaseHeld(c *Channel, below int64) (touched SinkSet) {
 		m := x.held[0]
 		x.held[0] = nil
 		x.held, x.bytes = x.held[1:], x.bytes-len(m.Payload)
-		touched |= h.releaseFed(c, m)
+		touched |= e.releaseFed(c, m)
 	}
 	if len(x.held) == 0 {
 		x.held = nil
@@ -335,12 +335,12 @@ func (h *Hub) releaseHeld(c *Channel, below int64) (touched SinkSet) {
 //
 // The argument final is what Hub.final returned before the read. If it is true, a successful read
 // also resolves any append with an unknown outcome.
-func (h *Hub) readOn(ctx context.Context, at place, final bool) error {
+func (l *loader) readOn(h *Hub, ctx context.Context, at place, final bool) error {
 	h.Stats.CatchingUp.Add(1)
 	defer h.Stats.CatchingUp.Add(-1)
 	for more := true; more; {
 		var err error
-		if more, err = h.readToEnd(ctx, at, final); err != nil {
+		if more, err = l.readToEnd(h, ctx, at, final); err != nil {
 			return err
 		}
 	}
@@ -348,7 +348,7 @@ func (h *Hub) readOn(ctx context.Context, at place, final bool) error {
 }
 
 // readToEnd makes one pass of readOn, and reports whether another is needed.
-func (h *Hub) readToEnd(ctx context.Context, at place, final bool) (again bool, err error) {
+func (l *loader) readToEnd(h *Hub, ctx context.Context, at place, final bool) (again bool, err error) {
 	c := at.channel
 	info, err := h.cfg.Store.Info(ctx, c.key)
 	if err != nil {
@@ -358,17 +358,17 @@ func (h *Hub) readToEnd(ctx context.Context, at place, final bool) (again bool, 
 	from := c.known()
 	at.bucket.mu.Unlock()
 	for first := true; ; first = false {
-		found, err := h.stored(ctx, c.key, from)
+		found, err := h.reader.stored(ctx, c.key, from)
 		if err != nil {
 			return false, err
 		}
-		gone := at.lacks(found, from, first) || first && h.forget(at, info, found)
+		gone := at.lacks(found, from, first) || first && l.forget(h, at, info, found)
 		if len(found) == 0 {
-			touched, again := h.readEnd(at, info.Last, gone || info.Last > from, final)
+			touched, again := h.emitter.readEnd(at, info.Last, gone || info.Last > from, final)
 			h.Flush(touched)
 			return again, nil
 		}
-		h.Flush(h.readPage(at, found, gone))
+		h.Flush(h.emitter.readPage(at, found, gone))
 		from = found[len(found)-1].Mid
 	}
 }
@@ -384,16 +384,16 @@ func (c *Channel) known() int64 {
 
 // readPage emits a page of messages that was read from the store. The argument gone means that the
 // subscribers have missed messages; they are then disconnected first.
-func (h *Hub) readPage(at place, found []message.Message, gone bool) (touched SinkSet) {
+func (e *emitter) readPage(at place, found []message.Message, gone bool) (touched SinkSet) {
 	at.bucket.mu.Lock()
 	defer at.bucket.mu.Unlock()
 	c := at.channel
 	if gone {
-		touched |= h.tearOff(c)
+		touched |= e.tearOff(c)
 	}
 	for i := range found {
-		touched |= h.releaseHeld(c, found[i].Mid)
-		posted, _ := h.releaseFound(c, &found[i])
+		touched |= e.releaseHeld(c, found[i].Mid)
+		posted, _ := e.releaseFound(c, &found[i])
 		touched |= posted
 	}
 	return touched
@@ -403,12 +403,12 @@ func (h *Hub) readPage(at place, found []message.Message, gone bool) (touched Si
 // that were held back. If another pass was requested in the meantime, it does neither, and its
 // second result is true. The argument last is the key's last ID at the start of the pass. The
 // argument gone has the same meaning as in readPage.
-func (h *Hub) readEnd(at place, last int64, gone, final bool) (touched SinkSet, again bool) {
+func (e *emitter) readEnd(at place, last int64, gone, final bool) (touched SinkSet, again bool) {
 	at.bucket.mu.Lock()
 	defer at.bucket.mu.Unlock()
 	c := at.channel
 	if gone {
-		touched |= h.tearOff(c)
+		touched |= e.tearOff(c)
 	}
 	c.stored = max(c.stored, last)
 	c.released = max(c.released, last)
@@ -423,17 +423,17 @@ func (h *Hub) readEnd(at place, last int64, gone, final bool) (touched SinkSet, 
 	if c.state&relayed != 0 {
 		c.state |= placed
 	}
-	return touched | h.releaseHeld(c, math.MaxInt64), false
+	return touched | e.releaseHeld(c, math.MaxInt64), false
 }
 
 // tearOff disconnects the subscribers of c, so that they resume. The bucket is locked.
-func (h *Hub) tearOff(c *Channel) (touched SinkSet) {
+func (e *emitter) tearOff(c *Channel) (touched SinkSet) {
 	if c.subscribers() == 0 {
 		return 0
 	}
-	h.Stats.Torn.Add(1)
+	e.stats.Torn.Add(1)
 	c.each(func(s slot) {
-		h.sinks[s.sink].Tear(c, s.ref)
+		e.sinks[s.sink].Tear(c, s.ref)
 		touched.add(s.sink)
 	})
 	return touched
@@ -442,7 +442,7 @@ func (h *Hub) tearOff(c *Channel) (touched SinkSet) {
 // Look tells the hub that another node may have stored messages for key. The hub reads the store
 // now if the channel is in use, and otherwise before its next use.
 func (h *Hub) Look(key string) {
-	at := h.lock(key)
+	at := h.table.lock(key)
 	at.channel = at.bucket.find(at.hash, key)
 	switch c := at.channel; {
 	case c == nil:
@@ -450,15 +450,15 @@ func (h *Hub) Look(key string) {
 		at.unknow()
 	// A loader or an appender may already have read the store too early, so request another read.
 	default:
-		h.fallBehind(c)
+		h.loader.fallBehind(c)
 	}
 	at.bucket.mu.Unlock()
-	h.loading.wake()
+	h.loader.queue.wake()
 }
 
 // lookLater schedules another read of the store for c after a pause. It is called if the last read
 // failed, or could not resolve an append with an unknown outcome. The bucket is locked.
-func (h *Hub) lookLater(c *Channel) {
+func (l *loader) lookLater(h *Hub, c *Channel) {
 	switch {
 	case c.listeners() == 0 && c.state&behind == 0: // the next push will read the store
 		return
@@ -471,20 +471,20 @@ func (h *Hub) lookLater(c *Channel) {
 	}
 	c.extra.looks = true
 	time.AfterFunc(lookAgain, func() {
-		at := h.lock(c.key)
+		at := h.table.lock(c.key)
 		c.more().looks = false
 		if at.bucket.find(at.hash, c.key) == c && c.state&(behind|doubtful) != 0 {
-			h.schedule(c)
+			l.schedule(c)
 		}
 		at.bucket.mu.Unlock()
-		h.loading.wake()
+		l.queue.wake()
 	})
 }
 
 // lock locks the bucket of key and returns its place. The caller has to look up the channel.
-func (h *Hub) lock(key string) place {
-	hash := h.hash(key)
-	at := place{hash: hash, bucket: h.bucketOf(hash)}
+func (t *table) lock(key string) place {
+	hash := t.hash(key)
+	at := place{hash: hash, bucket: t.bucketOf(hash)}
 	at.bucket.mu.Lock()
 	return at
 }

@@ -16,9 +16,9 @@ const failoverTime = time.Minute
 // confirmLast returns nil if subscribers may get the messages of key up to last, an ID that the
 // store has just returned. It waits for the replicas only if that message is recent and the channel
 // does not know it yet.
-func (h *Hub) confirmLast(ctx context.Context, key string, last int64) error {
-	backend, ok := h.cfg.Store.(store.Replicated)
-	if !ok || last < message.MidAt(h.clock.now().Add(-failoverTime)) || last <= h.snapshotOf(key).stored {
+func (r *reader) confirmLast(h *Hub, ctx context.Context, key string, last int64) error {
+	backend, ok := r.store.(store.Replicated)
+	if !ok || last < message.MidAt(h.clock.now().Add(-failoverTime)) || last <= h.table.snapshotOf(key).stored {
 		return nil
 	}
 	return backend.AwaitReplicas(ctx, key)
@@ -26,10 +26,10 @@ func (h *Hub) confirmLast(ctx context.Context, key string, last int64) error {
 
 // confirmedInfo is like Store.Info, but also calls confirmLast, so that the returned Info.Last is
 // safe to use as the position of subscribers.
-func (h *Hub) confirmedInfo(ctx context.Context, key string) (store.Info, error) {
-	info, err := h.info(ctx, key)
+func (r *reader) confirmedInfo(h *Hub, ctx context.Context, key string) (store.Info, error) {
+	info, err := r.info(ctx, key)
 	if err == nil {
-		err = h.confirmLast(ctx, key, info.Last)
+		err = r.confirmLast(h, ctx, key, info.Last)
 	}
 	return info, err
 }

@@ -14,13 +14,13 @@ import (
 // settle emits the messages of w that were stored, and the unstored ones between them, in order. It
 // fails the pushes that were not stored, and lets the rest wait for the next append. If conflict is
 // true, another node has appended to the key, and the caller must call resolveConflict.
-func (h *Hub) settle(w *work) (touched SinkSet, conflict bool) {
+func (a *appender) settle(h *Hub, w *work) (touched SinkSet, conflict bool) {
 	w.bucket.mu.Lock()
 	defer w.bucket.mu.Unlock()
 	if w.unclaimed {
-		h.endUnclaimed(w)
+		a.endUnclaimed(h, w)
 	}
-	touched, conflict = h.settlePushes(w)
+	touched, conflict = a.settlePushes(h, w)
 	// An append made without claiming the key needs no resolveConflict. Its pushes go to a loader
 	// instead, which claims the key and reads the other node's messages.
 	if conflict && !w.unclaimed {
@@ -31,14 +31,14 @@ func (h *Hub) settle(w *work) (touched SinkSet, conflict bool) {
 
 // resolveConflict emits the messages that another node has stored for the channel's key, and then
 // lets the waiting pushes go on.
-func (h *Hub) resolveConflict(at place) {
+func (a *appender) resolveConflict(h *Hub, at place) {
 	h.Stats.Fenced.Add(1)
-	ctx, cancel := h.untilTimeout(at)
+	ctx, cancel := h.loader.untilTimeout(h, at)
 	defer cancel()
 	at.bucket.mu.Lock()
-	from, final := at.channel.stored, h.final(at.channel, nil)
+	from, final := at.channel.stored, h.loader.final(h, at.channel, nil)
 	at.bucket.mu.Unlock()
-	_ = h.catchUp(ctx, at, from, final) // if this fails, the next append has the same conflict
+	_ = h.loader.catchUp(h, ctx, at, from, final) // if this fails, the next append has the same conflict
 	at.bucket.mu.Lock()
 	touched := h.reschedule(at)
 	at.bucket.mu.Unlock()
@@ -53,14 +53,14 @@ func (h *Hub) reschedule(at place) (touched SinkSet) {
 		touched = h.releaseFirst(at, nil)
 	}
 	switch {
-	case !c.waits() && c.state&behind != 0 && c.listeners() > 0 && h.loading.put(c):
-		h.loading.wake()
+	case !c.waits() && c.state&behind != 0 && c.listeners() > 0 && h.loader.queue.put(c):
+		h.loader.queue.wake()
 	case !c.waits():
 		touched |= h.free(at)
-	case !h.ready(at, h.clock.now()) && h.loading.put(c):
-		h.loading.wake()
+	case !h.ready(at, h.clock.now()) && h.loader.queue.put(c):
+		h.loader.queue.wake()
 	default:
-		h.appending.again(c)
+		h.appender.queue.again(c)
 	}
 	return touched
 }
@@ -72,10 +72,10 @@ func (h *Hub) free(at place) (touched SinkSet) {
 	c := at.channel
 	c.state &^= scheduled
 	if c.state&behind == 0 {
-		touched = h.releaseHeld(c, math.MaxInt64)
+		touched = h.emitter.releaseHeld(c, math.MaxInt64)
 	}
 	if c.state&(behind|doubtful) != 0 {
-		h.lookLater(c)
+		h.loader.lookLater(h, c)
 	}
 	c.tidy()
 	at.bucket.forget(at.hash, c)
@@ -87,7 +87,7 @@ func (h *Hub) free(at place) (touched SinkSet) {
 // requeued. Pushes that follow a duplicate are requeued, too. So are unstored pushes that follow a
 // message with an unknown outcome, because that message must be emitted first if it turns out to be
 // stored.
-func (h *Hub) settlePushes(w *work) (touched SinkSet, fenced bool) {
+func (a *appender) settlePushes(h *Hub, w *work) (touched SinkSet, fenced bool) {
 	var broken error    // error of the first failed entry, on which the later entries depend
 	repeated := false   // an entry was a duplicate, so the later entries have a wrong prev
 	var back []*pending // unstored pushes to requeue ahead of all others
@@ -98,7 +98,7 @@ func (h *Hub) settlePushes(w *work) (touched SinkSet, fenced bool) {
 			if w.channel.doubt() > 0 { // an earlier message still has an unknown outcome
 				back = append(back, p)
 			} else {
-				touched |= h.releaseLive(w.channel, p)
+				touched |= h.emitter.releaseLive(w.channel, p)
 			}
 			continue
 		}
@@ -110,7 +110,7 @@ func (h *Hub) settlePushes(w *work) (touched SinkSet, fenced bool) {
 		first := duplicateOf(err)
 		switch {
 		case err == nil:
-			touched |= h.settleStored(w, p, e)
+			touched |= a.settleStored(h, w, p, e)
 		case first > w.channel.stored && broken == nil && p.fenced < maxFenced:
 			// The push is a duplicate of a message that this channel has not seen. Emit that
 			// message before acknowledging the push.
@@ -148,25 +148,25 @@ func (w *work) nextResult() (e *store.Entry, err error) {
 }
 
 // settleStored emits a message that was stored, and acknowledges its push.
-func (h *Hub) settleStored(w *work, p *pending, e *store.Entry) (touched SinkSet) {
+func (a *appender) settleStored(h *Hub, w *work, p *pending, e *store.Entry) (touched SinkSet) {
 	c := w.channel
 	switch {
 	case h.cfg.Owns == nil:
 	case h.elsewhere(c.key):
-		h.strays.add(c.key)
+		h.relays.strays.add(c.key)
 	default:
-		h.recent.add(c.key, p.since)
+		h.relays.recent.add(c.key, p.since)
 	}
 	if w.emitsLater {
 		p.done(e.Mid, true, c.receivers())
 		return 0
 	}
 	m := &e.Message
-	if c.listeners() > 0 || h.matches(c.key) {
+	if c.listeners() > 0 || h.emitter.patterns.matches(c.key) {
 		posted := e.Message // copy, because the batch reuses its entries
 		m = &posted
 	}
-	touched, subscribers := h.release(c, m)
+	touched, subscribers := h.emitter.release(c, m)
 	p.done(m.Mid, true, subscribers)
 	return touched
 }

@@ -20,14 +20,14 @@ func (h *Hub) Flush(set SinkSet) {
 		set &^= toStore
 	}
 	for ; set != 0; set &= set - 1 {
-		h.sinks[bits.TrailingZeros64(uint64(set))].Flush()
+		h.emitter.sinks[bits.TrailingZeros64(uint64(set))].Flush()
 	}
 }
 
 // Crowded reports whether the queue of any sink is full. A publisher must then wait, either in
 // Admit or by checking again later.
 func (h *Hub) Crowded() bool {
-	for _, s := range h.sinks {
+	for _, s := range h.emitter.sinks {
 		if s.Crowded() {
 			return true
 		}
@@ -37,7 +37,7 @@ func (h *Hub) Crowded() bool {
 
 // Admit waits until each sink in turn has room in its queue.
 func (h *Hub) Admit() {
-	for _, s := range h.sinks {
+	for _, s := range h.emitter.sinks {
 		s.Admit()
 	}
 }

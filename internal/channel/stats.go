@@ -32,8 +32,7 @@ type Stats struct {
 }
 
 // count adds the outcome of one push.
-func (h *Hub) count(r *message.Receipt) {
-	s := &h.Stats
+func (s *Stats) count(r *message.Receipt) {
 	switch {
 	case r.Duplicate:
 		s.Duplicates.Add(1)

@@ -16,8 +16,8 @@ func (h *Hub) SubscribedAfter(prefix, after string, limit int) (first []string) 
 			last = first[limit-1]
 		}
 	}
-	for i := range h.buckets {
-		b := &h.buckets[i]
+	for i := range h.table.buckets {
+		b := &h.table.buckets[i]
 		b.mu.Lock()
 		for _, c := range b.channels {
 			for ; c != nil; c = c.next {

@@ -25,7 +25,7 @@ type timeout struct {
 // how much earlier the append's context may end. The deadline is chosen so that the grace period
 // after it ends when that push has waited for store_timeout. The deadline is zero if the store
 // never blocks.
-func (h *Hub) deadline(since time.Time) (deadline time.Time, slack time.Duration) {
+func (a *appender) deadline(h *Hub, since time.Time) (deadline time.Time, slack time.Duration) {
 	if h.cfg.Instant {
 		return time.Time{}, 0
 	}

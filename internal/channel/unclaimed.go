@@ -24,10 +24,10 @@ import (
 
 // canAppendUnclaimed reports whether the pushes that wait in c can be appended without a claim.
 // The bucket is locked.
-func (h *Hub) canAppendUnclaimed(c *Channel) bool {
+func (a *appender) canAppendUnclaimed(h *Hub, c *Channel) bool {
 	return c.state&(unowned|doubtful|relayed|behind) == unowned &&
 		c.listeners() == 0 && c.waits() && !slices.ContainsFunc(c.extra.queue, (*pending).needsClaim) &&
-		!h.clock.entering() && !h.elsewhere(c.key) && !h.matches(c.key)
+		!h.clock.entering() && !h.elsewhere(c.key) && !h.emitter.patterns.matches(c.key)
 }
 
 // needsClaim reports whether p is unstored, chooses its own ID, or has been tried before.
@@ -39,7 +39,7 @@ func (p *pending) needsClaim() bool {
 // A client may have subscribed during the append. If that client could miss a message, the
 // channel's behind bit is set, and a loader emits the messages from the store. The bucket is
 // locked.
-func (h *Hub) endUnclaimed(w *work) {
+func (a *appender) endUnclaimed(h *Hub, w *work) {
 	c := w.channel
 	c.state &^= unclaimed
 	if x := c.extra; x != nil && x.ended != nil {
@@ -52,7 +52,7 @@ func (h *Hub) endUnclaimed(w *work) {
 		if c.listeners() > 0 && prev > c.released {
 			c.state |= behind
 		}
-		w.emitsLater = h.learned(c, prev)
+		w.emitsLater = h.loader.learned(h, c, prev)
 	case isUnknown(w.results[0]) && c.state&loaded == 0:
 		c.state |= behind
 	}
@@ -61,8 +61,8 @@ func (h *Hub) endUnclaimed(w *work) {
 // awaitUnclaimed waits until the unclaimed append to key has ended or ctx is done, and reports
 // whether there was one. A resume must not return the message of that append earlier: the replicas
 // may not have it yet, and a failover could still lose it.
-func (h *Hub) awaitUnclaimed(ctx context.Context, key string) bool {
-	at := h.lock(key)
+func (r *reader) awaitUnclaimed(h *Hub, ctx context.Context, key string) bool {
+	at := h.table.lock(key)
 	c := at.bucket.find(at.hash, key)
 	if c == nil || c.state&unclaimed == 0 {
 		at.bucket.mu.Unlock()
