@@ -23,10 +23,10 @@ import (
 // Store.Append may block on a disk, and nothing can interrupt that. If the call has not returned by
 // its deadline, another goroutine takes over as the appender; see overdue.
 type appender struct {
-	queue   readyQueue     // channels with pushes to store
-	running sync.WaitGroup // all appender goroutines, including those blocked in an abandoned append
-	givenUp atomic.Int32   // abandoned appends that have not returned and may still succeed
-	turns   sync.Pool      // buffers (*turnHere) for Config.Instant
+	queue         readyQueue     // channels with pushes to store
+	running       sync.WaitGroup // all appender goroutines, including those blocked in an abandoned append
+	abandoned     atomic.Int32   // abandoned appends that have not returned and may still succeed
+	inlineBuffers sync.Pool      // buffers (*inlineBuffers) for Config.Instant
 }
 
 // start starts the appender goroutines.
@@ -36,7 +36,7 @@ func (a *appender) start(h *Hub) {
 		n = sharedAppenders
 	}
 	for range n {
-		a.running.Go(func() { a.runAppender(h, new(batch)) })
+		a.running.Go(func() { a.run(h, new(batch)) })
 	}
 }
 
@@ -56,24 +56,24 @@ const (
 	maxBatchChannels = 1024
 	maxBatchBytes    = 4 << 20 // may be exceeded by one push
 	// how often a push is requeued, for example after ErrOrder, before it fails
-	maxFenced = 64
+	maxRequeues = 64
 )
 
-// appendShare guarantees every append at least store_timeout/appendShare. A push that has less time
-// left fails alone, so that it does not make the whole batch time out.
-const appendShare = 4
+// minAppendDivisor guarantees every append at least store_timeout/minAppendDivisor. A push that has
+// less time left fails alone, so that it does not make the whole batch time out.
+const minAppendDivisor = 4
 
 // A batch is the work of one turn of an appender: several channels and all their entries. The
 // appender reuses its batch to avoid allocations.
 type batch struct {
-	works   []work
-	entries []store.Entry
-	since   time.Time // arrival time of the oldest push to be stored
-	bytes   int
-	timeout timeout
+	keys       []keyBatch
+	entries    []store.Entry
+	oldestPush time.Time // arrival time of the oldest push to be stored
+	bytes      int
+	timer      appendTimer
 
-	mu      sync.Mutex
-	storing context.Context // context of the append in progress, or nil; guarded by mu
+	mu        sync.Mutex
+	appendCtx context.Context // context of the append in progress, or nil; guarded by mu
 }
 
 // maxSpareEntries is the largest capacity of entries that a batch keeps between turns.
@@ -81,93 +81,93 @@ const maxSpareEntries = 4096
 
 // begin prepares b for the given number of channels. now is the current time.
 func (b *batch) begin(channels int, now time.Time) {
-	b.works = slices.Grow(b.works, channels)[:channels]
-	b.since, b.bytes = now, 0
+	b.keys = slices.Grow(b.keys, channels)[:channels]
+	b.oldestPush, b.bytes = now, 0
 }
 
-// end drops b's references to the messages. If the argument kept is true, the store may still use
+// reset drops b's references to the messages. If the argument kept is true, the store may still use
 // the entries, so their slice is not reused.
-func (b *batch) end(kept bool) {
-	clear(b.works)
-	b.works = b.works[:0]
-	if kept || cap(b.entries) > maxSpareEntries {
+func (b *batch) reset(isRetained bool) {
+	clear(b.keys)
+	b.keys = b.keys[:0]
+	if isRetained || cap(b.entries) > maxSpareEntries {
 		b.entries = nil
 	}
 	clear(b.entries)
 	b.entries = b.entries[:0]
 }
 
-// work is the part of a batch that belongs to one channel.
-type work struct {
-	place
+// keyBatch is the part of a batch that belongs to one channel.
+type keyBatch struct {
+	location
 	// pushes are the pushes taken from the channel's queue. After build, the slice holds only the
 	// pushes to be stored and the unstored pushes that come after the first stored one.
-	pushes  []*pending
+	pushes  []*pendingPush
 	entries []store.Entry // one for each stored push, in order; a part of batch.entries
 	results []error       // one for each entry
 
-	unclaimed  bool // the key was not claimed for this append: see unclaimed.go
-	emitsLater bool // a loader will read the stored messages from the store and emit them
+	isUnclaimed bool // the key was not claimed for this append: see unclaimed.go
+	emitsLater  bool // a loader will read the stored messages from the store and emit them
 }
 
-// runAppender stores batches until the hub is closed and no push waits, or until another goroutine
+// run stores batches until the hub is closed and no push waits, or until another goroutine
 // has taken over because an append was overdue.
-func (a *appender) runAppender(h *Hub, b *batch) {
+func (a *appender) run(h *Hub, b *batch) {
 	var channels []*Channel
 	for {
 		if channels = a.queue.take(channels, maxBatchChannels); len(channels) == 0 {
-			b.timeout.end()
+			b.timer.stop()
 			return
 		}
-		if !a.turn(h, b, channels) {
+		if !a.processBatch(h, b, channels) {
 			return
 		}
 		clear(channels)
 	}
 }
 
-// turn processes one batch: it stores and emits the pushes that wait in the given channels. It
-// returns false if the append took too long and another appender has taken over b.
-func (a *appender) turn(h *Hub, b *batch, channels []*Channel) bool {
+// processBatch processes one batch: it stores and emits the pushes that wait in the given channels.
+// It returns false if the append took too long and another appender has taken over b.
+func (a *appender) processBatch(h *Hub, b *batch, channels []*Channel) bool {
 	b.begin(len(channels), h.clock.now())
 	for i, c := range channels {
-		w := &b.works[i]
-		w.place = h.table.placeOf(c)
-		h.Flush(a.build(h, b, w))
+		w := &b.keys[i]
+		w.location = h.table.locate(c)
+		h.Flush(a.buildKeyBatch(h, b, w))
 	}
 	if entries := b.entries; len(entries) > 0 {
-		ctx := b.storeUntil(h) // from here on, another appender may take over b
+		ctx := b.beginAppend(h) // from here on, another appender may take over b
 		results := h.cfg.Store.Append(ctx, entries)
-		if !b.stored(ctx) {
-			a.givenUp.Add(-1)
+		if !b.endAppend(ctx) {
+			a.abandoned.Add(-1)
 			return false
 		}
-		a.finish(h, b, results)
+		a.finishBatch(h, b, results)
 	} else {
-		a.finish(h, b, nil)
+		a.finishBatch(h, b, nil)
 	}
 	return true
 }
 
-// finish applies the results of the append to the channels of b: it emits the stored messages and
-// completes the pushes.
-func (a *appender) finish(h *Hub, b *batch, results []error) {
-	kept := slices.ContainsFunc(results, isUnknown) // the store may still use the entries
+// finishBatch applies the results of the append to the channels of b: it emits the stored messages
+// and completes the pushes.
+func (a *appender) finishBatch(h *Hub, b *batch, results []error) {
+	isRetained := slices.ContainsFunc(results, isUnknown) // the store may still use the entries
 	var touched SinkSet
-	var conflicts []place
+	var conflicts []location
 	entries := b.entries // the store has set Prev here; w.entries may be in an earlier array
-	for i := range b.works {
-		w := &b.works[i]
+	for i := range b.keys {
+		w := &b.keys[i]
 		n := len(w.entries)
 		w.entries, entries = entries[:n], entries[n:]
 		w.results, results = results[:n], results[n:]
-		posted, conflict := a.settle(h, w)
+		posted, conflict := a.applyResults(h, w)
 		if touched |= posted; conflict {
-			conflicts = append(conflicts, w.place)
+			conflicts = append(conflicts, w.location)
 		}
 	}
 	h.Flush(touched)
-	b.end(kept)
+	b.reset(isRetained)
 	if len(conflicts) > 0 {
 		a.resolveConflicts(h, conflicts)
 	}
@@ -175,7 +175,7 @@ func (a *appender) finish(h *Hub, b *batch, results []error) {
 
 // resolveConflicts calls resolveConflict for each key to which another node has appended. The calls
 // run concurrently, because after a failover every key may have a conflict.
-func (a *appender) resolveConflicts(h *Hub, conflicts []place) {
+func (a *appender) resolveConflicts(h *Hub, conflicts []location) {
 	var readers sync.WaitGroup
 	for _, at := range conflicts {
 		readers.Go(func() { a.resolveConflict(h, at) })
@@ -183,47 +183,47 @@ func (a *appender) resolveConflicts(h *Hub, conflicts []place) {
 	readers.Wait()
 }
 
-// storeUntil marks an append as in progress and returns its context, which ends shortly before the
+// beginAppend marks an append as in progress and returns its context, which ends shortly before the
 // oldest push of b times out.
-func (b *batch) storeUntil(h *Hub) context.Context {
-	deadline, slack := h.appender.deadline(h, b.since)
-	ctx := b.timeout.until(deadline, slack, h.cfg.StoreTimeout/grace, func(ctx context.Context) { h.appender.overdue(h, b, ctx) })
+func (b *batch) beginAppend(h *Hub) context.Context {
+	deadline, slack := h.appender.deadline(h, b.oldestPush)
+	ctx := b.timer.contextUntil(deadline, slack, h.cfg.StoreTimeout/graceDivisor, func(ctx context.Context) { h.appender.takeOverIfOverdue(h, b, ctx) })
 	b.mu.Lock()
-	b.storing = ctx
+	b.appendCtx = ctx
 	b.mu.Unlock()
 	return ctx
 }
 
-// stored marks the append with the context ctx as finished, and reports whether the caller still
+// endAppend marks the append with the context ctx as finished, and reports whether the caller still
 // owns b.
-func (b *batch) stored(ctx context.Context) bool {
+func (b *batch) endAppend(ctx context.Context) bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	if b.storing != ctx {
+	if b.appendCtx != ctx {
 		return false
 	}
-	b.storing = nil
+	b.appendCtx = nil
 	return true
 }
 
-// overdue takes over b if the append with the context ctx has not returned. It fails the pushes
-// with ErrUnknown, and then continues as the appender.
-func (a *appender) overdue(h *Hub, b *batch, ctx context.Context) {
+// takeOverIfOverdue takes over b if the append with the context ctx has not returned. It fails the
+// pushes with ErrUnknown, and then continues as the appender.
+func (a *appender) takeOverIfOverdue(h *Hub, b *batch, ctx context.Context) {
 	b.mu.Lock()
-	mine := b.storing == ctx
-	if mine {
-		b.storing = nil
-		a.givenUp.Add(1)
+	isOverdue := b.appendCtx == ctx
+	if isOverdue {
+		b.appendCtx = nil
+		a.abandoned.Add(1)
 		// This Add cannot race with Wait, because the blocked appender is still counted.
 		a.running.Add(1)
 	}
 	b.mu.Unlock()
-	if !mine {
+	if !isOverdue {
 		return
 	}
 	defer a.running.Done()
-	a.finish(h, b, slices.Repeat([]error{errOverdue}, len(b.entries)))
-	a.runAppender(h, b)
+	a.finishBatch(h, b, slices.Repeat([]error{errOverdue}, len(b.entries)))
+	a.run(h, b)
 }
 
 var errOverdue = fmt.Errorf("%w: the store has not answered in time", store.ErrUnknown)

@@ -13,9 +13,9 @@ import (
 // such a backlog in one round trip, and the caller knows beforehand how much memory that takes.
 // Longer backlogs are read page by page with Resume.
 
-// backlogMessages is the maximum number of messages in a short backlog. Their total payload is
+// maxBacklogMessages is the maximum number of messages in a short backlog. Their total payload is
 // limited to pageBytes.
-const backlogMessages = 256
+const maxBacklogMessages = 256
 
 // ErrNotShort means that a backlog cannot be fetched with one small read of the store. The caller
 // has to read it page by page instead.
@@ -23,11 +23,11 @@ var ErrNotShort = errors.New("the backlog cannot be read at once")
 
 // Backlog returns the stored messages of key after mid, if they fit on one page. It returns
 // ErrNotShort if they do not, or if the store does not implement BacklogBatcher.
-func (h *Hub) Backlog(ctx context.Context, key string, mid int64) (store.Backlog, error) {
+func (h *Hub) Backlog(ctx context.Context, key string, id int64) (store.Backlog, error) {
 	if h.reader.backlogs == nil {
 		return store.Backlog{}, ErrNotShort
 	}
-	b, err := h.reader.backlogs.do(ctx, store.BacklogQuery{Key: key, After: mid, Limit: backlogMessages, MaxBytes: pageBytes})
+	b, err := h.reader.backlogs.do(ctx, store.BacklogQuery{Key: key, After: id, Limit: maxBacklogMessages, MaxBytes: pageBytes})
 	if err == nil && b.TooLong {
 		err = ErrNotShort
 	}
@@ -36,49 +36,49 @@ func (h *Hub) Backlog(ctx context.Context, key string, mid int64) (store.Backlog
 
 // ResumeShort returns the same page as Resume, with one call of the store and at most 64 KiB of
 // payload. If that is not possible, it returns ErrNotShort, and the caller has to call Resume.
-func (h *Hub) ResumeShort(ctx context.Context, key string, mid int64, first bool) (Page, error) {
+func (h *Hub) ResumeShort(ctx context.Context, key string, id int64, first bool) (Page, error) {
 	if h.cfg.Owns == nil {
 		defer h.table.unpin(h.table.pin(key))
-	} else if h.elsewhere(key) {
+	} else if h.isRemote(key) {
 		if err := h.Load(ctx, key); err != nil {
 			return Page{}, err
 		}
 	}
 	before := h.table.snapshotOf(key)
-	b, err := h.Backlog(ctx, key, mid)
+	b, err := h.Backlog(ctx, key, id)
 	if err == nil {
 		err = h.reader.confirmLast(h, ctx, key, b.Last)
 	}
 	if err != nil {
 		return Page{}, err
 	}
-	upto, last, ok := h.reader.standingBy(h, key, b.Last, before)
+	upTo, last, ok := h.reader.resumeBoundsFrom(h, key, b.Last, before)
 	if !ok {
 		return Page{}, ErrNotShort
 	}
-	if last <= mid {
-		upto = last
+	if last <= id {
+		upTo = last
 	}
-	found := slices.DeleteFunc(b.Messages, func(m message.Message) bool { return m.Mid > upto })
-	p := newPage(found, mid, upto, last, b.Since)
+	found := slices.DeleteFunc(b.Messages, func(m message.Message) bool { return m.Mid > upTo })
+	p := newPage(found, id, upTo, last, b.Since)
 	if !p.Last {
 		return Page{}, ErrNotShort // The newest message has expired or was deleted.
 	}
-	return h.reader.finishPage(h, ctx, key, mid, last, first, p)
+	return h.reader.finishPage(h, ctx, key, id, last, first, p)
 }
 
 // snapshot is the state of a channel at one moment. The zero value stands for a key without a
 // channel.
 type snapshot struct {
-	released, stored int64
-	state            state
+	highWater, lastStored int64
+	state                 state
 }
 
 func (t *table) snapshotOf(key string) snapshot {
 	at := t.lock(key)
 	defer at.bucket.mu.Unlock()
 	if c := at.bucket.find(at.hash, key); c != nil {
-		return snapshot{c.released, c.stored, c.state}
+		return snapshot{c.highWater, c.lastStored, c.state}
 	}
 	return snapshot{}
 }
@@ -86,54 +86,54 @@ func (t *table) snapshotOf(key string) snapshot {
 // knowsLast reports whether the channel is up to date: s.stored is the ID of the last stored
 // message that it has emitted, and it will emit all later messages.
 func (s snapshot) knowsLast() bool {
-	isFed := s.state&(relayed|placed) == relayed|placed
-	return s.stored <= s.released && (s.state.certain() || isFed && (s.state&^relayed).certain())
+	isPositionedRelay := s.state&(relayed|positioned) == relayed|positioned
+	return s.lastStored <= s.highWater && (s.state.isUpToDate() || isPositionedRelay && (s.state&^relayed).isUpToDate())
 }
 
-// standingBy returns the same IDs as Hub.standing, but without calling the store. The argument
-// stored is the key's last ID, which the caller has just read from the store. The argument before
-// is a snapshot of the channel from before that read. ok reports whether the read included every
-// stored message with an ID of at most upto.
-func (r *reader) standingBy(h *Hub, key string, stored int64, before snapshot) (upto, last int64, ok bool) {
-	upto, last, known := r.released(h, key, stored)
+// resumeBoundsFrom returns the same IDs as Hub.resumeBounds, but without calling the store. The
+// argument stored is the key's last ID, which the caller has just read from the store. The argument
+// before is a snapshot of the channel from before that read. ok reports whether the read included
+// every stored message with an ID of at most upto.
+func (r *reader) resumeBoundsFrom(h *Hub, key string, stored int64, before snapshot) (upTo, last int64, ok bool) {
+	upTo, last, known := r.cachedBounds(h, key, stored)
 	switch {
 	// The channel knows its high-water mark, but not the last stored ID. This is typical of a
 	// relay.
 	case !known:
-		isUnchanged := before.state&placed != 0 && before.released == upto
-		return upto, stored, isUnchanged && stored <= upto && r.noteLast(h, key, upto, stored)
+		isUnchanged := before.state&positioned != 0 && before.highWater == upTo
+		return upTo, stored, isUnchanged && stored <= upTo && r.cacheLastStored(h, key, upTo, stored)
 	// Newer messages were emitted while the store was being read. Subscribers receive those
 	// directly, so the page only has to reach the snapshot taken before the read.
 	case last > stored:
-		return before.released, before.stored, before.knowsLast() && before.stored <= stored
+		return before.highWater, before.lastStored, before.knowsLast() && before.lastStored <= stored
 	}
-	return upto, last, true
+	return upTo, last, true
 }
 
 // IsCurrent reports whether a subscriber of key that has all stored messages up to the ID mid will
 // receive all later messages without reading the store. IsCurrent itself never calls the store, and
 // returns false if only the store could tell.
-func (h *Hub) IsCurrent(key string, mid int64) bool {
+func (h *Hub) IsCurrent(key string, id int64) bool {
 	s := h.table.snapshotOf(key)
-	return s.knowsLast() && s.stored <= mid && h.elsewhere(key) == (s.state&relayed != 0)
+	return s.knowsLast() && s.lastStored <= id && h.isRemote(key) == (s.state&relayed != 0)
 }
 
 // pin keeps the channel of key alive during a read of the store, by adding a listener that receives
 // no messages. The channel thus sees all pushes made during the read, and can safely cache the last
 // ID that the read returns. A client that subscribes afterwards uses the cached ID and needs no
 // second read.
-func (t *table) pin(key string) place {
+func (t *table) pin(key string) location {
 	at := t.lock(key)
 	defer at.bucket.mu.Unlock()
 	at.channel = at.bucket.open(at.hash, key)
-	at.channel.more().pins++
+	at.channel.ensureExtra().pins++
 	return at
 }
 
-func (t *table) unpin(at place) {
+func (t *table) unpin(at location) {
 	at.bucket.mu.Lock()
 	defer at.bucket.mu.Unlock()
 	at.channel.extra.pins--
-	at.channel.tidy()
-	at.bucket.forget(at.hash, at.channel)
+	at.channel.freeExtraIfEmpty()
+	at.bucket.releaseIfUnused(at.hash, at.channel)
 }

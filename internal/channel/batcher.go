@@ -25,7 +25,7 @@ type batcher[Q, A any] struct {
 
 	mu      sync.Mutex
 	waiting []*request[Q, A] // at most one for each goroutine that has called do; guarded by mu
-	callers int              // goroutines that execute run; guarded by mu
+	running int              // goroutines that execute run; guarded by mu
 }
 
 // A request is one query that waits for its result.
@@ -41,8 +41,8 @@ func (b *batcher[Q, A]) do(ctx context.Context, query Q) (answer A, err error) {
 	r := &request[Q, A]{ctx, query, make(chan store.Result[A], 1)}
 	b.mu.Lock()
 	b.waiting = append(b.waiting, r)
-	if len(b.waiting)%maxBatchRequests == 1 && b.callers < maxBatchCalls {
-		b.callers++ // r begins a new batch
+	if len(b.waiting)%maxBatchRequests == 1 && b.running < maxBatchCalls {
+		b.running++ // r begins a new batch
 		go b.run()
 	}
 	b.mu.Unlock()
@@ -62,7 +62,7 @@ func (b *batcher[Q, A]) run() {
 }
 
 // take returns the next batch of requests. If it returns nil, the calling goroutine is no longer
-// counted in b.callers and must exit.
+// counted in b.running and must exit.
 func (b *batcher[Q, A]) take() []*request[Q, A] {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -70,7 +70,7 @@ func (b *batcher[Q, A]) take() []*request[Q, A] {
 	n := min(len(b.waiting), maxBatchRequests)
 	if n == 0 {
 		b.waiting = nil
-		b.callers--
+		b.running--
 		return nil
 	}
 	requests := b.waiting[:n:n]

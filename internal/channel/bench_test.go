@@ -48,10 +48,10 @@ func live(tb testing.TB, n int) (*channel.Hub, []message.Push) {
 
 // An unstored push allocates only its call and, if the key has subscribers, its message.
 func TestALivePushAllocatesLittle(t *testing.T) {
-	for n, most := range map[int]float64{0: 1, 1: 2, 10: 2} {
+	for n, limit := range map[int]float64{0: 1, 1: 2, 10: 2} {
 		h, pushes := live(t, n)
-		if got := testing.AllocsPerRun(1000, func() { h.Publish(t.Context(), pushes) }); got > most {
-			t.Errorf("a push to %d subscribers: %v allocations, want at most %v", n, got, most)
+		if got := testing.AllocsPerRun(1000, func() { h.Publish(t.Context(), pushes) }); got > limit {
+			t.Errorf("a push to %d subscribers: %v allocations, want at most %v", n, got, limit)
 		}
 	}
 }

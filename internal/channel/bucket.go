@@ -12,25 +12,25 @@ type bucket struct {
 	channels map[uint64]*Channel // by hash of the key; guarded by mu
 	// peak is the largest number of entries that the channels map has had since it was allocated.
 	// It is guarded by mu.
-	peak   int
-	kept   [keptChannels]kept // ring of recently used channels; guarded by mu
-	oldest int                // index of the entry of kept that is replaced next; guarded by mu
-	busy   busy               // push counts of the busiest keys; guarded by mu
-	fresh  state              // initial state of a new channel; set at Open, never changed
-	// last is an upper bound for the IDs of all unstored messages of keys that have no channel in
+	peak         int
+	cache        [cachedChannels]cacheEntry // ring of recently used channels; guarded by mu
+	oldest       int                        // index of the entry of kept that is replaced next; guarded by mu
+	pushCounts   pushCounts                 // push counts of the busiest keys; guarded by mu
+	initialState state                      // initial state of a new channel; set at Open, never changed
+	// lastID is an upper bound for the IDs of all unstored messages of keys that have no channel in
 	// this bucket. It is guarded by mu.
-	last int64
+	lastID int64
 }
 
-// kept refers to a channel that the bucket keeps even if it is unused.
-type kept struct {
+// cacheEntry refers to a channel that the bucket keeps even if it is unused.
+type cacheEntry struct {
 	channel *Channel // nil if the entry is free
 	hash    uint64
 }
 
-// shrinkFrom is the peak size above which a bucket reallocates its map once the map is mostly
+// shrinkThreshold is the peak size above which a bucket reallocates its map once the map is mostly
 // empty. Go maps never shrink by themselves.
-const shrinkFrom = 256
+const shrinkThreshold = 256
 
 // hash returns the seeded hash of key. The seed prevents untrusted clients from choosing keys that
 // collide.
@@ -56,59 +56,59 @@ func (b *bucket) open(hash uint64, key string) *Channel {
 	if c := b.find(hash, key); c != nil {
 		return c
 	}
-	c := &Channel{key: key, next: b.channels[hash], released: b.last, state: b.fresh}
+	c := &Channel{key: key, next: b.channels[hash], highWater: b.lastID, state: b.initialState}
 	b.channels[hash] = c
 	b.peak = max(b.peak, len(b.channels))
 	return c
 }
 
-// forget releases the channel c, unless it is still in use. If c knows its last stored ID, the
-// bucket caches it for a while, reset as if it had just been loaded from the store. Otherwise c is
-// removed from the bucket.
-func (b *bucket) forget(hash uint64, c *Channel) {
-	if !c.unused() {
+// releaseIfUnused releases the channel c, unless it is still in use. If c knows its last stored ID,
+// the bucket caches it for a while, reset as if it had just been loaded from the store. Otherwise c
+// is removed from the bucket.
+func (b *bucket) releaseIfUnused(hash uint64, c *Channel) {
+	if !c.isUnused() {
 		return
 	}
-	b.remember(c)
-	switch stays := c.state&staying != 0; {
-	case c.state.certain():
-		c.released = c.stored
-		c.state &^= used
-		if !stays {
-			b.keep(hash, c)
+	b.saveHighWater(c)
+	switch isCached := c.state&cached != 0; {
+	case c.state.isUpToDate():
+		c.highWater = c.lastStored
+		c.state &^= hasEmitted
+		if !isCached {
+			b.addToCache(hash, c)
 		}
-	case !stays:
-		b.drop(hash, c)
+	case !isCached:
+		b.remove(hash, c)
 	}
 }
 
-// keep adds c to the bucket's cache of recently used channels. This evicts the oldest cached
+// addToCache adds c to the bucket's cache of recently used channels. This evicts the oldest cached
 // channel, which is removed from the bucket if it is unused.
-func (b *bucket) keep(hash uint64, c *Channel) {
-	c.state |= staying
-	gone := b.kept[b.oldest]
-	b.kept[b.oldest] = kept{c, hash}
-	b.oldest = (b.oldest + 1) % keptChannels
+func (b *bucket) addToCache(hash uint64, c *Channel) {
+	c.state |= cached
+	gone := b.cache[b.oldest]
+	b.cache[b.oldest] = cacheEntry{c, hash}
+	b.oldest = (b.oldest + 1) % cachedChannels
 	if gone.channel != nil {
-		gone.channel.state &^= staying
-		if gone.channel.unused() {
-			b.drop(gone.hash, gone.channel)
+		gone.channel.state &^= cached
+		if gone.channel.isUnused() {
+			b.remove(gone.hash, gone.channel)
 		}
 	}
 }
 
-// remember raises b.last to the high-water mark of c (the ID of its last emitted message) if that
-// mark is above the last stored ID. The store has no record of such an ID.
-func (b *bucket) remember(c *Channel) {
-	if c.released > c.stored {
-		b.last = max(b.last, c.released)
+// saveHighWater raises b.lastID to the high-water mark of c (the ID of its last emitted message) if
+// that mark is above the last stored ID. The store has no record of such an ID.
+func (b *bucket) saveHighWater(c *Channel) {
+	if c.highWater > c.lastStored {
+		b.lastID = max(b.lastID, c.highWater)
 	}
 }
 
-// drop removes c, which must be unused, and shrinks the map if it is mostly empty.
-func (b *bucket) drop(hash uint64, c *Channel) {
+// remove removes c, which must be unused, and shrinks the map if it is mostly empty.
+func (b *bucket) remove(hash uint64, c *Channel) {
 	b.unlink(hash, c)
-	if b.peak > shrinkFrom && len(b.channels) < b.peak/4 {
+	if b.peak > shrinkThreshold && len(b.channels) < b.peak/4 {
 		b.shrink()
 	}
 }
@@ -119,7 +119,7 @@ func (b *bucket) appendSubscribed(keys []string) []string {
 	defer b.mu.Unlock()
 	for _, c := range b.channels {
 		for ; c != nil; c = c.next {
-			if c.receivers() > 0 {
+			if c.allSubscribers() > 0 {
 				keys = append(keys, c.key)
 			}
 		}
@@ -162,6 +162,6 @@ func (t *table) init(floor int64, initial state) {
 	t.seed, t.buckets = maphash.MakeSeed(), make([]bucket, numBuckets)
 	for i := range t.buckets {
 		b := &t.buckets[i]
-		b.channels, b.last, b.fresh = make(map[uint64]*Channel), floor, initial
+		b.channels, b.lastID, b.initialState = make(map[uint64]*Channel), floor, initial
 	}
 }

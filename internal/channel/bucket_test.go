@@ -12,25 +12,25 @@ func TestFewUnusedChannelsAreKept(t *testing.T) {
 	use := func(n int, s state) *Channel {
 		c := b.open(uint64(n%7), fmt.Sprint("k", n)) // hashes collide
 		c.state |= s
-		b.forget(uint64(n%7), c)
+		b.releaseIfUnused(uint64(n%7), c)
 		return c
 	}
 	for n := range 1000 {
 		use(n, loaded)
 		use(2000+n, 0)
-		use(4000+n, loaded|doubtful)
+		use(4000+n, loaded|outcomeUnknown)
 	}
-	if len(b.kept) != keptChannels || b.count() != keptChannels {
-		t.Errorf("%d channels are left, want %d", b.count(), keptChannels)
+	if len(b.cache) != cachedChannels || b.count() != cachedChannels {
+		t.Errorf("%d channels are left, want %d", b.count(), cachedChannels)
 	}
-	for n := 1000 - keptChannels; n < 1000; n++ {
+	for n := 1000 - cachedChannels; n < 1000; n++ {
 		if b.find(uint64(n%7), fmt.Sprint("k", n)) == nil {
 			t.Errorf("channel %d is not kept", n)
 		}
 	}
 	busy := b.open(1, "busy")
-	busy.join(0, 1)
-	b.forget(1, busy)
+	busy.addListener(0, 1)
+	b.releaseIfUnused(1, busy)
 	for n := range 100 {
 		use(7*n+1, loaded)
 	}

@@ -14,28 +14,28 @@ const (
 	// busySlots is how many keys a bucket counts. With 256 buckets, nearly all of the 1,000 busiest
 	// keys have a slot.
 	busySlots = 8
-	// busyTime is the interval at which the counts are halved, so that old pushes lose weight.
-	busyTime = 10 * time.Second
+	// busyHalfLife is the interval at which the counts are halved, so that old pushes lose weight.
+	busyHalfLife = 10 * time.Second
 	// onePush is the amount that one push adds to a count. It decays to 1 in 8 halvings.
 	onePush = 1 << 8
 )
 
-// busy counts the pushes to the busiest keys of a bucket.
-type busy struct {
-	ids    [busySlots]uint64 // hashes of the keys
-	pushes [busySlots]uint64
-	keys   [busySlots]string // empty if the slot is free
-	begun  int64             // time of the last halving, in units of busyTime since 1970
+// pushCounts counts the pushes to the busiest keys of a bucket.
+type pushCounts struct {
+	hashes    [busySlots]uint64 // hashes of the keys
+	pushes    [busySlots]uint64
+	keys      [busySlots]string // empty if the slot is free
+	lastDecay int64             // time of the last halving, in units of busyHalfLife since 1970
 }
 
 // count records a push. If the key has no slot, one push is subtracted from the count of the least
 // busy key instead. Once that count is below one push, the new key takes over the slot. A key with
 // frequent pushes thus gets a slot regardless of the other traffic.
-func (b *busy) count(id uint64, key string, now time.Time) {
-	b.age(now)
+func (b *pushCounts) count(hash uint64, key string, now time.Time) {
+	b.decay(now)
 	least := 0
-	for i := range b.ids {
-		if b.ids[i] == id {
+	for i := range b.hashes {
+		if b.hashes[i] == hash {
 			b.pushes[i] += onePush
 			return
 		}
@@ -47,21 +47,22 @@ func (b *busy) count(id uint64, key string, now time.Time) {
 		b.pushes[least] -= onePush
 		return
 	}
-	b.ids[least], b.pushes[least], b.keys[least] = id, onePush, key
+	b.hashes[least], b.pushes[least], b.keys[least] = hash, onePush, key
 }
 
-// age halves all counts once for each busyTime interval that has begun since the last halving.
-func (b *busy) age(now time.Time) {
-	begun := now.UnixNano() / int64(busyTime)
-	if begun <= b.begun {
+// decay halves all counts once for each busyHalfLife interval that has begun since the last
+// halving.
+func (b *pushCounts) decay(now time.Time) {
+	period := now.UnixNano() / int64(busyHalfLife)
+	if period <= b.lastDecay {
 		return
 	}
 	for i := range b.pushes {
-		if b.pushes[i] >>= uint64(begun - b.begun); b.pushes[i] == 0 {
-			b.ids[i], b.keys[i] = 0, ""
+		if b.pushes[i] >>= uint64(period - b.lastDecay); b.pushes[i] == 0 {
+			b.hashes[i], b.keys[i] = 0, ""
 		}
 	}
-	b.begun = begun
+	b.lastDecay = period
 }
 
 // BusyKey is a key and its rate in pushes per second. Only pushes that this node orders are
@@ -74,18 +75,18 @@ type BusyKey struct {
 // Busiest returns at most limit keys, sorted by descending push rate. The hub tracks about 2,000
 // keys.
 func (h *Hub) Busiest(limit int) (all []BusyKey) {
-	// In the long run, a key with r pushes per second has a count of r*busyTime after a halving,
+	// In the long run, a key with r pushes per second has a count of r*busyHalfLife after a halving,
 	// and the count then grows by r each second.
 	now := h.clock.now()
-	since := time.Duration(now.UnixNano()) % busyTime
-	perPush := 1 / (onePush * (busyTime + since).Seconds())
+	since := time.Duration(now.UnixNano()) % busyHalfLife
+	perPush := 1 / (onePush * (busyHalfLife + since).Seconds())
 	for i := range h.table.buckets {
 		b := &h.table.buckets[i]
 		b.mu.Lock()
-		b.busy.age(now)
-		for at, key := range b.busy.keys {
+		b.pushCounts.decay(now)
+		for at, key := range b.pushCounts.keys {
 			if key != "" {
-				all = append(all, BusyKey{key, float64(b.busy.pushes[at]) * perPush})
+				all = append(all, BusyKey{key, float64(b.pushCounts.pushes[at]) * perPush})
 			}
 		}
 		b.mu.Unlock()

@@ -9,63 +9,63 @@ import (
 
 // A call tracks the pushes of one Start or Publish.
 type call struct {
-	stats    *Stats
-	from     SinkSet                 // sinks to flush when a receipt is completed asynchronously
-	done     func([]message.Receipt) // called on asynchronous completion; may be nil
-	late     sync.WaitGroup          // lets Publish wait for asynchronous completion
-	receipts []message.Receipt       // one for each push; each written once, with a bucket locked
-	pending  []pending
-	storing  bool         // some pushes were queued; used only by the starting goroutine
-	left     atomic.Int32 // missing receipts, plus one while pushes are being started
+	stats     *Stats
+	from      SinkSet                 // sinks to flush when a receipt is completed asynchronously
+	done      func([]message.Receipt) // called on asynchronous completion; may be nil
+	finished  sync.WaitGroup          // lets Publish wait for asynchronous completion
+	receipts  []message.Receipt       // one for each push; each written once, with a bucket locked
+	pending   []pendingPush
+	hasQueued bool         // some pushes were queued; used only by the starting goroutine
+	remaining atomic.Int32 // missing receipts, plus one while pushes are being started
 }
 
-// callOfOne is a call with inline storage for one push, the common case. It needs one allocation
+// singleCall is a call with inline storage for one push, the common case. It needs one allocation
 // instead of three.
-type callOfOne struct {
+type singleCall struct {
 	call
 	oneReceipt [1]message.Receipt
-	onePending [1]pending
+	onePending [1]pendingPush
 }
 
 func newCall(stats *Stats, pushes int, from SinkSet, done func([]message.Receipt)) *call {
 	var c *call
 	if pushes == 1 {
-		one := new(callOfOne)
+		one := new(singleCall)
 		c = &one.call
 		c.receipts, c.pending = one.oneReceipt[:], one.onePending[:]
 	} else {
-		c = &call{receipts: make([]message.Receipt, pushes), pending: make([]pending, pushes)}
+		c = &call{receipts: make([]message.Receipt, pushes), pending: make([]pendingPush, pushes)}
 	}
 	c.stats, c.from, c.done = stats, from, done
-	c.late.Add(1)
-	c.left.Store(int32(pushes) + 1)
+	c.finished.Add(1)
+	c.remaining.Store(int32(pushes) + 1)
 	return c
 }
 
-// started records that all pushes have been started, and reports whether all receipts are already
-// complete. If not, the call completes asynchronously.
-func (c *call) started() bool {
-	all := c.left.Add(-1) == 0
+// finishStarting records that all pushes have been started, and reports whether all receipts are
+// already complete. If not, the call completes asynchronously.
+func (c *call) finishStarting() bool {
+	all := c.remaining.Add(-1) == 0
 	if all {
-		c.count()
+		c.countReceipts()
 	}
 	return all
 }
 
-// answered records that one more push has its receipt, and completes the call if no receipt is
+// completeOne records that one more push has its receipt, and completes the call if no receipt is
 // missing. The caller may hold the lock of a bucket.
-func (c *call) answered() {
-	if c.left.Add(-1) > 0 {
+func (c *call) completeOne() {
+	if c.remaining.Add(-1) > 0 {
 		return
 	}
-	c.count()
+	c.countReceipts()
 	if c.done != nil {
 		c.done(c.receipts)
 	}
-	c.late.Done()
+	c.finished.Done()
 }
 
-func (c *call) count() {
+func (c *call) countReceipts() {
 	for i := range c.receipts {
 		c.stats.count(&c.receipts[i])
 	}

@@ -40,43 +40,43 @@ type Channel struct {
 	key  string   // never changes
 	next *Channel // next channel in the bucket with the same hash
 
-	released int64 // high-water mark: at least the ID of the last emitted message
-	stored   int64 // ID of the last stored message; valid if the state has the loaded bit
-	extra    *extra
+	highWater  int64 // high-water mark: at least the ID of the last emitted message
+	lastStored int64 // ID of the last stored message; valid if the state has the loaded bit
+	extra      *extra
 
 	slot  // subscribers of the first sink; unused if count is 0
 	state state
 
-	// pattern means that key is a pattern. Such a channel is in no bucket, and is guarded by
-	// patterns.mu. The field never changes.
-	pattern bool
+	// isPattern means that key is a pattern. Such a channel is in no bucket, and is guarded by
+	// patternSet.mu. The field never changes.
+	isPattern bool
 }
 
 type state uint16
 
 const (
-	loaded    state = 1 << iota // Channel.stored is valid
-	scheduled                   // a loader or an appender works on the channel or has it queued
-	used                        // a message has been emitted
-	staying                     // the channel is in bucket.kept
-	doubtful                    // an append has an unknown outcome; read the store before the next one
-	relayed                     // another node orders the key, and its messages arrive through Feed
-	placed                      // the relay's Channel.released is a position in the owner's order
-	behind                      // the store may have messages that were not emitted here
-	fedAnew                     // the relay's feed has restarted, and had no stored message yet
-	unowned                     // the key has not been claimed, so another node may be ordering it
-	unclaimed                   // an append without a claim is in progress; see unclaimed.go
+	loaded             state = 1 << iota // Channel.stored is valid
+	scheduled                            // a loader or an appender works on the channel or has it queued
+	hasEmitted                           // a message has been emitted
+	cached                               // the channel is in bucket.kept
+	outcomeUnknown                       // an append has an unknown outcome; read the store before the next one
+	relayed                              // another node orders the key, and its messages arrive through Feed
+	positioned                           // the relay's Channel.released is a position in the owner's order
+	needsSync                            // the store may have messages that were not emitted here
+	feedRestarted                        // the relay's feed has restarted, and had no stored message yet
+	notClaimed                           // the key has not been claimed, so another node may be ordering it
+	appendingUnclaimed                   // an append without a claim is in progress; see unclaimed.go
 )
 
-// certain reports whether the channel knows the key's last stored message and is not a relay.
-func (s state) certain() bool { return s&(loaded|doubtful|relayed|behind) == loaded }
+// isUpToDate reports whether the channel knows the key's last stored message and is not a relay.
+func (s state) isUpToDate() bool { return s&(loaded|outcomeUnknown|relayed|needsSync) == loaded }
 
-// minting reports whether the channel can assign IDs without asking the store.
-func (s state) minting() bool { return s.certain() && s&unowned == 0 }
+// canAssignIDs reports whether the channel can assign IDs without asking the store.
+func (s state) canAssignIDs() bool { return s.isUpToDate() && s&notClaimed == 0 }
 
-// withoutPlace is a mask that clears the state bits that describe which messages of the key have
+// withoutPosition is a mask that clears the state bits that describe which messages of the key have
 // been emitted and stored.
-const withoutPlace = ^(loaded | used | doubtful | placed | behind)
+const withoutPosition = ^(loaded | hasEmitted | outcomeUnknown | positioned | needsSync)
 
 // A slot describes a channel's subscribers in one sink.
 type slot struct {
@@ -87,25 +87,25 @@ type slot struct {
 
 // extra contains the fields that only few channels need at any time.
 type extra struct {
-	slots []slot     // slots of all sinks but the first
-	queue []*pending // pushes that wait for a loader or an appender, in order
+	slots []slot         // slots of all sinks but the first
+	queue []*pendingPush // pushes that wait for a loader or an appender, in order
 
-	followers int // blocking reads; included in the counts of the slots
-	pins      int // reads of the store that count as listeners, and are in no slot
-	links     int // other nodes that follow the key; included in the counts of the slots
-	afar      int // subscribers on the following nodes; included in the counts of the slots
+	blockingReads     int // blocking reads; included in the counts of the slots
+	pins              int // reads of the store that count as listeners, and are in no slot
+	remoteNodes       int // other nodes that follow the key; included in the counts of the slots
+	remoteSubscribers int // subscribers on the following nodes; included in the counts of the slots
 
 	// range of the IDs with an unknown outcome; valid while the doubtful bit is set
-	doubt message.Span
+	unknownIDs message.Span
 
-	// ended is closed when the append without a claim finishes. It is nil if no resume is waiting
-	// for that append.
-	ended chan struct{}
+	// unclaimedDone is closed when the append without a claim finishes. It is nil if no resume is
+	// waiting for that append.
+	unclaimedDone chan struct{}
 
-	held  []*message.Message // messages of the feed that cannot be emitted yet, in ID order
-	bytes int                // payload size of held
-	looks bool               // a timer will start another read of the store
-	again bool               // the read in progress may have missed messages, and must be repeated
+	held           []*message.Message // messages of the feed that cannot be emitted yet, in ID order
+	heldBytes      int                // payload size of held
+	isRetryPending bool               // a timer will start another read of the store
+	mustReadAgain  bool               // the read in progress may have missed messages, and must be repeated
 }
 
 // Key returns the key of c, or the text of the pattern, which never changes.
@@ -113,55 +113,55 @@ func (c *Channel) Key() string { return c.key }
 
 // Pattern reports whether c belongs to a pattern, which never changes. The messages posted for such
 // a channel are those of the matching keys.
-func (c *Channel) Pattern() bool { return c.pattern }
+func (c *Channel) Pattern() bool { return c.isPattern }
 
-// more returns c.extra, and allocates it if necessary.
-func (c *Channel) more() *extra {
+// ensureExtra returns c.extra, and allocates it if necessary.
+func (c *Channel) ensureExtra() *extra {
 	if c.extra == nil {
 		c.extra = new(extra)
 	}
 	return c.extra
 }
 
-// waits reports whether pushes are waiting in c.
-func (c *Channel) waits() bool { return c.extra != nil && len(c.extra.queue) > 0 }
+// hasWaitingPushes reports whether pushes are waiting in c.
+func (c *Channel) hasWaitingPushes() bool { return c.extra != nil && len(c.extra.queue) > 0 }
 
-// idle reports whether c has no work in progress, so that an unstored message may be emitted at
+// isIdle reports whether c has no work in progress, so that an unstored message may be emitted at
 // once.
-func (c *Channel) idle() bool { return c.state&scheduled == 0 && !c.waits() }
+func (c *Channel) isIdle() bool { return c.state&scheduled == 0 && !c.hasWaitingPushes() }
 
-// tidy frees c.extra if it is empty.
-func (c *Channel) tidy() {
-	if x := c.extra; x != nil && len(x.slots) == 0 && len(x.queue) == 0 && x.followers == 0 && x.pins == 0 && x.links == 0 && len(x.held) == 0 && !x.again && !x.looks && c.state&(doubtful|unclaimed) == 0 {
+// freeExtraIfEmpty frees c.extra if it is empty.
+func (c *Channel) freeExtraIfEmpty() {
+	if x := c.extra; x != nil && len(x.slots) == 0 && len(x.queue) == 0 && x.blockingReads == 0 && x.pins == 0 && x.remoteNodes == 0 && len(x.held) == 0 && !x.mustReadAgain && !x.isRetryPending && c.state&(outcomeUnknown|appendingUnclaimed) == 0 {
 		c.extra = nil
 	}
 }
 
-// unused reports whether c can be forgotten.
-func (c *Channel) unused() bool { return c.listeners() == 0 && c.idle() && c.state&relayed == 0 }
+// isUnused reports whether c can be forgotten.
+func (c *Channel) isUnused() bool { return c.listeners() == 0 && c.isIdle() && c.state&relayed == 0 }
 
-// own counts the subscribers that are connections of this node.
-func (c *Channel) own() int {
+// localSubscribers counts the subscribers that are connections of this node.
+func (c *Channel) localSubscribers() int {
 	if c.extra == nil {
 		return int(c.count)
 	}
-	return c.receivers() - c.extra.afar
+	return c.allSubscribers() - c.extra.remoteSubscribers
 }
 
-// receivers counts the subscribers, those of other nodes included.
+// allSubscribers counts the subscribers, those of other nodes included.
+func (c *Channel) allSubscribers() int {
+	if c.extra == nil {
+		return int(c.count)
+	}
+	return c.receivers() - c.extra.remoteNodes
+}
+
+// receivers counts the subscribers and the other nodes that follow the key.
 func (c *Channel) receivers() int {
 	if c.extra == nil {
 		return int(c.count)
 	}
-	return c.subscribers() - c.extra.links
-}
-
-// subscribers counts the subscribers and the other nodes that follow the key.
-func (c *Channel) subscribers() int {
-	if c.extra == nil {
-		return int(c.count)
-	}
-	return c.listeners() - c.extra.followers - c.extra.pins
+	return c.listeners() - c.extra.blockingReads - c.extra.pins
 }
 
 // listeners counts subscribers, other nodes, blocking reads and pins.
@@ -176,8 +176,8 @@ func (c *Channel) listeners() int {
 	return n
 }
 
-// find returns the slot of sink, or nil.
-func (c *Channel) find(sink SinkID) *slot {
+// findSlot returns the slot of sink, or nil.
+func (c *Channel) findSlot(sink SinkID) *slot {
 	if c.count > 0 && c.sink == sink {
 		return &c.slot
 	}
@@ -191,17 +191,17 @@ func (c *Channel) find(sink SinkID) *slot {
 	return nil
 }
 
-// join adds a listener to the given sink, and returns ref, the number by which that sink refers to
-// c. If the sink had no listener of c yet, the argument spare becomes that number.
-func (c *Channel) join(sink SinkID, spare uint32) (ref uint32) {
-	s := c.find(sink)
+// addListener adds a listener to the given sink, and returns ref, the number by which that sink
+// refers to c. If the sink had no listener of c yet, the argument spare becomes that number.
+func (c *Channel) addListener(sink SinkID, spare uint32) (ref uint32) {
+	s := c.findSlot(sink)
 	switch {
 	case s != nil:
 	case c.count == 0:
 		c.slot = slot{ref: spare, sink: sink}
 		s = &c.slot
 	default:
-		x := c.more()
+		x := c.ensureExtra()
 		x.slots = append(x.slots, slot{ref: spare, sink: sink})
 		s = &x.slots[len(x.slots)-1]
 	}
@@ -209,9 +209,9 @@ func (c *Channel) join(sink SinkID, spare uint32) (ref uint32) {
 	return s.ref
 }
 
-// leave removes a listener of sink.
-func (c *Channel) leave(sink SinkID) {
-	s := c.find(sink)
+// removeListener removes a listener of sink.
+func (c *Channel) removeListener(sink SinkID) {
+	s := c.findSlot(sink)
 	if s == nil {
 		panic("channel: leave without join")
 	}
@@ -220,11 +220,11 @@ func (c *Channel) leave(sink SinkID) {
 		*s = x.slots[len(x.slots)-1]
 		x.slots = x.slots[:len(x.slots)-1]
 	}
-	c.tidy()
+	c.freeExtraIfEmpty()
 }
 
-// each calls f for every sink that has listeners of c.
-func (c *Channel) each(f func(slot)) {
+// eachSlot calls f for every sink that has listeners of c.
+func (c *Channel) eachSlot(f func(slot)) {
 	if c.count > 0 {
 		f(c.slot)
 	}

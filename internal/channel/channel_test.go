@@ -103,11 +103,11 @@ func push(key, payload string, expire time.Duration) message.Push {
 
 func subscribe(t *testing.T, h *channel.Hub, s *sink, key string, spare uint32) (*channel.Channel, uint32, int64) {
 	t.Helper()
-	c, ref, barrier, err := h.Subscribe(s.id, key, spare)
+	c, ref, startID, err := h.Subscribe(s.id, key, spare)
 	if err != nil {
 		t.Fatal(err)
 	}
-	return c, ref, barrier
+	return c, ref, startID
 }
 
 func TestMessagesOfAKeyArePostedInMidOrder(t *testing.T) {
@@ -123,7 +123,7 @@ func TestMessagesOfAKeyArePostedInMidOrder(t *testing.T) {
 func messagesArePostedInMidOrder(t *testing.T, instant bool) {
 	const publishers, each = 8, 200
 	h, sinks := open(t, memory.New(memory.Config{}), 2, func(cfg *channel.Config) { cfg.Instant = instant })
-	c, _, barrier := subscribe(t, h, sinks[0], "k", 1)
+	c, _, startID := subscribe(t, h, sinks[0], "k", 1)
 	subscribe(t, h, sinks[1], "k", 7)
 
 	var wg sync.WaitGroup
@@ -147,27 +147,27 @@ func messagesArePostedInMidOrder(t *testing.T, instant bool) {
 		if len(got) != publishers*each {
 			t.Fatalf("%d messages posted, want %d", len(got), publishers*each)
 		}
-		checkChain(t, got, barrier)
+		checkChain(t, got, startID)
 	}
 }
 
 // checkChain checks that the IDs of the messages increase, starting above mid, and that each Prev
 // is the ID of the preceding stored message.
-func checkChain(t *testing.T, got []message.Message, mid int64) {
+func checkChain(t *testing.T, got []message.Message, id int64) {
 	t.Helper()
-	checkChainFrom(t, got, mid, 0)
+	checkChainFrom(t, got, id, 0)
 }
 
-func checkChainFrom(t *testing.T, got []message.Message, mid, stored int64) {
+func checkChainFrom(t *testing.T, got []message.Message, id, stored int64) {
 	t.Helper()
 	for i, m := range got {
-		if m.Mid <= mid || m.Mid%message.MidStep != 0 {
-			t.Fatalf("message %d has mid %d after %d", i, m.Mid, mid)
+		if m.Mid <= id || m.Mid%message.MidStep != 0 {
+			t.Fatalf("message %d has mid %d after %d", i, m.Mid, id)
 		}
 		if m.Prev != stored {
 			t.Fatalf("message %d has prev %d, the last stored mid is %d", i, m.Prev, stored)
 		}
-		if mid = m.Mid; m.Stored() {
+		if id = m.Mid; m.Stored() {
 			stored = m.Mid
 		}
 	}
@@ -217,8 +217,8 @@ func TestWhatAnUnusedChannelKnewIsNotForgotten(t *testing.T) {
 	if n := h.Stats.Created.Load() - h.Stats.Deleted.Load(); n != 0 {
 		t.Errorf("%d keys subscribed, want 0", n)
 	}
-	if _, _, barrier := subscribe(t, h, sinks[0], "k", 2); barrier < r.Mid {
-		t.Errorf("barrier %d after mid %d", barrier, r.Mid)
+	if _, _, startID := subscribe(t, h, sinks[0], "k", 2); startID < r.Mid {
+		t.Errorf("barrier %d after mid %d", startID, r.Mid)
 	}
 }
 
@@ -282,7 +282,7 @@ func TestAnUnknownOutcomeIsLookedUp(t *testing.T) {
 		return results
 	}
 	h, sinks := open(t, s, 1, nil)
-	c, _, barrier := subscribe(t, h, sinks[0], "k", 1)
+	c, _, startID := subscribe(t, h, sinks[0], "k", 1)
 	if r := publish(t, h, push("k", "1", time.Minute))[0]; !errors.Is(r.Err, message.ErrUnknown) {
 		t.Errorf("receipt %+v, want %v", r, message.ErrUnknown)
 	}
@@ -293,7 +293,7 @@ func TestAnUnknownOutcomeIsLookedUp(t *testing.T) {
 	if len(got) != 2 || string(got[0].Payload) != "1" {
 		t.Fatalf("posted %v, want 1 and 2", got)
 	}
-	checkChain(t, got, barrier)
+	checkChain(t, got, startID)
 }
 
 // Only a push that was certainly not stored may be reported as skipped, because the caller would
@@ -507,13 +507,13 @@ func TestResumeTellsGaps(t *testing.T) {
 	t.Parallel()
 	s := memory.New(memory.Config{MaxStoredPerKey: 3})
 	h, _ := open(t, s, 1, nil)
-	var mids []int64
+	var ids []int64
 	for i := range 5 {
-		mids = append(mids, publish(t, h, push("k", fmt.Sprint(i), time.Minute))[0].Mid)
+		ids = append(ids, publish(t, h, push("k", fmt.Sprint(i), time.Minute))[0].Mid)
 	}
-	resume := func(mid int64) channel.Page {
+	resume := func(id int64) channel.Page {
 		t.Helper()
-		p, err := h.Resume(t.Context(), "k", mid, true)
+		p, err := h.Resume(t.Context(), "k", id, true)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -526,15 +526,15 @@ func TestResumeTellsGaps(t *testing.T) {
 				what, len(p.Messages), p.Gap, p.From, p.Last, count, gap, from)
 		}
 	}
-	check("from before what was trimmed", resume(mids[0]), 3, true, mids[2])
-	check("from the last that was trimmed", resume(mids[1]), 3, false, 0)
-	check("from the middle", resume(mids[3]), 1, false, 0)
-	check("from the last", resume(mids[4]), 0, false, 0)
-	if _, err := h.Delete(t.Context(), "k", mids[4]); err != nil {
+	check("from before what was trimmed", resume(ids[0]), 3, true, ids[2])
+	check("from the last that was trimmed", resume(ids[1]), 3, false, 0)
+	check("from the middle", resume(ids[3]), 1, false, 0)
+	check("from the last", resume(ids[4]), 0, false, 0)
+	if _, err := h.Delete(t.Context(), "k", ids[4]); err != nil {
 		t.Fatal(err)
 	}
-	check("the last was deleted, one is left", resume(mids[2]), 1, true, mids[3])
-	check("the last was deleted, nothing is left", resume(mids[3]), 0, true, mids[4])
+	check("the last was deleted, one is left", resume(ids[2]), 1, true, ids[3])
+	check("the last was deleted, nothing is left", resume(ids[3]), 0, true, ids[4])
 	if p, err := h.Resume(t.Context(), "other", 4, true); err != nil || !p.Gap {
 		t.Errorf("an unknown key, from before the store was made: %+v, %v; want a gap", p, err)
 	}
@@ -559,10 +559,10 @@ func TestWhoMissedNothingReadsNoMessages(t *testing.T) {
 	subscribe(t, h, sinks[0], "k", 1)
 	last := publish(t, h, push("k", "stored", time.Minute))[0].Mid
 	live := publish(t, h, push("k", "live", 0))[0].Mid
-	for _, mid := range []int64{last, live} {
-		p, err := h.Resume(t.Context(), "k", mid, true)
-		if err != nil || len(p.Messages) != 0 || !p.Last || p.Gap || p.Upto > mid || s.ranges != 0 {
-			t.Errorf("Resume after %d = %+v, %v, reading messages %d times; want nothing, and no read", mid, p, err, s.ranges)
+	for _, id := range []int64{last, live} {
+		p, err := h.Resume(t.Context(), "k", id, true)
+		if err != nil || len(p.Messages) != 0 || !p.Last || p.Gap || p.Upto > id || s.ranges != 0 {
+			t.Errorf("Resume after %d = %+v, %v, reading messages %d times; want nothing, and no read", id, p, err, s.ranges)
 		}
 	}
 }

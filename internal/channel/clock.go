@@ -13,12 +13,12 @@ import (
 )
 
 // The floor (the lower bound for message IDs) can be ahead of the clock, for example after a
-// restart. During that time, IDs start at floor+creepFirst, advance at 1/creepShare of the speed of
-// the clock, and stop at floor+creepMost. See clock.crept.
+// restart. During that time, IDs start at floor+floorOffsetMin, advance at 1/floorOffsetDivisor of
+// the speed of the clock, and stop at floor+floorOffsetMax. See idClock.idAboveFloor.
 const (
-	creepFirst = int64(5 * time.Millisecond / message.MidTick)
-	creepShare = 64
-	creepMost  = int64(35 * time.Millisecond / message.MidTick)
+	floorOffsetMin     = int64(5 * time.Millisecond / message.MidTick)
+	floorOffsetDivisor = 64
+	floorOffsetMax     = int64(35 * time.Millisecond / message.MidTick)
 )
 
 // The ID limit is the highest ID that the node may assign. A new limit lies limitAhead in the
@@ -31,22 +31,22 @@ const (
 
 	// A cluster uses shorter distances. In each new epoch, the other nodes start assigning IDs
 	// above this node's limit, so a distant limit would push their IDs far ahead of the clock.
-	sharedAhead   = 2 * time.Second
-	sharedRenew   = time.Second
-	sharedReserve = 250 * time.Millisecond
+	clusterLimitAhead   = 2 * time.Second
+	clusterLimitRenew   = time.Second
+	clusterLimitReserve = 250 * time.Millisecond
 )
 
-// A clock assigns message IDs. It assigns none above a limit that it has written to the store
+// A idClock assigns message IDs. It assigns none above a limit that it has written to the store
 // beforehand. After a crash, new IDs are therefore above all that clients have seen, even if the
 // system clock is wrong.
-type clock struct {
+type idClock struct {
 	now   func() time.Time
 	node  string
 	store store.IDLimits // nil if the store keeps no limits
-	epoch *epoch         // nil if the store is not shared
+	epoch *epochState    // nil if the store is not shared
 
-	inCluster bool      // other nodes assign IDs, too
-	patterns  *patterns // shows whether a message to a key without subscribers is received at all
+	inCluster bool        // other nodes assign IDs, too
+	patterns  *patternSet // shows whether a message to a key without subscribers is received at all
 
 	// These are limitAhead, limitRenew and limitReserve, or their shared variants, in ID units.
 	// They never change.
@@ -54,24 +54,24 @@ type clock struct {
 	// timeout limits a background renewal, because pushes may be waiting for it. It never changes.
 	timeout time.Duration
 
-	floor atomic.Int64  // lower bound: all assigned IDs are above it
-	begun atomic.Int64  // when floor was last set, as an ID
-	mu    chan struct{} // lock for renewals; a channel, so that waiting can be canceled
-	limit atomic.Int64  // upper bound for assigned IDs
-	stuck atomic.Bool   // the last renewal failed
-	renew chan struct{} // requests a renewal; capacity 1
-	log   *slog.Logger
+	floor         atomic.Int64  // lower bound: all assigned IDs are above it
+	floorSetAt    atomic.Int64  // when floor was last set, as an ID
+	mu            chan struct{} // lock for renewals; a channel, so that waiting can be canceled
+	limit         atomic.Int64  // upper bound for assigned IDs
+	renewalFailed atomic.Bool   // the last renewal failed
+	renew         chan struct{} // requests a renewal; capacity 1
+	log           *slog.Logger
 }
 
 // newClock reads the stored ID limits and writes this node's first limit.
-func newClock(ctx context.Context, cfg Config, patterns *patterns) (*clock, error) {
-	k := &clock{
+func newClock(ctx context.Context, cfg Config, patterns *patternSet) (*idClock, error) {
+	k := &idClock{
 		inCluster: cfg.Owns != nil, patterns: patterns,
 		now: cfg.Now, node: cfg.Node, mu: make(chan struct{}, 1), renew: make(chan struct{}, 1), log: cfg.Log, timeout: cfg.StoreTimeout,
-		ahead: midsOf(limitAhead), renewAt: midsOf(limitRenew), reserve: midsOf(limitReserve),
+		ahead: idsIn(limitAhead), renewAt: idsIn(limitRenew), reserve: idsIn(limitReserve),
 	}
 	if cfg.Owns != nil {
-		k.ahead, k.renewAt, k.reserve = midsOf(sharedAhead), midsOf(sharedRenew), midsOf(sharedReserve)
+		k.ahead, k.renewAt, k.reserve = idsIn(clusterLimitAhead), idsIn(clusterLimitRenew), idsIn(clusterLimitReserve)
 	}
 	limits, ok := cfg.Store.(store.IDLimits)
 	if !ok {
@@ -83,71 +83,76 @@ func newClock(ctx context.Context, cfg Config, patterns *patterns) (*clock, erro
 	if err != nil {
 		return k, err
 	}
-	k.rise(limit)
+	k.raiseFloor(limit)
 	if epochs, ok := cfg.Store.(store.Epochs); ok && !cfg.Instant {
-		k.epoch = newEpoch(epochs, cfg.StoreTimeout)
+		k.epoch = newEpochState(epochs, cfg.StoreTimeout)
 		if limit > 0 {
-			k.unquiet() // an abandoned append of an earlier process may still arrive
+			k.noteAbandonedAppend() // an abandoned append of an earlier process may still arrive
 		}
 	}
 	switch {
 	case cfg.Owns == nil && k.epoch != nil:
 		// A new epoch lets this process lock out late appends of an earlier one.
-		return k, k.leave(ctx, 0)
+		return k, k.leaveEpoch(ctx, 0)
 	case cfg.Owns == nil:
-		return k, k.advance(ctx, 0)
+		return k, k.renewLimit(ctx, 0)
 	}
 	// In a cluster, the first limit is not set ahead of the clock, because other nodes start their
 	// IDs above it. This limit still leaves some IDs for the first pushes if the store becomes
 	// unreachable. If the write fails, the node starts without a limit.
-	_ = k.move(ctx, max(limit, message.MidAt(k.now())), 0, 0)
+	_ = k.raiseLimit(ctx, max(limit, message.MidAt(k.now())), 0, 0)
 	return k, nil
 }
 
-// most returns an upper bound for the IDs of any node whose clock is close to this one.
-func (k *clock) most() int64 { return max(message.MidAt(k.now()), k.floor.Load()) + 2*k.ahead }
+// clusterUpperBound returns an upper bound for the IDs of any node whose clock is close to this
+// one.
+func (k *idClock) clusterUpperBound() int64 {
+	return max(message.MidAt(k.now()), k.floor.Load()) + 2*k.ahead
+}
 
-// reach raises the limit if necessary, so that IDs up to mid may be assigned. A key's new owner
-// needs this if the previous owner had a higher limit.
-func (k *clock) reach(ctx context.Context, mid int64) error {
-	if k.reaches(k.now(), mid) {
+// ensureLimit raises the limit if necessary, so that IDs up to mid may be assigned. A key's new
+// owner needs this if the previous owner had a higher limit.
+func (k *idClock) ensureLimit(ctx context.Context, id int64) error {
+	if k.isWithinLimit(k.now(), id) {
 		return nil
 	}
-	return k.advance(ctx, mid)
+	return k.renewLimit(ctx, id)
 }
 
-// reaches reports whether IDs up to mid may be assigned at the time now without raising the limit
-// first.
-func (k *clock) reaches(now time.Time, mid int64) bool { return mid <= k.limit.Load() && !k.late(now) }
-
-// late reports whether the limit is so old that new IDs would fall behind the time now. This
-// happens after a period without pushes. A caller that may block should then call reach first. late
-// returns false if the last renewal of the limit failed.
-func (k *clock) late(now time.Time) bool {
-	return !k.stuck.Load() && message.MidAt(now) > k.limit.Load()-k.reserve
+// isWithinLimit reports whether IDs up to mid may be assigned at the time now without raising the
+// limit first.
+func (k *idClock) isWithinLimit(now time.Time, id int64) bool {
+	return id <= k.limit.Load() && !k.isLimitStale(now)
 }
 
-// advance raises the limit well above both the clock and mid, unless it is high enough already.
-func (k *clock) advance(ctx context.Context, mid int64) error {
-	return k.move(ctx, max(message.MidAt(k.now()), k.floor.Load(), mid), k.renewAt, k.ahead)
+// isLimitStale reports whether the limit is so old that new IDs would fall behind the time now.
+// This happens after a period without pushes. A caller that may block should then call reach first.
+// late returns false if the last renewal of the limit failed.
+func (k *idClock) isLimitStale(now time.Time) bool {
+	return !k.renewalFailed.Load() && message.MidAt(now) > k.limit.Load()-k.reserve
 }
 
-// move sets the ID limit to least+ahead. It does nothing if the limit is already least+enough or
-// higher.
-func (k *clock) move(ctx context.Context, least, enough, ahead int64) error {
+// renewLimit raises the limit well above both the clock and mid, unless it is high enough already.
+func (k *idClock) renewLimit(ctx context.Context, id int64) error {
+	return k.raiseLimit(ctx, max(message.MidAt(k.now()), k.floor.Load(), id), k.renewAt, k.ahead)
+}
+
+// raiseLimit sets the ID limit to least+ahead. It does nothing if the limit is already least+enough
+// or higher.
+func (k *idClock) raiseLimit(ctx context.Context, least, minMargin, ahead int64) error {
 	if err := k.lock(ctx); err != nil {
 		return err
 	}
 	defer k.unlock()
-	if least <= k.limit.Load()-enough {
+	if least <= k.limit.Load()-minMargin {
 		return nil // another goroutine has raised it in the meantime
 	}
-	err := k.set(ctx, least+ahead)
-	k.stuck.Store(err != nil)
+	err := k.storeLimit(ctx, least+ahead)
+	k.renewalFailed.Store(err != nil)
 	return err
 }
 
-func (k *clock) lock(ctx context.Context) error {
+func (k *idClock) lock(ctx context.Context) error {
 	select {
 	case k.mu <- struct{}{}:
 		return nil
@@ -156,12 +161,12 @@ func (k *clock) lock(ctx context.Context) error {
 	}
 }
 
-func (k *clock) unlock() { <-k.mu }
+func (k *idClock) unlock() { <-k.mu }
 
-// set stores limit durably, and then allows IDs up to it. The caller holds mu.
-func (k *clock) set(ctx context.Context, limit int64) error {
+// storeLimit stores limit durably, and then allows IDs up to it. The caller holds mu.
+func (k *idClock) storeLimit(ctx context.Context, limit int64) error {
 	if k.epoch != nil {
-		return k.setIn(ctx, store.Epoch{Number: k.epoch.owner.Load().Epoch}, limit)
+		return k.storeLimitInEpoch(ctx, store.Epoch{Number: k.epoch.owner.Load().Epoch}, limit)
 	}
 	if err := k.store.SetMidLimit(ctx, k.node, limit); err != nil {
 		return err
@@ -170,94 +175,94 @@ func (k *clock) set(ctx context.Context, limit int64) error {
 	return nil
 }
 
-// midsOf converts d to a difference of message IDs.
-func midsOf(d time.Duration) int64 { return int64(d / message.MidTick) }
+// idsIn converts d to a difference of message IDs.
+func idsIn(d time.Duration) int64 { return int64(d / message.MidTick) }
 
-// time converts the time now to a message ID. The result stays k.reserve below the ID limit, which
+// idAt converts the time now to a message ID. The result stays k.reserve below the ID limit, which
 // leaves IDs for keys that are ahead of the clock. If the limit cannot be raised because the store
 // fails, IDs fall behind the clock instead of passing the limit: their order matters more than
 // their time.
-func (k *clock) time(now time.Time) int64 {
-	return max(k.crept(now), min(message.MidAt(now), k.limited()-k.reserve))
+func (k *idClock) idAt(now time.Time) int64 {
+	return max(k.idAboveFloor(now), min(message.MidAt(now), k.effectiveLimit()-k.reserve))
 }
 
-// lags reports whether the limit keeps new IDs behind the clock.
-func (k *clock) lags(now time.Time) bool { return k.time(now) < message.MidAt(now) }
+// isLagging reports whether the limit keeps new IDs behind the clock.
+func (k *idClock) isLagging(now time.Time) bool { return k.idAt(now) < message.MidAt(now) }
 
-// rise ensures that all later IDs are above floor.
-func (k *clock) rise(floor int64) {
-	k.begun.Store(message.MidAt(k.now()))
+// raiseFloor ensures that all later IDs are above floor.
+func (k *idClock) raiseFloor(floor int64) {
+	k.floorSetAt.Store(message.MidAt(k.now()))
 	k.floor.Store(max(k.floor.Load(), floor))
 }
 
-// crept returns the lowest ID to assign while the floor (the lower bound for IDs) is ahead of the
-// clock. The result starts somewhat above the floor and advances slowly, which leaves unused IDs
-// between consecutive messages. Those IDs are needed when an append has an unknown outcome, because
-// unstored messages must then get IDs below that append's.
-func (k *clock) crept(now time.Time) int64 {
+// idAboveFloor returns the lowest ID to assign while the floor (the lower bound for IDs) is ahead
+// of the clock. The result starts somewhat above the floor and advances slowly, which leaves unused
+// IDs between consecutive messages. Those IDs are needed when an append has an unknown outcome,
+// because unstored messages must then get IDs below that append's.
+func (k *idClock) idAboveFloor(now time.Time) int64 {
 	floor := k.floor.Load()
 	if floor == 0 {
 		return 0
 	}
-	return floor + min(max(message.MidAt(now)-k.begun.Load(), 0)/creepShare+creepFirst, creepMost)
+	return floor + min(max(message.MidAt(now)-k.floorSetAt.Load(), 0)/floorOffsetDivisor+floorOffsetMin, floorOffsetMax)
 }
 
-// limited returns the limit, or the highest possible ID if no limit has been written yet. In that
-// case no ID is assigned until a limit above the clock exists.
-func (k *clock) limited() int64 {
+// effectiveLimit returns the limit, or the highest possible ID if no limit has been written yet. In
+// that case no ID is assigned until a limit above the clock exists.
+func (k *idClock) effectiveLimit() int64 {
 	return cmp.Or(k.limit.Load(), math.MaxInt64)
 }
 
-// furthest returns the highest ID that the clock may have assigned. Normally that is the current
-// time as an ID, capped by the ID limit. While the floor is ahead of the current time, or barely
-// behind it, furthest returns the limit itself.
-func (k *clock) furthest() int64 {
+// highestAssigned returns the highest ID that the clock may have assigned. Normally that is the
+// current time as an ID, capped by the ID limit. While the floor is ahead of the current time, or
+// barely behind it, furthest returns the limit itself.
+func (k *idClock) highestAssigned() int64 {
 	now := message.MidAt(k.now())
-	if now < k.floor.Load()+creepMost {
-		return k.limited()
+	if now < k.floor.Load()+floorOffsetMax {
+		return k.effectiveLimit()
 	}
-	return min(now, k.limited())
+	return min(now, k.effectiveLimit())
 }
 
-// next returns the ID to assign at the time now, given that the previous ID was last. ok is false
+// nextID returns the ID to assign at the time now, given that the previous ID was last. ok is false
 // if the new ID exceeds the limit.
-func (k *clock) next(now time.Time, last int64) (mid int64, ok bool) {
-	mid = align(max(k.time(now), last+message.MidStep)) // k.time is above the floor
+func (k *idClock) nextID(now time.Time, last int64) (id int64, ok bool) {
+	id = alignID(max(k.idAt(now), last+message.MidStep)) // k.idAt is above the floor
 	limit := k.limit.Load()
 	if message.MidAt(now) > limit-k.renewAt {
 		k.requestRenewal()
 	}
-	return mid, mid <= limit
+	return id, id <= limit
 }
 
 // requestRenewal asks run to move the limit. It does not block.
-func (k *clock) requestRenewal() {
+func (k *idClock) requestRenewal() {
 	select {
 	case k.renew <- struct{}{}:
 	default:
 	}
 }
 
-// align rounds mid down to a multiple of message.MidStep.
-func align(mid int64) int64 { return mid &^ (message.MidStep - 1) }
+// alignID rounds mid down to a multiple of message.MidStep.
+func alignID(id int64) int64 { return id &^ (message.MidStep - 1) }
 
 // run renews the limit on request until ctx ends. Once a day it also invalidates all claims, so
 // that they are repeated before the store forgets them.
-func (k *clock) run(ctx context.Context) {
-	daily := time.NewTicker(ownAgain)
+func (k *idClock) run(ctx context.Context) {
+	daily := time.NewTicker(claimInterval)
 	defer daily.Stop()
 	for {
 		select {
 		case <-ctx.Done():
 			return
 		case <-daily.C:
-			if k.epoch != nil && !k.stuck.Load() {
-				k.epoch.disown()
+			if k.epoch != nil && !k.renewalFailed.Load() {
+				k.epoch.invalidateClaims()
 			}
 			continue
 		case <-k.renew:
 		}
-		if err := k.advanceInTime(ctx); err != nil && ctx.Err() == nil {
+		if err := k.renewWithTimeout(ctx); err != nil && ctx.Err() == nil {
 			k.log.Warn("mid limit not renewed: message ids fall behind the clock until the store works", "err", err)
 			select {
 			case <-ctx.Done():
@@ -267,9 +272,9 @@ func (k *clock) run(ctx context.Context) {
 	}
 }
 
-// advanceInTime renews the limit with a timeout, because pushes may be waiting for it.
-func (k *clock) advanceInTime(ctx context.Context) error {
+// renewWithTimeout renews the limit with a timeout, because pushes may be waiting for it.
+func (k *idClock) renewWithTimeout(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, k.timeout)
 	defer cancel()
-	return k.advance(ctx, 0)
+	return k.renewLimit(ctx, 0)
 }

@@ -64,7 +64,7 @@ func TestLiveMessagesLeaveRoomForTheUnknownOne(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := &leaving{Store: memory.New(memory.Config{})}
 		h, sinks := open(t, s, 1, nil)
-		c, _, barrier := subscribe(t, h, sinks[0], "k", 1)
+		c, _, startID := subscribe(t, h, sinks[0], "k", 1)
 		want := "first "
 		publish(t, h, push("k", "first", time.Minute))
 		time.Sleep(time.Millisecond)
@@ -93,7 +93,7 @@ func TestLiveMessagesLeaveRoomForTheUnknownOne(t *testing.T) {
 		if strings.Join(got, " ") != want {
 			t.Errorf("posted %q, want %q", got, want)
 		}
-		checkChain(t, sinks[0].of(c), barrier)
+		checkChain(t, sinks[0].of(c), startID)
 	})
 }
 
@@ -131,7 +131,7 @@ func TestTheUnknownOneComesThoughNothingFollows(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := &leaving{Store: memory.New(memory.Config{})}
 		h, sinks := open(t, s, 1, nil)
-		c, _, barrier := subscribe(t, h, sinks[0], "k", 1)
+		c, _, startID := subscribe(t, h, sinks[0], "k", 1)
 		publish(t, h, push("k", "unknown", time.Minute))
 		time.Sleep(10 * time.Second)
 		if got := sinks[0].of(c); len(got) != 0 {
@@ -139,7 +139,7 @@ func TestTheUnknownOneComesThoughNothingFollows(t *testing.T) {
 		}
 		s.away.Store(false)
 		time.Sleep(10 * time.Second)
-		checkChain(t, sinks[0].of(c), barrier)
+		checkChain(t, sinks[0].of(c), startID)
 		if got := sinks[0].of(c); len(got) != 1 {
 			t.Errorf("posted %v when the store is back, want what it had", got)
 		}
@@ -171,7 +171,7 @@ func TestLiveMessagesLeaveRoomForWhatIsStillBeingStored(t *testing.T) {
 		s := &stalling{Store: memory.New(memory.Config{}), goOn: make(chan struct{}, 1)}
 		h, sinks := open(t, exclusive{s, s.Store}, 1, nil)
 		defer close(s.goOn)
-		c, _, barrier := subscribe(t, h, sinks[0], "k", 1)
+		c, _, startID := subscribe(t, h, sinks[0], "k", 1)
 		s.goOn <- struct{}{}
 		publish(t, h, push("k", "first", time.Minute))
 		time.Sleep(time.Millisecond)
@@ -196,6 +196,6 @@ func TestLiveMessagesLeaveRoomForWhatIsStillBeingStored(t *testing.T) {
 		if want := "first live live live unknown live again"; strings.Join(got, " ") != want {
 			t.Errorf("posted %q, want %q", got, want)
 		}
-		checkChain(t, sinks[0].of(c), barrier)
+		checkChain(t, sinks[0].of(c), startID)
 	})
 }

@@ -27,8 +27,8 @@ func checkIdemKey(p *message.Push) error {
 	return nil
 }
 
-// duplicateOf returns the original ID if err is a *DuplicateError, and otherwise 0.
-func duplicateOf(err error) (first int64) {
+// originalID returns the original ID if err is a *DuplicateError, and otherwise 0.
+func originalID(err error) (original int64) {
 	var d *store.DuplicateError
 	if err != nil && errors.As(err, &d) {
 		return d.Mid
@@ -36,30 +36,30 @@ func duplicateOf(err error) (first int64) {
 	return 0
 }
 
-// repeatsAs marks p as a duplicate of the message mid.
-func (p *pending) repeatsAs(mid int64) { p.repeats, p.mid = true, mid }
+// markDuplicate marks p as a duplicate of the message mid.
+func (p *pendingPush) markDuplicate(id int64) { p.isDuplicate, p.id = true, id }
 
-// answerDuplicate acknowledges p as a duplicate.
-func (p *pending) answerDuplicate() {
-	*p.receipt = message.Receipt{Mid: p.mid, Stored: true, Duplicate: true}
-	p.call.answered()
+// acknowledgeDuplicate acknowledges p as a duplicate.
+func (p *pendingPush) acknowledgeDuplicate() {
+	*p.receipt = message.Receipt{Mid: p.id, Stored: true, Duplicate: true}
+	p.call.completeOne()
 }
 
 // requeueFrom requeues w.pushes[i:], and marks the pushes that the store reported as duplicates.
 // The caller has already consumed the result of push i. If that push is a duplicate, the argument
 // first is the ID of the original message. If it must be appended again, first is 0.
-func (w *work) requeueFrom(i int, first int64) {
+func (w *keyBatch) requeueFrom(i int, original int64) {
 	pushes := w.pushes[i:]
-	if first > 0 {
-		pushes[0].repeatsAs(first)
+	if original > 0 {
+		pushes[0].markDuplicate(original)
 	}
 	for _, p := range pushes[1:] {
-		if p.push.Expire == 0 || p.repeats {
+		if p.push.Expire == 0 || p.isDuplicate {
 			continue
 		}
 		if _, err := w.nextResult(); err != nil {
-			if mid := duplicateOf(err); mid > 0 {
-				p.repeatsAs(mid)
+			if id := originalID(err); id > 0 {
+				p.markDuplicate(id)
 			}
 		}
 	}

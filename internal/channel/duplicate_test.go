@@ -46,7 +46,7 @@ func TestARepeatedPushIsAnsweredWithTheFirstMid(t *testing.T) {
 		t.Run(fmt.Sprint("instant ", instant), func(t *testing.T) {
 			t.Parallel()
 			h, sinks := open(t, memory.New(memory.Config{}), 1, func(cfg *channel.Config) { cfg.Instant = instant })
-			c, _, barrier := subscribe(t, h, sinks[0], "k", 1)
+			c, _, startID := subscribe(t, h, sinks[0], "k", 1)
 			first := publish(t, h, idem("a", "k", "one"))[0]
 			if first.Err != nil || first.Duplicate || first.Subscribers != 1 {
 				t.Fatalf("the first receipt is %+v", first)
@@ -63,7 +63,7 @@ func TestARepeatedPushIsAnsweredWithTheFirstMid(t *testing.T) {
 			if len(got) != 2 || string(got[0].Payload) != "one" || string(got[1].Payload) != "two" {
 				t.Fatalf("posted are %v, want one and two", got)
 			}
-			checkChain(t, got, barrier)
+			checkChain(t, got, startID)
 			if n := h.Stats.Duplicates.Load(); n != 1 {
 				t.Errorf("%d duplicates are counted, want 1", n)
 			}
@@ -76,7 +76,7 @@ func TestARepeatedPushIsAnsweredWithTheFirstMid(t *testing.T) {
 func TestPushesAfterADuplicateAreStored(t *testing.T) {
 	t.Parallel()
 	h, sinks := open(t, memory.New(memory.Config{}), 1, nil)
-	c, _, barrier := subscribe(t, h, sinks[0], "k", 1)
+	c, _, startID := subscribe(t, h, sinks[0], "k", 1)
 	first := publish(t, h, idem("a", "k", "0"), idem("b", "k", "1"))
 	got := publish(t, h,
 		idem("c", "k", "2"), idem("a", "k", "-"), push("k", "3", 0), idem("d", "k", "4"), idem("b", "k", "-"),
@@ -93,7 +93,7 @@ func TestPushesAfterADuplicateAreStored(t *testing.T) {
 	if got := told(all, posted...); got != want || len(posted) != 9 {
 		t.Errorf("the receipts are %s, want %s; %d posted", got, want, len(posted))
 	}
-	checkChain(t, sinks[0].of(c), barrier)
+	checkChain(t, sinks[0].of(c), startID)
 }
 
 func TestIdempotencyKeysThatAreRefused(t *testing.T) {
@@ -136,7 +136,7 @@ func TestAPushOfUnknownOutcomeIsRepeated(t *testing.T) {
 	t.Parallel()
 	s := &forgetful{memory.New(memory.Config{}), make(chan bool, 1)}
 	h, sinks := open(t, s, 1, nil)
-	c, _, barrier := subscribe(t, h, sinks[0], "k", 1)
+	c, _, startID := subscribe(t, h, sinks[0], "k", 1)
 	s.mute <- true
 	if r := publish(t, h, idem("a", "k", "0"))[0]; !errors.Is(r.Err, store.ErrUnknown) {
 		t.Fatalf("the first receipt is %+v, want ErrUnknown", r)
@@ -146,7 +146,7 @@ func TestAPushOfUnknownOutcomeIsRepeated(t *testing.T) {
 	if len(got) != 2 || told(again, got[0].Mid, got[1].Mid) != "0 again, 1" {
 		t.Fatalf("%+v, posted %v: want the first message, found in the store, and the second", again, got)
 	}
-	checkChain(t, got, barrier)
+	checkChain(t, got, startID)
 }
 
 // If a duplicate's original was stored by another owner and is new to this node, the node emits it
@@ -156,7 +156,7 @@ func TestAPushThatAnotherOwnerStoredIsReleased(t *testing.T) {
 	s := memory.New(memory.Config{})
 	one, _ := open(t, s, 1, nil)
 	h, sinks := open(t, s, 1, func(cfg *channel.Config) { cfg.Node = "m" })
-	c, _, barrier := subscribe(t, h, sinks[0], "k", 1)
+	c, _, startID := subscribe(t, h, sinks[0], "k", 1)
 	if r := publish(t, h, push("k", "0", time.Minute))[0]; r.Err != nil {
 		t.Fatal(r.Err)
 	}
@@ -166,13 +166,13 @@ func TestAPushThatAnotherOwnerStoredIsReleased(t *testing.T) {
 	if first.Err != nil || len(got) != 3 || again[0].Mid != first.Mid || !again[0].Duplicate || again[1].Mid != got[2].Mid {
 		t.Fatalf("%+v, then %+v, posted %v", first, again, got)
 	}
-	checkChain(t, got, barrier)
+	checkChain(t, got, startID)
 }
 
 func TestConcurrentPushesWithOneKeyAreStoredOnce(t *testing.T) {
 	t.Parallel()
 	h, sinks := open(t, memory.New(memory.Config{}), 1, nil)
-	c, _, barrier := subscribe(t, h, sinks[0], "k", 1)
+	c, _, startID := subscribe(t, h, sinks[0], "k", 1)
 	const pushers, rounds = 8, 50
 	receipts := make([][]message.Receipt, pushers)
 	var wg sync.WaitGroup
@@ -188,7 +188,7 @@ func TestConcurrentPushesWithOneKeyAreStoredOnce(t *testing.T) {
 	if len(got) != rounds {
 		t.Fatalf("%d messages are posted, want %d", len(got), rounds)
 	}
-	checkChain(t, got, barrier)
+	checkChain(t, got, startID)
 	for r := range rounds {
 		stored := 0
 		for i := range receipts {
@@ -243,16 +243,16 @@ func TestEachPushIsStoredOnce(t *testing.T) {
 	const hubs, pushers, calls = 2, 6, 60
 	all := make([]*channel.Hub, hubs)
 	sinks := make([]*sink, hubs)
-	barriers := make([]map[string]int64, hubs)
+	startIDs := make([]map[string]int64, hubs)
 	channels := make([]map[string]*channel.Channel, hubs)
 	keys := []string{"a", "b", "c"}
 	for i := range all {
 		h, attached := open(t, s, 1, func(cfg *channel.Config) { cfg.Node = fmt.Sprint("n", i) })
 		all[i], sinks[i] = h, attached[0]
-		barriers[i], channels[i] = map[string]int64{}, map[string]*channel.Channel{}
+		startIDs[i], channels[i] = map[string]int64{}, map[string]*channel.Channel{}
 		for n, key := range keys {
-			c, _, barrier := subscribe(t, h, sinks[i], key, uint32(n+1))
-			channels[i][key], barriers[i][key] = c, barrier
+			c, _, startID := subscribe(t, h, sinks[i], key, uint32(n+1))
+			channels[i][key], startIDs[i][key] = c, startID
 		}
 	}
 	pushed := make([]map[string]int, pushers) // number of messages, by pusher and key

@@ -36,166 +36,170 @@ import (
 // lease at each change, and a registry that all nodes can reach.
 
 const (
-	// beginShare limits how often a node begins a new epoch: at most beginShare times per
-	// store_timeout. Two nodes that both believe they own a key take it from each other by
+	// maxEpochsPerTimeout limits how often a node begins a new epoch: at most maxEpochsPerTimeout
+	// times per store_timeout. Two nodes that both believe they own a key take it from each other by
 	// beginning epochs. The limit gives each of them time to work. It also keeps IDs from running
 	// ahead of the clock, because every new epoch raises their lower bound.
-	beginShare = 8
-	// ownAgain is the interval at which claims are repeated, so that the store does not forget
+	maxEpochsPerTimeout = 8
+	// claimInterval is the interval at which claims are repeated, so that the store does not forget
 	// them.
-	ownAgain = 24 * time.Hour
-	// lateMost is how long an append may still reach the store after it was abandoned or its
+	claimInterval = 24 * time.Hour
+	// maxAppendDelay is how long an append may still reach the store after it was abandoned or its
 	// process ended. TCP retransmits for about 15 minutes.
-	lateMost = 20 * time.Minute
-	// epochAhead is the minimum distance between the floor of an epoch (the lower bound of its IDs)
-	// and the first ID limit in it. The distance is small, so that new epochs do not drive IDs
+	maxAppendDelay = 20 * time.Minute
+	// firstLimitMargin is the minimum distance between the floor of an epoch (the lower bound of its
+	// IDs) and the first ID limit in it. The distance is small, so that new epochs do not drive IDs
 	// ahead of the clock.
-	epochAhead = 50 * time.Millisecond
+	firstLimitMargin = 50 * time.Millisecond
 )
 
-// errUnread is the error of a push if the messages that another node stored for its key cannot be
-// read.
-var errUnread = fmt.Errorf("%w: what another node stored for the key could not be read", store.ErrUnavailable)
+// errSyncFailed is the error of a push if the messages that another node stored for its key cannot
+// be read.
+var errSyncFailed = fmt.Errorf("%w: what another node stored for the key could not be read", store.ErrUnavailable)
 
-// epoch is a node's view of the current epoch.
-type epoch struct {
+// epochState is a node's view of the current epoch.
+type epochState struct {
 	store store.Epochs
 	// owner identifies this process in claims and entries. Its Epoch is 0 before the first epoch
 	// and while the node changes epochs.
-	owner  atomic.Pointer[store.Owner]
-	disown func() // invalidates the claims of all channels
-	// quiet is the time, as an ID, after which no abandoned append of this process or an earlier
-	// one can reach the store.
-	quiet atomic.Int64
-	every time.Duration // minimum time between two epochs that this node begins; never changes
-	begun time.Time     // when this node last began an epoch; guarded by clock.mu
+	owner            atomic.Pointer[store.Owner]
+	invalidateClaims func() // invalidates the claims of all channels
+	// abandonedUntil is the time, as an ID, after which no abandoned append of this process or an
+	// earlier one can reach the store.
+	abandonedUntil atomic.Int64
+	minInterval    time.Duration // minimum time between two epochs that this node begins; never changes
+	lastBegun      time.Time     // when this node last began an epoch; guarded by idClock.mu
 }
 
-func newEpoch(backend store.Epochs, timeout time.Duration) *epoch {
-	e := &epoch{store: backend, disown: func() {}, every: timeout / beginShare}
+func newEpochState(backend store.Epochs, timeout time.Duration) *epochState {
+	e := &epochState{store: backend, invalidateClaims: func() {}, minInterval: timeout / maxEpochsPerTimeout}
 	e.owner.Store(&store.Owner{Name: rand.Text()})
 	return e
 }
 
-// setIn durably stores limit as the node's ID limit in the given epoch, and then allows IDs up to
-// it. If that epoch is over, the node enters the current epoch instead. The caller holds k.mu.
-func (k *clock) setIn(ctx context.Context, in store.Epoch, limit int64) error {
+// storeLimitInEpoch durably stores limit as the node's ID limit in the given epoch, and then allows
+// IDs up to it. If that epoch is over, the node enters the current epoch instead. The caller holds
+// k.mu.
+func (k *idClock) storeLimitInEpoch(ctx context.Context, epoch store.Epoch, limit int64) error {
 	for {
-		is, err := k.epoch.store.SetLimitIn(ctx, in.Number, k.node, limit)
+		current, err := k.epoch.store.SetLimitIn(ctx, epoch.Number, k.node, limit)
 		if err != nil {
 			return err
 		}
-		if is.Number <= in.Number {
-			if !k.lost(in) {
-				k.enter(in, limit)
+		if current.Number <= epoch.Number {
+			if !k.wasLimitLost(epoch) {
+				k.enterEpoch(epoch, limit)
 				return nil
 			}
-			if is, err = k.epoch.store.BeginEpoch(ctx, in.Number); err != nil {
+			if current, err = k.epoch.store.BeginEpoch(ctx, epoch.Number); err != nil {
 				return err
 			}
 		}
-		in, limit = is, max(limit, k.firstLimit(is))
+		epoch, limit = current, max(limit, k.firstLimit(current))
 	}
 }
 
 // firstLimit returns the ID limit with which this node enters the given epoch.
-func (k *clock) firstLimit(in store.Epoch) int64 {
-	floor := max(in.Floor, k.floor.Load()) // at the start, the node's floor can be the higher one
-	return max(k.limit.Load(), floor+midsOf(epochAhead), message.MidAt(k.now())+k.ahead)
+func (k *idClock) firstLimit(epoch store.Epoch) int64 {
+	floor := max(epoch.Floor, k.floor.Load()) // at the start, the node's floor can be the higher one
+	return max(k.limit.Load(), floor+idsIn(firstLimitMargin), message.MidAt(k.now())+k.ahead)
 }
 
-// lost reports whether the store had lost this node's ID limit when the given epoch began. The
-// floor of that epoch is then too low, so other nodes could assign IDs that are not above those of
-// this node. The caller holds k.mu.
-func (k *clock) lost(in store.Epoch) bool {
-	return in.Number != k.epoch.owner.Load().Epoch && in.Floor < k.limit.Load()
+// wasLimitLost reports whether the store had lost this node's ID limit when the given epoch began.
+// The floor of that epoch is then too low, so other nodes could assign IDs that are not above those
+// of this node. The caller holds k.mu.
+func (k *idClock) wasLimitLost(epoch store.Epoch) bool {
+	return epoch.Number != k.epoch.owner.Load().Epoch && epoch.Floor < k.limit.Load()
 }
 
-// enter moves the node into the given epoch and allows IDs up to limit. It raises the floor first
-// and the limit last, so that no ID is assigned until all old claims are invalid. The caller holds
-// k.mu.
-func (k *clock) enter(in store.Epoch, limit int64) {
-	if before := k.epoch.owner.Load(); in.Number != before.Epoch {
+// enterEpoch moves the node into the given epoch and allows IDs up to limit. It raises the floor
+// first and the limit last, so that no ID is assigned until all old claims are invalid. The caller
+// holds k.mu.
+func (k *idClock) enterEpoch(epoch store.Epoch, limit int64) {
+	if before := k.epoch.owner.Load(); epoch.Number != before.Epoch {
 		// Use epoch 0 until the old claims have been invalidated. The store refuses an append in
 		// epoch 0 for any claimed key.
 		k.epoch.owner.Store(&store.Owner{Name: before.Name})
-		k.rise(in.Floor)
-		k.epoch.disown()
-		defer k.epoch.owner.Store(&store.Owner{Name: before.Name, Epoch: in.Number})
+		k.raiseFloor(epoch.Floor)
+		k.epoch.invalidateClaims()
+		defer k.epoch.owner.Store(&store.Owner{Name: before.Name, Epoch: epoch.Number})
 	}
 	k.limit.Store(limit)
 }
 
-// entering reports whether the node is between epochs. It then assigns no IDs, and raising the
-// limit does not help.
-func (k *clock) entering() bool { return k.epoch != nil && k.epoch.owner.Load().Epoch == 0 }
+// isChangingEpoch reports whether the node is between epochs. It then assigns no IDs, and raising
+// the limit does not help.
+func (k *idClock) isChangingEpoch() bool { return k.epoch != nil && k.epoch.owner.Load().Epoch == 0 }
 
-// doubt records that an append made as the given owner has an unknown outcome. Later claims use a
-// higher generation, so that the store refuses that append if it arrives late. owner is nil if the
-// store has no epochs.
-func (k *clock) doubt(owner *store.Owner) {
+// advanceGeneration records that an append made as the given owner has an unknown outcome. Later
+// claims use a higher generation, so that the store refuses that append if it arrives late. owner
+// is nil if the store has no epochs.
+func (k *idClock) advanceGeneration(owner *store.Owner) {
 	if owner == nil {
 		return
 	}
-	k.unquiet()
+	k.noteAbandonedAppend()
 	for {
-		is := k.epoch.owner.Load()
-		next := store.Owner{Name: is.Name, Epoch: is.Epoch, Generation: owner.Generation + 1}
-		if is.Epoch != owner.Epoch || is.Generation > owner.Generation || k.epoch.owner.CompareAndSwap(is, &next) {
+		current := k.epoch.owner.Load()
+		next := store.Owner{Name: current.Name, Epoch: current.Epoch, Generation: owner.Generation + 1}
+		if current.Epoch != owner.Epoch || current.Generation > owner.Generation || k.epoch.owner.CompareAndSwap(current, &next) {
 			return
 		}
 	}
 }
 
-// unquiet records that an abandoned append may still be on its way to the store.
-func (k *clock) unquiet() { k.epoch.quiet.Store(message.MidAt(k.now().Add(lateMost))) }
+// noteAbandonedAppend records that an abandoned append may still be on its way to the store.
+func (k *idClock) noteAbandonedAppend() {
+	k.epoch.abandonedUntil.Store(message.MidAt(k.now().Add(maxAppendDelay)))
+}
 
-// leave moves this node to a newer epoch after the store has refused a claim. The argument owned is
-// the epoch of the key's registered owner. If this node is in an earlier epoch than that, it enters
-// the store's current epoch. If it is in the same epoch, it begins a new one. The caller then
-// repeats the claim, which may be refused again.
-func (k *clock) leave(ctx context.Context, owned int64) error {
+// leaveEpoch moves this node to a newer epoch after the store has refused a claim. The argument
+// owned is the epoch of the key's registered owner. If this node is in an earlier epoch than that,
+// it enters the store's current epoch. If it is in the same epoch, it begins a new one. The caller
+// then repeats the claim, which may be refused again.
+func (k *idClock) leaveEpoch(ctx context.Context, owned int64) error {
 	if err := k.lock(ctx); err != nil {
 		return err
 	}
 	defer k.unlock()
-	own := k.epoch.owner.Load().Epoch
-	if own < owned {
-		if err := k.set(ctx, k.limit.Load()); err != nil {
+	ownEpoch := k.epoch.owner.Load().Epoch
+	if ownEpoch < owned {
+		if err := k.storeLimit(ctx, k.limit.Load()); err != nil {
 			return err
 		}
-		own = k.epoch.owner.Load().Epoch
-		if own >= owned {
+		ownEpoch = k.epoch.owner.Load().Epoch
+		if ownEpoch >= owned {
 			return nil
 		}
 	}
-	if own > owned {
+	if ownEpoch > owned {
 		return nil
 	}
-	return k.begin(ctx, owned)
+	return k.beginEpoch(ctx, owned)
 }
 
-// begin begins a new epoch with a number greater than the argument known, and enters it. If this
-// node has recently begun another epoch, it waits first; see beginShare. The caller holds k.mu.
-func (k *clock) begin(ctx context.Context, known int64) error {
-	wait := time.NewTimer(k.epoch.every - time.Since(k.epoch.begun))
+// beginEpoch begins a new epoch with a number greater than the argument known, and enters it. If
+// this node has recently begun another epoch, it waits first; see maxEpochsPerTimeout. The caller
+// holds k.mu.
+func (k *idClock) beginEpoch(ctx context.Context, known int64) error {
+	wait := time.NewTimer(k.epoch.minInterval - time.Since(k.epoch.lastBegun))
 	defer wait.Stop()
 	select {
 	case <-wait.C:
 	case <-ctx.Done():
 		return ctx.Err()
 	}
-	in, err := k.epoch.store.BeginEpoch(ctx, known)
+	epoch, err := k.epoch.store.BeginEpoch(ctx, known)
 	if err != nil {
 		return err
 	}
-	k.epoch.begun = time.Now()
-	return k.setIn(ctx, in, k.firstLimit(in))
+	k.epoch.lastBegun = time.Now()
+	return k.storeLimitInEpoch(ctx, epoch, k.firstLimit(epoch))
 }
 
-// own claims key, beginning new epochs as necessary. After that, the store refuses abandoned
+// claimKey claims key, beginning new epochs as necessary. After that, the store refuses abandoned
 // appends to the key. own returns the Owner of the claim and the key's record.
-func (l *loader) own(h *Hub, ctx context.Context, key string) (*store.Owner, store.Info, error) {
+func (l *loader) claimKey(h *Hub, ctx context.Context, key string) (*store.Owner, store.Info, error) {
 	for e := h.clock.epoch; ; {
 		owner := e.owner.Load()
 		owned, info, err := (*store.OwnedError)(nil), store.Info{}, error(&store.OwnedError{})
@@ -208,7 +212,7 @@ func (l *loader) own(h *Hub, ctx context.Context, key string) (*store.Owner, sto
 		case err == nil:
 			return owner, info, nil
 		case errors.As(err, &owned):
-			err = h.clock.leave(ctx, owned.Epoch)
+			err = h.clock.leaveEpoch(ctx, owned.Epoch)
 		}
 		// Do not wrap err. If it is ErrUnknown, that refers to the claim, and must not make the
 		// outcome of the push look unknown.
@@ -218,104 +222,105 @@ func (l *loader) own(h *Hub, ctx context.Context, key string) (*store.Owner, sto
 	}
 }
 
-// disown marks all channels as unowned, so that their keys are claimed again.
-func (t *table) disown() {
+// invalidateClaims marks all channels as unowned, so that their keys are claimed again.
+func (t *table) invalidateClaims() {
 	for i := range t.buckets {
 		b := &t.buckets[i]
 		b.mu.Lock()
 		for _, c := range b.channels {
 			for ; c != nil; c = c.next {
-				c.state |= unowned
+				c.state |= notClaimed
 			}
 		}
 		b.mu.Unlock()
 	}
 }
 
-// ownFor claims the channel's key, and returns the key's last stored ID as last. The caller must
-// then read the messages that other nodes have stored up to that ID. If that read fails, it is
+// claimChannel claims the channel's key, and returns the key's last stored ID as last. The caller
+// must then read the messages that other nodes have stored up to that ID. If that read fails, it is
 // retried later.
-func (l *loader) ownFor(h *Hub, ctx context.Context, at place) (owner *store.Owner, last int64, err error) {
-	owner, info, err := l.own(h, ctx, at.channel.key)
+func (l *loader) claimChannel(h *Hub, ctx context.Context, at location) (owner *store.Owner, last int64, err error) {
+	owner, info, err := l.claimKey(h, ctx, at.channel.key)
 	if err != nil {
 		return nil, 0, err
 	}
 	at.bucket.mu.Lock()
 	defer at.bucket.mu.Unlock()
 	c := at.channel
-	if c.state&doubtful != 0 {
+	if c.state&outcomeUnknown != 0 {
 		return owner, info.Last, nil
 	}
-	l.learned(h, c, info.Last)
+	l.noteLastStored(h, c, info.Last)
 	return owner, info.Last, nil
 }
 
-// owned is the final step of claiming a key: it clears the channel's unowned bit, so that pushes
-// may get IDs. The arguments owner and last are the results of ownFor.
+// confirmClaim is the final step of claiming a key: it clears the channel's unowned bit, so that
+// pushes may get IDs. The arguments owner and last are the results of claimChannel.
 //
-// It returns errUnread if the channel has not yet read the stored messages up to the ID last. It
-// returns nil, but leaves the bit set, if the epoch has changed since the claim or if the store may
-// again have unread messages. The bucket is locked.
-func (k *clock) owned(c *Channel, owner *store.Owner, last int64) error {
-	if c.state&loaded == 0 || c.stored < last {
-		return errUnread
+// It returns errSyncFailed if the channel has not yet read the stored messages up to the ID last.
+// It returns nil, but leaves the bit set, if the epoch has changed since the claim or if the store
+// may again have unread messages. The bucket is locked.
+func (k *idClock) confirmClaim(c *Channel, owner *store.Owner, last int64) error {
+	if c.state&loaded == 0 || c.lastStored < last {
+		return errSyncFailed
 	}
-	if c.state&behind == 0 && k.epoch.owner.Load().Epoch == owner.Epoch {
-		c.state &^= unowned
+	if c.state&needsSync == 0 && k.epoch.owner.Load().Epoch == owner.Epoch {
+		c.state &^= notClaimed
 	}
 	return nil
 }
 
-// owner returns this process's identity for appends, or nil if the store has no epochs.
-func (k *clock) owner() *store.Owner {
+// currentOwner returns this process's identity for appends, or nil if the store has no epochs.
+func (k *idClock) currentOwner() *store.Owner {
 	if k.epoch == nil {
 		return nil
 	}
 	return k.epoch.owner.Load()
 }
 
-// unrivalled reports whether unstored messages may be emitted without a claim while the store is
+// isSoleWriter reports whether unstored messages may be emitted without a claim while the store is
 // unreachable. That is safe on a single node if no abandoned append can still reach the store.
-func (k *clock) unrivalled() bool {
-	return !k.inCluster && message.MidAt(k.now()) >= k.epoch.quiet.Load()
+func (k *idClock) isSoleWriter() bool {
+	return !k.inCluster && message.MidAt(k.now()) >= k.epoch.abandonedUntil.Load()
 }
 
-// wantsOwner reports whether the pushes that wait in c need a claim. The bucket is locked.
-func (c *Channel) wantsOwner() bool {
-	return c.state&unowned != 0 && c.waits() && (c.subscribers() > 0 || slices.ContainsFunc(c.extra.queue, (*pending).stored))
+// needsClaim reports whether the pushes that wait in c need a claim. The bucket is locked.
+func (c *Channel) needsClaim() bool {
+	return c.state&notClaimed != 0 && c.hasWaitingPushes() && (c.receivers() > 0 || slices.ContainsFunc(c.extra.queue, (*pendingPush).isStored))
 }
 
-// doubts reports whether the key of c must be claimed again to settle an append with an unknown
-// outcome. The bucket is locked.
-func (k *clock) doubts(c *Channel) bool {
-	return k.epoch != nil && c.state&(doubtful|relayed) == doubtful
+// needsClaimToResolve reports whether the key of c must be claimed again to settle an append with
+// an unknown outcome. The bucket is locked.
+func (k *idClock) needsClaimToResolve(c *Channel) bool {
+	return k.epoch != nil && c.state&(outcomeUnknown|relayed) == outcomeUnknown
 }
 
-// final reports whether the next read of the store is conclusive for c, because no append that this
-// node has abandoned can take effect any more. The argument owner is the identity under which the
-// key has just been claimed, or nil. A new claim makes the store refuse abandoned appends. If c is
-// a relay, the claim by the key's next owner has that effect. The bucket is locked.
-func (l *loader) final(h *Hub, c *Channel, owner *store.Owner) bool {
+// isReadConclusive reports whether the next read of the store is conclusive for c, because no
+// append that this node has abandoned can take effect any more. The argument owner is the identity
+// under which the key has just been claimed, or nil. A new claim makes the store refuse abandoned
+// appends. If c is a relay, the claim by the key's next owner has that effect. The bucket is
+// locked.
+func (l *loader) isReadConclusive(h *Hub, c *Channel, owner *store.Owner) bool {
 	if h.clock.epoch == nil {
-		return h.appender.givenUp.Load() == 0 // a blocked append may still succeed
+		return h.appender.abandoned.Load() == 0 // a blocked append may still succeed
 	}
 	return owner != nil || c.state&relayed != 0
 }
 
-func (p *pending) stored() bool { return p.push.Expire > 0 }
+func (p *pendingPush) isStored() bool { return p.push.Expire > 0 }
 
-// failUnowned fails the waiting pushes that need a claim, if err means that the claim has failed.
+// failUnclaimed fails the waiting pushes that need a claim, if err means that the claim has failed.
 // The bucket is locked.
-func (l *loader) failUnowned(h *Hub, c *Channel, err error) (touched SinkSet) {
-	if err == nil || errors.Is(err, errLimit) || !c.wantsOwner() {
+func (l *loader) failUnclaimed(h *Hub, c *Channel, err error) (touched SinkSet) {
+	if err == nil || errors.Is(err, errIDLimit) || !c.needsClaim() {
 		return 0
 	}
-	heard := c.subscribers() > 0
-	c.extra.queue = slices.DeleteFunc(c.extra.queue, func(p *pending) bool {
+	hasSubscribers := c.receivers() > 0
+	c.extra.queue = slices.DeleteFunc(c.extra.queue, func(p *pendingPush) bool {
 		switch {
-		case p.repeats:
-			p.answerDuplicate()
-		case p.stored() || heard && !h.clock.unrivalled():
+		case p.isDuplicate:
+			p.acknowledgeDuplicate()
+		case p.isStored() || hasSubscribers && !h.clock.isSoleWriter():
 			p.fail(err)
 		default:
 			return false
@@ -326,4 +331,4 @@ func (l *loader) failUnowned(h *Hub, c *Channel, err error) (touched SinkSet) {
 	return touched
 }
 
-func isOwned(err error) bool { return errors.As(err, new(*store.OwnedError)) }
+func isOwnedError(err error) bool { return errors.As(err, new(*store.OwnedError)) }

@@ -97,8 +97,8 @@ func owner(t *testing.T, backend store.Store, name string) (*channel.Hub, *sink)
 
 // ahead returns a push that asks for an ID ahead of the clock.
 func ahead(key, payload string, by time.Duration) message.Push {
-	p, mid := push(key, payload, time.Hour), message.MidAt(time.Now().Add(by))
-	p.Mids = message.Span{First: mid, Last: mid + 1000}
+	p, id := push(key, payload, time.Hour), message.MidAt(time.Now().Add(by))
+	p.Mids = message.Span{First: id, Last: id + 1000}
 	return p
 }
 

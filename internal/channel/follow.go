@@ -11,7 +11,7 @@ import "gopush/internal/message"
 // the newest ID that this node has seen, or 0, and the caller must ask the store. Messages with a
 // higher ID will be posted to the sink, unless another node has stored them.
 func (h *Hub) Follow(sink SinkID, key string, spare uint32) (c *Channel, ref uint32, last int64, known bool, err error) {
-	if err := message.CheckKey(key, int(h.limits.maxKey.Load())); err != nil {
+	if err := message.CheckKey(key, int(h.limits.maxKeyBytes.Load())); err != nil {
 		return nil, 0, 0, false, err
 	}
 	hash := h.table.hash(key)
@@ -20,10 +20,10 @@ func (h *Hub) Follow(sink SinkID, key string, spare uint32) (c *Channel, ref uin
 	defer b.mu.Unlock()
 	c = b.open(hash, key)
 	if h.cfg.Owns != nil {
-		h.heard(b, c)
+		h.prepareListener(b, c)
 	}
-	c.more().followers++
-	return c, c.join(sink, spare), c.stored, c.state.certain(), nil
+	c.ensureExtra().blockingReads++
+	return c, c.addListener(sink, spare), c.lastStored, c.state.isUpToDate(), nil
 }
 
 // Unfollow undoes one Follow of sink. Messages that were posted earlier may still be in the sink's
@@ -33,7 +33,7 @@ func (h *Hub) Unfollow(sink SinkID, c *Channel) {
 	b := h.table.bucketOf(hash)
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	c.extra.followers--
-	c.leave(sink)
-	b.forget(hash, c)
+	c.extra.blockingReads--
+	c.removeListener(sink)
+	b.releaseIfUnused(hash, c)
 }

@@ -16,31 +16,31 @@ import (
 // ordered the key all the time, or received the owner's messages without interruption, because then
 // they missed nothing.
 
-// remembered is how long every store keeps the last ID of a key, minus a margin for clock
+// recordLifetime is how long every store keeps the last ID of a key, minus a margin for clock
 // differences.
-const remembered = 29 * 24 * time.Hour
+const recordLifetime = 29 * 24 * time.Hour
 
-// forgotten reports whether the store has lost its record of the last stored message that c knows.
-// The argument since is the key's Info.Since. The argument last is the Prev of the first message in
-// the store that is newer than c.stored or, if there is no such message, the key's last ID. The
-// result is false for a key that never had a stored message. The bucket is locked.
-func (l *loader) forgotten(h *Hub, c *Channel, since, last int64) bool {
-	return c.state&loaded != 0 && last < c.stored && c.stored < since && c.stored > message.MidAt(h.clock.now().Add(-remembered))
+// isRecordLost reports whether the store has lost its record of the last stored message that c
+// knows. The argument since is the key's Info.Since. The argument last is the Prev of the first
+// message in the store that is newer than c.stored or, if there is no such message, the key's last
+// ID. The result is false for a key that never had a stored message. The bucket is locked.
+func (l *loader) isRecordLost(h *Hub, c *Channel, since, last int64) bool {
+	return c.state&loaded != 0 && last < c.lastStored && c.lastStored < since && c.lastStored > message.MidAt(h.clock.now().Add(-recordLifetime))
 }
 
-// forget reports whether the store has lost the record of the channel's key. If so, it resets the
-// channel's last stored ID to match the store. The slice found holds the stored messages that are
-// newer than the last one the channel knew.
-func (l *loader) forget(h *Hub, at place, info store.Info, found []message.Message) bool {
+// resetIfRecordLost reports whether the store has lost the record of the channel's key. If so, it
+// resets the channel's last stored ID to match the store. The slice found holds the stored messages
+// that are newer than the last one the channel knew.
+func (l *loader) resetIfRecordLost(h *Hub, at location, info store.Info, found []message.Message) bool {
 	at.bucket.mu.Lock()
 	defer at.bucket.mu.Unlock()
 	last := info.Last
 	if len(found) > 0 {
 		last = found[0].Prev
 	}
-	if !l.forgotten(h, at.channel, info.Since, last) {
+	if !l.isRecordLost(h, at.channel, info.Since, last) {
 		return false
 	}
-	at.channel.stored = last
+	at.channel.lastStored = last
 	return true
 }

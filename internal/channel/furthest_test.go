@@ -13,16 +13,16 @@ import (
 func TestWhatIsPushedIsNotBeyond(t *testing.T) {
 	t.Parallel()
 	clock, backend := newClock(), memory.New(memory.Config{})
-	before, _ := open(t, backend, 1, clock.set)
+	before, _ := open(t, backend, 1, clock.storeLimit)
 	publish(t, before, push("k", "before", 0))
 	// The IDs of this second hub start above the ID limit of the first hub.
-	h, sinks := open(t, backend, 1, func(c *channel.Config) { clock.set(c) })
+	h, sinks := open(t, backend, 1, func(c *channel.Config) { clock.storeLimit(c) })
 	subscribe(t, h, sinks[0], "k", 1)
 	for i := range 100 {
 		r := publish(t, h, push("k", "x", 0))[0]
 		if r.Err != nil || r.Mid > h.Furthest() {
 			t.Fatalf("push %d has mid %d, %v; the furthest is %d", i, r.Mid, r.Err, h.Furthest())
 		}
-		clock.move(150 * time.Millisecond)
+		clock.raiseLimit(150 * time.Millisecond)
 	}
 }

@@ -147,29 +147,29 @@ func TestDoubtOutlivesTheUseOfAKey(t *testing.T) {
 // pushed to it in the meantime.
 func TestDoubtOutlivesAnotherOwner(t *testing.T) {
 	t.Parallel()
-	for name, heard := range map[string]bool{"heard": true, "unheard": false} {
+	for name, hasSubscribers := range map[string]bool{"heard": true, "unheard": false} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			synctest.Test(t, func(t *testing.T) {
 				s := &tardy{picky: newPicky()}
-				var elsewhere atomic.Bool
+				var isRemote atomic.Bool
 				a, sinks := open(t, s, 1, func(c *channel.Config) {
-					c.Node, c.StoreTimeout, c.Owns = "a", time.Second, func(string) bool { return !elsewhere.Load() }
+					c.Node, c.StoreTimeout, c.Owns = "a", time.Second, func(string) bool { return !isRemote.Load() }
 				})
-				if heard {
+				if hasSubscribers {
 					subscribe(t, a, sinks[0], "k", 1)
 				}
 				publish(t, a, push("k", "1", time.Hour))
 				giveUp(t, a, time.Hour)
-				elsewhere.Store(true)
+				isRemote.Store(true)
 				a.Reown()
 				a.Relay("k")
 				a.Followed("k", (*s.kept.Load())[0].Prev)
 				a.Look("k")
 				time.Sleep(2 * time.Second)
-				elsewhere.Store(false)
+				isRemote.Store(false)
 				a.Reown()
-				if !heard {
+				if !hasSubscribers {
 					subscribe(t, a, sinks[0], "k", 1)
 				}
 				time.Sleep(5 * time.Second)
@@ -325,7 +325,7 @@ func TestAnExpiredMessageInDoubt(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := &tardy{picky: newPicky()}
 		a, sink := owner(t, s, "a")
-		c, _, barrier := subscribe(t, a, sink, "k", 1)
+		c, _, startID := subscribe(t, a, sink, "k", 1)
 		publish(t, a, push("k", "1", time.Hour))
 		giveUp(t, a, 10*time.Millisecond)
 		if err := s.land(t); err != nil {
@@ -340,7 +340,7 @@ func TestAnExpiredMessageInDoubt(t *testing.T) {
 		s.blank.Store(false)
 		time.Sleep(3 * time.Second)
 		publish(t, a, push("k", "live", 0))
-		last := barrier
+		last := startID
 		for _, m := range sink.of(c) {
 			if late := (*s.kept.Load())[0].Mid; m.Mid > late && m.Prev < late {
 				t.Errorf("message %d has prev %d, and %d is stored", m.Mid, m.Prev, late)

@@ -1,40 +1,40 @@
 package channel
 
-// haveStored starts storing the waiting pushes. It wakes the loaders and appenders or, if the store
-// never blocks, does their work in the calling goroutine.
-func (h *Hub) haveStored() {
+// startStoring starts storing the waiting pushes. It wakes the loaders and appenders or, if the
+// store never blocks, does their work in the calling goroutine.
+func (h *Hub) startStoring() {
 	if !h.cfg.Instant {
 		h.loader.queue.wake()
 		h.appender.queue.wake()
 		return
 	}
-	t, ok := h.appender.turns.Get().(*turnHere)
+	t, ok := h.appender.inlineBuffers.Get().(*inlineBuffers)
 	if !ok {
-		t = new(turnHere)
+		t = new(inlineBuffers)
 	}
-	h.loader.loadHere(h, t)
-	h.appender.appendHere(h, t)
-	h.appender.turns.Put(t)
+	h.loader.runInline(h, t)
+	h.appender.runInline(h, t)
+	h.appender.inlineBuffers.Put(t)
 }
 
-// turnHere holds the buffers that haveStored reuses.
-type turnHere struct {
+// inlineBuffers holds the buffers that startStoring reuses.
+type inlineBuffers struct {
 	batch    batch
 	channels []*Channel
 }
 
-// loadHere does the work of the loaders.
-func (l *loader) loadHere(h *Hub, t *turnHere) {
-	for t.channels = l.queue.takeNow(t.channels, 1); len(t.channels) > 0; t.channels = l.queue.takeNow(t.channels, 1) {
-		l.load(h, h.table.placeOf(t.channels[0]))
+// runInline does the work of the loaders.
+func (l *loader) runInline(h *Hub, t *inlineBuffers) {
+	for t.channels = l.queue.tryTake(t.channels, 1); len(t.channels) > 0; t.channels = l.queue.tryTake(t.channels, 1) {
+		l.load(h, h.table.locate(t.channels[0]))
 	}
 	clear(t.channels)
 }
 
-// appendHere does the work of the appender.
-func (a *appender) appendHere(h *Hub, t *turnHere) {
-	for t.channels = a.queue.takeNow(t.channels, maxBatchChannels); len(t.channels) > 0; t.channels = a.queue.takeNow(t.channels, maxBatchChannels) {
-		a.turn(h, &t.batch, t.channels)
+// runInline does the work of the appender.
+func (a *appender) runInline(h *Hub, t *inlineBuffers) {
+	for t.channels = a.queue.tryTake(t.channels, maxBatchChannels); len(t.channels) > 0; t.channels = a.queue.tryTake(t.channels, maxBatchChannels) {
+		a.processBatch(h, &t.batch, t.channels)
 		clear(t.channels)
 	}
 }

@@ -65,14 +65,14 @@ type Hub struct {
 
 	cfg Config // set by Open; never changes
 
-	table    table    // finds and locks the channel of a key
-	limits   limits   // rejects pushes and subscribers that exceed a setting
-	clock    *clock   // assigns message IDs
-	emitter  emitter  // posts messages to subscribers
-	loader   loader   // brings channels up to date with the store
-	appender appender // stores pushes
-	reader   reader   // reads the store, mainly for clients that resume
-	relays   relays   // handles keys that other nodes own
+	table    table        // finds and locks the channel of a key
+	limits   limits       // rejects pushes and subscribers that exceed a setting
+	clock    *idClock     // assigns message IDs
+	emitter  emitter      // posts messages to subscribers
+	loader   loader       // brings channels up to date with the store
+	appender appender     // stores pushes
+	reader   reader       // reads the store, mainly for clients that resume
+	relays   relayTracker // handles keys that other nodes own
 }
 
 // Open returns a hub that uses cfg.Store. Stored pushes complete only while Run is running.
@@ -85,24 +85,24 @@ func Open(ctx context.Context, cfg Config) (*Hub, error) {
 	}
 	var initial state
 	if h.clock.epoch != nil {
-		initial, h.clock.epoch.disown = unowned, h.table.disown
+		initial, h.clock.epoch.invalidateClaims = notClaimed, h.table.invalidateClaims
 	}
 	h.table.init(h.clock.floor.Load(), initial)
 	h.SetLimits(cfg.MaxKeyBytes, cfg.MaxMessageBytes, cfg.MaxSubscribersPerKey)
-	h.emitter.stats, h.emitter.patterns.most = &h.Stats, cfg.MaxPatterns
+	h.emitter.stats, h.emitter.patterns.maxPatterns = &h.Stats, cfg.MaxPatterns
 	h.loader.init(&cfg)
 	h.appender.queue.init()
 	h.reader.init(&cfg)
-	h.relays.strays.init()
+	h.relays.nonOwnerWrites.init()
 	return h, nil
 }
 
 // SetLimits changes the limits for keys, messages and subscribers while the hub runs. A
 // maxSubscribersPerKey of 0 means no limit.
 func (h *Hub) SetLimits(maxKeyBytes, maxMessageBytes, maxSubscribersPerKey int) {
-	h.limits.maxKey.Store(int64(maxKeyBytes))
-	h.limits.maxBytes.Store(int64(maxMessageBytes))
-	h.limits.maxSubs.Store(int64(maxSubscribersPerKey))
+	h.limits.maxKeyBytes.Store(int64(maxKeyBytes))
+	h.limits.maxMessageBytes.Store(int64(maxMessageBytes))
+	h.limits.maxSubscribers.Store(int64(maxSubscribersPerKey))
 }
 
 // Attach registers s and returns its ID. All sinks, at most MaxSinks, must be attached before the
@@ -119,7 +119,7 @@ func (h *Hub) Attach(s Sink) SinkID {
 // in progress before it returns.
 func (h *Hub) Run(ctx context.Context) {
 	var loaders, wg sync.WaitGroup
-	loaders.Go(func() { h.loader.runLoaders(h) })
+	loaders.Go(func() { h.loader.run(h) })
 	h.appender.start(h)
 	wg.Go(func() { h.clock.run(ctx) })
 	<-ctx.Done()
@@ -136,21 +136,21 @@ func (h *Hub) Run(ctx context.Context) {
 // The result ref is the number that identifies the key when its messages are posted to the sink.
 // For the sink's first subscriber of the key, ref is the argument spare. For later subscribers, it
 // is the number already in use.
-func (h *Hub) Subscribe(sink SinkID, key string, spare uint32) (c *Channel, ref uint32, barrier int64, err error) {
+func (h *Hub) Subscribe(sink SinkID, key string, spare uint32) (c *Channel, ref uint32, startID int64, err error) {
 	hash := h.table.hash(key)
 	b := h.table.bucketOf(hash)
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	c = b.open(hash, key)
-	if most := h.limits.maxSubs.Load(); most > 0 && int64(c.own()) >= most {
+	if limit := h.limits.maxSubscribers.Load(); limit > 0 && int64(c.localSubscribers()) >= limit {
 		return nil, 0, 0, ErrSubscribers
 	}
-	h.heard(b, c)
+	h.prepareListener(b, c)
 	h.Stats.Subscribed.Add(1)
-	if c.own() == 0 {
+	if c.localSubscribers() == 0 {
 		h.Stats.Created.Add(1)
 	}
-	return c, c.join(sink, spare), c.released, nil
+	return c, c.addListener(sink, spare), c.highWater, nil
 }
 
 // Unsubscribe undoes one Subscribe of sink. Messages that were posted earlier may still be in the
@@ -160,36 +160,36 @@ func (h *Hub) Unsubscribe(sink SinkID, c *Channel) {
 	b := h.table.bucketOf(hash)
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	c.leave(sink)
+	c.removeListener(sink)
 	h.Stats.Unsubscribed.Add(1)
-	if c.own() == 0 {
+	if c.localSubscribers() == 0 {
 		h.Stats.Deleted.Add(1)
 	}
-	b.forget(hash, c)
+	b.releaseIfUnused(hash, c)
 }
 
 // Kick closes the connections that subscribe to key, and returns their number. If tags are given,
 // it closes only connections whose token has one of them.
 func (h *Hub) Kick(ctx context.Context, key string, tags ...uint64) (int, error) {
-	return h.closeSubscribed(ctx, key, func(sink Sink, c *Channel, ref uint32, closed chan<- int) bool {
+	return h.closeSubscribers(ctx, key, func(sink Sink, c *Channel, ref uint32, closed chan<- int) bool {
 		sink.Kick(c, ref, tags, closed)
 		return true
 	})
 }
 
-// closeSubscribed calls the function closes for each sink with subscribers of key, and returns the
+// closeSubscribers calls the function closes for each sink with subscribers of key, and returns the
 // total number of connections that the sinks have closed. The function reports whether the sink
 // will send its count on the Go channel that it is given. It is called with the bucket locked, and
 // must not block.
-func (h *Hub) closeSubscribed(ctx context.Context, key string, closes func(sink Sink, c *Channel, ref uint32, closed chan<- int) bool) (int, error) {
+func (h *Hub) closeSubscribers(ctx context.Context, key string, closeIn func(sink Sink, c *Channel, ref uint32, closed chan<- int) bool) (int, error) {
 	hash := h.table.hash(key)
 	b := h.table.bucketOf(hash)
 	closed := make(chan int, MaxSinks)
 	var touched SinkSet
 	b.mu.Lock()
 	if c := b.find(hash, key); c != nil {
-		c.each(func(s slot) {
-			if closes(h.emitter.sinks[s.sink], c, s.ref, closed) {
+		c.eachSlot(func(s slot) {
+			if closeIn(h.emitter.sinks[s.sink], c, s.ref, closed) {
 				touched.add(s.sink)
 			}
 		})

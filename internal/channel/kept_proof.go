@@ -2,6 +2,6 @@
 
 package channel
 
-// keptChannels is small in a build for the reliability tests, so that nodes forget and claim keys
+// cachedChannels is small in a build for the reliability tests, so that nodes forget and claim keys
 // all the time, even if few pushes get through.
-const keptChannels = 1
+const cachedChannels = 1

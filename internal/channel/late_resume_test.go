@@ -50,9 +50,9 @@ func startsAgain(t *testing.T, backend store.Store) (a *channel.Hub, sink *sink,
 }
 
 // resumesUpToDate resumes a client at mid and checks that it has missed nothing so far.
-func resumesUpToDate(t *testing.T, h *channel.Hub, mid int64) {
+func resumesUpToDate(t *testing.T, h *channel.Hub, id int64) {
 	t.Helper()
-	if p, err := h.Resume(t.Context(), "k", mid, true); err != nil || !p.Last || len(p.Messages) > 0 {
+	if p, err := h.Resume(t.Context(), "k", id, true); err != nil || !p.Last || len(p.Messages) > 0 {
 		t.Fatalf("Resume: %+v, %v", p, err)
 	}
 }
@@ -118,11 +118,11 @@ func TestWhoResumedAtARelayIsTold(t *testing.T) {
 					c.Node, c.StoreTimeout, c.Owns = "b", time.Second, func(string) bool { return bOwns.Load() }
 				})
 				subscribe(t, a, atA[0], "k", 1)
-				link, _, upto, err := a.FollowFor(t.Context(), atA[1].id, "k", b.Relay("k"), 1)
+				link, _, upTo, err := a.FollowFor(t.Context(), atA[1].id, "k", b.Relay("k"), 1)
 				if err != nil {
 					t.Fatal(err)
 				}
-				b.Followed("k", upto)
+				b.Followed("k", upTo)
 				c, _, _ := subscribe(t, b, atB[0], "k", 1)
 				resumesUpToDate(t, b, first)
 				if err := s.land(t); err != nil {

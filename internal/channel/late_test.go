@@ -25,7 +25,7 @@ var lateRuns = flag.Int("late", 96, "how many runs TestAStoreThatIsLate has for 
 // lossy is a store behind an unreliable network. While its bad flag is set, calls are executed late
 // or never, and replies are lost. A caller gives up when its context ends.
 type lossy struct {
-	*kept
+	*cacheEntry
 	calm bool // calls for limits and epochs never fail, so that more pushes succeed
 
 	mu     sync.Mutex
@@ -41,10 +41,10 @@ func (s *lossy) set(bad bool) {
 }
 
 // upTo returns a random duration that is shorter than its argument.
-func (s *lossy) upTo(most time.Duration) time.Duration {
+func (s *lossy) upTo(limit time.Duration) time.Duration {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return time.Duration(s.random.Int64N(int64(most)))
+	return time.Duration(s.random.Int64N(int64(limit)))
 }
 
 // fate chooses the outcome of a call at random. The first result is the delay until the call is
@@ -109,7 +109,7 @@ func ask[T any](ctx context.Context, s *lossy, f func(ctx context.Context) (T, e
 }
 
 func (s *lossy) Append(ctx context.Context, entries []store.Entry) []error {
-	results, err := ask(ctx, s, func(ctx context.Context) ([]error, error) { return s.kept.Append(ctx, entries), nil })
+	results, err := ask(ctx, s, func(ctx context.Context) ([]error, error) { return s.cacheEntry.Append(ctx, entries), nil })
 	if err != nil {
 		return all(entries, store.ErrUnknown)
 	}
@@ -162,15 +162,15 @@ func TestAStoreThatIsLate(t *testing.T) {
 	}
 }
 
-// kept is a store that records every ID that was ever stored.
-type kept struct {
+// cacheEntry is a store that records every ID that was ever stored.
+type cacheEntry struct {
 	*memory.Store
 	mu   sync.Mutex
 	mids []int64 // all stored IDs
 	stay []int64 // IDs of the messages that outlive the test
 }
 
-func (s *kept) Append(ctx context.Context, entries []store.Entry) []error {
+func (s *cacheEntry) Append(ctx context.Context, entries []store.Entry) []error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	results := s.Store.Append(ctx, entries)
@@ -203,11 +203,11 @@ type process struct {
 }
 
 func pushLate(t *testing.T, numNodes int, seed uint64) {
-	s := &kept{Store: memory.New(memory.Config{})}
+	s := &cacheEntry{Store: memory.New(memory.Config{})}
 	nodes := make([]lateNode, numNodes)
 	for i := range nodes {
 		nodes[i].name, nodes[i].isAlone = fmt.Sprint(i), numNodes == 1 && seed%2 == 0
-		nodes[i].start(t, &lossy{kept: s, random: rand.New(rand.NewPCG(seed, uint64(i))), calm: seed%4 < 3}, seed%6 == 0)
+		nodes[i].start(t, &lossy{cacheEntry: s, random: rand.New(rand.NewPCG(seed, uint64(i))), calm: seed%4 < 3}, seed%6 == 0)
 	}
 	upTo := nodes[0].process.Load().store.upTo
 	var working, listening sync.WaitGroup
@@ -241,9 +241,9 @@ func pushLate(t *testing.T, numNodes int, seed uint64) {
 		}
 	}
 	for i := range visitors {
-		for _, mid := range s.stay {
-			if !visitors[i].has[mid] {
-				t.Errorf("visitor %d has not got %d", i, mid)
+		for _, id := range s.stay {
+			if !visitors[i].has[id] {
+				t.Errorf("visitor %d has not got %d", i, id)
 			}
 		}
 	}
@@ -251,14 +251,14 @@ func pushLate(t *testing.T, numNodes int, seed uint64) {
 
 // start starts a process of the node. If the last argument is true, the process gets a permanent
 // subscriber of the key "k".
-func (n *lateNode) start(t *testing.T, backend *lossy, heard bool) {
+func (n *lateNode) start(t *testing.T, backend *lossy, hasSubscribers bool) {
 	p := &process{store: backend}
 	if n.isAlone {
 		p.hub, p.sink = alone(t, backend)
 	} else {
 		p.hub, p.sink = owner(t, backend, n.name)
 	}
-	if heard {
+	if hasSubscribers {
 		p.channel, _, p.barrier = subscribe(t, p.hub, p.sink, "k", 1)
 	}
 	n.process.Store(p)
@@ -292,7 +292,7 @@ func (p *process) crash() *lossy {
 	s := p.store
 	s.mu.Lock()
 	s.dead = true
-	next := &lossy{kept: s.kept, calm: s.calm, random: rand.New(rand.NewPCG(s.random.Uint64(), 0))}
+	next := &lossy{cacheEntry: s.cacheEntry, calm: s.calm, random: rand.New(rand.NewPCG(s.random.Uint64(), 0))}
 	s.mu.Unlock()
 	p.sink.mu.Lock()
 	p.sink.gone = true
@@ -412,10 +412,10 @@ func (p *process) check(t *testing.T, stored, stay []int64) {
 			t.Errorf("%d %q has prev %d, want %d", m.Mid, m.Payload, m.Prev, prev)
 		}
 	}
-	for _, mid := range stay {
-		at, found := slices.BinarySearchFunc(seen, mid, func(m message.Message, mid int64) int { return cmp.Compare(m.Mid, mid) })
-		if !found && mid > p.barrier {
-			t.Errorf("%d is stored, and was not posted after %d others", mid, at)
+	for _, id := range stay {
+		at, found := slices.BinarySearchFunc(seen, id, func(m message.Message, id int64) int { return cmp.Compare(m.Mid, id) })
+		if !found && id > p.barrier {
+			t.Errorf("%d is stored, and was not posted after %d others", id, at)
 		}
 	}
 }

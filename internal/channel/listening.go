@@ -7,7 +7,7 @@ func (h *Hub) Listening(key string) (subscribers, listeners int) {
 	at := h.table.lock(key)
 	defer at.bucket.mu.Unlock()
 	if c := at.bucket.find(at.hash, key); c != nil {
-		return c.receivers(), c.listeners()
+		return c.allSubscribers(), c.listeners()
 	}
 	return 0, 0
 }
@@ -17,7 +17,7 @@ func (h *Hub) OwnSubscribers(key string) int {
 	at := h.table.lock(key)
 	defer at.bucket.mu.Unlock()
 	if c := at.bucket.find(at.hash, key); c != nil {
-		return c.own()
+		return c.localSubscribers()
 	}
 	return 0
 }

@@ -36,94 +36,94 @@ func (l *loader) init(cfg *Config) {
 // calls are batched, so a loader costs a goroutine and, if it has to read messages, one page.
 const maxSharedLoaders = 512
 
-// runLoaders loads the channels in the queue h.loading until the hub is closed. It starts loader
+// run loads the channels in the queue h.loading until the hub is closed. It starts loader
 // goroutines on demand, so an idle node has none.
-func (l *loader) runLoaders(h *Hub) {
-	most := max(2, runtime.GOMAXPROCS(0)) // a local store is limited by the CPU
+func (l *loader) run(h *Hub) {
+	limit := max(2, runtime.GOMAXPROCS(0)) // a local store is limited by the CPU
 	if h.clock.epoch != nil {
-		most = maxSharedLoaders
+		limit = maxSharedLoaders
 	}
 	var loaders sync.WaitGroup
 	defer loaders.Wait()
-	for slots := make(chan struct{}, most); ; {
+	for slots := make(chan struct{}, limit); ; {
 		slots <- struct{}{}
 		next := l.queue.take(nil, 1)
 		if len(next) == 0 {
 			return
 		}
 		loaders.Go(func() {
-			for ; len(next) > 0; next = l.queue.takeNow(next, 1) {
-				l.load(h, h.table.placeOf(next[0]))
+			for ; len(next) > 0; next = l.queue.tryTake(next, 1) {
+				l.load(h, h.table.locate(next[0]))
 			}
 			<-slots
 		})
 	}
 }
 
-func (l *loader) load(h *Hub, at place) {
+func (l *loader) load(h *Hub, at location) {
 	err := l.prepare(h, at)
 	at.bucket.mu.Lock()
-	touched := l.failUnowned(h, at.channel, err)
-	touched |= h.releaseFirst(at, err)
-	if at.channel.waits() {
-		h.appender.queue.again(at.channel)
+	touched := l.failUnclaimed(h, at.channel, err)
+	touched |= h.emitLeadingUnstored(at, err)
+	if at.channel.hasWaitingPushes() {
+		h.appender.queue.requeue(at.channel)
 	} else {
-		touched |= h.free(at)
+		touched |= h.unschedule(at)
 	}
 	at.bucket.mu.Unlock()
 	h.Flush(touched)
 }
 
-// A place is a channel together with its hash and bucket.
-type place struct {
+// A location is a channel together with its hash and bucket.
+type location struct {
 	channel *Channel
 	hash    uint64
 	bucket  *bucket
 }
 
-func (t *table) placeOf(c *Channel) place {
+func (t *table) locate(c *Channel) location {
 	hash := t.hash(c.key)
-	return place{c, hash, t.bucketOf(hash)}
+	return location{c, hash, t.bucketOf(hash)}
 }
 
 // prepare makes the blocking calls that must precede the assignment of IDs. As far as necessary, it
-// claims the key, reads it from the store, and raises the ID limit. It returns errLimit if the
+// claims the key, reads it from the store, and raises the ID limit. It returns errIDLimit if the
 // limit cannot be raised, and another error if a claim that is needed cannot be completed.
-func (l *loader) prepare(h *Hub, at place) (err error) {
-	ctx, cancel := l.untilTimeout(h, at)
+func (l *loader) prepare(h *Hub, at location) (err error) {
+	ctx, cancel := l.contextFor(h, at)
 	defer cancel()
 	at.bucket.mu.Lock()
-	wants, needsOnlyIDs := at.channel.wantsOwner() || h.clock.doubts(at.channel), h.appender.canAppendUnclaimed(h, at.channel)
+	needsClaim, needsOnlyIDs := at.channel.needsClaim() || h.clock.needsClaimToResolve(at.channel), h.appender.canAppendUnclaimed(h, at.channel)
 	at.bucket.mu.Unlock()
 	if needsOnlyIDs {
 		return l.reserveIDs(h, ctx, at)
 	}
 	var owner *store.Owner
 	var last int64
-	if wants {
-		owner, last, err = l.ownFor(h, ctx, at)
+	if needsClaim {
+		owner, last, err = l.claimChannel(h, ctx, at)
 	}
 	at.bucket.mu.Lock()
-	state, from, readsOn, final := at.channel.state, at.channel.stored, l.readsOn(h, at.channel), l.final(h, at.channel, owner)
+	state, from, mustSync, isConclusive := at.channel.state, at.channel.lastStored, l.mustSync(h, at.channel), l.isReadConclusive(h, at.channel, owner)
 	at.bucket.mu.Unlock()
-	if !state.certain() && !readsOn {
-		readsOn = l.learn(h, ctx, at, state, from, final)
+	if !state.isUpToDate() && !mustSync {
+		mustSync = l.refresh(h, ctx, at, state, from, isConclusive)
 	}
-	unread := error(nil)
-	if readsOn {
-		unread = l.readOn(h, ctx, at, final) // a failed read is retried later
+	syncErr := error(nil)
+	if mustSync {
+		syncErr = l.sync(h, ctx, at, isConclusive) // a failed read is retried later
 	}
 	at.bucket.mu.Lock()
 	switch {
-	case owner == nil && !at.channel.wantsOwner():
+	case owner == nil && !at.channel.needsClaim():
 		// The claim only served to resolve an append with an unknown outcome, so the pushes can go
 		// on without it.
 		err = nil
 	case owner == nil:
-	case unread != nil:
-		err = errUnread
+	case syncErr != nil:
+		err = errSyncFailed
 	default:
-		err = h.clock.owned(at.channel, owner, last)
+		err = h.clock.confirmClaim(at.channel, owner, last)
 	}
 	at.bucket.mu.Unlock()
 	if err != nil {
@@ -133,55 +133,55 @@ func (l *loader) prepare(h *Hub, at place) (err error) {
 }
 
 // reserveIDs moves the ID limit if the pushes that wait in the channel need that. It returns
-// errLimit if the limit cannot be moved.
-func (l *loader) reserveIDs(h *Hub, ctx context.Context, at place) error {
+// errIDLimit if the limit cannot be moved.
+func (l *loader) reserveIDs(h *Hub, ctx context.Context, at location) error {
 	at.bucket.mu.Lock()
-	waits, need := at.channel.waits(), int64(0)
+	waits, need := at.channel.hasWaitingPushes(), int64(0)
 	if waits {
-		need = at.mostMid(h.clock.now())
+		need = at.requiredLimit(h.clock.now())
 	}
 	at.bucket.mu.Unlock()
-	if waits && h.clock.reach(ctx, need) != nil {
-		return errLimit
+	if waits && h.clock.ensureLimit(ctx, need) != nil {
+		return errIDLimit
 	}
 	return nil
 }
 
-// untilTimeout returns a context that ends store_timeout after the channel's oldest waiting push
+// contextFor returns a context that ends store_timeout after the channel's oldest waiting push
 // arrived, or store_timeout from now if no push waits. An unstored message is thus never delayed
 // for longer than that, however many channels wait for a loader while the store stalls.
-func (l *loader) untilTimeout(h *Hub, at place) (context.Context, context.CancelFunc) {
+func (l *loader) contextFor(h *Hub, at location) (context.Context, context.CancelFunc) {
 	since := h.clock.now()
 	at.bucket.mu.Lock()
-	if at.channel.waits() {
-		since = at.channel.extra.queue[0].since
+	if at.channel.hasWaitingPushes() {
+		since = at.channel.extra.queue[0].arrived
 	}
 	at.bucket.mu.Unlock()
-	return l.timeout(h, since)
+	return l.contextSince(h, since)
 }
 
-// timeout returns a context that ends store_timeout after the given time. If the store never
+// contextSince returns a context that ends store_timeout after the given time. If the store never
 // blocks, the context has no deadline, which saves a timer.
-func (l *loader) timeout(h *Hub, since time.Time) (context.Context, context.CancelFunc) {
+func (l *loader) contextSince(h *Hub, since time.Time) (context.Context, context.CancelFunc) {
 	if h.cfg.Instant {
 		return context.Background(), func() {}
 	}
 	return context.WithTimeout(context.Background(), h.cfg.StoreTimeout-h.clock.now().Sub(since))
 }
 
-// readsOn reports whether c needs a call of readOn, because other nodes may have stored messages
+// mustSync reports whether c needs a call of sync, because other nodes may have stored messages
 // that its listeners have not seen. The bucket is locked.
-func (l *loader) readsOn(h *Hub, c *Channel) bool {
+func (l *loader) mustSync(h *Hub, c *Channel) bool {
 	shared := h.cfg.Owns != nil && c.listeners() > 0
-	return c.state&behind != 0 || c.state&loaded == 0 && (shared || c.state&relayed != 0)
+	return c.state&needsSync != 0 || c.state&loaded == 0 && (shared || c.state&relayed != 0)
 }
 
-// learn updates the channel from the store. It reports whether the caller must call readOn instead,
+// refresh updates the channel from the store. It reports whether the caller must call sync instead,
 // because the channel has gained a listener in the meantime.
-func (l *loader) learn(h *Hub, ctx context.Context, at place, state state, from int64, final bool) (readsOn bool) {
+func (l *loader) refresh(h *Hub, ctx context.Context, at location, state state, from int64, isConclusive bool) (mustSync bool) {
 	if state&loaded != 0 {
 		// if this fails, the next append detects any missed message by ErrOrder
-		_ = l.catchUp(h, ctx, at, from, final)
+		_ = l.readMissed(h, ctx, at, from, isConclusive)
 		return false
 	}
 	info, err := h.reader.confirmedInfo(h, ctx, at.channel.key)
@@ -190,63 +190,64 @@ func (l *loader) learn(h *Hub, ctx context.Context, at place, state state, from 
 	}
 	at.bucket.mu.Lock()
 	defer at.bucket.mu.Unlock()
-	return l.learned(h, at.channel, info.Last)
+	return l.noteLastStored(h, at.channel, info.Last)
 }
 
-// learned records that the store has reported last as the key's last ID. If listeners may have
-// missed messages, it sets the channel's behind bit instead and returns true; the missed messages
-// must then be read with readOn. The bucket is locked.
-func (l *loader) learned(h *Hub, c *Channel, last int64) (readsOn bool) {
+// noteLastStored records that the store has reported last as the key's last ID. If listeners may
+// have missed messages, it sets the channel's behind bit instead and returns true; the missed
+// messages must then be read with sync. The bucket is locked.
+func (l *loader) noteLastStored(h *Hub, c *Channel, last int64) (mustSync bool) {
 	switch {
-	case c.state&loaded == 0 || last <= c.stored:
+	case c.state&loaded == 0 || last <= c.lastStored:
 	case c.listeners() > 0:
-		c.state |= behind
+		c.state |= needsSync
 	default:
 		c.state &^= loaded
 	}
 	switch {
-	case l.readsOn(h, c):
-		c.state |= behind
+	case l.mustSync(h, c):
+		c.state |= needsSync
 		return true
 	case c.state&loaded == 0:
-		c.know(last)
+		c.markLoaded(last)
 	}
 	return false
 }
 
-// know sets the last stored ID of c and marks c as loaded. Messages up to that ID will not be
+// markLoaded sets the last stored ID of c and marks c as loaded. Messages up to that ID will not be
 // emitted, so the caller must ensure that no listener still needs them. The bucket is locked.
-func (c *Channel) know(last int64) {
-	c.stored = last
-	c.released = max(c.released, last)
+func (c *Channel) markLoaded(last int64) {
+	c.lastStored = last
+	c.highWater = max(c.highWater, last)
 	c.state |= loaded
-	c.trustStore()
+	c.resetEstimatedHighWater()
 }
 
-// trustStore resets the high-water mark to the last stored ID if c is loaded, has emitted nothing
-// and has no subscribers. The mark of such a channel is only an estimate that was copied from
-// bucket.last. Lowering it is safe, because no subscriber has received it as its start ID.
-func (c *Channel) trustStore() {
-	if c.state&(loaded|used) == loaded && c.subscribers() == 0 {
-		c.released = c.stored
+// resetEstimatedHighWater resets the high-water mark to the last stored ID if c is loaded, has
+// emitted nothing and has no subscribers. The mark of such a channel is only an estimate that was
+// copied from bucket.lastID. Lowering it is safe, because no subscriber has received it as its
+// start ID.
+func (c *Channel) resetEstimatedHighWater() {
+	if c.state&(loaded|hasEmitted) == loaded && c.receivers() == 0 {
+		c.highWater = c.lastStored
 	}
 }
 
-// catchUp emits the stored messages whose ID is greater than the argument from. They were appended
-// by another owner, or by this node in an append with an unknown outcome. If some of them no longer
-// exist, the subscribers are disconnected, and get a gap notice when they resume. The argument
-// final is what Hub.final returned before the read.
-func (l *loader) catchUp(h *Hub, ctx context.Context, at place, from int64, final bool) error {
+// readMissed emits the stored messages whose ID is greater than the argument from. They were
+// appended by another owner, or by this node in an append with an unknown outcome. If some of them
+// no longer exist, the subscribers are disconnected, and get a gap notice when they resume. The
+// argument final is what Hub.isReadConclusive returned before the read.
+func (l *loader) readMissed(h *Hub, ctx context.Context, at location, from int64, isConclusive bool) error {
 	c := at.channel
 	at.bucket.mu.Lock()
-	ours := c.state&doubtful != 0 // Messages of this node have not been posted to patterns yet.
+	isOwnAppend := c.state&outcomeUnknown != 0 // Messages of this node have not been posted to patterns yet.
 	at.bucket.mu.Unlock()
 	for first, last := true, from; ; first = false {
-		found, err := h.reader.stored(ctx, c.key, from)
+		found, err := h.reader.readPage(ctx, c.key, from)
 		if err != nil {
 			return err
 		}
-		h.Flush(h.emitter.releaseAll(at, found, ours, at.lacks(found, from, first)))
+		h.Flush(h.emitter.emitMissed(at, found, isOwnAppend, at.missesMessages(found, from, first)))
 		if len(found) > 0 {
 			from = found[len(found)-1].Mid
 			continue
@@ -256,7 +257,7 @@ func (l *loader) catchUp(h *Hub, ctx context.Context, at place, from int64, fina
 			return err
 		}
 		if info.Last <= max(last, from) {
-			h.Flush(l.takeLast(h, at, info, from, final))
+			h.Flush(l.finishReadMissed(h, at, info, from, isConclusive))
 			return nil
 		}
 		// That message may have been stored after the page was read, so read again.
@@ -264,42 +265,42 @@ func (l *loader) catchUp(h *Hub, ctx context.Context, at place, from int64, fina
 	}
 }
 
-// releaseAll emits the messages in found, which were read from the store. The argument gone means
+// emitMissed emits the messages in found, which were read from the store. The argument gone means
 // that the subscribers have missed other messages; they are then disconnected first. The argument
 // ours means that this node appended the messages; they are then also posted to pattern
 // subscribers.
-func (e *emitter) releaseAll(at place, found []message.Message, ours, gone bool) (touched SinkSet) {
+func (e *emitter) emitMissed(at location, found []message.Message, isOwnAppend, gone bool) (touched SinkSet) {
 	c := at.channel
 	at.bucket.mu.Lock()
 	defer at.bucket.mu.Unlock()
 	if gone {
-		touched = e.tearOff(c)
+		touched = e.disconnectForGap(c)
 	}
 	for i := range found {
-		touched |= e.releaseAgain(c, &found[i], ours)
+		touched |= e.emitFromStore(c, &found[i], isOwnAppend)
 	}
 	return touched
 }
 
-// lacks reports whether the subscribers would miss a stored message if the page found were emitted.
-// The argument from is the last ID that the channel knew before this page. The argument first is
-// true for the first page of a read.
-func (at place) lacks(found []message.Message, from int64, first bool) bool {
-	return holed(found, from) || first && at.passed(found)
+// missesMessages reports whether the subscribers would miss a stored message if the page found were
+// emitted. The argument from is the last ID that the channel knew before this page. The argument
+// first is true for the first page of a read.
+func (at location) missesMessages(found []message.Message, from int64, first bool) bool {
+	return hasGap(found, from) || first && at.isBelowHighWater(found)
 }
 
-// passed reports whether the first of the given messages, which are new to the channel, has an ID
-// at or below the high-water mark. Such a message was stored late, and the subscribers have missed
-// it.
-func (at place) passed(found []message.Message) bool {
+// isBelowHighWater reports whether the first of the given messages, which are new to the channel,
+// has an ID at or below the high-water mark. Such a message was stored late, and the subscribers
+// have missed it.
+func (at location) isBelowHighWater(found []message.Message) bool {
 	at.bucket.mu.Lock()
 	defer at.bucket.mu.Unlock()
-	return len(found) > 0 && found[0].Mid <= at.channel.released
+	return len(found) > 0 && found[0].Mid <= at.channel.highWater
 }
 
-// holed reports whether a message is missing before or between the given messages, which should
+// hasGap reports whether a message is missing before or between the given messages, which should
 // directly follow the ID named from. A gap shows as a Prev that is higher than the preceding ID.
-func holed(found []message.Message, from int64) bool {
+func hasGap(found []message.Message, from int64) bool {
 	for i := range found {
 		if found[i].Prev > from {
 			return true
@@ -309,28 +310,28 @@ func holed(found []message.Message, from int64) bool {
 	return false
 }
 
-// stored reads one page of the messages of key whose ID is greater than the argument after. The
+// readPage reads one page of the messages of key whose ID is greater than the argument after. The
 // messages are meant to be emitted, so it uses RangeFirm if the store has that method.
-func (r *reader) stored(ctx context.Context, key string, after int64) ([]message.Message, error) {
+func (r *reader) readPage(ctx context.Context, key string, after int64) ([]message.Message, error) {
 	if s, ok := r.store.(store.DurableReader); ok {
 		return s.RangeFirm(ctx, key, after+1, pageBytes)
 	}
 	return r.store.Range(ctx, key, after+1, math.MaxInt64, false, 0, pageBytes)
 }
 
-// releaseAgain emits m, which was read from the store. If the argument ours is true, it also posts
+// emitFromStore emits m, which was read from the store. If the argument ours is true, it also posts
 // m to pattern subscribers. The bucket is locked.
-func (e *emitter) releaseAgain(c *Channel, m *message.Message, ours bool) (touched SinkSet) {
-	if ours {
-		touched, _ = e.release(c, m)
+func (e *emitter) emitFromStore(c *Channel, m *message.Message, isOwnAppend bool) (touched SinkSet) {
+	if isOwnAppend {
+		touched, _ = e.emit(c, m)
 	} else {
-		touched, _ = e.releaseFound(c, m)
+		touched, _ = e.emitToKey(c, m)
 	}
 	return touched
 }
 
-// takeLast ends a catchUp by adopting info.Last as the channel's last stored ID. The argument found
-// is the ID of the last message that was read.
+// finishReadMissed ends a readMissed by adopting info.Last as the channel's last stored ID. The
+// argument found is the ID of the last message that was read.
 //
 // If info.Last is higher than that ID, the newest messages no longer exist. The subscribers are
 // then disconnected, so that Resume reports the gap. info.Last can also be lower, because a failing
@@ -338,42 +339,42 @@ func (e *emitter) releaseAgain(c *Channel, m *message.Message, ours bool) (touch
 //
 // If the argument final is true, the read was conclusive, and the channel's doubtful bit is
 // cleared.
-func (l *loader) takeLast(h *Hub, at place, info store.Info, found int64, final bool) (touched SinkSet) {
+func (l *loader) finishReadMissed(h *Hub, at location, info store.Info, found int64, isConclusive bool) (touched SinkSet) {
 	at.bucket.mu.Lock()
 	defer at.bucket.mu.Unlock()
 	c := at.channel
-	if info.Last > found || c.state&doubtful != 0 && l.forgotten(h, c, info.Since, info.Last) {
-		touched = h.emitter.tearOff(c)
-		c.released = max(c.released, info.Last)
+	if info.Last > found || c.state&outcomeUnknown != 0 && l.isRecordLost(h, c, info.Since, info.Last) {
+		touched = h.emitter.disconnectForGap(c)
+		c.highWater = max(c.highWater, info.Last)
 	}
-	c.stored = info.Last
-	if final {
-		c.state &^= doubtful
+	c.lastStored = info.Last
+	if isConclusive {
+		c.state &^= outcomeUnknown
 	}
 	return touched
 }
 
-// releaseFirst emits the unstored pushes at the head of the channel's queue. The argument why is
-// the error of the preceding call of prepare, if any. A push that needs a claim or a higher ID
-// limit keeps waiting if there was no such error, and otherwise fails. The bucket is locked.
-func (h *Hub) releaseFirst(at place, why error) (touched SinkSet) {
+// emitLeadingUnstored emits the unstored pushes at the head of the channel's queue. The argument
+// why is the error of the preceding call of prepare, if any. A push that needs a claim or a higher
+// ID limit keeps waiting if there was no such error, and otherwise fails. The bucket is locked.
+func (h *Hub) emitLeadingUnstored(at location, prepareErr error) (touched SinkSet) {
 	now := h.clock.now() // not earlier than the arrival of any waiting push
-	for c := at.channel; c.waits() && c.extra.queue[0].push.Expire == 0; {
+	for c := at.channel; c.hasWaitingPushes() && c.extra.queue[0].push.Expire == 0; {
 		p := c.extra.queue[0]
-		err := h.clock.mintLive(at.bucket, c, c.newest(), p, now)
-		if errors.Is(err, errUnowned) && why != nil && h.clock.unrivalled() {
-			err = h.clock.mintHeard(at.bucket, c, c.newest(), p, now)
+		err := h.clock.assignUnstored(at.bucket, c, c.newestID(), p, now)
+		if errors.Is(err, errNotClaimed) && prepareErr != nil && h.clock.isSoleWriter() {
+			err = h.clock.assignSubscribed(at.bucket, c, c.newestID(), p, now)
 		}
-		if (errors.Is(err, errLimit) || errors.Is(err, errUnowned)) && why == nil {
+		if (errors.Is(err, errIDLimit) || errors.Is(err, errNotClaimed)) && prepareErr == nil {
 			return touched
 		}
-		if errors.Is(err, errUnowned) {
-			err = why
+		if errors.Is(err, errNotClaimed) {
+			err = prepareErr
 		}
 		c.extra.queue = c.extra.queue[1:]
 		touched |= p.call.from
 		if err == nil {
-			touched |= h.emitter.releaseLive(c, p)
+			touched |= h.emitter.emitUnstored(c, p)
 		} else {
 			p.fail(err)
 		}

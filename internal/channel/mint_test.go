@@ -25,19 +25,19 @@ func explicit(key, payload string, first, last int64) message.Push {
 	return p
 }
 
-// clock is a fake clock that the test advances.
-type clock struct{ nanos atomic.Int64 }
+// idClock is a fake clock that the test advances.
+type idClock struct{ nanos atomic.Int64 }
 
-func newClock() *clock {
-	c := new(clock)
+func newClock() *idClock {
+	c := new(idClock)
 	c.nanos.Store(time.Now().UnixNano())
 	return c
 }
 
-func (c *clock) now() time.Time        { return time.Unix(0, c.nanos.Load()) }
-func (c *clock) mid() int64            { return message.MidAt(c.now()) }
-func (c *clock) move(by time.Duration) { c.nanos.Add(int64(by)) }
-func (c *clock) set(cfg *channel.Config) {
+func (c *idClock) now() time.Time              { return time.Unix(0, c.nanos.Load()) }
+func (c *idClock) mid() int64                  { return message.MidAt(c.now()) }
+func (c *idClock) raiseLimit(by time.Duration) { c.nanos.Add(int64(by)) }
+func (c *idClock) storeLimit(cfg *channel.Config) {
 	cfg.Now = c.now
 }
 
@@ -45,7 +45,7 @@ func TestAMidCanBeAskedFor(t *testing.T) {
 	t.Parallel()
 	clock := newClock()
 	nowMS := clock.mid() / 10_000
-	h, sinks := open(t, memory.New(memory.Config{}), 1, clock.set)
+	h, sinks := open(t, memory.New(memory.Config{}), 1, clock.storeLimit)
 	publish(t, h, push("other", "x", time.Minute))
 	c, _, _ := follow(t, h, sinks[0], "k", 1)
 	ahead := id(nowMS+int64(time.Hour/time.Millisecond)+1, 0)
@@ -96,7 +96,7 @@ func checkStoredChain(t *testing.T, h *channel.Hub, key string, count int, poste
 func TestAMidBelowWhatASubscriberMayHaveSeenIsRefused(t *testing.T) {
 	t.Parallel()
 	clock := newClock()
-	h, sinks := open(t, memory.New(memory.Config{}), 1, clock.set)
+	h, sinks := open(t, memory.New(memory.Config{}), 1, clock.storeLimit)
 	c, _, _ := subscribe(t, h, sinks[0], "k", 1)
 	live := publish(t, h, push("k", "live", 0))[0].Mid
 	if r := publish(t, h, explicit("k", "x", live-4, live-4))[0]; !errors.Is(r.Err, message.ErrMid) {
@@ -119,7 +119,7 @@ func TestAMidAheadOfTheClockIsItsKeysOwn(t *testing.T) {
 	t.Parallel()
 	clock := newClock()
 	s := memory.New(memory.Config{})
-	h, _ := open(t, s, 1, clock.set)
+	h, _ := open(t, s, 1, clock.storeLimit)
 	ahead := clock.mid() + 36_000_000_000
 	if r := publish(t, h, explicit("k", "ahead", ahead, ahead))[0]; r.Err != nil {
 		t.Fatal(r.Err)
@@ -128,17 +128,17 @@ func TestAMidAheadOfTheClockIsItsKeysOwn(t *testing.T) {
 	if next.Err != nil || next.Mid <= ahead {
 		t.Errorf("the next push of the key: %+v after %d", next, ahead)
 	}
-	others := func(h *channel.Hub, most int64) {
+	others := func(h *channel.Hub, limit int64) {
 		t.Helper()
 		for i := range 2000 { // several in each bucket
-			if r := publish(t, h, push(fmt.Sprint(i), "x", time.Duration(i%2)*time.Minute))[0]; r.Err != nil || r.Mid > most {
+			if r := publish(t, h, push(fmt.Sprint(i), "x", time.Duration(i%2)*time.Minute))[0]; r.Err != nil || r.Mid > limit {
 				t.Fatalf("another key: %+v, the clock is at %d", r, clock.mid())
 			}
 		}
 	}
 	others(h, clock.mid()+message.MidStep*60) // each bucket has about eight of these keys
 
-	again, _ := open(t, s, 0, clock.set)
+	again, _ := open(t, s, 0, clock.storeLimit)
 	others(again, clock.mid()+11*10_000_000) // IDs begin above the previous limit
 	if r := publish(t, again, push("k", "after a restart", time.Minute))[0]; r.Err != nil || r.Mid <= next.Mid {
 		t.Errorf("after a restart: %+v after %d", r, next.Mid)
@@ -151,7 +151,7 @@ func TestALiveMidAheadOfTheClockIsNotGivenAgain(t *testing.T) {
 	t.Parallel()
 	clock := newClock()
 	s := memory.New(memory.Config{})
-	h, sinks := open(t, s, 1, clock.set)
+	h, sinks := open(t, s, 1, clock.storeLimit)
 	last := clock.mid() + 36_000_000_000
 	if r := publish(t, h, explicit("k", "ahead", last, last))[0]; r.Err != nil {
 		t.Fatal(r.Err)
@@ -168,7 +168,7 @@ func TestALiveMidAheadOfTheClockIsNotGivenAgain(t *testing.T) {
 			}
 			h.Unsubscribe(sinks[0].id, c)
 		}
-		h, sinks = open(t, s, 1, clock.set)
+		h, sinks = open(t, s, 1, clock.storeLimit)
 	}
 }
 
@@ -178,7 +178,7 @@ func TestALiveMidAheadOfTheLimitFails(t *testing.T) {
 	t.Parallel()
 	clock := newClock()
 	s := &noLimits{Store: memory.New(memory.Config{})}
-	h, sinks := open(t, s, 1, clock.set)
+	h, sinks := open(t, s, 1, clock.storeLimit)
 	s.fail.Store(true)
 	subscribe(t, h, sinks[0], "k", 1)
 	ahead := clock.mid() + 36_000_000_000
@@ -198,7 +198,7 @@ func TestALiveMidAheadOfTheLimitFails(t *testing.T) {
 func TestExplicitMidsAreReleasedInOrder(t *testing.T) {
 	t.Parallel()
 	h, sinks := open(t, memory.New(memory.Config{MaxStoredPerKey: 1 << 20}), 1, nil)
-	c, _, barrier := subscribe(t, h, sinks[0], "k", 1)
+	c, _, startID := subscribe(t, h, sinks[0], "k", 1)
 	var wg sync.WaitGroup
 	var accepted atomic.Int64
 	for p := range 6 {
@@ -223,7 +223,7 @@ func TestExplicitMidsAreReleasedInOrder(t *testing.T) {
 	if int64(len(got)) != accepted.Load() {
 		t.Errorf("%d messages posted, %d pushed", len(got), accepted.Load())
 	}
-	checkChain(t, got, barrier)
+	checkChain(t, got, startID)
 }
 
 // The pushes of one call get their IDs together. If one of them asks for an ID ahead of the clock,
@@ -231,8 +231,8 @@ func TestExplicitMidsAreReleasedInOrder(t *testing.T) {
 func TestWhatFollowsAMidAheadIsAboveIt(t *testing.T) {
 	t.Parallel()
 	clock := newClock()
-	h, sinks := open(t, memory.New(memory.Config{}), 1, clock.set)
-	c, _, barrier := subscribe(t, h, sinks[0], "k", 1)
+	h, sinks := open(t, memory.New(memory.Config{}), 1, clock.storeLimit)
+	c, _, startID := subscribe(t, h, sinks[0], "k", 1)
 	ahead := clock.mid() + 36_000_000_000
 	r := publish(t, h, explicit("k", "1", ahead-8, ahead-8), push("k", "2", 0), explicit("k", "3", ahead-8, ahead), push("k", "4", time.Minute))
 	for i := range r {
@@ -244,7 +244,7 @@ func TestWhatFollowsAMidAheadIsAboveIt(t *testing.T) {
 	if payloads(got) != "1 2 3 4" {
 		t.Errorf("posted %q, want 1 2 3 4", payloads(got))
 	}
-	checkChain(t, got, barrier)
+	checkChain(t, got, startID)
 }
 
 // An unstored message without subscribers does not block a later explicit ID, even if it had to
@@ -289,12 +289,12 @@ func TestWhoSubscribesMeanwhileSeesNoOrderBroken(t *testing.T) {
 					publish(t, h, explicit("k", "1", id(1, 1), id(1, 1)), push("k", "2", 0), row.second)
 				})
 				synctest.Wait()
-				c, _, barrier := subscribe(t, h, sinks[0], "k", 1)
+				c, _, startID := subscribe(t, h, sinks[0], "k", 1)
 				s.answer <- asItIs
 				wg.Wait()
 				got := sinks[0].of(c)
-				if payloads(got) != row.want || got[0].Mid <= barrier {
-					t.Errorf("posted %q, the first with mid %d after barrier %d; want %q", payloads(got), got[0].Mid, barrier, row.want)
+				if payloads(got) != row.want || got[0].Mid <= startID {
+					t.Errorf("posted %q, the first with mid %d after barrier %d; want %q", payloads(got), got[0].Mid, startID, row.want)
 				}
 			})
 		})
@@ -306,7 +306,7 @@ func TestWhoSubscribesMeanwhileSeesNoOrderBroken(t *testing.T) {
 func TestTheLimitIsMovedForWhatOnlyAPatternSees(t *testing.T) {
 	t.Parallel()
 	clock, backend := newClock(), memory.New(memory.Config{})
-	h, sinks := open(t, backend, 1, clock.set)
+	h, sinks := open(t, backend, 1, clock.storeLimit)
 	limit, err := backend.MidLimit(t.Context())
 	if err != nil {
 		t.Fatal(err)

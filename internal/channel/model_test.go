@@ -19,7 +19,7 @@ import (
 
 // model tracks what a node has promised so far, across restarts.
 type model struct {
-	clock *clock
+	clock *idClock
 	store *memory.Store
 	hub   *channel.Hub
 	sink  *sink
@@ -123,9 +123,9 @@ func (m *model) leave(i int) {
 }
 
 // resume reads the stored messages after mid for r, and checks them.
-func (m *model) resume(t *rapid.T, r *modelReader, mid int64) {
+func (m *model) resume(t *rapid.T, r *modelReader, id int64) {
 	var got []int64
-	for at, first := mid, true; ; first = false {
+	for at, first := id, true; ; first = false {
 		p, err := m.hub.Resume(context.Background(), r.key, at, first)
 		if err != nil {
 			t.Fatal(err)
@@ -141,12 +141,12 @@ func (m *model) resume(t *rapid.T, r *modelReader, mid int64) {
 	}
 	var want []int64
 	for _, s := range m.keys[r.key].stored {
-		if s > mid {
+		if s > id {
 			want = append(want, s)
 		}
 	}
 	if !slices.Equal(got, want) {
-		t.Fatalf("Resume(%s, %d) = %v, want %v", r.key, mid, got, want)
+		t.Fatalf("Resume(%s, %d) = %v, want %v", r.key, id, got, want)
 	}
 }
 
@@ -279,7 +279,7 @@ func TestPromisesHoldForMidsThatAreAskedFor(t *testing.T) {
 				m.pattern = &modelReader{channel: c, from: len(m.sink.of(c))}
 			},
 			"time": func(t *rapid.T) {
-				m.clock.move(time.Duration(rapid.Int64Range(-60_000, 3_600_000).Draw(t, "ms")) * time.Millisecond)
+				m.clock.raiseLimit(time.Duration(rapid.Int64Range(-60_000, 3_600_000).Draw(t, "ms")) * time.Millisecond)
 			},
 			"restart": m.restart,
 		})

@@ -16,74 +16,74 @@ import (
 // The first result lists all keys that are now relays. The second lists the keys that this node may
 // have appended to and no longer owns. The caller must tell the new owners of those keys to read
 // the store; see Look.
-func (h *Hub) Reown() (relays, left []string) {
+func (h *Hub) Reown() (relays, movedKeys []string) {
 	for i := range h.table.buckets {
-		relays, left = h.relays.reown(h, &h.table.buckets[i], relays, left)
+		relays, movedKeys = h.relays.updateOwnership(h, &h.table.buckets[i], relays, movedKeys)
 	}
 	h.loader.queue.wake()
-	return relays, append(left, h.relays.recent.take(h.elsewhere)...)
+	return relays, append(movedKeys, h.relays.recentKeys.take(h.isRemote)...)
 }
 
-func (r *relays) reown(h *Hub, b *bucket, relays, left []string) (_, _ []string) {
+func (r *relayTracker) updateOwnership(h *Hub, b *bucket, relays, movedKeys []string) (_, _ []string) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	var idle []place
+	var idle []location
 	for hash, c := range b.channels {
 		for ; c != nil; c = c.next {
-			elsewhere := h.elsewhere(c.key)
-			if elsewhere && c.state&relayed == 0 && c.state&(loaded|used) != 0 {
-				left = append(left, c.key)
+			isRemote := h.isRemote(c.key)
+			if isRemote && c.state&relayed == 0 && c.state&(loaded|hasEmitted) != 0 {
+				movedKeys = append(movedKeys, c.key)
 			}
 			switch {
-			case c.listeners() == 0 && c.idle() && (c.state&relayed == 0 || !elsewhere):
-				idle = append(idle, place{channel: c, hash: hash, bucket: b})
-			case elsewhere && c.listeners() > 0:
-				c.relay()
-			case !elsewhere && c.state&relayed != 0:
+			case c.listeners() == 0 && c.isIdle() && (c.state&relayed == 0 || !isRemote):
+				idle = append(idle, location{channel: c, hash: hash, bucket: b})
+			case isRemote && c.listeners() > 0:
+				c.markRelay()
+			case !isRemote && c.state&relayed != 0:
 				// While it was a relay, the channel may have cleared its doubtful bit without
 				// claiming the key. So require a new claim.
-				c.state = c.state&^(relayed|placed) | b.fresh
-				h.loader.fallBehind(c)
+				c.state = c.state&^(relayed|positioned) | b.initialState
+				h.loader.requestSync(c)
 			}
-			if c.state&relayed != 0 && elsewhere {
+			if c.state&relayed != 0 && isRemote {
 				relays = append(relays, c.key)
 			}
 		}
 	}
 	for _, at := range idle {
-		at.unknow()
+		at.reset()
 	}
-	return relays, left
+	return relays, movedKeys
 }
 
-// unknow resets an unused channel, so that it reads the store before its next push. Another node
+// reset resets an unused channel, so that it reads the store before its next push. Another node
 // may have owned the key in the meantime. The bucket is locked.
-func (at place) unknow() {
+func (at location) reset() {
 	c := at.channel
 	if c.state&relayed != 0 {
-		at.unplace()
+		at.resetRelay()
 		return
 	}
-	at.bucket.remember(c)
-	c.state = c.state&withoutPlace | at.bucket.fresh
-	c.released = at.bucket.last
-	at.bucket.forget(at.hash, c)
+	at.bucket.saveHighWater(c)
+	c.state = c.state&withoutPosition | at.bucket.initialState
+	c.highWater = at.bucket.lastID
+	at.bucket.releaseIfUnused(at.hash, c)
 }
 
-// heard prepares c for a new listener. For the first listener, it sets the high-water mark, which
-// becomes the start ID, so that the listener gets no message that was emitted earlier. In a
-// cluster, a start ID that is too high would hide messages that another node stores. The start ID
-// of a channel that has not been loaded is therefore at most Hub.Moment.
-func (h *Hub) heard(b *bucket, c *Channel) {
+// prepareListener prepares c for a new listener. For the first listener, it sets the high-water
+// mark, which becomes the start ID, so that the listener gets no message that was emitted earlier.
+// In a cluster, a start ID that is too high would hide messages that another node stores. The start
+// ID of a channel that has not been loaded is therefore at most Hub.Moment.
+func (h *Hub) prepareListener(b *bucket, c *Channel) {
 	switch {
-	case h.elsewhere(c.key):
-		h.relays.heardAfar(h, c)
+	case h.isRemote(c.key):
+		h.relays.prepareListener(h, c)
 	case h.cfg.Owns != nil:
-		if c.state&(used|loaded) == 0 && c.listeners() == 0 {
-			c.released = min(c.released, h.Moment())
+		if c.state&(hasEmitted|loaded) == 0 && c.listeners() == 0 {
+			c.highWater = min(c.highWater, h.Moment())
 		}
-	case c.state&used == 0 && c.unused():
-		c.released = max(c.released, b.last)
+	case c.state&hasEmitted == 0 && c.isUnused():
+		c.highWater = max(c.highWater, b.lastID)
 	}
 }
 
@@ -95,69 +95,69 @@ func (h *Hub) heard(b *bucket, c *Channel) {
 //
 // FollowFor may block until ctx ends while it reads the store. Each call must be undone by one
 // UnfollowFor.
-func (h *Hub) FollowFor(ctx context.Context, sink SinkID, key string, mid int64, spare uint32) (c *Channel, ref uint32, released int64, err error) {
-	if err := message.CheckKey(key, int(h.limits.maxKey.Load())); err != nil {
+func (h *Hub) FollowFor(ctx context.Context, sink SinkID, key string, id int64, spare uint32) (c *Channel, ref uint32, highWater int64, err error) {
+	if err := message.CheckKey(key, int(h.limits.maxKeyBytes.Load())); err != nil {
 		return nil, 0, 0, err
 	}
 	_ = h.Load(ctx, key) // new messages are posted even if this fails
 	at := h.table.lock(key)
 	c = at.bucket.open(at.hash, key)
-	h.heard(at.bucket, c)
-	if mid > c.newest() {
-		at.bucket.last = max(at.bucket.last, min(mid, h.clock.most()))
-		if !h.elsewhere(key) {
-			h.loader.fallBehind(c)
+	h.prepareListener(at.bucket, c)
+	if id > c.newestID() {
+		at.bucket.lastID = max(at.bucket.lastID, min(id, h.clock.clusterUpperBound()))
+		if !h.isRemote(key) {
+			h.loader.requestSync(c)
 		}
 	}
-	c.more().links++
-	ref, released = c.join(sink, spare), c.released
+	c.ensureExtra().remoteNodes++
+	ref, highWater = c.addListener(sink, spare), c.highWater
 	at.bucket.mu.Unlock()
 	h.loader.queue.wake()
-	return c, ref, released, nil
+	return c, ref, highWater, nil
 }
 
 // UnfollowFor undoes one FollowFor of sink.
 func (h *Hub) UnfollowFor(sink SinkID, c *Channel) {
 	at := h.table.lock(c.key)
 	defer at.bucket.mu.Unlock()
-	c.extra.links--
-	c.leave(sink)
-	at.bucket.forget(at.hash, c)
+	c.extra.remoteNodes--
+	c.removeListener(sink)
+	at.bucket.releaseIfUnused(at.hash, c)
 }
 
 // Weigh sets the total number of connections on other nodes that subscribe to c through sink. c may
 // belong to a key or a pattern.
 func (h *Hub) Weigh(sink SinkID, c *Channel, n int) {
-	if c.pattern {
-		h.emitter.patterns.weigh(sink, c, n)
+	if c.isPattern {
+		h.emitter.patterns.setRemoteSubscribers(sink, c, n)
 		return
 	}
 	at := h.table.lock(c.key)
 	defer at.bucket.mu.Unlock()
-	c.weigh(sink, n)
+	c.setRemoteSubscribers(sink, n)
 }
 
-func (c *Channel) weigh(sink SinkID, n int) {
-	if s := c.find(sink); s != nil && c.extra != nil && c.extra.links > 0 {
-		c.extra.afar = n
-		s.count = uint32(c.extra.links + n)
+func (c *Channel) setRemoteSubscribers(sink SinkID, n int) {
+	if s := c.findSlot(sink); s != nil && c.extra != nil && c.extra.remoteNodes > 0 {
+		c.extra.remoteSubscribers = n
+		s.count = uint32(c.extra.remoteNodes + n)
 	}
 }
 
 // Strays waits until this node has appended to keys that another node owns, and returns those keys.
 // The caller must tell their owners to read the store (Look). Strays returns nil if ctx ends.
-func (h *Hub) Strays(ctx context.Context) []string { return h.relays.strays.take(ctx) }
+func (h *Hub) Strays(ctx context.Context) []string { return h.relays.nonOwnerWrites.take(ctx) }
 
-// strays is a set of keys that this node has written to without owning them.
-type strays struct {
+// keyQueue is a set of keys that this node has written to without owning them.
+type keyQueue struct {
 	mu     sync.Mutex
 	keys   map[string]struct{}
 	filled chan struct{} // signals new keys; capacity 1
 }
 
-func (s *strays) init() { s.keys, s.filled = map[string]struct{}{}, make(chan struct{}, 1) }
+func (s *keyQueue) init() { s.keys, s.filled = map[string]struct{}{}, make(chan struct{}, 1) }
 
-func (s *strays) add(key string) {
+func (s *keyQueue) add(key string) {
 	s.mu.Lock()
 	s.keys[key] = struct{}{}
 	s.mu.Unlock()
@@ -167,7 +167,7 @@ func (s *strays) add(key string) {
 	}
 }
 
-func (s *strays) take(ctx context.Context) (keys []string) {
+func (s *keyQueue) take(ctx context.Context) (keys []string) {
 	for len(keys) == 0 { // an earlier call may have taken the signaled keys
 		select {
 		case <-ctx.Done():
@@ -182,9 +182,9 @@ func (s *strays) take(ctx context.Context) (keys []string) {
 	return keys
 }
 
-// relays turns channels into relays when another node owns their keys, and back. It also remembers
-// the keys whose owners may not know all messages that this node has stored.
-type relays struct {
-	recent recent // keys that this node has recently appended to as their owner
-	strays strays // keys that this node appended to although another node owns them
+// relayTracker turns channels into relays when another node owns their keys, and back. It also
+// remembers the keys whose owners may not know all messages that this node has stored.
+type relayTracker struct {
+	recentKeys     recentKeys // keys that this node has recently appended to as their owner
+	nonOwnerWrites keyQueue   // keys that this node appended to although another node owns them
 }

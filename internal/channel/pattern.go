@@ -13,32 +13,32 @@ import (
 // ErrPatterns is returned by SubscribePattern if a new pattern would exceed Config.MaxPatterns.
 var ErrPatterns = errors.New("max_patterns reached")
 
-// patterns is the set of patterns that have subscribers. Each emitted message is matched against
+// patternSet is the set of patterns that have subscribers. Each emitted message is matched against
 // them with only its bucket locked. The list is therefore immutable, and every change replaces it.
-type patterns struct {
-	list atomic.Pointer[[]pattern] // nil if empty
+type patternSet struct {
+	list atomic.Pointer[[]patternSnapshot] // nil if empty
 
-	mu   sync.Mutex // serializes changes of list, and guards the channels in it
-	most int        // Config.MaxPatterns; never changes
+	mu          sync.Mutex // serializes changes of list, and guards the channels in it
+	maxPatterns int        // Config.MaxPatterns; never changes
 }
 
-// pattern is an immutable snapshot of a pattern's subscribers.
-type pattern struct {
+// patternSnapshot is an immutable snapshot of a pattern's subscribers.
+type patternSnapshot struct {
 	channel *Channel
 	slots   []slot // copy of the channel's slots
 	count   int    // total number of subscribers
 }
 
 // all returns the current patterns. The caller must not modify them.
-func (p *patterns) all() []pattern {
+func (p *patternSet) all() []patternSnapshot {
 	if list := p.list.Load(); list != nil {
 		return *list
 	}
 	return nil
 }
 
-// swap replaces the current list. The caller holds p.mu.
-func (p *patterns) swap(list []pattern) {
+// replace replaces the current list. The caller holds p.mu.
+func (p *patternSet) replace(list []patternSnapshot) {
 	if len(list) == 0 {
 		p.list.Store(nil)
 		return
@@ -46,10 +46,10 @@ func (p *patterns) swap(list []pattern) {
 	p.list.Store(&list)
 }
 
-// asPattern returns a snapshot of c for the list of patterns.
-func (c *Channel) asPattern() pattern {
-	p := pattern{channel: c, count: c.receivers()}
-	c.each(func(s slot) { p.slots = append(p.slots, s) })
+// patternSnapshot returns a snapshot of c for the list of patterns.
+func (c *Channel) patternSnapshot() patternSnapshot {
+	p := patternSnapshot{channel: c, count: c.allSubscribers()}
+	c.eachSlot(func(s slot) { p.slots = append(p.slots, s) })
 	return p
 }
 
@@ -58,24 +58,24 @@ func (c *Channel) asPattern() pattern {
 // channel (see Channel.Pattern), in order for each key. A sink may therefore get one message
 // through several channels. ref and spare are as in Subscribe.
 func (h *Hub) SubscribePattern(sink SinkID, text string, spare uint32) (c *Channel, ref uint32, err error) {
-	if most := int(h.limits.maxKey.Load()); len(text) > most {
-		return nil, 0, fmt.Errorf("%w: a pattern of %d bytes, max_key_bytes is %d", message.ErrKey, len(text), most)
+	if limit := int(h.limits.maxKeyBytes.Load()); len(text) > limit {
+		return nil, 0, fmt.Errorf("%w: a pattern of %d bytes, max_key_bytes is %d", message.ErrKey, len(text), limit)
 	}
 	p := &h.emitter.patterns
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	list := slices.Clone(p.all())
-	i := slices.IndexFunc(list, func(p pattern) bool { return p.channel.key == text })
+	i := slices.IndexFunc(list, func(p patternSnapshot) bool { return p.channel.key == text })
 	if i < 0 {
-		if i = len(list); i >= p.most {
-			return nil, 0, fmt.Errorf("%w: %d", ErrPatterns, p.most)
+		if i = len(list); i >= p.maxPatterns {
+			return nil, 0, fmt.Errorf("%w: %d", ErrPatterns, p.maxPatterns)
 		}
-		list = append(list, pattern{channel: &Channel{key: text, pattern: true}})
+		list = append(list, patternSnapshot{channel: &Channel{key: text, isPattern: true}})
 	}
 	c = list[i].channel
-	ref = c.join(sink, spare)
-	list[i] = c.asPattern()
-	p.swap(list)
+	ref = c.addListener(sink, spare)
+	list[i] = c.patternSnapshot()
+	p.replace(list)
 	return c, ref, nil
 }
 
@@ -85,13 +85,13 @@ func (h *Hub) UnsubscribePattern(sink SinkID, c *Channel) {
 	p := &h.emitter.patterns
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	c.leave(sink)
+	c.removeListener(sink)
 	list := slices.Clone(p.all())
-	i := slices.IndexFunc(list, func(p pattern) bool { return p.channel == c })
-	if list[i] = c.asPattern(); c.listeners() == 0 {
+	i := slices.IndexFunc(list, func(p patternSnapshot) bool { return p.channel == c })
+	if list[i] = c.patternSnapshot(); c.listeners() == 0 {
 		list = slices.Delete(list, i, i+1)
 	}
-	p.swap(list)
+	p.replace(list)
 }
 
 // FollowPatternFor is like SubscribePattern for another node. Weigh reports how many subscribers
@@ -104,8 +104,8 @@ func (h *Hub) FollowPatternFor(sink SinkID, text string, spare uint32) (c *Chann
 	p := &h.emitter.patterns
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	c.more().links++
-	p.recount(c)
+	c.ensureExtra().remoteNodes++
+	p.updateSnapshot(c)
 	return c, ref, nil
 }
 
@@ -113,38 +113,38 @@ func (h *Hub) FollowPatternFor(sink SinkID, text string, spare uint32) (c *Chann
 func (h *Hub) UnfollowPatternFor(sink SinkID, c *Channel) {
 	p := &h.emitter.patterns
 	p.mu.Lock()
-	c.extra.links--
+	c.extra.remoteNodes--
 	p.mu.Unlock()
 	h.UnsubscribePattern(sink, c)
 }
 
-func (p *patterns) weigh(sink SinkID, c *Channel, n int) {
+func (p *patternSet) setRemoteSubscribers(sink SinkID, c *Channel, n int) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	c.weigh(sink, n)
-	p.recount(c)
+	c.setRemoteSubscribers(sink, n)
+	p.updateSnapshot(c)
 }
 
-// recount updates the snapshot of c in the list. The caller holds p.mu.
-func (p *patterns) recount(c *Channel) {
+// updateSnapshot updates the snapshot of c in the list. The caller holds p.mu.
+func (p *patternSet) updateSnapshot(c *Channel) {
 	list := slices.Clone(p.all())
-	if i := slices.IndexFunc(list, func(p pattern) bool { return p.channel == c }); i >= 0 {
-		list[i] = c.asPattern()
-		p.swap(list)
+	if i := slices.IndexFunc(list, func(p patternSnapshot) bool { return p.channel == c }); i >= 0 {
+		list[i] = c.patternSnapshot()
+		p.replace(list)
 	}
 }
 
 // FeedPattern posts m, which another node has emitted, to the local subscribers of the pattern
 // given by text. The argument named but is the sink that leads to the other nodes. That sink is
 // skipped, because those nodes get the message directly.
-func (h *Hub) FeedPattern(text string, m *message.Message, but SinkID) (touched SinkSet) {
+func (h *Hub) FeedPattern(text string, m *message.Message, except SinkID) (touched SinkSet) {
 	all := h.emitter.patterns.all()
-	i := slices.IndexFunc(all, func(p pattern) bool { return p.channel.key == text })
+	i := slices.IndexFunc(all, func(p patternSnapshot) bool { return p.channel.key == text })
 	if i < 0 {
 		return 0
 	}
 	for _, s := range all[i].slots {
-		if s.sink != but {
+		if s.sink != except {
 			h.emitter.sinks[s.sink].Post(all[i].channel, s.ref, m)
 			touched.add(s.sink)
 		}
@@ -156,8 +156,8 @@ func (h *Hub) FeedPattern(text string, m *message.Message, but SinkID) (touched 
 func (h *Hub) Patterns() int { return len(h.emitter.patterns.all()) }
 
 // matches reports whether key matches any pattern that has subscribers.
-func (ps *patterns) matches(key string) bool {
-	return slices.ContainsFunc(ps.all(), func(p pattern) bool { return message.Match(p.channel.key, key) })
+func (ps *patternSet) matches(key string) bool {
+	return slices.ContainsFunc(ps.all(), func(p patternSnapshot) bool { return message.Match(p.channel.key, key) })
 }
 
 // postPatterns posts m to the subscribers of all patterns that match its key, and returns their

@@ -29,10 +29,10 @@ func (s *unwell) Healthy() error {
 func TestPositionOfAnIdleNode(t *testing.T) {
 	t.Parallel()
 	clock, backend := newClock(), &unwell{Store: memory.New(memory.Config{})}
-	h, _ := open(t, backend, 1, func(c *channel.Config) { clock.set(c); c.Owns = func(string) bool { return true } })
+	h, _ := open(t, backend, 1, func(c *channel.Config) { clock.storeLimit(c); c.Owns = func(string) bool { return true } })
 	for _, expire := range []time.Duration{0, time.Minute} {
 		publish(t, h, push("k", "before", time.Minute))
-		clock.move(time.Hour)
+		clock.raiseLimit(time.Hour)
 		backend.away.Store(true)
 		if position := h.Position(); position >= clock.mid()-message.MidAt(time.Unix(1, 0)) {
 			t.Errorf("Position = %d while the store is away: mids of others fall behind the clock", position)

@@ -35,46 +35,46 @@ type Page struct {
 //
 // The argument first must be true if mid is the position that the client sent, because that
 // position may be older than the store's records.
-func (h *Hub) Resume(ctx context.Context, key string, mid int64, first bool) (Page, error) {
-	if h.elsewhere(key) {
+func (h *Hub) Resume(ctx context.Context, key string, id int64, first bool) (Page, error) {
+	if h.isRemote(key) {
 		if err := h.Load(ctx, key); err != nil {
 			return Page{}, err
 		}
 	}
-	upto, last, since, err := h.reader.standing(h, ctx, key)
+	upTo, last, since, err := h.reader.resumeBounds(h, ctx, key)
 	if err != nil {
 		return Page{}, err
 	}
-	if last <= mid {
-		upto = last // nothing was missed, and newer messages will be posted
+	if last <= id {
+		upTo = last // nothing was missed, and newer messages will be posted
 	}
 	var found []message.Message
-	if upto > mid {
-		if found, err = h.cfg.Store.Range(ctx, key, mid+1, upto, false, pageMessages, pageBytes); err != nil {
+	if upTo > id {
+		if found, err = h.cfg.Store.Range(ctx, key, id+1, upTo, false, pageMessages, pageBytes); err != nil {
 			return Page{}, err
 		}
 	}
-	return h.reader.finishPage(h, ctx, key, mid, last, first, newPage(found, mid, upto, last, since))
+	return h.reader.finishPage(h, ctx, key, id, last, first, newPage(found, id, upTo, last, since))
 }
 
 // newPage builds a Page from the messages that were found with mid < ID <= upto. The argument last
 // is the ID of the last stored message whose ID is at most upto.
-func newPage(found []message.Message, mid, upto, last, since int64) Page {
-	p := Page{Messages: found, Upto: upto, Last: len(found) == 0 || found[len(found)-1].Mid >= last, From: last, Since: since}
+func newPage(found []message.Message, id, upTo, last, since int64) Page {
+	p := Page{Messages: found, Upto: upTo, Last: len(found) == 0 || found[len(found)-1].Mid >= last, From: last, Since: since}
 	if len(found) > 0 {
 		p.From = found[0].Mid
 	} else {
-		p.Gap = last > mid
+		p.Gap = last > id
 	}
 	return p
 }
 
 // finishPage completes the page p and updates the statistics. On the first page of a resume, it
 // also checks for gaps with findGap.
-func (r *reader) finishPage(h *Hub, ctx context.Context, key string, mid, last int64, first bool, p Page) (_ Page, err error) {
+func (r *reader) finishPage(h *Hub, ctx context.Context, key string, id, last int64, first bool, p Page) (_ Page, err error) {
 	if first {
 		h.Stats.Resumes.Add(1)
-		err = r.findGap(ctx, key, mid, last, p.Since, &p)
+		err = r.findGap(ctx, key, id, last, p.Since, &p)
 	}
 	if p.Gap {
 		h.Stats.Gaps.Add(1)
@@ -82,9 +82,9 @@ func (r *reader) finishPage(h *Hub, ctx context.Context, key string, mid, last i
 	return p, err
 }
 
-// released returns two IDs that tell a resume how far to read. All messages of key with an ID of at
-// most upto have been posted to subscribers. last is the highest stored ID among them. If known is
-// false, last is not valid, and the caller must ask the store.
+// cachedBounds returns two IDs that tell a resume how far to read. All messages of key with an ID
+// of at most upto have been posted to subscribers. last is the highest stored ID among them. If
+// known is false, last is not valid, and the caller must ask the store.
 //
 // Messages of an append in progress count as not yet posted, even if they are already durable,
 // because earlier unstored messages may still have to be posted before them.
@@ -92,7 +92,7 @@ func (r *reader) finishPage(h *Hub, ctx context.Context, key string, mid, last i
 // The argument stored is the key's last ID, as just read from the store. A channel that is not
 // loaded may adopt this ID, so that it can later detect messages that resumed subscribers have
 // missed.
-func (r *reader) released(h *Hub, key string, stored int64) (upto, last int64, known bool) {
+func (r *reader) cachedBounds(h *Hub, key string, stored int64) (upTo, last int64, known bool) {
 	hash := h.table.hash(key)
 	b := h.table.bucketOf(hash)
 	b.mu.Lock()
@@ -100,104 +100,104 @@ func (r *reader) released(h *Hub, key string, stored int64) (upto, last int64, k
 	c := b.find(hash, key)
 	switch {
 	case c == nil:
-		return max(stored, b.last), stored, true
-	case c.state&placed != 0 || c.state&(scheduled|loaded) == scheduled|loaded:
-		return c.released, min(c.stored, c.released), c.state&loaded != 0
+		return max(stored, b.lastID), stored, true
+	case c.state&positioned != 0 || c.state&(scheduled|loaded) == scheduled|loaded:
+		return c.highWater, min(c.lastStored, c.highWater), c.state&loaded != 0
 	case c.state&loaded != 0: // the channel may know more than the store's answer
-		stored = max(stored, c.stored)
+		stored = max(stored, c.lastStored)
 	// The store's last ID may belong to the append that is still in progress.
-	case c.state&unclaimed != 0 && stored > c.released:
-		return c.released, 0, false
-	case c.state&behind == 0 && (h.cfg.Owns == nil || stored <= c.released):
-		c.know(stored)
+	case c.state&appendingUnclaimed != 0 && stored > c.highWater:
+		return c.highWater, 0, false
+	case c.state&needsSync == 0 && (h.cfg.Owns == nil || stored <= c.highWater):
+		c.markLoaded(stored)
 	}
-	// Do not use b.last as the bound here, because a push may still get an explicit ID below it.
-	return max(stored, c.released), stored, true
+	// Do not use b.lastID as the bound here, because a push may still get an explicit ID below it.
+	return max(stored, c.highWater), stored, true
 }
 
-// standing returns the same IDs as Hub.released, but makes whatever store calls are needed to
+// resumeBounds returns the same IDs as Hub.released, but makes whatever store calls are needed to
 // determine them. It also returns the key's Info.Since.
-func (r *reader) standing(h *Hub, ctx context.Context, key string) (upto, last, since int64, err error) {
+func (r *reader) resumeBounds(h *Hub, ctx context.Context, key string) (upTo, last, since int64, err error) {
 	for {
 		info, err := r.confirmedInfo(h, ctx, key)
 		if err != nil {
 			return 0, 0, 0, err
 		}
-		upto, last, known := r.released(h, key, info.Last)
+		upTo, last, known := r.cachedBounds(h, key, info.Last)
 		if !known && r.awaitUnclaimed(h, ctx, key) {
 			continue
 		}
 		if !known {
-			if last, known, err = r.lastUpto(ctx, key, upto); known && !r.noteLast(h, key, upto, last) {
+			if last, known, err = r.lastStoredUpTo(ctx, key, upTo); known && !r.cacheLastStored(h, key, upTo, last) {
 				continue
 			}
 		}
-		if err != nil || known || h.relays.tear(h, key, upto) {
-			return upto, last, info.Since, err
+		if err != nil || known || h.relays.syncAfterGap(h, key, upTo) {
+			return upTo, last, info.Since, err
 		}
 	}
 }
 
-// lastUpto returns the highest ID, not exceeding upto, that was ever stored for key, even if that
-// message no longer exists. If the key has newer messages, the ID is taken from the Prev of the
-// first of them. If that message no longer exists, the result known is false.
+// lastStoredUpTo returns the highest ID, not exceeding upto, that was ever stored for key, even if
+// that message no longer exists. If the key has newer messages, the ID is taken from the Prev of
+// the first of them. If that message no longer exists, the result known is false.
 //
-// lastUpto reads the key's record again, because a record read before upto was determined may be
-// outdated.
-func (r *reader) lastUpto(ctx context.Context, key string, upto int64) (last int64, known bool, err error) {
+// lastStoredUpTo reads the key's record again, because a record read before upto was determined may
+// be outdated.
+func (r *reader) lastStoredUpTo(ctx context.Context, key string, upTo int64) (last int64, known bool, err error) {
 	info, err := r.info(ctx, key)
-	if err != nil || info.Last <= upto {
+	if err != nil || info.Last <= upTo {
 		return info.Last, err == nil, err
 	}
-	above, err := r.store.Range(ctx, key, upto+1, math.MaxInt64, false, 1, 0)
-	if err != nil || len(above) == 0 || above[0].Prev > upto {
+	above, err := r.store.Range(ctx, key, upTo+1, math.MaxInt64, false, 1, 0)
+	if err != nil || len(above) == 0 || above[0].Prev > upTo {
 		return 0, false, err
 	}
 	return above[0].Prev, true, nil
 }
 
-// noteLast sets the channel's last stored ID to the argument last, which was determined for the
-// high-water mark upto. It returns false if the mark has moved or the channel was loaded in the
+// cacheLastStored sets the channel's last stored ID to the argument last, which was determined for
+// the high-water mark upto. It returns false if the mark has moved or the channel was loaded in the
 // meantime.
-func (r *reader) noteLast(h *Hub, key string, upto, last int64) bool {
+func (r *reader) cacheLastStored(h *Hub, key string, upTo, last int64) bool {
 	at := h.table.lock(key)
 	defer at.bucket.mu.Unlock()
 	c := at.bucket.find(at.hash, key)
-	if c == nil || c.released != upto || c.state&loaded != 0 {
+	if c == nil || c.highWater != upTo || c.state&loaded != 0 {
 		return c == nil
 	}
-	c.stored = last
+	c.lastStored = last
 	c.state |= loaded
 	return true
 }
 
-// tear handles a relay whose next stored message, the first after the high-water mark upto, no
-// longer exists. It sets the channel's behind bit, so that a loader disconnects the subscribers
+// syncAfterGap handles a relay whose next stored message, the first after the high-water mark upto,
+// no longer exists. It sets the channel's behind bit, so that a loader disconnects the subscribers
 // before it emits later messages. It returns false if the mark has moved in the meantime, or if the
 // channel is not a relay.
-func (r *relays) tear(h *Hub, key string, upto int64) bool {
+func (r *relayTracker) syncAfterGap(h *Hub, key string, upTo int64) bool {
 	at := h.table.lock(key)
 	c := at.bucket.find(at.hash, key)
-	torn := c != nil && c.released == upto && c.state&relayed != 0
-	if torn {
-		h.loader.fallBehind(c)
+	isRelayWithGap := c != nil && c.highWater == upTo && c.state&relayed != 0
+	if isRelayWithGap {
+		h.loader.requestSync(c)
 	}
 	at.bucket.mu.Unlock()
 	h.loader.queue.wake()
-	return torn
+	return isRelayWithGap
 }
 
 // findGap checks on the first page whether messages after mid are missing at the start or the end
 // of the backlog. Gaps in the middle are visible in the prev of the messages. last is the key's
 // last stored ID, and since is its Info.Since.
-func (r *reader) findGap(ctx context.Context, key string, mid, last, since int64, p *Page) error {
+func (r *reader) findGap(ctx context.Context, key string, id, last, since int64, p *Page) error {
 	switch {
-	case mid > 0 && mid < since && mid != last:
+	case id > 0 && id < since && id != last:
 		p.Gap = true
-	case len(p.Messages) > 0 && p.Messages[0].Prev > mid:
+	case len(p.Messages) > 0 && p.Messages[0].Prev > id:
 		p.Gap = true
 	case !p.Last:
-		newest, err := r.store.Range(ctx, key, mid+1, p.Upto, true, 1, 0)
+		newest, err := r.store.Range(ctx, key, id+1, p.Upto, true, 1, 0)
 		if err != nil {
 			return err
 		}
@@ -215,17 +215,17 @@ func (r *reader) findGap(ctx context.Context, key string, mid, last, since int64
 // IDs may then be behind the clock.
 func (h *Hub) Position() int64 {
 	now := h.clock.now()
-	position := h.clock.time(now)
+	position := h.clock.idAt(now)
 	switch {
 	case h.cfg.Owns == nil:
-	case h.clock.late(now) && h.reader.storeHealthy():
+	case h.clock.isLimitStale(now) && h.reader.isStoreHealthy():
 		position = message.MidAt(now)
 	default:
 		// The floor of a new epoch can put this node's IDs ahead of the clock. Other nodes may not
 		// have entered that epoch yet, and still assign lower IDs.
 		position = min(position, message.MidAt(now))
 	}
-	return align(position) - message.MidStep
+	return alignID(position) - message.MidStep
 }
 
 // SharedPosition is like Position, but returns an earlier position to allow for other nodes whose
@@ -243,11 +243,11 @@ func (h *Hub) SharedPosition() int64 {
 // IDs have fallen behind the clock, this bound is more than one message.MidStep above Position. The
 // reason is that some IDs then lie in the reserved range just below the ID limit, which Position
 // excludes.
-func (h *Hub) Furthest() int64 { return h.clock.furthest() }
+func (h *Hub) Furthest() int64 { return h.clock.highestAssigned() }
 
-func (r *reader) storeHealthy() bool {
-	s, tells := r.store.(store.Health)
-	return !tells || s.Healthy() == nil
+func (r *reader) isStoreHealthy() bool {
+	s, ok := r.store.(store.Health)
+	return !ok || s.Healthy() == nil
 }
 
 // Range returns stored, unexpired messages of key, as Store.Range does.
@@ -257,13 +257,13 @@ func (h *Hub) Range(ctx context.Context, key string, from, to int64, reverse boo
 
 // Delete removes stored messages of key, as Store.Delete does. Without mids, it deletes the whole
 // key.
-func (h *Hub) Delete(ctx context.Context, key string, mids ...int64) (int, error) {
-	return h.cfg.Store.Delete(ctx, key, mids...)
+func (h *Hub) Delete(ctx context.Context, key string, ids ...int64) (int, error) {
+	return h.cfg.Store.Delete(ctx, key, ids...)
 }
 
 // Trim removes stored messages of key, as Store.Trim does.
-func (h *Hub) Trim(ctx context.Context, key string, keep int, minMid int64) (int, error) {
-	return h.cfg.Store.Trim(ctx, key, keep, minMid)
+func (h *Hub) Trim(ctx context.Context, key string, keep int, minID int64) (int, error) {
+	return h.cfg.Store.Trim(ctx, key, keep, minID)
 }
 
 // DeleteKeys deletes each of keys as a whole, as Store.DeleteKeys does.
@@ -286,7 +286,7 @@ func (h *Hub) Subscribers(key string) int {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	if c := b.find(hash, key); c != nil {
-		return c.receivers()
+		return c.allSubscribers()
 	}
 	return 0
 }
@@ -295,10 +295,10 @@ func (h *Hub) Subscribers(key string) int {
 // returns at most limit keys, where 0 means no limit. It scans all channels, locking one bucket at
 // a time.
 func (h *Hub) Subscribed(pattern string, limit int) (keys []string) {
-	var some []string
+	var inBucket []string
 	for i := range h.table.buckets {
-		some = h.table.buckets[i].appendSubscribed(some[:0])
-		for _, key := range some {
+		inBucket = h.table.buckets[i].appendSubscribed(inBucket[:0])
+		for _, key := range inBucket {
 			if !message.Match(pattern, key) {
 				continue
 			}

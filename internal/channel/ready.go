@@ -26,9 +26,9 @@ func (q *readyQueue) put(c *Channel) bool {
 // wake wakes one goroutine that waits in take.
 func (q *readyQueue) wake() { q.filled.Signal() }
 
-// again adds c even if the queue is closed, and wakes a goroutine. It is for loaders and appenders
-// that pass on a channel. The appenders drain their queue before they end.
-func (q *readyQueue) again(c *Channel) {
+// requeue adds c even if the queue is closed, and wakes a goroutine. It is for loaders and
+// appenders that pass on a channel. The appenders drain their queue before they end.
+func (q *readyQueue) requeue(c *Channel) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	q.queue = append(q.queue, c)
@@ -37,30 +37,30 @@ func (q *readyQueue) again(c *Channel) {
 
 // take waits until the queue has channels, and returns them in dst, limited in number by the
 // argument most. It returns none if the queue is closed and empty.
-func (q *readyQueue) take(dst []*Channel, most int) []*Channel {
+func (q *readyQueue) take(dst []*Channel, limit int) []*Channel {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	for len(q.queue) == 0 && !q.closed {
 		q.filled.Wait()
 	}
-	dst = q.pop(dst, most)
+	dst = q.pop(dst, limit)
 	if len(q.queue) > 0 {
 		q.filled.Signal()
 	}
 	return dst
 }
 
-// takeNow is like take, but does not wait.
-func (q *readyQueue) takeNow(dst []*Channel, most int) []*Channel {
+// tryTake is like take, but does not wait.
+func (q *readyQueue) tryTake(dst []*Channel, limit int) []*Channel {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	return q.pop(dst, most)
+	return q.pop(dst, limit)
 }
 
 // pop moves channels from the front of the queue to dst[:0], limited in number by the argument
 // most. The caller holds q.mu.
-func (q *readyQueue) pop(dst []*Channel, most int) []*Channel {
-	n := min(len(q.queue), most)
+func (q *readyQueue) pop(dst []*Channel, limit int) []*Channel {
+	n := min(len(q.queue), limit)
 	dst = append(dst[:0], q.queue[:n]...)
 	clear(q.queue[:n])
 	if n == len(q.queue) {

@@ -168,8 +168,8 @@ func (f *feeder) run(ctx context.Context) {
 	}
 }
 
-// feed sets the member that receives the messages of f, starting with the next call of f.begin. A
-// nil member breaks the link.
+// feed sets the member that receives the messages of f, starting with the next call of
+// f.beginEpoch. A nil member breaks the link.
 func (f *feeder) feed(to *member) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -177,9 +177,9 @@ func (f *feeder) feed(to *member) {
 }
 
 // begin starts the feed of key after the ID upto.
-func (f *feeder) begin(key string, upto int64) {
+func (f *feeder) begin(key string, upTo int64) {
 	f.mu.Lock()
-	f.queue = append([]fed{{key: key, upto: upto}}, f.queue...)
+	f.queue = append([]fed{{key: key, upto: upTo}}, f.queue...)
 	f.asked = false
 	f.mu.Unlock()
 	f.Flush()
@@ -229,9 +229,9 @@ func (m *member) push(t *testing.T, key, payload string, expire time.Duration) m
 // pushAgo stores a message as if it had been pushed a while ago.
 func (m *member) pushAgo(t *testing.T, key, payload string, ago time.Duration) message.Receipt {
 	t.Helper()
-	mid := message.MidAt(time.Now().Add(-ago))
+	id := message.MidAt(time.Now().Add(-ago))
 	r := m.Publish(t.Context(), []message.Push{
-		{Key: key, Payload: []byte(payload), Expire: time.Minute, Mids: message.Span{First: mid, Last: mid + 1000}},
+		{Key: key, Payload: []byte(payload), Expire: time.Minute, Mids: message.Span{First: id, Last: id + 1000}},
 	})[0]
 	if r.Err != nil {
 		t.Fatal(r.Err)
@@ -251,13 +251,13 @@ func (m *member) subscribe(t *testing.T, key string) *channel.Channel {
 // follow makes m a relay of key, which receives the key's messages from the given owner.
 func (m *member) follow(t *testing.T, owner *member, key string) {
 	t.Helper()
-	released := m.Relay(key)
+	highWater := m.Relay(key)
 	owner.out.feed(m)
-	_, _, upto, err := owner.FollowFor(t.Context(), owner.out.id, key, released, 1)
+	_, _, upTo, err := owner.FollowFor(t.Context(), owner.out.id, key, highWater, 1)
 	if err != nil {
 		t.Fatal(err)
 	}
-	owner.out.begin(key, upto)
+	owner.out.begin(key, upTo)
 }
 
 // sees waits until the subscriber of c at m has been posted n messages, and returns all posted
@@ -481,9 +481,9 @@ func TestAResumeAtARelayEndsWhereTheFeedBegins(t *testing.T) {
 
 // tellsAllIsGone checks that a resume of key after the ID mid reports a gap that extends to the
 // given last ID.
-func (m *member) tellsAllIsGone(t *testing.T, key string, mid, last int64) {
+func (m *member) tellsAllIsGone(t *testing.T, key string, id, last int64) {
 	t.Helper()
-	page, err := m.Resume(t.Context(), key, mid, true)
+	page, err := m.Resume(t.Context(), key, id, true)
 	if err != nil || !page.Gap || page.From != last || !page.Last {
 		t.Errorf("at %s: page %+v, %v; want a gap up to %d", m.name, page, err, last)
 	}
@@ -519,11 +519,11 @@ func TestAResumeAtARelayTellsWhatIsGoneBeforeTheNextMessage(t *testing.T) {
 			a, b := all[0], all[1]
 			seen := a.push(t, "k", "1", time.Minute)
 			gone := a.push(t, "k", "2", time.Minute)
-			mids := []int64{seen.Mid, gone.Mid}
+			ids := []int64{seen.Mid, gone.Mid}
 			if left {
-				mids = mids[1:]
+				ids = ids[1:]
 			}
-			if _, err := a.Delete(t.Context(), "k", mids...); err != nil || seen.Err != nil || gone.Err != nil {
+			if _, err := a.Delete(t.Context(), "k", ids...); err != nil || seen.Err != nil || gone.Err != nil {
 				t.Fatal(err, seen.Err, gone.Err)
 			}
 			b.follow(t, a, "k")
@@ -730,8 +730,8 @@ func TestWhoFollowsAfterALookIsToldOfTheStray(t *testing.T) {
 	if r := <-pushed; r.Err != nil || stray.Err != nil {
 		t.Fatal(r.Err, stray.Err)
 	}
-	if _, _, upto, err := a.FollowFor(t.Context(), a.out.id, "k", 0, 1); err != nil || upto < stray.Mid {
-		t.Errorf("who follows is told that all is released up to %d, %v; a message was stored as %d", upto, err, stray.Mid)
+	if _, _, upTo, err := a.FollowFor(t.Context(), a.out.id, "k", 0, 1); err != nil || upTo < stray.Mid {
+		t.Errorf("who follows is told that all is released up to %d, %v; a message was stored as %d", upTo, err, stray.Mid)
 	}
 }
 
@@ -762,7 +762,7 @@ func TestALivePushReachesWhoSubscribesWhileTheStoreIsAway(t *testing.T) {
 			owner, at := hub(true)
 			publish(t, owner, push("k", "before", time.Minute))
 			s.away.Store(true)
-			clock.move(time.Minute)
+			clock.raiseLimit(time.Minute)
 			if from == "elsewhere" {
 				relay, there := hub(false)
 				subscribe(t, relay, there, "k", 1)
@@ -785,15 +785,15 @@ func TestALivePushToAKeyThatIsNotOwned(t *testing.T) {
 	t.Parallel()
 	clock, s := newClock(), limited{&shared{Store: memory.New(memory.Config{})}}
 	h, sinks := open(t, s, 1, func(c *channel.Config) {
-		clock.set(c)
+		clock.storeLimit(c)
 		c.Node, c.StoreTimeout, c.Owns = "a", 100*time.Millisecond, func(string) bool { return true }
 	})
 	s.away.Store(true)
-	clock.move(time.Minute)
+	clock.raiseLimit(time.Minute)
 	c, _, _ := subscribe(t, h, sinks[0], "k", 1)
-	heard, unheard := publish(t, h, push("k", "x", 0))[0], publish(t, h, push("unheard", "x", 0))[0]
-	if !errors.Is(heard.Err, store.ErrUnavailable) || unheard.Err != nil {
-		t.Errorf("while the store is away: %v, want ErrUnavailable; to a key without subscribers: %v", heard.Err, unheard.Err)
+	hasSubscribers, withoutSubscribers := publish(t, h, push("k", "x", 0))[0], publish(t, h, push("unheard", "x", 0))[0]
+	if !errors.Is(hasSubscribers.Err, store.ErrUnavailable) || withoutSubscribers.Err != nil {
+		t.Errorf("while the store is away: %v, want ErrUnavailable; to a key without subscribers: %v", hasSubscribers.Err, withoutSubscribers.Err)
 	}
 	s.away.Store(false)
 	before := int64(0)
@@ -957,9 +957,9 @@ func throughChanges(t *testing.T, random *rand.Rand) {
 			}
 			before, seen[message.Mid] = message.Mid, true
 		}
-		for mid := range acknowledged {
-			if !seen[mid] {
-				t.Errorf("%s was not posted %d, which was acknowledged", m.name, mid)
+		for id := range acknowledged {
+			if !seen[id] {
+				t.Errorf("%s was not posted %d, which was acknowledged", m.name, id)
 			}
 		}
 	}

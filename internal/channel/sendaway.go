@@ -15,7 +15,7 @@ type Away interface {
 // look up their node again, and returns their number. Connections that use the Redis protocol stay.
 // The only error is that of ctx.
 func (h *Hub) SendAway(ctx context.Context, key string) (int, error) {
-	return h.closeSubscribed(ctx, key, func(sink Sink, c *Channel, ref uint32, closed chan<- int) bool {
+	return h.closeSubscribers(ctx, key, func(sink Sink, c *Channel, ref uint32, closed chan<- int) bool {
 		away, ok := sink.(Away)
 		if ok {
 			away.SendAway(c, ref, closed)

@@ -6,8 +6,8 @@ import "math/bits"
 // pushes are waiting to be stored.
 type SinkSet uint64
 
-// toStore is the bit of a SinkSet that means that pushes are waiting to be stored.
-const toStore SinkSet = 1 << MaxSinks
+// pushesWaiting is the bit of a SinkSet that means that pushes are waiting to be stored.
+const pushesWaiting SinkSet = 1 << MaxSinks
 
 func (s *SinkSet) add(id SinkID) { *s |= 1 << id }
 func (s SinkSet) len() int       { return bits.OnesCount64(uint64(s)) }
@@ -15,9 +15,9 @@ func (s SinkSet) len() int       { return bits.OnesCount64(uint64(s)) }
 // Flush flushes the sinks in set, and starts storing the waiting pushes. Pushes that were started
 // before one Flush are thus stored together. The caller must not hold the lock of a bucket.
 func (h *Hub) Flush(set SinkSet) {
-	if set&toStore != 0 {
-		h.haveStored()
-		set &^= toStore
+	if set&pushesWaiting != 0 {
+		h.startStoring()
+		set &^= pushesWaiting
 	}
 	for ; set != 0; set &= set - 1 {
 		h.emitter.sinks[bits.TrailingZeros64(uint64(set))].Flush()

@@ -118,7 +118,7 @@ func TestALiveMessageComesAfterTheUnknownOneBeforeIt(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				s := &gated{memory.New(memory.Config{}), make(chan func([]error) []error)}
 				h, sinks := open(t, s, 1, func(c *channel.Config) { c.StoreTimeout = time.Hour })
-				c, _, barrier := subscribe(t, h, sinks[0], "k", 1)
+				c, _, startID := subscribe(t, h, sinks[0], "k", 1)
 				var pushes sync.WaitGroup
 				start := func(payload string, expire time.Duration) {
 					pushes.Go(func() { publish(t, h, push("k", payload, expire)) })
@@ -144,7 +144,7 @@ func TestALiveMessageComesAfterTheUnknownOneBeforeIt(t *testing.T) {
 				if got != "first unknown live " {
 					t.Errorf("posted %q, want first, unknown, live", got)
 				}
-				checkChain(t, sinks[0].of(c), barrier)
+				checkChain(t, sinks[0].of(c), startID)
 			})
 		})
 	}
@@ -194,7 +194,7 @@ func TestABatchIsBounded(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		const bound = 5 << 20 // 4 MiB and one message
-		var calls, most atomic.Int64
+		var calls, limit atomic.Int64
 		s := &failing{Store: memory.New(memory.Config{})}
 		s.append = func(ctx context.Context, e []store.Entry) []error {
 			if calls.Add(1) == 1 {
@@ -204,7 +204,7 @@ func TestABatchIsBounded(t *testing.T) {
 			for i := range e {
 				size += len(e[i].Payload)
 			}
-			most.Store(max(most.Load(), int64(size)))
+			limit.Store(max(limit.Load(), int64(size)))
 			return s.Store.Append(ctx, e)
 		}
 		h, _ := open(t, s, 1, nil)
@@ -218,8 +218,8 @@ func TestABatchIsBounded(t *testing.T) {
 			synctest.Wait()
 		}
 		pushes.Wait()
-		if most.Load() > bound {
-			t.Errorf("an append had %d bytes, want %d at most", most.Load(), bound)
+		if limit.Load() > bound {
+			t.Errorf("an append had %d bytes, want %d at most", limit.Load(), bound)
 		}
 	})
 }
@@ -247,7 +247,7 @@ func TestAnAppendThatDoesNotComeBackIsGivenUp(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := &hanging{Store: memory.New(memory.Config{}), release: make(chan struct{})}
 		h, sinks := open(t, s, 1, func(c *channel.Config) { c.StoreTimeout = 2 * time.Second })
-		c, _, barrier := subscribe(t, h, sinks[0], "k", 1)
+		c, _, startID := subscribe(t, h, sinks[0], "k", 1)
 		var pushes sync.WaitGroup
 		start := func(key, payload string, expire time.Duration, want error) {
 			began := time.Now()
@@ -278,6 +278,6 @@ func TestAnAppendThatDoesNotComeBackIsGivenUp(t *testing.T) {
 		if got != "hangs live next " {
 			t.Errorf("posted %q, want hangs, live, next", got)
 		}
-		checkChain(t, sinks[0].of(c), barrier)
+		checkChain(t, sinks[0].of(c), startID)
 	})
 }

@@ -8,12 +8,12 @@ import (
 // SubscribedAfter returns, in sorted order, up to limit keys that have subscribers on this node. It
 // returns the lowest keys that begin with prefix and are greater than the argument after. It scans
 // all channels, locking one bucket at a time.
-func (h *Hub) SubscribedAfter(prefix, after string, limit int) (first []string) {
+func (h *Hub) SubscribedAfter(prefix, after string, limit int) (keys []string) {
 	last := "" // upper bound for the keys of the result; empty until one is known
-	cut := func() {
-		if slices.Sort(first); len(first) > limit {
-			first = first[:limit]
-			last = first[limit-1]
+	truncate := func() {
+		if slices.Sort(keys); len(keys) > limit {
+			keys = keys[:limit]
+			last = keys[limit-1]
 		}
 	}
 	for i := range h.table.buckets {
@@ -21,16 +21,16 @@ func (h *Hub) SubscribedAfter(prefix, after string, limit int) (first []string) 
 		b.mu.Lock()
 		for _, c := range b.channels {
 			for ; c != nil; c = c.next {
-				if strings.HasPrefix(c.key, prefix) && c.key > after && (last == "" || c.key < last) && c.own() > 0 {
-					first = append(first, c.key)
+				if strings.HasPrefix(c.key, prefix) && c.key > after && (last == "" || c.key < last) && c.localSubscribers() > 0 {
+					keys = append(keys, c.key)
 				}
 			}
 		}
 		b.mu.Unlock()
-		if len(first) > 2*limit {
-			cut()
+		if len(keys) > 2*limit {
+			truncate()
 		}
 	}
-	cut()
-	return first
+	truncate()
+	return keys
 }

@@ -5,20 +5,20 @@ import (
 	"time"
 )
 
-// timeoutShare bounds the reuse of contexts: an append's context may end up to
-// store_timeout/timeoutShare too early.
-const timeoutShare = 8
+// slackDivisor bounds the reuse of contexts: an append's context may end up to
+// store_timeout/slackDivisor too early.
+const slackDivisor = 8
 
-// grace is the divisor that gives the grace period, store_timeout/grace. An append that has not
-// returned this long after its context has ended is abandoned.
-const grace = 32
+// graceDivisor is the divisor that gives the grace period, store_timeout/grace. An append that has
+// not returned this long after its context has ended is abandoned.
+const graceDivisor = 32
 
-// timeout reuses one context for consecutive appends, because a new timer for each append would
+// appendTimer reuses one context for consecutive appends, because a new timer for each append would
 // wake the scheduler every time.
-type timeout struct {
-	ctx    context.Context
-	cancel context.CancelFunc
-	over   *time.Timer // fires one grace period after ctx has ended
+type appendTimer struct {
+	ctx     context.Context
+	cancel  context.CancelFunc
+	overdue *time.Timer // fires one grace period after ctx has ended
 }
 
 // deadline returns the deadline for an append whose oldest push arrived at the given time. slack is
@@ -29,14 +29,14 @@ func (a *appender) deadline(h *Hub, since time.Time) (deadline time.Time, slack 
 	if h.cfg.Instant {
 		return time.Time{}, 0
 	}
-	left := h.cfg.StoreTimeout - h.cfg.StoreTimeout/grace - h.clock.now().Sub(since)
-	return time.Now().Add(left), h.cfg.StoreTimeout / timeoutShare
+	left := h.cfg.StoreTimeout - h.cfg.StoreTimeout/graceDivisor - h.clock.now().Sub(since)
+	return time.Now().Add(left), h.cfg.StoreTimeout / slackDivisor
 }
 
-// until returns a context that ends at deadline, or up to slack earlier. One grace period after the
-// context has ended, the callback named over is called with it, unless the context has been
-// replaced or released by then.
-func (t *timeout) until(deadline time.Time, slack, grace time.Duration, over func(context.Context)) context.Context {
+// contextUntil returns a context that ends at deadline, or up to slack earlier. One grace period
+// after the context has ended, the callback named over is called with it, unless the context has
+// been replaced or released by then.
+func (t *appendTimer) contextUntil(deadline time.Time, slack, grace time.Duration, onOverdue func(context.Context)) context.Context {
 	if deadline.IsZero() {
 		return context.Background()
 	}
@@ -44,18 +44,18 @@ func (t *timeout) until(deadline time.Time, slack, grace time.Duration, over fun
 		if end, _ := t.ctx.Deadline(); t.ctx.Err() == nil && !end.After(deadline) && deadline.Sub(end) < slack {
 			return t.ctx
 		}
-		t.end()
+		t.stop()
 	}
 	ctx, cancel := context.WithDeadline(context.Background(), deadline)
 	t.ctx, t.cancel = ctx, cancel
-	t.over = time.AfterFunc(time.Until(deadline)+grace, func() { over(ctx) })
+	t.overdue = time.AfterFunc(time.Until(deadline)+grace, func() { onOverdue(ctx) })
 	return ctx
 }
 
-// end releases the context and stops its timer.
-func (t *timeout) end() {
+// stop releases the context and stops its timer.
+func (t *appendTimer) stop() {
 	if t.ctx != nil {
-		t.over.Stop()
+		t.overdue.Stop()
 		t.cancel()
 	}
 }

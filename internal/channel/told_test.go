@@ -77,7 +77,7 @@ func (d *device) run(ctx context.Context, random *rand.Rand) {
 	}
 }
 
-func (d *device) connect(ctx context.Context, at int, most time.Duration) {
+func (d *device) connect(ctx context.Context, at int, limit time.Duration) {
 	m, s := d.all[at], d.sinks[at]
 	s.mu.Lock()
 	s.posted, s.closed = nil, false
@@ -119,7 +119,7 @@ func (d *device) connect(ctx context.Context, at int, most time.Duration) {
 		s.posted = append(posted, s.posted...)
 		s.mu.Unlock()
 	}
-	for end := time.Now().Add(most); ; time.Sleep(200 * time.Microsecond) {
+	for end := time.Now().Add(limit); ; time.Sleep(200 * time.Microsecond) {
 		posted, closed := s.take()
 		for i := range posted {
 			d.got(&posted[i])
@@ -141,7 +141,7 @@ func (d *device) got(m *message.Message) {
 // check looks for messages that d missed without a gap notice. The map has the time at which each
 // stored ID was acknowledged.
 func (d *device) check(t *testing.T, acknowledged map[int64]time.Time) {
-	mids := slices.Sorted(maps.Keys(acknowledged))
+	ids := slices.Sorted(maps.Keys(acknowledged))
 	last, resumed := int64(0), (*deviceEvent)(nil)
 	for i := range d.events {
 		e := &d.events[i]
@@ -150,8 +150,8 @@ func (d *device) check(t *testing.T, acknowledged map[int64]time.Time) {
 			continue
 		}
 		missed := int64(0)
-		for n, _ := slices.BinarySearch(mids, last+1); n < len(mids) && mids[n] < e.mid; n++ {
-			missed = mids[n]
+		for n, _ := slices.BinarySearch(ids, last+1); n < len(ids) && ids[n] < e.mid; n++ {
+			missed = ids[n]
 		}
 		switch {
 		case missed == 0:

@@ -25,36 +25,36 @@ import (
 // canAppendUnclaimed reports whether the pushes that wait in c can be appended without a claim.
 // The bucket is locked.
 func (a *appender) canAppendUnclaimed(h *Hub, c *Channel) bool {
-	return c.state&(unowned|doubtful|relayed|behind) == unowned &&
-		c.listeners() == 0 && c.waits() && !slices.ContainsFunc(c.extra.queue, (*pending).needsClaim) &&
-		!h.clock.entering() && !h.elsewhere(c.key) && !h.emitter.patterns.matches(c.key)
+	return c.state&(notClaimed|outcomeUnknown|relayed|needsSync) == notClaimed &&
+		c.listeners() == 0 && c.hasWaitingPushes() && !slices.ContainsFunc(c.extra.queue, (*pendingPush).needsClaim) &&
+		!h.clock.isChangingEpoch() && !h.isRemote(c.key) && !h.emitter.patterns.matches(c.key)
 }
 
 // needsClaim reports whether p is unstored, chooses its own ID, or has been tried before.
-func (p *pending) needsClaim() bool {
-	return !p.stored() || p.push.Mids != (message.Span{}) || p.fenced > 0
+func (p *pendingPush) needsClaim() bool {
+	return !p.isStored() || p.push.Mids != (message.Span{}) || p.requeues > 0
 }
 
-// endUnclaimed updates the channel with the outcome of w, an append made without claiming the key.
-// A client may have subscribed during the append. If that client could miss a message, the
+// finishUnclaimed updates the channel with the outcome of w, an append made without claiming the
+// key. A client may have subscribed during the append. If that client could miss a message, the
 // channel's behind bit is set, and a loader emits the messages from the store. The bucket is
 // locked.
-func (a *appender) endUnclaimed(h *Hub, w *work) {
+func (a *appender) finishUnclaimed(h *Hub, w *keyBatch) {
 	c := w.channel
-	c.state &^= unclaimed
-	if x := c.extra; x != nil && x.ended != nil {
-		close(x.ended)
-		x.ended = nil
+	c.state &^= appendingUnclaimed
+	if x := c.extra; x != nil && x.unclaimedDone != nil {
+		close(x.unclaimedDone)
+		x.unclaimedDone = nil
 	}
 	switch {
 	case w.results[0] == nil:
 		prev := w.entries[0].Prev
-		if c.listeners() > 0 && prev > c.released {
-			c.state |= behind
+		if c.listeners() > 0 && prev > c.highWater {
+			c.state |= needsSync
 		}
-		w.emitsLater = h.loader.learned(h, c, prev)
+		w.emitsLater = h.loader.noteLastStored(h, c, prev)
 	case isUnknown(w.results[0]) && c.state&loaded == 0:
-		c.state |= behind
+		c.state |= needsSync
 	}
 }
 
@@ -64,14 +64,14 @@ func (a *appender) endUnclaimed(h *Hub, w *work) {
 func (r *reader) awaitUnclaimed(h *Hub, ctx context.Context, key string) bool {
 	at := h.table.lock(key)
 	c := at.bucket.find(at.hash, key)
-	if c == nil || c.state&unclaimed == 0 {
+	if c == nil || c.state&appendingUnclaimed == 0 {
 		at.bucket.mu.Unlock()
 		return false
 	}
-	if c.more().ended == nil {
-		c.extra.ended = make(chan struct{})
+	if c.ensureExtra().unclaimedDone == nil {
+		c.extra.unclaimedDone = make(chan struct{})
 	}
-	ended := c.extra.ended
+	ended := c.extra.unclaimedDone
 	at.bucket.mu.Unlock()
 	select {
 	case <-ended:

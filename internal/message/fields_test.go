@@ -27,7 +27,7 @@ func parseFields(payload []byte) (fields [][]byte, err error) {
 	return fields, err
 }
 
-func TestEachFieldReadsWhatAppendFieldsWrote(t *testing.T) {
+func TestFieldsRoundTrip(t *testing.T) {
 	t.Parallel()
 	rapid.Check(t, func(t *rapid.T) {
 		var want [][]byte
@@ -47,7 +47,7 @@ func TestEachFieldReadsWhatAppendFieldsWrote(t *testing.T) {
 	})
 }
 
-func TestEachFieldRefuses(t *testing.T) {
+func TestEachFieldRejectsMalformedPayloads(t *testing.T) {
 	t.Parallel()
 	for _, payload := range []string{
 		"", "hello", `{"a":1}`, "*", "*\r\n", "*-1\r\n", "*02\r\n", "*0\r", "*0\n", "*0\r\nx", "*1\r\n$1\r\na\r\n", "*2\r\n$1\r\na\r\n",
@@ -110,7 +110,7 @@ func TestFieldsAreAnObject(t *testing.T) {
 	}
 }
 
-func TestFieldsThatCannotBeReadAreOpaque(t *testing.T) {
+func TestMalformedFieldsAreOpaque(t *testing.T) {
 	t.Parallel()
 	m := message.Message{Mid: 4, Form: message.Fields, Payload: []byte("*2\r\n$1\r\na\r\n$2\r\nb")}
 	wantJSON(t, &m, false, false, `{"msg":"*2\r\n$1\r\na\r\n$2\r\nb","mid":4,"gid":0}`)
@@ -120,7 +120,7 @@ func TestFieldsThatCannotBeReadAreOpaque(t *testing.T) {
 	}
 }
 
-func TestAppendPayloadOfBytesIsThePayload(t *testing.T) {
+func TestAppendPayloadLeavesOpaquePayloadUnchanged(t *testing.T) {
 	t.Parallel()
 	m := message.Message{Payload: fieldsOf("a", "\xff")}
 	if got := m.AppendPayload([]byte(".")); string(got) != "."+string(m.Payload) {

@@ -19,9 +19,9 @@ import (
 // the payload or that object.
 //
 // The output is always valid JSON in valid UTF-8. Each byte that is not UTF-8 becomes U+FFFD.
-func (m *Message) AppendJSON(dst []byte, old, prev bool) []byte {
+func (m *Message) AppendJSON(dst []byte, asString, prev bool) []byte {
 	dst = append(dst, `{"msg":`...)
-	dst = m.appendPayload(dst, old)
+	dst = m.appendPayload(dst, asString)
 	dst = append(dst, `,"mid":`...)
 	dst = strconv.AppendInt(dst, m.Mid, 10)
 	dst = append(dst, `,"gid":`...)
@@ -51,22 +51,22 @@ func (m *Message) AppendMsg(dst []byte) []byte { return m.appendPayload(dst, fal
 
 // appendPayload appends the PAYLOAD of AppendJSON. It is the only function that knows how each Form
 // is represented there. Malformed fields are treated as an opaque payload.
-func (m *Message) appendPayload(dst []byte, old bool) []byte {
+func (m *Message) appendPayload(dst []byte, asString bool) []byte {
 	if m.Form == Fields {
 		start := len(dst)
 		if out, err := appendObject(dst, m.Payload); err == nil {
-			return asString(out, start, old)
+			return quoteIf(out, start, asString)
 		}
 	}
-	if old {
+	if asString {
 		return appendString(dst, m.Payload, m.Text)
 	}
 	return appendValue(dst, m.Payload, m.Text)
 }
 
-// asString replaces dst[start:] with a JSON string of those bytes if old is set.
-func asString(dst []byte, start int, old bool) []byte {
-	if !old {
+// quoteIf replaces dst[start:] with a JSON string of those bytes if old is set.
+func quoteIf(dst []byte, start int, asString bool) []byte {
+	if !asString {
 		return dst
 	}
 	end := len(dst)
@@ -77,12 +77,12 @@ func asString(dst []byte, start int, old bool) []byte {
 // appendObject appends a payload of form Fields as an object. The error is ErrFields.
 func appendObject(dst, payload []byte) ([]byte, error) {
 	dst = append(dst, '{')
-	between := false
+	needsComma := false
 	err := EachField(payload, func(name, value []byte) {
-		if between {
+		if needsComma {
 			dst = append(dst, ',')
 		}
-		between = true
+		needsComma = true
 		dst = appendString(dst, name, false)
 		dst = append(dst, ':')
 		dst = appendString(dst, value, false)
@@ -94,16 +94,16 @@ func appendObject(dst, payload []byte) ([]byte, error) {
 // numbers, escapes and repeated members unchanged. If the payload is not a single JSON value, or is
 // nested deeper than 10,000 levels, it is appended as a string. checked means that payload is known
 // to be UTF-8.
-func appendValue(dst, payload []byte, checked bool) []byte {
+func appendValue(dst, payload []byte, isUTF8 bool) []byte {
 	if !mayBeJSON(payload) {
-		return appendString(dst, payload, checked)
+		return appendString(dst, payload, isUTF8)
 	}
 	buf := bytes.NewBuffer(dst)
 	if json.Compact(buf, payload) != nil {
-		return appendString(dst, payload, checked)
+		return appendString(dst, payload, isUTF8)
 	}
 	out := buf.Bytes()
-	if value := out[len(dst):]; !checked && !utf8.Valid(value) {
+	if value := out[len(dst):]; !isUTF8 && !utf8.Valid(value) {
 		return appendUTF8(dst, bytes.Clone(value))
 	}
 	return out
@@ -140,11 +140,11 @@ func AppendKey(dst []byte, key string) []byte { return appendString(dst, []byte(
 // appendString appends text as a JSON string. It escapes only what RFC 8259 section 7 requires,
 // whereas encoding/json escapes more and cannot append. checked means that text is known to be
 // UTF-8.
-func appendString(dst, text []byte, checked bool) []byte {
+func appendString(dst, text []byte, isUTF8 bool) []byte {
 	dst = append(dst, '"')
 	start := 0
 	for i := 0; i < len(text); {
-		if plain(text[i]) || checked && text[i] >= utf8.RuneSelf {
+		if needsNoEscape(text[i]) || isUTF8 && text[i] >= utf8.RuneSelf {
 			i++
 			continue
 		}
@@ -162,8 +162,8 @@ func appendString(dst, text []byte, checked bool) []byte {
 	return append(dst, '"')
 }
 
-// plain reports whether c is an ASCII character that needs no escape in a JSON string.
-func plain(c byte) bool {
+// needsNoEscape reports whether c is an ASCII character that needs no escape in a JSON string.
+func needsNoEscape(c byte) bool {
 	return ' ' <= c && c < utf8.RuneSelf && c != '"' && c != '\\'
 }
 

@@ -59,8 +59,8 @@ func matchByte(pattern string, c byte) (size int, ok bool) {
 // matchClass is like matchByte, for a pattern that begins with a bracket.
 func matchClass(pattern string, c byte) (size int, ok bool) {
 	at := 1
-	not := len(pattern) > 1 && pattern[1] == '^'
-	if not {
+	isNegated := len(pattern) > 1 && pattern[1] == '^'
+	if isNegated {
 		at++
 	}
 	found := false
@@ -78,5 +78,5 @@ func matchClass(pattern string, c byte) (size int, ok bool) {
 		}
 		found = found || low <= c && c <= high
 	}
-	return min(at+1, len(pattern)), found != not
+	return min(at+1, len(pattern)), found != isNegated
 }

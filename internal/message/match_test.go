@@ -97,7 +97,7 @@ func matches(pattern, key string) bool {
 	return message.Match(pattern[:size], key[:1]) && matches(pattern[size:], key[1:])
 }
 
-func TestMatchTriesAllThatAStarMayStandFor(t *testing.T) {
+func TestMatchAgreesWithExhaustiveSearch(t *testing.T) {
 	t.Parallel()
 	pieces := rapid.SampledFrom([]string{"*", "*", "a", "b", "?", "[ab]", "[^a]", "[a-c]", `\*`, `\`, "c"})
 	keys := rapid.StringOfN(rapid.SampledFrom([]rune("aabbc*")), 1, 10, -1)

@@ -12,9 +12,9 @@ import (
 // of 4. JavaScript numbers are doubles, which represent every such multiple exactly until 2084. IDs
 // increase within a key. Clients should only compare and store them.
 const (
-	MidStep   = 4
-	MidTick   = 100 * time.Nanosecond
-	midsPerMS = int64(time.Millisecond / MidTick)
+	MidStep  = 4
+	MidTick  = 100 * time.Nanosecond
+	idsPerMS = int64(time.Millisecond / MidTick)
 )
 
 // MidAt returns the lowest message ID whose time is not before t.
@@ -24,9 +24,9 @@ func MidAt(t time.Time) int64 {
 }
 
 // MidTime returns the time that the message ID mid represents.
-func MidTime(mid int64) time.Time {
+func MidTime(id int64) time.Time {
 	perSecond := int64(time.Second / MidTick)
-	return time.Unix(mid/perSecond, mid%perSecond*int64(MidTick))
+	return time.Unix(id/perSecond, id%perSecond*int64(MidTick))
 }
 
 // NextMid returns the ID for a message that is accepted at now, if the key's last ID is last. It is
@@ -37,13 +37,13 @@ func NextMid(now time.Time, last int64) int64 {
 
 // FormatID formats mid for the HTTP API and for Redis clients as "MS-SEQ". MS is the milliseconds
 // since the epoch, and SEQ is the remainder, from 0 to 9999. The result works as a Redis stream ID.
-func FormatID(mid int64) string { return string(AppendID(make([]byte, 0, 24), mid)) }
+func FormatID(id int64) string { return string(AppendID(make([]byte, 0, 24), id)) }
 
 // AppendID appends what FormatID returns to dst.
-func AppendID(dst []byte, mid int64) []byte {
-	dst = strconv.AppendInt(dst, mid/midsPerMS, 10)
+func AppendID(dst []byte, id int64) []byte {
+	dst = strconv.AppendInt(dst, id/idsPerMS, 10)
 	dst = append(dst, '-')
-	return strconv.AppendInt(dst, mid%midsPerMS, 10)
+	return strconv.AppendInt(dst, id%idsPerMS, 10)
 }
 
 // ParseID parses an ID in either of its forms: "1797964219429-7236", as FormatID returns it, or the
@@ -62,24 +62,24 @@ func ParseMid(s string) (int64, error) {
 	if ms, seq, found := strings.Cut(s, "-"); found {
 		return parseParts(ms, seq, s)
 	}
-	mid, err := parseDigits(s, s)
-	return nearestDouble(mid), err
+	id, err := parseDigits(s, s)
+	return nearestDouble(id), err
 }
 
 // parseParts parses the two parts of an ID. id is the whole input, for error messages.
-func parseParts(first, second, id string) (int64, error) {
-	ms, err := parseDigits(first, id)
+func parseParts(first, second, input string) (int64, error) {
+	ms, err := parseDigits(first, input)
 	if err != nil {
 		return 0, err
 	}
-	seq, err := parseDigits(second, id)
+	seq, err := parseDigits(second, input)
 	if err != nil {
 		return 0, err
 	}
-	if seq >= midsPerMS || ms > (math.MaxInt64-seq)/midsPerMS {
-		return 0, fmt.Errorf("ID %.50q is out of range", id)
+	if seq >= idsPerMS || ms > (math.MaxInt64-seq)/idsPerMS {
+		return 0, fmt.Errorf("ID %.50q is out of range", input)
 	}
-	return ms*midsPerMS + seq, nil
+	return ms*idsPerMS + seq, nil
 }
 
 // nearestDouble undoes JavaScript's formatting of a message ID. IDs after 2027-01-31 are above
@@ -96,7 +96,7 @@ func nearestDouble(n int64) int64 {
 // MidOf returns the message ID that a Redis client means by the number n, or false if n is not a
 // whole ID but milliseconds. Milliseconds stay below 1e16 until the year 318857, and IDs have been
 // above 1e16 since 2001.
-func MidOf(n uint64) (mid int64, ok bool) {
+func MidOf(n uint64) (id int64, ok bool) {
 	if n < 1e16 || n > math.MaxInt64 {
 		return 0, false
 	}
@@ -105,13 +105,13 @@ func MidOf(n uint64) (mid int64, ok bool) {
 
 // parseDigits parses decimal digits without a sign or spaces. id is the whole input, for error
 // messages.
-func parseDigits(s, id string) (int64, error) {
+func parseDigits(s, input string) (int64, error) {
 	if s == "" || strings.Trim(s, "0123456789") != "" {
-		return 0, fmt.Errorf("%.50q is no ID: want 1797964219429-7236 or 17979642194297236", id)
+		return 0, fmt.Errorf("%.50q is no ID: want 1797964219429-7236 or 17979642194297236", input)
 	}
 	n, err := strconv.ParseInt(s, 10, 64)
 	if err != nil {
-		return 0, fmt.Errorf("ID %.50q is above %d", id, int64(math.MaxInt64))
+		return 0, fmt.Errorf("ID %.50q is above %d", input, int64(math.MaxInt64))
 	}
 	return n, nil
 }

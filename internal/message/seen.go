@@ -8,9 +8,9 @@ import "math"
 //
 // Use Seen only where comet processes can exist. Elsewhere, a program that asks for the messages
 // after an ID minus 1 expects to get the message with that ID, which the rounding would skip.
-func Seen(mid int64) int64 {
-	if mid > math.MaxInt64-MidStep {
-		return mid
+func Seen(id int64) int64 {
+	if id > math.MaxInt64-MidStep {
+		return id
 	}
-	return (mid + MidStep - 1) &^ (MidStep - 1)
+	return (id + MidStep - 1) &^ (MidStep - 1)
 }
