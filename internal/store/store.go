@@ -175,6 +175,10 @@ type Store interface {
 	// CountKeys returns how many keys exist. It may have to list them all, and stops if ctx ends.
 	CountKeys(ctx context.Context) (int, error)
 
+	// Traits describes the store. The result never changes.
+	Traits() Traits
+
+	// Close releases the resources of the store. It may be called more than once.
 	Close() error
 }
 
