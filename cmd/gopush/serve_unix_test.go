@@ -17,11 +17,14 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"gopush/internal/testkit/server"
 )
 
 // nodeProcess is a running gopush serve process.
 type nodeProcess struct {
-	*exec.Cmd
+	*server.Process
+	cmd      *exec.Cmd
 	greeting string        // standard output up to the last suggested command
 	log      *bufio.Reader // standard error
 }
@@ -36,25 +39,36 @@ func startNode(t *testing.T, args ...string) *nodeProcess {
 		}
 	}
 	args = append([]string{"serve"}, args...)
-	s := &nodeProcess{Cmd: exec.Command("gopush", args...)}
-	s.Dir = t.TempDir()
-	stdout, err := s.StdoutPipe()
-	if err != nil {
-		t.Fatal(err)
-	}
-	stderr, err := s.StderrPipe()
-	if err != nil {
-		t.Fatal(err)
-	}
-	if err := s.Start(); err != nil {
-		t.Fatal(err)
-	}
-	watchdog := time.AfterFunc(time.Minute, func() { _ = s.Process.Kill() })
-	t.Cleanup(func() { watchdog.Stop(); _ = s.Process.Kill(); _ = s.Wait() })
+	cmd := exec.Command("gopush", args...)
+	cmd.Dir = t.TempDir()
+	process, stdout, stderr := launch(t, cmd)
+	return &nodeProcess{Process: process, cmd: cmd, greeting: readUntil(t, stdout, "/readyz"), log: stderr}
+}
 
-	s.log = bufio.NewReader(stderr)
-	s.greeting = readUntil(t, bufio.NewReader(stdout), "/readyz")
-	return s
+// launch starts cmd and returns readers for its output, which end when the process exits. The
+// process is killed when the test ends, or after a minute so that no read blocks forever.
+func launch(t *testing.T, cmd *exec.Cmd) (process *server.Process, stdout, stderr *bufio.Reader) {
+	t.Helper()
+	stdout, outPipe := newPipe(t)
+	defer outPipe.Close() // The child process has its own descriptors.
+	stderr, errPipe := newPipe(t)
+	defer errPipe.Close()
+	cmd.Stdout, cmd.Stderr = outPipe, errPipe
+	process = server.Launch(t, cmd)
+	watchdog := time.AfterFunc(time.Minute, process.Kill)
+	t.Cleanup(func() { watchdog.Stop() })
+	return process, stdout, stderr
+}
+
+// newPipe returns both ends of a pipe. The caller must close the writing end.
+func newPipe(t *testing.T) (*bufio.Reader, *os.File) {
+	t.Helper()
+	r, w, err := os.Pipe()
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { r.Close() })
+	return bufio.NewReader(r), w
 }
 
 // readUntil reads lines up to and including the first one that contains want.
@@ -74,7 +88,7 @@ func readUntil(t *testing.T, r *bufio.Reader, want string) (read string) {
 
 func (s *nodeProcess) signal(t *testing.T, sig os.Signal) {
 	t.Helper()
-	if err := s.Process.Signal(sig); err != nil {
+	if err := s.Signal(sig); err != nil {
 		t.Fatal(err)
 	}
 }

@@ -106,22 +106,9 @@ func (s *shell) run(t *testing.T, line string) {
 // subscribed.
 func (s *shell) subscribe(t *testing.T, line string) {
 	t.Helper()
-	c := s.command(line)
-	stdout, err := c.StdoutPipe()
-	if err != nil {
-		t.Fatal(err)
-	}
-	stderr, err := c.StderrPipe()
-	if err != nil {
-		t.Fatal(err)
-	}
-	if err := c.Start(); err != nil {
-		t.Fatal(err)
-	}
-	watchdog := time.AfterFunc(time.Minute, func() { _ = c.Process.Kill() })
-	t.Cleanup(func() { watchdog.Stop(); _ = c.Process.Kill(); _ = c.Wait() })
-	readUntil(t, bufio.NewReader(stderr), "subscribed to")
-	s.received = bufio.NewReader(stdout)
+	_, stdout, stderr := launch(t, s.command(line))
+	readUntil(t, stderr, "subscribed to")
+	s.received = stdout
 }
 
 // newCertificateQuery creates a certificate for hosts, and also for 127.0.0.1 if hosts includes

@@ -54,8 +54,8 @@ func TestUnitRestartsAfterCrash(t *testing.T) {
 		s := startNode(t)
 		s.signal(t, sig)
 		_ = s.Wait()
-		if !u.wouldRestart(t, s.ProcessState) {
-			t.Errorf("a node that ended with %q after %v is not started again", s.ProcessState, sig)
+		if !u.wouldRestart(t, s.cmd.ProcessState) {
+			t.Errorf("a node that ended with %q after %v is not started again", s.cmd.ProcessState, sig)
 		}
 	}
 	panics := exec.Command("panics")
@@ -78,8 +78,8 @@ func TestUnitDoesNotRestartAfterInvalidConfiguration(t *testing.T) {
 	}
 	s := startNode(t)
 	s.signal(t, syscall.SIGTERM)
-	if _ = s.Wait(); u.wouldRestart(t, s.ProcessState) {
-		t.Errorf("after SIGTERM the node ended with %q, which the unit restarts", s.ProcessState)
+	if _ = s.Wait(); u.wouldRestart(t, s.cmd.ProcessState) {
+		t.Errorf("after SIGTERM the node ended with %q, which the unit restarts", s.cmd.ProcessState)
 	}
 }
 
@@ -92,7 +92,7 @@ func TestTheUnitReloadsWithOnlyAShell(t *testing.T) {
 	}
 	s := startNode(t)
 	command := exec.Command("/bin/sh", "-c", reload)
-	command.Env = []string{"PATH=" + t.TempDir(), "MAINPID=" + strconv.Itoa(s.Process.Pid)}
+	command.Env = []string{"PATH=" + t.TempDir(), "MAINPID=" + strconv.Itoa(s.cmd.Process.Pid)}
 	if text, err := command.CombinedOutput(); err != nil {
 		t.Fatalf("%s: %v\n%s", reload, err, text)
 	}
