@@ -5,12 +5,14 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"net"
 	"net/http"
 	"net/http/httptest"
 	"slices"
 	"strings"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"gopush/client"
@@ -133,54 +135,87 @@ func TestEachPushHasUniqueIdempotencyKey(t *testing.T) {
 	}
 }
 
+// inMemory is an HTTP transport without sockets, for tests that run on the clock of synctest. It
+// maps host names to servers. Dialing any other host fails.
+type inMemory map[string]*fakeServer
+
+func (m inMemory) RoundTrip(r *http.Request) (*http.Response, error) {
+	server := m[r.URL.Host]
+	if server == nil {
+		return nil, &net.OpError{Op: "dial", Err: errors.New("connection refused")}
+	}
+	w := httptest.NewRecorder()
+	server.ServeHTTP(w, r)
+	if err := r.Context().Err(); err != nil {
+		return nil, err
+	}
+	if w.Body.Len() == 0 {
+		return nil, io.ErrUnexpectedEOF // The response is lost.
+	}
+	return w.Result(), nil
+}
+
+// config returns the configuration of a Publisher that reaches the addresses through m.
+func (m inMemory) config(addrs string) client.PublisherConfig {
+	return client.PublisherConfig{Addr: addrs, HTTPClient: &http.Client{Transport: m}}
+}
+
 func TestRetryAfterIsHonoured(t *testing.T) {
 	t.Parallel()
-	b := newFakeServer(t, respondInOrder(respondError(503, client.CodeUnavailable, "1"), respondStored))
-	p, _ := newRetryingPublisher(t, client.PublisherConfig{Addr: b.URL})
-	began := time.Now()
-	if _, err := p.Push(t.Context(), "k", nil); err != nil || time.Since(began) < time.Second {
-		t.Errorf("Push = %v after %v, want it after a second", err, time.Since(began))
-	}
-	b = newFakeServer(t, respondInOrder(respondError(503, client.CodeUnavailable, "60")))
-	p, _ = newRetryingPublisher(t, client.PublisherConfig{Addr: b.URL})
-	_, err := p.Push(t.Context(), "k", nil)
-	if err == nil || len(b.requests()) != 1 || !strings.Contains(err.Error(), "unavailable") {
-		t.Errorf("Push = %v after %d tries, want the refusal at once, since the pause would be longer than RetryFor", err, len(b.requests()))
-	}
+	synctest.Test(t, func(t *testing.T) {
+		b := &fakeServer{serve: respondInOrder(respondError(503, client.CodeUnavailable, "1"), respondStored)}
+		p, _ := newRetryingPublisher(t, inMemory{"node": b}.config("http://node"))
+		began := time.Now()
+		if _, err := p.Push(t.Context(), "k", nil); err != nil || time.Since(began) < time.Second {
+			t.Errorf("Push = %v after %v, want it after a second", err, time.Since(began))
+		}
+		b = &fakeServer{serve: respondInOrder(respondError(503, client.CodeUnavailable, "60"))}
+		p, _ = newRetryingPublisher(t, inMemory{"node": b}.config("http://node"))
+		_, err := p.Push(t.Context(), "k", nil)
+		if err == nil || len(b.requests()) != 1 || !strings.Contains(err.Error(), "unavailable") {
+			t.Errorf("Push = %v after %d tries, want the refusal at once, since the pause would be longer than RetryFor", err, len(b.requests()))
+		}
+	})
 }
 
 func TestTheNextAddressIsTried(t *testing.T) {
 	t.Parallel()
-	down := httptest.NewServer(nil)
-	down.Close()
-	silent := newFakeServer(t, func(_ int, _ http.ResponseWriter, r *http.Request) { <-r.Context().Done() })
-	full := newFakeServer(t, respondInOrder(respondError(503, client.CodeUnavailable, "60")))
-	uptime := newFakeServer(t, respondInOrder(respondStored))
-	p, rounds := newRetryingPublisher(t, client.PublisherConfig{Addr: strings.Join([]string{down.URL, silent.URL, full.URL, uptime.URL}, ", "), TryTimeout: 50 * time.Millisecond})
-	for range 3 {
-		if _, err := p.Push(t.Context(), "k", nil); err != nil {
-			t.Errorf("Push: %v", err)
+	synctest.Test(t, func(t *testing.T) {
+		silent := &fakeServer{serve: func(_ int, _ http.ResponseWriter, r *http.Request) { <-r.Context().Done() }}
+		full := &fakeServer{serve: respondInOrder(respondError(503, client.CodeUnavailable, "60"))}
+		up := &fakeServer{serve: respondInOrder(respondStored)}
+		cfg := inMemory{"silent": silent, "full": full, "up": up}.config("http://down, http://silent, http://full, http://up")
+		cfg.TryTimeout = 50 * time.Millisecond
+		p, rounds := newRetryingPublisher(t, cfg)
+		for range 3 {
+			if _, err := p.Push(t.Context(), "k", nil); err != nil {
+				t.Errorf("Push: %v", err)
+			}
 		}
-	}
-	if len(silent.requests()) != 1 || len(full.requests()) != 1 || len(uptime.requests()) != 3 || len(*rounds) != 0 {
-		t.Errorf("the servers got %d, %d and %d requests, with %d pauses; want the working server to stay in use",
-			len(silent.requests()), len(full.requests()), len(uptime.requests()), len(*rounds))
-	}
-	if _, err := client.NewPublisher(client.PublisherConfig{Addr: uptime.URL + ",tcp://a:1"}); err == nil {
+		if len(silent.requests()) != 1 || len(full.requests()) != 1 || len(up.requests()) != 3 || len(*rounds) != 0 {
+			t.Errorf("the servers got %d, %d and %d requests, with %d pauses; want the working server to stay in use",
+				len(silent.requests()), len(full.requests()), len(up.requests()), len(*rounds))
+		}
+	})
+	if _, err := client.NewPublisher(client.PublisherConfig{Addr: "http://up,tcp://a:1"}); err == nil {
 		t.Error("NewPublisher with a bad second address = nil, want an error")
 	}
 }
 
 func TestRetriesEndAfterRetryFor(t *testing.T) {
 	t.Parallel()
-	b := newFakeServer(t, respondInOrder(dropConnection))
-	p, err := client.NewPublisher(client.PublisherConfig{Addr: b.URL, RetryFor: time.Second, Backoff: func(int) time.Duration { return 10 * time.Millisecond }})
-	if err != nil {
-		t.Fatal(err)
-	}
-	if _, err := p.Push(t.Context(), "k", nil); err == nil || len(b.requests()) < 2 {
-		t.Errorf("Push = %v after %d tries, want several, and an error", err, len(b.requests()))
-	}
+	synctest.Test(t, func(t *testing.T) {
+		b := &fakeServer{serve: func(int, http.ResponseWriter, *http.Request) {}}
+		cfg := inMemory{"node": b}.config("http://node")
+		cfg.RetryFor, cfg.Backoff = time.Second, func(int) time.Duration { return 10 * time.Millisecond }
+		p, err := client.NewPublisher(cfg)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if _, err := p.Push(t.Context(), "k", nil); err == nil || len(b.requests()) < 2 {
+			t.Errorf("Push = %v after %d tries, want several, and an error", err, len(b.requests()))
+		}
+	})
 }
 
 // The failed pushes of a batch are retried in order and with the same idempotency keys. Pushes that

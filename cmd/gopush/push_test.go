@@ -4,8 +4,10 @@ import (
 	"bytes"
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"io"
+	"net"
 	"net/http"
 	"net/http/httptest"
 	"strings"
@@ -158,9 +160,15 @@ func TestPushWithoutResponse(t *testing.T) {
 		t.Errorf("push = %v, want %q", err, want)
 	}
 	server.Close()
-	// The closed server's port is not used, because another test may have taken it by now.
-	const unreachable = "http://127.0.0.1:1"
-	err = newTestLinePusher(t, unreachable, io.Discard).push(t.Context(), strings.NewReader("a\n"))
+	// Dialing fails in the transport, because another test may have taken the server's port by now.
+	refuse := func(context.Context, string, string) (net.Conn, error) {
+		return nil, &net.OpError{Op: "dial", Err: errors.New("connection refused")}
+	}
+	lines := newTestLinePusher(t, server.URL, io.Discard)
+	lines.publisher, _ = client.NewPublisher(client.PublisherConfig{
+		RetryFor: -1, HTTPClient: &http.Client{Transport: &http.Transport{DialContext: refuse}},
+	})
+	err = lines.push(t.Context(), strings.NewReader("a\n"))
 	if want := "line 1: not pushed"; err == nil || !strings.Contains(err.Error(), want) {
 		t.Errorf("push to an unreachable node = %v, want %q", err, want)
 	}
