@@ -29,9 +29,9 @@ func newRetryLaterError(ms int64) *retryLaterError {
 	return &retryLaterError{after: min(max(time.Duration(ms), 0), maxRetryAfter/time.Millisecond) * time.Millisecond}
 }
 
-func (l *retryLaterError) Error() string { return fmt.Sprintf("%v, in %v", ErrLater, l.after) }
+func (e *retryLaterError) Error() string { return fmt.Sprintf("%v, in %v", ErrLater, e.after) }
 
-func (l *retryLaterError) Unwrap() error { return ErrLater }
+func (e *retryLaterError) Unwrap() error { return ErrLater }
 
 // parseRetryNotice returns the error for a retry notice, "r MS", or nil if reply is something else.
 // See docs/reference/protocol.md, "Retry times".
@@ -59,8 +59,8 @@ func parseCloseReason(reason string) error {
 
 // withRetryAfter adds the retry time of resp to err, if resp has one.
 func withRetryAfter(err error, resp *http.Response) error {
-	if l := retryHeaderError(resp); l != nil {
-		return fmt.Errorf("%w; %w", err, l)
+	if e := retryHeaderError(resp); e != nil {
+		return fmt.Errorf("%w; %w", err, e)
 	}
 	return err
 }

@@ -108,15 +108,15 @@ type webSocketPeer struct {
 	*websocket.Conn
 }
 
-func (d webSocketPeer) send(texts ...string) {
+func (p webSocketPeer) send(texts ...string) {
 	for _, text := range texts {
-		d.Write(d.t.Context(), websocket.MessageText, []byte(text))
+		p.Write(p.t.Context(), websocket.MessageText, []byte(text))
 	}
 }
 
 // startWebSocketServer starts a server that answers time requests and accepts WebSockets at
 // /behind/sub. It calls serve with each WebSocket and the query of its request.
-func startWebSocketServer(t *testing.T, start func(http.Handler) *httptest.Server, serve func(d webSocketPeer, query url.Values)) (host string) {
+func startWebSocketServer(t *testing.T, start func(http.Handler) *httptest.Server, serve func(p webSocketPeer, query url.Values)) (host string) {
 	t.Helper()
 	mux := http.NewServeMux()
 	mux.HandleFunc("GET /behind/1/time/get", func(w http.ResponseWriter, r *http.Request) {
@@ -145,16 +145,16 @@ func TestOverWebSocket(t *testing.T) {
 		t.Run(scheme, func(t *testing.T) {
 			t.Parallel()
 			next, conns := int64(1000), 0
-			host := startWebSocketServer(t, start, func(d webSocketPeer, query url.Values) {
+			host := startWebSocketServer(t, start, func(p webSocketPeer, query url.Values) {
 				want := url.Values{"key": {"a b&c"}, "heartbeat": {"30"}, "ver": {"1"}, "mid": {fmt.Sprint(next - 4)}, "token": {"se=cret"}}
 				if query.Encode() != want.Encode() {
 					t.Errorf("subscribed with %v, want %v", query, want)
 				}
-				d.send("+h\r\n", "+g 500\r\n", messageJSON(`"x"`, next, 0), messageJSON(`"y"`, next+4, next))
+				p.send("+h\r\n", "+g 500\r\n", messageJSON(`"x"`, next, 0), messageJSON(`"y"`, next+4, next))
 				if next, conns = next+8, conns+1; conns == 2 {
-					d.Read(t.Context()) // until the client closes
+					p.Read(t.Context()) // until the client closes
 				}
-				d.Close(websocket.StatusGoingAway, "restart")
+				p.Close(websocket.StatusGoingAway, "restart")
 			})
 			cfg := client.Config{Addr: scheme + "://" + host + "/behind", Key: "a b&c", Token: "se=cret", TLS: clientConfig, Backoff: noPause}
 			var reasons []string
@@ -185,13 +185,13 @@ func TestOnDisconnectReportsCloseByServer(t *testing.T) {
 
 func TestWebSocketAnswersPings(t *testing.T) {
 	t.Parallel()
-	host := startWebSocketServer(t, httptest.NewServer, func(d webSocketPeer, _ url.Values) {
-		ctx := d.CloseRead(t.Context())
-		d.send("+h\r\n")
-		if err := d.Ping(ctx); err != nil {
+	host := startWebSocketServer(t, httptest.NewServer, func(p webSocketPeer, _ url.Values) {
+		ctx := p.CloseRead(t.Context())
+		p.send("+h\r\n")
+		if err := p.Ping(ctx); err != nil {
 			t.Errorf("ping: %v", err)
 		}
-		d.send(messageJSON(`"x"`, 1000, 0))
+		p.send(messageJSON(`"x"`, 1000, 0))
 		<-ctx.Done()
 	})
 	wantIDs(t, collect(t, client.Config{Addr: "ws://" + host + "/behind", Key: "k"}, 1000), 1000)
@@ -202,9 +202,9 @@ func TestWebSocketRefusals(t *testing.T) {
 	for text, want := range map[string]error{"-a\r\n": client.ErrToken, "-p\r\n": client.ErrRefused, "-c\r\n": client.ErrUnknownKey} {
 		t.Run(text[:2], func(t *testing.T) {
 			t.Parallel()
-			host := startWebSocketServer(t, httptest.NewServer, func(d webSocketPeer, _ url.Values) {
-				d.send(text)
-				d.Close(websocket.StatusPolicyViolation, "refused")
+			host := startWebSocketServer(t, httptest.NewServer, func(p webSocketPeer, _ url.Values) {
+				p.send(text)
+				p.Close(websocket.StatusPolicyViolation, "refused")
 			})
 			err := client.Subscribe(t.Context(), client.Config{Addr: "ws://" + host + "/behind", Key: "k"}, nil)
 			if !errors.Is(err, want) {

@@ -67,10 +67,10 @@ func TestLines(t *testing.T) {
 
 func TestLineReaderReportsErrors(t *testing.T) {
 	t.Parallel()
-	isBroken := errors.New("broken")
-	got, err := readAll(t, io.MultiReader(strings.NewReader("a\nb"), iotest.ErrReader(isBroken)))
-	if err != isBroken || !cmp.Equal(got, []string{"a"}) {
-		t.Errorf("read %q, then %v, want the whole line and %v", got, err, isBroken)
+	readErr := errors.New("broken")
+	got, err := readAll(t, io.MultiReader(strings.NewReader("a\nb"), iotest.ErrReader(readErr)))
+	if err != readErr || !cmp.Equal(got, []string{"a"}) {
+		t.Errorf("read %q, then %v, want the whole line and %v", got, err, readErr)
 	}
 	_, err = readAll(t, io.LimitReader(zeroReader{}, maxLineBytes+inputBufferSize))
 	if err == nil || !strings.Contains(err.Error(), "line 1 is longer than") {

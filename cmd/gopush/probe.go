@@ -35,12 +35,12 @@ type probe struct {
 // diagnoseAddresses probes the comma-separated addrs, and returns an error for the first address
 // that is not the expected kind of listener. It returns nil if it finds no certain mistake, which
 // includes the cases that nothing responds or that a proxy reports an outage.
-func (q probe) diagnoseAddresses(ctx context.Context, addrs string) error {
+func (p probe) diagnoseAddresses(ctx context.Context, addrs string) error {
 	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
 	defer cancel()
 	for addr := range strings.SplitSeq(addrs, ",") {
 		if addr = strings.TrimSpace(addr); !strings.Contains(addr, "://") {
-			addr = q.scheme + "://" + addr
+			addr = p.scheme + "://" + addr
 		}
 		at, err := url.Parse(addr)
 		if err != nil {
@@ -49,7 +49,7 @@ func (q probe) diagnoseAddresses(ctx context.Context, addrs string) error {
 		if at.Port() == "" && (at.Scheme == "tcp" || at.Scheme == "tls") {
 			at.Host += ":6969"
 		}
-		if err := q.diagnose(ctx, at); err != nil {
+		if err := p.diagnose(ctx, at); err != nil {
 			return fmt.Errorf("cannot use %s: %w", at.Host, err)
 		}
 	}
@@ -78,9 +78,9 @@ func certificateAdvice(err error) string {
 }
 
 // diagnose probes one address, and returns an error if it is certainly wrong.
-func (q probe) diagnose(ctx context.Context, at *url.URL) error {
+func (p probe) diagnose(ctx context.Context, at *url.URL) error {
 	secure, isPlain := tlsSchemes[at.Scheme]
-	response, err := q.get(ctx, at, !isPlain, q.tlsConfig)
+	response, err := p.get(ctx, at, !isPlain, p.tlsConfig)
 	if untrusted, ok := errors.AsType[*tls.CertificateVerificationError](err); ok {
 		return fmt.Errorf("%w%s", untrusted, certificateAdvice(untrusted))
 	}
@@ -88,10 +88,10 @@ func (q probe) diagnose(ctx context.Context, at *url.URL) error {
 		return fmt.Errorf("it refuses the TLS handshake: %w; it may need a client certificate (--tls-cert)", alert.Err)
 	}
 	if err == nil && response.status != http.StatusBadRequest {
-		return response.check(q.path)
+		return response.check(p.path)
 	}
 	if !isPlain {
-		if _, err := q.get(ctx, at, false, nil); err == nil {
+		if _, err := p.get(ctx, at, false, nil); err == nil {
 			return fmt.Errorf("it does not use TLS: write %s://%s", withoutTLS(at.Scheme), at.Host)
 		}
 	}
@@ -103,14 +103,14 @@ func (q probe) diagnose(ctx context.Context, at *url.URL) error {
 	if isPlain {
 		// This is safe: no secret is sent, and the response is not used.
 		insecure := &tls.Config{InsecureSkipVerify: true}
-		if _, err := q.get(ctx, at, true, insecure); err == nil {
+		if _, err := p.get(ctx, at, true, insecure); err == nil {
 			return fmt.Errorf("it uses TLS: write %s://%s", secure, at.Host)
 		}
 	}
 	if err != nil {
 		return nil
 	}
-	return response.check(q.path)
+	return response.check(p.path)
 }
 
 func withoutTLS(scheme string) string {
@@ -130,12 +130,12 @@ type probeResponse struct {
 	body     []byte
 }
 
-func (q probe) get(ctx context.Context, at *url.URL, overTLS bool, tlsConfig *tls.Config) (a probeResponse, err error) {
+func (p probe) get(ctx context.Context, at *url.URL, overTLS bool, tlsConfig *tls.Config) (a probeResponse, err error) {
 	u := url.URL{Scheme: "http", Host: at.Host, Path: cmp.Or(at.Path, "/")}
 	if overTLS {
 		u.Scheme = "https"
 	}
-	req, err := http.NewRequestWithContext(ctx, http.MethodGet, u.JoinPath(q.path).String(), nil)
+	req, err := http.NewRequestWithContext(ctx, http.MethodGet, u.JoinPath(p.path).String(), nil)
 	if err != nil {
 		return a, err
 	}

@@ -24,13 +24,13 @@ func escapeIfTerminal(out io.Writer) io.Writer {
 
 // Write writes one line. It also escapes line breaks within the line, because the text after them
 // would look like gopush's own output.
-func (s escapingWriter) Write(line []byte) (int, error) {
+func (w escapingWriter) Write(line []byte) (int, error) {
 	text, end := bytes.CutSuffix(line, []byte("\n"))
 	shown := appendEscaped(make([]byte, 0, len(line)+1), text)
 	if end {
 		shown = append(shown, '\n')
 	}
-	if _, err := s.terminal.Write(shown); err != nil {
+	if _, err := w.terminal.Write(shown); err != nil {
 		return 0, err
 	}
 	return len(line), nil

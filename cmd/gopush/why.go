@@ -136,8 +136,8 @@ func (o *outcomes) print(out, errs io.Writer) error {
 	if len(o.Messages) == 0 {
 		fmt.Fprintln(errs, "gopush: no message is stored for this key")
 	}
-	for _, serverErr := range o.Refusals {
-		fmt.Fprintln(out, serverErr)
+	for _, refusal := range o.Refusals {
+		fmt.Fprintln(out, refusal)
 	}
 	table := tabwriter.NewWriter(out, 0, 0, 3, ' ', 0)
 	for _, m := range o.Messages {

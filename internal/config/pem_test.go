@@ -30,12 +30,12 @@ func TestUnreadableCertificateIsExplained(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			problem := writeFile(t, "odd.pem", tt.text)
-			_, err := config.Load([]string{"--public", "127.0.0.1:1?tls_cert=" + problem + "&tls_key=" + problem}, nil)
+			file := writeFile(t, "odd.pem", tt.text)
+			_, err := config.Load([]string{"--public", "127.0.0.1:1?tls_cert=" + file + "&tls_key=" + file}, nil)
 			if (err == nil) != (tt.want == "") || !strings.Contains(fmt.Sprint(err), tt.want) {
 				t.Errorf("a certificate: %v, want %q", err, tt.want)
 			}
-			_, err = config.Load([]string{"--store", "redis", "--redis.address", "a:1", "--redis.tls", "--redis.tls-ca", problem}, nil)
+			_, err = config.Load([]string{"--store", "redis", "--redis.address", "a:1", "--redis.tls", "--redis.tls-ca", file}, nil)
 			if err != nil && !strings.Contains(err.Error(), tt.want) {
 				t.Errorf("a file of CAs: %v, want %q", err, tt.want)
 			}

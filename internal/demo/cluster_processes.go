@@ -34,31 +34,31 @@ func startCluster(ctx context.Context, cfg ClusterConfig, dir string) (*clusterP
 	if err != nil {
 		return nil, err
 	}
-	e := &clusterProcesses{}
-	if err := e.startStore(ctx, ports[0], dir); err != nil {
+	p := &clusterProcesses{}
+	if err := p.startStore(ctx, ports[0], dir); err != nil {
 		return nil, err
 	}
 	admins := ports[1:]
 	secret := filepath.Join(dir, "secret")
 	if err := os.WriteFile(secret, []byte(newSecret()+"\n"), 0o600); err != nil {
-		return e, errors.Join(err, e.close())
+		return p, errors.Join(err, p.close())
 	}
 	for i := range clusterNodes {
 		n := newNode(cfg.Command, "redis", filepath.Join(dir, nodeName(i)), len(cfg.Text.Lines),
 			// Hide the warnings about broken links, which are expected in this demo.
 			"--log-level", "error",
-			"--redis.address", e.storeAddr, "--node", nodeName(i),
+			"--redis.address", p.storeAddr, "--node", nodeName(i),
 			"--cluster.registry", staticRegistry(admins), "--cluster.secret-file", secret, "--cluster.session-timeout", cfg.Session.String())
 		n.admin = admins[i]
-		e.nodes = append(e.nodes, n)
+		p.nodes = append(p.nodes, n)
 	}
-	if err := e.startNodes(ctx); err != nil {
-		return nil, errors.Join(err, e.close())
+	if err := p.startNodes(ctx); err != nil {
+		return nil, errors.Join(err, p.close())
 	}
 	if err := sleep(ctx, minStoreAge); err != nil {
-		return nil, errors.Join(err, e.close())
+		return nil, errors.Join(err, p.close())
 	}
-	return e, nil
+	return p, nil
 }
 
 // newSecret returns a cluster secret. It need not be strong, because the nodes listen only on
@@ -66,10 +66,10 @@ func startCluster(ctx context.Context, cfg ClusterConfig, dir string) (*clusterP
 func newSecret() string { return fmt.Sprintf("%016x%016x", rand.Uint64(), rand.Uint64()) }
 
 // startNodes starts all nodes concurrently, because each node waits for the others.
-func (e *clusterProcesses) startNodes(ctx context.Context) error {
-	errs := make([]error, len(e.nodes))
+func (p *clusterProcesses) startNodes(ctx context.Context) error {
+	errs := make([]error, len(p.nodes))
 	var starting sync.WaitGroup
-	for i, n := range e.nodes {
+	for i, n := range p.nodes {
 		starting.Go(func() { errs[i] = n.start(ctx) })
 	}
 	starting.Wait()
@@ -82,40 +82,40 @@ func (e *clusterProcesses) startNodes(ctx context.Context) error {
 }
 
 // startStore starts a redis-server, which keeps running for the whole demo.
-func (e *clusterProcesses) startStore(ctx context.Context, addr, dir string) error {
+func (p *clusterProcesses) startStore(ctx context.Context, addr, dir string) error {
 	program, err := exec.LookPath("redis-server")
 	if err != nil {
 		return errors.New("redis-server is not installed, and the nodes of a cluster need a store that they share: install it with " +
 			"\"apt-get install redis-server\", \"dnf install redis\" or \"brew install redis\"")
 	}
 	host, port, _ := net.SplitHostPort(addr)
-	e.storeAddr, e.storeExited = addr, make(chan struct{})
-	e.store = exec.Command(program, "--bind", host, "--port", port, "--dir", dir, "--save", "", "--appendonly", "yes", "--logfile", filepath.Join(dir, "redis.log"))
-	killWithParent(e.store)
-	if err := e.store.Start(); err != nil {
+	p.storeAddr, p.storeExited = addr, make(chan struct{})
+	p.store = exec.Command(program, "--bind", host, "--port", port, "--dir", dir, "--save", "", "--appendonly", "yes", "--logfile", filepath.Join(dir, "redis.log"))
+	killWithParent(p.store)
+	if err := p.store.Start(); err != nil {
 		return fmt.Errorf("start redis-server: %w", err)
 	}
 	go func() { // This goroutine ends when the process exits. close waits for it.
-		e.store.Wait()
-		close(e.storeExited)
+		p.store.Wait()
+		close(p.storeExited)
 	}()
-	if err := e.awaitStore(ctx); err != nil {
+	if err := p.awaitStore(ctx); err != nil {
 		log, _ := os.ReadFile(filepath.Join(dir, "redis.log"))
-		return errors.Join(fmt.Errorf("start redis-server: %w\n%s", err, log), e.close())
+		return errors.Join(fmt.Errorf("start redis-server: %w\n%s", err, log), p.close())
 	}
 	return nil
 }
 
 // awaitStore waits until the store accepts connections.
-func (e *clusterProcesses) awaitStore(ctx context.Context) error {
+func (p *clusterProcesses) awaitStore(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, startTimeout)
 	defer cancel()
 	for {
-		if c, err := net.Dial("tcp", e.storeAddr); err == nil {
+		if c, err := net.Dial("tcp", p.storeAddr); err == nil {
 			return c.Close()
 		}
 		select {
-		case <-e.storeExited:
+		case <-p.storeExited:
 			return errors.New("it ended")
 		case <-time.After(restartPause / 10):
 		case <-ctx.Done():
@@ -125,29 +125,29 @@ func (e *clusterProcesses) awaitStore(ctx context.Context) error {
 }
 
 // publicAddrs returns the addresses that clients connect to.
-func (e *clusterProcesses) publicAddrs() (all []string) {
-	for _, n := range e.nodes {
+func (p *clusterProcesses) publicAddrs() (all []string) {
+	for _, n := range p.nodes {
 		all = append(all, n.public)
 	}
 	return all
 }
 
 // adminAddrs returns the addresses that backends connect to.
-func (e *clusterProcesses) adminAddrs() (all []string) {
-	for _, n := range e.nodes {
+func (p *clusterProcesses) adminAddrs() (all []string) {
+	for _, n := range p.nodes {
 		all = append(all, n.admin)
 	}
 	return all
 }
 
 // close ends all processes.
-func (e *clusterProcesses) close() error {
-	for _, n := range e.nodes {
+func (p *clusterProcesses) close() error {
+	for _, n := range p.nodes {
 		n.kill()
 	}
-	if e.store != nil && e.store.Process != nil {
-		e.store.Process.Kill()
-		<-e.storeExited
+	if p.store != nil && p.store.Process != nil {
+		p.store.Process.Kill()
+		<-p.storeExited
 	}
 	return nil
 }

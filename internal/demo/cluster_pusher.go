@@ -42,8 +42,8 @@ type roomPusher struct {
 	recoveredAt atomic.Int64
 }
 
-func newClusterPusher(admins []string, rooms int, lines [][]byte, j *pushTimes) (*clusterPusher, error) {
-	p := &clusterPusher{lines: lines, pushTimes: j}
+func newClusterPusher(admins []string, rooms int, lines [][]byte, times *pushTimes) (*clusterPusher, error) {
+	p := &clusterPusher{lines: lines, pushTimes: times}
 	for _, addr := range admins {
 		node, err := client.NewPublisher(client.PublisherConfig{Addr: "http://" + addr, RetryFor: -1})
 		if err != nil {

@@ -57,17 +57,17 @@ type pushTimes struct {
 }
 
 func newPushTimes(rooms, lines int) *pushTimes {
-	j := &pushTimes{start: time.Now(), at: make([][]atomic.Int64, rooms)}
-	for room := range j.at {
-		j.at[room] = make([]atomic.Int64, lines)
+	t := &pushTimes{start: time.Now(), at: make([][]atomic.Int64, rooms)}
+	for room := range t.at {
+		t.at[room] = make([]atomic.Int64, lines)
 	}
-	return j
+	return t
 }
 
-func (j *pushTimes) now() time.Duration { return time.Since(j.start) }
+func (t *pushTimes) now() time.Duration { return time.Since(t.start) }
 
-func (j *pushTimes) record(room, line int) { j.at[room][line].Store(int64(j.now())) }
+func (t *pushTimes) record(room, line int) { t.at[room][line].Store(int64(t.now())) }
 
-func (j *pushTimes) pushedAt(room, line int) time.Duration {
-	return time.Duration(j.at[room][line].Load())
+func (t *pushTimes) pushedAt(room, line int) time.Duration {
+	return time.Duration(t.at[room][line].Load())
 }

@@ -24,10 +24,10 @@ type pusher struct {
 	done atomic.Int64 // lines pushed to every room, for the progress line
 }
 
-func newPusher(admin string, lines [][]byte, j *pushTimes) (*pusher, error) {
+func newPusher(admin string, lines [][]byte, times *pushTimes) (*pusher, error) {
 	api, err := client.NewPublisher(client.PublisherConfig{Addr: "http://" + admin, RetryFor: -1})
 	return &pusher{
-		api: api, lines: lines, next: make([]int, len(j.at)), pushTimes: j,
+		api: api, lines: lines, next: make([]int, len(times.at)), pushTimes: times,
 	}, err
 }
 

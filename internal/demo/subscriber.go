@@ -29,67 +29,67 @@ type subscriber struct {
 }
 
 // start subscribes in a new goroutine. After a stop, it resumes after the last received message.
-func (d *subscriber) start(ctx context.Context) {
-	ctx, d.cancel = context.WithCancel(ctx)
-	d.running.Go(func() {
+func (s *subscriber) start(ctx context.Context) {
+	ctx, s.cancel = context.WithCancel(ctx)
+	s.running.Go(func() {
 		err := client.Subscribe(ctx, client.Config{
-			Addr: d.addr, Key: roomKey(d.room), After: d.after,
-			OnConnect: d.onConnect, OnDisconnect: d.onDisconnect,
-			OnGap: func(client.Gap) { d.group.gaps.Add(1) },
-		}, d.onMessage)
-		d.markDisconnected()
+			Addr: s.addr, Key: roomKey(s.room), After: s.after,
+			OnConnect: s.onConnect, OnDisconnect: s.onDisconnect,
+			OnGap: func(client.Gap) { s.group.gaps.Add(1) },
+		}, s.onMessage)
+		s.markDisconnected()
 		if ctx.Err() == nil {
-			d.group.fail(fmt.Errorf("%s in %s: %w", d.name, roomKey(d.room), err))
+			s.group.fail(fmt.Errorf("%s in %s: %w", s.name, roomKey(s.room), err))
 		}
 	})
 }
 
 // stop cancels the subscription, which closes the connection. Call wait to wait for that.
-func (d *subscriber) stop() {
-	if d.cancel != nil {
-		d.cancel()
-		d.cancel = nil
+func (s *subscriber) stop() {
+	if s.cancel != nil {
+		s.cancel()
+		s.cancel = nil
 	}
 }
 
-func (d *subscriber) wait() { d.running.Wait() }
+func (s *subscriber) wait() { s.running.Wait() }
 
-func (d *subscriber) onConnect(after string) {
-	d.after, d.connectedAt, d.isConnected = after, d.group.pushTimes.now(), true
-	if d.connections++; d.connections == 1 {
-		d.group.firstConnects <- struct{}{}
+func (s *subscriber) onConnect(after string) {
+	s.after, s.connectedAt, s.isConnected = after, s.group.pushTimes.now(), true
+	if s.connections++; s.connections == 1 {
+		s.group.firstConnects <- struct{}{}
 	} else {
-		d.group.reconnects.Add(1)
+		s.group.reconnects.Add(1)
 	}
-	d.group.connected.Add(1)
+	s.group.connected.Add(1)
 }
 
-func (d *subscriber) onDisconnect(err error, _ time.Duration) {
-	d.group.lastErr.Store(&err)
-	d.markDisconnected()
+func (s *subscriber) onDisconnect(err error, _ time.Duration) {
+	s.group.lastErr.Store(&err)
+	s.markDisconnected()
 }
 
-func (d *subscriber) markDisconnected() {
-	if d.isConnected {
-		d.isConnected = false
-		d.group.connected.Add(-1)
+func (s *subscriber) markDisconnected() {
+	if s.isConnected {
+		s.isConnected = false
+		s.group.connected.Add(-1)
 	}
 }
 
 // onMessage counts a received message. If the message was pushed before the current connection was
 // made, its latency is measured from the reconnect, so that the time offline is not included.
-func (d *subscriber) onMessage(m client.Message) error {
-	now := d.group.pushTimes.now()
-	d.after = m.ID
-	line, isNew := d.tally.Record(m.Payload)
+func (s *subscriber) onMessage(m client.Message) error {
+	now := s.group.pushTimes.now()
+	s.after = m.ID
+	line, isNew := s.tally.Record(m.Payload)
 	if !isNew {
 		return nil
 	}
-	d.group.delivered.Add(1)
-	if pushed := d.group.pushTimes.pushedAt(d.room, line); pushed < d.connectedAt {
-		d.group.caughtUp.add(now - d.connectedAt)
+	s.group.delivered.Add(1)
+	if pushed := s.group.pushTimes.pushedAt(s.room, line); pushed < s.connectedAt {
+		s.group.caughtUp.add(now - s.connectedAt)
 	} else {
-		d.group.live.add(now - pushed)
+		s.group.live.add(now - pushed)
 	}
 	return nil
 }

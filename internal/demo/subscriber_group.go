@@ -34,19 +34,19 @@ type subscriberGroup struct {
 // newSubscriberGroup creates the given number of clients and spreads them over the rooms. nodes are
 // the public addresses of the nodes. The clients of each room start at different nodes in turn, and
 // move to the next node when theirs is unreachable.
-func newSubscriberGroup(subscribers, rooms int, nodes []string, lines [][]byte, j *pushTimes, fail context.CancelCauseFunc) *subscriberGroup {
-	f := &subscriberGroup{
-		lines: len(lines), pushTimes: j, fail: fail, firstConnects: make(chan struct{}, subscribers),
+func newSubscriberGroup(subscribers, rooms int, nodes []string, lines [][]byte, times *pushTimes, fail context.CancelCauseFunc) *subscriberGroup {
+	g := &subscriberGroup{
+		lines: len(lines), pushTimes: times, fail: fail, firstConnects: make(chan struct{}, subscribers),
 		live: newLatencies(), caughtUp: newLatencies(),
 	}
 	for i := range subscribers {
 		index := i / rooms // index of the client within its room
-		f.subscribers = append(f.subscribers, &subscriber{
-			group: f, name: fmt.Sprintf("device %d", i+1), room: i % rooms,
+		g.subscribers = append(g.subscribers, &subscriber{
+			group: g, name: fmt.Sprintf("device %d", i+1), room: i % rooms,
 			addr: addressList(schemeFor(index), nodes, index/2), tally: NewTally(lines),
 		})
 	}
-	return f
+	return g
 }
 
 // addressList returns a comma-separated list of nodes, starting at the index first. Each address
@@ -68,38 +68,38 @@ func schemeFor(i int) string {
 	return "ws://"
 }
 
-func (f *subscriberGroup) countProtocols() (tcp, webSocket int) {
-	for _, d := range f.subscribers {
-		if strings.HasPrefix(d.addr, "tcp:") {
+func (g *subscriberGroup) countProtocols() (tcp, webSocket int) {
+	for _, s := range g.subscribers {
+		if strings.HasPrefix(s.addr, "tcp:") {
 			tcp++
 		}
 	}
-	return tcp, len(f.subscribers) - tcp
+	return tcp, len(g.subscribers) - tcp
 }
 
 // connect starts all clients and waits until each has connected.
-func (f *subscriberGroup) connect(ctx context.Context, within time.Duration) error {
-	for _, d := range f.subscribers {
-		d.start(ctx)
+func (g *subscriberGroup) connect(ctx context.Context, within time.Duration) error {
+	for _, s := range g.subscribers {
+		s.start(ctx)
 	}
 	timeout := time.NewTimer(within)
 	defer timeout.Stop()
-	for n := range f.subscribers {
+	for n := range g.subscribers {
 		select {
-		case <-f.firstConnects:
+		case <-g.firstConnects:
 		case <-ctx.Done():
 			return context.Cause(ctx)
 		case <-timeout.C:
 			return fmt.Errorf("only %d of %d devices connected within %v%s; is \"ulimit -n\" high enough?",
-				n, len(f.subscribers), within, f.lastErrSuffix())
+				n, len(g.subscribers), within, g.lastErrSuffix())
 		}
 	}
 	return nil
 }
 
 // lastErrSuffix returns the latest connection error as a suffix for an error message, or "".
-func (f *subscriberGroup) lastErrSuffix() string {
-	if err := f.lastErr.Load(); err != nil {
+func (g *subscriberGroup) lastErrSuffix() string {
+	if err := g.lastErr.Load(); err != nil {
 		return fmt.Sprintf(" (the latest trouble: %v)", *err)
 	}
 	return ""
@@ -107,62 +107,62 @@ func (f *subscriberGroup) lastErrSuffix() string {
 
 // offlineThird returns the third of the clients that go offline during the run. They are spread
 // over all rooms and both protocols.
-func (f *subscriberGroup) offlineThird() []*subscriber {
-	return f.subscribers[:(len(f.subscribers)+2)/3]
+func (g *subscriberGroup) offlineThird() []*subscriber {
+	return g.subscribers[:(len(g.subscribers)+2)/3]
 }
 
 // disconnectThird disconnects the clients of offlineThird and returns their number.
-func (f *subscriberGroup) disconnectThird() int {
-	stopAll(f.offlineThird())
-	return len(f.offlineThird())
+func (g *subscriberGroup) disconnectThird() int {
+	stopAll(g.offlineThird())
+	return len(g.offlineThird())
 }
 
 // reconnectThird reconnects the clients of offlineThird and returns their number.
-func (f *subscriberGroup) reconnectThird(ctx context.Context) int {
-	for _, d := range f.offlineThird() {
-		d.start(ctx)
+func (g *subscriberGroup) reconnectThird(ctx context.Context) int {
+	for _, s := range g.offlineThird() {
+		s.start(ctx)
 	}
-	return len(f.offlineThird())
+	return len(g.offlineThird())
 }
 
 // waitForDelivery waits until every client has every line, or until deliveries have stopped.
-func (f *subscriberGroup) waitForDelivery(ctx context.Context) error {
-	all := int64(len(f.subscribers) * f.lines)
-	last, since := f.delivered.Load(), time.Now()
-	for last < all && time.Since(since) < f.currentIdleTimeout() {
+func (g *subscriberGroup) waitForDelivery(ctx context.Context) error {
+	all := int64(len(g.subscribers) * g.lines)
+	last, since := g.delivered.Load(), time.Now()
+	for last < all && time.Since(since) < g.currentIdleTimeout() {
 		if err := sleep(ctx, deliveryPollInterval); err != nil {
 			return err
 		}
-		if now := f.delivered.Load(); now != last {
+		if now := g.delivered.Load(); now != last {
 			last, since = now, time.Now()
 		}
 	}
 	return nil
 }
 
-func (f *subscriberGroup) currentIdleTimeout() time.Duration {
-	if int(f.connected.Load()) < len(f.subscribers) {
+func (g *subscriberGroup) currentIdleTimeout() time.Duration {
+	if int(g.connected.Load()) < len(g.subscribers) {
 		return idleTimeoutOffline
 	}
 	return idleTimeout
 }
 
 // stop stops all clients. It may be called more than once.
-func (f *subscriberGroup) stop() { stopAll(f.subscribers) }
+func (g *subscriberGroup) stop() { stopAll(g.subscribers) }
 
 func stopAll(subscribers []*subscriber) {
-	for _, d := range subscribers {
-		d.stop()
+	for _, s := range subscribers {
+		s.stop()
 	}
-	for _, d := range subscribers {
-		d.wait()
+	for _, s := range subscribers {
+		s.wait()
 	}
 }
 
 // counts returns the totals of all clients, which must have been stopped.
-func (f *subscriberGroup) counts() (sum Counts) {
-	for _, d := range f.subscribers {
-		sum.Add(d.tally.Counts())
+func (g *subscriberGroup) counts() (sum Counts) {
+	for _, s := range g.subscribers {
+		sum.Add(s.tally.Counts())
 	}
 	return sum
 }

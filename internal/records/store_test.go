@@ -218,7 +218,7 @@ func TestConnectionIDsReusedAfterRestartAreKeptApart(t *testing.T) {
 	s.close()
 	c.advance(time.Minute)
 	s = startStore(t, records.Config{Dir: dir, Now: c.Now})
-	encoded := c.advance(time.Minute)
+	reconnected := c.advance(time.Minute)
 	connect(s, addrIPv6)
 	ended := c.advance(time.Minute)
 	s.EndAll(5, &records.End{Reason: "peer_closed"}, []records.Position{{Key: "a", Sent: id + 8}, {Key: "b", Sent: id + 8}})
@@ -228,7 +228,7 @@ func TestConnectionIDsReusedAfterRestartAreKeptApart(t *testing.T) {
 		// derived from the node's last sign of life
 		AliveAt: began.Add(time.Millisecond), GoneBy: began.Add(15 * time.Second),
 	}
-	later := records.Record{Connection: 5, Address: addrIPv6, Speaks: "centrifuge", Began: encoded, After: records.AfterNothing, Ended: ended, Reason: "peer_closed", Sent: id + 8}
+	later := records.Record{Connection: 5, Address: addrIPv6, Speaks: "centrifuge", Began: reconnected, After: records.AfterNothing, Ended: ended, Reason: "peer_closed", Sent: id + 8}
 	wantRecords(t, "records of both connections", s.query("a"), later, killed)
 	if (&killed).Continue(&later) {
 		t.Error("Continue completed the record of a killed connection with a later connection")
