@@ -6,12 +6,13 @@ import (
 	"slices"
 
 	"gopush/internal/auditlog"
+	"gopush/internal/cluster"
 	"gopush/internal/web"
 )
 
 // audit queries the audit logs of all nodes. Each node keeps its own log in Node.journal.
 type audit struct {
-	list question[auditQuery, auditlog.Entry]
+	list cluster.Question[auditQuery, auditlog.Entry]
 }
 
 // auditQuery holds the arguments of auditlog.Journal.Find for a request to a node.
@@ -23,7 +24,7 @@ type auditQuery struct {
 
 // audit returns the node's implementation of web.Audit. Call it before the cluster runs.
 func (n *Node) audit() *audit {
-	return &audit{newQuestion(n, "audit", func(_ context.Context, q auditQuery) ([]auditlog.Entry, error) {
+	return &audit{cluster.NewQuestion(n.cluster, nodeName(n.cfg.Load()), "audit", func(_ context.Context, q auditQuery) ([]auditlog.Entry, error) {
 		return n.journal.Find(q.Key, q.After, q.Limit)
 	})}
 }
@@ -77,7 +78,7 @@ func (a *audit) deletions(ctx context.Context, key string) (found []auditlog.Ent
 // find returns the entries of all nodes, newest first. It removes duplicates, which occur when
 // nodes share a data directory.
 func (a *audit) find(ctx context.Context, q auditQuery) (found []auditlog.Entry, missing []string, err error) {
-	found, missing, err = a.list.ask(ctx, "", q)
+	found, missing, err = a.list.Ask(ctx, "", q)
 	slices.SortFunc(found, func(a, b auditlog.Entry) int { return a.Compare(&b) })
 	return slices.CompactFunc(found, func(a, b auditlog.Entry) bool { return a.ID == b.ID }), missing, err
 }

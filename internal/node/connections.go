@@ -8,6 +8,7 @@ import (
 	"strconv"
 	"strings"
 
+	"gopush/internal/cluster"
 	"gopush/internal/gateway"
 	"gopush/internal/message"
 	"gopush/internal/protocol/centrifuge"
@@ -21,9 +22,9 @@ import (
 type connections struct {
 	self    string // name of this node
 	gateway *gateway.Gateway
-	list    question[web.ConnectionQuery, listed]
+	list    cluster.Question[web.ConnectionQuery, listed]
 	// close takes a gateway.Place.Number and returns the result of Disconnect.
-	close question[uint64, []string]
+	close cluster.Question[uint64, []string]
 }
 
 // connections returns the node's implementation of web.Connections. Call it before the gateway
@@ -31,8 +32,8 @@ type connections struct {
 func (n *Node) connections() web.Connections {
 	n.gateway.NameProtocols(speech)
 	c := &connections{self: nodeName(n.cfg.Load()), gateway: n.gateway}
-	c.list = newQuestion(n, "connections", c.own)
-	c.close = newQuestion(n, "disconnect", c.closeOwn)
+	c.list = cluster.NewQuestion(n.cluster, nodeName(n.cfg.Load()), "connections", c.own)
+	c.close = cluster.NewQuestion(n.cluster, nodeName(n.cfg.Load()), "disconnect", c.closeOwn)
 	return c
 }
 
@@ -105,7 +106,7 @@ func (p place) on(node string) gateway.Place {
 
 // Find implements web.Connections.
 func (c *connections) Find(ctx context.Context, q web.ConnectionQuery) (page web.ConnectionPage, err error) {
-	found, missing, err := c.list.ask(ctx, q.Node, q)
+	found, missing, err := c.list.Ask(ctx, q.Node, q)
 	if err != nil {
 		return page, err
 	}
@@ -121,7 +122,7 @@ func (c *connections) Close(ctx context.Context, id string) (keys []string, err 
 	if !ok {
 		return nil, nil
 	}
-	closed, missing, err := c.close.ask(ctx, at.node, at.Number)
+	closed, missing, err := c.close.Ask(ctx, at.node, at.Number)
 	if err == nil && len(missing) > 0 {
 		err = fmt.Errorf("%w: node %s does not answer", message.ErrUnavailable, at.node)
 	}

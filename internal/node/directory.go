@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"gopush/internal/channel"
+	"gopush/internal/cluster"
 	"gopush/internal/parallel"
 	"gopush/internal/web"
 )
@@ -18,13 +19,13 @@ import (
 type directory struct {
 	store store
 	hub   *channel.Hub
-	list  question[keyQuery, seenKey]
+	list  cluster.Question[keyQuery, seenKey]
 }
 
 // directory returns the node's implementation of web.Directory. Call it before the cluster runs.
 func (n *Node) directory() web.Directory {
 	d := &directory{store: n.store, hub: n.hub}
-	d.list = newQuestion(n, "keys", d.own)
+	d.list = cluster.NewQuestion(n.cluster, nodeName(n.cfg.Load()), "keys", d.own)
 	return d
 }
 

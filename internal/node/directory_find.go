@@ -47,7 +47,7 @@ type finding struct {
 }
 
 func (f *finding) ask(ctx context.Context, q keyQuery) ([]seenKey, error) {
-	seen, missing, err := f.list.ask(ctx, "", q)
+	seen, missing, err := f.list.Ask(ctx, "", q)
 	f.missing = append(f.missing, missing...)
 	return seen, err
 }

@@ -8,6 +8,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"gopush/internal/cluster"
 	"gopush/internal/gateway"
 	"gopush/internal/web"
 )
@@ -26,7 +27,7 @@ import (
 // called.
 type drain struct {
 	n   *Node
-	ask question[drainOrder, drainAnswer] // operators' requests; set before the node serves
+	ask cluster.Question[drainOrder, drainAnswer] // operators' requests; set before the node serves
 
 	one sync.Mutex // held while a drain begins or ends
 

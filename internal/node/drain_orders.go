@@ -26,7 +26,7 @@ type drainAnswer struct {
 // answerOperators registers the question with which nodes pass drain commands to each other. Call
 // it before the cluster runs.
 func (d *drain) answerOperators() {
-	d.ask = newQuestion(d.n, "drain", func(_ context.Context, order drainOrder) ([]drainAnswer, error) {
+	d.ask = cluster.NewQuestion(d.n.cluster, nodeName(d.n.cfg.Load()), "drain", func(_ context.Context, order drainOrder) ([]drainAnswer, error) {
 		stopping := false
 		switch order {
 		case beginDrain:
@@ -57,7 +57,7 @@ func (d *drain) order(ctx context.Context, node string, order drainOrder) (web.D
 	if node == "" {
 		node = nodeName(d.n.cfg.Load())
 	}
-	answers, missing, err := d.ask.ask(ctx, node, order)
+	answers, missing, err := d.ask.Ask(ctx, node, order)
 	switch {
 	case err != nil:
 		return web.DrainView{}, err

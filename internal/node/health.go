@@ -5,6 +5,7 @@ import (
 	"sync"
 	"time"
 
+	"gopush/internal/cluster"
 	"gopush/internal/gateway"
 	"gopush/internal/health"
 	"gopush/internal/web"
@@ -27,8 +28,8 @@ const lookEvery = time.Second
 type checkup struct {
 	n       *Node
 	self    string
-	reports question[struct{}, report]
-	charts  question[chartQuery, web.Charts]
+	reports cluster.Question[struct{}, report]
+	charts  cluster.Question[chartQuery, web.Charts]
 	history *health.History
 
 	serving context.Context // cancelled at shutdown, to end calls of Watch
@@ -56,8 +57,8 @@ func (n *Node) health() web.Health {
 	c := &checkup{n: n, self: nodeName(n.cfg.Load()), history: health.NewHistory(gateway.LatencyBounds()), asking: make(chan struct{}, 1)}
 	c.absent.since = map[string]time.Time{}
 	c.serving, c.stop = context.WithCancel(context.Background())
-	c.reports = newQuestion(n, "health", c.own)
-	c.charts = newQuestion(n, "charts", c.ownCharts)
+	c.reports = cluster.NewQuestion(n.cluster, nodeName(n.cfg.Load()), "health", c.own)
+	c.charts = cluster.NewQuestion(n.cluster, nodeName(n.cfg.Load()), "charts", c.ownCharts)
 	n.tasks = append(n.tasks, c.run)
 	if n.cluster != nil {
 		n.tasks = append(n.tasks, c.compareClocks)
@@ -125,8 +126,8 @@ func (c *checkup) ask(ctx context.Context) answers {
 	}
 	clock := c.n.faults.now()
 	began := clock()
-	// Other callers share the result, so ignore cancellation. askTime limits the wait.
-	reports, missing, _ := c.reports.ask(context.WithoutCancel(ctx), "", struct{}{})
+	// Other callers share the result, so ignore cancellation. Ask limits the wait.
+	reports, missing, _ := c.reports.Ask(context.WithoutCancel(ctx), "", struct{}{})
 	c.asked = answers{time.Now(), reports, missing, wrongClocks(reports, c.self, began, clock(), c.asked.clocks)}
 	return c.asked
 }

@@ -32,7 +32,7 @@ func chartsOf(now time.Time, minutes int) chartQuery {
 // Charts implements web.Health.
 func (c *checkup) Charts(ctx context.Context, minutes int) web.Charts {
 	q := chartsOf(time.Now(), minutes)
-	all, missing, _ := c.charts.ask(ctx, "", q)
+	all, missing, _ := c.charts.Ask(ctx, "", q)
 	sum := emptyCharts(q)
 	sum.Missing = append(sum.Missing, missing...)
 	for i := range all {

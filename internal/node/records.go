@@ -12,6 +12,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"gopush/internal/auth"
+	"gopush/internal/cluster"
 	"gopush/internal/config"
 	"gopush/internal/gateway"
 	"gopush/internal/message"
@@ -24,7 +25,7 @@ type connectionRecords struct {
 	self    string // name of this node
 	gateway *gateway.Gateway
 	store   *records.Store // nil if records_keep = 0
-	ofKey   question[recordQuery, keyRecords]
+	ofKey   cluster.Question[recordQuery, keyRecords]
 }
 
 // recordQuery asks a node for its newest records of a key.
@@ -95,7 +96,7 @@ func refusalDetail(err error) string {
 // cluster and the gateway run.
 func (n *Node) serveRecords() {
 	r := &connectionRecords{self: nodeName(n.cfg.Load()), gateway: n.gateway, store: n.recorded}
-	r.ofKey = newQuestion(n, "records", r.own)
+	r.ofKey = cluster.NewQuestion(n.cluster, nodeName(n.cfg.Load()), "records", r.own)
 	n.records = r
 }
 
@@ -104,7 +105,7 @@ func (n *Node) serveRecords() {
 // did not answer in time, so their records are absent. Only a failure on this node is returned as
 // an error.
 func (n *Node) recordsOf(ctx context.Context, key string, limit int) (found []records.Record, since time.Time, missing []string, err error) {
-	answers, missing, err := n.records.ofKey.ask(ctx, "", recordQuery{key, limit})
+	answers, missing, err := n.records.ofKey.Ask(ctx, "", recordQuery{key, limit})
 	for _, a := range answers {
 		found = append(found, a.Records...)
 		if a.Since.After(since) {
