@@ -1,121 +1,18 @@
-// Package health detects problems in the metrics of a node, and keeps a history of the node's
-// activity during the last day.
-//
-//	metrics, read every second ─┬─> Watch ─> problems, like the alerts in packaging/alerts.yml
-//	                            └─> History ─> charts
+// Package health forwards to gopush/internal/admin/health until all imports have moved.
 package health
 
-import (
-	"cmp"
-	"fmt"
-	"slices"
-	"strings"
-	"time"
+import "gopush/internal/admin/health"
+
+// See gopush/internal/admin/health.
+type (
+	Problem = health.Problem
+	Metrics = health.Metrics
 )
 
-// Problem is something that an operator should look at.
-type Problem struct {
-	Code  string    // from the alert's name: disk_nearly_full for GopushDiskNearlyFull
-	Level string    // Critical, Warning or Note
-	Since time.Time // when it began
-	Text  string    // the problem and its consequences; see For
-	Do    string    // what to do
-}
-
-// For returns Text with the placeholder {node} replaced by node. Text has a placeholder because
-// several nodes may have the same problem.
-func (p *Problem) For(node string) string { return strings.Replace(p.Text, "{node}", node, 1) }
-
-// Watch detects the problems of a node. It is not safe for concurrent use.
-type Watch struct {
-	metrics *Metrics
-	rules   []rule
-	seen    map[string]*lasting // by code
-}
-
-// lasting records when a condition was first and last seen.
-type lasting struct{ since, last time.Time }
-
-// A problem that returns within relapse counts as the same problem. For example, memory use near a
-// limit may cross it repeatedly.
-const relapse = time.Minute
-
-// NewWatch returns a Watch that detects problems in metrics.
-func NewWatch(metrics *Metrics) *Watch {
-	return &Watch{metrics: metrics, rules: rules(), seen: map[string]*lasting{}}
-}
-
-// Look returns the current problems, the most important first. Call it about once per second.
-func (w *Watch) Look(now time.Time) (all []Problem) {
-	w.metrics.read(now)
-	for i := range w.rules {
-		r := &w.rules[i]
-		text := r.find(w.metrics)
-		if text == "" {
-			continue
-		}
-		seen := w.seen[r.code]
-		if seen == nil || now.Sub(seen.last) > relapse {
-			seen = &lasting{since: now}
-			w.seen[r.code] = seen
-		}
-		if seen.last = now; now.Sub(seen.since) >= r.lasts {
-			all = append(all, Problem{r.code, r.level, seen.since, text, r.do})
-		}
-	}
-	return all
-}
-
-// Codes returns the codes of all problems that a node finds by itself.
-func Codes() (all []string) {
-	for _, r := range rules() {
-		all = append(all, r.code)
-	}
-	return all
-}
-
-// Down returns the problem for an unreachable node. Only other nodes can detect it.
-func Down(since time.Time) Problem {
-	return Problem{
-		"down", Critical, since, "{node} does not answer. Its clients reconnect to other nodes. Pushes to its keys fail for a few seconds, until the other nodes have taken over the keys.",
-		`Start the node. If it exits again, "journalctl -u gopush" shows the reason.`,
-	}
-}
-
-// DownAndReplaced is the text of Down when the other nodes own all keys.
-const DownAndReplaced = "{node} does not answer. The other nodes have taken over its keys, and its clients reconnect to them."
-
-// ClockWrong returns the problem for a node whose clock differs from those of the other nodes. It
-// can be detected only by comparing nodes.
-func ClockWrong(since time.Time, by time.Duration) Problem {
-	return Problem{
-		"clock_wrong", Warning, since,
-		fmt.Sprintf("The clock of {node} is wrong by %v. Messages expire at the wrong time, and clients of a cluster can miss messages.", by.Round(100*time.Millisecond)),
-		"Start a time service such as chrony.",
-	}
-}
-
-// RiskySetting returns the problem for a setting that admits more clients than the operator may
-// expect, or that admits no clients at all. The problem has no alert, because it does not arise
-// while the node runs unattended.
-func RiskySetting(since time.Time, setting, risk, do string) Problem {
-	return Problem{"risky_setting", Warning, since, fmt.Sprintf("Check the setting %s of {node}: %s.", setting, risk), do}
-}
-
-// Silent returns the problem for a node that is connected but does not report its status.
-func Silent(since time.Time) Problem {
-	return Problem{
-		"down", Note, since, "{node} is connected, but does not report its status.",
-		"If the node runs an older version, upgrade it. Otherwise check its load and its log.",
-	}
-}
-
-// Compare returns a negative number if a is more important than b.
-func Compare(a, b Problem) int {
-	// "down" ranks second: a failed store stops all stored pushes
-	levels, codes := []string{Critical, Warning, Note}, append(slices.Insert(Codes(), 1, "down"), "clock_wrong", "risky_setting")
-	return cmp.Or(
-		cmp.Compare(slices.Index(levels, a.Level), slices.Index(levels, b.Level)),
-		cmp.Compare(slices.Index(codes, a.Code), slices.Index(codes, b.Code)),
-	)
-}
+// See gopush/internal/admin/health.
+var (
+	Codes      = health.Codes
+	Down       = health.Down
+	ClockWrong = health.ClockWrong
+	NewWatch   = health.NewWatch
+)

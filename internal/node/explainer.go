@@ -4,10 +4,10 @@ import (
 	"context"
 	"slices"
 
+	"gopush/internal/admin/why"
 	"gopush/internal/message"
 	"gopush/internal/records"
 	"gopush/internal/web"
-	"gopush/internal/why"
 )
 
 // explainer implements web.Explainer. It collects the facts for package why: messages and their

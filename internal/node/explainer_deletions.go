@@ -3,8 +3,8 @@ package node
 import (
 	"context"
 
+	"gopush/internal/admin/why"
 	"gopush/internal/message"
-	"gopush/internal/why"
 )
 
 // deletionsOf returns the deletions of a key's messages, newest first. It ignores nodes that do not

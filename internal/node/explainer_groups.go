@@ -4,8 +4,8 @@ import (
 	"context"
 	"errors"
 
+	"gopush/internal/admin/why"
 	"gopush/internal/message"
-	"gopush/internal/why"
 )
 
 const (

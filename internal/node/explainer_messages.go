@@ -5,9 +5,9 @@ import (
 	"math"
 	"slices"
 
+	"gopush/internal/admin/why"
 	"gopush/internal/message"
 	"gopush/internal/records"
-	"gopush/internal/why"
 	"gopush/internal/wire/ws"
 )
 

@@ -3,7 +3,7 @@ package node
 import (
 	"context"
 
-	"gopush/internal/why"
+	"gopush/internal/admin/why"
 )
 
 // maxSimilar is how many similar keys an answer names.

@@ -5,9 +5,9 @@ import (
 	"sync"
 	"time"
 
+	"gopush/internal/admin/health"
 	"gopush/internal/cluster"
 	"gopush/internal/gateway"
-	"gopush/internal/health"
 	"gopush/internal/web"
 )
 

@@ -4,8 +4,8 @@ import (
 	"maps"
 	"time"
 
+	"gopush/internal/admin/health"
 	"gopush/internal/cluster/link"
-	"gopush/internal/health"
 )
 
 // absentFor is how long an unreachable node is still reported as down if it is no longer in the

@@ -5,8 +5,8 @@ import (
 	"math"
 	"time"
 
+	"gopush/internal/admin/health"
 	"gopush/internal/gateway"
-	"gopush/internal/health"
 	"gopush/internal/web"
 )
 

@@ -4,7 +4,7 @@ import (
 	"context"
 	"time"
 
-	"gopush/internal/health"
+	"gopush/internal/admin/health"
 )
 
 // A node cannot tell by itself that its clock is wrong. So a node that fetches the reports of other

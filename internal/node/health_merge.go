@@ -6,8 +6,8 @@ import (
 	"slices"
 	"time"
 
+	"gopush/internal/admin/health"
 	"gopush/internal/cluster/registry"
-	"gopush/internal/health"
 	"gopush/internal/web"
 )
 

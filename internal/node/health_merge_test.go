@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"gopush/internal/health"
+	"gopush/internal/admin/health"
 	"gopush/internal/web"
 )
 

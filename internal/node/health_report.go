@@ -6,8 +6,8 @@ import (
 	"slices"
 	"time"
 
+	"gopush/internal/admin/health"
 	"gopush/internal/gateway"
-	"gopush/internal/health"
 	"gopush/internal/store/pebble"
 	"gopush/internal/store/redis"
 	"gopush/internal/web"

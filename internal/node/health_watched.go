@@ -5,8 +5,8 @@ import (
 	"fmt"
 	"time"
 
+	"gopush/internal/admin/health"
 	"gopush/internal/gateway"
-	"gopush/internal/health"
 	"gopush/internal/store/pebble"
 	"gopush/internal/store/redis"
 )

@@ -9,9 +9,9 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"gopush/internal/admin/health"
 	"gopush/internal/auth"
 	"gopush/internal/config"
-	"gopush/internal/health"
 )
 
 // jwtFiles is what the node knows about the files with keys for JWTs. Like certificates, they are

@@ -9,7 +9,7 @@ import (
 	"strings"
 	"time"
 
-	"gopush/internal/health"
+	"gopush/internal/admin/health"
 )
 
 // ringSettles is the time after a change of the ring by which all nodes are expected to have the

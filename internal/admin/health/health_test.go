@@ -4,7 +4,7 @@ import (
 	"testing"
 	"time"
 
-	"gopush/internal/health"
+	"gopush/internal/admin/health"
 )
 
 // After pushes stop failing, the problem is shown for one more minute, not for five.

@@ -7,9 +7,9 @@ import (
 	"testing"
 	"time"
 
+	"gopush/internal/admin/why"
 	"gopush/internal/message"
 	"gopush/internal/records"
-	"gopush/internal/why"
 )
 
 // world is a simple model of a key. Clients connect, leave and lose their network, nodes are

@@ -6,9 +6,9 @@ import (
 	"testing"
 	"time"
 
+	"gopush/internal/admin/why"
 	"gopush/internal/message"
 	"gopush/internal/records"
-	"gopush/internal/why"
 )
 
 var (

@@ -5,7 +5,7 @@ import (
 	"testing"
 	"time"
 
-	"gopush/internal/health"
+	"gopush/internal/admin/health"
 )
 
 func bounds() []time.Duration {
