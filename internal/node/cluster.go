@@ -10,6 +10,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"gopush/internal/admin"
 	"gopush/internal/cluster"
 	"gopush/internal/cluster/link"
 	"gopush/internal/config"
@@ -40,7 +41,7 @@ func (n *Node) newCluster(cfg *config.Config) (*cluster.Cluster, error) {
 		Registry: reg, Self: func() link.Hello { return n.hello(hello) },
 		Links:  link.Config{Secret: []byte(cfg.ClusterSecret), Old: []byte(cfg.ClusterOldSecret), TLS: secured, Roots: roots, MaxMessageBytes: maxPeerMessage},
 		Refuse: cfg.Relay == "off", StoreTimeout: time.Duration(cfg.StoreTimeout),
-		Revoked: n.revokedElsewhere, Outside: n.outside, Stats: n.nodeStats, FeedClient: n.feedClient, Now: n.faults.now(), Log: log(n.log, "cluster"),
+		Revoked: n.revokedElsewhere, Outside: n.outside, Stats: func() link.NodeStats { return admin.NodeStats(n.hub, n.gateway) }, FeedClient: n.feedClient, Now: n.faults.now(), Log: log(n.log, "cluster"),
 	}), nil
 }
 
@@ -110,15 +111,6 @@ func (n *Node) linkRoots(cfg *config.Config) (func() *x509.CertPool, error) {
 func (n *Node) revokedElsewhere(key string, tags []uint64) {
 	if n.tokens != nil {
 		n.tokens.Forget(key, tags...)
-	}
-}
-
-// nodeStats returns this node's counters for other nodes.
-func (n *Node) nodeStats() link.NodeStats {
-	h := &n.hub.Stats
-	return link.NodeStats{
-		Connections: int64(n.gateway.Connections()), Subscriptions: h.Subscribed.Load() - h.Unsubscribed.Load(),
-		Keys: h.Created.Load() - h.Deleted.Load(),
 	}
 }
 

@@ -8,9 +8,8 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
-	"gopush/internal/cluster"
+	"gopush/internal/admin"
 	"gopush/internal/gateway"
-	"gopush/internal/web"
 )
 
 // A drain disconnects all subscribers of a node, before a shutdown or at an operator's request. It
@@ -23,11 +22,10 @@ import (
 //
 // A single node accepts pushes in all phases. Clients get the stored messages when they reconnect.
 
-// drain is the drain state of a node. A drained node stays drained until it stops or undo is
+// drain is the drain state of a node. A drained node stays drained until it stops or Cancel is
 // called.
 type drain struct {
-	n   *Node
-	ask cluster.Question[drainOrder, drainAnswer] // operators' requests; set before the node serves
+	n *Node
 
 	one sync.Mutex // held while a drain begins or ends
 
@@ -67,8 +65,8 @@ const (
 // short because other nodes accept them.
 const elsewhere = 500 * time.Millisecond
 
-// start starts a drain at an operator's request, unless the node is stopping.
-func (d *drain) start() {
+// Start starts a drain at an operator's request, unless the node is stopping.
+func (d *drain) Start() {
 	if d.isFinal() {
 		return
 	}
@@ -89,15 +87,15 @@ func (d *drain) begin() {
 	d.cancel, d.ended = cancel, ended
 	d.phase, d.began, d.told = waiting, time.Now(), d.n.gateway.Stats.Told.Load()
 	d.left, d.rate = 0, d.n.cfg.Load().DrainRate
-	go func() { // runs until it is done or cancelled; stop and undo wait for it
+	go func() { // runs until it is done or cancelled; stop and Cancel wait for it
 		defer close(ended)
 		d.run(ctx)
 	}()
 }
 
-// undo cancels the drain, so that the node accepts subscribers and owns keys again. It returns
+// Cancel cancels the drain, so that the node accepts subscribers and owns keys again. It returns
 // false if the node is stopping.
-func (d *drain) undo() bool {
+func (d *drain) Cancel() bool {
 	if d.isFinal() {
 		return false
 	}
@@ -191,7 +189,7 @@ func (d *drain) run(ctx context.Context) {
 		return
 	}
 	d.become(drained)
-	v := d.View()
+	v := d.Status()
 	n.log.Info("drained", "told", v.Told, "seconds", v.Seconds)
 }
 
@@ -249,11 +247,11 @@ func pause(ctx context.Context, d time.Duration) error {
 	return ctx.Err()
 }
 
-// View returns the state for operators.
-func (d *drain) View() web.DrainView {
+// Status returns the state for operators.
+func (d *drain) Status() admin.DrainView {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	v := web.DrainView{Phase: d.phase.String(), Connections: d.n.gateway.Connections(), Node: nodeName(d.n.cfg.Load())}
+	v := admin.DrainView{Phase: d.phase.String(), Connections: d.n.gateway.Connections(), Node: nodeName(d.n.cfg.Load())}
 	if d.phase != serving {
 		v.Told, v.Left, v.Rate = d.n.gateway.Stats.Told.Load()-d.told, d.left, d.rate
 		v.Seconds = time.Since(d.began).Round(time.Millisecond).Seconds()
@@ -263,7 +261,7 @@ func (d *drain) View() web.DrainView {
 
 // check is a readiness check that fails while the node is draining or drained.
 func (d *drain) check() error {
-	v := d.View()
+	v := d.Status()
 	d.mu.Lock()
 	phase, final := d.phase, d.final
 	d.mu.Unlock()
@@ -286,8 +284,8 @@ func (d *drain) register(reg prometheus.Registerer) {
 		reg.MustRegister(prometheus.NewGaugeFunc(prometheus.GaugeOpts{Name: name, Help: help}, value))
 	}
 	gauge("gopush_draining", "1 while the node is draining, else 0.", func() float64 { return float64(d.active()) })
-	gauge("gopush_drain_left", "Subscribers that the draining node has not disconnected yet.", func() float64 { return float64(d.View().Left) })
-	gauge("gopush_drain_rate", "Subscribers that the draining node disconnects per second.", func() float64 { return float64(d.View().Rate) })
+	gauge("gopush_drain_left", "Subscribers that the draining node has not disconnected yet.", func() float64 { return float64(d.Status().Left) })
+	gauge("gopush_drain_rate", "Subscribers that the draining node disconnects per second.", func() float64 { return float64(d.Status().Rate) })
 }
 
 // active returns 1 while the node is draining or drained, and otherwise 0.

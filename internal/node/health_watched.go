@@ -3,13 +3,21 @@ package node
 import (
 	"context"
 	"fmt"
+	"math"
+	"slices"
 	"time"
 
+	"gopush/internal/admin"
 	"gopush/internal/admin/health"
 	"gopush/internal/gateway"
 	"gopush/internal/store/pebble"
 	"gopush/internal/store/redis"
+	"gopush/internal/web"
 )
+
+// slowClientsTimeout limits the time for counting slow clients. It is half the interval of the
+// health check.
+const slowClientsTimeout = 500 * time.Millisecond
 
 // watched returns the metrics from which package health detects problems.
 func (n *Node) watched(ctx context.Context) *health.Metrics {
@@ -53,7 +61,7 @@ func (n *Node) watched(ctx context.Context) *health.Metrics {
 		integer(fmt.Sprintf("gopush_connections_closed_total{reason=%q}", reason), g.Stats.Closed[reason].Load)
 	}
 	m.Add(health.SlowClients, func() float64 {
-		ctx, cancel := context.WithTimeout(ctx, lookEvery/2)
+		ctx, cancel := context.WithTimeout(ctx, slowClientsTimeout)
 		defer cancel()
 		return float64(g.Waiting(ctx))
 	})
@@ -85,4 +93,52 @@ func (n *Node) watchStore(m *health.Metrics) {
 		m.AddFailure("gopush_redis_foreign_nodes", n.storeConflict)
 		m.Add("gopush_redis_foreign_nodes", func() float64 { return float64(s.ForeignNodes()) })
 	}
+}
+
+// status returns the node's status without the rates and latencies. The state names are those of
+// admin.NodeStatus.
+func (n *Node) status() admin.NodeStatus {
+	cfg := n.cfg.Load()
+	s := admin.NodeStatus{
+		State: "serving", Version: Version, Started: n.started.UTC().Truncate(time.Second), Share: 1,
+	}
+	if addrs := slices.Concat(cfg.AdvertiseAdmin, texts(n.addrs.Admin)); len(addrs) > 0 {
+		s.Address = addrs[0]
+	}
+	if n.cluster != nil {
+		s.Share = 0
+		if owners := n.cluster.Ring(); owners != nil {
+			s.Share = math.Round(1000*owners.Shares()[nodeName(cfg)]) / 1000
+		}
+	}
+	switch phase := n.drain.Status().Phase; {
+	case phase == drained.String():
+		s.State = "drained"
+	case phase != serving.String():
+		s.State = "draining"
+	case web.AnyFails(n.conditions()):
+		s.State = "not_ready"
+	}
+	return s
+}
+
+// needs returns the state of the node's dependencies: the disk or Redis, and the registry.
+func (n *Node) needs() (all []admin.Need) {
+	need := func(name, well string, err error) {
+		state := "working"
+		if err != nil {
+			state, well = "failing", err.Error()
+		}
+		all = append(all, admin.Need{Name: name, State: state, Text: well})
+	}
+	switch s := n.store.(type) {
+	case *pebble.Store:
+		need("disk", health.Bytes(s.FreeBytes())+" free", n.storeHealthy())
+	case *redis.Store:
+		need("Redis", "", n.storeHealthy())
+	}
+	if name := registryNames[n.registry]; name != "" {
+		need(name, "", n.cluster.Healthy())
+	}
+	return all
 }

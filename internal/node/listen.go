@@ -28,7 +28,6 @@ const (
 func (n *Node) listen() error {
 	shared := n.webConfig()
 	stopBackups := n.serveBackups(&shared)
-	n.serveOperators(&shared)
 	for _, s := range n.sockets {
 		if err := n.listenOn(s, shared); err != nil {
 			return err
@@ -36,6 +35,7 @@ func (n *Node) listen() error {
 	}
 	for _, s := range n.http {
 		s.RegisterOnShutdown(stopBackups)
+		s.RegisterOnShutdown(n.admin.EndStreams)
 	}
 	return nil
 }
@@ -56,7 +56,6 @@ func (n *Node) listenOn(s socket, shared web.Config) error {
 	n.serveProtocols(ln, s.kind)
 	shared.Subscribe = ln.WebSocket(subscriberPath)
 	shared.OriginRefused = n.gateway.LogRefusedOrigin
-	shared.Streams = n.streams(ln, s.kind)
 	server := n.newHTTPServer(cert.requireTrusted(n.handler(ln, s.kind, shared)))
 	shared.Metrics.CountHeads(server)
 	cert.remember(server)
@@ -80,6 +79,7 @@ func (n *Node) newHTTPServer(h http.Handler) *http.Server {
 func (n *Node) handler(ln *gateway.Listener, kind gateway.Kind, cfg web.Config) http.Handler {
 	switch kind {
 	case gateway.Admin:
+		cfg.Routes = n.adminRoutes(ln)
 		admin := web.Admin(cfg)
 		n.servePushes(ln, admin)
 		if c := n.cfg.Load(); c.Console == "on" {
@@ -89,12 +89,13 @@ func (n *Node) handler(ln *gateway.Listener, kind gateway.Kind, cfg web.Config) 
 	case gateway.Ops:
 		return web.Ops(cfg)
 	}
+	cfg.Streams = n.publicStreams(ln)
 	return web.Public(cfg)
 }
 
 func (n *Node) webConfig() web.Config {
 	return web.Config{
-		Keys: n.keys, Excerpts: n.batches(), Settings: n.settings.Load, Tokens: n.tokens, Addresses: n.addresses, Cluster: n.membership(), Drain: n.drain, Beside: n.beside(),
+		Keys: n.keys, Excerpts: n.batches(), Settings: n.settings.Load, Tokens: n.tokens, Addresses: n.addresses, Record: n.record, Beside: n.beside(),
 		Ready: n.conditions(), Shared: n.sharedConditions(), Stats: stats{n}, Started: n.started, Now: n.faults.now(), Level: n.level,
 		Exposition: promhttp.HandlerFor(n.metrics, promhttp.HandlerOpts{}),
 		Bodies:     web.NewBodies(maxMemory(n.cfg.Load()) / bodiesShare), Metrics: web.NewMetrics(n.metrics), Log: log(n.log, "web"),

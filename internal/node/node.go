@@ -21,6 +21,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"gopush/internal/admin"
 	"gopush/internal/auditlog"
 	"gopush/internal/auth"
 	"gopush/internal/channel"
@@ -56,7 +57,7 @@ type Node struct {
 	registry registry.Kind     // empty without a cluster
 	messages messages          // nil unless the registry is ZooKeeper
 	gateway  *gateway.Gateway
-	records  *connectionRecords
+	admin    *admin.Admin
 	recorded *records.Store // nil if records_keep = 0
 	redis    *redis.Server
 	commands *commands.Protocol // connects redis to the gateway
@@ -138,7 +139,6 @@ func (n *Node) open(ctx context.Context, cfg *config.Config) (err error) {
 	if n.gateway, err = gateway.New(n.gatewayConfig(cfg)); err != nil {
 		return fmt.Errorf("start event loops: %w", err)
 	}
-	n.serveRecords()
 	n.quota = n.openQuota()
 	n.redis = redis.New(n.redisConfig())
 	n.commands = commands.New(n.gateway, n.redis)
@@ -146,6 +146,7 @@ func (n *Node) open(ctx context.Context, cfg *config.Config) (err error) {
 	n.openRPC(cfg)
 	n.openCentrifuge()
 	n.register()
+	n.openAdmin()
 	return n.listen()
 }
 

@@ -7,8 +7,10 @@ import (
 	"gopush/internal/cluster/legacyrpc"
 	"gopush/internal/cluster/link"
 	"gopush/internal/gateway"
+	"gopush/internal/protocol/centrifuge"
 	"gopush/internal/protocol/gopushcluster"
 	"gopush/internal/protocol/httppush"
+	commands "gopush/internal/protocol/redis"
 	"gopush/internal/trust"
 	"gopush/internal/web"
 )
@@ -75,4 +77,22 @@ func matchRPC(first []byte) gateway.Match {
 		return gateway.NeedMore
 	}
 	return gateway.No
+}
+
+// speech returns the name of a protocol, which is one of admin.Speech.
+func speech(p gateway.Protocol, webSocket bool) string {
+	switch p.(type) {
+	case gopushcluster.Protocol:
+		if webSocket {
+			return "websocket"
+		}
+		return "tcp"
+	case *centrifuge.Protocol:
+		return "centrifuge"
+	case *commands.Protocol:
+		return "redis"
+	case *httppush.Protocol:
+		return "http"
+	}
+	return "stream" // the protocols of package sse
 }

@@ -110,7 +110,7 @@ func (n *Node) push(t *testing.T, key, payload string) int64 {
 func (n *Node) eventually(t *testing.T, key, what string, ok func([]records.Record) bool) []records.Record {
 	t.Helper()
 	for deadline := time.Now().Add(time.Minute); ; time.Sleep(10 * time.Millisecond) {
-		found, _, missing, err := n.recordsOf(t.Context(), key, 100)
+		found, missing, err := n.admin.Records(t.Context(), key, 100)
 		if err != nil || len(missing) > 0 {
 			t.Fatalf("records of %s: %v, missing %q", key, err, missing)
 		}

@@ -174,3 +174,6 @@ func (n *Node) leave(ctx context.Context, timeout time.Duration) {
 		n.log.Warn("not taken out of the registry: others see that this node has gone when its session ends", "err", err)
 	}
 }
+
+// registryNames holds the display names of the registries that are external servers.
+var registryNames = map[registry.Kind]string{registry.ZooKeeper: "ZooKeeper", registry.Etcd: "etcd"}

@@ -1,6 +1,7 @@
 package web
 
 import (
+	"cmp"
 	"net/http"
 	"net/netip"
 	"net/url"
@@ -23,27 +24,21 @@ const (
 	trusted              // like keyed, or a trusted network; for gopush-cluster's admin paths
 )
 
-// The paths for which an API key needs fewer rights than auth.Admin.
-var (
-	pushPaths = []string{"/v1/push", "/v1/push/{key}", "/1/admin/push/private", "/1/admin/push/mprivate", "/admin/push"}
-	readPaths = []string{ // GET and HEAD
-		"/readyz", "/metrics", "/stat", "/loglevel", "/v1/keys/{key}", "/v1/drain", "/v1/cluster", "/v1/cluster/owner",
-		connectionsPath, statusPath, statsPath, liveStatsPath, keysPath, groupsPath, connectionsOfKeyPath, whyPath, auditPath,
-	}
+const (
+	noRight    = "none" // in place of a right: every API key is accepted
+	allMethods = "*"    // in place of a method: the methods that have no right of their own
 )
 
-// rightFor returns the right that an API key needs for a request, or "" if it needs none. A path
-// that is in no list needs auth.Admin, so that new paths are restricted by default.
-func rightFor(method, pattern string) string {
-	switch {
-	case pattern == mePath:
-		return ""
-	case slices.Contains(pushPaths, pattern):
-		return auth.Push
-	case (method == http.MethodGet || method == http.MethodHead) && slices.Contains(readPaths, pattern):
-		return auth.Read
+// rightFor returns the right that an API key needs to use a method of rt, even if rt does not have
+// that method. The default is auth.Admin, also if rt is nil.
+func (rt *route) rightFor(method string) string {
+	if rt == nil {
+		return auth.Admin
 	}
-	return auth.Admin
+	if method == http.MethodHead {
+		method = http.MethodGet
+	}
+	return cmp.Or(rt.rights[method], rt.rights[allMethods], auth.Admin)
 }
 
 // admit returns nil if the guard g accepts a request, or the reason to refuse it. If the request
@@ -94,22 +89,18 @@ func (c *caller) mayUse(key *auth.APIKey) error {
 	if key == nil {
 		return errWrongKey
 	}
-	right := auth.Push // Requests that an event loop reads are always pushes.
-	if c.route != "" {
-		right = rightFor(c.method, c.route)
-	}
-	if right == "" {
+	if c.right == noRight {
 		return nil
 	}
-	if err := key.May(right); err != nil {
-		return &problem{Status: http.StatusForbidden, Code: "api_key_rights", Message: err.Error()}
+	if err := key.May(c.right); err != nil {
+		return &Error{Status: http.StatusForbidden, Code: "api_key_rights", Message: err.Error()}
 	}
 	return nil
 }
 
 // caller describes the sender of a request. The fields for headers are "" if the header is absent.
 type caller struct {
-	method, route string // "" if an event loop has read the request
+	right         string // the right that the request needs
 	host          string
 	from          trust.Caller
 	peer          string // IP:PORT of the client, also behind trusted proxies
@@ -123,8 +114,8 @@ type caller struct {
 
 func (l *listener) callerOf(r *http.Request) caller {
 	c := caller{
-		method: r.Method, route: r.Pattern,
-		host: r.Host, from: trust.FromContext(r.Context()).Behind(r.Header), peer: r.RemoteAddr,
+		right: l.byPattern[r.Pattern].rightFor(r.Method),
+		host:  r.Host, from: trust.FromContext(r.Context()).Behind(r.Header), peer: r.RemoteAddr,
 		authorization: r.Header.Get("Authorization"), apiKey: r.Header.Get("X-API-Key"),
 		origin: r.Header.Get("Origin"), site: r.Header.Get("Sec-Fetch-Site"),
 	}

@@ -3,6 +3,7 @@ package web
 import (
 	"net/http"
 
+	"gopush/internal/auth"
 	"gopush/internal/message"
 )
 
@@ -15,33 +16,21 @@ func Admin(cfg Config) *AdminHandler {
 	h.handlePush(batch, l.publishing(batch))
 	one := &pushPath{pattern: "/v1/push/{key}", guard: keyed, read: l.readOne, plain: l.plainOne, answer: l.answerOne, fail: l.refusal}
 	h.handlePush(one, l.publishing(one))
-	l.handle("/v1/keys/{key}", keyed, methods{http.MethodGet: l.v1(l.info)})
-	l.handle("/v1/keys/{key}/messages", keyed, methods{
-		http.MethodGet:    l.v1(l.list),
-		http.MethodDelete: l.v1(l.recorded("delete messages", l.remove)),
-	})
-	ofKey := methods{http.MethodDelete: l.v1(l.recorded("disconnect clients", l.kick))}
-	if cfg.Explainer != nil {
-		ofKey[http.MethodGet] = l.v1(l.pastConnections)
-	}
-	l.handle(connectionsOfKeyPath, keyed, ofKey)
+	l.addRoute(Route{Pattern: "GET /v1/keys/{key}", Right: auth.Read, JSON: l.info})
+	l.addRoute(Route{Pattern: "GET /v1/keys/{key}/messages", JSON: l.list})
+	l.addRoute(Route{Pattern: "DELETE /v1/keys/{key}/messages", Audit: "delete messages", JSON: l.remove})
+	l.addRoute(Route{Pattern: "DELETE /v1/keys/{key}/connections", Audit: "disconnect clients", JSON: l.kick})
 	l.handle("/v1/keys/{key}/tokens", keyed, methods{
 		http.MethodPost:   l.v1(l.register),
 		http.MethodDelete: l.v1(l.recorded("revoke tokens", l.revoke)),
 	})
-	if cfg.Drain != nil {
-		l.handleDrain()
-	}
+	l.handle("/v1/me", keyed, methods{http.MethodGet: l.v1(l.me)}).rights[allMethods] = noRight
 	if cfg.Backup != nil {
 		l.handle("/v1/backup", keyed, methods{http.MethodGet: cfg.Backup})
 	}
-	l.handleOperators()
-	for _, s := range cfg.Streams { // Streams reveal payloads, so they need the admin right.
-		l.handle(s.Pattern, keyed, methods{s.Method: l.orRefuse(l.withAdmission(s.Serve))})
+	for _, rt := range cfg.Routes {
+		l.addRoute(rt)
 	}
-	l.handle(mePath, keyed, methods{http.MethodGet: l.v1(l.me)})
-	l.handle("/v1/cluster", keyed, methods{http.MethodGet: l.v1(l.cluster)})
-	l.handle("/v1/cluster/owner", keyed, methods{http.MethodGet: l.v1(l.owner)})
 	return h
 }
 
@@ -74,8 +63,8 @@ type keyInfo struct {
 	Stored      int    `json:"stored"`
 }
 
-func (l *listener) info(_ http.ResponseWriter, r *http.Request) (any, error) {
-	if _, err := query(r); err != nil {
+func (l *listener) info(r *http.Request) (any, error) {
+	if _, err := ParseQuery(r); err != nil {
 		return nil, err
 	}
 	key := r.PathValue("key")
@@ -91,8 +80,8 @@ func (l *listener) info(_ http.ResponseWriter, r *http.Request) (any, error) {
 }
 
 // kick closes the connections of a key. It does not prevent the clients from reconnecting.
-func (l *listener) kick(_ http.ResponseWriter, r *http.Request) (any, error) {
-	if _, err := query(r); err != nil {
+func (l *listener) kick(r *http.Request) (any, error) {
+	if _, err := ParseQuery(r); err != nil {
 		return nil, err
 	}
 	n, err := l.cfg.Keys.Kick(r.Context(), r.PathValue("key"))

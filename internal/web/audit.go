@@ -1,7 +1,6 @@
 package web
 
 import (
-	"context"
 	"net/http"
 	"net/url"
 
@@ -9,40 +8,12 @@ import (
 	"gopush/internal/trust"
 )
 
-// Audit provides the audit log of all nodes.
-type Audit interface {
-	// Find returns up to limit entries, newest first. If key is not empty, it returns only the
-	// entries for that key. The page starts behind the entry with the ID after, or at the newest
-	// entry if after is empty.
-	Find(ctx context.Context, key, after string, limit int) (AuditPage, error)
-}
-
-// AuditPage is the response to GET /v1/audit.
-type AuditPage struct {
-	Entries []AuditEntry `json:"entries"` // the newest first
-	Next    string       `json:"next,omitempty"`
-	Missing []string     `json:"missing"`
-}
-
-// AuditEntry is one action of an administrator.
-type AuditEntry = auditlog.Entry
-
-func (l *listener) handleAudit() {
-	l.handle(auditPath, keyed, methods{http.MethodGet: l.v1(l.audit)})
-}
-
-func (l *listener) audit(_ http.ResponseWriter, r *http.Request) (any, error) {
-	q, err := query(r, "key", "limit", "after")
-	if err != nil {
-		return nil, err
-	}
-	limit, err := pageLimit(q.Get("limit"))
-	if err != nil {
-		return nil, err
-	}
-	page, err := l.cfg.Audit.Find(r.Context(), q.Get("key"), q.Get("after"), limit)
-	page.Entries, page.Missing = orEmpty(page.Entries), orEmpty(page.Missing)
-	return page, err
+// Audited may be returned by the JSON function of a Route with an Audit action, to choose the
+// contents of the audit log entry. By default, the entry has the key in the path and the response.
+type Audited struct {
+	Response any      // is sent to the caller
+	Keys     []string // the affected keys
+	Result   any      // is written to the audit log in place of Response
 }
 
 // recorded wraps do so that the caller, the action and the key are written to the log and the audit
@@ -58,7 +29,11 @@ func (l *listener) recorded(what string, do func(http.ResponseWriter, *http.Requ
 		if key := r.PathValue("key"); key != "" {
 			keys = []string{key}
 		}
-		l.record(r, what, keys, found, err)
+		result := found
+		if a, ok := found.(Audited); ok {
+			found, keys, result = a.Response, a.Keys, a.Result
+		}
+		l.record(r, what, keys, result, err)
 		return found, err
 	}
 }
@@ -70,7 +45,7 @@ func withoutReason(r *http.Request) (*http.Request, error) {
 		return r, nil // The handler reports a malformed query.
 	}
 	if len(q["reason"]) > 1 || len(q.Get("reason")) > auditlog.MaxReasonBytes {
-		return nil, errParameter("reason is one text of at most %d bytes", auditlog.MaxReasonBytes)
+		return nil, BadParameter("reason is one text of at most %d bytes", auditlog.MaxReasonBytes)
 	}
 	q.Del("reason")
 	rest, at := r.WithContext(r.Context()), *r.URL

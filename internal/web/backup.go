@@ -13,9 +13,9 @@ import (
 // backupPatience is the write timeout for each chunk of the response to GET /v1/backup.
 const backupPatience = time.Minute
 
-var errBackupRuns = &problem{
+var errBackupRuns = &Error{
 	Status: http.StatusServiceUnavailable, Code: "busy", Message: "another backup is being made: try again when it has ended",
-	header: map[string]string{"Retry-After": "60"},
+	Header: map[string]string{"Retry-After": "60"},
 }
 
 // NoBackup is an error that explains to the operator why a store cannot be backed up, and what to
@@ -36,7 +36,7 @@ func Backup(cfg Config, write func(context.Context, io.Writer) error) http.Handl
 	l := &listener{cfg: cfg}
 	turn := make(chan struct{}, 1)
 	return l.orRefuse(func(w http.ResponseWriter, r *http.Request) error {
-		if _, err := query(r); err != nil {
+		if _, err := ParseQuery(r); err != nil {
 			return err
 		}
 		select {
@@ -66,7 +66,7 @@ func (l *listener) sendBackup(w http.ResponseWriter, r *http.Request, write func
 		_ = out.control.Flush()
 		panic(http.ErrAbortHandler) // net/http closes the connection mid-response.
 	case errors.Is(err, message.ErrUnavailable):
-		return &problem{Status: http.StatusServiceUnavailable, Code: "unavailable", Message: err.Error(), header: map[string]string{"Retry-After": "1"}}
+		return &Error{Status: http.StatusServiceUnavailable, Code: "unavailable", Message: err.Error(), Header: map[string]string{"Retry-After": "1"}}
 	}
 	return err
 }

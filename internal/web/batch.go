@@ -33,7 +33,7 @@ type batchItem struct {
 // readBatch returns one push for each message and key, in order. It refuses the whole request,
 // before anything is pushed, if the request itself is invalid or if none of its items is valid.
 func (l *listener) readBatch(w http.ResponseWriter, r *http.Request) ([]message.Push, badItems, error) {
-	if _, err := query(r); err != nil {
+	if _, err := ParseQuery(r); err != nil {
 		return nil, nil, err
 	}
 	if err := plain(r); err != nil {
@@ -159,7 +159,7 @@ func (b *batch) pushes(defaultExpire time.Duration, idemKey []byte) (pushes []me
 
 // itemError prefixes err with the index n of its message.
 func itemError(n int, err error) error {
-	p, ok := errors.AsType[*problem](err)
+	p, ok := errors.AsType[*Error](err)
 	if !ok {
 		return fmt.Errorf("messages[%d]: %w", n, err)
 	}

@@ -20,8 +20,8 @@ const (
 	bodyPatience = 10 * time.Second // bodyPatience is the longest wait for memory.
 )
 
-var errCrowded = &problem{
-	Status: http.StatusServiceUnavailable, Code: "busy", header: map[string]string{"Retry-After": "1"},
+var errCrowded = &Error{
+	Status: http.StatusServiceUnavailable, Code: "busy", Header: map[string]string{"Retry-After": "1"},
 	Message: "the bodies of other requests hold the memory that there is for them; nothing was done: send fewer at a time, or give the node more max_memory_bytes",
 }
 

@@ -29,7 +29,7 @@ const (
 // script in a web page, so any other callback must be refused.
 var callbackName = regexp.MustCompile(`^[A-Za-z_$][\w$]*(\.[A-Za-z_$][\w$]*|\[[\w$]+\])*$`)
 
-var errNoNode = &problem{Status: http.StatusServiceUnavailable, Code: "no_node", Message: "no node owns the key now, or it advertises no address for this protocol"}
+var errNoNode = &Error{Status: http.StatusServiceUnavailable, Code: "no_node", Message: "no node owns the key now, or it advertises no address for this protocol"}
 
 // edition describes one version of gopush-cluster's HTTP API: the names of its parameters and the
 // format of its responses.
@@ -103,7 +103,7 @@ func (l *legacy) callbackOf(r *http.Request) (string, error) {
 	switch {
 	case name == "":
 	case len(name) > maxCallback || !callbackName.MatchString(name):
-		return "", errParameter("%s is the name of a function, of at most %d characters", l.callback, maxCallback)
+		return "", BadParameter("%s is the name of a function, of at most %d characters", l.callback, maxCallback)
 	case !l.mayRead(r):
 		return "", errPage
 	}
@@ -124,7 +124,7 @@ type answer struct {
 
 // fail turns a into the error response for err, whose problem is p. The HTTP status is 200 for
 // every ret, except that an oversized body gets 413.
-func (a *answer) fail(err error, p *problem) {
+func (a *answer) fail(err error, p *Error) {
 	switch {
 	case errors.Is(err, errNoNode):
 		a.ret = retNoNode
@@ -141,7 +141,7 @@ func (a *answer) fail(err error, p *problem) {
 	// Omit Retry-After if the outcome is unknown. Most of these callers send no Idempotency-Key, so
 	// a retry could duplicate the push.
 	if p.Code != "unknown" {
-		maps.Copy(a.header, p.header)
+		maps.Copy(a.header, p.Header)
 	}
 }
 

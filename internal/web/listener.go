@@ -18,10 +18,11 @@ const maxSegments = 8 + message.MaxKeyBytes/2
 
 // listener is the handler of one kind of listener.
 type listener struct {
-	cfg    Config
-	public bool // serves clients and the web pages that may subscribe
-	routes []*route
-	none   http.Handler // handles paths without a route
+	cfg       Config
+	public    bool // serves clients and the web pages that may subscribe
+	routes    []*route
+	byPattern map[string]*route
+	none      http.Handler // handles paths without a route
 
 	pages *fair.Room // budget for the history pages in memory
 }
@@ -58,8 +59,9 @@ type route struct {
 	name    int      // index of the "{…}" wildcard, which must not be empty, or -1
 	guard   guard
 	methods methods
-	streams bool         // a subscription; the gateway takes over the connection
-	handler http.Handler // listener.serve, wrapped with metrics
+	rights  map[string]string // by method; see rightFor
+	streams bool              // a subscription; the gateway takes over the connection
+	handler http.Handler      // listener.serve, wrapped with metrics
 }
 
 type methods map[string]http.Handler
@@ -70,26 +72,32 @@ func reading(h http.Handler) methods { return methods{http.MethodGet: h, http.Me
 
 func newListener(cfg Config, purpose purpose) *listener {
 	cfg.setDefaults()
-	l := &listener{cfg: cfg, pages: fair.NewRoom(maxPages)}
+	l := &listener{cfg: cfg, byPattern: map[string]*route{}, pages: fair.NewRoom(maxPages)}
 	l.none = cfg.Metrics.measure("none", http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if l.public {
 			l.shareResponse(w.Header(), r.Header.Get("Origin"))
 		}
-		l.refuse(w, r, &problem{Status: http.StatusNotFound, Code: "not_found", Message: "no such path: " + l.mistakeIn(r.URL.EscapedPath()) + purpose(&l.cfg)})
+		l.refuse(w, r, &Error{Status: http.StatusNotFound, Code: "not_found", Message: "no such path: " + l.mistakeIn(r.URL.EscapedPath()) + purpose(&l.cfg)})
 	}))
 	return l
 }
 
-// handle adds a route. If several routes match a path, the one with the most segments wins, and
-// among those the one added first.
-func (l *listener) handle(pattern string, g guard, m methods) {
+// handle adds the methods m to the route for pattern, which it creates if necessary, and returns
+// that route. If several routes match a path, the one with the most segments wins, and among those
+// the one added first.
+func (l *listener) handle(pattern string, g guard, m methods) *route {
+	if rt := l.byPattern[pattern]; rt != nil {
+		maps.Copy(rt.methods, m)
+		return rt
+	}
 	parts := strings.Split(pattern[1:], "/")
 	name := slices.IndexFunc(parts, func(part string) bool { return strings.HasPrefix(part, "{") })
-	rt := &route{pattern: pattern, parts: parts, name: name, guard: g, methods: m}
+	rt := &route{pattern: pattern, parts: parts, name: name, guard: g, methods: m, rights: map[string]string{}}
 	rt.handler = l.cfg.Metrics.measure(pattern, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		l.serve(rt, w, r)
 	}))
-	l.routes = append(l.routes, rt)
+	l.routes, l.byPattern[pattern] = append(l.routes, rt), rt
+	return rt
 }
 
 // Paths returns the patterns of all routes, so that the manual can be checked against them.
@@ -103,8 +111,7 @@ func (l *listener) Paths() []string {
 
 // handleStream adds a route by which clients subscribe.
 func (l *listener) handleStream(pattern string, m methods) {
-	l.handle(pattern, open, m)
-	l.routes[len(l.routes)-1].streams = true
+	l.handle(pattern, open, m).streams = true
 }
 
 // ServeHTTP routes on the path exactly as it was sent. It neither cleans the path nor redirects, so
@@ -219,10 +226,10 @@ func bounded(r *http.Request) (*http.Request, context.CancelFunc) {
 	return r.WithContext(ctx), cancel
 }
 
-func errMethod(m methods) *problem {
+func errMethod(m methods) *Error {
 	allow := strings.Join(slices.Sorted(maps.Keys(m)), ", ")
-	return &problem{
+	return &Error{
 		Status: http.StatusMethodNotAllowed, Code: "method", Message: "this path takes " + allow,
-		header: map[string]string{"Allow": allow},
+		Header: map[string]string{"Allow": allow},
 	}
 }

@@ -6,17 +6,15 @@ import (
 	"gopush/internal/auth"
 )
 
-// mePath is the path at which a caller queries its own rights. Every API key may use it.
-const mePath = "/v1/me"
-
 // identity is the response to GET /v1/me.
 type identity struct {
 	Name   string   `json:"name,omitempty"` // the API key's name; absent if none is needed
 	Rights []string `json:"rights"`         // read, push, admin
 }
 
+// me tells the caller its own rights.
 func (l *listener) me(_ http.ResponseWriter, r *http.Request) (any, error) {
-	if _, err := query(r); err != nil {
+	if _, err := ParseQuery(r); err != nil {
 		return nil, err
 	}
 	c := l.callerOf(r)

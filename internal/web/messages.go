@@ -88,12 +88,12 @@ func parseSpan(q url.Values) (span, error) {
 	var err error
 	if q.Has("reverse") {
 		if s.reverse, err = strconv.ParseBool(q.Get("reverse")); err != nil {
-			return s, errParameter("reverse is 1 or 0")
+			return s, BadParameter("reverse is 1 or 0")
 		}
 	}
 	if q.Has("limit") {
 		if s.limit, err = strconv.Atoi(q.Get("limit")); err != nil || s.limit < 1 || s.limit > MaxPageItems {
-			return s, errParameter("limit is a number from 1 to %d", MaxPageItems)
+			return s, BadParameter("limit is a number from 1 to %d", MaxPageItems)
 		}
 	}
 	return s, nil
@@ -104,14 +104,14 @@ func parseSpan(q url.Values) (span, error) {
 func parseID(name, s string) (int64, error) {
 	mid, err := message.ParseID(s)
 	if err != nil || mid == math.MaxInt64 {
-		return 0, errParameter("%s is the id of a message, such as 1797964219429-7236, not %q", name, s)
+		return 0, BadParameter("%s is the id of a message, such as 1797964219429-7236, not %q", name, s)
 	}
 	return mid, nil
 }
 
 // list returns a page of the stored messages of a key.
-func (l *listener) list(_ http.ResponseWriter, r *http.Request) (any, error) {
-	q, err := query(r, "after", "before", "limit", "reverse")
+func (l *listener) list(r *http.Request) (any, error) {
+	q, err := ParseQuery(r, "after", "before", "limit", "reverse")
 	if err != nil {
 		return nil, err
 	}
@@ -177,8 +177,8 @@ func (l *listener) excerpt(ctx context.Context, q message.RangeQuery) (message.E
 }
 
 // remove deletes the stored messages with the given IDs, or all messages if no ID is given.
-func (l *listener) remove(_ http.ResponseWriter, r *http.Request) (any, error) {
-	q, err := query(r, "id*")
+func (l *listener) remove(r *http.Request) (any, error) {
+	q, err := ParseQuery(r, "id*")
 	if err != nil {
 		return nil, err
 	}

@@ -4,6 +4,8 @@ import (
 	"bytes"
 	"net/http"
 	"net/http/pprof"
+
+	"gopush/internal/auth"
 )
 
 const (
@@ -19,13 +21,13 @@ func Ops(cfg Config) http.Handler {
 		l.handle(pattern, g, methods{http.MethodGet: h})
 	}
 	l.handle("/livez", open, reading(http.HandlerFunc(live)))
-	l.handle("/readyz", open, reading(http.HandlerFunc(l.ready)))
-	l.handle("/metrics", keyed, reading(l.cfg.Exposition))
-	l.handle("/stat", keyed, reading(http.HandlerFunc(l.stat)))
+	l.handle("/readyz", open, reading(http.HandlerFunc(l.ready))).rights[http.MethodGet] = auth.Read // for the reasons
+	l.handle("/metrics", keyed, reading(l.cfg.Exposition)).rights[http.MethodGet] = auth.Read
+	l.handle("/stat", keyed, reading(http.HandlerFunc(l.stat))).rights[http.MethodGet] = auth.Read
 	l.handle("/loglevel", keyed, methods{
 		http.MethodGet: l.v1(l.level),
 		http.MethodPut: l.v1(l.setLevel),
-	})
+	}).rights[http.MethodGet] = auth.Read
 	get("/debug/pprof/profile", keyed, http.HandlerFunc(pprof.Profile))
 	get("/debug/pprof/trace", keyed, http.HandlerFunc(pprof.Trace))
 	l.handle("/debug/pprof/symbol", keyed, methods{

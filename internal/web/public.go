@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"net/http"
 	"strconv"
+	"strings"
 
 	"gopush/internal/message"
 	"gopush/internal/wire/http1"
@@ -26,7 +27,8 @@ func Public(cfg Config) http.Handler {
 	l.handleStream("/sub", methods{http.MethodGet: l.cfg.Subscribe})
 	for _, stream := range cfg.Streams {
 		h := l.orRefuse(stream.Serve)
-		l.handleStream(stream.Pattern, methods{stream.Method: h, http.MethodOptions: h})
+		method, path, _ := strings.Cut(stream.Pattern, " ")
+		l.handleStream(path, methods{method: h, http.MethodOptions: h})
 	}
 	return l
 }
@@ -61,7 +63,7 @@ func (l *legacy) addresses(r *http.Request) ([]string, error) {
 	case "2":
 		addrs = l.cfg.Addresses(key, TCP)
 	default:
-		return nil, errParameter("%s is 1 for WebSocket or 2 for TCP", l.proto)
+		return nil, BadParameter("%s is 1 for WebSocket or 2 for TCP", l.proto)
 	}
 	if len(addrs) == 0 {
 		return nil, errNoNode
@@ -88,7 +90,7 @@ func (l *legacy) stored(_ http.ResponseWriter, r *http.Request) (data, error) {
 	}
 	mid, err := lastSeen(q.Get(l.mid))
 	if err != nil {
-		return nil, errParameter("%s is the mid of the last message seen", l.mid)
+		return nil, BadParameter("%s is the mid of the last message seen", l.mid)
 	}
 	if l.isRebound(r) {
 		return nil, errHost

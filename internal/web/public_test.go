@@ -390,3 +390,35 @@ func TestSubscribeGetsTheConnection(t *testing.T) {
 		t.Errorf("GET /sub?key=k1: the handler wrote %q, want k1", got)
 	}
 }
+
+// TestServerGetAnswersTheOwner checks that the response has the addresses for the key, or ret 1001
+// if there are none.
+func TestServerGetAnswersTheOwner(t *testing.T) {
+	t.Parallel()
+	n := newNode()
+	n.Addresses = func(key string, p web.Protocol) []string {
+		switch {
+		case key == "k2" && p == web.TCP:
+			return []string{"10.0.0.2:6969", "10.0.0.3:6969"}
+		case key == "a b":
+			return []string{"10.0.0.1:8090"}
+		}
+		return nil
+	}
+	h := web.Public(n.Config)
+	for target, want := range map[string]string{
+		"/1/server/get?k=k2&p=2":       `{"data":{"server":"10.0.0.2:6969"},"ret":0}`,
+		"/2/server/get?k=k2&p=2":       `{"data":{"server":["10.0.0.2:6969","10.0.0.3:6969"]},"ret":0}`,
+		"/2/server/get?k=a%20b&p=1":    `{"data":{"server":["10.0.0.1:8090"]},"ret":0}`,
+		"/server/get?key=k2&proto=2":   `{"data":{"server":"10.0.0.2:6969"},"msg":"ok","ret":0}`,
+		"/1/server/get?k=k2&p=1":       `{"ret":1001}`,
+		"/2/server/get?k=k3&p=2":       `{"ret":1001}`,
+		"/server/get?key=k3&proto=2":   `{"msg":"ok","ret":1001}`,
+		"/1/server/get?k=k3&p=2&cb=f":  `f({"ret":1001})`,
+		"/1/server/get?k=k2&p=9":       `{"ret":65534}`,
+		"/1/server/get?k=&p=2":         `{"ret":65534}`,
+		"/1/server/get?k=a%0Ab%20&p=2": `{"ret":65534}`,
+	} {
+		wantAnswer(t, ask(h, "GET", target, ""), "GET "+target, http.StatusOK, want)
+	}
+}

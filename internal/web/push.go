@@ -38,7 +38,7 @@ func (l *listener) readOne(w http.ResponseWriter, r *http.Request) ([]message.Pu
 	if err != nil {
 		return nil, nil, err
 	}
-	q, err := query(r, "expire")
+	q, err := ParseQuery(r, "expire")
 	if err != nil {
 		return nil, nil, err
 	}

@@ -10,6 +10,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"gopush/internal/auth"
 	"gopush/internal/message"
 	"gopush/internal/trust"
 	"gopush/internal/wire/http1"
@@ -118,7 +119,7 @@ type AdminHandler struct {
 func (h *AdminHandler) handlePush(p *pushPath, handler http.Handler) {
 	p.direct = h.cfg.Metrics.direct(p.pattern)
 	h.paths = append(h.paths, p)
-	h.handle(p.pattern, p.guard, methods{http.MethodPost: handler})
+	h.handle(p.pattern, p.guard, methods{http.MethodPost: handler}).rights[allMethods] = auth.Push
 }
 
 // Pushes returns the function that handles the requests which an event loop reads on one
@@ -174,7 +175,7 @@ func (h *AdminHandler) callerOfPlain(from trust.Caller, peer string, r *http1.Re
 		host = &sent
 		h.host.Store(host)
 	}
-	return caller{host: *host, from: from, peer: peer, proxied: r.Forwarded, authorization: string(r.Authorization), apiKey: string(r.APIKey)}
+	return caller{right: auth.Push, host: *host, from: from, peer: peer, proxied: r.Forwarded, authorization: string(r.Authorization), apiKey: string(r.APIKey)}
 }
 
 // plainKey decodes and validates a percent-encoded key from a path.

@@ -47,7 +47,7 @@ func readAll(body io.Reader, size int64) ([]byte, error) {
 // decoded.
 func plain(r *http.Request) error {
 	if e := r.Header.Get("Content-Encoding"); e != "" && e != "identity" {
-		return &problem{
+		return &Error{
 			Status: http.StatusUnsupportedMediaType, Code: "encoding",
 			Message: fmt.Sprintf("Content-Encoding %q is not taken; send the body as it is", e),
 		}
@@ -55,27 +55,27 @@ func plain(r *http.Request) error {
 	return nil
 }
 
-// query returns the query parameters of r, and refuses those that are not in known. A parameter may
-// be repeated only if its name in known ends in "*".
-func query(r *http.Request, known ...string) (url.Values, error) {
+// ParseQuery returns the query parameters of r, and refuses those that are not in known. A
+// parameter may be repeated only if its name in known ends in "*".
+func ParseQuery(r *http.Request, known ...string) (url.Values, error) {
 	q, err := url.ParseQuery(r.URL.RawQuery)
 	if err != nil {
-		return nil, errParameter("the query cannot be read; percent-encode its values")
+		return nil, BadParameter("the query cannot be read; percent-encode its values")
 	}
 	for name, values := range q {
 		switch {
 		case slices.Contains(known, name+"*"):
 		case !slices.Contains(known, name):
-			return nil, errParameter("unknown parameter %q%s", name, hint(r, known))
+			return nil, BadParameter("unknown parameter %q%s", name, hint(r, known))
 		case len(values) > 1:
-			return nil, errParameter("parameter %q is given %d times; give it once", name, len(values))
+			return nil, BadParameter("parameter %q is given %d times; give it once", name, len(values))
 		}
 	}
 	return q, nil
 }
 
 // hint lists the allowed parameters for an error message, or returns "" if there are none. known
-// has the same form as for query.
+// has the same form as for ParseQuery.
 func hint(r *http.Request, known []string) string {
 	if r.Method == http.MethodDelete {
 		known = append(slices.Clip(known), "reason") // see withoutReason
@@ -90,7 +90,7 @@ func hint(r *http.Request, known []string) string {
 func parseExpire(s string) (time.Duration, error) {
 	n, err := strconv.ParseUint(s, 10, 32)
 	if err != nil {
-		return 0, errParameter("expire is a number of seconds from 0 to 4294967295")
+		return 0, BadParameter("expire is a number of seconds from 0 to 4294967295")
 	}
 	return time.Duration(n) * time.Second, nil
 }

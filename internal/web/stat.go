@@ -55,7 +55,7 @@ func (l *listener) statOf(r *http.Request) (any, error) {
 			return found, nil
 		}
 	}
-	return nil, &problem{Status: http.StatusNotFound, Code: "not_found", Message: "type is one of memory, server, golang, config, channel, message, connection"}
+	return nil, &Error{Status: http.StatusNotFound, Code: "not_found", Message: "type is one of memory, server, golang, config, channel, message, connection"}
 }
 
 func countStats(s Stats, kind string) map[string]any {

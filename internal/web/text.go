@@ -123,7 +123,7 @@ func decodeText(body []byte, named string) (text []byte, err error) {
 	}
 	switch {
 	case errors.Is(err, charset.ErrUnknown):
-		return nil, &problem{Status: http.StatusUnsupportedMediaType, Code: "charset", Message: err.Error() + " in Content-Type; send the text as UTF-8"}
+		return nil, &Error{Status: http.StatusUnsupportedMediaType, Code: "charset", Message: err.Error() + " in Content-Type; send the text as UTF-8"}
 	case err != nil:
 		return nil, errBody("the body cannot be read as text: %v, or name its charset in Content-Type", err)
 	}

@@ -12,7 +12,7 @@ import (
 // maxTokenBody is the largest body that registers or revokes a token, in bytes.
 const maxTokenBody = 4 << 10
 
-var errTokensOff = &problem{Status: http.StatusConflict, Code: "auth_none", Message: "this node asks subscribers for no token: every client may subscribe to every key. To require tokens, start the node with auth = token (gopush serve --auth token)"}
+var errTokensOff = &Error{Status: http.StatusConflict, Code: "auth_none", Message: "this node asks subscribers for no token: every client may subscribe to every key. To require tokens, start the node with auth = token (gopush serve --auth token)"}
 
 // registration is the body of a request to register a token. Tokens are never passed in the path,
 // because proxies log paths.
@@ -81,7 +81,7 @@ func (l *listener) tokenBody(w http.ResponseWriter, r *http.Request, v any) (som
 	if l.cfg.Tokens == nil {
 		return false, errTokensOff
 	}
-	if _, err := query(r); err != nil {
+	if _, err := ParseQuery(r); err != nil {
 		return false, err
 	}
 	if err := plain(r); err != nil {

@@ -10,6 +10,8 @@
 // Each kind of listener has an http.Handler, and all share one Config. Paths are matched exactly as
 // they were sent, so any key can appear in a path if it is percent-encoded.
 //
+// Features, such as package admin, add their paths to the admin listeners as values of Route.
+//
 // Every error response says what is wrong and what to do. The sizes of requests and responses are
 // limited. Tokens and queries are never logged. The package accesses keys only through Keys, and
 // does not depend on channels, stores or connections.
@@ -79,15 +81,17 @@ type Config struct {
 	Excerpts Excerpts         // nil for an in-process store
 	Settings func() *Settings // required; returns the current settings, never nil
 	Tokens   *auth.Tokens     // nil if auth = none
-	Cluster  Cluster          // nil if the node is not in a cluster
-	Drain    Drain            // if nil, /v1/drain does not exist
 	Beside   Beside           // nil without gopush-cluster message processes
 	// Addresses returns the addresses at which clients subscribe to key, for /1/server/get. An
 	// empty result means that no node is available.
 	Addresses func(key string, p Protocol) []string
 	Subscribe http.Handler // GET /sub: the upgrade to WebSocket
-	Streams   []Stream     // other ways to subscribe
 	Backup    http.Handler // GET /v1/backup on admin listeners; nil if unsupported
+
+	// Streams are the other ways to subscribe on public listeners. They need no API key, and only
+	// their Pattern and Serve are used. Serve subscribes the client or returns a Refusal, and is
+	// also registered for the method OPTIONS.
+	Streams []Route
 
 	// OriginRefused is called when a public listener refuses a web page, so that the node can log
 	// it.
@@ -95,13 +99,7 @@ type Config struct {
 
 	Record func(auditlog.Action) // adds destructive requests to the audit log
 
-	// These fields back the operator paths on admin listeners. If a field is nil, its paths do not
-	// exist.
-	Connections Connections
-	Health      Health
-	Directory   Directory
-	Explainer   Explainer
-	Audit       Audit
+	Routes []Route // the routes that features add to admin listeners
 
 	Ready      []Check // checks of this node; any failure makes /readyz return 503
 	Shared     []Check // checks of shared dependencies; /readyz only lists failures
@@ -114,14 +112,6 @@ type Config struct {
 	Metrics *Metrics
 	Now     func() time.Time // nil: time.Now
 	Log     *slog.Logger
-}
-
-// Stream is a path by which clients subscribe.
-type Stream struct {
-	Method, Pattern string
-	// Serve subscribes the client, or returns a Refusal, which this package sends as the response.
-	// It is also registered for the method OPTIONS.
-	Serve func(w http.ResponseWriter, r *http.Request) error
 }
 
 // Refusal is an error that specifies its own HTTP status, error code and retry time.

@@ -2,14 +2,17 @@
 package admintest
 
 import (
-	"context"
+	"cmp"
 	"encoding/json"
 	"fmt"
 	"net/http"
 	"net/netip"
+	"strconv"
 	"strings"
 	"time"
 
+	"gopush/internal/admin"
+	"gopush/internal/auditlog"
 	"gopush/internal/message"
 	"gopush/internal/trust"
 	"gopush/internal/web"
@@ -25,8 +28,18 @@ type fakeCluster struct{ at time.Time }
 func TroubledCluster() http.Handler {
 	s := fakeCluster{time.Now().UTC().Truncate(time.Second)}
 	h := web.Admin(web.Config{
-		Settings:    func() *web.Settings { return &web.Settings{MaxKeyBytes: 255} },
-		Connections: s, Health: s, Directory: fakeKeys{s}, Explainer: s, Audit: fakeAudit{s},
+		Settings: func() *web.Settings { return &web.Settings{MaxKeyBytes: 255} },
+		Routes: []web.Route{
+			{Pattern: "GET /v1/status", JSON: s.status},
+			{Pattern: "GET /v1/stats", JSON: s.charts},
+			{Pattern: "GET /v1/stats/live", Serve: streamActivity},
+			{Pattern: "GET /v1/connections", JSON: s.connections},
+			{Pattern: "GET /v1/keys", JSON: s.keys},
+			{Pattern: "GET /v1/keys/{key}/groups", JSON: s.groups},
+			{Pattern: "GET /v1/keys/{key}/connections", JSON: s.pastConnections},
+			{Pattern: "GET /v1/why", JSON: s.why},
+			{Pattern: "GET /v1/audit", JSON: s.audit},
+		},
 	})
 	loopback := netip.MustParseAddr("127.0.0.1")
 	local := new(trust.Rule).Judge(trust.Connection{Listener: loopback, Peer: loopback})
@@ -40,30 +53,31 @@ func (s fakeCluster) ago(d time.Duration) time.Time { return s.at.Add(-d) }
 // id returns the ID of a message that was pushed the given time ago.
 func (s fakeCluster) id(ago time.Duration) string { return fmt.Sprintf("%d-4", s.ago(ago).UnixMilli()) }
 
-func (s fakeCluster) Status(context.Context) web.Status {
-	node := func(name string, connections int64, deliveries, p99 float64, queued int64) web.NodeStatus {
+func (s fakeCluster) status(*http.Request) (any, error) {
+	node := func(name string, connections int64, deliveries, p99 float64, queued int64) admin.NodeStatus {
 		half := 0.4
-		return web.NodeStatus{
+		return admin.NodeStatus{
 			Name: name, Address: "10.0.0." + name[1:] + ":6970", State: "serving", Version: "1.4.2", Started: s.ago(17 * 24 * time.Hour), Connections: connections, Pushes: 428, Deliveries: deliveries,
 			P50: &half, P99: &p99, QueuedBytes: queued, QueuedMaxBytes: 2147e6, CPU: 0.31, MemoryBytes: 1900e6, Share: 0.333,
 		}
 	}
-	nodes := []web.NodeStatus{node("n1", 138211, 6204, 2.8, 96e6), node("n2", 0, 0, 2.9, 0), node("n3", 137204, 6097, 9.6, 1953e6)}
+	nodes := []admin.NodeStatus{node("n1", 138211, 6204, 2.8, 96e6), node("n2", 0, 0, 2.9, 0), node("n3", 137204, 6097, 9.6, 1953e6)}
 	nodes[1].State, nodes[1].P50, nodes[1].P99 = "drained", nil, nil
-	return web.Status{
+	return admin.Status{
 		Time: time.Now(), State: "working", Nodes: nodes, Missing: []string{"n4"},
-		Problems: []web.Problem{
+		Problems: []admin.Problem{
 			{Code: "down", Level: "critical", Node: "n4", Since: s.ago(time.Minute), Text: "n4 does not answer. Its clients reconnect to other nodes.", Do: "Start it, or take it out of the registry."},
 			{Code: "store_unhealthy", Level: "warning", Since: s.ago(14 * time.Minute), Text: "Redis has lost a replica. Pushes go on with the other one. If that goes too, they are refused.", Do: "Bring back 10.0.1.13:6379."},
 			{Code: "memory_near_limit", Level: "warning", Node: "n3", Since: s.ago(8 * time.Minute), Text: "n3 is short of memory for slow clients. 214 do not read and use 91 % of it.", Do: "At 100 % the slowest are disconnected, and resume later."},
 			{Code: "certificate_expires", Level: "note", Since: s.ago(26 * time.Hour), Text: "The certificate of push.example.com ends in 6 days.", Do: "Replace its files on n1, n2 and n3. They are read again within seconds."},
 		},
-		Needs: []web.Need{{Name: "Redis", State: "failing", Text: "1 of 2 replicas"}, {Name: "ZooKeeper", State: "working", Text: "3 of 3 servers"}, {Name: "disk", State: "working", Text: "38 % full"}},
-	}
+		Needs: []admin.Need{{Name: "Redis", State: "failing", Text: "1 of 2 replicas"}, {Name: "ZooKeeper", State: "working", Text: "3 of 3 servers"}, {Name: "disk", State: "working", Text: "38 % full"}},
+	}, nil
 }
 
-func (s fakeCluster) Charts(_ context.Context, minutes int) web.Charts {
-	c := web.Charts{Step: minutes * 60 / 180, Closed: map[string]int64{"peer_closed": 1911, "heartbeat_timeout": 604, "failed": 233, "slow": 87, "token_refused": 41, "kicked": 2}}
+func (s fakeCluster) charts(r *http.Request) (any, error) {
+	minutes := intParameter(r, "minutes", 15)
+	c := admin.Charts{Step: minutes * 60 / 180, Closed: map[string]int64{"peer_closed": 1911, "heartbeat_timeout": 604, "failed": 233, "slow": 87, "token_refused": 41, "kicked": 2}}
 	c.From = s.ago(time.Duration(180*c.Step) * time.Second)
 	for i := range 180 {
 		values := func(base, swing float64) *float64 { v := base + swing*float64((i*37)%11-5)/5; return &v }
@@ -71,34 +85,42 @@ func (s fakeCluster) Charts(_ context.Context, minutes int) web.Charts {
 		c.P50, c.P99, c.Connections = append(c.P50, values(0.4, 0.02)), append(c.P99, values(4.2, 0.5)), append(c.Connections, values(412700, 100))
 	}
 	c.Deliveries[40], c.P99[40], c.P50[40] = nil, nil, nil
-	return c
+	return c, nil
 }
 
-func (fakeCluster) Watch(ctx context.Context, send func(web.Latest) error) error {
-	half, most := 0.4, 4.7
+// intParameter returns the number in a query parameter, or fallback if there is none.
+func intParameter(r *http.Request, name string, fallback int) int {
+	n, _ := strconv.Atoi(r.FormValue(name))
+	return cmp.Or(n, fallback)
+}
+
+// streamActivity sends an event every second until the caller disconnects.
+func streamActivity(w http.ResponseWriter, r *http.Request) error {
+	w.Header().Set("Content-Type", "text/event-stream")
+	p50, p99 := 0.4, 4.7
 	ticker := time.NewTicker(time.Second)
 	defer ticker.Stop()
-	for {
-		if err := send(web.Latest{Time: time.Now(), Pushes: 1284, Deliveries: 18419, Connections: 412806, P50: &half, P99: &most, Problems: 4}); err != nil {
-			return err
-		}
+	for r.Context().Err() == nil {
+		event, _ := json.Marshal(admin.Latest{Time: time.Now(), Pushes: 1284, Deliveries: 18419, Connections: 412806, P50: &p50, P99: &p99, Problems: 4})
+		fmt.Fprintf(w, "data: %s\n\n", event)
+		_ = http.NewResponseController(w).Flush() // A failure also cancels the request.
 		select {
-		case <-ctx.Done():
-			return nil
+		case <-r.Context().Done():
 		case <-ticker.C:
 		}
 	}
+	return nil
 }
 
 // MarkupKey contains markup and control characters that would take effect if a page or a terminal
 // showed it without escaping.
 const MarkupKey = `<img src=x onerror=alert(1)>"'&\` + "\u202e\u2028"
 
-func (s fakeCluster) Find(_ context.Context, q web.ConnectionQuery) (web.ConnectionPage, error) {
-	var page web.ConnectionPage
-	for i := range q.Limit {
-		c := web.Connection{
-			ID: fmt.Sprintf("n3-%d", i), Node: "n3", Address: fmt.Sprintf("203.0.113.%d:%d", i%250+1, 40000+7*i), Speaks: web.Speech()[i%6], TLS: i%3 > 0, Connected: s.ago(time.Duration(i*i+1) * time.Minute),
+func (s fakeCluster) connections(r *http.Request) (any, error) {
+	page := admin.ConnectionPage{Missing: []string{}}
+	for i := range intParameter(r, "limit", 100) {
+		c := admin.Connection{
+			ID: fmt.Sprintf("n3-%d", i), Node: "n3", Address: fmt.Sprintf("203.0.113.%d:%d", i%250+1, 40000+7*i), Speaks: admin.Speech()[i%6], TLS: i%3 > 0, Connected: s.ago(time.Duration(i*i+1) * time.Minute),
 			Keys: []string{fmt.Sprintf("user-%d", 3071+977*i)}, Subscriptions: 1, QueuedBytes: max(0, 1048576-30000*i), QueuedMessages: max(0, 913-26*i), SentUpTo: s.id(time.Duration(i) * 19 * time.Second),
 		}
 		if i == 3 {
@@ -110,30 +132,33 @@ func (s fakeCluster) Find(_ context.Context, q web.ConnectionQuery) (web.Connect
 	return page, nil
 }
 
-func (fakeCluster) Close(context.Context, string) ([]string, error) { return []string{}, nil }
-
-// fakeKeys implements web.Directory, whose Find differs from that of web.Connections.
-type fakeKeys struct{ fakeCluster }
-
-func (s fakeKeys) Find(_ context.Context, q web.KeyQuery) (web.KeyPage, error) {
-	var page web.KeyPage
+func (s fakeCluster) keys(r *http.Request) (any, error) {
+	page := admin.KeyPage{Keys: []admin.KeyRow{}, Missing: []string{}}
 	for i, key := range []string{"room-lobby", "room-match-118", MarkupKey, "user-3071", "ticker/eur", strings.Repeat("long-", 50), "user-42"} {
-		if strings.HasPrefix(key, q.Prefix) {
-			page.Keys = append(page.Keys, web.KeyRow{Key: key, Subscribers: 18240 >> (2 * i), Stored: 1000 - 130*i, Pushes: 14.23 / float64(i+1), Last: s.id(time.Duration(i) * time.Minute)})
+		if strings.HasPrefix(key, r.FormValue("prefix")) {
+			page.Keys = append(page.Keys, admin.KeyRow{Key: key, Subscribers: 18240 >> (2 * i), Stored: 1000 - 130*i, Pushes: 14.23 / float64(i+1), Last: s.id(time.Duration(i) * time.Minute)})
 		}
 	}
 	return page, nil
 }
 
-func (s fakeCluster) Groups(context.Context, string) ([]web.ConsumerGroup, error) {
-	return []web.ConsumerGroup{{Name: "mailer", ReadUpTo: s.id(11 * time.Hour), Waiting: 4, Pending: 1, Consumers: 1, Seen: s.ago(11 * time.Hour)}}, nil
+func (s fakeCluster) groups(*http.Request) (any, error) {
+	return admin.GroupPage{Groups: []admin.ConsumerGroup{{Name: "mailer", ReadUpTo: s.id(11 * time.Hour), Waiting: 4, Pending: 1, Consumers: 1, Seen: s.ago(11 * time.Hour)}}}, nil
 }
 
-func (s fakeCluster) Why(_ context.Context, key string, id int64) (web.Explanation, error) {
-	return web.Explanation{
+func (s fakeCluster) why(r *http.Request) (any, error) {
+	key := r.FormValue("key")
+	if !r.Form.Has("id") {
+		return s.outcomes(key), nil
+	}
+	id, err := message.ParseID(r.FormValue("id"))
+	if err != nil {
+		return nil, web.BadParameter("id is not a message ID")
+	}
+	return admin.Explanation{
 		Key: key, ID: message.FormatID(id), Outcome: "late", Text: "Delivered 4 min 11 s late. It was sent at once, but the client had lost its network. At 03:07:40 the client returned, but its token had expired.",
 		Do: "Have the app ask for a new token before the old one expires.",
-		Events: []web.Event{
+		Events: []admin.Event{
 			{Time: s.ago(8 * time.Minute), Text: "pushed and stored, kept until 29 Dec 03:05"},
 			{Time: s.ago(8 * time.Minute), Node: "n1", Text: "sent to 198.51.100.23:51922 (WebSocket), never acknowledged: the last 412 B"},
 			{Time: s.ago(7 * time.Minute), Node: "n1", Text: "198.51.100.23:51922 closed: no heartbeat for 65 s"},
@@ -143,19 +168,18 @@ func (s fakeCluster) Why(_ context.Context, key string, id int64) (web.Explanati
 	}, nil
 }
 
-func (s fakeCluster) Outcomes(_ context.Context, key string, _ int) (web.Outcomes, error) {
-	o := web.Outcomes{Key: key}
+func (s fakeCluster) outcomes(key string) admin.Outcomes {
+	o := admin.Outcomes{Key: key}
 	for i, outcome := range []string{"delivered", "late", "late", "unconfirmed", "waiting", "gone", "not_stored", "unknown"} {
-		o.Messages = append(o.Messages, web.Outcome{ID: s.id(time.Duration(i*4) * time.Minute), Outcome: outcome, Text: outcome})
+		o.Messages = append(o.Messages, admin.Outcome{ID: s.id(time.Duration(i*4) * time.Minute), Outcome: outcome, Text: outcome})
 	}
-	return o, nil
+	return o
 }
 
-// Connections implements web.Explainer. It returns past connections.
-func (s fakeCluster) Connections(context.Context, string, int) (web.PastConnections, error) {
+func (s fakeCluster) pastConnections(*http.Request) (any, error) {
 	closed := s.ago(7 * time.Minute)
 	refused := s.ago(330 * time.Second)
-	return web.PastConnections{Since: s.ago(7 * 24 * time.Hour), Connections: []web.PastConnection{
+	return admin.PastConnections{Since: s.ago(7 * 24 * time.Hour), Connections: []admin.PastConnection{
 		{Node: "n3", Address: "203.0.113.80:40388", Speaks: "websocket", Connected: s.ago(229 * time.Second), ResumedAfter: s.id(5 * time.Hour), SentUpTo: s.id(0), AcknowledgedUpTo: s.id(0)},
 		{Node: "n2", Address: "203.0.113.80:40112", Speaks: "websocket", Connected: refused, Ended: &refused, Refused: 3, Reason: "its token had expired"},
 		// This client does not read its messages.
@@ -164,11 +188,8 @@ func (s fakeCluster) Connections(context.Context, string, int) (web.PastConnecti
 	}}, nil
 }
 
-// fakeAudit implements web.Audit.
-type fakeAudit struct{ fakeCluster }
-
-func (s fakeAudit) Find(context.Context, string, string, int) (web.AuditPage, error) {
-	return web.AuditPage{Entries: []web.AuditEntry{
+func (s fakeCluster) audit(*http.Request) (any, error) {
+	return admin.AuditPage{Missing: []string{}, Entries: []auditlog.Entry{
 		{Time: s.ago(2 * time.Minute), Node: "n1", By: "support", Address: "10.0.9.14:4711", Action: "revoke tokens", Keys: []string{"user-3310"}, Reason: "lost phone", Result: json.RawMessage(`{"revoked":1,"closed":1}`)},
 		{Time: s.ago(11 * time.Minute), Node: "n3", By: "ops", Address: "10.0.9.2:5151", Action: "disconnect clients", Keys: []string{MarkupKey}, Reason: MarkupKey, Result: json.RawMessage(`{"closed":230}`)},
 		{Time: s.ago(26 * time.Hour), Node: "n2", By: "backend", Address: "10.0.2.20:9", Action: "delete messages", Keys: []string{"a", "b", "c"}, More: 14, Result: json.RawMessage(`{"deleted":14}`)},

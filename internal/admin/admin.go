@@ -1,0 +1,102 @@
+// Package admin implements the features for operators: the routes behind the console and behind
+// commands such as gopush top and gopush why. An operator can ask any node about all nodes.
+//
+//	request ─> web.Route ─> feature ─> cluster.Question ─┬─> this node
+//	                                                     └─> the other nodes
+//
+// Each feature has a file with its routes, its response types and its questions:
+//
+//	connections.go  list and close connections
+//	keys.go         list keys and their consumer groups
+//	status.go       status, problems and charts; the rules are in package health
+//	why.go          what became of a message; the reasoning is in package why
+//	audit.go        the audit log
+//	drain.go        start, cancel and watch a drain
+//	cluster.go      the nodes, and the owner of a key
+//
+// To add a route, add a web.Route to the routes method of its feature, and document it in
+// docs/reference/http.md. The read right is enough for a route whose responses have no payloads. A
+// test of package node records the right of every route. A new feature also needs a line in New.
+package admin
+
+import (
+	"context"
+	"log/slog"
+	"time"
+
+	"gopush/internal/auditlog"
+	"gopush/internal/channel"
+	"gopush/internal/cluster"
+	"gopush/internal/cluster/link"
+	"gopush/internal/gateway"
+	"gopush/internal/records"
+	"gopush/internal/store"
+	"gopush/internal/web"
+)
+
+// Config holds the parts of a node that the features read. All fields are required, unless their
+// comments say otherwise.
+type Config struct {
+	Name    string // of this node
+	Hub     *channel.Hub
+	Gateway *gateway.Gateway
+	Groups  store.Groups
+	Records *records.Store // nil if records_keep = 0
+	Journal *auditlog.Journal
+	Drain   Drain
+	Monitor Monitor
+
+	Cluster  *cluster.Cluster // nil on a single node
+	Links    *link.Links      // nil on a single node
+	Registry string           // kind of the cluster's registry, or ""
+
+	Settings func() Settings  // returns the current settings
+	Now      func() time.Time // the clock of message IDs
+	Log      *slog.Logger
+}
+
+// Settings holds the settings that the features need. A reload may change them.
+type Settings struct {
+	MaxKeyBytes     int
+	MaxStoredPerKey int
+	Relay           bool // nodes serve subscribers of keys that they do not own
+}
+
+// Admin holds the features of one node.
+type Admin struct {
+	features []feature
+	health   *healthService
+	records  *connectionRecords
+}
+
+// A feature returns its routes. It is asked once for each admin listener.
+type feature interface{ routes() []web.Route }
+
+// New creates the features, and registers their questions. Call it before the cluster runs.
+func New(cfg Config) *Admin {
+	audit, health, records := newAudit(&cfg), newHealthService(&cfg), newConnectionRecords(&cfg)
+	return &Admin{health: health, records: records, features: []feature{
+		newConnections(&cfg),
+		newDirectory(&cfg),
+		health,
+		&explainer{&cfg, records, audit},
+		audit,
+		newDrainControl(&cfg),
+		newClusterInfo(&cfg),
+	}}
+}
+
+// Routes returns the routes for one admin listener.
+func (a *Admin) Routes() (all []web.Route) {
+	for _, f := range a.features {
+		all = append(all, f.routes()...)
+	}
+	return all
+}
+
+// Run checks the node's health every second until ctx ends.
+func (a *Admin) Run(ctx context.Context) { a.health.run(ctx) }
+
+// EndStreams ends all current and future streaming responses, for which the shutdown of an
+// http.Server would otherwise wait.
+func (a *Admin) EndStreams() { a.health.endStreams() }

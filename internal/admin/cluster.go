@@ -1,0 +1,237 @@
+package admin
+
+import (
+	"context"
+	"net/http"
+	"sync"
+	"time"
+
+	"gopush/internal/auth"
+	"gopush/internal/channel"
+	"gopush/internal/cluster"
+	"gopush/internal/cluster/link"
+	"gopush/internal/gateway"
+	"gopush/internal/web"
+)
+
+// clusterInfo describes the cluster to operators.
+type clusterInfo struct {
+	cfg    *Config
+	source clusterSource // nil on a single node
+}
+
+func newClusterInfo(cfg *Config) *clusterInfo {
+	if cfg.Cluster == nil {
+		return &clusterInfo{cfg: cfg}
+	}
+	return &clusterInfo{cfg, liveCluster{cfg}}
+}
+
+func (c *clusterInfo) routes() []web.Route {
+	return []web.Route{
+		{Pattern: "GET /v1/cluster", Right: auth.Read, JSON: c.serveCluster},
+		{Pattern: "GET /v1/cluster/owner", Right: auth.Read, JSON: c.serveOwner},
+	}
+}
+
+// clusterTimeout limits how long GET /v1/cluster waits for the other nodes.
+const clusterTimeout = 2 * time.Second
+
+var (
+	errNoCluster = &web.Error{Status: http.StatusNotFound, Code: "no_cluster", Message: "this node is in no cluster; set cluster.registry to be in one"}
+	errNoOwner   = &web.Error{Status: http.StatusServiceUnavailable, Code: "no_node", Message: "no node owns the key: none has joined the cluster"}
+)
+
+// clusterSource provides information about the nodes. Its methods are safe for concurrent use.
+type clusterSource interface {
+	// View returns this node's view of the cluster. It waits for the counts of the other nodes
+	// until ctx ends. Nodes that have not answered by then have no counts.
+	View(ctx context.Context) ClusterView
+	// Owner returns the name and the addresses of the node that currently owns key. ok is false if
+	// the key has no owner. Owner does not block.
+	Owner(key string) (name string, at ClusterMember, ok bool)
+}
+
+// ClusterView is the cluster as one node sees it.
+type ClusterView struct {
+	// Self is the name of the answering node. It is missing from Nodes before the node has joined
+	// and after it has left.
+	Self string `json:"self"`
+	// Relay is the setting that lets nodes serve subscribers of keys that they do not own.
+	Relay bool `json:"relay"`
+	// RingChanges counts how often a node joined, left or changed its weight since this node
+	// started.
+	RingChanges uint64          `json:"ring_changes"`
+	Registry    ClusterRegistry `json:"registry"`
+	// Nodes lists the nodes of the ring, sorted by name. While the registry is unreachable, these
+	// are the last known nodes.
+	Nodes []ClusterNode `json:"nodes"`
+}
+
+// ClusterRegistry describes the registry through which nodes find each other.
+type ClusterRegistry struct {
+	Kind    string `json:"kind"` // zookeeper, etcd, static
+	Healthy bool   `json:"healthy"`
+	Error   string `json:"error,omitempty"` // since when and why it is unreachable
+}
+
+// ClusterNode is a node of the ring.
+type ClusterNode struct {
+	Name   string  `json:"name"`
+	Weight int     `json:"weight"`
+	Share  float64 `json:"share"` // fraction of all keys, from 0 to 1
+	ClusterMember
+	*ClusterCounts              // nil if the node did not answer
+	Link           *ClusterLink `json:"link,omitempty"` // nil for the answering node
+}
+
+// ClusterMember holds the addresses of a node, each as HOST:PORT.
+type ClusterMember struct {
+	Self  bool     `json:"self"` // true for the answering node
+	Admin []string `json:"admin"`
+	TCP   []string `json:"tcp"`
+	WS    []string `json:"ws"`
+}
+
+// ClusterCounts holds the counts that a node reports about itself.
+type ClusterCounts struct {
+	Connections   int64 `json:"connections"`   // client connections
+	Subscriptions int64 `json:"subscriptions"` // subscriptions of these connections
+	Keys          int64 `json:"keys"`          // keys with subscribers
+	Relays        int64 `json:"relays"`        // subscribed keys that other nodes own
+}
+
+// ClusterLink is the link from the node that answers to another one.
+type ClusterLink struct {
+	Up      bool   `json:"up"`
+	Error   string `json:"error,omitempty"` // why the link is down
+	Follows int64  `json:"follows"`         // keys relayed from the other node
+	// LagSeconds is the longest delay in the last 10 s between the time in a message's ID, which
+	// comes from the owner's clock, and the message's arrival here. It is 0 if no message arrived.
+	LagSeconds float64 `json:"lag_seconds"`
+}
+
+// lists replaces nil by empty lists, which JSON writes as [].
+func (m *ClusterMember) lists() {
+	for _, l := range []*[]string{&m.Admin, &m.TCP, &m.WS} {
+		if *l == nil {
+			*l = []string{}
+		}
+	}
+}
+
+func (c *clusterInfo) serveCluster(r *http.Request) (any, error) {
+	if c.source == nil {
+		return nil, errNoCluster
+	}
+	if _, err := web.ParseQuery(r); err != nil {
+		return nil, err
+	}
+	ctx, cancel := context.WithTimeout(r.Context(), clusterTimeout)
+	defer cancel()
+	view := c.source.View(ctx)
+	view.Nodes = orEmpty(view.Nodes)
+	for i := range view.Nodes {
+		view.Nodes[i].lists()
+	}
+	return view, nil
+}
+
+// ownership is the response to GET /v1/cluster/owner.
+type ownership struct {
+	Key  string `json:"key"`
+	Node string `json:"node"`
+	ClusterMember
+}
+
+func (c *clusterInfo) serveOwner(r *http.Request) (any, error) {
+	if c.source == nil {
+		return nil, errNoCluster
+	}
+	q, err := web.ParseQuery(r, "key")
+	if err != nil {
+		return nil, err
+	}
+	key := q.Get("key")
+	if err := c.cfg.checkKey(key); err != nil {
+		return nil, err
+	}
+	name, member, ok := c.source.Owner(key)
+	if !ok {
+		return nil, errNoOwner
+	}
+	member.lists()
+	return ownership{key, name, member}, nil
+}
+
+// liveCluster is the clusterSource of a running node.
+type liveCluster struct{ *Config }
+
+// Owner implements clusterSource.
+func (m liveCluster) Owner(key string) (name string, at ClusterMember, ok bool) {
+	owner, ok := m.Cluster.Owner(key)
+	return owner.Name, member(owner), ok
+}
+
+func member(n cluster.Node) ClusterMember {
+	return ClusterMember{Self: n.Self, Admin: n.Admin, TCP: n.TCP, WS: n.WS}
+}
+
+// View implements clusterSource.
+func (m liveCluster) View(ctx context.Context) ClusterView {
+	v := ClusterView{
+		Self: m.Name, Relay: m.Settings().Relay, RingChanges: uint64(m.Cluster.Stats.RingChanges.Load()),
+		Registry: ClusterRegistry{Kind: m.Registry, Healthy: true},
+	}
+	if err := m.Cluster.Healthy(); err != nil {
+		v.Registry.Healthy, v.Registry.Error = false, err.Error()
+	}
+	var shares map[string]float64
+	if r := m.Cluster.Ring(); r != nil {
+		shares = r.Shares()
+	}
+	nodes, follows := m.Cluster.Nodes(), m.Cluster.Follows()
+	v.Nodes = make([]ClusterNode, len(nodes))
+	var asking sync.WaitGroup
+	for i, node := range nodes {
+		asking.Go(func() { v.Nodes[i] = m.node(ctx, node, shares[node.Name], follows[node.Name]) })
+	}
+	asking.Wait()
+	return v
+}
+
+// node describes a member of the cluster. It fetches the counters of a remote node over the link.
+func (m liveCluster) node(ctx context.Context, node cluster.Node, share float64, follows int64) ClusterNode {
+	v := ClusterNode{Name: node.Name, Weight: node.Weight, Share: share, ClusterMember: member(node)}
+	if node.Self {
+		s := NodeStats(m.Hub, m.Gateway)
+		s.Relays = m.Cluster.Stats.Relays.Load()
+		v.ClusterCounts = counts(s)
+		return v
+	}
+	l := m.Links.To(node.Name)
+	if l == nil {
+		return v
+	}
+	v.Link = &ClusterLink{Up: l.Up(), Follows: follows, LagSeconds: m.Cluster.Lag(node.Name).Seconds()}
+	if err := l.Err(); err != nil {
+		v.Link.Error = err.Error()
+	}
+	if s, err := l.Stats(ctx); err == nil {
+		v.ClusterCounts = counts(s)
+	}
+	return v
+}
+
+func counts(s link.NodeStats) *ClusterCounts {
+	return &ClusterCounts{Connections: s.Connections, Subscriptions: s.Subscriptions, Keys: s.Keys, Relays: s.Relays}
+}
+
+// NodeStats returns the counters that a node reports about itself in GET /v1/cluster.
+func NodeStats(hub *channel.Hub, g *gateway.Gateway) link.NodeStats {
+	h := &hub.Stats
+	return link.NodeStats{
+		Connections: int64(g.Connections()), Subscriptions: h.Subscribed.Load() - h.Unsubscribed.Load(),
+		Keys: h.Created.Load() - h.Deleted.Load(),
+	}
+}

@@ -1,0 +1,223 @@
+package admin
+
+import (
+	"context"
+	"fmt"
+	"net/http"
+	"net/netip"
+	"slices"
+	"strings"
+	"time"
+
+	"gopush/internal/auth"
+	"gopush/internal/cluster"
+	"gopush/internal/gateway"
+	"gopush/internal/message"
+	"gopush/internal/web"
+)
+
+// connections lists and closes client connections on all nodes.
+type connections struct {
+	self    string // name of this node
+	gateway *gateway.Gateway
+	list    cluster.Question[ConnectionQuery, listed]
+	// close takes a gateway.Place.Number and returns the result of Disconnect.
+	close cluster.Question[uint64, []string]
+}
+
+func newConnections(cfg *Config) *connections {
+	c := &connections{self: cfg.Name, gateway: cfg.Gateway}
+	c.list = cluster.NewQuestion(cfg.Cluster, cfg.Name, "connections", c.own)
+	c.close = cluster.NewQuestion(cfg.Cluster, cfg.Name, "disconnect", c.closeOwn)
+	return c
+}
+
+func (c *connections) routes() []web.Route {
+	return []web.Route{
+		{Pattern: "GET /v1/connections", Right: auth.Read, JSON: c.serveList},
+		{Pattern: "DELETE /v1/connections/{id}", Audit: "disconnect a client", JSON: c.serveClose},
+	}
+}
+
+func (c *connections) serveList(r *http.Request) (any, error) {
+	q, err := connectionQuery(r)
+	if err != nil {
+		return nil, err
+	}
+	found, missing, err := c.list.Ask(r.Context(), q.Node, q)
+	if err != nil {
+		return nil, err
+	}
+	slices.SortFunc(found, func(a, b listed) int { return a.place().compare(b.place()) })
+	page := pageOf(found, q.Limit)
+	page.Connections, page.Missing = orEmpty(page.Connections), orEmpty(missing)
+	return page, nil
+}
+
+// serveClose closes a connection. The client may connect again.
+func (c *connections) serveClose(r *http.Request) (any, error) {
+	if _, err := web.ParseQuery(r); err != nil {
+		return nil, err
+	}
+	id := r.PathValue("id")
+	keys, err := c.closeByID(r.Context(), id)
+	closed := 0
+	if keys != nil {
+		closed = 1
+	}
+	return web.Audited{Response: map[string]int{"closed": closed}, Keys: keys, Result: map[string]any{"closed": closed, "id": id}}, err
+}
+
+// ConnectionQuery says which connections to find. Nodes send it to each other as JSON.
+type ConnectionQuery struct {
+	Key     string       `json:"key,omitempty"` // a subscribed key; "" matches all
+	Network netip.Prefix `json:"network"`       // client network; the zero value matches all
+	Port    uint16       `json:"port,omitempty"`
+	Node    string       `json:"node,omitempty"`
+	Speaks  string       `json:"speaks,omitempty"`
+	Slow    bool         `json:"slow,omitempty"`   // only connections with queued output
+	Newest  bool         `json:"newest,omitempty"` // sort by newest first instead of longest queue
+	After   string       `json:"after,omitempty"`  // ConnectionPage.Next of the previous page
+	Limit   int          `json:"limit"`
+}
+
+// ConnectionPage is the response to GET /v1/connections.
+type ConnectionPage struct {
+	Connections []Connection `json:"connections"`
+	Next        string       `json:"next,omitempty"` // cursor for the next page; "" on the last
+	Missing     []string     `json:"missing"`        // nodes that did not answer
+}
+
+// Connection describes a client connection.
+type Connection struct {
+	ID             string    `json:"id"` // not reused for a long time
+	Node           string    `json:"node"`
+	Address        string    `json:"address"`          // IP:PORT
+	Speaks         string    `json:"speaks,omitempty"` // one of Speech; absent until detected
+	TLS            bool      `json:"tls"`
+	Connected      time.Time `json:"connected"`
+	Keys           []string  `json:"keys"`          // the first few keys and patterns
+	Subscriptions  int       `json:"subscriptions"` // the total number of subscriptions
+	QueuedBytes    int       `json:"queued_bytes"`
+	QueuedMessages int       `json:"queued_messages"`
+	SentUpTo       string    `json:"sent_up_to,omitempty"` // ID of the newest message sent
+}
+
+// Speech returns the names of the protocols that a connection can use.
+func Speech() []string { return []string{"tcp", "websocket", "redis", "centrifuge", "stream", "http"} }
+
+func connectionQuery(r *http.Request) (q ConnectionQuery, err error) {
+	v, err := web.ParseQuery(r, "key", "address", "node", "speaks", "show", "sort", "limit", "after")
+	if err != nil {
+		return q, err
+	}
+	q = ConnectionQuery{Key: v.Get("key"), Node: v.Get("node"), Speaks: v.Get("speaks"), After: v.Get("after")}
+	if q.Speaks != "" && !slices.Contains(Speech(), q.Speaks) {
+		return q, web.BadParameter("speaks is one of %s", strings.Join(Speech(), ", "))
+	}
+	if q.Slow, err = isChosen(v.Get("show"), "show", "slow", "all"); err != nil {
+		return q, err
+	}
+	if q.Newest, err = isChosen(v.Get("sort"), "sort", "connected", "pending"); err != nil {
+		return q, err
+	}
+	if q.Limit, err = pageLimit(v.Get("limit")); err != nil {
+		return q, err
+	}
+	if address := v.Get("address"); address != "" {
+		if q.Network, q.Port, err = parseClients(address); err != nil {
+			return q, web.BadParameter("address is an IP address, IP:PORT or a network such as 192.0.2.0/24")
+		}
+	}
+	return q, nil
+}
+
+// parseClients reads IP, IP:PORT or IP/BITS.
+func parseClients(s string) (network netip.Prefix, port uint16, err error) {
+	if network, err = netip.ParsePrefix(s); err == nil {
+		return network.Masked(), 0, nil
+	}
+	if at, err := netip.ParseAddrPort(s); err == nil {
+		ip := at.Addr().Unmap()
+		return netip.PrefixFrom(ip, ip.BitLen()), at.Port(), nil
+	}
+	ip, err := netip.ParseAddr(strings.Trim(s, "[]"))
+	ip = ip.Unmap()
+	return netip.PrefixFrom(ip, ip.BitLen()), 0, err
+}
+
+// closeByID asks the node that has the connection to close it. It returns the first few keys that
+// the connection subscribed to, or nil if there was no such connection.
+func (c *connections) closeByID(ctx context.Context, id string) (keys []string, err error) {
+	at, ok := parseID(id)
+	if !ok {
+		return nil, nil
+	}
+	closed, missing, err := c.close.Ask(ctx, at.node, at.Number)
+	if err == nil && len(missing) > 0 {
+		err = fmt.Errorf("%w: node %s does not answer", message.ErrUnavailable, at.node)
+	}
+	if len(closed) > 0 {
+		keys = closed[0]
+	}
+	return keys, err
+}
+
+// closeOwn closes a connection of this node.
+func (c *connections) closeOwn(ctx context.Context, number uint64) ([][]string, error) {
+	keys, err := c.gateway.Disconnect(ctx, number)
+	return [][]string{keys}, err
+}
+
+// listed is a connection and its place in the list.
+type listed struct {
+	gateway.Place
+	Connection
+}
+
+func (l *listed) place() place { return place{l.Place, l.Node} }
+
+// own returns the matching connections of this node. It returns up to q.Limit+1, so that the caller
+// can tell whether there are more.
+func (c *connections) own(ctx context.Context, q ConnectionQuery) (all []listed, err error) {
+	s := gateway.Search{Key: q.Key, Network: q.Network, Port: q.Port, Speaks: q.Speaks, Slow: q.Slow, Newest: q.Newest, Limit: q.Limit + 1}
+	if q.After != "" {
+		after, ok := parsePlace(q.After)
+		if !ok {
+			return nil, ErrAfter
+		}
+		s.After = after.on(c.self)
+	}
+	found, err := c.gateway.Find(ctx, s)
+	if err != nil {
+		return nil, fmt.Errorf("%w: %w", message.ErrUnavailable, err)
+	}
+	for i := range found {
+		all = append(all, c.describe(&found[i]))
+	}
+	return all, nil
+}
+
+func (c *connections) describe(f *gateway.Connection) listed {
+	at := place{f.Place, c.self}
+	row := Connection{
+		ID: at.id(), Node: c.self, Address: f.Address, Speaks: f.Speaks, TLS: f.TLS, Connected: f.Connected.UTC().Truncate(1e9),
+		Keys: append([]string{}, f.Keys...), Subscriptions: f.Subscriptions, QueuedBytes: f.Bytes, QueuedMessages: f.Messages,
+	}
+	if f.Sent != 0 {
+		row.SentUpTo = message.FormatID(f.Sent)
+	}
+	return listed{f.Place, row}
+}
+
+// pageOf returns a page with the first limit connections of the sorted slice all.
+func pageOf(all []listed, limit int) (page ConnectionPage) {
+	if len(all) > limit {
+		all = all[:limit]
+		page.Next = all[limit-1].place().String()
+	}
+	for i := range all {
+		page.Connections = append(page.Connections, all[i].Connection)
+	}
+	return page
+}

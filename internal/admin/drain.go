@@ -1,0 +1,133 @@
+package admin
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"net/http"
+
+	"gopush/internal/auth"
+	"gopush/internal/cluster"
+	"gopush/internal/web"
+)
+
+// Drain controls the drain of this node: the gradual disconnection of all its subscribers. Its
+// methods are safe for concurrent use.
+type Drain interface {
+	// Start starts a drain, unless the node is already draining or stopping.
+	Start()
+
+	// Cancel ends the drain, so that the node accepts subscribers and owns keys again. It returns
+	// false if that is impossible because the node is stopping.
+	Cancel() bool
+
+	// Status returns the progress of the drain.
+	Status() DrainView
+}
+
+// drainControl lets an operator control the drain of any node through any other node.
+type drainControl struct {
+	self     string // name of this node
+	local    Drain
+	question cluster.Question[drainCommand, drainAnswer]
+}
+
+func newDrainControl(cfg *Config) *drainControl {
+	d := &drainControl{self: cfg.Name, local: cfg.Drain}
+	d.question = cluster.NewQuestion(cfg.Cluster, cfg.Name, "drain", d.applyLocal)
+	return d
+}
+
+func (d *drainControl) routes() []web.Route {
+	return []web.Route{
+		{Pattern: "GET /v1/drain", Right: auth.Read, JSON: d.handler(viewDrain)},
+		{Pattern: "POST /v1/drain", Audit: "drain", JSON: d.handler(startDrain)},
+		{Pattern: "DELETE /v1/drain", Audit: "undo drain", JSON: d.handler(cancelDrain)},
+	}
+}
+
+// drainCommand is an operator's command for the drain of a node.
+type drainCommand string
+
+const (
+	viewDrain   drainCommand = "view"
+	startDrain  drainCommand = "begin"
+	cancelDrain drainCommand = "undo"
+)
+
+// drainAnswer is the state of the drain after a drainCommand.
+type drainAnswer struct {
+	DrainView
+	Stopping bool `json:"stopping,omitempty"` // cancelDrain failed because the node is stopping
+}
+
+// handler returns a handler that sends command to the node named in the request, or by default to
+// this node.
+func (d *drainControl) handler(command drainCommand) func(*http.Request) (any, error) {
+	return func(r *http.Request) (any, error) {
+		q, err := web.ParseQuery(r, "node")
+		if err != nil {
+			return nil, err
+		}
+		node := cmp.Or(q.Get("node"), d.self)
+		answers, missing, err := d.question.Ask(r.Context(), node, command)
+		switch {
+		case err != nil:
+			return nil, err
+		case len(missing) > 0:
+			return nil, ErrSilentNode(node)
+		case len(answers) == 0:
+			return nil, ErrUnknownNode
+		case answers[0].Stopping:
+			return nil, ErrStopping
+		}
+		return answers[0].DrainView, nil
+	}
+}
+
+// applyLocal applies command to this node.
+func (d *drainControl) applyLocal(_ context.Context, command drainCommand) ([]drainAnswer, error) {
+	stopping := false
+	switch command {
+	case startDrain:
+		d.local.Start()
+	case cancelDrain:
+		stopping = !d.local.Cancel()
+	}
+	return []drainAnswer{{d.local.Status(), stopping}}, nil
+}
+
+// ErrStopping means that a drain cannot be undone because the process is stopping.
+var ErrStopping error = &web.Error{Status: http.StatusConflict, Code: "stopping", Message: "the process is stopping, its drain cannot be taken back"}
+
+// ErrUnknownNode means that no node has the requested name.
+var ErrUnknownNode error = &web.Error{Status: http.StatusNotFound, Code: "unknown_node", Message: "no node has this name; GET /v1/cluster lists the nodes"}
+
+// ErrSilentNode returns the error for a node that did not answer. It advises the operator to ask
+// that node directly.
+func ErrSilentNode(name string) error {
+	return &web.Error{
+		Status: http.StatusBadGateway, Code: "silent_node",
+		Message: fmt.Sprintf("node %s has not answered in time, or has an older version of gopush; ask its own admin listener", name),
+	}
+}
+
+// DrainView is the state of a drain. Phase is one of:
+//
+//   - serving: the node is not being drained.
+//   - waiting: for drain_delay, the only change is that /readyz fails, so that load balancers stop
+//     sending clients.
+//   - leaving: new subscribers are rejected with a retry time. In a cluster, other nodes take over
+//     the keys, and this node relays them.
+//   - telling: subscribers are disconnected, at most drain_rate per second, or faster if
+//     drain_timeout would not suffice.
+//   - drained: no subscriber is left. Pushes and reads are served until the process ends.
+type DrainView struct {
+	Phase       string  `json:"phase"`
+	Told        int64   `json:"told"`        // subscribers that were disconnected
+	Left        int     `json:"left"`        // known subscribers still to be disconnected
+	Rate        int     `json:"rate"`        // subscribers per second
+	Seconds     float64 `json:"seconds"`     // since the drain began
+	Connections int     `json:"connections"` // all open connections, including backends
+	Node        string  `json:"node"`
+}

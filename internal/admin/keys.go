@@ -1,0 +1,143 @@
+package admin
+
+import (
+	"cmp"
+	"context"
+	"math"
+	"net/http"
+	"slices"
+	"strings"
+
+	"gopush/internal/auth"
+	"gopush/internal/channel"
+	"gopush/internal/cluster"
+	"gopush/internal/store"
+	"gopush/internal/web"
+)
+
+// directory is the operators' view of keys. The store, which all nodes of a
+// cluster share, lists the keys with stored data. Each node adds the keys that its clients
+// subscribe to, and the push rates of the busiest keys that it owns.
+type directory struct {
+	store store.Groups
+	hub   *channel.Hub
+	list  cluster.Question[keyQuery, seenKey]
+}
+
+func newDirectory(cfg *Config) *directory {
+	d := &directory{store: cfg.Groups, hub: cfg.Hub}
+	d.list = cluster.NewQuestion(cfg.Cluster, cfg.Name, "keys", d.own)
+	return d
+}
+
+func (d *directory) routes() []web.Route {
+	return []web.Route{
+		{Pattern: "GET /v1/keys", Right: auth.Read, JSON: d.serveKeys},
+		{Pattern: "GET /v1/keys/{key}/groups", Right: auth.Read, JSON: d.serveGroups},
+	}
+}
+
+// KeyQuery says which keys to list.
+type KeyQuery struct {
+	Prefix string
+	// Busiest sorts by push rate, highest first, and considers about 2,000 recently used keys per
+	// node. Otherwise all keys are listed by name.
+	Busiest bool
+	Idle    bool   // Idle, together with Busiest, appends all other keys, sorted by name.
+	Limit   int    // Limit is the approximate page size. Only an empty Next marks the last page.
+	After   string // After is the Next of the previous page, or "" for the first page.
+}
+
+// KeyPage is the response to GET /v1/keys.
+type KeyPage struct {
+	Keys    []KeyRow `json:"keys"`
+	Next    string   `json:"next,omitempty"` // "" on the last page
+	Missing []string `json:"missing"`
+}
+
+// KeyRow describes one key in a KeyPage.
+type KeyRow struct {
+	Key         string  `json:"key"`
+	Subscribers int     `json:"subscribers"`
+	Stored      int     `json:"stored"`
+	Pushes      float64 `json:"pushes"` // recent pushes per second; 0 if there were few
+	Last        string  `json:"last,omitempty"`
+}
+
+func (d *directory) serveKeys(r *http.Request) (any, error) {
+	q, err := web.ParseQuery(r, "prefix", "sort", "idle", "limit", "after")
+	if err != nil {
+		return nil, err
+	}
+	k := KeyQuery{Prefix: q.Get("prefix"), After: q.Get("after")}
+	if k.Busiest, err = isChosen(q.Get("sort"), "sort", "rate", "name"); err != nil {
+		return nil, err
+	}
+	if k.Idle, err = isChosen(q.Get("idle"), "idle", "1", "0"); err != nil {
+		return nil, err
+	}
+	if k.Limit, err = pageLimit(q.Get("limit")); err != nil {
+		return nil, err
+	}
+	page, err := d.find(r.Context(), k)
+	page.Keys, page.Missing = orEmpty(page.Keys), orEmpty(page.Missing)
+	return page, err
+}
+
+// keyQuery asks a node about keys. If Keys is not empty, it asks for the subscribers and push rates
+// of those keys. Otherwise it asks for the busiest keys if Busiest is set, or else for the
+// subscribed keys in name order.
+type keyQuery struct {
+	Keys    []string `json:"keys,omitempty"`
+	Busiest bool     `json:"busiest,omitempty"`
+	Prefix  string   `json:"prefix,omitempty"`
+	After   string   `json:"after,omitempty"`
+	Limit   int      `json:"limit,omitempty"`
+}
+
+// seenKey is what a node knows of a key.
+type seenKey struct {
+	Key         string  `json:"key"`
+	Subscribers int     `json:"subscribers,omitempty"` // subscribers connected to that node
+	Pushes      float64 `json:"pushes,omitempty"`      // per second
+}
+
+// own answers a keyQuery for this node.
+func (d *directory) own(_ context.Context, q keyQuery) (seen []seenKey, err error) {
+	busiest := d.hub.Busiest(math.MaxInt)
+	switch {
+	case len(q.Keys) > 0:
+		rates := make(map[string]float64, len(busiest))
+		for _, k := range busiest {
+			rates[k.Key] = k.Rate
+		}
+		for _, key := range q.Keys {
+			seen = append(seen, seenKey{Key: key, Subscribers: d.hub.OwnSubscribers(key), Pushes: rates[key]})
+		}
+	case q.Busiest:
+		for _, k := range busiest {
+			if strings.HasPrefix(k.Key, q.Prefix) {
+				seen = append(seen, seenKey{Key: k.Key, Pushes: k.Rate})
+			}
+		}
+	default:
+		for _, key := range d.hub.SubscribedAfter(q.Prefix, q.After, q.Limit) {
+			seen = append(seen, seenKey{Key: key})
+		}
+	}
+	return seen, nil
+}
+
+// sumKeys adds up the answers of all nodes for each key, and sorts the result by key.
+func sumKeys(seen []seenKey) (all []seenKey) {
+	slices.SortFunc(seen, func(a, b seenKey) int { return cmp.Compare(a.Key, b.Key) })
+	for _, k := range seen {
+		if last := len(all) - 1; last >= 0 && all[last].Key == k.Key {
+			all[last].Subscribers += k.Subscribers
+			all[last].Pushes += k.Pushes
+			continue
+		}
+		all = append(all, k)
+	}
+	return all
+}

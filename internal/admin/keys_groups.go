@@ -1,0 +1,94 @@
+package admin
+
+import (
+	"context"
+	"errors"
+	"net/http"
+	"slices"
+	"time"
+
+	"gopush/internal/message"
+	"gopush/internal/parallel"
+	"gopush/internal/web"
+)
+
+// GroupPage is the response to GET /v1/keys/{key}/groups.
+type GroupPage struct {
+	Groups []ConsumerGroup `json:"groups"`
+	Next   string          `json:"next,omitempty"`
+}
+
+// ConsumerGroup describes a consumer group of a key.
+type ConsumerGroup struct {
+	Name      string    `json:"name"`
+	ReadUpTo  string    `json:"read_up_to,omitempty"`
+	Waiting   int       `json:"waiting"` // unread messages; -1 if unknown
+	Pending   int       `json:"pending"` // messages read but not acknowledged
+	Consumers int       `json:"consumers"`
+	Seen      time.Time `json:"seen,omitzero"` // last read by a consumer; absent if none
+}
+
+func (d *directory) serveGroups(r *http.Request) (any, error) {
+	q, err := web.ParseQuery(r, "limit", "after")
+	if err != nil {
+		return nil, err
+	}
+	limit, err := pageLimit(q.Get("limit"))
+	if err != nil {
+		return nil, err
+	}
+	groups, err := d.groups(r.Context(), r.PathValue("key"))
+	if err != nil {
+		return nil, err
+	}
+	after := q.Get("after")
+	page := GroupPage{Groups: orEmpty(slices.DeleteFunc(groups, func(g ConsumerGroup) bool { return g.Name <= after }))}
+	if len(page.Groups) > limit {
+		page.Groups = page.Groups[:limit]
+		page.Next = page.Groups[limit-1].Name
+	}
+	return page, nil
+}
+
+// groups returns all consumer groups of a key, sorted by name.
+func (d *directory) groups(ctx context.Context, key string) ([]ConsumerGroup, error) {
+	groups, err := d.store.GroupsOf(ctx, key)
+	if errors.Is(err, message.ErrNoKey) {
+		return nil, nil
+	}
+	if err != nil {
+		return nil, err
+	}
+	return askStore(groups, func(g message.Group) (ConsumerGroup, error) { return d.group(ctx, key, &g) })
+}
+
+func (d *directory) group(ctx context.Context, key string, g *message.Group) (row ConsumerGroup, err error) {
+	row = ConsumerGroup{Name: g.Name, Waiting: int(g.Lag), Pending: g.Pending, Consumers: g.Consumers}
+	if g.Last != 0 {
+		row.ReadUpTo = message.FormatID(g.Last)
+	}
+	consumers, err := d.store.Consumers(ctx, key, g.Name)
+	for _, c := range consumers {
+		if c.Seen.After(row.Seen) {
+			row.Seen = c.Seen.UTC()
+		}
+	}
+	return row, err
+}
+
+// askedAtOnce is the maximum number of concurrent calls in askStore.
+const askedAtOnce = 64
+
+// askStore calls ask concurrently for the elements of all, and returns the results in order. After
+// an error it starts no further calls.
+func askStore[Q, A any](all []Q, ask func(Q) (A, error)) ([]A, error) {
+	answers := make([]A, len(all))
+	err := parallel.Each(len(all), askedAtOnce, func(i int) (err error) {
+		answers[i], err = ask(all[i])
+		return err
+	})
+	if err != nil {
+		return nil, err
+	}
+	return answers, nil
+}

@@ -1,0 +1,155 @@
+package admin
+
+import (
+	"context"
+	"net/http"
+	"slices"
+	"time"
+
+	"gopush/internal/admin/why"
+	"gopush/internal/auth"
+	"gopush/internal/message"
+	"gopush/internal/web"
+)
+
+// explainer explains the delivery outcomes of messages. It collects the facts for package why:
+// messages and their sizes from the store, connections from the records of all nodes, and deletions
+// from the audit log.
+type explainer struct {
+	cfg     *Config
+	records *connectionRecords
+	audit   *audit
+}
+
+func (e *explainer) routes() []web.Route {
+	return []web.Route{
+		{Pattern: "GET /v1/why", Right: auth.Read, JSON: e.serveWhy},
+		{Pattern: "GET /v1/keys/{key}/connections", Right: auth.Read, JSON: e.servePastConnections},
+	}
+}
+
+// Explanation is the response to GET /v1/why?key=KEY&id=ID.
+type Explanation struct {
+	Key string `json:"key"`
+	ID  string `json:"id"`
+	// Outcome is one of delivered, late, unconfirmed, waiting, gone, not_stored, never_pushed and
+	// unknown.
+	Outcome string   `json:"outcome"`
+	Text    string   `json:"text"` // the answer in a sentence or two
+	Do      string   `json:"do,omitempty"`
+	Events  []Event  `json:"events"`            // the oldest first
+	Similar []string `json:"similar,omitempty"` // keys that the caller may have meant
+	Missing []string `json:"missing"`           // nodes that did not answer
+}
+
+// Event is something that happened to a message, or to a connection of its key.
+type Event struct {
+	Time time.Time `json:"time"`
+	Node string    `json:"node,omitempty"` // also mentioned in Text
+	Text string    `json:"text"`
+}
+
+// Outcomes is the response to GET /v1/why?key=KEY.
+type Outcomes struct {
+	Key      string    `json:"key"`
+	Messages []Outcome `json:"messages"`
+	More     bool      `json:"more,omitempty"`     // older messages exist
+	Refusals []Event   `json:"refusals,omitempty"` // refused subscribers, if there are no messages
+	Missing  []string  `json:"missing"`
+}
+
+// Outcome is the delivery outcome of one message.
+type Outcome struct {
+	ID      string `json:"id"`
+	Outcome string `json:"outcome"`
+	Text    string `json:"text"`
+}
+
+func (e *explainer) serveWhy(r *http.Request) (any, error) {
+	q, err := web.ParseQuery(r, "key", "id", "limit")
+	if err != nil {
+		return nil, err
+	}
+	key := q.Get("key")
+	if err := e.cfg.checkKey(key); err != nil {
+		return nil, err
+	}
+	limit, err := pageLimit(q.Get("limit"))
+	if err != nil {
+		return nil, err
+	}
+	if !q.Has("id") {
+		return e.outcomes(r.Context(), key, limit)
+	}
+	id, err := message.ParseID(q.Get("id"))
+	if err != nil {
+		return nil, web.BadParameter("id is a message ID, such as 1797964219429-7236")
+	}
+	return e.explain(r.Context(), key, id)
+}
+
+// explain explains the outcome of one message.
+func (e *explainer) explain(ctx context.Context, key string, id int64) (answer Explanation, err error) {
+	f, err := e.facts(ctx, key)
+	if err != nil {
+		return answer, err
+	}
+	if f.Kept, err = e.around(ctx, key, id, f.Records); err != nil {
+		return answer, err
+	}
+	if f.Groups, err = e.groups(ctx, key, id, id); err != nil {
+		return answer, err
+	}
+	found := f.Explain(id)
+	if found.Outcome != why.Delivered && found.Outcome != why.Late && !isKept(f.Kept, id) {
+		if err := e.lookElsewhere(ctx, f, id); err != nil {
+			return answer, err
+		}
+		found = f.Explain(id)
+	}
+	answer = Explanation{
+		Key: key, ID: message.FormatID(id), Outcome: string(found.Outcome), Text: found.Text, Do: found.Do,
+		Events: eventsOf(found.Events), Similar: f.Others, Missing: append([]string{}, f.Missing...),
+	}
+	return answer, nil
+}
+
+func eventsOf(steps []why.Event) []Event {
+	events := make([]Event, len(steps))
+	for i, step := range steps {
+		events[i] = Event{Time: step.Time.UTC(), Node: step.Node, Text: step.Text}
+	}
+	return events
+}
+
+func isKept(kept []why.Message, id int64) bool {
+	return slices.ContainsFunc(kept, func(m why.Message) bool { return m.ID == id })
+}
+
+// outcomes returns the outcome of each stored message of key, newest first.
+func (e *explainer) outcomes(ctx context.Context, key string, limit int) (list Outcomes, err error) {
+	f, err := e.facts(ctx, key)
+	if err != nil {
+		return list, err
+	}
+	if f.Kept, err = e.newest(ctx, key, limit, f.Records); err != nil {
+		return list, err
+	}
+	if len(f.Kept) > 0 {
+		if f.Groups, err = e.groups(ctx, key, f.Kept[0].ID, f.Last); err != nil {
+			return list, err
+		}
+	}
+	list = Outcomes{Key: key, Messages: []Outcome{}, Missing: append([]string{}, f.Missing...)}
+	for i, found := range f.ExplainAll() {
+		list.Messages = append(list.Messages, Outcome{ID: message.FormatID(f.Kept[i].ID), Outcome: string(found.Outcome), Text: found.Text})
+	}
+	slices.Reverse(list.Messages)
+	if len(f.Kept) == 0 {
+		list.Refusals = eventsOf(f.Refusals())
+		return list, nil
+	}
+	older, err := e.cfg.Hub.Range(ctx, key, 0, f.Kept[0].ID-1, true, 1, 1)
+	list.More = len(older) > 0
+	return list, err
+}

@@ -1,0 +1,96 @@
+package admin
+
+import (
+	"context"
+	"net/http"
+	"time"
+
+	"gopush/internal/admin/why"
+	"gopush/internal/message"
+	"gopush/internal/records"
+	"gopush/internal/web"
+)
+
+// PastConnections is the response to GET /v1/keys/{key}/connections.
+type PastConnections struct {
+	Connections []PastConnection `json:"connections"`
+	More        bool             `json:"more,omitempty"` // the limit cut off older connections
+	Since       time.Time        `json:"since"`          // older connections are not remembered
+	Missing     []string         `json:"missing"`
+}
+
+// PastConnection describes an open or closed connection of a key, or a series of refused attempts.
+type PastConnection struct {
+	Node             string     `json:"node"`
+	Address          string     `json:"address"`
+	Speaks           string     `json:"speaks"`
+	Connected        time.Time  `json:"connected"`
+	Ended            *time.Time `json:"ended"`             // null while the connection is open
+	Reason           string     `json:"reason,omitempty"`  // why it ended, or was refused
+	Refused          int        `json:"refused,omitempty"` // refused attempts within a minute
+	ResumedAfter     string     `json:"resumed_after,omitempty"`
+	SentUpTo         string     `json:"sent_up_to,omitempty"`
+	AcknowledgedUpTo string     `json:"acknowledged_up_to,omitempty"`
+	// confirmed by the client application
+	ConfirmedUpTo string `json:"confirmed_up_to,omitempty"`
+}
+
+func (e *explainer) servePastConnections(r *http.Request) (any, error) {
+	q, err := web.ParseQuery(r, "limit")
+	if err != nil {
+		return nil, err
+	}
+	limit, err := pageLimit(q.Get("limit"))
+	if err != nil {
+		return nil, err
+	}
+	return e.pastConnections(r.Context(), r.PathValue("key"), limit)
+}
+
+// pastConnections returns the current and past subscribers of key and the refused attempts, newest
+// first.
+func (e *explainer) pastConnections(ctx context.Context, key string, limit int) (list PastConnections, err error) {
+	found, since, missing, err := e.records.find(ctx, key, limit+1)
+	if err != nil {
+		return list, err
+	}
+	more := len(found) > limit
+	found = found[:min(len(found), limit)]
+	f := why.Facts{Records: found}
+	if f.Kept, err = e.newest(ctx, key, maxSized, found); err != nil {
+		return list, err
+	}
+	list = PastConnections{Connections: []PastConnection{}, More: more, Since: since.UTC(), Missing: append([]string{}, missing...)}
+	for i := range found {
+		if found[i].Refused > 0 && found[i].Perhaps {
+			continue // most of these clients wanted other keys
+		}
+		list.Connections = append(list.Connections, describeRecord(&found[i], f.AcknowledgedUpTo(&found[i])))
+	}
+	return list, nil
+}
+
+func describeRecord(r *records.Record, acknowledged int64) PastConnection {
+	c := PastConnection{
+		Node: r.Node, Speaks: r.Speaks, Connected: r.Began.UTC(), Reason: r.Reason, Refused: r.Refused,
+		ResumedAfter: orNoID(r.After), SentUpTo: orNoID(r.Sent), AcknowledgedUpTo: orNoID(acknowledged), ConfirmedUpTo: orNoID(r.Confirmed),
+	}
+	if r.Address.IsValid() {
+		c.Address = r.Address.String()
+	}
+	if !r.Open {
+		ended := r.Ended.UTC()
+		if c.Ended = &ended; r.Ended.IsZero() { // the node was killed, at the latest at GoneBy
+			ended, c.Reason = r.GoneBy.UTC(), "killed"
+		}
+	}
+	return c
+}
+
+// orNoID formats a message ID, or returns "" if id is not positive.
+func orNoID(id int64) string {
+	if id <= 0 {
+		return ""
+	}
+	return message.FormatID(id)
+}

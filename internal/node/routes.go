@@ -1,0 +1,41 @@
+package node
+
+import (
+	"net/http"
+
+	"gopush/internal/gateway"
+	"gopush/internal/protocol/sse"
+	"gopush/internal/web"
+)
+
+// adminRoutes returns the routes that features add to the admin listener ln.
+func (n *Node) adminRoutes(ln *gateway.Listener) []web.Route {
+	events := n.sseConfig(ln)
+	events.Admission = web.AccessCheck
+	// A subscription reveals payloads, so it needs the admin right.
+	return append(n.admin.Routes(), web.Route{Pattern: "GET /v1/sub/{key}", Serve: events.Subscribe})
+}
+
+// publicStreams returns the routes of the public listener ln for subscriptions that begin with a
+// request to net/http.
+func (n *Node) publicStreams(ln *gateway.Listener) []web.Route {
+	events, socket := n.sseConfig(ln), ln.WebSocket(centrifugePath)
+	return []web.Route{
+		{Pattern: "GET /v1/sub/{key}", Serve: events.Subscribe},
+		{Pattern: "GET /v1/sub", Serve: events.Subscribe},
+		{Pattern: "GET " + centrifugePath, Serve: func(w http.ResponseWriter, r *http.Request) error {
+			socket.ServeHTTP(w, r)
+			return nil
+		}},
+		{Pattern: "POST /connection/http_stream", Serve: n.centrifuge.Stream(ln)},
+		{Pattern: "GET /connection/sse", Serve: n.centrifuge.Stream(ln)},
+		{Pattern: "POST /emulation", Serve: n.centrifuge.Emulate(n.gateway)},
+	}
+}
+
+func (n *Node) sseConfig(ln *gateway.Listener) sse.Config {
+	return sse.Config{
+		Listener: ln, Now: n.keys.Position, MaxKeyBytes: func() int { return int(n.cfg.Load().MaxKeyBytes) },
+		MaxSubscriptions: func() int { return n.cfg.Load().MaxSubscriptionsPerConnection },
+	}
+}

@@ -1,0 +1,68 @@
+package web
+
+import (
+	"context"
+	"net/http"
+	"strings"
+)
+
+// A Route is one method of one path. A feature adds its routes to the admin listeners through
+// Config.Routes. The listener checks the caller's access, counts the request in the metrics, and
+// sends errors in the format of the v1 API.
+type Route struct {
+	// Pattern is a method and a path, such as "GET /v1/keys/{key}/groups". The path may have one
+	// wildcard, whose value is available through PathValue. Several routes may share a path.
+	Pattern string
+
+	// Right is the right that the caller's API key needs. If it is empty, that is auth.Admin, so
+	// that a new route is restricted by default.
+	Right string
+
+	// Audit is the action under which the requests of a JSON route are written to the audit log. If
+	// it is empty, they are not written. Such a route also accepts the query parameter reason,
+	// which JSON does not see.
+	Audit string
+
+	// JSON returns the value to send with the status 200, or an error. The request's context has a
+	// timeout, and the wildcard {key} is a valid key.
+	JSON func(r *http.Request) (any, error)
+
+	// Serve is used instead of JSON by a route that writes its own response, such as a stream. It
+	// may return an error only if it has written nothing. See also AccessCheck.
+	Serve func(w http.ResponseWriter, r *http.Request) error
+}
+
+// addRoute adds a route that needs an API key.
+func (l *listener) addRoute(rt Route) {
+	var h http.Handler
+	if rt.Serve != nil {
+		h = l.orRefuse(l.withAccessCheck(rt.Serve))
+	} else {
+		do := func(_ http.ResponseWriter, r *http.Request) (any, error) { return rt.JSON(r) }
+		if rt.Audit != "" {
+			do = l.recorded(rt.Audit, do)
+		}
+		h = l.v1(do)
+	}
+	method, path, _ := strings.Cut(rt.Pattern, " ")
+	l.handle(path, keyed, methods{method: h}).rights[method] = rt.Right
+}
+
+type accessCheckKey struct{}
+
+// withAccessCheck wraps serve, so that it can call AccessCheck.
+func (l *listener) withAccessCheck(serve func(http.ResponseWriter, *http.Request) error) func(http.ResponseWriter, *http.Request) error {
+	return func(w http.ResponseWriter, r *http.Request) error {
+		c := l.callerOf(r)
+		hasAccess := func() bool { return l.admit(c, keyed) == nil }
+		return serve(w, r.WithContext(context.WithValue(r.Context(), accessCheckKey{}, hasAccess)))
+	}
+}
+
+// AccessCheck returns a function that reports whether the current settings still allow the request
+// r. A Route's Serve function uses it to end a long response when the caller's API key is removed.
+// The function stays valid after Serve has returned.
+func AccessCheck(r *http.Request) func() bool {
+	hasAccess, _ := r.Context().Value(accessCheckKey{}).(func() bool)
+	return hasAccess
+}
